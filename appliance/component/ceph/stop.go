@@ -33,8 +33,9 @@ type stopCache struct {
 // verdict is Ceph's answer to whether this host's daemons may stop.
 type verdict struct {
 	monitorNeeded bool // the other monitors have no quorum
-	osdsNeeded    bool // a placement group would become inactive, or Ceph cannot rule that out
+	osdsNeeded    bool // a placement group would become inactive
 	inherent      bool // that would also happen with all OSDs up and all replicas recovered
+	incomplete    bool // a query failed
 }
 
 // Stop reports the effects of a restart of this host on Ceph.
@@ -104,18 +105,19 @@ func (b *reconciler) observeRestart(ctx context.Context, facts *restartState, cu
 	key := fmt.Sprint(b.placement.Revision, facts.own, status.Quorum, status.Members, status.Placement.Groups)
 	if current || key != cache.status || b.Now().Sub(cache.at) > verdictTTL {
 		cache.verdict, cache.status, cache.at = b.okToStop(ctx, facts), key, b.Now()
-		if cache.verdict.monitorNeeded || cache.verdict.osdsNeeded && !cache.verdict.inherent {
-			cache.at = b.Now().Add(time.Minute - verdictTTL) // the refusal may have been a timeout
-		}
 	}
-	facts.verdict = cache.verdict
+	if facts.verdict = cache.verdict; facts.incomplete {
+		cache.status, facts.incomplete = "", current // a timeout blocks the restart itself, but not its preparation
+	}
 }
 
-// okToStop asks Ceph about this host's daemons, with the key that every host has. Any error counts as a refusal.
+// okToStop asks Ceph about this host's daemons, with the key that every host has.
 func (b *reconciler) okToStop(ctx context.Context, facts *restartState) (v verdict) {
 	refuses := func(args ...string) bool {
 		_, err := b.ceph(ctx, nil, b.asBootstrap(args...)...)
-		return err != nil
+		busy := err != nil && strings.Contains(err.Error(), "Error EBUSY")
+		v.incomplete = v.incomplete || err != nil && !busy
+		return busy
 	}
 	if facts.monitor && len(facts.monitors) > 2 {
 		v.monitorNeeded = refuses("mon", "ok-to-stop", b.node)
@@ -131,11 +133,12 @@ func (b *reconciler) okToStop(ctx context.Context, facts *restartState) (v verdi
 	for _, id := range facts.own {
 		args = append(args, strconv.Itoa(id))
 	}
-	if v.osdsNeeded = refuses(args...); v.osdsNeeded {
+	if refuses(args...) {
 		var dump struct {
 			Groups []groupMapping `json:"pg_stats"`
 		}
 		err := b.query(ctx, &dump, b.asBootstrap("pg", "dump", "pgs_brief")...)
+		v.osdsNeeded, v.incomplete = err == nil, v.incomplete || err != nil
 		v.inherent = err == nil && facts.cluster.dependsOn(facts.own, dump.Groups)
 	}
 	return v
@@ -203,6 +206,9 @@ func (d restartState) effects() (out api.RestartImpact) {
 	}
 	if d.monitor && len(d.monitors) > 1 && len(d.monitors.Members()) < len(d.monitors) {
 		out.Wait = append(out.Wait, "a Ceph monitor is joining or leaving")
+	}
+	if d.incomplete {
+		out.Blockers = append(out.Blockers, "Ceph has not confirmed that this host's daemons may stop")
 	}
 	if d.monitorNeeded {
 		out.Blockers = append(out.Blockers, "Ceph's monitors would lose their quorum")

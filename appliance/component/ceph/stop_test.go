@@ -33,7 +33,7 @@ func (c *stopCluster) Run(_ context.Context, _ []byte, _ string, args ...string)
 		return nil, errors.New("this host has no other key")
 	}
 	if slices.ContainsFunc(c.refuses, func(command string) bool { return strings.Contains(line, command) }) {
-		return nil, errors.New("EBUSY")
+		return nil, errors.New("exit status 16: Error EBUSY")
 	}
 	var osds []member
 	for id := range c.osds {
@@ -102,7 +102,8 @@ func TestRestartImpact(t *testing.T) {
 		"another OSD is down": {3,
 			stopCluster{osds: 3, down: []int{2}, size: 3, up: []int{0, 1}, state: degraded, refuses: osd}, tooFew},
 		"no manager answers": {3,
-			stopCluster{osds: 3, state: "unknown", refuses: []string{"osd ok-to-stop", "pg dump"}}, tooFew},
+			stopCluster{osds: 3, state: "unknown", refuses: []string{"osd ok-to-stop", "pg dump"}},
+			api.RestartImpact{Blockers: []string{"Ceph has not confirmed that this host's daemons may stop"}}},
 		"recovery needs this host": {3,
 			stopCluster{osds: 3, size: 3, up: []int{0, 1, 2}, state: recovering, refuses: osd},
 			api.RestartImpact{Blockers: []string{recovery}}},
