@@ -101,9 +101,9 @@ func (s *site) foreignDisk(ctx context.Context) error {
 	return errors.Join(s.setDisks(ctx, second, s.disk(second, 0)), s.awaitHealed(ctx))
 }
 
-// fillMonitor leaves 3 % of a host's /var. A monitor exits below 5 %.
+// fillMonitor leaves 1.5 % of a host's /var. A monitor exits at 2 %.
 func (s *site) fillMonitor(ctx context.Context) error {
-	const fill = `fallocate --length $(df --output=avail,size -B1 /var | awk 'END {printf "%.0f", $1 - $2 * 0.03}') /var/filler`
+	const fill = `fallocate --length $(df --output=avail,size -B1 /var | awk 'END {printf "%.0f", $1 - $2 * 0.015}') /var/filler`
 	m := s.machines[third]
 	if err := s.Script(ctx, m, fill); err != nil {
 		return err
@@ -117,7 +117,7 @@ func (s *site) fillMonitor(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := errors.Join(s.awaitAlarm(ctx, "ceph-monitor-full", "space"), s.awaitSteady(ctx, time.Now(), nil)); err != nil {
+	if err := errors.Join(s.awaitAlarm(ctx, "ceph-monitor-full", "fills /var"), s.awaitSteady(ctx, time.Now(), nil)); err != nil {
 		return err
 	}
 	return errors.Join(s.Script(ctx, m, "rm /var/filler"), s.awaitHealed(ctx))
@@ -183,7 +183,7 @@ func (s *site) returnRemoved(ctx context.Context) error {
 	if err := errors.Join(s.await(ctx, without), s.powerOn(ctx, second)); err != nil {
 		return err
 	}
-	if err := s.awaitAlarm(ctx, "removed-host-running", "power"); err != nil {
+	if err := s.awaitAlarm(ctx, "removed-host-running", "Power the machine off"); err != nil {
 		return err
 	}
 	return errors.Join(s.awaitSteady(ctx, time.Now(), nil), without())
