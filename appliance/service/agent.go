@@ -27,14 +27,13 @@ type Agent struct {
 	// Changed is called after a new placement was stored. It must return quickly.
 	Changed func(before, after *api.Placement)
 
-	placement atomic.Pointer[api.Placement]
-	epoch     int64 // of the controller that sent the placement
+	current atomic.Pointer[record]
 }
 
 // record is the content of placementFile.
 type record struct {
 	*api.Placement
-	Epoch int64 `json:"epoch,omitempty"`
+	Epoch int64 `json:"epoch,omitempty"` // of the controller that sent the placement
 }
 
 // Stored returns the placement that a host has stored, or else the one that its assignment implies.
@@ -63,13 +62,21 @@ func load(read func(name string) ([]byte, error), a *api.Assignment) (record, er
 // Load reads the stored placement. After an error the placement is empty, until the site sends it again.
 func (a *Agent) Load(assignment *api.Assignment) error {
 	r, err := load(a.Files.Read, assignment)
-	a.placement.Store(cmp.Or(r.Placement, &api.Placement{Schema: 1}))
-	a.epoch = r.Epoch
+	r.Placement = cmp.Or(r.Placement, &api.Placement{Schema: 1})
+	a.current.Store(&r)
 	return err
 }
 
 // Placement returns the current placement, which must not be modified.
-func (a *Agent) Placement() *api.Placement { return a.placement.Load() }
+func (a *Agent) Placement() *api.Placement { return a.current.Load().Placement }
+
+// EpochOf returns the epoch in which the host received a placement, or 0 if that is not the current one.
+func (a *Agent) EpochOf(p *api.Placement) int64 {
+	if r := a.current.Load(); r.Placement == p {
+		return r.Epoch
+	}
+	return 0
+}
 
 // Report adds the revision of the stored placement.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
@@ -80,18 +87,18 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 // Apply stores a newer placement before any component acts on it. Revisions are comparable only within an epoch,
 // because a restore can lower them.
 func (a *Agent) Apply(_ context.Context, orders *api.Orders) error {
-	if orders.Placement == nil || orders.Epoch < a.epoch ||
-		orders.Epoch == a.epoch && orders.Placement.Revision <= a.Placement().Revision {
+	last, next := a.current.Load(), &record{orders.Placement, orders.Epoch}
+	if next.Placement == nil || next.Epoch < last.Epoch || next.Epoch == last.Epoch && next.Revision <= last.Revision {
 		return nil
 	}
-	b, err := json.Marshal(record{orders.Placement, orders.Epoch})
+	b, err := json.Marshal(next)
 	if err == nil {
 		err = a.Files.Write(placementFile, append(b, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", placementFile, err)
 	}
-	a.epoch = orders.Epoch
-	a.Changed(a.placement.Swap(orders.Placement), orders.Placement)
+	a.current.Store(next)
+	a.Changed(last.Placement, next.Placement)
 	return nil
 }

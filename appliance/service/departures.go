@@ -96,6 +96,10 @@ func pendingDrain(p *api.Placement, f *facts, h *api.Host) (step, blocker string
 		}
 	case f.hasDisks(h) && p.Founder == "" && !slices.Contains(f.data(p).Drained, h.ID):
 		step, blocker = "moving its data to other hosts", cephBlocker(p, f)
+		if f.config.Ceph == nil {
+			blocker = "it has OSDs, and Ceph is turned off; enable Ceph with roost site config --edit, " +
+				"or run roost host forget " + h.Name + " --keep-disks"
+		}
 	case h.ID == f.active:
 		step, blocker = "leaving the site", "it is the active controller; run roost site handover"
 	case len(roles) > 0:

@@ -49,6 +49,7 @@ type Host struct {
 	Signatures func(path string) ([]string, error) // known formats on a disk
 	ID, Node   string                              // ID and name of this host
 	Placement  func() *api.Placement               // the current placement; never nil
+	EpochOf    func(*api.Placement) int64          // the site's epoch in which the current placement arrived
 	DiskName   func(path string) string            // name of a disk in alarms; nil: its base name
 	Now        func() time.Time
 	Controller bool                            // this host is a controller

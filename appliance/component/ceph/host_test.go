@@ -464,7 +464,7 @@ func (w *world) host() *Host {
 	}
 	return &Host{
 		Root: w.root, Machine: w, Keys: keys, OpenDisk: w.open, Node: "one", ID: "id-one",
-		Placement: placedOn("id-one"), Now: time.Now,
+		Placement: placedOn("id-one"), EpochOf: func(*api.Placement) int64 { return 1 }, Now: time.Now,
 		Dial: w.dial, Controller: true, InImage: true, FreeSpace: func() (int, error) { return 50, nil },
 		Signatures: func(path string) ([]string, error) {
 			if !bytes.HasPrefix(w.disks[path], []byte("XFSB")) {

@@ -3,16 +3,18 @@ package ceph
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-
-	"roost/appliance/api"
 )
 
 // ledger records what Roost has changed in the cluster for departures, so that any coordinator can undo it. It is
 // stored in the monitors' key-value store before each change.
 type ledger struct {
-	// Revision of the last placement that was acted on. A coordinator with an older one has been replaced.
-	Revision  int64          `json:"revision"`
+	// Version of the last placement that was acted on. A coordinator with an older one has been replaced. Revisions
+	// are comparable only within an epoch of the site.
+	Epoch    int64 `json:"epoch,omitempty"`
+	Revision int64 `json:"revision"`
+
 	Blocklist []string       `json:"blocklist,omitempty"` // addresses that Roost has blocklisted
 	Weights   map[string]int `json:"weights,omitempty"`   // CRUSH weights of draining OSDs, by UUID
 }
@@ -41,42 +43,28 @@ func (b *reconciler) writeLedger(ctx context.Context, l *ledger) error {
 	return err
 }
 
-// check returns an error if a coordinator with a newer placement has taken over. A controller that was cut off or
-// forgotten still takes itself for the coordinator, and would apply its outdated configuration.
-func (l *ledger) check(p *api.Placement) error {
-	if l.Revision > p.Revision {
-		return fmt.Errorf("another controller coordinates Ceph: it has revision %d of the placement, and this one has %d",
-			l.Revision, p.Revision)
+// checkLedger returns an error if a coordinator with a newer placement has taken over. A controller that was cut off
+// or forgotten still takes itself for the coordinator, and would apply its outdated configuration.
+func (b *reconciler) checkLedger(l *ledger) (epoch int64, err error) {
+	if epoch = b.EpochOf(b.placement); l.Epoch > epoch || l.Epoch == epoch && l.Revision > b.placement.Revision {
+		return 0, errors.New("another controller coordinates Ceph, with a newer placement than this host has")
 	}
-	return nil
+	return epoch, nil
 }
 
 // claimLedger returns the ledger, after it has recorded this coordinator's placement in it.
 func (b *reconciler) claimLedger(ctx context.Context) (*ledger, error) {
 	l, err := b.readLedger(ctx)
-	if err == nil {
-		err = l.check(b.placement)
+	if err != nil {
+		return nil, err
 	}
-	if p := b.placement; err == nil && l.Revision < p.Revision && (p.Clustered || l.Revision > 0 || len(p.Departures) > 0) {
-		if l.Revision == 0 { // a rebuild from the OSDs loses the ledger, but keeps the blocklist
-			l.Blocklist = blocklisted(p)
-		}
-		l.Revision = p.Revision
+	epoch, err := b.checkLedger(l)
+	if p := b.placement; err == nil && (l.Epoch != epoch || l.Revision != p.Revision) &&
+		(p.Clustered || l.Revision > 0 || len(p.Departures) > 0) {
+		l.Epoch, l.Revision = epoch, p.Revision
 		err = b.writeLedger(ctx, l)
 	}
 	return l, err
-}
-
-// blocklisted returns the addresses of the departures that have passed the blocklist.
-func blocklisted(p *api.Placement) (list []string) {
-	for _, d := range p.Departures {
-		if d.State == api.Removing || d.State == api.Removed {
-			for _, address := range addressesOf(d) {
-				list = append(list, address.String())
-			}
-		}
-	}
-	return list
 }
 
 // checkCoordinator returns nil if this host may change pools and options.
@@ -85,8 +73,8 @@ func (b *reconciler) checkCoordinator(ctx context.Context) error {
 		return nil
 	}
 	l, err := b.readLedger(ctx)
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = b.checkLedger(l)
 	}
-	return l.check(b.placement)
+	return err
 }

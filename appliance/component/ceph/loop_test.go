@@ -209,6 +209,10 @@ func TestReplacedCoordinator(t *testing.T) {
 		if _, err := s.run(); !strings.Contains(fmt.Sprint(err), "another controller") || len(s.acts) > done {
 			t.Errorf("%v, and it did %q", err, s.acts[done:])
 		}
+		s.h.EpochOf = func(*api.Placement) int64 { return 2 } // the site continues from this controller's store
+		if s.settle(); s.pools[0].Size != 1 {
+			t.Errorf("in a new epoch: pools %v", s.pools)
+		}
 	})
 }
 
