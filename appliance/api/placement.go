@@ -30,6 +30,8 @@ type Placement struct {
 	// Time before which no monitor is added, because the last one broke the quorum.
 	MonitorsAfter time.Time `json:"monitorsAfter,omitzero"`
 	Rebuild       *Rebuild  `json:"rebuild,omitempty"` // restoration of the monitors that is in progress
+	// ID of the last rebuild. The monitors' key depends on it, so that former monitors cannot reach the new ones.
+	Generation int64 `json:"cephGeneration,omitempty"`
 
 	Departures []Departure `json:"departures,omitempty"` // hosts that are leaving the site, or have left it
 }

@@ -181,7 +181,7 @@ func chooseSource(p *api.Placement, f *facts, hosts []*api.Host) string {
 		in.Address = former.Address // the host binds to that of its manager, which follows a move
 	}
 	p.Clustered = p.Clustered || !p.Monitors.Has(best.ID)
-	p.Monitors = api.Instances{in}
+	p.Monitors, p.Generation = api.Instances{in}, r.ID
 	r.State, r.Since, r.Source = api.Restoring, f.now, best.kind
 	if p.Rebuild = &r; empty {
 		r.Source = api.FromNothing

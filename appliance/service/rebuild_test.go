@@ -77,7 +77,8 @@ func TestRebuildSource(t *testing.T) {
 			h.Monitor.Rebuild = &api.RebuildStatus{ID: s.p.Rebuild.ID, OSDEpoch: test.osds[h.ID], Address: "10.0.0.9"}
 		}
 		s.f.host("b").Monitor.Rebuild.MonitorEpoch = test.monitor
-		if s.decide(); len(s.p.Monitors) != 1 || !s.p.Monitors.Has(test.host) || s.p.Rebuild.Source != test.source {
+		if s.decide(); len(s.p.Monitors) != 1 || !s.p.Monitors.Has(test.host) || s.p.Rebuild.Source != test.source ||
+			s.p.Generation != s.p.Rebuild.ID {
 			t.Fatalf("%s: monitors %v, rebuild %+v", test.name, s.p.Monitors, s.p.Rebuild)
 		}
 		s.f.host(test.host).Monitor.Rebuild.Restored = true

@@ -26,6 +26,7 @@ func (m *Manager) Restore(tx *store.Tx, self *api.Host, stored *api.Placement) {
 // undone since. Other hosts may have taken the names of departed ones, so only their addresses still count.
 func rebuild(backup *api.Placement, self *api.Host, url string) *api.Placement {
 	p := api.FirstPlacement(self.ID, self.Name, []string{url})
+	p.Generation = backup.Generation
 	if p.Clustered = backup.Clustered || self.Later; backup.Founder != "" || backup.Revision == 0 {
 		p.Founder = self.ID
 	}

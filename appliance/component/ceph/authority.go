@@ -153,6 +153,12 @@ func (a Authority) Issue(
 	for _, user := range users {
 		out.Secrets[user] = []byte(keyOf(have[secretSeed], user))
 	}
+	// A successor must not have the keys of a forgotten host. Earlier releases can run only on the first controller.
+	if manages(by) && by.Host.Later {
+		for _, user := range []string{manager(by.Host.Name), metadata(by.Host.Name), gateway(by.Host.Name)} {
+			out.Secrets[user] = []byte(keyOf(have[secretSeed], user+" of "+by.Host.ID))
+		}
+	}
 	if by.Host != nil && runsDaemons(by) {
 		out.Secrets[diskKey] = derive(have[secretSeed], diskKey+" of "+by.Host.Name)
 		out.Secrets[osdKeys] = []byte(keyOf(have[secretSeed], osdKeys))

@@ -28,7 +28,7 @@ func (b *reconciler) depart(ctx context.Context, publish func(departures)) (out 
 	}
 	out.blocklisted, err = b.blocklist(ctx, l)
 	publish(out) // volumes wait for this, and the commands below need a manager
-	errs := []error{err, b.restoreWeights(ctx, l)}
+	errs := []error{err, b.revokeUsers(ctx), b.restoreWeights(ctx, l)}
 	for _, d := range b.placement.Departures {
 		var op *api.Operation
 		var err error

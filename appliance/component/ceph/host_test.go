@@ -586,7 +586,7 @@ func TestBringUp(t *testing.T) {
 		if err := w.ensure(w.host(), three()); err != nil {
 			t.Fatal(err)
 		}
-		want := []string{"ceph auth import --in-file -", "ceph config set mgr mgr/prometheus/one/server_addr 10.77.0.2 --force",
+		want := []string{"ceph config set mgr mgr/prometheus/one/server_addr 10.77.0.2 --force",
 			"start ceph-mgr@one.service", "start ceph-mon@one.service", "start ceph-osd@0.service",
 			"start ceph-osd@1.service", "start ceph-osd@2.service"}
 		got := slices.Sorted(slices.Values(w.acts[done:]))

@@ -57,6 +57,7 @@ type observations struct {
 	recorded  bool // the host has a record of an OSD
 	adoptable bool // a disk has an OSD of the cluster without a record, as after a reinstallation
 	rebuild   rebuildProgress
+	events    []string             // see [observations.remember]
 	confirmed map[string]time.Time // by step, the start of the unit for which it has succeeded; see [reconciler.once]
 }
 

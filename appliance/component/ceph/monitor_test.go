@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -141,6 +142,15 @@ func (w *world) runMonitorCommand(args []string) (out []byte, known bool, err er
 			w.peers.names = slices.DeleteFunc(names, func(name string) bool { return name == last })
 			err = w.writeMap(w.peers.names...)
 		}
+	case strings.Contains(line, " auth ls"):
+		var all []any
+		for _, found := range regexp.MustCompile(`\[(\S+)\]`).FindAllStringSubmatch(w.users, -1) {
+			all = append(all, map[string]string{"entity": found[1]})
+		}
+		out, err = json.Marshal(map[string]any{"auth_dump": all})
+	case strings.Contains(line, " auth rm "):
+		w.users = strings.ReplaceAll(w.users, "["+last+"]", "")
+	case strings.Contains(line, " mgr fail "), strings.Contains(line, " mds fail "):
 	case strings.Contains(line, " report "):
 		out = []byte(`{"paxos":{"first_committed":2}}`)
 	case strings.HasSuffix(line, " --recover"), strings.HasSuffix(line, " joinable true"):

@@ -39,7 +39,7 @@ func (p plan) monitorFiles(keys map[string]string) []component.File {
 		linger = 5
 	}
 	files := []component.File{
-		{Path: monitorKeyring, Mode: 0o600, Text: keyring(userMonitor, keys[userMonitor], capsOf(userMonitor, nil))},
+		{Path: monitorKeyring, Mode: 0o600, Text: p.monitorUser(keys)},
 		{Path: monitorEnv, Mode: 0o644, Text: fmt.Sprintf("LINGER=%d\n", linger)},
 		p.monitorUnit().File(),
 	}
@@ -107,14 +107,16 @@ func (p plan) joinUnit() component.Unit {
 		p.inScratchDir(p.mkfs("%d/monmap", "%d/keyring"))...)
 }
 
-// isolateUnit returns the task that removes all other monitors from the map of a stopped one, and then creates the
-// file mark, unless that is empty.
+// isolateUnit returns the task that removes all other monitors from the map of a stopped one. In a rebuild, for
+// which mark is not empty, it then replaces the monitor's key and creates that file.
 func (p plan) isolateUnit(fsid, mark string) component.Unit {
 	commands := []string{p.soleMap(fsid), "ceph-mon --id " + p.node + " --inject-monmap /tmp/monmap"}
 	if mark != "" {
-		commands = append(commands, "touch "+monitorDir(p.node)+"/"+mark)
+		commands = append(commands, "install -m 0600 %d/monitor "+monitorDir(p.node)+"/keyring",
+			"sync --file-system "+dataDir, "touch "+monitorDir(p.node)+"/"+mark)
 	}
-	return task("ceph-mon-isolate", "Remove the other Ceph monitors from the map", nil,
+	return task("ceph-mon-isolate", "Remove the other Ceph monitors from the map",
+		[][2]string{{"monitor", monitorKeyring}},
 		append(commands, "sync --file-system "+dataDir)...)
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"roost/appliance/api"
@@ -47,6 +48,8 @@ type roles struct {
 	manages      bool // runs a manager and the configured services, and has the key of client.admin
 	bootstraps   bool // may create the cluster
 	rebuilds     bool // restores the monitor's database in a rebuild
+
+	monitorKey string // name of the secret that the monitors share
 }
 
 func rolesOf(p *api.Placement, host string) (r roles) {
@@ -54,6 +57,9 @@ func rolesOf(p *api.Placement, host string) (r roles) {
 	r.keepsMonitor, r.manages = monitor != nil && monitor.State != api.Leaving, p.Managers.Has(host)
 	r.bootstraps = r.keepsMonitor && p.Founder == host
 	r.rebuilds = r.keepsMonitor && p.Rebuild != nil && p.Rebuild.State == api.Restoring
+	if r.monitorKey = userMonitor; p.Generation != 0 {
+		r.monitorKey += strconv.FormatInt(p.Generation, 10)
+	}
 	return r
 }
 
@@ -63,7 +69,7 @@ func (r roles) administers() bool { return r.manages || r.bootstraps || r.rebuil
 // users returns the Ceph users whose keys the roles need.
 func (r roles) users(node string) (list []string) {
 	if r.keepsMonitor {
-		list = append(list, userMonitor)
+		list = append(list, r.monitorKey)
 	}
 	if r.administers() {
 		list = append(append(list, poolUsers()...), userAdmin, userReader)
@@ -127,9 +133,16 @@ func keyFile(dir, user string, keys map[string]string) component.File {
 	return component.File{Path: dir + "/ceph." + user + ".keyring", Mode: 0o600, Text: keyring(user, keys[user], nil)}
 }
 
+func (p plan) monitorUser(keys map[string]string) string {
+	return keyring(userMonitor, keys[p.monitorKey], capsOf(userMonitor, nil))
+}
+
 // initialUsers returns the keyring with which the cluster is created.
 func (p plan) initialUsers(keys map[string]string) (text string) {
-	for _, user := range []string{userMonitor, userAdmin, userBootstrap, userReader} {
+	if r := p.placement.Rebuild; r == nil || r.Source != api.FromOSDs { // a rebuild would store it among the users
+		text = p.monitorUser(keys)
+	}
+	for _, user := range []string{userAdmin, userBootstrap, userReader} {
 		text += keyring(user, keys[user], capsOf(user, nil))
 	}
 	return text + p.clients(keys)

@@ -271,7 +271,8 @@ func (b *reconciler) shrinkMap(ctx context.Context) error {
 	if !offline {
 		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
-		_, err := b.ceph(ctx, nil, "--name", userMonitor, "--keyring", b.path(monitorKeyring), "mon", "remove", name)
+		_, err := b.ceph(ctx, nil, "--name", userMonitor, "--keyring", b.path(monitorDir(b.node)+"/keyring"),
+			"mon", "remove", name)
 		return err
 	}
 	if err := b.Machine.StopUnit(ctx, b.monitorUnit().Name); err != nil {

@@ -1,6 +1,7 @@
 package ceph
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"os"
@@ -246,6 +247,47 @@ func TestRebuild(t *testing.T) {
 				t.Errorf("%s: %v", source, err)
 			}
 		})
+	}
+}
+
+// TestForgottenHostLosesUsers does not import a removed user again, unless the site confirms the host.
+func TestForgottenHostLosesUsers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := founded(t, three())
+		p := monitorsOn("two")
+		p.Managers, p.Departures = p.Monitors, []api.Departure{{Host: "id-one", Name: "one", State: api.Removing}}
+		coordinator := &reconciler{Host: w.placed(p), plan: plan{placement: p}}
+		if err := coordinator.revokeUsers(t.Context()); err != nil || strings.Contains(w.users, "[mgr.one]") {
+			t.Fatalf("got %v, users %s", err, w.users)
+		}
+		b := &reconciler{Host: w.host(), plan: plan{placement: monitorsOn("one")}}
+		join := b.Join
+		b.Join = func(context.Context, api.CredentialRequest) (*api.Credentials, error) { return nil, errDied }
+		for _, member := range []bool{false, false, true} {
+			if member {
+				b.Join = join
+			}
+			if err := b.importUser(t.Context(), "mgr.one"); err != nil || strings.Contains(w.users, "[mgr.one]") != member {
+				t.Errorf("member %v: got %v, users %s", member, err, w.users)
+			}
+		}
+	})
+}
+
+// TestMonitorKey changes with each rebuild.
+func TestMonitorKey(t *testing.T) {
+	p, seen := monitorsOn("one"), map[string]bool{}
+	for p.Generation = 0; p.Generation < 3; p.Generation++ {
+		by := component.Requester{Host: &api.Host{ID: "id-one", Name: "one"}, Config: three(), Placement: p}
+		out, err := Authority{}.Issue(component.Secrets{secretSeed: []byte("seed")}, by, &api.CredentialRequest{}, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		key := string(out.Secrets[rolesOf(p, "id-one").monitorKey])
+		if key == "" || seen[key] {
+			t.Errorf("generation %d has key %q", p.Generation, key)
+		}
+		seen[key] = true
 	}
 }
 

@@ -17,12 +17,7 @@ func (b *reconciler) startAs(u component.Unit, name string, limit time.Duration,
 	step := b.start(u, name, limit)
 	start := step.Apply
 	step.Apply = func(ctx context.Context) error {
-		keys, err := b.keys()
-		if err != nil {
-			return err
-		}
-		text := keyring(user, keys[user], capsOf(user, nil))
-		if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
+		if err := b.importUser(ctx, user); err != nil {
 			return err
 		}
 		return start(ctx)
