@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+
+	"roost/appliance/api"
 )
 
 // ledger records what Roost has changed in the cluster for departures, so that any coordinator can undo it. It is
@@ -61,10 +63,25 @@ func (b *reconciler) claimLedger(ctx context.Context) (*ledger, error) {
 	epoch, err := b.checkLedger(l)
 	if p := b.placement; err == nil && (l.Epoch != epoch || l.Revision != p.Revision) &&
 		(p.Clustered || l.Revision > 0 || len(p.Departures) > 0) {
+		if l.Revision == 0 { // a rebuild from the OSDs loses the ledger, but keeps the blocklist
+			l.Blocklist = blocklisted(p)
+		}
 		l.Epoch, l.Revision = epoch, p.Revision
 		err = b.writeLedger(ctx, l)
 	}
 	return l, err
+}
+
+// blocklisted returns the addresses of the departures that have passed the blocklist.
+func blocklisted(p *api.Placement) (list []string) {
+	for _, d := range p.Departures {
+		if d.State == api.Removing || d.State == api.Removed {
+			for _, address := range addressesOf(d) {
+				list = append(list, address.String())
+			}
+		}
+	}
+	return list
 }
 
 // checkCoordinator returns nil if this host may change pools and options.
