@@ -197,21 +197,21 @@ func (g nodePod) cannotStart() bool {
 	})
 }
 
-// hasOtherNode reports whether a node other than the named one is ready and not cordoned. It reads only a few nodes,
-// because every host calls it twice a minute; a larger cluster is assumed to have one.
-func hasOtherNode(ctx context.Context, r *apiClient, name string) (bool, error) {
+// hasOtherNode reports whether a node other than the named one is ready and accepts pods without tolerations. It reads
+// only a few nodes, because every host calls it twice a minute; a larger cluster is assumed to have one. The only server
+// assumes nothing: its node stays cordoned during a trial, whose health gate needs a pod of the cluster DNS.
+func hasOtherNode(ctx context.Context, r *apiClient, name string, onlyServer bool) (bool, error) {
 	list := struct {
 		Metadata struct{ Continue string }
-		Items    []struct {
-			Status struct{ Conditions []timedCondition }
-		}
+		Items    []nodeState
 	}{}
 	selector := url.QueryEscape("spec.unschedulable=false,metadata.name!=" + name)
 	err := r.get(ctx, "/api/v1/nodes?limit=5&fieldSelector="+selector, &list)
-	for _, node := range list.Items {
-		if slices.ContainsFunc(node.Status.Conditions, isReady) {
+	ready := func(c podCondition) bool { return c.Type == "Ready" && c.Status == "True" }
+	for _, n := range list.Items {
+		if n.isSchedulable() && slices.ContainsFunc(n.Status.Conditions, ready) {
 			return true, nil
 		}
 	}
-	return list.Metadata.Continue != "", err
+	return list.Metadata.Continue != "" && !onlyServer, err
 }

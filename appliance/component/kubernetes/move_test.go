@@ -117,3 +117,31 @@ func TestMoveWaitsForStartingReplica(t *testing.T) {
 		t.Error("a replica that never becomes ready holds the move back")
 	}
 }
+
+// TestMoveNeedsUsableNode does not count a node that would refuse the evicted pods.
+func TestMoveNeedsUsableNode(t *testing.T) {
+	const (
+		ready   = `{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`
+		lost    = `{"status":{"conditions":[{"type":"Ready","status":"Unknown"}]}}`
+		tainted = `{"spec":{"taints":[{"key":"roost/witness","effect":"NoSchedule"}]},
+			"status":{"conditions":[{"type":"Ready","status":"True"}]}}`
+	)
+	for _, test := range []struct {
+		nodes, more      string
+		onlyServer, want bool
+	}{
+		{tainted + "," + ready, "", true, true},
+		{tainted + "," + lost, "", false, false},
+		{tainted, "more", false, true},
+		{tainted, "more", true, false},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"metadata":{"continue":%q},"items":[%s]}`, test.more, test.nodes)
+		}))
+		got, err := hasOtherNode(t.Context(), &apiClient{base: server.URL, http: server.Client()}, "one", test.onlyServer)
+		server.Close()
+		if err != nil || got != test.want {
+			t.Errorf("%+v: got %v, %v", test, got, err)
+		}
+	}
+}

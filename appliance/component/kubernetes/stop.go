@@ -82,7 +82,7 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, err
 	movable := false
 	if slices.ContainsFunc(pods, nodePod.moves) {
 		err = b.withClient(certProxy, func(r *apiClient) (err error) { // the kubelet may read only its own node
-			movable, err = hasOtherNode(ctx, r, h.Node)
+			movable, err = hasOtherNode(ctx, r, h.Node, p.alone)
 			return err
 		})
 	}
