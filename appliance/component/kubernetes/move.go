@@ -38,6 +38,9 @@ type replicas struct {
 	namespace, name string
 	want            int       // number of pods that were ready or starting when the move began
 	stuck           time.Time // since when a replacement cannot start
+	// The pods that were on the node when the move began, by name and UID. A later one ignores the cordon, so
+	// evicting it would only replace it on this node again.
+	original map[string]bool
 }
 
 // Move takes the next step of moving this node's pods, and returns what it is waiting for.
@@ -113,6 +116,12 @@ func (m *move) step(ctx context.Context, node, cluster *apiClient, name string) 
 func (g *replicas) next(pods []nodePod, node string, now time.Time) (evict []nodePod, waits []string) {
 	ready, starting, stuck := 0, 0, false
 	var serving []nodePod
+	if g.original == nil {
+		g.original = map[string]bool{}
+		for _, p := range pods {
+			g.original[p.identity()] = p.Spec.Node == node
+		}
+	}
 	for _, p := range pods {
 		if p.serves() {
 			ready++
@@ -121,7 +130,7 @@ func (g *replicas) next(pods []nodePod, node string, now time.Time) (evict []nod
 		}
 		switch {
 		case p.finished():
-		case p.Spec.Node != node:
+		case !g.original[p.identity()]:
 			stuck = stuck || p.cannotStart()
 		case p.Metadata.Deleted != "":
 			waits = append(waits, "pod "+p.String()+terminatingSuffix)
@@ -155,6 +164,9 @@ func (g *replicas) next(pods []nodePod, node string, now time.Time) (evict []nod
 func (g nodePod) moves() bool {
 	return !g.finished() && !slices.Contains([]string{"", "DaemonSet", "Node", "Job"}, g.controller().Kind)
 }
+
+// identity distinguishes a pod from its replacement, which has the same name in a StatefulSet.
+func (g nodePod) identity() string { return g.Metadata.Name + " " + g.Metadata.UID }
 
 func (g nodePod) controller() podOwner {
 	for _, owner := range g.Metadata.OwnerReferences {
@@ -198,8 +210,8 @@ func (g nodePod) cannotStart() bool {
 }
 
 // hasOtherNode reports whether a node other than the named one is ready and accepts pods without tolerations. It reads
-// only a few nodes, because every host calls it twice a minute; a larger cluster is assumed to have one. The only server
-// assumes nothing: its node stays cordoned during a trial, whose health gate needs a pod of the cluster DNS.
+// only a few nodes, because every host calls it twice a minute; a larger cluster is assumed to have one. The only
+// server assumes nothing: its node stays cordoned during a trial, whose health gate needs a pod of the cluster DNS.
 func hasOtherNode(ctx context.Context, r *apiClient, name string, onlyServer bool) (bool, error) {
 	list := struct {
 		Metadata struct{ Continue string }

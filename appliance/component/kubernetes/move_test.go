@@ -138,10 +138,26 @@ func TestMoveNeedsUsableNode(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"metadata":{"continue":%q},"items":[%s]}`, test.more, test.nodes)
 		}))
-		got, err := hasOtherNode(t.Context(), &apiClient{base: server.URL, http: server.Client()}, "one", test.onlyServer)
+		r := &apiClient{base: server.URL, http: server.Client()}
+		got, err := hasOtherNode(t.Context(), r, "one", test.onlyServer)
 		server.Close()
 		if err != nil || got != test.want {
 			t.Errorf("%+v: got %v, %v", test, got, err)
+		}
+	}
+}
+
+// TestMoveLeavesReplacementOnNode evicts a pod only once if it tolerates the cordon, or names its node.
+func TestMoveLeavesReplacementOnNode(t *testing.T) {
+	g, now := &replicas{}, time.Now()
+	if evict, _ := g.next([]nodePod{replica("db-0", "one", "StatefulSet", true)}, "one", now); len(evict) != 1 {
+		t.Fatalf("evicts %v", evict)
+	}
+	for _, ready := range []bool{false, true} {
+		replacement := replica("db-0", "one", "StatefulSet", ready)
+		replacement.Metadata.UID = "next"
+		if evict, waits := g.next([]nodePod{replacement}, "one", now); len(evict) > 0 || (len(waits) == 0) != ready {
+			t.Errorf("ready %v: evicts %v, and waits for %q", ready, evict, waits)
 		}
 	}
 }

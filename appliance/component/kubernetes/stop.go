@@ -34,6 +34,7 @@ type nodePod struct {
 	Metadata struct {
 		Name            string     `json:"name"`
 		Namespace       string     `json:"namespace"`
+		UID             string     `json:"uid"`
 		Deleted         string     `json:"deletionTimestamp"` // set while it is terminating
 		OwnerReferences []podOwner `json:"ownerReferences"`
 	} `json:"metadata"`
