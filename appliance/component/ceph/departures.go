@@ -133,7 +133,7 @@ func (b *reconciler) restoreWeights(ctx context.Context, l *ledger) error {
 			func(d api.Departure) bool { return d.Name == o.host && !d.Replaced && !d.KeepDisks }) {
 			continue
 		}
-		if o != nil && o.weight == 0 {
+		if o != nil && o.host != "" && o.weight == 0 {
 			if err := b.change(ctx, reweightArgs(o.ID, before[uuid])...); err != nil {
 				return err
 			}
@@ -180,12 +180,26 @@ func (b *reconciler) removeHost(ctx context.Context, d api.Departure) (*api.Oper
 	case err != nil:
 		return op, err
 	}
+	return op, b.purgeOSDs(ctx, c, osds)
+}
+
+// purgeOSDs purges OSDs that are down. One that stopOSDs has marked down still has a session with a monitor, and would
+// boot again once the purge has removed its flag. It is therefore destroyed first, which makes it exit.
+func (b *reconciler) purgeOSDs(ctx context.Context, c *cluster, osds []placedOSD) error {
+	exited := b.unchangedFor(c, reportDelay)
 	for _, o := range osds {
-		if err := b.change(ctx, "osd", "purge", strconv.Itoa(o.ID), "--yes-i-really-mean-it"); err != nil {
-			return op, err
+		verb := "purge"
+		switch destroyed := slices.Contains(o.State, "destroyed"); {
+		case destroyed && !exited:
+			continue
+		case !destroyed && slices.Contains(o.State, "noup"):
+			verb = "destroy"
+		}
+		if err := b.change(ctx, "osd", verb, strconv.Itoa(o.ID), "--yes-i-really-mean-it"); err != nil {
+			return err
 		}
 	}
-	return op, nil
+	return nil
 }
 
 // stopOSDs marks the OSDs of a forgotten host down that still run, which the blocklist does not prevent. It returns a

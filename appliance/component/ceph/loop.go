@@ -166,7 +166,7 @@ func (b *reconciler) passDepartures(ctx context.Context) error {
 		return nil
 	}
 	out, err := b.depart(ctx, func(out departures) { b.update(func() { b.departures.blocklisted = out.blocklisted }) })
-	if err != nil && len(out.operations) == 0 {
+	if err != nil && len(out.operations) == 0 && last.placement == out.placement {
 		out.operations = last.operations
 	}
 	b.update(func() { b.departures = out })

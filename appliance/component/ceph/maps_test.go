@@ -195,6 +195,8 @@ func (w *world) changeMaps(input []byte, fields []string) func() error {
 		return each(fields[2:], func(m *member) { m.Up = 0 })
 	case is("osd set-group noup"):
 		return each(fields[3:], func(m *member) { m.State = []string{"noup"} })
+	case is("osd destroy"):
+		return each(fields[2:3], func(m *member) { m.State = append(m.State, "destroyed") })
 	case is("osd unset-group noup"):
 		return each(fields[3:], func(m *member) { m.State = nil })
 	case is("osd crush reweight"):
@@ -242,6 +244,9 @@ func (w *world) purgeOSD(text string, force bool) error {
 		return err
 	case w.osds[i].Up == 1:
 		return errors.New("the OSD is not down")
+	case slices.Equal(w.osds[i].State, []string{"noup"}): // it still runs, and boots again
+		w.osds[i].Up, w.osds[i].State = 1, nil
+		return nil
 	case !force && (!w.maps.safe || w.weightOf(id) > 0):
 		return errors.New("the OSD is not safe to destroy")
 	}
