@@ -34,7 +34,7 @@ func hostForgetCommand() *cobra.Command {
 	f.BoolVar(&want.Drain, "drain", false, "first move its workloads, data and roles to other hosts")
 	f.BoolVar(&want.KeepDisks, "keep-disks", false, "leave its OSDs in Ceph, for a reinstallation under the same name")
 	f.BoolVar(&want.DryRun, "dry-run", false, "only show any blockers")
-	f.BoolVar(&want.Force, "force", false, "override blockers, even if data is lost; with --drain, delete pods immediately")
+	f.BoolVar(&want.Force, "force", false, "override blockers; with --drain, delete pods immediately")
 	c.MarkFlagsMutuallyExclusive("drain", "keep-disks")
 	wait.Define(c, "wait until the host is removed from Kubernetes and Ceph")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -56,7 +56,7 @@ func hostForgetCommand() *cobra.Command {
 				return err
 			}
 		}
-		fmt.Fprintln(c.ErrOrStderr(), forgetMessage(result.Host.Name, want, wait.On))
+		fmt.Fprintln(c.ErrOrStderr(), forgetMessage(result.Host, want, wait.On))
 		return nil
 	}
 	return c
@@ -72,13 +72,16 @@ func forget(
 	return site.DrainOrForget(ctx, ref, want)
 }
 
-func forgetMessage(name string, want api.ForgetRequest, waited bool) string {
+func forgetMessage(h *api.Host, want api.ForgetRequest, waited bool) string {
+	name := h.Name
 	switch {
 	case want.Drain && !waited:
 		return fmt.Sprintf("Host %s is being drained, and is removed afterwards. roost site status shows the progress; "+
 			"roost host unlock %s cancels it.", name, name)
 	case want.Drain:
 		return fmt.Sprintf("Host %s was drained and removed from the site. Power it off.", name)
+	case want.KeepDisks && h.Phase == "": // it has no record any more
+		return fmt.Sprintf("The OSDs of the forgotten host %s are kept. No other host was removed.", name)
 	case want.KeepDisks:
 		return fmt.Sprintf("Host %s was removed from the site, and its OSDs are kept. Boot it from the network, "+
 			"and approve it with --as %s.", name, name)

@@ -68,9 +68,10 @@ func newCephRig(t *testing.T) (r *restoreRig, beforeCeph []byte) {
 
 func (r *restoreRig) drain(name string) {
 	r.t.Helper()
-	_, err := r.host.Drain(r.t.Context(), r.ann, name, &api.AdminRequest{}, func(tx *store.Tx, h *api.Host) []api.Blocker {
+	blockers := func(tx *store.Tx, h *api.Host) []api.Blocker {
 		return r.enrol.Blockers(tx, h, &api.ForgetRequest{Drain: true})
-	})
+	}
+	_, err := r.host.Drain(r.t.Context(), r.ann, name, &api.AdminRequest{}, blockers)
 	r.check(err)
 }
 

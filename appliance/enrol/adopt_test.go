@@ -102,7 +102,7 @@ func TestCertificateOfFormerController(t *testing.T) {
 	if _, err := d.adoptAs(impostor, macA, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, "w-1", &api.ForgetRequest{}); err != nil {
+	if err := d.forget("w-1"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := d.adoptAs(impostor, macA, nil); !api.Gone.In(err) {

@@ -121,7 +121,8 @@ func Remove(tx *store.Tx, by store.Actor, h *api.Host) {
 // checkSuccessor refuses to let the disk entries of a forgotten host wipe the disks of a new host with its name.
 func checkSuccessor(tx *store.Tx, config *spec.Config, a *api.Approval) error {
 	name := config.Hostname
-	succeeds := slices.ContainsFunc(store.Placement(tx).Departures, func(d api.Departure) bool { return d.Name == name })
+	succeeds := slices.ContainsFunc(store.Placement(tx).Departures,
+		func(d api.Departure) bool { return d.Name == name })
 	if !succeeds || config.Ceph == nil || a.Wipe {
 		return nil
 	}

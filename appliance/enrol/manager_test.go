@@ -373,7 +373,7 @@ func TestConflicts(t *testing.T) {
 	if d.host(second.ID) == nil {
 		t.Error("the approval of one living machine removed another")
 	}
-	if _, err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, second.ID, &api.ForgetRequest{}); err != nil {
+	if err := d.forget(second.ID); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-waiting; err != nil {
@@ -438,10 +438,15 @@ func TestForgottenKeyIsGone(t *testing.T) {
 		_, err := d.manager.Await(context.Background(), key.Fingerprint(), time.Hour)
 		result <- err
 	}()
-	if _, err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, h.ID, &api.ForgetRequest{}); err != nil {
+	if err := d.forget(h.ID); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-result; !api.Gone.In(err) {
 		t.Errorf("a forgotten machine's wait ends with %v", err)
 	}
+}
+
+func (d *desk) forget(ref string) error {
+	_, err := d.manager.Forget(d.t.Context(), store.Actor{Name: "operator/ann"}, ref, &api.ForgetRequest{})
+	return err
 }

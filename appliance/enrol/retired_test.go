@@ -52,7 +52,7 @@ func TestForgetRetires(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, "controller-0", &api.ForgetRequest{}); err != nil {
+	if err := d.forget("controller-0"); err != nil {
 		t.Fatal(err)
 	}
 	if err := d.store.View(t.Context(), func(tx *store.Tx) error {

@@ -18,7 +18,8 @@ func stepDepartures(p *api.Placement, f *facts) string {
 	}
 	for _, h := range f.hosts {
 		if drains(h) && p.Departure(h.ID) == nil {
-			p.Departures = append(p.Departures, api.Departure{Host: h.ID, Name: h.Name, State: api.Draining, Since: f.now})
+			p.Departures = append(p.Departures,
+				api.Departure{Host: h.ID, Name: h.Name, State: api.Draining, Since: f.now})
 			return "draining " + h.Name
 		}
 	}
@@ -186,7 +187,8 @@ func trimAddresses(p *api.Placement, f *facts) (change string) {
 	}
 	for i, d := range p.Departures {
 		if at := slices.IndexFunc(d.Addresses, func(a string) bool { return owners[a] != "" }); at >= 0 {
-			change = fmt.Sprintf("%s has the address %s of the former %s", owners[d.Addresses[at]], d.Addresses[at], d.Name)
+			change = fmt.Sprintf("%s has the address %s of the former %s",
+				owners[d.Addresses[at]], d.Addresses[at], d.Name)
 			p.Departures[i].Addresses = slices.DeleteFunc(slices.Clone(d.Addresses),
 				func(a string) bool { return owners[a] != "" })
 		}

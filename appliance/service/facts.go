@@ -136,7 +136,8 @@ func (f *facts) members() []*api.Member {
 func (f *facts) instance(h *api.Host) (in api.Instance, found bool) {
 	for _, v := range f.members() {
 		if peer, err := url.Parse(v.Peer); v.Host == h.ID && err == nil && peer.Hostname() != "" {
-			return api.Instance{Host: h.ID, Name: h.Name, Address: peer.Hostname(), State: api.Joined, Since: f.now}, true
+			in = api.Instance{Host: h.ID, Name: h.Name, Address: peer.Hostname(), State: api.Joined, Since: f.now}
+			return in, true
 		}
 	}
 	return in, false

@@ -31,7 +31,8 @@ func (m *Manager) Depart(tx *store.Tx, h *api.Host, keepDisks bool) {
 // depart records the departure of a forgotten host, in place of its drain if it has one.
 func depart(p *api.Placement, d api.Departure) {
 	d.State = api.Blocklisting
-	p.Departures = append(slices.DeleteFunc(p.Departures, func(old api.Departure) bool { return old.Host == d.Host }), d)
+	p.Departures = slices.DeleteFunc(p.Departures, func(old api.Departure) bool { return old.Host == d.Host })
+	p.Departures = append(p.Departures, d)
 }
 
 // Revise changes whether the OSDs of the forgotten host with this name are kept. It returns that host's ID, or "" if

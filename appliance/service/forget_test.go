@@ -36,6 +36,7 @@ func TestBlockers(t *testing.T) {
 			f.host(id).Availability = api.Offline
 		}
 	}
+	byDisk := func(f *facts) { off(f, "d"); f.hosts[0].Data.ReplicasPerHost = 3 }
 	drain, plain, keep := api.ForgetRequest{Drain: true}, api.ForgetRequest{}, api.ForgetRequest{KeepDisks: true}
 	for name, test := range map[string]struct {
 		host    string
@@ -52,7 +53,7 @@ func TestBlockers(t *testing.T) {
 		"dead":                {"d", plain, func(f *facts) { off(f, "d") }, ""},
 		"alive":               {"d", plain, func(*facts) {}, "--drain moves the data"},
 		"three dead":          {"d", plain, func(f *facts) { off(f, "b", "c", "d") }, "last copies"},
-		"copies by disk":      {"d", plain, func(f *facts) { off(f, "d"); f.hosts[0].Data.ReplicasPerHost = 3 }, "last"},
+		"copies by disk":      {"d", plain, byDisk, "last copies"},
 		"state unknown":       {"d", plain, func(f *facts) { off(f, "a", "d") }, "last copies"},
 		"reinstall":           {"d", keep, func(f *facts) { off(f, "b", "c", "d") }, ""},
 		"only monitor":        {"a", keep, func(*facts) {}, "roost ceph rebuild"},

@@ -10,7 +10,7 @@ import (
 
 // A site has one monitor or three. Two have no majority without either, so that state is only passed through.
 //
-// Hosts change the monitor map; the placement tells them how. A joining monitor adds itself. A leaving one is removed
+// Hosts change the monitor map; the placement specifies how. A joining monitor adds itself. A leaving one is removed
 // by the others, and runs until then. An instance is deleted once the map no longer has its name.
 
 // monitorTimeout is how long two monitors wait for an expected third, and how long a host whose monitor broke the

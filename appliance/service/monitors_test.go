@@ -50,7 +50,8 @@ func (s *cephSite) approve(name string, personality api.Personality) {
 		Components: []api.Component{{Name: "ceph", State: api.Ready}}}
 	h.Supports = []string{api.Placements}
 	s.f.hosts, s.f.configs[name], s.nodes[name] = append(s.f.hosts, h), s.f.config, &cephNode{up: true, placement: s.p}
-	s.f.votes = append(s.f.votes, &api.Member{Host: name, Name: name, Peer: fmt.Sprintf("https://10.0.0.%d:7444", name[0])})
+	s.f.votes = append(s.f.votes,
+		&api.Member{Host: name, Name: name, Peer: fmt.Sprintf("https://10.0.0.%d:7444", name[0])})
 	s.elect()
 }
 
@@ -146,7 +147,8 @@ func (s *cephSite) decide() {
 	}
 	next.Revision++
 	s.p, s.log = next, append(s.log, change)
-	joining := slices.DeleteFunc(slices.Clone(next.Monitors), func(in api.Instance) bool { return in.State != api.Joining })
+	joining := slices.DeleteFunc(slices.Clone(next.Monitors),
+		func(in api.Instance) bool { return in.State != api.Joining })
 	if len(joining) > 1 || len(next.Monitors) > 1 && !next.Clustered {
 		s.t.Fatalf("monitors %v after:\n%s", next.Monitors, strings.Join(s.log, "\n"))
 	}

@@ -38,7 +38,8 @@ func operations(p *api.Placement, f *facts) []api.Operation {
 			continue
 		}
 		for _, o := range h.Operations {
-			i := slices.IndexFunc(list, func(x api.Operation) bool { return x.Kind == o.Kind && x.Subject == o.Subject })
+			i := slices.IndexFunc(list,
+				func(x api.Operation) bool { return x.Kind == o.Kind && x.Subject == o.Subject })
 			if i < 0 {
 				list = append(list, o)
 				continue
@@ -70,7 +71,8 @@ func joins(p *api.Placement, f *facts) (list []api.Operation) {
 			if o.Step = "starting its " + strings.Join(names, ", "); !online(h) {
 				o.Blocker = "it is offline; power it on, or remove it with roost host forget " + h.Name
 			}
-		case v.State == api.Voter && h.Later && (f.config.Kubernetes != nil || f.config.Ceph != nil) && !f.mayCluster(p):
+		case v.State == api.Voter && h.Later && (f.config.Kubernetes != nil || f.config.Ceph != nil) &&
+			!f.mayCluster(p):
 			o.Step = "waiting for all hosts to be updated"
 			if old := f.outdated(); old != nil && old.Availability == api.Offline && !f.updating {
 				o.Blocker = f.clusterBlocker()

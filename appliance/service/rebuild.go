@@ -87,7 +87,8 @@ func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string)
 		return strings.Join(list, ", ")
 	}
 	if list := names(func(h *api.Host) bool { return online(h) && h.Monitor.InQuorum }); list != "" {
-		return "they have a quorum (" + list + ")", "a missing monitor is replaced without a rebuild; see roost site status"
+		return "they have a quorum (" + list + ")",
+			"a missing monitor is replaced without a rebuild; see roost site status"
 	}
 	if list := names(func(h *api.Host) bool { return !online(h) }); list != "" {
 		return "hosts that may have a monitor or newer maps are not online: " + list,

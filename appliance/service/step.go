@@ -103,7 +103,8 @@ func stepAddresses(p *api.Placement, f *facts) (change string) {
 		}
 		for i, in := range *role {
 			h := f.host(in.Host)
-			if _, err := netip.ParseAddr(in.Address); err != nil || h == nil || slices.Contains(h.Addresses, in.Address) {
+			_, err := netip.ParseAddr(in.Address)
+			if err != nil || h == nil || slices.Contains(h.Addresses, in.Address) {
 				continue // a DNS name follows the host
 			}
 			if now, found := f.instance(h); found && slices.Contains(h.Addresses, now.Address) {

@@ -25,7 +25,8 @@ func placement() *api.Placement { return api.FirstPlacement("c0", "controller-0"
 func site() *api.Site { return &api.Site{Name: "edge", Controllers: []string{"https://10.0.0.2:7443"}} }
 
 func controller() component.Requester {
-	return component.Requester{Host: &api.Host{ID: "c0", Name: "controller-0", Personality: "controller"}, Placement: placement(),
+	return component.Requester{Host: &api.Host{ID: "c0", Name: "controller-0", Personality: "controller"},
+		Placement: placement(),
 		Config: &spec.Config{
 			Interfaces: []spec.Interface{{Addresses: []string{"10.0.0.2/24"}}},
 			Shared:     spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}},
@@ -73,10 +74,12 @@ func TestIssue(t *testing.T) {
 			component.Requester{Operator: "ann", Role: "admin", Placement: placement()}, api.CredentialRequest{}, "", 1,
 		},
 		"reader": {
-			component.Requester{Operator: "bob", Role: "reader", Placement: placement()}, api.CredentialRequest{}, "", 1,
+			component.Requester{Operator: "bob", Role: "reader", Placement: placement()},
+			api.CredentialRequest{}, "", 1,
 		},
 		"nobody": {
-			component.Requester{Operator: "eve", Role: "", Placement: placement()}, api.CredentialRequest{}, api.Denied, 0,
+			component.Requester{Operator: "eve", Role: "", Placement: placement()},
+			api.CredentialRequest{}, api.Denied, 0,
 		},
 		"operator's request": {
 			component.Requester{Operator: "ann", Role: "admin", Placement: placement()},
@@ -94,7 +97,8 @@ func TestIssue(t *testing.T) {
 			t.Errorf("%s: got %d secrets, want %d: %v", name, len(out.Secrets), test.gets, err)
 		}
 	}
-	out, err := a.Issue(have, component.Requester{Role: "reader", Placement: placement()}, &api.CredentialRequest{}, time.Now())
+	out, err := a.Issue(have, component.Requester{Role: "reader", Placement: placement()},
+		&api.CredentialRequest{}, time.Now())
 	if err != nil || string(out.Secrets["user.reader"]) != string(have["user.reader"]) {
 		t.Errorf("a reader does not get the reader's password: %v", err)
 	}
