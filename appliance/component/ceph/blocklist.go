@@ -112,7 +112,8 @@ func (b *reconciler) setBlocklist(ctx context.Context, l *ledger) error {
 				return err
 			}
 		}
-		if err := b.change(ctx, "osd", "blocklist", "range", "add", entry(a), strconv.Itoa(blocklistSeconds)); err != nil {
+		err := b.change(ctx, "osd", "blocklist", "range", "add", entry(a), strconv.Itoa(blocklistSeconds))
+		if err != nil {
 			return err
 		}
 	}

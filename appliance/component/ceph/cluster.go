@@ -100,7 +100,8 @@ type poolSpec struct {
 
 // inState reports whether a combination of states of a placement group, such as active+clean, has one of the states.
 func inState(combination string, states ...string) bool {
-	return slices.ContainsFunc(strings.Split(combination, "+"), func(s string) bool { return slices.Contains(states, s) })
+	return slices.ContainsFunc(strings.Split(combination, "+"),
+		func(s string) bool { return slices.Contains(states, s) })
 }
 
 // count returns the number of placement groups in one of the states, and of all.

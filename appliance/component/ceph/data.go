@@ -57,7 +57,9 @@ func (b *reconciler) poolSteps() []component.Step {
 		c := b.lastStatus()
 		return c != nil && c.checkPools(b.pools()) == nil && c.available()
 	}
-	return []component.Step{{Name: "pools", Check: b.hasPools, Apply: b.ensurePools, Limit: time.Minute, Serves: resizing}}
+	return []component.Step{
+		{Name: "pools", Check: b.hasPools, Apply: b.ensurePools, Limit: time.Minute, Serves: resizing},
+	}
 }
 
 // lastSteps returns the steps that may wait for an operator or for data recovery, and so must block no others.

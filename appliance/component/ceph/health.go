@@ -226,7 +226,8 @@ func (b *reconciler) diskFaults(c *cluster, f *component.Faults) error {
 	b.update(func() { retiring = b.retiring })
 	for _, op := range retiring {
 		if op.Blocker != "" {
-			f.Add("ceph-retire-blocked", entity(strings.TrimPrefix(op.Subject, b.node+":")), nil, b.node+": "+op.Blocker)
+			f.Add("ceph-retire-blocked", entity(strings.TrimPrefix(op.Subject, b.node+":")), nil,
+				b.node+": "+op.Blocker)
 		}
 	}
 	return nil

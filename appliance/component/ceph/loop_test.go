@@ -134,7 +134,8 @@ func threePools() *spec.Config {
 func TestGrow(t *testing.T) {
 	withCoordinator(t, threePools(), func(s *coordinator) {
 		s.maps.rules = []rule{{1, "own"}}
-		s.pools = append(s.pools, pool{Name: ".mgr", Size: 3, MinSize: 2}, pool{Name: "x", Rule: 1, Size: 3, MinSize: 2})
+		s.pools = append(s.pools, pool{Name: ".mgr", Size: 3, MinSize: 2},
+			pool{Name: "x", Rule: 1, Size: 3, MinSize: 2})
 		if data := s.settle().Data; data.FailureDomain != "osd" || data.ReplicasPerHost != 3 || data.OSDs != 3 {
 			t.Errorf("on one host: %+v", data)
 		}
@@ -217,7 +218,8 @@ func TestReplacedCoordinator(t *testing.T) {
 }
 
 func leaving(disks ...spec.CephDisk) *spec.Config {
-	return withDisks(append([]spec.CephDisk{{Path: "/dev/a", Leave: true}, {Path: "/dev/b"}, {Path: "/dev/c"}}, disks...)...)
+	return withDisks(append([]spec.CephDisk{{Path: "/dev/a", Leave: true}, {Path: "/dev/b"}, {Path: "/dev/c"}},
+		disks...)...)
 }
 
 func TestRetire(t *testing.T) {
@@ -230,7 +232,8 @@ func TestRetire(t *testing.T) {
 		}
 		s.wantAlarm("ceph-retire-blocked host/1/disk/a", "or set copies: 2")
 		s.config = leaving(fourth)
-		if ops := s.settle().Operations; len(ops) != 1 || ops[0].Blocker != "" || s.weightOf(id) != 0 || len(s.osds) != 4 {
+		if ops := s.settle().Operations; len(ops) != 1 || ops[0].Blocker != "" || s.weightOf(id) != 0 ||
+			len(s.osds) != 4 {
 			t.Errorf("while the data moves: %+v, weight %d, OSDs %v", ops, s.weightOf(id), s.osds)
 		}
 		s.config = withDisks(append(three().Ceph.Disks, fourth)...)
@@ -479,7 +482,8 @@ func TestCoordinatorAlarms(t *testing.T) {
 		s.maps.health = map[string]any{"MON_CLOCK_SKEW": map[string]any{
 			"summary": map[string]string{"message": "clock skew detected on mon.b"}}}
 		s.settle()
-		s.wantAlarm("ceph-no-standby ceph: the manager has no standby", "ceph-clock-skew ceph: clock skew detected on mon.b")
+		s.wantAlarm("ceph-no-standby ceph: the manager has no standby",
+			"ceph-clock-skew ceph: clock skew detected on mon.b")
 		s.placement = s.placement.Clone()
 		s.placement.Active = "id-b"
 		if data := s.settle().Data; data.Replicas > 0 || data.OSDs != 3 {

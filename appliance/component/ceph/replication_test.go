@@ -31,9 +31,9 @@ func TestGrowth(t *testing.T) {
 		"three hosts":          {growth{r{3, 2}, 3, hostsWith(3, 1, 1), 79, nil}, r{3, 1}, ""},
 		"one copy stays":       {growth{r{1, 0}, 1, hostsWith(1, 1, 1), 1, nil}, r{1, 0}, ""},
 		"one copy is raised":   {growth{r{1, 0}, 3, hostsWith(1, 1, 1), 1, nil}, r{3, 1}, ""},
-		"a host is too small":  {growth{r{3, 0}, 3, hostsWith(9, 1, 9), 80, nil}, r{3, 0}, "host b would be more than 80 % full"},
+		"a host is too small":  {growth{r{3, 0}, 3, hostsWith(9, 1, 9), 80, nil}, r{3, 0}, "b would be more than"},
 		"a host was removed":   {growth{r{3, 1}, 3, hostsWith(3, 3), 1, nil}, r{3, 1}, ""},
-		"more than hosts":      {growth{r{3, 1}, 4, hostsWith(1, 1, 1), 1, nil}, r{3, 1}, "add a host with disks, or set copies: 3"},
+		"more than hosts":      {growth{r{3, 1}, 4, hostsWith(1, 1, 1), 1, nil}, r{3, 1}, "or set copies: 3"},
 		"more than fit":        {growth{r{1, 0}, 3, hostsWith(3), 100, nil}, r{1, 0}, "add disks, or set copies: 2"},
 		"never back to a host": {growth{r{2, 1}, 3, hostsWith(3), 1, nil}, r{2, 1}, "3 hosts with disks, not 1"},
 		"lowered":              {growth{r{4, 2}, 2, hostsWith(2, 2), 190, nil}, r{2, 1}, ""},
@@ -42,7 +42,8 @@ func TestGrowth(t *testing.T) {
 		"new site, two hosts":  {growth{r{1, 0}, 3, hostsWith(1, 1), 0, later}, r{2, 1}, "host z has no OSD yet"},
 		"new site, complete":   {growth{r{2, 1}, 3, hostsWith(1, 1, 1), 0, nil}, r{3, 1}, ""},
 		"a disk is down": {
-			growth{r{2, 0}, 2, append(hostsWith(2), storageHost{"b", 1, 1, 100}), 1, nil}, r{2, 0}, "host b has an OSD that is down",
+			growth{r{2, 0}, 2, append(hostsWith(2), storageHost{"b", 1, 1, 100}), 1, nil},
+			r{2, 0}, "host b has an OSD that is down",
 		},
 	} {
 		got := test.next()

@@ -42,8 +42,8 @@ func isPolled(args []string) bool {
 		args = args[4:]
 	}
 	command, isJSON := strings.CutSuffix(strings.Join(args, " "), " --format json")
-	return isJSON &&
-		slices.Contains([]string{"status", "osd dump", "osd crush dump", "config dump", "mgr dump", "mon dump"}, command)
+	polled := []string{"status", "osd dump", "osd crush dump", "config dump", "mgr dump", "mon dump"}
+	return isJSON && slices.Contains(polled, command)
 }
 
 // asBootstrap returns arguments that run ceph as client.bootstrap-osd, the user of OSD hosts.
