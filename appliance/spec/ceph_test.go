@@ -34,7 +34,8 @@ func TestCeph(t *testing.T) {
 		},
 		"the last disk of a host leaves": {
 			Ceph{Copies: 2, Disks: []CephDisk{
-				{Path: "/dev/sdb", Host: "a"}, {Path: "/dev/sdc", Host: "a"}, {Path: "/dev/sdb", Host: "b", Leave: true},
+				{Path: "/dev/sdb", Host: "a"}, {Path: "/dev/sdc", Host: "a"},
+				{Path: "/dev/sdb", Host: "b", Leave: true},
 			}}, "2 copies need 2 hosts with disks, and 1 would remain; list a disk of another host, or set copies: 1",
 		},
 		"all leave": {Ceph{Disks: []CephDisk{{Path: "/dev/sdb", Leave: true}}, Copies: 1}, "no disk would remain"},
