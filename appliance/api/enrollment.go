@@ -73,9 +73,6 @@ type Assignment struct {
 	Later         bool   `json:"later,omitempty"` // see Host.Later
 }
 
-// HoldsComponents reports whether the machine runs the control planes of the site's components.
-func (a *Assignment) HoldsComponents() bool { return a.Personality.RunsControlPlane() && !a.Later }
-
 // Adoption is a host's request for readmission without reinstallation, after the site was restored from a backup that
 // is older than the host.
 type Adoption struct {

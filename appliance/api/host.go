@@ -162,10 +162,6 @@ type ConfigStatus struct {
 // IsFormer reports whether the machine is waiting for readmission: it was a host of the site before a restore.
 func (h *Host) IsFormer() bool { return h.Phase == Discovered && h.Personality != "" }
 
-// HoldsComponents reports whether the host runs the control planes of the site's components, such as Kubernetes. Only
-// one controller does; the others run only Roost's own control plane.
-func (h *Host) HoldsComponents() bool { return h.Personality.RunsControlPlane() && !h.Later }
-
 // Vitals is the memory use and boot times of a host. An absent value is unknown.
 type Vitals struct {
 	// Resident memory of roostd in bytes, including the control plane on a controller.

@@ -108,8 +108,10 @@ func (p *Placement) Roles() []*Instances {
 
 // FirstController returns the host on which releases without placements run all roles, or nil if it was forgotten.
 func FirstController(hosts []*Host) *Host {
-	if i := slices.IndexFunc(hosts, func(h *Host) bool { return h.Phase != Discovered && h.HoldsComponents() }); i >= 0 {
-		return hosts[i]
+	for _, h := range hosts {
+		if h.Phase != Discovered && h.Personality.RunsControlPlane() && !h.Later {
+			return h
+		}
 	}
 	return nil
 }
