@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"roost/appliance/component"
+	"roost/images/sleep"
 )
 
 // checkDisks returns nil if no disk needs operator action.
@@ -60,6 +61,9 @@ func (b *reconciler) hasOSDs(ctx context.Context) error {
 // ensureOSDs creates missing OSDs and starts stopped ones. It works in parallel, because most of the time is spent
 // waiting for disks. It leaves restarts to [reconciler.restartOSDs].
 func (b *reconciler) ensureOSDs(ctx context.Context) error {
+	if err := b.awaitFormatting(ctx); err != nil {
+		return err
+	}
 	b.invalidate()
 	_, unreachable := b.clusterStatus(ctx)
 	list, err := b.disks()
@@ -86,6 +90,19 @@ func (b *reconciler) ensureOSDs(ctx context.Context) error {
 		_, err = b.clusterStatus(ctx)
 	}
 	return oneLine(append(failed, err))
+}
+
+// awaitFormatting waits for the units that a canceled step left running; systemd limits their time. A disk must not be
+// inspected meanwhile, because ceph-osd fails to create an OSD that has been completed since.
+func (b *reconciler) awaitFormatting(ctx context.Context) error {
+	for {
+		if ids, err := b.osdsInCreation(ctx); err != nil || len(ids) == 0 {
+			return err
+		}
+		if !sleep.For(ctx, 200*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
 }
 
 // dropRecords forgets the OSDs that are no longer this host's, before their IDs are reused. It returns the disks
