@@ -125,6 +125,7 @@ func (s *site) fillMonitor(ctx context.Context) error {
 
 // loseMonitors deletes the databases of all monitors, and power-cycles the site.
 func (s *site) loseMonitors(ctx context.Context) error {
+	s.AllowIdle(5 * time.Minute) // until the site stops waiting for a monitor
 	s.stopWriter() // clients of a rebuilt cluster must connect again
 	// The daemons are frozen, so that none can notice the loss before all have suffered it.
 	for _, script := range []string{"systemctl kill --signal=STOP roostd 'ceph-mon@*'", "rm -r /var/lib/ceph/mon/*"} {

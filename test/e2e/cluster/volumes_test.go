@@ -106,7 +106,7 @@ func (s *site) forgetWriter(ctx context.Context) error {
 	}
 	if err := s.await(ctx, func() error {
 		list, err := s.stock(ctx, "", "timeout", "60", "ceph", "osd", "blocklist", "ls")
-		blocked := func(address string) bool { return strings.Contains(list, address+":0/") }
+		blocked := func(address string) bool { return strings.Contains(list, "cidr:"+address+":") }
 		if err == nil && !slices.ContainsFunc(h.Addresses, blocked) {
 			return fmt.Errorf("the blocklist has none of %v", h.Addresses)
 		}
