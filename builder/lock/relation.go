@@ -68,8 +68,8 @@ func (u *universe) clashes(p *deb.Package) ([]clash, error) {
 		}
 		for _, relation := range relations {
 			for _, victim := range u.satisfiers(relation) {
-				coexists := victim.Name != relation.Name &&
-					slices.ContainsFunc(u.recipe.Coexist, func(c recipe.Package) bool { return c.Name == relation.Name })
+				coexists := victim.Name != relation.Name && slices.ContainsFunc(u.recipe.Coexist,
+					func(c recipe.Package) bool { return c.Name == relation.Name })
 				if victim.Name != p.Name && !coexists {
 					list = append(list, clash{field.verb, relation, victim})
 				}

@@ -49,7 +49,8 @@ func TestAuthority(t *testing.T) {
 				"client.rgw.two client.volumes disks fsid mds.two mgr.two osds",
 		},
 		"controller without a role": {
-			component.Requester{Host: &api.Host{ID: "id-four", Name: "four", Personality: "controller"}, Config: theirs},
+			component.Requester{Host: &api.Host{ID: "id-four", Name: "four", Personality: "controller"},
+				Config: theirs},
 			"fsid",
 		},
 		"witness with a monitor": {
@@ -163,7 +164,8 @@ func TestCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	one, two := &api.Host{ID: "id-one", Name: "one", Personality: "controller"}, &api.Host{Name: "two", Personality: "worker"}
+	one := &api.Host{ID: "id-one", Name: "one", Personality: "controller"}
+	two := &api.Host{Name: "two", Personality: "worker"}
 	objects, blocks := &spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Objects: true}}}},
 		&spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{}}}}
 	for name, test := range map[string]struct {

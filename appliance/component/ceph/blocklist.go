@@ -152,11 +152,13 @@ func (b *reconciler) checkEpochs(ctx context.Context, d api.Departure) error {
 			var status struct {
 				Epoch int `json:"newest_map"`
 			}
-			if err := b.query(ctx, &status, "tell", osdName(o.ID), "status"); err != nil || status.Epoch >= c.Epoch {
+			err := b.query(ctx, &status, "tell", osdName(o.ID), "status") // frozen: Ceph's command
+			if err != nil || status.Epoch >= c.Epoch {
 				return err
 			}
 			// An idle OSD receives a new map only with a heartbeat of a peer that has it.
-			if _, err := b.ceph(ctx, nil, "tell", osdName(o.ID), "get_latest_osdmap"); err != nil {
+			_, err = b.ceph(ctx, nil, "tell", osdName(o.ID), "get_latest_osdmap") // frozen: Ceph's command
+			if err != nil {
 				return err
 			}
 			return fmt.Errorf("OSD %d has not received the blocklist yet", o.ID)

@@ -151,9 +151,10 @@ func hadFileSystem(pools []pool) bool {
 // recoverFileSystem adds the existing file system to a rebuilt monitor. Without --recover a metadata server would
 // initialize it again (Ceph's documentation, "Recovering the file system after catastrophic Monitor store loss").
 func (b *reconciler) recoverFileSystem(ctx context.Context) error {
-	if _, err := b.ceph(ctx, nil, "fs", "new", fileSystem, poolMetadata, poolFiles, "--force", "--recover"); err != nil {
+	_, err := b.ceph(ctx, nil, "fs", "new", fileSystem, poolMetadata, poolFiles, "--force", "--recover")
+	if err != nil {
 		return err
 	}
-	_, err := b.ceph(ctx, nil, "fs", "set", fileSystem, "joinable", "true")
+	_, err = b.ceph(ctx, nil, "fs", "set", fileSystem, "joinable", "true")
 	return err
 }

@@ -27,7 +27,7 @@ type item struct {
 	Weight int `json:"weight"` // in units of weightUnit
 }
 
-// weightUnit is the capacity that the smallest CRUSH weight stands for: weights are TiB, in 16.16 fixed point.
+// weightUnit is the capacity of the smallest CRUSH weight: weights are TiB, in 16.16 fixed point.
 const weightUnit = 1 << 24
 
 type rule struct {

@@ -112,7 +112,6 @@ func TestDisks(t *testing.T) {
 		disks  []spec.CephDisk
 		says   string // in the error; empty: all is well
 		osds   string // ids
-		acts   []string
 	}{
 		"a disk is added": {
 			disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c"}, {Path: "/dev/d"}},

@@ -6,7 +6,7 @@
 //
 // Only the placement's founder creates the cluster, and not if one of its disks has an OSD of it. Every other monitor
 // starts from the map of a quorum, so it can only join (quorum.go). A monitor runs as long as it is in the cluster's
-// map, whatever the placement says, and its database is then renamed. When no quorum can form, an operator starts a
+// map, regardless of the placement, and its database is then renamed. When no quorum can form, an operator starts a
 // rebuild (rebuild.go). A host's steps concern only its own daemons, so it does not fail for the loss of another.
 //
 // If configured, each manager's host also runs a metadata server for CephFS, and an object gateway (RGW, S3) at its
@@ -25,8 +25,8 @@
 // disk, identifies the cluster and the OSD. A reinstalled host therefore adopts the OSDs that it finds. Creating an
 // OSD is resumable: the daemon records it in osds.json and marks the disk before it writes anything else. A disk with
 // other data, or with an OSD of another cluster, is left untouched unless its entry sets wipe. An OSD is purged only
-// if its disk is marked as gone, is retired (retire.go), or belongs to a forgotten host (departures.go). [Host.Run] does
-// such long and cluster-wide work, and chooses the CRUSH rule (replication.go).
+// if its disk is marked as gone, is retired (retire.go), or belongs to a forgotten host (departures.go). [Host.Run]
+// does such long and cluster-wide work, and chooses the CRUSH rule (replication.go).
 //
 // Changing the replica count, pools, disks or monitors restarts nothing. Changing addresses restarts the daemons; the
 // OSDs of a host restart one at a time, and not while an OSD is being created. [Restarts] predicts this.

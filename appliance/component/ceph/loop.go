@@ -61,7 +61,7 @@ func (h *Host) Run(ctx context.Context) error {
 		h.loopMu.Unlock()
 		within, cancel := context.WithCancel(ctx)
 		var watcher sync.WaitGroup
-		watcher.Go(func() { // a pass must not go on with an outdated placement
+		watcher.Go(func() { // a pass must not continue with an outdated placement
 			select {
 			case <-wake:
 				cancel()

@@ -41,7 +41,8 @@ func (h *Host) findMonitor(ctx context.Context, config *spec.Config, f *componen
 
 // lostMonitors returns why the monitors may never have a quorum again, or "".
 func (b *reconciler) lostMonitors(ctx context.Context, m monitorState) string {
-	gone := slices.DeleteFunc(slices.Clone(m.names), func(name string) bool { return slices.Contains(b.staying(), name) })
+	staying := b.staying()
+	gone := slices.DeleteFunc(slices.Clone(m.names), func(name string) bool { return slices.Contains(staying, name) })
 	switch {
 	case b.monHost == "" && b.manages:
 		return "the site has no host with a monitor any more"

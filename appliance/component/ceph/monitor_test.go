@@ -125,7 +125,7 @@ func (w *world) dialMonitor() (net.Conn, error) {
 	return here, err
 }
 
-// runMonitorCommand is the part of the ceph program that concerns the monitors. It reports whether it knows the command.
+// runMonitorCommand is the part of the ceph program that concerns the monitors. It reports whether it ran the command.
 func (w *world) runMonitorCommand(args []string) (out []byte, known bool, err error) {
 	line := strings.Join(args, " ")
 	names := w.peers.names

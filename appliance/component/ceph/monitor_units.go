@@ -91,7 +91,8 @@ func (p plan) soleMap(fsid string) string {
 }
 
 func (p plan) mkfs(monmap, keyring string) string {
-	return "ceph-mon --mkfs --id " + p.node + " --mon-data " + scratchDir + " --monmap " + monmap + " --keyring " + keyring
+	return "ceph-mon --mkfs --id " + p.node + " --mon-data " + scratchDir + " --monmap " + monmap +
+		" --keyring " + keyring
 }
 
 // foundUnit returns the task that creates the cluster.

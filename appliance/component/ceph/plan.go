@@ -171,7 +171,8 @@ func failureTimers() []string {
 		// Meanwhile daemons and clients turn to another monitor (10 s, 30 s). The messenger answers these pings, so a
 		// busy monitor does not miss them.
 		"mon_client_ping_interval = 2", "mon_client_ping_timeout = 8",
-		// An OSD is down when it has missed at least three heartbeats (6 s, 20 s), and its peers have reported that (5 s).
+		// An OSD is down when it has missed at least three heartbeats (6 s, 20 s), and its peers have reported
+		// that (5 s).
 		"osd_heartbeat_interval = 3", "osd_heartbeat_grace = 12", "osd_mon_report_interval = 2",
 		// Otherwise each pulled cable adds minutes to the grace of that host's OSDs.
 		"mon_osd_adjust_heartbeat_grace = false",
@@ -204,7 +205,8 @@ func (p plan) settings(fsid string) string {
 		strings.Join(failureTimers(), "\n"),
 		"[mon]",
 		"mgr_initial_modules = prometheus",
-		fmt.Sprintf("mon_data_avail_warn = %d", monitorSpaceLow), fmt.Sprintf("mon_data_avail_crit = %d", monitorSpaceStop),
+		fmt.Sprintf("mon_data_avail_warn = %d", monitorSpaceLow),
+		fmt.Sprintf("mon_data_avail_crit = %d", monitorSpaceStop),
 		"# A host that restarts comes back with its disks. Making copies of them elsewhere waits for the slowest firmware. The flag noout",
 		"# would do that too, but a release before this one would find it after a rollback, and report the cluster as unhealthy.",
 		"mon_osd_down_out_interval = 1800",
@@ -392,7 +394,8 @@ func (o *osd) close() []string {
 
 func (o *osd) unit() component.Unit {
 	lines := slices.Concat(daemonLines(), []string{oomProtection}, o.prepare(),
-		[]string{fmt.Sprintf("ExecStart=/usr/bin/ceph-osd --foreground --id %d --keyring %%d/keyring", o.ID)}, o.close())
+		[]string{fmt.Sprintf("ExecStart=/usr/bin/ceph-osd --foreground --id %d --keyring %%d/keyring", o.ID)},
+		o.close())
 	return component.Unit{Reads: []string{settingsFile}, Name: fmt.Sprintf("ceph-osd@%d.service", o.ID),
 		Description: fmt.Sprintf("Ceph OSD %d", o.ID),
 		Head:        []string{"After=network.target", "StartLimitIntervalSec=0"}, Credentials: o.keys(), Lines: lines}

@@ -215,7 +215,7 @@ func (b *reconciler) clusterMap(ctx context.Context) ([]string, error) {
 }
 
 // isMonitorNeeded returns nil unless the cluster has removed this host's monitor. Until then it may be part of the
-// majority, whatever the placement says.
+// majority, regardless of the placement.
 func (b *reconciler) isMonitorNeeded(ctx context.Context) error {
 	if m := b.observeMonitor(ctx); !m.exists || m.inQuorum && len(m.names) > 1 || b.monHost == "" {
 		return nil

@@ -17,7 +17,8 @@ import (
 	"roost/test/scenario"
 )
 
-// monitorsOn returns a placement with the manager on host one, and monitors whose names may end in +joining or +leaving.
+// monitorsOn returns a placement with the manager on host one, and monitors whose names may end in +joining or
+// +leaving.
 func monitorsOn(monitors ...string) *api.Placement {
 	p := placedOn("id-one")().Clone()
 	p.Founder, p.Monitors = "", nil
@@ -112,7 +113,9 @@ func TestMonitorListRestartsNothing(t *testing.T) {
 		if err := w.writeMap(w.peers.names...); err != nil {
 			t.Fatal(err)
 		}
-		for _, p := range []*api.Placement{monitorsOn("one", "two", "three"), monitorsOn("one", "two", "three+leaving")} {
+		for _, p := range []*api.Placement{
+			monitorsOn("one", "two", "three"), monitorsOn("one", "two", "three+leaving"),
+		} {
 			if err := w.ensure(w.placed(p), all()); err != nil || w.did("start") || w.did("stop") {
 				t.Errorf("got %v after %v", err, w.acts)
 			}
@@ -193,7 +196,8 @@ func TestOthersAreDown(t *testing.T) {
 			w.peers = others
 			h := w.placed(monitorsOn("one", "two", "three"))
 			agent := &component.Agent{Image: []string{name}, Now: time.Now, Log: slog.New(slog.DiscardHandler)}
-			if err := agent.Ensure(t.Context(), h, three()); err == nil || !strings.Contains(err.Error(), "no quorum") ||
+			err := agent.Ensure(t.Context(), h, three())
+			if err == nil || !strings.Contains(err.Error(), "no quorum") ||
 				!agent.Serves(name) || w.did("start ceph-osd@0") != others.quorum {
 				t.Errorf("got %v, serving %v, after %v", err, agent.Serves(name), w.acts)
 			}
@@ -267,7 +271,8 @@ func TestForgottenHostLosesUsers(t *testing.T) {
 			if member {
 				b.Join = join
 			}
-			if err := b.importUser(t.Context(), "mgr.one"); err != nil || strings.Contains(w.users, "[mgr.one]") != member {
+			if err := b.importUser(t.Context(), "mgr.one"); err != nil ||
+				strings.Contains(w.users, "[mgr.one]") != member {
 				t.Errorf("member %v: got %v, users %s", member, err, w.users)
 			}
 		}
@@ -279,7 +284,8 @@ func TestMonitorKey(t *testing.T) {
 	p, seen := monitorsOn("one"), map[string]bool{}
 	for p.Generation = 0; p.Generation < 3; p.Generation++ {
 		by := component.Requester{Host: &api.Host{ID: "id-one", Name: "one"}, Config: three(), Placement: p}
-		out, err := Authority{}.Issue(component.Secrets{secretSeed: []byte("seed")}, by, &api.CredentialRequest{}, time.Now())
+		out, err := Authority{}.Issue(component.Secrets{secretSeed: []byte("seed")}, by,
+			&api.CredentialRequest{}, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -98,7 +98,8 @@ func (s *site) httpClient(authority []byte, certificates ...tls.Certificate) *ht
 // putObject writes a record as an object of its own.
 func (s *site) putObject(ctx context.Context, record string) error {
 	a, body := s.access.Load(), "record "+record+"\n"
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, a.s3.url+"/records/"+record, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, a.s3.url+"/records/"+record,
+		strings.NewReader(body))
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,8 @@ const s3cmd = `. ./s3.env; host=${AWS_ENDPOINT_URL#https://}
 
 // startClients starts the clients outside the site, which run until the test ends.
 func (s *site) startClients(ctx context.Context) error {
-	if err := errors.Join(s.receiveReports(ctx), e2e.Tool(ctx, "cp", "testdata/writer.py", s.Path("access"))); err != nil {
+	err := errors.Join(s.receiveReports(ctx), e2e.Tool(ctx, "cp", "testdata/writer.py", s.Path("access")))
+	if err != nil {
 		return err
 	}
 	if _, err := s.stock(ctx, "", "rbd", "create", "volumes/records", "--size=4M", "--object-size=64K"); err != nil {
@@ -68,7 +69,8 @@ func (s *site) startWriter(ctx context.Context) error {
 
 func (s *site) receiveReports(ctx context.Context) error {
 	var conn net.PacketConn
-	if err := s.Lab.Do(func() (err error) { conn, err = net.ListenPacket("udp", reportAddress); return err }); err != nil {
+	err := s.Lab.Do(func() (err error) { conn, err = net.ListenPacket("udp", reportAddress); return err })
+	if err != nil {
 		return err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })

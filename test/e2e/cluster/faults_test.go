@@ -117,7 +117,8 @@ func (s *site) fillMonitor(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := errors.Join(s.awaitAlarm(ctx, "ceph-monitor-full", "fills /var"), s.awaitSteady(ctx, time.Now(), nil)); err != nil {
+	if err := errors.Join(s.awaitAlarm(ctx, "ceph-monitor-full", "fills /var"),
+		s.awaitSteady(ctx, time.Now(), nil)); err != nil {
 		return err
 	}
 	return errors.Join(s.Script(ctx, m, "rm /var/filler"), s.awaitHealed(ctx))
@@ -126,7 +127,7 @@ func (s *site) fillMonitor(ctx context.Context) error {
 // loseMonitors deletes the databases of all monitors, and power-cycles the site.
 func (s *site) loseMonitors(ctx context.Context) error {
 	s.AllowIdle(5 * time.Minute) // until the site stops waiting for a monitor
-	s.stopWriter() // clients of a rebuilt cluster must connect again
+	s.stopWriter()               // clients of a rebuilt cluster must connect again
 	// The daemons are frozen, so that none can notice the loss before all have suffered it.
 	for _, script := range []string{"systemctl kill --signal=STOP roostd 'ceph-mon@*'", "rm -r /var/lib/ceph/mon/*"} {
 		for _, name := range s.hosts {

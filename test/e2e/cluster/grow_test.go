@@ -90,7 +90,8 @@ func (s *site) openClaim(host string) func(context.Context) error {
 			return err
 		}
 		acknowledged := s.ledger.ofKind(movedVolume).acknowledged()
-		stored, err := s.stock(ctx, "", "kubectl", "exec", "on-"+host, "--", "/usr/bin/cat", "/volume/old", "/volume/records")
+		stored, err := s.stock(ctx, "", "kubectl", "exec", "on-"+host, "--",
+			"/usr/bin/cat", "/volume/old", "/volume/records")
 		if err != nil || !strings.HasPrefix(stored, oldFile) {
 			return fmt.Errorf("the claim holds %.100q: %w", stored, err)
 		}

@@ -187,7 +187,8 @@ func (s *site) checkPlacement(ctx context.Context) error {
 	}
 	for i, role := range roles {
 		if n := len(role.Members()); n < 3 || n != len(role) {
-			return fmt.Errorf("%d of %d %s are members", n, len(role), []string{"monitors", "managers", "API servers"}[i])
+			return fmt.Errorf("%d of %d %s are members", n, len(role),
+				[]string{"monitors", "managers", "API servers"}[i])
 		}
 	}
 	return nil

@@ -124,8 +124,8 @@ func (s *site) watchAvailability(ctx context.Context, hosts []string) (stop func
 				}
 				return nil
 			}); err == nil {
-				s.T.Errorf("at %s the healthy host %s is %s: %s", time.Now().Format(time.TimeOnly), name, h.Availability,
-					h.Reason)
+				s.T.Errorf("at %s the healthy host %s is %s: %s", time.Now().Format(time.TimeOnly), name,
+					h.Availability, h.Reason)
 			}
 		})
 	}

@@ -59,7 +59,8 @@ func (s *site) update(ctx context.Context) error {
 	for _, k := range []kind{podService, loadBalancer} {
 		requests := s.ledger.ofKind(k).since(start)
 		failed := requests.failed()
-		s.Figure(fmt.Sprint("rolling update: failed requests to ", k), fmt.Sprintf("%d of %d", len(failed), len(requests)))
+		s.Figure(fmt.Sprint("rolling update: failed requests to ", k),
+			fmt.Sprintf("%d of %d", len(failed), len(requests)))
 		for _, r := range failed[:min(len(failed), 10)] {
 			errs = append(errs, fmt.Errorf("a request to %s failed at %s", k, r.at.Format(time.TimeOnly)))
 		}

@@ -31,12 +31,14 @@ func TestVirtualHost(t *testing.T) {
 }
 
 func (s *site) checkKernelClients(ctx context.Context) error {
-	pod, err := s.kubectl(ctx, "get", "pods", "--selector=app=writer", "--field-selector=spec.nodeName="+third, "-o", "name")
+	pod, err := s.kubectl(ctx, "get", "pods", "--selector=app=writer", "--field-selector=spec.nodeName="+third,
+		"-o", "name")
 	if err != nil {
 		return err
 	}
 	mounts, err := s.kubectl(ctx, "exec", pod, "--", "/usr/bin/grep", "-E", " /(shared|volume) ", "/proc/mounts")
-	if err == nil && len(regexp.MustCompile(`(?m)^/dev/rbd\d+ /volume | /shared ceph `).FindAllString(mounts, -1)) != 2 {
+	kernelMount := regexp.MustCompile(`(?m)^/dev/rbd\d+ /volume | /shared ceph `)
+	if err == nil && len(kernelMount.FindAllString(mounts, -1)) != 2 {
 		err = fmt.Errorf("the pod has the mounts %s", mounts)
 	}
 	return err
@@ -65,7 +67,8 @@ func (s *site) skewClock(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "clock-apart") }); err != nil {
+	cleared := func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "clock-apart") }
+	if err := s.AwaitAlarms(ctx, cleared); err != nil {
 		return err
 	}
 	return s.awaitHealed(ctx)

@@ -62,7 +62,8 @@ func (s *site) refuseSecondWriter(ctx context.Context) error {
 		if len(s.ledger.of(client{movedVolume, second})) > 0 {
 			return nil
 		}
-		refusal, err = s.kubectl(ctx, "get", "events", "--field-selector=reason=FailedMount,involvedObject.name=on-"+second,
+		refusal, err = s.kubectl(ctx, "get", "events",
+			"--field-selector=reason=FailedMount,involvedObject.name=on-"+second,
 			"-o", "jsonpath={.items[*].message}")
 		if err == nil && !strings.Contains(refusal, "MountDevice") {
 			return errors.New("the mount has not been refused")
