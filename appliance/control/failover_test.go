@@ -72,7 +72,7 @@ func TestEachTakeoverIsAnEvent(t *testing.T) {
 		var p predecessor
 		until(t, func() error {
 			_, err := last.Update(t.Context(), func(tx *store.Tx) error {
-				store.SetLastSeen(tx, store.Sighting{Host: first, LastSeen: tx.Now().Add(-silence)})
+				store.SetLastSeen(tx, first, tx.Now().Add(-silence), nil)
 				return nil
 			})
 			return err

@@ -181,8 +181,7 @@ func (m *Manager) flushLastSeen(ctx context.Context, now time.Time, known map[st
 			listed, ids = tx, store.Hosts().IDs(tx)
 		}
 		if _, there := slices.BinarySearch(ids, id); there {
-			store.SetLastSeen(tx,
-				store.Sighting{Host: id, LastSeen: tx.Now().Add(fresh[id].at.Sub(now)), Vitals: fresh[id].vitals})
+			store.SetLastSeen(tx, id, tx.Now().Add(fresh[id].at.Sub(now)), fresh[id].vitals)
 		}
 		return nil
 	})

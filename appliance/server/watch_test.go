@@ -28,7 +28,7 @@ func TestWatchStartsNow(t *testing.T) {
 	defer response.Body.Close()
 	_, err = o.store.Update(t.Context(), func(tx *store.Tx) error {
 		for _, host := range []string{"host", "replaced"} {
-			store.SetLastSeen(tx, store.Sighting{Host: host, LastSeen: time.Date(2040, 1, 2, 0, 0, 0, 0, time.UTC)})
+			store.SetLastSeen(tx, host, time.Date(2040, 1, 2, 0, 0, 0, 0, time.UTC), nil)
 		}
 		return nil
 	})

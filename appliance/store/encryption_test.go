@@ -191,7 +191,7 @@ func TestSealGoesOn(t *testing.T) {
 			})
 		}
 		write(host)
-		write(func(tx *Tx) { SetLastSeen(tx, Sighting{Host: id, LastSeen: early.Add(time.Hour)}) })
+		write(func(tx *Tx) { SetLastSeen(tx, id, early.Add(time.Hour), nil) })
 		if i%2 == 1 {
 			write(host) // it counts again
 		}

@@ -32,8 +32,8 @@ func hostParts() *parts[api.Host] {
 	}
 }
 
-// Sighting holds a host's last-seen time, and reported values that do not justify rewriting its record.
-type Sighting struct {
+// sighting holds a host's last-seen time, and reported values that do not justify rewriting its record.
+type sighting struct {
 	Host     string      `json:"host"`
 	LastSeen time.Time   `json:"lastSeen"`
 	Vitals   *api.Vitals `json:"vitals,omitempty"`
@@ -41,16 +41,18 @@ type Sighting struct {
 	revision int64
 }
 
-func sightings() Table[Sighting] {
-	return Table[Sighting]{kind: "sighting",
-		identify: func(s *Sighting) string { return s.Host }, stamp: func(s *Sighting, r int64) { s.revision = r }}
+func sightings() Table[sighting] {
+	return Table[sighting]{kind: "sighting",
+		identify: func(s *sighting) string { return s.Host }, stamp: func(s *sighting, r int64) { s.revision = r }}
 }
 
 // SetLastSeen records when a host was last seen, without rewriting its record. Watchers receive a change of the host.
-func SetLastSeen(tx *Tx, s Sighting) { sightings().Put(tx, &s) }
+func SetLastSeen(tx *Tx, host string, at time.Time, vitals *api.Vitals) {
+	sightings().Put(tx, &sighting{Host: host, LastSeen: at, Vitals: vitals})
+}
 
 func joinSightings(tx *Tx, hosts []*api.Host, shared bool) []*api.Host {
-	add := func(i int, s *Sighting) {
+	add := func(i int, s *sighting) {
 		h := hosts[i]
 		if s == nil || s.revision <= h.Revision || h.Revision == 0 {
 			// the record was written later, or in this transaction

@@ -45,7 +45,7 @@ func TestHostInParts(t *testing.T) {
 	}
 	put(t, s, h, api.Host{ID: "b"})
 	update(t, s, func(tx *store.Tx) {
-		store.SetLastSeen(tx, store.Sighting{Host: "a", LastSeen: seen, Vitals: &api.Vitals{Used: 7}})
+		store.SetLastSeen(tx, "a", seen, &api.Vitals{Used: 7})
 	})
 	check := func(how string, h *api.Host) {
 		t.Helper()

@@ -72,7 +72,7 @@ func TestPeekIsExact(t *testing.T) {
 		changes := []func(tx *Tx){
 			func(tx *Tx) { Hosts().Put(tx, &api.Host{ID: id, Name: text}) },
 			func(tx *Tx) { Hosts().Delete(tx, id) },
-			func(tx *Tx) { SetLastSeen(tx, Sighting{Host: id, LastSeen: time.Unix(int64(step), 0).UTC()}) },
+			func(tx *Tx) { SetLastSeen(tx, id, time.Unix(int64(step), 0).UTC(), nil) },
 			func(tx *Tx) { Configs().PutAs(tx, id, &spec.Config{Hostname: text}) },
 			func(tx *Tx) { Configs().Delete(tx, id) },
 			func(tx *Tx) { Alarms().Put(tx, &api.Alarm{ID: text}) },
