@@ -10,14 +10,14 @@ import (
 // Declaration states which sites a release can run in. Site and host check it before the download. Releases that were
 // built before declarations existed have none, and the methods accept nil for those.
 type Declaration struct {
-	Series   []Series `json:"series,omitempty"`   // of the components that store data in a versioned format
+	Series   []Series `json:"series,omitempty"`   // versions of the components whose data has a versioned format
 	Features []string `json:"features,omitempty"` // features of the release that a site may come to depend on
 }
 
 // Series is the version of a component in a release. Versions of one series share the format of their data.
 type Series struct {
 	Component string    `json:"component"`         // kubernetes, ceph or openstack
-	Name      Version   `json:"name"`              // such as 1.37, 18 or 2025.1
+	Name      Version   `json:"name"`              // name of the series, such as 1.37, 18 or 2025.1
 	Follows   []Version `json:"follows,omitempty"` // other series whose data it can start with, oldest first
 }
 

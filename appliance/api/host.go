@@ -103,7 +103,7 @@ type HostStatus struct {
 
 	Active bool `json:"active,omitempty"` // the host is the active controller; computed on read
 	// States (joining, member, leaving) of the host's roles in the placement, such as ceph-monitor; computed on read.
-	Roles map[string]State `json:"roles,omitempty"`
+	Roles map[string]State `json:"roles,omitempty" enum:"joining,member,leaving"`
 
 	Addresses []string `json:"addresses,omitempty"` // IP addresses
 	Origin    string   `json:"origin,omitempty"`    // source of the current boot: disk, network, iso, container

@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/fault/catalogue"
 	"roost/appliance/spec"
+	"roost/images"
 	"roost/images/schema"
 )
 
@@ -23,7 +24,7 @@ func newSchemaGenerator(fail func(error)) *schema.Generator {
 	names := schemaNames()
 	maps.Copy(names, specSchemaNames())
 	return schema.New(schema.Options{
-		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources()},
+		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources(), images.Sources()},
 		RefPrefix: schemaPrefix,
 		Name: func(t reflect.Type) string {
 			name, ok := names[t]
@@ -142,6 +143,9 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[catalogue.Limit](): "Limit",
 		reflect.TypeFor[catalogue.Step]():  "Step",
 		reflect.TypeFor[catalogue.Worse](): "Worse",
+
+		reflect.TypeFor[images.Declaration](): "ReleaseDeclaration",
+		reflect.TypeFor[images.Series]():      "ComponentSeries",
 	}
 }
 
