@@ -51,6 +51,7 @@ func (s *Server) endSession(c *call, _ *nothing) (*api.Session, error) {
 func dangerous(r route, in any) bool {
 	switch r.method + " " + r.path {
 	case "POST /v1/hosts/{host}/approve", "DELETE /v1/hosts/{host}", "POST /v1/site/restore",
+		"POST /v1/ceph/rebuild",
 		"PUT /v1/site/operators/{fingerprint}", "DELETE /v1/site/operators/{fingerprint}",
 		"PUT /v1/site/certificate", "DELETE /v1/site/certificate",
 		// A configuration contains the SSH keys of the hosts and the disks to wipe.

@@ -41,7 +41,10 @@ func TestOldSessionsDoNothingDangerous(t *testing.T) {
 		}{
 			{http.MethodPost, "/v1/hosts/none/approve", api.Approval{}, true},
 			{http.MethodDelete, "/v1/hosts/none", nil, true},
+			{http.MethodPost, "/v1/hosts/none/forget", api.ForgetRequest{Drain: true}, true},
+			{http.MethodPost, "/v1/hosts/none/forget", api.ForgetRequest{DryRun: true}, false},
 			{http.MethodPost, "/v1/site/restore", nil, true},
+			{http.MethodPost, "/v1/ceph/rebuild", api.RebuildRequest{}, true},
 			{http.MethodDelete, "/v1/site/operators/none", nil, true},
 			{http.MethodPut, "/v1/site/operators/none", api.Operator{}, true},
 			{http.MethodDelete, "/v1/site/certificate", nil, true},
@@ -97,8 +100,8 @@ func TestDangerousRoutesExist(t *testing.T) {
 			n++
 		}
 	}
-	if n != 10 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 10", n)
+	if n != 11 {
+		t.Errorf("%d routes are dangerous whatever they are given, want 11", n)
 	}
 }
 
