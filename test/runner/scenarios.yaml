@@ -12,16 +12,16 @@
    shows: "the main job: network boot with Secure Boot, discovery, installation, update, rollback"}
 
 # make test: the packages, with the slowest first; then the others side by side
-- {name: packages, tier: test, limit: 40m, needs: &browser [chromium-headless-shell, fonts-dejavu-core, libnss3-tools],
+- {name: packages, tier: test, limit: 40m, needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, python3],
    packages: [./test/site, ./test/quorum, ./...],
    shows: "the tests of all packages, and the power-cut model"}
-- {name: alarms, tier: test, limit: 10m, needs: *browser, after: packages,
+- {name: alarms, tier: test, limit: 10m, needs: *tools, after: packages,
    packages: [./test], tests: [TestAlarmsAreRaised],
    shows: "those tests have seen each kind of alarm raised"}
 - {name: netboot, tier: test, limit: 40m,
    packages: [./test/e2e/boot], tests: [TestNetworkBoot],
    shows: "a VM boots from the network with Secure Boot, becomes a controller and is updated"}
-- {name: site, tier: test, limit: 40m, needs: *browser,
+- {name: site, tier: test, limit: 40m, needs: &browser [chromium-headless-shell, fonts-dejavu-core, libnss3-tools],
    packages: [./test/e2e/site], tests: [TestSite],
    shows: "containers: console, update, rollback, health gate, failover, restore"}
 - {name: ceph-cluster, tier: test, limit: 30m, needs: [s3cmd],
