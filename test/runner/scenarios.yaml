@@ -145,25 +145,25 @@
    shows: "a container with all components: power cut, update, rollback"}
 
 # Kubernetes and Ceph on three hosts
-- {name: cluster, tier: soak, limit: 60m, needs: [s3cmd],
+- {name: cluster, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestPower],
    shows: "power cuts of each host and of all, under writes to volumes, S3 and Kubernetes"}
-- {name: cluster-cables, tier: soak, limit: 60m, needs: [s3cmd],
+- {name: cluster-cables, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestCables],
    shows: "the same with cables"}
-- {name: cluster-volumes, tier: soak, limit: 60m, needs: [s3cmd],
+- {name: cluster-volumes, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestVolumes],
    shows: "a volume moves by Ceph's lock and after host forget; the old writer is fenced"}
-- {name: cluster-update, tier: soak, limit: 60m, needs: [s3cmd],
+- {name: cluster-update, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestUpdate],
    shows: "a rolling update of three hosts fails no request to a service"}
-- {name: cluster-grow, tier: soak, limit: 60m, needs: [s3cmd],
+- {name: cluster-grow, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestGrow],
    shows: "one host of the previous release grows to three, and is forgotten"}
-- {name: cluster-vm, tier: soak, limit: 60m, needs: [s3cmd],
+- {name: cluster-vm, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestVirtualHost],
    shows: "a VM among two containers: the kernel's Ceph clients, unflushed writes, a wrong clock"}
-- {name: cluster-quickstart, tier: soak, limit: 40m,
+- {name: cluster-quickstart, tier: soak, limit: 40m, after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestQuickStart],
    shows: "the quick start's cloud of three hosts, typed as the page shows it"}
 - {name: ceph-replace, tier: soak, limit: 60m, needs: [s3cmd],
