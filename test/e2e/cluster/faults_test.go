@@ -28,7 +28,7 @@ func TestFaults(t *testing.T) {
 	s.finish()
 }
 
-// vanishWhileJoining cuts the power of the first host whose monitor is ordered to join. Two monitors have no quorum
+// vanishWhileJoining cuts the power of a host as soon as its monitor is the second in the map. Two have no quorum
 // without either, so the first host must continue alone.
 func (s *site) vanishWhileJoining(ctx context.Context) error {
 	if err := s.machines[third].LimitState(4 << 30); err != nil { // for fillMonitor
@@ -49,7 +49,7 @@ func (s *site) vanishWhileJoining(ctx context.Context) error {
 		return err
 	}
 	if err := s.Eventually(ctx, func() error {
-		return s.Script(ctx, s.machines[joining], "systemctl is-active --quiet ceph-mon@"+joining)
+		return s.Script(ctx, s.machines[first], "ceph daemon mon."+first+" mon_status | grep -F "+joining)
 	}); err != nil {
 		return err
 	}
