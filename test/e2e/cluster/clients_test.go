@@ -209,8 +209,8 @@ func (s *site) compare(k kind, acknowledged history, stored string) error {
 	case len(acknowledged) == 0:
 		return fmt.Errorf("%s has acknowledged no record", k)
 	case len(lost) > 0:
-		return fmt.Errorf("%s has lost %d records, such as %s of %s", k, len(lost), lost[0].record,
-			lost[0].at.Format(time.TimeOnly))
+		return fmt.Errorf("%s has lost %d records, such as %s of %s; %d bytes were read", k, len(lost),
+			lost[0].record, lost[0].at.Format(time.TimeOnly), len(stored))
 	}
 	return nil
 }

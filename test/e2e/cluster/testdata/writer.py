@@ -99,7 +99,14 @@ def run(kind, connect):
 
 if sys.argv[1] == "read-cephfs":
     files = mount_cephfs()
-    sys.stdout.buffer.write(files.read(files.open("/records", os.O_RDONLY), 0, OBJECTS * OBJECT_SIZE))
+    fd, offset = files.open("/records", os.O_RDONLY), 0
+    size = files.fstat(fd).st_size
+    while offset < size:  # a read may be short while the writer extends the file
+        data = files.read(fd, offset, size - offset)
+        if not data:
+            sys.exit(f"/records has {size} bytes, but ends at {offset}")
+        sys.stdout.buffer.write(data)
+        offset += len(data)
     files.shutdown()
     sys.exit()
 
