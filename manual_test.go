@@ -201,7 +201,12 @@ func checkScript(script string) error {
 		return err
 	}
 	shell := &expand.Config{
-		Env:      expand.FuncEnviron(func(string) string { return "1" }),
+		Env: expand.FuncEnviron(func(name string) string {
+			if name == "IFS" {
+				return " "
+			}
+			return "1"
+		}),
 		CmdSubst: func(w io.Writer, _ *syntax.CmdSubst) error { _, err := io.WriteString(w, "1"); return err },
 	}
 	var errs []error

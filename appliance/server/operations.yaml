@@ -142,7 +142,7 @@ operations:
       and OSDs are removed.
   drainOrForgetHost:
     tag: Hosts
-    summary: Remove a host, with options
+    summary: Drain or remove a host
     description: >-
       Removes a host at once, or with `drain` after its workloads, data and roles have moved to other hosts. An unlock
       cancels a drain. The site's status lists the progress. With `dryRun`, only the prechecks run.

@@ -2,6 +2,7 @@ package ceph
 
 import (
 	"encoding/base64"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -126,10 +127,9 @@ func TestAuthority(t *testing.T) {
 				}
 			}
 		}
-		for _, value := range out.Secrets {
-			if slices.Equal(value, have[secretSeed]) {
-				t.Errorf("%s gets the seed", name)
-			}
+		isSeed := func(value []byte) bool { return slices.Equal(value, have[secretSeed]) }
+		if slices.ContainsFunc(slices.Collect(maps.Values(out.Secrets)), isSeed) {
+			t.Errorf("%s gets the seed", name)
 		}
 	}
 	if _, err := NewAccess(&api.Credentials{}, "/x"); err == nil {

@@ -161,8 +161,12 @@ func TestStandby(t *testing.T) {
 		t.Helper()
 		for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 			c, err := net.Dial("tcp", r.From.String())
-			if err != nil || time.Since(began) > time.Minute {
+			// When a listener closes, the kernel resets the connections in its backlog. None may be refused.
+			if err != nil && !errors.Is(err, syscall.ECONNRESET) || time.Since(began) > time.Minute {
 				t.Fatalf("waiting for %s: %v, %v", want, err, f.Err())
+			}
+			if err != nil {
+				continue
 			}
 			got, _ := io.ReadAll(patient(t, c))
 			c.Close()
