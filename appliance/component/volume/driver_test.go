@@ -306,6 +306,27 @@ func TestOnePod(t *testing.T) {
 	v.must(v.publish(v.target+"2", false))
 }
 
+// TestLateFormattingMark keeps a file system although a host that lost the lock marks it as unfinished afterwards.
+func TestLateFormattingMark(t *testing.T) {
+	c, i := driver(t).Cluster, image{"kubernetes", "x"}
+	device := filepath.Join(t.TempDir(), "device")
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(c.create(t.Context(), i, 16*mib))
+	must(os.WriteFile(device, make([]byte, 16*mib), 0o600))
+	must(c.ensureFileSystem(t.Context(), i, device, "ext4"))
+	must(os.WriteFile(device, append([]byte("data"), make([]byte, 16*mib)...), 0o600))
+	must(c.setMeta(t.Context(), i, imageInfo{ID: "kubernetes_x"}, metaFileSystem, metaFormatting))
+	must(c.ensureFileSystem(t.Context(), i, device, "ext4"))
+	if content, err := os.ReadFile(device); err != nil || string(content[:4]) != "data" {
+		t.Errorf("the volume was formatted again: %v", err)
+	}
+}
+
 // TestFormat breaks off at each place of making a file system, and demands that what was never used is made again and
 // what was used, or is somebody else's, is not.
 func TestFormat(t *testing.T) {

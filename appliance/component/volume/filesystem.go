@@ -29,6 +29,9 @@ func validFileSystem(kind string) error {
 const (
 	metaFileSystem = "roost.filesystem"
 	metaFormatting = "making"
+	// metaFormatted also records the type, and is never changed. A host that lost the lock while it was cut off can
+	// still set metaFileSystem to metaFormatting after another host has formatted and used the volume.
+	metaFormatted = "roost.formatted"
 )
 
 // ensureFileSystem formats a new volume. It leaves an existing file system alone, even one of another type: the mount
@@ -41,6 +44,11 @@ func (c *Cluster) ensureFileSystem(ctx context.Context, i image, device, kind st
 	info, err := c.info(ctx, i)
 	if err != nil {
 		return err
+	}
+	if done, err := c.meta(ctx, i, metaFormatted); err != nil {
+		return err
+	} else if done != "" {
+		return c.setMeta(ctx, i, info, metaFileSystem, done)
 	}
 	if state == "" {
 		if empty, err := isBlank(device); err != nil || !empty { // not empty: the volume has foreign data
@@ -55,6 +63,9 @@ func (c *Cluster) ensureFileSystem(ctx context.Context, i image, device, kind st
 	} else {
 		// A new image reads as zeros, so nothing needs to be discarded or cleared.
 		err = call("mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1", device)
+	}
+	if err == nil {
+		err = c.setMeta(ctx, i, info, metaFormatted, kind)
 	}
 	if err != nil {
 		return err
