@@ -185,6 +185,15 @@ func TestForgetController(t *testing.T) {
 		store.Hosts().Put(tx, h)
 		trust.AddController(tx, one.Host, "https://c1:7443")
 	})
+	for _, state := range []api.State{api.Learner, api.Voter} {
+		c.update(func(tx *store.Tx) {
+			store.Votes().Put(tx, &api.Member{Host: one.Host, State: state})
+			active, _ := store.FindHost(tx, "controller-0")
+			if got := c.manager.Blockers(tx, active, &api.ForgetRequest{Drain: true}); len(got) > 0 != (state == api.Learner) {
+				t.Errorf("beside a %s, a drain of the active controller has the blockers %v", state, got)
+			}
+		})
+	}
 	forget("controller-0", "roost site handover")
 	c.removable = errors.New("the other votes are away")
 	forget("controller-1", "the other votes are away")

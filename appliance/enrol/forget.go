@@ -100,10 +100,14 @@ func (m *Manager) Blockers(tx *store.Tx, h *api.Host, want *api.ForgetRequest) [
 	another := slices.ContainsFunc(store.Hosts().Scan(tx), func(o *api.Host) bool {
 		return o.ID != h.ID && o.Personality.RunsControlPlane() && o.Phase == api.InService
 	})
+	relieved := slices.ContainsFunc(store.Votes().Scan(tx), func(v *api.Member) bool {
+		o := store.Hosts().Peek(tx, v.Host)
+		return v.State == api.Voter && o != nil && o.ID != h.ID && o.Personality.RunsControlPlane()
+	})
 	switch {
 	case own == "" && h.Personality.RunsControlPlane() || own == h.ID && !another:
 		return []api.Blocker{{Reason: "it is the controller of this site", Final: true}}
-	case own == h.ID:
+	case own == h.ID && !(want.Drain && relieved): // a draining controller hands over by itself
 		return []api.Blocker{{Final: true, Reason: "it is the active controller of this site; " +
 			"let another controller take over with roost site handover, then repeat the command"}}
 	case m.config.Departures == nil:

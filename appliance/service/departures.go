@@ -102,7 +102,7 @@ func pendingDrain(p *api.Placement, f *facts, h *api.Host) (step, blocker string
 				"or run roost host forget " + h.Name + " --keep-disks"
 		}
 	case h.ID == f.active:
-		step, blocker = "leaving the site", "it is the active controller; run roost site handover"
+		step = "handing over to another controller"
 	case len(roles) > 0:
 		step = "moving its " + strings.Join(roles, ", ") + " to other hosts"
 		if !f.mayCluster(p) {

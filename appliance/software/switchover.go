@@ -8,8 +8,8 @@ import (
 	"roost/appliance/store"
 )
 
-// switchOver makes another controller active if this one is about to restart on request. Otherwise the site's address
-// would stay on it while its ingress and gateways stop. Updates do the same in [step].
+// switchOver makes another controller active if this one is about to restart or leave on request. Otherwise the site's
+// address would stay on it while its ingress and gateways stop. Updates do the same in [step].
 func (m *Manager) switchOver(ctx context.Context) error {
 	hosts := map[string]*api.Host{}
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -29,11 +29,13 @@ func (m *Manager) switchOver(ctx context.Context) error {
 	return nil
 }
 
-// leavesSoon reports whether a controller with components has a pending restart, shutdown or rollback.
+// leavesSoon reports whether a controller is draining, or has components and a pending restart, shutdown or rollback.
 func leavesSoon(h *api.Host) bool {
-	return h.Personality.RunsControlPlane() && len(h.Components) > 0 && h.Availability != api.Offline &&
-		(h.Restart != nil || h.Software.Rollback != "")
+	return h.Personality.RunsControlPlane() && h.Availability != api.Offline &&
+		(drains(h) || len(h.Components) > 0 && (h.Restart != nil || h.Software.Rollback != ""))
 }
+
+func drains(h *api.Host) bool { return h.Lock != nil && h.Lock.Forget }
 
 // relief returns the controller that should take over from an active one that leaves soon, or "".
 func (c Controllers) relief(hosts map[string]*api.Host) string {
@@ -43,7 +45,7 @@ func (c Controllers) relief(hosts map[string]*api.Host) string {
 	for _, id := range c.successors(hosts) {
 		h := hosts[id]
 		if h != nil && h.Availability == api.Available && h.Restart == nil && h.Software.Rollback == "" &&
-			h.Software.Wanted == nil && !h.Software.Updating() {
+			h.Software.Wanted == nil && !h.Software.Updating() && !drains(h) {
 			return id
 		}
 	}

@@ -179,3 +179,19 @@ func TestSwitchoverBeforeRestart(t *testing.T) {
 		}
 	}
 }
+
+// TestSwitchoverBeforeRemoval covers a failover to a draining controller too, which could otherwise never leave.
+func TestSwitchoverBeforeRemoval(t *testing.T) {
+	c := Controllers{Active: "c0", Votes: map[string]bool{"c0": true, "c1": true, "c2": true}}
+	hosts := map[string]*api.Host{}
+	for id := range c.Votes {
+		hosts[id] = &api.Host{ID: id, Personality: "controller"}
+		hosts[id].Availability = api.Available
+	}
+	for _, test := range []struct{ drains, want string }{{"c1", ""}, {"c0", "c2"}, {"c2", ""}} {
+		hosts[test.drains].Lock = &api.Lock{Forget: true}
+		if got := c.relief(hosts); got != test.want {
+			t.Errorf("with a drain of %s too, %q takes over, want %q", test.drains, got, test.want)
+		}
+	}
+}

@@ -24,7 +24,7 @@ func TestReplace(t *testing.T) {
 		return s.Refused(ctx, []string{"copies"}, "host", "forget", third, "--drain")
 	})
 	s.Step("retire a disk", s.retireDisk)
-	s.Step("add a fourth host, and drain the third", s.drainHost)
+	s.Step("add a fourth host, and drain the active controller", s.drainHost)
 	s.Step("the first host dies, and a blank machine takes its name", s.replaceFirst)
 	s.Step("reinstall a host, which keeps its OSD", s.reinstall)
 	s.finish()
@@ -108,7 +108,7 @@ func (s *site) drainHost(ctx context.Context) error {
 	if err := s.awaitHealthy(ctx); err != nil {
 		return err
 	}
-	if err := s.forget(ctx, third, "--drain"); err != nil {
+	if err := errors.Join(s.Roost(ctx, "site", "handover", third), s.forget(ctx, third, "--drain")); err != nil {
 		return err
 	}
 	if err := s.interrupt(ctx, "remove-host"); err != nil {
