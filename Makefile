@@ -2,6 +2,7 @@
 # Variables of the environment with these names are not meant for make.
 NAME :=
 SEED :=
+HOLD :=
 BASE :=
 # The program, the programs of images, tests and lint are compiled with these flags, so they share one cache.
 export CGO_ENABLED := 0
@@ -44,7 +45,7 @@ HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
 soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba)
-	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED)) out/runner soak $(NAME)
+	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED) ROOST_HOLD=$(HOLD)) out/runner soak $(NAME)
 
 runner:
 	@go build -o out/runner ./test/runner

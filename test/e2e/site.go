@@ -115,10 +115,31 @@ func (s *Site) Step(name string, run func(context.Context) error) {
 	}
 	err := run(s.ctx)
 	if err := errors.Join(context.Cause(s.ctx), err); err != nil {
-		s.T.Fatalf("step %d (%s) failed after %s: %v", s.steps, name, Since(start), err)
+		s.T.Errorf("step %d (%s) failed after %s: %v", s.steps, name, Since(start), err)
+		s.hold()
+		return
 	}
 	fmt.Fprintf(s.Out, "      done in %s\n", Since(start))
 	s.Figure(fmt.Sprintf("[%d] %s", s.steps, name), Since(start))
+}
+
+// hold ends a test that has failed. With HOLD set, it instead keeps the lab up until a person lets the test continue.
+func (s *Site) hold() {
+	s.T.Helper()
+	file := s.Path("hold")
+	if os.Getenv("ROOST_HOLD") == "" || s.ctx.Err() != nil || os.WriteFile(file, nil, 0o644) != nil {
+		s.T.FailNow()
+	}
+	fmt.Fprintf(s.Out, "      lab %s is held: remove %s to run the next step, or interrupt\n", s.Name, file)
+	s.AllowIdle(time.Hour)
+	if s.Eventually(s.ctx, func() error {
+		if _, err := os.Stat(file); err == nil {
+			return errors.New("the lab is held")
+		}
+		return nil
+	}) != nil {
+		s.T.FailNow()
+	}
 }
 
 // Figure adds a measurement to the summary and the record of the scenario.
