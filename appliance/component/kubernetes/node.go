@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/component"
@@ -84,6 +85,8 @@ const (
 	hostLabel        = "roost/host"   // host ID; the kubelet sets it when it registers
 	joinedAnnotation = "roost/joined" // when that host first ran Kubernetes, in UTC as in RFC 3339
 	joinedFile       = "joined"       // the same time, on the host
+	// IDs of the forgotten hosts of that name, separated by commas. Unlike the times, they depend on no clock.
+	formerAnnotation = "roost/former-hosts"
 )
 
 // witnessTaint keeps pods off a witness, which is often small or in another network. It is set only when the node
@@ -108,23 +111,65 @@ func (b *reconciler) claimNode(ctx context.Context) error {
 		return err
 	}
 	owner, have := node.Metadata.Labels[hostLabel], node.Metadata.Annotations
-	revision := b.addonRevision()
-	ownerJoined := cmp.Or(have[joinedAnnotation], node.Metadata.Created.UTC().Format(time.RFC3339)) // just registered
-	switch d := b.placement.Removing(b.node); {
-	case owner == b.ID && have[joinedAnnotation] == joined && have[revisionAnnotation] == revision:
-		return nil
-	case d != nil && owns(d, node):
+	want := object{joinedAnnotation: joined, revisionAnnotation: b.addonRevision()}
+	if former := b.formerHosts(node); len(former) > 0 {
+		want[formerAnnotation] = strings.Join(former, ",")
+	}
+	if d := b.placement.Removing(b.node); d != nil && owns(d, node) {
 		return fmt.Errorf("waiting for the removal of the former host %s; 'roost site status' shows it", b.node)
-	case owner != b.ID && owner != "" && ownerJoined > joined:
+	}
+	if err := b.yieldNode(ctx, node); err != nil {
+		return err
+	}
+	current := owner == b.ID
+	for key, value := range want {
+		current = current && have[key] == value
+	}
+	if current {
+		return nil
+	}
+	return b.withClient(certKubelet, func(r *apiClient) error {
+		return mergePatch(ctx, r, nodePath(b.node),
+			object{"metadata": object{"labels": object{hostLabel: b.ID}, "annotations": want}})
+	})
+}
+
+// formerHosts returns the IDs of the forgotten hosts with this one's name, as far as it or its node knows them.
+func (b *reconciler) formerHosts(n *node) []string {
+	ids := strings.FieldsFunc(n.Metadata.Annotations[formerAnnotation], func(r rune) bool { return r == ',' })
+	for _, d := range b.placement.Departures {
+		if d.Name == b.node && d.Host != b.ID && !slices.Contains(ids, d.Host) {
+			ids = append(ids, d.Host)
+		}
+	}
+	return ids
+}
+
+// yieldNode stops the kubelet, and returns an error, if a node belongs to a later host than this one.
+func (b *reconciler) yieldNode(ctx context.Context, n *node) error {
+	owner, former := n.Metadata.Labels[hostLabel], b.formerHosts(n)
+	ownerJoined := cmp.Or(n.Metadata.Annotations[joinedAnnotation],
+		n.Metadata.Created.UTC().Format(time.RFC3339)) // it has just registered
+	if slices.Contains(former, b.ID) ||
+		owner != b.ID && owner != "" && !slices.Contains(former, owner) && ownerJoined > string(b.read(joinedFile)) {
 		return errors.Join(fmt.Errorf("node %s belongs to a later host of that name; reinstall this one", b.node),
 			b.Machine.StopUnit(ctx, "kubelet.service"))
 	}
-	return b.withClient(certKubelet, func(r *apiClient) error {
-		return mergePatch(ctx, r, nodePath(b.node), object{"metadata": object{
-			"labels":      object{hostLabel: b.ID},
-			"annotations": object{joinedAnnotation: joined, revisionAnnotation: revision},
-		}})
-	})
+	return nil
+}
+
+// hasNoSuccessor is the first check of a server among several. If it was forgotten, its own API server has lost the
+// store and no later step runs, but its kubelet still reaches the others.
+func (b *reconciler) hasNoSuccessor(ctx context.Context) error {
+	if !b.control || b.alone || !b.runsPods(ctx) || b.read(joinedFile) == nil {
+		return nil
+	}
+	within, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	if node, err := b.getNode(within); err == nil { // later steps report the API
+		return b.yieldNode(ctx, node)
+	}
+	return nil
 }
 
 func (b *reconciler) nodeReady(ctx context.Context) error {

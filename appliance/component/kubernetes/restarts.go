@@ -22,7 +22,7 @@ func Restarts(
 		case after.Kubernetes == nil:
 			return "Kubernetes on this host; its pods stop"
 		case unit == "kube-apiserver.service" && several:
-			return "the Kubernetes API on this host, and all of it if the other servers restart too; pods keep running"
+			return "connections to the Kubernetes API on this host; servers restart in turn, and pods keep running"
 		case unit == "kube-apiserver.service":
 			return "the Kubernetes API; pods keep running"
 		case unit == "kube-controller-manager.service" || unit == "kube-scheduler.service":

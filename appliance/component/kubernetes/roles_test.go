@@ -210,6 +210,7 @@ func TestClaimNode(t *testing.T) {
 		{"", "", api.Removed, ""},
 		{"old", "2020-01-01T00:00:00Z", api.Removed, ""},
 		{"old", "2020-01-01T00:00:00Z", api.Blocklisting, "waiting for the removal"},
+		{"old", "2200-01-01T00:00:00Z", api.Removed, ""}, // its clock was wrong
 		{"h1", "", api.Removing, ""},
 		{"next", "2200-01-01T00:00:00Z", api.Removed, "belongs to a later host"},
 	} {
@@ -227,6 +228,23 @@ func TestClaimNode(t *testing.T) {
 	}
 	if !m.started["kubelet.service"].IsZero() {
 		t.Error("the kubelet of a replaced host runs its successor's pods")
+	}
+}
+
+// TestForgottenServerYields stops its kubelet although its own API server fails, and regardless of the clocks.
+func TestForgottenServerYields(t *testing.T) {
+	h, m, c := newHostOf(t)
+	follow(t, h)
+	place(t, h, servers("h1", "h2"))
+	p, err := h.plan(wanted())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.put(nodePath("one"), fmt.Sprintf(`{"metadata":{"labels":{%q:"h3"},"annotations":{%q:"1970",%q:"h0,h1"}}}`,
+		hostLabel, joinedAnnotation, formerAnnotation))
+	first := (&reconciler{Host: h, plan: p}).localSteps(wanted())[0]
+	if err := first.Check(t.Context()); err == nil || !m.started["kubelet.service"].IsZero() {
+		t.Errorf("got %v, and the kubelet has run since %v", err, m.started["kubelet.service"])
 	}
 }
 

@@ -38,6 +38,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 // localSteps returns the steps that need no API server.
 func (b *reconciler) localSteps(c *spec.Config) []component.Step {
 	steps := []component.Step{
+		{Name: "successor", Check: b.hasNoSuccessor},
 		{Name: "former roles", Check: b.hasNoFormerRoles, Apply: b.stopFormerRoles, Serves: b.runsPods},
 		{Name: "keys", Check: b.hasKeys, Apply: b.requestKeys},
 	}
@@ -55,7 +56,7 @@ func (b *reconciler) localSteps(c *spec.Config) []component.Step {
 			Apply: b.Store.Open}
 		// An API server that cannot reach its metrics server marks the API as unavailable for all.
 		metrics := component.Step{Name: "metrics", Check: b.configureMetrics}
-		steps = append(steps, b.versionSkewStep(), store, metrics, b.start("kube-apiserver.service"))
+		steps = append(steps, b.versionSkewStep(), store, metrics, b.startAPIServer())
 	}
 	return append(steps, component.Step{Name: "images", Check: b.hasImages, Apply: b.importImages, Limit: time.Minute})
 }

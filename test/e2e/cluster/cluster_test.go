@@ -3,8 +3,11 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
+
+	"roost/appliance/spec"
 )
 
 // TestCeph grows Ceph to three hosts, and cuts the power of the one that created it while clients write.
@@ -37,6 +40,7 @@ func TestPower(t *testing.T) {
 		s.loseHost(s.powerCut(), host)
 	}
 	s.restart(first)
+	s.Step("the API servers get a new setting, and restart in turn", s.sparing(s.hosts, "new setting", s.changeSetting))
 	s.loseAll(s.powerCut(), time.Second, s.hosts...)
 	s.loseAll(s.powerCut(), time.Second, second, third)
 	s.Step("the first host returns: the site heals", func(ctx context.Context) error {
@@ -65,6 +69,36 @@ func TestCables(t *testing.T) {
 func (s *site) startIngress(ctx context.Context) error {
 	s.repeat(ctx, ingress, s.getPage("80"))
 	return s.awaitSteady(ctx, time.Now(), s.hosts)
+}
+
+// changeSetting changes the audit policy. Each API server must be ready again before the next one stops.
+func (s *site) changeSetting(ctx context.Context) error {
+	began := time.Now().UnixMicro()
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		c.Kubernetes.Audit = &spec.ClusterAudit{Rules: []spec.AuditRule{{Level: "None"}}}
+	}); err != nil {
+		return err
+	}
+	const show = `for p in ActiveExit ActiveEnter; do date +%s%6N --date "$(systemctl show kube-apiserver --value ` +
+		`--timestamp=us --property ${p}Timestamp)"; done`
+	var outages [][2]int64
+	for _, name := range s.hosts {
+		var stopped, started int64
+		if err := s.await(ctx, func() error {
+			out, err := s.Exec(ctx, s.machines[name], show)
+			if _, _ = fmt.Sscan(out, &stopped, &started); err == nil && (stopped < began || started < stopped) {
+				return fmt.Errorf("the API server of %s has not restarted", name)
+			}
+			return err
+		}); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(outages, func(o [2]int64) bool { return stopped < o[1] && o[0] < started }) {
+			s.T.Errorf("the API server of %s was down from %d to %d, and others %v", name, stopped, started, outages)
+		}
+		outages = append(outages, [2]int64{stopped, started})
+	}
+	return s.awaitHealed(ctx)
 }
 
 // measureMemory sums the PSS of the later controllers, without OSDs and the scenario's own workloads. It also checks

@@ -1,0 +1,91 @@
+package kubernetes
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"roost/appliance/component"
+	"roost/images/sleep"
+)
+
+// A change of settings reaches all servers at once. They take turns to restart their API servers, by holding a Lease.
+const (
+	turnLeases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
+	turnName   = "roost-api-server-restart"
+	// turnTimeout is how long a holder may take. Each waiting server measures that with its own clock.
+	turnTimeout = 90 * time.Second
+)
+
+// startAPIServer returns the step that starts the API server. One that is ready waits for its turn to restart.
+func (b *reconciler) startAPIServer() component.Step {
+	step := b.start("kube-apiserver.service")
+	if b.alone {
+		return step
+	}
+	restart := step.Apply
+	step.Serves = b.runsPods
+	step.Apply = func(ctx context.Context) error {
+		if b.apiReady(ctx) != nil {
+			return restart(ctx)
+		}
+		return b.withClient(certRoost, func(r *apiClient) error {
+			uid := takeTurn(ctx, r, b.node)
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if err := restart(ctx); err != nil {
+				return err
+			}
+			within, cancel := context.WithTimeout(ctx, turnTimeout)
+			defer cancel()
+			for step.Check(within) != nil || b.apiReady(within) != nil {
+				if !sleep.For(within, time.Second) {
+					break
+				}
+			}
+			if sleep.For(ctx, 2*time.Second) { // until the proxies have noticed
+				endTurn(ctx, r, uid)
+			}
+			return nil
+		})
+	}
+	return step
+}
+
+// takeTurn waits until it has created the Lease, and returns its UID. It returns "" if the API fails for turnTimeout,
+// because the restart may be what repairs it.
+func takeTurn(ctx context.Context, r *apiClient, holder string) (uid string) {
+	body, _ := json.Marshal(object{"metadata": object{"name": turnName}, "spec": object{"holderIdentity": holder}})
+	for seen, since := "", time.Now(); ; {
+		var lease struct {
+			Metadata struct{ UID string }
+			Spec     struct{ HolderIdentity string }
+		}
+		if r.do(ctx, http.MethodPost, turnLeases, "application/json", body, &lease) != nil {
+			_ = r.get(ctx, turnLeases+"/"+turnName, &lease) // without a response, nobody is the holder
+		}
+		switch uid = lease.Metadata.UID; {
+		case lease.Spec.HolderIdentity == holder: // also after an interrupted turn
+			return uid
+		case uid != "" && uid != seen:
+			seen, since = uid, time.Now()
+		case time.Since(since) < turnTimeout:
+		case uid == "" || time.Since(since) > 2*turnTimeout:
+			return ""
+		default:
+			endTurn(ctx, r, uid)
+		}
+		if !sleep.For(ctx, time.Second) {
+			return ""
+		}
+	}
+}
+
+// endTurn deletes the Lease, unless another server holds it by now. After an error it expires.
+func endTurn(ctx context.Context, r *apiClient, uid string) {
+	if uid != "" {
+		_ = forceDelete(ctx, r, turnLeases+"/"+turnName, object{"uid": uid})
+	}
+}

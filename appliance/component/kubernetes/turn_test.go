@@ -1,0 +1,76 @@
+package kubernetes
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// leaseAPI serves the one Lease of the turns.
+type leaseAPI struct {
+	mu      sync.Mutex
+	created int
+	holder  string
+	down    bool
+}
+
+func (l *leaseAPI) RoundTrip(r *http.Request) (*http.Response, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var in struct {
+		Spec          struct{ HolderIdentity string }
+		Preconditions struct{ UID string }
+	}
+	_ = json.NewDecoder(r.Body).Decode(&in) // GET has no body
+	w := httptest.NewRecorder()
+	switch {
+	case l.down:
+		w.WriteHeader(http.StatusServiceUnavailable)
+	case r.Method == http.MethodPost && l.holder == "":
+		l.created, l.holder = l.created+1, in.Spec.HolderIdentity
+	case l.holder == "":
+		w.WriteHeader(http.StatusNotFound)
+	case r.Method == http.MethodDelete && in.Preconditions.UID == fmt.Sprint(l.created):
+		l.holder = ""
+	case r.Method != http.MethodGet:
+		w.WriteHeader(http.StatusConflict)
+	}
+	fmt.Fprintf(w, `{"metadata": {"uid": "%d"}, "spec": {"holderIdentity": %q}}`, l.created, l.holder)
+	return w.Result(), nil
+}
+
+func TestTurns(t *testing.T) {
+	const restart = 80 * time.Second
+	for name, test := range map[string]struct {
+		api  *leaseAPI
+		want time.Duration // until three servers have restarted
+	}{
+		"free":             {&leaseAPI{}, 3 * restart},
+		"interrupted turn": {&leaseAPI{holder: "b"}, 3 * restart},
+		"lost holder":      {&leaseAPI{holder: "x"}, turnTimeout + 3*restart},
+		"no API":           {&leaseAPI{down: true}, turnTimeout + restart},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, began := &apiClient{http: &http.Client{Transport: test.api}}, time.Now()
+				var servers sync.WaitGroup
+				for _, server := range []string{"a", "b", "c"} {
+					servers.Go(func() {
+						uid := takeTurn(t.Context(), r, server)
+						time.Sleep(restart)
+						endTurn(t.Context(), r, uid)
+					})
+				}
+				servers.Wait()
+				if took := time.Since(began); took < test.want || took > test.want+5*time.Second || test.api.holder != "" {
+					t.Errorf("the restarts took %s, want %s; %q holds the lease", took, test.want, test.api.holder)
+				}
+			})
+		})
+	}
+}
