@@ -87,7 +87,8 @@ func (p plan) settings() component.File {
 	}
 	for i, server := range p.older {
 		options := site
-		if p.serves && i == 0 { // two older servers that disagree would leave this one without a source
+		// Two older servers that disagree would leave this one without a source. So would two trusted sources.
+		if p.serves && i == 0 && len(p.upstream) != 1 {
 			options = " trust"
 		}
 		lines = append(lines, "server "+server+" iburst minpoll 3 maxpoll 5"+options)
@@ -105,11 +106,12 @@ func (p plan) unit() component.Unit {
 		"RuntimeDirectory=chrony", "RuntimeDirectoryMode=0750", "StateDirectory=chrony",
 	}
 	if len(p.younger) > 0 {
-		step := "ExecStartPre=-" + program + " -q -t 8"
+		step := program + " -q -t 8"
 		for _, server := range p.younger {
 			step += ` "server ` + server + ` iburst maxsamples 1"`
 		}
-		lines = append(lines, step)
+		// A switch may forward nothing for 50 s after the link is up.
+		lines = append(lines, "ExecStartPre=-/usr/bin/sh -c 'for _ in 1 2 3 4 5 6 7; do "+step+" && break; done'")
 	}
 	return component.Unit{
 		Name: unitName, Description: "Time synchronization among the site's hosts", Reads: []string{settingsFile},
