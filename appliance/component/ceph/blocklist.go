@@ -112,9 +112,14 @@ func (b *reconciler) setBlocklist(ctx context.Context, l *ledger) error {
 				return err
 			}
 		}
-		err := b.change(ctx, "osd", "blocklist", "range", "add", entry(a), strconv.Itoa(blocklistSeconds))
-		if err != nil {
-			return err
+		commands := [][]string{{"range", "add", entry(a), strconv.Itoa(blocklistSeconds)}}
+		if !c.blocklistedUntil(a).IsZero() { // Ceph does not extend a range; a plain entry covers the gap
+			commands = slices.Insert(commands, 0, []string{"add", a.String(), "120"}, []string{"range", "rm", entry(a)})
+		}
+		for _, args := range commands {
+			if err := b.change(ctx, append([]string{"osd", "blocklist"}, args...)...); err != nil {
+				return err
+			}
 		}
 	}
 	for _, text := range slices.Clone(l.Blocklist) {

@@ -35,6 +35,7 @@ func (b *reconciler) cephFSSteps() []component.Step {
 		return steps
 	}
 	steps = append(steps,
+		component.Step{Name: "recover file system", Check: b.isRecovered, Apply: b.completeRecovery},
 		component.Step{Name: "file system", Check: b.hasFileSystem, Apply: b.createFileSystem, Limit: time.Minute})
 	if slices.Contains(b.spec.Pools, poolKubernetes) {
 		steps = append(steps,
@@ -146,15 +147,4 @@ func hadFileSystem(pools []pool) bool {
 	return slices.ContainsFunc(pools, func(p pool) bool {
 		return p.Name == poolMetadata && p.Applications[fileSystem]["metadata"] != nil
 	})
-}
-
-// recoverFileSystem adds the existing file system to a rebuilt monitor. Without --recover a metadata server would
-// initialize it again (Ceph's documentation, "Recovering the file system after catastrophic Monitor store loss").
-func (b *reconciler) recoverFileSystem(ctx context.Context) error {
-	_, err := b.ceph(ctx, nil, "fs", "new", fileSystem, poolMetadata, poolFiles, "--force", "--recover")
-	if err != nil {
-		return err
-	}
-	_, err = b.ceph(ctx, nil, "fs", "set", fileSystem, "joinable", "true")
-	return err
 }

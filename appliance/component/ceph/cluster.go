@@ -30,6 +30,7 @@ type cluster struct {
 
 	Files struct { // CephFS
 		ID       int `json:"id"` // 0 if no file system exists
+		Epoch    int `json:"epoch"`
 		Standbys int `json:"up:standby"`
 		Servers  []struct {
 			Status string `json:"status"`
@@ -83,6 +84,7 @@ type pool struct {
 	Name         string                    `json:"pool_name"`
 	Type         int                       `json:"type"`
 	Rule         int                       `json:"crush_rule"`
+	Groups       int                       `json:"pg_num"`
 	Size         int                       `json:"size"`
 	MinSize      int                       `json:"min_size"`
 	Applications map[string]map[string]any `json:"application_metadata"`

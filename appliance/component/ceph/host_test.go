@@ -99,6 +99,10 @@ func TestFiles(t *testing.T) {
 
 // world is a machine with disks, systemd and Ceph, as far as a bring-up sees them.
 type world struct {
+	filesEpoch int    // of the file system map
+	monitorOps string // JSON of the operations in the monitor
+	elections  int    // that were called at its admin socket
+
 	t      *testing.T
 	root   string
 	signer *componenttest.Signer
@@ -251,7 +255,7 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 	if !w.ownQuorum() && !w.peers.quorum {
 		return nil, errors.New("timed out")
 	}
-	if out, known, err := w.runMonitorCommand(args); known {
+	if out, known, err := w.runMonitorCommand(input, args); known {
 		return out, err
 	}
 	if program == "radosgw-admin" {
@@ -306,12 +310,16 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 		w.shared = true
 	case "pool create":
 		size, _ := strconv.Atoi(w.options["osd_pool_default_size"]["value"]) // 0 fails the step
-		w.pools = append(w.pools,
-			pool{Name: fields[3], Size: size, MinSize: minSize(size), Applications: map[string]map[string]any{}})
+		w.pools = append(w.pools, pool{Name: fields[3], Groups: 16, Size: size, MinSize: minSize(size),
+			Applications: map[string]map[string]any{}})
 	case "pool application":
 		i := slices.IndexFunc(w.pools, func(p pool) bool { return p.Name == fields[4] })
 		if fields[3] == "set" {
 			w.pools[i].Applications[fields[5]][fields[6]] = fields[7]
+			return nil, nil
+		}
+		if fields[3] == "rm" {
+			delete(w.pools[i].Applications[fields[5]], fields[6])
 			return nil, nil
 		}
 		w.pools[i].Applications[fields[5]] = map[string]any{}
@@ -379,7 +387,7 @@ func (w *world) status() []byte {
 	if w.units["ceph-mgr@one.service"] == "active" {
 		services["prometheus"] = "http://" + w.figures + ":9283/"
 	}
-	files := map[string]any{"by_rank": []any{}}
+	files := map[string]any{"by_rank": []any{}, "epoch": w.filesEpoch}
 	if w.files {
 		files["id"] = 1
 	}

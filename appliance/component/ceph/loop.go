@@ -24,6 +24,7 @@ const (
 
 // loop is the state of [Host.Run].
 type loop struct {
+	resent  time.Time  // last election of resendLostMessages
 	poolsMu sync.Mutex // held while the defaults or sizes of pools change
 
 	loopMu    sync.Mutex // guards the fields below
@@ -105,9 +106,9 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 	if h.busy() {
 		h.expire(maxAge)
 	}
-	parts := []func(context.Context) error{b.passRetiring}
+	parts := []func(context.Context) error{b.passRetiring, b.resendLostMessages}
 	if b.coordinates {
-		parts = []func(context.Context) error{b.passDepartures, b.passReplication, b.passRetiring}
+		parts = slices.Insert(parts, 0, b.passDepartures, b.passReplication)
 	}
 	for _, part := range parts {
 		within, cancel := context.WithTimeout(ctx, passTimeout)

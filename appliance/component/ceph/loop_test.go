@@ -357,6 +357,11 @@ func TestBlocklist(t *testing.T) {
 		if s.settle(); len(s.maps.ranges) != 4 {
 			t.Errorf("an entry was not restored: %v", s.maps.ranges)
 		}
+		short := time.Now().Add(time.Hour).Format(stampLayout)
+		s.maps.ranges["cidr:10.77.0.3:0/32"] = short
+		if s.settle(); s.maps.ranges["cidr:10.77.0.3:0/32"] <= short {
+			t.Errorf("an entry was not extended: %v", s.maps.ranges)
+		}
 		old, s.placement = s.placement, old
 		if s.settle(); len(s.maps.ranges) != 4 {
 			t.Errorf("a replaced coordinator left %v", s.maps.ranges)
@@ -366,6 +371,25 @@ func TestBlocklist(t *testing.T) {
 		want := []string{"cidr:10.77.0.9:0/32", "cidr:10.77.1.3:0/32", "cidr:[fd00::3]:0/128"}
 		if s.settle(); !slices.Equal(sorted(s.maps.ranges), want) {
 			t.Errorf("with addresses in use again: %v", s.maps.ranges)
+		}
+	})
+}
+
+func TestLostLogMessage(t *testing.T) {
+	withCoordinator(t, three(), func(s *coordinator) {
+		s.maps.health = map[string]any{"SLOW_OPS": map[string]any{"severity": "HEALTH_WARN"}}
+		for _, test := range []struct {
+			operation string
+			elections int
+		}{
+			{`{"description": "osd_failure(failed timeout osd.1)", "age": 400}`, 0},
+			{`{"description": "log(1 entries from seq 7)", "age": 31.5}`, 0},
+			{`{"description": "log(1 entries from seq 7)", "age": 61.5}`, 1}, // and no further one
+		} {
+			s.monitorOps = test.operation
+			if s.settle(); s.elections != test.elections {
+				t.Errorf("%d elections for %s, want %d", s.elections, test.operation, test.elections)
+			}
 		}
 	})
 }

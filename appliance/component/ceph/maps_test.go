@@ -230,6 +230,8 @@ func (w *world) changeMaps(input []byte, fields []string) func() error {
 		}
 	case is("config-key set " + ledgerKey):
 		return func() error { w.maps.ledger = string(input); return nil }
+	case is("osd blocklist add"):
+		return func() error { return nil }
 	case is("osd blocklist range"):
 		return func() error { return w.changeRange(fields[3], fields[4]) }
 	}
@@ -262,7 +264,9 @@ func (w *world) changeRange(verb, cidr string) error {
 	if w.maps.ranges == nil {
 		w.maps.ranges = map[string]string{}
 	}
-	if delete(w.maps.ranges, entry); verb == "add" {
+	if verb == "rm" {
+		delete(w.maps.ranges, entry)
+	} else if w.maps.ranges[entry] == "" { // Ceph keeps the expiry of an existing range
 		w.maps.ranges[entry] = time.Now().AddDate(10, 0, 0).Format(stampLayout)
 	}
 	return err

@@ -2,9 +2,11 @@ package ceph
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"roost/appliance/component"
 	"roost/appliance/spec"
@@ -60,4 +62,32 @@ func (b *reconciler) lostMonitors(ctx context.Context, m monitorState) string {
 		return b.node + " has no monitor database, and the other monitors have no quorum from which to copy one"
 	}
 	return ""
+}
+
+// resendLostMessages calls an election if this host's monitor has forwarded a log message that the leader never
+// answered. Such a request has no timeout, so the cluster would report a slow operation until the next election.
+func (b *reconciler) resendLostMessages(ctx context.Context) error {
+	c, m := b.cachedStatus(), b.lastMonitor()
+	if c == nil || c.Health.Checks["SLOW_OPS"].Severity == "" || !m.inQuorum || len(m.quorum) < len(m.names) ||
+		b.Now().Sub(b.resent).Abs() < time.Hour {
+		return nil
+	}
+	response, err := b.askMonitor(ctx, "ops")
+	if err != nil || !hasLostMessage(response) {
+		return err
+	}
+	b.resent = b.Now()
+	_, err = b.askMonitor(ctx, "quorum enter")
+	return err
+}
+
+// hasLostMessage reports whether the operations of a monitor include a log message that is more than a minute old.
+func hasLostMessage(response []byte) bool {
+	type operation struct {
+		Description string
+		Age         float64 // seconds
+	}
+	var dump struct{ Ops []operation }
+	return json.Unmarshal(response, &dump) == nil && slices.ContainsFunc(dump.Ops,
+		func(o operation) bool { return strings.HasPrefix(o.Description, "log(") && o.Age > 60 })
 }

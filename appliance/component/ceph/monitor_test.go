@@ -118,15 +118,32 @@ func (w *world) dialMonitor() (net.Conn, error) {
 	here, there := net.Pipe()
 	go func() {
 		defer there.Close()
-		if _, err := bufio.NewReader(there).ReadString(0); err == nil {
+		if request, err := bufio.NewReader(there).ReadString(0); err == nil {
+			if other := w.answerSocket(request); other != "" {
+				response = []byte(other)
+			}
 			there.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...))
 		}
 	}()
 	return here, err
 }
 
+// answerSocket returns the response of the admin socket to a command other than mon_status.
+func (w *world) answerSocket(request string) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case strings.Contains(request, `"ops"`):
+		return `{"ops": [` + w.monitorOps + `]}`
+	case strings.Contains(request, `"quorum enter"`):
+		w.elections++
+		return "{}"
+	}
+	return ""
+}
+
 // runMonitorCommand is the part of the ceph program that concerns the monitors. It reports whether it ran the command.
-func (w *world) runMonitorCommand(args []string) (out []byte, known bool, err error) {
+func (w *world) runMonitorCommand(input []byte, args []string) (out []byte, known bool, err error) {
 	line := strings.Join(args, " ")
 	names := w.peers.names
 	if w.ownQuorum() {
@@ -151,10 +168,17 @@ func (w *world) runMonitorCommand(args []string) (out []byte, known bool, err er
 	case strings.Contains(line, " auth rm "):
 		w.users = strings.ReplaceAll(w.users, "["+last+"]", "")
 	case strings.Contains(line, " mgr fail "), strings.Contains(line, " mds fail "):
-	case strings.Contains(line, " report "):
-		out = []byte(`{"paxos":{"first_committed":2}}`)
-	case strings.HasSuffix(line, " --recover"), strings.HasSuffix(line, " joinable true"):
+	case strings.HasSuffix(line, " --recover"):
 		err = w.act("ceph fs %s", last)
+	case strings.HasSuffix(line, " joinable true"):
+		err = w.act("ceph fs joinable in epoch %d", w.filesEpoch)
+	case len(args) == 2: // commands on standard input
+		if err = w.act("ceph fs batch"); err == nil {
+			w.filesEpoch += strings.Count(string(input), "joinable false\n")
+		}
+	case last == "log":
+		out = fmt.Appendf(nil, `{"log": [{"reqid": "client.900.0:1"}], "dups": [{"reqid": "mds.0.%d:9"}]}`,
+			map[bool]int{false: 4, true: 305}[strings.HasSuffix(line, ".f log")])
 	default:
 		return nil, false, nil
 	}

@@ -53,9 +53,8 @@ func (p plan) monitorUnit() component.Unit {
 	command := "ExecStart=/usr/bin/ceph-mon --foreground --id " + p.node + " --public-addr " + p.own.String()
 	if r := p.placement.Rebuild; p.rebuilds && r.Source == api.FromOSDs {
 		// Clients get IDs above all that the lost monitors issued: an OSD ignores a write whose client ID and number it
-		// has logged. And Paxos is trimmed early, because a monitor that joins would otherwise replay its log, which
-		// does not contain the rebuilt maps, instead of copying the database.
-		command += fmt.Sprintf(" --mon-globalid-prealloc=%d --paxos-min=1 --paxos-trim-min=1", r.ID)
+		// has logged.
+		command += fmt.Sprintf(" --mon-globalid-prealloc=%d", r.ID)
 	}
 	return component.Unit{
 		Reads: []string{settingsFile},

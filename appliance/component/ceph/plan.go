@@ -183,6 +183,8 @@ func failureTimers() []string {
 		// Its successor waits for the clients on the lost host (45 s). Together that still covers kernel clients, which
 		// need up to 40 s to find another monitor.
 		"mds_reconnect_timeout = 30",
+		// Both are checked only at these intervals (5 s).
+		"mon_tick_interval = 2", "mds_tick_interval = 2",
 	}
 }
 
@@ -219,6 +221,7 @@ func (p plan) settings(fsid string) string {
 		fmt.Sprintf("osd_memory_target = %d", osdMemory(p.memory)),
 		"crush_location = root=default host=" + p.node,
 		"osd_numa_auto_affinity = false",
+		"bluestore_slow_ops_warn_lifetime = 120", // by default, one slow operation is a warning for a day
 	}, "\n") + "\n"
 }
 

@@ -250,6 +250,9 @@ func TestRebuild(t *testing.T) {
 			if err := errors.Join(w.ensure(w.placed(monitorsOn("one")), all()), w.whole()); err != nil {
 				t.Errorf("%s: %v", source, err)
 			}
+			if w.did("joinable in epoch 305") != (source == api.FromOSDs) {
+				t.Errorf("%s: the OSDs have logged epoch 305, and the file system was opened by %v", source, w.acts)
+			}
 		})
 	}
 }

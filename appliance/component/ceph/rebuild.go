@@ -315,27 +315,8 @@ func (b *reconciler) completeDatabase(ctx context.Context, _ *api.RebuildStatus)
 	if _, err := b.ceph(ctx, []byte(users), "auth", "import", "--in-file", "-"); err != nil {
 		return err
 	}
-	if hadFileSystem(dump.Pools) {
-		if err := b.recoverFileSystem(ctx); err != nil {
-			return err
-		}
+	if !hadFileSystem(dump.Pools) {
+		return nil
 	}
-	return b.trimPaxos(ctx)
-}
-
-// trimPaxos commits changes until the monitor has trimmed its Paxos log; see [plan.monitorUnit].
-func (b *reconciler) trimPaxos(ctx context.Context) error {
-	for {
-		var report struct {
-			Paxos struct {
-				First int `json:"first_committed"`
-			} `json:"paxos"`
-		}
-		if err := b.query(ctx, &report, "report"); err != nil || report.Paxos.First > 1 {
-			return err
-		}
-		if _, err := b.ceph(ctx, nil, "log", "the monitor was rebuilt from the OSDs"); err != nil {
-			return err
-		}
-	}
+	return b.beginRecovery(ctx)
 }

@@ -40,13 +40,6 @@ type cephStatus struct {
 	}
 }
 
-// onlyMonitorOps reports whether the only warning is for slow operations of monitors. A monitor of Ceph 18 can keep a
-// log message that it forwarded as such until the next election, which affects no client.
-func (s *cephStatus) onlyMonitorOps() bool {
-	slow, found := s.Health.Checks["SLOW_OPS"]
-	return found && len(s.Health.Checks) == 1 && !strings.Contains(slow.Summary.Message, "osd.")
-}
-
 // checkCeph demands a healthy cluster with three monitors, standbys, all OSDs, and every replica in its place.
 func (s *site) checkCeph(ctx context.Context) error {
 	var status cephStatus
@@ -58,7 +51,7 @@ func (s *site) checkCeph(ctx context.Context) error {
 		return fmt.Errorf("of %d monitors, the quorum has %v", status.MonMap.Monitors, status.Quorum)
 	case osds.All != s.osds || osds.Up != s.osds || osds.In != s.osds:
 		return fmt.Errorf("the OSDs are %+v, want %d", osds, s.osds)
-	case status.Health.Status != "HEALTH_OK" && !status.onlyMonitorOps():
+	case status.Health.Status != "HEALTH_OK":
 		return fmt.Errorf("ceph reports %v", status.Health.Checks)
 	case status.MgrMap.Standbys < 2 || status.FSMap.Standbys+len(status.FSMap.Ranks) < 3:
 		return fmt.Errorf("the managers are %+v, the metadata servers %+v", status.MgrMap, status.FSMap)
