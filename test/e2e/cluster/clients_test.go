@@ -28,8 +28,7 @@ const s3cmd = `. ./s3.env; host=${AWS_ENDPOINT_URL#https://}
 
 // startClients starts the clients outside the site, which run until the test ends.
 func (s *site) startClients(ctx context.Context) error {
-	err := errors.Join(s.receiveReports(ctx), e2e.Tool(ctx, "cp", "testdata/writer.py", s.Path("access")))
-	if err != nil {
+	if err := s.prepareWriters(ctx); err != nil {
 		return err
 	}
 	if _, err := s.stock(ctx, "", "rbd", "create", "volumes/records", "--size=4M", "--object-size=64K"); err != nil {
@@ -67,7 +66,11 @@ func (s *site) startWriter(ctx context.Context) error {
 	return nil
 }
 
-func (s *site) receiveReports(ctx context.Context) error {
+// prepareWriters gives the stock clients writer.py, and receives its reports.
+func (s *site) prepareWriters(ctx context.Context) error {
+	if err := e2e.Tool(ctx, "cp", "testdata/writer.py", s.Path("access")); err != nil {
+		return err
+	}
 	var conn net.PacketConn
 	err := s.Lab.Do(func() (err error) { conn, err = net.ListenPacket("udp", reportAddress); return err })
 	if err != nil {

@@ -30,7 +30,8 @@ func containers(later string) []e2e.Machine {
 // installFirst are the steps that make a site of one host, with one disk in Ceph.
 func (s *site) installFirst(machines []e2e.Machine) {
 	s.T.Helper()
-	flags := []string{"--ceph", s.Disk(1), "--ceph-copies", "1", "--ceph-files", "--ceph-objects"}
+	disk := fmt.Sprintf("/dev/disk/by-id/roost-%s-c1-disk1", s.Name) // of a container, also beside a VM
+	flags := []string{"--ceph", disk, "--ceph-copies", "1", "--ceph-files", "--ceph-objects"}
 	if s.kubernetes {
 		flags = append(flags, "--kubernetes")
 	}

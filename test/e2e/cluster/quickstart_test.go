@@ -50,6 +50,7 @@ func TestQuickStart(t *testing.T) {
 		return err
 	})
 	s.Step("install three hosts, and break them under a pod with a volume", func(ctx context.Context) error {
+		s.AllowIdle(10 * time.Minute) // the loops of the page print the same lines
 		out, err := s.typeIn(ctx, roost, "lab", "exec", "--", "bash", "-exc", inside)
 		writers := regexp.MustCompile(`(?m)^\d\d:\d\d:\d\d c\d$`).FindAllString(out, -1)
 		if err == nil && len(writers) != 3 {

@@ -20,7 +20,7 @@ func TestVolumes(t *testing.T) {
 	s.Build("1", "kubernetes-ceph")
 	s.installThree(containers("1"))
 	s.Step("a pod on "+first+" writes to a volume", func(ctx context.Context) error {
-		if err := errors.Join(s.receiveReports(ctx), s.preparePods(ctx), s.apply(ctx, "claim.yaml")); err != nil {
+		if err := errors.Join(s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "claim.yaml")); err != nil {
 			return err
 		}
 		return errors.Join(s.apply(ctx, "pinned.yaml", "HOST", first), s.awaitWriter(ctx, first))
