@@ -8,7 +8,7 @@ import (
 
 // operations reports joins, removals and rebuilds that cannot continue. Ceph has its own alarms for moving data.
 func (f *collector) operations() {
-	f.conditions[Scope{fromOperations, "site"}] = nil
+	f.owns(fromOperations, "operation-stuck")
 	for _, o := range f.facts.Operations {
 		if o.Blocker != "" && o.Kind != "replicate" && o.Kind != "retire-disk" {
 			f.add(fromOperations, "operation-stuck", "site/operation/"+o.Kind+"-"+o.Subject, nil,
