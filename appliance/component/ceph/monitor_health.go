@@ -12,8 +12,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// Free space of the state partition, in percent, at which a monitor warns and at which it stops. The partition is
-// shared and large, so Ceph's defaults of 30 and 5 do not suit it.
+// Free space of the state partition, in percent, at which a monitor warns and at which it does not start. The partition
+// is shared and large, so Ceph's defaults of 30 and 5 do not suit it.
 const (
 	monitorSpaceLow  = 5
 	monitorSpaceStop = 2
@@ -29,7 +29,7 @@ func (h *Host) findMonitor(ctx context.Context, config *spec.Config, f *componen
 	b, m := &reconciler{Host: h, plan: p}, h.observeMonitor(ctx)
 	if free, err := h.FreeSpace(); p.keepsMonitor && err == nil && free <= monitorSpaceLow {
 		f.Add("ceph-monitor-full", f.Host, nil, fmt.Sprintf("%s: only %d %% of /var is free, and the monitor does not "+
-			"run with %d %% or less; free space there, and it restarts by itself", p.node, free, monitorSpaceStop))
+			"start with %d %% or less; free space there, and it recovers by itself", p.node, free, monitorSpaceStop))
 	}
 	if reason := b.lostMonitors(ctx, m); reason != "" {
 		f.Add("ceph-monitors-lost", "ceph", nil, reason)

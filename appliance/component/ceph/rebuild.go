@@ -214,8 +214,11 @@ func (b *reconciler) readOSD(ctx context.Context, d disk) (o *osd, epoch int, er
 // lastEpoch matches the newest OSD map in the output of dump-super and of show-versions.
 var lastEpoch = regexp.MustCompile(`(?:"newest_map":|last\s+committed:)\s*(\d+)`)
 
-// readEpoch runs a task that prints an epoch.
+// readEpoch runs a task that prints an epoch. Only the output counts: dump-super exits with an arbitrary status.
 func (b *reconciler) readEpoch(ctx context.Context, u component.Unit) (int, error) {
+	for i, line := range u.Lines {
+		u.Lines[i] = strings.Replace(line, "ExecStart=", "ExecStart=-", 1)
+	}
 	output := component.File{Path: runDir + "/" + strings.TrimSuffix(u.Name, ".service") + ".out", Mode: 0o600}
 	u.Lines = append(u.Lines, "StandardOutput=append:/"+output.Path, "StandardError=journal")
 	if err := b.Machine.StopUnit(ctx, u.Name); err != nil { // an interrupted run
@@ -233,7 +236,7 @@ func (b *reconciler) readEpoch(ctx context.Context, u component.Unit) (int, erro
 	}
 	found := lastEpoch.FindSubmatch(text)
 	if found == nil {
-		return 0, fmt.Errorf("%s printed no epoch", u.Name)
+		return 0, fmt.Errorf("%s printed no epoch ('roost host logs HOST --unit %[1]s')", u.Name)
 	}
 	return strconv.Atoi(string(found[1]))
 }

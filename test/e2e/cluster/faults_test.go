@@ -101,11 +101,12 @@ func (s *site) foreignDisk(ctx context.Context) error {
 	return errors.Join(s.setDisks(ctx, second, s.disk(second, 0)), s.awaitHealed(ctx))
 }
 
-// fillMonitor leaves 1.5 % of a host's /var. A monitor exits at 2 %.
+// fillMonitor leaves 1.5 % of a host's /var, and restarts its monitor, which does not start with 2 % or less.
 func (s *site) fillMonitor(ctx context.Context) error {
 	const fill = `fallocate --length $(df --output=avail,size -B1 /var | awk 'END {printf "%.0f", $1 - $2 * 0.015}') /var/filler`
 	m := s.machines[third]
-	if err := s.Script(ctx, m, fill); err != nil {
+	if err := errors.Join(s.Script(ctx, m, fill), s.awaitAlarm(ctx, "ceph-monitor-full", "fills /var"),
+		s.Script(ctx, m, "systemctl restart --no-block ceph-mon@"+third)); err != nil {
 		return err
 	}
 	if err := s.await(ctx, func() error {
@@ -117,8 +118,7 @@ func (s *site) fillMonitor(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := errors.Join(s.awaitAlarm(ctx, "ceph-monitor-full", "fills /var"),
-		s.awaitSteady(ctx, time.Now(), nil)); err != nil {
+	if err := s.awaitSteady(ctx, time.Now(), nil); err != nil {
 		return err
 	}
 	return errors.Join(s.Script(ctx, m, "rm /var/filler"), s.awaitHealed(ctx))

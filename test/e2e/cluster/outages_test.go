@@ -166,7 +166,9 @@ func (s *site) finish() {
 	for _, name := range slices.Sorted(maps.Keys(s.longest)) {
 		s.Figure(name, s.longest[name].String())
 	}
-	s.Step("no acknowledged record is lost", s.verify)
+	s.Step("no acknowledged record is lost", func(ctx context.Context) error {
+		return errors.Join(s.verify(ctx), s.Roost(ctx, "alarm", "list"))
+	})
 }
 
 // loseAll is the step in which all hosts fail for some time, and those of back return.

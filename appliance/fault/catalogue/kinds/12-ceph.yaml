@@ -121,9 +121,9 @@
       entity: host
       severity: major
       means: The state partition of a host with a Ceph monitor has 5 % of free space or less.
-      effect: The monitor stops at 2 %. Storage stops when half of the monitors have stopped.
+      effect: The monitor does not start at 2 %, and stops on a full disk. Storage stops when half of the monitors have stopped.
       remedy:
-        - do: Find what fills /var on this host and delete it, after which the monitor restarts by itself.
+        - do: Find what fills /var on this host and delete it, after which the monitor recovers by itself.
           run: roost host health HOST
         - do: If Ceph is recovering, let it finish, because a monitor keeps all maps until then.
           run: ceph status
