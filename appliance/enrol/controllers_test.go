@@ -187,7 +187,7 @@ func TestForgetController(t *testing.T) {
 	})
 	for _, state := range []api.State{api.Learner, api.Voter} {
 		c.update(func(tx *store.Tx) {
-			store.Votes().Put(tx, &api.Member{Host: one.Host, State: state})
+			store.Votes().PutAs(tx, one.Host, &api.Member{Host: one.Host, State: state})
 			active, _ := store.FindHost(tx, "controller-0")
 			if got := c.manager.Blockers(tx, active, &api.ForgetRequest{Drain: true}); len(got) > 0 != (state == api.Learner) {
 				t.Errorf("beside a %s, a drain of the active controller has the blockers %v", state, got)

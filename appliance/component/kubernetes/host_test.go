@@ -224,6 +224,7 @@ type cluster struct {
 	objects map[string]json.RawMessage
 	changes []string // merge patches and deletions
 	down    bool     // it has no store
+	leases  leaseAPI
 	server  *httptest.Server
 	gone    <-chan struct{} // closed when nobody is served any more
 	leave   func()          // ends the cluster, with its watches
@@ -262,6 +263,8 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case c.down:
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case r.URL.Path == "/readyz":
+	case strings.HasPrefix(r.URL.Path, turnLeases):
+		c.leases.ServeHTTP(w, r)
 	case r.URL.Query().Get("watch") != "":
 		w.(http.Flusher).Flush()
 		c.mu.Unlock()

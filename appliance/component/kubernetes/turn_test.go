@@ -20,6 +20,12 @@ type leaseAPI struct {
 }
 
 func (l *leaseAPI) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	l.ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+func (l *leaseAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var in struct {
@@ -27,7 +33,6 @@ func (l *leaseAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 		Preconditions struct{ UID string }
 	}
 	_ = json.NewDecoder(r.Body).Decode(&in) // GET has no body
-	w := httptest.NewRecorder()
 	switch {
 	case l.down:
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -41,7 +46,6 @@ func (l *leaseAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 		w.WriteHeader(http.StatusConflict)
 	}
 	fmt.Fprintf(w, `{"metadata": {"uid": "%d"}, "spec": {"holderIdentity": %q}}`, l.created, l.holder)
-	return w.Result(), nil
 }
 
 func TestTurns(t *testing.T) {
