@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path"
 	"strings"
 	"time"
 
@@ -97,18 +98,41 @@ func (s *site) httpClient(authority []byte, certificates ...tls.Certificate) *ht
 
 // putObject writes a record as an object of its own.
 func (s *site) putObject(ctx context.Context, record string) error {
-	a, body := s.access.Load(), "record "+record+"\n"
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, a.s3.url+"/records/"+record,
-		strings.NewReader(body))
+	return succeed(s.requestObject(ctx, http.MethodPut, record, "record "+record+"\n"))
+}
+
+// readObjects returns the content of all objects that s3cmd lists. It would take minutes to fetch them itself.
+func (s *site) readObjects(ctx context.Context) (string, error) {
+	list, err := s.Client(ctx, s3cmd+"s3 ls s3://records/")
 	if err != nil {
-		return err
+		return "", err
+	}
+	var all strings.Builder
+	for line := range strings.Lines(list) {
+		response, err := s.requestObject(ctx, http.MethodGet, path.Base(strings.TrimSpace(line)), "")
+		if err != nil {
+			return "", err
+		}
+		_, err = io.Copy(&all, response.Body) // an error document has no record
+		if err := errors.Join(err, response.Body.Close()); err != nil {
+			return "", err
+		}
+	}
+	return all.String(), nil
+}
+
+func (s *site) requestObject(ctx context.Context, method, name, body string) (*http.Response, error) {
+	a := s.access.Load()
+	request, err := http.NewRequestWithContext(ctx, method, a.s3.url+"/records/"+name, strings.NewReader(body))
+	if err != nil {
+		return nil, err
 	}
 	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
 	request.Header.Set("X-Amz-Content-Sha256", hash)
 	if err := v4.NewSigner().SignHTTP(ctx, a.keys, request, hash, "s3", "default", time.Now()); err != nil {
-		return err
+		return nil, err
 	}
-	return succeed(a.s3.client.Do(request))
+	return a.s3.client.Do(request)
 }
 
 // postConfigMap writes a record as a ConfigMap of its own.

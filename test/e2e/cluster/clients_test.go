@@ -23,7 +23,7 @@ const reportAddress = lab.Gateway + ":7000"
 
 // s3cmd is a shell function that runs the stock client with the operator's keys.
 const s3cmd = `. ./s3.env; host=${AWS_ENDPOINT_URL#https://}
-	s3() { s3cmd --config /dev/null --quiet --host "$host" --host-bucket "$host" --ca-certs "$AWS_CA_BUNDLE" "$@"; }
+	s3() { s3cmd --config /dev/null --host "$host" --host-bucket "$host" --ca-certs "$AWS_CA_BUNDLE" "$@"; }
 	`
 
 // startClients starts the clients outside the site, which run until the test ends.
@@ -236,7 +236,7 @@ func (s *site) remount(ctx context.Context) error {
 func (s *site) read(ctx context.Context, k kind) (string, error) {
 	const inPods = `for n in $1; do kubectl exec writer-$n -- /usr/bin/bash -c "/usr/bin/cat $2"; done`
 	if k == bucket {
-		return s.Client(ctx, s3cmd+"mkdir -p objects; s3 get --recursive --force s3://records/ objects/; cat objects/*; echo .")
+		return s.readObjects(ctx)
 	}
 	return s.stock(ctx, "", map[kind][]string{
 		rbdImage: {"rbd", "export", "--no-progress", "volumes/records", "-"},
