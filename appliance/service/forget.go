@@ -127,7 +127,7 @@ const fullPercent = 80
 func checkSpace(p *api.Placement, f *facts, h *api.Host) string {
 	data, copies := f.data(p), f.config.Ceph.Defaults().Copies
 	if data.Replicas == 0 {
-		return "the state of Ceph is unknown; see roost site status"
+		return "the state of Ceph is unknown, as just after a failover; try again, or see roost site status"
 	}
 	perHost := copies
 	if data.FailureDomain == "host" {

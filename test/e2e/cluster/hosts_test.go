@@ -99,10 +99,10 @@ func (s *site) awaitRedundant(ctx context.Context) error {
 	if err := s.fetchAccess(ctx); err != nil {
 		return err
 	}
-	if err := s.await(ctx, func() error { return s.checkSpread(ctx) }); err != nil {
+	if err := s.await(ctx, func() error { return s.checkServices(ctx, s.hosts) }); err != nil {
 		return err
 	}
-	if err := s.await(ctx, func() error { return s.checkServices(ctx, s.hosts) }); err != nil {
+	if err := s.await(ctx, func() error { return s.checkSpread(ctx) }); err != nil {
 		return err
 	}
 	return errors.Join(s.awaitHealthy(ctx), s.Roost(ctx, "site", "status"))

@@ -108,7 +108,11 @@ func (s *site) drainHost(ctx context.Context) error {
 	if err := s.awaitHealthy(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(s.Roost(ctx, "site", "handover", third), s.forget(ctx, third, "--drain")); err != nil {
+	if err := s.Roost(ctx, "site", "handover", third); err != nil {
+		return err
+	}
+	// The drain is refused until the new coordinator has reported the state of Ceph.
+	if err := s.await(ctx, func() error { return s.forget(ctx, third, "--drain") }); err != nil {
 		return err
 	}
 	if err := s.interrupt(ctx, "remove-host"); err != nil {
