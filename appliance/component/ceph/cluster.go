@@ -55,6 +55,13 @@ type osdMap struct {
 	Downs        []downStamp       `json:"osd_xinfo"`
 	Pools        []pool            `json:"pools"`
 	Ranges       map[string]string `json:"range_blocklist"` // expiry times, by address range
+	Remapped     []actingSet       `json:"pg_temp"`
+}
+
+// actingSet lists the OSDs that serve a placement group until its data has moved.
+type actingSet struct {
+	ID   string `json:"pgid"` // POOL.NUMBER
+	OSDs []int  `json:"osds"`
 }
 
 // healthCheck is a failing health check of the cluster.

@@ -173,17 +173,32 @@ func TestGrow(t *testing.T) {
 	})
 }
 
+// TestRemappedReplicas counts where the replicas are. With a host down, a placement group can stay remapped for ever.
+func TestRemappedReplicas(t *testing.T) {
+	withCoordinator(t, three(), func(s *coordinator) {
+		s.grow(2) // OSDs 0 to 2 are on the first host
+		s.groups = "active+clean+remapped"
+		for want, osds := range map[int][]int{1: {0, 3, 4}, 2: {0, 1, 3}, 3: {4}} {
+			s.maps.remapped = []actingSet{{"0.1f", osds}, {"7.0", []int{0, 1, 2}}} // there is no pool 7
+			s.acts = append(s.acts, "a new OSD map")
+			if data := s.settle().Data; data.ReplicasPerHost != want || data.Clean {
+				t.Errorf("with replicas on the OSDs %v: %+v", osds, data)
+			}
+		}
+	})
+}
+
 // TestLaterHosts starts a site with the disks of hosts that are approved later.
 func TestLaterHosts(t *testing.T) {
 	config := withDisks(spec.CephDisk{Host: "one", Path: "/dev/a"}, spec.CephDisk{Host: "b", Path: "/dev/a"},
 		spec.CephDisk{Host: "c", Path: "/dev/a"})
 	withCoordinator(t, config, func(s *coordinator) {
 		s.wantAlarm("ceph-too-few-hosts ceph: Ceph can keep only 1 of 3 replicas: host b has no OSD yet")
-		s.groups = "active+undersized+degraded+remapped+backfilling"
+		s.groups, s.maps.remapped = "active+undersized+degraded+remapped+backfilling", []actingSet{{"0.0", []int{0}}}
 		if data := s.grow(2).Data; data.Replicas != 3 || data.MinReplicas != 1 || data.FailureDomain != "osd" {
 			t.Errorf("while the replicas are created: %+v", data)
 		}
-		s.groups = ""
+		s.groups, s.maps.remapped, s.acts = "", nil, append(s.acts, "a new OSD map")
 		if data := s.settle().Data; data.MinReplicas != 2 || data.FailureDomain != "host" || !data.Clean {
 			t.Errorf("afterwards: %+v", data)
 		}

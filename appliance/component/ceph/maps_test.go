@@ -27,6 +27,8 @@ type clusterMaps struct {
 	needed  bool    // no OSD can be stopped
 	behind  bool    // the OSDs have an old map
 	health  map[string]any
+
+	remapped []actingSet
 }
 
 const testWeight = 1 << 16 // 1 TiB
@@ -152,7 +154,7 @@ func (w *world) queryMaps(line string) (value any, known bool) {
 		return status, true
 	case line == "osd dump":
 		return osdMap{Epoch: len(w.acts), OSDs: w.osds, Downs: w.downs, Pools: w.pools,
-			Ranges: w.maps.ranges}, true
+			Ranges: w.maps.ranges, Remapped: w.maps.remapped}, true
 	case line == "osd crush dump":
 		return w.crush(), true
 	case line == "config-key dump "+ledgerKey && w.maps.ledger == "", strings.HasPrefix(line, "osd getcrushmap "),

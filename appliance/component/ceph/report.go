@@ -3,6 +3,8 @@ package ceph
 import (
 	"cmp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -60,10 +62,10 @@ func (p plan) summarize(c *cluster, last api.DataStatus, trusted bool) (out api.
 	if out.Replicas == 0 {
 		return out
 	}
-	unsettled := !trusted || c.any("remapped")
-	if unsettled && (last.Replicas == 0 || last.ReplicasPerHost == last.Replicas) {
+	out.ReplicasPerHost = max(out.ReplicasPerHost, c.remappedPerHost())
+	if !trusted && (last.Replicas == 0 || last.ReplicasPerHost == last.Replicas) {
 		out.ReplicasPerHost = out.Replicas
-	} else if unsettled { // the data may still be where the previous rule had put it
+	} else if !trusted { // the data may still be where the previous rule had put it
 		out.ReplicasPerHost = max(out.ReplicasPerHost, last.ReplicasPerHost)
 	}
 	if out.ReplicasPerHost = min(out.ReplicasPerHost, out.Replicas); out.ReplicasPerHost < out.Replicas {
@@ -71,10 +73,33 @@ func (p plan) summarize(c *cluster, last api.DataStatus, trusted bool) (out api.
 	} else {
 		out.FailureDomain = "osd"
 	}
-	out.Clean = !unsettled && len(c.Placement.Groups) > 0 && c.all("active") && c.all("clean") && !c.any("stale") &&
-		len(c.unmoved(t.replication)) == 0 &&
+	out.Clean = trusted && len(c.Placement.Groups) > 0 && c.all("active") && c.all("clean") &&
+		!c.any("stale", "remapped") && len(c.unmoved(t.replication)) == 0 &&
 		!slices.ContainsFunc(c.storageHosts(), func(h storageHost) bool { return h.down > 0 })
 	out.Degraded = c.any("degraded", "undersized", "down", "incomplete")
 	out.Inactive = c.any("down", "incomplete", "peered", "stale")
 	return out
+}
+
+// remappedPerHost returns the most replicas that one host has of a placement group which is not where its rule puts
+// it. Replicas that do not exist yet count as that host's.
+func (c *cluster) remappedPerHost() (most int) {
+	hosts, sizes := map[int]string{}, map[string]int{}
+	for _, o := range c.placed() {
+		hosts[o.ID] = o.host
+	}
+	for _, p := range c.managedPools() {
+		sizes[strconv.Itoa(p.ID)] = p.Size
+	}
+	for _, g := range c.Remapped {
+		pool, _, _ := strings.Cut(g.ID, ".")
+		size, managed := sizes[pool]
+		replicas := map[string]int{}
+		for _, id := range g.OSDs {
+			if replicas[hosts[id]]++; managed {
+				most = max(most, replicas[hosts[id]]+max(0, size-len(g.OSDs)))
+			}
+		}
+	}
+	return most
 }
