@@ -8,6 +8,7 @@ A report is a datagram "KIND NODE RECORD", with the record "-" after an error.
 
 import http.client
 import os
+import pathlib
 import signal
 import socket
 import sys
@@ -44,10 +45,15 @@ def mount_cephfs():
 
 
 def open_cephfs():
+    settings = pathlib.Path("ceph.conf").read_text()
     files = mount_cephfs()
     fd = files.open("/records", os.O_WRONLY | os.O_CREAT, 0o644)
 
     def write(number, line):
+        if pathlib.Path("ceph.conf").read_text() != settings:  # libcephfs can miss changes of the monitors
+            files.close(fd)
+            files.shutdown()
+            raise OSError("mounting again, with a new ceph.conf")
         files.write(fd, line, number * RECORD_SIZE)
         files.fsync(fd, 0)
 
