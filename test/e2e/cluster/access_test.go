@@ -17,6 +17,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"golang.org/x/sync/errgroup"
 )
 
 // access is what the site issued to the operator, for the clients that run in this process.
@@ -98,7 +99,11 @@ func (s *site) httpClient(authority []byte, certificates ...tls.Certificate) *ht
 
 // putObject writes a record as an object of its own.
 func (s *site) putObject(ctx context.Context, record string) error {
-	return succeed(s.requestObject(ctx, http.MethodPut, record, "record "+record+"\n"))
+	request, err := s.objectRequest(ctx, http.MethodPut, record, "record "+record+"\n")
+	if err != nil {
+		return err
+	}
+	return succeed(s.access.Load().s3.client.Do(request))
 }
 
 // readObjects returns the content of all objects that s3cmd lists. It would take minutes to fetch them itself.
@@ -107,21 +112,33 @@ func (s *site) readObjects(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var all strings.Builder
-	for line := range strings.Lines(list) {
-		response, err := s.requestObject(ctx, http.MethodGet, path.Base(strings.TrimSpace(line)), "")
-		if err != nil {
-			return "", err
-		}
-		_, err = io.Copy(&all, response.Body) // an error document has no record
-		if err := errors.Join(err, response.Body.Close()); err != nil {
-			return "", err
-		}
+	objects := strings.Split(list, "\n")
+	var group errgroup.Group
+	group.SetLimit(8)
+	reader := s.access.Load().s3.client.Transport.(*http.Transport).Clone()
+	reader.MaxIdleConnsPerHost = 8
+	for i, line := range objects {
+		group.Go(func() error {
+			request, err := s.objectRequest(ctx, http.MethodGet, path.Base(line), "")
+			if err != nil {
+				return err
+			}
+			response, err := reader.RoundTrip(request)
+			if err != nil {
+				return err
+			}
+			defer response.Body.Close()
+			body, err := io.ReadAll(response.Body) // an error document has no record
+			objects[i] = string(body)
+			return err
+		})
 	}
-	return all.String(), nil
+	err = group.Wait()
+	return strings.Join(objects, ""), err
 }
 
-func (s *site) requestObject(ctx context.Context, method, name, body string) (*http.Response, error) {
+// objectRequest returns a signed request for an object.
+func (s *site) objectRequest(ctx context.Context, method, name, body string) (*http.Request, error) {
 	a := s.access.Load()
 	request, err := http.NewRequestWithContext(ctx, method, a.s3.url+"/records/"+name, strings.NewReader(body))
 	if err != nil {
@@ -129,10 +146,7 @@ func (s *site) requestObject(ctx context.Context, method, name, body string) (*h
 	}
 	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
 	request.Header.Set("X-Amz-Content-Sha256", hash)
-	if err := v4.NewSigner().SignHTTP(ctx, a.keys, request, hash, "s3", "default", time.Now()); err != nil {
-		return nil, err
-	}
-	return a.s3.client.Do(request)
+	return request, v4.NewSigner().SignHTTP(ctx, a.keys, request, hash, "s3", "default", time.Now())
 }
 
 // postConfigMap writes a record as a ConfigMap of its own.

@@ -121,15 +121,17 @@ func (s *site) checkAdvice(ctx context.Context) error {
 	if config.Ceph.Copies != 1 || len(config.Addresses) > 0 {
 		return fmt.Errorf("the site has set copies to %d, and addresses to %v", config.Ceph.Copies, config.Addresses)
 	}
-	var out bytes.Buffer
-	cmd := s.Command(ctx, "site", "status")
-	cmd.Stdout = &out
-	err := s.Run(cmd)
-	fmt.Fprint(s.Out, out.String())
-	for _, want := range []string{"copies", "addresses", "roost site config"} {
-		if !strings.Contains(out.String(), want) {
-			s.T.Errorf("roost site status does not name %q", want)
+	return s.await(ctx, func() error { // until then it reports that the data is moving to the new disks
+		var out bytes.Buffer
+		cmd := s.Command(ctx, "site", "status")
+		cmd.Stdout = &out
+		err := s.Run(cmd)
+		for _, want := range []string{"copies", "addresses", "roost site config"} {
+			if err == nil && !strings.Contains(out.String(), want) {
+				return fmt.Errorf("roost site status does not name %q", want)
+			}
 		}
-	}
-	return err
+		fmt.Fprint(s.Out, out.String())
+		return err
+	})
 }
