@@ -23,7 +23,7 @@ const (
 // for the monitors longer than their election takes.
 func (h *Host) ceph(ctx context.Context, input []byte, args ...string) ([]byte, error) {
 	program, all := "ceph", append([]string{"--connect-timeout", "15"}, args...)
-	if isPolled(args) {
+	if isFrequent(args) {
 		program, all, input = "python3", append([]string{"-I", "-"}, all...), []byte(queryScript)
 	}
 	out, err := h.Machine.Run(ctx, input, program, all...)
@@ -36,14 +36,16 @@ func (h *Host) ceph(ctx context.Context, input []byte, args ...string) ([]byte, 
 //go:embed query.py
 var queryScript string
 
-// isPolled reports whether the arguments of ceph are those of a frequent query, which queryScript runs instead.
-func isPolled(args []string) bool {
+// isFrequent reports whether the arguments of ceph are those of a command that queryScript runs instead.
+func isFrequent(args []string) bool {
 	if len(args) > 4 && args[0] == "--name" && args[2] == "--keyring" {
 		args = args[4:]
 	}
 	command, isJSON := strings.CutSuffix(strings.Join(args, " "), " --format json")
-	polled := []string{"status", "osd dump", "osd crush dump", "config dump", "mgr dump", "mon dump"}
-	return isJSON && slices.Contains(polled, command)
+	polled := []string{
+		"status", "osd dump", "osd crush dump", "config dump", "mgr dump", "mon dump", "config-key dump " + ledgerKey,
+	}
+	return isJSON && slices.Contains(polled, command) || strings.HasPrefix(command, "osd pool set ") && len(args) == 6
 }
 
 // asBootstrap returns arguments that run ceph as client.bootstrap-osd, the user of OSD hosts.
