@@ -223,7 +223,8 @@ func (m *Manager) propose(
 		err = checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts))
 	}
 	plan.Changes = siteChanges(have.Config, &next)
-	plan.Warnings = append(addressWarnings(tx, hosts, have.Config, &next), next.Problems()...)
+	plan.Warnings = slices.Concat(addressWarnings(tx, hosts, have.Config, &next),
+		diskWarnings(hosts, have.Config.Ceph, next.Ceph), next.Problems())
 	return have, &next, plan, err
 }
 
