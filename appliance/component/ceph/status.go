@@ -4,6 +4,7 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -27,6 +28,9 @@ func (h *Host) ceph(ctx context.Context, input []byte, args ...string) ([]byte, 
 		program, all, input = "python3", append([]string{"-I", "-"}, all...), []byte(queryScript)
 	}
 	out, err := h.Machine.Run(ctx, input, program, all...)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) { // the program was killed
+		err = errors.New("no response in time; this host may be overloaded, or the monitors may have no quorum")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot run ceph %s: %w", strings.Join(args, " "), err)
 	}
