@@ -97,10 +97,10 @@ func readUncached(device string) error {
 }
 
 // statUncached reads the attributes of a CephFS directory from the metadata server. It returns only the errors of a
-// dead or blocklisted ceph-fuse. The kernel's client reconnects by itself (recover_session=clean).
+// dead, blocklisted or evicted ceph-fuse. The kernel's client reconnects by itself (recover_session=clean).
 func statUncached(point string) error {
 	err := unix.Statx(unix.AT_FDCWD, point, unix.AT_STATX_FORCE_SYNC, unix.STATX_BASIC_STATS, &unix.Statx_t{})
-	if errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ESHUTDOWN) {
+	if errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ESHUTDOWN) || errors.Is(err, unix.EPERM) {
 		return err
 	}
 	return nil

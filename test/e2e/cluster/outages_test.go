@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/images/sleep"
 )
 
@@ -27,8 +28,34 @@ func (s *site) cableCut() fault {
 	return fault{
 		name:   "cable",
 		inject: func(hosts ...string) error { return s.setCables(false, hosts...) },
-		repair: func(_ context.Context, hosts ...string) error { return s.setCables(true, hosts...) },
+		repair: func(ctx context.Context, hosts ...string) error {
+			err := s.setCables(true, hosts...)
+			for _, host := range hosts {
+				if err == nil && s.machines[host].Kind == lab.Container {
+					err = s.replaceEvicted(ctx, host)
+				}
+			}
+			return err
+		},
 	}
+}
+
+// replaceEvicted deletes the writer's pod on a host if CephFS has evicted its ceph-fuse. Unlike the kernel's client,
+// that never mounts again.
+func (s *site) replaceEvicted(ctx context.Context, host string) error {
+	restored := time.Now()
+	return s.await(ctx, func() error {
+		results := s.ledger.of(client{sharedVolume, host}).since(restored)
+		if results.steady() {
+			return nil
+		}
+		if len(results.failed()) < 10 {
+			return fmt.Errorf("the shared volume on %s is blocked", host)
+		}
+		_, err := s.kubectl(ctx, "delete", "pods", "--selector=app=writer", "--field-selector=spec.nodeName="+host,
+			"--wait=false")
+		return err
+	})
 }
 
 // loseHost are the steps in which one host fails and returns. The others must not be affected by either.
