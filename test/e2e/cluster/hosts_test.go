@@ -109,7 +109,7 @@ func (s *site) awaitRedundant(ctx context.Context) error {
 }
 
 // checkServices demands that the site reports the truth about a site of three hosts: with all of them every service
-// survives the loss of one, and with two none does.
+// survives the loss of one, and with two none does but DNS, which needs no quorum.
 func (s *site) checkServices(ctx context.Context, running []string) error {
 	status, err := s.SiteStatus(ctx)
 	if err != nil {
@@ -118,7 +118,8 @@ func (s *site) checkServices(ctx context.Context, running []string) error {
 	for _, service := range status.Services {
 		fragile := len(service.StopsWithout) > 0
 		if len(running) == 3 && (service.State != api.Up || fragile) ||
-			len(running) == 2 && (service.State == api.Down || service.State == api.Unknown || !fragile) {
+			len(running) == 2 && (service.State == api.Down || service.State == api.Unknown ||
+				!fragile && service.Name != "dns") {
 			return fmt.Errorf("with %d hosts the site reports %+v", len(running), service)
 		}
 	}
