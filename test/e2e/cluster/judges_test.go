@@ -13,7 +13,6 @@ import (
 type cephStatus struct {
 	FSID   string
 	Health struct {
-		Status string
 		Checks map[string]struct{ Summary struct{ Message string } }
 	}
 	Quorum []string `json:"quorum_names"`
@@ -46,12 +45,15 @@ func (s *site) checkCeph(ctx context.Context) error {
 	if err := s.ceph(ctx, &status, "status"); err != nil {
 		return err
 	}
+	// These average the heartbeats of the last 15 minutes, including those that a pulled cable has delayed.
+	delete(status.Health.Checks, "OSD_SLOW_PING_TIME_BACK")
+	delete(status.Health.Checks, "OSD_SLOW_PING_TIME_FRONT")
 	switch osds := status.OSDMap; {
 	case len(status.Quorum) != 3 || status.MonMap.Monitors != 3:
 		return fmt.Errorf("of %d monitors, the quorum has %v", status.MonMap.Monitors, status.Quorum)
 	case osds.All != s.osds || osds.Up != s.osds || osds.In != s.osds:
 		return fmt.Errorf("the OSDs are %+v, want %d", osds, s.osds)
-	case status.Health.Status != "HEALTH_OK":
+	case len(status.Health.Checks) > 0:
 		return fmt.Errorf("ceph reports %v", status.Health.Checks)
 	case status.MgrMap.Standbys < 2 || status.FSMap.Standbys+len(status.FSMap.Ranks) < 3:
 		return fmt.Errorf("the managers are %+v, the metadata servers %+v", status.MgrMap, status.FSMap)
