@@ -19,7 +19,9 @@ func diskWarnings(hosts []member, have, next *spec.Ceph) (warnings []string) {
 	approved := func(d spec.CephDisk) bool {
 		return d.Host == "" || slices.ContainsFunc(hosts, func(m member) bool { return m.Name == d.Host })
 	}
-	warn := func(d spec.CephDisk, text string) { warnings = append(warnings, fmt.Sprint("Disk ", d.Path, ": ", text)) }
+	warn := func(d spec.CephDisk, text string) {
+		warnings = append(warnings, fmt.Sprint("Disk ", d.Path, ": ", text))
+	}
 	for _, d := range next.Disks {
 		switch {
 		case slices.Contains(before, d):
