@@ -189,7 +189,8 @@ func TestForgetController(t *testing.T) {
 		c.update(func(tx *store.Tx) {
 			store.Votes().PutAs(tx, one.Host, &api.Member{Host: one.Host, State: state})
 			active, _ := store.FindHost(tx, "controller-0")
-			if got := c.manager.Blockers(tx, active, &api.ForgetRequest{Drain: true}); len(got) > 0 != (state == api.Learner) {
+			got := c.manager.Blockers(tx, active, &api.ForgetRequest{Drain: true})
+			if refused := len(got) > 0; refused != (state == api.Learner) {
 				t.Errorf("beside a %s, a drain of the active controller has the blockers %v", state, got)
 			}
 		})

@@ -134,7 +134,7 @@ func (b *reconciler) claimNode(ctx context.Context) error {
 	})
 }
 
-// formerHosts returns the IDs of the forgotten hosts with this one's name, as far as it or its node knows them.
+// formerHosts returns the IDs of the forgotten hosts with this one's name, from the placement and from the node.
 func (b *reconciler) formerHosts(n *node) []string {
 	ids := strings.FieldsFunc(n.Metadata.Annotations[formerAnnotation], func(r rune) bool { return r == ',' })
 	for _, d := range b.placement.Departures {

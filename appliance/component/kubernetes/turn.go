@@ -64,7 +64,7 @@ func takeTurn(ctx context.Context, r *apiClient, holder string) (uid string) {
 			Spec     struct{ HolderIdentity string }
 		}
 		if r.do(ctx, http.MethodPost, turnLeases, "application/json", body, &lease) != nil {
-			_ = r.get(ctx, turnLeases+"/"+turnName, &lease) // without a response, nobody is the holder
+			_ = r.get(ctx, turnLeases+"/"+turnName, &lease) // after an error the lease stays empty
 		}
 		switch uid = lease.Metadata.UID; {
 		case lease.Spec.HolderIdentity == holder: // also after an interrupted turn

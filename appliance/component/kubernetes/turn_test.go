@@ -71,7 +71,8 @@ func TestTurns(t *testing.T) {
 					})
 				}
 				servers.Wait()
-				if took := time.Since(began); took < test.want || took > test.want+5*time.Second || test.api.holder != "" {
+				took := time.Since(began)
+				if took < test.want || took > test.want+5*time.Second || test.api.holder != "" {
 					t.Errorf("the restarts took %s, want %s; %q holds the lease", took, test.want, test.api.holder)
 				}
 			})
