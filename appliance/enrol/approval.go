@@ -239,21 +239,21 @@ func (m *Manager) assign(
 			return err
 		}
 	}
-	disk, err := chooseDisk(inventory, a.Disk, needs.Disk)
-	if err != nil {
-		return err
-	}
 	name := cmp.Or(a.Name, h.Name)
 	if slices.ContainsFunc(others, func(o *api.Host) bool { return o.Name == name }) {
 		return api.Conflict.Errorf("cannot approve host %s as %s: another host has this name already", h.Name, name)
 	}
 	h.Name = name
+	config := m.configure(tx, h)
+	disk, err := chooseDisk(inventory, config, a.Disk, needs.Disk)
+	if err != nil {
+		return err
+	}
 	stored := *a
 	stored.By, stored.Time, stored.Fingerprint = by.Name, tx.Now(), h.Fingerprint
 	stored.Release, stored.Disk = release.Digest, disk
 	h.Approval, h.Personality, h.Disk = &stored, a.Personality, disk
 	h.Phase, h.Reason = api.Approved, "enrolling"
-	config := m.configure(tx, h)
 	config.Vote = a.Vote
 	if (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config)) && !m.config.Authority.IsRoot() {
 		configureVoter(config, store.Configs().Get(tx, m.config.Authority.Host()), h)

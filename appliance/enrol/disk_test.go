@@ -1,9 +1,13 @@
 package enrol_test
 
 import (
+	"strings"
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/enrol"
+	"roost/appliance/spec"
+	"roost/appliance/store"
 )
 
 // TestDiskChoice holds which disk a machine is installed to when its operator names none, and what its storage is.
@@ -43,6 +47,42 @@ func TestDiskChoice(t *testing.T) {
 			}
 			if err != nil || approved.Disk != test.want {
 				t.Errorf("approve: %+v, %v; want %s", approved, err, test.want)
+			}
+		})
+	}
+}
+
+// TestCephDiskIsNoSystemDisk reinstalls a host whose smallest disk has an OSD.
+func TestCephDiskIsNoSystemDisk(t *testing.T) {
+	osd := api.Disk{Path: "/dev/sda", ID: "/dev/disk/by-id/ata-A", Size: 480 << 30, Sector: 512, Bus: "sata"}
+	system := api.Disk{Path: "/dev/sdb", Size: 960 << 30, Sector: 512, Bus: "sata"}
+	for name, test := range map[string]struct {
+		disks            []api.Disk
+		host, disk, want string // without want, the approval is refused
+	}{
+		"by default":            {[]api.Disk{osd, system}, "storage-3", "", system.Path},
+		"by another name":       {[]api.Disk{osd, system}, "storage-3", osd.Path, ""},
+		"without another disk":  {[]api.Disk{osd}, "storage-3", "", ""},
+		"entry of another host": {[]api.Disk{osd, system}, "storage-4", "", osd.ID},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDesk(t, func(c *enrol.Config) {
+				c.Configure = func(*store.Tx, string) *spec.Config {
+					config := &spec.Config{}
+					config.Ceph = &spec.Ceph{Copies: 1, Disks: []spec.CephDisk{{Host: "storage-3", Path: osd.ID}}}
+					return config
+				}
+			})
+			key, e := machine(t, uuidA, macA)
+			e.Inventory.Disks = test.disks
+			h, err := d.manager.Enroll(t.Context(), key.Fingerprint(), "10.0.0.1", e)
+			if err != nil {
+				t.Fatal(err)
+			}
+			h, err = d.approve(h.ID, api.Approval{Name: test.host, Disk: test.disk, Wipe: true})
+			refused := api.Invalid.In(err) && strings.Contains(err.Error(), "ceph.disks")
+			if test.want == "" && !refused || test.want != "" && (err != nil || h.Disk != test.want) {
+				t.Errorf("got %+v, %v; want %q", h, err, test.want)
 			}
 		})
 	}
