@@ -3,6 +3,7 @@ package chrony
 import (
 	"context"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -47,14 +48,33 @@ func TestSources(t *testing.T) {
 	}
 }
 
+func TestInitialStep(t *testing.T) {
+	const chronyd = `chronyd() { if [ $3 = -Q ]; then echo "$REPORT" >&2; else echo "$*"; fi; }; `
+	for report, want := range map[string]string{
+		"System clock wrong by 3600.000000 seconds (ignored)":  "-t 8 -q server b iburst maxsamples 1\n",
+		"System clock wrong by -3600.000000 seconds (ignored)": "-t 8 -q minsources 2 server b iburst maxsamples 1\n",
+		"Timeout reached": "",
+	} {
+		t.Setenv("REPORT", report)
+		out, err := exec.Command("sh", "-c", chronyd+plan{younger: []string{"b"}}.initialStep("chronyd")).Output()
+		if err != nil || string(out) != want {
+			t.Errorf("after %q it runs %q, want %q: %v", report, out, want, err)
+		}
+	}
+}
+
 // machine records the units that run.
 type machine struct {
 	started map[string]time.Time
 	starts  int
 	sources string
+	pending bool // ExecStartPre is running
 }
 
 func (m *machine) UnitState(_ context.Context, unit string) (string, error) {
+	if m.pending {
+		return "activating", nil
+	}
 	if m.started[unit].IsZero() {
 		return "inactive", nil
 	}
@@ -104,6 +124,9 @@ func TestReconcile(t *testing.T) {
 	}
 	expect("one controller", 0, false)
 	placement = placementOf("a", "b")
+	m.pending = true
+	expect("during the initial step", 0, false)
+	m.pending = false
 	expect("two controllers", 1, false, unitName)
 	if text, err := os.ReadFile(h.path(settingsFile)); !strings.Contains(string(text), "server 192.0.2.1 iburst") {
 		t.Errorf("settings are %q: %v", text, err)

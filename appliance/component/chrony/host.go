@@ -80,7 +80,10 @@ func (h *Host) reconcile(ctx context.Context) error {
 	if err := errors.Join(p.settings().Write(h.Root), unit.File().Write(h.Root)); err != nil {
 		return err
 	}
-	if component.Runs(ctx, h.Machine, h.Root, unit, "active", "activating") != nil {
+	if err := component.Runs(ctx, h.Machine, h.Root, unit, "active", "activating"); err != nil {
+		if started, _ := h.Machine.UnitStarted(ctx, unitName); started.IsZero() && errors.Is(err, component.ErrOutdated) {
+			return nil // the initial step is running, and chronyd has yet to read its settings
+		}
 		return h.Machine.StartUnit(ctx, unitName)
 	}
 	return h.recordResponses(ctx)

@@ -70,7 +70,8 @@ func planOf(host string, p, atStart *api.Placement) (out plan) {
 // settings returns chrony.conf(5). A trusted source wins if the others disagree with it.
 func (p plan) settings() component.File {
 	// Like systemd-timesyncd, step the clock at any time: slewing away a minute takes twelve.
-	lines := []string{"driftfile /var/lib/chrony/drift", "makestep 0.5 -1", "cmdport 0"}
+	// Without maxdrift, a step by another program can be mistaken for a frequency error of up to 10 %.
+	lines := []string{"driftfile /var/lib/chrony/drift", "makestep 0.5 -1", "maxdrift 500", "cmdport 0"}
 	if !p.contained {
 		lines = append(lines, "rtcsync")
 	}
@@ -106,12 +107,7 @@ func (p plan) unit() component.Unit {
 		"RuntimeDirectory=chrony", "RuntimeDirectoryMode=0750", "StateDirectory=chrony",
 	}
 	if len(p.younger) > 0 {
-		step := program + " -q -t 8"
-		for _, server := range p.younger {
-			step += ` "server ` + server + ` iburst maxsamples 1"`
-		}
-		// A switch may forward nothing for 50 s after the link is up.
-		lines = append(lines, "ExecStartPre=-/usr/bin/sh -c 'for _ in 1 2 3 4 5 6 7; do "+step+" && break; done'")
+		lines = append(lines, "ExecStartPre=-:/usr/bin/sh -c '"+p.initialStep(program)+"'")
 	}
 	return component.Unit{
 		Name: unitName, Description: "Time synchronization among the site's hosts", Reads: []string{settingsFile},
@@ -124,4 +120,16 @@ func (p plan) unit() component.Unit {
 			"RestrictNamespaces=yes", "MemoryDenyWriteExecute=yes", "RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6",
 			"CapabilityBoundingSet="+capabilities)...),
 	}
+}
+
+// initialStep returns the script that sets the clock from the younger servers. It retries, because a switch may forward
+// nothing for 50 s after the link is up. A step back needs two servers that agree: after a power cut, a single one may
+// have a dead RTC battery.
+func (p plan) initialStep(program string) string {
+	query := program + ` -t 8 "$@"`
+	for _, server := range p.younger {
+		query += ` "server ` + server + ` iburst maxsamples 1"`
+	}
+	return "query() { " + query + "; }; for _ in 1 2 3 4 5 6 7; do case $(query -Q 2>&1) in " +
+		`*"wrong by -"*) query -q "minsources 2"; break;; *"wrong by"*) query -q; break;; esac; done`
 }
