@@ -27,6 +27,13 @@ func TestGrow(t *testing.T) {
 		s.Step("a claim holds a file", s.fillClaim)
 	})
 	s.Step("update to these sources", s.UpdateAll("2", first))
+	s.Step("roll back to the previous release", s.RollBackComponents(s.components()...))
+	s.Step("update again", func(ctx context.Context) error {
+		if err := s.Roost(ctx, "host", "clear", first); err != nil {
+			return err
+		}
+		return s.UpdateAll("2", first)(ctx)
+	})
 	s.Step("a pod finds the file in the claim, and writes to it", s.openClaim(first))
 	s.Step("approve two more controllers, and name their disks", s.addHosts)
 	s.Step("the site names the settings that it does not change", s.checkAdvice)
@@ -39,7 +46,7 @@ func TestGrow(t *testing.T) {
 			return errors.Join(s.powerOff(first), s.awaitFailover(ctx, first))
 		}))
 	s.Step("forget the first host", func(ctx context.Context) error {
-		if err := s.forget(ctx, first); err != nil {
+		if err := s.forget(ctx, first, "--wait"); err != nil {
 			return err
 		}
 		return errors.Join(s.await(ctx, func() error { return s.checkNodes(ctx) }), s.awaitSteady(ctx, time.Now(), nil))
@@ -86,7 +93,10 @@ func (s *site) openClaim(host string) func(context.Context) error {
 		if err := s.await(ctx, func() error { return s.checkHosts(ctx) }); err != nil {
 			return err
 		}
-		if err := errors.Join(s.apply(ctx, "pinned.yaml", "HOST", host), s.awaitWriter(ctx, host)); err != nil {
+		if err := s.apply(ctx, "pinned.yaml", "HOST", host); err != nil {
+			return err
+		}
+		if err := s.awaitWriter(ctx, host); err != nil {
 			return err
 		}
 		acknowledged := s.ledger.ofKind(movedVolume).acknowledged()

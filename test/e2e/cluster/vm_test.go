@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"testing"
@@ -45,7 +44,10 @@ func (s *site) checkKernelClients(ctx context.Context) error {
 }
 
 func (s *site) skewClock(ctx context.Context) error {
-	if err := errors.Join(s.apply(ctx, "clock.yaml"), s.awaitAlarm(ctx, "clock-apart", "ntp")); err != nil {
+	if err := s.apply(ctx, "clock.yaml"); err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "clock-apart", "ntp"); err != nil {
 		return err
 	}
 	if _, err := s.stock(ctx, "", "kubectl", "delete", "pod", "clock", e2e.KubectlTimeout); err != nil {

@@ -1,4 +1,4 @@
-# A pod that keeps the clock of controller-2 three seconds ahead.
+# A pod that keeps the clock of controller-2 two seconds ahead. At three, which is its lease, the monitor would not respond.
 apiVersion: v1
 kind: Pod
 metadata: {name: clock}
@@ -14,11 +14,12 @@ spec:
         - -c
         - |
           import time
-          offset = time.time() + 3 - time.monotonic()
+          raw = lambda: time.clock_gettime(time.CLOCK_MONOTONIC_RAW)  # chrony does not slew it
+          offset = time.time() + 2 - raw()
           while True:
-              if abs(offset + time.monotonic() - time.time()) > 1:
-                  time.clock_settime(time.CLOCK_REALTIME, offset + time.monotonic())
-              time.sleep(0.5)
+              if abs(offset + raw() - time.time()) > 0.3:
+                  time.clock_settime(time.CLOCK_REALTIME, offset + raw())
+              time.sleep(0.1)
       volumeMounts:
         - {name: usr, mountPath: /usr, readOnly: true}
         - {name: lib, mountPath: /lib, readOnly: true}
