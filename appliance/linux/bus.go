@@ -10,7 +10,8 @@ import (
 // Bus caches a connection to systemd between health check queries. Connecting costs far more than a query, and wakes
 // every other client of the bus. The zero value is ready to use; a nil Bus connects for each query.
 type Bus struct {
-	idle atomic.Pointer[dbus.Conn]
+	idle   atomic.Pointer[dbus.Conn]
+	loaded atomic.Value // [Machine.unitFiles] before the last reload
 }
 
 // get returns a connection that only the caller uses, until it calls put.

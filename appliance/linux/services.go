@@ -44,15 +44,15 @@ func (m Machine) Restarts(ctx context.Context, unit string) (int, error) {
 	return int(n), nil
 }
 
-// StartUnit reloads systemd's unit files and starts or restarts a unit. It does not wait for the job.
+// StartUnit reloads changed unit files and starts or restarts a unit. It does not wait for the job.
 func (m Machine) StartUnit(ctx context.Context, unit string) error {
 	conn, err := bus(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := conn.ReloadContext(ctx); err != nil {
-		return fmt.Errorf("cannot reload systemd units: %w", err)
+	if err := m.reloadIfChanged(ctx, conn.ReloadContext); err != nil {
+		return err
 	}
 	if err := conn.ResetFailedUnitContext(ctx, unit); err != nil && !strings.Contains(err.Error(), "not loaded") {
 		return fmt.Errorf("cannot start %s: %w", unit, err)
@@ -76,15 +76,15 @@ func (m Machine) ReloadUnits(ctx context.Context) error {
 	return nil
 }
 
-// RunUnit reloads systemd's unit files, starts a oneshot unit and waits for it to finish.
+// RunUnit reloads changed unit files, starts a oneshot unit and waits for it to finish.
 func (m Machine) RunUnit(ctx context.Context, unit string) error {
 	conn, err := bus(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := conn.ReloadContext(ctx); err != nil {
-		return fmt.Errorf("cannot reload systemd units: %w", err)
+	if err := m.reloadIfChanged(ctx, conn.ReloadContext); err != nil {
+		return err
 	}
 	ended := make(chan string, 1)
 	if _, err := conn.StartUnitContext(ctx, unit, "replace", ended); err != nil {
