@@ -11,6 +11,9 @@ const (
 	Ready    State = "ready"
 )
 
+// NotStarted follows the name of a component in the problem of its health gate, until the component has a status.
+const NotStarted = "has not started yet"
+
 // Component is the status of a cloud component on a host, such as Kubernetes, Ceph or OpenStack.
 type Component struct {
 	Name string `json:"name"` // name of the component

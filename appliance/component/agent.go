@@ -88,7 +88,7 @@ func (a *Agent) Ready(name string) error {
 	state, ok := a.state[name]
 	switch {
 	case !ok:
-		return fmt.Errorf("%s has not started yet", name)
+		return fmt.Errorf("%s %s", name, api.NotStarted)
 	case state.State != api.Ready:
 		return fmt.Errorf("%s is %s at step %s: %s", name, state.State, state.Step, state.Reason)
 	}

@@ -73,6 +73,8 @@ func setStates(h *api.Host, r *api.Report, joins bool) {
 		h.Availability = api.Starting
 		if _, wait, found := strings.Cut(r.Reason, api.ControlPlaneRuns); found {
 			h.Reason = api.ControlPlaneRuns + wait
+		} else if _, problem, found := strings.Cut(r.Reason, " failed: "); found { // nothing has failed yet
+			h.Reason = problem
 		}
 	}
 }
@@ -84,7 +86,8 @@ func isStarting(h *api.Host) (starts bool) {
 		if f.Kind != api.GateFinding {
 			continue
 		}
-		if c := h.Component(f.Name); !f.WaitsOnTrial() && (c == nil || c.State == api.Failed && !c.Serving) {
+		waits := f.WaitsOnTrial() || f.Problem == f.Name+" "+api.NotStarted
+		if c := h.Component(f.Name); !waits && (c == nil || c.State == api.Failed && !c.Serving) {
 			return false
 		}
 		starts = true

@@ -195,6 +195,20 @@ func TestStarting(t *testing.T) {
 	}
 }
 
+func TestComponentWithoutStatusIsStarting(t *testing.T) {
+	const problem = "ceph has not started yet"
+	h := applyReport(joined(), &api.Report{
+		Phase: api.InService,
+		HostReport: api.HostReport{
+			Reason:   "health gate ceph failed: " + problem,
+			Findings: []api.Finding{{Kind: api.GateFinding, Name: "ceph", Problem: problem}},
+		},
+	}, noon)
+	if h.Availability != api.Starting || h.Reason != problem {
+		t.Errorf("it is %s: %s", h.Availability, h.Reason)
+	}
+}
+
 func TestControllerOnTrialIsStarting(t *testing.T) {
 	const waits = "the control plane runs for 25s; on trial it has to for 30s"
 	for problem, want := range map[string]api.State{waits: api.Starting, "connection refused": api.Failed} {
