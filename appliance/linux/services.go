@@ -54,8 +54,8 @@ func (m Machine) StartUnit(ctx context.Context, unit string) error {
 	if err := m.reloadIfChanged(ctx, conn.ReloadContext); err != nil {
 		return err
 	}
-	if err := conn.ResetFailedUnitContext(ctx, unit); err != nil && !strings.Contains(err.Error(), "not loaded") {
-		return fmt.Errorf("cannot start %s: %w", unit, err)
+	if err := resetFailed(ctx, conn, unit); err != nil {
+		return err
 	}
 	if _, err := conn.RestartUnitContext(ctx, unit, "replace", nil); err != nil {
 		return fmt.Errorf("cannot start %s: %w", unit, err)
@@ -106,7 +106,8 @@ func await(ctx context.Context, ended <-chan string, action string) error {
 	}
 }
 
-// StopUnit stops a unit and waits for the job. A unit that is not loaded counts as stopped.
+// StopUnit stops a unit and waits for the job. A unit that is not loaded counts as stopped. One that exits
+// with an error does not remain failed, which would fail the host's health gate until the next boot.
 func (m Machine) StopUnit(ctx context.Context, unit string) error {
 	conn, err := bus(ctx)
 	if err != nil {
@@ -120,7 +121,17 @@ func (m Machine) StopUnit(ctx context.Context, unit string) error {
 		}
 		return fmt.Errorf("cannot stop %s: %w", unit, err)
 	}
-	return await(ctx, ended, "stop "+unit)
+	if err := await(ctx, ended, "stop "+unit); err != nil {
+		return err
+	}
+	return resetFailed(ctx, conn, unit)
+}
+
+func resetFailed(ctx context.Context, conn *dbus.Conn, unit string) error {
+	if err := conn.ResetFailedUnitContext(ctx, unit); err != nil && !strings.Contains(err.Error(), "not loaded") {
+		return fmt.Errorf("cannot reset %s: %w", unit, err)
+	}
+	return nil
 }
 
 // Load applies an nftables script in one transaction.
