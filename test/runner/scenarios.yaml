@@ -162,7 +162,7 @@
    shows: "one host of the previous release grows to three, and is forgotten"}
 - {name: cluster-vm, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestVirtualHost],
-   shows: "a VM among two containers: the kernel's Ceph clients, unflushed writes, a wrong clock"}
+   shows: "a VM beside three containers: the kernel's Ceph clients, unflushed writes, a wrong clock"}
 - {name: cluster-quickstart, tier: soak, limit: 40m, after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestQuickStart],
    shows: "the quick start's cloud of three hosts, typed as the page shows it"}

@@ -47,6 +47,11 @@ func (s *site) installFirst(machines []e2e.Machine) {
 func (s *site) installThree(machines []e2e.Machine) {
 	s.T.Helper()
 	s.installFirst(machines)
+	s.growToThree()
+}
+
+func (s *site) growToThree() {
+	s.T.Helper()
 	s.Step("approve two more controllers", func(ctx context.Context) error { return s.join(ctx, second, third) })
 	s.Step("with their disks, three copies and an address, the site becomes redundant", s.makeRedundant)
 }

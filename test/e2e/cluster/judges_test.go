@@ -138,7 +138,7 @@ func (s *site) checkNodes(ctx context.Context) error {
 		return err
 	}
 	notReady := func(name string) bool { return nodes[name].Status != "True" }
-	if len(nodes) != len(s.hosts) || slices.ContainsFunc(s.hosts, notReady) {
+	if all := slices.Concat(s.hosts, s.workers); len(nodes) != len(all) || slices.ContainsFunc(all, notReady) {
 		return fmt.Errorf("the nodes are %v", nodes)
 	}
 	return nil

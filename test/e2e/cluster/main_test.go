@@ -40,6 +40,7 @@ type site struct {
 	kubernetes bool                    // the site runs Kubernetes beside Ceph
 	machines   map[string]*lab.Machine // by host name, including hosts that have not joined
 	hosts      []string                // hosts that have joined and not left
+	workers    []string                // further hosts, which have no role and no OSD
 	osds       int                     // that Ceph must have
 
 	ledger     ledger

@@ -187,12 +187,17 @@ func (s *site) measure(event string, start time.Time, hosts []string, kinds ...k
 	fmt.Fprintf(s.Out, "      %s: %s\n", event, strings.Join(values, ", "))
 }
 
-// finish is the last step. It verifies all records, and adds the worst case of each measurement to the figures.
-func (s *site) finish() {
-	s.T.Helper()
+// recordPauses adds the worst case of each measurement to the figures.
+func (s *site) recordPauses() {
 	for _, name := range slices.Sorted(maps.Keys(s.longest)) {
 		s.Figure(name, s.longest[name].String())
 	}
+}
+
+// finish is the last step, which verifies all records.
+func (s *site) finish() {
+	s.T.Helper()
+	s.recordPauses()
 	s.Step("no acknowledged record is lost", func(ctx context.Context) error {
 		return errors.Join(s.verify(ctx), s.Roost(ctx, "alarm", "list"))
 	})

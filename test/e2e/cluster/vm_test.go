@@ -2,40 +2,72 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
 	"roost/test/e2e"
 )
 
-// TestVirtualHost has a VM among the three hosts, for what a container cannot show: the kernel's RBD and CephFS
+// virtual is the host in a VM. It is a worker, because an emulated controller would need more than two CPUs.
+const virtual = "worker-0"
+
+// TestVirtualHost has a VM beside three containers, for what a container cannot show: the kernel's RBD and CephFS
 // clients, a clock of its own, and a power cut that loses unflushed writes.
 func TestVirtualHost(t *testing.T) {
 	s := start(t, "cluster-vm")
 	s.kubernetes, s.Virtual = true, true
 	s.Build("1", "kubernetes-ceph")
-	machines := containers("1")
-	machines[2] = e2e.VM(lab.Spec{Name: "m3", CPUs: 2, Memory: 6 << 30, Disks: []int64{diskSize}})
-	s.installThree(machines)
-	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
-	s.Step("pods write to volumes, and call a service", s.startPods)
-	s.Step("the pod in the VM has the kernel's clients", s.checkKernelClients)
-	s.loseHost(s.powerCut(), first) // the kernel's clients fail over
-	s.loseHost(s.powerCut(), third) // the page cache of a pod, an OSD and a monitor is lost
+	s.installFirst(append(containers("1")[:3], e2e.VM(lab.Spec{Name: "m4", Memory: 4 << 30})))
+	s.machines[virtual] = s.machines[fourth]
+	s.Step("a VM boots from the network, and becomes a worker", s.joinVirtual)
+	s.Step("a pod in the VM writes through the kernel's clients", s.startKernelClients)
+	s.growToThree()
+	s.Step("the only monitor of their mounts loses its power: the clients continue", func(ctx context.Context) error {
+		defer s.measure("host lost", time.Now(), s.workers, s.kinds...)
+		return errors.Join(s.powerOff(first), s.awaitHost(ctx, first, offline), s.awaitSteady(ctx, time.Now(), s.workers))
+	})
+	s.Step("the VM loses its power, and its page cache: no acknowledged record is lost", s.cutVirtual)
 	s.Step("the VM's clock is wrong: an alarm, until chrony corrects it", s.skewClock)
-	s.finish()
+	s.Step("the VM loses its cable: its volume moves by Ceph's lock", func(ctx context.Context) error {
+		return s.move(ctx, "Ceph's lock", virtual, second, func() error {
+			return s.apply(ctx, "pinned.yaml", "HOST", second, "claimName: moved", "claimName: volume-writer-0")
+		})
+	})
+	s.Step("the cable is restored: the kernel's RBD client is fenced, and CephFS continues", s.restoreVirtual)
+	s.recordPauses()
 }
 
-func (s *site) checkKernelClients(ctx context.Context) error {
-	pod, err := s.kubectl(ctx, "get", "pods", "--selector=app=writer", "--field-selector=spec.nodeName="+third,
-		"-o", "name")
-	if err != nil {
+func (s *site) joinVirtual(ctx context.Context) error {
+	if err := s.powerOn(ctx, virtual); err != nil {
 		return err
 	}
-	mounts, err := s.kubectl(ctx, "exec", pod, "--", "/usr/bin/grep", "-E", " /(shared|volume) ", "/proc/mounts")
+	mac := s.machines[virtual].MAC()
+	if err := s.awaitHost(ctx, mac, e2e.Discovered); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "approve", mac, "--personality", "worker", "--as", virtual); err != nil {
+		return err
+	}
+	s.workers = []string{virtual}
+	return s.awaitHost(ctx, virtual, e2e.Ready(time.Time{}, "kubernetes"))
+}
+
+func (s *site) startKernelClients(ctx context.Context) error {
+	const pinned = "nodeName: " + virtual + "\n      tolerations: [{operator: Exists}]\n      affinity:"
+	if err := errors.Join(s.fetchAccess(ctx), s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "writers.yaml",
+		"replicas: 3", "replicas: 1", "affinity:", pinned, ", service]", "]")); err != nil {
+		return err
+	}
+	s.kinds = []kind{podVolume, sharedVolume}
+	if err := s.awaitSteady(ctx, time.Now(), s.workers); err != nil {
+		return err
+	}
+	mounts, err := s.inPod(ctx, "writer-0", "/proc/mounts")
 	kernelMount := regexp.MustCompile(`(?m)^/dev/rbd\d+ /volume | /shared ceph `)
 	if err == nil && len(kernelMount.FindAllString(mounts, -1)) != 2 {
 		err = fmt.Errorf("the pod has the mounts %s", mounts)
@@ -43,8 +75,34 @@ func (s *site) checkKernelClients(ctx context.Context) error {
 	return err
 }
 
+// inPod returns a file of a pod, once Kubernetes reports that the pod runs.
+func (s *site) inPod(ctx context.Context, pod, file string) (text string, err error) {
+	err = s.await(ctx, func() (err error) {
+		text, err = s.stock(ctx, "", "kubectl", "exec", pod, "--", "/usr/bin/cat", file)
+		return err
+	})
+	return text, err
+}
+
+func (s *site) cutVirtual(ctx context.Context) error {
+	if err := errors.Join(s.powerOff(virtual), s.powerOn(ctx, virtual)); err != nil {
+		return err
+	}
+	if err := s.awaitSteady(ctx, time.Now(), s.workers); err != nil {
+		return err
+	}
+	var errs []error
+	for i, file := range []string{"/volume/records", "/shared/" + virtual} {
+		acknowledged := s.ledger.ofKind(s.kinds[i]).acknowledged()
+		stored, err := s.inPod(ctx, "writer-0", file)
+		errs = append(errs, err, s.compare(s.kinds[i], acknowledged, stored))
+	}
+	return errors.Join(errs...)
+}
+
 func (s *site) skewClock(ctx context.Context) error {
-	if err := s.apply(ctx, "clock.yaml"); err != nil {
+	correct := func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "clock-apart") }
+	if err := errors.Join(s.AwaitAlarms(ctx, correct), s.apply(ctx, "clock.yaml")); err != nil {
 		return err
 	}
 	if err := s.awaitAlarm(ctx, "clock-apart", "ntp"); err != nil {
@@ -53,25 +111,26 @@ func (s *site) skewClock(ctx context.Context) error {
 	if _, err := s.stock(ctx, "", "kubectl", "delete", "pod", "clock", e2e.KubectlTimeout); err != nil {
 		return err
 	}
+	return errors.Join(s.AwaitAlarms(ctx, correct), s.Roost(ctx, "host", "logs", virtual, "--unit", "chrony.service"))
+}
+
+func (s *site) restoreVirtual(ctx context.Context) error {
+	if err := s.setCables(true, virtual); err != nil {
+		return err
+	}
+	moved := s.ledger.ofKind(movedVolume)[0].at
 	if err := s.await(ctx, func() error {
-		var status struct {
-			Monitors map[string]struct{ Skew float64 } `json:"time_skew_status"`
-		}
-		if err := s.ceph(ctx, &status, "time-sync-status"); err != nil || len(status.Monitors) != 3 {
-			return fmt.Errorf("the monitors report %v: %w", status.Monitors, err)
-		}
-		for name, monitor := range status.Monitors {
-			if max(monitor.Skew, -monitor.Skew) > 0.05 {
-				return fmt.Errorf("the clock of %s is off by %.2f s", name, monitor.Skew)
-			}
+		if len(s.ledger.ofKind(podVolume).since(moved)) < 10 || !s.ledger.ofKind(sharedVolume).since(moved).steady() {
+			return errors.New("the old writer is blocked")
 		}
 		return nil
 	}); err != nil {
 		return err
 	}
-	cleared := func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "clock-apart") }
-	if err := s.AwaitAlarms(ctx, cleared); err != nil {
-		return err
+	if late := s.ledger.ofKind(podVolume).since(moved).acknowledged(); len(late) > 0 {
+		return fmt.Errorf("two writers: %s was acknowledged after the volume had moved", late[0].record)
 	}
-	return s.awaitHealed(ctx)
+	acknowledged := append(s.ledger.ofKind(podVolume), s.ledger.ofKind(movedVolume)...).acknowledged()
+	stored, err := s.inPod(ctx, "on-"+second, "/volume/records")
+	return errors.Join(err, s.compare(movedVolume, acknowledged, stored), s.awaitWriter(ctx, second))
 }

@@ -1,9 +1,9 @@
-# A pod that keeps the clock of controller-2 two seconds ahead. At three, which is its lease, the monitor would not respond.
+# A pod that keeps the clock of worker-0 half a minute ahead.
 apiVersion: v1
 kind: Pod
 metadata: {name: clock}
 spec:
-  nodeName: controller-2
+  nodeName: worker-0
   terminationGracePeriodSeconds: 1
   containers:
     - name: clock
@@ -15,9 +15,9 @@ spec:
         - |
           import time
           raw = lambda: time.clock_gettime(time.CLOCK_MONOTONIC_RAW)  # chrony does not slew it
-          offset = time.time() + 2 - raw()
+          offset = time.time() + 30 - raw()
           while True:
-              if abs(offset + raw() - time.time()) > 0.3:
+              if abs(offset + raw() - time.time()) > 1:
                   time.clock_settime(time.CLOCK_REALTIME, offset + raw())
               time.sleep(0.1)
       volumeMounts:
