@@ -59,6 +59,7 @@ func rolesTable(status *api.SiteServices) cli.Table {
 					hosts[len(hosts)-1] += " (" + string(in.State) + ")"
 				}
 			}
+			slices.Sort(hosts)
 			t.Rows = append(t.Rows, []string{d.Title + " " + role.Title, cmp.Or(strings.Join(hosts, ", "), "none")})
 		}
 	}

@@ -15,7 +15,7 @@ const redundant = 3
 type advice struct{ reason, remedy, next string }
 
 // repair returns the advice for providers that are missing or about to restart.
-func repair(hosts []*api.Host) (a advice) {
+func repair(hosts []provider) (a advice) {
 	var reasons []string
 	for _, h := range hosts[:min(len(hosts), maxListed)] {
 		own := repairHost(h)
@@ -30,23 +30,25 @@ func repair(hosts []*api.Host) (a advice) {
 	return a
 }
 
-func repairHost(h *api.Host) advice {
+func repairHost(h provider) advice {
 	wait, health := "Wait until "+h.Name+" is available", "roost host health "+h.Name
 	switch {
 	case h.Phase == "":
 		return advice{h.Name + " was removed from the site", "Wait until " + h.Name + " has left the components", ""}
-	case offline(h) && h.Restart != nil && h.Restart.Off:
+	case offline(h.Host) && h.Restart != nil && h.Restart.Off:
 		return advice{h.Name + " is shut down", "Power on " + h.Name, health}
 	case h.Restart != nil && h.Restart.Off:
 		return advice{h.Name + " is shutting down", "Power on " + h.Name + " after its maintenance", ""}
-	case restarting(h):
+	case restarting(h.Host):
 		return advice{h.Name + " is restarting", wait, ""}
-	case offline(h):
+	case offline(h.Host):
 		return advice{h.Name + " is offline",
 			"Power on " + h.Name + " or check its network; if it is lost permanently, forget it",
 			"roost host forget " + h.Name + " --dry-run"}
 	case h.Availability == api.Starting:
 		return advice{h.Name + " is starting", wait, ""}
+	case h.silent && h.Availability == api.Available:
+		return advice{h.Name + " is unreachable", "Check the power and the network of " + h.Name, "roost host list"}
 	}
 	return advice{h.Name + " has a fault", "Find the fault on " + h.Name, health}
 }
@@ -104,7 +106,7 @@ func isJoining(in api.Instance) bool { return in.State == api.Joining }
 func await(reason string, hosts []*api.Host, remedy string) advice {
 	for _, h := range hosts {
 		if h.Phase == api.InService && offline(h) {
-			a := repairHost(h)
+			a := repairHost(provider{Host: h})
 			a.reason = reason
 			return a
 		}

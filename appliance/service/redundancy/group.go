@@ -12,6 +12,7 @@ type provider struct {
 	weight  int  // votes, instances or replicas that are lost with it
 	faulty  bool // it does not do its part, even if it is online
 	pending bool // it runs, but has not joined the others yet
+	silent  bool // its member of the store is unreachable, which is known long before a host counts as offline
 }
 
 func (p provider) works() bool { return !p.faulty && !offline(p.Host) }
@@ -62,7 +63,7 @@ func (g *group) hosts(match func(provider) bool) (hosts []*api.Host) {
 
 func isMissing(p provider) bool { return !p.works() }
 func isAbsent(p provider) bool  { return !p.works() || p.pending }
-func isLeaving(p provider) bool { return isAbsent(p) || restarting(p.Host) }
+func isLeaving(p provider) bool { return isAbsent(p) || p.silent || restarting(p.Host) }
 
 // short reports whether too many providers are missing.
 func (g *group) short() bool { return !g.unknown && g.weight(isMissing) > g.spare }

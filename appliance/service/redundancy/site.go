@@ -43,6 +43,13 @@ func New(s *api.Topology) *Model {
 	}
 	slices.SortFunc(m.site.Hosts, func(a, b *api.Host) int { return strings.Compare(a.Name, b.Name) })
 	m.services = m.build()
+	for _, s := range m.services {
+		for _, g := range s.groups {
+			for i, p := range g.providers {
+				g.providers[i].silent = m.unreachable(p.ID)
+			}
+		}
+	}
 	return m
 }
 

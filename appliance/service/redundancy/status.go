@@ -72,7 +72,9 @@ func (m *Model) advise(s service) advice {
 
 // explain returns the advice for a group that is not intact.
 func (g *group) explain() advice {
-	missing := g.hosts(func(p provider) bool { return !p.works() || restarting(p.Host) })
+	missing := slices.DeleteFunc(slices.Clone(g.providers), func(p provider) bool {
+		return p.works() && !p.silent && !restarting(p.Host)
+	})
 	switch {
 	case g.down() && g.repair.reason != "":
 		return g.repair

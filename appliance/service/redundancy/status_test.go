@@ -46,6 +46,8 @@ func TestAdvice(t *testing.T) {
 		{cloud(3, 3), func(t *api.Topology) { t.Config.SiteAddresses = nil }, "kubernetes",
 			"up | survives the loss of any one | Set addresses"},
 		{oneOff, same, "ceph-monitors", "degraded | stops without a or c | Power on b"},
+		{cloud(3, 3), func(t *api.Topology) { t.Members = oneOff.topology().Members }, "ceph-monitors", // just cut off
+			"up | stops without a or c | Check the power and the network of b"},
 		{oneOff, func(t *api.Topology) { t.Hosts[0].Data.Hosts = []string{"a", "c"} }, "ceph-data",
 			"degraded | stops without a or c | Power on b"},
 		{cloud(3, 1), func(t *api.Topology) { t.Hosts[0].Data.Hosts = []string{"a", "b"} }, "ceph-data", // c drains
