@@ -111,6 +111,8 @@ func alarmState(a api.Alarm, now time.Time) string {
 		return "acknowledged by " + strings.TrimPrefix(a.Acknowledged.By, "operator/")
 	case a.Unstable:
 		return "unstable"
+	case !a.QuietSince.IsZero():
+		return "clearing"
 	}
 	return stateLabel(a.State)
 }

@@ -114,3 +114,12 @@ func TestAlarmKindsMarksPlannedOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestAlarmInItsQuietTimeIsClearing(t *testing.T) {
+	now := time.Now()
+	var out strings.Builder
+	err := alarmTable([]api.Alarm{{State: api.Active, Raised: now, QuietSince: now}}, now).Print(&out, "table")
+	if err != nil || !strings.Contains(out.String(), "clearing") {
+		t.Errorf("the table is\n%s%v", &out, err)
+	}
+}

@@ -30,6 +30,18 @@ func TestCriticalAlarmStaysCritical(t *testing.T) {
 	}
 }
 
+func TestAlarmInItsQuietTimeIsClearing(t *testing.T) {
+	for _, address := range []string{"/", "/alarms", "/alarms/a1"} {
+		for _, since := range []time.Time{{}, before(time.Minute)} {
+			h, a := fire()
+			a.QuietSince = since
+			if page := ask(h, address).Body.String(); strings.Contains(page, "Clearing") == since.IsZero() {
+				t.Errorf("%s, quiet since %v: %s", address, since, page)
+			}
+		}
+	}
+}
+
 func TestCustomAlarmHasItsRemedyAndClear(t *testing.T) {
 	h, _ := fire()
 	page := ask(h, "/alarms/a1").Body.String()
