@@ -4,13 +4,19 @@ import (
 	"fmt"
 	"slices"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 )
 
-// diskWarnings lists the changes of Ceph's disks that are often mistakes.
-func diskWarnings(hosts []member, have, next *spec.Ceph) (warnings []string) {
+// diskWarnings lists the changes of Ceph's disks that are often mistakes. inventory returns that of the host with an
+// ID, or nil.
+func diskWarnings(hosts []member, inventory func(string) *api.Inventory, have, next *spec.Ceph) (warnings []string) {
 	if next == nil {
-		return nil
+		if have != nil {
+			warnings = append(warnings, "This turns Ceph off: all volumes, files and objects become unavailable. "+
+				"Their data stays on the disks.")
+		}
+		return warnings
 	}
 	var before []spec.CephDisk
 	if have != nil {
@@ -18,6 +24,14 @@ func diskWarnings(hosts []member, have, next *spec.Ceph) (warnings []string) {
 	}
 	approved := func(d spec.CephDisk) bool {
 		return d.Host == "" || slices.ContainsFunc(hosts, func(m member) bool { return m.Name == d.Host })
+	}
+	missing := func(d spec.CephDisk) bool {
+		i := slices.IndexFunc(hosts, func(m member) bool { return m.Name == d.Host })
+		if i < 0 {
+			return false
+		}
+		found := inventory(hosts[i].ID)
+		return found != nil && !slices.ContainsFunc(found.Disks, func(disk api.Disk) bool { return disk.HasName(d.Path) })
 	}
 	warn := func(d spec.CephDisk, text string) {
 		warnings = append(warnings, fmt.Sprint("Disk ", d.Path, ": ", text))
@@ -30,6 +44,8 @@ func diskWarnings(hosts []member, have, next *spec.Ceph) (warnings []string) {
 		case d.Gone:
 			warn(d, "gone purges its OSD once the disk is disconnected, without moving its data first. "+
 				"For a disk that works, set leave instead.")
+		case missing(d):
+			warn(d, "host "+d.Host+" has reported no such disk; see roost host show "+d.Host+".")
 		}
 	}
 	for _, d := range before {

@@ -14,17 +14,22 @@ func TestDiskWarnings(t *testing.T) {
 	a, later := spec.CephDisk{Host: "c1", Path: "/dev/a"}, spec.CephDisk{Host: "c9", Path: "/dev/a"}
 	gone, leaving := a, a
 	gone.Gone, leaving.Leave = true, true
+	inventory := func(string) *api.Inventory { return &api.Inventory{Disks: []api.Disk{{Path: a.Path}}} }
+	if got := diskWarnings(nil, inventory, &spec.Ceph{}, nil); len(got) != 1 || !strings.Contains(got[0], "Ceph off") {
+		t.Errorf("without ceph: got %q", got)
+	}
 	for _, test := range []struct {
 		have, next disks
 		want       []string
 	}{
 		{nil, disks{a}, nil},
+		{nil, disks{{Host: "c1", Path: "/dev/b"}}, []string{"c1 has reported no such disk"}},
 		{disks{a, later}, disks{leaving, later}, nil},
 		{disks{leaving, later}, nil, nil},
 		{disks{a}, disks{gone}, []string{"set leave instead"}},
 		{disks{a}, disks{later}, []string{"no host c9", "its OSD is not removed"}},
 	} {
-		got := diskWarnings([]member{{Host: &api.Host{Name: "c1"}}}, &spec.Ceph{Disks: test.have},
+		got := diskWarnings([]member{{Host: &api.Host{Name: "c1"}}}, inventory, &spec.Ceph{Disks: test.have},
 			&spec.Ceph{Disks: test.next})
 		if !slices.EqualFunc(got, test.want, strings.Contains) {
 			t.Errorf("from %v to %v: got %q, want %q", test.have, test.next, got, test.want)

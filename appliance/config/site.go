@@ -223,8 +223,9 @@ func (m *Manager) propose(
 		err = checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts))
 	}
 	plan.Changes = siteChanges(have.Config, &next)
+	inventory := func(host string) *api.Inventory { return store.Inventories().Peek(tx, host) }
 	plan.Warnings = slices.Concat(addressWarnings(tx, hosts, have.Config, &next),
-		diskWarnings(hosts, have.Config.Ceph, next.Ceph), next.Problems())
+		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems())
 	return have, &next, plan, err
 }
 

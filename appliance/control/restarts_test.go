@@ -41,6 +41,8 @@ func TestComponentRestarts(t *testing.T) {
 		{"cluster network", "controller", func(c *spec.Config) { c.Ceph.Cluster = "10.78.0.0/24" },
 			"ceph-mon@one ceph-mgr@one ceph-radosgw@one ceph-osd@*"},
 		{"no gateway", "controller", func(c *spec.Config) { c.Ceph.Objects = false }, "kubelet -ceph-radosgw@one"},
+		{"no disk", "controller", func(c *spec.Config) { c.Ceph.Disks = nil }, "kubelet"},
+		{"no disk on a worker", "worker", func(c *spec.Config) { c.Ceph.Disks = nil }, "kubelet -ceph-osd@*"},
 		{"issuer on a worker", "worker", func(c *spec.Config) { c.Kubernetes.OIDC = &spec.OIDC{} }, ""},
 		{"issuer", "controller", func(c *spec.Config) { c.Kubernetes.OIDC = &spec.OIDC{} }, "kube-apiserver"},
 		{"registry password", "worker", func(c *spec.Config) {

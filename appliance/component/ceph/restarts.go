@@ -16,6 +16,14 @@ func Restarts(h *api.Host, placement *api.Placement, before, after *spec.Config)
 		own = have[0]
 	}
 	old, next := predict(h, placement, before, own), predict(h, placement, after, own)
+	osds := component.Unit{Name: "ceph-osd@*.service", Reads: []string{settingsFile}}
+	if before.Ceph != nil && len(before.Ceph.On(h.Name)) > 0 {
+		old.Units = append(old.Units, osds)
+		// Beside other daemons, an OSD keeps running without its entry.
+		if len(next.Units) > 0 || after.Ceph != nil && len(after.Ceph.On(h.Name)) > 0 {
+			next.Units = append(next.Units, osds)
+		}
+	}
 	if component.AddsSiteAddress(before, after) {
 		next.Files = append(next.Files, component.File{Path: keyDir + "/" + gatewayCert, Text: "new"})
 	}
@@ -31,7 +39,7 @@ func Restarts(h *api.Host, placement *api.Placement, before, after *spec.Config)
 	})
 }
 
-// predict returns the parts of a host's deployment that depend on its configuration.
+// predict returns the parts of a host's deployment that depend on its configuration, without its OSDs.
 func predict(h *api.Host, placement *api.Placement, c *spec.Config, own netip.Addr) (out component.Deployment) {
 	if c.Ceph == nil {
 		return out
@@ -45,9 +53,6 @@ func predict(h *api.Host, placement *api.Placement, c *spec.Config, own netip.Ad
 	out.Files, out.Units = p.files(nil), p.managerUnits()
 	if p.hasMonitor {
 		out.Units = append([]component.Unit{p.monitorUnit()}, out.Units...)
-	}
-	if len(p.spec.On(p.node)) > 0 {
-		out.Units = append(out.Units, component.Unit{Name: "ceph-osd@*.service", Reads: []string{settingsFile}})
 	}
 	return out
 }
