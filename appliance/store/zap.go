@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -88,12 +89,21 @@ func (b *bridge) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapc
 }
 
 func (b *bridge) Write(entry zapcore.Entry, fields []zapcore.Field) error {
+	if entry.Level == zapcore.WarnLevel && slices.ContainsFunc(fields, isOfNewDatabase) {
+		return nil
+	}
 	level := slog.LevelWarn
 	if entry.Level >= zapcore.ErrorLevel {
 		level = slog.LevelError
 	}
 	b.log.Log(context.Background(), level, entry.Message, pairs(fields)...)
 	return nil
+}
+
+// isOfNewDatabase reports whether a field is the error of etcd's version checks before the first commit.
+func isOfNewDatabase(field zapcore.Field) bool {
+	err, ok := field.Interface.(error)
+	return ok && strings.HasSuffix(err.Error(), "missing term information")
 }
 
 func (b *bridge) Sync() error { return nil }
