@@ -189,7 +189,7 @@ func (b *reconciler) passReplication(ctx context.Context) error {
 		b.summary = b.summarize(c, b.summary, trusted)
 		// The last pool is still moving, or the states do not show it yet.
 		if op == nil && b.replicating != nil && (!trusted || c.moving() || err != nil) {
-			op = &api.Operation{Kind: "replicate", Subject: name, Step: "waiting for all replicas",
+			op = &api.Operation{Kind: "replicate", Subject: name, Step: "verifying the replicas",
 				Progress: c.progress()}
 		}
 		b.replicating = op

@@ -163,7 +163,9 @@ func (b *reconciler) replicate(ctx context.Context) (*api.Operation, error) {
 			err = b.change(ctx, "osd", "pool", "set", unmoved[0].Name, "crush_rule", ruleName(t.perHost))
 		}
 	case slices.ContainsFunc(c.replicatedPools(), func(p pool) bool { return p.MinSize < minSize(t.copies) }):
-		op.Step, op.Progress = "creating replicas", c.progress()
+		if op.Step, op.Progress = "creating replicas", c.progress(); c.all("clean") {
+			op.Step = "raising min_size"
+		}
 	default:
 		return nil, nil
 	}

@@ -4,7 +4,7 @@
       title: Too few hosts or disks for Ceph
       entity: ceph
       severity: major
-      after: 1m
+      after: 5m
       means: The hosts and disks of Ceph cannot hold as many replicas as copies asks for.
       effect: The data has fewer replicas than configured, and Ceph cannot restore them by itself.
       remedy:
