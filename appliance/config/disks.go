@@ -31,7 +31,8 @@ func diskWarnings(hosts []member, inventory func(string) *api.Inventory, have, n
 			return false
 		}
 		found := inventory(hosts[i].ID)
-		return found != nil && !slices.ContainsFunc(found.Disks, func(disk api.Disk) bool { return disk.HasName(d.Path) })
+		return found != nil &&
+			!slices.ContainsFunc(found.Disks, func(disk api.Disk) bool { return disk.HasName(d.Path) })
 	}
 	warn := func(d spec.CephDisk, text string) {
 		warnings = append(warnings, fmt.Sprint("Disk ", d.Path, ": ", text))

@@ -81,7 +81,8 @@ func (h *Host) reconcile(ctx context.Context) error {
 		return err
 	}
 	if err := component.Runs(ctx, h.Machine, h.Root, unit, "active", "activating"); err != nil {
-		if started, _ := h.Machine.UnitStarted(ctx, unitName); started.IsZero() && errors.Is(err, component.ErrOutdated) {
+		started, _ := h.Machine.UnitStarted(ctx, unitName) // after an error, the next pass decides
+		if started.IsZero() && errors.Is(err, component.ErrOutdated) {
 			return nil // the initial step is running, and chronyd has yet to read its settings
 		}
 		return h.Machine.StartUnit(ctx, unitName)

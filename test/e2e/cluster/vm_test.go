@@ -29,7 +29,8 @@ func TestVirtualHost(t *testing.T) {
 	s.growToThree()
 	s.Step("the only monitor of their mounts loses its power: the clients continue", func(ctx context.Context) error {
 		defer s.measure("host lost", time.Now(), s.workers, s.kinds...)
-		return errors.Join(s.powerOff(first), s.awaitHost(ctx, first, offline), s.awaitSteady(ctx, time.Now(), s.workers))
+		return errors.Join(s.powerOff(first), s.awaitHost(ctx, first, offline),
+			s.awaitSteady(ctx, time.Now(), s.workers))
 	})
 	s.Step("the VM loses its power, and its page cache: no acknowledged record is lost", s.cutVirtual)
 	s.Step("the VM's clock is wrong: an alarm, until chrony corrects it", s.skewClock)
