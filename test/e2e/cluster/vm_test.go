@@ -22,7 +22,8 @@ func TestVirtualHost(t *testing.T) {
 	s := start(t, "cluster-vm")
 	s.kubernetes, s.Virtual = true, true
 	s.Build("1", "kubernetes-ceph")
-	s.installFirst(append(containers("1")[:3], e2e.VM(lab.Spec{Name: "m4", Memory: 4 << 30})))
+	// With one emulated CPU, the mounts exceed the kubelet's timeout.
+	s.installFirst(append(containers("1")[:3], e2e.VM(lab.Spec{Name: "m4", CPUs: 2, Memory: 4 << 30})))
 	s.machines[virtual] = s.machines[fourth]
 	s.Step("a VM boots from the network, and becomes a worker", s.joinVirtual)
 	s.Step("a pod in the VM writes through the kernel's clients", s.startKernelClients)
