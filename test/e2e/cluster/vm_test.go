@@ -56,12 +56,15 @@ func (s *site) joinVirtual(ctx context.Context) error {
 		return err
 	}
 	s.workers = []string{virtual}
+	if err := errors.Join(s.fetchAccess(ctx), s.apply(ctx, "tainted.yaml")); err != nil {
+		return err
+	}
 	return s.awaitHost(ctx, virtual, e2e.Ready(time.Time{}, "kubernetes"))
 }
 
 func (s *site) startKernelClients(ctx context.Context) error {
 	const pinned = "nodeName: " + virtual + "\n      tolerations: [{operator: Exists}]\n      affinity:"
-	if err := errors.Join(s.fetchAccess(ctx), s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "writers.yaml",
+	if err := errors.Join(s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "writers.yaml",
 		"replicas: 3", "replicas: 1", "affinity:", pinned, ", service]", "]")); err != nil {
 		return err
 	}
