@@ -101,7 +101,6 @@ func TestFiles(t *testing.T) {
 type world struct {
 	filesEpoch int    // of the file system map
 	monitorOps string // JSON of the operations in the monitor
-	elections  int    // that were called at its admin socket
 
 	t      *testing.T
 	root   string

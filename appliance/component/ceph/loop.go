@@ -24,7 +24,7 @@ const (
 
 // loop is the state of [Host.Run].
 type loop struct {
-	resent  time.Time  // last election of resendLostMessages
+	dropped time.Time  // last restart by dropLostMessages
 	poolsMu sync.Mutex // held while the defaults or sizes of pools change
 
 	loopMu    sync.Mutex // guards the fields below
@@ -106,7 +106,7 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 	if h.busy() {
 		h.expire(maxAge)
 	}
-	parts := []func(context.Context) error{b.passRetiring, b.resendLostMessages}
+	parts := []func(context.Context) error{b.passRetiring, b.dropLostMessages}
 	if b.coordinates {
 		parts = slices.Insert(parts, 0, b.passDepartures, b.passReplication)
 	}

@@ -395,15 +395,17 @@ func TestLostLogMessage(t *testing.T) {
 		s.maps.health = map[string]any{"SLOW_OPS": map[string]any{"severity": "HEALTH_WARN"}}
 		for _, test := range []struct {
 			operation string
-			elections int
+			restarts  int
 		}{
 			{`{"description": "osd_failure(failed timeout osd.1)", "age": 400}`, 0},
 			{`{"description": "log(1 entries from seq 7)", "age": 31.5}`, 0},
 			{`{"description": "log(1 entries from seq 7)", "age": 61.5}`, 1}, // and no further one
 		} {
 			s.monitorOps = test.operation
-			if s.settle(); s.elections != test.elections {
-				t.Errorf("%d elections for %s, want %d", s.elections, test.operation, test.elections)
+			before := len(s.acts)
+			s.settle()
+			if n := strings.Count(strings.Join(s.acts[before:], "\n"), "start ceph-mon@"); n != test.restarts {
+				t.Errorf("%d restarts for %s, want %d", n, test.operation, test.restarts)
 			}
 		}
 	})

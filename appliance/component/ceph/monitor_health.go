@@ -64,30 +64,30 @@ func (b *reconciler) lostMonitors(ctx context.Context, m monitorState) string {
 	return ""
 }
 
-// resendLostMessages calls an election if this host's monitor has forwarded a log message that the leader never
-// answered. Such a request has no timeout, so the cluster would report a slow operation until the next election.
-func (b *reconciler) resendLostMessages(ctx context.Context) error {
+// dropLostMessages restarts this host's monitor if it has forwarded a log message that the leader never answered. The
+// leader ignores a duplicate, also after an election, and the cluster would report a slow operation forever. The wait
+// depends on the rank, so that two monitors do not restart for the same cause at once.
+func (b *reconciler) dropLostMessages(ctx context.Context) error {
 	c, m := b.cachedStatus(), b.lastMonitor()
 	if c == nil || c.Health.Checks["SLOW_OPS"].Severity == "" || !m.inQuorum || len(m.quorum) < len(m.names) ||
-		b.Now().Sub(b.resent).Abs() < time.Hour {
+		len(m.names) == 2 || b.Now().Sub(b.dropped).Abs() < time.Hour {
 		return nil
 	}
 	response, err := b.askMonitor(ctx, "ops")
-	if err != nil || !hasLostMessage(response) {
+	if err != nil || !hasLostMessage(response, float64(60+30*slices.Index(m.names, b.node))) {
 		return err
 	}
-	b.resent = b.Now()
-	_, err = b.askMonitor(ctx, "quorum enter")
-	return err
+	b.dropped = b.Now()
+	return b.Machine.StartUnit(ctx, monitorUnitName(b.node))
 }
 
-// hasLostMessage reports whether the operations of a monitor include a log message that is more than a minute old.
-func hasLostMessage(response []byte) bool {
+// hasLostMessage reports whether the operations of a monitor include a log message that is older than seconds.
+func hasLostMessage(response []byte, seconds float64) bool {
 	type operation struct {
 		Description string
 		Age         float64 // seconds
 	}
 	var dump struct{ Ops []operation }
 	return json.Unmarshal(response, &dump) == nil && slices.ContainsFunc(dump.Ops,
-		func(o operation) bool { return strings.HasPrefix(o.Description, "log(") && o.Age > 60 })
+		func(o operation) bool { return strings.HasPrefix(o.Description, "log(") && o.Age > seconds })
 }

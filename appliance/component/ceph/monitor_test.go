@@ -132,12 +132,8 @@ func (w *world) dialMonitor() (net.Conn, error) {
 func (w *world) answerSocket(request string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch {
-	case strings.Contains(request, `"ops"`):
+	if strings.Contains(request, `"ops"`) {
 		return `{"ops": [` + w.monitorOps + `]}`
-	case strings.Contains(request, `"quorum enter"`):
-		w.elections++
-		return "{}"
 	}
 	return ""
 }
