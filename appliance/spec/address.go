@@ -52,6 +52,7 @@ func isHostAddress(prefix netip.Prefix) bool {
 // CheckSiteAddressesUnused returns an error if a valid configuration uses a site address as its own address or
 // gateway, or includes one in its DHCP range.
 func (c *Config) CheckSiteAddressesUnused(siteAddresses []string) error {
+	c = c.Flat()
 	for _, text := range siteAddresses {
 		prefix, err := netip.ParsePrefix(text)
 		if err != nil {

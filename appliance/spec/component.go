@@ -94,7 +94,7 @@ func (k Kubernetes) Validate(interfaces []Interface) error {
 			host, err := netip.ParsePrefix(a)
 			if err == nil && (host.Overlaps(pods) || host.Overlaps(services)) {
 				return fmt.Errorf("cannot use networks %s and %s: the host itself is in %s (interface %s)",
-					pods, services, host.Masked(), i.MAC)
+					pods, services, host.Masked(), i.ID())
 			}
 		}
 	}

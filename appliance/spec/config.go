@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -18,9 +19,11 @@ type Config struct {
 	Revision int64 `json:"revision,omitempty" example:"42"`
 	// Hostname is the name of the host: one DNS label of a-z, 0-9 and inner hyphens. It cannot be changed.
 	Hostname string `json:"hostname" required:"false" example:"controller-0"`
-	// Interfaces are the network interfaces to configure. If empty, every wired interface uses DHCP. The host rolls a
-	// change back after 3 minutes unless it reaches the site.
+	// Interfaces are the network interfaces to configure. They apply only without network. If there are none,
+	// every wired interface uses DHCP. The host rolls a change back after a minute unless it reaches the site.
 	Interfaces []Interface `json:"interfaces,omitempty"`
+	// SubnetAddresses are the host's addresses in network.subnets, by subnet. The site assigns the omitted ones.
+	SubnetAddresses map[string]string `json:"subnetAddresses,omitempty" example:"{main: 10.77.0.12}"`
 	// Provisioning is the MAC address of the interface on which a controller serves network boot.
 	Provisioning string `json:"provisioning,omitempty" example:"52:54:00:12:34:56"`
 	// PXE selects how a controller serves network boot: as the DHCP server (dhcp), or beside an existing one (proxy).
@@ -53,6 +56,8 @@ type Interface struct {
 
 	// Tentative enables duplicate address detection. A host sets it on the substitute for a missing NIC.
 	Tentative bool `json:"-"`
+	// Name replaces MAC in the result of [Config.Flat].
+	Name string `json:"-"`
 }
 
 // Validate checks that a configuration can be applied. The CLI calls it before sending, the site before storing, and
@@ -61,6 +66,9 @@ type Interface struct {
 func (c *Config) Validate() error {
 	if err := CheckName(c.Hostname); err != nil {
 		return err
+	}
+	if c.Network != nil || len(c.SubnetAddresses) > 0 {
+		return c.validateNetwork()
 	}
 	if err := c.validateInterfaces(); err != nil {
 		return err
@@ -83,6 +91,18 @@ func (c *Config) Validate() error {
 	return c.validateLines()
 }
 
+// validateNetwork checks a configuration with a network section.
+func (c *Config) validateNetwork() error {
+	if err := cmp.Or(c.Network.Validate(), c.validateSubnetAddresses(), c.validateInterfaces()); err != nil {
+		return err
+	}
+	name := c.Network.SubnetOf(RoleCluster)
+	if c.Kubernetes != nil && name != "" && c.Network.Subnets[name].Prefix().Addr().Is6() {
+		return fieldError("network.subnets."+name, "Kubernetes needs IPv4; give the role cluster to an IPv4 subnet")
+	}
+	return c.Flat().Validate()
+}
+
 // validateInterfaces also rejects duplicate interfaces and addresses.
 func (c *Config) validateInterfaces() error {
 	listed, taken := map[string]bool{}, map[netip.Addr]string{}
@@ -90,7 +110,7 @@ func (c *Config) validateInterfaces() error {
 		if err := i.validate(); err != nil {
 			return err
 		}
-		mac := strings.ToLower(i.MAC)
+		mac := strings.ToLower(i.ID())
 		if listed[mac] {
 			return fmt.Errorf("cannot use interface %s twice: put all its addresses into one entry of interfaces", i.MAC)
 		}
@@ -99,9 +119,9 @@ func (c *Config) validateInterfaces() error {
 			address := netip.MustParsePrefix(a).Addr() // validated above
 			if other, ok := taken[address]; ok {
 				return fmt.Errorf("cannot use address %s twice: interfaces %s and %s; change one of them",
-					address, other, i.MAC)
+					address, other, i.ID())
 			}
-			taken[address] = i.MAC
+			taken[address] = i.ID()
 		}
 	}
 	return nil
@@ -110,7 +130,7 @@ func (c *Config) validateInterfaces() error {
 // Has reports whether host is a static address in a valid configuration. It returns false for a host name.
 func (c *Config) Has(host string) bool {
 	address, err := netip.ParseAddr(host)
-	return err == nil && slices.ContainsFunc(c.Interfaces, func(i Interface) bool {
+	return err == nil && slices.ContainsFunc(c.Flat().Interfaces, func(i Interface) bool {
 		return slices.ContainsFunc(i.Addresses, func(a string) bool {
 			return netip.MustParsePrefix(a).Addr() == address
 		})
@@ -118,7 +138,7 @@ func (c *Config) Has(host string) bool {
 }
 
 func (i *Interface) validate() error {
-	if _, err := net.ParseMAC(i.MAC); err != nil {
+	if _, err := net.ParseMAC(i.MAC); err != nil && i.Name == "" {
 		return fmt.Errorf("cannot use interface %q: want its MAC address", i.MAC)
 	}
 	for _, a := range i.Addresses {
@@ -164,7 +184,7 @@ func (c *Config) validateLines() error {
 			return fmt.Errorf("cannot use SSH key %q (authorizedKeys): want the text of one public key, as in id_ed25519.pub, without options", key)
 		}
 	}
-	return nil
+	return checkDomains("searchDomains", c.SearchDomains)
 }
 
 // isPublicKey rejects options before the key, which could run a program, and additional lines.

@@ -48,7 +48,7 @@ func (s *SiteConfig) Problems() []string { return append(s.Host().Problems(), s.
 // Warnings lists the values that are accepted but unlikely to work, one sentence each.
 func (c *Config) Warnings() (warnings []string) {
 	subnets := (&Interface{Addresses: c.SiteAddresses}).Prefixes()
-	for _, i := range c.Interfaces {
+	for _, i := range c.Flat().Interfaces {
 		subnets = append(subnets, i.Prefixes()...)
 	}
 	check := func(role, field string, servers []string) {
@@ -82,7 +82,7 @@ func (i *Interface) Prefixes() (list []netip.Prefix) {
 
 // UniqueAddresses returns the static addresses that no other host of the site may have: all but link-local ones.
 func (c *Config) UniqueAddresses() (list []netip.Addr) {
-	for _, i := range c.Interfaces {
+	for _, i := range c.Flat().Interfaces {
 		for _, prefix := range i.Prefixes() {
 			if !prefix.Addr().IsLinkLocalUnicast() {
 				list = append(list, prefix.Addr())

@@ -31,11 +31,13 @@ func (c *Config) ValidateProvisioning() error {
 	case c.Provisioning == "":
 		return fmt.Errorf("cannot use network boot mode %s (pxe): provisioning names no interface", c.PXE)
 	}
-	if mac, err := net.ParseMAC(c.Provisioning); err != nil || !strings.EqualFold(mac.String(), c.Provisioning) {
+	mac, err := net.ParseMAC(c.Provisioning)
+	named := slices.ContainsFunc(c.Interfaces, func(i Interface) bool { return i.Name == c.Provisioning })
+	if !named && (err != nil || !strings.EqualFold(mac.String(), c.Provisioning)) {
 		return fmt.Errorf("cannot serve network boot on %q (provisioning): want the MAC address of an interface, such as 52:54:00:12:34:56", c.Provisioning)
 	}
 	if len(c.Interfaces) > 0 && !slices.ContainsFunc(c.Interfaces, func(i Interface) bool {
-		return strings.EqualFold(i.MAC, c.Provisioning)
+		return strings.EqualFold(i.ID(), c.Provisioning)
 	}) {
 		return fmt.Errorf("cannot serve network boot on %s (provisioning): it is not among interfaces", c.Provisioning)
 	}
@@ -55,7 +57,7 @@ func (c *Config) ValidateProvisioning() error {
 				return fmt.Errorf("cannot use DHCP range %s: it includes %s, which is in use", c.Range, taken)
 			}
 		}
-		if !strings.EqualFold(i.MAC, c.Provisioning) || len(i.Addresses) == 0 {
+		if !strings.EqualFold(i.ID(), c.Provisioning) || len(i.Addresses) == 0 {
 			continue
 		}
 		network, err := netip.ParsePrefix(i.Addresses[0])
@@ -70,6 +72,7 @@ func (c *Config) ValidateProvisioning() error {
 // ReserveLease returns the interface settings that make a DHCP lease from this controller static. leased is false if
 // the controller does not serve DHCP in the subnet of address.
 func (c *Config) ReserveLease(mac, address string) (kept Interface, leased bool) {
+	c = c.Flat()
 	own, err := netip.ParseAddr(address)
 	if err != nil || c.PXE != "dhcp" {
 		return kept, false
@@ -77,7 +80,7 @@ func (c *Config) ReserveLease(mac, address string) (kept Interface, leased bool)
 	for _, served := range c.Interfaces {
 		for _, text := range served.Addresses {
 			network, err := netip.ParsePrefix(text)
-			if err == nil && network.Contains(own) && strings.EqualFold(served.MAC, c.Provisioning) {
+			if err == nil && network.Contains(own) && strings.EqualFold(served.ID(), c.Provisioning) {
 				return Interface{
 					MAC: strings.ToLower(mac), Addresses: []string{netip.PrefixFrom(own, network.Bits()).String()},
 					Gateway: served.Gateway, MTU: served.MTU, Kept: true,

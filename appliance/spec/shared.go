@@ -6,8 +6,13 @@ package spec
 // A setting is declared only here. Its comment and tags supply the reference page, the JSON Schemas, the command's help
 // and the console's labels; see package schema for the tags.
 type Shared struct {
+	// Network defines NICs, bonds, VLANs, bridges and routes in netplan's format, and the site's subnets. While it is
+	// set, interfaces has no effect. Omit it to keep the stored section; {} removes it.
+	Network *Network `json:"network,omitempty" title:"Network"`
 	// DNS is the list of name servers, as IP addresses. If empty, hosts use those offered by DHCP.
 	DNS []string `json:"dns,omitempty" title:"Name servers" example:"[10.77.0.1]"`
+	// SearchDomains are the domains in which hosts look up names without a dot.
+	SearchDomains []string `json:"searchDomains,omitempty" title:"Search domains" example:"[harbor.example]"`
 	// NTP is the list of time servers, as names or IP addresses. If empty, hosts use those offered by DHCP.
 	NTP []string `json:"ntp,omitempty" title:"Time servers" example:"[ntp.example]"`
 	// Hosts are additional lines for /etc/hosts: an address, then names separated by spaces.

@@ -53,6 +53,9 @@ func (s *SiteConfig) Host() *Config { return &Config{Schema: 1, Shared: s.Shared
 
 // Validate checks everything that does not depend on the hosts.
 func (s *SiteConfig) Validate() error {
+	if err := s.ValidateNetwork(); err != nil {
+		return err
+	}
 	return errors.Join(s.Host().Validate(), s.Backup.validate(), validateSiteAddresses(s.Addresses))
 }
 

@@ -6,6 +6,7 @@ import (
 )
 
 //go:embed alarms.go backup.go ceph.go component.go config.go kubernetes.go openstack.go registry.go
+//go:embed network.go
 //go:embed resources.go shared.go site.go
 var sources embed.FS
 

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -97,6 +98,9 @@ func (c *checker) checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 		n.Tag = "!!str"
 		return nil
 	case reflect.Bool:
+		if i := slices.Index([]string{"no", "yes", "off", "on"}, n.Value); i >= 0 && n.Style == 0 { // YAML 1.1, as netplan
+			n.Tag, n.Value = "!!bool", strconv.FormatBool(i%2 == 1)
+		}
 		if n.Tag == "!!bool" {
 			return nil
 		}

@@ -1,0 +1,63 @@
+package document
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Locate adds a line number to an error about a text that [Read] has accepted. The error must name the path of a field
+// as "cannot use PATH:", or quote a key or value of the text. Other errors, and nil, are returned unchanged.
+func Locate(text []byte, err error) error {
+	var root yaml.Node
+	if err == nil || yaml.Unmarshal(text, &root) != nil || len(root.Content) == 0 {
+		return err
+	}
+	message, scope, line := err.Error(), root.Content[0], 0
+	if m := fieldPath.FindStringSubmatch(message); m != nil {
+		for _, prefix := range []string{"config.", ""} { // the former is in a site file
+			if key, value := findField(root.Content[0], prefix+m[1]); key != nil {
+				scope, line = value, key.Line
+			}
+		}
+	}
+	if line = cmp.Or(findQuoted(scope, message), line); line == 0 {
+		return err
+	}
+	return fmt.Errorf("line %d: %w", line, err)
+}
+
+var fieldPath = regexp.MustCompile(`cannot use ([^\s:"]+):`)
+
+// findField returns the deepest field of a mapping that is on a path. Keys may contain dots, as in bond0.100.
+func findField(n *yaml.Node, path string) (key, value *yaml.Node) {
+	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
+		k := n.Content[i]
+		if strings.HasPrefix(path+".", k.Value+".") && (key == nil || len(k.Value) > len(key.Value)) {
+			key, value = k, n.Content[i+1]
+		}
+	}
+	if key != nil && path != key.Value {
+		if k, v := findField(value, path[len(key.Value)+1:]); k != nil {
+			return k, v
+		}
+	}
+	return key, value
+}
+
+// findQuoted returns the line of the first scalar that a message quotes, or 0.
+func findQuoted(n *yaml.Node, message string) int {
+	if n.Kind == yaml.ScalarNode && n.Value != "" && strings.Contains(message, strconv.Quote(n.Value)) {
+		return n.Line
+	}
+	for _, child := range n.Content {
+		if line := findQuoted(child, message); line != 0 {
+			return line
+		}
+	}
+	return 0
+}
