@@ -25,6 +25,8 @@ type Series struct {
 const (
 	// FeaturePlacement means that the components follow the site's placement, and so can run on several controllers.
 	FeaturePlacement = "placement"
+	// FeatureNetwork means that hosts configure the bonds, VLANs and subnets of a network section.
+	FeatureNetwork = "network"
 	// FeatureCephUpgrade means that the release can take over a cluster of an earlier major version of Ceph: it starts
 	// no daemon during its trial, and completes the upgrade afterwards. No release declares it yet.
 	FeatureCephUpgrade = "ceph-upgrade"
@@ -39,7 +41,7 @@ const (
 
 // Declare returns the declaration of a release that this version of Roost builds from components.
 func Declare(components []Component) *Declaration {
-	d := &Declaration{Features: []string{FeaturePlacement}}
+	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork}}
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)

@@ -34,6 +34,8 @@ type HostConfigPlan struct {
 	Removed  []string        `json:"removed,omitempty"`  // overrides that unset a value of the site
 	Restarts []ConfigRestart `json:"restarts,omitempty"` // services that the change interrupts
 	Warnings []string        `json:"warnings,omitempty"` // warnings about the host; they do not block the change
+
+	Links []LinkStatus `json:"links,omitempty"` // the new links beside the actual ones, if they change
 }
 
 // ConfigRestart is a service that a configuration change restarts, reloads or stops.

@@ -157,6 +157,8 @@ type Orders struct {
 
 	Config *spec.Config `json:"config,omitempty"` // latest configuration, if the host reported another revision
 	Peers  []Peer       `json:"peers,omitempty"`  // hosts to probe for reachability
+	// Name of the host that must confirm its configuration before this one tries a change of its network section.
+	NetworkAfter string `json:"networkAfter,omitempty"`
 
 	Placement *Placement `json:"placement,omitempty"` // current placement, if the host reported another revision
 }

@@ -157,6 +157,8 @@ type ConfigStatus struct {
 	// ConfigError explains why the latest configuration is not applied, or only in part. The reason repeats it for
 	// earlier releases.
 	ConfigError string `json:"configError,omitempty"`
+
+	NetworkTrial bool `json:"networkTrial,omitempty"` // the network of that revision is not confirmed yet
 }
 
 // IsFormer reports whether the machine is waiting for readmission: it was a host of the site before a restore.
@@ -213,6 +215,8 @@ type Approval struct {
 	Vote bool   `json:"vote,omitempty"` // make a worker or storage host a witness of the store
 	// CPU and memory settings; the default is those of the site configuration.
 	Resources *spec.Resources `json:"resources,omitempty"`
+	// Links and addresses; the default is the site's network, with addresses from its pools.
+	Network *spec.HostNetwork `json:"hostNetwork,omitempty"`
 	// CA certificate of a controller, signed by the site's root key, PEM.
 	Authority string    `json:"authority,omitempty"`
 	By        string    `json:"by,omitempty"`  // operator who approved; set by the server

@@ -18,6 +18,8 @@ type Inventory struct {
 	NICs     []NIC        `json:"nics"`           // network interfaces
 	PCI      []Device     `json:"pci,omitempty"`  // PCI functions
 	BMC      string       `json:"bmc,omitempty"`  // device for in-band access to the BMC
+
+	Links []Link `json:"links,omitempty"` // current state of NICs, bonds, VLANs and bridges
 }
 
 // SystemInfo identifies a machine by its SMBIOS tables (types 0 to 3).

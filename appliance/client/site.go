@@ -29,6 +29,13 @@ func (c *Client) Host(ctx context.Context, host string) (*api.Host, error) {
 	return out, err
 }
 
+// Links returns the desired and the actual state of a host's links.
+func (c *Client) Links(ctx context.Context, host string) ([]api.LinkStatus, error) {
+	var out api.List[api.LinkStatus]
+	_, err := c.call(ctx, http.MethodGet, "/v1/hosts/"+url.PathEscape(host)+"/links", nil, &out)
+	return out.Items, err
+}
+
 // Inventory returns the hardware of a host.
 func (c *Client) Inventory(ctx context.Context, host string) (*api.Inventory, error) {
 	out := &api.Inventory{}

@@ -12,8 +12,10 @@ import (
 	"roost/appliance/spec/document"
 )
 
-// readConfig reads a configuration. Unknown fields are errors, so that a misspelled field is not ignored.
-func readConfig(c *cobra.Command, file string, into any, verb string) error {
+// applyFile reads a configuration and passes it to apply, whose error gets the line that it refers to. Unknown fields
+// are errors, so that a misspelled field is not ignored.
+func applyFile[T any](c *cobra.Command, file, verb string, apply func(*T) error) error {
+	into := new(T)
 	read := func() ([]byte, error) { return os.ReadFile(file) }
 	name := file
 	if file == "-" {
@@ -27,7 +29,7 @@ func readConfig(c *cobra.Command, file string, into any, verb string) error {
 	switch err := document.Read(text, into); {
 	case err == nil:
 		warnOfMisreads(c.ErrOrStderr(), "configuration "+name, text, into)
-		return nil
+		return document.Locate(text, apply(into))
 	case strings.HasSuffix(err.Error(), "?"): // the error already suggests a field
 		return fmt.Errorf("cannot read configuration %s: %w", name, err)
 	default:

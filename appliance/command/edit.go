@@ -68,7 +68,7 @@ func applyText[T any](c *cobra.Command, text []byte, apply func(*T) error) error
 		return &parseError{fmt.Errorf("cannot read configuration: %w", err)}
 	}
 	warnOfMisreads(c.ErrOrStderr(), "configuration", text, want)
-	return apply(want)
+	return document.Locate(text, apply(want))
 }
 
 // createDraft creates the file to edit. Only the operator can read it, because it may contain passwords.

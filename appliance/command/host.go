@@ -20,7 +20,7 @@ func Host() *cobra.Command {
 		"host",
 		"Approve, monitor and manage the hosts of a site",
 		hostListCommand(),
-		hostShowCommand(),
+		hostShowCommand(), hostLinksCommand(),
 		hostHealthCommand(),
 		hostConfigCommand(),
 		hostApproveCommand(),

@@ -18,7 +18,7 @@ import (
 
 func hostApproveCommand() *cobra.Command {
 	var approval api.Approval
-	var fingerprint, install, rootKey string
+	var fingerprint, install, rootKey, network string
 	var wait cli.Wait
 	var resourceOptions resourceFlags
 	const summary = "Approve a discovered machine, install it and add it to the site"
@@ -60,7 +60,7 @@ func hostApproveCommand() *cobra.Command {
 					printNotes(c, api.ApprovalNote(pointers(hosts)))
 				}
 			}
-			h, err := site.Approve(c.Context(), host, approval)
+			h, err := approveWithNetwork(c, site, host, approval, network)
 			if err != nil || !wait.On {
 				return h, err
 			}
@@ -104,11 +104,28 @@ func hostApproveCommand() *cobra.Command {
 		"release to install: NAME:VERSION or digest (default: the site's current release)")
 	cli.Offer(approve, "release", completeReleases)
 	f.StringVar(&approval.Disk, "disk", "", "disk to install to (default: the smallest disk that is large enough)")
+	f.StringVar(&network, "network", "",
+		"file with the host's own network or subnetAddresses (default: the site's network, and addresses from its pools)")
 	f.BoolVar(&approval.Wipe, "wipe", false, "install even if the disk contains data, and erase that data")
 	f.BoolVar(&approval.Vote, "vote", false, "also make this worker or storage host the witness for two controllers")
 	resourceOptions.define(approve)
 	wait.Define(approve, "wait until the host is available")
 	return approve
+}
+
+// approveWithNetwork sends an approval, with the network in a file unless its name is empty.
+func approveWithNetwork(
+	c *cobra.Command, site *client.Client, host string, approval api.Approval, file string,
+) (h *api.Host, err error) {
+	if file == "" {
+		return site.Approve(c.Context(), host, approval)
+	}
+	err = applyFile(c, file, "roost host config", func(own *spec.HostNetwork) error {
+		approval.Network = own
+		h, err = site.Approve(c.Context(), host, approval)
+		return err
+	})
+	return h, err
 }
 
 func noPersonality(c *cobra.Command) error {

@@ -28,10 +28,11 @@ func hostConfigCommand() *cobra.Command {
 			"which fields change and which services restart. The host applies a new configuration within " +
 			"seconds.\n\n" +
 			"The file replaces the entire configuration: omitted fields are removed from the host, except for " +
-			"hostname. If the file has a revision and the configuration has changed since, the file is rejected. " +
+			"hostname and network. " +
+			"If the file has a revision and the configuration has changed since, the file is rejected. " +
 			"A file without a revision, such as one kept in version control, skips this check. A change of " +
 			"interfaces is applied on trial: unless full-size packets reach the site over a new connection, the " +
-			"host rolls it back after 3 minutes.\n\n" +
+			"host rolls it back after a minute.\n\n" +
 			"Values that differ from roost site config are overrides, which persist when the site configuration " +
 			"changes. Use --follow to reset fields to the site's values.\n\n" +
 			"The top-level fields follow; omit those that the host does not need. Run roost schema host-config " +
@@ -73,11 +74,7 @@ func hostConfigCommand() *cobra.Command {
 		case len(follow) > 0:
 			return change.follow(follow)
 		case file != "":
-			want := &spec.Config{}
-			if err := readConfig(c, file, want, "roost host config"); err != nil {
-				return err
-			}
-			return change.replace(want)
+			return applyFile(c, file, "roost host config", change.replace)
 		}
 		have, err := site.Config(c.Context(), args[0])
 		if err == nil && edit {

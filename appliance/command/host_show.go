@@ -46,6 +46,8 @@ type hostDetails struct {
 	*api.Host
 	Logs      string         `json:"logs,omitempty"` // command that shows why the host is unhealthy
 	Inventory *api.Inventory `json:"inventory"`
+
+	Links []api.LinkStatus `json:"links,omitempty"`
 }
 
 func readHostDetails(ctx context.Context, site *client.Client, name string) (*hostDetails, error) {
@@ -54,7 +56,12 @@ func readHostDetails(ctx context.Context, site *client.Client, name string) (*ho
 		return nil, err
 	}
 	inventory, err := site.Inventory(ctx, name)
-	return &hostDetails{h, logsHint(h), inventory}, err
+	details := &hostDetails{Host: h, Logs: logsHint(h), Inventory: inventory}
+	if err == nil && len(inventory.Links) > 0 { // earlier releases report none
+		details.Links, err = site.Links(ctx, name)
+		inventory.Links = nil
+	}
+	return details, err
 }
 
 // findHost prints the hosts with the given name from all sites, and skips sites that have none.

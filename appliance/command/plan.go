@@ -31,6 +31,7 @@ func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 	if changes == 0 {
 		fmt.Fprintln(w, "Nothing changes on any host.")
 	}
+	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Links, describeLink) })
 	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Restarts, api.ConfigRestart.String) })
 	warning := func(text string) string { return "Warning: " + text }
 	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Warnings, warning) })
@@ -38,6 +39,11 @@ func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 		fmt.Fprintln(w, line)
 	}
 	return nil
+}
+
+func describeLink(l api.LinkStatus) string {
+	return fmt.Sprintf("link %s: %s\n    now %s", cli.Printable(l.Name), cli.Printable(l.Desired.String()),
+		cli.Printable(l.Actual.String()))
 }
 
 func linesOf[T any](items []T, line func(T) string) (lines []string) {

@@ -57,11 +57,7 @@ func siteConfigCommand() *cobra.Command {
 			}
 			return editConfig(c, have, "all hosts of the site", "roost site config", change.apply)
 		case file != "":
-			want := &spec.SiteConfig{}
-			if err := readConfig(c, file, want, "roost site config"); err != nil {
-				return err
-			}
-			return change.apply(want)
+			return applyFile(c, file, "roost site config", change.apply)
 		}
 		return showSiteConfig(c, site, 0, *format)
 	}

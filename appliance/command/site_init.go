@@ -23,7 +23,7 @@ import (
 
 func siteInitCommand() *cobra.Command {
 	var file trust.SiteFile
-	var operator, address, gateway string
+	var operator, address, gateway, network string
 	var withKubernetes, withOpenStack, replace bool
 	var resourceOptions resourceFlags
 	var storage cephFlags
@@ -38,6 +38,9 @@ func siteInitCommand() *cobra.Command {
 		Args: cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := fillSite(&file, address, gateway); err != nil {
+				return cli.Usage(c, err)
+			}
+			if err := useNetwork(c, &file.Config, network); err != nil {
 				return cli.Usage(c, err)
 			}
 			resources, err := resourceOptions.parse()
@@ -77,7 +80,7 @@ func siteInitCommand() *cobra.Command {
 			}
 			fmt.Fprintf(c.OutOrStdout(), "Site %s created in %s; your certificate is in %s.\n",
 				file.Name, args[0], path)
-			if file.Config.PXE == "dhcp" {
+			if file.Config.PXE == "dhcp" && network == "" {
 				fmt.Fprintf(c.OutOrStdout(), "Machines that boot from its network get %s; change this with --range.\n",
 					file.Config.Range)
 			}
@@ -92,6 +95,8 @@ func siteInitCommand() *cobra.Command {
 	f.StringVar(&address, "address", "",
 		"address of the first controller with prefix length, for example 10.77.0.2/24 (required)")
 	f.StringVar(&gateway, "gateway", "", "default gateway of the first controller")
+	f.StringVar(&network, "network", "", "file with the section network: bonds, VLANs, routes and the site's subnets")
+	create.MarkFlagsMutuallyExclusive("network", "gateway")
 	f.StringVar(&file.First.MAC, "mac", "", "MAC address of the first controller's provisioning interface (required)")
 	f.StringVar(&file.First.Serial, "serial", "", "serial number that the first controller must also match")
 	f.StringVar(&file.First.Name, "hostname", "controller-0", "host name of the first controller")
@@ -167,6 +172,23 @@ func (s *cephFlags) spec(host string) *spec.Ceph {
 		out.Disks = append(out.Disks, spec.CephDisk{Path: path, Host: host, Wipe: s.wipe, Encrypt: s.encrypt})
 	}
 	return out
+}
+
+// useNetwork gives the first controller the network in a file, unless its name is empty.
+func useNetwork(c *cobra.Command, config *spec.Config, file string) error {
+	if file == "" {
+		return nil
+	}
+	return applyFile(c, file, "roost host config", func(own *spec.HostNetwork) error {
+		config.Network, config.SubnetAddresses = own.Network, own.SubnetAddresses
+		if own.Network.SubnetOf(spec.RoleProvisioning) != "" {
+			if c.Flags().Changed("pxe") || c.Flags().Changed("range") {
+				return errors.New("cannot use --pxe or --range with a provisioning subnet: set its range in the file")
+			}
+			config.Interfaces, config.Provisioning, config.PXE, config.Range = nil, "", "", ""
+		}
+		return config.Validate()
+	})
 }
 
 // fillSite completes a site file from the flags.

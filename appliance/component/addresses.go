@@ -71,7 +71,7 @@ func SiteAddresses(c *spec.Config) (list []string) {
 
 // configured returns the addresses in the configuration of a host.
 func configured(c *spec.Config) (list []netip.Addr) {
-	for _, i := range c.Interfaces {
+	for _, i := range c.Flat().Interfaces {
 		for _, text := range i.Addresses {
 			if prefix, err := netip.ParsePrefix(text); err == nil {
 				list = append(list, prefix.Addr().Unmap())

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"roost/appliance/api"
@@ -28,14 +29,18 @@ type Agent struct {
 	Network Network                                   // nil: any response from the site confirms a network
 	// Reconcile receives the complete set of conditions of a source. It is called only if Network is set.
 	Reconcile func(source string, conditions []api.Condition)
-	Host      string // host ID
+	Hardware  func() (*api.Inventory, error) // with the current state of the links; may be nil
+	Host      string                         // host ID
+	Joins     bool                           // the host was installed by a running site, not by a seed
 	Log       *slog.Logger
 
-	revision     int64     // revision in use
-	lastErr      error     // error with the newest configuration, which is then unused or only partly applied
-	refused      int64     // revision that made the site unreachable
-	trial        *trial    // nil once the network is confirmed
-	lastResponse time.Time // time of the last response from the site
+	mu           sync.Mutex // guards the fields below
+	revision     int64      // revision in use
+	lastErr      error      // error with the newest configuration, which is then unused or only partly applied
+	refused      int64      // revision that made the site unreachable
+	waitsFor     string     // host that must confirm its network before this one tries its own
+	trial        *trial     // nil once the network is confirmed
+	lastResponse time.Time  // time of the last response from the site
 
 	applied   *spec.Config // last applied configuration, without any fallback
 	appliedAt time.Time    // time when it was applied, or when the daemon started
@@ -66,7 +71,12 @@ func (a *Agent) setError(err error) {
 
 // Report adds the revision in use and any error with the newest configuration.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
-	r.Config = a.revision
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r.Config, r.NetworkTrial, r.Supports = a.revision, a.trial != nil, append(r.Supports, api.Networks)
+	if a.waitsFor != "" {
+		r.AddReason("its network change waits for host " + a.waitsFor)
+	}
 	if a.lastErr != nil {
 		r.ConfigError = a.lastErr.Error()
 		r.AddReason(r.ConfigError)
@@ -77,12 +87,18 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 // Apply commits and applies a new configuration. If it is invalid, the host keeps its current one and reports the
 // error.
 func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
-	a.lastResponse = time.Now()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lastResponse, a.waitsFor = time.Now(), ""
 	next := orders.Config
 	if next == nil || a.refused != 0 && next.Revision == a.refused { // the reason was already reported
 		return nil
 	}
 	err := next.Validate()
+	if err == nil && orders.NetworkAfter != "" && a.takesTurns(next) {
+		a.waitsFor = orders.NetworkAfter
+		return nil
+	}
 	if err == nil {
 		err = a.commit(ctx, next)
 	} else {
@@ -90,6 +106,12 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	}
 	a.setError(err)
 	return nil
+}
+
+// takesTurns reports whether a configuration starts a trial of a network section, which other hosts may share.
+func (a *Agent) takesTurns(next *spec.Config) bool {
+	return a.trial == nil && a.applied != nil && cmp.Or(a.applied.Network, next.Network) != nil &&
+		!a.applied.SameLinks(next)
 }
 
 // commit stores a configuration for the next boot and applies it now.
@@ -107,7 +129,7 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 	record := &committed{Config: *next, Trial: t != nil}
 	if t != nil && a.Network != nil {
 		t.peers = a.Network.Peers(ctx) // while the previous network still works
-		record.Peers = t.peers
+		record.Peers, t.since = t.peers, time.Now()
 	}
 	if err := a.save(lastFile, record); err != nil {
 		return err
@@ -131,9 +153,9 @@ func (a *Agent) apply(ctx context.Context, c *spec.Config) error {
 		a.fallback = withFallback(c, nics)
 	}
 	effective := cmp.Or(a.fallback, c)
-	original, err := a.recordMTUs(before, effective, nics)
+	original, err := a.recordMTUs(a.byMAC(before), a.byMAC(effective), nics)
 	if err = errors.Join(err, a.Changed(ctx, effective)); err == nil {
-		err = a.restoreMTUs(original, effective, nics)
+		err = a.restoreMTUs(original, a.byMAC(effective), nics)
 	}
 	if err != nil {
 		return fmt.Errorf("configuration %d takes effect at the next boot: %w", c.Revision, err)

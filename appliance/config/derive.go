@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -112,6 +113,7 @@ func merge(onto, patch document) document {
 // unknownToFirstRelease are the fields that the first release does not support. It drops them from every configuration
 // that it writes.
 var unknownToFirstRelease = []string{
+	"network", "subnetAddresses", "searchDomains",
 	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
 	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness", "ceph.monitor",
 }
@@ -158,6 +160,11 @@ func keepOverride(patch, site, have, recorded document, field string) document {
 // hosts that override it, because the overrides alone would be an incomplete component.
 func rebase(patch document, from, to *spec.SiteConfig) document {
 	out := maps.Clone(patch)
+	for name := range from.Network.AllSubnets() { // likewise a subnet
+		if _, kept := cmp.Or(to.Network, &spec.Network{}).Subnets[name]; !kept {
+			out = without(out, "network.subnets."+name)
+		}
+	}
 	for _, component := range []struct {
 		name    string
 		was, is bool
@@ -248,7 +255,7 @@ func redact(value any) any {
 }
 
 // hostOnly are the fields that exist only in a host's configuration.
-var hostOnly = []string{"hostname", "interfaces", "provisioning", "pxe", "range", "vote"}
+var hostOnly = []string{"hostname", "interfaces", "provisioning", "pxe", "range", "vote", "subnetAddresses"}
 
 // overriddenFields lists the site's fields that a patch overrides.
 func overriddenFields(patch, site document) (fields []string) {

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -87,13 +86,20 @@ func (k *Kernel) Peers(ctx context.Context) []netip.AddrPort {
 	ctx, cancel := context.WithTimeout(ctx, peersTimeout)
 	defer cancel()
 	peers, _ := k.Site.Peers(ctx)
+	routes, _ := netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{}, netlink.RT_FILTER_DST) // default routes
+	for _, r := range routes {
+		if gateway, ok := netip.AddrFromSlice(r.Gw); ok && k.Controller && checkGateway(ctx, gateway.Unmap()) == nil {
+			peers = append(peers, netip.AddrPortFrom(gateway.Unmap(), 0))
+		}
+	}
 	return peers
 }
 
-// Verify implements [Network]. A response from the site is not sufficient in three cases:
+// Verify implements [Network]. A response from the site is not sufficient in four cases:
 //   - TCP uses the smaller MTU of its two ends, so a larger MTU is exercised only by peers that have it too.
 //   - The active controller reaches itself over the loopback interface, so it has to reach another host.
 //   - Operators reach a controller through its gateway, which the hosts of the site do not need.
+//   - Heartbeats use only one of the site's subnets, and the switch may not carry the VLAN of another.
 func (k *Kernel) Verify(ctx context.Context, previous, next *spec.Config, peers []netip.AddrPort) error {
 	limited, cancel := context.WithTimeout(ctx, siteTimeout)
 	defer cancel()
@@ -109,51 +115,97 @@ func (k *Kernel) Verify(ctx context.Context, previous, next *spec.Config, peers 
 	defer cancel()
 	group, limited := errgroup.WithContext(limited)
 	group.SetLimit(parallel)
-	for _, i := range next.Interfaces {
-		if gateway, err := netip.ParseAddr(i.Gateway); err == nil && k.Controller && reroutes(previous, i) {
+	for _, gateway := range gatewaysToCheck(previous, next, peers) {
+		if k.Controller {
 			group.Go(func() error { return checkGateway(limited, gateway) })
 		}
 	}
-	local := func(p netip.AddrPort) bool { return slices.Contains(own, p.Addr()) }
-	peers = slices.DeleteFunc(slices.Clone(peers), local)
-	active, resized := slices.Contains(own, controller), mtusDiffer(previous, next) || mtusDiffer(next, previous)
-	if !active && !resized {
+	peers = slices.DeleteFunc(slices.Clone(peers), func(p netip.AddrPort) bool {
+		return p.Port() == 0 || slices.Contains(own, p.Addr())
+	})
+	before, after := previous.Flat(), next.Flat()
+	active, resized := slices.Contains(own, controller), mtusDiffer(before, after) || mtusDiffer(after, before)
+	if !active && !resized && next.SubnetAddresses == nil {
 		peers = nil
 	}
-	var reached atomic.Bool
-	for _, peer := range peers {
-		group.Go(func() error {
-			size, ok := connect(limited, peer)
-			if ok {
-				reached.Store(true)
-			}
-			if resized && size > 0 && ping(limited, peer.Addr(), 0) && !ping(limited, peer.Addr(), size) {
-				return fmt.Errorf("%s answers small packets but not full-size ones; "+
-					"the switch may not allow this MTU", peer.Addr())
-			}
-			return nil
-		})
+	reached := make([]bool, len(peers))
+	for n, peer := range peers {
+		group.Go(func() (err error) { reached[n], err = probePeer(limited, peer, resized); return err })
 	}
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if active && len(peers) > 0 && !reached.Load() {
+	if active && len(peers) > 0 && !slices.Contains(reached, true) {
 		return errors.New("no other host of the site was reachable")
 	}
-	return ctx.Err()
+	return cmp.Or(ctx.Err(), checkSubnets(next, peers, reached))
 }
 
-// reroutes reports whether the gateway or the addresses of an interface have changed. If not, an unresponsive gateway,
-// as on an isolated site, is not caused by the change.
-func reroutes(previous *spec.Config, i spec.Interface) bool {
-	old := interfaceOf(previous, i.MAC)
-	return old == nil || old.Gateway != i.Gateway || old.DHCP != i.DHCP || !slices.Equal(old.Addresses, i.Addresses)
+// probePeer reports whether a peer is reachable. With fullSize, it fails if only small packets reach the peer.
+func probePeer(ctx context.Context, peer netip.AddrPort, fullSize bool) (bool, error) {
+	size, reachable := connect(ctx, peer)
+	if fullSize && size > 0 && ping(ctx, peer.Addr(), 0) && !ping(ctx, peer.Addr(), size) {
+		return true, fmt.Errorf("%s answers small packets but not full-size ones; "+
+			"the switch may not allow this MTU", peer.Addr())
+	}
+	return reachable, nil
+}
+
+// checkSubnets requires a reachable peer in each subnet of the host that has any.
+func checkSubnets(c *spec.Config, peers []netip.AddrPort, reached []bool) error {
+	for name, s := range c.Network.AllSubnets() {
+		var answers []bool
+		for n, peer := range peers {
+			if s.Prefix().Contains(peer.Addr()) {
+				answers = append(answers, reached[n])
+			}
+		}
+		if c.SubnetAddresses[name] != "" && len(answers) > 0 && !slices.Contains(answers, true) {
+			return fmt.Errorf("no other host answers in subnet %s; the switch may not carry it", name)
+		}
+	}
+	return nil
+}
+
+// gatewaysToCheck returns the gateways that answered before a change, and those that are new or have other addresses
+// beside them. Another silent gateway, as on an isolated site, is not the change's fault. Nor is a new backup, which
+// may be that of the site's next location.
+func gatewaysToCheck(previous, next *spec.Config, peers []netip.AddrPort) (list []netip.Addr) {
+	before, after := uplinks(previous), uplinks(next)
+	for _, u := range after {
+		known := slices.ContainsFunc(before, func(old uplink) bool { return old.via == u.via && old.from == u.from })
+		backup := slices.ContainsFunc(after, func(o uplink) bool { return o.via.Is4() == u.via.Is4() && o.metric < u.metric })
+		if !known && !backup || slices.Contains(peers, netip.AddrPortFrom(u.via, 0)) {
+			list = append(list, u.via)
+		}
+	}
+	return list
+}
+
+// uplink is a default route.
+type uplink struct {
+	via    netip.Addr
+	from   netip.Prefix // the host's address in the gateway's subnet, if it has one
+	metric uint32
+}
+
+func uplinks(c *spec.Config) (list []uplink) {
+	for _, l := range c.AllLinks() {
+		for _, r := range l.Routes {
+			via, err := netip.ParseAddr(r.Via)
+			if err == nil && r.Destination().Bits() == 0 {
+				own := slices.DeleteFunc(l.Prefixes(), func(p netip.Prefix) bool { return !p.Contains(via) })
+				list = append(list, uplink{via, append(own, netip.Prefix{})[0], r.Priority()})
+			}
+		}
+	}
+	return list
 }
 
 // mtusDiffer reports whether a sets an MTU that b does not.
 func mtusDiffer(a, b *spec.Config) bool {
 	return slices.ContainsFunc(a.Interfaces, func(i spec.Interface) bool {
-		other := interfaceOf(b, i.MAC)
+		other := interfaceOf(b, i.ID())
 		return i.MTU != 0 && (other == nil || !reflect.DeepEqual(other.Addresses, i.Addresses) || other.MTU != i.MTU)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -42,6 +43,7 @@ func New(config Config) *Manager {
 // changed.
 func (m *Manager) Ensure(ctx context.Context) error {
 	var due []string
+	var addresses pool
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if store.SiteRevisions().Last(tx) == nil {
 			return nil
@@ -49,23 +51,26 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		ids := append(store.Configs().IDs(tx), store.Differences().IDs(tx)...)
 		slices.Sort(ids)
 		for _, id := range slices.Compact(ids) {
-			if changed, err := m.reconcile(tx, id); changed || err != nil {
+			if changed, err := m.reconcile(addresses.in(tx), id); changed || err != nil {
 				due = append(due, id)
 			}
 		}
+		// In the order of a plan, so that the hosts get the addresses that it showed.
+		slices.SortStableFunc(due, func(a, b string) int { return strings.Compare(hostByID(tx, a).Name, hostByID(tx, b).Name) })
 		return nil
 	})
 	if err != nil {
 		return err
 	}
 	return m.config.Store.Each(ctx, due, func(tx *store.Tx, id string) error {
-		_, err := m.reconcile(tx, id)
+		_, err := m.reconcile(addresses.in(tx), id)
 		return err
 	})
 }
 
 // reconcile derives one host's configuration if it is outdated, and reports whether it wrote anything.
-func (m *Manager) reconcile(tx *store.Tx, id string) (changed bool, err error) {
+func (m *Manager) reconcile(addresses *pool, id string) (changed bool, err error) {
+	tx := addresses.tx
 	site, have, recorded := store.SiteRevisions().Last(tx), store.Configs().Get(tx, id), store.Differences().Get(tx, id)
 	switch {
 	case site == nil:
@@ -78,7 +83,10 @@ func (m *Manager) reconcile(tx *store.Tx, id string) (changed bool, err error) {
 	case recorded != nil && recorded.Site == site.Revision && recorded.Derived == digest(have):
 		return false, nil
 	}
-	patch, next, err := m.deriveHost(tx, id, have, site.Config)
+	patch, next, err := m.deriveHost(addresses, hostByID(tx, id), have, site.Config)
+	if err == nil && !same(next, have) {
+		err = next.Validate()
+	}
 	if err != nil {
 		return false, fmt.Errorf("cannot apply the site configuration to host %s: %w", have.Hostname, err)
 	}
@@ -88,23 +96,15 @@ func (m *Manager) reconcile(tx *store.Tx, id string) (changed bool, err error) {
 
 // deriveHost returns a host's overrides and resulting configuration under a site configuration.
 func (m *Manager) deriveHost(
-	tx *store.Tx, id string, have *spec.Config, site *spec.SiteConfig,
+	addresses *pool, h *api.Host, have *spec.Config, site *spec.SiteConfig,
 ) (patch document, next *spec.Config, err error) {
-	from, patch := m.overrides(tx, id, have)
-	patch = rebase(patch, from, site)
-	if next, err = derive(site, patch, isController(tx, id)); err != nil {
-		return nil, nil, err
-	}
-	if !same(next, have) {
-		err = next.Validate()
-	}
-	return patch, next, err
+	from, patch := m.overrides(addresses.tx, h.ID, have)
+	return addresses.derive(h, have, site, rebase(patch, from, site))
 }
 
-// isController reports whether a host is a controller of the site.
-func isController(tx *store.Tx, id string) bool {
-	h := store.Hosts().Get(tx, id)
-	return h != nil && h.Personality.RunsControlPlane()
+// hostByID returns the record of a host, which is empty if there is none.
+func hostByID(tx *store.Tx, id string) *api.Host {
+	return cmp.Or(store.Hosts().Peek(tx, id), &api.Host{ID: id})
 }
 
 // overrides returns the site configuration on which a host's is based, and the host's patch over it.
@@ -189,12 +189,12 @@ func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 	}
 }
 
-// initialSite returns the site configuration implied by the controller's. CPUs, huge pages and memory come from the
+// initialSite returns the site configuration implied by the controller's. CPUs, memory and the network come from the
 // installation, because the controller's may since have been tuned for its hardware. Likewise, a disk without a host
 // that was added since is assigned to the controller: the same path may contain data on other hosts.
 func initialSite(now, initial *spec.Config, controller string) *spec.SiteConfig {
 	out := now.Site()
-	out.Resources = initial.Resources
+	out.Resources, out.Network = initial.Resources, initial.Network.ForSite()
 	if out.Ceph == nil {
 		return out
 	}

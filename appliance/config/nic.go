@@ -20,7 +20,8 @@ import (
 type Network interface {
 	NICs() ([]NIC, error)
 	SetMTU(nic NIC, mtu int) error
-	// Peers returns a TCP endpoint for each address of the other hosts that are online.
+	// Peers returns a TCP endpoint for each address of the other hosts that are online. On a controller, it
+	// adds each gateway that answers, with port 0.
 	Peers(ctx context.Context) []netip.AddrPort
 	// Verify checks that the network of next, which replaced that of previous, carries the site's traffic.
 	Verify(ctx context.Context, previous, next *spec.Config, peers []netip.AddrPort) error
@@ -50,10 +51,15 @@ func (a *Agent) nics() []NIC {
 
 // systemd-networkd leaves the MTU as it is when a file no longer sets one, and an explicit 1500 in every file would
 // override what drivers and hypervisors choose. So the agent records the original MTU of each NIC, and restores it.
-const (
-	mtuFile     = "config.mtu.json" // the original MTUs of NICs whose MTU is configured, by MAC address
-	ethernetMTU = 1500
-)
+const mtuFile = "config.mtu.json" // the original MTUs of NICs whose MTU is configured, by MAC address
+
+// byMAC returns a configuration whose interfaces are the NICs that c names. c may be nil.
+func (a *Agent) byMAC(c *spec.Config) *spec.Config {
+	if c == nil || c.Network == nil {
+		return c
+	}
+	return &spec.Config{Interfaces: a.machine().ByMAC(c, false)}
+}
 
 func configuredMTU(c *spec.Config, nic NIC) int {
 	if i := interfaceOf(c, nic.MAC); i != nil {
@@ -75,7 +81,7 @@ func (a *Agent) recordMTUs(before, next *spec.Config, nics []NIC) (map[string]in
 		switch {
 		case original[nic.MAC] != 0:
 		case before != nil && configuredMTU(before, nic) != 0: // set at installation, or by an earlier release
-			original[nic.MAC] = ethernetMTU
+			original[nic.MAC] = spec.EthernetMTU
 		case configuredMTU(next, nic) != 0:
 			original[nic.MAC] = nic.MTU
 		}
@@ -111,6 +117,10 @@ const fallbackDelay = 30 * time.Second
 
 // reviewNICs raises an alarm for each configured NIC that is missing, and starts, adjusts or ends the fallback.
 func (a *Agent) reviewNICs(ctx context.Context) {
+	if a.applied.Network != nil {
+		a.Reconcile("interfaces", linkAlarms(a.Host, a.applied, a.machine()))
+		return
+	}
 	nics := a.nics()
 	if len(nics) == 0 {
 		return
@@ -190,7 +200,7 @@ func onSiteNetwork(c *spec.Config, nics []NIC, gone []spec.Interface) (connected
 // because the disk may be a clone of a running host.
 func withFallback(c *spec.Config, nics []NIC) *spec.Config {
 	gone, spares := missing(c, nics), unusedNICs(c, nics)
-	if len(gone) == 0 || len(nics) == 0 || onSiteNetwork(c, nics, gone) {
+	if c.Network != nil || len(gone) == 0 || len(nics) == 0 || onSiteNetwork(c, nics, gone) {
 		return nil
 	}
 	connected := slices.DeleteFunc(slices.Clone(spares), func(nic NIC) bool { return !nic.Carrier })

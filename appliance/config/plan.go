@@ -39,13 +39,10 @@ func (m *Manager) planHost(
 			plan.Warnings = append(plan.Warnings, text)
 		}
 	}
-	network := !reflect.DeepEqual(have.Interfaces, next.Interfaces)
-	warn(network, "The network change is on trial: the host rolls it back after 3 minutes unless it reaches the site.")
-	hasAddress := func(i spec.Interface) bool { return i.DHCP || len(i.Addresses) > 0 }
-	warn(network && len(next.Interfaces) > 0 && !slices.ContainsFunc(next.Interfaces, hasAddress),
-		"No interface has an address or uses DHCP: the host will not reach the site. Add addresses or dhcp: true.")
-	warn(!network && h.Config != have.Revision && strings.Contains(cmp.Or(h.ConfigError, h.Reason), rolledBack),
-		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")
+	if !have.SameLinks(next) {
+		plan.Links = compareLinks(tx, h, next)
+	}
+	plan.Warnings = networkWarnings(h, have, next)
 	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
 		"No SSH key remains: SSH login is impossible, even to recover a site without quorum.")
 	warn(!reflect.DeepEqual(resources(&have.Resources), resources(&next.Resources)),
@@ -154,7 +151,7 @@ func subnetWarnings(hosts []member, h *api.Host, have, next *spec.Config) (warni
 	var findings []string
 	where := map[string][]string{}
 	for _, i := range next.Interfaces {
-		if reflect.DeepEqual(interfaceOf(have, i.MAC), &i) {
+		if reflect.DeepEqual(interfaceOf(have, i.ID()), &i) {
 			continue
 		}
 		for _, other := range hosts {
@@ -164,7 +161,7 @@ func subnetWarnings(hosts []member, h *api.Host, have, next *spec.Config) (warni
 			if other.config == nil {
 				continue
 			}
-			for _, theirs := range other.config.Interfaces {
+			for _, theirs := range other.config.Flat().Interfaces {
 				for _, text := range disagreements(&i, &theirs, other.ID == h.ID) {
 					if where[text] == nil {
 						findings = append(findings, text)
@@ -184,7 +181,7 @@ func subnetWarnings(hosts []member, h *api.Host, have, next *spec.Config) (warni
 func disagreements(ours, theirs *spec.Interface, sameHost bool) (list []string) {
 	for _, a := range ours.Prefixes() {
 		for _, b := range theirs.Prefixes() {
-			if !a.Overlaps(b) || a.Addr().IsLinkLocalUnicast() || ours.MAC == theirs.MAC {
+			if !a.Overlaps(b) || a.Addr().IsLinkLocalUnicast() || sameHost && ours.ID() == theirs.ID() {
 				continue
 			}
 			subnet := "Subnet " + a.Masked().String()
@@ -194,7 +191,7 @@ func disagreements(ours, theirs *spec.Interface, sameHost bool) (list []string) 
 			if a.Bits() != b.Bits() {
 				list = append(list, fmt.Sprintf("%s overlaps %s", subnet, b.Masked()))
 			}
-			if mtu := cmp.Or(theirs.MTU, ethernetMTU); mtu != cmp.Or(ours.MTU, ethernetMTU) {
+			if mtu := cmp.Or(theirs.MTU, spec.EthernetMTU); mtu != cmp.Or(ours.MTU, spec.EthernetMTU) {
 				list = append(list, fmt.Sprintf("%s has another MTU, %d,", subnet, mtu))
 			}
 			if gateway, err := netip.ParseAddr(theirs.Gateway); err == nil && b.Contains(gateway) &&

@@ -138,7 +138,7 @@ func TestHostPlan(t *testing.T) {
 			"authorizedKeys true", "dns false", "interfaces.52:54:00:00:00:02.addresses false",
 			"interfaces.52:54:00:00:00:02.mtu false", "ntp true",
 		}},
-		{units, {networkd, "systemd-resolved.service", "systemd-timesyncd.service", "w9000"}},
+		{units, {Networkd, "systemd-resolved.service", "systemd-timesyncd.service", "w9000"}},
 		{got.Overrides, {"authorizedKeys", "dns", "ntp"}},
 		{got.Removed, {"authorizedKeys", "ntp"}},
 	} {

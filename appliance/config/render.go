@@ -25,17 +25,24 @@ func Render(c *spec.Config) []File {
 		{"etc/hostname", 0o644, hostname + "\n"},
 		{"etc/hosts", 0o644, hosts(hostname, c.Hosts)},
 		// replaces the image's own
-		{"etc/systemd/network/90-roost-default.network", 0o644, defaultNetwork(len(c.Interfaces) == 0)},
+		{"etc/systemd/network/90-roost-default.network", 0o644, defaultNetwork(len(c.AllLinks()) == 0)},
 		// the path that the image's sshd reads
 		{"etc/ssh/authorized_keys.d/admin", 0o644, lines(c.AuthorizedKeys)},
 	}
+	files = append(files, renderLinks(c)...)
 	for n, i := range c.Interfaces {
+		if c.Network != nil {
+			break
+		}
 		files = append(files,
 			File{fmt.Sprintf("etc/systemd/network/10-roost-%02d.network", n), 0o644, network(&i, c.SiteAddresses)})
 	}
-	if len(c.DNS) > 0 {
-		files = append(files,
-			File{"etc/systemd/resolved.conf.d/roost.conf", 0o644, "[Resolve]\nDNS=" + strings.Join(c.DNS, " ") + "\n"})
+	if len(c.DNS)+len(c.SearchDomains) > 0 {
+		var u unitText
+		u.section("Resolve")
+		u.set("DNS", strings.Join(c.DNS, " "))
+		u.set("Domains", strings.Join(c.SearchDomains, " "))
+		files = append(files, File{"etc/systemd/resolved.conf.d/roost.conf", 0o644, u.String()})
 	}
 	if len(c.NTP) > 0 {
 		files = append(files,
@@ -51,11 +58,12 @@ type service struct {
 	interrupts string // functions that the action interrupts
 }
 
-const networkd = "systemd-networkd.service"
+// Networkd is the unit that configures the network.
+const Networkd = "systemd-networkd.service"
 
 func services() []service {
 	return []service{
-		{networkd, "etc/systemd/network/", "reload", "connections over the interfaces that change, for some seconds"},
+		{Networkd, "etc/systemd/network/", "reload", "connections over the interfaces that change, for some seconds"},
 		{"systemd-resolved.service", "etc/systemd/resolved.conf.d/", "reload", "name lookups, for a moment"},
 		{"systemd-timesyncd.service", "etc/systemd/timesyncd.conf.d/", "restart", "time synchronization, for a moment"},
 	}
@@ -65,7 +73,7 @@ func services() []service {
 // return are removed.
 func optionalFiles() []string {
 	return []string{
-		"etc/systemd/network/10-roost-*.network", "etc/systemd/resolved.conf.d/roost.conf",
+		"etc/systemd/network/10-roost-*.network", linkFiles + "*", "etc/systemd/resolved.conf.d/roost.conf",
 		"etc/systemd/timesyncd.conf.d/roost.conf",
 	}
 }
@@ -85,7 +93,8 @@ func hosts(hostname string, more []string) string {
 // interfaces.
 func defaultNetwork(dhcp bool) string {
 	if !dhcp {
-		return "[Match]\nKind=!*\nType=ether\n\n[Network]\nLinkLocalAddressing=no\n\n[Link]\nRequiredForOnline=no\n"
+		return "[Match]\nKind=!*\nType=ether\n\n[Network]\nLinkLocalAddressing=no\nLLDP=yes\n\n" +
+			"[Link]\nRequiredForOnline=no\n"
 	}
 	return "[Match]\nKind=!*\nType=ether\n\n[Network]\nDHCP=yes\nLLDP=yes\n\n" + dhcpSection
 }
@@ -104,7 +113,7 @@ func network(i *spec.Interface, siteAddresses []string) string {
 	if i.MTU > 0 {
 		fmt.Fprintf(&b, "[Link]\nMTUBytes=%d\n\n", i.MTU)
 	}
-	b.WriteString("[Network]\n")
+	b.WriteString("[Network]\nLLDP=yes\n")
 	if i.DHCP {
 		b.WriteString("DHCP=yes\n")
 	}

@@ -64,6 +64,10 @@ func replacing(want *spec.Config) hostSource {
 		if wanted.SiteAddresses == nil { // clients of earlier releases omit them
 			wanted.SiteAddresses = have.SiteAddresses
 		}
+		wanted.Network = keptNetwork(want.Network, have.Network)
+		if wanted.SubnetAddresses == nil {
+			wanted.SubnetAddresses = have.SubnetAddresses
+		}
 		kept, err := wanted.KeepPasswords(have)
 		if err == nil && same(kept, have) {
 			return have, nil
@@ -124,7 +128,7 @@ func (m *Manager) proposeChange(
 	if h, have, err = find(tx, host); err != nil {
 		return nil, nil, nil, err
 	}
-	if changed, err := m.reconcile(tx, h.ID); changed && err == nil {
+	if changed, err := m.reconcile(&pool{tx: tx}, h.ID); changed && err == nil {
 		have = store.Configs().Get(tx, h.ID)
 	}
 	wanted, err := want(tx, h, have)
@@ -139,7 +143,13 @@ func (m *Manager) proposeChange(
 	if current := m.site(tx); current != nil {
 		site = current.Config
 	}
+	if err := (&pool{tx: tx}).assign(h, have, next, site); err != nil {
+		return nil, nil, nil, api.Invalid.Wrap(err)
+	}
 	if err := checkChange(tx, h, have, next, site); err != nil {
+		return nil, nil, nil, err
+	}
+	if err := checkAddressesFree(tx, h, have, next); err != nil {
 		return nil, nil, nil, err
 	}
 	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
@@ -159,7 +169,7 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 			site = sharedSettings(current.Config)
 		}
 		plan := m.planHost(tx, h, have, next, diff(site, hostSettings(next)), site)
-		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have, next), next.Problems())
+		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have.Flat(), next.Flat()), next.Problems())
 		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" && risksVote(have, next) {
 			plan.Warnings = append(plan.Warnings, "needs --force: without this host "+risk)
 		}
@@ -204,6 +214,9 @@ func checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.
 	if err := catalogue.Check(next.Alarms, have.Alarms); err != nil {
 		return api.Invalid.Wrap(err)
 	}
+	if err := checkNetwork(tx, h, have, next, site); err != nil {
+		return api.Invalid.Wrap(err)
+	}
 	if err := checkReachable(tx, h, have, next); err != nil {
 		return err
 	}
@@ -226,8 +239,10 @@ func checkReachable(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	if err := checkKeepsEndpoint(tx, h, have, next); err != nil {
 		return err
 	}
-	if err := checkAddressesFree(tx, h, have, next); err != nil {
-		return err
+	if have.Network != nil && next.Network == nil { // the addresses under interfaces were not reserved meanwhile
+		if err := checkAddressesFree(tx, h, have, next); err != nil {
+			return err
+		}
 	}
 	machine := store.Inventories().Get(tx, h.ID)
 	if machine == nil {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -80,7 +81,9 @@ type siteSource func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, e
 
 func replacingSite(want *spec.SiteConfig) siteSource {
 	return func(_ *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
-		kept, err := want.KeepPasswords(have.Config)
+		wanted := *want
+		wanted.Network = keptNetwork(want.Network, have.Config.Network)
+		kept, err := wanted.KeepPasswords(have.Config)
 		if err == nil && same(kept, have.Config) {
 			return have.Config, nil
 		}
@@ -89,7 +92,7 @@ func replacingSite(want *spec.SiteConfig) siteSource {
 				"cannot configure site: its configuration was changed meanwhile; fetch it again and repeat the change")
 		}
 		if err == nil {
-			err = kept.Host().Validate()
+			err = cmp.Or(kept.Host().Validate(), kept.ValidateNetwork())
 		}
 		if err != nil {
 			return nil, api.Invalid.Wrap(err)
@@ -199,12 +202,12 @@ func (m *Manager) propose(
 	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil {
 		return nil, nil, nil, api.Invalid.Wrap(err)
 	}
-	hosts := members(tx)
+	hosts, addresses := members(tx), &pool{tx: tx}
 	for _, h := range hosts {
 		if h.config == nil {
 			continue
 		}
-		host, err := m.proposeHost(tx, h.Host, h.config, &next)
+		host, err := m.proposeHost(addresses, h.Host, h.config, &next)
 		if err != nil {
 			return nil, nil, nil, err
 		}
@@ -230,23 +233,26 @@ func (m *Manager) propose(
 }
 
 func (m *Manager) proposeHost(
-	tx *store.Tx, h *api.Host, have *spec.Config, site *spec.SiteConfig,
+	addresses *pool, h *api.Host, have *spec.Config, site *spec.SiteConfig,
 ) (*api.HostConfigPlan, error) {
-	from, patch := m.overrides(tx, h.ID, have)
-	patch = rebase(patch, from, site)
-	next, err := derive(site, patch, h.Personality.RunsControlPlane())
-	if err != nil {
-		return nil, err
+	tx := addresses.tx
+	patch, next, err := m.deriveHost(addresses, h, have, site)
+	if err == nil && !same(next, have) {
+		err = checkChange(tx, h, have, next, site)
 	}
-	if !same(next, have) {
-		if err := checkChange(tx, h, have, next, site); err != nil {
-			return nil, api.Invalid.Errorf("cannot configure site: invalid for host %s: %v", h.Name, err)
-		}
+	if err != nil {
+		return nil, api.Invalid.Errorf("cannot configure site: invalid for host %s: %v", h.Name, err)
 	}
 	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
 		return nil, api.Invalid.Wrap(err)
 	}
-	return new(m.planHost(tx, h, have, next, patch, sharedSettings(site))), nil
+	plan := m.planHost(tx, h, have, next, patch, sharedSettings(site))
+	if risksVote(have, next) {
+		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" {
+			plan.Warnings = append(plan.Warnings, "If its trial fails, then for a minute "+risk+".")
+		}
+	}
+	return &plan, nil
 }
 
 // checkWipe refuses an entry that would wipe a disk on every host of the site, since it may be meant for one host.

@@ -38,7 +38,7 @@ func templateValues(c *spec.Config) map[string]string {
 	}
 	values["nameserver"], _, _ = strings.Cut(values["nameservers"], ",")
 	values["timeserver"], _, _ = strings.Cut(values["timeservers"], ",")
-	for _, i := range c.Interfaces {
+	for _, i := range c.Flat().Interfaces {
 		if len(i.Addresses) > 0 && values["address"] == "" {
 			values["address"], _, _ = strings.Cut(i.Addresses[0], "/")
 		}

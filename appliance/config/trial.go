@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"reflect"
 	"time"
 
 	"roost/appliance/spec"
+	"roost/images/sleep"
 )
 
 // A configuration that changes the network is on trial until the site responds and [Network.Verify] passes. Otherwise
@@ -18,7 +18,8 @@ import (
 // configuration is rolled back.
 const (
 	drainDelay   = 30 * time.Second // after this, a response cannot have come over the other network
-	trialTimeout = 3 * time.Minute  // for the site to respond, on each of the two networks
+	firstTimeout = time.Minute      // for the site to respond, which it did just before the change
+	trialTimeout = 3 * time.Minute  // for each later attempt, and after a restart, when the site may be starting too
 )
 
 // trial is a configuration whose network may cut the host off.
@@ -26,6 +27,7 @@ type trial struct {
 	next, previous *spec.Config
 	peers          []netip.AddrPort // other hosts of the site
 	since          time.Time        // time when the network in use was applied
+	timeout        time.Duration    // of the current attempt
 	reverted       bool             // the previous network is in use
 	resumed        bool             // the daemon restarted, and either network may be in use
 	cause          string           // why the new network failed its verification
@@ -33,6 +35,8 @@ type trial struct {
 
 // Review advances the trial of a network, and handles missing NICs.
 func (a *Agent) Review(ctx context.Context) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if a.trial != nil {
 		a.reviewTrial(ctx, a.trial)
 	}
@@ -57,8 +61,25 @@ func (a *Agent) reviewTrial(ctx context.Context, t *trial) {
 		}
 		a.Log.Info("network configuration confirmed", "revision", t.next.Revision)
 		a.trial = nil
-	case time.Since(t.since) >= trialTimeout:
-		t.reverted, t.since = !t.reverted, time.Now()
+	default:
+		a.expire(ctx)
+	}
+}
+
+// Run enforces the timeouts of trials until ctx ends. A heartbeat over a broken network takes too long for that.
+func (a *Agent) Run(ctx context.Context) error {
+	for sleep.For(ctx, 2*time.Second) {
+		a.mu.Lock()
+		a.expire(ctx)
+		a.mu.Unlock()
+	}
+	return nil
+}
+
+// expire switches to the other network if the current attempt of a trial has timed out.
+func (a *Agent) expire(ctx context.Context) {
+	if t := a.trial; t != nil && !t.resumed && time.Since(t.since) >= t.timeout {
+		t.reverted, t.since, t.timeout = !t.reverted, time.Now(), trialTimeout
 		a.Log.Warn("network not confirmed; trying the other one", "previous", t.reverted, "cause", t.cause)
 		a.setError(a.apply(ctx, t.current()))
 	}
@@ -83,6 +104,7 @@ func (t *trial) current() *spec.Config {
 	}
 	c, previous := *t.next, t.previous
 	c.Interfaces, c.DNS, c.Hosts = previous.Interfaces, previous.DNS, previous.Hosts
+	c.Network, c.SubnetAddresses = previous.Network, previous.SubnetAddresses
 	c.Provisioning, c.PXE, c.Range = previous.Provisioning, previous.PXE, previous.Range
 	if c.Validate() != nil {
 		return previous
@@ -132,17 +154,23 @@ func (a *Agent) resume() {
 		a.setError(rollbackError(a.refused, stored.Cause))
 	}
 	previous, err := load(a.State.Read, previousFile)
+	if stored.Revision == 0 && stored.Network != nil && previous == nil && a.Joins {
+		// The network from the installation is untested. The machine was discovered with DHCP.
+		previous, stored.Trial = new(stored.Config), true
+		previous.Network, previous.SubnetAddresses = nil, nil
+	}
 	if stored.Trial && err == nil && previous != nil {
 		a.trial = &trial{
 			next: &stored.Config, previous: previous, peers: stored.Peers, since: time.Now(), resumed: true,
+			timeout: trialTimeout,
 		}
 	}
 }
 
 // newTrial returns the trial for a change of the network, or nil if the network is unchanged.
 func newTrial(next, previous *spec.Config) *trial {
-	if previous == nil || reflect.DeepEqual(next.Interfaces, previous.Interfaces) {
+	if previous == nil || next.SameLinks(previous) {
 		return nil
 	}
-	return &trial{next: next, previous: previous, since: time.Now()}
+	return &trial{next: next, previous: previous, since: time.Now(), timeout: firstTimeout}
 }

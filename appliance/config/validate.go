@@ -49,7 +49,7 @@ func (m member) uses(address netip.Addr) bool {
 
 // routesVia reports whether an address is a gateway of the host.
 func (m member) routesVia(address netip.Addr) bool {
-	return m.config != nil && slices.ContainsFunc(m.config.Interfaces, func(i spec.Interface) bool {
+	return m.config != nil && slices.ContainsFunc(m.config.Flat().Interfaces, func(i spec.Interface) bool {
 		gateway, err := netip.ParseAddr(i.Gateway)
 		return err == nil && gateway == address
 	})
@@ -145,7 +145,7 @@ func canonicalMAC(text string) string {
 // interfaceOf returns the entry of a configuration for a NIC; nil if there is none.
 func interfaceOf(c *spec.Config, mac string) *spec.Interface {
 	for n := range c.Interfaces {
-		if canonicalMAC(c.Interfaces[n].MAC) == canonicalMAC(mac) {
+		if canonicalMAC(c.Interfaces[n].ID()) == canonicalMAC(mac) {
 			return &c.Interfaces[n]
 		}
 	}

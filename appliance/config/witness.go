@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"roost/appliance/api"
@@ -18,8 +17,8 @@ func checkWitness(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 		return api.Invalid.Errorf("cannot configure host %s: controllers become voters automatically; remove vote",
 			h.Name)
 	}
-	static := slices.ContainsFunc(next.Interfaces, func(i spec.Interface) bool { return len(i.Addresses) > 0 })
-	unchanged := have.Vote == next.Vote && reflect.DeepEqual(have.Interfaces, next.Interfaces)
+	static := slices.ContainsFunc(next.Flat().Interfaces, func(i spec.Interface) bool { return len(i.Addresses) > 0 })
+	unchanged := have.Vote == next.Vote && have.SameLinks(next)
 	if !h.Personality.IsWitness(next) || static || unchanged {
 		return nil
 	}
@@ -40,15 +39,14 @@ func checkWitness(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 
 // risksVote reports whether a change withdraws a host's vote, or may cut the host off until it is rolled back.
 func risksVote(have, next *spec.Config) bool {
-	sameNetwork := len(have.Interfaces)+len(next.Interfaces) == 0 || reflect.DeepEqual(have.Interfaces, next.Interfaces)
-	return have.Vote && !next.Vote || !sameNetwork
+	return have.Vote && !next.Vote || !have.SameLinks(next)
 }
 
 // keepingQuorum refuses a change that endangers a voter that the quorum currently needs.
 func keepingQuorum(want hostSource) hostSource {
 	return func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
 		next, err := want(tx, h, have)
-		if err == nil && risksVote(have, next) {
+		if err == nil && next.Network.Validate() == nil && risksVote(have, next) {
 			err = h.CheckQuorum("change the network or vote of", store.Hosts().Scan(tx), store.Votes().Scan(tx))
 		}
 		return next, err

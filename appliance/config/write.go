@@ -29,7 +29,7 @@ func Update(root string, c *spec.Config, values map[string]string, log *slog.Log
 		return nil, err
 	}
 	for _, s := range services() {
-		if s.unit == networkd || dropInOf(root, s) != before[s.unit] {
+		if s.unit == Networkd || dropInOf(root, s) != before[s.unit] {
 			units = append(units, s.unit)
 		}
 	}

@@ -59,7 +59,7 @@ func TestUpdate(t *testing.T) {
 	}
 	_, before := update()
 	c.NTP = nil
-	if units, after := update(); units != networkd+" systemd-timesyncd.service" || !os.SameFile(before, after) {
+	if units, after := update(); units != Networkd+" systemd-timesyncd.service" || !os.SameFile(before, after) {
 		t.Errorf("units %q; the network file is the same: %v", units, os.SameFile(before, after))
 	}
 }

@@ -224,6 +224,11 @@ func (p *page) Inventory() (*api.Inventory, error) {
 	return i, err
 }
 
+// Links returns the desired and the actual state of the host's links.
+func (p *page) Links() (*api.List[api.LinkStatus], error) {
+	return get[api.List[api.LinkStatus]](p, p.pathFor("/v1/hosts/%s/links", "host"))
+}
+
 // displayName returns the display name of a component.
 func displayName(component string) string {
 	return api.Describe(component).DisplayName()

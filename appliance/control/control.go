@@ -214,14 +214,15 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	e.ReleaseLock = &sync.Mutex{}
 	e.Store, e.Authority, e.Depot, e.Registry = c.store, config.Authority, siteDepot, config.Registry
 	e.Now, e.Log = config.Now, config.Log
-	e.Removable = c.removable
+	e.Removable, e.Connect = c.removable, c.configs.Connect
 	if config.ownsDepot {
 		c.services = config.services(c.store, c.configs.Components, c.removable)
 		e.Departures = c.services
 	}
 	c.enrol = enrol.New(e)
 	c.host = host.New(host.Config{
-		Store: c.store, Interval: config.Heartbeat, Offline: config.Offline, Now: config.Now, Log: config.Log,
+		Active: config.hostID(),
+		Store:  c.store, Interval: config.Heartbeat, Offline: config.Offline, Now: config.Now, Log: config.Log,
 	})
 	var safeguard, backup func(context.Context) error
 	if config.ownsDepot {

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -39,6 +41,7 @@ type provisioner struct {
 type provisioning struct {
 	spec.Config                       // only the fields that Configure copies
 	fixed       map[string]netip.Addr // the hosts' static addresses, by MAC address
+	url         string                // of the API in a separate provisioning subnet, if there is one
 }
 
 // bootServer abstracts pxe.Server, which needs a real network.
@@ -75,6 +78,7 @@ func newProvisioner(root string, control *Control, a *api.Assignment, log *slog.
 			return nil, err
 		}
 		config := base
+		config.Site.Controller = cmp.Or(desired.url, base.Site.Controller)
 		config.Interfaces = []pxe.Interface{*nic}
 		server, err := pxe.New(config)
 		if err != nil {
@@ -89,8 +93,10 @@ func newProvisioner(root string, control *Control, a *api.Assignment, log *slog.
 func (p *provisioner) Configure(c *spec.Config, fixed map[string]netip.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	flat := c.Flat()
 	next := provisioning{
-		spec.Config{Provisioning: c.Provisioning, PXE: c.PXE, Range: c.Range, Interfaces: c.Interfaces}, fixed,
+		spec.Config{Provisioning: flat.Provisioning, PXE: flat.PXE, Range: flat.Range, Interfaces: flat.Interfaces},
+		fixed, api.ProvisioningURL(c),
 	}
 	if reflect.DeepEqual(next, p.desired) {
 		return
@@ -140,7 +146,24 @@ func (p *provisioner) serve(ctx context.Context, desired *provisioning) error {
 		<-ctx.Done()
 		return nil
 	}
+	ctx, stop := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer stop()
+	watching.Go(func() { awaitMove(ctx, desired); stop() })
 	return server.Run(ctx)
+}
+
+// awaitMove returns when the provisioning address is on another link, as after a new bond or its rollback.
+func awaitMove(ctx context.Context, desired *provisioning) {
+	link := func() (name string) {
+		if i, err := bootInterface(desired); err == nil && i.MAC == "" {
+			name = i.Name
+		}
+		return name
+	}
+	for first := link(); sleep.For(ctx, provisionRetry) && link() == first; {
+	}
 }
 
 func (p *provisioner) setState(server bootServer, err error) {
@@ -161,11 +184,16 @@ func bootInterface(c *provisioning) (*pxe.Interface, error) {
 			out.Name = i.Name
 		}
 	}
+	address := c.Provisioning
+	if n := slices.IndexFunc(c.Interfaces, func(i spec.Interface) bool { return i.Name == address }); n >= 0 {
+		address = c.Interfaces[n].Addresses[0] // a bond, its members and its VLANs share their MAC address
+		out.MAC, out.Name = "", linux.LinkWith(address)
+	}
 	if out.Name == "" {
-		return nil, fmt.Errorf("cannot find provisioning interface: no interface has the address %s", c.Provisioning)
+		return nil, fmt.Errorf("cannot find provisioning interface: no interface has the address %s", address)
 	}
 	for _, i := range c.Interfaces {
-		if !strings.EqualFold(i.MAC, c.Provisioning) || len(i.Addresses) == 0 {
+		if !strings.EqualFold(i.ID(), c.Provisioning) || len(i.Addresses) == 0 {
 			continue
 		}
 		prefix, err := netip.ParsePrefix(i.Addresses[0])

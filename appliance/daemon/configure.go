@@ -20,7 +20,8 @@ func (d *daemon) configuration(id *trust.Identity, site *client.Client, componen
 			components.Configure(c)
 			return d.apply(ctx, c)
 		},
-		Reconcile: d.faults.Reconcile, Host: id.Assignment.Host, Log: d.log,
+		Hardware: d.inventoryWithLinks, Reconcile: d.faults.Reconcile, Host: id.Assignment.Host, Log: d.log,
+		Joins: id.Assignment.Authority == "",
 	}
 	if d.root == "/" { // the running kernel's network does not belong to another root
 		agent.Network = &config.Kernel{Site: site, Controller: d.isController, Contained: d.boot.Contained()}
@@ -31,9 +32,15 @@ func (d *daemon) configuration(id *trust.Identity, site *client.Client, componen
 
 // apply writes the files of a newly committed configuration, and reloads the services that use them.
 func (d *daemon) apply(ctx context.Context, c *spec.Config) error {
+	stale := config.StaleLinks(d.root, c)
+	errs := []error{d.machine.DeleteLinks(stale)} // before their files, which are the only record of them
 	units, err := config.Update(d.root, c, siteValues(d.root, d.log), d.log)
-	errs := []error{err}
+	errs = append(errs, err)
 	for _, unit := range units {
+		if unit == config.Networkd && len(stale) > 0 { // a reload would not attach the links to the new ones
+			errs = append(errs, d.machine.StartUnit(ctx, unit))
+			continue
+		}
 		state, err := d.machine.UnitState(ctx, unit)
 		if err == nil && state != "inactive" { // an inactive unit reads them when it starts
 			err = d.machine.Reload(ctx, unit)

@@ -58,6 +58,7 @@ type daemon struct {
 	mu         sync.Mutex // guards the fields below
 	hardware   *api.Inventory
 	read       time.Time
+	links      []api.Link
 	shownError string // the last control plane error shown on the console
 }
 
@@ -167,7 +168,7 @@ func (d *daemon) discover(ctx context.Context) error {
 		return err
 	}
 	agent := &enrol.Agent{
-		Boot: d.boot, BootID: d.bootID, Pins: pins, Inventory: d.inventory, Vitals: d.vitals.read,
+		Boot: d.boot, BootID: d.bootID, Pins: pins, Inventory: d.inventoryWithLinks, Vitals: d.vitals.read,
 		Install: NewInstaller(d.root, d.boot, d.inventory, d.log).Install, Reboot: d.machine.Reboot,
 		Console: d.machine.Console, Expect: d.watchdog.Part("discovery"), Now: time.Now, Log: d.log,
 	}
@@ -183,6 +184,24 @@ func (d *daemon) inventory() (*api.Inventory, error) {
 		d.boot.Describe(d.hardware)
 	}
 	return d.hardware, nil
+}
+
+// inventoryWithLinks adds the current state of the links to the hardware.
+func (d *daemon) inventoryWithLinks() (*api.Inventory, error) {
+	hardware, err := d.inventory()
+	if err != nil || d.root != "/" {
+		return hardware, err
+	}
+	out := *hardware
+	out.NICs = slices.Clone(out.NICs)
+	inventory.AddNeighbors(out.NICs)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if links, err := inventory.Links(out.NICs); err == nil { // it fails if they change meanwhile
+		d.links = links
+	}
+	out.Links = d.links
+	return &out, nil
 }
 
 // serve runs an installed host. The update engine starts first, because it must identify the current boot before
@@ -277,7 +296,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	probes := d.probes(id.Assignment.Host)
 	agent := &host.Agent{
 		Site:     p.site,
-		Hardware: d.inventory,
+		Hardware: d.inventoryWithLinks,
 		Alive:    d.watchdog.Loop("heartbeat"),
 		Epochs:   &host.Epochs{Dir: d.identity},
 		Log:      d.log,
@@ -309,6 +328,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	for _, run := range append(loops,
+		configuration.Run,
 		restarts.Run,
 		d.locks.Run,
 		d.faults.Run,

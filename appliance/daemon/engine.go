@@ -2,13 +2,16 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/config"
 	"roost/appliance/linux"
 	"roost/appliance/software"
 	"roost/images"
@@ -70,7 +73,13 @@ func (d *daemon) restrictReleases(p *parts, components *component.Agent) error {
 	}
 	own := images.Declare(image)
 	p.engine.Declaration, p.updates.Declaration = own, own
-	p.engine.Accept = software.Accept(own, components.Status, d.services.Placement)
+	accept := software.Accept(own, components.Status, d.services.Placement)
+	p.engine.Accept = func(release *images.Declaration, rollback bool) error {
+		if !release.Has(api.Networks) && config.HasConfirmedNetwork(d.state.Read) {
+			return errors.New("it ignores the section network of the configuration")
+		}
+		return accept(release, rollback)
+	}
 	p.updates.Retire = func(ctx context.Context) error { return p.engine.Retire(ctx, d.boot.RootHash) }
 	return nil
 }

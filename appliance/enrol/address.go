@@ -32,3 +32,29 @@ func checkAddresses(tx *store.Tx, config *spec.Config, others []*api.Host) error
 	}
 	return nil
 }
+
+// connect completes the network of a host that is being approved.
+func (m *Manager) connect(tx *store.Tx, h *api.Host, config *spec.Config, release *api.Release) error {
+	if m.config.Connect == nil {
+		return nil
+	}
+	if err := m.config.Connect(tx, h, config, h.Approval.Network); err != nil {
+		return &api.Problem{
+			Kind: api.Invalid, Detail: fmt.Sprintf("cannot approve host %s: %v", h.Name, err),
+			Hint: "--network FILE gives a machine links or addresses of its own",
+		}
+	}
+	if why := (api.SiteData{Network: config.Network != nil}).Check(release, nil); why != nil {
+		why.Detail = fmt.Sprintf("cannot approve host %s with %s %s: %s", h.Name, release.Name, release.Version, why.Detail)
+		return why
+	}
+	return nil
+}
+
+// provisioningURL returns this controller's URL in a separate provisioning subnet, or "" if there is none.
+func (m *Manager) provisioningURL(tx *store.Tx) string {
+	if host := m.config.Authority.Host(); host != "" {
+		return api.ProvisioningURL(store.Configs().Peek(tx, host))
+	}
+	return ""
+}

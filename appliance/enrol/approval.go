@@ -255,6 +255,9 @@ func (m *Manager) assign(
 	h.Approval, h.Personality, h.Disk = &stored, a.Personality, disk
 	h.Phase, h.Reason = api.Approved, "enrolling"
 	config.Vote = a.Vote
+	if err := m.connect(tx, h, config, release); err != nil {
+		return err
+	}
 	if (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config)) && !m.config.Authority.IsRoot() {
 		configureVoter(config, store.Configs().Get(tx, m.config.Authority.Host()), h)
 	}
@@ -311,6 +314,10 @@ func (m *Manager) grant(
 		Fingerprint: h.Fingerprint, Nonce: e.Nonce, Disk: h.Disk, Wipe: h.Approval.Wipe,
 		Release: release.Digest, Repository: release.Name, Registry: m.config.Registry, Controllers: site.Controllers,
 		Config: *config, Time: now,
+	}
+	if url := m.provisioningURL(tx); url != "" {
+		// The machine is on that subnet now, and returns to it if its own network fails.
+		out.Registry, out.Controllers = url, append(slices.Clone(out.Controllers), url)
 	}
 	switch {
 	case !h.Personality.RunsControlPlane():

@@ -85,13 +85,14 @@ func (m *Manager) grantFirstController(tx *store.Tx, out *api.Assignment, e *api
 // DHCP, controllers and witnesses also keep their leases as static addresses, because DHCP needs their votes for
 // quorum.
 func configureVoter(config, active *spec.Config, h *api.Host) {
-	if active == nil || active.Provisioning == "" || h.BootMAC == "" {
+	if active == nil || active.Flat().Provisioning == "" || h.BootMAC == "" {
 		return
 	}
+	active = active.Flat()
 	if !h.Personality.IsWitness(config) {
 		config.Provisioning, config.PXE, config.Range = strings.ToLower(h.BootMAC), active.PXE, active.Range
 	}
-	if kept, leased := active.ReserveLease(h.BootMAC, sourceOf(h)); leased {
+	if kept, leased := active.ReserveLease(h.BootMAC, sourceOf(h)); leased && config.Network == nil {
 		config.Interfaces = []spec.Interface{kept}
 	}
 }
@@ -169,7 +170,11 @@ func modelFor(name string, hosts []*api.Host) *api.Host {
 func inherit(had, own *spec.Config) *spec.Config {
 	out := *had
 	out.Revision = 0
+	if own != nil && own.Network != nil { // it was installed with these links
+		out.Network, out.SubnetAddresses = own.Network, own.SubnetAddresses
+	}
 	if own != nil && own.Provisioning != had.Provisioning { // a different MAC address
+		out.Network, out.SubnetAddresses = own.Network, own.SubnetAddresses
 		out.Hostname, out.Interfaces, out.Provisioning = own.Hostname, own.Interfaces, own.Provisioning
 		out.PXE, out.Range, out.Resources = own.PXE, own.Range, own.Resources
 	}

@@ -57,8 +57,10 @@ type Config struct {
 	Registry  string // base URL of the registry that machines install from
 	// Configure returns the initial configuration of a host that is approved in tx. If nil, all interfaces use DHCP.
 	Configure func(tx *store.Tx, host string) *spec.Config
-	Auto      Auto // nil: operators approve
-	Restore   bool // controllers start from a backup of the site
+	// Connect completes and checks the network in that configuration. It may be nil.
+	Connect func(tx *store.Tx, h *api.Host, c *spec.Config, own *spec.HostNetwork) error
+	Auto    Auto // nil: operators approve
+	Restore bool // controllers start from a backup of the site
 	// Removable returns an error if the quorum needs the vote of the host with the given ID. If nil, all hosts are
 	// removable.
 	Removable func(ctx context.Context, host string) error

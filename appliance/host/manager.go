@@ -38,6 +38,7 @@ import (
 
 // Config configures a [Manager]. Store is required.
 type Config struct {
+	Active   string // host ID of this controller
 	Store    *store.Store
 	Interval time.Duration // heartbeat interval; 5 s if zero
 	Offline  time.Duration // time without a heartbeat after which a host is offline; 6 intervals if zero

@@ -56,7 +56,7 @@ func peers(tx *store.Tx) (out []api.Peer) {
 			continue
 		}
 		p := api.Peer{Host: h.ID, Name: h.Name}
-		for _, n := range c.Interfaces {
+		for _, n := range c.Flat().Interfaces {
 			for _, a := range n.Addresses {
 				address, _, _ := strings.Cut(a, "/")
 				p.Addresses = append(p.Addresses, address)

@@ -22,6 +22,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	var peers []api.Peer
 	var placement *api.Placement
 	var changed bool
+	var waitsFor string
 	// Most reports change nothing, so a write transaction is opened only if needed.
 	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
 		if h = store.Hosts().Peek(tx, id); h != nil {
@@ -30,6 +31,9 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 			peers = m.ring.successors(tx, id, m.config.Now())
 		}
 		config, placement = store.Configs().Peek(tx, id), store.Placement(tx)
+		if h != nil && config != nil && config.Revision != report.Config {
+			waitsFor = networkTurn(tx, h, m.config.Active)
+		}
 		return nil
 	})
 	if err != nil {
@@ -49,7 +53,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 		}
 	}
 	out := orders(h, config, report, store.AlignToSecond(m.config.Now(), m.config.Interval))
-	out.Peers = peers
+	out.Peers, out.NetworkAfter = peers, waitsFor
 	if placement.Revision != 0 && placement.Revision != report.Placement &&
 		slices.Contains(report.Supports, api.Placements) {
 		out.Placement = placement

@@ -2,7 +2,9 @@ package linux
 
 import (
 	"errors"
+	"fmt"
 	"net"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -22,4 +24,29 @@ func (m Machine) Addresses() []string {
 		}
 	}
 	return out
+}
+
+// DeleteLinks deletes the virtual network interfaces with the given names, if they exist.
+func (m Machine) DeleteLinks(names []string) error {
+	var errs []error
+	for _, name := range names {
+		if link, err := netlink.LinkByName(name); err == nil {
+			if err := netlink.LinkDel(link); err != nil {
+				errs = append(errs, fmt.Errorf("cannot delete link %s: %w", name, err))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// LinkWith returns the name of the network interface that has an address, given with its prefix length, or "".
+func LinkWith(address string) string {
+	ip, _, _ := net.ParseCIDR(address)
+	list, _ := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	if i := slices.IndexFunc(list, func(a netlink.Addr) bool { return a.IP.Equal(ip) }); i >= 0 {
+		if link, err := netlink.LinkByIndex(list[i].LinkIndex); err == nil {
+			return link.Attrs().Name
+		}
+	}
+	return ""
 }

@@ -24,7 +24,7 @@ type Serving struct {
 // default interface is the one in the controller's subnet.
 func BootInterfaces(texts []string, defaults Serving, site *trust.SiteFile) ([]pxe.Interface, error) {
 	if site != nil {
-		defaults = defaults.withDefaults(&site.Config)
+		defaults = defaults.withDefaults(site.Config.Flat())
 		if len(texts) == 0 {
 			name, err := interfaceToward(site.Controller)
 			if err != nil {
@@ -72,7 +72,7 @@ func (s Serving) withDefaults(c *spec.Config) Serving {
 		s.Range = c.Range
 	}
 	for _, i := range c.Interfaces {
-		if s.Router == "" && i.MAC == c.Provisioning {
+		if s.Router == "" && i.ID() == c.Provisioning {
 			s.Router = i.Gateway
 		}
 	}

@@ -18,6 +18,7 @@ func (s *Server) hostRoutes() []route {
 		on(get, "/v1/hosts/{host}", reader, "showHost", s.host),
 		on(get, "/v1/hosts/{host}/health", reader, "showHealthOfHost", s.health),
 		on(get, "/v1/hosts/{host}/inventory", reader, "showHardwareOfHost", s.inventory).watched("inventory"),
+		on(get, "/v1/hosts/{host}/links", reader, "listLinksOfHost", show("host", configs.Links)),
 		on(get, "/v1/hosts/{host}/config", reader, "showConfigurationOfHost", show("host", configs.Show)),
 		on(put, "/v1/hosts/{host}/config", operator, "configureHost", s.configureHost).
 			audited("configure host").reads("force").maxBody(siteConfigLimit),

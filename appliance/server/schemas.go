@@ -90,6 +90,8 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.Annotation]():          "Mark",
 		reflect.TypeFor[api.Membership]():          "Membership",
 		reflect.TypeFor[api.Message]():             "Message",
+		reflect.TypeFor[api.Link]():                "Link",
+		reflect.TypeFor[api.LinkStatus]():          "LinkStatus",
 		reflect.TypeFor[api.NIC]():                 "NIC",
 		reflect.TypeFor[api.NUMANode]():            "NUMANode",
 		reflect.TypeFor[api.Blocker]():             "Objection", // frozen: schema name
@@ -127,6 +129,7 @@ func schemaNames() map[reflect.Type]string {
 
 		reflect.TypeFor[api.List[*api.Alarm]]():               "AlarmList",
 		reflect.TypeFor[api.List[*api.ControllerAuthority]](): "ControllerAuthorityList",
+		reflect.TypeFor[api.List[api.LinkStatus]]():           "LinkStatusList",
 		reflect.TypeFor[api.List[*api.Entry]]():               "EntryList",
 		reflect.TypeFor[api.List[*api.Host]]():                "HostList",
 		reflect.TypeFor[api.List[catalogue.Kind]]():           "KindList",
@@ -176,6 +179,21 @@ func specSchemaNames() map[reflect.Type]string {
 		reflect.TypeFor[spec.SMBShare]():      "SMBShare",
 		reflect.TypeFor[spec.SiteConfig]():    "SiteConfig",
 		reflect.TypeFor[spec.SiteRevision]():  "SiteRevision",
+
+		reflect.TypeFor[spec.Bond]():             "Bond",
+		reflect.TypeFor[spec.BondParameters]():   "BondParameters",
+		reflect.TypeFor[spec.Bridge]():           "Bridge",
+		reflect.TypeFor[spec.BridgeParameters](): "BridgeParameters",
+		reflect.TypeFor[spec.DHCPOverrides]():    "DHCPOverrides",
+		reflect.TypeFor[spec.Ethernet]():         "Ethernet",
+		reflect.TypeFor[spec.HostNetwork]():      "HostNetwork",
+		reflect.TypeFor[spec.LinkSettings]():     "LinkSettings",
+		reflect.TypeFor[spec.Match]():            "Match",
+		reflect.TypeFor[spec.Nameservers]():      "Nameservers",
+		reflect.TypeFor[spec.Network]():          "Network",
+		reflect.TypeFor[spec.Route]():            "Route",
+		reflect.TypeFor[spec.Subnet]():           "Subnet",
+		reflect.TypeFor[spec.VLAN]():             "VLAN",
 
 		reflect.TypeOf(cloud.Flavors).Elem(): "CloudFlavor",
 		reflect.TypeOf(cloud.Images).Elem():  "CloudImage",

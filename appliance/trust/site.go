@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"encoding/binary"
 	"encoding/json"
@@ -9,7 +10,6 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"roost/appliance/certificate"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"roost/appliance/api"
+	"roost/appliance/certificate"
 	"roost/appliance/spec"
 	"roost/appliance/spec/document"
 	"roost/images"
@@ -87,7 +88,7 @@ func ParseSite(text []byte) (*SiteFile, error) {
 		return nil, fmt.Errorf("cannot read site file: %w", err)
 	}
 	out.trimKeys()
-	return out, out.validate()
+	return out, document.Locate(text, out.validate())
 }
 
 // trimKeys removes white space around SSH keys, such as the carriage return of Windows.
@@ -145,7 +146,7 @@ func (f *SiteFile) validate() error {
 			return fmt.Errorf("cannot use operator %q: role %q is not admin, operator or reader", o.Name, o.Role)
 		}
 	}
-	if err := f.Config.Validate(); err != nil {
+	if err := cmp.Or(f.assignAddresses(), f.Config.Validate()); err != nil {
 		return fmt.Errorf("cannot use site file of %s: %w", f.Name, err)
 	}
 	if k := f.Config.Kubernetes; k != nil {
@@ -174,6 +175,25 @@ func (f *SiteFile) validate() error {
 	return nil
 }
 
+// assignAddresses gives the first controller the address of its URL, and one from the pool of each other subnet.
+func (f *SiteFile) assignAddresses() error {
+	if f.Config.Network.IsEmpty() {
+		f.Config.Network = nil
+	}
+	u, err := url.Parse(f.Controller)
+	if err = cmp.Or(err, f.Config.Network.Validate()); err != nil {
+		return err
+	}
+	own, _ := netip.ParseAddr(u.Hostname())
+	if err := f.Config.AssignAddresses(true, []netip.Addr{own}, func(netip.Addr) bool { return false }); err != nil {
+		return err
+	}
+	if address, found := f.Config.RoleAddress(spec.RoleManagement); found && own.IsValid() && address != own {
+		return fmt.Errorf("the controller's address is %s; want its address in the management subnet, %s", own, address)
+	}
+	return nil
+}
+
 // checkController checks that the controller's URL uses one of its configured addresses.
 func (f *SiteFile) checkController() error {
 	u, err := url.Parse(f.Controller)
@@ -181,8 +201,8 @@ func (f *SiteFile) checkController() error {
 		return err
 	}
 	_, name := netip.ParseAddr(u.Hostname())
-	dynamic := len(f.Config.Interfaces) == 0 ||
-		slices.ContainsFunc(f.Config.Interfaces, func(i spec.Interface) bool { return i.DHCP })
+	dynamic := len(f.Config.AllLinks()) == 0 ||
+		slices.ContainsFunc(f.Config.Flat().Interfaces, func(i spec.Interface) bool { return i.DHCP })
 	if name != nil || dynamic || f.Config.Has(u.Hostname()) {
 		return nil
 	}

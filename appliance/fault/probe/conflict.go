@@ -5,9 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math/bits"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,33 +28,33 @@ type conflictProbe struct {
 // arpListener is a socket that receives ARP packets whose sender claims one of the addresses.
 type arpListener struct {
 	socket    int
-	addresses string
+	addresses string // with the index of the link, which changes if it is created again
 }
 
 const conflictReportTime = 10 * time.Minute // how long a conflict is reported after the last packet
 
 func (l *conflictProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
-	for _, i := range t.links(l.probes.Contained) {
-		of := part("link/" + i.name)
-		for _, w := range f.config.Interfaces {
-			if !strings.EqualFold(w.MAC, i.mac) {
-				continue
-			}
-			for address, mac := range l.claimants(i.name, w.Addresses) {
-				if !t.isOwn(mac) {
-					f.count("conflict "+address, 1, conflictReportTime)
-					f.Names["conflict "+address] = mac
-				}
-			}
-			for _, a := range w.Addresses {
-				address, _, _ := strings.Cut(a, "/")
-				if n, since := f.count("conflict "+address, 0, conflictReportTime); n > 0 {
-					f.add("address-conflict", of, f.Names["conflict "+address]+" also uses "+address).Since = since
-				}
+	nics := t.links(l.probes.Contained)
+	static := f.staticAddresses(nics)
+	for _, i := range nics {
+		static[i.name] = slices.Clip(static[i.name]) // IPv6 also detects conflicts of dynamic addresses
+	}
+	for _, name := range slices.Sorted(maps.Keys(static)) {
+		of := part("link/" + name)
+		for address, mac := range l.claimants(name, static[name]) {
+			if !t.isOwn(mac) {
+				f.count("conflict "+address, 1, conflictReportTime)
+				f.Names["conflict "+address] = mac
 			}
 		}
-		if address := duplicateAddress(t.text("proc/net/if_inet6"), i.name); address != "" {
+		for _, a := range static[name] {
+			address, _, _ := strings.Cut(a, "/")
+			if n, since := f.count("conflict "+address, 0, conflictReportTime); n > 0 {
+				f.add("address-conflict", of, f.Names["conflict "+address]+" also uses "+address).Since = since
+			}
+		}
+		if address := duplicateAddress(t.text("proc/net/if_inet6"), name); address != "" {
 			f.add("address-conflict", of, "another machine already uses "+address)
 		}
 	}
@@ -105,8 +107,8 @@ func (l *conflictProbe) claimants(link string, addresses []string) map[string]st
 			own = append(own, prefix.Addr())
 		}
 	}
-	e := l.listeners[link]
-	if e != nil && e.addresses != joined(own) {
+	e, key := l.listeners[link], joined(own)+"%"+tree(l.probes.Root).text("sys/class/net", link, "ifindex")
+	if e != nil && e.addresses != key {
 		unix.Close(e.socket)
 		delete(l.listeners, link)
 		e = nil
@@ -120,7 +122,7 @@ func (l *conflictProbe) claimants(link string, addresses []string) map[string]st
 		if l.listeners == nil {
 			l.listeners = map[string]*arpListener{}
 		}
-		e = &arpListener{socket, joined(own)}
+		e = &arpListener{socket, key}
 		l.listeners[link] = e
 	}
 	if e == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"roost/appliance/api"
+	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/images/sleep"
 )
@@ -52,7 +53,7 @@ type traffic struct {
 func (l *linkProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
 	list := t.links(l.probes.Contained)
-	f.markNeeded(list, f.config.Interfaces, t.addressed())
+	f.markNeeded(list, l.probes.requiredNICs(f.config), t.addressed())
 	f.carriers(list)
 	for _, i := range list {
 		if i.needed && i.carrier {
@@ -63,6 +64,36 @@ func (l *linkProbe) check(_ context.Context, f *result) {
 	if l.probes.Contained {
 		l.prune(f, list)
 	}
+}
+
+// requiredNICs returns the NICs that a configuration needs.
+func (p *Probes) requiredNICs(c *spec.Config) []spec.Interface {
+	if c.Network == nil || p.Hardware == nil {
+		return c.Interfaces
+	}
+	machine, err := p.Hardware()
+	if err != nil {
+		return nil
+	}
+	return machine.ByMAC(c, true)
+}
+
+// staticAddresses returns the configured addresses of the links that exist, by the kernel's name of the link.
+func (f *result) staticAddresses(nics []link) map[string][]string {
+	out := map[string][]string{}
+	for _, w := range f.config.Flat().Interfaces {
+		for _, l := range nics {
+			if w.Name == "" && strings.EqualFold(w.MAC, l.mac) {
+				out[l.name] = w.Addresses
+			}
+		}
+		if w.Name != "" && len(w.Addresses) > 0 {
+			name := linux.LinkWith(w.Addresses[0])
+			out[name] = append(out[name], w.Addresses...)
+		}
+	}
+	delete(out, "")
+	return out
 }
 
 // prune drops the state of interfaces that no longer exist. In a container these belonged to pods and never return.

@@ -2,12 +2,13 @@ package probe
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 )
 
 // peerProbe checks that other hosts on the same subnets respond. The controller selects the peers among the hosts that
@@ -76,16 +77,10 @@ type network struct {
 
 // networks returns the subnets of the host's configured addresses.
 func (f *result) networks(links []link) (out []network) {
-	for _, w := range f.config.Interfaces {
-		for _, l := range links {
-			if !l.carrier || !strings.EqualFold(w.MAC, l.mac) {
-				continue
-			}
-			for _, a := range w.Addresses {
-				if prefix, err := netip.ParsePrefix(a); err == nil {
-					out = append(out, network{prefix, l.name})
-				}
-			}
+	static := f.staticAddresses(slices.DeleteFunc(links, func(l link) bool { return !l.carrier }))
+	for _, name := range slices.Sorted(maps.Keys(static)) {
+		for _, prefix := range (&spec.Interface{Addresses: static[name]}).Prefixes() {
+			out = append(out, network{prefix, name})
 		}
 	}
 	return out

@@ -225,7 +225,7 @@ func (h *Holder) hold(ctx context.Context, prefix netip.Prefix, probes int, held
 	if err := link.probe(ctx, probes); err != nil || ctx.Err() != nil {
 		return err
 	}
-	b := &binding{address: address, nic: nic, link: link, log: h.log}
+	b := &binding{address: address, subnet: prefix, nic: nic, link: link, log: h.log}
 	defer b.end()
 	if err := b.begin(); err != nil {
 		return err
@@ -237,6 +237,7 @@ func (h *Holder) hold(ctx context.Context, prefix netip.Prefix, probes int, held
 // binding is an address while it is assigned to an interface.
 type binding struct {
 	address netip.Addr
+	subnet  netip.Prefix
 	nic     *nic
 	link    *link
 	log     *slog.Logger
@@ -307,6 +308,9 @@ func (b *binding) announce(now time.Time) error {
 func (b *binding) renew(now time.Time) error {
 	if !b.renewed.IsZero() && now.Sub(b.renewed) >= lifetime {
 		return errExpired
+	}
+	if link, err := findInterface(b.subnet); err == nil && link.index != b.nic.index {
+		return fmt.Errorf("its subnet has moved from %s to %s", b.nic.name, link.name)
 	}
 	present, err := b.nic.has(b.address)
 	if err == nil {

@@ -16,15 +16,43 @@
       holds: last
       covers: true
 
+    - id: bond-degraded
+      title: Bond has lost a member
+      entity: host/link
+      severity: major
+      after: 15s
+      quiet: 30s
+      means: A member of a bond is missing, has no carrier, or is not aggregated by LACP.
+      effect: The bond has less bandwidth, and the next failure may disconnect the host.
+      remedy:
+        - do: Find the member and its switch port.
+          run: roost host links HOST
+        - do: Without a carrier, check the cable. Otherwise, put all ports of the bond into one LACP group on the switch.
+      holds: last
+
+    - id: link-misconfigured
+      title: Network link differs from its configuration
+      entity: host/link
+      severity: minor
+      after: 2m
+      means: A link has a carrier, but not the configured members, MTU, addresses or routes, or no DHCP lease.
+      effect: Traffic that depends on the missing setting fails.
+      remedy:
+        - do: Compare the desired and the actual state.
+          run: roost host links HOST
+        - do: Read why the setting was not applied.
+          run: roost host logs HOST --unit systemd-networkd.service
+      holds: last
+
     - id: interface-missing
       title: Configured network interface is missing
       entity: host/link
       severity: major
       after: 1m
-      means: The host's configuration names a MAC address that none of its network interfaces has.
-      effect: A host that cannot reach the site falls back to DHCP on its other interfaces.
+      means: The host's configuration names a network interface that the host does not have.
+      effect: Without a network section, a host that cannot reach the site falls back to DHCP on its other interfaces.
       remedy:
-        - do: If the interface was replaced, enter the new MAC address under interfaces and provisioning.
+        - do: If the interface was replaced, correct its MAC address or its selector.
           run: roost host config HOST --edit
         - do: Otherwise, reseat or replace the NIC.
       holds: last

@@ -1,0 +1,52 @@
+package command
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+func hostLinksCommand() *cobra.Command {
+	links := &cobra.Command{
+		Use:               "links HOST",
+		Short:             "List a host's NICs, bonds and VLANs, and how they differ from its configuration",
+		Args:              cli.Exact(1),
+		ValidArgsFunction: cli.FirstArg(completeHosts),
+	}
+	format := cli.OutputFlag(links)
+	links.RunE = func(c *cobra.Command, args []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		list, err := site.Links(c.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		table := cli.Table{
+			Value: list,
+			Wide:  []string{"ROUTES"},
+			Head:  []string{"LINK", "KIND", "STATE", "MBIT/S", "MTU", "NEIGHBOR", "ADDRESSES", "ROUTES", "DIFFERENCES"},
+		}
+		for _, s := range list {
+			table.Rows = append(table.Rows, linkRow(s))
+		}
+		return table.Print(c.OutOrStdout(), *format)
+	}
+	return links
+}
+
+func linkRow(s api.LinkStatus) []string {
+	l := cmp.Or(s.Actual, &api.Link{})
+	number := func(n int) string { return strings.TrimPrefix(strconv.Itoa(n), "0") } // empty if it is unknown
+	return linesOf([]string{
+		s.Name, cmp.Or(s.Actual, s.Desired).Topology(), l.State, number(l.Speed), number(l.MTU), l.Neighbor,
+		strings.Join(l.Addresses, ","), strings.Join(l.Routes, ", "), strings.Join(s.Differences, ", "),
+	}, dash)
+}

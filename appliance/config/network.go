@@ -1,0 +1,146 @@
+package config
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// keptNetwork returns the network section for a replaced configuration. An omitted section is kept, because clients of
+// earlier releases drop it, which would disconnect the hosts.
+func keptNetwork(want, have *spec.Network) *spec.Network {
+	if want != nil && want.IsEmpty() {
+		return nil
+	}
+	return cmp.Or(want, have)
+}
+
+// checkNetwork checks the network section of a valid configuration against the host and its site.
+func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
+	if next.Network == nil {
+		return nil
+	}
+	if len(next.Interfaces) > 0 && h.Phase == api.InService && !reflect.DeepEqual(have.Interfaces, next.Interfaces) {
+		return errors.New("cannot use interfaces: the section network replaces it; make the change there")
+	}
+	for name, own := range next.Network.AllSubnets() {
+		shared := cmp.Or(site.Network, &spec.Network{}).Subnets[name]
+		if own.Link = shared.Link; !reflect.DeepEqual(toDocument(own), toDocument(shared)) {
+			return fmt.Errorf("cannot use network.subnets.%s: a host can only choose the link of a subnet; "+
+				"define the rest with roost site config --edit", name)
+		}
+	}
+	if have.Network == nil {
+		if err := checkSupport(tx, h); err != nil {
+			return err
+		}
+	}
+	if machine := store.Inventories().Peek(tx, h.ID); machine != nil {
+		return checkSelectors(machine, have, next)
+	}
+	return nil
+}
+
+// checkSupport refuses a network section while the host or a controller may run a release that ignores it.
+func checkSupport(tx *store.Tx, h *api.Host) error {
+	for _, other := range store.Hosts().Scan(tx) {
+		s := &other.Software
+		committed := slices.Contains(other.Supports, api.Networks) && !s.Updating() && s.Rollback == "" && s.Wanted == nil
+		if other.Phase == api.InService && (other.ID == h.ID || other.Personality.RunsControlPlane()) && !committed {
+			return fmt.Errorf("cannot use the section network: host %s has not committed a release that supports it; "+
+				"complete an update first, see roost update status", other.Name)
+		}
+	}
+	return nil
+}
+
+// checkSelectors requires each entry of ethernets to select a NIC of its own. An unchanged entry is exempt, so that a
+// failed NIC blocks no other change.
+func checkSelectors(machine *api.Inventory, have, next *spec.Config) error {
+	before, users := have.Links(), map[string]string{}
+	if next.OpenStack != nil {
+		for name, mac := range next.OpenStack.Physical {
+			users[canonicalMAC(mac)] = "the physical network " + name + " of OpenStack"
+		}
+	}
+	for _, l := range next.Links() {
+		old, nics := before.Named(l.Name), machine.Select(l.Match)
+		switch {
+		case l.Kind != spec.KindEthernet:
+			if len(machine.Select(spec.Match{Name: l.Name})) > 0 {
+				return fmt.Errorf("cannot use %s: the host has a NIC of that name; choose another", l.Field)
+			}
+		case len(nics) != 1 && old != nil && old.Match == l.Match:
+		case len(nics) == 0:
+			return fmt.Errorf("cannot use %s: it matches no NIC; select one of %s", l.Field, describeNICs(machine.NICs))
+		case len(nics) > 1:
+			return fmt.Errorf("cannot use %s: it matches several NICs; select one of %s", l.Field, describeNICs(nics))
+		case users[nics[0].Name]+users[nics[0].MAC] != "":
+			return fmt.Errorf("cannot use %s: %s already uses %s; select another NIC",
+				l.Field, cmp.Or(users[nics[0].Name], users[nics[0].MAC]), nics[0].Name)
+		default:
+			users[nics[0].Name] = l.Name
+		}
+	}
+	return nil
+}
+
+func describeNICs(nics []api.NIC) string {
+	var list []string
+	for _, nic := range nics {
+		list = append(list, fmt.Sprintf("%s (path %s, driver %s, macaddress %s)",
+			nic.Name, cmp.Or(nic.Bus, "none"), nic.Driver, nic.MAC))
+	}
+	return strings.Join(list, ", ")
+}
+
+// networkWarnings lists the consequences of a change of a host's network that its fields do not show.
+func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
+	warn := func(applies bool, text string) {
+		if applies {
+			warnings = append(warnings, text)
+		}
+	}
+	changed, before, after := !have.SameLinks(next), have.Flat(), next.Flat()
+	warn(changed, "The network change is on trial: the host rolls it back after a minute unless it reaches the site.")
+	hasAddress := func(i spec.Interface) bool { return i.DHCP || len(i.Addresses) > 0 }
+	warn(changed && len(next.AllLinks()) > 0 && !slices.ContainsFunc(after.Interfaces, hasAddress),
+		"No interface has an address or uses DHCP: the host will not reach the site. Add addresses, or enable DHCP.")
+	warn(!changed && h.Config != have.Revision && strings.Contains(cmp.Or(h.ConfigError, h.Reason), rolledBack),
+		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")
+	warn(next.Network != nil && h.Personality.RunsControlPlane() && cmp.Or(before.PXE, "off") != "off" &&
+		after.PXE == "off", "Network boot ends; to keep it, give a subnet the role provisioning.")
+	warn(next.Network != nil && h.Personality.RunsControlPlane() && before.PXE == "dhcp" && after.PXE == "proxy",
+		"The site stops serving DHCP; to keep it, give the provisioning subnet a range.")
+	adopts := have.Network == nil && next.Network != nil
+	warn(adopts && len(next.Interfaces) > 0, "The section network replaces interfaces, for as long as it is set.")
+	if to := h.Software.Fallback; adopts && to != nil && !to.Declaration.Has(api.Networks) {
+		warn(true, fmt.Sprintf("This ends the rollback to %s %s, which ignores the section network.", to.Name, to.Version))
+	}
+	return warnings
+}
+
+// Links compares the links of a host with its configuration.
+func (m *Manager) Links(ctx context.Context, host string) (out *api.List[api.LinkStatus], err error) {
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		h, err := store.FindHost(tx, host)
+		if err == nil {
+			desired := cmp.Or(store.Configs().Peek(tx, h.ID), &spec.Config{})
+			out = &api.List[api.LinkStatus]{Items: compareLinks(tx, h, desired), Revision: tx.Revision()}
+		}
+		return err
+	})
+	return out, err
+}
+
+func compareLinks(tx *store.Tx, h *api.Host, c *spec.Config) []api.LinkStatus {
+	return cmp.Or(store.Inventories().Peek(tx, h.ID), &api.Inventory{}).CompareLinks(c)
+}

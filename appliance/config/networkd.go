@@ -1,0 +1,177 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"roost/appliance/spec"
+)
+
+// linkFiles begins the paths of the files for a network section. They continue with the link's name.
+const linkFiles = "etc/systemd/network/20-roost-"
+
+// unitText builds a file in the syntax of systemd.
+type unitText struct{ strings.Builder }
+
+func (u *unitText) section(name string) {
+	if u.Len() > 0 {
+		u.WriteByte('\n')
+	}
+	fmt.Fprintf(u, "[%s]\n", name)
+}
+
+// set writes a setting, unless the value is zero.
+func (u *unitText) set(key string, value any) {
+	if v := reflect.ValueOf(value); !v.IsZero() {
+		fmt.Fprintf(u, "%s=%v\n", key, reflect.Indirect(v))
+	}
+}
+
+// renderLinks returns the files of systemd-networkd for a network section.
+func renderLinks(c *spec.Config) (files []File) {
+	links := c.Links()
+	for _, l := range links {
+		if l.Kind != spec.KindEthernet {
+			files = append(files, File{linkFiles + l.Name + ".netdev", 0o644, netdev(l, links)})
+		}
+		files = append(files, File{linkFiles + l.Name + ".network", 0o644, linkNetwork(l, links, c.SiteAddresses)})
+	}
+	return files
+}
+
+// netdev returns the definition of a virtual link. A link is created again whenever this text changes.
+func netdev(l *spec.Link, links spec.Links) string {
+	var u unitText
+	u.section("NetDev")
+	u.set("Name", l.Name)
+	u.set("Kind", l.Kind)
+	u.set("MTUBytes", l.MTU)
+	switch b := l.Bond; l.Kind {
+	case spec.KindVLAN:
+		parent := links.Named(l.Lower[0])
+		selector := []string{parent.Name, parent.Match.Name, parent.Match.Path, parent.Match.Driver, parent.Match.MAC}
+		u.set("Description", "on "+strings.Join(slices.Compact(strings.Fields(strings.Join(selector, " "))), " "))
+		u.section("VLAN")
+		u.set("Id", l.VLAN)
+	case spec.KindBridge:
+		u.section("Bridge")
+		u.set("STP", &l.Bridge.STP)
+		u.set("ForwardDelaySec", l.Bridge.ForwardDelay)
+	case spec.KindBond:
+		u.set("Description", b.Primary) // networkd never unsets the primary member
+		u.section("Bond")
+		u.set("Mode", b.Mode)
+		fmt.Fprintf(&u, "MIIMonitorSec=%dms\nUpDelaySec=%dms\nDownDelaySec=%dms\n",
+			cmp.Or(b.MonitorInterval, 100), b.UpDelay, b.DownDelay)
+		if b.Mode == spec.LACP {
+			u.set("LACPTransmitRate", cmp.Or(b.LACPRate, "fast"))
+			u.set("TransmitHashPolicy", b.HashPolicy)
+			u.set("MinLinks", b.MinLinks)
+		}
+	}
+	return u.String()
+}
+
+// linkNetwork returns the settings of a link.
+func linkNetwork(l *spec.Link, links spec.Links, siteAddresses []string) string {
+	var u unitText
+	u.match(l)
+	u.section("Link")
+	u.set("MTUBytes", l.MTU)
+	u.section("Network")
+	u.set("LLDP", new(l.Kind == spec.KindEthernet))
+	switch master := links.Named(l.Master); {
+	case master == nil:
+	case master.Kind == spec.KindBond:
+		u.set("Bond", master.Name)
+		u.set("PrimarySlave", master.Bond.Primary == l.Name)
+	default:
+		u.set("Bridge", master.Name)
+	}
+	for _, upper := range links {
+		if upper.Kind == spec.KindVLAN && upper.Lower[0] == l.Name {
+			u.set("VLAN", upper.Name)
+		}
+	}
+	// A bridge without ports never has a carrier.
+	u.set("ConfigureWithoutCarrier", l.Kind == spec.KindBridge && len(l.Lower) == 0)
+	if !l.DHCP4 && !l.DHCP6 && (&spec.Interface{Addresses: l.Addresses}).HoldsSiteAddress(siteAddresses) {
+		u.WriteString(keepSiteAddress)
+	}
+	u.ip(&l.LinkSettings)
+	return u.String()
+}
+
+func (u *unitText) match(l *spec.Link) {
+	u.section("Match")
+	if l.Kind != spec.KindEthernet {
+		u.set("Name", l.Name)
+		u.set("Kind", l.Kind)
+		return
+	}
+	u.set("Name", l.Match.Name)
+	u.set("Driver", l.Match.Driver)
+	u.set("PermanentMACAddress", canonicalMAC(l.Match.MAC))
+	if l.Match.Path != "" {
+		u.set("Path", "pci-"+l.Match.PCI())
+	}
+	u.set("Type", "ether")
+	if strings.ContainsAny(l.Match.Name+l.Match.Driver, "*?") { // otherwise it may be the veth of a container
+		u.set("Kind", "!*")
+	}
+}
+
+// ip completes the section [Network], and adds those for routes and DHCP.
+func (u *unitText) ip(s *spec.LinkSettings) {
+	if !s.HasIP() {
+		u.set("LinkLocalAddressing", "no")
+	}
+	u.set("IPv6AcceptRA", cmp.Or(s.AcceptRA, new(s.DHCP4 || s.DHCP6)))
+	switch {
+	case s.DHCP4 && s.DHCP6:
+		u.set("DHCP", "yes")
+	case s.DHCP4:
+		u.set("DHCP", "ipv4")
+	case s.DHCP6:
+		u.set("DHCP", "ipv6")
+	}
+	for _, address := range s.Addresses {
+		u.set("Address", address)
+	}
+	u.set("DNS", strings.Join(s.Nameservers.Addresses, " "))
+	u.set("Domains", strings.Join(s.Nameservers.Search, " "))
+	for _, r := range s.Routes {
+		u.section("Route")
+		u.set("Destination", r.Destination().String())
+		u.set("Gateway", r.Via)
+		u.set("GatewayOnLink", r.OnLink && r.Via != "")
+		u.set("Metric", r.Metric)
+	}
+	if s.DHCP4 || s.DHCP6 {
+		u.WriteString("\n" + dhcpSection)
+	}
+	if o := s.DHCP4Overrides; o != (spec.DHCPOverrides{}) {
+		u.section("DHCPv4")
+		u.set("RouteMetric", o.RouteMetric)
+		u.set("UseRoutes", o.UseRoutes)
+		u.set("UseDNS", o.UseDNS)
+	}
+}
+
+// StaleLinks returns the virtual links that are defined below root, and that c defines differently or not at all.
+// systemd-networkd deletes no link, and cannot change all properties of one.
+func StaleLinks(root string, c *spec.Config) (names []string) {
+	prefix, wanted := filepath.Join(root, linkFiles), renderLinks(c)
+	found, _ := filepath.Glob(prefix + "*.netdev") // fails only for a malformed pattern
+	for _, path := range found {
+		current := func(f File) bool { return filepath.Join(root, f.Path) == path && isWritten(path, f) }
+		if !slices.ContainsFunc(wanted, current) {
+			names = append(names, strings.TrimSuffix(strings.TrimPrefix(path, prefix), ".netdev"))
+		}
+	}
+	return names
+}

@@ -1,0 +1,124 @@
+package config
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// pool tracks the addresses in use while one transaction assigns addresses to hosts.
+type pool struct {
+	tx     *store.Tx
+	owners map[netip.Addr]string // host IDs; read on first use
+}
+
+// in returns the pool for a transaction. It keeps its state as long as that is the same.
+func (p *pool) in(tx *store.Tx) *pool {
+	if p.tx != tx {
+		*p = pool{tx: tx}
+	}
+	return p
+}
+
+// owner returns the ID of the host that has an address, or "". A forgotten host keeps its addresses until its removal
+// is complete, because Ceph blocklists them.
+func (p *pool) owner(address netip.Addr) string {
+	if p.owners != nil {
+		return p.owners[address]
+	}
+	p.owners = map[netip.Addr]string{}
+	for _, d := range store.Placement(p.tx).Departures {
+		if d.State != api.Removed {
+			p.take(d.Host, parseAddresses(d.Addresses))
+		}
+	}
+	for _, h := range store.Hosts().Scan(p.tx) {
+		p.take(h.ID, parseAddresses(h.Addresses))
+	}
+	for _, id := range store.Configs().IDs(p.tx) {
+		p.take(id, store.Configs().Peek(p.tx, id).UniqueAddresses())
+	}
+	return p.owners[address]
+}
+
+func (p *pool) take(host string, addresses []netip.Addr) {
+	for _, address := range addresses {
+		p.owners[address] = host
+	}
+}
+
+// assign gives a host an address in each subnet of next, and drops those of subnets that it no longer has. The host
+// keeps a static address of have that is in a subnet, so that existing sites adopt subnets in place.
+func (p *pool) assign(h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
+	if next.Network.IsEmpty() {
+		next.Network = nil
+	}
+	if err := next.Network.Validate(); err != nil {
+		return err
+	}
+	controller := h.Personality.RunsControlPlane()
+	next.SubnetAddresses = maps.Clone(next.SubnetAddresses)
+	for name, text := range have.SubnetAddresses {
+		s := cmp.Or(next.Network, &spec.Network{}).Subnets[name]
+		address, _ := netip.ParseAddr(text)
+		if next.SubnetAddresses[name] == text && (!s.Prefix().Contains(address) || s.ControllersOnly && !controller) {
+			delete(next.SubnetAddresses, name)
+		}
+	}
+	virtual := &spec.Config{Interfaces: []spec.Interface{{Addresses: site.Addresses}}}
+	taken := func(address netip.Addr) bool {
+		return cmp.Or(p.owner(address), h.ID) != h.ID || virtual.Has(address.String())
+	}
+	err := next.AssignAddresses(controller, have.UniqueAddresses(), taken)
+	if err == nil && p.owners != nil {
+		p.take(h.ID, parseAddresses(slices.Collect(maps.Values(next.SubnetAddresses))))
+	}
+	return err
+}
+
+// derive returns a host's configuration with its addresses, and its overrides, which then include those.
+func (p *pool) derive(
+	h *api.Host, have *spec.Config, site *spec.SiteConfig, patch document,
+) (document, *spec.Config, error) {
+	next, err := derive(site, patch, h.Personality.RunsControlPlane())
+	if err == nil {
+		err = p.assign(h, have, next, site)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	const field = "subnetAddresses"
+	if patch = without(patch, field); next.SubnetAddresses != nil {
+		patch[field] = toDocument(&spec.Config{SubnetAddresses: next.SubnetAddresses})[field]
+	}
+	return patch, next, nil
+}
+
+// Connect completes and checks the network of a host that is being approved. own may be nil.
+func (m *Manager) Connect(tx *store.Tx, h *api.Host, c *spec.Config, own *spec.HostNetwork) error {
+	site := c.Site()
+	if current := m.site(tx); current != nil {
+		site = current.Config
+	}
+	if own != nil {
+		c.SubnetAddresses = own.SubnetAddresses
+	}
+	if own != nil && own.Network != nil {
+		if c.Network = new(*own.Network); !c.Network.IsEmpty() && c.Network.Subnets == nil && site.Network != nil {
+			c.Network.Subnets = site.Network.Subnets
+		}
+	}
+	blank := &spec.Config{}
+	if err := new(pool).in(tx).assign(h, blank, c, site); err != nil {
+		return err
+	}
+	if err := c.Validate(); err != nil {
+		return err
+	}
+	return checkNetwork(tx, h, blank, c, site)
+}
