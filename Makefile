@@ -44,7 +44,7 @@ ifneq ($(NAME),)
 HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
-soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba)
+soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba) $(if $(filter rack,$(NAME)),out/openvswitch)
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED) ROOST_HOLD=$(HOLD)) out/runner soak $(NAME)
 
 runner:
@@ -93,12 +93,14 @@ out/judges:
 	rm -r $@.new/*.deb $@.new/usr/bin/prometheus $$(ls -d $@.new/usr/share/* | grep -v prometheus)
 	mv $@.new $@
 
-# And with the SMB server that tests send backups to.
-out/samba:
+# And with the SMB server that tests send backups to, and the switch that speaks LACP.
+out/samba: PACKAGE := samba
+out/openvswitch: PACKAGE := openvswitch-switch openvswitch-common
+out/samba out/openvswitch:
 	rm -rf $@.new && mkdir -p $@.new
-	$(ROOT) apt-get install -qq --reinstall --download-only --no-install-recommends -o Dir::Cache::archives=$(CURDIR)/$@.new samba
+	$(ROOT) apt-get install -qq --reinstall --download-only --no-install-recommends -o Dir::Cache::archives=$(CURDIR)/$@.new $(PACKAGE)
 	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
-	rm -rf $@.new/*.deb $@.new/usr/share $@.new/usr/lib/python3
+	rm -rf $@.new/*.deb $$(ls -d $@.new/usr/share/* | grep -v share/openvswitch) $@.new/usr/lib/python3
 	mv $@.new $@
 
 # host installs what this computer lacks, from Debian, and gives it a faster emulator where its own is old.

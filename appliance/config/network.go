@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -23,6 +24,22 @@ func keptNetwork(want, have *spec.Network) *spec.Network {
 	return cmp.Or(want, have)
 }
 
+// withSiteSubnets completes the subnets for which a host names only the link. It returns nil for an empty section.
+func withSiteSubnets(own, site *spec.Network) *spec.Network {
+	if own.IsEmpty() {
+		return nil
+	}
+	out := *own
+	out.Subnets = maps.Clone(own.Subnets)
+	for name, shared := range site.AllSubnets() {
+		if s, has := own.Subnets[name]; has && reflect.DeepEqual(s, spec.Subnet{Link: s.Link, VLAN: s.VLAN}) {
+			shared.Link, shared.VLAN = s.Link, s.VLAN
+			out.Subnets[name] = shared
+		}
+	}
+	return &out
+}
+
 // checkNetwork checks the network section of a valid configuration against the host and its site.
 func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
 	if next.Network == nil {
@@ -33,8 +50,8 @@ func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec
 	}
 	for name, own := range next.Network.AllSubnets() {
 		shared := cmp.Or(site.Network, &spec.Network{}).Subnets[name]
-		if own.Link = shared.Link; !reflect.DeepEqual(toDocument(own), toDocument(shared)) {
-			return fmt.Errorf("cannot use network.subnets.%s: a host can only choose the link of a subnet; "+
+		if own.Link, own.VLAN = shared.Link, shared.VLAN; !reflect.DeepEqual(toDocument(own), toDocument(shared)) {
+			return fmt.Errorf("cannot use network.subnets.%s: a host can only choose link and vlan of a subnet; "+
 				"define the rest with roost site config --edit", name)
 		}
 	}

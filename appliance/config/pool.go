@@ -55,9 +55,7 @@ func (p *pool) take(host string, addresses []netip.Addr) {
 // assign gives a host an address in each subnet of next, and drops those of subnets that it no longer has. The host
 // keeps a static address of have that is in a subnet, so that existing sites adopt subnets in place.
 func (p *pool) assign(h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
-	if next.Network.IsEmpty() {
-		next.Network = nil
-	}
+	next.Network = withSiteSubnets(next.Network, site.Network)
 	if err := next.Network.Validate(); err != nil {
 		return err
 	}

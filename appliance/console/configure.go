@@ -213,6 +213,9 @@ func (p *page) planOf(c *spec.SiteConfig) (*api.ConfigPlan, error) {
 // planDraft fills in the effects of a draft.
 func (p *page) planDraft(d *draft) error {
 	plan, err := p.planOf(d.want)
+	if problem := (*api.Problem)(nil); errors.As(err, &problem) && problem.Kind == api.Invalid {
+		problem.Detail = document.Locate([]byte(d.Text), errors.New(problem.Detail)).Error()
+	}
 	if err != nil {
 		return err
 	}

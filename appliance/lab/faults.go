@@ -23,7 +23,7 @@ func (m *Machine) SetDiskWarning(ctx context.Context, bits uint8) error {
 	return vm{m}.control(ctx, commands...)
 }
 
-// SetCarrier sets the link state of a VM's n-th extra NIC.
+// SetCarrier sets the link state of a VM's n-th extra NIC, or of its first NIC if n is 0.
 func (m *Machine) SetCarrier(ctx context.Context, n int, up bool) error {
 	return vm{m}.control(ctx, qmpCommand{"set_link", map[string]any{"name": fmt.Sprint("card", n), "up": up}})
 }

@@ -50,6 +50,9 @@ type Spec struct {
 	Disks []int64 `json:"disks,omitempty"`
 	// number of extra, unconfigured NICs: eth1 and up on the same network for a container, unconnected for a VM
 	ExtraNICs int `json:"cards,omitempty"`
+	// ExtraBridge is an existing bridge to which the extra NICs are connected instead. All NICs of a VM then suit a
+	// switch in user space: they report a speed, which LACP needs, and offload nothing.
+	ExtraBridge string `json:"extraBridge,omitempty"`
 }
 
 // defaultCPUs is 1 because OVMF sometimes hangs at ExitBootServices with a second CPU, more often on a busy host: it

@@ -110,15 +110,15 @@ func linkUp(name string) error {
 	return nil
 }
 
-// tap creates a persistent tap device on the bridge.
-func (n network) tap(name string) error {
+// tap creates a persistent tap device on the bridge master.
+func (n network) tap(master, name string) error {
 	return n.do(func() error {
 		if _, err := netlink.LinkByName(name); err == nil {
 			return nil
 		}
-		bridge, err := netlink.LinkByName(Bridge)
+		bridge, err := netlink.LinkByName(master)
 		if err != nil {
-			return fmt.Errorf("cannot find bridge %s: %v", Bridge, err)
+			return fmt.Errorf("cannot find bridge %s: %v", master, err)
 		}
 		tap := &netlink.Tuntap{LinkAttrs: netlink.LinkAttrs{Name: name, MTU: mtu, MasterIndex: bridge.Attrs().Index},
 			Mode: netlink.TUNTAP_MODE_TAP}

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -232,12 +233,12 @@ func (s *supervisor) clone(inventory, failure *os.File) (*exec.Cmd, error) {
 // setUp connects the NICs, sends the inventory to the init process, and waits until that has mounted its file systems.
 // It returns the process's error message, if any.
 func (s *supervisor) setUp(pid int, inventory io.Writer, failure io.Reader) ([]byte, error) {
-	if err := plug(s.portName(), guestNIC, s.MAC(), pid); err != nil {
+	if err := plug(Bridge, s.portName(), guestNIC, s.MAC(), pid); err != nil {
 		return nil, err
 	}
 	for n := 1; n <= s.ExtraNICs; n++ {
 		port := fmt.Sprintf("%s-%d", s.portName(), n)
-		if err := errors.Join(plug(port, fmt.Sprintf("eth%d", n), s.ExtraMAC(n), pid),
+		if err := errors.Join(plug(cmp.Or(s.ExtraBridge, Bridge), port, fmt.Sprintf("eth%d", n), s.ExtraMAC(n), pid),
 			disableChecksumOffload(port)); err != nil {
 			return nil, err
 		}
@@ -258,15 +259,15 @@ func (s *supervisor) setUp(pid int, inventory io.Writer, failure io.Reader) ([]b
 
 const guestNIC = "eth0" // in the container
 
-// plug creates a veth pair: port on the lab's bridge, and name in the network namespace of process pid.
-func plug(port, name, mac string, pid int) error {
+// plug creates a veth pair: port on the bridge master, and name in the network namespace of process pid.
+func plug(master, port, name, mac string, pid int) error {
 	address, err := net.ParseMAC(mac)
 	if err != nil {
 		return err
 	}
-	bridge, err := netlink.LinkByName(Bridge)
+	bridge, err := netlink.LinkByName(master)
 	if err != nil {
-		return fmt.Errorf("cannot find bridge %s: %v", Bridge, err)
+		return fmt.Errorf("cannot find bridge %s: %v", master, err)
 	}
 	if old, err := netlink.LinkByName(port); err == nil {
 		// The kernel removes the links of an exited namespace asynchronously.

@@ -29,7 +29,12 @@ func (m vm) create() error {
 	if err := m.createDisks(); err != nil {
 		return err
 	}
-	return m.lab.network.tap(m.portName())
+	for n := 1; n <= m.ExtraNICs && m.ExtraBridge != ""; n++ {
+		if err := m.lab.network.tap(m.ExtraBridge, fmt.Sprint(m.portName(), "-", n)); err != nil {
+			return err
+		}
+	}
+	return m.lab.network.tap(Bridge, m.portName())
 }
 
 func (m vm) createVars() error {
@@ -122,9 +127,8 @@ func (m vm) arguments() []string {
 		"-qmp", "unix:" + m.controlPath() + ",server=on,wait=off",
 		"-device", "i6300esb", "-action", "watchdog=reset",
 		"-object", "rng-random,id=rng,filename=/dev/urandom", "-device", "virtio-rng-pci,rng=rng",
-		"-netdev", "tap,id=net,ifname=" + m.portName() + ",script=no,downscript=no", "-device",
-		m.NIC + ",netdev=net,mac=" + m.MAC() + m.romFile(),
 	}
+	a = append(a, m.connected(m.NIC+",id=card0,mac="+m.MAC()+m.romFile(), m.portName())...)
 	a = append(a, m.lab.accel.args...)
 	if !m.BIOS {
 		a = append(a,
@@ -145,9 +149,23 @@ func (m vm) arguments() []string {
 			"-device", fmt.Sprintf("virtio-blk-pci,drive=data%d,serial=%s-disk%d", n+1, m.Name, n+1))
 	}
 	for n := 1; n <= m.ExtraNICs; n++ {
-		a = append(a, "-device", fmt.Sprintf("virtio-net-pci,id=card%d,mac=%s,romfile=", n, m.ExtraMAC(n)))
+		nic := fmt.Sprintf("virtio-net-pci,id=card%d,mac=%s,romfile=", n, m.ExtraMAC(n))
+		if m.ExtraBridge == "" {
+			a = append(a, "-device", nic)
+		} else {
+			a = append(a, m.connected(nic, fmt.Sprint(m.portName(), "-", n))...)
+		}
 	}
 	return a
+}
+
+// connected returns the arguments for a NIC on a tap device.
+func (m vm) connected(nic, port string) []string {
+	tap := "tap,id=" + port + ",ifname=" + port + ",script=no,downscript=no"
+	if m.ExtraBridge != "" {
+		tap, nic = tap+",vnet_hdr=off", nic+",speed=1000,duplex=full"
+	}
+	return []string{"-netdev", tap, "-device", nic + ",netdev=" + port}
 }
 
 // romFile disables the option ROM for UEFI machines. A BIOS machine needs it for network boot.

@@ -1,12 +1,14 @@
 package seed
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
 	"strings"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/pxe"
@@ -26,7 +28,7 @@ func BootInterfaces(texts []string, defaults Serving, site *trust.SiteFile) ([]p
 	if site != nil {
 		defaults = defaults.withDefaults(site.Config.Flat())
 		if len(texts) == 0 {
-			name, err := interfaceToward(site.Controller)
+			name, err := interfaceToward(cmp.Or(api.ProvisioningURL(&site.Config), site.Controller))
 			if err != nil {
 				return nil, err
 			}

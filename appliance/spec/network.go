@@ -166,16 +166,16 @@ type Subnet struct {
 	// Roles are the kinds of traffic that use the subnet. Each role has at most one subnet. One subnet must have
 	// management, and it also has cluster, storage and external unless another one does.
 	Roles []string `json:"roles,omitempty" enum:"management,provisioning,cluster,storage,external" example:"[management]"`
-	// CIDR is the network address with its prefix length.
-	CIDR string `json:"cidr" example:"10.77.0.0/24"`
-	// Link is the name of the link that carries the subnet. It is the only field that a host may override.
+	// CIDR is the network address with its prefix length. A host may omit it, and all else but link and vlan.
+	CIDR string `json:"cidr" required:"false" example:"10.77.0.0/24"`
+	// Link is the name of the link that carries the subnet. A host may override only link and vlan.
 	Link string `json:"link" example:"bond0"`
 	// VLAN is the VLAN ID on that link. If unset, the subnet is untagged.
 	VLAN int `json:"vlan,omitempty" minimum:"1" maximum:"4094" example:"100"`
 	// MTU is the maximum transmission unit in bytes. If unset, it is 1500 on a VLAN, and otherwise that of the link.
 	MTU int `json:"mtu,omitempty" minimum:"576" maximum:"65535" example:"9000"`
 	// Pool is the range, as FIRST-LAST, from which the site assigns the hosts' static addresses.
-	Pool string `json:"pool" example:"10.77.0.10-10.77.0.99"`
+	Pool string `json:"pool" required:"false" example:"10.77.0.10-10.77.0.99"`
 	// Range is the range, as FIRST-LAST, that the site leases to new machines on the provisioning subnet. If empty,
 	// the site serves network boot beside an existing DHCP server.
 	Range string `json:"range,omitempty" example:"10.77.0.128-10.77.0.254"`

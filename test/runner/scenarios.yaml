@@ -76,6 +76,12 @@
 - {name: verity, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestVerity],
    shows: "a damaged block of a VM's running slot is refused, and is an alarm"}
+- {name: subnets, tier: soak, limit: 30m,
+   packages: [./test/e2e/site], tests: [TestSubnets],
+   shows: "a running site adopts subnets; a mistake stops at one host; a new host with a wrong network is repaired"}
+- {name: rack, tier: soak, limit: 60m,
+   packages: [./test/e2e/site], tests: [TestRack],
+   shows: "VMs with two bonds and four VLANs behind Open vSwitch: installation, pulled cables, a wrong VLAN"}
 - {name: cut-off, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestCutOff],
    shows: "a host returns from an address that cuts it off from its site"}

@@ -35,7 +35,11 @@ func (s *site) logIn(ctx context.Context, user, host string) (shell, error) {
 	if err != nil {
 		return shell{}, err
 	}
-	conn, err := s.Dial(ctx, "tcp", net.JoinHostPort(h.Addresses[0], "22"))
+	return s.logInAt(ctx, user, h.Addresses[0])
+}
+
+func (s *site) logInAt(ctx context.Context, user, host string) (shell, error) {
+	conn, err := s.Dial(ctx, "tcp", net.JoinHostPort(host, "22"))
 	if err != nil {
 		return shell{}, err
 	}

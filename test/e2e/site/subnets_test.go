@@ -1,0 +1,72 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/lab"
+	"roost/appliance/spec"
+	"roost/test/e2e"
+)
+
+// TestSubnets takes a running site from plain interfaces to a bridge with subnets.
+func TestSubnets(t *testing.T) {
+	s := start(t, "subnets")
+	s.BuildEdge()
+	s.MakeSite(e2e.Containers("1"))
+	s.InstallPair()
+	s.Step("the site adopts subnets on a bridge; its address and its boot server follow", s.adoptSubnets)
+	s.Step("a machine is approved with a network that does not work", func(ctx context.Context) error {
+		return s.approveWith(ctx, "witness-0", "network: {ethernets: {eth0: {}}, bridges: {br0: {}}}",
+			"--personality", "worker")
+	})
+	s.Step("a mistake in the site's network cuts only one host off", s.breakSubnets)
+	s.Step("the new machine has fallen back to DHCP, and is corrected", func(ctx context.Context) error {
+		return errors.Join(s.awaitRollback(ctx, "witness-0"),
+			s.Roost(ctx, "host", "config", "witness-0", "--follow", "network"), s.awaitLinks(ctx, "witness-0"))
+	})
+}
+
+func (s *site) adoptSubnets(ctx context.Context) error {
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Addresses = []string{"10.77.0.100/24"} }); err != nil {
+		return err
+	}
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		c.Network = &spec.Network{
+			Ethernets: map[string]spec.Ethernet{"eth0": {}},
+			Bridges:   map[string]spec.Bridge{"br0": {Interfaces: []string{"eth0"}}},
+			Subnets: map[string]spec.Subnet{
+				"main": {
+					Roles: []string{"management", "provisioning"}, Link: "br0", CIDR: lab.Subnet, Gateway: lab.Gateway,
+					Pool: "10.77.0.10-10.77.0.99", Range: "10.77.0.128-10.77.0.254",
+				},
+				"second": {Link: "br0", CIDR: "fd00:78::/64", Pool: "fd00:78::10-fd00:78::99"},
+			},
+		}
+	}); err != nil {
+		return err
+	}
+	return errors.Join(s.awaitLinks(ctx, "worker-0"), s.awaitLinks(ctx, "controller-0"),
+		s.Script(ctx, s.Controller, "ip address show br0 | grep 10.77.0.100"),
+		s.Script(ctx, s.Worker, "ping -c 1 fd00:78::10"))
+}
+
+func (s *site) breakSubnets(ctx context.Context) error {
+	ports := func(list ...string) error {
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Network.Bridges["br0"] = spec.Bridge{Interfaces: list} })
+	}
+	if err := errors.Join(ports(), s.awaitRollback(ctx, "worker-0")); err != nil {
+		return err
+	}
+	_, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
+		if !strings.Contains(h.Reason, "waits for host") {
+			return fmt.Errorf("its reason is %q", h.Reason)
+		}
+		return nil
+	})
+	return errors.Join(err, ports("eth0"), s.awaitLinks(ctx, "worker-0"), s.awaitLinks(ctx, "controller-0"))
+}
