@@ -44,6 +44,8 @@ const maxResponse = 16 << 20 // bytes
 type Config struct {
 	URL  string   // base URL of the first controller to try, such as https://10.77.0.2:7443
 	URLs []string // last known URLs of all controllers; may be empty
+	// Spare is a URL that is tried after all others, although the site does not list it; may be empty.
+	Spare string
 	// Keep persists the list of controllers when it changes; nil: it is not persisted.
 	Keep func(urls []string) error
 	// Sibling is a client of the same site, with which this one shares the list of controllers but no connections. A
@@ -93,7 +95,7 @@ func New(config Config) (*Client, error) {
 	}
 	controllers := &controllers{
 		connect: config.Dial, persist: config.Keep, first: first, current: first,
-		listed: config.URLs, persisted: config.URLs,
+		listed: config.URLs, persisted: config.URLs, spare: endpoint(config.Spare),
 	}
 	if controllers.connect == nil {
 		controllers.connect = (&net.Dialer{Timeout: connectTimeout, KeepAlive: 15 * time.Second}).DialContext

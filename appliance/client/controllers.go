@@ -29,6 +29,7 @@ const (
 type controllers struct {
 	connect func(ctx context.Context, network, address string) (net.Conn, error) // without TLS
 	persist func(urls []string) error                                            // may be nil
+	spare   string                                                               // endpoint that is tried last; may be empty
 	skips   atomic.Uint64                                                        // calls of TryNextController
 
 	mu        sync.Mutex // guards the fields below
@@ -61,6 +62,7 @@ func (c *controllers) endpoints() []string {
 	for _, url := range c.listed {
 		add(endpoint(url))
 	}
+	add(c.spare)
 	return out
 }
 

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -86,9 +87,10 @@ func (k *Kernel) Peers(ctx context.Context) []netip.AddrPort {
 	ctx, cancel := context.WithTimeout(ctx, peersTimeout)
 	defer cancel()
 	peers, _ := k.Site.Peers(ctx)
-	routes, _ := netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{}, netlink.RT_FILTER_DST) // default routes
+	routes, _ := netlink.RouteList(nil, netlink.FAMILY_ALL)
 	for _, r := range routes {
-		if gateway, ok := netip.AddrFromSlice(r.Gw); ok && k.Controller && checkGateway(ctx, gateway.Unmap()) == nil {
+		gateway, ok := netip.AddrFromSlice(r.Gw)
+		if ok && k.Controller && strings.HasSuffix(r.Dst.String(), "/0") && checkGateway(ctx, gateway.Unmap()) == nil {
 			peers = append(peers, netip.AddrPortFrom(gateway.Unmap(), 0))
 		}
 	}
@@ -128,6 +130,7 @@ func (k *Kernel) Verify(ctx context.Context, previous, next *spec.Config, peers 
 	if !active && !resized && next.SubnetAddresses == nil {
 		peers = nil
 	}
+	peers = sample(peers, after)
 	reached := make([]bool, len(peers))
 	for n, peer := range peers {
 		group.Go(func() (err error) { reached[n], err = probePeer(limited, peer, resized); return err })
@@ -141,10 +144,25 @@ func (k *Kernel) Verify(ctx context.Context, previous, next *spec.Config, peers 
 	return cmp.Or(ctx.Err(), checkSubnets(next, peers, reached))
 }
 
+// sample chooses some peers at random for each interface, and some of the rest, because all hosts may probe at once.
+func sample(peers []netip.AddrPort, c *spec.Config) (chosen []netip.AddrPort) {
+	const perInterface = 12
+	counts := map[int]int{}
+	for _, n := range rand.Perm(len(peers)) {
+		group := slices.IndexFunc(c.Interfaces, func(i spec.Interface) bool {
+			return slices.ContainsFunc(i.Prefixes(), func(p netip.Prefix) bool { return p.Contains(peers[n].Addr()) })
+		})
+		if counts[group]++; counts[group] <= perInterface {
+			chosen = append(chosen, peers[n])
+		}
+	}
+	return chosen
+}
+
 // probePeer reports whether a peer is reachable. With fullSize, it fails if only small packets reach the peer.
 func probePeer(ctx context.Context, peer netip.AddrPort, fullSize bool) (bool, error) {
 	size, reachable := connect(ctx, peer)
-	if fullSize && size > 0 && ping(ctx, peer.Addr(), 0) && !ping(ctx, peer.Addr(), size) {
+	if fullSize && size > 0 && ping(ctx, peer.Addr(), 0) && !ping(ctx, peer.Addr(), size) && ctx.Err() == nil {
 		return true, fmt.Errorf("%s answers small packets but not full-size ones; "+
 			"the switch may not allow this MTU", peer.Addr())
 	}
@@ -172,6 +190,9 @@ func checkSubnets(c *spec.Config, peers []netip.AddrPort, reached []bool) error 
 // may be that of the site's next location.
 func gatewaysToCheck(previous, next *spec.Config, peers []netip.AddrPort) (list []netip.Addr) {
 	before, after := uplinks(previous), uplinks(next)
+	if previous.Revision == 0 && next.Network != nil { // the host was installed with them
+		before = after
+	}
 	for _, u := range after {
 		known := slices.ContainsFunc(before, func(old uplink) bool { return old.via == u.via && old.from == u.from })
 		backup := slices.ContainsFunc(after, func(o uplink) bool { return o.via.Is4() == u.via.Is4() && o.metric < u.metric })

@@ -189,12 +189,12 @@ func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 	}
 }
 
-// initialSite returns the site configuration implied by the controller's. CPUs, memory and the network come from the
+// initialSite returns the site configuration implied by the controller's. CPUs, huge pages and memory come from the
 // installation, because the controller's may since have been tuned for its hardware. Likewise, a disk without a host
 // that was added since is assigned to the controller: the same path may contain data on other hosts.
 func initialSite(now, initial *spec.Config, controller string) *spec.SiteConfig {
 	out := now.Site()
-	out.Resources, out.Network = initial.Resources, initial.Network.ForSite()
+	out.Resources, out.Network = initial.Resources, now.Network.ForSite()
 	if out.Ceph == nil {
 		return out
 	}

@@ -122,6 +122,7 @@ func (u *unitText) match(l *spec.Link) {
 	u.set("Type", "ether")
 	if strings.ContainsAny(l.Match.Name+l.Match.Driver, "*?") { // otherwise it may be the veth of a container
 		u.set("Kind", "!*")
+		u.set("Property", "INTERFACE="+cmp.Or(l.Match.Name, "*")) // Name also matches alternative names
 	}
 }
 

@@ -68,9 +68,9 @@ func (p *pool) assign(h *api.Host, have, next *spec.Config, site *spec.SiteConfi
 			delete(next.SubnetAddresses, name)
 		}
 	}
-	virtual := &spec.Config{Interfaces: []spec.Interface{{Addresses: site.Addresses}}}
+	virtual := (&spec.Config{Interfaces: []spec.Interface{{Addresses: site.Addresses}}}).UniqueAddresses()
 	taken := func(address netip.Addr) bool {
-		return cmp.Or(p.owner(address), h.ID) != h.ID || virtual.Has(address.String())
+		return cmp.Or(p.owner(address), h.ID) != h.ID || slices.Contains(virtual, address)
 	}
 	err := next.AssignAddresses(controller, have.UniqueAddresses(), taken)
 	if err == nil && p.owners != nil {
@@ -85,6 +85,11 @@ func (p *pool) derive(
 ) (document, *spec.Config, error) {
 	next, err := derive(site, patch, h.Personality.RunsControlPlane())
 	if err == nil {
+		for name, s := range next.Network.AllSubnets() {
+			if have.SubnetAddresses[name] == "" && !next.Network.HasLink(s.Link) { // the host has links of its own
+				delete(next.Network.Subnets, name)
+			}
+		}
 		err = p.assign(h, have, next, site)
 	}
 	if err != nil {
@@ -117,6 +122,9 @@ func (m *Manager) Connect(tx *store.Tx, h *api.Host, c *spec.Config, own *spec.H
 	}
 	if err := c.Validate(); err != nil {
 		return err
+	}
+	if last := store.SiteRevisions().Last(tx); last != nil && site.Network != nil && c.Network == nil {
+		put(tx, h.ID, c, c, last.Revision, diff(sharedSettings(site), hostSettings(c))) // or it would count as dropped
 	}
 	return checkNetwork(tx, h, blank, c, site)
 }

@@ -46,7 +46,7 @@ func (m *Manager) Plan(ctx context.Context, host string, want *spec.Config) (*ap
 
 // Follow removes a host's overrides of the given fields, so that they follow the site configuration.
 func (m *Manager) Follow(ctx context.Context, by store.Actor, host string, fields []string) (*spec.Config, error) {
-	return m.change(ctx, by, host, m.following(fields))
+	return m.change(ctx, by, host, keepingQuorum(m.following(fields)))
 }
 
 // PlanFollow returns the effects of [Manager.Follow], or the error that it would return.

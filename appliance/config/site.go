@@ -247,7 +247,12 @@ func (m *Manager) proposeHost(
 		return nil, api.Invalid.Wrap(err)
 	}
 	plan := m.planHost(tx, h, have, next, patch, sharedSettings(site))
-	if risksVote(have, next) {
+	for name := range site.Network.AllSubnets() {
+		if _, has := cmp.Or(next.Network, &spec.Network{}).Subnets[name]; !has {
+			plan.Warnings = append(plan.Warnings, "The host is not in subnet "+name+"; roost host config can add it.")
+		}
+	}
+	if risksVote(have, next) && store.Votes().Peek(tx, h.ID) != nil {
 		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" {
 			plan.Warnings = append(plan.Warnings, "If its trial fails, then for a minute "+risk+".")
 		}

@@ -315,10 +315,7 @@ func (m *Manager) grant(
 		Release: release.Digest, Repository: release.Name, Registry: m.config.Registry, Controllers: site.Controllers,
 		Config: *config, Time: now,
 	}
-	if url := m.provisioningURL(tx); url != "" {
-		// The machine is on that subnet now, and returns to it if its own network fails.
-		out.Registry, out.Controllers = url, append(slices.Clone(out.Controllers), url)
-	}
+	out.Registry = cmp.Or(m.provisioningURL(tx), out.Registry) // the machine is in that subnet now
 	switch {
 	case !h.Personality.RunsControlPlane():
 	case a.IsRoot():

@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -170,13 +171,41 @@ func modelFor(name string, hosts []*api.Host) *api.Host {
 func inherit(had, own *spec.Config) *spec.Config {
 	out := *had
 	out.Revision = 0
-	if own != nil && own.Network != nil { // it was installed with these links
-		out.Network, out.SubnetAddresses = own.Network, own.SubnetAddresses
+	if own == nil {
+		return &out
 	}
-	if own != nil && own.Provisioning != had.Provisioning { // a different MAC address
-		out.Network, out.SubnetAddresses = own.Network, own.SubnetAddresses
+	links := had.Links()
+	otherNICs := slices.ContainsFunc(own.Links(), func(l *spec.Link) bool {
+		return links.Named(l.Name) == nil || links.Named(l.Name).Match != l.Match
+	})
+	if own.Provisioning != had.Provisioning || otherNICs { // a different machine
 		out.Hostname, out.Interfaces, out.Provisioning = own.Hostname, own.Interfaces, own.Provisioning
 		out.PXE, out.Range, out.Resources = own.PXE, own.Range, own.Resources
+		out.Network, out.SubnetAddresses = own.Network, own.SubnetAddresses
+		inheritSubnets(&out, had)
 	}
 	return &out
+}
+
+// inheritSubnets replaces the subnets of a site file by those of the backup, which may have changed since, as far as
+// the machine's links carry them.
+func inheritSubnets(c, had *spec.Config) {
+	if c.SubnetAddresses == nil {
+		return
+	}
+	next := *c
+	next.Network, next.SubnetAddresses = new(*c.Network), map[string]string{}
+	next.Network.Subnets = map[string]spec.Subnet{}
+	for name, s := range had.Network.AllSubnets() {
+		if own, has := c.Network.Subnets[name]; has {
+			s.Link, s.VLAN = own.Link, own.VLAN
+		}
+		if c.Network.HasLink(s.Link) {
+			next.Network.Subnets[name] = s
+			next.SubnetAddresses[name] = cmp.Or(c.SubnetAddresses[name], had.SubnetAddresses[name])
+		}
+	}
+	if len(next.SubnetAddresses) > 0 && next.Validate() == nil {
+		*c = next
+	}
 }

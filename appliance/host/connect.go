@@ -43,6 +43,9 @@ func clientConfig(id *trust.Identity, dir trust.Dir) client.Config {
 		Certificate: id.Certificate,
 		Retired:     retired(dir),
 	}
+	if a.Config.Network != nil && a.Authority == "" { // the host returns to its provisioning subnet if that fails
+		config.Spare = a.Registry
+	}
 	if dir != nil {
 		config.URLs, config.Keep = controllers(dir, a.Controllers)
 	}

@@ -52,6 +52,7 @@ type Config struct {
 type Manager struct {
 	config Config
 	ring   ring
+	turns  networkTurns
 
 	mu       sync.Mutex // guards the fields below
 	started  time.Time

@@ -1,42 +1,74 @@
 package host
 
 import (
-	"cmp"
+	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
-// networkTurn returns the name of the host for which h must wait before it tries a new network, or "". One host goes
-// first, so that a mistake in the site's configuration disconnects no other. The remaining hosts without a vote follow
-// together, and then the voters one at a time, the active controller last.
-func networkTurn(tx *store.Tx, h *api.Host, active string) string {
-	votes := store.Votes().Scan(tx)
-	rank := func(h *api.Host) int {
-		voter := slices.ContainsFunc(votes, func(v *api.Member) bool { return v.Host == h.ID })
-		return -slices.Index([]bool{h.ID == active, voter || h.Personality.RunsControlPlane(), true}, true)
+// maxTrialSilence is the time after which a silent host is not expected to return from a trial of its network.
+const maxTrialSilence = 5 * time.Minute
+
+// networkTurns orders the trials of a new network. One of the hosts with the same section goes first, so that a mistake
+// disconnects no other. The remaining hosts without a vote follow together, and then the voters one at a time, the
+// active controller last.
+type networkTurns struct {
+	mu    sync.Mutex // guards the fields below
+	built time.Time
+	order []string // IDs of the hosts in service; cached like [ring]
+}
+
+func mayVote(tx *store.Tx, h *api.Host) bool {
+	return h.Personality.RunsControlPlane() || h.Personality.IsWitness(store.Configs().Peek(tx, h.ID))
+}
+
+func (t *networkTurns) hosts(tx *store.Tx, active string, now time.Time) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.built.IsZero() && now.Sub(t.built) < ringRefresh {
+		return t.order
 	}
-	const withoutVote = -2
-	order := func(a, b *api.Host) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a.Name, b.Name)) }
-	hosts := slices.DeleteFunc(slices.Clone(store.Hosts().Scan(tx)), func(o *api.Host) bool {
-		return o.Phase != api.InService || tx.Now().Sub(o.LastSeen) > maxTrialSilence
-	})
-	if len(hosts) > 0 && rank(h) == withoutVote {
-		hosts = []*api.Host{slices.MinFunc(hosts, order)}
+	var others, voters []string
+	byName := func(a, b *api.Host) int { return strings.Compare(a.Name, b.Name) }
+	for _, h := range slices.SortedFunc(slices.Values(store.Hosts().Scan(tx)), byName) {
+		switch {
+		case h.ID == active || h.Phase != api.InService || tx.Now().Sub(h.LastSeen) > maxTrialSilence:
+		case mayVote(tx, h):
+			voters = append(voters, h.ID)
+		default:
+			others = append(others, h.ID)
+		}
 	}
-	for _, other := range hosts {
-		c := store.Configs().Peek(tx, other.ID)
-		switch earlier := order(other, h) < 0; {
-		case other.ID == h.ID || c == nil:
-		case other.NetworkTrial && (earlier || rank(other) != withoutVote), earlier && other.Config != c.Revision:
+	t.built, t.order = now, slices.Concat(others, voters, []string{active})
+	return t.order
+}
+
+// networkBlocker returns the name of the host for which h must wait before it tries the network of c, or "".
+func networkBlocker(tx *store.Tx, order []string, h *api.Host, c *spec.Config) string {
+	voter, earlier := mayVote(tx, h), true
+	for _, id := range order {
+		other, theirs := store.Hosts().Peek(tx, id), store.Configs().Peek(tx, id)
+		switch {
+		case id == h.ID && !voter:
+			return ""
+		case id == h.ID:
+			earlier = false
+		case other == nil || theirs == nil || !voter && !reflect.DeepEqual(theirs.Network, c.Network):
+		case other.NetworkTrial || earlier && other.Config != theirs.Revision:
 			return other.Name
+		case !voter:
+			return ""
+		default: // a voter that its trial has cut off cannot report it
+			if vote := store.Votes().Peek(tx, id); vote != nil && !vote.UnreachableSince.IsZero() {
+				return other.Name
+			}
 		}
 	}
 	return ""
 }
-
-// maxTrialSilence is the time after which a silent host is not expected to return from a trial of its network.
-const maxTrialSilence = 5 * time.Minute

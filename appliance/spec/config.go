@@ -100,7 +100,14 @@ func (c *Config) validateNetwork() error {
 	if c.Kubernetes != nil && name != "" && c.Network.Subnets[name].Prefix().Addr().Is6() {
 		return fieldError("network.subnets."+name, "Kubernetes needs IPv4; give the role cluster to an IPv4 subnet")
 	}
-	return c.Flat().Validate()
+	flat := c.Flat()
+	from, to, _ := flat.DHCPRange()
+	for name, s := range c.Network.AllSubnets() {
+		if first, last, _ := s.span(s.Pool); flat.PXE == "dhcp" && !last.Less(from) && !to.Less(first) {
+			return fieldError("network.subnets."+name+".pool", "it overlaps the DHCP range %s; choose another", flat.Range)
+		}
+	}
+	return flat.Validate()
 }
 
 // validateInterfaces also rejects duplicate interfaces and addresses.

@@ -127,6 +127,9 @@ func (n *Network) defined() (links Links) {
 	return links
 }
 
+// HasLink reports whether the section defines a link.
+func (n *Network) HasLink(name string) bool { return n.defined().Named(name) != nil }
+
 // carrier returns the link that has the addresses of a subnet, or nil if there is none yet.
 func (l Links) carrier(s Subnet) *Link {
 	if s.VLAN == 0 {

@@ -141,7 +141,16 @@ func (s *site) joinOnAccessPorts(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(s.AwaitVoters(ctx, 3), s.awaitLinks(ctx, "controller-2"))
+	if err := errors.Join(s.AwaitVoters(ctx, 3), s.awaitLinks(ctx, "controller-2")); err != nil {
+		return err
+	}
+	status, err := s.SiteStatus(ctx)
+	if err == nil && slices.ContainsFunc(status.Store.Members, func(m api.Member) bool {
+		return !strings.HasPrefix(m.Peer, "https://10.77.10.")
+	}) {
+		err = fmt.Errorf("a member is outside the management subnet: %+v", status.Store.Members)
+	}
+	return err
 }
 
 // countLogs returns how often the daemons of all hosts have logged a lost heartbeat, and a failover.

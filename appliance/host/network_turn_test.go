@@ -1,0 +1,54 @@
+package host
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// TestNetworkTurns lets hosts confirm a change in a random order, as far as their turns allow.
+func TestNetworkTurns(t *testing.T) {
+	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "one"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	names := strings.Fields("c0 c1 c2 w0 w1 w2")
+	_, err = s.Update(t.Context(), func(tx *store.Tx) error {
+		for _, name := range names {
+			h := &api.Host{Schema: 1, ID: name, Name: name, Phase: api.InService}
+			h.LastSeen, h.Personality = tx.Now(), map[byte]api.Personality{'c': "controller", 'w': "worker"}[name[0]]
+			store.Hosts().Put(tx, h)
+			store.Configs().PutAs(tx, name, &spec.Config{Schema: 1})
+		}
+		return nil
+	})
+	// Upper case starts a trial, and lower case confirms it.
+	want := regexp.MustCompile(`^W0w0([Ww][12]){4}C0c0C2c2C1c1$`)
+	for seed := uint64(0); seed < 20 && err == nil; seed++ {
+		err = s.View(t.Context(), func(tx *store.Tx) error {
+			order, random, events := new(networkTurns).hosts(tx, "c1", tx.Now()), rand.New(rand.NewPCG(seed, 1)), ""
+			for range 300 {
+				h := store.Hosts().Get(tx, names[random.IntN(len(names))])
+				if c := store.Configs().Get(tx, h.ID); h.NetworkTrial {
+					h.NetworkTrial, events = false, events+h.ID
+				} else if h.Config != c.Revision && networkBlocker(tx, order, h, c) == "" {
+					h.NetworkTrial, h.Config, events = true, c.Revision, events+strings.ToUpper(h.ID)
+				}
+				store.Hosts().Put(tx, h)
+			}
+			if !want.MatchString(events) {
+				t.Errorf("seed %d: %s", seed, events)
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
