@@ -17,17 +17,18 @@
       covers: true
 
     - id: bond-degraded
-      title: Bond has lost a member
+      title: Bond is degraded
       entity: host/link
       severity: major
-      after: 15s
+      after: 10s
       quiet: 30s
       means: A member of a bond is missing, has no carrier, or is not aggregated by LACP.
       effect: The bond has less bandwidth, and the next failure may disconnect the host.
       remedy:
         - do: Find the member and its switch port.
           run: roost host links HOST
-        - do: Without a carrier, check the cable. Otherwise, put all ports of the bond into one LACP group on the switch.
+        - do: Without a carrier, check the cable.
+        - do: Otherwise, put all ports of the bond into one LACP group on the switch.
       holds: last
 
     - id: link-misconfigured
@@ -89,19 +90,6 @@
       effect: Connections are slow.
       remedy:
         - do: Replace the cable or the transceiver, then try another switch port.
-
-    - id: bond-degraded
-      title: Bond is degraded
-      entity: host/link
-      severity: major
-      after: 10s
-      quiet: 30s
-      means: One member of a bond has no carrier.
-      effect: The bond still works, but has lost redundancy.
-      remedy:
-        - do: Repair the failed link before the remaining one fails.
-      holds: last
-      planned: true
 
     - id: address-conflict
       title: IP address conflict
