@@ -18,7 +18,7 @@ func hostLinksCommand() *cobra.Command {
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	format := cli.OutputFlag(links)
+	format := cli.WideFlag(links)
 	links.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
 		if err != nil {

@@ -106,7 +106,7 @@ func TestRollbackOfProvisioning(t *testing.T) {
 			c.Provisioning, c.PXE = c.Interfaces[0].MAC, "proxy"
 			m.order(t, c)
 		}
-		if m.run(4*time.Minute, false); m.lastErr != nil || m.has.Provisioning != "52:54:00:00:00:01" {
+		if m.run(70*time.Second, false); m.lastErr != nil || m.has.Provisioning != "52:54:00:00:00:01" {
 			t.Errorf("it has %+v: %v", m.has, m.lastErr)
 		}
 	})

@@ -244,9 +244,9 @@ func TestPlanWarnsWithoutAddress(t *testing.T) {
 		{static(2, "10.77.0.4/24"), false},
 		{nil, false}, // every NIC uses DHCP
 	} {
-		plan := new(Manager).planHost(nil, &api.Host{}, have, &spec.Config{Interfaces: test.interfaces}, nil, nil)
-		if got := strings.Contains(strings.Join(plan.Warnings, "\n"), "No interface has an address"); got != test.want {
-			t.Errorf("%+v: warnings %q", test.interfaces, plan.Warnings)
+		warnings := networkWarnings(&api.Host{}, have, &spec.Config{Interfaces: test.interfaces})
+		if got := strings.Contains(strings.Join(warnings, "\n"), "No interface has an address"); got != test.want {
+			t.Errorf("%+v: warnings %q", test.interfaces, warnings)
 		}
 	}
 }

@@ -36,8 +36,8 @@ func TestRender(t *testing.T) {
 	for _, want := range []string{
 		"-- etc/hostname --\ncontroller-0\n",
 		"127.0.1.1 controller-0\n", "10.77.0.2 controller\n",
-		"-- etc/systemd/network/10-roost-00.network --\n[Match]\nPermanentMACAddress=52:54:00:aa:00:01\n\n[Link]\nMTUBytes=9000\n\n[Network]\nAddress=10.77.0.2/24\nGateway=10.77.0.1\n",
-		"PermanentMACAddress=52:54:00:aa:00:02\n\n[Network]\nDHCP=yes\n\n[DHCPv4]\nClientIdentifier=mac\n",
+		"-- etc/systemd/network/10-roost-00.network --\n[Match]\nPermanentMACAddress=52:54:00:aa:00:01\n\n[Link]\nMTUBytes=9000\n\n[Network]\nLLDP=yes\nAddress=10.77.0.2/24\nGateway=10.77.0.1\n",
+		"PermanentMACAddress=52:54:00:aa:00:02\n\n[Network]\nLLDP=yes\nDHCP=yes\n\n[DHCPv4]\nClientIdentifier=mac\n",
 		"[Resolve]\nDNS=10.0.0.53\n", "[Time]\nNTP=10.0.0.1 ntp.example\n", "ssh-ed25519 AAAA ann\n",
 	} {
 		if !strings.Contains(got, want) {
