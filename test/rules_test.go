@@ -189,6 +189,7 @@ var mayImport = map[string][]string{
 	},
 	"appliance/component/volume": {},
 	"appliance/config": {
+		"appliance/spec/document", // its tests read files
 		"appliance/api", "appliance/client", "appliance/fault/catalogue", "appliance/linux", "appliance/spec",
 		"appliance/store", "images", "images/durable",
 	},
@@ -278,7 +279,7 @@ var mayImport = map[string][]string{
 		"appliance/store", "appliance/trust", "images", "images/durable", "appliance/service/redundancy",
 	},
 	"appliance/initrd":    {"images/disk", "images/rootfs", "updater/boot"},
-	"appliance/inventory": {"appliance/api"},
+	"appliance/inventory": {"appliance/api", "appliance/spec"},
 	"appliance/journal":   {"appliance/api", "appliance/store"},
 	"appliance/lab":       {"images/...", "appliance/api", "updater/labdisk"},
 	"appliance/lab/command": {
@@ -326,6 +327,7 @@ var mayImport = map[string][]string{
 
 	"appliance/service/redundancy": {"appliance/api", "appliance/spec"},
 	"appliance/software": {
+		"appliance/spec",
 		"appliance/api", "appliance/fault/catalogue", "appliance/fault/hold", "appliance/linux", "appliance/store",
 		"images", "images/depot", "images/durable", "images/release", "updater", "updater/boot", "updater/slot",
 		"updater/snapshot",

@@ -29,7 +29,7 @@ const (
 type controllers struct {
 	connect func(ctx context.Context, network, address string) (net.Conn, error) // without TLS
 	persist func(urls []string) error                                            // may be nil
-	spare   string                                                               // endpoint that is tried last; may be empty
+	spare   string                                                               // see [Config]
 	skips   atomic.Uint64                                                        // calls of TryNextController
 
 	mu        sync.Mutex // guards the fields below

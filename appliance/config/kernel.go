@@ -195,7 +195,9 @@ func gatewaysToCheck(previous, next *spec.Config, peers []netip.AddrPort) (list 
 	}
 	for _, u := range after {
 		known := slices.ContainsFunc(before, func(old uplink) bool { return old.via == u.via && old.from == u.from })
-		backup := slices.ContainsFunc(after, func(o uplink) bool { return o.via.Is4() == u.via.Is4() && o.metric < u.metric })
+		backup := slices.ContainsFunc(after, func(o uplink) bool {
+			return o.via.Is4() == u.via.Is4() && o.metric < u.metric
+		})
 		if !known && !backup || slices.Contains(peers, netip.AddrPortFrom(u.via, 0)) {
 			list = append(list, u.via)
 		}

@@ -56,7 +56,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 			}
 		}
 		// In the order of a plan, so that the hosts get the addresses that it showed.
-		slices.SortStableFunc(due, func(a, b string) int { return strings.Compare(hostByID(tx, a).Name, hostByID(tx, b).Name) })
+		slices.SortStableFunc(due, func(a, b string) int {
+			return strings.Compare(hostByID(tx, a).Name, hostByID(tx, b).Name)
+		})
 		return nil
 	})
 	if err != nil {

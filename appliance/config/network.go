@@ -70,7 +70,8 @@ func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec
 func checkSupport(tx *store.Tx, h *api.Host) error {
 	for _, other := range store.Hosts().Scan(tx) {
 		s := &other.Software
-		committed := slices.Contains(other.Supports, api.Networks) && !s.Updating() && s.Rollback == "" && s.Wanted == nil
+		committed := slices.Contains(other.Supports, api.Networks) &&
+			!s.Updating() && s.Rollback == "" && s.Wanted == nil
 		if other.Phase == api.InService && (other.ID == h.ID || other.Personality.RunsControlPlane()) && !committed {
 			return fmt.Errorf("cannot use the section network: host %s has not committed a release that supports it; "+
 				"complete an update first, see roost update status", other.Name)
@@ -140,7 +141,8 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	adopts := have.Network == nil && next.Network != nil
 	warn(adopts && len(next.Interfaces) > 0, "The section network replaces interfaces, for as long as it is set.")
 	if to := h.Software.Fallback; adopts && to != nil && !to.Declaration.Has(api.Networks) {
-		warn(true, fmt.Sprintf("This ends the rollback to %s %s, which ignores the section network.", to.Name, to.Version))
+		warn(true, fmt.Sprintf("This ends the rollback to %s %s, which ignores the section network.",
+			to.Name, to.Version))
 	}
 	return warnings
 }

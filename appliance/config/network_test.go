@@ -25,7 +25,8 @@ func newRack(t *testing.T, workers ...string) *town {
 			}
 			store.Hosts().Put(tx, h)
 			store.Inventories().PutAs(tx, h.ID, &api.Inventory{NICs: []api.NIC{
-				{Name: "eno1", Driver: "igb", MAC: "52:54:00:00:00:01"}, {Name: "eno2", Driver: "igb", MAC: "52:54:00:00:00:02"},
+				{Name: "eno1", Driver: "igb", MAC: "52:54:00:00:00:01"},
+				{Name: "eno2", Driver: "igb", MAC: "52:54:00:00:00:02"},
 			}})
 		}
 	})
@@ -55,7 +56,7 @@ func TestSubnets(t *testing.T) {
 	}
 	const pool, assigned = "10.77.0.1-10.77.0.9", "[10.77.0.4] [10.77.0.2] [10.77.0.5] <nil>"
 	check("a site address", func(c *spec.SiteConfig) { c.Addresses = servers("10.77.0.3/24") }, "<nil>")
-	check("a small pool", oneSubnet("10.77.0.1-10.77.0.4", spec.Match{}), "host w: cannot use network.subnets.main.pool")
+	check("a small pool", oneSubnet("10.77.0.1-10.77.0.4", spec.Match{}), "10.77.0.1-10.77.0.4 is exhausted")
 	check("no match", oneSubnet(pool, spec.Match{Driver: "ice"}), "matches no NIC; select one of eno1")
 	check("two matches", oneSubnet(pool, spec.Match{Driver: "igb"}), "matches several NICs")
 	check("adoption", oneSubnet(pool, spec.Match{}), assigned)

@@ -80,8 +80,8 @@ func (a *Agent) recordMTUs(before, next *spec.Config, nics []NIC) (map[string]in
 	for _, nic := range nics {
 		switch {
 		case original[nic.MAC] != 0:
-		case before != nil && nic.MTU != 0 && configuredMTU(before, nic) == nic.MTU: // at installation, or by an earlier release
-			original[nic.MAC] = spec.EthernetMTU
+		case before != nil && nic.MTU != 0 && configuredMTU(before, nic) == nic.MTU:
+			original[nic.MAC] = spec.EthernetMTU // it was set at installation, or by an earlier release
 		case configuredMTU(next, nic) != 0:
 			original[nic.MAC] = nic.MTU
 		}

@@ -169,7 +169,8 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 			site = sharedSettings(current.Config)
 		}
 		plan := m.planHost(tx, h, have, next, diff(site, hostSettings(next)), site)
-		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have.Flat(), next.Flat()), next.Problems())
+		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have.Flat(), next.Flat()),
+			next.Problems())
 		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" && risksVote(have, next) {
 			plan.Warnings = append(plan.Warnings, "needs --force: without this host "+risk)
 		}

@@ -45,7 +45,8 @@ func (m *Manager) connect(tx *store.Tx, h *api.Host, config *spec.Config, releas
 		}
 	}
 	if why := (api.SiteData{Network: config.Network != nil}).Check(release, nil); why != nil {
-		why.Detail = fmt.Sprintf("cannot approve host %s with %s %s: %s", h.Name, release.Name, release.Version, why.Detail)
+		why.Detail = fmt.Sprintf("cannot approve host %s with %s %s: %s",
+			h.Name, release.Name, release.Version, why.Detail)
 		return why
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"roost/appliance/api"
 )
 
-// AddNeighbors sets the LLDP neighbor of each NIC for which the running systemd-networkd knows one.
+// AddNeighbors sets the LLDP neighbor of each NIC for which the running systemd-networkd has one.
 func AddNeighbors(nics []api.NIC) {
 	conn, err := net.DialTimeout("unix", "/run/systemd/netif/io.systemd.Network", time.Second)
 	if err != nil {

@@ -104,7 +104,8 @@ func (c *Config) validateNetwork() error {
 	from, to, _ := flat.DHCPRange()
 	for name, s := range c.Network.AllSubnets() {
 		if first, last, _ := s.span(s.Pool); flat.PXE == "dhcp" && !last.Less(from) && !to.Less(first) {
-			return fieldError("network.subnets."+name+".pool", "it overlaps the DHCP range %s; choose another", flat.Range)
+			return fieldError("network.subnets."+name+".pool", "it overlaps the DHCP range %s; choose another",
+				flat.Range)
 		}
 	}
 	return flat.Validate()

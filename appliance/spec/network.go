@@ -45,7 +45,7 @@ type LinkSettings struct {
 	Routes []Route `json:"routes,omitempty"`
 	// Nameservers are the DNS settings of the link, in addition to dns and searchDomains.
 	Nameservers Nameservers `json:"nameservers,omitzero"`
-	// MTU is the maximum transmission unit in bytes. If unset, it is that of the link's bond, bridge, members or parent.
+	// MTU is the maximum transmission unit in bytes. If unset, it is that of the links above or below.
 	MTU int `json:"mtu,omitempty" minimum:"576" maximum:"65535" example:"9000"`
 	// Optional suppresses the alarm for a link without carrier.
 	Optional bool `json:"optional,omitempty"`
@@ -53,12 +53,12 @@ type LinkSettings struct {
 
 // DHCPOverrides changes how a lease is used.
 type DHCPOverrides struct {
-	// RouteMetric is the metric of the lease's routes. The uplink with the lowest is preferred.
-	RouteMetric uint32 `json:"route-metric,omitempty" default:"1024" example:"100"`
-	// UseRoutes installs the lease's gateway and routes.
-	UseRoutes *bool `json:"use-routes,omitempty" default:"true"`
-	// UseDNS uses the lease's name servers.
-	UseDNS *bool `json:"use-dns,omitempty" default:"true"`
+	// RouteMetric is the metric of the lease's routes, 1024 if unset. The uplink with the lowest is preferred.
+	RouteMetric uint32 `json:"route-metric,omitempty" example:"100"`
+	// UseRoutes installs the lease's gateway and routes, unless it is false.
+	UseRoutes *bool `json:"use-routes,omitempty"`
+	// UseDNS uses the lease's name servers, unless it is false.
+	UseDNS *bool `json:"use-dns,omitempty"`
 }
 
 // Route is a static route.
@@ -119,16 +119,17 @@ const (
 type BondParameters struct {
 	// Mode is the bonding mode. 802.3ad needs LACP on the switch.
 	Mode string `json:"mode" enum:"802.3ad,active-backup" example:"802.3ad"`
-	// LACPRate is the rate at which the switch is asked to send LACP packets: every second, or every 30 seconds.
-	LACPRate string `json:"lacp-rate,omitempty" enum:"fast,slow" default:"fast"`
-	// HashPolicy selects the member for a packet in mode 802.3ad.
-	HashPolicy string `json:"transmit-hash-policy,omitempty" enum:"layer2,layer2+3,layer3+4" default:"layer2"`
+	// LACPRate is the rate at which the switch is asked to send LACP packets: every second if unset or fast, or else
+	// every 30 seconds.
+	LACPRate string `json:"lacp-rate,omitempty" enum:"fast,slow"`
+	// HashPolicy selects the member for a packet in mode 802.3ad. If unset, it is layer2.
+	HashPolicy string `json:"transmit-hash-policy,omitempty" enum:"layer2,layer2+3,layer3+4"`
 	// MinLinks is the number of members without which a bond in mode 802.3ad has no carrier.
 	MinLinks uint8 `json:"min-links,omitempty" example:"1"`
 	// Primary is the preferred member in mode active-backup.
 	Primary string `json:"primary,omitempty" example:"eno1"`
-	// MonitorInterval is the time in milliseconds between checks of the members' carriers.
-	MonitorInterval uint16 `json:"mii-monitor-interval,omitempty" default:"100"`
+	// MonitorInterval is the time in milliseconds between checks of the members' carriers, 100 if unset.
+	MonitorInterval uint16 `json:"mii-monitor-interval,omitempty" example:"50"`
 	// UpDelay is the time in milliseconds for which a member must have a carrier before it is used.
 	UpDelay uint16 `json:"up-delay,omitempty" example:"200"`
 	// DownDelay is the time in milliseconds for which a member without carrier stays in use.
@@ -157,15 +158,15 @@ type Bridge struct {
 type BridgeParameters struct {
 	// STP enables the Spanning Tree Protocol.
 	STP bool `json:"stp,omitempty"`
-	// ForwardDelay is the time in seconds that a port spends in each of STP's listening and learning states.
-	ForwardDelay int `json:"forward-delay,omitempty" default:"15" minimum:"0" maximum:"20" example:"4"`
+	// ForwardDelay is the time in seconds of each of STP's listening and learning states, 15 if unset.
+	ForwardDelay int `json:"forward-delay,omitempty" minimum:"0" maximum:"20" example:"4"`
 }
 
 // Subnet is a network of the site.
 type Subnet struct {
-	// Roles are the kinds of traffic that use the subnet. Each role has at most one subnet. One subnet must have
-	// management, and it also has cluster, storage and external unless another one does.
-	Roles []string `json:"roles,omitempty" enum:"management,provisioning,cluster,storage,external" example:"[management]"`
+	// Roles are the kinds of traffic that use the subnet: management, provisioning, cluster, storage or external. Each
+	// has at most one subnet. Management is required, and also has the last three unless another subnet does.
+	Roles []string `json:"roles,omitempty" example:"[management]"`
 	// CIDR is the network address with its prefix length. A host may omit it, and all else but link and vlan.
 	CIDR string `json:"cidr" required:"false" example:"10.77.0.0/24"`
 	// Link is the name of the link that carries the subnet. A host may override only link and vlan.

@@ -97,7 +97,8 @@ func (n *Network) validateSubnets(links *Links) error {
 			return err
 		}
 		if link := links.attach(name, s, s.Prefix()); s.MTU != 0 && link.MTU != s.MTU {
-			return fieldError(field+".mtu", "its link %s has the MTU %d; use the same, or another VLAN", link.Name, link.MTU)
+			return fieldError(field+".mtu", "its link %s has the MTU %d; use the same, or another VLAN",
+				link.Name, link.MTU)
 		}
 	}
 	if len(n.Subnets) > 0 && n.SubnetOf(RoleManagement) == "" {
@@ -151,7 +152,8 @@ func (n *Network) checkAmongSubnets(field, name string) error {
 	for _, role := range s.Roles {
 		switch everywhere := slices.Contains(ofAllHosts, role); {
 		case !everywhere && role != RoleProvisioning && role != RoleExternal:
-			return fieldError(field+".roles", "want management, provisioning, cluster, storage or external, not %q", role)
+			return fieldError(field+".roles", "want management, provisioning, cluster, storage or external, not %q",
+				role)
 		case n.SubnetOf(role) != name:
 			return fieldError(field+".roles", "subnet %s also has the role %s; remove one", n.SubnetOf(role), role)
 		case everywhere && s.ControllersOnly:
@@ -167,7 +169,8 @@ func (n *Network) checkAmongSubnets(field, name string) error {
 				"or give one subnet several roles", s.CIDR, other.CIDR, earlier)
 		case s.Gateway != "" && other.Gateway != "" && s.Metric == other.Metric &&
 			s.Prefix().Addr().Is4() == other.Prefix().Addr().Is4():
-			return fieldError(field+".gateway", "subnet %s also has a gateway; give the backup a higher metric", earlier)
+			return fieldError(field+".gateway", "subnet %s also has a gateway; give the backup a higher metric",
+				earlier)
 		}
 	}
 	return nil

@@ -98,7 +98,7 @@ func (c *checker) checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 		n.Tag = "!!str"
 		return nil
 	case reflect.Bool:
-		if i := slices.Index([]string{"no", "yes", "off", "on"}, n.Value); i >= 0 && n.Style == 0 { // YAML 1.1, as netplan
+		if i := slices.Index([]string{"no", "yes", "off", "on"}, n.Value); i >= 0 && n.Style == 0 { // YAML 1.1
 			n.Tag, n.Value = "!!bool", strconv.FormatBool(i%2 == 1)
 		}
 		if n.Tag == "!!bool" {

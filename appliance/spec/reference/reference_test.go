@@ -52,6 +52,22 @@ alarms: {cpu-busy: {}}
 `, "kubernetes: {audit: {rules: [{level: None}]}}"}
 }
 
+func networkBases() (bases []string) {
+	const ip = "dhcp4: true, dhcp4-overrides: {}, nameservers: {}, routes: [{to: 198.51.100.0/24}]"
+	for _, section := range []string{
+		"ethernets: {a: {match: {}, IP}}",
+		"ethernets: {eno1: {}, eno2: {}}, bonds: {a: {interfaces: [eno1], parameters: {mode: active-backup}, IP}}",
+		"ethernets: {bond0: {mtu: 65535}}, vlans: {a: {id: 1, link: bond0, IP}}",
+		"ethernets: {bond0: {}}, bridges: {a: {parameters: {}, IP}}",
+		"dummy-devices: {a: {IP}}",
+		"ethernets: {bond0: {}}, subnets: {main: {roles: [management], link: bond0, cidr: 10.77.0.0/24, " +
+			"pool: 10.77.0.2-10.77.0.9, routes: [{to: 198.51.100.0/24}]}}",
+	} {
+		bases = append(bases, "network: {"+strings.Replace(section, "IP", ip, 1)+"}")
+	}
+	return bases
+}
+
 func formats(t *testing.T) map[string]format {
 	t.Helper()
 	file, fileErr := siteFile()
@@ -81,7 +97,7 @@ func formats(t *testing.T) map[string]format {
 			c := &spec.SiteConfig{}
 			return errors.Join(document.Read(text, c), c.Validate(), check(c.Problems(), c.Alarms))
 		}},
-		"host configuration": {host, append(sharedBases(),
+		"host configuration": {host, append(slices.Concat(sharedBases(), networkBases()),
 			"{interfaces: [{mac: '52:54:00:12:34:56', addresses: [10.77.0.3/24]}], provisioning: '52:54:00:12:34:56', "+
 				"pxe: dhcp, range: 10.77.0.50-10.77.0.60}",
 		), func(text []byte) error {
@@ -161,6 +177,9 @@ func set(node any, path []string, value any) bool {
 func TestDocumentedValues(t *testing.T) {
 	for name, format := range formats(t) {
 		for _, f := range format.fields() {
+			if name != "host configuration" && strings.HasPrefix(f.Path, "network.") { // only a host has addresses
+				continue
+			}
 			valid, invalid := documentedValues(t, f)
 			for _, value := range valid {
 				if bySchema, byRoost := format.try(t, f.Path, value); bySchema != nil || byRoost != nil {

@@ -69,7 +69,8 @@ func (s *site) awaitLinks(ctx context.Context, host string) error {
 	_, err := s.AwaitHost(ctx, host, func(h *api.Host) error {
 		var c spec.Config
 		var links []api.LinkStatus
-		if err := errors.Join(s.Query(ctx, &c, "host", "config", host), s.Query(ctx, &links, "host", "links", host)); err != nil {
+		err := errors.Join(s.Query(ctx, &c, "host", "config", host), s.Query(ctx, &links, "host", "links", host))
+		if err != nil {
 			return err
 		}
 		if h.Config != c.Revision || h.NetworkTrial || len(links) == 0 {
