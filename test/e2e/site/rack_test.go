@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -174,20 +175,21 @@ func (s *site) failMembers(ctx context.Context) error {
 	if active, err := s.Active(ctx); err != nil || active != "controller-0" {
 		return fmt.Errorf("%s is active, which has no bond: %v", active, err)
 	}
+	syscall.Sync() // all hosts share one disk, and the installations would stall the leader's log
 	lost, failovers, err := s.countLogs(ctx)
 	for n := 0; n < 2 && err == nil; n++ {
-		set := func(state string) error {
-			return errors.Join(s.setPort(ctx, s.Controller, n, state), s.setPort(ctx, s.Worker, n, state),
-				s.setPort(ctx, s.Worker, n+2, state))
+		set := func(up bool) error {
+			return errors.Join(s.setPort(ctx, s.Controller, n, up), s.setPort(ctx, s.Worker, n, up),
+				s.setPort(ctx, s.Worker, n+2, up))
 		}
 		degraded := func(list []api.Alarm) bool {
 			return slices.ContainsFunc(list, func(a api.Alarm) bool {
 				return a.Kind == "bond-degraded" && strings.Contains(a.Text, fmt.Sprintf("enp0s%d: no carrier", 3+2*n))
 			})
 		}
-		err = errors.Join(set("down"), s.AwaitAlarms(ctx, degraded),
+		err = errors.Join(set(false), s.AwaitAlarms(ctx, degraded),
 			s.onWorker(ctx, "timeout 20 head -1 </dev/tcp/10.77.30.2/22 | grep SSH"),
-			set("up"), s.awaitLinks(ctx, "controller-0"), s.awaitLinks(ctx, "worker-0"))
+			set(true), s.awaitLinks(ctx, "controller-0"), s.awaitLinks(ctx, "worker-0"))
 	}
 	if err != nil {
 		return err

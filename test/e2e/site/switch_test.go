@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/vishvananda/netlink"
+
 	"roost/appliance/lab"
 )
 
@@ -68,8 +70,16 @@ export LD_LIBRARY_PATH="$(echo "$TREE"/usr/lib/*-linux-gnu)"
 	})
 }
 
-// setPort connects or pulls the cable of a VM's n-th NIC. Both ends notice it.
-func (s *site) setPort(ctx context.Context, m *lab.Machine, n int, state string) error {
-	port := strings.TrimSuffix(fmt.Sprintf("tap-%s-%d", m.Name, n), "-0")
-	return errors.Join(m.SetCarrier(ctx, n, state == "up"), s.onSwitch(ctx, "ip link set "+port+" "+state))
+// setPort connects or pulls the cable of a VM's n-th NIC. Both ends notice it at once.
+func (s *site) setPort(ctx context.Context, m *lab.Machine, n int, up bool) error {
+	return s.Lab.Do(func() error {
+		port, err := netlink.LinkByName(strings.TrimSuffix(fmt.Sprintf("tap-%s-%d", m.Name, n), "-0"))
+		if err = errors.Join(err, m.SetCarrier(ctx, n, up)); err != nil {
+			return err
+		}
+		if up {
+			return netlink.LinkSetUp(port)
+		}
+		return netlink.LinkSetDown(port)
+	})
 }
