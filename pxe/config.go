@@ -50,10 +50,24 @@ type Interface struct {
 	Name    string
 	MAC     string // if set, identifies the NIC, because systemd may rename it during boot
 	Mode    Mode
-	Address netip.Addr    // server address; zero = the interface's first IPv4 address
+	Address netip.Addr    // server address; zero = the interface's first that CanUse accepts
 	Network Network       // Own mode: the on-link network
 	Relayed []Network     // Own mode: networks behind relay agents; Prefix is required
 	Foreign ForeignPolicy // Own mode: reaction to a foreign DHCP server
+}
+
+// IPv6 reports whether the interface is served over IPv6 instead of IPv4.
+func (i *Interface) IPv6() bool { return i.Address.Is6() || i.Network.First.Is6() }
+
+// CanUse reports whether an address of the interface, with its prefix length, can be the server's address.
+func (i *Interface) CanUse(own netip.Prefix) bool {
+	switch {
+	case i.Address.IsValid():
+		return own.Addr() == i.Address
+	case i.IPv6():
+		return own.Contains(i.Network.First)
+	}
+	return own.Addr().Is4()
 }
 
 // ForeignPolicy defines how an interface in Own mode reacts to a foreign DHCP server.
@@ -65,7 +79,7 @@ const (
 	Refuse ForeignPolicy = "refuse" // make no offers to unknown machines while it is present
 )
 
-// Network is an address range and the DHCP options for its clients.
+// Network is an address range and the DHCP options for its clients. DHCPv6 sends none of these options.
 type Network struct {
 	Prefix       netip.Prefix          // zero = the prefix of the interface's address
 	First, Last  netip.Addr            // address range, inclusive
@@ -75,7 +89,7 @@ type Network struct {
 	Domain       string
 }
 
-// Ports lets tests run without privileges. Zero values are the standard ports.
+// Ports lets tests run without privileges. Zero values are the standard ports, which DHCPv6 always uses.
 type Ports struct {
 	DHCP, DHCPClient, BINL, TFTP, HTTP uint16
 }
@@ -139,8 +153,11 @@ func (c *Config) check() error {
 			return fmt.Errorf("cannot serve %s: mode %q is not own, proxy or off", i.Name, i.Mode)
 		case i.Foreign != Warn && i.Foreign != Refuse:
 			return fmt.Errorf("cannot serve %s: unknown policy %q for foreign servers", i.Name, i.Foreign)
-		case i.Address.IsValid() && !i.Address.Is4():
-			return fmt.Errorf("cannot serve %s: %s is not an IPv4 address", i.Name, i.Address)
+		case i.IPv6() && (i.Mode != Own || len(i.Relayed) > 0):
+			return fmt.Errorf("cannot serve %s: proxyDHCP and relays need IPv4; use mode dhcp with an IPv6 range",
+				i.Name)
+		case i.Address.Is6() && i.Network.First.Is4():
+			return fmt.Errorf("cannot serve %s: %s is not an IPv4 address, but the range is", i.Name, i.Address)
 		case i.Mode != Own:
 			continue
 		}

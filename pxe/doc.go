@@ -9,6 +9,8 @@
 // downloads the root image over HTTP. BIOS machines get iPXE and a script that loads the kernel and initrd from the
 // same UKI. A UEFI machine whose NIC runs iPXE gets a script that starts the UKI.
 //
+// An interface is served over IPv4 or, in Own mode with an IPv6 range, over IPv6.
+//
 // Promises: file names are matched exactly, and no client string is used as a path; TFTP and HTTP serve nothing to a
 // host without a valid lease (in proxy mode, without a recent offer); work is bounded per host and in total; leases
 // survive restarts (package lease); a foreign DHCP server on an interface in Own mode is reported. Interfaces are

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +18,8 @@ import (
 type firmware struct {
 	serial string
 }
+
+const pxe6Support = "name=opt/org.tianocore/IPv6PXESupport,string="
 
 // power starts the machine; it runs until the test ends. bios takes QEMU's BIOS with its iPXE ROM instead of OVMF, rom
 // leaves that ROM in the network card of OVMF's machine, which puts iPXE in the place of OVMF's own PXE. More are
@@ -43,8 +46,10 @@ func (w *wire) power(httpOnly, bios, rom bool, more ...string) *firmware {
 			w.t.Fatal(err)
 		}
 		arguments = append(arguments, "-drive", "if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd",
-			"-drive", "if=pflash,format=raw,file="+dir+"/vars", "-fw_cfg",
-			"name=opt/org.tianocore/IPv6PXESupport,string=n")
+			"-drive", "if=pflash,format=raw,file="+dir+"/vars")
+		if !slices.Contains(more, "-fw_cfg") {
+			arguments = append(arguments, "-fw_cfg", pxe6Support+"n")
+		}
 	}
 	if httpOnly {
 		arguments = append(arguments, "-fw_cfg", "name=opt/org.tianocore/IPv4PXESupport,string=n")

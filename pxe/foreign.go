@@ -1,6 +1,7 @@
 package pxe
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"time"
@@ -16,28 +17,30 @@ import (
 const probeWait = 5 * time.Second
 
 // probe checks for foreign DHCP servers at startup and then periodically.
-func (a *service) probe() error {
+func (a *service) probe(find func(context.Context, time.Duration) ([]Foreign, error)) error {
 	for {
-		a.probeOnce()
+		if found, err := find(a.ctx, probeWait); err == nil {
+			a.reportForeign(found)
+		} else if a.ctx.Err() == nil {
+			a.config.Log.Warn("cannot probe for foreign DHCP servers", "interface", a.iface.Name, "error", err)
+		}
 		if !sleep.For(a.ctx, a.config.Probe) {
 			return nil
 		}
 	}
 }
 
-func (a *service) probeOnce() {
-	log := a.config.Log.With("interface", a.iface.Name)
+func (a *service) probe4(ctx context.Context, wait time.Duration) ([]Foreign, error) {
 	iface, err := net.InterfaceByName(a.iface.Name)
 	if err != nil {
-		return // watch detects this too
+		return nil, err
 	}
-	found, err := dhcp.Probe(a.ctx, iface, a.binding.address, a.config.Ports.DHCPClient, a.config.Ports.DHCP, probeWait)
-	if err != nil {
-		if a.ctx.Err() == nil {
-			log.Warn("cannot probe for foreign DHCP servers", "error", err)
-		}
-		return
-	}
+	return dhcp.Probe(ctx, iface, a.binding.address, a.config.Ports.DHCPClient, a.config.Ports.DHCP, wait)
+}
+
+// reportForeign records the result of a probe, and adapts the server's authority.
+func (a *service) reportForeign(found []Foreign) {
+	log := a.config.Log.With("interface", a.iface.Name)
 	servers := 0
 	for _, f := range found {
 		if f.Offered.IsValid() {

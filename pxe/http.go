@@ -67,7 +67,7 @@ func (d *limiter) release(host netip.Addr) {
 
 func (a *service) openHTTP(group *errgroup.Group) error {
 	at := netip.AddrPortFrom(a.binding.address, a.config.Ports.HTTP)
-	listener, err := net.ListenTCP("tcp4", net.TCPAddrFromAddrPort(at))
+	listener, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at))
 	if err != nil {
 		return fmt.Errorf("cannot listen for HTTP on %s: %w", at, err)
 	}

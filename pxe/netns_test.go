@@ -41,6 +41,8 @@ type errand struct {
 	AskOn   bool          // until an ACK comes
 	Keep    string        // an address that the client had before, and asks for at once
 	Get     string        // instead of serving: print the HTTP status of this URL
+
+	Acquire6 bool // instead of serving: configure eth0 by DHCPv6
 }
 
 const errandVariable = "PXE_TEST_ERRAND"
@@ -61,6 +63,9 @@ func runErrand(text string) error {
 	var e errand
 	if err := json.Unmarshal([]byte(text), &e); err != nil {
 		return err
+	}
+	if e.Acquire6 {
+		return acquire6()
 	}
 	if e.Ask != "" {
 		for acked, begun := false, time.Now(); !acked; {

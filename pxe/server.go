@@ -187,13 +187,17 @@ func locate(iface Interface) (binding, error) {
 	}
 	for _, a := range addresses {
 		prefix, err := netip.ParsePrefix(a.String())
-		if err != nil || !prefix.Addr().Is4() || (iface.Address.IsValid() && prefix.Addr() != iface.Address) {
+		if err != nil || !iface.CanUse(prefix) {
 			continue
 		}
 		return binding{found.Name, found.Index, prefix.Addr(), prefix.Masked()}, nil
 	}
 	if iface.Address.IsValid() {
 		return binding{}, fmt.Errorf("cannot serve %s: it does not have address %s", iface.Name, iface.Address)
+	}
+	if iface.IPv6() {
+		return binding{}, fmt.Errorf("cannot serve %s: it has no address in the subnet of %s", iface.Name,
+			iface.Network.First)
 	}
 	return binding{}, fmt.Errorf("cannot serve %s: it has no IPv4 address", iface.Name)
 }
@@ -309,8 +313,28 @@ func (a *service) openDHCP(group *errgroup.Group, first int) error {
 	if a.iface.Foreign == Refuse {
 		a.authority.Store(int32(dhcp.KnownOnly))
 	}
-	a.detect(group, &config)
-	engine := dhcp.New(config)
+	iface, err := net.InterfaceByIndex(a.binding.index)
+	if err != nil {
+		return fmt.Errorf("cannot find interface %s: %w", a.iface.Name, err)
+	}
+	a.detect(group, iface, &config)
+	if a.iface.IPv6() {
+		return a.listen6(group, iface, dhcp.New(config))
+	}
+	return a.listen4(group, dhcp.New(config))
+}
+
+func (a *service) listen6(group *errgroup.Group, iface *net.Interface, engine *dhcp.Engine) error {
+	server, err := dhcp.Listen6(engine, iface)
+	if err != nil {
+		return err
+	}
+	group.Go(func() error { return server.Serve(a.ctx) })
+	group.Go(func() error { return a.probe(server.Probe) })
+	return nil
+}
+
+func (a *service) listen4(group *errgroup.Group, engine *dhcp.Engine) error {
 	for _, port := range []uint16{a.config.Ports.DHCP, a.config.Ports.BINL} {
 		conn, err := dhcp.Listen(a.ctx, a.iface.Name, port, a.iface.Mode == Proxy)
 		if err != nil {
@@ -320,15 +344,14 @@ func (a *service) openDHCP(group *errgroup.Group, first int) error {
 			Log: a.config.Log}
 		group.Go(func() error { return server.Serve(a.ctx, conn) })
 	}
-	group.Go(a.probe)
+	group.Go(func() error { return a.probe(a.probe4) })
 	return nil
 }
 
 // detect enables address conflict detection in Own mode. A loopback interface does not need it.
-func (a *service) detect(group *errgroup.Group, config *dhcp.Config) {
-	iface, err := net.InterfaceByIndex(a.binding.index)
-	if err != nil || a.iface.Mode != Own || iface.Flags&net.FlagLoopback != 0 || len(iface.HardwareAddr) != 6 {
-		return // watch detects a missing interface too
+func (a *service) detect(group *errgroup.Group, iface *net.Interface, config *dhcp.Config) {
+	if a.iface.Mode != Own || iface.Flags&net.FlagLoopback != 0 || len(iface.HardwareAddr) != 6 {
+		return
 	}
 	detector, err := dhcp.NewDetector(iface, config.Subnets[0].Prefix)
 	if err != nil {

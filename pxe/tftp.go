@@ -16,7 +16,7 @@ import (
 
 func (a *service) openTFTP(group *errgroup.Group) error {
 	at := netip.AddrPortFrom(a.binding.address, a.config.Ports.TFTP)
-	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(at))
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
 	if err != nil {
 		return fmt.Errorf("cannot listen for TFTP on %s: %w", at, err)
 	}

@@ -17,11 +17,11 @@ import (
 )
 
 // Detector checks whether an address is in use before it is offered (RFC 2131 §2.2), because machines may have static
-// addresses and a lease log can be lost. It probes on-link addresses with ARP, which every machine answers, and
-// addresses behind relays with ping.
+// addresses and a lease log can be lost. It probes on-link addresses with ARP or NDP, which every machine answers,
+// and addresses behind relays with ping.
 type Detector struct {
-	onLink    netip.Prefix
-	arp, ping *socket
+	onLink  netip.Prefix
+	sockets []*socket // for on-link addresses and then, with IPv4, for the others
 
 	mu      sync.Mutex
 	pending map[netip.Addr][]query
@@ -53,23 +53,37 @@ type socket struct {
 // running.
 func NewDetector(iface *net.Interface, onLink netip.Prefix) (*Detector, error) {
 	d := &Detector{onLink: onLink, pending: map[netip.Addr][]query{}, silent: map[netip.Addr]time.Time{}}
-	var err error
-	if d.arp, err = openARP(iface); err != nil {
+	if onLink.Addr().Is6() {
+		l, err := openNDP(iface)
+		if err != nil {
+			return nil, fmt.Errorf("cannot open ICMPv6 socket on %s: %w", iface.Name, err)
+		}
+		d.sockets = []*socket{l}
+		return d, nil
+	}
+	arp, err := openARP(iface)
+	if err != nil {
 		return nil, fmt.Errorf("cannot open ARP socket on %s: %w", iface.Name, err)
 	}
-	if d.ping, err = openPing(iface); err != nil {
-		return nil, errors.Join(fmt.Errorf("cannot ping on %s: %w", iface.Name, err), d.arp.file.Close())
+	ping, err := openPing(iface)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("cannot ping on %s: %w", iface.Name, err), arp.file.Close())
 	}
+	d.sockets = []*socket{arp, ping}
 	return d, nil
 }
 
 // Run receives replies until ctx is done. It then closes the detector and returns nil.
 func (d *Detector) Run(ctx context.Context) error {
-	stop := context.AfterFunc(ctx, func() { _ = errors.Join(d.arp.file.Close(), d.ping.file.Close()) })
+	stop := context.AfterFunc(ctx, func() {
+		for _, l := range d.sockets {
+			_ = l.file.Close()
+		}
+	})
 	defer stop()
 	var readers sync.WaitGroup
-	failed := make([]error, 2)
-	for i, l := range []*socket{d.arp, d.ping} {
+	failed := make([]error, len(d.sockets))
+	for i, l := range d.sockets {
 		readers.Go(func() {
 			failed[i] = l.conn.Read(func(fd uintptr) bool { d.receive(l, int(fd)); return false })
 		})
@@ -103,9 +117,9 @@ func (d *Detector) InUse(client net.HardwareAddr, a netip.Addr, done func(by str
 
 func (d *Detector) socketFor(a netip.Addr) *socket {
 	if d.onLink.Contains(a) {
-		return d.arp
+		return d.sockets[0]
 	}
-	return d.ping
+	return d.sockets[len(d.sockets)-1]
 }
 
 // receive drains the socket while holding mu, so the next holder of mu sees all replies that arrived earlier.

@@ -1,4 +1,4 @@
-// Package dhcp implements a DHCPv4 and proxyDHCP server for network boot.
+// Package dhcp implements a DHCPv4, proxyDHCP and DHCPv6 server for network boot.
 //
 // A boot server must send firmware exactly the format that its parser expects, and must keep its boot replies
 // consistent with the addresses that it assigns. [Engine] handles one packet at a time. In Own mode it assigns
@@ -11,7 +11,10 @@
 // REQUEST only on port 4011, never on port 67, where firmware would mistake the reply for its lease and fail. No
 // packet causes a panic, and malformed packets get no reply.
 //
-// Rejected: github.com/insomniacslk/dhcp as the server's codec. It drops packets without an End option, ignores
+// [Server6] serves an IPv6 subnet in Own mode, with the same leases and boot decisions by MAC address. It assigns one
+// address to each on-link machine, and ignores relays, prefix delegation, CONFIRM and INFORMATION-REQUEST.
+//
+// Rejected: github.com/insomniacslk/dhcp as the DHCPv4 codec. It drops packets without an End option, ignores
 // options in overloaded fields, truncates long boot file names, and needs 63 allocations per reply (13 µs, against
 // under 2 here). Tests use it as an independent implementation, and Probe uses it as its codec. Also rejected: an
 // embedded Kea or dnsmasq, which could not share its boot decisions with TFTP and HTTP.

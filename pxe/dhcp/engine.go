@@ -130,17 +130,22 @@ type Reply struct {
 	To      netip.AddrPort
 }
 
-// exchange is the state of handling one packet.
-type exchange struct {
+// transaction is the state of handling one packet that DHCPv4 and DHCPv6 have in common.
+type transaction struct {
 	*Engine
-	m      *message
 	now    time.Time
-	from   netip.AddrPort
 	key    lease.Key
 	client Client
 	subnet *Subnet
-	server netip.Addr // identifier shown to the client
 	boot   Boot
+}
+
+// exchange is the state of handling one DHCPv4 packet.
+type exchange struct {
+	transaction
+	m      *message
+	from   netip.AddrPort
+	server netip.Addr // identifier shown to the client
 	send   func(Reply)
 }
 
@@ -157,7 +162,10 @@ func (e *Engine) Answer(now time.Time, datagram []byte, from netip.AddrPort, bin
 	if err := m.parse(datagram); err != nil {
 		return err
 	}
-	x := &exchange{Engine: e, m: m, now: now, from: from, key: m.key(), server: e.config.Server, send: send}
+	x := &exchange{
+		transaction: transaction{Engine: e, now: now, key: m.key()},
+		m:           m, from: from, server: e.config.Server, send: send,
+	}
 	if string(m.options[optionClient]) == probeClient(e.config.Server) {
 		return nil // our own probe, which the kernel loops back
 	}
@@ -177,7 +185,7 @@ func (e *Engine) Answer(now time.Time, datagram []byte, from netip.AddrPort, bin
 }
 
 // decide calls Config.Decide for a booting client, and reports whether to reply.
-func (x *exchange) decide() bool {
+func (x *transaction) decide() bool {
 	if x.client.Method == "" {
 		return true
 	}
@@ -191,7 +199,7 @@ func (x *exchange) decide() bool {
 	return x.boot.Refused == ""
 }
 
-func (x *exchange) observe(step Step) {
+func (x *transaction) observe(step Step) {
 	if x.client.Method != "" || step == Naked || step == Declined || step == Exhausted {
 		x.config.Observe(step, x.client, "")
 	}
@@ -394,7 +402,7 @@ func (x *exchange) request() {
 }
 
 // known reports whether the client ever had a lease from this server.
-func (x *exchange) known() bool {
+func (x *transaction) known() bool {
 	l, ok := x.config.Leases.Known(x.subnet.Range, x.key)
 	return ok && l.State != lease.Offered
 }
@@ -432,7 +440,7 @@ func (x *exchange) inform() {
 
 // length returns the client's lease time. Boot leases are short, to free the addresses of machines that boot only
 // once.
-func (x *exchange) length() time.Duration {
+func (x *transaction) length() time.Duration {
 	if x.client.Method != "" {
 		return x.config.BootLease
 	}

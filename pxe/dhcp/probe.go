@@ -20,6 +20,9 @@ type Foreign struct {
 	Offered netip.Addr // the address that it offered; zero for a proxy
 }
 
+// probeClass is the vendor class of x86-64 UEFI firmware.
+const probeClass = "PXEClient:Arch:00007:UNDI:003016"
+
 // probeClient returns the client identifier for probes from the server at own. It appears in foreign servers' logs,
 // and lets the local engine ignore the probe.
 func probeClient(own netip.Addr) string { return "\x00roost-probe-" + own.String() }
@@ -79,7 +82,7 @@ func probeDiscover(iface *net.Interface, own netip.Addr) (*dhcpv4.DHCPv4, error)
 	discover, err := dhcpv4.NewDiscovery(hardware,
 		dhcpv4.WithBroadcast(true),
 		dhcpv4.WithOption(dhcpv4.OptClientIdentifier([]byte(probeClient(own)))),
-		dhcpv4.WithOption(dhcpv4.OptClassIdentifier("PXEClient:Arch:00007:UNDI:003016")),
+		dhcpv4.WithOption(dhcpv4.OptClassIdentifier(probeClass)),
 		dhcpv4.WithOption(dhcpv4.OptClientArch(iana.EFI_X86_64)),
 		dhcpv4.WithOption(dhcpv4.OptGeneric(dhcpv4.OptionClientMachineIdentifier, make([]byte, 17))))
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package lease stores DHCP leases of IPv4 addresses.
+// Package lease stores DHCP leases of IPv4 and IPv6 addresses.
 //
 // A DHCP server that loses leases assigns addresses twice. [Store] promises that once the callback of [Store.Bind] has
 // reported success, the binding survives kill -9 and power loss, and no other machine gets the address before the

@@ -82,8 +82,8 @@ func parseRecord(line []byte) (Lease, error) {
 	if l.State != Bound && l.State != Released && l.State != Declined {
 		return Lease{}, fmt.Errorf("cannot parse lease record: state %q is unknown", l.State)
 	}
-	if l.Address, err = netip.ParseAddr(string(fields[2])); err != nil || !l.Address.Is4() {
-		return Lease{}, fmt.Errorf("cannot parse lease record: %q is not an IPv4 address", fields[2])
+	if l.Address, err = netip.ParseAddr(string(fields[2])); err != nil || l.Address.Zone() != "" {
+		return Lease{}, fmt.Errorf("cannot parse lease record: %q is not an IP address", fields[2])
 	}
 	key, err := hex.DecodeString(string(fields[3]))
 	if err != nil || len(key) > maxKey {

@@ -26,6 +26,7 @@ type entry struct {
 
 // block is the table of one Range. Every operation is O(log n), even for a hostile client.
 type block struct {
+	span        netip.Prefix // the addresses that differ from the range only in the last 32 bits
 	first, size uint32
 	reserved    map[Key]netip.Addr
 	owner       map[netip.Addr]Key // the reverse of reserved
@@ -49,12 +50,13 @@ func newBlock(r Range) (*block, error) {
 	if !r.First.IsValid() && !r.Last.IsValid() {
 		return b, nil
 	}
-	if !r.First.Is4() || !r.Last.Is4() || r.Last.Less(r.First) {
-		return nil, fmt.Errorf("cannot use range %s to %s: want two IPv4 addresses in order", r.First, r.Last)
+	if r.First.BitLen() != r.Last.BitLen() || r.Last.Less(r.First) {
+		return nil, fmt.Errorf("cannot use range %s to %s: want two addresses of one family in order", r.First, r.Last)
 	}
+	b.span = netip.PrefixFrom(r.First, r.First.BitLen()-32)
 	b.first = number(r.First)
 	b.size = number(r.Last) - b.first + 1
-	if b.size > maxRange || b.size == 0 {
+	if b.size > maxRange || b.size == 0 || !b.span.Contains(r.Last) {
 		return nil, fmt.Errorf("cannot use range %s to %s: more than %d addresses", r.First, r.Last, maxRange)
 	}
 	b.position = make([]int32, b.size)
@@ -68,15 +70,24 @@ func newBlock(r Range) (*block, error) {
 	return b, nil
 }
 
+// number returns the last 32 bits of an address.
 func number(a netip.Addr) uint32 {
-	four := a.As4()
-	return binary.BigEndian.Uint32(four[:])
+	raw := a.As16()
+	return binary.BigEndian.Uint32(raw[12:])
 }
 
 func (b *block) at(offset uint32) netip.Addr {
-	var four [4]byte
-	binary.BigEndian.PutUint32(four[:], b.first+offset)
-	return netip.AddrFrom4(four)
+	raw := b.span.Addr().As16()
+	binary.BigEndian.PutUint32(raw[12:], b.first+offset)
+	return netip.AddrFrom16(raw).Unmap()
+}
+
+// offset is the reverse of at. It is at least b.size for an address outside the range.
+func (b *block) offset(address netip.Addr) uint32 {
+	if !b.span.Contains(address) {
+		return b.size
+	}
+	return number(address) - b.first
 }
 
 // covers reports whether the block may ever give address to key.
@@ -84,11 +95,8 @@ func (b *block) covers(address netip.Addr, key Key) bool {
 	if reserved, ok := b.reserved[key]; ok {
 		return reserved == address
 	}
-	if _, ok := b.owner[address]; ok || !address.Is4() {
-		return false
-	}
-	n := number(address)
-	return n >= b.first && n-b.first < b.size
+	_, reserved := b.owner[address]
+	return !reserved && b.offset(address) < b.size
 }
 
 // available reports whether key may have address now.
@@ -166,7 +174,7 @@ func (b *block) set(l Lease) *entry {
 }
 
 func (b *block) unfree(address netip.Addr) {
-	offset := number(address) - b.first
+	offset := b.offset(address)
 	if offset >= b.size || b.position[offset] < 0 {
 		return
 	}
@@ -179,7 +187,7 @@ func (b *block) unfree(address netip.Addr) {
 
 // order updates the position of e in the heap.
 func (b *block) order(e *entry) {
-	offset := number(e.Address) - b.first
+	offset := b.offset(e.Address)
 	_, reserved := b.owner[e.Address]
 	switch {
 	case offset >= b.size || reserved:

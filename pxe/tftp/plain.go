@@ -57,7 +57,7 @@ func (p *plain) stop() { p.server.Shutdown() }
 
 // reaches reports whether an unbound socket, as pin/tftp uses, would send to peer from the address own.
 func (p *plain) reaches(own netip.Addr, peer netip.AddrPort) bool {
-	conn, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(peer))
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(peer))
 	if err != nil {
 		return false
 	}

@@ -125,7 +125,11 @@ func (s *Server) Serve(ctx context.Context, conn *net.UDPConn) error {
 
 // maxBlock returns the largest block that fits a packet of the interface with address own.
 func maxBlock(own netip.Addr) int {
-	const overhead, largest = 20 + 8 + headerSize, 1468
+	overhead := 20 + 8 + headerSize
+	if own.Is6() {
+		overhead += 20
+	}
+	largest := 1500 - overhead
 	interfaces, err := net.Interfaces()
 	if err != nil {
 		return defaultBlock
@@ -258,7 +262,7 @@ func (l *listener) grant(r *request) {
 func (l *listener) send(
 	ctx context.Context, peer netip.AddrPort, r request, file File,
 ) (sent int64, repeats int, err error) {
-	conn, err := net.DialUDP("udp4", &net.UDPAddr{IP: l.own.AsSlice()}, net.UDPAddrFromAddrPort(peer))
+	conn, err := net.DialUDP("udp", &net.UDPAddr{IP: l.own.AsSlice()}, net.UDPAddrFromAddrPort(peer))
 	if err != nil {
 		return 0, 0, fmt.Errorf("cannot open socket to %s: %w", peer, err)
 	}
