@@ -278,10 +278,10 @@ var mayImport = map[string][]string{
 		"appliance/api", "appliance/client", "appliance/fault/hold", "appliance/linux", "appliance/spec",
 		"appliance/store", "appliance/trust", "images", "images/durable", "appliance/service/redundancy",
 	},
-	"appliance/initrd":    {"images/disk", "images/rootfs", "updater/boot"},
+	"appliance/initrd":    {"images/disk", "images/rootfs", "pxe/client6", "updater/boot"},
 	"appliance/inventory": {"appliance/api", "appliance/spec"},
 	"appliance/journal":   {"appliance/api", "appliance/store"},
-	"appliance/lab":       {"images/...", "appliance/api", "updater/labdisk"},
+	"appliance/lab":       {"images/...", "appliance/api", "pxe/client6", "updater/labdisk"},
 	"appliance/lab/command": {
 		"appliance/cli", "appliance/command/depotarg", "appliance/lab", "appliance/lab/emulator", "builder",
 		"builder/command", "images/depot", "images/keys",

@@ -79,8 +79,8 @@ func PXE() *cobra.Command {
 			"server) or off (TFTP and HTTP only); defaults to dhcp, or with --seed to the controller's mode")
 	cli.Restrict(serve, "mode", "dhcp", "proxy", "off")
 	f.StringVar(&defaults.Range, "range", "",
-		"DHCP address range: FIRST-LAST; with --seed, defaults to the site's range")
-	f.StringVar(&defaults.Router, "router", "", "default gateway to announce by DHCP")
+		"DHCP address range, IPv4 or IPv6: FIRST-LAST; with --seed, defaults to the site's range")
+	f.StringVar(&defaults.Router, "router", "", "default gateway to announce by DHCP; not used with IPv6")
 	f.StringVar(&server.Depot, "depot", "out/depot", "OCI layout directory that contains the release")
 	f.StringVar(&selector, "release", "", "release to serve: digest, version or NAME:VERSION (default: the newest)")
 	f.StringVar(&ipxe, "ipxe", "", "path of undionly.kpxe from Debian's ipxe package, to discover BIOS machines")
@@ -105,9 +105,13 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) e
 		return nil
 	}
 	if err == nil && server.Seed != nil {
-		fmt.Fprintf(c.OutOrStdout(), "The first controller of site %s runs at %s and now serves new machines itself.\n"+
+		site, serves := server.Seed.Site, "now serves new machines itself"
+		if site.Config.PXE == "" || site.Config.PXE == "off" {
+			serves = "serves no new machines, because pxe is off"
+		}
+		fmt.Fprintf(c.OutOrStdout(), "The first controller of site %s runs at %s and %s.\n"+
 			"Next: roost release push %s --release %s:%s --current\n",
-			server.Seed.Site.Name, server.Seed.Site.Controller, server.Depot, r.Document.Name, r.Document.Version)
+			site.Name, site.Controller, serves, server.Depot, r.Document.Name, r.Document.Version)
 	}
 	return err
 }

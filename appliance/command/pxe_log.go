@@ -25,8 +25,12 @@ func printBoot(w io.Writer) func(pxe.Event) {
 			line += "  " + e.Reason
 		}
 		if e.Kind == pxe.ForeignDHCP {
-			line = fmt.Sprintf("%s  warning: another DHCP server, %s, is active on %s; use -i %s=proxy to run alongside it",
-				e.Time.Format(time.TimeOnly), e.Foreign.Server, e.Client.Interface, e.Client.Interface)
+			remedy := "use -i " + e.Client.Interface + "=proxy to run alongside it"
+			if e.Foreign.Server.Is6() {
+				remedy = "turn DHCPv6 off there"
+			}
+			line = fmt.Sprintf("%s  warning: another DHCP server, %s, is active on %s; %s",
+				e.Time.Format(time.TimeOnly), e.Foreign.Server, e.Client.Interface, remedy)
 		}
 		fmt.Fprintln(w, line)
 	}

@@ -93,7 +93,7 @@ func siteInitCommand() *cobra.Command {
 	f := create.Flags()
 	f.StringVar(&file.Name, "name", "", "name of the site (required)")
 	f.StringVar(&address, "address", "",
-		"address of the first controller with prefix length, for example 10.77.0.2/24 (required)")
+		"address of the first controller with prefix length, for example 10.77.0.2/24 or fd00:77::2/64 (required)")
 	f.StringVar(&gateway, "gateway", "", "default gateway of the first controller")
 	f.StringVar(&network, "network", "", "file with the section network: bonds, VLANs, routes and the site's subnets")
 	create.MarkFlagsMutuallyExclusive("network", "gateway")
@@ -109,7 +109,8 @@ func siteInitCommand() *cobra.Command {
 		"network boot mode of the controller: dhcp (act as DHCP server), proxy (alongside another DHCP "+
 			"server) or off")
 	f.StringVar(&file.Config.Range, "range", "",
-		"DHCP address range: FIRST-LAST (default: the free part of the upper half of the subnet)")
+		"DHCP address range: FIRST-LAST (default: the free part of the upper half of the subnet; "+
+			"with IPv6, of ::1000 to ::1fff)")
 	f.StringSliceVar(&file.Config.NTP, "ntp", nil, "NTP servers")
 	f.StringSliceVar(&file.Config.DNS, "dns", nil, "IP addresses of DNS servers")
 	f.StringArrayVar(&file.Config.AuthorizedKeys, "ssh-key", nil,
@@ -209,6 +210,10 @@ func fillSite(file *trust.SiteFile, address, gateway string) error {
 	file.Config.Interfaces = []spec.Interface{
 		{MAC: mac.String(), Addresses: []string{prefix.String()}, Gateway: gateway},
 	}
+	if file.Config.PXE == "proxy" && prefix.Addr().Is6() {
+		return fmt.Errorf("cannot use --pxe proxy with %s: proxyDHCP needs IPv4; use --pxe dhcp on a network "+
+			"without another DHCPv6 server", prefix.Addr())
+	}
 	if file.Config.PXE == "dhcp" && file.Config.Range == "" {
 		if file.Config.Range = freeRange(prefix, gateway); file.Config.Range == "" {
 			return fmt.Errorf(
@@ -221,21 +226,27 @@ func fillSite(file *trust.SiteFile, address, gateway string) error {
 }
 
 // freeRange returns the default DHCP range: the longest run of at most 4096 addresses in the upper half of the subnet
-// that contains neither the controller nor the gateway. It returns "" if there is none.
+// that contains neither the controller nor the gateway. It returns "" if there is none. Of an IPv6 subnet, only the
+// first 8192 addresses count, which are short to write.
 func freeRange(network netip.Prefix, gateway string) string {
 	const limit = 4096
-	if !network.Addr().Is4() || network.Bits() < 8 {
+	if network.Bits() < 8 {
 		return ""
 	}
-	base, size := network.Masked().Addr().As4(), uint32(1)<<(32-network.Bits())
-	at := func(offset uint32) netip.Addr {
-		var four [4]byte
-		binary.BigEndian.PutUint32(four[:], binary.BigEndian.Uint32(base[:])+offset)
-		return netip.AddrFrom4(four)
+	bits := network.Addr().BitLen() - network.Bits()
+	size, broadcast := uint32(1)<<bits, uint32(1)
+	if network.Addr().Is6() {
+		size, broadcast = 1<<min(bits, 13), 0
 	}
+	at := func(offset uint32) netip.Addr {
+		raw := network.Masked().Addr().As16()
+		binary.BigEndian.PutUint32(raw[12:], binary.BigEndian.Uint32(raw[12:])+offset)
+		return netip.AddrFrom16(raw).Unmap()
+	}
+	router, _ := netip.ParseAddr(gateway) // zero if there is none
 	var first, run, longest uint32
-	for offset := size / 2; offset+1 < size && longest < limit; offset++ { // the last is the broadcast address
-		if a := at(offset); offset == 0 || a == network.Addr() || a.String() == gateway {
+	for offset := size / 2; offset+broadcast < size && longest < limit; offset++ {
+		if a := at(offset); offset == 0 || a == network.Addr() || a == router {
 			run = 0
 			continue
 		}

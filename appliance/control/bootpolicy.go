@@ -28,7 +28,8 @@ type bootPolicy struct {
 	loaded  bool
 	current images.Digest
 	blocked map[string]string     // reason for refusing a machine, by MAC address
-	fixed   map[string]netip.Addr // the hosts' static addresses, by MAC address
+	fixed   map[string]netip.Addr // the hosts' static IPv4 addresses, by MAC address
+	fixed6  map[string]netip.Addr // the same for IPv6
 }
 
 // Assign selects the release for a machine that boots from the network. An unknown or not yet installed machine gets
@@ -52,10 +53,11 @@ func (r *bootPolicy) Assign(_ context.Context, c pxe.Client) pxe.Verdict {
 func (r *bootPolicy) Ensure(ctx context.Context) error {
 	return r.store.View(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
-		blocked, fixed := blocklist(store.Hosts().Scan(tx)), fixedAddresses(store.Configs().List(tx))
+		blocked, configs := blocklist(store.Hosts().Scan(tx)), store.Configs().List(tx)
+		fixed, fixed6 := fixedAddresses(configs, netip.Addr.Is4), fixedAddresses(configs, isGlobal6)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.loaded, r.blocked, r.fixed, r.current = true, blocked, fixed, ""
+		r.loaded, r.blocked, r.fixed, r.fixed6, r.current = true, blocked, fixed, fixed6, ""
 		if site != nil {
 			r.current = site.Current
 		}
@@ -63,21 +65,26 @@ func (r *bootPolicy) Ensure(ctx context.Context) error {
 	})
 }
 
-// Fixed returns the hosts' static IPv4 addresses, by MAC address. They are not leased to other machines. The caller
-// must not modify the map.
-func (r *bootPolicy) Fixed() map[string]netip.Addr {
+// Fixed returns the hosts' static addresses in the family of a controller's range, by MAC address. They are not leased
+// to other machines. The caller must not modify the map.
+func (r *bootPolicy) Fixed(c *spec.Config) map[string]netip.Addr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if first, _, _ := c.DHCPRange(); first.Is6() {
+		return r.fixed6
+	}
 	return r.fixed
 }
 
-func fixedAddresses(configs []*spec.Config) map[string]netip.Addr {
+func isGlobal6(a netip.Addr) bool { return a.Is6() && a.IsGlobalUnicast() }
+
+func fixedAddresses(configs []*spec.Config, family func(netip.Addr) bool) map[string]netip.Addr {
 	out, taken := map[string]netip.Addr{}, map[netip.Addr]bool{}
 	for _, c := range configs {
 		for _, i := range c.Interfaces {
 			for _, text := range i.Addresses {
 				prefix, err := netip.ParsePrefix(text)
-				if mac := strings.ToLower(i.MAC); err == nil && prefix.Addr().Is4() && !taken[prefix.Addr()] &&
+				if mac := strings.ToLower(i.MAC); err == nil && family(prefix.Addr()) && !taken[prefix.Addr()] &&
 					!out[mac].IsValid() {
 					out[mac], taken[prefix.Addr()] = prefix.Addr(), true
 				}

@@ -14,6 +14,8 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
 	"github.com/vishvananda/netlink"
+
+	"roost/pxe/client6"
 )
 
 const (
@@ -24,7 +26,8 @@ const (
 	dhcpTimeout   = 60 * time.Second
 )
 
-// acquireLease runs DHCP on all Ethernet interfaces concurrently, and returns the first lease that has a boot server.
+// acquireLease runs DHCPv4 and DHCPv6 on all Ethernet interfaces concurrently, and returns the first lease that has a
+// boot server.
 func (m *machine) acquireLease() (*lease, error) {
 	links, err := m.bringUpLinks()
 	if err != nil {
@@ -32,18 +35,20 @@ func (m *machine) acquireLease() (*lease, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), dhcpTimeout)
 	defer cancel()
-	results := make(chan *lease, len(links))
+	results := make(chan *lease, 2*len(links))
 	var wg sync.WaitGroup
+	try := func(link netlink.Link, acquire func(context.Context, *netlink.LinkAttrs) (*lease, error)) {
+		l, err := acquire(ctx, link.Attrs())
+		if err == nil {
+			results <- l
+			cancel()
+		} else if ctx.Err() == nil {
+			m.con.warn("%s: %v", link.Attrs().Name, err)
+		}
+	}
 	for _, link := range links {
-		wg.Go(func() {
-			l, err := leaseOn(ctx, link.Attrs())
-			if err == nil {
-				results <- l
-				cancel()
-			} else if ctx.Err() == nil {
-				m.con.warn("%s: %v", link.Attrs().Name, err)
-			}
-		})
+		wg.Go(func() { try(link, leaseOn) })
+		wg.Go(func() { try(link, lease6On) })
 	}
 	wg.Wait()
 	select {
@@ -148,6 +153,16 @@ func leaseOn(ctx context.Context, link *netlink.LinkAttrs) (*lease, error) {
 		}
 		return newLease(link, ack, boot)
 	}
+}
+
+// lease6On is leaseOn for DHCPv6.
+func lease6On(ctx context.Context, link *netlink.LinkAttrs) (*lease, error) {
+	l, err := client6.Acquire(ctx, link)
+	if err != nil {
+		return nil, err
+	}
+	address := netlink.NewIPNet(l.Address.AsSlice())
+	return &lease{nic: link.Name, mac: link.HardwareAddr, address: *address, base: l.URL(), ipv6: l}, nil
 }
 
 // exchange is a DHCP client on one interface.
@@ -285,6 +300,9 @@ func (l *lease) configure() error {
 	link, err := netlink.LinkByName(l.nic)
 	if err != nil {
 		return fmt.Errorf("cannot configure %s: %v", l.nic, err)
+	}
+	if l.ipv6 != nil {
+		return l.ipv6.Configure(link)
 	}
 	if err := netlink.AddrReplace(link, &netlink.Addr{IPNet: &l.address}); err != nil {
 		return fmt.Errorf("cannot set address %s on %s: %v", l.address.String(), l.nic, err)

@@ -16,6 +16,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/vishvananda/netlink"
+
+	"roost/pxe/client6"
 )
 
 // lease is the DHCP lease of one interface, with the Roost boot server.
@@ -24,7 +26,8 @@ type lease struct {
 	mac     net.HardwareAddr
 	address net.IPNet
 	gateway net.IP
-	base    string // URL of the boot server, without a trailing slash
+	base    string         // URL of the boot server, without a trailing slash
+	ipv6    *client6.Lease // nil for DHCPv4
 }
 
 // fetchRoot acquires a lease, downloads the root image into memory, and fills in m.root.
@@ -97,7 +100,11 @@ func (m *machine) renew(l *lease) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), dhcpTimeout)
 	defer cancel()
-	next, err := leaseOn(ctx, link.Attrs())
+	acquire := leaseOn
+	if l.ipv6 != nil {
+		acquire = lease6On
+	}
+	next, err := acquire(ctx, link.Attrs())
 	switch {
 	case err != nil:
 		return err

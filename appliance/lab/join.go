@@ -15,6 +15,8 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
 	"github.com/vishvananda/netlink"
+
+	"roost/pxe/client6"
 )
 
 // join discovers the site, as the initrd does after a network boot, and writes the boot record. An installed container
@@ -112,6 +114,9 @@ func (g *guest) awaitBootServer(record *bootRecord) error {
 	}
 	for printed := false; ; printed = true {
 		err := discover(record)
+		if errors.Is(err, errNoBootServer) {
+			err = discover6(record)
+		}
 		if err == nil {
 			return nil
 		}
@@ -141,6 +146,26 @@ func discover(record *bootRecord) error {
 		return fmt.Errorf("cannot set address %s: %v", &address, err)
 	}
 	record.Address, record.BootServer = address.String(), lease.BootFileNameOption()
+	record.Site, err = fetchSite(ctx, record.BootServer)
+	return err
+}
+
+// discover6 is discover for DHCPv6.
+func discover6(record *bootRecord) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	link, err := netlink.LinkByName(guestNIC)
+	if err != nil {
+		return err
+	}
+	lease, err := client6.Acquire(ctx, link.Attrs())
+	if err != nil {
+		return errNoBootServer
+	}
+	if err := lease.Configure(link); err != nil {
+		return err
+	}
+	record.Address, record.BootServer = lease.Address.String()+"/128", lease.URL()
 	record.Site, err = fetchSite(ctx, record.BootServer)
 	return err
 }

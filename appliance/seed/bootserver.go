@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"strconv"
 	"time"
 
@@ -131,10 +132,15 @@ func ownAddress(interfaces []pxe.Interface) (net.IP, error) {
 			return nil, fmt.Errorf("cannot serve on %s: %w", i.Name, err)
 		}
 		for _, a := range addresses {
-			if n, ok := a.(*net.IPNet); ok && n.IP.To4() != nil {
-				return n.IP, nil
+			if own, err := netip.ParsePrefix(a.String()); err == nil && i.CanUse(own) {
+				return own.Addr().AsSlice(), nil
 			}
 		}
+		if i.IPv6() {
+			return nil, fmt.Errorf("cannot serve on %s: it has no address in the subnet of %s; give it one",
+				i.Name, i.Network.First)
+		}
 	}
-	return nil, fmt.Errorf("cannot serve: no interface with an IPv4 address was given")
+	return nil, fmt.Errorf("cannot serve: no interface with an IPv4 address was given; " +
+		"for IPv6, set --mode dhcp and --range")
 }

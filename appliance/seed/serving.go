@@ -44,8 +44,7 @@ func BootInterfaces(texts []string, defaults Serving, site *trust.SiteFile) ([]p
 		name, how, own := strings.Cut(text, "=")
 		s := defaults
 		if own {
-			parts := append(strings.SplitN(how, ":", 3), "", "")
-			s = Serving{parts[0], parts[1], parts[2]}
+			s = parseServing(how)
 		} else if s.Mode == "dhcp" {
 			if sharing != "" {
 				return nil, fmt.Errorf("cannot lease the same addresses on %s and %s: set a mode for each, for example -i %s=dhcp:10.77.0.100-10.77.0.199 -i %s=proxy", sharing, name, sharing, name)
@@ -56,9 +55,34 @@ func BootInterfaces(texts []string, defaults Serving, site *trust.SiteFile) ([]p
 		if err != nil {
 			return nil, err
 		}
+		if site != nil && i.IPv6() {
+			i.Network.Reservations = reserveController(site, i.Network.First)
+		}
 		out = append(out, *i)
 	}
 	return out, nil
+}
+
+// parseServing parses MODE[:RANGE[:ROUTER]]. An IPv6 range has no router, so its colons are not separators.
+func parseServing(text string) (s Serving) {
+	s.Mode, s.Range, _ = strings.Cut(text, ":")
+	if first, _, _ := strings.Cut(s.Range, "-"); !strings.Contains(first, ":") {
+		s.Range, s.Router, _ = strings.Cut(s.Range, ":")
+	}
+	return s
+}
+
+// reserveController reserves the first controller's static address if it is in the subnet of a range. Router
+// advertisements start DHCPv6 even on a static interface, so the installed controller would get a second address.
+func reserveController(site *trust.SiteFile, first netip.Addr) map[string]netip.Addr {
+	for _, i := range site.Config.Interfaces {
+		for _, own := range i.Prefixes() {
+			if own.Contains(first) {
+				return map[string]netip.Addr{i.MAC: own.Addr()}
+			}
+		}
+	}
+	return nil
 }
 
 // withDefaults fills empty fields from the configuration of a site's controller.
@@ -96,7 +120,7 @@ func (s Serving) forInterface(name string) (*pxe.Interface, error) {
 	if i.Network.First, i.Network.Last, err = (&spec.Config{Range: s.Range}).DHCPRange(); err != nil {
 		return nil, fmt.Errorf("cannot serve %s: %w; set it with --range or with the interface: -i %s=dhcp:FIRST-LAST", name, err, name)
 	}
-	if s.Router != "" {
+	if s.Router != "" && !i.IPv6() { // IPv6 routers advertise themselves
 		if i.Network.Router, err = netip.ParseAddr(s.Router); err != nil {
 			return nil, fmt.Errorf("cannot serve %s: %q is not a router address", name, s.Router)
 		}

@@ -28,6 +28,8 @@ func TestBootInterfaces(t *testing.T) {
 		},
 		{"a b", Serving{Mode: "proxy"}, nil, "a (proxy), b (proxy)"},
 		{"a b", Serving{Range: "10.0.0.1-10.0.0.9"}, nil, "the same addresses on a and b"},
+		{"a=dhcp:fd00::10-fd00::1f", Serving{}, nil, "a (dhcp fd00::10-fd00::1f)"},
+		{"a", Serving{}, site("dhcp", "fd00::10-fd00::1f"), "a (dhcp fd00::10-fd00::1f)"},
 		{"a=", Serving{}, nil, `mode ""`},
 		{"", Serving{}, site("dhcp", "127.0.0.100-127.0.0.199"), "lo (dhcp 127.0.0.100-127.0.0.199 via 127.0.0.9)"},
 		{

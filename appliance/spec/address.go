@@ -69,7 +69,7 @@ func (c *Config) CheckSiteAddressesUnused(siteAddresses []string) error {
 		}
 		if c.PXE == "dhcp" {
 			first, last, err := c.DHCPRange()
-			if err == nil && address.Is4() && first.Compare(address) <= 0 && address.Compare(last) <= 0 {
+			if err == nil && first.Compare(address) <= 0 && address.Compare(last) <= 0 {
 				taken = fmt.Sprintf("host %s has the DHCP range %s", c.Hostname, strings.TrimSpace(c.Range))
 			}
 		}

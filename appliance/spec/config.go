@@ -28,7 +28,7 @@ type Config struct {
 	Provisioning string `json:"provisioning,omitempty" example:"52:54:00:12:34:56"`
 	// PXE selects how a controller serves network boot: as the DHCP server (dhcp), or beside an existing one (proxy).
 	PXE string `json:"pxe,omitempty" enum:"dhcp,proxy,off" default:"off"`
-	// Range is the pool of IPv4 addresses, as FIRST-LAST, that a controller leases if pxe is dhcp.
+	// Range is the pool of IPv4 or IPv6 addresses, as FIRST-LAST, that a controller leases if pxe is dhcp.
 	Range string `json:"range,omitempty" example:"10.77.0.100-10.77.0.199"`
 	// Vote makes a worker or storage host the witness of a site with two controllers.
 	Vote bool `json:"vote,omitempty"`

@@ -8,14 +8,19 @@ import (
 	"strings"
 )
 
-// DHCPRange parses the range of IPv4 addresses that a controller leases, FIRST-LAST.
+// DHCPRange parses the range of IPv4 or IPv6 addresses that a controller leases, FIRST-LAST.
 func (c *Config) DHCPRange() (first, last netip.Addr, err error) {
 	from, to, _ := strings.Cut(c.Range, "-")
 	first, firstErr := netip.ParseAddr(strings.TrimSpace(from))
 	last, lastErr := netip.ParseAddr(strings.TrimSpace(to))
-	if firstErr != nil || lastErr != nil || !first.Is4() || !last.Is4() || last.Less(first) {
+	if firstErr != nil || lastErr != nil || first.Is4() != last.Is4() || last.Less(first) {
 		return first, last, fmt.Errorf(
 			"cannot use DHCP range %q: want FIRST-LAST, for example 10.77.0.100-10.77.0.199", c.Range)
+	}
+	if first.Is6() && (!first.IsGlobalUnicast() || first.Is4In6() || first.Zone() != "" ||
+		!netip.PrefixFrom(first, 112).Contains(last)) {
+		return first, last, fmt.Errorf("cannot use DHCP range %q: want global or unique local addresses that differ "+
+			"only in the last group, for example fd00:77::1000-fd00:77::1fff", c.Range)
 	}
 	return first, last, nil
 }

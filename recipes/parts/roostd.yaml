@@ -227,6 +227,7 @@ units:
 ports:
   - {port: 67, protocol: udp, unit: roost-control.service}    # DHCP, on the active controller
   - {port: 69, protocol: udp, unit: roost-control.service}    # TFTP, on the active controller
+  - {port: 547, protocol: udp, unit: roost-control.service}   # DHCPv6, on the active controller
   - {port: 4011, protocol: udp, unit: roost-control.service}  # proxyDHCP, on the active controller
   - {port: 7443, unit: roost-control.service}                 # REST API, web console and depot, on controllers
   - {port: 7444, unit: roost-control.service}                 # the store, among controllers and witnesses

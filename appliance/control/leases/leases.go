@@ -68,7 +68,7 @@ func (r *Records) Load(ctx context.Context) ([]lease.Lease, error) {
 	out := make([]lease.Lease, 0, len(all))
 	for _, stored := range all {
 		machine, err := hex.DecodeString(stored.Machine)
-		if err != nil || !stored.Address.Is4() {
+		if err != nil || !stored.Address.IsValid() {
 			r.log.Warn("ignoring a damaged lease", "address", stored.Address, "machine", stored.Machine)
 			continue
 		}

@@ -175,3 +175,19 @@ func TestOneServerAtATime(t *testing.T) {
 		t.Error("the second server gives out nothing")
 	}
 }
+
+func TestIPv6Lease(t *testing.T) {
+	s := open(t, t.TempDir())
+	defer s.Close()
+	r := New(s, slog.New(slog.DiscardHandler))
+	if _, err := r.Load(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	want := lease.Lease{Address: address("fd00:77::1000"), Key: machine(1), State: lease.Bound}
+	if err := r.Save(t.Context(), []lease.Lease{want}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := r.Load(t.Context()); err != nil || len(got) != 1 || got[0].Address != want.Address {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
