@@ -35,6 +35,9 @@
 - {name: vm-site, tier: soak, limit: 60m,
    packages: [./test/e2e/boot], tests: [TestVirtualSite],
    shows: "two VMs: seed, update, bad releases on the controller"}
+- {name: ipv6, tier: soak, limit: 30m,
+   packages: [./test/e2e/boot], tests: [TestIPv6],
+   shows: "a network without IPv4: three controllers, a failover, and a VM that boots and joins"}
 - {name: vm-controllers, tier: soak, limit: 60m,
    packages: [./test/e2e/boot], tests: [TestVirtualControllers],
    shows: "two VMs join as controllers, take over after a power cut, and are updated in turn"}
@@ -185,7 +188,8 @@
    shows: "store, control, quorum, fault and pxe with the race detector"}
 - {name: firmware, tier: soak, limit: 30m,
    packages: [./pxe, ./appliance/lab, ./test/powercut],
-   tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader, TestCutLoader],
+   tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader, TestCutLoader,
+           TestFirmwareIPv6],
    shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
 - {name: power-cut-model, tier: soak, limit: 45m,
    packages: [./test/powercut], tests: [TestUpdatePowerCut],
