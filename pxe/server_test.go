@@ -696,7 +696,7 @@ func TestConfigIsChecked(t *testing.T) {
 		"is not in": with(func(i *pxe.Interface) {
 			i.Network.Prefix = netip.MustParsePrefix("10.1.0.0/16")
 		}),
-		"two IPv4 addresses in order": with(func(i *pxe.Interface) {
+		"of one family in order": with(func(i *pxe.Interface) {
 			i.Network.First, i.Network.Last = i.Network.Last, i.Network.First
 		}),
 		"not an Ethernet": with(func(i *pxe.Interface) {
