@@ -172,6 +172,10 @@ func (c *controllers) dialTLS(ctx context.Context, conf *tls.Config, address str
 	if err != nil {
 		return nil, err
 	}
+	if err := checkSource(conn.LocalAddr(), conn.RemoteAddr()); err != nil {
+		conn.Close()
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, errors.New("the TLS handshake timed out"))
 	defer cancel()
 	secured := tls.Client(conn, conf)
