@@ -44,7 +44,8 @@ ifneq ($(NAME),)
 HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
-soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba) $(if $(filter rack,$(NAME)),out/openvswitch)
+soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba) \
+ $(if $(filter rack,$(NAME)),out/openvswitch) $(if $(filter settings,$(NAME)),out/servers)
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED) ROOST_HOLD=$(HOLD)) out/runner soak $(NAME)
 
 runner:
@@ -101,6 +102,15 @@ out/samba out/openvswitch:
 	$(ROOT) apt-get install -qq --reinstall --download-only --no-install-recommends -o Dir::Cache::archives=$(CURDIR)/$@.new $(PACKAGE)
 	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
 	rm -rf $@.new/*.deb $$(ls -d $@.new/usr/share/* | grep -v share/openvswitch) $@.new/usr/lib/python3
+	mv $@.new $@
+
+# And with the log server and the proxy of the scenario settings.
+out/servers:
+	rm -rf $@.new && mkdir -p $@.new
+	$(ROOT) apt-get install -qq --reinstall --download-only --no-install-recommends -o Dir::Cache::archives=$(CURDIR)/$@.new \
+	 rsyslog rsyslog-openssl tinyproxy-bin
+	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
+	rm -rf $@.new/*.deb $@.new/usr/share
 	mv $@.new $@
 
 # host installs what this computer lacks, from Debian, and gives it a faster emulator where its own is old.

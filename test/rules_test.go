@@ -94,6 +94,7 @@ var mayImport = map[string][]string{
 		"appliance/config",
 		"appliance/control",
 		"appliance/control/member",
+		"appliance/egress",
 		"appliance/enrol",
 		"appliance/fault",
 		"appliance/fault/local",
@@ -103,6 +104,7 @@ var mayImport = map[string][]string{
 		"appliance/journal",
 		"appliance/linux",
 		"appliance/service",
+		"appliance/settings",
 		"appliance/software",
 		"appliance/spec",
 		"appliance/trust",
@@ -119,6 +121,7 @@ var mayImport = map[string][]string{
 	"appliance/api": {"appliance/spec", "images"},
 	"appliance/backup": {
 		"appliance/api",
+		"appliance/egress",
 		"appliance/spec",
 		"appliance/store",
 		"appliance/trust",
@@ -189,6 +192,7 @@ var mayImport = map[string][]string{
 	},
 	"appliance/component/volume": {},
 	"appliance/config": {
+		"appliance/egress", "images/spelling",
 		"appliance/spec/document", // its tests read files
 		"appliance/api", "appliance/client", "appliance/fault/catalogue", "appliance/linux", "appliance/spec",
 		"appliance/store", "images", "images/durable",
@@ -208,6 +212,7 @@ var mayImport = map[string][]string{
 		"appliance/config",
 		"appliance/control/leases",
 		"appliance/control/member",
+		"appliance/egress",
 		"appliance/enrol",
 		"appliance/fault",
 		"appliance/fault/message",
@@ -262,7 +267,7 @@ var mayImport = map[string][]string{
 	// its tests are a program
 	"appliance/fault/local": {"appliance/api", "appliance/client", "appliance/fault/catalogue"},
 	"appliance/fault/message": {"appliance/api", "appliance/fault", "appliance/fault/catalogue", "appliance/spec",
-		"appliance/store"},
+		"appliance/store", "appliance/egress"},
 	"appliance/fault": {
 		"appliance/api", "appliance/fault/catalogue", "appliance/spec", "appliance/store", "images",
 		"appliance/service/redundancy",
@@ -280,8 +285,10 @@ var mayImport = map[string][]string{
 	},
 	"appliance/initrd":    {"images/disk", "images/rootfs", "pxe/client6", "updater/boot"},
 	"appliance/inventory": {"appliance/api", "appliance/spec"},
-	"appliance/journal":   {"appliance/api", "appliance/store"},
-	"appliance/lab":       {"images/...", "appliance/api", "pxe/client6", "updater/labdisk"},
+	"appliance/journal": {
+		"appliance/api", "appliance/egress", "appliance/spec", "appliance/store", "images/durable",
+	},
+	"appliance/lab": {"images/...", "appliance/api", "pxe/client6", "updater/labdisk"},
 	"appliance/lab/command": {
 		"appliance/cli", "appliance/command/depotarg", "appliance/lab", "appliance/lab/emulator", "builder",
 		"builder/command", "images/depot", "images/keys",
@@ -343,6 +350,11 @@ var mayImport = map[string][]string{
 		"appliance/store",
 		"images",
 	},
+	"appliance/settings": {
+		"appliance/api", "appliance/component", "appliance/egress", "appliance/fault/catalogue", "appliance/linux",
+		"appliance/spec", "images/durable",
+	},
+	"appliance/egress":  {"appliance/spec"},
 	"appliance/volumed": {"appliance/component/volume", "appliance/linux"},
 
 	"test/scenario": {},

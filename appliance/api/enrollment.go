@@ -93,6 +93,9 @@ type Report struct {
 	Phase  Phase     `json:"phase"`         // lifecycle phase: installing, installed or in-service
 	// Supports lists the features of the running release, such as lock and shutdown. Each agent adds its own.
 	Supports []string `json:"supports,omitempty"`
+	// The release supports settings such as proxy and sysctl, but the committed configuration has none. An earlier
+	// release may have dropped them, so the site sends the same revision again if that has any.
+	NoSettings bool `json:"noSettings,omitempty"`
 
 	HostReport
 	ConfigStatus

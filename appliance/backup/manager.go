@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
+	"roost/appliance/egress"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -59,6 +60,7 @@ type Config struct {
 	Full   func() error // returns an error while the disk is short of space; may be nil
 	Now    func() time.Time
 	Log    *slog.Logger
+	Egress *egress.Policy // proxy and CAs for S3; may be nil
 }
 
 // Manager creates backups of a site on its controller, and restores them.

@@ -6,7 +6,6 @@ import (
 	"crypto/md5"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/xml"
@@ -32,34 +31,32 @@ type object struct {
 
 // upload puts a file into a bucket. It needs no permission but s3:PutObject, so it cannot read the object back: the
 // service checks the digests in the request, and its response must acknowledge the object.
-func upload(ctx context.Context, to *spec.S3Bucket, name string, content *io.SectionReader, now time.Time) error {
+func (m *Manager) upload(ctx context.Context, to *spec.S3Bucket, name string, content *io.SectionReader) error {
 	sha, sum := sha256.New(), md5.New()
 	if _, err := io.Copy(io.MultiWriter(sha, sum), rewound(content)); err != nil {
 		return err
 	}
 	o := &object{name: name, content: content, sha256: sha.Sum(nil), md5: sum.Sum(nil)}
-	client, err := s3Client(to)
+	client, err := m.s3Client(to)
 	if err != nil {
 		return err
 	}
 	defer client.CloseIdleConnections()
-	serverTime, err := o.put(ctx, client, to, now)
+	serverTime, err := o.put(ctx, client, to, m.config.Now())
 	if !serverTime.IsZero() { // this controller's clock is wrong; the AWS SDKs retry in the same way
 		_, err = o.put(ctx, client, to, serverTime)
 	}
 	return err
 }
 
-func s3Client(to *spec.S3Bucket) (*http.Client, error) {
+func (m *Manager) s3Client(to *spec.S3Bucket) (*http.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	if to.Authority != "" {
-		roots, err := x509.SystemCertPool()
-		if err != nil {
-			return nil, err
-		}
-		roots.AppendCertsFromPEM([]byte(to.Authority))
-		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+	roots, err := m.config.Egress.Roots(to.Authority)
+	if err != nil {
+		return nil, err
 	}
+	transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+	transport.Proxy = m.config.Egress.ProxyOr(transport.Proxy) // a recipe may have set the unit's environment
 	// Redirects are not followed, because the signature covers the address.
 	return &http.Client{
 		Transport:     transport,

@@ -112,7 +112,7 @@ func (m *Manager) transfer(ctx context.Context, target *spec.BackupTarget, c Cop
 	content := io.NewSectionReader(file, 0, info.Size())
 	switch {
 	case target.S3 != nil:
-		return upload(ctx, target.S3, m.remoteName(c.Time), content, m.config.Now())
+		return m.upload(ctx, target.S3, m.remoteName(c.Time), content)
 	case target.SMB != nil:
 		return withSMB(ctx, target.SMB, func(to folder) error { return m.storeIn(to, c.Time, content) })
 	}

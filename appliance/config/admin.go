@@ -9,9 +9,10 @@ import (
 	"roost/appliance/store"
 )
 
-// requireAdmin refuses a change of the components that could give an operator admin rights.
-func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Components) error {
-	setting := cmp.Or(have.Kubernetes.AdminOnly(next.Kubernetes), have.OpenStack.AdminOnly(next.OpenStack))
+// requireAdmin refuses a change that could give an operator admin rights, root on a host, or secrets.
+func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Shared) error {
+	setting := cmp.Or(have.Kubernetes.AdminOnly(next.Kubernetes), have.OpenStack.AdminOnly(next.OpenStack),
+		adminOnly(&have.System, &next.System))
 	site := store.Sites().Get(tx, "site")
 	if setting == "" || site == nil {
 		return nil
@@ -23,4 +24,15 @@ func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Components) erro
 		}
 	}
 	return nil
+}
+
+// adminOnly returns a changed setting that needs an admin, or "". Sysctls and modules can run programs as root. A
+// proxy, a CA or a log server can intercept credentials, images and logs.
+func adminOnly(have, next *spec.System) string {
+	for _, name := range have.ChangedSettings(next) {
+		if name != "timeZone" && name != "ptp" {
+			return name
+		}
+	}
+	return ""
 }

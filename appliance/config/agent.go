@@ -77,6 +77,7 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	if a.waitsFor != "" {
 		r.AddReason("its network change waits for host " + a.waitsFor)
 	}
+	r.NoSettings = a.trial == nil && a.applied != nil && len(a.applied.UsedSettings()) == 0
 	if a.lastErr != nil {
 		r.ConfigError = a.lastErr.Error()
 		r.AddReason(r.ConfigError)

@@ -116,6 +116,7 @@ var unknownToFirstRelease = []string{
 	"network", "subnetAddresses", "searchDomains",
 	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
 	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness", "ceph.monitor",
+	"proxy", "certificateAuthorities", "timeZone", "sysctl", "modules", "ptp", "syslog",
 }
 
 // importOverrides returns the overrides of a host whose configuration an earlier release wrote. For fields that the
@@ -172,6 +173,8 @@ func rebase(patch document, from, to *spec.SiteConfig) document {
 		{"kubernetes", from.Kubernetes != nil, to.Kubernetes != nil},
 		{"ceph", from.Ceph != nil, to.Ceph != nil},
 		{"openstack", from.OpenStack != nil, to.OpenStack != nil},
+		{"proxy", from.Proxy != nil, to.Proxy != nil},
+		{"ptp", from.PTP != nil, to.PTP != nil},
 	} {
 		if component.was && !component.is {
 			delete(out, component.name)

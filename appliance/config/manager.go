@@ -20,6 +20,7 @@ type Config struct {
 	Host    string       // host ID of this controller; empty if there is none yet, as on a seed
 	Initial *spec.Config // configuration with which the controller was installed
 	Log     *slog.Logger // nil: discard
+	Root    string       // root directory of this controller; empty: names of sysctls and the like are not checked
 
 	// Restarts lists the component units that a configuration change restarts on a host. It may be nil.
 	Restarts func(h *api.Host, p *api.Placement, before, after *spec.Config) []api.ConfigRestart

@@ -146,7 +146,7 @@ func (m *Manager) proposeChange(
 	if err := (&pool{tx: tx}).assign(h, have, next, site); err != nil {
 		return nil, nil, nil, api.Invalid.Wrap(err)
 	}
-	if err := checkChange(tx, h, have, next, site); err != nil {
+	if err := m.checkChange(tx, h, have, next, site); err != nil {
 		return nil, nil, nil, err
 	}
 	if err := checkAddressesFree(tx, h, have, next); err != nil {
@@ -187,7 +187,7 @@ func (m *Manager) change(ctx context.Context, by store.Actor, host string, want 
 		if err != nil || same(next, have) {
 			return err
 		}
-		if err := requireAdmin(tx, by, have.Components, next.Components); err != nil {
+		if err := requireAdmin(tx, by, have.Shared, next.Shared); err != nil {
 			return err
 		}
 		store.Configs().PutAs(tx, h.ID, next)
@@ -205,7 +205,7 @@ func (m *Manager) change(ctx context.Context, by store.Actor, host string, want 
 
 // checkChange returns an error if a host cannot change from have to next. The values of the site configuration have
 // already been checked.
-func checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
+func (m *Manager) checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
 	if err := next.Validate(); err != nil {
 		return api.Invalid.Wrap(err)
 	}
@@ -219,6 +219,9 @@ func checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.
 		return api.Invalid.Wrap(err)
 	}
 	if err := checkReachable(tx, h, have, next); err != nil {
+		return err
+	}
+	if err := m.checkSystem(tx, h, have, next); err != nil {
 		return err
 	}
 	if err := checkWitness(tx, h, have, next); err != nil {

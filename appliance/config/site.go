@@ -156,12 +156,12 @@ func (m *Manager) write(ctx context.Context, by store.Actor, note string, want s
 		if err != nil || same(next, have.Config) {
 			return err
 		}
-		if err := requireAdmin(tx, by, have.Config.Components, next.Components); err != nil {
+		if err := requireAdmin(tx, by, have.Config.Shared, next.Shared); err != nil {
 			return err
 		}
 		if have.Config.Kubernetes != nil && next.Kubernetes == nil { // this also removes the hosts' overrides
 			for _, c := range store.Configs().List(tx) {
-				if err := requireAdmin(tx, by, c.Components, spec.Components{}); err != nil {
+				if err := requireAdmin(tx, by, spec.Shared{Components: c.Components}, spec.Shared{}); err != nil {
 					return err
 				}
 			}
@@ -238,7 +238,7 @@ func (m *Manager) proposeHost(
 	tx := addresses.tx
 	patch, next, err := m.deriveHost(addresses, h, have, site)
 	if err == nil && !same(next, have) {
-		err = checkChange(tx, h, have, next, site)
+		err = m.checkChange(tx, h, have, next, site)
 	}
 	if err != nil {
 		return nil, api.Invalid.Errorf("cannot configure site: invalid for host %s: %v", h.Name, err)

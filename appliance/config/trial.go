@@ -106,6 +106,7 @@ func (t *trial) current() *spec.Config {
 	c.Interfaces, c.DNS, c.Hosts = previous.Interfaces, previous.DNS, previous.Hosts
 	c.Network, c.SubnetAddresses = previous.Network, previous.SubnetAddresses
 	c.Provisioning, c.PXE, c.Range = previous.Provisioning, previous.PXE, previous.Range
+	c.Sysctl = previous.Sysctl
 	if c.Validate() != nil {
 		return previous
 	}
@@ -169,7 +170,7 @@ func (a *Agent) resume() {
 
 // newTrial returns the trial for a change of the network, or nil if the network is unchanged.
 func newTrial(next, previous *spec.Config) *trial {
-	if previous == nil || next.SameLinks(previous) {
+	if previous == nil || next.SameLinks(previous) && !changesNetworkSysctls(previous, next) {
 		return nil
 	}
 	return &trial{next: next, previous: previous, since: time.Now(), timeout: firstTimeout}

@@ -80,7 +80,10 @@ func settings(c *spec.SiteConfig) []setting {
 
 // summaries returns the custom summaries of settings, by JSON name.
 func summaries(c *spec.SiteConfig) map[string][]string {
-	var keys, hugePages, memory []string
+	var keys, hugePages, memory, authorities []string
+	for _, ca := range c.TrustedCertificates() {
+		authorities = append(authorities, ca.Subject.String())
+	}
 	for _, key := range c.AuthorizedKeys {
 		keys = append(keys, keyName(key))
 	}
@@ -103,6 +106,8 @@ func summaries(c *spec.SiteConfig) map[string][]string {
 		"memory":         orElse(memory, "Split evenly between VMs and pods"),
 		"backup":         summarizeBackup(c.Backup),
 		"alarms":         summarizeAlarms(c.Alarms),
+
+		"certificateAuthorities": authorities,
 	}
 }
 
@@ -369,6 +374,8 @@ func changeEffect(c api.FieldChange) string {
 		return "The time service restarts."
 	case "processors", "hugePages": // frozen: JSON name
 		return "Takes effect when the host restarts. No host restarts automatically."
+	case "modules", "timeZone":
+		return "Takes effect within seconds, unless a warning asks for a restart."
 	case "authorizedKeys":
 		return "Takes effect at the next login."
 	}

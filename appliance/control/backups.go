@@ -25,7 +25,7 @@ const memberName = "controller"
 func (c *Config) backups(s *store.Store, target func(*store.Tx) *spec.BackupTarget) *backup.Manager {
 	config := backup.Config{
 		Dir: c.Dir, Name: memberName, Authority: c.Authority, NodeKey: c.hostKey, Store: s, Trial: c.trial,
-		Full: c.full, Target: target,
+		Full: c.full, Target: target, Egress: c.egress,
 		Adopt: func(ctx context.Context, restored *store.Store, _ *backup.Manifest) error {
 			return c.adopt(ctx, restored, s)
 		},

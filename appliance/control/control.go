@@ -36,6 +36,7 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/config"
 	"roost/appliance/control/member"
+	"roost/appliance/egress"
 	"roost/appliance/enrol"
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
@@ -90,6 +91,8 @@ type Config struct {
 	hostKey    *ecdsa.PrivateKey           // this controller's host key
 	bootID     string                      // the kernel's boot ID
 	watchdog   *linux.Watchdog             // may be nil
+	root       string                      // root directory of an installed controller; empty on a seed
+	egress     *egress.Policy              // nil on a seed
 
 	listen func() (net.Listener, error) // opens the API port while Open waits for quorum; nil: no standby
 }
@@ -253,7 +256,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		},
 	)
 	c.faults = c.newFaults()
-	c.messages = message.New(message.Config{Store: c.store, Allow: config.Allow, Log: config.Log})
+	c.messages = message.New(message.Config{Store: c.store, Allow: config.Allow, Egress: config.egress, Log: config.Log})
 	c.listManagers()
 	c.server = c.newServer(registry, siteDepot)
 	return nil
@@ -305,7 +308,7 @@ func (c *Control) listManagers() {
 func (c *Control) newConfigs() *config.Manager {
 	out := config.Config{Store: c.store, Initial: c.config.Config, Restarts: plannedRestarts, Log: c.config.Log}
 	if c.config.Self != nil {
-		out.Host = c.config.Self.ID
+		out.Host, out.Root = c.config.Self.ID, c.config.root
 	}
 	return config.New(out)
 }

@@ -20,12 +20,14 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/config"
 	"roost/appliance/control/member"
+	"roost/appliance/egress"
 	"roost/appliance/host"
 	"roost/appliance/linux"
 	"roost/appliance/service"
 	"roost/appliance/service/proxy"
 	"roost/appliance/service/vip"
 	"roost/appliance/software"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images/sleep"
@@ -159,6 +161,7 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.root, config.egress = u.root, &egress.Policy{Root: u.root, Config: u.committed}
 	config.epoch = host.HighestEpoch(linux.ReadOnly(filepath.Join(u.root, linux.IdentityDir)))
 	config.placement, _ = service.Stored(u.state.Read, u.Identity.Assignment) // the daemon reports the error
 	config.peers = &software.Peers{Self: config.Registry, Transport: transport}
@@ -302,3 +305,5 @@ func ownAddresses(m linux.Machine) (out []net.IP) {
 	}
 	return out
 }
+
+func (u *Unit) committed() (*spec.Config, error) { return config.Committed(u.state.Read) }

@@ -18,6 +18,7 @@ func (d *daemon) configuration(id *trust.Identity, site *client.Client, componen
 		Rename: func(name string) error { return id.Rename(d.identity, name) },
 		Changed: func(ctx context.Context, c *spec.Config) error {
 			components.Configure(c)
+			d.inUse.Store(c)
 			return d.apply(ctx, c)
 		},
 		Hardware: d.inventoryWithLinks, Reconcile: d.faults.Reconcile, Host: id.Assignment.Host, Log: d.log,

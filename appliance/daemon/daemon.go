@@ -55,6 +55,8 @@ type daemon struct {
 	isController bool        // the control plane runs on this host, in its own unit
 	isWitness    atomic.Bool // that unit runs only the store
 
+	inUse atomic.Pointer[spec.Config] // the last configuration that was applied
+
 	mu         sync.Mutex // guards the fields below
 	hardware   *api.Inventory
 	read       time.Time
@@ -293,6 +295,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	}
 	defer journalClient.Close()
 	journals := &journal.Agent{Site: journalClient, Log: d.log}
+	settings, logs := d.settings(id.Assignment.Host)
 	probes := d.probes(id.Assignment.Host)
 	agent := &host.Agent{
 		Site:     p.site,
@@ -318,6 +321,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			}),
 			d.services, // before the configuration, which may enable a component
 			configuration,
+			host.Facts(settings.Report),
 			restarts,
 			d.locks,
 			d.faults,
@@ -334,6 +338,8 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		d.faults.Run,
 		d.programs(id, p.site).Run,
 		probes.Run,
+		settings.Run,
+		logs.Run,
 		d.chrony(id.Assignment.Host).Run,
 		d.relay,
 		func(ctx context.Context) error { return d.witness(ctx, id.Assignment.Personality) },

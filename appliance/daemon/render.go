@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/config"
 	"roost/appliance/linux"
+	"roost/appliance/settings"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 )
@@ -34,6 +35,9 @@ func render(root string, log *slog.Logger) (*spec.Config, error) {
 	if c == nil {
 		log.Info("no configuration; using DHCP")
 		c = &spec.Config{}
+	}
+	if err := settings.Render(root, c); err != nil { // the daemon retries, and reports it
+		log.Error("cannot apply settings", "error", err)
 	}
 	return c, config.Write(root, c, siteValues(root, log), log)
 }

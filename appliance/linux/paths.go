@@ -45,3 +45,15 @@ func (dir ReadOnly) Write(string, []byte) error { return errors.ErrUnsupported }
 // ChronyDir exists while chrony keeps the time. Like systemd-timesyncd's directory, it has a file named synchronized,
 // which is touched while a time server responds.
 const ChronyDir = "run/roost/timesync"
+
+// PTPFile is the configuration of ptp4l. While it exists, PTP keeps the time and no NTP client may adjust the clock.
+const PTPFile = "run/roost/settings/ptp4l.conf"
+
+// ZoneDir holds the time zones of a release with tzdata.
+const ZoneDir = "usr/share/zoneinfo"
+
+// HasTimeZone reports whether the release below root has a time zone.
+func HasTimeZone(root, zone string) bool {
+	info, err := os.Stat(filepath.Join(root, ZoneDir, zone))
+	return err == nil && info.Mode().IsRegular()
+}

@@ -5,6 +5,7 @@
 //	roostd control alone  make this controller the only one, after a permanent loss of quorum
 //	roostd state          snapshot the components' state for a new release, or restore it after a rollback
 //	roostd render         write the generated part of /etc, before sysinit.target
+//	roostd kernel         load the configured modules and set the sysctls
 //	roostd grow           extend the state partition to the end of the disk
 //	roostd gate           run the health gates of the running release once and print the results
 //	roostd front FILE     terminate TLS for OpenStack's services, with the routes in FILE
@@ -32,7 +33,7 @@ import (
 	"roost/appliance/linux"
 )
 
-const usage = "usage: roostd run | control [alone] | state | render | grow | gate | front FILE | proxy FILE"
+const usage = "usage: roostd run | control [alone] | state | render | kernel | grow | gate | front FILE | proxy FILE"
 
 func main() {
 	if filepath.Base(os.Args[0]) == "roost" {
@@ -87,6 +88,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = daemon.State("/", log)
 	case "render":
 		err = daemon.Render(ctx, log)
+	case "kernel":
+		err = daemon.Kernel(ctx)
 	case "grow":
 		err = daemon.Grow(ctx, "/", log)
 	case "gate":

@@ -85,6 +85,9 @@ func (c *Config) Validate() error {
 	if err := c.Components.Validate(c.Interfaces); err != nil {
 		return err
 	}
+	if err := c.validateSystem(); err != nil {
+		return err
+	}
 	if err := c.Resources.Validate(); err != nil {
 		return err
 	}

@@ -109,10 +109,11 @@ func isPlain(text string) bool {
 
 // Public returns a configuration without its passwords.
 func (c *Config) Public() *Config {
-	if c.Kubernetes == nil {
-		return c
+	out := *c
+	if out.Proxy = c.Proxy.public(); c.Kubernetes == nil {
+		return &out
 	}
-	out, kubernetes := *c, *c.Kubernetes
+	kubernetes := *c.Kubernetes
 	kubernetes.Registries = slices.Clone(kubernetes.Registries)
 	for i := range kubernetes.Registries {
 		kubernetes.Registries[i].Password = ""
@@ -123,10 +124,15 @@ func (c *Config) Public() *Config {
 
 // KeepPasswords returns the configuration with omitted passwords taken from have.
 func (c *Config) KeepPasswords(have *Config) (*Config, error) {
-	if c.Kubernetes == nil {
-		return c, nil
+	proxy, err := c.Proxy.keepPassword(have.Proxy)
+	if err != nil {
+		return nil, err
 	}
-	out, kubernetes := *c, *c.Kubernetes
+	out := *c
+	if out.Proxy = proxy; c.Kubernetes == nil {
+		return &out, nil
+	}
+	kubernetes := *c.Kubernetes
 	kubernetes.Registries = slices.Clone(kubernetes.Registries)
 	for i := range kubernetes.Registries {
 		r := &kubernetes.Registries[i]

@@ -22,6 +22,7 @@ type Shared struct {
 
 	Components
 	Resources
+	System
 
 	// Alarms overrides the catalog's settings, by alarm kind. List the kinds with roost alarm kinds.
 	Alarms Alarms `json:"alarms,omitempty" title:"Alarms"`

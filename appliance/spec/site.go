@@ -62,7 +62,7 @@ func (s *SiteConfig) Validate() error {
 // Public returns the configuration without its passwords.
 func (s *SiteConfig) Public() *SiteConfig {
 	out := *s
-	out.Components, out.Backup = s.Host().Public().Components, s.Backup.public()
+	out.Shared, out.Backup = s.Host().Public().Shared, s.Backup.public()
 	return &out
 }
 
@@ -73,7 +73,7 @@ func (s *SiteConfig) KeepPasswords(have *SiteConfig) (*SiteConfig, error) {
 		return nil, err
 	}
 	out := *s
-	out.Components = kept.Components
+	out.Shared = kept.Shared
 	out.Backup, err = s.Backup.keepPassword(have.Backup)
 	return &out, err
 }

@@ -8,6 +8,7 @@ import (
 //go:embed alarms.go backup.go ceph.go component.go config.go kubernetes.go openstack.go registry.go
 //go:embed network.go
 //go:embed resources.go shared.go site.go
+//go:embed system.go system_proxy.go
 var sources embed.FS
 
 // Sources returns the files that declare the package's JSON types. Package schema reads their comments.

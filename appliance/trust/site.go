@@ -149,6 +149,10 @@ func (f *SiteFile) validate() error {
 	if err := cmp.Or(f.assignAddresses(), f.Config.Validate()); err != nil {
 		return fmt.Errorf("cannot use site file of %s: %w", f.Name, err)
 	}
+	if p := f.Config.Proxy; p != nil && p.Username != "" {
+		return fmt.Errorf("cannot use site file of %s: it is public; set the proxy's username %q and its password "+
+			"with roost site config, once the first controller runs", f.Name, p.Username)
+	}
 	if k := f.Config.Kubernetes; k != nil {
 		for _, r := range k.Registries {
 			if r.Username != "" {

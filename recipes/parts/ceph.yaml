@@ -71,23 +71,6 @@ files:
     content: |
       SUBSYSTEM=="block", ENV{ID_FS_TYPE}=="ceph_bluestore", GROUP="ceph", MODE="0660"
 units:
-  # While chrony runs, save the time as systemd-timesyncd does. The clock never starts before the saved time.
-  define:
-    save-clock.timer: |
-      [Unit]
-      Description=Save the time for the next boot
-      [Timer]
-      OnActiveSec=1min
-      OnUnitActiveSec=10min
-    save-clock.service: |
-      [Unit]
-      Description=Save the time for the next boot
-      ConditionPathExists=/var/lib/systemd/timesync/clock
-      [Service]
-      Type=oneshot
-      User=systemd-timesync
-      ExecStart=/usr/bin/touch /var/lib/systemd/timesync/clock
-      LogLevelMax=notice
   # roostd writes its own units for the instances that the host should run.
   disable:
     - ceph-crash.service

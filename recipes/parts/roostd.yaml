@@ -3,8 +3,10 @@ programs:
   - {name: roostd, package: ./appliance/roostd, target: /usr/bin/roostd}
 # A controller serves this iPXE binary so that machines with BIOS firmware can be discovered.
 packages: [ipxe]
-# The daemon reads the health of disks with smartctl. smartd does not run.
-recommends: [smartmontools]
+recommends:
+  - smartmontools    # the daemon reads the health of disks with smartctl; smartd does not run
+  - linuxptp         # for the setting ptp
+  - tzdata           # for the setting timeZone
 remove:
   - /usr/lib/ipxe/*.*
   - keep: /usr/lib/ipxe/undionly.kpxe
@@ -27,6 +29,15 @@ files:
       StartLimitIntervalSec=2h
       StartLimitBurst=20
       StartLimitAction=reboot
+  # The settings proxy and ptp.
+  - path: /usr/lib/systemd/system/containerd.service.d/40-roost-proxy.conf
+    content: |
+      [Service]
+      EnvironmentFile=-/run/roost/settings/containerd.env
+  - path: /usr/lib/systemd/system/systemd-timesyncd.service.d/40-roost-ptp.conf
+    content: |
+      [Unit]
+      ConditionPathExists=!/run/roost/settings/ptp4l.conf
 units:
   enable:
     - roostd.service
@@ -35,6 +46,7 @@ units:
     - roost-alone.socket
     - roost-state.service
     - roost-render.service
+    - roost-kernel.service
     - roost-grow.service
   define:
     roostd.service: |
@@ -122,7 +134,7 @@ units:
       PrivateTmp=yes
       PrivateDevices=yes
       ProtectClock=yes
-      ProtectKernelModules=yes
+      # ProtectKernelModules would hide the list of modules. The capabilities and the filter below prevent loading one.
       ProtectKernelLogs=yes
       ProtectKernelTunables=yes
       ProtectControlGroups=yes
@@ -206,6 +218,39 @@ units:
       ExecStart=/usr/bin/roostd render
       [Install]
       WantedBy=sysinit.target
+    # Loads the configured modules and sets the sysctls: at boot, before anything else loads a module, and when the
+    # daemon restarts it. The file exists only while such settings do.
+    roost-kernel.service: |
+      [Unit]
+      Description=Apply the configured kernel modules and sysctls
+      DefaultDependencies=no
+      ConditionPathExists=/var/lib/roost/kernel-settings.json
+      Before=sysinit.target systemd-modules-load.service systemd-sysctl.service systemd-udevd.service systemd-udev-trigger.service
+      RequiresMountsFor=/var /etc
+      [Service]
+      Type=oneshot
+      RemainAfterExit=yes
+      ExecStart=/usr/bin/roostd kernel
+      TimeoutStartSec=2min
+      NoNewPrivileges=yes
+      [Install]
+      WantedBy=sysinit.target
+    # While chrony or ptp4l runs, save the time as systemd-timesyncd does. The clock never starts before the saved time.
+    save-clock.timer: |
+      [Unit]
+      Description=Save the time for the next boot
+      [Timer]
+      OnActiveSec=1min
+      OnUnitActiveSec=10min
+    save-clock.service: |
+      [Unit]
+      Description=Save the time for the next boot
+      ConditionPathExists=/var/lib/systemd/timesync/clock
+      [Service]
+      Type=oneshot
+      User=systemd-timesync
+      ExecStart=/usr/bin/touch /var/lib/systemd/timesync/clock
+      LogLevelMax=notice
     # roostd waits for it, so the initrd marks the usual case in which there is nothing to grow.
     roost-grow.service: |
       [Unit]
@@ -227,6 +272,7 @@ units:
 ports:
   - {port: 67, protocol: udp, unit: roost-control.service}    # DHCP, on the active controller
   - {port: 69, protocol: udp, unit: roost-control.service}    # TFTP, on the active controller
+  - {port: 319-320, protocol: udp, unit: roost-ptp4l.service} # PTP, if it is configured
   - {port: 547, protocol: udp, unit: roost-control.service}   # DHCPv6, on the active controller
   - {port: 4011, protocol: udp, unit: roost-control.service}  # proxyDHCP, on the active controller
   - {port: 7443, unit: roost-control.service}                 # REST API, web console and depot, on controllers

@@ -73,6 +73,9 @@
 - {name: faults, tier: soak, limit: 40m,
    packages: [./test/e2e/site], tests: [TestFaults],
    shows: "faults in containers raise their alarms, which end with them"}
+- {name: settings, tier: soak, limit: 30m,
+   packages: [./test/e2e/site], tests: [TestSettings],
+   shows: "proxy, CAs, time zone, sysctl, PTP and syslog are applied and undone"}
 - {name: kernel-faults, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestKernelFaults],
    shows: "the same for disks, memory, links and a panic of a VM"}

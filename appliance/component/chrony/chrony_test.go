@@ -134,9 +134,20 @@ func TestReconcile(t *testing.T) {
 	expect("no server responds", 1, false, unitName)
 	m.sources += "^,*,192.0.2.2,2,6,377,12,0.0,0.0,0.0\n"
 	expect("a server responds", 1, true, unitName)
+	if err := linux.Replace(h.path(linux.PTPFile), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	delete(m.started, unitName)
+	expect("with PTP", 2, true, unitName)
+	settings, _ := os.ReadFile(h.path(settingsFile))
+	unit, _ := os.ReadFile(h.path("run/systemd/system/" + unitName))
+	if string(settings) != "cmdport 0\nallow\nlocal stratum 6\n" || !strings.Contains(string(unit), " -x") ||
+		strings.Contains(string(unit), "CAP_SYS_TIME") {
+		t.Errorf("with PTP, chrony must only serve the time:\n%s%s", settings, unit)
+	}
 	config.Ceph = nil
-	expect("without Ceph", 2, false, timesyncd)
-	expect("still without Ceph", 2, false, timesyncd)
+	expect("without Ceph", 3, false, timesyncd)
+	expect("still without Ceph", 3, false, timesyncd)
 }
 
 // FuzzLeasedServers checks that a DHCP server cannot add directives or options to chrony.conf.

@@ -76,6 +76,9 @@ func (h *Host) reconcile(ctx context.Context) error {
 		state, _ := os.ReadFile(h.path("run/systemd/netif/state")) // missing until the network is up
 		p.upstream = leasedServers(string(state))
 	}
+	if p.ptp = linux.Exists(h.path(linux.PTPFile)); p.ptp {
+		p.younger = nil
+	}
 	unit := p.unit()
 	if err := errors.Join(p.settings().Write(h.Root), unit.File().Write(h.Root)); err != nil {
 		return err

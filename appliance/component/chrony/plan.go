@@ -38,6 +38,7 @@ type plan struct {
 	older     []string // addresses of the servers to follow
 	younger   []string // addresses of the servers from which the clock is set at the start
 	contained bool     // the host is a container, which shares the clock of its computer
+	ptp       bool     // PTP keeps the time, and chrony only serves it
 }
 
 // servers returns the hosts that serve NTP, oldest first.
@@ -69,6 +70,13 @@ func planOf(host string, p, atStart *api.Placement) (out plan) {
 
 // settings returns chrony.conf(5). A trusted source wins if the others disagree with it.
 func (p plan) settings() component.File {
+	if p.ptp {
+		text := "cmdport 0\n"
+		if p.serves {
+			text += fmt.Sprintf("allow\nlocal stratum %d\n", firstStratum)
+		}
+		return component.File{Path: settingsFile, Mode: 0o644, Text: text}
+	}
 	// Like systemd-timesyncd, step the clock at any time: slewing away a minute takes twelve.
 	// Without maxdrift, a step by another program can be mistaken for a frequency error of up to 10 %.
 	lines := []string{"driftfile /var/lib/chrony/drift", "makestep 0.5 -1", "maxdrift 500", "cmdport 0"}
@@ -99,7 +107,7 @@ func (p plan) settings() component.File {
 
 func (p plan) unit() component.Unit {
 	program, capabilities := "/usr/sbin/chronyd -n -U", "CAP_NET_BIND_SERVICE CAP_SYS_TIME"
-	if p.contained {
+	if p.contained || p.ptp {
 		program, capabilities = program+" -x", "CAP_NET_BIND_SERVICE"
 	}
 	lines := []string{

@@ -6,7 +6,6 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -66,19 +65,10 @@ func (m *Manager) dialer() *net.Dialer {
 	}}
 }
 
-// tlsConfig returns a TLS configuration that trusts the public CAs and the receiver's own CA.
-func tlsConfig(r *api.Receiver) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if r.Authority == "" {
-		return config, nil
-	}
-	roots, err := x509.SystemCertPool()
-	if err != nil {
-		return nil, err
-	}
-	roots.AppendCertsFromPEM([]byte(r.Authority))
-	config.RootCAs = roots
-	return config, nil
+// tlsConfig returns a TLS configuration that trusts the host's CAs and the receiver's own CA.
+func (m *Manager) tlsConfig(r *api.Receiver) (*tls.Config, error) {
+	roots, err := m.config.Egress.Roots(r.Authority)
+	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, err
 }
 
 // call sends one request to a receiver and returns an error unless it is accepted.
@@ -133,7 +123,7 @@ func (m *Manager) request(
 		request.Header[name] = values
 	}
 	request.Header.Set("User-Agent", "Roost")
-	conf, err := tlsConfig(r)
+	conf, err := m.tlsConfig(r)
 	if err != nil {
 		return nil, err
 	}
@@ -141,6 +131,7 @@ func (m *Manager) request(
 		Transport: &http.Transport{
 			DialContext: m.dialer().DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: connectTimeout,
 			DisableKeepAlives: true, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: 64 << 10,
+			Proxy: m.config.Egress.ProxyOr(nil),
 		},
 		// A redirect would send the notification and its credentials to a destination that no administrator chose.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -22,7 +22,7 @@ func (m *Manager) mail(ctx context.Context, r *api.Receiver, n *api.Notification
 	if err != nil {
 		return errors.New("its URL is malformed")
 	}
-	conf, err := tlsConfig(r)
+	conf, err := m.tlsConfig(r)
 	if err != nil {
 		return err
 	}

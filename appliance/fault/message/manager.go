@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/egress"
 	"roost/appliance/fault"
 	"roost/appliance/store"
 )
@@ -34,6 +35,8 @@ type Config struct {
 	Allow func(netip.Addr) error
 	Now   func() time.Time // clock for backoff; the default is time.Now
 	Log   *slog.Logger
+
+	Egress *egress.Policy // proxy and CAs
 }
 
 // Manager maintains the receivers and sends them notifications.

@@ -32,7 +32,7 @@ func (t tree) timeClient() string {
 func (p *Probes) clock(_ context.Context, f *result) {
 	t := tree(p.Root)
 	started, err := os.Stat(t.path(t.timeClient()))
-	if err != nil {
+	if err != nil || t.exists(linux.PTPFile) { // PTP has its own alarms
 		return
 	}
 	within, last := firstSyncTimeout, started.ModTime()

@@ -48,6 +48,10 @@ openstack:
 processors: {platform: 0}
 hugePages: [{size: 1Gi, count: 1}]
 memory: {}
+proxy: {url: "http://a.example", username: a, password: b}
+modules: [{name: a}]
+ptp: {interface: a}
+syslog: {server: a.example}
 alarms: {cpu-busy: {}}
 `, "kubernetes: {audit: {rules: [{level: None}]}}"}
 }
@@ -223,13 +227,15 @@ func documentedValues(t *testing.T, f schema.Field) (valid, invalid []any) {
 // TestDefaults checks that the documented defaults are exactly those that the code applies.
 func TestDefaults(t *testing.T) {
 	kubernetes, ceph := spec.Kubernetes{}.Defaults(), spec.Ceph{}.Defaults()
-	oidc := spec.OIDC{}.Defaults()
+	oidc, ptp := spec.OIDC{}.Defaults(), spec.PTP{}.Defaults()
 	applied := map[string]any{
 		"kubernetes.pods": kubernetes.Pods, "kubernetes.services": kubernetes.Services,
 		"kubernetes.domain": kubernetes.Domain, "kubernetes.oidc.username": oidc.Username,
 		"kubernetes.oidc.groups": oidc.Groups, "kubernetes.oidc.prefix": oidc.Prefix,
 		"ceph.copies": ceph.Copies, "ceph.pools": ceph.Pools, "openstack.region": spec.OpenStack{}.Defaults().Region,
 		"kubernetes.kubelet.shutdownGracePeriod": strings.TrimSuffix(new(spec.Kubelet).Grace().String(), "0s"),
+
+		"ptp.transport": ptp.Transport, "ptp.delayMechanism": ptp.DelayMechanism, "ptp.timestamping": ptp.Timestamping,
 
 		// These are applied elsewhere.
 		"kubernetes.kubelet.maxPods":              110,            // by the kubelet

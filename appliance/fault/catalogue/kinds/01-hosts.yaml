@@ -111,6 +111,17 @@
           run: roost site config --edit
       holds: last
 
+    - id: restart-required
+      title: Host needs a restart
+      entity: host
+      severity: warning
+      means: A changed setting takes effect only when the host boots.
+      effect: The host runs with the previous value. It does not restart by itself.
+      ends: the host restarts, or the change is undone
+      remedy:
+        - do: Restart the host at a convenient time.
+          run: roost host restart HOST --wait
+
     - id: host-configuration-invalid
       title: Host's configuration has an invalid value
       entity: host

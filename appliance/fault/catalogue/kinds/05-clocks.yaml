@@ -49,9 +49,25 @@
       severity: major
       after: 1m
       quiet: 5m
-      means: A precision clock is not locked to its source, or is off by more than a microsecond.
-      effect: Radio services fail first.
+      means: The host is not locked to a PTP grandmaster.
+      effect: The clock drifts, because NTP is off while PTP is configured.
       remedy:
-        - do: Check the antenna, its cable and the network's grandmaster clock.
+        - do: Read the log of the PTP client.
+          run: roost host logs HOST --unit roost-ptp4l.service
+        - do: Check the grandmaster, and that the interface, domain and transport (ptp) match it.
+          run: roost host config HOST
       service: major
-      planned: true
+
+    - id: clock-offset-high
+      title: Precision clock is off its source
+      entity: host/clock
+      severity: minor
+      limit: {value: 100, unit: µs of offset from the PTP source}
+      after: 2m
+      quiet: 5m
+      means: The host receives the time by PTP, but its clock does not follow closely.
+      effect: Workloads that need precise time may fail.
+      remedy:
+        - do: Read the log of the PTP client.
+          run: roost host logs HOST --unit roost-ptp4l.service
+        - do: Use hardware timestamps, and switches that support PTP.

@@ -88,5 +88,7 @@
       effect: The host buffers its logs until its log space is full.
       remedy:
         - do: Check that the log server is running and that its address is correct.
+          run: roost host config HOST
+        - do: If its certificate is not trusted, add the issuer to certificateAuthorities.
+          run: roost site config --edit
       causes: [gateway-unreachable, names-unanswered]
-      planned: true
