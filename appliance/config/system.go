@@ -11,8 +11,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// planSystem adds the effects of [spec.System] to the plan of a host. machine may be nil.
-func planSystem(plan *api.HostConfigPlan, h *api.Host, machine *api.Inventory, have, next *spec.Config) {
+// planSystem adds the effects of [spec.System] to the plan of a host. machine may return nil.
+func planSystem(plan *api.HostConfigPlan, h *api.Host, machine func() *api.Inventory, have, next *spec.Config) {
 	changed := have.ChangedSettings(&next.System)
 	unsupported := slices.DeleteFunc(next.UsedSettings(), func(name string) bool {
 		return !slices.Contains(changed, name) || supports(h, name)
@@ -35,8 +35,8 @@ func planSystem(plan *api.HostConfigPlan, h *api.Host, machine *api.Inventory, h
 	if changes("ptp") {
 		plan.Restarts = append(plan.Restarts, ptpRestarts(have, next)...)
 	}
-	if changes("ptp") && next.PTP != nil && machine != nil {
-		warn(!slices.ContainsFunc(machine.NICs, func(n api.NIC) bool { return n.Name == next.PTP.Interface }),
+	if changes("ptp") && next.PTP != nil && machine() != nil {
+		warn(!slices.ContainsFunc(machine().NICs, func(n api.NIC) bool { return n.Name == next.PTP.Interface }),
 			"The host has no NIC %q (ptp); unless that is a bond or a VLAN, its clock has no source.",
 			next.PTP.Interface)
 	}

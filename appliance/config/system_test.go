@@ -110,7 +110,7 @@ func TestPlanSystem(t *testing.T) {
 	} {
 		h, plan := &api.Host{Phase: api.InService}, &api.HostConfigPlan{}
 		h.Supports = strings.Fields(test.supports)
-		planSystem(plan, h, nil, have, next)
+		planSystem(plan, h, func() *api.Inventory { return nil }, have, next)
 		if len(plan.Restarts) != test.restarts || !strings.Contains(plan.Warnings[0], test.warning) {
 			t.Errorf("%+v: %+v", test, plan)
 		}

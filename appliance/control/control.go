@@ -256,7 +256,9 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		},
 	)
 	c.faults = c.newFaults()
-	c.messages = message.New(message.Config{Store: c.store, Allow: config.Allow, Egress: config.egress, Log: config.Log})
+	c.messages = message.New(message.Config{
+		Store: c.store, Allow: config.Allow, Egress: config.egress, Log: config.Log,
+	})
 	c.listManagers()
 	c.server = c.newServer(registry, siteDepot)
 	return nil
