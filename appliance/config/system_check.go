@@ -56,6 +56,7 @@ func kubeletSysctl(name string) string {
 	return map[string]string{
 		"vm.overcommit_memory": "1", "vm.panic_on_oom": "0", "kernel.panic": "10", "kernel.panic_on_oops": "1",
 		"kernel.keys.root_maxkeys": "1000000", "kernel.keys.root_maxbytes": "25000000", "net.ipv4.ip_forward": "1",
+		"net.ipv4.conf.all.forwarding": "1", // another name of ip_forward
 	}[name]
 }
 

@@ -50,6 +50,7 @@ func TestSystemNames(t *testing.T) {
 		{`"sysctl": {"vm.swappiness": "10%"}`, "such as 60"},
 		{`"sysctl": {"fs.file-nr": "1"}`, "read-only"},
 		{`"sysctl": {"kernel.panic": "1"}, "kubernetes": {}`, "Kubernetes needs 10"},
+		{`"sysctl": {"net.ipv4.conf.all.forwarding": "0"}, "kubernetes": {}`, "Kubernetes needs 1;"},
 		{`"modules": [{"name": "vfio-pcie"}]`, "did you mean vfio_pci?"},
 	} {
 		if _, err := o.PlanSite(t.Context(), siteWith(t, test[0])); !strings.Contains(fmt.Sprint(err), test[1]) {
