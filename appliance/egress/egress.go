@@ -65,7 +65,11 @@ func direct(c *spec.Config) []string {
 		}
 	}
 	for _, line := range c.Hosts { // the proxy cannot resolve these names
-		list = append(list, strings.Fields(line)[1:]...)
+		for _, name := range strings.Fields(line)[1:] {
+			if !strings.ContainsAny(name, "*,/") { // an operator must not turn the proxy off with a pattern
+				list = append(list, name)
+			}
+		}
 	}
 	if c.Kubernetes != nil {
 		k := c.Kubernetes.Defaults()

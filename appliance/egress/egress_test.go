@@ -55,3 +55,13 @@ func TestRemovedAuthority(t *testing.T) {
 		t.Errorf("the bundle is %q", got)
 	}
 }
+
+func TestHostsAreNotPatterns(t *testing.T) {
+	c := &spec.Config{}
+	c.Proxy = &spec.Proxy{URL: "http://p.example"}
+	want := Environment(c)
+	c.Hosts = []string{"192.0.2.1 * 0.0.0.0/0 a,b"}
+	if got := Environment(c); got != want {
+		t.Errorf("bypassed: %s", got.NoProxy)
+	}
+}
