@@ -100,8 +100,8 @@ func (w *Builder) Build(ctx context.Context, o Request) (built *Result, err erro
 	return built, err
 }
 
-// generatedFiles returns the files that the builder adds to an image: the trusted release key and the release's
-// identity.
+// generatedFiles returns the files that the builder adds to an image: the trusted release key, the release's
+// identity, its components and its kernel add-ons.
 func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.File, error) {
 	public, err := set.ReleasePublicPEM()
 	if err != nil {
@@ -125,7 +125,12 @@ func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.Fil
 		}
 		files = append(files, file(images.ComponentsPath, components))
 	}
-	return files, nil
+	addons, err := signAddons(r, set)
+	if err != nil || len(addons) == 0 {
+		return files, err
+	}
+	list, err := json.Marshal(addons)
+	return append(files, file(images.AddonsPath, append(list, '\n'))), err
 }
 
 // installed joins dpkg's package list with the digests in the lock.

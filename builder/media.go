@@ -214,5 +214,5 @@ func verifyBoot(files map[images.Kind]*os.File, doc *images.Release, cert *x509.
 			return fmt.Errorf("%s: %w", kind, err)
 		}
 	}
-	return nil
+	return verifyAddons(doc.Addons, cert)
 }

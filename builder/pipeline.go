@@ -285,6 +285,10 @@ func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Art
 		Gates: r.Gates, Units: image.Units, Signer: signer, Cert: cert, Cache: b.Cache, Log: b.log(),
 		Prepared: b.initrd.Wait, Declaration: images.Declare(declared(r, l)),
 	}
+	if in.Addons, err = signAddons(r, b.keys); err != nil {
+		return nil, err
+	}
+	in.Declaration.Addons = in.Addons.Names()
 	for path, to := range map[string]*string{stubPath: &in.Stub, loaderPath: &in.Loader} {
 		e, ok := image.Tree.Lookup(path)
 		if !ok {

@@ -12,6 +12,7 @@ import (
 type Declaration struct {
 	Series   []Series `json:"series,omitempty"`   // versions of the components whose data has a versioned format
 	Features []string `json:"features,omitempty"` // features of the release that a site may come to depend on
+	Addons   []string `json:"addons,omitempty"`   // names of the kernel add-ons that a host can select
 }
 
 // Series is the version of a component in a release. Versions of one series share the format of their data.
@@ -118,7 +119,7 @@ func (d *Declaration) validate() error {
 	if len(d.Series) > maxList || len(d.Features) > maxList {
 		return fmt.Errorf("%d series and %d features, limit %d", len(d.Series), len(d.Features), maxList)
 	}
-	words := slices.Clone(d.Features)
+	words := slices.Concat(d.Features, d.Addons)
 	for i, s := range d.Series {
 		if d.Of(s.Component) != &d.Series[i] {
 			return fmt.Errorf("component %s has two series", s.Component)

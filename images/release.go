@@ -43,6 +43,8 @@ type Release struct {
 	Drivers []string `json:"drivers,omitempty"`
 
 	Declaration *Declaration `json:"declaration,omitempty"` // nil in releases of earlier builders
+
+	Addons Addons `json:"addons,omitempty"` // kernel arguments that a host can select
 }
 
 // Part is one file of a release. Size and Digest describe the file as used (uncompressed); the descriptor in the

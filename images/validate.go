@@ -47,6 +47,7 @@ func (r *Release) Validate() error {
 	add("gates", validateGates(r.Gates))
 	add("units", validateUnits(r.Units))
 	add("declaration", r.Declaration.validate())
+	add("addons", r.Addons.validate(r.CommandLine))
 	for _, driver := range r.Drivers {
 		add("drivers", validateWord(driver))
 	}

@@ -97,6 +97,9 @@ func Image() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			for i := range r.Document.Addons {
+				r.Document.Addons[i].File = nil // kilobytes of base64
+			}
 			value := map[string]any{
 				"digest": r.Manifest.Digest, "signatures": len(r.Bundle.Signatures), "release": r.Document,
 			}

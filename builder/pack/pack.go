@@ -34,6 +34,7 @@ type Input struct {
 
 	Kernel        Kernel
 	Arguments     []string      // kernel arguments, after roothash= and the defaults
+	Addons        images.Addons // signed
 	InitrdModules []recipe.Rule // selects the initrd's modules; empty means DefaultInitrdModules
 	Init          string        // file on the host: the static program that becomes /init
 	// Contained maps the image path of a container archive to the host path of its single program.
@@ -228,7 +229,7 @@ func describe(in Input, a *Artifacts, rootHash string) *images.Release {
 			Slot: in.Slot, Verity: in.Verity, ESP: disk.DefaultESP, Disk: layout.MinSize() + in.State,
 			Memory: in.Memory,
 		},
-		Update: in.Update, Gates: in.Gates, Units: in.Units, Declaration: in.Declaration,
+		Update: in.Update, Gates: in.Gates, Units: in.Units, Declaration: in.Declaration, Addons: in.Addons,
 	}
 }
 

@@ -265,6 +265,19 @@ keys:
         type: string
         list: true
         doc: Appended to the signed kernel command line. The build sets `roothash=` and `initrd=` is not allowed.
+      - name: addons
+        type: object
+        list: true
+        doc: >-
+          Signed sets of kernel arguments that a site or host selects with `kernelAddons`. An entry replaces an included
+          one of the same name.
+        keys:
+          - {name: name, type: string, required: true, doc: Words of a-z and 0-9 joined by hyphens.}
+          - name: arguments
+            type: string
+            list: true
+            required: true
+            doc: Kernel parameters. Those that could bypass verified boot are refused. An empty list removes the add-on.
       - name: modules
         type: object
         list: true
@@ -285,6 +298,8 @@ keys:
         flavour: standard
         version: 6.12.117-1
         arguments: [quiet]
+        addons:
+          - {name: no-aspm, arguments: [pcie_aspm=off]}
         modules:
           - drop: kernel/sound/**
           - keep: snd_pcsp

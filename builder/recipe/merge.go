@@ -151,6 +151,7 @@ func (k *Kernel) merge(up *Kernel) {
 		k.At = up.At
 	}
 	k.Arguments = append(k.Arguments, up.Arguments...)
+	k.Addons = mergeByKey(k.Addons, up.Addons, func(a images.Addon) string { return a.Name })
 	k.Modules = append(k.Modules, up.Modules...)
 	k.InitrdModules = append(k.InitrdModules, up.InitrdModules...)
 }
@@ -182,6 +183,8 @@ func (r *Recipe) finish() {
 		return slices.ContainsFunc(r.Packages, func(required Package) bool { return required.Name == p.Name }) ||
 			slices.ContainsFunc(r.Exclude, func(e Exclusion) bool { return e.Name == p.Name })
 	})
+	r.Kernel.Addons = slices.DeleteFunc(r.Kernel.Addons, func(a images.Addon) bool { return len(a.Arguments) == 0 })
+	slices.SortFunc(r.Kernel.Addons, func(a, b images.Addon) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(r.Files, func(a, b File) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(r.State, func(a, b State) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(r.Ports, func(a, b Port) int {

@@ -315,6 +315,7 @@ func (d *decoder) kernel(n *yaml.Node, k *Kernel) {
 				"the Debian version of the kernel, like \"6.12.117-1\"")
 		}},
 		field{"arguments", func(n *yaml.Node) { k.Arguments = d.arguments(n) }},
+		field{"addons", func(n *yaml.Node) { k.Addons = d.addons(n) }},
 		field{"modules", func(n *yaml.Node) { k.Modules = d.rules(n, "modules", false) }},
 		field{"initrdModules", func(n *yaml.Node) { k.InitrdModules = d.rules(n, "initrdModules", false) }},
 	)

@@ -140,6 +140,8 @@ type Kernel struct {
 	Modules       []Rule   `json:"modules,omitempty"`       // default: keep
 	InitrdModules []Rule   `json:"initrdModules,omitempty"` // default: drop
 	At            Position `json:"-"`
+
+	Addons images.Addons `json:"addons,omitempty"` // without files
 }
 
 // File is a file, symbolic link or directory that the recipe adds to the tree, or replaces there.

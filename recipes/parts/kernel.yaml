@@ -6,6 +6,11 @@ kernel:
     - systemd.show_status=auto
     - systemd.ssh_auto=no            # ssh listens only where the image configures it
     - cryptomgr.notests              # no self-tests of algorithms, as upstream's default; fips=1 overrides it
+  addons:                            # off unless a site or host selects them with kernelAddons
+    - {name: iommu-passthrough, arguments: [intel_iommu=on, iommu=pt]}    # for SR-IOV and vfio
+    - {name: no-aspm, arguments: [pcie_aspm.policy=performance]}          # PCIe links stay powered
+    - {name: no-deep-idle, arguments: [intel_idle.max_cstate=1, processor.max_cstate=1]}
+    - {name: nosmt, arguments: [nosmt]}                                   # one thread on each core
   modules:
     # The last matching rule wins. The dependencies of a kept module are kept too.
     - drop: kernel/sound/**
