@@ -213,6 +213,9 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 	return u.Boot.Use(ctx, func(esp boot.ESP) error {
 		err := freeESP(esp, s)
 		if err == nil {
+			err = carryAddons(ctx, esp, s, source.Release.Addons)
+		}
+		if err == nil {
 			err = esp.Arm(ctx, ukiOf(s.Target.Installed), tries, func(ctx context.Context) (io.ReadCloser, error) {
 				return source.Open(ctx, images.KindUKI)
 			})
@@ -253,6 +256,9 @@ func (u *Updater) markBad(ctx context.Context, s State) error {
 		}
 	}
 	return u.Boot.Use(ctx, func(esp boot.ESP) error {
+		if err := esp.EndAddonTrial(ctx, ukiOf(s.Target.Installed)); err != nil { // its copy would still boot
+			return err
+		}
 		if err := esp.MarkBad(ukiOf(s.Target.Installed)); err != nil || s.Phase != Returned {
 			return err
 		}

@@ -46,9 +46,10 @@ type machine struct {
 	missing    []string // references whose signature is wrong
 
 	boots     int
-	spoilt    string // what a version found in the component's state that it cannot work with
-	file      string // that the loader started
-	version   string // that runs; empty when the machine is off or stuck
+	spoilt    string   // what a version found in the component's state that it cannot work with
+	file      string   // that the loader started
+	version   string   // that runs; empty when the machine is off or stuck
+	arguments []string // that add-ons gave to the kernel
 	rebooting bool
 	uptime    time.Duration
 	updater   *updater.Updater
@@ -115,7 +116,11 @@ func (m *machine) restart(seed uint64) {
 // on powers the machine on and starts the daemon. It reports false when nothing comes up.
 func (m *machine) on(t testing.TB, seed uint64) bool {
 	t.Helper()
-	file, version, ok := m.esp.PowerOn(3, 20, func(version string) boot.Outcome {
+	file, version, ok := m.esp.PowerOnImage(3, 20, func(image boot.Image) boot.Outcome {
+		version := image.Version
+		if !m.loadAddons(image.File) {
+			return boot.Reset
+		}
 		if !slices.Contains(m.slots.bootable(), m.documents[version].RootHash) {
 			return boot.Reset // the initrd finds no root
 		}
@@ -159,7 +164,7 @@ func (m *machine) component(t testing.TB, dir *durable.Dir) (*snapshot.Store, bo
 		Declared: []images.StateDir{{Path: database, Rollback: "restore"}},
 		Now:      func() time.Time { return time.Unix(1_800_000_000, 0) }, Log: slog.New(slog.DiscardHandler)}
 	_, err := store.Boot(snapshot.Start{ID: strconv.Itoa(m.boots), RootHash: m.documents[m.version].RootHash,
-		Trial: strings.Contains(m.file, "+")})
+		Trial: strings.Contains(m.file, "+") && !strings.Contains(m.file, "_with_addons")})
 	if err == nil {
 		format := map[string]string{"2": "2", "3": "3"}[m.version]
 		if format == "" {
@@ -275,13 +280,15 @@ func (m *machine) Check(_ context.Context, gates []images.Gate) []updater.Result
 
 func (m *machine) Facts(context.Context) (updater.Facts, error) {
 	name, _ := boot.ParseName(m.file)
+	var addons bool
+	name.Base, addons = strings.CutSuffix(name.Base, "_with_addons")
 	option := 0
 	if m.behaviours["2"].outcome == boot.Refused && m.version != "2" && m.boots > 1 {
 		option = 2
 	}
 	return updater.Facts{Boot: fmt.Sprintf("boot-%d", m.boots), Uptime: m.uptime, Architecture: "amd64",
 		RootHash: m.documents[m.version].RootHash, Started: boot.Started{Entry: name, Trial: name.Counted,
-			Option: option}}, nil
+			Option: option, Addons: addons}}, nil
 }
 
 func (m *machine) Evidence(_ context.Context, id string) (updater.BootLogs, error) {

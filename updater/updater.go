@@ -96,6 +96,8 @@ type Updater struct {
 	FirstGates []images.Gate
 	// Declaration is that of the running release. Its record has none if an earlier release installed it.
 	Declaration *images.Declaration
+	// Addons is needed only by ReconcileAddons.
+	Addons Addons
 	// Accept, if set, returns why a release with this declaration cannot run on the host, or nil.
 	Accept func(d *images.Declaration, rollback bool) error
 	// Expect, if set, is called whenever Run makes progress, with the deadline for the next call. 0 means that Run is
@@ -181,7 +183,7 @@ func (u *Updater) started(ctx context.Context, state State) (Started, error) {
 		return Started{}, err
 	}
 	e := Started{Boot: facts.Boot, RootHash: facts.RootHash, File: facts.Started.Entry.Base,
-		Trial: facts.Started.Trial, Option: facts.Started.Option}
+		Trial: facts.Started.Trial && !facts.Started.Addons, Option: facts.Started.Option}
 	if state.Target == nil || !slices.Contains([]Phase{Armed, Trial, Healthy, Committed, RollingBack}, state.Phase) {
 		return e, nil // the UKI's name is irrelevant before arming and after a rollback
 	}

@@ -418,3 +418,6 @@ func (f *vfile) Sync() error {
 }
 
 func (f *vfile) Close() error { return nil }
+
+// Extras returns nothing: subdirectories are not modeled.
+func (v *VFAT) Extras() ([]string, error) { return nil, nil }

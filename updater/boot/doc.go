@@ -12,7 +12,10 @@
 //     content. A file that must not be lost is therefore copied to its new name before the old one is removed.
 //   - [Model] predicts the behavior of firmware and systemd-boot 257 for any content of the partition. It is consulted
 //     before arming, and the tests check every state against it.
+//   - The kernel add-ons of a good UKI change only to a set that has booted. The loader counts UKIs and not add-ons,
+//     so a new set is tried with a counted copy of the UKI, which has its own add-on directory.
 //
 // Rejected: LoaderEntryDefault and BootNext (firmware loses, fills up and wears out NVRAM); GPT attribute counters
-// (they need a custom loader); a symlink or "current" file (no loader reads it).
+// (they need a custom loader); a symlink or "current" file (no loader reads it); add-ons in loader/addons (they apply
+// to the fallback too); a UKI profile for each selection (profiles cannot be combined).
 package boot

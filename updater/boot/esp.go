@@ -53,7 +53,7 @@ func (e ESP) named(uki UKI) ([]Name, error) {
 	var names []Name
 	for _, file := range files {
 		name, ok := ParseName(file)
-		if ok && (strings.EqualFold(name.Base, uki.Base) || strings.Contains(file, "~") && e.Verify(file, uki) == nil) {
+		if ok && e.belongs(file, uki) {
 			names = append(names, name)
 		}
 	}
@@ -67,6 +67,15 @@ func (e ESP) named(uki UKI) ([]Name, error) {
 		return b.Left - a.Left
 	})
 	return names, nil
+}
+
+// belongs reports whether a file is a name or an alias of a UKI. The copy for a trial of add-ons has the same content,
+// so only its exact name identifies it.
+func (e ESP) belongs(file string, uki UKI) bool {
+	name, _ := ParseName(file)
+	copied := strings.HasSuffix(name.Base, addonTrial) || strings.HasSuffix(uki.Base, addonTrial)
+	return strings.EqualFold(name.Base, uki.Base) ||
+		!copied && strings.Contains(file, "~") && e.Verify(file, uki) == nil
 }
 
 // Arm prepares a trial boot: the loader will prefer the UKI for tries attempts. open provides its content. The file is
@@ -204,7 +213,11 @@ func (e ESP) Demote(ctx context.Context, uki UKI) error {
 }
 
 func (e ESP) relabel(ctx context.Context, uki UKI, name Name) error {
-	return e.ensure(ctx, uki, name, func(context.Context) (io.ReadCloser, error) { return e.intact(uki) })
+	return e.ensure(ctx, uki, name, e.opener(uki))
+}
+
+func (e ESP) opener(uki UKI) func(context.Context) (io.ReadCloser, error) {
+	return func(context.Context) (io.ReadCloser, error) { return e.intact(uki) }
 }
 
 // intact opens an intact copy of a UKI under any of its names.
@@ -306,8 +319,8 @@ func (e ESP) MarkBad(uki UKI) error {
 	return nil
 }
 
-// Collect removes all temporary files and all UKIs that are not in keep. It first verifies each UKI in keep. If one is
-// damaged it removes nothing, because a seemingly unneeded file may be the only one that boots.
+// Collect removes all temporary files and all UKIs that are not in keep, with their add-ons. It first verifies each UKI
+// in keep. If one is damaged it removes nothing, because a seemingly unneeded file may be the only bootable one.
 func (e ESP) Collect(keep ...UKI) error {
 	for _, uki := range keep {
 		source, err := e.intact(uki)
@@ -337,13 +350,21 @@ func (e ESP) unneeded(keep []UKI) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the EFI system partition: %w", err)
 	}
-	return slices.DeleteFunc(files, func(file string) bool {
-		name, ok := ParseName(file)
-		if !ok {
+	addons, err := e.Volume.Extras()
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the EFI system partition: %w", err)
+	}
+	return slices.DeleteFunc(append(files, addons...), func(file string) bool {
+		if strings.Contains(file, "/") {
+			return slices.ContainsFunc(keep, func(u UKI) bool {
+				return u.hasAddon(file) || u.AddonTrial().hasAddon(file)
+			})
+		}
+		if _, ok := ParseName(file); !ok {
 			return !strings.HasSuffix(file, temporary) // keep unrelated files
 		}
 		return slices.ContainsFunc(keep, func(u UKI) bool {
-			return strings.EqualFold(u.Base, name.Base) || strings.Contains(file, "~") && e.Verify(file, u) == nil
+			return e.belongs(file, u) || e.belongs(file, u.AddonTrial())
 		})
 	}), nil
 }

@@ -32,6 +32,7 @@ const (
 type Started struct {
 	Entry     Name   // name of the UKI; empty without loader variables
 	Trial     bool   // the loader counted this start
+	Addons    bool   // the copy of Entry was started that tries other add-ons; the release itself is committed
 	Partition string // lower-case UUID of the partition that the UKI was loaded from, or empty
 	Option    int    // 0-based index of the boot option in BootOrder; -1 if unknown
 }
@@ -56,6 +57,7 @@ func (v Variables) Started() (Started, error) {
 		if s.Entry, s.Trial, err = v.entry(); err != nil {
 			return s, err
 		}
+		s.Entry.Base, s.Addons = strings.CutSuffix(s.Entry.Base, addonTrial)
 	}
 	// The order is only used for diagnosis, so ignore read errors.
 	current, _ := v.numbers("BootCurrent")

@@ -3,6 +3,7 @@ package boot
 import (
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -12,9 +13,10 @@ import (
 )
 
 // Volume is the EFI/Linux directory of a FAT file system. Nothing is durable until it is synced, and renames are not
-// atomic.
+// atomic. An add-on directory is created with its first file and removed with its last.
 type Volume interface {
 	Names() ([]string, error)
+	Extras() ([]string, error)                  // files in add-on directories, as DIRECTORY/FILE
 	Size(name string) (int64, error)            // bytes
 	Open(name string) (io.ReadCloser, error)    // reads from the device, bypassing the cache
 	Create(name string) (durable.File, error)   // truncated
@@ -52,6 +54,17 @@ func (d directory) Names() ([]string, error) {
 	return names, nil
 }
 
+func (d directory) Extras() ([]string, error) {
+	var paths []string
+	err := fs.WalkDir(os.DirFS(string(d)), ".", func(path string, entry fs.DirEntry, err error) error {
+		if match, _ := filepath.Match("*"+extraSuffix+"/*", path); err == nil && match && entry.Type().IsRegular() {
+			paths = append(paths, path)
+		}
+		return err
+	})
+	return paths, err
+}
+
 func (d directory) Size(name string) (int64, error) {
 	info, err := os.Stat(d.at(name))
 	if err != nil {
@@ -72,11 +85,21 @@ func (d directory) Open(name string) (io.ReadCloser, error) {
 }
 
 func (d directory) Create(name string) (durable.File, error) {
+	if err := os.MkdirAll(filepath.Dir(d.at(name)), 0o755); err != nil {
+		return nil, err
+	}
 	return os.OpenFile(d.at(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|unix.O_NOFOLLOW, 0o644)
 }
 
 func (d directory) Rename(from, to string) error { return os.Rename(d.at(from), d.at(to)) }
-func (d directory) Remove(name string) error     { return os.Remove(d.at(name)) }
+
+func (d directory) Remove(name string) error {
+	err := os.Remove(d.at(name))
+	if dir := filepath.Dir(name); dir != "." {
+		_ = os.Remove(d.at(dir)) // fails while it has other files
+	}
+	return err
+}
 
 func (d directory) Sync() error {
 	f, err := os.Open(string(d))

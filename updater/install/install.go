@@ -13,7 +13,9 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -42,6 +44,8 @@ type Request struct {
 	// Seed identifies the approval. A repeated request with the same seed resumes the earlier one. If it is empty, a
 	// random seed is used.
 	Seed []byte
+	// Addons names the kernel add-ons that the first boot tries. Those that the release does not have are ignored.
+	Addons []string
 }
 
 // Installer installs on one disk.
@@ -179,6 +183,7 @@ func (i *Installer) makeBootable(ctx context.Context, r Request, table *disk.Tab
 		volume.Time = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
 	files := esp.Files(func() io.Reader { return bytes.NewReader(loader) }, name, bytes.NewReader(uki))
+	files = append(files, addonTrial(r, uki)...)
 	if err := esp.Format(i.Device, a.Offset, a.Size, volume, files); err != nil {
 		return err
 	}
@@ -187,6 +192,20 @@ func (i *Installer) makeBootable(ctx context.Context, r Request, table *disk.Tab
 	}
 	i.makeFirst(a)
 	return nil
+}
+
+// addonTrial returns the files for a trial of the selected add-ons. They are not read back, because damage only fails
+// that trial.
+func addonTrial(r Request, uki []byte) (files []esp.File) {
+	addons := boot.FilesOf(r.Release.Addons.Select(r.Addons))
+	if len(addons) == 0 {
+		return nil
+	}
+	content := boot.UKI{Base: installed(r).File}.AddonTrialFiles(uki, addons)
+	for _, path := range slices.Sorted(maps.Keys(content)) {
+		files = append(files, esp.File{Path: esp.UKIDirectory + "/" + path, Content: bytes.NewReader(content[path])})
+	}
+	return files
 }
 
 // makeFirst puts the disk first in the firmware's boot order. A failure is only a warning: the disk is already

@@ -197,7 +197,21 @@ func (p *Partition) Names() ([]string, error) {
 	if p.cut {
 		return nil, ErrPowerCut
 	}
-	return slices.Sorted(maps.Keys(p.files)), nil
+	return p.list(false), nil
+}
+
+func (p *Partition) Extras() ([]string, error) {
+	if p.cut {
+		return nil, ErrPowerCut
+	}
+	return p.list(true), nil
+}
+
+// list returns the files in subdirectories, or the others.
+func (p *Partition) list(nested bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.files)), func(name string) bool {
+		return strings.Contains(name, "/") != nested
+	})
 }
 
 func (p *Partition) Size(name string) (int64, error) {
@@ -325,7 +339,7 @@ func UKI(recipe, version string) (boot.UKI, []byte) {
 // Model returns the loader's view of the partition. A fake UKI is listed if its first half is intact.
 func (p *Partition) Model(options int) boot.Model {
 	m := boot.Model{Options: options}
-	names := slices.Sorted(maps.Keys(p.Files()))
+	names := p.list(false)
 	if p.Backward {
 		slices.Reverse(names)
 	}
@@ -347,14 +361,24 @@ func (p *Partition) Model(options int) boot.Model {
 func (p *Partition) PowerOn(
 	options, attempts int, start func(version string) boot.Outcome,
 ) (file, version string, ok bool) {
+	return p.PowerOnImage(options, attempts, func(i boot.Image) boot.Outcome { return start(i.Version) })
+}
+
+// PowerOnImage is like PowerOn, for behavior that depends on the file.
+func (p *Partition) PowerOnImage(
+	options, attempts int, start func(boot.Image) boot.Outcome,
+) (file, version string, ok bool) {
 	before := p.Model(options)
 	up, after, ok := before.PowerOn(attempts, func(i boot.Image) boot.Outcome {
 		if full, _ := UKI(i.SortKey, i.Version); full.Digest != i.Digest {
 			return boot.Refused
 		}
-		return start(i.Version)
+		return start(i)
 	})
 	files := map[string]*content{}
+	for _, name := range p.list(true) {
+		files[name] = p.files[name]
+	}
 	for i, image := range after.Images {
 		files[image.File] = p.files[before.Images[i].File]
 	}
