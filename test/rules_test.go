@@ -337,7 +337,7 @@ var mayImport = map[string][]string{
 		"appliance/spec",
 		"appliance/api", "appliance/fault/catalogue", "appliance/fault/hold", "appliance/linux", "appliance/store",
 		"images", "images/depot", "images/durable", "images/release", "updater", "updater/boot", "updater/slot",
-		"updater/snapshot",
+		"updater/snapshot", "appliance/spec",
 	},
 	"appliance/spec":            {},
 	"appliance/store":           {"appliance/api", "appliance/spec", "images", "images/durable", "images/spelling"},

@@ -116,7 +116,7 @@ var unknownToFirstRelease = []string{
 	"network", "subnetAddresses", "searchDomains",
 	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
 	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness", "ceph.monitor",
-	"proxy", "certificateAuthorities", "timeZone", "sysctl", "modules", "ptp", "syslog",
+	"proxy", "certificateAuthorities", "timeZone", "sysctl", "modules", "ptp", "syslog", "kernelAddons",
 }
 
 // importOverrides returns the overrides of a host whose configuration an earlier release wrote. For fields that the

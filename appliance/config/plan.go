@@ -48,6 +48,7 @@ func (m *Manager) planHost(
 		"No SSH key remains: SSH login is impossible, even to recover a site without quorum.")
 	warn(!reflect.DeepEqual(resources(&have.Resources), resources(&next.Resources)),
 		"CPUs and huge pages change at the next boot; restart the host with roost host restart.")
+	plan.Warnings = append(plan.Warnings, addonWarnings(h, have, next)...)
 	plan.Warnings = append(plan.Warnings, next.Warnings()...)
 	return plan
 }

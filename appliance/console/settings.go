@@ -372,7 +372,7 @@ func changeEffect(c api.FieldChange) string {
 		return "The resolver reads it within seconds."
 	case "ntp":
 		return "The time service restarts."
-	case "processors", "hugePages": // frozen: JSON name
+	case "processors", "hugePages", "kernelAddons": // frozen: JSON name
 		return "Takes effect when the host restarts. No host restarts automatically."
 	case "modules", "timeZone":
 		return "Takes effect within seconds, unless a warning asks for a restart."

@@ -286,6 +286,10 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	if err != nil {
 		return err
 	}
+	addons, err := d.addons(id.Assignment, p, restarts)
+	if err != nil {
+		return err
+	}
 	configuration := d.configuration(id, p.site, components)
 	journalClient, err := host.Connect(id, d.identity, func(c *client.Config) {
 		c.PingAfter, c.Sibling = journal.IdleTimeout, p.site
@@ -347,7 +351,8 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		p.engine.Run,
 		components.Run,
 		journals.Run,
-		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine) },
+		addons.Run,
+		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine, addons) },
 	) {
 		group.Go(func() error { return run(ctx) })
 	}

@@ -83,7 +83,14 @@ func testState(t *testing.T, installed string) {
 		t.Errorf("the new release finds %q", got)
 	}
 	vars := variables(root, &linux.Boot{Origin: installed})
-	if err := errors.Join(os.MkdirAll(vars.Dir, 0o755), vars.SetStarted("edge_2+0-2.efi")); err != nil {
+	if err := errors.Join(os.MkdirAll(vars.Dir, 0o755), vars.SetStarted("edge_2_with_addons+1-1.efi")); err != nil {
+		t.Fatal(err)
+	}
+	boot(installed, "two")
+	if got := database(); got != "two" {
+		t.Errorf("a trial of kernel add-ons finds %q", got)
+	}
+	if err := vars.SetStarted("edge_2+0-2.efi"); err != nil {
 		t.Fatal(err)
 	}
 	boot(installed, "two")

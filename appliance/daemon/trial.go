@@ -22,13 +22,13 @@ import (
 const trialLimit = "run/systemd/system/roostd.service.d/trial.conf"
 
 // liftLimit removes the drop-in after the trial, so that a crashing daemon does not reboot a host in service.
-func (d *daemon) liftLimit(ctx context.Context, engine *updater.Updater) error {
+func (d *daemon) liftLimit(ctx context.Context, engine *updater.Updater, addons *software.AddonAgent) error {
 	path := filepath.Join("/", d.root, trialLimit)
 	if !linux.Exists(path) {
 		return nil
 	}
 	for {
-		if !engine.Status().Phase.Busy() {
+		if !engine.Status().Phase.Busy() && addons.Decided() {
 			err := os.Remove(path)
 			if err == nil || errors.Is(err, fs.ErrNotExist) {
 				err = d.machine.ReloadUnits(ctx)

@@ -108,6 +108,7 @@ func (i *Installer) installDisk(
 		Files:    files,
 		Wipe:     a.Wipe,
 		Seed:     seed[:],
+		Addons:   a.Config.KernelAddons,
 	})
 	if errors.Is(err, install.ErrNotBlank) {
 		err = fmt.Errorf("%w; %s", err, remedy(a))

@@ -174,7 +174,7 @@ func propose(
 		Despite: want.Despite, State: api.Running, Started: tx.Now(),
 		ChangeRecipe: want.ChangeRecipe, LeftOut: leftOut, NoWayBack: want.NoWayBack,
 	}
-	why := cmp.Or(checkSeries(tx, release, hosts, depot), order(update, hosts))
+	why := cmp.Or(checkSeries(tx, release, hosts, depot), checkAddons(tx, release, hosts), order(update, hosts))
 	if why == nil && upgradesCeph(tx, release) && !want.NoWayBack && !want.DryRun {
 		why = &api.Problem{
 			Kind: api.Conflict, Detail: "its new major version of Ceph cannot be rolled back",

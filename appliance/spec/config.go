@@ -85,7 +85,7 @@ func (c *Config) Validate() error {
 	if err := c.Components.Validate(c.Interfaces); err != nil {
 		return err
 	}
-	if err := c.validateSystem(); err != nil {
+	if err := cmp.Or(c.validateSystem(), c.validateAddons()); err != nil {
 		return err
 	}
 	if err := c.Resources.Validate(); err != nil {

@@ -9,7 +9,7 @@ kernel:
   addons:                            # off unless a site or host selects them with kernelAddons
     - {name: iommu-passthrough, arguments: [intel_iommu=on, iommu=pt]}    # for SR-IOV and vfio
     - {name: no-aspm, arguments: [pcie_aspm.policy=performance]}          # PCIe links stay powered
-    - {name: no-deep-idle, arguments: [intel_idle.max_cstate=1, processor.max_cstate=1]}
+    - {name: no-deep-idle, arguments: [intel_idle.max_cstate=1, processor.max_cstate=1]}    # frozen: parameter name
     - {name: nosmt, arguments: [nosmt]}                                   # one thread on each core
   modules:
     # The last matching rule wins. The dependencies of a kept module are kept too.

@@ -75,6 +75,27 @@
         - do: Update this host to another release, which fills the other slot.
           run: roost update start RELEASE --only HOST
 
+    - id: kernel-addons-pending
+      title: Kernel add-ons wait for a restart
+      entity: host
+      severity: warning
+      means: The configuration selects other kernel add-ons than this host booted with.
+      effect: The host works with its previous kernel arguments.
+      remedy:
+        - do: Restart the host.
+          run: roost host restart HOST
+
+    - id: kernel-addons-failed
+      title: Kernel add-ons are not in effect
+      entity: host
+      severity: minor
+      means: The selected kernel add-ons failed their trial boot, are not in the release, or cannot be loaded.
+      effect: The host works without them. It does not repeat a failed trial automatically.
+      remedy:
+        - do: Select other add-ons, or the previous ones.
+          run: roost host config HOST --edit
+        - do: To repeat the trial, select the failed ones again after this alarm has cleared.
+
     - id: boot-entry-lost
       title: Host may not boot unattended
       entity: host
