@@ -32,6 +32,9 @@
 - {name: media, tier: soak, limit: 30m,
    packages: [./test/e2e/boot], tests: [TestMedia],
    shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image"}
+- {name: addons, tier: soak, limit: 30m,
+   packages: [./test/e2e/boot], tests: [TestAddons],
+   shows: "kernel add-ons: a VM with Secure Boot loads signed ones only, and survives a fatal one; a site selects them"}
 - {name: vm-site, tier: soak, limit: 60m,
    packages: [./test/e2e/boot], tests: [TestVirtualSite],
    shows: "two VMs: seed, update, bad releases on the controller"}
