@@ -59,7 +59,7 @@ func (u *Updater) ReconcileAddons(ctx context.Context, unreachable error) (statu
 		r := addonRound{Updater: u, esp: esp, uki: ukiOf(running), facts: facts}
 		status.Trial, err = r.decide(ctx, unreachable)
 		status.Failure = u.addonFailure()
-		status.Reboot = status.Failure != nil && status.Failure.Boot == facts.Boot
+		status.Reboot = r.rejected || status.Failure != nil && status.Failure.Boot == facts.Boot
 		// An update sets its phase before it uses the partition, and then removes a trial that was armed earlier.
 		if err != nil || status.Trial || status.Reboot || u.Status().Phase.Busy() {
 			return err
@@ -76,10 +76,12 @@ type addonRound struct {
 	esp   boot.ESP
 	uki   boot.UKI // of the running release
 	facts Facts
+
+	rejected bool // this boot failed its trial
 }
 
 // decide commits or discards the add-ons that the loader has tried. It returns true if that has to wait.
-func (r addonRound) decide(ctx context.Context, unreachable error) (wait bool, err error) {
+func (r *addonRound) decide(ctx context.Context, unreachable error) (wait bool, err error) {
 	name, ok, err := r.esp.Find(r.uki.AddonTrial())
 	if err != nil || !ok || name.Counted && name.Done == 0 {
 		return false, err
@@ -105,6 +107,7 @@ func (r addonRound) decide(ctx context.Context, unreachable error) (wait bool, e
 		failure.Reason = "the host did not reach its site: " + unreachable.Error()
 	}
 	r.Log.Warn("kernel add-ons failed their trial", "names", failure.Names, "reason", failure.Reason)
+	r.rejected = r.facts.Started.Addons // if the record cannot be written, reboots use up the tries
 	if err := r.saveAddonFailure(failure); err != nil {
 		return false, err
 	}
