@@ -85,6 +85,9 @@ func updateStartCommand() *cobra.Command {
 		}
 		first := spreadNote(c.Context(), site, want.Release)
 		printNotes(c, first)
+		if !want.DryRun { // the site reads it from its depot, and earlier releases refuse the field
+			want.Release.Declaration = nil
+		}
 		u, err := site.StartUpdate(c.Context(), want)
 		if err != nil {
 			return err
