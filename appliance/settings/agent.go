@@ -39,11 +39,8 @@ type Agent struct {
 
 	Config      func() *spec.Config // the configuration in use, or nil; a change yields another pointer
 	SyslogError func() error        // why the log server is unreachable, or nil
-	// RestartCauses add causes to the alarm restart-required. Each returns the change that waits for a restart, such
-	// as "the kernel arguments", or "". They are called every few seconds.
-	RestartCauses []func(*spec.Config) string
-	Reconcile     func(source string, conditions []api.Condition)
-	Log           *slog.Logger
+	Reconcile   func(source string, conditions []api.Condition)
+	Log         *slog.Logger
 
 	failure atomic.Value // string: the settings that are not applied
 
@@ -176,11 +173,6 @@ func (a *Agent) checkRestart(c *spec.Config) []api.Condition {
 	causes := slices.Clone(a.pending)
 	if a.zoneStale {
 		causes = append(causes, "the time zone of the console and of notifications")
-	}
-	for _, cause := range a.RestartCauses {
-		if text := cause(c); text != "" {
-			causes = append(causes, text)
-		}
 	}
 	if len(causes) == 0 {
 		return nil

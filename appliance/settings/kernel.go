@@ -76,9 +76,30 @@ func (k Kernel) Apply(ctx context.Context) error {
 		return err
 	}
 	s.Pending = nil
-	s.Error = oneLine(errors.Join(k.modules(ctx, s, want.Modules), k.sysctls(ctx, s, want.Sysctl)))
+	s.Error = oneLine(k.attempt(fmt.Sprintln(want.Modules, want.Sysctl), func() error {
+		return errors.Join(k.modules(ctx, s, want.Modules), k.sysctls(ctx, s, want.Sysctl))
+	}))
 	slices.Sort(s.Pending)
 	return s.write(k.Root)
+}
+
+// attempt calls apply, unless it has not returned twice in a row with the same settings. They would otherwise crash
+// the kernel at every boot, before the host can receive others. A full disk must not prevent the attempt.
+func (k Kernel) attempt(settings string, apply func() error) error {
+	const file = "attempts"
+	dir, err := durable.Open(k.path(linux.StateDir+"/kernel"), 0o600)
+	if err != nil {
+		return apply()
+	}
+	recorded, _ := dir.Read(file)
+	attempts := strings.Count(string(recorded), settings)
+	if attempts >= 2 {
+		return errors.New("modules and sysctl are not applied, because they stopped the host twice; change them")
+	}
+	_ = dir.Write(file, []byte(strings.Repeat(settings, attempts+1)))
+	err = apply()
+	_ = dir.Remove(file)
+	return err
 }
 
 func (k Kernel) path(name string) string { return filepath.Join(k.Root, name) }

@@ -7,8 +7,10 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -127,8 +129,6 @@ func TestNoSettings(t *testing.T) {
 	h.must(Render(h.Root, &spec.Config{}))
 	h.apply(spec.System{}, "")
 	h.equal([]any{h.calls, h.exists("run"), h.exists("etc")}, "[[] false false]")
-	h.RestartCauses = append(h.RestartCauses, func(*spec.Config) string { return "the kernel arguments" })
-	h.apply(spec.System{}, "restart-required: a restart is required to apply the kernel arguments")
 	h.SyslogError = func() error { return errors.New("refused") }
 	h.apply(spec.System{}, "log-receiver-lost: refused")
 }
@@ -240,4 +240,23 @@ func FuzzParsePMC(f *testing.F) {
 			t.Errorf("got %+v", s)
 		}
 	})
+}
+
+func TestSettingsThatCrash(t *testing.T) {
+	k, applied := Kernel{Root: t.TempDir()}, ""
+	for _, settings := range []string{"a", "a", "a", "X", "X", "X", "b"} {
+		var boot sync.WaitGroup
+		boot.Go(func() {
+			_ = k.attempt(settings, func() error {
+				if applied += settings; settings == "X" {
+					runtime.Goexit()
+				}
+				return nil
+			})
+		})
+		boot.Wait()
+	}
+	if applied != "aaaXXb" {
+		t.Errorf("applied %s", applied)
+	}
 }
