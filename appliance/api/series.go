@@ -28,7 +28,7 @@ func (h *Host) AllSeries() map[string]images.Version {
 // SiteData is the state of a site that restricts which releases can run in it.
 type SiteData struct {
 	Clustered bool                      // see [Placement]
-	Network   bool                      // a host's configuration has a network section
+	Network   bool                      // see [spec.Config.NeedsNetworkSupport]
 	Series    map[string]images.Version // of the stored data, by component
 }
 
@@ -45,7 +45,7 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 	if d.Network && !release.Declaration.Has(Networks) {
 		return &Problem{
 			Kind:   Conflict,
-			Detail: "it ignores the section network of the configuration, and would disconnect hosts",
+			Detail: "it supports neither the section network nor IPv6 ranges, and would disconnect hosts",
 			Hint:   "use a release that was built with this version of roost, or a later one",
 		}
 	}

@@ -58,5 +58,5 @@ func load(read func(name string) ([]byte, error), name string) (*spec.Config, er
 func HasConfirmedNetwork(read func(name string) ([]byte, error)) bool {
 	var last committed
 	_, err := durable.ReadJSON(read, lastFile, &last)
-	return err == nil && last.Network != nil && !last.Trial
+	return err == nil && last.NeedsNetworkSupport() && !last.Trial
 }

@@ -42,6 +42,11 @@ func withSiteSubnets(own, site *spec.Network) *spec.Network {
 
 // checkNetwork checks the network section of a valid configuration against the host and its site.
 func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
+	if next.NeedsNetworkSupport() && !have.NeedsNetworkSupport() {
+		if err := checkSupport(tx, h); err != nil {
+			return err
+		}
+	}
 	if next.Network == nil {
 		return nil
 	}
@@ -53,11 +58,6 @@ func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec
 		if own.Link, own.VLAN = shared.Link, shared.VLAN; !reflect.DeepEqual(toDocument(own), toDocument(shared)) {
 			return fmt.Errorf("cannot use network.subnets.%s: a host can only choose link and vlan of a subnet; "+
 				"define the rest with roost site config --edit", name)
-		}
-	}
-	if have.Network == nil {
-		if err := checkSupport(tx, h); err != nil {
-			return err
 		}
 	}
 	if machine := store.Inventories().Peek(tx, h.ID); machine != nil {
@@ -73,8 +73,8 @@ func checkSupport(tx *store.Tx, h *api.Host) error {
 		committed := slices.Contains(other.Supports, api.Networks) &&
 			!s.Updating() && s.Rollback == "" && s.Wanted == nil
 		if other.Phase == api.InService && (other.ID == h.ID || other.Personality.RunsControlPlane()) && !committed {
-			return fmt.Errorf("cannot use the section network: host %s has not committed a release that supports it; "+
-				"complete an update first, see roost update status", other.Name)
+			return fmt.Errorf("cannot use the section network or an IPv6 range: host %s has not committed a release "+
+				"that supports it; complete an update first, see roost update status", other.Name)
 		}
 	}
 	return nil
@@ -140,8 +140,9 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 		"The site stops serving DHCP; to keep it, give the provisioning subnet a range.")
 	adopts := have.Network == nil && next.Network != nil
 	warn(adopts && len(next.Interfaces) > 0, "The section network replaces interfaces, for as long as it is set.")
-	if to := h.Software.Fallback; adopts && to != nil && !to.Declaration.Has(api.Networks) {
-		warn(true, fmt.Sprintf("This ends the rollback to %s %s, which ignores the section network.",
+	needs := next.NeedsNetworkSupport() && !have.NeedsNetworkSupport()
+	if to := h.Software.Fallback; needs && to != nil && !to.Declaration.Has(api.Networks) {
+		warn(true, fmt.Sprintf("This ends the rollback to %s %s, which does not support this network.",
 			to.Name, to.Version))
 	}
 	return warnings

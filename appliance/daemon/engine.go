@@ -76,7 +76,7 @@ func (d *daemon) restrictReleases(p *parts, components *component.Agent) error {
 	accept := software.Accept(own, components.Status, d.services.Placement)
 	p.engine.Accept = func(release *images.Declaration, rollback bool) error {
 		if !release.Has(api.Networks) && config.HasConfirmedNetwork(d.state.Read) {
-			return errors.New("it ignores the section network of the configuration")
+			return errors.New("it does not support this host's network")
 		}
 		return accept(release, rollback)
 	}

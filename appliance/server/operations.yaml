@@ -95,6 +95,10 @@ operations:
     tag: Hosts
     summary: Show the hardware of a host
     description: Returns the inventory that the host reported last.
+  listLinksOfHost:
+    tag: Hosts
+    summary: List the network links of a host
+    description: Returns each link as it is configured, as the host reported it last, and the differences.
   approveHost:
     tag: Hosts
     summary: Approve a host

@@ -30,7 +30,7 @@ func seriesRecords() store.Table[dataSeries] { return store.PerHost[dataSeries](
 // caller may modify it.
 func siteData(tx *store.Tx) api.SiteData {
 	data := api.SiteData{Clustered: store.Placement(tx).Clustered, Series: map[string]images.Version{}}
-	data.Network = slices.ContainsFunc(store.Configs().Scan(tx), func(c *spec.Config) bool { return c.Network != nil })
+	data.Network = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetworkSupport)
 	if stored := seriesRecords().Get(tx, "site"); stored != nil {
 		maps.Copy(data.Series, stored.Series)
 	}

@@ -25,8 +25,17 @@ func TestRack(t *testing.T) {
 	s.BuildEdge()
 	s.Step("make the switch, the lab and the site file", s.makeRack)
 	s.Step("install the first controller from the site file", s.InstallController)
-	s.Step("allow logins", s.allowLogin)
+	s.Step("allow logins, and choose a module, sysctls and a kernel add-on", func(ctx context.Context) error {
+		return errors.Join(s.allowLogin(ctx), s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+			c.KernelAddons, c.Modules = []string{"nosmt"}, []spec.Module{{Name: "nbd", Options: []string{"nbds_max=1"}}}
+			c.Sysctl = map[string]string{"vm.max_map_count": "262145"}
+		}))
+	})
 	s.AddWorker()
+	s.Step("the worker has them in its first boot", func(ctx context.Context) error {
+		return s.onWorker(ctx, "grep -w nosmt /proc/cmdline; grep -x 262145 /proc/sys/vm/max_map_count; "+
+			"grep -x 1 /sys/module/nbd/parameters/nbds_max")
+	})
 	s.Step("networkctl, the switch and the site agree on the links", s.checkRack)
 	s.Step("two controllers on access ports join with networks of their own", s.joinOnAccessPorts)
 	s.Step("each member of the bonds fails in turn: an alarm, and no heartbeat is lost", s.failMembers)
