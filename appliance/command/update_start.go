@@ -85,10 +85,11 @@ func updateStartCommand() *cobra.Command {
 		}
 		first := spreadNote(c.Context(), site, want.Release)
 		printNotes(c, first)
-		if !want.DryRun { // the site reads it from its depot, and earlier releases refuse the field
-			want.Release.Declaration = nil
-		}
 		u, err := site.StartUpdate(c.Context(), want)
+		if api.Invalid.In(err) && strings.Contains(err.Error(), "unknown field") { // to an earlier release
+			want.Release.Declaration = nil
+			u, err = site.StartUpdate(c.Context(), want)
+		}
 		if err != nil {
 			return err
 		}
