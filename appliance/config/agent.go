@@ -77,7 +77,7 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	if a.waitsFor != "" {
 		r.AddReason("its network change waits for host " + a.waitsFor)
 	}
-	r.NoSettings = a.trial == nil && a.applied != nil && len(a.applied.UsedSettings()) == 0
+	r.NoSettings = a.trial == nil && a.applied != nil && !a.applied.HasNewSettings()
 	if a.lastErr != nil {
 		r.ConfigError = a.lastErr.Error()
 		r.AddReason(r.ConfigError)

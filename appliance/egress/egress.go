@@ -57,7 +57,7 @@ func direct(c *spec.Config) []string {
 		"localhost", "127.0.0.0/8", "::1", "169.254.0.0/16", "fe80::/10",
 		"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7",
 	}
-	for _, i := range append([]spec.Interface{{Addresses: c.SiteAddresses}}, c.Interfaces...) {
+	for _, i := range append([]spec.Interface{{Addresses: c.SiteAddresses}}, c.Flat().Interfaces...) {
 		for _, prefix := range i.Prefixes() {
 			if !prefix.Addr().IsPrivate() {
 				list = append(list, prefix.Masked().String())

@@ -133,7 +133,7 @@ func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Durat
 	if isOff(h) { // an earlier release would treat it as a restart
 		out.Restart, out.Shutdown = nil, h.Restart
 	}
-	if config != nil && (config.Revision != r.Config || r.NoSettings && len(config.UsedSettings()) > 0) {
+	if config != nil && (config.Revision != r.Config || r.NoSettings && config.HasNewSettings()) {
 		out.Config = config
 	}
 	if out.Wanted != nil && h.Software.Running != nil && h.Software.Running.Digest == out.Wanted.Digest {
