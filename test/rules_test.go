@@ -296,7 +296,7 @@ var mayImport = map[string][]string{
 	"appliance/lab/emulator": {"appliance/lab", "builder", "builder/recipe"},
 	"appliance/linux":        {"appliance/api", "images", "images/durable", "images/release"},
 	"appliance/quorum": {
-		"appliance/api", "appliance/certificate", "appliance/component", "appliance/store",
+		"appliance/api", "appliance/certificate", "appliance/component", "appliance/spec", "appliance/store",
 	},
 	"appliance/roostd": {
 		"appliance/cli", "appliance/command", "appliance/control", "appliance/daemon", "appliance/linux",

@@ -161,6 +161,11 @@ type ConfigStatus struct {
 	NetworkTrial bool `json:"networkTrial,omitempty"` // the network of that revision is not confirmed yet
 }
 
+// Holds reports whether the host is online with an address that no trial of its network can roll back.
+func (h *Host) Holds(address string) bool {
+	return h.Availability != Offline && !h.NetworkTrial && slices.Contains(h.Addresses, address)
+}
+
 // IsFormer reports whether the machine is waiting for readmission: it was a host of the site before a restore.
 func (h *Host) IsFormer() bool { return h.Phase == Discovered && h.Personality != "" }
 

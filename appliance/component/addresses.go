@@ -159,12 +159,15 @@ func withReported(c *spec.Config, reported []string) []netip.Addr {
 // ErrNoAddress means that the host has no address, for example before its first DHCP lease.
 var ErrNoAddress = errors.New("this host has no address yet; check its interfaces with 'roost host config'")
 
-// Address returns the address that a host advertises: the first preferred address that the host has, otherwise the
-// first of its [Addresses].
+// Address returns the address that a host advertises to Kubernetes and OpenStack: that in the cluster subnet, or else
+// the first preferred address that the host has, or else the first of its [Addresses].
 //
 // Site-wide services prefer the controllers' addresses, because clients connect to those. Kubernetes nodes have no
 // preference: LoadBalancer services use the node addresses, which therefore must not change between releases.
 func Address(c *spec.Config, m Machine, preferred ...netip.Addr) (netip.Addr, error) {
+	if address, found := c.RoleAddress(spec.RoleCluster); found {
+		return address, nil
+	}
 	have := Addresses(c, m)
 	for _, address := range preferred {
 		if slices.Contains(have, address) {

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"errors"
@@ -69,7 +70,8 @@ func New(config Config) *Manager {
 }
 
 // Join handles the join request of a controller or witness. source is the request's address, at which the other
-// members will reach it. The membership is nil while it is not ready, and the host retries.
+// members will reach it unless the site has a management subnet. The membership is nil while it is not ready, and the
+// host retries.
 //
 // A host that already runs a member names it, and gets a new certificate. If that member was removed, the request
 // fails with kind gone, and the host must move its data aside.
@@ -97,12 +99,9 @@ func (m *Manager) Join(
 	if request.Member != "" && (at < 0 || members[at].ID != request.Member) {
 		return nil, api.Gone.Errorf("member %s is no longer one of the site's store", request.Member)
 	}
-	desired := api.Member{
-		Schema: 1, Host: host,
-		URL: "https://" + net.JoinHostPort(address, apiPort), Peer: "https://" + net.JoinHostPort(address, peerPort),
-		DataLost: request.Member == "" && at >= 0 && host != m.config.Host,
-	}
-	if err := m.recordRequest(ctx, desired); err != nil {
+	desired := api.Member{Schema: 1, Host: host, DataLost: request.Member == "" && at >= 0 && host != m.config.Host}
+	choose := func(tx *store.Tx, h *api.Host) string { return cmp.Or(managementAddress(tx, h.ID), address) }
+	if err := m.recordRequest(ctx, &desired, choose); err != nil {
 		return nil, err
 	}
 	if host != m.config.Host {
@@ -156,8 +155,10 @@ func parseSource(source string) (string, error) {
 	return address.Unmap().WithZone("").String(), nil
 }
 
-// recordRequest records that a host wants to be a member.
-func (m *Manager) recordRequest(ctx context.Context, desired api.Member) error {
+// recordRequest records that a host wants to be a member, and sets the URLs of desired.
+func (m *Manager) recordRequest(
+	ctx context.Context, desired *api.Member, address func(*store.Tx, *api.Host) string,
+) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		h := store.Hosts().Get(tx, desired.Host)
 		if h == nil {
@@ -166,13 +167,14 @@ func (m *Manager) recordRequest(ctx context.Context, desired api.Member) error {
 		if !isEligible(tx, h) {
 			return api.Denied.Errorf("cannot join the site's store: host %s is not a controller", h.Name)
 		}
+		desired.URL, desired.Peer = urlsAt(address(tx, h))
 		for _, other := range store.Votes().List(tx) {
 			if other.Host != desired.Host && other.Peer == desired.Peer && store.Hosts().Get(tx, other.Host) != nil {
 				return api.Conflict.Errorf("cannot join the site's store from %s: host %s joined from there; give each controller an "+
 					"address of its own", strings.TrimSuffix(desired.URL, ":"+apiPort), other.Name)
 			}
 		}
-		next := desired
+		next := *desired
 		if have := store.Votes().Get(tx, desired.Host); have != nil {
 			next = *have
 			next.URL, next.Peer, next.DataLost = desired.URL, desired.Peer, desired.DataLost

@@ -140,7 +140,7 @@ func (s monitorStep) owner(name string) *api.Instance {
 	for _, c := range s.eligible() {
 		if c.Name == name && c.Monitor.Exists {
 			c.instance.State = api.Joined
-			return &c.instance
+			return new(s.monitor(c.instance))
 		}
 	}
 	return nil
@@ -272,7 +272,8 @@ func (s monitorStep) add(c candidate) string {
 	if !s.mayCluster(s.p) || s.now.Before(s.p.MonitorsAfter) {
 		return ""
 	}
-	s.p.Monitors, s.p.Clustered, s.p.MonitorsAfter = append(s.p.Monitors, c.instance), true, time.Time{}
+	s.p.Monitors = append(s.p.Monitors, s.monitor(c.instance))
+	s.p.Clustered, s.p.MonitorsAfter = true, time.Time{}
 	return "host " + c.Name + " starts a Ceph monitor"
 }
 

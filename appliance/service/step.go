@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 )
 
 // Changes that are not worth an audit record.
@@ -19,13 +20,14 @@ func step(p *api.Placement, f *facts) (change string) {
 		if p.Founder = ""; !f.cephKeys && !f.reportsCeph() {
 			p.Founder = f.active
 			if len(p.Monitors) > 0 {
-				p.Founder = p.Monitors[0].Host
+				p.Founder, p.Monitors[0] = p.Monitors[0].Host, f.monitor(p.Monitors[0])
 			}
 		}
 		return firstPlacement
 	}
 	steps := []func(*api.Placement, *facts) string{
-		stepActive, stepFounder, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses, stepServers, stepCeph,
+		stepActive, stepFounder, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses, stepSubnets,
+		stepServers, stepCeph,
 	}
 	for _, next := range steps {
 		if change = next(p, f); change != "" {
@@ -106,6 +108,9 @@ func stepAddresses(p *api.Placement, f *facts) (change string) {
 			_, err := netip.ParseAddr(in.Address)
 			if err != nil || h == nil || slices.Contains(h.Addresses, in.Address) {
 				continue // a DNS name follows the host
+			}
+			if f.address(h.ID, spec.RoleManagement) != "" {
+				continue // see stepSubnets
 			}
 			if now, found := f.instance(h); found && slices.Contains(h.Addresses, now.Address) {
 				(*role)[i].Address, change = now.Address, in.Name+" has the address "+now.Address

@@ -129,6 +129,7 @@ func (h *Host) plan(c *spec.Config) (p plan, err error) {
 		return p, err
 	}
 	p.hasMonitor = p.keepsMonitor || h.hasDatabase()
+	p.storage, _ = c.RoleAddress(spec.RoleStorage)
 	have := component.Addresses(c, h.Machine)
 	if err := p.bind(have); err != nil {
 		return p, err
@@ -156,6 +157,8 @@ func (p *plan) bind(have []netip.Addr) (err error) {
 		return component.ErrNoAddress
 	case p.spec.Network != "":
 		p.address, err = addressIn(have, p.spec.Network)
+	case p.storage.IsValid():
+		p.address = p.storage
 	case slices.Contains(have, p.own):
 		p.address = p.own
 	default:
@@ -169,6 +172,9 @@ func (p *plan) bind(have []netip.Addr) (err error) {
 	}
 	return err
 }
+
+// monitorAddress returns the address of this host's monitor.
+func (p plan) monitorAddress() netip.Addr { return cmp.Or(p.storage, p.own) }
 
 // addressIn returns the first address in a network.
 func addressIn(have []netip.Addr, network string) (netip.Addr, error) {

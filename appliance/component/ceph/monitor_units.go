@@ -50,7 +50,8 @@ func (p plan) monitorFiles(keys map[string]string) []component.File {
 }
 
 func (p plan) monitorUnit() component.Unit {
-	command := "ExecStart=/usr/bin/ceph-mon --foreground --id " + p.node + " --public-addr " + p.own.String()
+	command := "ExecStart=/usr/bin/ceph-mon --foreground --id " + p.node + " --public-addr " +
+		p.monitorAddress().String()
 	if r := p.placement.Rebuild; p.rebuilds && r.Source == api.FromOSDs {
 		// Clients get IDs above all that the lost monitors issued: an OSD ignores a write whose client ID and number it
 		// has logged.
@@ -85,8 +86,8 @@ func (p plan) inScratchDir(commands ...string) []string {
 
 // soleMap returns the command that writes /tmp/monmap with only this host's monitor.
 func (p plan) soleMap(fsid string) string {
-	return "monmaptool --create --clobber --fsid " + fsid + " --addv " + p.node + " " + api.MonitorAddress(p.own) +
-		" /tmp/monmap"
+	return "monmaptool --create --clobber --fsid " + fsid + " --addv " + p.node + " " +
+		api.MonitorAddress(p.monitorAddress()) + " /tmp/monmap"
 }
 
 func (p plan) mkfs(monmap, keyring string) string {

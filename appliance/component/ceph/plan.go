@@ -30,7 +30,8 @@ const (
 type plan struct {
 	spec        spec.Ceph // with defaults
 	node        string
-	own         netip.Addr // this host in the placement: its monitor, metrics and gateway
+	own         netip.Addr // this host in the placement: its metrics and gateway
+	storage     netip.Addr // this host in the storage subnet; invalid on a site without subnets
 	address     netip.Addr // this host on the public network
 	clusterAddr netip.Addr // this host on the cluster network
 	memory      int64      // total of this host, in bytes

@@ -108,7 +108,9 @@ func (b *reconciler) reportStep(
 			return nil
 		},
 		Apply: func(ctx context.Context) error {
-			status := &api.RebuildStatus{ID: b.placement.Rebuild.ID, Address: b.own.String(), Restored: restored}
+			status := &api.RebuildStatus{
+				ID: b.placement.Rebuild.ID, Address: b.monitorAddress().String(), Restored: restored,
+			}
 			if err := fill(ctx, status); err != nil {
 				return err
 			}

@@ -49,6 +49,7 @@ func predict(h *api.Host, placement *api.Placement, c *spec.Config, own netip.Ad
 	if p.own = own; !p.manages && !p.hasMonitor {
 		p.own = netip.Addr{}
 	}
+	p.storage, _ = c.RoleAddress(spec.RoleStorage)
 	_ = p.bind(component.ExpectedAddresses(h, c)) // the host reports a missing address
 	out.Files, out.Units = p.files(nil), p.managerUnits()
 	if p.hasMonitor {

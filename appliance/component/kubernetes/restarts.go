@@ -47,7 +47,9 @@ func predict(
 	p := host.configured(c, h.Memory)
 	p.place(placement, h.ID, true)
 	p.security = c.Kubernetes.PodSecurity
-	if addresses := component.ExpectedAddresses(h, c); len(addresses) > 0 {
+	if address, found := c.RoleAddress(spec.RoleCluster); found {
+		p.address = address.String()
+	} else if addresses := component.ExpectedAddresses(h, c); len(addresses) > 0 {
 		p.address = addresses[0].String()
 	}
 	if p.passwords() != "" {
