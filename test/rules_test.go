@@ -246,7 +246,7 @@ var mayImport = map[string][]string{
 	"appliance/control/leases": {"appliance/store", "pxe/lease"},
 	"appliance/control/member": {
 		"appliance/api", "appliance/certificate", "appliance/config", "appliance/host", "appliance/linux",
-		"appliance/quorum", "appliance/store", "appliance/trust", "images/durable",
+		"appliance/quorum", "appliance/spec", "appliance/store", "appliance/trust", "images/durable",
 	},
 	"appliance/enrol": {
 		"appliance/api",

@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"net/url"
+	"time"
+)
 
 // MemberRequest asks the active controller for membership in the site's store. A controller or witness repeats it
 // until it is a member, and later to renew its certificate.
@@ -48,6 +51,15 @@ type Member struct {
 	Reason           string    `json:"reason,omitempty"` // one sentence on why it cannot join or continue
 	// the host lost its data, and its former member is to be removed
 	DataLost bool `json:"anew,omitempty"`
+}
+
+// Address returns the address in the member's peer URL.
+func (m *Member) Address() string {
+	u, err := url.Parse(m.Peer)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
 }
 
 // StoreStatus describes the members of the site's store and its fault tolerance.

@@ -25,6 +25,9 @@ type Placement struct {
 	Managers  Instances `json:"managers,omitempty"`  // Ceph managers, metadata servers and S3 gateways
 	OpenStack Instances `json:"openstack,omitempty"` // OpenStack's control plane; at most one
 
+	// Addresses of the hosts' Ceph daemons on a site with subnets. They follow the storage subnet one host at a time.
+	Storage Instances `json:"storage,omitempty"`
+
 	// ID of the only host that may create the Ceph cluster; absent once the cluster exists.
 	Founder string `json:"founder,omitempty"`
 	// Time before which no monitor is added, because the last one broke the quorum.
@@ -97,7 +100,7 @@ func (p *Placement) Clone() *Placement {
 	for _, role := range out.Roles() {
 		*role = slices.Clone(*role)
 	}
-	out.Departures = slices.Clone(p.Departures)
+	out.Storage, out.Departures = slices.Clone(p.Storage), slices.Clone(p.Departures)
 	return &out
 }
 
@@ -193,12 +196,14 @@ type ServiceStatus struct {
 	Monitor    *MonitorStatus    `json:"monitor,omitempty"`    // state of the host's Ceph monitor
 	Data       *DataStatus       `json:"cephData,omitempty"`   // state of the data in Ceph
 	Operations []Operation       `json:"operations,omitempty"` // long-running changes that the host is working on
+	// Addresses at which the host's components run, by the role of the subnet; absent on a site without subnets.
+	Bound map[string]string `json:"bound,omitempty"`
 }
 
 // Operation is a long-running change of a component, which resumes after any interruption.
 type Operation struct {
 	// Kind of the change.
-	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild"`
+	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move"`
 	Subject  string `json:"subject"`            // affected host, disk or component
 	Step     string `json:"step"`               // current step, in a few words
 	Progress int    `json:"progress,omitempty"` // progress of the step in percent, if it can be measured

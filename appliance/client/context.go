@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -134,6 +135,14 @@ func (c *Context) update(change func(*Context)) error {
 	return stored.Save(path)
 }
 
+// follow stores the site's URLs, and replaces the context's own once the site no longer lists it.
+func (c *Context) follow(urls []string) {
+	if slices.Contains(c.Controllers, c.URL) && !slices.Contains(urls, c.URL) {
+		c.URL = urls[0]
+	}
+	c.Controllers = urls
+}
+
 // contextHint lists the sites that have a context in a directory, or explains how to get one.
 func contextHint(directory string) string {
 	names := contexts(directory)
@@ -177,7 +186,7 @@ func (c *Context) Client(options ...func(*Config)) (*Client, error) {
 	retired.Keep = func(list []images.Digest) error { return c.update(func(stored *Context) { stored.Retired = list }) }
 	config := Config{
 		URL: c.URL, URLs: c.Controllers, Root: []byte(c.Root), Certificate: own, Retired: retired,
-		Keep: func(urls []string) error { return c.update(func(stored *Context) { stored.Controllers = urls }) },
+		Keep: func(urls []string) error { return c.update(func(stored *Context) { stored.follow(urls) }) },
 	}
 	for _, change := range options {
 		change(&config)

@@ -59,20 +59,25 @@ func (a *Agent) Place(before, after *api.Placement) {
 // viewOf returns the parts of a placement that a host acts on. Only hosts with a role can coordinate.
 func viewOf(p *api.Placement, host string) *api.Placement {
 	view := *p
-	view.Revision = 0
+	view.Revision, view.Storage = 0, nil
+	if own := p.Storage.On(host); own != nil {
+		view.Storage = api.Instances{*own}
+	}
 	if !slices.ContainsFunc(p.Roles(), func(role *api.Instances) bool { return role.Has(host) }) {
 		view.Active = ""
 	}
 	return &view
 }
 
-// rolesDiffer reports whether a host gains or loses a role, or one of its roles gains or loses its only peer.
+// rolesDiffer reports whether a host gains or loses a role, or one of its roles moves, or gains or loses its only
+// peer.
 func rolesDiffer(before, after *api.Placement, host string) bool {
 	next := after.Roles()
 	for i, role := range before.Roles() {
 		old, now := role.On(host), next[i].On(host)
 		if (old == nil) != (now == nil) ||
-			old != nil && (old.State != now.State || (len(*role) == 1) != (len(*next[i]) == 1)) {
+			old != nil && (old.State != now.State || old.Address != now.Address ||
+				(len(*role) == 1) != (len(*next[i]) == 1)) {
 			return true
 		}
 	}

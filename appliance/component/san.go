@@ -5,6 +5,7 @@ import (
 	"crypto"
 	"crypto/tls"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,8 +19,10 @@ import (
 // active controller proxies to that server. The server starts without waiting: a controller on an earlier release does
 // not sign such certificates, so the request is retried later.
 type SANRenewal struct {
-	mu        sync.Mutex // guards the field below
-	requested time.Time  // time of the last certificate request
+	mu        sync.Mutex    // guards the fields below
+	requested time.Time     // time of the last certificate request
+	addresses []string      // of that request
+	wait      time.Duration // before it is repeated
 }
 
 const (
@@ -44,14 +47,17 @@ func (n *SANRenewal) Steps(
 		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if since := now().Sub(n.requested); since >= 0 && since < sanRetryInterval {
+		if since := now().Sub(n.requested); since >= 0 && since < n.wait && slices.Equal(n.addresses, addresses) {
 			return nil
 		}
 		return err
 	}
 	apply := func(ctx context.Context) error {
 		n.mu.Lock()
-		n.requested = now()
+		n.requested, n.addresses, n.wait = now(), addresses, sanRetryInterval
+		if c.Network != nil { // all controllers sign such certificates, but they restart while the site moves
+			n.wait = 2 * sanTimeout
+		}
 		n.mu.Unlock()
 		ctx, cancel := context.WithTimeout(ctx, sanTimeout)
 		defer cancel()

@@ -152,6 +152,9 @@ func (m *Manager) proposeChange(
 	if err := checkAddressesFree(tx, h, have, next); err != nil {
 		return nil, nil, nil, err
 	}
+	if err := checkReaddress(tx, h, have, next, m.config.Host); err != nil {
+		return nil, nil, nil, err
+	}
 	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
 		return nil, nil, nil, api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
 	}
@@ -240,7 +243,7 @@ const minMemory = 2 << 30
 
 // checkReachable refuses changes that would make the host unreachable, and so impossible to reconfigure.
 func checkReachable(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
-	if err := checkKeepsEndpoint(tx, h, have, next); err != nil {
+	if err := checkMove(tx, h, have, next); err != nil {
 		return err
 	}
 	if have.Network != nil && next.Network == nil { // the addresses under interfaces were not reserved meanwhile

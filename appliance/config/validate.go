@@ -111,29 +111,6 @@ func hostOf(address string) string {
 	return u.Hostname()
 }
 
-// checkKeepsEndpoint refuses to remove the address at which hosts connect to a controller. A host that has another
-// controller's address by mistake may remove it.
-func checkKeepsEndpoint(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
-	site := store.Sites().Get(tx, "site")
-	if site == nil {
-		return nil
-	}
-	for _, controller := range site.Controllers {
-		address := hostOf(controller)
-		if !have.Has(address) || next.Has(address) {
-			continue
-		}
-		foreign := slices.ContainsFunc(members(tx), func(other member) bool {
-			return other.ID != h.ID && (endpointOf(tx, other.ID) == address ||
-				!h.Personality.RunsControlPlane() && other.uses(netip.MustParseAddr(address)))
-		})
-		if !foreign {
-			return api.Invalid.Errorf("cannot configure host %s: it must keep the address %s, at which all hosts connect to their site", h.Name, address)
-		}
-	}
-	return nil
-}
-
 // canonicalMAC returns a MAC address in the kernel's format.
 func canonicalMAC(text string) string {
 	if mac, err := net.ParseMAC(text); err == nil {

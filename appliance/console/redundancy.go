@@ -87,7 +87,7 @@ type operationView struct{ api.Operation }
 // Title returns what the operation does, and to what.
 func (o operationView) Title() string {
 	verb := map[string]string{
-		"join": "Join", "replicate": "Replicate", "retire-disk": "Retire",
+		"join": "Join", "replicate": "Replicate", "retire-disk": "Retire", "move": "Move",
 		"remove-host": "Remove", "rebuild": "Rebuild",
 	}[o.Kind]
 	return cmp.Or(verb, o.Kind) + " " + o.Subject

@@ -45,6 +45,8 @@ func writeFailover(ctx context.Context, s *store.Store, gap leaderGap) error {
 		t := takeover{from: store.Hosts().Get(tx, active.Previous), gap: gap}
 		if at := slices.IndexFunc(members, func(m store.Member) bool { return m.Name == active.Previous }); at >= 0 {
 			t.member = &members[at]
+			vote := store.Votes().Get(tx, active.Previous)
+			t.moving = vote != nil && vote.Peer != t.member.URL
 		}
 		switch last := lastTakeover(tx); {
 		case last == nil:
@@ -87,6 +89,7 @@ type takeover struct {
 	member      *store.Member // nil: it was removed from the store
 	requestedBy string        // the operator who asked for a handover
 	updating    bool          // an update is running
+	moving      bool          // it was granted another address
 	gap         leaderGap
 }
 
@@ -104,6 +107,8 @@ func (t takeover) cause() (action, cause string) {
 		return switchover, "which rolls back on request"
 	case t.from.Software.Phase == api.UpdateArmed || t.updating && t.member.Reachable:
 		return switchover, "for an update"
+	case t.moving:
+		return switchover, "which moves to another address"
 	case !t.member.Reachable:
 		return failover, "which stopped responding: it lost power or its network, or its control plane crashed or hung"
 	case t.gap == sinceStart:

@@ -7,6 +7,7 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/quorum"
 	"roost/appliance/software"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 )
@@ -39,7 +40,12 @@ func (c *Control) ensureControllers(ctx context.Context) error {
 	}
 	missing := false
 	list := func(tx *store.Tx) error {
+		site := store.Sites().Get(tx, "site")
+		if c.config.membership == nil && site != nil && len(site.Controllers) == 1 {
+			moveController(tx, c.config.Self.ID, site.Controllers[0], c.config.Registry)
+		}
 		for _, member := range quorum.Serving(tx) {
+			moveController(tx, member.Host, trust.ControllerURL(tx, member.Host), member.URL)
 			trust.AddController(tx, member.Host, member.URL)
 		}
 		missing = tx.Changed()
@@ -50,6 +56,15 @@ func (c *Control) ensureControllers(ctx context.Context) error {
 	}
 	_, err := c.store.Update(ctx, list)
 	return err
+}
+
+// moveController replaces the URL of a controller on a site with subnets, unless it has a DNS name.
+func moveController(tx *store.Tx, host, from, to string) {
+	_, subnets := store.Configs().Peek(tx, host).RoleAddress(spec.RoleManagement)
+	if subnets && from != to && len(component.Controllers([]string{from})) > 0 {
+		trust.MoveController(tx, host, from, to)
+		software.MoveCopies(tx, from, to)
+	}
 }
 
 // controllers returns the voters and their health, from which the update manager decides which may restart.

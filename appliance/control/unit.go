@@ -151,7 +151,9 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	if config.membership, err = node.Join(ctx); err != nil {
 		return nil, err
 	}
-	if config.membership != nil {
+	if config.membership == nil {
+		config.Registry = node.SoleURL()
+	} else {
 		config.Registry = config.membership.AdvertisedURL(config.Registry, u.Identity.Assignment.JoinAuthority == "")
 		if err := u.machine.Notify(true, "waiting for the site's other controllers"); err != nil {
 			u.log.Warn("cannot notify systemd", "error", err)
@@ -289,6 +291,9 @@ func (u *Unit) follow(ctx context.Context, control *Control, f *services) error 
 		}
 		if f.held && !u.onTrial() {
 			return member.ErrCommitted
+		}
+		if config != nil && control.config.membership == nil && u.node().SoleURL() != control.config.Registry {
+			return member.ErrAddressChanged
 		}
 		if err := address.Check(ctx); err != nil {
 			return err

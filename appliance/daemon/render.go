@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"roost/appliance/config"
+	"roost/appliance/host"
 	"roost/appliance/linux"
 	"roost/appliance/settings"
 	"roost/appliance/spec"
@@ -53,7 +54,12 @@ func siteValues(root string, log *slog.Logger) map[string]string {
 	}
 	a := id.Assignment
 	values := map[string]string{"id": a.Host, "site": a.Site}
-	if u, err := url.Parse(strings.Join(a.Controllers[:min(1, len(a.Controllers))], "")); err == nil {
+	urls := a.Controllers
+	c, _ := config.Committed(linux.ReadOnly(filepath.Join(root, linux.StateDir)).Read) // the agent reports the error
+	if c != nil && c.Network != nil {
+		urls = host.Controllers(id, linux.ReadOnly(filepath.Join(root, linux.IdentityDir))) // they may have moved
+	}
+	if u, err := url.Parse(strings.Join(urls[:min(1, len(urls))], "")); err == nil {
 		values["controller"] = u.Hostname()
 	}
 	return values

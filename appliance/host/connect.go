@@ -52,6 +52,12 @@ func clientConfig(id *trust.Identity, dir trust.Dir) client.Config {
 	return config
 }
 
+// Controllers returns the last known URLs of the site.
+func Controllers(id *trust.Identity, dir trust.Dir) []string {
+	urls, _ := controllers(dir, id.Assignment.Controllers)
+	return urls
+}
+
 // controllersFile lists the URLs of the site's controllers.
 const controllersFile = "controllers.json"
 

@@ -100,7 +100,7 @@ func (m *Manager) Join(
 		return nil, api.Gone.Errorf("member %s is no longer one of the site's store", request.Member)
 	}
 	desired := api.Member{Schema: 1, Host: host, DataLost: request.Member == "" && at >= 0 && host != m.config.Host}
-	choose := func(tx *store.Tx, h *api.Host) string { return cmp.Or(managementAddress(tx, h.ID), address) }
+	choose := func(tx *store.Tx, h *api.Host) string { return cmp.Or(peerAddress(tx, h, members), address) }
 	if err := m.recordRequest(ctx, &desired, choose); err != nil {
 		return nil, err
 	}
@@ -335,6 +335,7 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 				store.Votes().Delete(tx, v.Host)
 				continue
 			}
+			cancelMove(v, managementAddress(tx, v.Host), members)
 			put(tx, observe(*v, members, tx.Now()))
 			next := seat{host: v.Host, peer: v.Peer, dataLost: v.DataLost, witness: v.Witness}
 			next.unreachable, next.neverStarted = m.lost(next, true, members), m.lost(next, false, members)

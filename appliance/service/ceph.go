@@ -8,7 +8,8 @@ import (
 
 // stepCeph places the monitors and managers of Ceph.
 func stepCeph(p *api.Placement, f *facts) string {
-	for _, next := range []func(*api.Placement, *facts) string{dropCeph, stepRebuild, stepMonitors, stepManagers} {
+	steps := []func(*api.Placement, *facts) string{dropCeph, stepRebuild, stepStorage, stepMonitors, stepManagers}
+	for _, next := range steps {
 		if change := next(p, f); change != "" {
 			return change
 		}

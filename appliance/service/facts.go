@@ -18,7 +18,7 @@ type facts struct {
 	config  *spec.Config // the site's configuration of components
 	hosts   []*api.Host
 	votes   []*api.Member           // empty on a site that has always had one controller
-	configs map[string]*spec.Config // of the store's members and the active controller, by host ID; values may be nil
+	configs map[string]*spec.Config // by host ID; values may be nil; without subnets, only of the store's members
 
 	updating bool              // an update is running or paused
 	cephKeys bool              // the site has issued keys of Ceph; set only while there is a founder or no placement

@@ -32,7 +32,7 @@ func stepFounder(p *api.Placement, f *facts) string {
 	if !found {
 		return ""
 	}
-	p.Founder, p.Monitors, p.Managers = in.Host, api.Instances{f.monitor(in)}, api.Instances{in}
+	p.Founder, p.Monitors, p.Managers = in.Host, api.Instances{f.monitor(p, in)}, api.Instances{in}
 	return in.Name + " may create the Ceph cluster"
 }
 

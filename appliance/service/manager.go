@@ -137,6 +137,11 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 		f.configs[v.Host] = store.Configs().Peek(tx, v.Host)
 	}
 	f.configs[f.active] = store.Configs().Peek(tx, f.active)
+	if f.address(f.active, spec.RoleManagement) != "" {
+		for _, h := range f.hosts {
+			f.configs[h.ID] = store.Configs().Peek(tx, h.ID)
+		}
+	}
 	p := store.Placement(tx)
 	if p.Revision == 0 || p.Founder != "" {
 		f.cephKeys = m.config.HasCephKeys(tx)

@@ -140,7 +140,7 @@ func (s monitorStep) owner(name string) *api.Instance {
 	for _, c := range s.eligible() {
 		if c.Name == name && c.Monitor.Exists {
 			c.instance.State = api.Joined
-			return new(s.monitor(c.instance))
+			return new(s.monitor(s.p, c.instance))
 		}
 	}
 	return nil
@@ -230,6 +230,9 @@ func (s monitorStep) mustLeave(in *api.Instance) bool {
 		return s.p.Departure(in.Host) != nil
 	case s.p.Departure(in.Host) == nil:
 		moved := online(h) && !h.Monitor.InQuorum && len(h.Addresses) > 0 && !slices.Contains(h.Addresses, in.Address)
+		if own := s.p.Storage.On(in.Host); own != nil {
+			moved = own.Address != in.Address && len(s.p.Monitors) >= 3
+		}
 		return !h.Monitor.Eligible || moved // the map has its former address, so it must join again
 	}
 	return !h.Monitor.HasOSDs || slices.ContainsFunc(s.hosts, func(other *api.Host) bool {
@@ -240,7 +243,8 @@ func (s monitorStep) mustLeave(in *api.Instance) bool {
 // expectsThird reports whether two monitors should wait, because a further host is about to become ready.
 func (s monitorStep) expectsThird() bool {
 	recent := func(t time.Time) bool { return s.now.Sub(t) < monitorTimeout }
-	changed := slices.ContainsFunc(s.p.Monitors, func(in api.Instance) bool { return recent(in.Since) }) ||
+	instances := slices.Concat(s.p.Monitors, s.p.Storage)
+	changed := slices.ContainsFunc(instances, func(in api.Instance) bool { return recent(in.Since) }) ||
 		slices.ContainsFunc(s.p.Departures, func(d api.Departure) bool { return recent(d.Since) })
 	return changed && slices.ContainsFunc(s.hosts, func(h *api.Host) bool {
 		return online(h) && h.Monitor != nil && h.Monitor.Eligible && !s.p.Monitors.Has(h.ID) &&
@@ -272,7 +276,7 @@ func (s monitorStep) add(c candidate) string {
 	if !s.mayCluster(s.p) || s.now.Before(s.p.MonitorsAfter) {
 		return ""
 	}
-	s.p.Monitors = append(s.p.Monitors, s.monitor(c.instance))
+	s.p.Monitors = append(s.p.Monitors, s.monitor(s.p, c.instance))
 	s.p.Clustered, s.p.MonitorsAfter = true, time.Time{}
 	return "host " + c.Name + " starts a Ceph monitor"
 }

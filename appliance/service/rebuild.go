@@ -181,7 +181,7 @@ func chooseSource(p *api.Placement, f *facts, hosts []*api.Host) string {
 	if former := cmp.Or(p.Managers.On(best.ID), p.Monitors.On(best.ID)); former != nil {
 		in.Address = former.Address // the host binds to that of its manager, which follows a move
 	}
-	in = f.monitor(in)
+	in = f.monitor(p, in)
 	p.Clustered = p.Clustered || !p.Monitors.Has(best.ID)
 	p.Monitors, p.Generation = api.Instances{in}, r.ID
 	r.State, r.Since, r.Source = api.Restoring, f.now, best.kind

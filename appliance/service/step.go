@@ -20,7 +20,7 @@ func step(p *api.Placement, f *facts) (change string) {
 		if p.Founder = ""; !f.cephKeys && !f.reportsCeph() {
 			p.Founder = f.active
 			if len(p.Monitors) > 0 {
-				p.Founder, p.Monitors[0] = p.Monitors[0].Host, f.monitor(p.Monitors[0])
+				p.Founder, p.Monitors[0] = p.Monitors[0].Host, f.monitor(p, p.Monitors[0])
 			}
 		}
 		return firstPlacement

@@ -17,8 +17,11 @@ func (f *facts) address(host, role string) string {
 }
 
 // monitor returns an instance with the address for a new monitor on its host.
-func (f *facts) monitor(in api.Instance) api.Instance {
+func (f *facts) monitor(p *api.Placement, in api.Instance) api.Instance {
 	in.Address = cmp.Or(f.address(in.Host, spec.RoleStorage), in.Address)
+	if own := p.Storage.On(in.Host); own != nil {
+		in.Address = own.Address
+	}
 	return in
 }
 

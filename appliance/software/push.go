@@ -110,6 +110,17 @@ func (m *Manager) recordReplicas(ctx context.Context, digest images.Digest, cont
 	return err
 }
 
+// MoveCopies records that the controller with the URL from, and its releases, are now at another one.
+func MoveCopies(tx *store.Tx, from, to string) {
+	for _, r := range store.Releases().List(tx) {
+		if slices.Contains(r.Controllers, from) {
+			others := slices.DeleteFunc(r.Controllers, func(u string) bool { return u == from || u == to })
+			r.Controllers = append(others, to)
+			store.Releases().Put(tx, r)
+		}
+	}
+}
+
 // withdraw removes the record of a release, if there is one.
 func (m *Manager) withdraw(ctx context.Context, digest images.Digest) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {

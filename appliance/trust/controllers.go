@@ -93,6 +93,31 @@ func AddController(tx *store.Tx, host, url string) {
 	store.SetURLs(tx, slices.Insert(site.Controllers, at, url))
 }
 
+// ControllerURL returns the URL that [AddController] has recorded for a host, or "".
+func ControllerURL(tx *store.Tx, host string) string {
+	for _, a := range authorities().List(tx) {
+		if a.Host == host && a.Retired.IsZero() {
+			return a.URL
+		}
+	}
+	return ""
+}
+
+// MoveController replaces the URL of a controller, also of the first. It keeps its position.
+func MoveController(tx *store.Tx, host, from, to string) {
+	for _, a := range authorities().List(tx) {
+		if a.Host == host && a.URL == from {
+			a.URL = to
+			authorities().PutAs(tx, a.Fingerprint.Hex(), a)
+		}
+	}
+	if site := store.Sites().Get(tx, "site"); site != nil && slices.Contains(site.Controllers, from) {
+		urls := slices.DeleteFunc(site.Controllers, func(u string) bool { return u == to })
+		urls[slices.Index(urls, from)] = to
+		store.SetURLs(tx, urls)
+	}
+}
+
 // SetOnlyController records the API URL of a controller that has replaced all others.
 func SetOnlyController(tx *store.Tx, url string) { store.SetURLs(tx, []string{url}) }
 

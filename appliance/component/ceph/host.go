@@ -66,6 +66,7 @@ type Host struct {
 
 	seen       observations
 	sanRenewal component.SANRenewal
+	bound      struct{ storage, management component.Binding }
 	loop
 	stops stopCache
 }
@@ -99,7 +100,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	if p.placement.Rebuild != nil {
 		return append(steps, b.rebuildSteps()...)
 	}
-	steps = append(steps, b.monitorSteps()...)
+	steps = slices.Concat(steps, b.monitorSteps(), b.moveSteps())
 	if p.manages {
 		steps = append(append(steps, b.optionSteps()...), b.startManager())
 	}
@@ -111,7 +112,9 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		}
 		steps = append(steps,
 			b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.isManagerUp, Limit: 2 * time.Minute}))
+		steps = append(steps, h.bound.management.Steps(c, p.own.String())...)
 	}
+	steps = append(steps, h.bound.storage.Steps(c, p.storage.String())...)
 	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(h.Machine, h.units)})
 }
 
@@ -119,6 +122,12 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 func (h *Host) Report(c *spec.Config, status *api.ServiceStatus) {
 	h.reportMonitor(c, status)
 	h.reportData(c, status)
+	if c != nil && h.Wanted(c) {
+		h.bound.storage.Report(c, spec.RoleStorage, status)
+	}
+	if c != nil && c.Ceph != nil && h.Placement().Managers.Has(h.ID) {
+		h.bound.management.Report(c, spec.RoleManagement, status)
+	}
 }
 
 // plan derives the plan of this host from its configuration.
@@ -129,7 +138,7 @@ func (h *Host) plan(c *spec.Config) (p plan, err error) {
 		return p, err
 	}
 	p.hasMonitor = p.keepsMonitor || h.hasDatabase()
-	p.storage, _ = c.RoleAddress(spec.RoleStorage)
+	p.locate(c, h.ID)
 	have := component.Addresses(c, h.Machine)
 	if err := p.bind(have); err != nil {
 		return p, err
@@ -174,7 +183,7 @@ func (p *plan) bind(have []netip.Addr) (err error) {
 }
 
 // monitorAddress returns the address of this host's monitor.
-func (p plan) monitorAddress() netip.Addr { return cmp.Or(p.storage, p.own) }
+func (p plan) monitorAddress() netip.Addr { return cmp.Or(p.monitor, p.storage, p.own) }
 
 // addressIn returns the first address in a network.
 func addressIn(have []netip.Addr, network string) (netip.Addr, error) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -35,6 +36,7 @@ type monitorState struct {
 	names    []string // in its map, by rank
 	quorum   []string
 	epoch    int
+	address  netip.Addr // of the first monitor in its map
 
 	since     time.Time // when running or inQuorum last changed
 	hadQuorum bool      // it has been in the quorum since it began to respond
@@ -153,7 +155,8 @@ func (h *Host) dial(ctx context.Context, network, address string) (net.Conn, err
 type monitorMap struct {
 	Epoch    int `json:"epoch"`
 	Monitors []struct {
-		Name string `json:"name"`
+		Name    string `json:"name"`
+		Address string `json:"public_addr"`
 	} `json:"mons"`
 }
 
@@ -176,6 +179,7 @@ func parseMonitor(response []byte) monitorState {
 	}
 	m := monitorState{running: true, inQuorum: status.State == "leader" || status.State == "peon",
 		names: status.Map.names(), epoch: status.Map.Epoch}
+	m.address, _ = parseAddress(status.Map.Monitors[0].Address)
 	for rank, name := range m.names {
 		if m.inQuorum && slices.Contains(status.Quorum, rank) {
 			m.quorum = append(m.quorum, name)

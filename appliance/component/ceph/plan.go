@@ -21,6 +21,8 @@ const (
 	confFile = confDir + "/ceph.conf"
 	// settingsFile has the part of confFile whose change restarts the daemons. No program reads it.
 	settingsFile = runDir + "/settings"
+	// metricsFile has the address of the metrics, whose change restarts the manager. No program reads it.
+	metricsFile = runDir + "/metrics"
 
 	keyDir  = "var/lib/roost/ceph" // keys and records of this host
 	dataDir = "/var/lib/ceph"      // Ceph's data directory
@@ -32,6 +34,7 @@ type plan struct {
 	node        string
 	own         netip.Addr // this host in the placement: its metrics and gateway
 	storage     netip.Addr // this host in the storage subnet; invalid on a site without subnets
+	monitor     netip.Addr // its monitor there, which differs only after the host has lost that address
 	address     netip.Addr // this host on the public network
 	clusterAddr netip.Addr // this host on the cluster network
 	memory      int64      // total of this host, in bytes
@@ -102,6 +105,7 @@ func (p plan) files(keys map[string]string) []component.File {
 		files = append(files,
 			component.File{Path: runDir + "/" + name + ".keyring", Mode: 0o600, Text: keyring(user, keys[user], nil)})
 	}
+	files = append(files, component.File{Path: metricsFile, Mode: 0o644, Text: p.own.String() + "\n"})
 	own("manager", manager(p.node))
 	if p.spec.Files {
 		own("metadata", metadata(p.node))
@@ -306,7 +310,7 @@ func (p plan) afterMonitor() []string {
 // managerUnit returns the manager's service. A manager does not sign off by itself, and a standby would wait 30 s.
 func (p plan) managerUnit() component.Unit {
 	return component.Unit{
-		Reads: []string{settingsFile},
+		Reads: []string{settingsFile, metricsFile},
 		Name:  "ceph-mgr@" + p.node + ".service", Description: "Ceph manager " + p.node,
 		Head:        p.afterMonitor(),
 		Credentials: [][2]string{{"keyring", runDir + "/manager.keyring"}},

@@ -275,6 +275,11 @@ func (b *reconciler) shrinkMap(ctx context.Context) error {
 			"mon", "remove", name)
 		return err
 	}
+	return b.isolateMonitor(ctx)
+}
+
+// isolateMonitor restarts the monitor with a map that has only itself.
+func (b *reconciler) isolateMonitor(ctx context.Context) error {
 	if err := b.Machine.StopUnit(ctx, b.monitorUnit().Name); err != nil {
 		return err
 	}

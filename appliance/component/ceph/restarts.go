@@ -11,7 +11,7 @@ import (
 
 // Restarts lists the services of Ceph that a change of a host's configuration restarts or stops.
 func Restarts(h *api.Host, placement *api.Placement, before, after *spec.Config) []component.Restart {
-	var own netip.Addr // in the placement; a configuration does not change it
+	var own netip.Addr // in the placement; only a management subnet changes it
 	if have := component.ExpectedAddresses(h, before); len(have) > 0 {
 		own = have[0]
 	}
@@ -46,6 +46,9 @@ func predict(h *api.Host, placement *api.Placement, c *spec.Config, own netip.Ad
 	}
 	p := plan{spec: c.Ceph.Defaults(), node: h.Name, placement: &api.Placement{}}
 	p.manages, p.hasMonitor = placement.Managers.Has(h.ID), placement.Monitors.Has(h.ID)
+	if address, found := c.RoleAddress(spec.RoleManagement); found {
+		own = address
+	}
 	if p.own = own; !p.manages && !p.hasMonitor {
 		p.own = netip.Addr{}
 	}

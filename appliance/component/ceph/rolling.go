@@ -82,6 +82,9 @@ func (b *reconciler) restartOSDs(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if err := b.awaitReplicas(ctx, memberOf(before, o)); err != nil {
+			return err
+		}
 		b.invalidate()
 		if err := b.startOSD(ctx, o); err != nil {
 			return err

@@ -55,6 +55,7 @@ type Host struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	sanRenewal component.SANRenewal
+	binding    component.Binding
 	move       move
 
 	mu      sync.Mutex // guards the fields below

@@ -142,8 +142,11 @@ func (h *Host) observed() api.KubernetesStatus {
 	return h.status
 }
 
-// Report adds the state of a controller that can be a server. Other hosts report none.
+// Report adds the node's address, and the state of a controller that can be a server.
 func (h *Host) Report(c *spec.Config, out *api.ServiceStatus) {
+	if c != nil && h.Wanted(c) {
+		h.binding.Report(c, spec.RoleCluster, out)
+	}
 	inImage := slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
 	if h.Store == nil || !inImage || c != nil && !h.Wanted(c) {
 		return

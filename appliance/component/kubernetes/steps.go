@@ -31,7 +31,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		return []component.Step{component.Impossible("plan", err)}
 	}
 	b := &reconciler{Host: h, plan: p, dnsServers: c.DNS}
-	return slices.Concat(b.localSteps(c), b.throughAPI(b.clusterSteps()),
+	return slices.Concat(b.localSteps(c), b.throughAPI(b.clusterSteps()), h.binding.Steps(c, p.address),
 		[]component.Step{component.Stable(h.Machine, p.unitNames)})
 }
 

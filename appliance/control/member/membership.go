@@ -61,23 +61,37 @@ func Save(dir string, key []byte, granted *api.Membership) (*Membership, error) 
 		return nil, err
 	}
 	m := &Membership{Member: granted.Name, URL: granted.URL, Join: granted.Members}
-	b, err := json.MarshalIndent(m, "", "  ")
-	if err != nil {
-		return nil, err
-	}
 	for _, file := range []struct {
 		name    string
 		content []byte
 	}{
 		{store.PeerAuthority, []byte(granted.Authority)}, {store.PeerKey, key},
 		{store.PeerCertificate, []byte(granted.Certificate)},
-		{membershipFile, append(b, '\n')},
 	} {
 		if err := files.Write(file.name, file.content); err != nil {
 			return nil, fmt.Errorf("cannot save this controller's membership: %w", err)
 		}
 	}
+	if err := m.write(staging); err != nil {
+		return nil, err
+	}
 	return m, commitStaged(dir)
+}
+
+// write replaces membershipFile in a directory.
+func (m *Membership) write(dir string) error {
+	b, err := json.MarshalIndent(m, "", "  ")
+	if err != nil {
+		return err
+	}
+	files, err := durable.Open(dir, 0o600)
+	if err == nil {
+		err = files.Write(membershipFile, append(b, '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("cannot save this controller's membership: %w", err)
+	}
+	return nil
 }
 
 // commitStaged replaces the current membership with the staged one if that is complete. membershipFile is written

@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/config"
 	"roost/appliance/linux"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
@@ -31,9 +32,14 @@ func (n *Node) IsWitness() bool {
 
 // configuredAsWitness reports whether the committed configuration makes this host a witness.
 func (n *Node) configuredAsWitness() bool {
+	return n.Identity.Assignment.Personality.IsWitness(n.committed())
+}
+
+// committed returns this host's configuration, or nil.
+func (n *Node) committed() *spec.Config {
 	state := linux.ReadOnly(filepath.Join(n.Root, linux.StateDir))
 	c, _ := config.Committed(state.Read) // the daemon reports the error
-	return n.Identity.Assignment.Personality.IsWitness(c)
+	return c
 }
 
 // RunWitness runs a witness: a voter that cannot decrypt the store, and has no managers, API or boot server. It calls
