@@ -94,6 +94,9 @@
 - {name: cut-off, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestCutOff],
    shows: "a host returns from an address that cuts it off from its site"}
+- {name: addresses, tier: soak, limit: 30m,
+   packages: [./test/e2e/site], tests: [TestAddresses],
+   shows: "one controller, then three and a worker move to another subnet and back; a controller changes its address"}
 - {name: quiet, tier: soak, limit: 50m,
    packages: [./test/e2e/site], tests: [TestQuiet],
    shows: "an idle site: no restart, no failover, no alarm, an hourly backup"}
@@ -166,6 +169,12 @@
 - {name: cluster-cables, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestCables],
    shows: "the same with cables"}
+- {name: cluster-move, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+   packages: [./test/e2e/cluster], tests: [TestMove],
+   shows: "Kubernetes and Ceph on three hosts move to other subnets while clients write"}
+- {name: ceph-move, tier: soak, limit: 30m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestMoveAlone],
+   shows: "the only monitor of Ceph moves to another subnet"}
 - {name: cluster-volumes, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestVolumes],
    shows: "a volume moves by Ceph's lock and after host forget; the old writer is fenced"}

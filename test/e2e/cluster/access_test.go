@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -166,7 +167,8 @@ func (s *site) postConfigMap(ctx context.Context, record string) error {
 func (s *site) getPage(port string) func(context.Context, string) error {
 	client := &http.Client{Transport: &http.Transport{DialContext: s.Dial, DisableKeepAlives: true}}
 	return func(ctx context.Context, _ string) error {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+siteAddress+":"+port+"/health", nil)
+		address := *cmp.Or(s.movedTo.Load(), new(siteAddress))
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+":"+port+"/health", nil)
 		if err != nil {
 			return err
 		}

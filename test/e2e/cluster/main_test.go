@@ -46,6 +46,7 @@ type site struct {
 	ledger     ledger
 	kinds      []kind // of the clients that run
 	access     atomic.Pointer[access]
+	movedTo    atomic.Pointer[string] // the site's address; nil: siteAddress
 	clients    sync.WaitGroup
 	stopWriter context.CancelFunc       // ends the client of RBD and CephFS
 	longest    map[string]time.Duration // by the name of a figure
