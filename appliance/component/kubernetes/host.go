@@ -56,6 +56,7 @@ type Host struct {
 
 	sanRenewal component.SANRenewal
 	binding    component.Binding
+	turn       string // UID of the Lease that this server holds; only the steps use it
 	move       move
 
 	mu      sync.Mutex // guards the fields below

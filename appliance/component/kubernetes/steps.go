@@ -63,7 +63,7 @@ func (b *reconciler) localSteps(c *spec.Config) []component.Step {
 
 // clusterSteps returns the steps from the first one that needs the API.
 func (b *reconciler) clusterSteps() []component.Step {
-	steps := []component.Step{{Name: "API", Check: b.apiReady, Limit: 3 * time.Minute}}
+	steps := []component.Step{{Name: "API", Check: b.checkAPI, Limit: 3 * time.Minute}}
 	add := func(applies bool, more ...component.Step) {
 		if applies {
 			steps = append(steps, more...)

@@ -31,7 +31,7 @@ func (b *reconciler) startAPIServer() component.Step {
 			return restart(ctx)
 		}
 		return b.withClient(certRoost, func(r *apiClient) error {
-			uid := takeTurn(ctx, r, b.node)
+			b.turn = takeTurn(ctx, r, b.node)
 			if err := ctx.Err(); err != nil {
 				return err
 			}
@@ -45,13 +45,29 @@ func (b *reconciler) startAPIServer() component.Step {
 					break
 				}
 			}
-			if sleep.For(ctx, 2*time.Second) { // until the proxies have noticed
-				endTurn(ctx, r, uid)
-			}
+			b.finishTurn(ctx, r)
 			return nil
 		})
 	}
 	return step
+}
+
+// finishTurn ends the turn of this server once the proxies have noticed its return.
+func (b *reconciler) finishTurn(ctx context.Context, r *apiClient) {
+	if sleep.For(ctx, 2*time.Second) {
+		endTurn(ctx, r, b.turn)
+	}
+	if ctx.Err() == nil {
+		b.turn = ""
+	}
+}
+
+// checkAPI is apiReady, and also ends a turn that a new configuration or placement has interrupted.
+func (b *reconciler) checkAPI(ctx context.Context) error {
+	if err := b.apiReady(ctx); err != nil || b.turn == "" {
+		return err
+	}
+	return b.withClient(certRoost, func(r *apiClient) error { b.finishTurn(ctx, r); return nil })
 }
 
 // takeTurn waits until it has created the Lease, and returns its UID. It returns "" if the API fails for turnTimeout,
