@@ -62,6 +62,9 @@ func roleBlocker(tx *store.Tx, h *api.Host, have, next *spec.Config, role string
 		return "services cannot move between IPv4 and IPv6; choose a subnet of the same family"
 	case role == spec.RoleCluster && have.OpenStack != nil:
 		return fmt.Sprintf("OpenStack cannot change its address; leave that role with the subnet of %s", from)
+	case role == spec.RoleStorage && have.OpenStack != nil: // Nova stores them with each attachment
+		return fmt.Sprintf("OpenStack's attached volumes keep the addresses of Ceph's monitors; "+
+			"leave that role with the subnet of %s", from)
 	case !had && !have.Has(from.String()):
 		return fmt.Sprintf("its address %s is a lease; first make it static with roost host config %s", from, h.Name)
 	case !have.Has(to.String()):

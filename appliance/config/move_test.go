@@ -82,6 +82,16 @@ func TestOpenStackStays(t *testing.T) {
 	o.wantOfSite(withSubnets(77, 78), "")
 	o.confirm("c")
 	o.wantOfSite(withSubnets(78, 77), "OpenStack cannot change its address")
+
+	have, site := o.has("c"), &spec.SiteConfig{}
+	withSubnets(78, 77)(site)
+	next := &spec.Config{SubnetAddresses: have.SubnetAddresses}
+	next.Network = site.Network
+	h := &api.Host{}
+	h.Addresses = slices.Collect(maps.Values(have.SubnetAddresses))
+	if why := roleBlocker(nil, h, have, next, spec.RoleStorage); !strings.Contains(why, "attached volumes") {
+		t.Errorf("got %q, want a refusal to move the monitors", why)
+	}
 }
 
 func TestReaddress(t *testing.T) {
