@@ -281,7 +281,7 @@ func (u *Unit) follow(ctx context.Context, control *Control, f *services) error 
 	for {
 		config, _ := config.Committed(u.state.Read) // the daemon reports the error
 		if config != nil {
-			f.provisioner.Configure(config, control.roster.Fixed(config))
+			f.provisioner.Configure(config, control.roster.Fixed(config.Flat()))
 			f.addresses.Configure(config)
 			f.gateway.Configure(config)
 		}

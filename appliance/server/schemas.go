@@ -195,6 +195,11 @@ func specSchemaNames() map[reflect.Type]string {
 		reflect.TypeFor[spec.Subnet]():           "Subnet",
 		reflect.TypeFor[spec.VLAN]():             "VLAN",
 
+		reflect.TypeFor[spec.Module](): "Module",
+		reflect.TypeFor[spec.Proxy]():  "Proxy",
+		reflect.TypeFor[spec.PTP]():    "PTP",
+		reflect.TypeFor[spec.Syslog](): "Syslog",
+
 		reflect.TypeOf(cloud.Flavors).Elem(): "CloudFlavor",
 		reflect.TypeOf(cloud.Images).Elem():  "CloudImage",
 		reflect.TypeOf(cloud.Routers).Elem(): "CloudRouter",

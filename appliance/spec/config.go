@@ -99,6 +99,9 @@ func (c *Config) validateNetwork() error {
 	if err := cmp.Or(c.Network.Validate(), c.validateSubnetAddresses(), c.validateInterfaces()); err != nil {
 		return err
 	}
+	if !slices.Contains([]string{"", "dhcp", "proxy", "off"}, c.PXE) { // Flat may replace it
+		return c.ValidateProvisioning()
+	}
 	name := c.Network.SubnetOf(RoleCluster)
 	if c.Kubernetes != nil && name != "" && c.Network.Subnets[name].Prefix().Addr().Is6() {
 		return fieldError("network.subnets."+name, "Kubernetes needs IPv4; give the role cluster to an IPv4 subnet")

@@ -165,7 +165,7 @@ func (l *Link) checkBond() error {
 		return fieldError(field+"lacp-rate", "want fast or slow")
 	case !slices.Contains([]string{"", "layer2", "layer2+3", "layer3+4"}, b.HashPolicy):
 		return fieldError(field+"transmit-hash-policy", "want layer2, layer2+3 or layer3+4")
-	case int(b.MinLinks) > len(l.Lower):
+	case b.MinLinks < 0 || b.MinLinks > len(l.Lower):
 		return fieldError(field+"min-links", "want at most the number of members, %d", len(l.Lower))
 	case b.Primary != "" && (b.Mode != ActiveBackup || !slices.Contains(l.Lower, b.Primary)):
 		return fieldError(field+"primary", "want a member of a bond in mode active-backup")

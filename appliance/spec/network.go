@@ -125,7 +125,7 @@ type BondParameters struct {
 	// HashPolicy selects the member for a packet in mode 802.3ad. If unset, it is layer2.
 	HashPolicy string `json:"transmit-hash-policy,omitempty" enum:"layer2,layer2+3,layer3+4"`
 	// MinLinks is the number of members without which a bond in mode 802.3ad has no carrier.
-	MinLinks uint8 `json:"min-links,omitempty" example:"1"`
+	MinLinks int `json:"min-links,omitempty" example:"1"`
 	// Primary is the preferred member in mode active-backup.
 	Primary string `json:"primary,omitempty" example:"eno1"`
 	// MonitorInterval is the time in milliseconds between checks of the members' carriers, 100 if unset.
