@@ -160,7 +160,7 @@ func moveWarnings(p *api.Placement, have, next *spec.Config) (warnings []string)
 		from, had := have.RoleAddress(role)
 		if to, found := next.RoleAddress(role); had && found && from != to {
 			warnings = append(warnings,
-				fmt.Sprintf("The role %s moves from %s to %s: %s.", role, from, to, effects[role]))
+				fmt.Sprintf("New %s address in subnet %s: %s.", role, next.Network.SubnetOf(role), effects[role]))
 		}
 	}
 	return warnings
