@@ -74,6 +74,9 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r.Config, r.NetworkTrial, r.Supports = a.revision, a.trial != nil, append(r.Supports, api.Networks)
+	if a.trial != nil {
+		r.AddReason("its network is on trial")
+	}
 	if a.waitsFor != "" {
 		r.AddReason("its network change waits for host " + a.waitsFor)
 	}

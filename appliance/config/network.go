@@ -101,6 +101,9 @@ func checkSelectors(machine *api.Inventory, have, next *spec.Config) error {
 			return fmt.Errorf("cannot use %s: it matches no NIC; select one of %s", l.Field, describeNICs(machine.NICs))
 		case len(nics) > 1:
 			return fmt.Errorf("cannot use %s: it matches several NICs; select one of %s", l.Field, describeNICs(nics))
+		case old == nil && cmp.Or(next.Network.Ethernets[l.Name].SetName, nics[0].Name) != nics[0].Name:
+			return fmt.Errorf("cannot use %s.set-name: the NIC keeps its name, %s; remove the field",
+				l.Field, nics[0].Name)
 		case users[nics[0].Name]+users[nics[0].MAC] != "":
 			return fmt.Errorf("cannot use %s: %s already uses %s; select another NIC",
 				l.Field, cmp.Or(users[nics[0].Name], users[nics[0].MAC]), nics[0].Name)

@@ -137,3 +137,16 @@ func TestLinkAlarms(t *testing.T) {
 		}
 	}
 }
+
+// TestPlanHasAllWarnings changes the network and a host setting together.
+func TestPlanHasAllWarnings(t *testing.T) {
+	c := &spec.SiteConfig{}
+	oneSubnet("10.77.0.1-10.77.0.9", spec.Match{})(c)
+	c.Syslog = &spec.Syslog{Server: "logs.example:6514"}
+	plan, err := newRack(t).PlanSite(t.Context(), c)
+	for _, want := range []string{"is on trial", "does not support syslog", "Only an admin may change syslog"} {
+		if !strings.Contains(fmt.Sprint(plan), want) {
+			t.Errorf("no %q in %v, %v", want, plan, err)
+		}
+	}
+}

@@ -43,7 +43,10 @@ func (m *Manager) planHost(
 	if !have.SameLinks(next) {
 		plan.Links = compareLinks(tx, h, next)
 	}
-	plan.Warnings = append(networkWarnings(h, have, next), moveWarnings(store.Placement(tx), have, next)...)
+	plan.Warnings = slices.Concat(plan.Warnings, networkWarnings(h, have, next),
+		moveWarnings(store.Placement(tx), have, next))
+	setting := adminOnly(&have.System, &next.System)
+	warn(setting != "", "Only an admin may change "+setting+".")
 	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
 		"No SSH key remains: SSH login is impossible, even to recover a site without quorum.")
 	warn(!reflect.DeepEqual(resources(&have.Resources), resources(&next.Resources)),

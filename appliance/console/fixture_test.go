@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 	"roost/images"
 )
 
@@ -317,6 +318,7 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		h.answers[at] = host
 		h.answers[at+"/health"] = &api.Health{Host: host.Name, Availability: host.Availability}
 		h.answers[at+"/inventory"] = hardware()
+		h.answers[at+"/links"] = links()
 	}
 	updates := []*api.Update{past}
 	if update != nil {
@@ -356,6 +358,22 @@ func events(hosts []*api.Host, alarms []*api.Alarm) (out []*api.Entry) {
 	}
 	slices.SortFunc(out, func(a, b *api.Entry) int { return b.Time.Compare(a.Time) })
 	return out
+}
+
+// links returns a bond that has lost a member.
+func links() *api.List[api.LinkStatus] {
+	i, members, addresses := hardware(), []string{"eno1", "eno2"}, []string{"10.77.0.2/24"}
+	i.Links = []api.Link{
+		{Name: "eno1", Kind: "ethernet", State: api.LinkUp, Speed: 25000, MTU: 1500, Neighbor: "switch-a Ethernet7"},
+		{Name: "eno2", Kind: "ethernet", State: api.LinkDown, MTU: 1500},
+		{Name: "bond0", Kind: "bond", Mode: spec.LACP, Lower: members, State: "up", MTU: 1500, Addresses: addresses},
+	}
+	bond := spec.Bond{Interfaces: members, Parameters: spec.BondParameters{Mode: spec.LACP}}
+	bond.Addresses = addresses
+	c := &spec.Config{Shared: spec.Shared{Network: &spec.Network{
+		Ethernets: map[string]spec.Ethernet{"eno1": {}, "eno2": {}}, Bonds: map[string]spec.Bond{"bond0": bond},
+	}}}
+	return &api.List[api.LinkStatus]{Items: i.CompareLinks(c)}
 }
 
 func hardware() *api.Inventory {

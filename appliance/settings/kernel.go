@@ -204,8 +204,8 @@ func (k Kernel) sysctls(ctx context.Context, s *kernelStatus, want map[string]st
 	var errs []error
 	for _, name := range names {
 		if err := k.set(name, want[name]); err != nil {
-			errs = append(errs, fmt.Errorf("cannot set sysctl %q to %q: %w; correct it, or add its module to modules",
-				name, want[name], err))
+			errs = append(errs, fmt.Errorf("cannot set sysctl %q to %q: %w; correct its value or interface, "+
+				"or add its module to modules", name, want[name], err))
 		}
 	}
 	return errors.Join(errs...)

@@ -178,6 +178,9 @@ func (l *Link) checkValues() error {
 	if max(len(l.Addresses), len(l.Routes), len(l.Nameservers.Addresses), len(l.Nameservers.Search)) > maxEntries {
 		return fieldError(l.Field, "want at most %d entries in each list", maxEntries)
 	}
+	if l.DHCPIdentifier != "" && l.DHCPIdentifier != "mac" {
+		return fieldError(l.Field+".dhcp-identifier", "hosts always use mac; remove the field")
+	}
 	for _, text := range l.Addresses {
 		address, err := netip.ParsePrefix(text)
 		if err != nil {

@@ -33,6 +33,8 @@ type LinkSettings struct {
 	DHCP6 bool `json:"dhcp6,omitempty"`
 	// DHCP4Overrides changes how the IPv4 lease is used.
 	DHCP4Overrides DHCPOverrides `json:"dhcp4-overrides,omitzero"`
+	// DHCPIdentifier is accepted for netplan's files. The client ID is always the MAC address.
+	DHCPIdentifier string `json:"dhcp-identifier,omitempty" enum:"mac"`
 	// AcceptRA enables IPv6 router advertisements. If unset, they are accepted on links with dhcp4 or dhcp6.
 	AcceptRA *bool `json:"accept-ra,omitempty"`
 	// Addresses are static addresses with prefix length. Only a host's configuration can have them.
@@ -85,6 +87,8 @@ type Nameservers struct {
 type Ethernet struct {
 	// Match selects exactly one NIC of the host. All given properties must match.
 	Match Match `json:"match,omitzero"`
+	// SetName is accepted for netplan's files if it is the name that the NIC has. NICs are not renamed.
+	SetName string `json:"set-name,omitempty" example:"eno1"`
 	LinkSettings
 }
 

@@ -59,7 +59,8 @@ func (c *Config) ValidateProvisioning() error {
 			taken, err := netip.ParseAddr(address)
 			kept := i.Kept && a != i.Gateway
 			if err == nil && !kept && first.Compare(taken) <= 0 && taken.Compare(last) <= 0 {
-				return fmt.Errorf("cannot use DHCP range %s: it includes %s, which is in use", c.Range, taken)
+				return fmt.Errorf("cannot use DHCP range %s: it includes %s, which is in use; change one of them",
+					c.Range, taken)
 			}
 		}
 		if !strings.EqualFold(i.ID(), c.Provisioning) || len(i.Addresses) == 0 {

@@ -36,7 +36,7 @@ func TestSiteIsFoundWithoutItsFirstController(t *testing.T) {
 		t.Errorf("%s is active, %v", active, err)
 	}
 	kept, _, err := client.Load(file)
-	if err != nil || kept.URL != gone || !slices.Equal(kept.Controllers, []string{l.file.Controller}) {
+	if err != nil || kept.URL != l.file.Controller || !slices.Equal(kept.Controllers, []string{l.file.Controller}) {
 		t.Errorf("%s and %q are kept, %v", kept.URL, kept.Controllers, err)
 	}
 }
