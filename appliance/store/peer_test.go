@@ -384,6 +384,7 @@ func TestDeadMemberIsReplaced(t *testing.T) {
 		t.Errorf("a removed member that comes back: %v", err)
 	}
 	t.Log("the removed member knows after", time.Since(began))
+	stop() // or the next leader would write while it is closed
 	for _, s := range []*Store{all[0], all[2], next} {
 		s.Close()
 	}
