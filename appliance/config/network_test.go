@@ -9,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/test/scenario"
 )
 
 // newRack returns a site with a controller at 10.77.0.2, and the named workers. Each has two NICs.
@@ -131,6 +132,7 @@ func TestLinkAlarms(t *testing.T) {
 		var kinds []string
 		for _, condition := range linkAlarms("id", c, machine) {
 			kinds = append(kinds, condition.Kind)
+			scenario.SawAlarm(t, condition.Kind)
 		}
 		if got := strings.Join(kinds, " "); got != want {
 			t.Errorf("got %q, want %q", got, want)
