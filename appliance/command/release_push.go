@@ -3,7 +3,10 @@ package command
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -70,6 +73,7 @@ func pushRelease(
 		}
 		defer to.Close()
 		options := depot.CopyOptions{Progress: copyProgress(c.ErrOrStderr()), Replace: replace}
+		options.Busy = awaitReplica(c.ErrOrStderr())
 		copied, err = depot.Copy(c.Context(), r, to, options)
 		return err
 	})
@@ -78,4 +82,16 @@ func pushRelease(
 			err)
 	}
 	return copied, err
+}
+
+// replicaTimeout is how long a push waits for a slow controller to replicate the release.
+const replicaTimeout = 20 * time.Minute
+
+// awaitReplica returns the function that decides whether a push continues to wait for the site.
+func awaitReplica(w io.Writer) func() bool {
+	started := sync.OnceValue(func() time.Time {
+		fmt.Fprintln(w, "The site has the release. Waiting until a second controller has it too; Ctrl-C loses nothing.")
+		return time.Now()
+	})
+	return func() bool { return time.Since(started()) < replicaTimeout }
 }

@@ -250,11 +250,10 @@ func TestPushToOneControllerAlone(t *testing.T) {
 		!strings.Contains(err.Error(), "on one controller only") {
 		t.Errorf("the push ended with %v", err)
 	}
-	if err := p.mirror.Ensure(t.Context()); err != nil || !p.second.has(t, made.Manifest.Digest) {
-		t.Errorf("the release does not arrive later: %v", err)
-	}
-	if _, err = depot.Copy(t.Context(), made, site, depot.CopyOptions{}); err != nil {
-		t.Errorf("pushing again: %v", err)
+	// The second controller fetches it only after the client has used up its retries.
+	late := depot.CopyOptions{Busy: func() bool { return p.mirror.Ensure(t.Context()) == nil }}
+	if _, err = depot.Copy(t.Context(), made, site, late); err != nil || !p.second.has(t, made.Manifest.Digest) {
+		t.Errorf("a push that waits: %v", err)
 	}
 }
 

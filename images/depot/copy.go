@@ -16,6 +16,9 @@ import (
 type CopyOptions struct {
 	Progress func(Progress) // called frequently from the copying goroutine; may be nil
 	Replace  bool           // overwrite the version tag if it points to another release
+	// Busy is called when the registry has all data but keeps postponing the tag, as a site does while it replicates
+	// the release. The copy continues to wait if it returns true. It may be nil.
+	Busy func() bool
 }
 
 // Progress reports the state of a copy.
@@ -100,11 +103,15 @@ func (c *copier) run(ctx context.Context, o CopyOptions) error {
 	if err := c.signatures(ctx); err != nil {
 		return fmt.Errorf("cannot copy signatures: %w", err)
 	}
-	if err := w.putManifest(ctx, repository, Tag(r.Document.Version), release.MediaTypeManifest,
-		r.Bundle.Manifest); err != nil {
-		return fmt.Errorf("cannot tag release: %w", err)
+	for {
+		err := w.putManifest(ctx, repository, Tag(r.Document.Version), release.MediaTypeManifest, r.Bundle.Manifest)
+		if err == nil {
+			return nil
+		}
+		if _, busy := errors.AsType[*busyError](err); !busy || permanent(err) || o.Busy == nil || !o.Busy() {
+			return fmt.Errorf("cannot tag release: %w", err)
+		}
 	}
-	return nil
 }
 
 func (c *copier) parts(ctx context.Context, o CopyOptions) error {
