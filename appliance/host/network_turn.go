@@ -19,19 +19,21 @@ const maxTrialSilence = 5 * time.Minute
 // disconnects no other. The remaining hosts without a vote follow together, and then the voters one at a time, the
 // active controller last.
 type networkTurns struct {
-	mu    sync.Mutex // guards the fields below
-	built time.Time
-	order []string // IDs of the hosts in service; cached like [ring]
+	mu       sync.Mutex // guards the fields below
+	built    time.Time
+	revision int64    // of the store at that time
+	order    []string // IDs of the hosts in service; cached like [ring]
 }
 
 func mayVote(tx *store.Tx, h *api.Host) bool {
 	return h.Personality.RunsControlPlane() || h.Personality.IsWitness(store.Configs().Peek(tx, h.ID))
 }
 
-func (t *networkTurns) hosts(tx *store.Tx, active string, now time.Time) []string {
+// hosts returns the order for the trials of c. It includes every host that was in service when c was written.
+func (t *networkTurns) hosts(tx *store.Tx, c *spec.Config, active string, now time.Time) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.built.IsZero() && now.Sub(t.built) < ringRefresh {
+	if t.revision >= c.Revision && now.Sub(t.built) < ringRefresh {
 		return t.order
 	}
 	var others, voters []string
@@ -45,7 +47,7 @@ func (t *networkTurns) hosts(tx *store.Tx, active string, now time.Time) []strin
 			others = append(others, h.ID)
 		}
 	}
-	t.built, t.order = now, slices.Concat(others, voters, []string{active})
+	t.built, t.revision, t.order = now, tx.Revision(), slices.Concat(others, voters, []string{active})
 	return t.order
 }
 

@@ -32,7 +32,8 @@ func TestNetworkTurns(t *testing.T) {
 	want := regexp.MustCompile(`^W0w0([Ww][12]){4}C0c0C2c2C1c1$`)
 	for seed := uint64(0); seed < 20 && err == nil; seed++ {
 		err = s.View(t.Context(), func(tx *store.Tx) error {
-			order, random, events := new(networkTurns).hosts(tx, "c1", tx.Now()), rand.New(rand.NewPCG(seed, 1)), ""
+			order := new(networkTurns).hosts(tx, &spec.Config{}, "c1", tx.Now())
+			random, events := rand.New(rand.NewPCG(seed, 1)), ""
 			for range 300 {
 				h := store.Hosts().Get(tx, names[random.IntN(len(names))])
 				if c := store.Configs().Get(tx, h.ID); h.NetworkTrial {

@@ -32,7 +32,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 		}
 		config, placement = store.Configs().Peek(tx, id), store.Placement(tx)
 		if h != nil && config != nil && config.Revision != report.Config {
-			waitsFor = networkBlocker(tx, m.turns.hosts(tx, m.config.Active, m.config.Now()), h, config)
+			waitsFor = networkBlocker(tx, m.turns.hosts(tx, config, m.config.Active, m.config.Now()), h, config)
 		}
 		return nil
 	})
