@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -112,7 +113,7 @@ func userOf(tx *store.Tx, h *api.Host, have *spec.Config, address string) string
 	case have.Kubernetes != nil && placed(p.Servers), h.Bound[spec.RoleCluster] == address:
 		return "Kubernetes"
 	case p.Founder == "" && placed(p.Monitors, p.Managers, p.Storage),
-		h.Bound[spec.RoleStorage] == address, h.Bound[spec.RoleManagement] == address:
+		slices.Contains(slices.Collect(maps.Values(h.Bound)), address):
 		return "Ceph"
 	}
 	return ""
@@ -123,18 +124,24 @@ func removalBlocker(tx *store.Tx, h *api.Host, have *spec.Config, address string
 	if have.Network == nil && !siteEndpoint(tx, h, have).IsValid() {
 		return "" // it adopts subnets, and no other host depends on its address
 	}
-	if user := userOf(tx, h, have, address); user != "" {
-		return user + " uses it; first give the roles to another subnet, and wait until roost site status shows no move"
-	}
-	if have.Network == nil || !h.Holds(address) {
-		return ""
-	}
-	if have.Ceph != nil && h.StoresData() {
+	if have.Ceph != nil && h.StoresData() && have.Network != nil && h.Holds(address) {
 		for _, network := range []string{have.Ceph.Network, have.Ceph.Cluster} {
 			if prefix, _ := netip.ParsePrefix(network); prefix.Contains(netip.MustParseAddr(address)) {
 				return "ceph.network or ceph.cluster selects it; first change that with roost site config --edit"
 			}
 		}
+	}
+	switch user := userOf(tx, h, have, address); {
+	case user == "Ceph" && have.Ceph == nil:
+		return "Ceph is off, and its monitors could never start again without it; enable ceph until they have moved"
+	case user != "":
+		return user + " uses it; first give the roles to another subnet, and wait until roost site status shows no move"
+	}
+	if have.Network == nil || !h.Holds(address) {
+		return ""
+	}
+	if have.Ceph != nil && store.Placement(tx).Storage.Has(h.ID) && h.Bound[spec.RoleStorage] == "" {
+		return "Ceph has not reported its addresses yet; wait until it is ready, see roost host show " + h.Name
 	}
 	for _, other := range store.Hosts().Scan(tx) {
 		if h.Personality.RunsControlPlane() && other.Phase == api.InService && other.Availability == api.Offline {

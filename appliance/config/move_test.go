@@ -124,3 +124,19 @@ func TestReaddress(t *testing.T) {
 	check("d", "10.77.0.3", "")
 	check("e", "10.77.0.51", "")
 }
+
+func TestCephKeepsSubnet(t *testing.T) {
+	o := newRack(t, "w")
+	o.wantOfSite(withSubnets(77, 78), "")
+	o.confirm("c", "w")
+	place := func(p api.Placement) { o.update(func(tx *store.Tx) { store.Placements().Put(tx, &p) }) }
+	place(api.Placement{Schema: 1, Monitors: api.Instances{{Host: "c", Address: "10.78.0.2"}}})
+	o.wantOfSite(withSubnets(77), "enable ceph until")
+	place(api.Placement{Schema: 1, Storage: api.Instances{{Host: "w", Address: "10.77.0.3"}}})
+	o.wantOfSite(func(c *spec.SiteConfig) { c.Ceph = &spec.Ceph{} }, "")
+	o.wantOfSite(withSubnets(77), "has not reported its addresses")
+	o.observe("w", func(h *api.Host) { h.Bound = map[string]string{"storage": "10.77.0.3", "storage.1": "10.78.0.3"} })
+	o.wantOfSite(withSubnets(77), "Ceph uses it")
+	o.observe("w", func(h *api.Host) { delete(h.Bound, "storage.1") })
+	o.wantOfSite(withSubnets(77), "")
+}

@@ -114,7 +114,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 			b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.isManagerUp, Limit: 2 * time.Minute}))
 		steps = append(steps, h.bound.management.Steps(c, p.own.String())...)
 	}
-	steps = append(steps, h.bound.storage.Steps(c, p.storage.String())...)
+	steps = append(steps, h.bound.storage.Steps(c, p.storage.String(), p.address.String(), p.clusterAddr.String())...)
 	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(h.Machine, h.units)})
 }
 
