@@ -20,7 +20,7 @@ import (
 func hostConfigCommand() *cobra.Command {
 	var file string
 	var follow []string
-	var edit, dry, force bool
+	var edit, dry, force, retry bool
 	config := &cobra.Command{
 		Use:   "config HOST",
 		Short: "Show or replace a host's configuration",
@@ -51,12 +51,13 @@ func hostConfigCommand() *cobra.Command {
 	f.StringSliceVar(&follow, "follow", nil, "reset these fields to the site's values; all resets every field")
 	f.BoolVarP(&dry, "dry-run", "n", false, "only show the changes and restarts")
 	f.BoolVar(&force, "force", false, "change interfaces or vote even if the site needs this host for quorum")
-	config.MarkFlagsMutuallyExclusive("file", "edit", "follow")
+	f.BoolVar(&retry, "retry", false, "try a configuration again that the host has rolled back")
+	config.MarkFlagsMutuallyExclusive("file", "edit", "follow", "retry")
 	fields := append(fieldsOf[spec.SiteConfig]()[2:], "all")
 	cli.Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))
 	format := cli.OutputFlag(config)
 	config.RunE = func(c *cobra.Command, args []string) error {
-		if dry && file == "" && !edit && len(follow) == 0 {
+		if dry && file == "" && !edit && !retry && len(follow) == 0 {
 			return cli.Usage(c, errors.New("--dry-run needs a new configuration: add --file, --edit or --follow"))
 		}
 		for _, field := range follow {
@@ -77,6 +78,9 @@ func hostConfigCommand() *cobra.Command {
 			return applyFile(c, file, "roost host config", change.replace)
 		}
 		have, err := site.Config(c.Context(), args[0])
+		if err == nil && retry {
+			return change.replace(have)
+		}
 		if err == nil && edit {
 			return editConfig(c, have, "host "+have.Hostname, "roost host config "+have.Hostname, change.replace)
 		}

@@ -152,3 +152,16 @@ func TestPlanHasAllWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestRetryAfterRollback(t *testing.T) {
+	o := newRack(t, "w")
+	o.wantOfSite(withSubnets(77), "")
+	failure := rollbackError(o.has("w").Revision, "")
+	o.observe("w", func(h *api.Host) { h.ConfigError = failure.Error() })
+	for _, want := range []bool{true, false} {
+		have := o.has("w")
+		if next, err := o.Change(t.Context(), ann, "w", have); err != nil || next.Revision > have.Revision != want {
+			t.Fatalf("got %+v, %v; want a new revision: %v", next, err, want)
+		}
+	}
+}

@@ -27,7 +27,8 @@ func (m *Manager) Show(ctx context.Context, host string) (c *spec.Config, err er
 }
 
 // Change replaces the configuration of a host. A configuration based on an outdated revision is refused, unless it has
-// no revision or changes nothing. Values that differ from the site configuration become overrides.
+// no revision or changes nothing. Values that differ from the site configuration become overrides. An unchanged
+// configuration that the host has rolled back gets a new revision, and so another trial.
 func (m *Manager) Change(ctx context.Context, by store.Actor, host string, want *spec.Config) (*spec.Config, error) {
 	return m.change(ctx, by, host, keepingQuorum(replacing(want)))
 }
@@ -174,6 +175,9 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 		plan := m.planHost(tx, h, have, next, diff(site, hostSettings(next)), site)
 		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have.Flat(), next.Flat()),
 			next.Problems())
+		if same(next, have) && hasRolledBack(h, have) {
+			plan.Warnings = append(plan.Warnings, "The host rolled this configuration back, and will try it again.")
+		}
 		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" && risksVote(have, next) {
 			plan.Warnings = append(plan.Warnings, "needs --force: without this host "+risk)
 		}
@@ -187,7 +191,7 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 func (m *Manager) change(ctx context.Context, by store.Actor, host string, want hostSource) (*spec.Config, error) {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		h, have, next, err := m.proposeChange(tx, host, want)
-		if err != nil || same(next, have) {
+		if err != nil || same(next, have) && !hasRolledBack(h, have) {
 			return err
 		}
 		if err := requireAdmin(tx, by, have.Shared, next.Shared); err != nil {

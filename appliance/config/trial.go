@@ -1,12 +1,15 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/images/sleep"
 )
@@ -132,12 +135,18 @@ func (a *Agent) rollBack(ctx context.Context) error {
 // rolledBack is part of a host's reason after a failed trial. Plans search for it, also in those of earlier releases.
 const rolledBack = "was rolled back"
 
+// hasRolledBack reports whether a host has rolled back this revision of its configuration.
+func hasRolledBack(h *api.Host, c *spec.Config) bool {
+	why := cmp.Or(h.ConfigError, h.Reason)
+	return strings.Contains(why, rolledBack) && strings.Contains(why, fmt.Sprintf("configuration %d ", c.Revision))
+}
+
 func rollbackError(revision int64, cause string) error {
+	const next = "check its interfaces, or try again with roost host config HOST --retry"
 	if cause != "" {
-		return fmt.Errorf("configuration %d %s: %s; check its interfaces", revision, rolledBack, cause)
+		return fmt.Errorf("configuration %d %s: %s; %s", revision, rolledBack, cause, next)
 	}
-	return fmt.Errorf("configuration %d made the controller unreachable and %s; check its interfaces",
-		revision, rolledBack)
+	return fmt.Errorf("configuration %d made the controller unreachable and %s; %s", revision, rolledBack, next)
 }
 
 // resume continues a trial that a restart of the daemon or the machine interrupted. The machine boots with the new

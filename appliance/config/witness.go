@@ -46,7 +46,8 @@ func risksVote(have, next *spec.Config) bool {
 func keepingQuorum(want hostSource) hostSource {
 	return func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
 		next, err := want(tx, h, have)
-		if err == nil && (next.Network.Validate() != nil || risksVote(have, next)) { // its subnets may be incomplete
+		retries := err == nil && hasRolledBack(h, have) && same(next, have)
+		if retries || err == nil && (next.Network.Validate() != nil || risksVote(have, next)) { // subnets may be partial
 			err = h.CheckQuorum("change the network or vote of", store.Hosts().Scan(tx), store.Votes().Scan(tx))
 		}
 		return next, err

@@ -107,6 +107,8 @@
           run: roost host config HOST
         - do: Read the log to see why the host rejected it.
           run: roost host logs HOST --component roost --since 1h
+        - do: If an outage caused the rollback, try the configuration again.
+          run: roost host config HOST --retry
         - do: If the change applies to all hosts, correct it in the site's configuration.
           run: roost site config --edit
       holds: last
