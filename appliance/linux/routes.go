@@ -12,9 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// podRoutes is the routing protocol number that marks the routes of [Machine.SetPodRoutes]: ip route show proto 82.
-// Neither the kernel nor iproute2 assigns it.
-const podRoutes = 82
+// The routes of [Machine.SetPodRoutes] have the protocol kernel, because systemd-networkd removes all other foreign
+// routes when it reconfigures a link. Their metric and gateway distinguish them from the kernel's own.
+const (
+	podRoutes = unix.RTPROT_KERNEL
+	podMetric = 82
+)
 
 // SetPodRoutes routes each IPv4 network through its gateway, and removes the routes of earlier calls that are not in
 // via. Routes from other sources are left alone, even for the same network. A failing route does not prevent the
@@ -30,12 +33,15 @@ func (m Machine) SetPodRoutes(via map[netip.Prefix]netip.Addr) error {
 	var failures []error
 	missing := maps.Clone(via)
 	for _, route := range have {
+		if route.Priority != podMetric || route.Gw == nil {
+			continue
+		}
 		network, _ := netip.ParsePrefix(route.Dst.String()) // the zero prefix is not wanted
 		if gateway, wanted := via[network]; wanted && route.Gw.Equal(gateway.AsSlice()) {
 			delete(missing, network)
 			continue
 		}
-		old := &netlink.Route{Dst: route.Dst, Gw: route.Gw, Protocol: podRoutes}
+		old := &netlink.Route{Dst: route.Dst, Gw: route.Gw, Protocol: podRoutes, Priority: podMetric}
 		if err := netlink.RouteDel(old); err != nil && !errors.Is(err, unix.ESRCH) {
 			failures = append(failures, fmt.Errorf("cannot remove the route to %s: %w", network, err))
 		}
@@ -48,7 +54,7 @@ func (m Machine) SetPodRoutes(via map[netip.Prefix]netip.Addr) error {
 
 func addPodRoute(network netip.Prefix, gateway netip.Addr) error {
 	to := &net.IPNet{IP: network.Addr().AsSlice(), Mask: net.CIDRMask(network.Bits(), 32)}
-	err := netlink.RouteAdd(&netlink.Route{Dst: to, Gw: gateway.AsSlice(), Protocol: podRoutes})
+	err := netlink.RouteAdd(&netlink.Route{Dst: to, Gw: gateway.AsSlice(), Protocol: podRoutes, Priority: podMetric})
 	switch {
 	case err == nil, errors.Is(err, unix.EEXIST):
 		return nil

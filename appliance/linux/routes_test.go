@@ -12,6 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
 )
 
 func TestSetPodRoutes(t *testing.T) {
@@ -47,7 +48,7 @@ func TestSetPodRoutes(t *testing.T) {
 	}{
 		{"added", map[int]string{1: "10.77.0.3", 2: "10.77.0.4"}, []string{"1 10.77.0.3", "2 10.77.0.4"}, ""},
 		{"moved and removed", map[int]string{1: "10.77.0.5"}, []string{"1 10.77.0.5"}, ""},
-		{"somebody else's stays", map[int]string{9: "10.77.0.6"}, nil, ""},
+		{"somebody else's stays", map[int]string{9: "10.77.0.6"}, []string{"9 10.77.0.6"}, ""},
 		{
 			"one is behind a router", map[int]string{1: "10.88.0.3", 2: "10.77.0.4"}, []string{"2 10.77.0.4"},
 			"10.88.0.3 is not in a network of this host",
@@ -66,12 +67,15 @@ func TestSetPodRoutes(t *testing.T) {
 		check(err)
 		var got []string
 		for _, r := range routes {
+			if r.Priority > 0 && r.Protocol != unix.RTPROT_KERNEL {
+				t.Errorf("%s: networkd would remove %v", step.name, r)
+			}
 			if r.Gw != nil {
 				got = append(got, fmt.Sprint(r.Dst.IP.To4()[2], " ", r.Gw))
 			}
 		}
 		slices.Sort(got)
-		if want := append(step.want, "9 10.77.0.1"); !slices.Equal(got, want) {
+		if want := slices.Sorted(slices.Values(append(step.want, "9 10.77.0.1"))); !slices.Equal(got, want) {
 			t.Errorf("%s: got routes %q, want %q", step.name, got, want)
 		}
 	}

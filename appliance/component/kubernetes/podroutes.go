@@ -14,7 +14,7 @@ type Routes interface {
 	SetPodRoutes(map[netip.Prefix]netip.Addr) error
 }
 
-// routeInterval is how often routes are restored that were lost with an address or a link, or that networkd removed.
+// routeInterval is how often routes are restored that were lost with an address or a link.
 const routeInterval = 5 * time.Second
 
 // peerNode is the subset of a Node that pod routes need.
