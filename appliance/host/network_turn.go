@@ -53,6 +53,9 @@ func (t *networkTurns) hosts(tx *store.Tx, c *spec.Config, active string, now ti
 
 // networkBlocker returns the name of the host for which h must wait before it tries the network of c, or "".
 func networkBlocker(tx *store.Tx, order []string, h *api.Host, c *spec.Config) string {
+	if other := storageBlocker(tx, order, h, c); other != "" {
+		return other
+	}
 	voter, earlier := mayVote(tx, h), true
 	for _, id := range order {
 		other, theirs := store.Hosts().Peek(tx, id), store.Configs().Peek(tx, id)
@@ -70,6 +73,26 @@ func networkBlocker(tx *store.Tx, order []string, h *api.Host, c *spec.Config) s
 			if vote := store.Votes().Peek(tx, id); vote != nil && !vote.UnreachableSince.IsZero() {
 				return other.Name
 			}
+		}
+	}
+	return ""
+}
+
+// storageBlocker makes hosts whose OSDs get a new address, as in place of a lease, go one at a time. It returns the
+// name of an earlier host whose OSDs have not arrived, or "".
+func storageBlocker(tx *store.Tx, order []string, h *api.Host, c *spec.Config) string {
+	address, found := c.RoleAddress(spec.RoleStorage)
+	if !found || !h.StoresData() || slices.Contains(h.Addresses, address.String()) {
+		return ""
+	}
+	for _, id := range order {
+		if id == h.ID {
+			break
+		}
+		other, theirs := store.Hosts().Peek(tx, id), store.Configs().Peek(tx, id)
+		if _, found := theirs.RoleAddress(spec.RoleStorage); found && other != nil && other.StoresData() &&
+			(other.NetworkTrial || other.Config != theirs.Revision || other.Bound[spec.RoleStorage] == "") {
+			return other.Name
 		}
 	}
 	return ""

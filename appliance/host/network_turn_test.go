@@ -53,3 +53,34 @@ func TestNetworkTurns(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestOSDsChangeAddressesInTurn(t *testing.T) {
+	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "one"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	order, c := []string{"a", "b", "c"}, &spec.Config{Schema: 1, SubnetAddresses: map[string]string{"n": "10.0.0.2"}}
+	c.Network = &spec.Network{Subnets: map[string]spec.Subnet{"n": {Roles: []string{"storage"}, CIDR: "10.0.0.0/24"}}}
+	err = s.View(t.Context(), func(tx *store.Tx) error {
+		for arrived, want := range []string{"a", "b", ""} {
+			var h *api.Host
+			for i, id := range order {
+				store.Configs().PutAs(tx, id, c)
+				h = &api.Host{Schema: 1, ID: id, Name: id, Phase: api.InService}
+				h.Components, h.Config = []api.Component{{Name: "ceph"}}, store.Configs().Get(tx, id).Revision
+				if i < arrived {
+					h.Bound = map[string]string{spec.RoleStorage: "10.0.0.2"}
+				}
+				store.Hosts().Put(tx, h)
+			}
+			if got := networkBlocker(tx, order, h, c); got != want {
+				t.Errorf("c waits for %q, want %q", got, want)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
