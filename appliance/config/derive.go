@@ -161,6 +161,7 @@ func keepOverride(patch, site, have, recorded document, field string) document {
 // hosts that override it, because the overrides alone would be an incomplete component.
 func rebase(patch document, from, to *spec.SiteConfig) document {
 	out := maps.Clone(patch)
+	keepProxyCredentials(out, from.Proxy, to.Proxy)
 	for name := range from.Network.AllSubnets() { // likewise a subnet
 		if _, kept := cmp.Or(to.Network, &spec.Network{}).Subnets[name]; !kept {
 			out = without(out, "network.subnets."+name)
@@ -181,6 +182,18 @@ func rebase(patch document, from, to *spec.SiteConfig) document {
 		}
 	}
 	return out
+}
+
+// keepProxyCredentials adds overrides to a patch, so that a host's own proxy never gets new credentials of the site's.
+func keepProxyCredentials(patch document, from, to *spec.Proxy) {
+	own, _ := patch["proxy"].(document)
+	if own["url"] == nil || to == nil || own["url"] == to.URL {
+		return
+	}
+	kept := diff(toDocument(to), toDocument(from))
+	maps.DeleteFunc(kept, func(name string, _ any) bool { return name != "username" && name != "password" })
+	maps.Copy(kept, own)
+	patch["proxy"] = kept
 }
 
 // derive returns a host's configuration: the site's with the host's overrides applied. Only controllers get the site

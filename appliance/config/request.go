@@ -228,7 +228,8 @@ func (m *Manager) checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config
 	if err := checkReachable(tx, h, have, next); err != nil {
 		return err
 	}
-	if err := cmp.Or(m.checkSystem(tx, h, have, next), checkAddons(h, have, next)); err != nil {
+	err := cmp.Or(m.checkSystem(tx, h, have, next), checkAddons(h, have, next), checkProxy(h, have, next))
+	if err != nil {
 		return err
 	}
 	if err := checkWitness(tx, h, have, next); err != nil {

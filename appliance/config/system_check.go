@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"os"
 	"path"
 	"path/filepath"
@@ -44,6 +45,22 @@ func (m *Manager) checkSystem(tx *store.Tx, h *api.Host, have, next *spec.Config
 		errs = append(errs, checkModules(root, have.Modules, next.Modules))
 	}
 	return api.Invalid.Wrap(errors.Join(errs...))
+}
+
+// checkProxy refuses a new proxy on a controller itself, to which it would send no notification.
+func checkProxy(h *api.Host, have, next *spec.Config) error {
+	if next.Proxy == nil || have.Proxy != nil && have.Proxy.URL == next.Proxy.URL || !h.Personality.RunsControlPlane() {
+		return nil
+	}
+	server := strings.ToLower(hostOf(next.Proxy.URL))
+	address, _ := netip.ParseAddr(server)
+	virtual := slices.ContainsFunc(next.SiteAddresses, func(a string) bool { return strings.HasPrefix(a, server+"/") })
+	if server == "localhost" || server == h.Name || virtual || address.IsLoopback() ||
+		address.IsValid() && (member{h, next}).uses(address) {
+		return api.Invalid.Errorf("cannot use proxy %q: it is on controller %s; use a proxy on another machine",
+			next.Proxy.URL, h.Name)
+	}
+	return nil
 }
 
 func sameRelease(a, b *api.Host) bool {

@@ -127,3 +127,18 @@ func TestNetworkSysctlTrial(t *testing.T) {
 		t.Error("the previous network has the new sysctl")
 	}
 }
+
+func TestOwnProxy(t *testing.T) {
+	o := newRack(t, "w")
+	use := func(p spec.Proxy) func(*spec.SiteConfig) { return func(c *spec.SiteConfig) { c.Proxy = &p } }
+	o.wantOfSite(use(spec.Proxy{URL: "http://10.77.0.2:3128"}), "it is on controller c")
+	o.wantOfSite(use(spec.Proxy{URL: "http://p.example"}), "")
+	own := o.changed("w", func(c *spec.Config) { c.Proxy.URL = "http://q.example" })
+	if _, err := o.Change(t.Context(), ann, "w", own); err != nil {
+		t.Fatal(err)
+	}
+	o.wantOfSite(use(spec.Proxy{URL: "http://p.example", Username: "u", Password: "secret"}), "")
+	if p := o.has("w").Proxy; p.Username+p.Password != "" || o.has("c").Proxy.Password != "secret" {
+		t.Errorf("w has %+v, and c %+v", p, o.has("c").Proxy)
+	}
+}

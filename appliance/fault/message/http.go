@@ -21,10 +21,12 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/egress"
 )
 
 const (
 	connectTimeout  = 10 * time.Second
+	lookupTimeout   = 2 * time.Second
 	sendTimeout     = 30 * time.Second
 	maxResponse     = 8 << 20           // bytes read from a response
 	signatureHeader = "Roost-Signature" // webhook header: "sha256=" and the hexadecimal HMAC of the body
@@ -63,6 +65,28 @@ func (m *Manager) dialer() *net.Dialer {
 		}
 		return m.config.Allow(at.Addr())
 	}}
+}
+
+// checkedProxy checks the addresses of a receiver behind a proxy, which the dialer never sees. proxy may be nil.
+func (m *Manager) checkedProxy(proxy egress.ProxyFunc) egress.ProxyFunc {
+	if proxy == nil {
+		return nil
+	}
+	return func(r *http.Request) (*url.URL, error) {
+		via, err := proxy(r)
+		if via == nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
+		defer cancel()
+		addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", r.URL.Hostname()) // only the proxy may have DNS
+		for _, address := range addresses {
+			if err := m.config.Allow(address.Unmap()); err != nil {
+				return nil, err
+			}
+		}
+		return via, nil
+	}
 }
 
 // tlsConfig returns a TLS configuration that trusts the host's CAs and the receiver's own CA.
@@ -131,7 +155,7 @@ func (m *Manager) request(
 		Transport: &http.Transport{
 			DialContext: m.dialer().DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: connectTimeout,
 			DisableKeepAlives: true, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: 64 << 10,
-			Proxy: m.config.Egress.ProxyOr(nil),
+			Proxy: m.checkedProxy(m.config.Egress.ProxyOr(nil)),
 		},
 		// A redirect would send the notification and its credentials to a destination that no administrator chose.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
