@@ -124,6 +124,10 @@ func (u *unitText) match(l *spec.Link) {
 		u.set("Kind", "!*")
 		u.set("Property", "INTERFACE="+cmp.Or(l.Match.Name, "*")) // Name also matches alternative names
 	}
+	if l.Match.Driver != "" || strings.ContainsAny(l.Match.Name, "*?") {
+		// The inventory omits virtual functions and their representors; see systemd.net-naming-scheme(7).
+		u.set("Property", "!ID_NET_NAME_PATH=*[0-9][vr][0-9]* ID_NET_NAME_PATH=*pf[0-9]*[vs]f[0-9]*")
+	}
 }
 
 // ip completes the section [Network], and adds those for routes and DHCP.
