@@ -141,6 +141,8 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 		after.PXE == "off", "Network boot ends; to keep it, give a subnet the role provisioning.")
 	warn(next.Network != nil && h.Personality.RunsControlPlane() && before.PXE == "dhcp" && after.PXE == "proxy",
 		"The site stops serving DHCP; to keep it, give the provisioning subnet a range.")
+	warn(next.Ceph != nil && onlyIPv6(next, spec.RoleStorage), "Ceph is not supported without IPv4.")
+	warn(next.OpenStack != nil && onlyIPv6(next, spec.RoleCluster), "OpenStack is not supported without IPv4.")
 	adopts := have.Network == nil && next.Network != nil
 	warn(adopts && len(next.Interfaces) > 0, "The section network replaces interfaces, for as long as it is set.")
 	needs := next.NeedsNetworkSupport() && !have.NeedsNetworkSupport()

@@ -20,7 +20,7 @@
       effect: New machines may get wrong addresses and fail to find the site.
       remedy:
         - do: Disable the other DHCP server.
-        - do: If you need it, set pxe to proxy in the controller's configuration.
+        - do: If you need it on an IPv4 network, set pxe to proxy in the controller's configuration.
           run: roost host config HOST --file FILE
 
     - id: boot-addresses-short
