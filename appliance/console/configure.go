@@ -33,6 +33,7 @@ type draft struct {
 
 	Differences []difference
 	Overrides   []string
+	Links       []string // not in the digest, because their actual state changes by itself
 	Restarts    []string
 	Warnings    []string
 	FutureOnly  bool   // the change affects only hosts that join later
@@ -224,7 +225,7 @@ func (p *page) planDraft(d *draft) error {
 		return err
 	}
 	d.Differences, d.Overrides = differences(plan), overrides(plan)
-	d.Restarts, d.Warnings = restarts(plan), planWarnings(plan)
+	d.Links, d.Restarts, d.Warnings = plannedLinks(plan), restarts(plan), planWarnings(plan)
 	if backups := backupDifference(have.Backup, d.want.Backup); backups != nil {
 		d.Differences = append(d.Differences, *backups)
 	}

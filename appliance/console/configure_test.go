@@ -100,11 +100,13 @@ func TestPlanWarns(t *testing.T) {
 		Hosts: []api.HostConfigPlan{{
 			Name: "c0", Changes: []api.FieldChange{{Field: "siteAddresses", Before: []any{"10.0.0.100/24"}}},
 			Restarts: []api.ConfigRestart{{Unit: "kube-apiserver.service", Action: "restart", Interrupts: "the API"}},
+			Links:    []api.LinkStatus{{Name: "br0", Desired: &api.Link{Kind: "bridge"}}},
 		}},
 	}
 	page := press(h, "/configuration/edit", url.Values{"revision": {"14"}, "setting": {"addresses"}}).Body.String()
 	for _, want := range []string{
 		"stops answering at 10.0.0.100", "On c0: restart kube-apiserver.service, which interrupts the API",
+		"On c0, br0: bridge; now none",
 	} {
 		if !strings.Contains(page, want) || strings.Contains(page, "Nothing restarts") {
 			t.Errorf("there is no %q in %s", want, page)

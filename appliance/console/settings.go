@@ -241,6 +241,20 @@ func overrides(plan *api.ConfigPlan) (out []string) {
 	return out
 }
 
+// plannedLinks returns the desired and the actual state of each link of a plan, with its hosts.
+func plannedLinks(plan *api.ConfigPlan) (out []string) {
+	lines, hosts := plan.ByHosts(func(h *api.HostConfigPlan) (lines []string) {
+		for _, l := range h.Links {
+			lines = append(lines, l.Name+": "+l.Desired.String()+"; now "+l.Actual.String())
+		}
+		return lines
+	})
+	for _, line := range lines {
+		out = append(out, "On "+listHosts(hosts[line])+", "+line)
+	}
+	return out
+}
+
 // restarts returns each restart of a plan once, with its hosts.
 func restarts(plan *api.ConfigPlan) (out []string) {
 	lines, hosts := plan.ByHosts(func(h *api.HostConfigPlan) (lines []string) {
