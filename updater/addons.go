@@ -13,7 +13,8 @@ import (
 	"roost/updater/boot"
 )
 
-// addonsFile holds the AddonFailure. All other state of add-ons is on the EFI system partition.
+// addonsFile holds the AddonFailure, and exists once the host has used add-ons. All other state of add-ons is on the
+// EFI system partition.
 const addonsFile = "addons.json"
 
 // addonTimeout is the uptime at which a trial of add-ons fails. It lets the controllers boot first after a power cut.
@@ -47,7 +48,7 @@ type AddonStatus struct {
 // and may run concurrently with an update.
 func (u *Updater) ReconcileAddons(ctx context.Context, unreachable error) (status AddonStatus, err error) {
 	facts, err := u.Host.Facts(ctx)
-	if err != nil {
+	if err != nil || !u.usesAddons(facts) {
 		return status, err
 	}
 	list, _ := u.records().List() // without records, identify adopts the UKI
@@ -67,7 +68,24 @@ func (u *Updater) ReconcileAddons(ctx context.Context, unreachable error) (statu
 		status, err = r.prepare(ctx)
 		return err
 	})
+	if err != nil && facts.Started.Addons && facts.Started.Trial && unreachable != nil && facts.Uptime >= addonTimeout {
+		status.Reboot = true // without access to the partition, reboots use up the tries
+	}
 	return status, err
+}
+
+// usesAddons reports whether the host has ever selected add-ons, and records the first time.
+func (u *Updater) usesAddons(facts Facts) bool {
+	if found, err := durable.ReadJSON(u.Journal.Read, addonsFile, new(AddonFailure)); found || err != nil {
+		return true
+	}
+	if selected, _ := u.Addons.Selected(); len(selected) == 0 && !facts.Started.Addons {
+		return false
+	}
+	if err := u.saveAddonFailure(nil); err != nil { // a trial must still be decided
+		u.Log.Warn("cannot record the use of kernel add-ons", "error", err)
+	}
+	return true
 }
 
 // addonRound is one call of ReconcileAddons.

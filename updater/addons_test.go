@@ -204,3 +204,36 @@ func TestAddonsAfterFailedRollback(t *testing.T) {
 	m.wantArguments(t, "a")
 	want(t, m, "runs 2", "phase failed")
 }
+
+func TestAddonsWithoutPartition(t *testing.T) {
+	m := withAddons(t)
+	m.updater.Boot = unreadable{}
+	m.reconcile(t, "") // a host without add-ons does not need it
+	m.updater.Boot = m.esp
+	m.reconcile(t, "offline")
+	for range 2 {
+		m.on(t, 0)
+		m.updater.Boot = unreadable{}
+		for _, want := range []bool{false, true} {
+			if status, err := m.updater.ReconcileAddons(t.Context(), errors.New("no route")); status.Reboot != want {
+				t.Fatalf("after %s: %+v, %v", m.uptime, status, err)
+			}
+			m.uptime += 10 * time.Minute
+		}
+	}
+	m.on(t, 0)
+	m.wantArguments(t, "")
+}
+
+func TestAddonsRepairOriginal(t *testing.T) {
+	for _, selection := range []string{"a", "offline"} {
+		m := withAddons(t)
+		original := m.esp.Files()["edge_1.efi"]
+		m.reconcile(t, selection)
+		m.on(t, 0)
+		m.esp.Put("edge_1.efi", []byte("damaged"))
+		if m.choose(t, selection); !slices.Equal(m.esp.Files()["edge_1.efi"], original) {
+			t.Errorf("%s: the UKI is still damaged", selection)
+		}
+	}
+}

@@ -159,7 +159,7 @@ func (e ESP) CommitAddons(ctx context.Context, uki UKI) error {
 	if err != nil {
 		return err
 	}
-	return e.discard(ctx, trial)
+	return e.discardTrial(ctx, uki)
 }
 
 // EndAddonTrial discards the add-ons on trial, if any. If their commit was interrupted, it completes that instead.
@@ -171,7 +171,18 @@ func (e ESP) EndAddonTrial(ctx context.Context, uki UKI) error {
 	case ok && !name.Counted:
 		return e.CommitAddons(ctx, uki)
 	}
-	return e.discard(ctx, uki.AddonTrial())
+	return e.discardTrial(ctx, uki)
+}
+
+// discardTrial removes the copy of a UKI. If only the copy is intact, it first repairs the original.
+func (e ESP) discardTrial(ctx context.Context, uki UKI) error {
+	trial := uki.AddonTrial()
+	if e.Intact(trial) == nil && e.Intact(uki) != nil {
+		if err := e.ensure(ctx, uki, Name{Base: uki.Base}, e.opener(trial)); err != nil {
+			return fmt.Errorf("cannot repair %s: %w", uki.Base, err)
+		}
+	}
+	return e.discard(ctx, trial)
 }
 
 // discard removes a UKI, and then its add-ons.
