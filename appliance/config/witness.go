@@ -47,7 +47,7 @@ func keepingQuorum(want hostSource) hostSource {
 	return func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
 		next, err := want(tx, h, have)
 		retries := err == nil && hasRolledBack(h, have) && same(next, have)
-		if retries || err == nil && (next.Network.Validate() != nil || risksVote(have, next)) { // subnets may be partial
+		if retries || err == nil && (next.Network.Validate() != nil || risksVote(have, next)) { // it may be partial
 			err = h.CheckQuorum("change the network or vote of", store.Hosts().Scan(tx), store.Votes().Scan(tx))
 		}
 		return next, err
