@@ -66,8 +66,6 @@ func roleBlocker(tx *store.Tx, h *api.Host, have, next *spec.Config, role string
 	case role == spec.RoleStorage && have.OpenStack != nil: // Nova stores them with each attachment
 		return fmt.Sprintf("OpenStack's attached volumes keep the addresses of Ceph's monitors; "+
 			"leave that role with the subnet of %s", from)
-	case role == spec.RoleStorage && strandsMonitor(store.Placement(tx), h, to):
-		return "the only monitor of Ceph cannot move; first add controllers until there are three"
 	case !had && !have.Has(from.String()):
 		return fmt.Sprintf("its address %s is a lease; first make it static with roost host config %s", from, h.Name)
 	case !have.Has(to.String()):
@@ -77,11 +75,6 @@ func roleBlocker(tx *store.Tx, h *api.Host, have, next *spec.Config, role string
 			"see roost host show %s", to, h.Name)
 	}
 	return ""
-}
-
-// strandsMonitor reports whether a host has the only monitor of an existing cluster, at another address.
-func strandsMonitor(p *api.Placement, h *api.Host, to netip.Addr) bool {
-	return p.Founder == "" && len(p.Monitors) == 1 && p.Monitors.Has(h.ID) && p.Monitors[0].Address != to.String()
 }
 
 // siteEndpoint returns the address at which others reach the store or the API on a host, if they do.

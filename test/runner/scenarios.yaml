@@ -172,6 +172,9 @@
 - {name: cluster-move, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestMove],
    shows: "Kubernetes and Ceph on three hosts move to other subnets while clients write"}
+- {name: ceph-move, tier: soak, limit: 30m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestMoveAlone],
+   shows: "the only monitor of Ceph moves to another subnet"}
 - {name: cluster-volumes, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestVolumes],
    shows: "a volume moves by Ceph's lock and after host forget; the old writer is fenced"}

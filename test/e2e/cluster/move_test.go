@@ -49,6 +49,31 @@ func TestMove(t *testing.T) {
 	s.finish()
 }
 
+// TestMoveAlone moves a site of one host, whose monitor cannot leave and join again.
+func TestMoveAlone(t *testing.T) {
+	s, subnet := start(t, "ceph-move"), e2e.Subnet
+	management, storage := subnet(78, spec.RoleManagement), subnet(79, spec.RoleStorage)
+	s.Build("1", "ceph")
+	s.installFirst(containers("1"))
+	s.Step("the site adopts its subnet, and gets two more",
+		s.ApplySubnets("", subnet(77, spec.RoleManagement), subnet(78), subnet(79)))
+	s.Step("clients write to RBD, CephFS and S3", s.startAlone)
+	s.stopWriter() // it would not find the monitor
+	s.Step("the roles move", s.ApplySubnets("", subnet(77), management, storage))
+	s.Step("the former subnet is removed", s.ApplySubnets("", management, storage))
+	s.Step("after a cold start, clients write again", func(ctx context.Context) error {
+		began := time.Now()
+		if err := errors.Join(s.fetchAccess(ctx), s.powerOff(first), s.powerOn(ctx, first)); err != nil {
+			return err
+		}
+		if err := errors.Join(s.awaitHost(ctx, first, e2e.Ready(began, "ceph")), s.startWriter(ctx)); err != nil {
+			return err
+		}
+		return errors.Join(s.awaitSteady(ctx, time.Now(), nil), s.checkSubnets(ctx))
+	})
+	s.finish()
+}
+
 // followMove waits for the end of a move. It gives the external clients each new set of monitors.
 func (s *site) followMove(ctx context.Context) error {
 	monitors := ""
