@@ -149,7 +149,11 @@ func (e ESP) ArmAddons(ctx context.Context, uki UKI, want AddonFiles) error {
 // UKI's own add-ons are incomplete.
 func (e ESP) CommitAddons(ctx context.Context, uki UKI) error {
 	trial := uki.AddonTrial()
-	if err := e.ensure(ctx, trial, Name{Base: trial.Base}, e.opener(uki)); err != nil {
+	source := uki
+	if e.Intact(uki) != nil {
+		source = trial
+	}
+	if err := e.ensure(ctx, trial, Name{Base: trial.Base}, e.opener(source)); err != nil {
 		return fmt.Errorf("cannot commit the add-ons of %s: %w", uki.Base, err)
 	}
 	files, err := e.Addons(trial)
