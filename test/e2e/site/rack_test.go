@@ -31,16 +31,22 @@ func TestRack(t *testing.T) {
 			c.Sysctl = map[string]string{"vm.max_map_count": "262145"}
 		}))
 	})
+	s.Step("the controller applies the module and the sysctl without a restart", func(ctx context.Context) error {
+		return s.Eventually(ctx, func() error { // one login, because each takes an emulated CPU many seconds
+			return s.onHost(ctx, "10.77.10.2", "until test -e /sys/module/nbd; do sleep 2; done; "+checkKernelSettings)
+		})
+	})
 	s.AddWorker()
 	s.Step("the worker has them in its first boot", func(ctx context.Context) error {
-		return s.onWorker(ctx, "grep -w nosmt /proc/cmdline; grep -x 262145 /proc/sys/vm/max_map_count; "+
-			"grep -x 1 /sys/module/nbd/parameters/nbds_max")
+		return s.onWorker(ctx, "grep -w nosmt /proc/cmdline; "+checkKernelSettings)
 	})
 	s.Step("networkctl, the switch and the site agree on the links", s.checkRack)
 	s.Step("two controllers on access ports join with networks of their own", s.joinOnAccessPorts)
 	s.Step("each member of the bonds fails in turn: an alarm, and no heartbeat is lost", s.failMembers)
 	s.Step("a bridge on a wrong VLAN cuts the worker off: it rolls back entirely", s.cutOffByVLAN)
 }
+
+const checkKernelSettings = "grep -x 262145 /proc/sys/vm/max_map_count; grep -x 1 /sys/module/nbd/parameters/nbds_max"
 
 func (s *site) makeRack(ctx context.Context) error {
 	if err := s.MakeLab(ctx); err != nil {
@@ -98,12 +104,16 @@ func (s *site) awaitLinks(ctx context.Context, host string) error {
 
 // onWorker runs a script on the worker as the user admin.
 func (s *site) onWorker(ctx context.Context, script string) error {
-	worker, err := s.logInAt(ctx, "admin", "10.77.10.3")
+	return s.onHost(ctx, "10.77.10.3", script)
+}
+
+func (s *site) onHost(ctx context.Context, address, script string) error {
+	host, err := s.logInAt(ctx, "admin", address)
 	if err != nil {
 		return err
 	}
-	defer worker.Close()
-	return worker.run(ctx, script)
+	defer host.Close()
+	return host.run(ctx, script)
 }
 
 func (s *site) checkRack(ctx context.Context) error {
