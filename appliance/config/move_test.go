@@ -65,9 +65,9 @@ func TestOrderOfMove(t *testing.T) {
 
 	o.wantOfSite(withSubnets(78), "control plane uses it")
 	o.update(func(tx *store.Tx) { store.SetURLs(tx, []string{"https://10.78.0.2:7443"}) })
-	for role, user := range map[string]string{spec.RoleCluster: "Kubernetes", spec.RoleStorage: "Ceph"} {
+	for role, user := range map[string]string{spec.RoleCluster: "Kubernetes uses", spec.RoleStorage: "Ceph is off"} {
 		o.observe("w", func(h *api.Host) { h.Bound = map[string]string{role: "10.77.0.3"} })
-		o.wantOfSite(withSubnets(78), user+" uses it")
+		o.wantOfSite(withSubnets(78), user)
 	}
 	o.observe("w", func(h *api.Host) { h.Availability = api.Offline })
 	o.wantOfSite(withSubnets(78), "host w is offline")
@@ -133,7 +133,8 @@ func TestCephKeepsSubnet(t *testing.T) {
 	place(api.Placement{Schema: 1, Monitors: api.Instances{{Host: "c", Address: "10.78.0.2"}}})
 	o.wantOfSite(withSubnets(77), "enable ceph until")
 	place(api.Placement{Schema: 1, Storage: api.Instances{{Host: "w", Address: "10.77.0.3"}}})
-	o.wantOfSite(func(c *spec.SiteConfig) { c.Ceph = &spec.Ceph{} }, "")
+	ceph := &spec.Ceph{Copies: 1, Disks: []spec.CephDisk{{Path: "/dev/sdb"}}}
+	o.wantOfSite(func(c *spec.SiteConfig) { c.Ceph = ceph }, "")
 	o.wantOfSite(withSubnets(77), "has not reported its addresses")
 	o.observe("w", func(h *api.Host) { h.Bound = map[string]string{"storage": "10.77.0.3", "storage.1": "10.78.0.3"} })
 	o.wantOfSite(withSubnets(77), "Ceph uses it")

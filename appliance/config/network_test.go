@@ -169,7 +169,7 @@ func TestRetryAfterRollback(t *testing.T) {
 func TestComponentsWithoutIPv4(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{"c": {Interfaces: static(1, "fd00:77::2/64")}})
 	o.wantOfSite(func(c *spec.SiteConfig) { c.Kubernetes = &spec.Kubernetes{} }, "it needs IPv4")
-	plan, err := o.PlanSite(t.Context(), siteWith(t, `"ceph": {}`))
+	plan, err := o.PlanSite(t.Context(), siteWith(t, `"ceph": {"copies": 1, "disks": [{"path": "/dev/sdb"}]}`))
 	if !strings.Contains(fmt.Sprint(plan), "Ceph is not supported") {
 		t.Errorf("no warning in %v, %v", plan, err)
 	}
