@@ -128,8 +128,10 @@ var mayImport = map[string][]string{
 		"images",
 		"images/durable",
 	},
-	"appliance/certificate": {},
-	"appliance/cli":         {},
+	"appliance/poll":           {"appliance/api", "images"},
+	"appliance/guard/workload": {},
+	"appliance/certificate":    {},
+	"appliance/cli":            {},
 	"appliance/client": {
 		"appliance/api",
 		"appliance/certificate",

@@ -56,3 +56,11 @@ func (c *Client) Renew(ctx context.Context, request string) (string, error) {
 	_, err := c.call(ctx, http.MethodPost, "/v1/node/certificate", map[string]string{"request": request}, &response)
 	return response.Certificate, err
 }
+
+// Poll sends the status of a topic, and waits for changed orders. It uses HTTP/1.1, so that canceling the request
+// closes a connection that may be dead.
+func (c *Client) Poll(ctx context.Context, topic string, in *api.Poll) (*api.PollResponse, error) {
+	out := &api.PollResponse{}
+	_, err := c.callWith(ctx, &http.Client{Transport: c.plain}, http.MethodPost, "/v1/node/poll/"+topic, in, out)
+	return out, err
+}

@@ -120,6 +120,7 @@ type Control struct {
 	quorum      *quorum.Manager  // nil on a seed
 	provisioner *provisioner     // nil on a seed
 
+	topics          map[string]server.Topic
 	storeConditions atomic.Pointer[[]api.Condition] // conditions of this host's store; nil before the first check
 
 	restoreDone   chan struct{} // the site was restored
@@ -259,6 +260,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.messages = message.New(message.Config{
 		Store: c.store, Allow: config.Allow, Egress: config.egress, Log: config.Log,
 	})
+	c.topics = map[string]server.Topic{}
 	c.listManagers()
 	c.server = c.newServer(registry, siteDepot)
 	return nil
@@ -341,7 +343,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Journal:    journal.New(c.store, journal.Limits{}),
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
-		RebuildCeph: rebuild, Now: c.config.Now, Log: c.config.Log,
+		Topics: c.topics, RebuildCeph: rebuild, Now: c.config.Now, Log: c.config.Log,
 	})
 }
 

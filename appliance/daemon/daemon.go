@@ -50,6 +50,7 @@ type daemon struct {
 	watchdog     *linux.Watchdog
 	vitals       *vitals
 	locks        *host.Locks
+	epochs       *host.Epochs
 	faults       *fault.Agent
 	services     *service.Agent
 	isController bool        // the control plane runs on this host, in its own unit
@@ -262,6 +263,7 @@ type parts struct {
 
 // runHost runs the agents of a host.
 func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) error {
+	d.epochs = &host.Epochs{Dir: d.identity}
 	d.locks = &host.Locks{Files: d.state, Log: d.log}
 	if err := d.locks.Load(); err != nil {
 		return err
@@ -305,7 +307,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		Site:     p.site,
 		Hardware: d.inventoryWithLinks,
 		Alive:    d.watchdog.Loop("heartbeat"),
-		Epochs:   &host.Epochs{Dir: d.identity},
+		Epochs:   d.epochs,
 		Log:      d.log,
 		Identity: id,
 		Config:   func() (*spec.Config, error) { return config.Committed(d.state.Read) },
@@ -420,4 +422,10 @@ func (d *daemon) gatesOf(state updater.State) ([]images.Gate, error) {
 		return nil, fmt.Errorf("cannot read %s: %w", linux.GatesFile, err)
 	}
 	return gates, nil
+}
+
+// poller returns the connection for one topic of package poll.
+func (d *daemon) poller(id *trust.Identity, sibling *client.Client) (host.Poller, error) {
+	site, err := host.Connect(id, d.identity, func(c *client.Config) { c.Sibling = sibling })
+	return host.Poller{Site: site, Epochs: d.epochs}, err
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 
 	"roost/appliance/trust"
 )
@@ -18,6 +19,7 @@ var errStaleEpoch = errors.New("cannot accept orders from this controller")
 type Epochs struct {
 	Dir trust.Dir // identity directory
 
+	mu      sync.Mutex // guards the fields below
 	highest int64
 	loaded  bool
 }
@@ -34,6 +36,8 @@ func (e *Epochs) accept(epoch int64) error {
 	if e == nil || epoch == 0 {
 		return nil
 	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	if !e.loaded {
 		b, err := e.Dir.Read(epochFile)
 		if err != nil || json.Unmarshal(b, &e.highest) != nil {

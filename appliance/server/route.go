@@ -67,7 +67,7 @@ func (s *Server) table() []route {
 		s.enrollmentRoutes(), s.hostRoutes(), s.journalRoutes(),
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
 		s.recordRoutes(),
-		[]route{describe},
+		[]route{s.pollRoute(), describe},
 	)
 }
 

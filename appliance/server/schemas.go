@@ -83,6 +83,8 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.JournalLine]():         "JournalLine",
 		reflect.TypeFor[api.JournalQuery]():        "JournalQuery",
 		reflect.TypeFor[api.ForgetRequest]():       "ForgetRequest",
+		reflect.TypeFor[api.Poll]():                "Poll",
+		reflect.TypeFor[api.PollResponse]():        "PollResponse",
 		reflect.TypeFor[api.JournalRequest]():      "JournalRequest",
 		reflect.TypeFor[api.StateSnapshot]():       "KeptState",
 		reflect.TypeFor[api.LeftOut]():             "LeftOut",

@@ -73,8 +73,9 @@ type Config struct {
 	Faults     *fault.Manager
 	Messages   *message.Manager
 	Depot      software.Depot
-	Backups    *backup.Manager // nil on a seed
-	Quorum     *quorum.Manager // nil on a seed
+	Backups    *backup.Manager  // nil on a seed
+	Quorum     *quorum.Manager  // nil on a seed
+	Topics     map[string]Topic // by name
 	// Operations returns the changes of components that are in progress. It is nil on a seed.
 	Operations func(*store.Tx) []api.Operation
 	// Activate switches over to another controller.
