@@ -13,6 +13,7 @@ type SiteStatus struct {
 	Receivers    *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers; absent in earlier releases
 
 	SiteServices
+	Fencing []HostFencing `json:"fencing,omitempty"` // how each host would be fenced
 
 	// The responding controller has no quorum, so the status may be out of date.
 	Stale bool `json:"stale,omitempty"`

@@ -51,3 +51,59 @@ func (f *Fence) IsProven() bool { return f != nil && f.Proof != "" }
 func (f *Fence) IsCleared() bool {
 	return f != nil && (f.State == FenceCleared || f.State == FenceReturning)
 }
+
+// FenceRequest is an operator's proof.
+type FenceRequest struct {
+	IsOff bool `json:"isOff"` // the operator confirms that the host is powered off; must be true
+}
+
+// HostFencing describes a host's heartbeats, and how the site would fence it.
+type HostFencing struct {
+	Host string `json:"host"` // host ID
+	Name string `json:"name"` // host name
+	// Proofs that a failure of the host would get, the fastest first; person if there is no automatic one.
+	Proofs []Proof `json:"proofs" enum:"power,lease,person"`
+	Guard  *Guard  `json:"guard,omitempty"` // absent if its release sends no heartbeats, or it is the only host
+	Fence  *Fence  `json:"fence,omitempty"` // fence in progress
+}
+
+// State summarizes the fence, or else the guard.
+func (f HostFencing) State() string {
+	switch {
+	case f.Fence != nil:
+		return string(f.Fence.State)
+	case f.Guard != nil && f.Guard.Silent:
+		return "silent"
+	case f.Guard.IsArmed():
+		return "armed"
+	}
+	return "unarmed"
+}
+
+// Reason explains the state.
+func (f HostFencing) Reason() string {
+	switch {
+	case f.Fence != nil:
+		return f.Fence.Reason
+	case f.Guard == nil:
+		return "it sends no heartbeats"
+	case f.Guard.Unarmed == "" && !f.Guard.Guarded:
+		return "it has no workload that needs a fence"
+	}
+	return f.Guard.Unarmed
+}
+
+// Heartbeats describes each path.
+func (f HostFencing) Heartbeats() (list []string) {
+	if f.Guard == nil {
+		return nil
+	}
+	for _, p := range f.Guard.Paths {
+		if p.Up && !f.Guard.Silent {
+			list = append(list, p.Network+" up")
+		} else {
+			list = append(list, p.Network+" down")
+		}
+	}
+	return list
+}

@@ -55,6 +55,9 @@ func siteStatusCommand() *cobra.Command {
 		if err := printControllers(c.OutOrStdout(), status); err != nil {
 			return err
 		}
+		if err := printFencing(c.OutOrStdout(), status.Fencing); err != nil {
+			return err
+		}
 		return printServices(c.OutOrStdout(), &status.SiteServices)
 	}
 	return c

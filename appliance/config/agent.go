@@ -32,6 +32,7 @@ type Agent struct {
 	Hardware  func() (*api.Inventory, error) // with the current state of the links; may be nil
 	Host      string                         // host ID
 	Joins     bool                           // the host was installed by a running site, not by a seed
+	MayTry    func() bool                    // reports whether a network trial may begin; nil: at any time
 	Log       *slog.Logger
 
 	mu           sync.Mutex // guards the fields below
@@ -101,6 +102,9 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	err := next.Validate()
 	if err == nil && orders.NetworkAfter != "" && a.takesTurns(next) {
 		a.waitsFor = orders.NetworkAfter
+		return nil
+	}
+	if err == nil && a.MayTry != nil && newTrial(next, a.applied) != nil && !a.MayTry() {
 		return nil
 	}
 	if err == nil {

@@ -31,6 +31,7 @@ type action struct {
 
 func actions() []action {
 	return append(forgetActions(), []action{
+		fenceAction(),
 		{
 			path: "/hosts/{host}/approve", title: "Approve {host}",
 			verb: "roost host approve {host} --personality worker",

@@ -313,6 +313,10 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		past.Hosts = append(past.Hosts, api.HostUpdate{Host: host.ID, Name: host.Name, State: "done"})
 		at := "GET /v1/hosts/" + host.Name
 		do := strings.Replace(at, "GET", "POST", 1)
+		h.answers[at+"/fence"] = &api.HostFencing{
+			Name: host.Name, Proofs: []api.Proof{api.ProofLease},
+			Guard: &api.Guard{Paths: []api.Path{{Network: "10.0.0.0/24", Up: true}}},
+		}
 		h.answers[do+"/forget"] = &api.AdminResult{Host: host}
 		h.answers[do+"/lock"], h.answers[do+"/shutdown"] = &api.AdminResult{Host: host}, &api.AdminResult{Host: host}
 		h.answers[at] = host

@@ -182,6 +182,7 @@ func panels() map[string]string {
 		"host/state":    "host alarm",
 		"host/software": "host audit",
 		"host/machine":  "host",
+		"host/fencing":  "host alarm",
 		"host/network":  "inventory host",
 		"host/hardware": "inventory",
 

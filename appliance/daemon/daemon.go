@@ -293,6 +293,16 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		return err
 	}
 	configuration := d.configuration(id, p.site, components)
+	guardClient, err := d.poller(id, p.site)
+	if err != nil {
+		return err
+	}
+	defer guardClient.Site.Close()
+	fencing, err := d.fencing(id, guardClient, func() {})
+	if err != nil {
+		return err
+	}
+	configuration.MayTry = fencing.MayTryNetwork
 	journalClient, err := host.Connect(id, d.identity, func(c *client.Config) {
 		c.PingAfter, c.Sibling = journal.IdleTimeout, p.site
 	})
@@ -327,6 +337,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			}),
 			d.services, // before the configuration, which may enable a component
 			configuration,
+			host.Facts(fencing.Report),
 			host.Facts(settings.Report),
 			restarts,
 			d.locks,
@@ -339,6 +350,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	group, ctx := errgroup.WithContext(ctx)
 	for _, run := range append(loops,
 		configuration.Run,
+		fencing.Run,
 		restarts.Run,
 		d.locks.Run,
 		d.faults.Run,

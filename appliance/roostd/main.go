@@ -3,6 +3,7 @@
 //	roostd run            run discovery, or serve as a host of a site
 //	roostd control        run the site's control plane on a controller, or the store on a witness
 //	roostd control alone  make this controller the only one, after a permanent loss of quorum
+//	roostd guard          send heartbeats, and freeze the guarded workloads when the lease expires
 //	roostd state          snapshot the components' state for a new release, or restore it after a rollback
 //	roostd render         write the generated part of /etc, before sysinit.target
 //	roostd kernel         load the configured modules and set the sysctls
@@ -33,7 +34,7 @@ import (
 	"roost/appliance/linux"
 )
 
-const usage = "usage: roostd run | control [alone] | state | render | kernel | grow | gate | front FILE | proxy FILE"
+const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | grow | gate | front FILE | proxy FILE"
 
 func main() {
 	if filepath.Base(os.Args[0]) == "roost" {
@@ -84,6 +85,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		} else {
 			err = control.Run(ctx, log)
 		}
+	case "guard":
+		err = daemon.Guard(ctx, log)
 	case "state":
 		err = daemon.State("/", log)
 	case "render":

@@ -46,6 +46,7 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 				controllers++
 			}
 		}
+		out.Fencing = s.config.Fences.List(tx)
 		model := modelOf(tx, out.Store)
 		out.SiteServices = s.servicesOf(tx, model)
 		out.SinglePoints = append(unreplicated(store.Releases().List(tx), controllers), model.SinglePoints()...)

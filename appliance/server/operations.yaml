@@ -95,6 +95,14 @@ operations:
     tag: Hosts
     summary: Show the hardware of a host
     description: Returns the inventory that the host reported last.
+  showFencingOfHost:
+    tag: Hosts
+    summary: Show the fencing of a host
+    description: Returns the host's heartbeat paths, its lease, its fence, and the proofs that its failure would get.
+  fenceHost:
+    tag: Hosts
+    summary: Confirm that a host is off
+    description: Fences a silent host, so that its exclusive workloads start elsewhere. Refused while it sends heartbeats.
   listLinksOfHost:
     tag: Hosts
     summary: List the network links of a host

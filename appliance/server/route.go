@@ -64,7 +64,7 @@ func (s *Server) table() []route {
 	return slices.Concat(
 		s.siteRoutes(), s.controllerRoutes(), s.backupRoutes(),
 		s.siteConfigRoutes(), s.operatorRoutes(), s.certificateRoutes(), s.sessionRoutes(),
-		s.enrollmentRoutes(), s.hostRoutes(), s.journalRoutes(),
+		s.enrollmentRoutes(), s.hostRoutes(), s.fenceRoutes(), s.journalRoutes(),
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
 		s.recordRoutes(),
 		[]route{s.pollRoute(), describe},

@@ -46,6 +46,7 @@ import (
 	"roost/appliance/enrol"
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
+	"roost/appliance/fence"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/quorum"
@@ -69,6 +70,7 @@ type Config struct {
 	Host       *host.Manager
 	Software   *software.Manager
 	Components *component.Manager
+	Fences     *fence.Manager
 	Journal    *journal.Manager
 	Faults     *fault.Manager
 	Messages   *message.Manager

@@ -9,6 +9,7 @@ import (
 //go:embed network.go
 //go:embed resources.go shared.go site.go
 //go:embed system.go system_proxy.go
+//go:embed fencing.go
 var sources embed.FS
 
 // Sources returns the files that declare the package's JSON types. Package schema reads their comments.

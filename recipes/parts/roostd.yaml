@@ -43,6 +43,7 @@ units:
     - roostd.service
     - roostd.socket
     - roost-control.service
+    - roost-guard.path
     - roost-alone.socket
     - roost-state.service
     - roost-render.service
@@ -153,6 +154,42 @@ units:
       SystemCallArchitectures=native
       [Install]
       WantedBy=multi-user.target
+    # The guard starts with its first orders, which the only host of a site never gets.
+    roost-guard.path: |
+      [Unit]
+      Description=Orders for the guard
+      [Path]
+      PathExists=/run/roost/guard/config.json
+      [Install]
+      WantedBy=paths.target
+    # It runs until the end of a shutdown: it may hold the watchdog, and it kills the workloads of a fenced host.
+    roost-guard.service: |
+      [Unit]
+      Description=Roost heartbeats and lease
+      DefaultDependencies=no
+      StartLimitIntervalSec=0
+      [Service]
+      ExecStart=/usr/bin/roostd guard
+      Restart=always
+      RestartSec=500ms
+      OOMScoreAdjust=-1000
+      CPUWeight=10000
+      Nice=-20
+      ProtectSystem=strict
+      ReadWritePaths=/run/roost/guard
+      TemporaryFileSystem=/var:ro
+      ProtectHome=yes
+      ProtectHostname=yes
+      RestrictNamespaces=yes
+      RestrictSUIDSGID=yes
+      RestrictAddressFamilies=AF_INET AF_INET6
+      CapabilityBoundingSet=CAP_SYS_NICE CAP_IPC_LOCK CAP_NET_ADMIN
+      SystemCallFilter=@system-service
+      SystemCallErrorNumber=EPERM
+      NoNewPrivileges=yes
+      LockPersonality=yes
+      MemoryDenyWriteExecute=yes
+      SystemCallArchitectures=native
     # Runs roostd control alone for the user admin, who cannot become root. The only input from admin is the site's
     # name.
     roost-alone.socket: |
@@ -277,6 +314,7 @@ ports:
   - {port: 4011, protocol: udp, unit: roost-control.service}  # proxyDHCP, on the active controller
   - {port: 7443, unit: roost-control.service}                 # REST API, web console and depot, on controllers
   - {port: 7444, unit: roost-control.service}                 # the store, among controllers and witnesses
+  - {port: 7445, protocol: udp, unit: roost-guard.service}    # heartbeats between hosts and voters
   - {port: 8069, unit: roost-control.service}                 # HTTP boot, on the active controller
 gates:
   - {name: units, kind: units}

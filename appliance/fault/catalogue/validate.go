@@ -21,6 +21,7 @@ var entities = map[string]string{
 	"host/disk":         "a disk of a host",
 	"host/fan":          "a fan of a host",
 	"host/filesystem":   "a file system of a host",
+	"host/path":         "a heartbeat path of a host",
 	"host/link":         "a network interface of a host",
 	"host/module":       "a memory module of a host",
 	"host/peer":         "the connection between two hosts",

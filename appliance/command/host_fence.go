@@ -1,0 +1,73 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+func hostFenceCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "fence HOST",
+		Short: "Show how a host would be fenced, or confirm that it is off",
+		Long: "Show a host's heartbeat paths, its fence, and the proofs that its failure would get.\n\nWith --is-off, " +
+			"confirm that a silent host is powered off, so that its exclusive workloads start elsewhere. If it is " +
+			"still running, they may run twice.",
+		Example:           "  roost host fence worker-0\n  roost host fence worker-0 --is-off",
+		Args:              cli.Exact(1),
+		ValidArgsFunction: cli.FirstArg(completeHosts),
+	}
+	format := cli.OutputFlag(c)
+	isOff := c.Flags().Bool("is-off", false, "confirm that the host is powered off")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		request := site.Fencing
+		if *isOff {
+			request = site.Fence
+		}
+		fencing, err := request(c.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		t := fencingTable([]api.HostFencing{*fencing})
+		t.Value = fencing
+		return t.Print(c.OutOrStdout(), *format)
+	}
+	return c
+}
+
+func fencingTable(list []api.HostFencing) cli.Table {
+	t := cli.Table{Head: []string{"HOST", "FENCING", "PROOF", "HEARTBEATS", "REASON"}}
+	for _, f := range list {
+		var proofs []string
+		for _, p := range f.Proofs {
+			proofs = append(proofs, string(p))
+		}
+		t.Rows = append(t.Rows, linesOf([]string{
+			f.Name, f.State(), strings.Join(proofs, ", "), strings.Join(f.Heartbeats(), ", "), f.Reason(),
+		}, dash))
+	}
+	return t
+}
+
+// printFencing lists the hosts that have workloads which need a fence.
+func printFencing(w io.Writer, list []api.HostFencing) error {
+	list = slices.DeleteFunc(list, func(f api.HostFencing) bool {
+		return f.Fence == nil && (f.Guard == nil || !f.Guard.Guarded)
+	})
+	if len(list) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w)
+	return fencingTable(list).Print(w, "table")
+}

@@ -1,0 +1,95 @@
+package fence
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+)
+
+const (
+	frozenNotice = 10 * time.Minute // for which a freeze is an alarm
+	leaseOff     = "fencing by lease is turned off"
+)
+
+// nextGuard returns a host's guard record, or nil if it has none. It never returns the stored one.
+func (s *site) nextGuard(h *host) *api.Guard {
+	if !runsGuard(h.Host) {
+		return nil
+	}
+	g := api.Guard{Host: h.ID, BootID: h.BootID}
+	if h.guard != nil && h.guard.BootID == h.BootID {
+		g = *h.guard
+	} else if h.guard != nil {
+		g.Fenced, g.Probation = h.guard.Fenced, h.guard.Probation
+	}
+	if s.date.Sub(g.Frozen).Abs() > frozenNotice {
+		g.Frozen = time.Time{}
+	}
+	g.Silent, g.Guarded = !h.silent.IsZero(), g.Guarded || h.services
+	if g.Silent || !s.isFresh(h) || h.fence != nil && h.fence.BootID == h.BootID {
+		h.changing = time.Time{}
+		return &g
+	}
+	status := &h.last.Status
+	if g.Paths = status.Paths; status.Freezes > g.Freezes {
+		g.Freezes, g.Frozen = status.Freezes, s.date
+	}
+	s.arm(h, &g)
+	return &g
+}
+
+// arm arms or disarms a host that is not silent.
+func (s *site) arm(h *host, g *api.Guard) {
+	status := &h.last.Status
+	guarded, expected, blocker := h.services || status.Pods && h.podsMove, h.isExpected(), s.leaseBlocker(h)
+	disarms := g.Lease != nil && (!guarded || blocker != "" || !slices.Equal(g.Lease.Voters, s.voters))
+	// The reason may be the host's own failure, so it first has to send another request.
+	if disarms || expected && !g.Expected {
+		if h.changing.IsZero() {
+			h.changing = s.now
+		}
+		if !h.last.At.After(h.changing) {
+			return
+		}
+	}
+	h.changing, g.Guarded, g.Expected, g.Unarmed = time.Time{}, guarded, expected, blocker
+	switch {
+	case disarms:
+		g.Lease = nil
+	case g.Lease == nil && guarded && blocker == "":
+		g.Lease = &api.Lease{ID: s.newID(), Voters: s.voters}
+	case g.Lease != nil && status.Lease != nil && status.Lease.ID == g.Lease.ID:
+		g.Lease = &api.Lease{ID: g.Lease.ID, Voters: g.Lease.Voters, WatchdogSeconds: status.Lease.WatchdogSeconds}
+	}
+}
+
+// isExpected reports whether a restart or a network trial may interrupt the host's heartbeats.
+func (h *host) isExpected() bool {
+	return h.last.Status.Trial || h.Restart != nil || h.Software.Switching()
+}
+
+// leaseBlocker returns why a host cannot be armed, or "". With a voter down, the next failure would freeze all armed
+// hosts, and no site would remain to move their workloads.
+func (s *site) leaseBlocker(h *host) string {
+	switch {
+	case !s.config.ByLease():
+		return leaseOff
+	case len(s.voters) < 3:
+		return "the site has fewer than three voters"
+	case h.last.Status.Watchdog != "":
+		return h.last.Status.Watchdog
+	case h.isExpected():
+		return "it is restarting or changing its network"
+	}
+	for _, id := range s.voters {
+		switch voter := s.hosts[id]; {
+		case voter.isExpected():
+			return fmt.Sprintf("voter %s is restarting or changing its network", voter.Name)
+		case !slices.Contains(h.last.Status.Answering, id):
+			return fmt.Sprintf("voter %s does not answer its heartbeats", voter.Name)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,162 @@
+package fence
+
+import (
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/test/scenario"
+)
+
+// expect runs the simulation until done, which must take between two times of its clock.
+func (w *world) expect(t *testing.T, what string, least, most time.Duration, done func() bool) {
+	t.Helper()
+	if took := w.until(done); took < least || took > most || w.violation != nil {
+		t.Fatalf("%s after %v, want %v to %v; violation: %v", what, took, least, most, w.violation)
+	}
+}
+
+func (w *world) expectAlarm(t *testing.T, kind string) {
+	t.Helper()
+	if !w.alarms[kind] {
+		t.Fatalf("no alarm %s among %v", kind, w.alarms)
+	}
+	scenario.SawAlarm(t, kind)
+}
+
+func (w *world) expectUndisturbed(t *testing.T) {
+	t.Helper()
+	for _, m := range w.machines {
+		if m.boots != 1 || len(w.proofs) > 0 {
+			t.Fatalf("host %d is in boot %d after the proofs %v", m.n, m.boots, w.proofs)
+		}
+	}
+}
+
+func (m *machine) isCleared() bool { return m.record.fence.IsCleared() }
+
+func TestFenceByLease(t *testing.T) {
+	for victim := range 4 { // the active controller, the other voters, a worker
+		w := newWorld(1)
+		m := w.machines[victim]
+		m.record.bmc, m.bmcBroken = true, true
+		w.cable(victim, true, 0, 1)
+		w.expect(t, "silent", time.Second, 3*time.Second, func() bool { return m.record.guard.Silent })
+		w.expect(t, "cleared", 21*time.Second, 24*time.Second, m.isCleared)
+		w.expectAlarm(t, "host-fenced")
+		if armed := w.machines[4].record.guard.IsArmed(); armed != (victim == 3) {
+			t.Errorf("after the loss of host %d, another one is armed: %t", victim, armed)
+		}
+		clear(w.cut)
+		w.expect(t, "back", 0, 5*time.Second, w.isHealthy)
+		if m.boots != 2 || m.record.guard.Probation.IsZero() {
+			t.Errorf("it returned in boot %d with %+v", m.boots, m.record.guard)
+		}
+	}
+}
+
+func TestFenceByPowerSurvivesFailovers(t *testing.T) {
+	for _, state := range []api.State{api.FenceSuspect, api.FenceProving, api.FenceProven, api.FenceCleared} {
+		w := newWorld(1)
+		m := w.machines[3]
+		m.record.bmc = true
+		w.cable(3, true, 0, 1)
+		w.expect(t, string(state), 0, 11*time.Second, func() bool {
+			return m.record.fence != nil && m.record.fence.State == state
+		})
+		w.leader = -1
+		w.expect(t, "powered on", 0, 11*time.Second, func() bool { return m.boots == 2 })
+		if w.run(time.Minute); w.proofs[api.ProofPower] != 1 || m.boots != 2 {
+			t.Errorf("failover in state %s: proofs %v, boot %d", state, w.proofs, m.boots)
+		}
+	}
+}
+
+func TestOnePathSuffices(t *testing.T) {
+	w := newWorld(1)
+	w.cable(0, true, 0)
+	w.run(time.Minute)
+	w.expectAlarm(t, "path-down")
+	if w.expectUndisturbed(t); !w.isHealthy() || len(w.alarms) != 1 {
+		t.Errorf("healthy: %t, alarms: %v", w.isHealthy(), w.alarms)
+	}
+}
+
+func TestSwitchFailureRestartsNothing(t *testing.T) {
+	w := newWorld(1)
+	for _, m := range w.machines {
+		m.record.bmc = true
+		w.cable(m.n, true, 0, 1)
+	}
+	w.expect(t, "frozen", 9*time.Second, 11*time.Second, func() bool { return w.machines[0].frozen })
+	w.run(3 * time.Minute)
+	clear(w.cut)
+	w.cable(4, true, 0, 1) // the last port
+	w.run(55 * time.Second)
+	clear(w.cut)
+	w.expect(t, "thawed", 0, 3*time.Second, w.isHealthy)
+	w.expectUndisturbed(t)
+	w.expectAlarm(t, "host-frozen")
+}
+
+func TestStormBrake(t *testing.T) {
+	w := newWorld(1)
+	for _, m := range w.machines[2:] {
+		m.record.bmc = true
+		w.cable(m.n, true, 0, 1)
+	}
+	w.run(3 * time.Minute)
+	w.expectUndisturbed(t)
+	w.expectAlarm(t, "fencing-held")
+	clear(w.cut)
+	w.cable(4, true, 0, 1)
+	w.expect(t, "the last host is fenced", 69*time.Second, 75*time.Second, w.machines[4].isCleared)
+}
+
+func TestNetworkTrialIsNoFailure(t *testing.T) {
+	w := newWorld(1)
+	m := w.machines[3]
+	m.record.bmc, m.trial = true, true
+	w.expect(t, "excused", 0, time.Second, func() bool { return m.orders.Expected })
+	w.cable(3, true, 0, 1)
+	w.expect(t, "fenced", 10*time.Minute, 11*time.Minute, func() bool { return m.frozen || m.off })
+}
+
+func TestOperatorsProof(t *testing.T) {
+	w := newWorld(1)
+	m := w.machines[3]
+	w.voters = w.voters[:1]
+	w.run(5 * time.Second)
+	w.expectAlarm(t, "fencing-unavailable")
+	if err := w.site().checkSilent(&m.record); !api.Conflict.In(err) {
+		t.Errorf("a live host: %v", err)
+	}
+	m.off = true
+	w.run(time.Minute)
+	if err := w.site().checkSilent(&m.record); err != nil || m.record.fence.State != api.FenceHeld {
+		t.Fatalf("a dead host has %+v: %v", m.record.fence, err)
+	}
+	m.record.fence, m.record.applied = w.site().confirmed(&m.record, "operator/anna"), false
+	if w.run(time.Minute); m.isCleared() {
+		t.Error("it is cleared before Ceph has blocklisted it")
+	}
+	m.record.applied = true
+	w.expect(t, "cleared", 0, time.Second, m.isCleared)
+}
+
+func TestHostsThatAreLeftAlone(t *testing.T) {
+	w := newWorld(1)
+	busy, idle := w.machines[3], w.machines[4]
+	w.config = &spec.Fencing{Lease: new(false)}
+	busy.record.Stop, idle.record.Stop = &api.RestartImpact{Workloads: []string{"a VM"}}, &api.RestartImpact{}
+	busy.record.bmc, busy.record.services, idle.record.bmc, idle.record.services = true, false, true, false
+	w.run(time.Second)
+	w.cable(3, true, 0, 1)
+	w.cable(4, true, 0, 1)
+	w.expect(t, "reset", 9*time.Minute, 11*time.Minute, func() bool { return idle.record.guard.Reset })
+	w.run(time.Second)
+	if w.expectUndisturbed(t); busy.frozen || busy.record.guard.Reset || w.machines[0].record.guard.IsArmed() {
+		t.Errorf("the busy host has %+v, another %+v", busy.record.guard, w.machines[0].record.guard)
+	}
+}

@@ -1,0 +1,98 @@
+package guard
+
+import (
+	"hash"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+)
+
+const (
+	nonceLifetime = 5 * time.Second
+	// The time that hosts have to return. The ports of a switch come up one by one, and hosts boot at different speeds.
+	outageGrace = time.Minute
+	startGrace  = 5 * time.Minute
+)
+
+// voter answers heartbeats.
+type voter struct {
+	process uint64 // see [nonce]
+	clients map[id]*client
+}
+
+// client is a voter's state of one host.
+type client struct {
+	host       string
+	mac        hash.Hash
+	revocation api.Revocation
+
+	boot     id            // of the last heartbeat
+	sent     time.Duration // of the last heartbeat, by the host's clock
+	silentAt time.Duration // the host counts as silent from this time
+	awaited  time.Duration // until this time, its silence is no failure
+	granted  time.Duration // time of the last renewal
+}
+
+func (v *voter) configure(now time.Duration, secret []byte, orders *api.VoterOrders) {
+	known := v.clients
+	if v.clients = nil; orders == nil {
+		return
+	}
+	v.clients = map[id]*client{}
+	for _, host := range orders.Hosts {
+		c := known[idOf(host)]
+		if c == nil {
+			c = &client{host: host, mac: newMAC(Key(secret, host)), granted: now, awaited: now + startGrace}
+		}
+		c.revocation, v.clients[idOf(host)] = orders.Revocations[host], c
+	}
+}
+
+// answer returns the answer to the heartbeat p with the encoding b, or nil.
+func (v *voter) answer(now time.Duration, p packet, b []byte) []byte {
+	c := v.clients[p.host]
+	if c == nil || !authentic(c.mac, b) {
+		return nil
+	}
+	fresh := p.nonce.process == v.process && now-p.nonce.issued < nonceLifetime
+	if fresh && (p.boot != c.boot || p.sent > c.sent) { // otherwise a replay, or the same one over another path
+		c.boot, c.sent, c.silentAt, c.awaited = p.boot, p.sent, now+PathTimeout, 0
+	}
+	switch p.nonce = (nonce{v.process, now}); {
+	case !fresh:
+		p.kind = challenge
+	case c.revocation.Fence != "" && idOf(c.revocation.BootID) == p.boot:
+		p.kind = refused
+	default:
+		p.kind, c.granted = granted, now
+	}
+	return p.seal(c.mac)
+}
+
+// observe returns the voter's status. isolated means that it does not reach a majority of the voters itself.
+func (v *voter) observe(now time.Duration, isolated bool) *api.VoterStatus {
+	if v.clients == nil {
+		return nil
+	}
+	out := &api.VoterStatus{}
+	for _, c := range v.clients {
+		if isolated {
+			c.awaited = max(c.awaited, now+outageGrace)
+		}
+		switch {
+		case now < c.silentAt:
+		case now < c.awaited:
+			out.Awaited = append(out.Awaited, c.host)
+		default:
+			out.Silent = append(out.Silent, c.host)
+		}
+		if c.revocation.Fence != "" && now-c.granted >= c.revocation.Wait {
+			out.Expired = append(out.Expired, c.revocation.Fence)
+		}
+	}
+	for _, list := range [][]string{out.Silent, out.Awaited, out.Expired} {
+		slices.Sort(list)
+	}
+	return out
+}
