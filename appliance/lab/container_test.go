@@ -220,7 +220,7 @@ func TestContainer(t *testing.T) {
 	root := standIn(t, t.TempDir())
 	for name, test := range map[string]func(*testing.T, Root){
 		"sees itself": seesItself, "power": power, "crash": crash, "command": command, "refuses": refuses,
-		"name": claimsName,
+		"name": claimsName, "fencing": fencing, "two networks": twoNetworks,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, root) })
 	}

@@ -34,7 +34,9 @@
 //   - /dev/kvm is omitted on purpose, so guests are emulated. /dev/kmsg is the null device.
 //   - Kernel modules cannot be loaded. The host must provide those that a component needs.
 //   - Sysctls are read-only, except those of the network and a few that Kubernetes must write, which are copies
-//     without effect. The clock cannot be set. The container has its own boot ID.
+//     without effect. The clock cannot be set. Each boot has its own boot ID.
+//   - Its watchdog is the FIFO /run/host/watchdog. Any byte but V starts or feeds it, V stops it, and closing it does
+//     nothing. After 10 s without a byte the container is reset, and its watchdog is stopped.
 //   - Units that cannot work are masked (see masked). Most detect the container themselves.
 //   - If the host withholds CAP_SYS_RESOURCE, limits can only be lowered, and containerd needs restrict_oom_score_adj.
 //

@@ -50,7 +50,7 @@ type Spec struct {
 	Disks []int64 `json:"disks,omitempty"`
 	// number of extra, unconfigured NICs: eth1 and up on the same network for a container, unconnected for a VM
 	ExtraNICs int `json:"cards,omitempty"`
-	// ExtraBridge is an existing bridge to which the extra NICs are connected instead. All NICs of a VM then suit a
+	// ExtraBridge is [SecondBridge] or an existing bridge, for the extra NICs instead. All NICs of a VM then suit a
 	// switch in user space: they report a speed, which LACP needs, and offload nothing.
 	ExtraBridge string `json:"extraBridge,omitempty"`
 }
@@ -164,6 +164,11 @@ func (m *Machine) create() error {
 	if err := os.MkdirAll(m.dir, 0o700); err != nil {
 		return fmt.Errorf("cannot create machine %s: %v", m.Name, err)
 	}
+	if m.ExtraBridge == SecondBridge {
+		if err := m.lab.network.do(func() error { return addBridge(SecondBridge, SecondGateway) }); err != nil {
+			return err
+		}
+	}
 	return m.backend().create()
 }
 
@@ -252,7 +257,7 @@ func lastLine(b []byte) string {
 	return lines[len(lines)-1]
 }
 
-// SetCable connects or disconnects the machine's network.
+// SetCable connects or disconnects the machine's first NIC.
 func (m *Machine) SetCable(in bool) error { return m.lab.network.setLink(m.portName(), in) }
 
 // Console connects a terminal to the serial console until ctx ends, in is closed, or the machine powers off.

@@ -3,7 +3,6 @@ package lab
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -41,22 +40,7 @@ func (n network) up() error {
 		if err := linkUp("lo"); err != nil {
 			return err
 		}
-		if _, err := netlink.LinkByName(Bridge); err == nil {
-			return nil
-		}
-		bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: Bridge, MTU: mtu}}
-		if err := netlink.LinkAdd(bridge); err != nil {
-			return fmt.Errorf("cannot create bridge %s: %v", Bridge, err)
-		}
-		_, subnet, err := net.ParseCIDR(Subnet)
-		if err != nil {
-			return err
-		}
-		address := &netlink.Addr{IPNet: &net.IPNet{IP: net.ParseIP(Gateway), Mask: subnet.Mask}}
-		if err := netlink.AddrReplace(bridge, address); err != nil {
-			return fmt.Errorf("cannot set the address of %s: %v", Bridge, err)
-		}
-		return linkUp(Bridge)
+		return addBridge(Bridge, Gateway)
 	})
 }
 

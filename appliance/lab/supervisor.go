@@ -140,6 +140,13 @@ func (s *supervisor) close() {
 
 // run runs one boot, and reports whether the container rebooted.
 func (s *supervisor) run(ready *os.File) (again bool, err error) {
+	watchdog, err := s.openWatchdog()
+	if err != nil {
+		return false, err
+	}
+	defer watchdog.Close()
+	expired := make(chan bool, 1)
+	go func(out chan<- bool) { out <- watchdogExpires(watchdog) }(expired)
 	cmd, err := s.launch()
 	if err != nil {
 		return false, err
@@ -157,12 +164,19 @@ func (s *supervisor) run(ready *os.File) (again bool, err error) {
 			err := s.cgroup.recreate()
 			s.clearSpares()
 			return reset || restarted(state), err
+		case due := <-expired:
+			if due {
+				reset = true
+				_ = cmd.Process.Kill() // it may have exited already
+				s.console.print([]byte("\r\nlab: the watchdog expired; resetting the machine\r\n"))
+			}
 		case received := <-s.signals:
 			how := syscall.SIGKILL
 			if received == syscall.SIGUSR1 {
 				how = powerButton
+			} else {
+				expired, reset = nil, received == syscall.SIGHUP // the watchdog must not undo a power-off
 			}
-			reset = received == syscall.SIGHUP
 			if err := cmd.Process.Signal(how); err != nil && !errors.Is(err, os.ErrProcessDone) {
 				return false, err
 			}
@@ -237,7 +251,7 @@ func (s *supervisor) setUp(pid int, inventory io.Writer, failure io.Reader) ([]b
 		return nil, err
 	}
 	for n := 1; n <= s.ExtraNICs; n++ {
-		port := fmt.Sprintf("%s-%d", s.portName(), n)
+		port := s.nicPort(n)
 		if err := errors.Join(plug(cmp.Or(s.ExtraBridge, Bridge), port, fmt.Sprintf("eth%d", n), s.ExtraMAC(n), pid),
 			disableChecksumOffload(port)); err != nil {
 			return nil, err
@@ -281,6 +295,9 @@ func plug(master, port, name, mac string, pid int) error {
 	}
 	if err := netlink.LinkAdd(pair); err != nil {
 		return fmt.Errorf("cannot create veth pair %s: %v", port, err)
+	}
+	if bridge.Attrs().Flags&net.FlagUp == 0 { // the switch is off
+		return nil
 	}
 	return linkUp(port)
 }

@@ -69,21 +69,26 @@ func (t *terminal) copyOutput() {
 		if err != nil && !errors.Is(err, unix.EAGAIN) {
 			return
 		}
-		if _, err := t.log.Write(buf[:n]); err != nil {
-			fmt.Fprintln(os.Stderr, "roost: cannot write the console log:", err)
-		}
-		t.mu.Lock()
-		for peer := range t.peers {
-			err := peer.SetWriteDeadline(time.Now().Add(time.Second)) // a stalled client must not block the others
-			if err == nil {
-				_, err = peer.Write(buf[:n])
-			}
-			if err != nil {
-				delete(t.peers, peer)
-			}
-		}
-		t.mu.Unlock()
+		t.print(buf[:n])
 	}
+}
+
+// print writes to the log and to all clients.
+func (t *terminal) print(b []byte) {
+	if _, err := t.log.Write(b); err != nil {
+		fmt.Fprintln(os.Stderr, "roost: cannot write the console log:", err)
+	}
+	t.mu.Lock()
+	for peer := range t.peers {
+		err := peer.SetWriteDeadline(time.Now().Add(time.Second)) // a stalled client must not block the others
+		if err == nil {
+			_, err = peer.Write(b)
+		}
+		if err != nil {
+			delete(t.peers, peer)
+		}
+	}
+	t.mu.Unlock()
 }
 
 // accept accepts clients until the listener is closed.

@@ -30,7 +30,7 @@ func (m vm) create() error {
 		return err
 	}
 	for n := 1; n <= m.ExtraNICs && m.ExtraBridge != ""; n++ {
-		if err := m.lab.network.tap(m.ExtraBridge, fmt.Sprint(m.portName(), "-", n)); err != nil {
+		if err := m.lab.network.tap(m.ExtraBridge, m.nicPort(n)); err != nil {
 			return err
 		}
 	}
@@ -153,7 +153,7 @@ func (m vm) arguments() []string {
 		if m.ExtraBridge == "" {
 			a = append(a, "-device", nic)
 		} else {
-			a = append(a, m.connected(nic, fmt.Sprint(m.portName(), "-", n))...)
+			a = append(a, m.connected(nic, m.nicPort(n))...)
 		}
 	}
 	return a

@@ -50,6 +50,7 @@ func Lab() *cobra.Command {
 	c := cli.Noun("lab",
 		"Run a virtual site on this computer, in VMs or containers on a private network",
 		up(&name), status(open), console(open), power(open), cable(open), execCommand(open), emulatorCommand(), down)
+	c.AddCommand(switchCommand(open))
 	c.PersistentFlags().StringVar(&name, "name", defaultName, "name of the lab")
 	return c
 }
@@ -119,7 +120,8 @@ func power(open opener) *cobra.Command {
 }
 
 func cable(open opener) *cobra.Command {
-	return &cobra.Command{
+	var network int
+	c := &cobra.Command{
 		Use: "cable MACHINE out|in", Short: "Pull a machine's network cable, or plug it back in", Args: cli.Exact(2),
 		Long: "Pull a machine's network cable, or plug it back in. The machine keeps running, and its console stays\n" +
 			"available. A container's cable is plugged in whenever it boots.",
@@ -137,9 +139,11 @@ func cable(open opener) *cobra.Command {
 				return fmt.Errorf("cannot change the cable of %s: it is off; run %s power %[1]s on", m.Name,
 					c.Parent().CommandPath())
 			}
-			return m.SetCable(args[1] == "in")
+			return m.SetNICCable(network-1, args[1] == "in")
 		},
 	}
+	c.Flags().IntVar(&network, "network", 1, "network of the cable: 1 or 2")
+	return c
 }
 
 func console(open opener) *cobra.Command {
@@ -212,6 +216,7 @@ func exitError(err error) error {
 // upOptions are the flags of roost lab up.
 type upOptions struct {
 	count          int
+	secondNetwork  bool
 	memory, disk   int64   // MiB and GiB of each machine
 	disks          []int64 // GiB of each data disk
 	kind           string
@@ -240,6 +245,8 @@ func up(name *string) *cobra.Command {
 		Int64SliceVar(&w.disks, "data-disk", nil,
 			"size in `GiB` of a data disk for each machine (sparse); may be repeated")
 	c.Flags().IntVarP(&w.count, "machines", "n", 2, "number of machines")
+	c.Flags().BoolVar(&w.secondNetwork, "second-network", false,
+		"give each machine a second NIC, on another switch with the subnet "+lab.SecondSubnet)
 	c.Flags().Int64Var(&w.memory, "memory", 2048, "memory of each machine in MiB")
 	c.Flags().Int64Var(&w.disk, "disk", 32, "disk of each machine in GiB (sparse)")
 	c.Flags().StringVar(&w.keys, "keys", "", "key set whose Secure Boot keys the machines' firmware enforces")
@@ -321,6 +328,9 @@ func (w *upOptions) createMachines(c *cobra.Command, config lab.Config, r *depot
 // spec returns the specification of each machine, and how it runs.
 func (w *upOptions) spec(ctx context.Context, l *lab.Lab, r *depot.Release) (spec lab.Spec, how string, err error) {
 	spec = lab.Spec{Memory: w.memory << 20, Disk: w.disk << 30}
+	if w.secondNetwork {
+		spec.ExtraNICs, spec.ExtraBridge = 1, lab.SecondBridge
+	}
 	for _, gigabytes := range w.disks {
 		spec.Disks = append(spec.Disks, gigabytes<<30)
 	}

@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/vishvananda/netlink"
 )
 
 // Seen is one line on the console.
@@ -75,6 +78,7 @@ func look() Seen {
 	s.Hostname, _ = os.Hostname()
 	list, _ := net.Interfaces()
 	for _, i := range list {
+		netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: i.Index}})
 		s.Links = append(s.Links, i.Name+" "+i.HardwareAddr.String())
 	}
 	if len(s.Disks) > 0 {
@@ -97,11 +101,25 @@ func divide() {
 	}
 }
 
+// freeze freezes a process through its cgroup, kills it the same way, and prints how it ended.
+func freeze() {
+	const group = "/sys/fs/cgroup/test/"
+	child := exec.Command("/usr/bin/tell", "wait")
+	child.Start()
+	os.WriteFile(group+"cgroup.procs", fmt.Append(nil, child.Process.Pid), 0)
+	os.WriteFile(group+"cgroup.freeze", []byte("1"), 0)
+	for read(group+"cgroup.events") != "populated 1\nfrozen 1" {
+		time.Sleep(time.Millisecond)
+	}
+	os.WriteFile(group+"cgroup.kill", []byte("1"), 0)
+	fmt.Println("frozen, then", child.Wait())
+}
+
 func main() {
 	if len(os.Args) > 1 { // a command run in the container
 		fmt.Println(os.Getpid(), read("/proc/self/cgroup"), read("/etc/machine-id"))
 		if os.Args[1] == "wait" {
-			select {}
+			time.Sleep(time.Hour)
 		}
 		os.Exit(7)
 	}
@@ -124,6 +142,9 @@ func main() {
 			fmt.Println("powering off")
 			syscall.Reboot(syscall.LINUX_REBOOT_CMD_POWER_OFF)
 		case line := <-lines:
+			if line == "freeze" {
+				freeze()
+			}
 			if line == "reboot" {
 				divide()
 				syscall.Reboot(syscall.LINUX_REBOOT_CMD_RESTART)
