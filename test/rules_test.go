@@ -105,6 +105,7 @@ var mayImport = map[string][]string{
 		"appliance/inventory",
 		"appliance/journal",
 		"appliance/linux",
+		"appliance/reroute",
 		"appliance/service",
 		"appliance/settings",
 		"appliance/software",
@@ -229,7 +230,9 @@ var mayImport = map[string][]string{
 		"appliance/host",
 		"appliance/journal",
 		"appliance/linux",
+		"appliance/poll",
 		"appliance/quorum",
+		"appliance/reroute",
 		"appliance/server",
 		"appliance/service",
 		"appliance/service/proxy",
@@ -245,6 +248,7 @@ var mayImport = map[string][]string{
 		"images/release",
 		"pxe",
 	},
+	"appliance/reroute":       {"appliance/poll", "appliance/spec", "appliance/store", "images/durable"},
 	"appliance/spec/document": {"images/spelling", "images/yamlerror"},
 	"appliance/spec/reference": {
 		"appliance/fault/catalogue", // for the test of the examples

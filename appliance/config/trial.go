@@ -36,6 +36,13 @@ type trial struct {
 	cause          string           // why the new network failed its verification
 }
 
+// TriesNetwork reports whether an unconfirmed network is in use.
+func (a *Agent) TriesNetwork() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.trial != nil && !a.trial.reverted
+}
+
 // Review advances the trial of a network, and handles missing NICs.
 func (a *Agent) Review(ctx context.Context) {
 	a.mu.Lock()

@@ -304,6 +304,7 @@ func (c *Control) listManagers() {
 		})
 		c.managers = append(c.managers, c.watchFaults()...)
 		c.RunWhileActive(c.logFailover)
+		c.addReroute()
 		c.local = append(c.local, c.watchStore(),
 			manager{name: "backups", reconcile: c.backups.Ensure, every: time.Minute})
 	}

@@ -97,6 +97,8 @@ func (t takeover) cause() (action, cause string) {
 	switch {
 	case t.from == nil || t.member == nil:
 		return failover, "which is no longer a member"
+	case t.requestedBy == rerouteActor:
+		return switchover, "which lost its first network"
 	case t.requestedBy != "":
 		return switchover, "on request of " + t.requestedBy
 	case t.from.Restart != nil && t.from.Restart.Off:

@@ -351,6 +351,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	for _, run := range append(loops,
 		configuration.Run,
 		fencing.Run,
+		func(ctx context.Context) error { return d.reroute(ctx, id, p.site, configuration) },
 		restarts.Run,
 		d.locks.Run,
 		d.faults.Run,

@@ -43,6 +43,9 @@ func (m Machine) DeleteLinks(names []string) error {
 func LinkWith(address string) string {
 	ip, _, _ := net.ParseCIDR(address)
 	list, _ := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	list = slices.DeleteFunc(list, func(a netlink.Addr) bool { // package reroute's stand-in on the loopback interface
+		return a.LinkIndex == 1 && a.Flags&unix.IFA_F_PERMANENT == 0
+	})
 	if i := slices.IndexFunc(list, func(a netlink.Addr) bool { return a.IP.Equal(ip) }); i >= 0 {
 		if link, err := netlink.LinkByIndex(list[i].LinkIndex); err == nil {
 			return link.Attrs().Name

@@ -20,7 +20,10 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/certificate"
 	"roost/appliance/component"
+	"roost/appliance/poll"
 	"roost/appliance/quorum"
+	"roost/appliance/reroute"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
@@ -48,6 +51,7 @@ type errand struct {
 	Clock      time.Duration // how wrong its clock is at the start
 	Join       map[string]string
 	Witness    bool
+	Networks   map[string]*spec.Config // of all hosts, in TestTwoNetworks
 }
 
 // errAway ends a member that has put its data away and needs a new place among the others.
@@ -98,6 +102,7 @@ type request struct {
 	Key, Value string
 	Time       time.Duration
 	Schema     int // of the request for a place
+	Poll       *api.Poll
 }
 
 type answer struct {
@@ -112,6 +117,7 @@ type answer struct {
 	List    []string       `json:",omitempty"`
 
 	Join    map[string]string `json:",omitempty"` // others, for a member that has a place now
+	Poll    *api.PollResponse `json:",omitempty"`
 	Effects []effect          `json:",omitempty"`
 }
 
@@ -120,6 +126,7 @@ type member struct {
 	errand
 	store *store.Store
 	votes *quorum.Manager
+	hub   *poll.Hub[reroute.Status, reroute.Orders]
 	clock atomic.Int64
 	disk  atomic.Int64 // for how long each flush of the disk waits, in nanoseconds
 
@@ -146,6 +153,12 @@ func beMember(text string) error {
 	config.Now = func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) }
 	config.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	config.Quota = 64 << 20 // so that it runs full, too
+	if m.Networks != nil {
+		config.Existing = false
+		if err := m.startAgent(config.Log); err != nil {
+			return err
+		}
+	}
 	m.store, err = store.Open(context.Background(), config)
 	if errors.Is(err, store.ErrNotMember) || errors.Is(err, store.ErrLost) {
 		return errors.Join(err, errAway, store.MoveAside(m.Dir, time.Now()))
@@ -155,6 +168,8 @@ func beMember(text string) error {
 	}
 	if m.Witness {
 		go m.store.YieldLeadership(context.Background())
+	} else if m.Networks != nil {
+		go m.store.Lead(context.Background(), m.runManager)
 	} else if err := m.control(config.Log); err != nil {
 		return err
 	}
@@ -331,6 +346,8 @@ func (m *member) do(ctx context.Context, r request) (a answer, err error) {
 		m.clock.Store(int64(r.Time))
 	case "disk":
 		m.disk.Store(int64(r.Time))
+	case "poll", "invite", "promote", "configure":
+		return m.administer(ctx, r)
 	case "join":
 		a.Join, err = m.admit(ctx, r.Key, r.Value, r.Schema)
 	default:

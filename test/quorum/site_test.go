@@ -54,9 +54,7 @@ type site struct {
 // ctx.
 func newSite(ctx context.Context, t *testing.T, witness bool) *site {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("needs root, for network namespaces and small disks")
-	}
+	needRoot(t)
 	s := &site{}
 	block := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))
 	votes, dir := newVotes(t), t.TempDir()
@@ -95,6 +93,13 @@ func newSite(ctx context.Context, t *testing.T, witness bool) *site {
 		})
 	}
 	return s
+}
+
+func needRoot(t *testing.T) {
+	t.Helper()
+	if os.Getuid() != 0 {
+		t.Skip("needs root, for network namespaces and small disks")
+	}
 }
 
 func mount(t *testing.T, disk string) {

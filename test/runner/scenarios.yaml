@@ -97,6 +97,9 @@
 - {name: addresses, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestAddresses],
    shows: "one controller, then three and a worker move to another subnet and back; a controller changes its address"}
+- {name: two-networks, tier: soak, limit: 20m,
+   packages: [./test/e2e/site], tests: [TestTwoNetworks],
+   shows: "the first NIC of a worker, of the leader, then the first switch fails: no host goes offline"}
 - {name: quiet, tier: soak, limit: 50m,
    packages: [./test/e2e/site], tests: [TestQuiet],
    shows: "an idle site: no restart, no failover, no alarm, an hourly backup"}

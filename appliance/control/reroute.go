@@ -1,0 +1,27 @@
+package control
+
+import (
+	"context"
+
+	"roost/appliance/api"
+	"roost/appliance/poll"
+	"roost/appliance/reroute"
+	"roost/appliance/store"
+)
+
+// rerouteActor requests the switchover from a controller that has lost the first network.
+const rerouteActor = "manager/network"
+
+func (c *Control) addReroute() {
+	m := &reroute.Manager{
+		Hub: poll.NewHub[reroute.Status, reroute.Orders](), Store: c.store, Host: c.config.hostID(), Log: c.config.Log,
+		Handover: func(ctx context.Context, host string) error {
+			_, err := c.handover(ctx, store.Actor{Name: rerouteActor}, &api.Handover{Host: host})
+			return err
+		},
+	}
+	if m.Host != "" {
+		c.topics[reroute.Topic] = m.Hub
+		c.RunWhileActive(m.Run)
+	}
+}
