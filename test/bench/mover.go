@@ -106,22 +106,46 @@ type moving struct {
 
 // move measures how long the address is away when the machine that holds it is killed, and when it leaves in order.
 func (b *bench) move(ctx context.Context, by mover) (crashed, moved []time.Duration, err error) {
+	err = b.withMover(ctx, by, func(m *moving, client *asker, echoes echoes) error {
+		for len(crashed) < rounds {
+			gap, err := m.crash(ctx, client, echoes, nil)
+			if err != nil {
+				return err
+			}
+			crashed = append(crashed, gap)
+			b.say("%s: killed: %v", m.who, gap.Round(time.Millisecond))
+			if !m.orderly {
+				continue
+			}
+			if gap, err = m.leave(ctx, client); err != nil {
+				return err
+			}
+			moved = append(moved, gap)
+			b.say("%s: ended: %v", m.who, gap.Round(time.Millisecond))
+		}
+		return nil
+	})
+	return crashed, moved, err
+}
+
+// withMover runs f while a mover runs on three machines, and a client asks at its address.
+func (b *bench) withMover(ctx context.Context, by mover, f func(*moving, *asker, echoes) error) (err error) {
 	b.say("%s on three machines", by.who)
 	m := &moving{mover: by, running: map[string]*service{}}
 	if m.kit, err = b.tools(ctx); err != nil {
-		return nil, nil, err
+		return err
 	}
 	if m.hub, err = layHub(ctx); err != nil {
-		return nil, nil, err
+		return err
 	}
 	defer m.hub.cut()
 	if m.dir, err = os.MkdirTemp(b.dir, "mover-"); err != nil {
-		return nil, nil, err
+		return err
 	}
 	defer os.RemoveAll(m.dir)
 	echoes, err := m.hub.echo(ctx)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	defer echoes.stop()
 	defer func() {
@@ -130,30 +154,14 @@ func (b *bench) move(ctx context.Context, by mover) (crashed, moved []time.Durat
 		}
 	}()
 	if err := m.start(ctx, holders...); err != nil {
-		return nil, nil, err
+		return err
 	}
 	client, err := m.hub.ask(ctx)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	defer client.close()
-	for len(crashed) < rounds {
-		gap, err := m.crash(ctx, client, echoes)
-		if err != nil {
-			return crashed, moved, err
-		}
-		crashed = append(crashed, gap)
-		b.say("%s: killed: %v", m.who, gap.Round(time.Millisecond))
-		if !m.orderly {
-			continue
-		}
-		if gap, err = m.leave(ctx, client); err != nil {
-			return crashed, moved, err
-		}
-		moved = append(moved, gap)
-		b.say("%s: ended: %v", m.who, gap.Round(time.Millisecond))
-	}
-	return crashed, moved, nil
+	return f(m, client, echoes)
 }
 
 // start starts machines, and returns when they follow the others.
@@ -182,12 +190,21 @@ func (m *moving) start(ctx context.Context, sides ...string) error {
 }
 
 // crash kills who has the address, waits for the next one, and starts the former again.
-func (m *moving) crash(ctx context.Context, client *asker, echoes echoes) (time.Duration, error) {
+// killed, which may be nil, runs right after the kill.
+func (m *moving) crash(
+	ctx context.Context, client *asker, echoes echoes, killed func(side string, at time.Time) error,
+) (time.Duration, error) {
 	former, _, err := client.moved(ctx, "")
 	if err != nil {
 		return 0, err
 	}
+	at := time.Now()
 	halt(m.running[former], echoes[former])
+	if killed != nil {
+		if err := killed(former, at); err != nil {
+			return 0, err
+		}
+	}
 	_, gap, err := client.moved(ctx, former)
 	if err != nil {
 		return 0, err
@@ -216,14 +233,23 @@ func (m *moving) leave(ctx context.Context, client *asker) (time.Duration, error
 
 // terminate asks the program that a service started in the tool tree to end in order.
 func terminate(s *service) error {
-	pid := s.cmd.Process.Pid
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
+	pid, err := programOf(s)
 	if err != nil {
 		return err
 	}
+	return syscall.Kill(pid, syscall.SIGTERM)
+}
+
+// programOf returns the process that a service started in the tool tree.
+func programOf(s *service) (int, error) {
+	pid := s.cmd.Process.Pid
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
+	if err != nil {
+		return 0, err
+	}
 	child, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil {
-		return fmt.Errorf("cannot tell the program of %s: %w", s.cmd.Args[0], err)
+		return 0, fmt.Errorf("cannot tell the program of %s: %w", s.cmd.Args[0], err)
 	}
-	return syscall.Kill(child, syscall.SIGTERM)
+	return child, nil
 }

@@ -73,6 +73,12 @@ func (t *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+func (t *tail) reset() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.kept = nil
+}
+
 // all returns what was kept.
 func (t *tail) all() string {
 	t.mu.Lock()
