@@ -126,6 +126,8 @@ func (a *Agent) step() (status Status) {
 }
 
 // probe pings the peers, on their other networks only if the first is in doubt, and returns the next choices.
+// The pings also resolve each next hop before it is used. An ARP request that rerouted traffic causes has the main
+// address as its sender, and rp_filter drops it on a peer that has no route there.
 func (a *Agent) probe(own Addresses) map[netip.Addr]choice {
 	choices, alternatives := map[netip.Addr]choice{}, map[netip.Addr][]path{}
 	var paths []path
