@@ -200,7 +200,7 @@ var mayImport = map[string][]string{
 		"images",
 		"images/stall",
 	},
-	"appliance/component/volume": {},
+	"appliance/component/volume": {"appliance/guard/workload"},
 	"appliance/config": {
 		"appliance/egress", "images/spelling",
 		"appliance/spec/document", // its tests read files
@@ -343,7 +343,9 @@ var mayImport = map[string][]string{
 		"images/schema",
 		"images/spelling",
 	},
-	"appliance/service":       {"appliance/api", "appliance/spec", "appliance/store", "images", "images/durable"},
+	"appliance/service": {
+		"appliance/api", "appliance/poll", "appliance/spec", "appliance/store", "images", "images/durable",
+	},
 	"appliance/service/proxy": {"appliance/api", "appliance/spec", "images"},
 	"appliance/service/vip":   {"appliance/spec"},
 

@@ -37,6 +37,7 @@ type Placement struct {
 	Generation int64 `json:"cephGeneration,omitempty"`
 
 	Departures []Departure `json:"departures,omitempty"` // hosts that are leaving the site, or have left it
+	Isolations []Isolation `json:"isolations,omitempty"` // hosts that are fenced, or recently were
 }
 
 // Instance is a role of a component on one host.
@@ -84,14 +85,15 @@ func (l Instances) Addresses() (list []string) {
 }
 
 // Coordinates reports whether a host runs the cluster-wide tasks of a role, such as add-ons, pools and alarms. That is
-// the active controller if it is a member, otherwise the oldest member. During a failover two hosts can believe so, and
-// the tasks must therefore be idempotent.
+// the active controller if it is a member, otherwise the oldest member that is not fenced. During a failover two hosts
+// can believe so, and the tasks must therefore be idempotent.
 func (p *Placement) Coordinates(role Instances, host string) bool {
 	members := role.Members()
 	if members.Has(p.Active) {
 		return host == p.Active
 	}
-	return len(members) > 0 && members[:1].Has(host)
+	oldest := max(0, slices.IndexFunc(members, func(in Instance) bool { return !p.Isolation(in.Host).InForce() }))
+	return len(members) > 0 && members[oldest:oldest+1].Has(host)
 }
 
 // Clone returns a copy whose lists can be changed.
@@ -101,6 +103,7 @@ func (p *Placement) Clone() *Placement {
 		*role = slices.Clone(*role)
 	}
 	out.Storage, out.Departures = slices.Clone(p.Storage), slices.Clone(p.Departures)
+	out.Isolations = slices.Clone(p.Isolations)
 	return &out
 }
 

@@ -64,7 +64,10 @@ func viewOf(p *api.Placement, host string) *api.Placement {
 		view.Storage = api.Instances{*own}
 	}
 	if !slices.ContainsFunc(p.Roles(), func(role *api.Instances) bool { return role.Has(host) }) {
-		view.Active = ""
+		view.Active, view.Isolations = "", nil
+		if own := p.Isolation(host); own != nil {
+			view.Isolations = []api.Isolation{*own}
+		}
 	}
 	return &view
 }

@@ -292,9 +292,11 @@ func (c *Control) listManagers() {
 			every: 5 * time.Second,
 		})
 		c.managers = append(c.managers, manager{
-			name: "placement", reconcile: c.services.Ensure, watches: []string{"placement", "vote", "host", "config"},
-			pause: 200 * time.Millisecond, every: 5 * time.Second,
+			name: "placement", reconcile: c.services.Ensure,
+			watches: []string{"placement", "vote", "host", "config", "fence"},
+			pause:   200 * time.Millisecond, every: 5 * time.Second,
 		})
+		c.serveIsolations()
 		c.managers = append(c.managers, manager{
 			name: "authorities", reconcile: c.recordAuthorities, every: time.Minute,
 		})

@@ -22,6 +22,12 @@ func (c *Config) services(
 	})
 }
 
+// serveIsolations connects the service manager's topic.
+func (c *Control) serveIsolations() {
+	c.topics[service.Topic] = c.services
+	c.RunWhileActive(func(ctx context.Context) error { return c.services.RunTopic(ctx, c.config.Log) })
+}
+
 // operations returns the changes of components that are in progress. A seed has none.
 func (c *Control) operations(tx *store.Tx) []api.Operation {
 	if c.services == nil {

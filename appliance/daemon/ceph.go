@@ -26,7 +26,7 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 	a := env.assignment
 	h := &ceph.Host{
 		Root: env.root, Machine: env.machine, Keys: keys, Join: env.join("ceph"), Node: a.Name,
-		ID: a.Host, Placement: env.services.Placement, EpochOf: env.services.EpochOf,
+		ID: a.Host, Placement: env.services.Placement, EpochOf: env.services.EpochOf, Complete: env.services.Complete,
 		Controller: a.Personality.RunsControlPlane(),
 		InImage:    slices.ContainsFunc(env.image, func(c images.Component) bool { return c.Name == "ceph" }),
 		FreeSpace:  env.machine.FreeSpace, Log: env.log,

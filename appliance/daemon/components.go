@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/client"
@@ -73,6 +74,10 @@ func (d *daemon) components(
 		if run != nil {
 			loops = append(loops, run)
 		}
+	}
+	if id.Assignment.Personality.RunsControlPlane() &&
+		(slices.Contains(agent.Image, "ceph") || slices.Contains(agent.Image, "kubernetes")) {
+		loops = append(loops, func(ctx context.Context) error { return d.followIsolations(ctx, id, site) })
 	}
 	config, _ := config.Committed(d.state.Read) // the configuration agent reports the error
 	if config == nil {

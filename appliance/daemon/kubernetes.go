@@ -29,7 +29,7 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 		ID: a.Host, Placement: env.services.Placement, FailoverTimeout: apiFailoverTimeout,
 		RunsWorkloads: a.Personality.RunsWorkloads(), Witness: a.Personality == "witness",
 		Image: env.image, Now: time.Now, Log: env.log, Join: env.join("kubernetes"), Ceph: env.join("ceph"),
-		Storage: env.storage,
+		Storage: env.storage, EpochOf: env.services.EpochOf, Complete: env.services.Complete,
 	}
 	if !a.Personality.RunsControlPlane() {
 		return host, enforcer.Run, nil

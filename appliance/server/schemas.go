@@ -57,6 +57,7 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.Credential]():          "Credential",
 		reflect.TypeFor[api.Credentials]():         "Material",
 		reflect.TypeFor[api.DataStatus]():          "CephDataStatus",
+		reflect.TypeFor[api.Isolation]():           "Isolation",
 		reflect.TypeFor[api.Departure]():           "Departure",
 		reflect.TypeFor[api.Instance]():            "Instance",
 		reflect.TypeFor[api.KubernetesStatus]():    "KubernetesStatus",

@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"roost/appliance/api"
+	"roost/appliance/poll"
 	"roost/images/durable"
 )
 
@@ -28,6 +30,10 @@ type Agent struct {
 	Changed func(before, after *api.Placement)
 
 	current atomic.Pointer[record]
+	loop    poll.Loop[progress, push]
+
+	mu        sync.Mutex           // guards completed, and serializes changes of current
+	completed map[string]api.State // see [progress]; replaced, never modified
 }
 
 // record is the content of placementFile.
@@ -87,6 +93,8 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 // Apply stores a newer placement before any component acts on it. Revisions are comparable only within an epoch,
 // because a restore can lower them.
 func (a *Agent) Apply(_ context.Context, orders *api.Orders) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	last, next := a.current.Load(), &record{orders.Placement, orders.Epoch}
 	if next.Placement == nil || next.Epoch < last.Epoch || next.Epoch == last.Epoch && next.Revision <= last.Revision {
 		return nil
@@ -99,6 +107,9 @@ func (a *Agent) Apply(_ context.Context, orders *api.Orders) error {
 		return fmt.Errorf("cannot write %s: %w", placementFile, err)
 	}
 	a.current.Store(next)
+	if next.Epoch != last.Epoch {
+		a.loop.Wake() // its request may be open at a controller that has failed
+	}
 	a.Changed(last.Placement, next.Placement)
 	return nil
 }

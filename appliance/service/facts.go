@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/poll"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -23,6 +24,9 @@ type facts struct {
 	updating bool              // an update is running or paused
 	cephKeys bool              // the site has issued keys of Ceph; set only while there is a founder or no placement
 	needed   map[string]string // why the store's quorum needs a draining host, by host ID
+
+	fences    []*api.Fence
+	completed map[string]poll.Received[progress] // by host ID
 }
 
 // host returns a host's record, or nil if it is not part of the site.

@@ -5,7 +5,7 @@
 // placement on each host, where the components read it.
 //
 // A host that leaves the site has a departure in the placement, which the components act on. It is recorded in the
-// transaction that forgets the host.
+// transaction that forgets the host. A fenced host has an isolation there, which follows its fence.
 //
 // Promises: one change is made at a time; only one host may ever create the Ceph cluster; no role is placed on a second
 // host before all hosts have committed a release that supports placements; a restore does not bring an earlier
@@ -20,6 +20,7 @@ import (
 	"sync"
 
 	"roost/appliance/api"
+	"roost/appliance/poll"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -44,13 +45,14 @@ type Config struct {
 // Manager reconciles the placement.
 type Manager struct {
 	config Config
+	hub    *poll.Hub[progress, push]
 
 	mu     sync.Mutex        // guards needed
 	needed map[string]string // see facts.needed; replaced, never modified
 }
 
 // New returns a manager.
-func New(config Config) *Manager { return &Manager{config: config} }
+func New(config Config) *Manager { return &Manager{config: config, hub: poll.NewHub[progress, push]()} }
 
 func actor() store.Actor { return store.Actor{Name: "manager/service"} }
 
@@ -132,6 +134,7 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 	f := &facts{
 		now: tx.Now(), active: m.config.Host, url: m.config.URL, config: m.config.Site(tx),
 		hosts: store.Hosts().Scan(tx), votes: store.Votes().Scan(tx), configs: map[string]*spec.Config{},
+		fences: store.Fences().Scan(tx), completed: m.hub.Statuses(),
 	}
 	for _, v := range f.votes {
 		f.configs[v.Host] = store.Configs().Peek(tx, v.Host)

@@ -26,8 +26,8 @@ func step(p *api.Placement, f *facts) (change string) {
 		return firstPlacement
 	}
 	steps := []func(*api.Placement, *facts) string{
-		stepActive, stepFounder, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses, stepSubnets,
-		stepServers, stepCeph,
+		stepActive, stepFounder, stepIsolations, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses,
+		stepSubnets, stepServers, stepCeph,
 	}
 	for _, next := range steps {
 		if change = next(p, f); change != "" {

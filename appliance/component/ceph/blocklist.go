@@ -38,8 +38,10 @@ func (m member) address() netip.Addr {
 }
 
 // addressesOf returns the addresses of a departed host.
-func addressesOf(d api.Departure) (list []netip.Addr) {
-	for _, text := range d.Addresses {
+func addressesOf(d api.Departure) []netip.Addr { return parseAddresses(d.Addresses) }
+
+func parseAddresses(texts []string) (list []netip.Addr) {
+	for _, text := range texts {
 		if address, err := netip.ParseAddr(text); err == nil {
 			list = append(list, address.Unmap().WithZone(""))
 		}
@@ -58,31 +60,34 @@ func (c *cluster) blocklistedUntil(address netip.Addr) time.Time {
 	return time.Time{}
 }
 
-// departedAddresses returns the addresses that must be blocklisted.
-func (p plan) departedAddresses() (list []netip.Addr) {
+// desiredBlocklist returns the addresses that must be blocklisted.
+func (p plan) desiredBlocklist() (list []netip.Addr) {
 	for _, d := range p.placement.Departures {
 		if d.State != api.Draining {
 			list = append(list, addressesOf(d)...)
 		}
 	}
-	return list
+	list = append(list, p.isolatedAddresses(true)...)
+	slices.SortFunc(list, netip.Addr.Compare)
+	return slices.Compact(list)
 }
 
-// unlisted returns the departed addresses that are not blocklisted for at least another year; none if c is nil.
+// unlisted returns the desired addresses that are not blocklisted for at least another year; none if c is nil.
 func (p plan) unlisted(c *cluster) []netip.Addr {
-	return slices.DeleteFunc(p.departedAddresses(),
+	return slices.DeleteFunc(p.desiredBlocklist(),
 		func(a netip.Addr) bool { return c == nil || c.blocklistedUntil(a).After(c.at.AddDate(1, 0, 0)) })
 }
 
-// blocklist makes the blocklist match the departures, and returns the hosts whose clients can no longer reach an OSD.
+// blocklist makes the blocklist match the placement, and returns the departed hosts whose clients can reach no OSD.
 // Metadata servers evict the sessions of blocklisted addresses when they receive the OSD map.
 func (b *reconciler) blocklist(ctx context.Context, l *ledger) (hosts []string, err error) {
 	if err := b.setBlocklist(ctx, l); err != nil {
 		return nil, err
 	}
+	err = b.isolate(ctx)
 	for _, d := range b.placement.Departures {
 		if d.State == api.Blocklisting && len(d.Addresses) > 0 {
-			if err := b.checkEpochs(ctx, d); err != nil {
+			if err := b.checkEpochs(ctx, d.Name); err != nil {
 				return hosts, err
 			}
 		}
@@ -90,44 +95,42 @@ func (b *reconciler) blocklist(ctx context.Context, l *ledger) (hosts []string, 
 			hosts = append(hosts, d.Host)
 		}
 	}
-	return hosts, nil
+	return hosts, err
 }
 
-// setBlocklist adds the departed addresses, and removes the others that Roost has added. It leaves an entry of an
+// setBlocklist adds the desired addresses, and removes the others that Roost has added. It leaves an entry of an
 // operator alone, unless that expires within a year.
 func (b *reconciler) setBlocklist(ctx context.Context, l *ledger) error {
-	desired := b.departedAddresses()
-	if len(desired)+len(l.Blocklist) == 0 {
+	desired := b.desiredBlocklist()
+	if len(desired)+len(l.Blocklist)+len(b.placement.Isolations) == 0 {
 		return nil
 	}
 	c, err := b.recentStatus(ctx, 0)
 	if err != nil {
 		return err
 	}
-	entry := func(a netip.Addr) string { return netip.PrefixFrom(a, a.BitLen()).String() }
+	if l.add(slices.Concat(b.unlisted(c), b.unlifted(c))) {
+		if err := b.writeLedger(ctx, l); err != nil {
+			return err
+		}
+	}
+	var group errgroup.Group
+	group.SetLimit(4)
 	for _, a := range b.unlisted(c) {
-		if !slices.Contains(l.Blocklist, a.String()) {
-			l.Blocklist = append(l.Blocklist, a.String())
-			if err := b.writeLedger(ctx, l); err != nil {
-				return err
-			}
-		}
-		commands := [][]string{{"range", "add", entry(a), strconv.Itoa(blocklistSeconds)}}
-		if !c.blocklistedUntil(a).IsZero() { // Ceph does not extend a range; a plain entry covers the gap
-			commands = slices.Insert(commands, 0, []string{"add", a.String(), "120"}, []string{"range", "rm", entry(a)})
-		}
-		for _, args := range commands {
-			if err := b.change(ctx, append([]string{"osd", "blocklist"}, args...)...); err != nil {
-				return err
-			}
-		}
+		group.Go(func() error { return b.addRange(ctx, c, a) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
 	}
 	for _, text := range slices.Clone(l.Blocklist) {
 		a, err := netip.ParseAddr(text)
 		if err != nil || slices.Contains(desired, a) {
 			continue
 		}
-		if err := b.change(ctx, "osd", "blocklist", "range", "rm", entry(a)); err != nil {
+		if err := b.checkCoordinator(ctx); err != nil { // a successor may need the entry for a newer fence
+			return err
+		}
+		if err := b.change(ctx, "osd", "blocklist", "range", "rm", rangeOf(a)); err != nil {
 			return err
 		}
 		l.Blocklist = slices.DeleteFunc(l.Blocklist, func(other string) bool { return other == text })
@@ -138,9 +141,24 @@ func (b *reconciler) setBlocklist(ctx context.Context, l *ledger) error {
 	return nil
 }
 
-// checkEpochs returns nil if the OSDs of all other hosts that are up have the current OSD map, with its blocklist. The
-// others fetch it before they serve again.
-func (b *reconciler) checkEpochs(ctx context.Context, d api.Departure) error {
+func rangeOf(a netip.Addr) string { return netip.PrefixFrom(a, a.BitLen()).String() }
+
+func (b *reconciler) addRange(ctx context.Context, c *cluster, a netip.Addr) error {
+	commands := [][]string{{"range", "add", rangeOf(a), strconv.Itoa(blocklistSeconds)}}
+	if !c.blocklistedUntil(a).IsZero() { // Ceph does not extend a range; a plain entry covers the gap
+		commands = slices.Insert(commands, 0, []string{"add", a.String(), "120"}, []string{"range", "rm", rangeOf(a)})
+	}
+	for _, args := range commands {
+		if err := b.change(ctx, append([]string{"osd", "blocklist"}, args...)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEpochs returns nil if the OSDs that are up have the current OSD map with its blocklist, except those of the
+// named host. OSDs that are down fetch it before they serve again.
+func (b *reconciler) checkEpochs(ctx context.Context, except string) error {
 	c, err := b.clusterStatus(ctx)
 	if err != nil {
 		return err
@@ -148,7 +166,7 @@ func (b *reconciler) checkEpochs(ctx context.Context, d api.Departure) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(4)
 	for _, o := range c.placed() {
-		if o.Up == 0 || o.host == d.Name {
+		if o.Up == 0 || except != "" && o.host == except {
 			continue
 		}
 		group.Go(func() error {
@@ -163,7 +181,10 @@ func (b *reconciler) checkEpochs(ctx context.Context, d api.Departure) error {
 			}
 			// An idle OSD receives a new map only with a heartbeat of a peer that has it.
 			_, err = b.ceph(ctx, nil, "tell", osdName(o.ID), "get_latest_osdmap") // frozen: Ceph's command
-			if err != nil {
+			if err == nil {
+				err = b.query(ctx, &status, "tell", osdName(o.ID), "status") // frozen: Ceph's command
+			}
+			if err != nil || status.Epoch >= c.Epoch {
 				return err
 			}
 			return fmt.Errorf("OSD %d has not received the blocklist yet", o.ID)

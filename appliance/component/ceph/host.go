@@ -50,6 +50,7 @@ type Host struct {
 	ID, Node   string                              // ID and name of this host
 	Placement  func() *api.Placement               // the current placement; never nil
 	EpochOf    func(*api.Placement) int64          // the site's epoch in which the current placement arrived
+	Complete   func(api.Isolation)                 // reports that the work of a stage is done
 	DiskName   func(path string) string            // name of a disk in alarms; nil: its base name
 	Now        func() time.Time
 	Controller bool                            // this host is a controller
@@ -102,17 +103,15 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	}
 	steps = slices.Concat(steps, b.monitorSteps(), b.moveSteps())
 	if p.manages {
-		steps = append(append(steps, b.optionSteps()...), b.startManager())
-	}
-	steps = append(steps, b.osdSteps()...)
-	if p.manages {
-		steps = append(steps, b.poolSteps()...)
+		steps = slices.Concat(steps, b.optionSteps(), b.aroundOSDs(b.osdSteps()), b.poolSteps())
 		if lanes := b.services(); len(lanes) > 0 {
 			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 		}
 		steps = append(steps,
 			b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.isManagerUp, Limit: 2 * time.Minute}))
 		steps = append(steps, h.bound.management.Steps(c, p.own.String())...)
+	} else {
+		steps = append(steps, b.osdSteps()...)
 	}
 	steps = append(steps, h.bound.storage.Steps(c, p.storage.String(), p.address.String(), p.clusterAddr.String())...)
 	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(h.Machine, h.units)})

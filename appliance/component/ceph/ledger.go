@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
 
 	"roost/appliance/api"
 )
 
-// ledger records what Roost has changed in the cluster for departures, so that any coordinator can undo it. It is
-// stored in the monitors' key-value store before each change.
+// ledger records what Roost has changed in the cluster for departures and fences, so that any coordinator can undo it.
+// It is stored in the monitors' key-value store before each change.
 type ledger struct {
 	// Version of the last placement that was acted on. A coordinator with an older one has been replaced. Revisions
 	// are comparable only within an epoch of the site.
@@ -22,6 +24,16 @@ type ledger struct {
 }
 
 const ledgerKey = "roost/departures" // frozen: stored in the cluster
+
+// add records addresses as blocklisted, and reports whether one was new.
+func (l *ledger) add(addresses []netip.Addr) (changed bool) {
+	for _, a := range addresses {
+		if !slices.Contains(l.Blocklist, a.String()) {
+			l.Blocklist, changed = append(l.Blocklist, a.String()), true
+		}
+	}
+	return changed
+}
 
 func (b *reconciler) readLedger(ctx context.Context) (*ledger, error) {
 	var dump map[string]string
@@ -62,10 +74,11 @@ func (b *reconciler) claimLedger(ctx context.Context) (*ledger, error) {
 	}
 	epoch, err := b.checkLedger(l)
 	if p := b.placement; err == nil && (l.Epoch != epoch || l.Revision != p.Revision) &&
-		(p.Clustered || l.Revision > 0 || len(p.Departures) > 0) {
+		(p.Clustered || l.Revision > 0 || len(p.Departures)+len(p.Isolations) > 0) {
 		if l.Revision == 0 { // a rebuild from the OSDs loses the ledger, but keeps the blocklist
 			l.Blocklist = blocklisted(p)
 		}
+		l.add(b.isolatedAddresses(true)) // saves a write while workloads wait
 		l.Epoch, l.Revision = epoch, p.Revision
 		err = b.writeLedger(ctx, l)
 	}

@@ -163,7 +163,7 @@ func (b *reconciler) passRetiring(ctx context.Context) error {
 func (b *reconciler) passDepartures(ctx context.Context) error {
 	var last departures
 	if b.update(func() { last = b.departures }); last.done && last.placement == b.plan.placement &&
-		len(b.unlisted(b.cachedStatus())) == 0 {
+		len(b.unlisted(b.cachedStatus()))+len(b.unlifted(b.cachedStatus())) == 0 {
 		return nil
 	}
 	out, err := b.depart(ctx, func(out departures) { b.update(func() { b.departures.blocklisted = out.blocklisted }) })

@@ -140,7 +140,7 @@ const terminatingSuffix = " is terminating" // suffix of evict's result for a po
 
 // evict evicts or deletes a pod, and returns why it is still on the node.
 func (g nodePod) evict(ctx context.Context, r *apiClient, force bool) string {
-	path := "/api/v1/namespaces/" + url.PathEscape(g.Metadata.Namespace) + "/pods/" + url.PathEscape(g.Metadata.Name)
+	path := g.path()
 	var err error
 	switch {
 	case g.Metadata.Deleted != "":

@@ -43,6 +43,8 @@ type Host struct {
 	Store         Store          // on a controller; nil elsewhere
 	ID, Node      string         // ID and name of this host
 	Placement     func() *api.Placement
+	EpochOf       func(*api.Placement) int64               // the site's epoch in which a placement arrived
+	Complete      func(api.Isolation)                      // reports that the work of a stage is done
 	Witness       bool                                     // its personality is witness
 	RunsWorkloads bool                                     // it runs VMs, if the site has OpenStack
 	Storage       func(c *spec.Config, memory int64) int64 // bytes of memory that Ceph needs on this host; nil: none

@@ -314,7 +314,7 @@ func (p plan) apiserver() component.Unit {
 // within a minute. If the lost host led the controller managers, the next one first waits up to 17 s for the lease, and
 // then restarts the period. 25 s still allow a kubelet, which renews every 10 s, two timeouts of 5 s.
 //
-// Pods are replaced only after the default toleration of five minutes, because nothing proves that the host is off.
+// Unless the host is fenced, pods are replaced only after the default toleration of five minutes.
 func (p plan) nodeGracePeriod() string {
 	if p.elect {
 		return "25s"

@@ -73,6 +73,7 @@ func (b *reconciler) clusterSteps() []component.Step {
 	task := func(name string, run func(context.Context) error) component.Step {
 		return component.Step{Name: name, Check: run, Serves: component.Always}
 	}
+	add(b.coordinates, task("fenced hosts", b.isolateFenced)) // first, because their pods wait for it
 	add(b.control, b.recordVersionStep())
 	if b.member {
 		add(true, b.start("kube-controller-manager.service"), b.start("kube-scheduler.service"))

@@ -47,6 +47,7 @@ type nodePod struct {
 				Medium string `json:"medium"`
 			} `json:"emptyDir"`
 		} `json:"volumes"`
+		Tolerations []toleration `json:"tolerations"`
 	} `json:"spec"`
 	Status struct {
 		Phase      string           `json:"phase"`

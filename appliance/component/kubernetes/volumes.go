@@ -45,7 +45,8 @@ func (b *reconciler) volumeSteps() []component.Step {
 		return nil
 	}
 	steps := []component.Step{{Name: "Ceph access", Check: b.hasVolumeAccess, Apply: b.fetchVolumeAccess},
-		{Name: "Ceph monitors", Check: b.followMonitors}}
+		{Name: "Ceph monitors", Check: b.followMonitors},
+		{Name: "Ceph blocklist", Check: b.isNotBlocklisted, Limit: 10 * time.Minute}}
 	for _, u := range b.volumeUnits() {
 		steps = append(steps, b.start(u.Name))
 	}

@@ -1,0 +1,92 @@
+package service
+
+import (
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// keepUndone is how long the placement keeps an isolation that is undone. Commands to Ceph time out much sooner.
+const keepUndone = time.Hour
+
+// FenceApplied reports whether Ceph blocklists the addresses of a fence, or the site has no Ceph. The result changes
+// with the placement.
+func FenceApplied(tx *store.Tx, f *api.Fence) bool { return applied(store.Placement(tx), f) }
+
+// FenceUndone reports whether no effect of a fence on Ceph or Kubernetes remains. The result changes with the
+// placement.
+func FenceUndone(tx *store.Tx, f *api.Fence) bool { return undone(store.Placement(tx), f) }
+
+func applied(p *api.Placement, f *api.Fence) bool {
+	i := p.Isolation(f.Host)
+	return i.InForce() && i.Fence == f.ID && i.State != api.Blocklisting
+}
+
+func undone(p *api.Placement, f *api.Fence) bool {
+	i := p.Isolation(f.Host)
+	return i == nil || i.State == api.Undone
+}
+
+// stepIsolations follows the fences. A host's new fence takes over the effects that remain of its previous one.
+func stepIsolations(p *api.Placement, f *facts) string {
+	for _, fence := range f.fences {
+		old := p.Isolation(fence.Host)
+		if fence.State != api.FenceProven && fence.State != api.FenceCleared || old != nil && old.Fence == fence.ID {
+			continue
+		}
+		p.Isolations = slices.DeleteFunc(p.Isolations, func(i api.Isolation) bool { return i.Host == fence.Host })
+		p.Isolations = append(p.Isolations, api.Isolation{
+			Fence: fence.ID, Host: fence.Host, Name: fence.Name, BootID: fence.BootID, Addresses: fence.Addresses,
+			State: api.Blocklisting, Since: f.now,
+		})
+		return "isolating the fenced host " + fence.Name
+	}
+	for at, i := range p.Isolations {
+		if next := nextStage(p, f, i); next != i.State {
+			p.Isolations[at].State, p.Isolations[at].Since = next, f.now
+			return "the isolation of " + i.Name + " is in the stage " + string(next)
+		}
+		if i.State == api.Undone && f.now.Sub(i.Since) > keepUndone && f.fenceState(i) == api.FenceReturning {
+			p.Isolations = slices.Delete(p.Isolations, at, at+1)
+			return "the isolation of " + i.Name + " is no longer recorded"
+		}
+	}
+	return ""
+}
+
+// nextStage returns the stage that is due for an isolation.
+func nextStage(p *api.Placement, f *facts, i api.Isolation) api.State {
+	completedBy := func(role api.Instances) bool {
+		return slices.ContainsFunc(role, func(in api.Instance) bool {
+			return f.completed[in.Host].Status.Stages[i.Fence] == i.State
+		})
+	}
+	ceph := !f.runsCeph(p) || completedBy(p.Managers)
+	switch fence := f.fenceState(i); {
+	case i.InForce() && fence == api.FenceReturning:
+		return api.Lifting
+	case i.State == api.Blocklisting && ceph:
+		return api.Blocklisted
+	case i.State == api.Blocklisted && fence == api.FenceCleared:
+		return api.Evicting
+	case i.State == api.Lifting && ceph:
+		return api.Untainting
+	case i.State == api.Untainting && (f.config.Kubernetes == nil || completedBy(p.Servers)):
+		return api.Undone
+	}
+	return i.State
+}
+
+// fenceState returns the state of an isolation's fence. If the record is gone, as after a restore, the fence holds
+// until the host is online with another boot, or forgotten.
+func (f *facts) fenceState(i api.Isolation) api.State {
+	if at := slices.IndexFunc(f.fences, func(fence *api.Fence) bool { return fence.ID == i.Fence }); at >= 0 {
+		return f.fences[at].State
+	}
+	if h := f.host(i.Host); i.InForce() && h != nil && (h.BootID == i.BootID || !online(h)) {
+		return api.FenceProven
+	}
+	return api.FenceReturning
+}
