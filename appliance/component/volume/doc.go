@@ -29,6 +29,9 @@
 //
 // A holder that is cut off keeps its lock until another host wants the volume, and continues when it returns.
 //
+// A pod with a volume is a guarded workload (guard.go). If the site fences its host, Ceph blocklists the host and drops
+// its watches, so the second case applies without the wait.
+//
 // Rejected: ceph-csi, the usual driver (it links librbd and librados, so it needs a C compiler, and the image needs a
 // second copy of both); pods for the driver and sidecars (containers with root on the host are services with more
 // steps, and volumes must outlive pods); VolumeAttachment objects (Ceph's lock identifies the writer more reliably

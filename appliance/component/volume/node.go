@@ -158,6 +158,9 @@ func (d *Driver) NodePublishVolume(
 	if !wasStaged(staging) {
 		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is not staged on this host", image)
 	}
+	if err := d.guard(ctx, r.GetTargetPath()); err != nil {
+		return nil, err
+	}
 	device, err := d.stage(ctx, image, mode, staging, r.GetVolumeCapability().GetMount()) // it may be stale by now
 	if err != nil {
 		return nil, toStatus(err)
@@ -253,6 +256,9 @@ func (d *Driver) NodeUnpublishVolume(
 	defer release()
 	if err := removeMountPoint(r.GetTargetPath()); err != nil {
 		return nil, toStatus(err)
+	}
+	if remaining, err := mounts(); err == nil {
+		d.unguard(r.GetTargetPath(), remaining)
 	}
 	return &csi.NodeUnpublishVolumeResponse{}, nil
 }
