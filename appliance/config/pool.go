@@ -26,7 +26,7 @@ func (p *pool) in(tx *store.Tx) *pool {
 }
 
 // owner returns the ID of the host that has an address, or "". A forgotten host keeps its addresses until its removal
-// is complete, because Ceph blocklists them.
+// is complete and its fence has ended, because Ceph blocklists them.
 func (p *pool) owner(address netip.Addr) string {
 	if p.owners != nil {
 		return p.owners[address]
@@ -36,6 +36,9 @@ func (p *pool) owner(address netip.Addr) string {
 		if d.State != api.Removed {
 			p.take(d.Host, parseAddresses(d.Addresses))
 		}
+	}
+	for _, f := range store.Fences().Scan(p.tx) {
+		p.take(f.Host, parseAddresses(f.Addresses))
 	}
 	for _, h := range store.Hosts().Scan(p.tx) {
 		p.take(h.ID, parseAddresses(h.Addresses))

@@ -270,6 +270,9 @@ func (m *Manager) assign(
 	if err := checkAddresses(tx, config, others); err != nil {
 		return err
 	}
+	if err := checkFenced(store.Fences().Scan(tx), h, config, others); err != nil {
+		return err
+	}
 	if err := checkSuccessor(tx, config, a); err != nil {
 		return err
 	}
