@@ -181,6 +181,9 @@
 - {name: cluster-volumes, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestVolumes],
    shows: "a volume moves by Ceph's lock and after host forget; the old writer is fenced"}
+- {name: cluster-fence, tier: soak, limit: 30m, needs: [s3cmd], after: kubernetes-build,
+   packages: [./test/e2e/cluster], tests: [TestFence],
+   shows: "a host without a cable is fenced, its pod moves with its volume, and the host returns by itself"}
 - {name: cluster-update, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestUpdate],
    shows: "a rolling update of three hosts fails no request to a service"}

@@ -59,6 +59,7 @@ func TestCables(t *testing.T) {
 	s.Build("1", "kubernetes-ceph-ingress")
 	s.startCloud()
 	s.Step("ingress serves at the site's address", s.startIngress)
+	s.disableLeases() // a fenced host would restart
 	for _, host := range s.hosts {
 		s.loseHost(s.cableCut(), host)
 	}

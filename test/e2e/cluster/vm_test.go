@@ -27,6 +27,7 @@ func TestVirtualHost(t *testing.T) {
 	s.machines[virtual] = s.machines[fourth]
 	s.Step("a VM boots from the network, and becomes a worker", s.joinVirtual)
 	s.Step("a pod in the VM writes through the kernel's clients", s.startKernelClients)
+	s.disableLeases()
 	s.growToThree()
 	s.Step("the only monitor of their mounts loses its power: the clients continue", func(ctx context.Context) error {
 		defer s.measure("host lost", time.Now(), s.workers, s.kinds...)

@@ -19,6 +19,7 @@ func TestVolumes(t *testing.T) {
 	s.kubernetes = true
 	s.Build("1", "kubernetes-ceph")
 	s.installThree(containers("1"))
+	s.disableLeases()
 	s.Step("a pod on "+first+" writes to a volume", func(ctx context.Context) error {
 		if err := errors.Join(s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "claim.yaml")); err != nil {
 			return err
@@ -161,12 +162,7 @@ func (s *site) verifyMoved(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var writers []string
-	for _, match := range recordLine.FindAllStringSubmatch(stored, -1) {
-		host, _, _ := strings.Cut(match[1], ".")
-		writers = slices.Compact(append(writers, host))
-	}
-	if !slices.Equal(writers, []string{first, second, third, first}) {
+	if writers := writersOf(stored); !slices.Equal(writers, []string{first, second, third, first}) {
 		err = fmt.Errorf("the volume was written by %v", writers)
 	}
 	return errors.Join(err, s.compare(movedVolume, acknowledged, stored))

@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/guard/workload"
+	"roost/appliance/spec"
+)
+
+// TestFence pulls the cable of a host whose pod has a volume. It is the first host, which usually has all leaders.
+func TestFence(t *testing.T) {
+	s := start(t, "cluster-fence")
+	s.kubernetes = true
+	s.Build("1", "kubernetes-ceph")
+	s.installThree(containers("1"))
+	s.Step("a guarded pod on "+first+" writes to a volume", func(ctx context.Context) error {
+		if err := errors.Join(s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "claim.yaml"),
+			s.apply(ctx, "stateful.yaml", "HOST", first)); err != nil {
+			return err
+		}
+		return errors.Join(s.awaitWriter(ctx, first), s.Script(ctx, s.machines[first], "grep -x 0 "+podFreezer),
+			s.awaitHealthy(ctx), s.recordLeaders(ctx))
+	})
+	s.Step(first+" loses its cable, and is fenced: the pod runs elsewhere", s.fenceWriter)
+	s.Step("the cable is restored: the host returns by itself", func(ctx context.Context) error {
+		if err := s.setCables(true, first); err != nil {
+			return err
+		}
+		return errors.Join(s.await(ctx, func() error { return s.checkIsolated(ctx, false) }), s.awaitHealthy(ctx),
+			s.Script(ctx, s.machines[first], `! grep -qsa 'write[r].py' /proc/[0-9]*/cmdline`))
+	})
+	s.Step("the volume has all records, of one writer after the other", func(ctx context.Context) error {
+		acknowledged := s.ledger.ofKind(movedVolume).acknowledged()
+		stored, err := s.inPod(ctx, "writer-0", "/volume/records")
+		if writers := writersOf(stored); err == nil && (len(writers) != 2 || writers[0] != first) {
+			err = fmt.Errorf("the volume was written by %v", writers)
+		}
+		return errors.Join(err, s.compare(movedVolume, acknowledged, stored))
+	})
+}
+
+const podFreezer = workload.Dir + "/" + workload.Pod + "*/cgroup.freeze"
+
+// recordLeaders records the leaders, whose loss delays a takeover.
+func (s *site) recordLeaders(ctx context.Context) error {
+	var quorum struct {
+		Leader string `json:"quorum_leader_name"`
+	}
+	holder, err := s.kubectl(ctx, "get", "lease", "kube-controller-manager", "--namespace=kube-system",
+		"-o", "jsonpath={.spec.holderIdentity}")
+	err = errors.Join(err, s.ceph(ctx, &quorum, "quorum_status"))
+	holder, _, _ = strings.Cut(holder, "_")
+	s.Figure("leaders of the monitors and of the controller managers", quorum.Leader+", "+holder)
+	return err
+}
+
+func (s *site) fenceWriter(ctx context.Context) error {
+	start := time.Now()
+	if err := s.setCables(false, first); err != nil {
+		return err
+	}
+	var moved history
+	if err := s.await(ctx, func() error {
+		moved = slices.Concat(s.ledger.of(client{movedVolume, second}), s.ledger.of(client{movedVolume, third}))
+		if !moved.steady() {
+			return errors.New("no other host writes to the volume")
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	s.Figure("from the loss of a host until its pod writes elsewhere, by lease",
+		moved.acknowledged()[0].at.Sub(start).Round(time.Second).String())
+	return errors.Join(s.Script(ctx, s.machines[first], "grep -x 1 "+podFreezer), s.checkIsolated(ctx, true))
+}
+
+// checkIsolated demands that Ceph blocklists a host and that the first one's node is out of service, or neither.
+func (s *site) checkIsolated(ctx context.Context, want bool) error {
+	taints, err := s.kubectl(ctx, "get", "node", first, "-o", "jsonpath={.spec.taints[*].key}")
+	if err != nil || strings.Contains(taints, "out-of-service") != want {
+		return errors.Join(err, fmt.Errorf("the node has the taints %q", taints))
+	}
+	list, err := s.stock(ctx, "", "timeout", "60", "ceph", "osd", "blocklist", "ls")
+	if err == nil && strings.Contains(list, "cidr:") != want {
+		err = fmt.Errorf("the blocklist is %q", list)
+	}
+	return err
+}
+
+// disableLeases is the step after which a host without a cable is not fenced, and its pods keep running.
+func (s *site) disableLeases() {
+	s.T.Helper()
+	s.Step("turn fencing by lease off", func(ctx context.Context) error {
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+			if err := json.Unmarshal([]byte(`{"fencing": {"lease": false}}`), c); err != nil {
+				s.T.Error(err)
+			}
+		})
+	})
+}
+
+// writersOf returns the hosts that have written records, in turn.
+func writersOf(stored string) (hosts []string) {
+	for _, match := range recordLine.FindAllStringSubmatch(stored, -1) {
+		host, _, _ := strings.Cut(match[1], ".")
+		hosts = append(hosts, host)
+	}
+	return slices.Compact(hosts)
+}
