@@ -240,7 +240,7 @@ func (l *Lab) Down() error {
 		return err
 	}
 	for _, m := range machines {
-		if err := errors.Join(m.PowerOff(), m.releaseState()); err != nil {
+		if err := errors.Join(m.stopBMC(), m.PowerOff(), m.releaseState()); err != nil {
 			return err
 		}
 	}

@@ -218,7 +218,7 @@ func (m *Machine) PowerOff() error {
 
 // Remove powers the machine off and removes it from the lab with its disk.
 func (m *Machine) Remove() error {
-	if err := m.PowerOff(); err != nil {
+	if err := errors.Join(m.stopBMC(), m.PowerOff()); err != nil {
 		return err
 	}
 	if err := errors.Join(m.releaseState(), m.lab.network.unplug(m.portName())); err != nil {

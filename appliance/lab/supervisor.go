@@ -42,6 +42,8 @@ func Helper(args []string) (status int, done bool) {
 		err = supervise(args[1], os.NewFile(3, "ready"))
 	case initName:
 		err = runInit(args[1], os.NewFile(3, "inventory"), os.NewFile(4, "failure"))
+	case bmcName:
+		err = serveBMC(args[1], os.NewFile(3, "listener"))
 	case execName:
 		status, err = execIn(args[1], args[2:])
 	default:

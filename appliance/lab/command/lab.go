@@ -2,6 +2,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,6 +52,7 @@ func Lab() *cobra.Command {
 		"Run a virtual site on this computer, in VMs or containers on a private network",
 		up(&name), status(open), console(open), power(open), cable(open), execCommand(open), emulatorCommand(), down)
 	c.AddCommand(switchCommand(open))
+	c.AddCommand(bmc(open))
 	c.PersistentFlags().StringVar(&name, "name", defaultName, "name of the lab")
 	return c
 }
@@ -387,16 +389,19 @@ func status(open opener) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		t := cli.Table{Head: []string{"NAME", "KIND", "POWER", "MAC", "CONSOLE LOG"}, Wide: []string{"CONSOLE LOG"}}
+		t := cli.Table{
+			Head: []string{"NAME", "KIND", "POWER", "MAC", "CONSOLE LOG", "BMC"}, Wide: []string{"CONSOLE LOG", "BMC"},
+		}
 		var value []map[string]string
 		for _, m := range machines {
 			power := "off"
 			if m.Running() {
 				power = "on"
 			}
-			t.Rows = append(t.Rows, []string{m.Name, string(m.Kind), power, m.MAC(), m.ConsoleLog()})
+			url := m.BMC().URL()
+			t.Rows = append(t.Rows, []string{m.Name, string(m.Kind), power, m.MAC(), m.ConsoleLog(), cmp.Or(url, "-")})
 			value = append(value, map[string]string{"name": m.Name, "kind": string(m.Kind), "power": power,
-				"mac": m.MAC(), "disk": filepath.Clean(m.DiskPath()), "consoleLog": m.ConsoleLog()})
+				"mac": m.MAC(), "disk": filepath.Clean(m.DiskPath()), "consoleLog": m.ConsoleLog(), "bmc": url})
 		}
 		t.Value = value
 		return t.Print(c.OutOrStdout(), *format)
