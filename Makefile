@@ -34,17 +34,17 @@ run: host runner
 NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 go run ./test/runner needs
 
 check test: HOST += $(shell $(NEEDS))
-check: lint host runner out/docker-registry out/smartctl out/judges out/samba
+check: lint host runner out/docker-registry out/smartctl out/judges out/samba out/bmc
 	$(ROOT) out/runner check $(BASE)
 
-test: host runner out/docker-registry out/smartctl out/judges out/samba
+test: host runner out/docker-registry out/smartctl out/judges out/samba out/bmc
 	$(ROOT) out/runner test
 
 ifneq ($(NAME),)
 HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
-soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba) \
+soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba out/bmc) \
  $(if $(filter rack,$(NAME)),out/openvswitch) $(if $(filter settings,$(NAME)),out/servers)
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED) ROOST_HOLD=$(HOLD)) out/runner soak $(NAME)
 
@@ -102,6 +102,15 @@ out/samba out/openvswitch:
 	$(ROOT) apt-get install -qq --reinstall --download-only --no-install-recommends -o Dir::Cache::archives=$(CURDIR)/$@.new $(PACKAGE)
 	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
 	rm -rf $@.new/*.deb $$(ls -d $@.new/usr/share/* | grep -v share/openvswitch) $@.new/usr/lib/python3
+	mv $@.new $@
+
+# And with the IPMI simulator, and the Redfish clients that judge the lab's BMC.
+out/bmc:
+	rm -rf $@.new && mkdir -p $@.new
+	$(ROOT) apt-get install -qq --reinstall --download-only --no-install-recommends -o Dir::Cache::archives=$(CURDIR)/$@.new \
+	 openipmi redfishtool python3-sushy
+	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
+	rm -rf $@.new/*.deb $@.new/usr/share/doc
 	mv $@.new $@
 
 # And with the log server and the proxy of the scenario settings.

@@ -84,6 +84,7 @@ var mayImport = map[string][]string{
 	"appliance/daemon": {
 		"appliance/api",
 		"appliance/backup",
+		"appliance/bmc",
 		"appliance/certificate",
 		"appliance/client",
 		"appliance/component",
@@ -122,6 +123,10 @@ var mayImport = map[string][]string{
 		"updater/slot",
 	},
 	"appliance/api": {"appliance/spec", "images"},
+	"appliance/bmc": {
+		"appliance/api", "appliance/fault/catalogue", "appliance/store", "images",
+		"appliance/lab/redfish", // for its tests
+	},
 	"appliance/backup": {
 		"appliance/api",
 		"appliance/egress",
@@ -213,6 +218,7 @@ var mayImport = map[string][]string{
 	"appliance/control": {
 		"appliance/api",
 		"appliance/backup",
+		"appliance/bmc",
 		"appliance/certificate",
 		"appliance/client",
 		"appliance/component",
@@ -302,11 +308,12 @@ var mayImport = map[string][]string{
 	"appliance/journal": {
 		"appliance/api", "appliance/egress", "appliance/spec", "appliance/store", "images/durable",
 	},
-	"appliance/lab": {"images/...", "appliance/api", "pxe/client6", "updater/labdisk"},
+	"appliance/lab": {"images/...", "appliance/api", "appliance/lab/redfish", "pxe/client6", "updater/labdisk"},
 	"appliance/lab/command": {
 		"appliance/cli", "appliance/command/depotarg", "appliance/lab", "appliance/lab/emulator", "builder",
-		"builder/command", "images/depot", "images/keys",
+		"builder/command", "images/depot", "images/keys", "appliance/lab/redfish",
 	},
+	"appliance/lab/redfish":  {},
 	"appliance/lab/emulator": {"appliance/lab", "builder", "builder/recipe"},
 	"appliance/linux":        {"appliance/api", "images", "images/durable", "images/release"},
 	"appliance/quorum": {
@@ -322,6 +329,7 @@ var mayImport = map[string][]string{
 	"appliance/server": {
 		"appliance/api",
 		"appliance/backup",
+		"appliance/bmc",
 		"appliance/certificate",
 		"appliance/component",
 		"appliance/config",

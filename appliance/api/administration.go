@@ -61,6 +61,8 @@ type Lock struct {
 	Left  []string  `json:"left,omitempty"`  // workloads that remain on the host, each with the reason
 
 	Forget bool `json:"forget,omitempty"` // the site forgets the host once its workloads, data and roles have moved
+	// Time until which the machine may boot from the network, and is reinstalled without another approval.
+	Reinstall time.Time `json:"reinstall,omitzero"`
 }
 
 // Refusal returns the error for the blockers of a request that force does not override, or nil.

@@ -23,6 +23,7 @@ func Host() *cobra.Command {
 		hostShowCommand(), hostLinksCommand(),
 		hostFenceCommand(),
 		hostHealthCommand(),
+		hostSensorsCommand(), hostBMCCommand(), hostPowerCommand(), hostReinstallCommand(),
 		hostConfigCommand(),
 		hostApproveCommand(),
 		hostLogsCommand(),

@@ -30,7 +30,7 @@ type action struct {
 }
 
 func actions() []action {
-	return append(forgetActions(), []action{
+	return append(slices.Concat(forgetActions(), powerActions()), []action{
 		fenceAction(),
 		{
 			path: "/hosts/{host}/approve", title: "Approve {host}",

@@ -320,6 +320,7 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		h.answers[do+"/forget"] = &api.AdminResult{Host: host}
 		h.answers[do+"/lock"], h.answers[do+"/shutdown"] = &api.AdminResult{Host: host}, &api.AdminResult{Host: host}
 		h.answers[at] = host
+		h.answers[do+"/power"] = &api.PowerResult{Host: host}
 		h.answers[at+"/health"] = &api.Health{Host: host.Name, Availability: host.Availability}
 		h.answers[at+"/inventory"] = hardware()
 		h.answers[at+"/links"] = links()

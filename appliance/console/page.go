@@ -185,6 +185,7 @@ func panels() map[string]string {
 		"host/fencing":  "host alarm",
 		"host/network":  "inventory host",
 		"host/hardware": "inventory",
+		"host/power":    "bmc host alarm",
 
 		"services/list":       "host alarm",
 		"services/redundancy": "host alarm audit",

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -53,7 +54,8 @@ func (r *bootPolicy) Assign(_ context.Context, c pxe.Client) pxe.Verdict {
 func (r *bootPolicy) Ensure(ctx context.Context) error {
 	return r.store.View(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
-		blocked, configs := blocklist(store.Hosts().Scan(tx)), store.Configs().List(tx)
+		hosts := slices.DeleteFunc(store.Hosts().Scan(tx), func(h *api.Host) bool { return h.Reinstalling(tx.Now()) })
+		blocked, configs := blocklist(hosts), store.Configs().List(tx)
 		fixed, fixed6 := fixedAddresses(configs, netip.Addr.Is4), fixedAddresses(configs, isGlobal6)
 		r.mu.Lock()
 		defer r.mu.Unlock()

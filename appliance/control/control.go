@@ -33,6 +33,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
+	"roost/appliance/bmc"
 	"roost/appliance/component"
 	"roost/appliance/config"
 	"roost/appliance/control/member"
@@ -73,7 +74,7 @@ type Config struct {
 	SeedBackup func(w io.Writer, to crypto.PublicKey) error
 	Heartbeat  time.Duration
 	Offline    time.Duration          // time without a heartbeat after which a host is offline; 6 heartbeats if zero
-	Allow      func(netip.Addr) error // checks the addresses of alarm receivers; see [message.Config]
+	Allow      func(netip.Addr) error // checks the addresses of alarm receivers and BMCs; see [message.Config]
 	Now        func() time.Time
 	Log        *slog.Logger
 
@@ -113,6 +114,7 @@ type Control struct {
 	services    *service.Manager // nil on a seed
 	faults      *fault.Manager
 	messages    *message.Manager
+	bmcs        *bmc.Manager
 	server      *server.Server
 	roster      *bootPolicy
 	mirror      *software.Mirror // nil on a seed
@@ -218,7 +220,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	e.ReleaseLock = &sync.Mutex{}
 	e.Store, e.Authority, e.Depot, e.Registry = c.store, config.Authority, siteDepot, config.Registry
 	e.Now, e.Log = config.Now, config.Log
-	e.Removable, e.Connect = c.removable, c.configs.Connect
+	e.Removable, e.Connect, e.Replaced = c.removable, c.configs.Connect, bmc.Transfer
 	if config.ownsDepot {
 		c.services = config.services(c.store, c.configs.Components, c.removable)
 		e.Departures = c.services
@@ -257,6 +259,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		},
 	)
 	c.faults = c.newFaults()
+	c.bmcs = c.newBMCs()
 	c.messages = message.New(message.Config{
 		Store: c.store, Allow: config.Allow, Egress: config.egress, Log: config.Log,
 	})
@@ -307,6 +310,7 @@ func (c *Control) listManagers() {
 		c.managers = append(c.managers, c.watchFaults()...)
 		c.RunWhileActive(c.logFailover)
 		c.addReroute()
+		c.watchBMCs()
 		c.local = append(c.local, c.watchStore(),
 			manager{name: "backups", reconcile: c.backups.Ensure, every: time.Minute})
 	}
@@ -344,6 +348,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal:    journal.New(c.store, journal.Limits{}),
+		BMCs:       c.bmcs,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, RebuildCeph: rebuild, Now: c.config.Now, Log: c.config.Log,

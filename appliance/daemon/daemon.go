@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
+	"roost/appliance/bmc"
 	"roost/appliance/client"
 	"roost/appliance/component"
 	"roost/appliance/config"
@@ -357,6 +358,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		d.faults.Run,
 		d.programs(id, p.site).Run,
 		probes.Run,
+		(&bmc.Agent{Site: p.site, Hardware: d.inventory}).Run,
 		settings.Run,
 		logs.Run,
 		d.chrony(id.Assignment.Host).Run,

@@ -171,7 +171,7 @@ func (m *Manager) adopt(
 func describeFormer(h *api.Host, a *api.Adoption, source string) {
 	r := &a.Report
 	r.Inventory.Describe(h)
-	h.UUID, h.BootID, h.Origin, h.SecureBoot = uniqueUUID(r.Inventory.System.UUID), r.BootID, r.Origin, r.SecureBoot
+	h.UUID, h.BootID, h.Origin, h.SecureBoot = api.UniqueUUID(r.Inventory.System.UUID), r.BootID, r.Origin, r.SecureBoot
 	h.Name, h.Personality, h.Disk, h.Software, h.Vitals = a.Name, a.Personality, a.Disk, r.Software, r.Vitals
 	h.Software.Target = api.Target{}
 	h.Addresses = []string{source}

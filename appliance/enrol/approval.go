@@ -16,12 +16,12 @@ import (
 )
 
 func (m *Manager) approveAutomatically(ctx context.Context, host *api.Host, inventory *api.Inventory) error {
-	if m.config.Auto == nil || host.Phase != api.Discovered {
+	if host.Phase != api.Discovered {
 		return nil
 	}
-	approval := m.config.Auto(host, inventory)
-	if approval == nil {
-		return nil
+	approval, err := m.automaticApproval(ctx, host, inventory)
+	if approval == nil || err != nil {
+		return err
 	}
 	approved, err := m.Approve(ctx, store.Actor{Name: "manager/trust"}, host.ID, approval)
 	m.mu.Lock()
@@ -118,8 +118,12 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 			if m.config.Departures != nil {
 				m.config.Departures.Depart(tx, former, true)
 			}
+			if m.config.Replaced != nil {
+				m.config.Replaced(tx, former.ID, h.ID)
+			}
 		}
-		if err := m.assign(tx, h, found.others, approval, by, release, needs); err != nil {
+		found.inherit(tx, by, approval)
+		if err := m.assign(tx, found, approval, by, release, needs); err != nil {
 			return err
 		}
 		found.save(tx, by)
@@ -141,6 +145,8 @@ type candidate struct {
 	host     *api.Host
 	replaced []*api.Host // previous records of the same hardware
 	others   []*api.Host // all other hosts that remain
+
+	config *spec.Config // of the host that is reinstalled; otherwise nil
 }
 
 func (m *Manager) checkApproval(tx *store.Tx, by store.Actor, ref string, approval *api.Approval) (*candidate, error) {
@@ -150,7 +156,7 @@ func (m *Manager) checkApproval(tx *store.Tx, by store.Actor, ref string, approv
 	}
 	hosts := store.Hosts().Scan(tx)
 	conflicts, live := conflictsOf(h, hosts), m.liveIn(hosts, tx.Now())
-	c := claim{uuid: uniqueUUID(h.UUID), macs: h.MACs}
+	c := claim{uuid: api.UniqueUUID(h.UUID), macs: h.MACs}
 	if inventory := store.Inventories().Get(tx, h.ID); inventory != nil {
 		c = claimOf(h.Fingerprint, inventory)
 	}
@@ -170,11 +176,15 @@ func (m *Manager) checkApproval(tx *store.Tx, by store.Actor, ref string, approv
 // save stores the approved host and removes its previous records.
 func (c *candidate) save(tx *store.Tx, by store.Actor) {
 	for _, former := range c.replaced {
-		forget(tx, former)
-		tx.Audit(by, "forget host", "host/"+former.ID, "replaced by host/"+c.host.ID)
+		c.replace(tx, by, former)
 	}
 	c.host.Conflicts = nil
 	store.Hosts().Put(tx, c.host)
+}
+
+func (c *candidate) replace(tx *store.Tx, by store.Actor, former *api.Host) {
+	forget(tx, former)
+	tx.Audit(by, "forget host", "host/"+former.ID, "replaced by host/"+c.host.ID)
 }
 
 func conflictsOf(h *api.Host, hosts []*api.Host) (conflicts []*api.Host) {
@@ -210,11 +220,11 @@ func (m *Manager) chooseRelease(ctx context.Context, approval *api.Approval) (*a
 	return m.config.Depot.Release(ctx, digest)
 }
 
-// assign creates the grant for h and marks it approved. others are all other hosts that remain.
+// assign creates the grant for a machine and marks it approved.
 func (m *Manager) assign(
-	tx *store.Tx, h *api.Host, others []*api.Host, a *api.Approval, by store.Actor,
-	release *api.Release, needs *images.Needs,
+	tx *store.Tx, c *candidate, a *api.Approval, by store.Actor, release *api.Release, needs *images.Needs,
 ) error {
+	h, others := c.host, c.others
 	site := store.Sites().Get(tx, "site")
 	enrollment, inventory := enrollments().Get(tx, h.ID), store.Inventories().Get(tx, h.ID)
 	if site == nil || enrollment == nil || inventory == nil {
@@ -244,7 +254,7 @@ func (m *Manager) assign(
 		return api.Conflict.Errorf("cannot approve host %s as %s: another host has this name already", h.Name, name)
 	}
 	h.Name = name
-	config := m.configure(tx, h)
+	config := cmp.Or(c.config, m.configure(tx, h))
 	disk, err := chooseDisk(inventory, config, a.Disk, needs.Disk)
 	if err != nil {
 		return err
@@ -254,11 +264,13 @@ func (m *Manager) assign(
 	stored.Release, stored.Disk = release.Digest, disk
 	h.Approval, h.Personality, h.Disk = &stored, a.Personality, disk
 	h.Phase, h.Reason = api.Approved, "enrolling"
-	config.Vote = a.Vote
+	wasVoter := c.config != nil && (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config))
+	config.Vote = a.Vote || wasVoter && config.Vote
 	if err := m.connect(tx, h, config, release); err != nil {
 		return err
 	}
-	if (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config)) && !m.config.Authority.IsRoot() {
+	if (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config)) && !wasVoter &&
+		!m.config.Authority.IsRoot() {
 		configureVoter(config, store.Configs().Get(tx, m.config.Authority.Host()), h)
 	}
 	if a.Resources != nil {

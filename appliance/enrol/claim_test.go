@@ -14,12 +14,15 @@ func TestProperUUID(t *testing.T) {
 		"03000200-0400-0500-0006-000700080009", "00020003-0004-0005-0006-000700080009",
 		"52309712-ffff-ffff-ffff-ffffffffffff", "78563412-3412-7856-90ab-cddeefaabbcc",
 	} {
-		if got := uniqueUUID(filler); got != "" {
+		if got := api.UniqueUUID(filler); got != "" {
 			t.Errorf("%q counts as %q", filler, got)
 		}
 	}
-	for _, proper := range []string{"4c4c4544-0051-3410-8051-b5c04f375931", "aaaaaaaa-0000-4000-8000-000000000001"} {
-		if uniqueUUID(proper) != proper || !sameUUID(proper, swapUUID(proper)) || swapUUID(swapUUID(proper)) != proper {
+	for proper, swapped := range map[string]string{
+		"4c4c4544-0051-3410-8051-b5c04f375931": "44454c4c-5100-1034-8051-b5c04f375931",
+		"aaaaaaaa-0000-4000-8000-000000000001": "aaaaaaaa-0000-0040-8000-000000000001",
+	} {
+		if api.UniqueUUID(proper) != proper || !api.SameUUID(proper, swapped) || !api.SameUUID(swapped, proper) {
 			t.Errorf("%s does not tell a machine", proper)
 		}
 	}

@@ -36,7 +36,7 @@ func (m *Manager) Enroll(ctx context.Context, key images.Digest, source string, 
 	c := claimOf(key, &inventory)
 	var evicted string
 	var host *api.Host
-	var installed bool // according to a previous record, so only an operator may approve it again
+	var installed bool // according to a previous record, so a seed's selector must not approve it again
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		hosts := store.Hosts().Scan(tx)
 		installed = slices.ContainsFunc(hosts, func(h *api.Host) bool {
@@ -66,7 +66,7 @@ func (m *Manager) Enroll(ctx context.Context, key images.Digest, source string, 
 	if evicted != "" {
 		m.wakeAll() // the evicted machine may be waiting for its grant
 	}
-	if installed {
+	if installed && m.config.Auto != nil {
 		return host, nil
 	}
 	return host, m.approveAutomatically(ctx, host, &inventory)
@@ -156,7 +156,7 @@ func (m *Manager) record(tx *store.Tx, decision admission, c claim) *api.Host {
 func describe(h *api.Host, e *api.Enrollment, source string, now time.Time) {
 	i := &e.Inventory
 	i.Describe(h)
-	h.UUID, h.BootMAC = uniqueUUID(i.System.UUID), strings.ToLower(e.BootMAC)
+	h.UUID, h.BootMAC = api.UniqueUUID(i.System.UUID), strings.ToLower(e.BootMAC)
 	h.Origin, h.BootID, h.SecureBoot = e.Origin, e.BootID, i.Firmware.SecureBoot
 	h.Vitals = e.Vitals
 	h.Addresses = []string{source}

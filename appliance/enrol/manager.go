@@ -64,6 +64,8 @@ type Config struct {
 	// Removable returns an error if the quorum needs the vote of the host with the given ID. If nil, all hosts are
 	// removable.
 	Removable func(ctx context.Context, host string) error
+	// Replaced is called when a host replaces an earlier record of the same machine. It may be nil.
+	Replaced func(tx *store.Tx, former, host string)
 	// Departures is nil if the site has no components, as on a seed.
 	Departures Departures
 	Limits     Limits

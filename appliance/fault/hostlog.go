@@ -53,6 +53,14 @@ func (m *Manager) IngestLog(ctx context.Context, host string, batch *api.HostLog
 	return nil
 }
 
+// AppendMessage logs another manager's message about a host, with the time of the transaction.
+func (m *Manager) AppendMessage(tx *store.Tx, host string, message *api.Message) {
+	e := entryOf(host, message)
+	e.ID, e.Time = tx.NextID(), tx.Now()
+	Events().PutAs(tx, e.ID, e)
+	m.untrimmed.Add(1)
+}
+
 func entryOf(host string, message *api.Message) *api.Entry {
 	text := api.Sanitize(message.Text, maxNote)
 	if message.More > 0 {

@@ -39,7 +39,12 @@ func precheckShutdown(h *api.Host, site siteState) []api.Blocker {
 	if out != nil {
 		return out
 	}
-	out = slices.Concat(checkNoUpdate(h), checkQuorum(h, site), checkWorkloads(h, site.hosts), checkAlarms(h, site))
+	return checkOutage(h, site)
+}
+
+// checkOutage returns the reasons why the site needs a running host now.
+func checkOutage(h *api.Host, site siteState) []api.Blocker {
+	out := slices.Concat(checkNoUpdate(h), checkQuorum(h, site), checkWorkloads(h, site.hosts), checkAlarms(h, site))
 	if risk := h.DataRisk(site.hosts); risk != "" {
 		out = append(out, api.Blocker{Reason: risk})
 	}

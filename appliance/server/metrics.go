@@ -34,6 +34,11 @@ func siteMetrics() []metric {
 		{"roost_alarms", "kind severity", "Number of active alarms, without shelved ones and consequences of others."},
 		{"roost_backup_timestamp_seconds", "place",
 			"Unix time of the newest backup; place is controller, or outside for a copy that left the site."},
+		{"roost_bmc_power_on", "host", "Whether the BMC reports a host as powered on."},
+		{"roost_bmc_sensor_healthy", "host sensor kind",
+			"Whether the BMC rates a sensor as ok; on the active controller."},
+		{"roost_bmc_sensor_value", "host sensor kind unit", "Last reading of a sensor; on the active controller."},
+		{"roost_bmc_up", "host", "Whether the last check of a host's BMC succeeded."},
 		{"roost_host_release_info", "host release version", "Release that a host in service runs; always 1."},
 		{"roost_host_up", "host", "Whether a host in service sends heartbeats."},
 		{"roost_hosts", "phase availability", "Number of hosts."},
@@ -80,6 +85,7 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 		registry.MustRegister(g[m.name])
 	}
 	err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		s.collectBMCs(g, tx)
 		s.collectRecords(g, tx)
 		return nil
 	})

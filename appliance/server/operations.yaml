@@ -107,6 +107,45 @@ operations:
     tag: Hosts
     summary: List the network links of a host
     description: Returns each link as it is configured, as the host reported it last, and the differences.
+  showBMC:
+    tag: Hosts
+    summary: Show the BMC of a host
+    description: Returns its address, the power state and the result of the last check, but never the password.
+  registerBMC:
+    tag: Hosts
+    summary: Register the BMC of a host
+    description: >-
+      Logs in, checks that the BMC belongs to the host, pins its certificate and stores the password. With an empty
+      object, the host first creates the user `roost` in band.
+  removeBMC:
+    tag: Hosts
+    summary: Remove the BMC of a host
+    description: Deletes the address and the password from the site. The account remains in the BMC.
+  checkBMC:
+    tag: Hosts
+    summary: Check the BMC of a host
+    description: Logs in, checks the identity and reads the sensors now. The result is in `state`.
+  showSensors:
+    tag: Hosts
+    summary: Show the sensors of a host
+    description: Returns the last reading of the sensors and of the BMC's event log. They are read every two minutes.
+  switchPower:
+    tag: Hosts
+    summary: Power a host on or off, or reset it
+    description: >-
+      Responds when the BMC has confirmed the new state. `off` and `reset` cut the power at once, and have the prechecks
+      of a shutdown. For a host without a BMC, `on` sends Wake-on-LAN.
+    requires: [action]
+  reinstallHost:
+    tag: Hosts
+    summary: Reinstall a host
+    description: >-
+      Locks the host. Once it is drained, the request resets it into one boot from the network, which erases its system
+      disk. For 30 minutes a machine with its UUID and MAC address is approved in its place, unless it is a controller.
+  reportBMC:
+    tag: Node
+    summary: Report the result of in-band access to the BMC
+    description: Delivers a reading of the sensors or a new account, and waits for a request to create an account.
   approveHost:
     tag: Hosts
     summary: Approve a host

@@ -64,7 +64,7 @@ func (s *Server) table() []route {
 	return slices.Concat(
 		s.siteRoutes(), s.controllerRoutes(), s.backupRoutes(),
 		s.siteConfigRoutes(), s.operatorRoutes(), s.certificateRoutes(), s.sessionRoutes(),
-		s.enrollmentRoutes(), s.hostRoutes(), s.fenceRoutes(), s.journalRoutes(),
+		s.enrollmentRoutes(), s.hostRoutes(), s.fenceRoutes(), s.bmcRoutes(), s.journalRoutes(),
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
 		s.recordRoutes(),
 		[]route{s.pollRoute(), describe},
@@ -305,6 +305,10 @@ func isDryRun(r route, in any) bool {
 	case *api.Update:
 		return in.DryRun
 	case *api.AdminRequest:
+		return in.DryRun
+	case *api.PowerRequest:
+		return in.DryRun
+	case *api.ReinstallRequest:
 		return in.DryRun
 	case *api.ForgetRequest:
 		return in.DryRun

@@ -40,6 +40,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
+	"roost/appliance/bmc"
 	"roost/appliance/component"
 	"roost/appliance/config"
 	"roost/appliance/console"
@@ -72,6 +73,7 @@ type Config struct {
 	Components *component.Manager
 	Fences     *fence.Manager
 	Journal    *journal.Manager
+	BMCs       *bmc.Manager
 	Faults     *fault.Manager
 	Messages   *message.Manager
 	Depot      software.Depot

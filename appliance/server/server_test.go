@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/bmc"
 	certs "roost/appliance/certificate"
 	"roost/appliance/config"
 	"roost/appliance/enrol"
@@ -105,6 +106,7 @@ func newOffice(t *testing.T) *office {
 	o.server = New(Config{
 		Store: s, Authority: root, Depot: emptyDepot{}, Registry: registry,
 		Configs:  config.New(config.Config{Store: s}),
+		BMCs:     bmc.New(bmc.Config{Store: s}),
 		Trust:    trust.New(s, root),
 		Enrol:    enrol.New(enrol.Config{Store: s, Authority: root, Depot: emptyDepot{}}),
 		Host:     host.New(host.Config{Store: s}),

@@ -53,16 +53,21 @@ func dangerous(r route, in any) bool {
 	case "POST /v1/hosts/{host}/approve", "DELETE /v1/hosts/{host}", "POST /v1/site/restore",
 		"POST /v1/ceph/rebuild",
 		"PUT /v1/site/operators/{fingerprint}", "DELETE /v1/site/operators/{fingerprint}",
+		"PUT /v1/hosts/{host}/bmc", "DELETE /v1/hosts/{host}/bmc", "POST /v1/hosts/{host}/reinstall",
 		"PUT /v1/site/certificate", "DELETE /v1/site/certificate",
 		// A configuration contains the SSH keys of the hosts and the disks to wipe.
 		"PUT /v1/site/config", "POST /v1/site/config/revisions/{revision}/restore", "PUT /v1/hosts/{host}/config":
 		return true
 	}
-	switch a := in.(type) { // a forced lock or shutdown, or the removal of a host
+	switch a := in.(type) { // a forced lock or shutdown, a power cut, or the removal of a host
 	case *api.AdminRequest:
 		return a.Force && !a.DryRun
 	case api.AdminRequest:
 		return a.Force && !a.DryRun
+	case *api.PowerRequest:
+		return a.Action != api.PowerOn && !a.DryRun
+	case api.PowerRequest:
+		return a.Action != api.PowerOn && !a.DryRun
 	case *api.ForgetRequest:
 		return !a.DryRun
 	case api.ForgetRequest:

@@ -115,6 +115,7 @@ func (a *archive) host(ctx context.Context, h *api.Host) {
 	dir := "hosts/" + h.Name + "/"
 	a.json(ctx, dir+"inventory.json", func(ctx context.Context) (any, error) { return a.Site.Inventory(ctx, h.ID) })
 	a.json(ctx, dir+"config.json", func(ctx context.Context) (any, error) { return a.Site.Config(ctx, h.ID) })
+	a.bmc(ctx, h, dir)
 	if h.Phase != api.InService {
 		return
 	}
@@ -126,6 +127,18 @@ func (a *archive) host(ctx context.Context, h *api.Host) {
 		if !a.journal(ctx, h, dir+"journal-"+priority+".txt", priority) {
 			return
 		}
+	}
+}
+
+// bmc adds the BMC and the sensors of a host that has them.
+func (a *archive) bmc(ctx context.Context, h *api.Host, dir string) {
+	limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if b, err := a.Site.BMC(limited, h.ID); err == nil {
+		a.json(ctx, dir+"bmc.json", func(context.Context) (any, error) { return b, nil })
+	}
+	if sensors, err := a.Site.Sensors(limited, h.ID); err == nil {
+		a.json(ctx, dir+"sensors.json", func(context.Context) (any, error) { return sensors, nil })
 	}
 }
 

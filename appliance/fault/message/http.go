@@ -32,10 +32,10 @@ const (
 	signatureHeader = "Roost-Signature" // webhook header: "sha256=" and the hexadecimal HMAC of the body
 )
 
-// requireRemote rejects this controller's own addresses and link-local ones, such as a cloud's metadata service,
+// RequireRemote rejects this controller's own addresses and link-local ones, such as a cloud's metadata service,
 // because services there trust requests from the site's own programs. Private networks are allowed: many receivers are
 // in them.
-func requireRemote(address netip.Addr) error {
+func RequireRemote(address netip.Addr) error {
 	own, err := net.InterfaceAddrs() // not cached: they change, for example on failover
 	if err != nil {
 		return fmt.Errorf("cannot check whether %s is the address of another machine: %w", address, err)

@@ -78,7 +78,7 @@ func New(config Config) *Manager {
 		config.Zone = time.Local
 	}
 	if config.Allow == nil {
-		config.Allow = requireRemote
+		config.Allow = RequireRemote
 	}
 	if config.Now == nil {
 		config.Now = time.Now

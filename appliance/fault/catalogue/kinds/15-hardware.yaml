@@ -4,14 +4,37 @@
       title: BMC is unreachable
       entity: host
       severity: warning
-      worse: {severity: major, when: the site needs it to power the host off}
       after: 10m
       quiet: 5m
       means: The host's baseboard management controller (BMC) does not respond.
       effect: The host works, but cannot be powered on or off remotely.
       remedy:
-        - do: Check the BMC's network cable and password.
-      planned: true
+        - do: Check the BMC's network cable and address, then test it.
+          run: roost host bmc HOST --check
+
+    - id: bmc-untrusted
+      title: BMC cannot be used
+      entity: host
+      severity: major
+      means: The BMC refuses the password, has a new certificate, or does not match the host.
+      effect: The host works, but the site does not power it on or off.
+      remedy:
+        - do: Find out why the BMC has changed.
+          run: roost host bmc HOST --show
+        - do: Register it again, with its address and account if you gave them before.
+          run: roost host bmc HOST
+      independent: true
+
+    - id: bmc-check-failed
+      title: Standby cannot use a BMC
+      entity: host
+      severity: minor
+      after: 15m
+      means: This controller cannot use a BMC that the active controller can use.
+      effect: After a failover, the site could not power that host on or off.
+      remedy:
+        - do: Connect this controller to the network of the BMCs.
+          run: roost host links HOST
 
     - id: bmc-refused
       title: Remote power control failed
@@ -21,20 +44,22 @@
       effect: The host's power state is unknown.
       remedy:
         - do: Ask on-site staff to press the host's power button.
-      causes: [bmc-unreachable]
-      planned: true
+        - do: Restart the BMC, and check that its account may control the power.
+          run: roost host bmc HOST --check
+      ends: a power action or an operator's check succeeds
+      independent: true
 
     - id: sensors-unreadable
       title: Sensors are unreadable
       entity: host
       severity: minor
       after: 30m
-      means: The host cannot read its temperature, fan and power sensors.
+      means: The sensors or the event log of the host's BMC cannot be read.
       effect: The host works, but a hardware fault would go unnoticed.
       remedy:
         - do: Restart the host's BMC.
+          run: roost host sensors HOST
       causes: [bmc-unreachable]
-      planned: true
 
     - id: sensor-out-of-range
       title: Sensor value is out of range
@@ -45,10 +70,10 @@
       effect: The host may power itself off.
       remedy:
         - do: Check the fans, dust and room temperature, because heat is the usual cause.
+          run: roost host sensors HOST
       service: critical
       holds: last
       causes: [fan-failed, power-supply-failed]
-      planned: true
 
     - id: fan-failed
       title: Fan has failed
@@ -60,8 +85,8 @@
       effect: The host works, but may overheat.
       remedy:
         - do: Replace the fan this week, and keep the room cool until then.
+          run: roost host sensors HOST
       holds: last
-      planned: true
 
     - id: power-supply-failed
       title: Power supply has failed
@@ -73,4 +98,4 @@
       effect: The host works, but loses power if the other supply fails.
       remedy:
         - do: Check the cable and the fuse of this power supply, then replace it.
-      planned: true
+          run: roost host sensors HOST

@@ -1,0 +1,71 @@
+package bmc
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/bougou/go-ipmi/pkg/types"
+	"github.com/stmcginnis/gofish"
+
+	"roost/appliance/api"
+)
+
+// constant responds to a limited number of requests with one body.
+type constant struct {
+	body string
+	left int
+}
+
+func (c *constant) RoundTrip(*http.Request) (*http.Response, error) {
+	if c.left--; c.left < 0 {
+		return nil, context.DeadlineExceeded
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(c.body))}, nil
+}
+
+func FuzzRedfish(f *testing.F) {
+	f.Add(`{"Members":[null,{"@odata.id":"/a"}],"@odata.id":"/a","Id":"SEL","Links":{"Chassis":[{"href":"/a"}]},` +
+		`"Thermal":{"href":"/a"},"Fans":[{"Reading":1}],"LogServices":{"href":"/a"},"Entries":{"href":"/a"}}`)
+	f.Add(`{"Members@odata.nextLink":"/a"}`)
+	f.Fuzz(func(t *testing.T, body string) {
+		client, err := gofish.ConnectContext(t.Context(), gofish.ClientConfig{
+			Endpoint: "https://bmc.invalid", HTTPClient: &http.Client{Transport: &constant{body, 50}},
+		})
+		d := &redfishDevice{client: client, verify: func(identity) error { return nil }}
+		if err != nil || d.findSystem() != nil {
+			return
+		}
+		if _, err := json.Marshal(read(t.Context(), d)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func FuzzLogRecord(f *testing.F) {
+	f.Add([]byte("\x01\x00\x02\x00\x00\x00\x60\x20\x00\x04\x08\x03\x6f\x01\xff\xff"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if record, err := types.ParseSEL(data); err == nil {
+			if _, err := json.Marshal(clean(&api.Sensors{Events: []api.BMCEvent{eventOf(record)}})); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func FuzzEndpoints(f *testing.F) {
+	for _, seed := range []string{"a.invalid", "2001:db8::1", "ipmi://a:1/", "http://a", "https://u:p@a", "a/b"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		addresses, _ := endpoints(text)
+		for _, a := range addresses {
+			if scheme, host, _ := strings.Cut(a, "://"); scheme == "http" || strings.ContainsAny(host, "@/?#") {
+				t.Errorf("%q gives %q", text, a)
+			}
+		}
+	})
+}

@@ -1,0 +1,146 @@
+package bmc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// Register tests the access to a host's BMC, pins its certificate and stores it. If access is empty, the host creates
+// an account in band. After a failure, an earlier registration remains.
+func (m *Manager) Register(ctx context.Context, by store.Actor, ref string, access *api.BMCAccess) (*api.BMC, error) {
+	t, err := m.find(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	h, prefix := t.host, "cannot register the BMC of host "+t.host.Name
+	if *access == (api.BMCAccess{}) {
+		if access, err = m.requestAccount(ctx, by, h); err != nil {
+			return nil, api.Conflict.Errorf("%s: %s; give --address, --user and --password-file", prefix, describe(err))
+		}
+	}
+	addresses, err := endpoints(access.Address)
+	if access.User == "" || access.Password == "" || api.Sanitize(access.User, 100) != access.User {
+		err = errors.New("want an address, a printable user name and a password")
+	}
+	if err != nil {
+		return nil, api.Invalid.Errorf("%s: %v", prefix, err)
+	}
+	power, err := m.negotiate(ctx, t, addresses, access)
+	if err != nil {
+		return nil, api.Conflict.Errorf("%s: %v; check the address and the account", prefix, err)
+	}
+	err = m.update(ctx, func(tx *store.Tx) error {
+		b := *t.bmc
+		if old := Of(tx, h.ID); wasCut(old, h) {
+			b.OffBy, b.OffBoot = old.OffBy, old.OffBoot
+		}
+		b.ID = tx.NextID()
+		save(tx, h, observe(b, h, power, nil, tx.Now()))
+		passwords().PutAs(tx, h.ID, &secret{access.Password})
+		tx.Audit(by, "register BMC", "host/"+h.ID,
+			strings.TrimSpace(fmt.Sprintf("name %s, user %s at %s %s", h.Name, b.User, b.Address, b.Certificate)))
+		return nil
+	})
+	if err == nil {
+		err = m.poll(ctx, h.ID, false)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return m.Show(ctx, h.ID)
+}
+
+// negotiate sets t.bmc to the first of the addresses that works.
+func (m *Manager) negotiate(ctx context.Context, t *target, addresses []string, a *api.BMCAccess) (api.Power, error) {
+	var problems []string
+	for _, address := range addresses {
+		t.bmc, t.password = &api.BMC{Host: t.host.ID, Address: address, User: a.User}, a.Password
+		d, power, err := m.probe(ctx, t)
+		if err == nil {
+			d.close()
+			return power, nil
+		}
+		if problems = append(problems, address+": "+describe(err)); stateOf(err) == api.BMCWrongMachine {
+			break
+		}
+	}
+	return "", errors.New(strings.Join(problems, "; "))
+}
+
+// Show returns the record of a host's BMC.
+func (m *Manager) Show(ctx context.Context, ref string) (b *api.BMC, err error) {
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		h, err := store.FindHost(tx, ref)
+		if err != nil {
+			return err
+		}
+		if b = records().Get(tx, h.ID); b == nil {
+			return api.NotFound.Errorf("cannot find the BMC of host %s: %s", h.Name, unregistered(h))
+		}
+		return nil
+	})
+	return b, err
+}
+
+// Check polls a host's BMC now, even if it has just refused the password.
+func (m *Manager) Check(ctx context.Context, by store.Actor, ref string) (*api.BMC, error) {
+	b, err := m.Show(ctx, ref)
+	if err == nil {
+		err = m.update(ctx, func(tx *store.Tx) error {
+			tx.Audit(by, "check BMC", "host/"+b.Host, b.Address)
+			return nil
+		})
+	}
+	if err == nil {
+		err = m.poll(ctx, b.Host, true)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return m.Show(ctx, b.Host)
+}
+
+// Remove deletes the record and the password of a host's BMC. The account remains in the BMC.
+func (m *Manager) Remove(ctx context.Context, by store.Actor, ref string) (*api.BMC, error) {
+	b, err := m.Show(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	defer m.setSensors(b.Host, nil)
+	return b, m.update(ctx, func(tx *store.Tx) error {
+		remove(tx, b.Host)
+		tx.Audit(by, "remove BMC", "host/"+b.Host, b.Address)
+		return nil
+	})
+}
+
+func remove(tx *store.Tx, host string) {
+	records().Delete(tx, host)
+	passwords().Delete(tx, host)
+	logs().Delete(tx, host)
+	for _, source := range []string{accessSource, readingSource, sensorSource} {
+		tx.Reconcile(source, "host/"+host, nil)
+	}
+}
+
+// Transfer passes the BMC of a host to the host that replaces it on the same machine.
+func Transfer(tx *store.Tx, from, to string) {
+	b, password := records().Get(tx, from), passwords().Get(tx, from)
+	if b == nil || password == nil || records().Get(tx, to) != nil {
+		return
+	}
+	remove(tx, from)
+	b.Host = to
+	records().PutAs(tx, to, b)
+	passwords().PutAs(tx, to, password)
+}
+
+func (m *Manager) update(ctx context.Context, f func(*store.Tx) error) error {
+	_, err := m.config.Store.Update(ctx, f)
+	return err
+}

@@ -1,0 +1,61 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+func hostPowerCommand() *cobra.Command {
+	var want api.PowerRequest
+	c := &cobra.Command{
+		Use: "power HOST on|off|reset", Short: "Power a host on or off, or reset it, through its BMC",
+		Long: "Power a host on or off, or reset it, and wait until its BMC confirms that. Off and reset cut the power " +
+			"at once; use roost host shutdown or roost host restart for a host that responds. A host without a BMC " +
+			"can only be powered on, with Wake-on-LAN.",
+		Example: "  roost host power worker-0 on\n  roost host power worker-0 reset --dry-run",
+		Args:    cli.Exact(2),
+		ValidArgsFunction: func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 1 {
+				return []string{"on", "off", "reset"}, cobra.ShellCompDirectiveNoFileComp
+			}
+			return cli.FirstArg(completeHosts)(c, args, prefix)
+		},
+	}
+	format := cli.WideFlag(c)
+	c.Flags().BoolVar(&want.DryRun, "dry-run", false, "only show any blockers")
+	c.Flags().BoolVar(&want.Force, "force", false, "override blockers")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if want.Action = api.Power(args[1]); args[1] != "on" && args[1] != "off" && args[1] != "reset" {
+			return cli.Usage(c, fmt.Errorf("unknown action %q: want on, off or reset after the host", args[1]))
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		result, err := site.Power(c.Context(), args[0], want)
+		if err != nil {
+			return err
+		}
+		return printPower(c, result, want.DryRun, *format)
+	}
+	return c
+}
+
+func printPower(c *cobra.Command, result *api.PowerResult, dryRun bool, format string) error {
+	verb := adminVerb{effects: func(*api.Host) [][]string { return nil }}
+	checks := &api.AdminResult{Host: result.Host, Blockers: result.Blockers}
+	t := verb.impactTable(checks)
+	if !dryRun {
+		verb.printImpact(c.ErrOrStderr(), checks)
+		power := cmp.Or(string(result.Power), "unknown; Wake-on-LAN was sent")
+		t = cli.Table{Head: []string{"HOST", "POWER"}, Rows: [][]string{{result.Host.Name, power}}}
+	}
+	t.Value = result
+	return t.Print(c.OutOrStdout(), format)
+}
