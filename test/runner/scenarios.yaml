@@ -61,6 +61,9 @@
 - {name: hosts, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestHosts],
    shows: "containers: power cut, ordered restart, lost store, crashing daemon"}
+- {name: bmc, tier: soak, limit: 20m,
+   packages: [./test/e2e/site], tests: [TestBMC],
+   shows: "containers with Redfish BMCs: identity, sensors, power, reinstallation"}
 - {name: controllers, tier: soak, limit: 40m,
    packages: [./test/e2e/site], tests: [TestControllers],
    shows: "three controllers: quorum loss, handover, update, replacement"}

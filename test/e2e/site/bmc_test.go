@@ -1,0 +1,102 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/lab/redfish"
+	"roost/appliance/spec"
+	"roost/test/e2e"
+)
+
+// TestBMC controls the hosts of a site of two containers through their BMCs.
+func TestBMC(t *testing.T) {
+	s := start(t, "bmc")
+	s.Build("1", "edge")
+	s.MakeSite(e2e.Containers("1")[:2])
+	s.InstallPair()
+	s.Step("register both BMCs, and refuse another machine's", s.registerBMCs)
+	s.Step("a failed fan raises an alarm", s.failFan)
+	s.Step("a BMC that has changed switches nothing", s.changeBMC)
+	s.Step("power the worker off and on", s.cycleWorker)
+	s.Step("reinstall the worker", s.reinstallWorker)
+}
+
+func (s *site) registerBMCs(ctx context.Context) error {
+	if err := errors.Join(s.AddBMC(ctx, "controller-0"), s.AddBMC(ctx, "worker-0")); err != nil {
+		return err
+	}
+	b := s.Controller.BMC()
+	return errors.Join(
+		s.Refused(ctx, []string{"another machine"},
+			"host", "bmc", "worker-0", "--address", b.URL(), "--user", b.User, "--password-file", b.PasswordFile),
+		s.Refused(ctx, []string{"in-band"}, "host", "bmc", "worker-0"),
+		s.Refused(ctx, []string{"only controller", "--force"}, "host", "power", "controller-0", "off"),
+		s.CheckMemory(ctx, s.Controller, "roost-control.service", 150),
+		s.CheckMemory(ctx, s.Worker, "roostd.service", 60),
+	)
+}
+
+func (s *site) failFan(ctx context.Context) error {
+	_, err := s.Worker.StartBMC(redfish.FanFailed)
+	if err := errors.Join(err, s.Roost(ctx, "host", "bmc", "worker-0", "--check"),
+		s.Roost(ctx, "host", "sensors", "worker-0"), s.Roost(ctx, "host", "sensors", "worker-0", "--log")); err != nil {
+		return err
+	}
+	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "fan-failed") })
+}
+
+func (s *site) changeBMC(ctx context.Context) error {
+	for fault, text := range map[redfish.Fault]string{
+		redfish.OtherMachine: "another machine", redfish.NewCertificate: "certificate", redfish.NewPassword: "password",
+	} {
+		_, err := s.Worker.StartBMC(fault)
+		err = errors.Join(err, s.Refused(ctx, []string{text}, "host", "power", "worker-0", "off"))
+		if err != nil || !s.Worker.Running() {
+			return fmt.Errorf("%s: running: %v, error: %v", fault, s.Worker.Running(), err)
+		}
+	}
+	return nil
+}
+
+// restartWorker runs an action, and waits until the worker serves in another boot.
+func (s *site) restartWorker(ctx context.Context, action func() error) error {
+	before, err := s.AwaitHost(ctx, "worker-0", e2e.Serving)
+	if err := errors.Join(err, action()); err != nil {
+		return err
+	}
+	_, err = s.AwaitHost(ctx, "worker-0", func(h *api.Host) error {
+		if h.BootID == before.BootID {
+			return errors.New("it has not booted again")
+		}
+		return e2e.Serving(h)
+	})
+	return err
+}
+
+func (s *site) cycleWorker(ctx context.Context) error {
+	return s.restartWorker(ctx, func() error {
+		_, err := s.Worker.StartBMC(redfish.EarlyOff)
+		if err := errors.Join(err, s.Roost(ctx, "host", "power", "worker-0", "off")); err != nil || s.Worker.Running() {
+			return fmt.Errorf("running: %v, error: %v", s.Worker.Running(), err)
+		}
+		return s.Roost(ctx, "host", "power", "worker-0", "on")
+	})
+}
+
+func (s *site) reinstallWorker(ctx context.Context) error {
+	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.TimeZone = "UTC" }); err != nil {
+		return err
+	}
+	if err := s.restartWorker(ctx, func() error { return s.Roost(ctx, "host", "reinstall", "worker-0") }); err != nil {
+		return err
+	}
+	var config spec.Config
+	if err := s.Query(ctx, &config, "host", "config", "worker-0"); err != nil || config.TimeZone != "UTC" {
+		return fmt.Errorf("its own time zone is now %q: %v", config.TimeZone, err)
+	}
+	return s.Roost(ctx, "host", "bmc", "worker-0", "--check")
+}
