@@ -125,6 +125,11 @@ func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.Fil
 		}
 		files = append(files, file(images.ComponentsPath, components))
 	}
+	services, err := serviceFiles(r, file)
+	if err != nil {
+		return nil, err
+	}
+	files = append(files, services...)
 	addons, err := signAddons(r, set)
 	if err != nil || len(addons) == 0 {
 		return files, err

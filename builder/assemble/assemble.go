@@ -105,6 +105,9 @@ func Tree(ctx context.Context, c Config) (Result, error) {
 		a.Cores = cores.New(runtime.GOMAXPROCS(0))
 	}
 	result, err := a.tree(ctx)
+	if err == nil {
+		err = checkServices(a.Recipe, result.Tree)
+	}
 	if err != nil {
 		return Result{}, fmt.Errorf("cannot assemble %s: %w", a.Recipe.Name, explainFull(err))
 	}

@@ -28,7 +28,7 @@ introduction: |
   - A list is appended to the included list.
   - A list entry with the same identity as an included entry replaces it. The identity is `path` in `files` and
     `state`; `port` and `protocol` in `ports`; the unit in `units`; and `name` in `base.suites`, `archives`, `users`,
-    `groups`, `programs`, `oci` and `gates`.
+    `groups`, `programs`, `oci`, `services` and `gates`.
 
   Every file that lists `packages` is one layer of the image. The lock groups packages by layer, so a change in the top
   layer rebuilds only that layer.
@@ -50,6 +50,7 @@ introduction: |
   | integer | A decimal number. |
   | boolean | `true` or `false`. |
   | size | An integer with `KiB`, `MiB`, `GiB` or `TiB`, such as `512MiB`. It must be a multiple of 1 MiB. |
+  | duration | A time from `1s` to `24h`, such as `45s` or `2m`. |
   | mode | Octal permissions, such as `0644`. |
   | path | A clean absolute path in the image. It may not be under `/var`, `/run`, `/tmp`, `/dev`, `/proc`, `/sys`, `/boot` or `/efi`. Write `/usr/bin`, `/usr/sbin` and `/usr/lib` instead of `/bin`, `/sbin` and `/lib`. |
   | pattern | `*` matches within one path element, `**` matches any number of elements, and `?` matches one character. A pattern that matches a directory also matches everything under it. |
@@ -601,6 +602,72 @@ keys:
       ports:
         - {port: 8080, protocol: tcp, unit: hello.service, local: true}
         - {port: 6800-7568, unit: "ceph-osd@.service"}
+
+  - name: services
+    type: object
+    list: true
+    doc: >-
+      [Service groups](../services.md): units that the site starts, monitors and moves together. The site configuration
+      sets where they run. Each unit must be a service of the image that is not enabled, and is in no other group.
+    keys:
+      - {name: name, type: string, pattern: name, required: true, doc: The name in the site configuration.}
+      - name: units
+        type: object
+        list: true
+        short: true
+        required: true
+        doc: The units of an instance, in start order.
+        keys:
+          - {name: unit, type: string, pattern: unit, required: true, doc: The name of the service.}
+          - name: impact
+            type: string
+            values: [critical, major, minor]
+            default: critical
+            doc: A critical unit that keeps failing moves its instance. Others raise an alarm of this severity.
+      - {name: standbyUnits, type: string, list: true, pattern: unit, doc: The units that run on standby hosts.}
+      - name: checks
+        type: object
+        list: true
+        doc: Periodic health checks, each with one of `exec`, `tcp` and `http`.
+        keys:
+          - {name: unit, type: string, pattern: unit, required: true, doc: The unit that fails with the check.}
+          - {name: exec, type: string, list: true, doc: A command with an absolute path that must exit with status 0.}
+          - {name: user, type: string, pattern: account, derived: a dynamic user, doc: The user of `exec`.}
+          - {name: tcp, type: integer, min: 1, max: 65535, doc: A port of `localhost` that must accept a connection.}
+          - {name: http, type: string, doc: A URL of `localhost` that must respond with a status below 400.}
+          - {name: every, type: duration, default: 5s, doc: Time between two runs.}
+          - {name: timeout, type: duration, default: 5s, doc: Time limit of one run.}
+          - {name: failures, type: integer, min: 1, max: 100, default: 3, doc: Failed runs in a row that fail the unit.}
+      - name: data
+        type: object
+        doc: The directory for an instance's volume. Volumes also need Ceph and `roost:parts/volumes.yaml`.
+        keys:
+          - {name: path, type: string, required: true, doc: A directory in `/var`.}
+          - {name: owner, type: string, pattern: owner, default: root, doc: "`USER` or `USER:GROUP`."}
+      - name: timeouts
+        type: object
+        doc: Time limits of each unit. They replace those in the unit's file.
+        keys:
+          - {name: start, type: duration, default: 2m, doc: Time after which a start has failed.}
+          - {name: stop, type: duration, default: 45s, doc: Time after which the unit's processes are killed.}
+      - name: restarts
+        type: object
+        doc: How often a failed unit is restarted on the same host.
+        keys:
+          - {name: most, type: integer, min: 0, max: 100, default: 2, doc: The number of restarts.}
+          - {name: within, type: duration, default: 10m, doc: The period in which they count.}
+    example: |
+      services:
+        - name: broker
+          units: [broker.service, {unit: exporter.service, impact: minor}]
+          standbyUnits: [prefetch.service]
+          checks:
+            - {unit: broker.service, exec: [/usr/bin/broker, ping], user: broker, every: 2s, timeout: 2s, failures: 5}
+            - {unit: broker.service, tcp: 1883}
+            - {unit: exporter.service, http: "http://localhost:9234/metrics"}
+          data: {path: /var/lib/broker, owner: broker}
+          timeouts: {start: 2m, stop: 45s}
+          restarts: {most: 2, within: 10m}
 
   - name: gates
     type: object

@@ -43,7 +43,7 @@ func TestLanguageMatchesDecoder(t *testing.T) {
 		case len(k.Values) > 0:
 			value, want = "zzzzzzzzzzzz", oneOf(k.Values)
 		case k.Type == "integer":
-			value, want = "0", "from "+k.Min+" to "+k.Max+"\n"
+			value, want = "-1", "from "+k.Min+" to "+k.Max+"\n"
 		case k.Type == "size":
 			value, want = "0MiB", "from "+k.Min+" to "+k.Max+"\n"
 		default:

@@ -49,6 +49,7 @@ func (r *Recipe) merge(up *part, layer string) {
 	}
 	r.State = mergeByKey(r.State, up.State, func(s State) string { return s.Path })
 	r.Ports = mergeByKey(r.Ports, up.Ports, func(p Port) string { return fmt.Sprint(p.Number, p.Protocol) })
+	r.Services = mergeByKey(r.Services, up.Services, func(s Service) string { return s.Name })
 	r.Gates = mergeByKey(r.Gates, up.Gates, func(g images.Gate) string { return g.Name })
 	r.gatePositions = mergeByKey(r.gatePositions, up.gatePositions, func(g gatePosition) string { return g.name })
 	override(&r.Slot.Root, up.Slot.Root)

@@ -94,6 +94,7 @@ func (d *decoder) read(n *yaml.Node, p *part) {
 		field{"oci", func(n *yaml.Node) { p.Containers = d.containers(n) }},
 		field{"state", func(n *yaml.Node) { p.State = d.state(n) }},
 		field{"ports", func(n *yaml.Node) { p.Ports = d.ports(n) }},
+		field{"services", func(n *yaml.Node) { p.Services = d.services(n) }},
 		field{"gates", func(n *yaml.Node) { p.Gates, p.gatePositions = d.gates(n) }},
 		field{"slot", func(n *yaml.Node) { d.slot(n, &p.Slot) }},
 		field{"needs", func(n *yaml.Node) {

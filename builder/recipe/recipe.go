@@ -42,6 +42,7 @@ type Recipe struct {
 	State      []State       `json:"state,omitempty"` // by path
 	Ports      []Port        `json:"ports,omitempty"` // by number
 	Gates      []images.Gate `json:"gates,omitempty"`
+	Services   []Service     `json:"services,omitempty"`
 	Slot       Slot          `json:"slot"`
 	Needs      Needs         `json:"needs"`
 	Update     Update        `json:"update"`

@@ -35,6 +35,7 @@ func (r *Recipe) validate(d *decoder, top Position, updateAt Position) {
 	r.validateAccounts(d)
 	r.validatePaths(d)
 	r.validateComponents(d)
+	r.validateServices(d)
 }
 
 // validateComponents checks the references of components and container images.
