@@ -82,6 +82,8 @@ var mayImport = map[string][]string{
 
 	"appliance": {},
 	"appliance/daemon": {
+		"appliance/group",
+		"appliance/service/vip",
 		"appliance/api",
 		"appliance/backup",
 		"appliance/bmc",
@@ -216,6 +218,7 @@ var mayImport = map[string][]string{
 		"appliance/api", "appliance/fault/hold", "appliance/spec", "appliance/spec/document", "images", "images/schema",
 	},
 	"appliance/control": {
+		"appliance/group",
 		"appliance/api",
 		"appliance/backup",
 		"appliance/bmc",
@@ -299,6 +302,10 @@ var mayImport = map[string][]string{
 		"appliance/api", "appliance/fault/catalogue", "appliance/inventory", "appliance/linux", "appliance/spec",
 		"images/durable",
 	},
+	"appliance/group": {
+		"appliance/api", "appliance/guard/workload", "appliance/linux", "appliance/poll", "appliance/spec",
+		"appliance/store", "images", "images/durable",
+	},
 	"appliance/host": {
 		"appliance/api", "appliance/client", "appliance/fault/hold", "appliance/linux", "appliance/spec",
 		"appliance/store", "appliance/trust", "images", "images/durable", "appliance/service/redundancy",
@@ -327,6 +334,7 @@ var mayImport = map[string][]string{
 		"appliance/enrol", "appliance/spec", "appliance/store", "appliance/trust", "images", "images/depot", "pxe",
 	},
 	"appliance/server": {
+		"appliance/group",
 		"appliance/api",
 		"appliance/backup",
 		"appliance/bmc",
@@ -410,6 +418,7 @@ var mayWrite = map[string]string{
 	"SiteRevisions": "appliance/config",
 	"Fences":        "appliance/fence",
 	"Guards":        "appliance/fence",
+	"ServiceGroups": "appliance/group",
 	"Votes":         "appliance/quorum",
 	"Placements":    "appliance/service",
 }

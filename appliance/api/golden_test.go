@@ -66,6 +66,7 @@ func TestGolden(t *testing.T) {
 		"Release":             &Release{},
 		"Remark":              &ManualReport{},
 		"Report":              &Report{},
+		"ServiceGroup":        &ServiceGroup{},
 		"Session":             &Session{},
 		"Site":                &Site{},
 		"SiteStatus":          &SiteStatus{},

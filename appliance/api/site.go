@@ -87,7 +87,7 @@ type Record struct {
 type Event struct {
 	Revision int64 `json:"revision"` // store revision; resume the watch after it
 	// Kind of the object; resync means that changes were lost and the client must list again.
-	Kind   string          `json:"kind" enum:"site,host,inventory,alarm,event,update,audit,resync"`
+	Kind   string          `json:"kind" enum:"site,host,inventory,alarm,event,update,service,audit,resync"`
 	ID     string          `json:"id"`               // ID of the object
 	Object json.RawMessage `json:"object,omitempty"` // the object after the change; absent if it was deleted
 }

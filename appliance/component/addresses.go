@@ -127,7 +127,7 @@ func foreignAddresses(tx *store.Tx, h *api.Host, source string) map[netip.Addr]b
 		}
 	}
 	if site := store.SiteRevisions().Last(tx); site != nil {
-		for _, text := range site.Config.Addresses {
+		for _, text := range site.Config.VirtualIPs() {
 			address, _, _ := strings.Cut(text, "/")
 			take([]string{address})
 		}

@@ -34,6 +34,7 @@ func toDocument(config any) document {
 // sharedSettings returns the part of a site configuration that hosts inherit.
 func sharedSettings(site *spec.SiteConfig) document {
 	out := toDocument(site)
+	delete(out, "services")
 	delete(out, "backup")
 	delete(out, "addresses")
 	return out

@@ -71,7 +71,7 @@ func (p *pool) assign(h *api.Host, have, next *spec.Config, site *spec.SiteConfi
 			delete(next.SubnetAddresses, name)
 		}
 	}
-	virtual := (&spec.Config{Interfaces: []spec.Interface{{Addresses: site.Addresses}}}).UniqueAddresses()
+	virtual := (&spec.Config{Interfaces: []spec.Interface{{Addresses: site.VirtualIPs()}}}).UniqueAddresses()
 	taken := func(address netip.Addr) bool {
 		return cmp.Or(p.owner(address), h.ID) != h.ID || slices.Contains(virtual, address)
 	}

@@ -156,7 +156,7 @@ func (m *Manager) proposeChange(
 	if err := checkReaddress(tx, h, have, next, m.config.Host); err != nil {
 		return nil, nil, nil, err
 	}
-	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
+	if err := next.CheckVirtualIPsUnused(site); err != nil {
 		return nil, nil, nil, api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
 	}
 	return h, have, next, nil

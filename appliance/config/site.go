@@ -83,6 +83,7 @@ func replacingSite(want *spec.SiteConfig) siteSource {
 	return func(_ *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		wanted := *want
 		wanted.Network = keptNetwork(want.Network, have.Config.Network)
+		wanted.AddServicePool()
 		kept, err := wanted.KeepPasswords(have.Config)
 		if err == nil && same(kept, have.Config) {
 			return have.Config, nil
@@ -225,10 +226,11 @@ func (m *Manager) propose(
 		}
 		err = checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts))
 	}
-	plan.Changes = siteChanges(have.Config, &next)
+	plan.Changes = append(siteChanges(have.Config, &next), serviceChanges(have.Config, &next)...)
 	inventory := func(host string) *api.Inventory { return store.Inventories().Peek(tx, host) }
 	plan.Warnings = slices.Concat(addressWarnings(tx, hosts, have.Config, &next),
-		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems())
+		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems(),
+		serviceWarnings(have.Config, &next))
 	return have, &next, plan, err
 }
 
@@ -243,7 +245,7 @@ func (m *Manager) proposeHost(
 	if err != nil {
 		return nil, api.Invalid.Errorf("cannot configure site: invalid for host %s: %v", h.Name, err)
 	}
-	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
+	if err := next.CheckVirtualIPsUnused(site); err != nil {
 		return nil, api.Invalid.Wrap(err)
 	}
 	plan := m.planHost(tx, h, have, next, patch, sharedSettings(site))

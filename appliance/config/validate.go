@@ -82,14 +82,14 @@ func checkAddressesFree(tx *store.Tx, h *api.Host, have, next *spec.Config) erro
 
 // checkSiteAddressesFree refuses addresses that a change adds to the site and that a host has by DHCP.
 func checkSiteAddressesFree(hosts []member, have, next *spec.SiteConfig) error {
-	for _, text := range next.Addresses {
+	for _, text := range next.VirtualIPs() {
 		prefix, err := netip.ParsePrefix(text)
-		if err != nil || slices.Contains(have.Addresses, text) {
+		if err != nil || slices.Contains(have.VirtualIPs(), text) {
 			continue
 		}
 		if n := slices.IndexFunc(hosts, func(m member) bool { return m.uses(prefix.Addr()) }); n >= 0 {
-			return api.Invalid.Errorf("cannot use %s as site address (addresses): host %s has it; "+
-				"choose a free address", prefix.Addr(), hosts[n].Name)
+			return api.Invalid.Errorf("cannot use %s as %s: host %s has it; choose a free address",
+				prefix.Addr(), next.RoleOf(text), hosts[n].Name)
 		}
 	}
 	return nil

@@ -30,7 +30,7 @@ type action struct {
 }
 
 func actions() []action {
-	return append(slices.Concat(forgetActions(), powerActions()), []action{
+	return append(slices.Concat(forgetActions(), powerActions(), groupActions()), []action{
 		fenceAction(),
 		{
 			path: "/hosts/{host}/approve", title: "Approve {host}",

@@ -336,6 +336,7 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		plan.Hosts = append(plan.Hosts, api.HostUpdate{Host: host.ID, Name: host.Name, State: "waiting"})
 	}
 	h.answers["POST /v1/updates"] = plan
+	h.answers["GET /v1/services"] = &api.List[*api.ServiceGroup]{}
 	h.configure()
 	h.answers["GET /v1/events"] = &api.List[*api.Entry]{Items: events(hosts, alarms)}
 	return h

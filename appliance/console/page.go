@@ -33,6 +33,10 @@ func routes() []route {
 		{"/hosts/{host}", "Hosts", "", "host", "roost host show {host}", "/v1/hosts/{host}", ""},
 		{"/services", "Services", "Services", "services", "roost site status", "/v1/site/services", ""},
 		{"/services/{service}", "Services", "", "service", "roost site status", "/v1/site/services", ""},
+		{
+			"/services/groups/{service}", "Services", "", "group", "roost service show {service}",
+			"/v1/services/{service}", "",
+		},
 		{"/alarms", "Alarms", "Alarms", "alarms", "roost alarm list --all", "/v1/alarms?all=true", ""},
 		{"/alarms/{alarm}", "Alarms", "", "alarm", "roost alarm list --all", "/v1/alarms/{alarm}", ""},
 		{"/events", "Events", "Events", "events", "roost event list", "/v1/events", ""},
@@ -187,6 +191,8 @@ func panels() map[string]string {
 		"host/hardware": "inventory",
 		"host/power":    "bmc host alarm",
 
+		"group/state":         "service audit",
+		"services/groups":     "service audit",
 		"services/list":       "host alarm",
 		"services/redundancy": "host alarm audit",
 		"service/state":       "host alarm",
@@ -262,6 +268,10 @@ func (p *page) loadSubject() error {
 			return err
 		}
 		p.route.title = s.Name
+	case "group":
+		g, err := p.Group()
+		p.route.title = g.Name
+		return err
 	case "edit":
 		if err := p.mayConfigure(); err != nil {
 			return err

@@ -298,6 +298,7 @@ type difference struct {
 
 // differences returns each change of a plan once, with the hosts that have it.
 func differences(plan *api.ConfigPlan) (out []difference) {
+	out = groupDifferences(plan)
 	where := map[string][]string{}
 	at := func(c api.FieldChange) string { return fmt.Sprintf("%s\x00%v\x00%v", c.Field, c.Before, c.After) }
 	for _, h := range plan.Hosts {

@@ -41,6 +41,7 @@ import (
 	"roost/appliance/enrol"
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
+	"roost/appliance/group"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/linux"
@@ -111,6 +112,7 @@ type Control struct {
 	predecessor predecessor
 	software    *software.Manager
 	components  *component.Manager
+	groups      *group.Manager
 	services    *service.Manager // nil on a seed
 	faults      *fault.Manager
 	messages    *message.Manager
@@ -265,6 +267,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	})
 	c.topics = map[string]server.Topic{}
 	c.listManagers()
+	c.addGroups()
 	c.server = c.newServer(registry, siteDepot)
 	return nil
 }
@@ -347,6 +350,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 	return server.New(server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
+		Groups:     c.groups,
 		Journal:    journal.New(c.store, journal.Limits{}),
 		BMCs:       c.bmcs,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,

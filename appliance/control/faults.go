@@ -34,7 +34,7 @@ func (c *Control) watchFaults() []manager {
 	return []manager{
 		{
 			name: "alarms", reconcile: c.faults.Ensure,
-			watches: []string{"host", "site", "update", "operator", "config"},
+			watches: []string{"host", "site", "update", "operator", "config", "service"},
 			pause:   50 * time.Millisecond, every: 10 * time.Second,
 		},
 		{

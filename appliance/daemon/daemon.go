@@ -25,6 +25,7 @@ import (
 	"roost/appliance/fault"
 	"roost/appliance/fault/local"
 	"roost/appliance/fault/probe"
+	"roost/appliance/group"
 	"roost/appliance/host"
 	"roost/appliance/inventory"
 	"roost/appliance/journal"
@@ -54,6 +55,7 @@ type daemon struct {
 	epochs       *host.Epochs
 	faults       *fault.Agent
 	services     *service.Agent
+	groups       *group.Agent
 	isController bool        // the control plane runs on this host, in its own unit
 	isWitness    atomic.Bool // that unit runs only the store
 
@@ -280,7 +282,10 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		d.log.Error("components wait for the site to send the placement again", "error", unplaced)
 		components.AwaitPlacement(unplaced)
 	}
-	d.locks.Workloads, d.services.Changed = components, components.Place
+	if d.groups, err = d.serviceGroups(id, p.site); err != nil {
+		return err
+	}
+	d.locks.Workloads, d.services.Changed = hostWorkloads{components, d.groups}, components.Place
 	p.gates.Component, p.gates.Serves = components.Ready, components.Serves
 	if err := d.restrictReleases(p, components); err != nil {
 		return err
@@ -340,6 +345,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			configuration,
 			host.Facts(fencing.Report),
 			host.Facts(settings.Report),
+			host.Facts(d.groups.Report),
 			restarts,
 			d.locks,
 			d.faults,
@@ -367,6 +373,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		agent.Run,
 		p.engine.Run,
 		components.Run,
+		d.groups.Run,
 		journals.Run,
 		addons.Run,
 		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine, addons) },

@@ -31,7 +31,7 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 		Files:    d.state,
 		Boot:     d.bootID,
 		Log:      d.log,
-		Ask:      agent.AskStop,
+		Ask:      hostWorkloads{agent, d.groups}.impact,
 		Reboot:   p.host.Restart,
 		PowerOff: p.host.PowerOff,
 	}
@@ -40,7 +40,7 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 			d.log.Warn("cannot move workloads", "error", err)
 			return nil // the restart may be the fix
 		}
-		return agent.Move(ctx)
+		return append(d.groups.Move(), agent.Move(ctx)...)
 	}
 	if err := r.Load(); err != nil {
 		return nil, err

@@ -18,7 +18,8 @@ func checkAddresses(tx *store.Tx, config *spec.Config, others []*api.Host) error
 			}
 		}
 		if site := store.SiteRevisions().Last(tx); site != nil {
-			if (&spec.Config{Interfaces: []spec.Interface{{Addresses: site.Config.Addresses}}}).Has(address.String()) {
+			virtual := &spec.Config{Interfaces: []spec.Interface{{Addresses: site.Config.VirtualIPs()}}}
+			if virtual.Has(address.String()) {
 				owner = "the site"
 			}
 		}

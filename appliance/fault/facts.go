@@ -33,6 +33,7 @@ type Facts struct {
 	Refused  map[string]int // denied requests in the last ten minutes, by client address
 	Console  *time.Time     // expiry of the installed console certificate; zero if there is none
 
+	Groups     []*api.ServiceGroup
 	Operations []api.Operation
 	Departures []api.Departure
 	Removed    map[string]string // addresses of removed hosts that are running, by host ID
@@ -99,6 +100,9 @@ func (f *Facts) Conditions() map[Scope][]api.Condition {
 	found.conditions[Scope{fromRecords, "site"}] = nil
 	found.site()
 	found.invalidConfigurations()
+	for _, g := range f.Groups {
+		found.serviceGroup(g)
+	}
 	found.operators()
 	found.update()
 	found.contacts()

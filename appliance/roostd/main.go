@@ -9,6 +9,7 @@
 //	roostd kernel         load the configured modules and set the sysctls
 //	roostd grow           extend the state partition to the end of the disk
 //	roostd gate           run the health gates of the running release once and print the results
+//	roostd address        hold the address of a service group's instance
 //	roostd front FILE     terminate TLS for OpenStack's services, with the routes in FILE
 //	roostd proxy FILE     forward connections to the API servers of Kubernetes, with the routes in FILE
 //
@@ -34,7 +35,7 @@ import (
 	"roost/appliance/linux"
 )
 
-const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | grow | gate | front FILE | proxy FILE"
+const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | grow | gate | address | front FILE | proxy FILE"
 
 func main() {
 	if filepath.Base(os.Args[0]) == "roost" {
@@ -97,6 +98,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = daemon.Grow(ctx, "/", log)
 	case "gate":
 		err = daemon.PrintGates(ctx, stdout)
+	case "address":
+		err = daemon.Address(ctx, log)
 	case "front":
 		err = errors.New("front needs a file of routes")
 		if len(args) == 2 {

@@ -45,6 +45,9 @@ func siteMetrics() []metric {
 		{"roost_receiver_failing", "receiver type", "Whether the last notification to a receiver failed."},
 		{"roost_receiver_last_delivery_timestamp_seconds", "receiver type",
 			"Unix time of the last notification that a receiver accepted."},
+		{"roost_service_group_instances", "group host state", "Number of instances of a service group."},
+		{"roost_service_group_standby_hosts", "group", "Number of hosts that are on standby for a service group."},
+		{"roost_service_group_state", "group state", "Whether a service group is up, degraded, down or stopped."},
 		{"roost_service_redundant", "service", "Whether a service works, and would survive the loss of any one host."},
 		{"roost_service_state", "service state", "Whether a service is in the state up, degraded, down or unknown."},
 		{"roost_service_stops_without", "service host", "Host whose loss would stop a service now; always 1."},
@@ -87,6 +90,7 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 	err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		s.collectBMCs(g, tx)
 		s.collectRecords(g, tx)
+		collectGroups(g, tx)
 		return nil
 	})
 	if err != nil {

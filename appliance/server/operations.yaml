@@ -20,6 +20,7 @@ tags:
   - {name: Site, description: "The site record, the status of its controllers, and switchover."}
   - {name: Hosts, description: "Hosts from discovery to removal: approval, health, hardware, logs, lock and restart."}
   - {name: Configuration, description: "The site configuration, its revisions, and the overrides of each host."}
+  - {name: Services, description: "Service groups: their placement, moves and restarts."}
   - {name: Updates, description: "Releases in the site's depot, and their rollout to hosts."}
   - {name: Alarms, description: "Alarms, their catalog, and the receivers that are notified of them."}
   - {name: Monitoring, description: "The event log, the audit log, the stream of changes, and Prometheus metrics."}
@@ -39,6 +40,7 @@ parameters:
   revision: {type: integer, description: A revision of the site configuration.}
   fingerprint: {description: "The fingerprint of the operator's public key: `sha256:` and 64 hexadecimal digits."}
   receiver: {description: "The name of the receiver: lowercase letters, digits and inner hyphens."}
+  service: {description: The name of the service group.}
   session: {description: The ID of the session.}
   component: {description: "The name of the component, such as `kubernetes`, `ceph` or `openstack`."}
   reading: {description: The ID of the journal request.}
@@ -314,6 +316,42 @@ operations:
     summary: Clear the failed releases of a host
     description: Lets a host retry a release that failed on it, or all such releases if `release` is omitted.
 
+  listServiceGroups:
+    tag: Services
+    summary: List service groups
+    description: Returns the built-in group `site` and the configured groups.
+  showServiceGroup:
+    tag: Services
+    summary: Show a service group
+    description: Returns the instances of a group, the reason for each placement, and its successor.
+  moveServiceGroup:
+    tag: Services
+    summary: Move a service group
+    description: Stops one instance, and starts it on another host. A group with several instances needs `host`.
+  restartServiceGroup:
+    tag: Services
+    summary: Restart a service group
+    description: Stops all instances, or the one on `host`, and starts them again.
+  stopServiceGroup:
+    tag: Services
+    summary: Stop a service group
+    description: Stops all instances and standby units.
+  startServiceGroup:
+    tag: Services
+    summary: Start a service group
+    description: Starts a stopped group.
+  clearServiceGroup:
+    tag: Services
+    summary: Clear a service group
+    description: Clears the failures of a group, and retries its failed instances.
+  pauseServiceGroup:
+    tag: Services
+    summary: Pause a service group
+    description: Suspends the checks, restarts and moves of a group.
+  resumeServiceGroup:
+    tag: Services
+    summary: Resume a service group
+    description: Resumes a paused group.
   listAlarms:
     tag: Alarms
     summary: List alarms
@@ -431,7 +469,7 @@ operations:
     parameters:
       kinds:
         description: >-
-          A comma-separated list of `site`, `host`, `inventory`, `alarm`, `event`, `update` and `audit`. The default is
+          A comma-separated list of `site`, `host`, `inventory`, `alarm`, `event`, `update`, `service` and `audit`. The default is
           all of them.
       after:
         type: integer

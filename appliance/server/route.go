@@ -62,7 +62,7 @@ func (s *Server) table() []route {
 		handle: s.openAPI,
 	}
 	return slices.Concat(
-		s.siteRoutes(), s.controllerRoutes(), s.backupRoutes(),
+		s.siteRoutes(), s.controllerRoutes(), s.backupRoutes(), s.groupRoutes(),
 		s.siteConfigRoutes(), s.operatorRoutes(), s.certificateRoutes(), s.sessionRoutes(),
 		s.enrollmentRoutes(), s.hostRoutes(), s.fenceRoutes(), s.bmcRoutes(), s.journalRoutes(),
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),

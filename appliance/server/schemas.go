@@ -129,6 +129,11 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.Restart]():             "Restart",
 		reflect.TypeFor[api.Restoration]():         "Restoration",
 		reflect.TypeFor[api.RestoreChange]():       "RestoreChange",
+		reflect.TypeFor[api.InstanceFailure]():     "InstanceFailure",
+		reflect.TypeFor[api.UnitFault]():           "UnitFault",
+		reflect.TypeFor[api.ServiceGroup]():        "ServiceGroup",
+		reflect.TypeFor[api.ServiceInstance]():     "ServiceInstance",
+		reflect.TypeFor[api.ServiceRequest]():      "ServiceRequest",
 		reflect.TypeFor[api.Service]():             "Service",
 		reflect.TypeFor[api.Session]():             "Session",
 		reflect.TypeFor[api.Site]():                "Site",
@@ -157,6 +162,7 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.List[*api.Record]]():              "RecordList",
 		reflect.TypeFor[api.List[api.Release]]():              "ReleaseList",
 		reflect.TypeFor[api.List[*api.Session]]():             "SessionList",
+		reflect.TypeFor[api.List[*api.ServiceGroup]]():        "ServiceGroupList",
 		reflect.TypeFor[api.List[spec.SiteRevision]]():        "SiteRevisionList",
 		reflect.TypeFor[api.List[string]]():                   "StringList",
 		reflect.TypeFor[api.List[*api.Update]]():              "UpdateList",
@@ -175,6 +181,7 @@ func schemaNames() map[reflect.Type]string {
 func specSchemaNames() map[reflect.Type]string {
 	var cloud spec.OpenStack
 	return map[reflect.Type]string{
+		reflect.TypeFor[spec.Service]():       "ServiceSpec",
 		reflect.TypeFor[spec.AlarmKind]():     "AlarmKind",
 		reflect.TypeFor[spec.AuditResource](): "AuditResource",
 		reflect.TypeFor[spec.AuditRule]():     "AuditRule",

@@ -48,6 +48,7 @@ import (
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
 	"roost/appliance/fence"
+	"roost/appliance/group"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/quorum"
@@ -74,6 +75,7 @@ type Config struct {
 	Fences     *fence.Manager
 	Journal    *journal.Manager
 	BMCs       *bmc.Manager
+	Groups     *group.Manager // nil: service groups are read-only
 	Faults     *fault.Manager
 	Messages   *message.Manager
 	Depot      software.Depot

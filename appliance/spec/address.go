@@ -52,8 +52,13 @@ func isHostAddress(prefix netip.Prefix) bool {
 // CheckSiteAddressesUnused returns an error if a valid configuration uses a site address as its own address or
 // gateway, or includes one in its DHCP range.
 func (c *Config) CheckSiteAddressesUnused(siteAddresses []string) error {
+	return c.CheckVirtualIPsUnused(&SiteConfig{Addresses: siteAddresses})
+}
+
+// CheckVirtualIPsUnused is like CheckSiteAddressesUnused, and includes the addresses of service groups.
+func (c *Config) CheckVirtualIPsUnused(site *SiteConfig) error {
 	c = c.Flat()
-	for _, text := range siteAddresses {
+	for _, text := range site.VirtualIPs() {
 		prefix, err := netip.ParsePrefix(text)
 		if err != nil {
 			continue // reported by the site's validation
@@ -74,8 +79,7 @@ func (c *Config) CheckSiteAddressesUnused(siteAddresses []string) error {
 			}
 		}
 		if taken != "" {
-			return fmt.Errorf("cannot use %s as site address (addresses): %s; choose an unused address",
-				address, taken)
+			return fmt.Errorf("cannot use %s as %s: %s; choose an unused address", address, site.RoleOf(text), taken)
 		}
 	}
 	return nil

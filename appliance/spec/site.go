@@ -17,6 +17,8 @@ type SiteConfig struct {
 
 	Shared
 
+	// Services are the service groups to run, by their names in the recipe.
+	Services map[string]Service `json:"services,omitempty" title:"Service groups"`
 	// Backup is the destination for off-site copies of the backups. Set exactly one of its fields. Without it, backups
 	// stay on the controllers.
 	Backup *BackupTarget `json:"backup,omitempty" title:"Backups"`
@@ -58,7 +60,8 @@ func (s *SiteConfig) Validate() error {
 	if err := s.ValidateNetwork(); err != nil {
 		return err
 	}
-	return errors.Join(s.Host().Validate(), s.Backup.validate(), validateSiteAddresses(s.Addresses))
+	return errors.Join(s.Host().Validate(), s.Backup.validate(), validateSiteAddresses(s.Addresses),
+		s.validateServices())
 }
 
 // Public returns the configuration without its passwords.

@@ -3,6 +3,8 @@
 //	volumed serve      serve the CSI API until terminated
 //	volumed release    unmount and detach all volumes at shutdown
 //	volumed export     provide one image as a loop device; serve starts it on hosts without the kernel's client
+//	volumed mount      mount the volume of a service group's instance
+//	volumed unmount    unmount and detach it
 package main
 
 import (
@@ -21,7 +23,7 @@ import (
 	"roost/appliance/linux"
 )
 
-const usage = "usage: volumed serve | release [flags] | export [flags] POOL/IMAGE MODE"
+const usage = "usage: volumed serve | release [flags] | export [flags] POOL/IMAGE MODE | mount | unmount [flags]"
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
@@ -29,7 +31,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	log := linux.Log(stderr)
-	if len(args) == 0 || !slices.Contains([]string{"serve", "release", "export"}, args[0]) {
+	if len(args) == 0 || !slices.Contains([]string{"serve", "release", "export", "mount", "unmount"}, args[0]) {
 		fmt.Fprintln(stderr, usage)
 		return 2
 	}
@@ -49,6 +51,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 	flags.StringVar(&releaser.Pods, "pods", "", "cgroup of all pods, which are terminated, then killed")
 	flags.DurationVar(&releaser.GracePeriod, "patience", 25*time.Second, // frozen: name of a flag
 		"grace period of pods after SIGTERM")
+	var service volume.ServiceVolume
+	flags.StringVar(&service.ID, "volume", "", "volume to mount or unmount, as POOL/IMAGE")
+	flags.Int64Var(&service.Size, "size", 0, "its size in bytes")
+	flags.StringVar(&service.Path, "path", "", "its mount point")
+	flags.StringVar(&service.Owner, "owner", "root:root", "its owner")
 	if err := flags.Parse(args[1:]); err != nil {
 		return 2
 	}
@@ -63,6 +70,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 			log.Error("export failed", "error", err)
 			return volume.ExitStatus(err)
 		}
+	case args[0] == "mount":
+		err = driver.MountService(ctx, service)
+	case args[0] == "unmount":
+		err = driver.UnmountService(ctx, service)
 	case args[0] == "release":
 		err = releaser.Release(ctx)
 	case driver.Node == "" || *socket == "":
@@ -71,7 +82,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	default:
 		err = driver.Serve(ctx, *socket, *registry)
 	}
-	if err != nil && !errors.Is(err, context.Canceled) {
+	if err != nil && (service.ID != "" || !errors.Is(err, context.Canceled)) {
 		log.Error("volumed failed", "error", err)
 		return 1
 	}

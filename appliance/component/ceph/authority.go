@@ -9,12 +9,14 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/spec"
 )
 
 // The site's Ceph secrets.
@@ -44,6 +46,8 @@ const (
 	userGlance     = "client.glance"
 	// userFiles may use CephFS.
 	userFiles = "client.files"
+	// userServices may use the volumes of service groups. It exists only on sites with their pool.
+	userServices = "client.services"
 
 	poolKubernetes = "kubernetes"
 	poolCinder     = "cinder"
@@ -74,6 +78,8 @@ func capsOf(user string, pools []string) [][2]string {
 	case user == userKubernetes:
 		shares := [2]string{"mds", "allow rw fsname=" + fileSystem + " path=" + sharedPath}
 		return append(withSubvolumeCaps(rbdCaps(poolKubernetes)), shares)
+	case user == userServices:
+		return rbdCaps(spec.ServicePool)
 	case user == userGlance:
 		return rbdCaps(poolGlance)
 	case user == userCinder:
@@ -221,6 +227,9 @@ func usersOf(by component.Requester) ([]string, error) {
 		list := rolesOf(by.Placement, by.Host.ID).users(by.Host.Name)
 		if runsDaemons(by) {
 			list = append(list, userBootstrap)
+		}
+		if slices.Contains(by.Config.Ceph.Pools, spec.ServicePool) {
+			list = append(list, userServices)
 		}
 		if by.Config.Kubernetes != nil {
 			list = append(list, userKubernetes)

@@ -46,6 +46,9 @@ func (b *reconciler) hasKeys(context.Context) error {
 	if b.manages && b.spec.Objects {
 		need = append(need, secretAccess, secretSecret)
 	}
+	if b.administers() && slices.Contains(b.spec.Pools, spec.ServicePool) {
+		need = append(need, userServices)
+	}
 	for _, name := range need {
 		if keys[name] == "" {
 			return fmt.Errorf("the site has not issued the key of %s yet", name)

@@ -158,6 +158,9 @@ func (p plan) clients(keys map[string]string) (text string) {
 	for _, user := range poolUsers() {
 		text += keyring(user, keys[user], capsOf(user, p.spec.Pools))
 	}
+	if key := keys[userServices]; key != "" {
+		text += keyring(userServices, key, capsOf(userServices, nil))
+	}
 	return text
 }
 

@@ -22,7 +22,7 @@ import (
 //go:embed export.py
 var exportServer string
 
-// kubeletDir contains all mounts of volumes.
+// kubeletDir contains all mounts of pods' volumes.
 const kubeletDir = "/var/lib/kubelet/"
 
 // Export provides the volume id as a loop device until ctx is canceled and the device is unused. mode is exclusive,
@@ -163,7 +163,7 @@ func startIsolated(cmd *exec.Cmd) error {
 		return err
 	}
 	for _, m := range slices.Backward(list) {
-		if strings.HasPrefix(m.point, kubeletDir) {
+		if strings.HasPrefix(m.point, kubeletDir) || m.isOfService(list) {
 			_ = unix.Unmount(m.point, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // the kubelet may have removed it
 		}
 	}

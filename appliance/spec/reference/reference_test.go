@@ -94,6 +94,7 @@ func formats(t *testing.T) map[string]format {
 			return err
 		}},
 		"site configuration": {site, append(sharedBases(),
+			"{services: {a: {}}, ceph: {copies: 1, disks: [{path: /dev/sdb}]}}",
 			"backup: {directory: /var/lib/roost/control/a}",
 			"backup: {s3: {endpoint: 'https://a.example', bucket: abc, accessKey: a}}",
 			"backup: {smb: {server: a, share: a, username: a}}",

@@ -33,7 +33,10 @@ func describe[T any](title string) (*schema.Schema, error) {
 	return schema.Document(reflect.TypeFor[T](), title, schema.Options{
 		Sources: []fs.FS{spec.Sources(), trust.Sources()},
 		Strict:  true,
-		Types:   map[reflect.Type]*schema.Schema{reflect.TypeFor[spec.CPUs](): {Types: []string{"string", "integer"}}},
+		Types: map[reflect.Type]*schema.Schema{
+			reflect.TypeFor[spec.CPUs]():  {Types: []string{"string", "integer"}},
+			reflect.TypeFor[spec.Count](): {Types: []string{"string", "integer"}},
+		},
 	})
 }
 

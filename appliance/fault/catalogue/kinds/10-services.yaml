@@ -47,14 +47,53 @@
       entity: site/service
       severity: major
       after: 1m
-      means: The service should run on two hosts, but one of them is unavailable.
-      effect: The service works, but stops if the remaining host fails.
+      means: A service group has fewer standby hosts than configured.
+      effect: The service works, but may stop if another host fails.
       remedy:
-        - do: Restore the second host before the remaining one fails.
-          run: roost host list
-      holds: all
+        - do: See why the other hosts are not eligible, and restore or add one.
+          run: roost service show SERVICE
       causes: [host-offline, host-restart-late, service-failed]
-      planned: true
+
+    - id: service-group-down
+      title: Service group is down
+      entity: site/service
+      severity: critical
+      after: 1m
+      means: No instance of this service group is active.
+      effect: The service is unavailable.
+      remedy:
+        - do: See what the instances are waiting for, or why they failed.
+          run: roost service show SERVICE
+        - do: After fixing a failure, retry at once.
+          run: roost service clear SERVICE
+      service: critical
+
+    - id: service-group-degraded
+      title: Service group is degraded
+      entity: site/service
+      severity: minor
+      worse: {severity: major, when: an instance or a unit with major impact is down}
+      after: 1m
+      means: An instance of this service group is not active, or one of its units keeps failing.
+      effect: Part of the service is unavailable.
+      remedy:
+        - do: See which instance or unit is affected, and why.
+          run: roost service show SERVICE
+      service: major
+      causes: [host-offline, host-restart-late]
+
+    - id: service-group-start-failed
+      title: Service group did not start
+      entity: site/service
+      severity: minor
+      means: An instance of this service group failed to start on a host.
+      effect: A failover to that host may fail too. Updates wait, because its release may be the cause.
+      remedy:
+        - do: Find the unit that failed, and read its log on that host.
+          run: roost service show SERVICE
+        - do: After fixing the cause, clear the failure.
+          run: roost service clear SERVICE
+      holds: all
 
     - id: messages-undelivered
       title: Notifications cannot be delivered

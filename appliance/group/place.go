@@ -1,0 +1,268 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+const (
+	failureTimeout = 10 * time.Minute // for which a host gets no instance of a group that has failed there
+	maxRetryDelay  = 30 * time.Minute
+	maxText        = 300 // bytes of a text from a host
+)
+
+// placer computes the next record of a group.
+type placer struct {
+	*api.ServiceGroup
+	*facts
+	spec spec.Service
+}
+
+// newPlacer returns a placer with a copy of the record.
+func newPlacer(have *api.ServiceGroup, want *spec.Service, f *facts) *placer {
+	g := *have
+	g.Instances, g.Failures, g.Spec = slices.Clone(g.Instances), slices.Clone(g.Failures), want
+	return &placer{&g, f, *cmp.Or(want, &spec.Service{})}
+}
+
+// place returns the next record of a group. want is nil if the configuration no longer has the group.
+func place(have *api.ServiceGroup, want *spec.Service, f *facts) *api.ServiceGroup {
+	p := newPlacer(have, want, f)
+	if want == nil {
+		p.Stopped, p.Paused, p.Failures, p.Attempts = false, false, nil, 0
+	}
+	p.confirm()
+	p.expireFailures()
+	p.each(true, p.observe)
+	p.each(true, p.evict)
+	p.resize()
+	p.each(false, p.assign)
+	p.scheduleRetry()
+	p.chooseStandby()
+	p.summarize(have)
+	return p.ServiceGroup
+}
+
+// each visits the instances that have an owner, or those that have none.
+func (p *placer) each(owned bool, visit func(*api.ServiceInstance)) {
+	for i := range p.Instances {
+		if in := &p.Instances[i]; owned == (in.Host != "") {
+			visit(in)
+		}
+	}
+}
+
+// confirm updates the hosts that may run an unrecorded instance. After a restore, any host may.
+func (p *placer) confirm() {
+	restored := p.SiteEpoch != 0 && store.RestoredBetween(p.SiteEpoch, p.epoch)
+	var list []string
+	for _, n := range p.nodes {
+		doubt := restored || slices.Contains(p.Unconfirmed, n.ID)
+		if s := n.statusOf(p.Name); n.status != nil && !n.silent() {
+			doubt = s.runs() && !slices.ContainsFunc(p.Instances, func(in api.ServiceInstance) bool {
+				return in.Host == n.ID && in.Epoch == s.Epoch
+			})
+		}
+		if doubt && n.offers(p.Name) && !n.fenced() {
+			list = append(list, n.ID)
+		}
+	}
+	p.SiteEpoch, p.Unconfirmed = p.epoch, list
+	p.each(true, func(in *api.ServiceInstance) {
+		if restored && in.State != api.InstanceActive {
+			orderStop(in, "", "the site was restored")
+		}
+	})
+}
+
+func (p *placer) expireFailures() {
+	if !p.Retry.IsZero() && !p.now.Before(p.Retry) {
+		p.Retry = time.Time{}
+		for i := range p.Failures {
+			p.Failures[i].Until = p.now
+		}
+	}
+	p.Failures = slices.DeleteFunc(p.Failures, func(f api.InstanceFailure) bool {
+		return !f.AtStart && !p.counts(f) ||
+			!slices.ContainsFunc(p.nodes, func(n *node) bool { return n.Name == f.HostName && n.BootID == f.BootID })
+	})
+}
+
+func (p *placer) forgetFailure(host string) {
+	p.Failures = slices.DeleteFunc(p.Failures, func(f api.InstanceFailure) bool { return f.HostName == host })
+}
+
+// release ends an assignment.
+func release(in *api.ServiceInstance, cause string) {
+	if in.Stop {
+		cause = in.Cause
+	}
+	*in = api.ServiceInstance{Index: in.Index, Address: in.Address, Probed: in.Probed, Target: in.Target, Cause: cause}
+}
+
+// orderStop orders the owner to stop an instance. The order is final for its epoch.
+func orderStop(in *api.ServiceInstance, target, cause string) {
+	in.Stop, in.Target, in.Cause = true, target, cause
+	if in.State != api.InstanceWaiting {
+		in.State, in.Reason = api.InstanceStopping, cause
+	}
+}
+
+// observe follows the owner of an instance. Nothing else ends an assignment.
+func (p *placer) observe(in *api.ServiceInstance) {
+	n := p.node(in.Host)
+	if n == nil {
+		release(in, in.HostName+" was forgotten")
+		return
+	}
+	switch s := n.statusOf(p.Name); {
+	case n.BootID != in.BootID:
+		release(in, n.Name+" restarted")
+	case n.fenced():
+		release(in, n.Name+" was fenced")
+	case s.Epoch == in.Epoch && !s.runs() && s.Failure != "":
+		p.forgetFailure(n.Name)
+		p.Failures = append(p.Failures, api.InstanceFailure{HostName: n.Name, BootID: n.BootID,
+			Reason: api.Sanitize(s.Failure, maxText), Until: p.now.Add(failureTimeout), AtStart: s.AtStart})
+		release(in, "it failed on "+n.Name)
+	case s.Epoch >= in.Epoch && !s.runs():
+		release(in, n.Name+" stopped it")
+	case n.silent() && in.Exclusive:
+		in.State, in.Reason = api.InstanceWaiting, n.Name+" is silent; it must return or be fenced"
+	case n.silent() && (in.Stop || !p.Paused && p.successor(in) != nil):
+		p.Unconfirmed = append(p.Unconfirmed, n.ID)
+		release(in, n.Name+" was silent")
+	case n.silent():
+		in.State, in.Reason = api.InstanceWaiting, n.Name+" is silent, and the instance cannot move"
+	case n.status != nil:
+		p.follow(in, s)
+	}
+}
+
+// follow copies the state that the owner reports.
+func (p *placer) follow(in *api.ServiceInstance, s status) {
+	if s.Epoch != in.Epoch {
+		s = status{}
+	}
+	switch {
+	case in.Stop || s.State == api.InstanceStopping:
+		in.State, in.Reason = api.InstanceStopping, api.Sanitize(cmp.Or(s.Stuck, s.Failure, in.Cause), maxText)
+	case s.State == api.InstanceActive:
+		in.State, in.Reason, in.Probed = api.InstanceActive, in.Choice, true
+		p.forgetFailure(in.HostName)
+	default:
+		in.State, in.Reason = api.Starting, in.Choice
+	}
+}
+
+// surplus reports whether the configuration no longer has an instance.
+func (p *placer) surplus(in *api.ServiceInstance) bool {
+	return p.Spec == nil || p.spec.Active != spec.AllHosts && in.Index >= p.spec.Instances()
+}
+
+// evict orders the stop of an instance that has to leave its host.
+func (p *placer) evict(in *api.ServiceInstance) {
+	switch n := p.node(in.Host); {
+	case in.Stop:
+	case p.surplus(in):
+		orderStop(in, "", "it was removed from the configuration")
+	case p.Stopped:
+		orderStop(in, n.Name, "an operator stopped it")
+	case p.Paused && (n.Lock == nil || !n.Lock.Force):
+	case in.Address != p.spec.Address(in.Index) || in.Exclusive != p.spec.IsExclusive() ||
+		(in.Volume > 0) != (p.spec.Volume != ""):
+		orderStop(in, n.Name, "its configuration changed")
+	case p.excluded(n) != "":
+		orderStop(in, "", n.Name+" "+p.excluded(n))
+	case !n.silent() && (n.draining() || !n.reaches(in.Address)):
+		if next := p.successor(in); next != nil && next.status != nil {
+			orderStop(in, next.Name, n.Name+" "+p.unavailable(n, in.Address))
+		}
+	}
+}
+
+// resize adds and removes instances that have no owner.
+func (p *placer) resize() {
+	count, all := p.spec.Instances(), p.spec.Active == spec.AllHosts
+	p.Instances = slices.DeleteFunc(p.Instances, func(in api.ServiceInstance) bool {
+		return in.Host == "" && (all || p.surplus(&in))
+	})
+	for _, n := range p.nodes {
+		if all && p.excluded(n) == "" {
+			count++
+		}
+	}
+	count = max(count, 1)
+	for i := 0; p.Spec != nil && i < count && (!all || len(p.Instances) < count); i++ {
+		if i == len(p.Instances) || p.Instances[i].Index != i {
+			p.Instances = slices.Insert(p.Instances, i, api.ServiceInstance{Index: i})
+		}
+	}
+}
+
+// assign gives an instance a new owner, or records why it has none.
+func (p *placer) assign(in *api.ServiceInstance) {
+	if address := p.spec.Address(in.Index); address != in.Address {
+		in.Address, in.Probed = address, false
+	}
+	failedOn := func(n *node) bool { return p.unavailable(n, in.Address) == "" && !p.taken(n, in.Index) }
+	hasAddress := func(other api.ServiceInstance) bool { return other.Host != "" && other.Address == in.Address }
+	switch n := p.successor(in); {
+	case p.Stopped:
+		in.State, in.Reason = api.InstanceStopped, "an operator stopped it"
+	case p.Paused:
+		in.State, in.Reason = api.InstanceUnplaced, "the group is paused"
+	case p.spec.IsExclusive() && len(p.Unconfirmed) > 0:
+		in.State = api.InstanceWaiting
+		in.Reason = p.node(p.Unconfirmed[0]).Name + " may still run it; that host must report or be fenced"
+	case in.Address != "" && slices.ContainsFunc(p.Instances, hasAddress):
+		in.State, in.Reason = api.InstanceWaiting, "another instance still has its address"
+	case n == nil && slices.ContainsFunc(p.nodes, failedOn):
+		in.State, in.Probed, in.Target = api.Failed, false, ""
+		in.Reason = "it failed on every eligible host: " + p.Failures[len(p.Failures)-1].Reason
+	case !slices.ContainsFunc(p.nodes, func(n *node) bool { return n.offers(p.Name) }):
+		in.State, in.Reason = api.InstanceUnplaced, "no host has a release with this group; check its name"
+	case n == nil:
+		in.State, in.Reason, in.Target = api.InstanceUnplaced, "no eligible host is free", ""
+	case n.status == nil:
+		in.State, in.Reason = api.InstanceUnplaced, n.Name+" has not reported its service groups yet"
+	default:
+		p.Epoch = max(p.Epoch, p.epoch) + 1 // a restore raises the site's epoch above all that were used
+		in.Host, in.HostName, in.BootID, in.Epoch = n.ID, n.Name, n.BootID, p.Epoch
+		in.Volume, in.Exclusive = p.spec.VolumeBytes(), p.spec.IsExclusive()
+		if in.Choice = p.choice(in, n); in.Cause != "" {
+			in.Choice = in.Cause + "; " + in.Choice
+		}
+		in.State, in.Reason, in.Target = api.Starting, in.Choice, ""
+	}
+}
+
+// scheduleRetry sets the time at which failed instances are tried again: after 1, 2, 4 … 30 minutes.
+func (p *placer) scheduleRetry() {
+	failed := slices.ContainsFunc(p.Instances, func(in api.ServiceInstance) bool { return in.State == api.Failed })
+	if !failed {
+		p.Retry = time.Time{}
+	} else if p.Retry.IsZero() {
+		p.Retry = p.now.Add(min(time.Minute<<min(p.Attempts, 5), maxRetryDelay))
+		p.Attempts++
+	}
+}
+
+func (p *placer) chooseStandby() {
+	free := slices.DeleteFunc(slices.Clone(p.nodes), func(n *node) bool {
+		return p.Stopped || p.ineligible(n, p.spec.Address(0)) != "" ||
+			p.Paused && !slices.Contains(p.Standby, n.Name) ||
+			slices.ContainsFunc(p.Instances, func(in api.ServiceInstance) bool { return in.Host == n.ID })
+	})
+	slices.SortFunc(free, p.compare)
+	p.Standby = nil
+	for _, n := range free[:min(len(free), p.spec.Standby)] {
+		p.Standby = append(p.Standby, n.Name)
+	}
+	slices.Sort(p.Standby)
+}

@@ -1,0 +1,43 @@
+package server
+
+import (
+	"net/http"
+
+	"roost/appliance/api"
+	"roost/appliance/group"
+	"roost/appliance/store"
+)
+
+func (s *Server) groupRoutes() []route {
+	groups := s.config.Groups
+	if groups == nil {
+		groups = group.New(group.Config{Store: s.config.Store}) // it only reads
+	}
+	routes := []route{
+		on(http.MethodGet, "/v1/services", reader, "listServiceGroups", list(groups.List)).watched("service"),
+		on(http.MethodGet, "/v1/services/{service}", reader, "showServiceGroup", show("service", groups.Show)),
+	}
+	for _, verb := range group.Verbs() {
+		handle := func(c *call, in *api.ServiceRequest) (*api.ServiceGroup, error) {
+			return groups.Request(c.ctx, c.by, verb, c.path("service"), in)
+		}
+		r := on(http.MethodPost, "/v1/services/{service}/"+verb, operator, verb+"ServiceGroup", handle)
+		routes = append(routes, r.audited(verb+" service").optionalBody())
+	}
+	return routes
+}
+
+func collectGroups(g gauges, tx *store.Tx) {
+	for _, s := range store.ServiceGroups().Scan(tx) {
+		if s.Spec == nil {
+			continue
+		}
+		for _, state := range []api.State{api.Up, api.Degraded, api.Down, api.InstanceStopped} {
+			g.add("roost_service_group_state", boolValue(s.State == state), s.Name, string(state))
+		}
+		for _, in := range s.Instances {
+			g.add("roost_service_group_instances", 1, s.Name, in.HostName, string(in.State))
+		}
+		g.add("roost_service_group_standby_hosts", float64(len(s.Standby)), s.Name)
+	}
+}
