@@ -82,6 +82,9 @@
 - {name: settings, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestSettings],
    shows: "proxy, CAs, time zone, sysctl, PTP and syslog are applied and undone"}
+- {name: services, tier: soak, limit: 30m,
+   packages: [./test/e2e/site], tests: [TestServices],
+   shows: "service groups move on request, for a lock or a restart, and when a check or a host fails"}
 - {name: kernel-faults, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestKernelFaults],
    shows: "the same for disks, memory, links and a panic of a VM"}
@@ -172,6 +175,9 @@
 - {name: cluster, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestPower],
    shows: "power cuts of each host and of all, under writes to volumes, S3 and Kubernetes"}
+- {name: services-postgres, tier: soak, limit: 45m,
+   packages: [./test/e2e/cluster], tests: [TestPostgres],
+   shows: "PostgreSQL on a volume loses no row in a move, a power cut and a cut cable"}
 - {name: cluster-cables, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestCables],
    shows: "the same with cables"}

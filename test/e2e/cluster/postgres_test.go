@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/images/sleep"
+)
+
+const (
+	databaseAddress = "10.77.0.50"
+	psql            = "/usr/lib/postgresql/17/bin/psql"
+)
+
+// database is a client that inserts numbered rows.
+type database struct {
+	*site
+	rows []string // acknowledged
+}
+
+// TestPostgres runs the manual's example, and takes the host of the database away while a client inserts rows.
+func TestPostgres(t *testing.T) {
+	s := start(t, "services-postgres")
+	d := &database{site: s}
+	s.Build("1", "postgres")
+	s.installThree(containers("1"))
+	s.Step("PostgreSQL starts on a new volume", d.create)
+	d.survives(fault{
+		name:   "planned move",
+		inject: func(...string) error { return s.Roost(t.Context(), "service", "move", "db") },
+		repair: func(context.Context, ...string) error { return nil },
+	})
+	d.survives(s.powerCut())
+	cable := s.cableCut()
+	cable.repair = func(_ context.Context, hosts ...string) error { return s.setCables(true, hosts...) }
+	d.survives(cable)
+}
+
+func TestManualHasThePostgresRecipe(t *testing.T) {
+	recipe, err := os.ReadFile("../testdata/postgres.yaml")
+	manual, _ := os.ReadFile("../../../docs/services.md")
+	if err != nil || !strings.Contains(string(manual), string(recipe)) {
+		t.Errorf("docs/services.md differs from postgres.yaml: %v", err)
+	}
+}
+
+func (d *database) create(ctx context.Context) error {
+	service := spec.Service{Standby: 1, Addresses: []string{databaseAddress + "/24"}, Volume: "2GiB"}
+	if err := d.ConfigureService(ctx, "db", service); err != nil {
+		return err
+	}
+	host, err := d.AwaitInstance(ctx, "db")
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Script(ctx, d.machines[host],
+		psql+` -U postgres -c "alter role postgres password 'lab'; create table ledger (n int)"`), d.awaitHealthy(ctx))
+}
+
+func (d *database) query(ctx context.Context, seconds, sql string) (string, error) {
+	return d.stock(ctx, "", "timeout", seconds, psql, "-XAtc", sql,
+		"host="+databaseAddress+" user=postgres password=lab connect_timeout=2")
+}
+
+func (d *database) insert(ctx context.Context) error {
+	row := strconv.Itoa(len(d.rows))
+	_, err := d.query(ctx, "5", "insert into ledger values ("+row+")")
+	if err == nil {
+		d.rows = append(d.rows, row)
+	}
+	return err
+}
+
+// insertDuring inserts rows before, during and after an action, and returns the longest pause.
+func (d *database) insertDuring(ctx context.Context, action func() error) (pause time.Duration, err error) {
+	if err := d.await(ctx, func() error { return d.insert(ctx) }); err != nil {
+		return 0, err
+	}
+	last := time.Now()
+	insert := func() error {
+		err := d.insert(ctx)
+		if err == nil {
+			pause, last = max(pause, time.Since(last)), time.Now()
+		}
+		return err
+	}
+	acting, done := context.WithCancel(ctx)
+	var inserting sync.WaitGroup
+	inserting.Go(func() {
+		for more := true; more; more = sleep.For(acting, 200*time.Millisecond) {
+			_ = insert() // only acknowledged rows count
+		}
+	})
+	err = action()
+	done()
+	inserting.Wait()
+	if err == nil {
+		err = d.await(ctx, insert)
+	}
+	return pause, err
+}
+
+// survives are the steps in which the database leaves its host, and that host returns.
+func (d *database) survives(f fault) {
+	d.T.Helper()
+	var host string
+	d.Step(f.name+": PostgreSQL starts on another host", func(ctx context.Context) error {
+		g, err := d.AwaitStandby(ctx, "db")
+		if err != nil {
+			return err
+		}
+		host = g.Instances[0].HostName
+		pause, err := d.insertDuring(ctx, func() (err error) {
+			if err = f.inject(host); err == nil {
+				_, err = d.AwaitInstance(ctx, "db", host)
+			}
+			return err
+		})
+		d.Figure("pause of PostgreSQL's commits: "+f.name, fmt.Sprintf("%.1f s", pause.Seconds()))
+		return errors.Join(err, d.Roost(ctx, "service", "show", "db"))
+	})
+	d.Step(f.name+": the former host is eligible again, and no row is lost", func(ctx context.Context) error {
+		if err := f.repair(ctx, host); err != nil {
+			return err
+		}
+		_, err := d.AwaitGroup(ctx, "db", func(g *api.ServiceGroup) bool { return len(g.Ineligible) == 0 })
+		return errors.Join(err, d.awaitHealthy(ctx), d.checkRows(ctx),
+			d.Script(ctx, d.machines[host], "test ! -e /var/lib/postgresql/main; ! systemctl is-active db"))
+	})
+}
+
+// checkRows reads the rows after a restart, and so from the volume.
+func (d *database) checkRows(ctx context.Context) error {
+	if err := d.Roost(ctx, "service", "restart", "db", "--wait"); err != nil {
+		return err
+	}
+	out, err := d.query(ctx, "60", "select n from ledger")
+	have := strings.Fields(out)
+	lost := slices.DeleteFunc(slices.Clone(d.rows), func(row string) bool { return slices.Contains(have, row) })
+	if err == nil && len(lost) > 0 {
+		err = fmt.Errorf("of %d acknowledged rows, these are lost: %v", len(d.rows), lost)
+	}
+	return err
+}

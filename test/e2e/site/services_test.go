@@ -1,0 +1,167 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/images/sleep"
+	"roost/test/e2e"
+)
+
+const webAddress = "10.77.0.50" // of the first instance
+
+// TestServices runs a group of two instances and a standby on three controllers, and moves it for every reason.
+func TestServices(t *testing.T) {
+	s := start(t, "services")
+	s.Build("1", "edge-services")
+	s.MakeSite(e2e.Containers("1"))
+	s.Step("install the first controller", s.InstallController)
+	s.Step("two controllers join", s.GrowToThree)
+	s.Step("two instances and a standby start", s.startWeb)
+	s.Step("bad input is refused", s.refuseServices)
+	s.Step("a restart of roostd changes nothing", s.restartUnderWeb)
+	s.movesWeb("planned move (target 1 s)", func(ctx context.Context, host string) error {
+		return s.Roost(ctx, "service", "move", "web", "--host", host, "--wait")
+	}, nil)
+	s.movesWeb("stop that hangs for 3 s", func(ctx context.Context, host string) error {
+		return errors.Join(s.Script(ctx, s.MachineOf(host), "touch /run/web-hangs"),
+			s.Roost(ctx, "service", "move", "web", "--host", host))
+	}, func(ctx context.Context, host string) error {
+		return s.Script(ctx, s.MachineOf(host), "rm /run/web-hangs; ! ss -ltn | grep :8080")
+	})
+	s.movesWeb("failing check", func(ctx context.Context, host string) error {
+		return s.Script(ctx, s.MachineOf(host), "touch /run/web-unhealthy")
+	}, func(ctx context.Context, host string) error {
+		return errors.Join(s.Script(ctx, s.MachineOf(host), "rm /run/web-unhealthy"),
+			s.Roost(ctx, "service", "clear", "web"))
+	})
+	s.movesWeb("lock", func(ctx context.Context, host string) error {
+		_, err := s.AwaitHost(ctx, host, func(h *api.Host) error { // the precheck reads its last report
+			if len(h.Stop.Moves) == 0 {
+				return errors.New("it reports nothing that can move")
+			}
+			return nil
+		})
+		return errors.Join(err, s.Roost(ctx, "host", "lock", host, "--wait"))
+	}, func(ctx context.Context, host string) error { return s.Roost(ctx, "host", "unlock", host, "--wait") })
+	s.Step("a group that fails on every host fails no host, and starts after its repair", s.failEverywhere)
+	s.movesWeb("restart of the host", func(ctx context.Context, host string) error {
+		return s.Roost(ctx, "host", "restart", host, "--wait")
+	}, func(ctx context.Context, _ string) error { return s.AwaitVoters(ctx, 3) })
+	s.movesWeb("host lost (target 5 s)", func(_ context.Context, host string) error {
+		return s.MachineOf(host).PowerOff()
+	}, nil)
+}
+
+func (s *site) startWeb(ctx context.Context) error {
+	web := spec.Service{Active: "2", Standby: 1, Addresses: []string{webAddress + "/24", "10.77.0.51/24"}}
+	if err := s.ConfigureService(ctx, "web", web); err != nil {
+		return err
+	}
+	g, err := s.AwaitStandby(ctx, "web")
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.Roost(ctx, "service", "list"), s.Eventually(ctx, func() error {
+		return s.Script(ctx, s.MachineOf(g.Standby[0]),
+			"systemctl is-active web-standby; systemctl start web; ! systemctl is-active web")
+	}))
+}
+
+func (s *site) refuseServices(ctx context.Context) error {
+	at := func(address string) error {
+		return s.ConfigureService(ctx, "writer", spec.Service{Addresses: []string{address + "/24"}})
+	}
+	return errors.Join(
+		s.Refusal(at(webAddress), "group web already has"),
+		s.Refusal(at("10.77.0.200"), "DHCP range"),
+		s.Refusal(s.ConfigureService(ctx, "writer", spec.Service{Volume: "1GiB"}), "needs Ceph"),
+		s.Refused(ctx, []string{"--host"}, "service", "move", "web"),
+		s.Refused(ctx, []string{"roost service list"}, "service", "stop", "none"),
+		s.Refused(ctx, []string{"roost site handover"}, "service", "move", "site"))
+}
+
+// askWeb returns the epoch of the instance that responds, or 0.
+func (s *site) askWeb(ctx context.Context) (epoch int64) {
+	ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+	defer cancel()
+	if conn, err := s.Dial(ctx, "tcp", webAddress+":8080"); err == nil {
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(time.Second))
+		_, _ = fmt.Fscan(conn, &epoch)
+	}
+	return epoch
+}
+
+// movesWeb is the step in which a cause moves the first instance to the standby host, and leaves the second alone.
+func (s *site) movesWeb(name string, cause, repair func(ctx context.Context, host string) error) {
+	s.T.Helper()
+	s.Step("the instance moves: "+name, func(ctx context.Context) error {
+		before, err := s.AwaitStandby(ctx, "web")
+		if err != nil {
+			return err
+		}
+		old, last := before.Instances[0], time.Now()
+		causing, asking := errgroup.WithContext(ctx)
+		causing.Go(func() error { return cause(ctx, old.HostName) })
+		for epoch := int64(0); epoch <= old.Epoch && sleep.For(asking, 20*time.Millisecond); {
+			if epoch = s.askWeb(ctx); epoch == old.Epoch {
+				last = time.Now()
+			}
+		}
+		s.Figure("a service's address responds again: "+name, fmt.Sprintf("%.2f s", time.Since(last).Seconds()))
+		if err := causing.Wait(); err != nil {
+			return err
+		}
+		_, err = s.AwaitGroup(ctx, "web", func(g *api.ServiceGroup) bool {
+			return g.State == api.Up && g.Instances[0].HostName == before.Standby[0] && g.Epoch == before.Epoch+1
+		})
+		if err = errors.Join(err, s.Roost(ctx, "service", "show", "web")); err != nil || repair == nil {
+			return err
+		}
+		return repair(ctx, old.HostName)
+	})
+}
+
+// restartUnderWeb stops the daemon for longer than the lifetime of an address.
+func (s *site) restartUnderWeb(ctx context.Context) error {
+	host, err := s.AwaitInstance(ctx, "web")
+	if err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.MachineOf(host), `runs() { systemctl show -p InvocationID web roost-address-web; }
+		before=$(runs); systemctl stop roostd; sleep 5; ip address | grep -F `+webAddress+`/32
+		systemctl start roostd; sleep 2; test "$before" = "$(runs)"`); err != nil {
+		return err
+	}
+	h, err := s.AwaitHost(ctx, host, e2e.Serving)
+	if err == nil && slices.Contains(h.Addresses, webAddress) {
+		err = fmt.Errorf("%s reports the service's address as its own", host)
+	}
+	return err
+}
+
+func (s *site) failEverywhere(ctx context.Context) error {
+	if err := s.ConfigureService(ctx, "broken", spec.Service{Exclusive: true}); err != nil {
+		return err
+	}
+	if _, err := s.AwaitGroup(ctx, "broken", func(g *api.ServiceGroup) bool {
+		return len(g.Failures) == 3 && g.Instances[0].State == api.Failed
+	}); err != nil {
+		return err
+	}
+	err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "service-group-down") })
+	for _, host := range []string{"controller-0", "controller-1", "controller-2"} {
+		err = errors.Join(err, s.Script(ctx, s.MachineOf(host), "roostd gate >&2; touch /run/repaired"))
+	}
+	return errors.Join(err, s.Roost(ctx, "service", "clear", "broken", "--wait"),
+		s.Roost(ctx, "service", "stop", "broken", "--wait"))
+}
