@@ -30,7 +30,7 @@ type local struct {
 // reported returns the status for the site. An assignment counts from its arrival, because a restored site may have no
 // record of it.
 func (l local) reported() status {
-	if o := l.Order; o.Instance.Epoch > l.Epoch && !o.Stop {
+	if o := l.Order; o.Instance.Epoch > l.Epoch && !o.Stop && !l.runs() {
 		return status{Epoch: o.Instance.Epoch, State: api.Starting}
 	}
 	return l.status
