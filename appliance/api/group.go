@@ -79,7 +79,7 @@ type InstanceFailure struct {
 	BootID   string    `json:"bootID"`            // its boot; a restart clears the failure
 	Reason   string    `json:"reason"`            // one sentence on the cause
 	Until    time.Time `json:"until"`             // time until which the host gets no instance of the group
-	AtStart  bool      `json:"atStart,omitempty"` // the instance did not start; this remains until it does, or is cleared
+	AtStart  bool      `json:"atStart,omitempty"` // it did not start; this remains until it does, or is cleared
 }
 
 // ServiceRequest has the options of an operator's request for a service group.

@@ -156,7 +156,7 @@ func (w *world) String() string {
 	return text + "\n"
 }
 
-// TestPlace runs the scripts in testdata on the hosts a, b and c. Indented lines are the record after a line's commands.
+// TestPlace runs the scripts in testdata on the hosts a, b and c. Indented lines are the resulting records.
 func TestPlace(t *testing.T) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	for _, file := range files {

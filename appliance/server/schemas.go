@@ -23,6 +23,7 @@ var sources embed.FS
 func newSchemaGenerator(fail func(error)) *schema.Generator {
 	names := schemaNames()
 	maps.Copy(names, specSchemaNames())
+	maps.Copy(names, groupSchemaNames())
 	return schema.New(schema.Options{
 		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources(), images.Sources()},
 		RefPrefix: schemaPrefix,
@@ -129,11 +130,6 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.Restart]():             "Restart",
 		reflect.TypeFor[api.Restoration]():         "Restoration",
 		reflect.TypeFor[api.RestoreChange]():       "RestoreChange",
-		reflect.TypeFor[api.InstanceFailure]():     "InstanceFailure",
-		reflect.TypeFor[api.UnitFault]():           "UnitFault",
-		reflect.TypeFor[api.ServiceGroup]():        "ServiceGroup",
-		reflect.TypeFor[api.ServiceInstance]():     "ServiceInstance",
-		reflect.TypeFor[api.ServiceRequest]():      "ServiceRequest",
 		reflect.TypeFor[api.Service]():             "Service",
 		reflect.TypeFor[api.Session]():             "Session",
 		reflect.TypeFor[api.Site]():                "Site",
@@ -162,7 +158,6 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.List[*api.Record]]():              "RecordList",
 		reflect.TypeFor[api.List[api.Release]]():              "ReleaseList",
 		reflect.TypeFor[api.List[*api.Session]]():             "SessionList",
-		reflect.TypeFor[api.List[*api.ServiceGroup]]():        "ServiceGroupList",
 		reflect.TypeFor[api.List[spec.SiteRevision]]():        "SiteRevisionList",
 		reflect.TypeFor[api.List[string]]():                   "StringList",
 		reflect.TypeFor[api.List[*api.Update]]():              "UpdateList",
