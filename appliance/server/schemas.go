@@ -40,20 +40,10 @@ func newSchemaGenerator(fail func(error)) *schema.Generator {
 // schemaNames returns the name of each struct in the OpenAPI document; one with an empty name is inlined. Generated
 // clients have types of these names, so a released name never changes, even if the Go type is renamed.
 func schemaNames() map[reflect.Type]string {
-	return map[reflect.Type]string{
+	return withBMCSchemas(map[reflect.Type]string{
 		reflect.TypeFor[certificate](): "Certificate",
 
 		reflect.TypeFor[api.AdminResult]():         "Administered",
-		reflect.TypeFor[api.BMC]():                 "BMC",
-		reflect.TypeFor[api.BMCAccess]():           "BMCAccess",
-		reflect.TypeFor[api.BMCEvent]():            "BMCEvent",
-		reflect.TypeFor[api.BMCOrders]():           "BMCOrders",
-		reflect.TypeFor[api.BMCReport]():           "BMCReport",
-		reflect.TypeFor[api.PowerRequest]():        "PowerRequest",
-		reflect.TypeFor[api.PowerResult]():         "PowerResult",
-		reflect.TypeFor[api.ReinstallRequest]():    "ReinstallRequest",
-		reflect.TypeFor[api.Sensor]():              "Sensor",
-		reflect.TypeFor[api.Sensors]():             "Sensors",
 		reflect.TypeFor[api.Alarm]():               "Alarm",
 		reflect.TypeFor[api.AlarmSource]():         "AlarmSource",
 		reflect.TypeFor[api.Approval]():            "Approval",
@@ -169,7 +159,7 @@ func schemaNames() map[reflect.Type]string {
 
 		reflect.TypeFor[images.Declaration](): "ReleaseDeclaration",
 		reflect.TypeFor[images.Series]():      "ComponentSeries",
-	}
+	})
 }
 
 // specSchemaNames is like schemaNames, for the types of package spec.
