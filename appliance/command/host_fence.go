@@ -25,12 +25,19 @@ func hostFenceCommand() *cobra.Command {
 	}
 	format := cli.OutputFlag(c)
 	isOff := c.Flags().Bool("is-off", false, "confirm that the host is powered off")
+	test := c.Flags().Bool("test", false, "drain the host, and check that its BMC really powers it off and on")
+	c.MarkFlagsMutuallyExclusive("is-off", "test")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
 		if err != nil {
 			return err
 		}
 		defer site.Close()
+		if *test {
+			if err := testFence(c, site, args[0]); err != nil {
+				return err
+			}
+		}
 		request := site.Fencing
 		if *isOff {
 			request = site.Fence

@@ -96,12 +96,16 @@ func systemRestarts(have, next *spec.Config) (list []api.ConfigRestart) {
 }
 
 // siteChanges lists the changes of the site configuration that affect no host.
-func siteChanges(have, next *spec.SiteConfig) []api.FieldChange {
-	if reflect.DeepEqual(have.Backup, next.Backup) {
-		return nil
+func siteChanges(have, next *spec.SiteConfig) (changes []api.FieldChange) {
+	add := func(field string, a, b any) {
+		if !reflect.DeepEqual(a, b) {
+			before, after := toDocument(have.Public())[field], toDocument(next.Public())[field]
+			changes = append(changes, api.FieldChange{Field: field, Before: before, After: after})
+		}
 	}
-	before, after := toDocument(have.Public())["backup"], toDocument(next.Public())["backup"]
-	return []api.FieldChange{{Field: "backup", Before: before, After: after}}
+	add("backup", have.Backup, next.Backup)
+	add("fencing", have.Fencing, next.Fencing)
+	return changes
 }
 
 // addressWarnings lists the risks of a change of the site addresses.

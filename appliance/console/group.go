@@ -72,13 +72,13 @@ func groupEffect(p *page, verb string) (*effect, error) {
 	return e, nil
 }
 
-// groupDifferences returns the changes of service groups, which no host plan includes.
+// groupDifferences returns the changes of service groups and fencing, which no host plan includes.
 func groupDifferences(plan *api.ConfigPlan) (out []difference) {
 	for _, c := range plan.Changes {
-		if strings.HasPrefix(c.Field, "services.") {
+		if strings.HasPrefix(c.Field, "services.") || c.Field == "fencing" {
 			out = append(out, difference{
 				Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Where: "on the site",
-				Effect: "Instances start, stop or move at once.",
+				Effect: "Takes effect at once: instances may start, stop or move.",
 			})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/config"
 	"roost/appliance/enrol"
+	"roost/appliance/fence"
 	"roost/appliance/quorum"
 	"roost/appliance/software"
 	"roost/appliance/spec"
@@ -48,6 +49,9 @@ func (c *Config) adopt(ctx context.Context, restored, current *store.Store) erro
 		return err
 	}
 	if err := software.Restored(ctx, restored, by); err != nil {
+		return err
+	}
+	if err := fence.Restored(ctx, restored); err != nil {
 		return err
 	}
 	_, err := restored.Update(ctx, func(tx *store.Tx) error {

@@ -41,6 +41,7 @@ import (
 	"roost/appliance/enrol"
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
+	"roost/appliance/fence"
 	"roost/appliance/group"
 	"roost/appliance/host"
 	"roost/appliance/journal"
@@ -116,6 +117,7 @@ type Control struct {
 	services    *service.Manager // nil on a seed
 	faults      *fault.Manager
 	messages    *message.Manager
+	fences      *fence.Manager
 	bmcs        *bmc.Manager
 	server      *server.Server
 	roster      *bootPolicy
@@ -268,6 +270,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.topics = map[string]server.Topic{}
 	c.listManagers()
 	c.addGroups()
+	c.addFencing()
 	c.server = c.newServer(registry, siteDepot)
 	return nil
 }
@@ -350,9 +353,8 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 	return server.New(server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
-		Groups:     c.groups,
-		Journal:    journal.New(c.store, journal.Limits{}),
-		BMCs:       c.bmcs,
+		Journal: journal.New(c.store, journal.Limits{}),
+		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, RebuildCeph: rebuild, Now: c.config.Now, Log: c.config.Log,

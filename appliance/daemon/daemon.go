@@ -304,7 +304,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		return err
 	}
 	defer guardClient.Site.Close()
-	fencing, err := d.fencing(id, guardClient, func() {})
+	fencing, err := d.fencing(id, guardClient, d.groups.Wake)
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,9 @@ func (s *site) nextGuard(h *host) *api.Guard {
 		g.Frozen = time.Time{}
 	}
 	g.Silent, g.Guarded = !h.silent.IsZero(), g.Guarded || h.services
+	if h.Reinstalling(s.date) { // its successor gets its addresses
+		g.Guarded = false
+	}
 	if g.Silent || !s.isFresh(h) || h.fence != nil && h.fence.BootID == h.BootID {
 		h.changing = time.Time{}
 		return &g

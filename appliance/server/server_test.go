@@ -22,6 +22,7 @@ import (
 	"roost/appliance/enrol"
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
+	"roost/appliance/fence"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/software"
@@ -107,6 +108,7 @@ func newOffice(t *testing.T) *office {
 		Store: s, Authority: root, Depot: emptyDepot{}, Registry: registry,
 		Configs:  config.New(config.Config{Store: s}),
 		BMCs:     bmc.New(bmc.Config{Store: s}),
+		Fences:   fence.New(fence.Config{Store: s}),
 		Trust:    trust.New(s, root),
 		Enrol:    enrol.New(enrol.Config{Store: s, Authority: root, Depot: emptyDepot{}}),
 		Host:     host.New(host.Config{Store: s}),

@@ -23,6 +23,7 @@ import (
 	"roost/appliance/control"
 	"roost/appliance/enrol"
 	"roost/appliance/fault/message"
+	"roost/appliance/fence"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/server"
@@ -64,6 +65,7 @@ func (b *bench) pages(ctx context.Context) ([]Row, error) {
 		Host:     host.New(host.Config{Store: s}),
 		Software: software.New(software.Config{Store: s, Depot: noReleases{}}),
 		Faults:   faults,
+		Fences:   fence.New(fence.Config{Store: s}),
 		Messages: message.New(message.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{}),
 	})

@@ -97,6 +97,9 @@
 - {name: rack, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestRack],
    shows: "VMs with two bonds and four VLANs behind Open vSwitch: installation, pulled cables, a wrong VLAN"}
+- {name: fencing, tier: soak, limit: 30m,
+   packages: [./test/e2e/site], tests: [TestFencing],
+   shows: "an exclusive service moves after each proof, and never runs twice; a switch failure restarts nothing"}
 - {name: cut-off, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestCutOff],
    shows: "a host returns from an address that cuts it off from its site"}

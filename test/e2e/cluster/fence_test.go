@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,7 +25,7 @@ func TestFence(t *testing.T) {
 			return err
 		}
 		return errors.Join(s.awaitWriter(ctx, first), s.Script(ctx, s.machines[first], "grep -x 0 "+podFreezer),
-			s.awaitHealthy(ctx), s.recordLeaders(ctx))
+			s.awaitHealthy(ctx), s.recordLeaders(ctx), s.AwaitFencing(ctx, first, "armed"))
 	})
 	s.Step(first+" loses its cable, and is fenced: the pod runs elsewhere", s.fenceWriter)
 	s.Step("the cable is restored: the host returns by itself", func(ctx context.Context) error {
@@ -98,11 +97,7 @@ func (s *site) checkIsolated(ctx context.Context, want bool) error {
 func (s *site) disableLeases() {
 	s.T.Helper()
 	s.Step("turn fencing by lease off", func(ctx context.Context) error {
-		return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-			if err := json.Unmarshal([]byte(`{"fencing": {"lease": false}}`), c); err != nil {
-				s.T.Error(err)
-			}
-		})
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Fencing = &spec.Fencing{Lease: new(false)} })
 	})
 }
 

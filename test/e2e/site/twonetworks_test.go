@@ -27,7 +27,8 @@ func TestTwoNetworks(t *testing.T) {
 		return errors.Join(s.AwaitMoved(ctx), s.ChangeSite(ctx, set), s.AwaitMoved(ctx), s.awaitFirstNetwork(ctx))
 	})
 	s.Step("the worker's first NIC fails", func(ctx context.Context) error {
-		return errors.Join(s.Worker.SetCable(false), s.staysOnline(ctx))
+		return errors.Join(s.Worker.SetCable(false), s.staysOnline(ctx), s.AwaitFencing(ctx, "worker-0", "unarmed"),
+			s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "path-down") }))
 	})
 	s.Step("the worker returns to the first network", func(ctx context.Context) error {
 		return errors.Join(s.Worker.SetCable(true), s.awaitFirstNetwork(ctx))

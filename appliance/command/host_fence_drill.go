@@ -1,0 +1,52 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+)
+
+// testFence drains a host and cycles its power. A new boot shows that the BMC really switches this host.
+func testFence(c *cobra.Command, site *client.Client, name string) error {
+	ctx, wait := c.Context(), &cli.Wait{On: true, Timeout: 30 * time.Minute}
+	checked, err := site.Power(ctx, name, api.PowerRequest{Action: api.PowerReset, DryRun: true})
+	if err != nil {
+		return err
+	}
+	before := checked.Host
+	if err := api.Refusal("test", before.Name, checked.Blockers, true); err != nil {
+		return err
+	}
+	await := func(done func(*api.Host) bool) error {
+		_, err := awaitBoot(c, wait, site, before, func(h *api.Host) error {
+			if !done(h) {
+				return errors.New("not yet")
+			}
+			return nil
+		})
+		return err
+	}
+	if _, err := site.Lock(ctx, before.ID, api.AdminRequest{}); err != nil {
+		return err
+	}
+	if err = await(func(h *api.Host) bool { return h.Administrative == api.Locked }); err == nil {
+		_, err = site.Power(ctx, before.ID, api.PowerRequest{Action: api.PowerReset})
+	}
+	if err == nil {
+		err = await(func(h *api.Host) bool { return h.BootID != before.BootID })
+	}
+	if err == nil && before.Lock == nil {
+		_, err = site.Unlock(ctx, before.ID, api.AdminRequest{})
+	}
+	if err != nil {
+		return fmt.Errorf("%w; the host remains locked until you run roost host unlock %s", err, before.Name)
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "The BMC powered %s off and on, and the host is back.\n", before.Name)
+	return nil
+}
