@@ -1,0 +1,72 @@
+package fence
+
+import (
+	"log/slog"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+type noBMCs struct{}
+
+func (noBMCs) Usable(*store.Tx, string) bool               { return false }
+func (noBMCs) PoweredOffByOperator(*store.Tx, string) bool { return false }
+func (noBMCs) LastEvents(*store.Tx, string) []string       { return nil }
+
+// TestManager follows an operator's proof through a real store, until the host has returned.
+func TestManager(t *testing.T) {
+	ctx := t.Context()
+	s, err := store.Open(ctx, store.Config{Dir: t.TempDir(), Name: "a"})
+	must(t, err)
+	t.Cleanup(s.Close)
+	var applied, undone bool
+	m := New(Config{
+		Store: s, Host: "a", BMCs: noBMCs{}, Log: slog.New(slog.DiscardHandler),
+		Services: func(*store.Tx) map[string][]string { return nil },
+		Applied:  func(*store.Tx, *api.Fence) bool { return applied },
+		Undone:   func(*store.Tx, *api.Fence) bool { return undone },
+	})
+	put := func(id, boot string, offline bool) {
+		h := &api.Host{ID: id, Name: id}
+		h.Phase, h.BootID, h.Supports = api.InService, boot, []string{api.Fencing}
+		if offline {
+			h.Availability = api.Offline
+		}
+		_, err := s.Update(ctx, func(tx *store.Tx) error { store.Hosts().Put(tx, h); return nil })
+		must(t, err)
+	}
+	expect := func(state string) {
+		t.Helper()
+		_, err := m.ensure(ctx)
+		must(t, err)
+		if f, err := m.Show(ctx, "b"); err != nil || f.Guard == nil || f.State() != state {
+			t.Fatalf("got %+v, %v; want %s", f, err, state)
+		}
+	}
+	confirm := func(host string) error {
+		_, err := m.Confirm(ctx, store.Actor{Name: "operator/ann"}, host, &api.FenceRequest{IsOff: true})
+		return err
+	}
+	put("a", "1", false)
+	put("b", "1", true)
+	expect("unarmed")
+	if err := confirm("a"); !api.Conflict.In(err) {
+		t.Errorf("a host that reports: %v", err)
+	}
+	must(t, confirm("b"))
+	expect("proven")
+	applied = true
+	expect("cleared")
+	put("b", "2", false)
+	expect("returning")
+	undone = true
+	expect("unarmed")
+}
