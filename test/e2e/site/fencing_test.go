@@ -36,12 +36,7 @@ func TestFencing(t *testing.T) {
 	s.withOwner("the active controller loses its cable: fenced by lease", func(ctx context.Context, host string) error {
 		return s.cutAndFence(ctx, host, api.ProofLease)
 	})
-	s.withOwner("the guard hangs: the watchdog resets its host before the proof", func(ctx context.Context, host string) error {
-		const reset = "test ! -e /run/before"
-		m := s.MachineOf(host)
-		return errors.Join(s.Script(ctx, m, "touch /run/before; systemctl kill -s STOP roost-guard"), m.SetCable(false),
-			s.awaitTakeover(ctx, host, api.ProofLease), s.Script(ctx, m, reset), m.SetCable(true))
-	})
+	s.withOwner("the guard hangs: the watchdog resets its host before the proof", s.hangGuard)
 	s.withOwner("with a BMC, the host is powered off, and on again", func(ctx context.Context, host string) error {
 		return errors.Join(s.AddBMC(ctx, host), s.cutAndFence(ctx, host, api.ProofPower))
 	})
@@ -128,9 +123,12 @@ func (s *site) awaitTakeover(ctx context.Context, host string, proof api.Proof) 
 func (s *site) cutAndFence(ctx context.Context, host string, proof api.Proof) error {
 	var f api.HostFencing
 	m, cut := s.MachineOf(host), time.Now()
-	if err := errors.Join(m.SetCable(false), s.AwaitFencing(ctx, host, "suspect", "proving", "cleared"),
-		s.Query(ctx, &f, "host", "fence", host), s.awaitTakeover(ctx, host, proof), m.SetCable(true),
-		s.AwaitFencing(ctx, host, "unarmed")); err != nil {
+	err := errors.Join(m.SetCable(false), s.AwaitFencing(ctx, host, "suspect", "proving", "cleared"),
+		s.Query(ctx, &f, "host", "fence", host), s.awaitTakeover(ctx, host, proof))
+	if proof != api.ProofPower { // a container has no port while it is off, and boots with its cable in
+		err = errors.Join(err, m.SetCable(true))
+	}
+	if err := errors.Join(err, s.AwaitFencing(ctx, host, "unarmed")); err != nil {
 		return err
 	}
 	since := func(t time.Time) string { return t.Sub(cut).Round(100 * time.Millisecond).String() }
@@ -138,6 +136,23 @@ func (s *site) cutAndFence(ctx context.Context, host string, proof api.Proof) er
 	s.Figure(fmt.Sprintf("by %s: the host is %s; its service runs elsewhere", proof, f.State()),
 		since(f.Fence.Since)+"; "+since(began))
 	return err
+}
+
+// hangGuard stops a host's guard. A container boots with its cable in, so it may return before any fence.
+func (s *site) hangGuard(ctx context.Context, host string) error {
+	var before api.ServiceGroup
+	m := s.MachineOf(host)
+	if err := errors.Join(s.Query(ctx, &before, "service", "show", "writer"),
+		s.Script(ctx, m, "touch /run/before; systemctl kill -s STOP roost-guard")); err != nil {
+		return err
+	}
+	untilProof, cancel := context.WithTimeout(ctx, 25*time.Second)
+	defer cancel()
+	if err := s.Eventually(untilProof, func() error { return s.Script(ctx, m, "test ! -e /run/before") }); err != nil {
+		return err
+	}
+	_, err := s.AwaitGroup(ctx, "writer", func(g *api.ServiceGroup) bool { return g.Epoch > before.Epoch })
+	return errors.Join(err, s.AwaitReport(ctx, host, time.Now()))
 }
 
 // outage switches something off for a time. No host and no process of the service may restart.
