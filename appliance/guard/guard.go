@@ -199,3 +199,13 @@ func (g *Guard) enforce() (err error) {
 	g.Status.Watchdog = ""
 	return err
 }
+
+// Close freezes the workloads of an armed host, and then stops the watchdog, which would turn a shutdown into a reset.
+func (g *Guard) Close() error {
+	if g.config.Orders.Lease != nil {
+		if err := g.Workloads.Freeze(); err != nil {
+			return err
+		}
+	}
+	return g.Watchdog.Stop()
+}

@@ -28,7 +28,7 @@ const tick = Interval / 4
 type process struct {
 	Guard
 	files   Files
-	config  []byte
+	loaded  []byte
 	written api.GuardStatus
 }
 
@@ -63,7 +63,7 @@ func Run(ctx context.Context, root string, log *slog.Logger) error {
 		}
 		<-ticker.C
 	}
-	return nil
+	return p.Close()
 }
 
 func logChanges(log *slog.Logger, failures <-chan error) {
@@ -78,10 +78,10 @@ func logChanges(log *slog.Logger, failures <-chan error) {
 
 func (p *process) reload() error {
 	b, err := os.ReadFile(p.files.Path(ConfigFile))
-	if err == nil && !bytes.Equal(b, p.config) {
+	if err == nil && !bytes.Equal(b, p.loaded) {
 		var c Config
 		if err = json.Unmarshal(b, &c); err == nil {
-			p.config = b
+			p.loaded = b
 			p.Configure(c)
 		}
 	}

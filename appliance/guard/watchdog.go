@@ -30,7 +30,7 @@ func CheckWatchdog(root string) error {
 	return nil
 }
 
-// device is the host's watchdog. It keeps running if the guard exits.
+// device is the host's watchdog. It keeps running if the guard crashes.
 type device struct {
 	root    string
 	running bool // this guard or a predecessor has started it
@@ -53,6 +53,9 @@ func (d *device) open() (err error) {
 	_ = unix.IoctlSetPointerInt(int(d.file.Fd()), unix.WDIOC_SETTIMEOUT, watchdogSeconds)
 	seconds, _ := unix.IoctlGetUint32(int(d.file.Fd()), unix.WDIOC_GETTIMEOUT)
 	d.timeout = time.Duration(seconds) * time.Second
+	if info, err := unix.IoctlGetWatchdogInfo(int(d.file.Fd())); err != nil || info.Options&unix.WDIOF_MAGICCLOSE == 0 {
+		d.timeout = 0
+	}
 	return nil
 }
 
@@ -63,7 +66,7 @@ func (d *device) Feed() (time.Duration, error) {
 		_, err = d.file.Write([]byte{0})
 	}
 	if err == nil && d.timeout == 0 {
-		err = errors.New("its timeout is unknown")
+		err = errors.New("its timeout is unknown, or it would stop when the guard crashes")
 	}
 	if err != nil {
 		return 0, fmt.Errorf("cannot use the watchdog: %w", err)
