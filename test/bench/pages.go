@@ -18,12 +18,14 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"roost/appliance/api"
+	"roost/appliance/bmc"
 	certs "roost/appliance/certificate"
 	"roost/appliance/config"
 	"roost/appliance/control"
 	"roost/appliance/enrol"
 	"roost/appliance/fault/message"
 	"roost/appliance/fence"
+	"roost/appliance/group"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/server"
@@ -59,13 +61,16 @@ func (b *bench) pages(ctx context.Context) ([]Row, error) {
 	if err != nil {
 		return nil, err
 	}
+	bmcs := bmc.New(bmc.Config{Store: s})
 	site := server.New(server.Config{
 		Store: s, Authority: root, Depot: noReleases{}, Configs: config.New(config.Config{Store: s}), Trust: people,
 		Enrol:    enrol.New(enrol.Config{Store: s, Authority: root, Depot: noReleases{}}),
 		Host:     host.New(host.Config{Store: s}),
 		Software: software.New(software.Config{Store: s, Depot: noReleases{}}),
 		Faults:   faults,
-		Fences:   fence.New(fence.Config{Store: s}),
+		Fences:   fence.New(fence.Config{Store: s, BMCs: bmcs}),
+		BMCs:     bmcs,
+		Groups:   group.New(group.Config{Store: s}),
 		Messages: message.New(message.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{}),
 	})
