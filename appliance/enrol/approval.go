@@ -146,7 +146,8 @@ type candidate struct {
 	replaced []*api.Host // previous records of the same hardware
 	others   []*api.Host // all other hosts that remain
 
-	config *spec.Config // of the host that is reinstalled; otherwise nil
+	config    *spec.Config     // of the host that is reinstalled; otherwise nil
+	overrides *spec.Difference // likewise; only they show which of the site's settings it has removed
 }
 
 func (m *Manager) checkApproval(tx *store.Tx, by store.Actor, ref string, approval *api.Approval) (*candidate, error) {
@@ -255,6 +256,9 @@ func (m *Manager) assign(
 	}
 	h.Name = name
 	config := cmp.Or(c.config, m.configure(tx, h))
+	if c.overrides != nil {
+		store.SetOverrides(tx, h.ID, c.overrides)
+	}
 	disk, err := chooseDisk(inventory, config, a.Disk, needs.Disk)
 	if err != nil {
 		return err

@@ -100,7 +100,7 @@ func (c *candidate) inherit(tx *store.Tx, by store.Actor, a *api.Approval) {
 			return false
 		}
 		if c.config = store.Configs().Get(tx, former.ID); c.config != nil {
-			c.config.Revision = 0
+			c.config.Revision, c.overrides = 0, store.Differences().Get(tx, former.ID)
 		}
 		c.replace(tx, by, former)
 		return true

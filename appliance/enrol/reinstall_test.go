@@ -6,6 +6,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/enrol"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
@@ -35,6 +36,7 @@ func TestReinstall(t *testing.T) {
 			old.Phase, old.Lock = api.InService, &api.Lock{Reinstall: d.now.Add(test.window)}
 			if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
 				store.Hosts().Put(tx, old)
+				store.SetOverrides(tx, old.ID, &spec.Difference{Schema: 1, Patch: []byte(`{"proxy":null}`)})
 				if b := d.manager.ReinstallBlockers(tx, old); len(b) != 1 || !b[0].Final {
 					t.Errorf("the blockers of a disk without a stable name are %v", b)
 				}
@@ -53,6 +55,9 @@ func TestReinstall(t *testing.T) {
 				if h.Phase == api.Approved &&
 					(h.Name != "w0" || h.Disk != old.Disk || successor != h.ID || !store.Configs().Get(tx, h.ID).Vote) {
 					t.Errorf("it is approved as %+v", h)
+				}
+				if got := store.Differences().Get(tx, h.ID); (got != nil) != (h.Phase == api.Approved) {
+					t.Errorf("its overrides are %+v", got)
 				}
 				return nil
 			}); err != nil {
