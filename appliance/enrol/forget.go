@@ -63,7 +63,7 @@ func (m *Manager) forget(tx *store.Tx, by store.Actor, ref string, want *api.For
 	if err != nil {
 		return nil, err
 	}
-	out, err := refuse(want, h, m.Blockers(tx, h, want))
+	out, err := refuse(want, h, append(m.Blockers(tx, h, want), instanceBlockers(store.ServiceGroups().Scan(tx), h)...))
 	if err != nil || want.DryRun {
 		return out, err
 	}
