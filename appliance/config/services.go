@@ -8,6 +8,18 @@ import (
 	"roost/appliance/spec"
 )
 
+// keptServices returns the service groups for a replaced configuration. An omitted section is kept, because clients of
+// earlier releases drop it, which would stop the groups.
+func keptServices(want, have map[string]spec.Service) map[string]spec.Service {
+	switch {
+	case want == nil:
+		return have
+	case len(want) == 0:
+		return nil
+	}
+	return want
+}
+
 // serviceChanges lists the changes of service groups, which are in no host's configuration.
 func serviceChanges(have, next *spec.SiteConfig) []api.FieldChange {
 	before, _ := toDocument(have)["services"].(document)

@@ -83,6 +83,7 @@ func replacingSite(want *spec.SiteConfig) siteSource {
 	return func(_ *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		wanted := *want
 		wanted.Network = keptNetwork(want.Network, have.Config.Network)
+		wanted.Services = keptServices(want.Services, have.Config.Services)
 		wanted.AddServicePool()
 		kept, err := wanted.KeepPasswords(have.Config)
 		if err == nil && same(kept, have.Config) {

@@ -17,8 +17,9 @@ type SiteConfig struct {
 
 	Shared
 
-	// Services are the service groups to run, by their names in the recipe.
-	Services map[string]Service `json:"services,omitempty" title:"Service groups"`
+	// Services are the service groups to run, by their names in the recipe. Omit it to keep the stored section; {}
+	// removes it.
+	Services map[string]Service `json:"services,omitzero" title:"Service groups"`
 	// Backup is the destination for off-site copies of the backups. Set exactly one of its fields. Without it, backups
 	// stay on the controllers.
 	Backup *BackupTarget `json:"backup,omitempty" title:"Backups"`
