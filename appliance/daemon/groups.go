@@ -24,6 +24,7 @@ import (
 func (d *daemon) serviceGroups(id *trust.Identity, site *client.Client) (*group.Agent, error) {
 	config := group.AgentConfig{
 		Root: d.root, BootID: d.bootID, Systemd: &linux.Jobs{}, Reload: d.machine.ReloadUnits, Log: d.log,
+		Unlinked: linux.StandInAddresses,
 		Ceph: func(ctx context.Context) (*api.Credentials, error) {
 			return site.Join(ctx, api.Ceph, api.CredentialRequest{Schema: 1})
 		},

@@ -36,6 +36,7 @@ type AgentConfig struct {
 	Ceph     func(context.Context) (*api.Credentials, error) // requests this host's keys of Ceph
 	// Watchdogs switches the enforcement of WatchdogSec= for all services of the host.
 	Watchdogs func(ctx context.Context, on bool) error
+	Unlinked  func() []string // returns the addresses that the host keeps although their link is down; optional
 	Log       *slog.Logger
 }
 
@@ -132,6 +133,9 @@ func (a *Agent) suspendWatchdogs(ctx context.Context) {
 
 func (a *Agent) status() hostStatus {
 	out := hostStatus{Draining: a.draining.Load(), Groups: map[string]status{}}
+	if a.config.Unlinked != nil {
+		out.Unlinked = a.config.Unlinked()
+	}
 	for _, r := range a.runners {
 		out.Groups[r.Name] = r.snapshot().reported()
 	}

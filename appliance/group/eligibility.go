@@ -50,12 +50,12 @@ func (n *node) statusOf(group string) status {
 	return n.status.Groups[group]
 }
 
-// reaches reports whether the host can hold an address, which may be empty. A link without a carrier has no addresses.
+// reaches reports whether the host can hold an address, which may be empty.
 func (n *node) reaches(address string) bool {
 	subnet, _ := netip.ParsePrefix(address)
 	return address == "" || slices.ContainsFunc(n.Addresses, func(text string) bool {
 		own, _ := netip.ParseAddr(text)
-		return subnet.Contains(own)
+		return subnet.Contains(own) && (n.status == nil || !slices.Contains(n.status.Unlinked, text))
 	})
 }
 

@@ -45,6 +45,7 @@ type assignment struct {
 // hostStatus is the status of a host's groups.
 type hostStatus struct {
 	Draining bool              `json:"draining,omitempty"` // the host is about to restart
+	Unlinked []string          `json:"unlinked,omitempty"` // addresses in its report whose link is down
 	Groups   map[string]status `json:"groups,omitempty"`
 }
 
