@@ -38,8 +38,8 @@ func stepIsolations(p *api.Placement, f *facts) string {
 		}
 		p.Isolations = slices.DeleteFunc(p.Isolations, func(i api.Isolation) bool { return i.Host == fence.Host })
 		p.Isolations = append(p.Isolations, api.Isolation{
-			Fence: fence.ID, Host: fence.Host, Name: fence.Name, BootID: fence.BootID, Addresses: fence.Addresses,
-			State: api.Blocklisting, Since: f.now,
+			Fence: fence.ID, Host: fence.Host, Name: fence.Name, BootID: fence.BootID,
+			Addresses: f.unshared(p, fence.Host, fence.Addresses), State: api.Blocklisting, Since: f.now,
 		})
 		return "isolating the fenced host " + fence.Name
 	}
@@ -48,12 +48,27 @@ func stepIsolations(p *api.Placement, f *facts) string {
 			p.Isolations[at].State, p.Isolations[at].Since = next, f.now
 			return "the isolation of " + i.Name + " is in the stage " + string(next)
 		}
-		if i.State == api.Undone && f.now.Sub(i.Since) > keepUndone && f.fenceState(i) == api.FenceReturning {
+		if own := f.unshared(p, i.Host, i.Addresses); i.InForce() && len(own) < len(i.Addresses) {
+			p.Isolations[at].Addresses = own
+			return "another host has an address of the fenced host " + i.Name
+		}
+		if i.State == api.Undone && f.now.Sub(i.Since) > keepUndone && f.fenceState(p, i) == api.FenceReturning {
 			p.Isolations = slices.Delete(p.Isolations, at, at+1)
 			return "the isolation of " + i.Name + " is no longer recorded"
 		}
 	}
 	return ""
+}
+
+// unshared omits the addresses of a fenced host that a working host reports, such as a DHCP lease that has moved. Ceph
+// would refuse that host's clients. No report takes a static address off the blocklist.
+func (f *facts) unshared(p *api.Placement, host string, addresses []string) []string {
+	return slices.DeleteFunc(slices.Clone(addresses), func(a string) bool {
+		static := f.configs[host] != nil && f.configs[host].Has(a)
+		return !static && slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
+			return h.ID != host && online(h) && !p.Isolation(h.ID).InForce() && slices.Contains(h.Addresses, a)
+		})
+	})
 }
 
 // nextStage returns the stage that is due for an isolation.
@@ -64,7 +79,7 @@ func nextStage(p *api.Placement, f *facts, i api.Isolation) api.State {
 		})
 	}
 	ceph := !f.runsCeph(p) || completedBy(p.Managers)
-	switch fence := f.fenceState(i); {
+	switch fence := f.fenceState(p, i); {
 	case i.InForce() && fence == api.FenceReturning:
 		return api.Lifting
 	case i.State == api.Blocklisting && ceph:
@@ -80,12 +95,15 @@ func nextStage(p *api.Placement, f *facts, i api.Isolation) api.State {
 }
 
 // fenceState returns the state of an isolation's fence. If the record is gone, as after a restore, the fence holds
-// until the host is online with another boot, or forgotten.
-func (f *facts) fenceState(i api.Isolation) api.State {
+// until the host reports another boot, or is forgotten. A backup may have an earlier boot of the host, or lack it.
+func (f *facts) fenceState(p *api.Placement, i api.Isolation) api.State {
 	if at := slices.IndexFunc(f.fences, func(fence *api.Fence) bool { return fence.ID == i.Fence }); at >= 0 {
 		return f.fences[at].State
 	}
-	if h := f.host(i.Host); i.InForce() && h != nil && (h.BootID == i.BootID || !online(h)) {
+	h := f.host(i.Host)
+	restarted := online(h) && h.BootID != i.BootID && h.LastSeen.After(i.Since)
+	forgotten := h == nil && (p.Departure(i.Host) != nil || !f.runsCeph(p))
+	if i.InForce() && !restarted && !forgotten {
 		return api.FenceProven
 	}
 	return api.FenceReturning

@@ -72,12 +72,37 @@ func TestIsolationWithoutRecord(t *testing.T) {
 	fence := &api.Fence{Host: "d", ID: "f", BootID: "old", State: api.FenceProven}
 	f.config.Ceph, f.fences = nil, []*api.Fence{fence}
 	for _, boot := range []string{"old", "old", "new"} {
-		for f.host("d").BootID = boot; stepIsolations(p, f) != ""; {
+		for f.host("d").BootID, f.host("d").LastSeen = boot, f.now; stepIsolations(p, f) != ""; {
 			f.now = f.now.Add(2 * keepUndone)
 		}
 		if f.fences = nil; applied(p, fence) != (boot == "old") || (len(p.Isolations) == 0) != (boot == "new") {
 			t.Errorf("with the %s boot: %+v", boot, p.Isolations)
 		}
+	}
+}
+
+func TestIsolationOutlastsBackup(t *testing.T) {
+	p, f := storageSite()
+	f.host("d").BootID = "earlier"
+	for _, host := range []string{"d", "approved later"} {
+		p.Isolations = []api.Isolation{{Host: host, BootID: "old", State: api.Evicting, Since: f.now.Add(keepUndone)}}
+		if change := stepIsolations(p, f); change != "" {
+			t.Errorf("%s: %s", host, change)
+		}
+	}
+}
+
+func TestIsolationSparesOtherHosts(t *testing.T) {
+	p, f := storageSite()
+	f.configs = map[string]*spec.Config{"d": {Interfaces: []spec.Interface{{Addresses: []string{"10.0.0.4/24"}}}}}
+	all := []string{"10.0.0.2", "10.0.0.4", "10.0.0.9"}
+	f.fences = []*api.Fence{{Host: "d", ID: "f", State: api.FenceProven, Addresses: all}}
+	for _, want := range []string{"[10.0.0.4 10.0.0.9]", "[10.0.0.4]"} {
+		stepIsolations(p, f)
+		if got := fmt.Sprint(p.Isolation("d").Addresses); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		f.host("c").Addresses = all
 	}
 }
 

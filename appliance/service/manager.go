@@ -146,6 +146,12 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 		}
 	}
 	p := store.Placement(tx)
+	for _, fence := range f.fences {
+		f.configs[fence.Host] = store.Configs().Peek(tx, fence.Host)
+	}
+	for _, i := range p.Isolations {
+		f.configs[i.Host] = store.Configs().Peek(tx, i.Host)
+	}
 	if p.Revision == 0 || p.Founder != "" {
 		f.cephKeys = m.config.HasCephKeys(tx)
 	}
