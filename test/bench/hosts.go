@@ -73,14 +73,16 @@ func (b *bench) crowd(ctx context.Context, heard *epochs, measure func(s *site, 
 }
 
 // watch returns what a process uses for as long as watched says.
-func watch(ctx context.Context, pid int) (used usage, err error) {
+func watch(ctx context.Context, pid int) (usage, error) { return watchFor(ctx, pid, watched) }
+
+func watchFor(ctx context.Context, pid int, period time.Duration) (used usage, err error) {
 	status := fmt.Sprintf("/proc/%d/status", pid)
 	begun := time.Now()
 	before, err := spent(pid)
 	if err != nil {
 		return used, err
 	}
-	for time.Since(begun) < watched {
+	for time.Since(begun) < period {
 		used.resident = max(used.resident, field(status, "VmRSS")<<10)
 		if !sleep.For(ctx, time.Second) {
 			return used, ctx.Err()
@@ -88,8 +90,8 @@ func watch(ctx context.Context, pid int) (used usage, err error) {
 	}
 	after, err := spent(pid)
 	used.processor, used.over = after-before, time.Since(begun)
-	if err == nil && used.over > 2*watched {
-		err = fmt.Errorf("the computer stood still: %v took %v", watched, used.over.Round(time.Second))
+	if err == nil && used.over > 2*period {
+		err = fmt.Errorf("the computer stood still: %v took %v", period, used.over.Round(time.Second))
 	}
 	return used, err
 }

@@ -31,6 +31,7 @@ type role struct {
 	Control *controlling `json:"control,omitempty"`
 	Echo    *echoing     `json:"echo,omitempty"`
 	Host    *hosting     `json:"host,omitempty"`
+	Guard   *guarding    `json:"guard,omitempty"`
 }
 
 // serving is our boot server with one file as UKI and root image.
@@ -63,6 +64,8 @@ func runRole(ctx context.Context, text string, stdin io.Reader, stdout, stderr i
 		return r.Control.run(ctx, stderr)
 	case r.Host != nil:
 		return r.Host.run(ctx, stderr)
+	case r.Guard != nil:
+		return r.Guard.run(ctx, stdout, stderr)
 	case r.Echo != nil:
 		return r.Echo.run(ctx, stdout)
 	case r.Fetch != nil:

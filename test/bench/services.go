@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,35 +16,21 @@ type serviceTimes struct {
 	lost    []time.Duration // the same, after the loss of its host
 }
 
-// serviceManager is one column of the part services.
-type serviceManager struct {
-	who, note string
-	measure   func(context.Context) (serviceTimes, error)
-}
+// errNeedsLab is in Roost's column: the bench's hosts are bare processes.
+var errNeedsLab = errors.New("not measured here: service groups need systemd; see the scenarios services and fencing")
 
-func (b *bench) serviceManagers() []serviceManager {
-	return []serviceManager{
-		{"pacemaker", pacemaker().note + "; a host is noticed when corosync's token times out", b.pacemakerServices},
-	}
-}
-
-// services compares how fast a silent host is noticed, and how long a service's address is away when it moves.
-func (b *bench) services(ctx context.Context) (rows []Row, failure error) {
-	var noticed, moved, lost []side
-	for _, m := range b.serviceManagers() {
-		times, err := m.measure(ctx)
-		if m.who == ours {
-			failure = err
-		}
-		noticed = append(noticed, side{m.who, times.noticed, m.note, err})
-		moved = append(moved, side{m.who, times.moved, m.note, err})
-		lost = append(lost, side{m.who, times.lost, m.note, err})
+// services measures how fast Pacemaker notices a silent host, and how long a service's address is away when it moves.
+func (b *bench) services(ctx context.Context) ([]Row, error) {
+	times, err := b.pacemakerServices(ctx)
+	note := pacemaker().note + "; a host is noticed when corosync's token times out"
+	rows := func(what string, limit float64, took []time.Duration) []Row {
+		return spread(what, limit, limit, side{who: ours, err: errNeedsLab}, side{"pacemaker", took, note, err})
 	}
 	return slices.Concat(
-		spread("a silent host is noticed", 3, 3, noticed...),
-		spread("planned move: a service's address answers again", 1, 1, moved...),
-		spread("host lost: a service's address answers again", 5, 5, lost...),
-	), failure
+		rows("a silent host is noticed", 3, times.noticed),
+		rows("planned move: a service's address answers again", 1, times.moved),
+		rows("host lost: a service's address answers again", 5, times.lost),
+	), nil
 }
 
 func (b *bench) pacemakerServices(ctx context.Context) (out serviceTimes, err error) {
