@@ -104,7 +104,7 @@ func (a *Agent) step() (status Status) {
 	for peer, c := range choices {
 		status.Direct = status.Direct || c.missed < failRounds
 		if c.rerouted() {
-			status.Rerouted, routes[peer] = true, c.via.to
+			status.Rerouted, routes[peer] = status.Rerouted || c.lost(), c.via.to
 		}
 		switch {
 		case c.via == a.choices[peer].via:
@@ -114,14 +114,14 @@ func (a *Agent) step() (status Status) {
 			a.Log.Info("no longer rerouting the API and the store", "peer", peer)
 		}
 	}
-	if a.choices = choices; a.clean && !status.Rerouted {
+	if a.choices = choices; a.clean && len(routes) == 0 {
 		return status
 	}
 	err := install(own.Main, routes)
 	if err != nil && !a.failing {
 		a.Log.Warn("cannot change the routes to other hosts; retrying", "error", err)
 	}
-	a.clean, a.failing = err == nil && !status.Rerouted, err != nil
+	a.clean, a.failing = err == nil && len(routes) == 0, err != nil
 	return status
 }
 

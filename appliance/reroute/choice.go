@@ -9,6 +9,7 @@ const (
 	round = 500 * time.Millisecond // interval and timeout of pings
 
 	failRounds = 2  // without a reply, after which the first network has failed
+	lostRounds = 6  // without a reply, after which the failure can cause a switchover
 	holdRounds = 10 // before a route is removed, so that a flapping link is not used
 )
 
@@ -20,6 +21,10 @@ type choice struct {
 }
 
 func (c choice) rerouted() bool { return c.via != path{} }
+
+// lost reports whether the first network has failed for long, while another answers. Under load all of them miss
+// replies, and a route outlasts its cause, so the route alone proves nothing.
+func (c choice) lost() bool { return c.rerouted() && c.missed >= lostRounds && c.needless == 0 }
 
 // next returns the state after a round, given whether the first network answered, and the alternatives that did.
 func (c choice) next(direct bool, working []path) choice {

@@ -27,5 +27,5 @@ type Orders struct {
 // Status is a host's view of the first network.
 type Status struct {
 	Direct   bool `json:"direct,omitempty"`   // a peer answers there
-	Rerouted bool `json:"rerouted,omitempty"` // a peer is routed through another network
+	Rerouted bool `json:"rerouted,omitempty"` // a peer has long failed there, and answers on another network
 }

@@ -70,6 +70,23 @@ func TestChoice(t *testing.T) {
 	}
 }
 
+// TestLost has a character for each round: both networks answer (b), only the second (s), or none (-).
+func TestLost(t *testing.T) {
+	for rounds, want := range map[string]bool{"ssssss": true, "-s": false, "-s------": false, "ssssbssss": false} {
+		var c choice
+		for _, r := range rounds {
+			working := []path{{to: netip.MustParseAddr("10.2.0.2")}}
+			if r == '-' {
+				working = nil
+			}
+			c = c.next(r == 'b', working)
+		}
+		if !c.rerouted() || c.lost() != want {
+			t.Errorf("%s: %+v", rounds, c)
+		}
+	}
+}
+
 func TestBetterConnected(t *testing.T) {
 	now, cutOff, partly := time.Now(), Status{Rerouted: true}, Status{Direct: true, Rerouted: true}
 	for name, c := range map[string]struct {
