@@ -401,7 +401,6 @@ var mayWrite = map[string]string{
 	"Hosts":         "appliance/enrol", // a machine until it is a host, and its removal
 	"Forget":        "appliance/enrol",
 	"FirstConfig":   "appliance/enrol",
-	"SetOverrides":  "appliance/enrol",
 	"Inventories":   "appliance/enrol",
 	"Observe":       "appliance/host", // from the first report on
 	"SetLastSeen":   "appliance/host",

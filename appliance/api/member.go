@@ -70,3 +70,6 @@ type StoreStatus struct {
 	Fragile bool   `json:"fragile"`
 	Reason  string `json:"reason,omitempty"` // one sentence on why the store is fragile
 }
+
+// PeerName is the DNS name in all members' certificates. They contain no addresses, because those may change.
+const PeerName = "store.roost.internal"

@@ -18,3 +18,6 @@ const (
 	RestoreOmits   = "stays removed" // is in the backup, but was removed since
 	RestoreKeeps   = "kept"          // keeps its current state, although the backup differs
 )
+
+// EpochLeap is how far a restore raises the epoch: far more than a site claims between two backups.
+const EpochLeap = 1_000_000

@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 const (
@@ -30,7 +31,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		case host := <-m.due:
 			hosts = []string{host}
 		case <-round:
-			round = time.After(store.AlignToSecond(time.Now(), pollInterval))
+			round = time.After(sleep.AlignToSecond(time.Now(), pollInterval))
 			var err error
 			if hosts, err = m.prune(ctx); err != nil && ctx.Err() == nil {
 				m.config.Log.Warn("cannot list the BMCs; retrying", "error", err)

@@ -35,6 +35,7 @@ func toDocument(config any) document {
 func sharedSettings(site *spec.SiteConfig) document {
 	out := toDocument(site)
 	delete(out, "services")
+	delete(out, "fencing")
 	delete(out, "backup")
 	delete(out, "addresses")
 	return out

@@ -84,6 +84,7 @@ func replacingSite(want *spec.SiteConfig) siteSource {
 		wanted := *want
 		wanted.Network = keptNetwork(want.Network, have.Config.Network)
 		wanted.Services = keptServices(want.Services, have.Config.Services)
+		wanted.Fencing = cmp.Or(want.Fencing, have.Config.Fencing) // earlier clients drop it
 		wanted.AddServicePool()
 		kept, err := wanted.KeepPasswords(have.Config)
 		if err == nil && same(kept, have.Config) {

@@ -256,9 +256,6 @@ func (m *Manager) assign(
 	}
 	h.Name = name
 	config := cmp.Or(c.config, m.configure(tx, h))
-	if c.overrides != nil {
-		store.SetOverrides(tx, h.ID, c.overrides)
-	}
 	disk, err := chooseDisk(inventory, config, a.Disk, needs.Disk)
 	if err != nil {
 		return err
@@ -299,7 +296,7 @@ func (m *Manager) assign(
 			Hint:   "override its resources with --platform-cpus and --huge-pages; an empty --platform-cpus reserves none",
 		}
 	}
-	store.FirstConfig(tx, h.ID, config)
+	store.FirstConfig(tx, h.ID, config, c.overrides)
 	grant, err := m.grant(tx, h, enrollment, site, release, config)
 	if err != nil {
 		return err

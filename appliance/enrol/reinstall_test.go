@@ -36,7 +36,7 @@ func TestReinstall(t *testing.T) {
 			old.Phase, old.Lock = api.InService, &api.Lock{Reinstall: d.now.Add(test.window)}
 			if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
 				store.Hosts().Put(tx, old)
-				store.SetOverrides(tx, old.ID, &spec.Difference{Schema: 1, Patch: []byte(`{"proxy":null}`)})
+				store.Differences().PutAs(tx, old.ID, &spec.Difference{Schema: 1, Patch: []byte(`{"proxy":null}`)})
 				if b := d.manager.ReinstallBlockers(tx, old); len(b) != 1 || !b[0].Final {
 					t.Errorf("the blockers of a disk without a stable name are %v", b)
 				}

@@ -77,7 +77,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		if !busy || err != nil {
 			select {
 			case <-m.Hub.Changed():
-			case <-time.After(store.AlignToSecond(time.Now(), idleInterval) - busyInterval):
+			case <-time.After(sleep.AlignToSecond(time.Now(), idleInterval) - busyInterval):
 			case <-ctx.Done():
 			}
 		}

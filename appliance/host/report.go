@@ -8,6 +8,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 const lastSeenInterval = 30 * time.Second // LastSeen in the store lags by at most this much
@@ -52,7 +53,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 			return nil, err
 		}
 	}
-	out := orders(h, config, report, store.AlignToSecond(m.config.Now(), m.config.Interval))
+	out := orders(h, config, report, sleep.AlignToSecond(m.config.Now(), m.config.Interval))
 	out.Peers, out.NetworkAfter = peers, waitsFor
 	if placement.Revision != 0 && placement.Revision != report.Placement &&
 		slices.Contains(report.Supports, api.Placements) {

@@ -14,6 +14,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 // Limits bounds a single read.
@@ -228,7 +229,7 @@ func (m *Manager) relay(ctx context.Context, r *session, limit time.Duration, ea
 
 // Await waits up to d for the next request for a host's journal, and returns nil if there is none.
 func (m *Manager) Await(ctx context.Context, host string, d time.Duration) *api.JournalRequest {
-	timer := time.NewTimer(store.AlignToSecond(time.Now(), d))
+	timer := time.NewTimer(sleep.AlignToSecond(time.Now(), d))
 	defer timer.Stop()
 	select {
 	case r := <-m.queue(host):

@@ -30,6 +30,8 @@ tags:
 
 # Parameters by name. An operation can override the description, or define a parameter of its own.
 parameters:
+  topic:
+    description: The topic of the poll, such as guard or services.
   host:
     description: >-
       The name or ID of the host. A MAC address, serial number or IP address also works if it is unique, as do the first
@@ -618,6 +620,10 @@ operations:
     tag: Node
     summary: Wait for a journal request
     description: Returns the next request of an operator to read this host's journal.
+  pollOrders:
+    tag: Node
+    summary: Wait for changed orders
+    description: Reports the host's status for one topic, and waits up to 10 seconds for that topic's orders to change.
   sendJournal:
     tag: Node
     summary: Send journal entries

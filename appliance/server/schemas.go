@@ -24,6 +24,7 @@ func newSchemaGenerator(fail func(error)) *schema.Generator {
 	names := schemaNames()
 	maps.Copy(names, specSchemaNames())
 	maps.Copy(names, groupSchemaNames())
+	maps.Copy(names, fenceSchemaNames())
 	return schema.New(schema.Options{
 		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources(), images.Sources()},
 		RefPrefix: schemaPrefix,
@@ -85,14 +86,6 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.JournalLine]():         "JournalLine",
 		reflect.TypeFor[api.JournalQuery]():        "JournalQuery",
 		reflect.TypeFor[api.ForgetRequest]():       "ForgetRequest",
-		reflect.TypeFor[api.Fence]():               "Fence",
-		reflect.TypeFor[api.FenceRequest]():        "FenceRequest",
-		reflect.TypeFor[api.Guard]():               "Guard",
-		reflect.TypeFor[api.HostFencing]():         "HostFencing",
-		reflect.TypeFor[api.Lease]():               "Lease",
-		reflect.TypeFor[api.Path]():                "Path",
-		reflect.TypeFor[api.Poll]():                "Poll",
-		reflect.TypeFor[api.PollResponse]():        "PollResponse",
 		reflect.TypeFor[api.JournalRequest]():      "JournalRequest",
 		reflect.TypeFor[api.StateSnapshot]():       "KeptState",
 		reflect.TypeFor[api.LeftOut]():             "LeftOut",

@@ -23,7 +23,8 @@ type SiteConfig struct {
 	// Backup is the destination for off-site copies of the backups. Set exactly one of its fields. Without it, backups
 	// stay on the controllers.
 	Backup *BackupTarget `json:"backup,omitempty" title:"Backups"`
-	// Fencing selects how the site proves that a silent host has stopped. By default it uses BMCs and leases.
+	// Fencing selects how the site proves that a silent host has stopped. By default it uses BMCs and leases. Omit
+	// it to keep the stored section.
 	Fencing *Fencing `json:"fencing,omitempty" title:"Fencing"`
 	// Addresses are the site addresses (virtual IPs) with prefix length, at most one for IPv4 and one for IPv6. The
 	// active controller holds them, so they must be in the controllers' subnet.

@@ -6,6 +6,3 @@ import "roost/appliance/api"
 func ServiceGroups() Table[api.ServiceGroup] {
 	return Table[api.ServiceGroup]{kind: "service", identify: func(g *api.ServiceGroup) string { return g.Name }}
 }
-
-// RestoredBetween reports whether the store was restored from a backup between two epochs.
-func RestoredBetween(earlier, later int64) bool { return later-earlier >= epochLeap }

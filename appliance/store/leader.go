@@ -232,9 +232,6 @@ func (s *Store) Epoch(ctx context.Context) (int64, error) {
 	return held.active.Epoch, nil
 }
 
-// epochLeap is far more than the number of epochs that a site claims between two backups.
-const epochLeap = 1_000_000
-
 // Supersede raises the epoch of a restored store above any that the old store can have reached. Hosts that have seen
 // the restored site then reject controllers of the old one, if any still run.
 //
@@ -246,7 +243,7 @@ func (s *Store) Supersede(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	reached := s.now().UnixMicro() - epochLeap
+	reached := s.now().UnixMicro() - api.EpochLeap
 	if active != nil {
 		reached = max(reached, active.Epoch)
 	}

@@ -21,10 +21,9 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
-)
 
-// PeerName is the DNS name in all members' certificates. They contain no addresses, because those may change.
-const PeerName = "store.roost.internal"
+	"roost/appliance/api"
+)
 
 // The files in Peer.Dir. A member publishes its key when it starts, so it is restarted after they change.
 const (
@@ -54,7 +53,7 @@ func (p *Peer) tls() transport.TLSInfo {
 		KeyFile:       filepath.Join(p.Dir, PeerKey),
 		TrustedCAFile: filepath.Join(p.Dir, PeerAuthority),
 
-		ClientCertAuth: true, ServerName: PeerName, SkipClientSANVerify: true, MinVersion: tls.VersionTLS13,
+		ClientCertAuth: true, ServerName: api.PeerName, SkipClientSANVerify: true, MinVersion: tls.VersionTLS13,
 	}
 }
 

@@ -86,7 +86,7 @@ func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Du
 	}()
 	defer func() { <-watching }()
 	for {
-		due := time.After(AlignToSecond(time.Now(), every))
+		due := time.After(sleep.AlignToSecond(time.Now(), every))
 		each(ctx)
 		if !sleep.For(ctx, pause) {
 			return

@@ -17,6 +17,8 @@ import (
 	"roost/test/e2e"
 )
 
+const systemdWatchdog = "systemctl show -P RuntimeWatchdogUSec | grep -x "
+
 var threeControllers = []string{"controller-0", "controller-1", "controller-2"}
 
 // TestFencing fails the host of an exclusive service in each way. The service logs its epoch five times a second.
@@ -30,7 +32,7 @@ func TestFencing(t *testing.T) {
 		return s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true})
 	})
 	s.withOwner("its host is armed, and cannot be declared off", func(ctx context.Context, host string) error {
-		return errors.Join(s.Roost(ctx, "site", "status"),
+		return errors.Join(s.Roost(ctx, "site", "status"), s.Script(ctx, s.MachineOf(host), systemdWatchdog+"0"),
 			s.Refused(ctx, []string{"still sends heartbeats"}, "host", "fence", host, "--is-off"))
 	})
 	s.withOwner("the active controller loses its cable: fenced by lease", func(ctx context.Context, host string) error {
@@ -189,8 +191,9 @@ func (s *site) fenceByOperator(ctx context.Context, host string) error {
 	m := s.MachineOf(host)
 	set := func(f *spec.Fencing) error { return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Fencing = f }) }
 	return errors.Join(set(&spec.Fencing{Lease: new(false), Power: new(false)}), s.AwaitFencing(ctx, host, "unarmed"),
+		s.Eventually(ctx, func() error { return s.Script(ctx, m, systemdWatchdog+"1min") }),
 		m.PowerOff(), s.AwaitFencing(ctx, host, "held"),
 		s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "fencing-held") }),
 		s.Roost(ctx, "service", "show", "writer"), s.Roost(ctx, "host", "fence", host, "--is-off"),
-		s.awaitTakeover(ctx, host, api.ProofPerson), m.PowerOn(ctx), set(nil))
+		s.awaitTakeover(ctx, host, api.ProofPerson), m.PowerOn(ctx), set(&spec.Fencing{}))
 }
