@@ -159,7 +159,7 @@ func (m *Manager) unpack(ctx context.Context, config store.Config, b *Backup, ke
 			return err
 		}
 	}
-	if err := store.Restore(config, from); err != nil {
+	if err := from.Restore(config); err != nil {
 		return err
 	}
 	return os.Remove(path)

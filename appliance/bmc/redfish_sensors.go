@@ -3,6 +3,7 @@ package bmc
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,14 @@ type resource struct {
 
 	Links        struct{ Chassis, ManagedBy schemas.Links }
 	LogEntryType string
+}
+
+// powerResource replaces gofish's type, which cannot decode a resource without PowerControl.
+type powerResource struct {
+	schemas.Entity
+	PowerControl  json.RawMessage
+	Voltages      []schemas.Voltage
+	PowerSupplies []schemas.PowerSupply
 }
 
 // follow reads a linked resource. An absent link leads to an empty one.
@@ -81,14 +90,16 @@ func (l *sensorList) readThermalAndPower(c schemas.Client, chassis *resource) er
 	for _, s := range thermal.Fans {
 		l.add(s.Status, measured("fan", cmp.Or(s.Name, s.FanName), s.Reading, string(s.ReadingUnits)))
 	}
-	power, err := follow[schemas.Power](c, chassis.Power)
+	power, err := follow[powerResource](c, chassis.Power)
 	if err != nil {
 		return err
 	}
 	for _, s := range power.Voltages {
 		l.add(s.Status, measured("voltage", s.Name, s.ReadingVolts, "V"))
 	}
-	for _, s := range power.PowerControl {
+	var meters []schemas.PowerControl
+	_ = json.Unmarshal(power.PowerControl, &meters) // optional, and not always a list
+	for _, s := range meters {
 		l.add(s.Status, measured("power", s.Name, s.PowerConsumedWatts, "W"))
 	}
 	for _, s := range power.PowerSupplies {

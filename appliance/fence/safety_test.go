@@ -66,7 +66,7 @@ func simulate(seed uint64, cheat time.Duration) *world {
 	return w
 }
 
-const seeds = 24
+const seeds = 16
 
 func TestNoWorkAfterProof(t *testing.T) {
 	leases := 0

@@ -37,7 +37,7 @@ type world struct {
 
 	violation error
 	proofs    map[api.Proof]int
-	alarms    map[string]bool
+	alarms    map[string]api.Condition
 }
 
 type datagram struct {
@@ -92,9 +92,10 @@ func (m *machine) boot() {
 }
 
 func (m *machine) startGuard(status api.GuardStatus) {
-	m.guard = &guard.Guard{Workloads: m, Watchdog: m, Now: m.clock, Status: status, Send: func(to netip.Addr, b []byte) {
+	m.guard = &guard.Guard{Workloads: m, Watchdog: m, Now: m.clock, Status: status}
+	m.guard.Send = func(to netip.Addr, b []byte) {
 		m.w.send(datagram{from: m.n, to: int(to.As4()[3]), network: int(to.As4()[2]), data: b})
-	}}
+	}
 	m.configure()
 }
 
@@ -106,7 +107,7 @@ func (m *machine) configure() {
 func newWorld(seed uint64) *world {
 	w := &world{
 		random: rand.New(rand.NewPCG(seed, 0)), cut: map[[3]int]bool{}, voters: []string{"h0", "h1", "h2"}, leader: -1,
-		haste: 1, proofs: map[api.Proof]int{}, alarms: map[string]bool{},
+		haste: 1, proofs: map[api.Proof]int{}, alarms: map[string]api.Condition{},
 	}
 	for n := range 5 {
 		m, id := &machine{w: w, n: n, rate: 0.98 + 0.04*float64(w.random.IntN(2))}, fmt.Sprint("h", n)
@@ -164,7 +165,7 @@ func (w *world) run(d time.Duration) {
 			w.runSite()
 		}
 		for _, m := range w.machines {
-			if f := m.record.fence; f.IsProven() && f.BootID == m.bootID() && !m.off && !m.frozen && w.violation == nil {
+			if f := m.record.fence; f.IsProven() && f.BootID == m.bootID() && !m.off && !m.frozen {
 				w.violation = fmt.Errorf("at %v, %s works although %s", w.now, f.Name, f.Reason)
 			}
 		}
@@ -211,7 +212,8 @@ func (w *world) elect() {
 	for _, m := range w.machines {
 		m.record.last, m.record.memory = poll.Received[api.GuardStatus]{}, w.tracker.of(m.record.ID)
 		for network := range 2 {
-			m.record.prefixes = append(m.record.prefixes, netip.MustParsePrefix(fmt.Sprintf("10.0.%d.%d/24", network, m.n)))
+			prefix := netip.MustParsePrefix(fmt.Sprintf("10.0.%d.%d/24", network, m.n))
+			m.record.prefixes = append(m.record.prefixes, prefix)
 		}
 	}
 }
@@ -245,7 +247,7 @@ func (w *world) runSite() {
 			w.proofs[f.Proof]++
 		}
 		for _, c := range conditions(h, g, f) {
-			w.alarms[c.Kind] = true
+			w.alarms[c.Kind] = c
 		}
 		h.guard, h.fence = g, f
 	}

@@ -19,10 +19,11 @@ func (w *world) expect(t *testing.T, what string, least, most time.Duration, don
 
 func (w *world) expectAlarm(t *testing.T, kind string) {
 	t.Helper()
-	if !w.alarms[kind] {
+	c, raised := w.alarms[kind]
+	if !raised {
 		t.Fatalf("no alarm %s among %v", kind, w.alarms)
 	}
-	scenario.SawAlarm(t, kind)
+	scenario.SawAlarm(t, c.Kind)
 }
 
 func (w *world) expectUndisturbed(t *testing.T) {

@@ -95,7 +95,7 @@ func nextStage(p *api.Placement, f *facts, i api.Isolation) api.State {
 }
 
 // fenceState returns the state of an isolation's fence. If the record is gone, as after a restore, the fence holds
-// until the host reports another boot, or is forgotten. A backup may have an earlier boot of the host, or lack it.
+// until the host reports another boot, or is forgotten. A backup may have an earlier boot of the host, or none.
 func (f *facts) fenceState(p *api.Placement, i api.Isolation) api.State {
 	if at := slices.IndexFunc(f.fences, func(fence *api.Fence) bool { return fence.ID == i.Fence }); at >= 0 {
 		return f.fences[at].State

@@ -238,7 +238,7 @@ func testOnlyLeaderChangesMembers(t *testing.T, follower *Store) {
 func testRestoresAlone(t *testing.T, member *Store) {
 	t.Helper()
 	config := Config{Dir: t.TempDir(), Name: "controller"}
-	if err := Restore(config, copyOf(t, member)); err != nil {
+	if err := copyOf(t, member).Restore(config); err != nil {
 		t.Fatal(err)
 	}
 	s := mustOpen(t, config)

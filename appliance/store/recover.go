@@ -288,7 +288,7 @@ func (rec *recovery) restoreFromLearner(ctx context.Context, finish func(tx *Tx)
 	if err := copyAsSnapshot(rec.database(), from.File); err != nil {
 		return err
 	}
-	if err := errors.Join(Restore(next, from), os.Remove(from.File)); err != nil {
+	if err := errors.Join(from.Restore(next), os.Remove(from.File)); err != nil {
 		return err
 	}
 	s, err := Open(ctx, next)

@@ -24,7 +24,7 @@ import (
 // errNewer means that the data is in a format that only a later release can read.
 var errNewer = errors.New("the data are of a later release")
 
-// Snapshot writes a copy of the store for [Restore]. The copy contains everything up to the returned revision. engine
+// Snapshot writes a copy of the store for [Copy.Restore]. The copy contains everything up to the returned revision. engine
 // is the etcd version of its storage format.
 func (s *Store) Snapshot(ctx context.Context, w io.Writer) (revision int64, engine string, err error) {
 	if err := s.View(ctx, func(tx *Tx) error { revision = tx.Revision(); return nil }); err != nil {
@@ -61,7 +61,7 @@ type Copy struct {
 // therefore continues far above all earlier revisions and marks them as compacted, so that watchers list again. The
 // new revision is a thousand for each second since 1970. That is more than a site writes, so a second restore is above
 // the first, whichever snapshot it uses. If the clock was set back, [Copy.Reached] ensures that.
-func Restore(config Config, from Copy) (err error) {
+func (from Copy) Restore(config Config) (err error) {
 	if err := readable(from.Engine); err != nil {
 		return err
 	}

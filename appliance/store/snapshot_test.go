@@ -47,7 +47,7 @@ func TestRestore(t *testing.T) {
 	for range 2 {
 		now = now.Add(time.Minute)
 		config.Dir = t.TempDir()
-		if err := Restore(config, from); err != nil {
+		if err := from.Restore(config); err != nil {
 			t.Fatal(err)
 		}
 		config.Existing = true
@@ -69,7 +69,7 @@ func TestRestore(t *testing.T) {
 		last = revisionOf(t, s)
 		s.Close()
 	}
-	if err := Restore(config, from); err == nil {
+	if err := from.Restore(config); err == nil {
 		t.Error("a store was restored over another")
 	}
 }
@@ -92,13 +92,13 @@ func TestRestoreRefuses(t *testing.T) {
 	s.Close()
 	newer, short := from, from
 	newer.Engine = "99.0.0"
-	if err := Restore(Config{Dir: t.TempDir(), Name: "c"}, newer); !errors.Is(err, errNewer) {
+	if err := newer.Restore(Config{Dir: t.TempDir(), Name: "c"}); !errors.Is(err, errNewer) {
 		t.Errorf("a copy of a later release: %v", err)
 	}
 	if err := os.Truncate(short.File, 20000); err != nil {
 		t.Fatal(err)
 	}
-	err = Restore(Config{Dir: t.TempDir(), Name: "c"}, short)
+	err = short.Restore(Config{Dir: t.TempDir(), Name: "c"})
 	if err == nil || !strings.Contains(err.Error(), "cannot restore store") {
 		t.Errorf("a copy that was cut short: %v", err)
 	}
@@ -127,7 +127,7 @@ func TestExchange(t *testing.T) {
 		from := copyOf(t, s)
 		put(t, s, "b")
 		s.Close()
-		if err := Restore(Config{Dir: filepath.Join(dir, Restored), Name: "c"}, from); err != nil {
+		if err := from.Restore(Config{Dir: filepath.Join(dir, Restored), Name: "c"}); err != nil {
 			t.Fatal(err)
 		}
 		for i, step := range [][2]string{

@@ -17,7 +17,7 @@
 //
 // An existing store is opened intact or not at all: [Open] never bootstraps a new one in its place (bootstrap.go). A
 // member that has lost its data rejoins the cluster. While a new release is on trial, the data keeps the format that
-// the previous release can open (version.go). [Store.Snapshot] copies a store for a backup, [Restore] creates a
+// the previous release can open (version.go). [Store.Snapshot] copies a store for a backup, [Copy.Restore] creates a
 // single-member store from the copy, and [SwapRestored] puts that into service. After a permanent loss of quorum,
 // [Config.ForceNewCluster] continues with one member.
 //

@@ -93,7 +93,7 @@ func formats(t *testing.T) map[string]format {
 			_, err := trust.ParseSite(text)
 			return err
 		}},
-		"site configuration": {site, append(sharedBases(),
+		"site configuration": {site, append(sharedBases(), "fencing: {}",
 			"{services: {a: {}}, ceph: {copies: 1, disks: [{path: /dev/sdb}]}}",
 			"backup: {directory: /var/lib/roost/control/a}",
 			"backup: {s3: {endpoint: 'https://a.example', bucket: abc, accessKey: a}}",
@@ -237,6 +237,7 @@ func TestDefaults(t *testing.T) {
 		"kubernetes.kubelet.shutdownGracePeriod": strings.TrimSuffix(new(spec.Kubelet).Grace().String(), "0s"),
 
 		"ptp.transport": ptp.Transport, "ptp.delayMechanism": ptp.DelayMechanism, "ptp.timestamping": ptp.Timestamping,
+		"fencing.lease": new(spec.Fencing).ByLease(), "fencing.power": new(spec.Fencing).ByPower(),
 
 		// These are applied elsewhere.
 		"kubernetes.kubelet.maxPods":              110,            // by the kubelet

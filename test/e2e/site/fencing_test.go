@@ -49,7 +49,7 @@ func TestFencing(t *testing.T) {
 			return err
 		})
 	})
-	s.withOwner("the switch is off for 3 minutes: the service freezes and thaws", func(ctx context.Context, host string) error {
+	s.withOwner("the switch is off for 3 minutes: it freezes and thaws", func(ctx context.Context, host string) error {
 		return s.outage(ctx, host, 3*time.Minute, "1", func(on bool) error { return s.Lab.SetSwitch(lab.Bridge, on) })
 	})
 	s.Step("a test of a BMC drains the host and cycles its power", s.testFence)
