@@ -135,7 +135,7 @@ operations:
     description: Returns the last reading of the sensors and of the BMC's event log. They are read every two minutes.
   switchPower:
     tag: Hosts
-    summary: Power a host on or off, or reset it
+    summary: Switch the power of a host
     description: >-
       Responds when the BMC has confirmed the new state. `off` and `reset` cut the power at once, and have the prechecks
       of a shutdown. For a host without a BMC, `on` sends Wake-on-LAN.

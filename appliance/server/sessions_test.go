@@ -100,8 +100,8 @@ func TestDangerousRoutesExist(t *testing.T) {
 			n++
 		}
 	}
-	if n != 11 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 11", n)
+	if n != 15 {
+		t.Errorf("%d routes are dangerous whatever they are given, want 15", n)
 	}
 }
 
