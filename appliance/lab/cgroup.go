@@ -63,7 +63,11 @@ func openCgroup(m *Machine, private string) (cgroup, error) {
 // recreate removes and creates the cgroup. A cgroup that has enabled controllers for its children accepts no process,
 // so the container could not restart in it.
 func (c cgroup) recreate() error {
-	if err := c.remove(); err != nil {
+	err := c.remove()
+	if errors.Is(err, unix.EBUSY) { // a command entered it while its init exited; no further one can
+		err = c.remove()
+	}
+	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(c.path, 0o755); err != nil {
@@ -156,7 +160,7 @@ func removeTree(dir string) error {
 		}
 	}
 	if err := unix.Rmdir(dir); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("cannot remove cgroup %s: %v", dir, err)
+		return fmt.Errorf("cannot remove cgroup %s: %w", dir, err)
 	}
 	return nil
 }
