@@ -1,4 +1,4 @@
-# The shipped edge with three service groups. Files in /run inject faults into web.
+# The shipped edge with service groups. Files in /run inject faults into web.
 include: ["roost:edge.yaml"]
 name: edge
 version: 1.0.0
@@ -13,6 +13,7 @@ services:
     restarts: {most: 1}
   - {name: writer, units: [writer.service]}
   - {name: broken, units: [broken.service]}
+  - {name: hang, units: [hang.service]}
 ports:
   - {port: 8080, unit: web.service}
 files:
@@ -47,3 +48,8 @@ units:
       Type=oneshot
       RemainAfterExit=yes
       ExecStart=/usr/bin/test -e /run/repaired
+    hang.service: |
+      [Service]
+      Type=oneshot
+      RemainAfterExit=yes
+      ExecStart=/usr/bin/systemctl kill --signal=STOP roost-guard.service
