@@ -112,3 +112,6 @@ func (g *ServiceGroup) OnLoss(in ServiceInstance) string {
 	}
 	return "moves to " + in.Successor
 }
+
+// GroupFeature, followed by the name of a service group, is in [Report.Supports] if the release defines that group.
+const GroupFeature = "service/"

@@ -86,11 +86,15 @@ func Of(tx *store.Tx, host string) *api.BMC {
 // Usable reports whether the site may switch a host on its own: the host has a BMC whose last check showed no wrong
 // identity, password or certificate, and it is not being reinstalled.
 func (m *Manager) Usable(tx *store.Tx, host string) bool {
-	if !Of(tx, host).Usable() {
+	b := Of(tx, host)
+	if !b.Usable() {
 		return false
 	}
 	h := store.Hosts().Peek(tx, host)
-	return h != nil && !h.Reinstalling(tx.Now())
+	if h == nil || b.Power == api.PowerOff && b.OffBoot == h.BootID && h.LastSeen.After(b.OffSince) {
+		return false // it may be lying; the next checks decide
+	}
+	return !h.Reinstalling(tx.Now())
 }
 
 // PoweredOffByOperator reports whether an operator has powered off or shut down the last boot of a host.

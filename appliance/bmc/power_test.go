@@ -16,6 +16,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/lab/redfish"
+	"roost/appliance/store"
 )
 
 func TestPowerOff(t *testing.T) {
@@ -65,6 +66,14 @@ func TestOffWhileTheHostReports(t *testing.T) {
 		r.check(api.BMCOK)
 		r.elapsed.Add(int64(pollInterval))
 		r.heartbeat(boot)
+	}
+	if err := r.config.Store.View(t.Context(), func(tx *store.Tx) error {
+		if r.Usable(tx, "h") {
+			return errors.New("the BMC may fence a host that has reported since it was read as off")
+		}
+		return nil
+	}); err != nil {
+		t.Error(err)
 	}
 	r.check(api.BMCInconsistent, "bmc-untrusted")
 	if err := r.PowerOff(t.Context(), "h"); !errors.Is(err, api.ErrPowerUntouched) {

@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +28,7 @@ func hostPowerCommand() *cobra.Command {
 		},
 	}
 	format := cli.WideFlag(c)
-	c.Flags().BoolVar(&want.DryRun, "dry-run", false, "only show any blockers")
+	c.Flags().BoolVar(&want.DryRun, "dry-run", false, "only show the impact and any blockers")
 	c.Flags().BoolVar(&want.Force, "force", false, "override blockers")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if want.Action = api.Power(args[1]); args[1] != "on" && args[1] != "off" && args[1] != "reset" {
@@ -42,16 +43,23 @@ func hostPowerCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printPower(c, result, want.DryRun, *format)
+		return printPower(c, result, want, *format)
 	}
 	return c
 }
 
-func printPower(c *cobra.Command, result *api.PowerResult, dryRun bool, format string) error {
-	verb := adminVerb{effects: func(*api.Host) [][]string { return nil }}
+func printPower(c *cobra.Command, result *api.PowerResult, want api.PowerRequest, format string) error {
+	verb := adminVerb{effects: func(h *api.Host) (rows [][]string) {
+		if want.Action != api.PowerOn && h.Stop != nil && h.Availability != api.Offline {
+			for _, what := range slices.Concat(h.Stop.Moves, h.Stop.Stops, h.Stop.Lost) {
+				rows = append(rows, []string{h.Name, "interrupts", what})
+			}
+		}
+		return rows
+	}}
 	checks := &api.AdminResult{Host: result.Host, Blockers: result.Blockers}
 	t := verb.impactTable(checks)
-	if !dryRun {
+	if !want.DryRun {
 		verb.printImpact(c.ErrOrStderr(), checks)
 		power := cmp.Or(string(result.Power), "unknown; Wake-on-LAN was sent")
 		t = cli.Table{Head: []string{"HOST", "POWER"}, Rows: [][]string{{result.Host.Name, power}}}

@@ -28,7 +28,8 @@ func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 		fmt.Fprintf(w, "%s\n    for the site\n", describe(change))
 	}
 	changes := section(func(h *api.HostConfigPlan) []string { return linesOf(h.Changes, describe) })
-	if changes == 0 {
+	ofService := func(c api.FieldChange) bool { return strings.HasPrefix(c.Field, "services.") }
+	if changes == 0 && !slices.ContainsFunc(plan.Changes, ofService) {
 		fmt.Fprintln(w, "Nothing changes on any host.")
 	}
 	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Links, describeLink) })

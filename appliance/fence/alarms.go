@@ -24,7 +24,7 @@ func conditions(h *host, g *api.Guard, f *api.Fence) (list []api.Condition) {
 	case f.State == api.FenceHeld:
 		add("fencing-held", "", show+" --is-off", " is silent, and its workloads cannot move: %s", f.Reason)
 	case f.IsProven():
-		add("host-fenced", "", show, " is fenced: %s", f.Reason)
+		add("host-fenced", "", show, " was fenced in boot %.8s: %s", f.BootID, f.Reason)
 	}
 	if g == nil || g.Silent {
 		return list
@@ -39,7 +39,7 @@ func conditions(h *host, g *api.Guard, f *api.Fence) (list []api.Condition) {
 		add("host-frozen", "", show, " lost the site, and froze its guarded workloads meanwhile")
 	}
 	if g.Guarded && g.Lease == nil && !h.bmc && g.Unarmed != leaseOff {
-		add("fencing-unavailable", "", show, " cannot be fenced automatically: it has no usable BMC, and %s", g.Unarmed)
+		add("fencing-unavailable", "", show, " has no automatic fence: no BMC may power it off, and %s", g.Unarmed)
 	}
 	return list
 }

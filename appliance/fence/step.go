@@ -86,7 +86,7 @@ func (s *site) towardProof(h *host, g *api.Guard) *api.Fence {
 	case silence < powerAfter && g.Expected:
 		f.State, f.Reason = api.FenceSuspect, "it was restarting or changing its network, and has 10 minutes to return"
 	case !h.bmc && !byLease && silence >= powerAfter, silence >= heldAfter:
-		f.State, f.Reason = api.FenceHeld, cmp.Or(power.failure, "it has no BMC to fence with")+", and "+
+		f.State, f.Reason = api.FenceHeld, cmp.Or(power.failure, s.whyNoPower())+", and "+
 			cmp.Or(g.Unarmed, "the voters cannot confirm the expiry of a lease")
 	case f.PowerOff || f.Revoked:
 		f.State, f.Reason = api.FenceProving, "it sends no heartbeats"
@@ -94,6 +94,13 @@ func (s *site) towardProof(h *host, g *api.Guard) *api.Fence {
 		f.State, f.Reason = api.FenceSuspect, "it sends no heartbeats"
 	}
 	return f
+}
+
+func (s *site) whyNoPower() string {
+	if !s.config.ByPower() {
+		return "fencing by power is turned off"
+	}
+	return "it has no usable BMC"
 }
 
 // hasExpired reports whether a majority of a lease's voters have enforced its revocation for long enough.

@@ -154,7 +154,7 @@ func (a *Agent) apply(orders hostOrders) {
 // Report adds the groups of the running release, and the impact of a restart on them.
 func (a *Agent) Report(_ context.Context, report *api.Report) error {
 	for _, r := range a.runners {
-		report.Supports = append(report.Supports, groupFeature+r.Name)
+		report.Supports = append(report.Supports, api.GroupFeature+r.Name)
 		if r.Data.Path != "" && linux.Exists(a.path(volumed)) && linux.Exists(a.path("usr/bin/rbd")) {
 			report.Supports = append(report.Supports, volumeFeature+r.Name)
 		}

@@ -34,7 +34,7 @@ func (f *facts) node(id string) *node {
 	return nil
 }
 
-func (n *node) offers(group string) bool { return slices.Contains(n.Supports, groupFeature+group) }
+func (n *node) offers(group string) bool { return slices.Contains(n.Supports, api.GroupFeature+group) }
 func (n *node) draining() bool           { return n.status != nil && n.status.Draining }
 func (n *node) fenced() bool             { return n.fence.IsCleared() && n.fence.BootID == n.BootID }
 

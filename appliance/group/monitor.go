@@ -84,7 +84,7 @@ type checkState struct {
 func (r *runner) examine(ctx context.Context, unit string, checks []checkState) error {
 	switch state, _ := r.agent.config.Systemd.State(ctx, unit); state {
 	case "failed", "inactive":
-		return fmt.Errorf("%s is %s", unit, state)
+		return fmt.Errorf("%s is %s; see roost host logs HOST --unit %[1]s", unit, state)
 	case "active":
 	default: // it is changing, or systemd does not respond
 		return nil

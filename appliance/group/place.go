@@ -214,6 +214,7 @@ func (p *placer) assign(in *api.ServiceInstance) {
 	switch n := p.successor(in); {
 	case p.Stopped:
 		in.State, in.Reason = api.InstanceStopped, "an operator stopped it"
+		in.Cause = "an operator started it"
 	case p.Paused:
 		in.State, in.Reason = api.InstanceUnplaced, "the group is paused"
 	case p.spec.IsExclusive() && len(p.Unconfirmed) > 0:

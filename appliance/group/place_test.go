@@ -38,7 +38,7 @@ func newWorld(names ...string) *world {
 	for _, name := range names {
 		n := &node{Host: &api.Host{ID: name, Name: name, Phase: api.InService}, status: &hostStatus{}}
 		n.BootID, n.Operational, n.Addresses = name, api.Enabled, []string{"192.0.2.1"}
-		n.Supports = []string{groupFeature + "db", volumeFeature + "db"}
+		n.Supports = []string{api.GroupFeature + "db", volumeFeature + "db"}
 		w.nodes, w.hosts[name] = append(w.nodes, n), &simulated{node: n}
 	}
 	return w

@@ -10,11 +10,8 @@ import (
 // Topic is the topic of package poll.
 const Topic = "services"
 
-// Features in a host's report.
-const (
-	groupFeature  = "service/"        // followed by the name of a group that the release defines
-	volumeFeature = "service-volume/" // likewise, if the release can also mount its volume
-)
+// volumeFeature is like [api.GroupFeature], if the release can also mount the group's volume.
+const volumeFeature = "service-volume/"
 
 // hostOrders are the orders of one boot of a host. It must stop the groups that they omit.
 type hostOrders struct {

@@ -93,7 +93,7 @@ func (s *Service) validate(name string, ceph *Ceph) error {
 	case s.Standby < 0 || s.Standby > maxInstances:
 		return fmt.Errorf("standby is %d; want a number from 0 to %d", s.Standby, maxInstances)
 	case len(s.Addresses) > 0 && len(s.Addresses) != n:
-		return fmt.Errorf("it has %d addresses; want %d, one for each instance", len(s.Addresses), n)
+		return fmt.Errorf("want one address for each instance: %d, not %d", n, len(s.Addresses))
 	case len(s.Hosts) > 0 && len(s.Hosts) < n+s.Standby:
 		return fmt.Errorf("active and standby need %d hosts; add some to hosts", n+s.Standby)
 	case s.Volume != "" && s.VolumeBytes() < 16<<20:

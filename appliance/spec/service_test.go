@@ -16,7 +16,7 @@ func TestServices(t *testing.T) {
 		`"a": ` + address + `, "b": ` + address:    "group a already has the address",
 		`"a": {"addresses": ["192.0.2.9/25"]}`:     "group site already has the address",
 		`"a": {"addresses": ["192.0.2.5"]}`:        "prefix length",
-		`"a": {"active": 2, "addresses": ["x"]}`:   "one for each instance",
+		`"a": {"active": 2, "addresses": ["x"]}`:   "address for each instance",
 		`"a": {"active": 0}`:                       "from 1 to 100",
 		`"a": {"active": "all", "volume": "1GiB"}`: "excludes",
 		`"a": {"volume": "1GiB"}`:                  "needs Ceph",

@@ -52,6 +52,16 @@ func TestFencing(t *testing.T) {
 	s.withOwner("the switch is off for 3 minutes: it freezes and thaws", func(ctx context.Context, host string) error {
 		return s.outage(ctx, host, 3*time.Minute, "1", func(on bool) error { return s.Lab.SetSwitch(lab.Bridge, on) })
 	})
+	s.withOwner("the two other voters fail: it freezes and thaws", func(ctx context.Context, host string) error {
+		return s.outage(ctx, host, 15*time.Second, "1", func(on bool) (err error) {
+			for _, other := range threeControllers {
+				if other != host {
+					err = errors.Join(err, s.MachineOf(other).SetCable(on))
+				}
+			}
+			return err
+		})
+	})
 	s.Step("a test of a BMC drains the host and cycles its power", s.testFence)
 	s.withOwner("without an automatic proof, the service waits for an operator", s.fenceByOperator)
 	s.withOwner("the epochs never interleave", func(ctx context.Context, host string) error {

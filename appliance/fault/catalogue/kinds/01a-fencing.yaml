@@ -17,6 +17,7 @@
       title: Host is fenced
       entity: host
       severity: major
+      quiet: 5s
       independent: true
       means: The host was silent, and the site has proven that it can do no more work.
       effect: Its exclusive services and its pods start on other hosts.
