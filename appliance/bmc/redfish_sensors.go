@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -87,8 +88,8 @@ func (l *sensorList) readThermalAndPower(c schemas.Client, chassis *resource) er
 	for _, s := range thermal.Temperatures {
 		l.add(s.Status, measured("temperature", s.Name, s.ReadingCelsius, "Cel"))
 	}
-	for _, s := range thermal.Fans {
-		l.add(s.Status, measured("fan", cmp.Or(s.Name, s.FanName), s.Reading, string(s.ReadingUnits)))
+	for i, s := range thermal.Fans {
+		l.add(s.Status, measured("fan", cmp.Or(s.Name, fmt.Sprint("Fan ", i+1)), s.Reading, string(s.ReadingUnits)))
 	}
 	power, err := follow[powerResource](c, chassis.Power)
 	if err != nil {
