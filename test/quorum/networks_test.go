@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
@@ -106,6 +108,7 @@ func newNetworks(t *testing.T, family, format string) *networks {
 		if i > 0 {
 			h.Join = map[string]string{"a": n.hosts[0].URL}
 			n.change(request{Do: "invite", Key: h.Name, Value: h.URL})
+			eventually(t, func() error { return within(h.net, n.dialFirst) }) // it has one attempt to join
 		}
 		running.Go(func() {
 			if err := n.keep(t.Context(), h); err != nil {
@@ -121,6 +124,15 @@ func newNetworks(t *testing.T, family, format string) *networks {
 		eventually(t, func() error { _, err := os.Stat(filepath.Join(h.Dir, "..", "reroute.json")); return err })
 	}
 	return n
+}
+
+// dialFirst fails while links or IPv6 addresses are not ready.
+func (n *networks) dialFirst() error {
+	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(n.hosts[0].URL, "https://"), time.Second)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
 }
 
 // change repeats a request until the active controller accepts it.
