@@ -24,7 +24,7 @@ import (
 // errNewer means that the data is in a format that only a later release can read.
 var errNewer = errors.New("the data are of a later release")
 
-// Snapshot writes a copy of the store for [Copy.Restore]. The copy contains everything up to the returned revision. engine
+// Snapshot writes a copy of the store for [Copy.Restore]. It contains everything up to the returned revision. engine
 // is the etcd version of its storage format.
 func (s *Store) Snapshot(ctx context.Context, w io.Writer) (revision int64, engine string, err error) {
 	if err := s.View(ctx, func(tx *Tx) error { revision = tx.Revision(); return nil }); err != nil {
