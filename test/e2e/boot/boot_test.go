@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
@@ -38,6 +39,7 @@ func TestNetworkBoot(t *testing.T) {
 		func(ctx context.Context) error { return s.JoinController(ctx, name) })
 	s.Step("its store has a copy of the site", s.awaitMember(name))
 	s.Step("update it to release 2", func(ctx context.Context) error {
+		s.AllowIdle(10 * time.Minute) // the push may wait silently until the VM has replicated both releases
 		if err := s.Publish(ctx, "2"); err != nil {
 			return err
 		}
