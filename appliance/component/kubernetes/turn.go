@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"time"
 
@@ -79,13 +80,14 @@ func takeTurn(ctx context.Context, r *apiClient, holder string) (uid string) {
 			Metadata struct{ UID string }
 			Spec     struct{ HolderIdentity string }
 		}
-		if r.do(ctx, http.MethodPost, turnLeases, "application/json", body, &lease) != nil {
-			_ = r.get(ctx, turnLeases+"/"+turnName, &lease) // after an error the lease stays empty
+		err := r.do(ctx, http.MethodPost, turnLeases, "application/json", body, &lease)
+		if err != nil {
+			err = r.get(ctx, turnLeases+"/"+turnName, &lease)
 		}
 		switch uid = lease.Metadata.UID; {
 		case lease.Spec.HolderIdentity == holder: // also after an interrupted turn
 			return uid
-		case uid != "" && uid != seen:
+		case uid != seen && (err == nil || errors.Is(err, errNotFound)): // another holder, or just deleted
 			seen, since = uid, time.Now()
 		case time.Since(since) < turnTimeout:
 		case uid == "" || time.Since(since) > 2*turnTimeout:

@@ -17,6 +17,8 @@ type leaseAPI struct {
 	created int
 	holder  string
 	down    bool
+	// expires is when the first holder's Lease is deleted, between a conflict and the next request.
+	expires time.Time
 }
 
 func (l *leaseAPI) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -44,6 +46,9 @@ func (l *leaseAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		l.holder = ""
 	case r.Method != http.MethodGet:
 		w.WriteHeader(http.StatusConflict)
+		if l.created == 0 && !l.expires.IsZero() && !time.Now().Before(l.expires) {
+			l.holder = ""
+		}
 	}
 	fmt.Fprintf(w, `{"metadata": {"uid": "%d"}, "spec": {"holderIdentity": %q}}`, l.created, l.holder)
 }
@@ -78,4 +83,13 @@ func TestTurns(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLeaseDeletedAfterConflict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := &leaseAPI{holder: "x", expires: time.Now().Add(turnTimeout)}
+		if uid := takeTurn(t.Context(), &apiClient{http: &http.Client{Transport: api}}, "a"); uid == "" {
+			t.Error("the server restarts without the Lease")
+		}
+	})
 }
