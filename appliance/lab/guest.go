@@ -41,6 +41,10 @@ type guest struct {
 // runInit is the main function of a container's init process. It returns only on failure.
 func runInit(dir string, inventory io.Reader, failure io.WriteCloser) error {
 	runtime.LockOSThread() // cgroup namespace and capabilities are per thread
+	// So is the parent-death signal, which only the first thread has, and this one is about to replace it.
+	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0); err != nil {
+		return fmt.Errorf("cannot bind the container to its supervisor: %v", err)
+	}
 	unix.CloseOnExec(3)
 	unix.CloseOnExec(4)
 	g, err := newGuest(dir, inventory)
