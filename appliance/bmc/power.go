@@ -53,7 +53,17 @@ func (m *Manager) Reset(ctx context.Context, host string) error {
 	return m.perform(ctx, host, automatic(api.PowerReset))
 }
 
-func automatic(p api.Power) action { return action{power: p, by: store.Actor{Name: "manager/fence"}} }
+// automatic returns an action of the site, which cuts the power only of a host that is still silent. A BMC that shares
+// the host's cable or switch responds just when the host has returned.
+func automatic(p api.Power) action {
+	spare := func(tx *store.Tx, h *api.Host) ([]api.Blocker, error) {
+		if g := store.Guards().Get(tx, h.ID); p != api.PowerOn && g != nil && !g.Silent {
+			return nil, errors.New("it is no longer silent")
+		}
+		return nil, nil
+	}
+	return action{power: p, by: store.Actor{Name: "manager/fence"}, commit: spare}
+}
 
 func (m *Manager) perform(ctx context.Context, host string, a action) error {
 	untouched := func(name string, err error) error {

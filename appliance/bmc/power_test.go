@@ -59,6 +59,33 @@ func TestSilentBMCProvesNothing(t *testing.T) {
 	}
 }
 
+// TestReturnedHostStaysOn has a BMC that shares the host's cable, and so responds just when the host is back.
+func TestReturnedHostStaysOn(t *testing.T) {
+	r := newRack(t)
+	setSilent := func(silent bool) {
+		r.tx(func(tx *store.Tx) { store.Guards().Put(tx, &api.Guard{Host: "h", BootID: "boot-1", Silent: silent}) })
+	}
+	var returns atomic.Bool
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		if returns.Swap(false) {
+			setSilent(false)
+		}
+		r.service.ServeHTTP(w, request)
+	}))
+	defer server.Close()
+	r.must(r.register(server.URL, password))
+	for _, act := range []func(context.Context, string) error{r.Reset, r.PowerOff} {
+		setSilent(true)
+		returns.Store(true)
+		if err := act(t.Context(), "h"); !errors.Is(err, api.ErrPowerUntouched) || !r.machine.Running() {
+			t.Errorf("running: %v, error: %v", r.machine.Running(), err)
+		}
+	}
+	r.wantAlarms()
+	setSilent(true)
+	r.must(r.PowerOff(t.Context(), "h"))
+}
+
 func TestOffWhileTheHostReports(t *testing.T) {
 	r := newRack(t)
 	r.fail(redfish.AlwaysOff)
