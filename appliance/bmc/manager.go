@@ -91,7 +91,7 @@ func (m *Manager) Usable(tx *store.Tx, host string) bool {
 		return false
 	}
 	h := store.Hosts().Peek(tx, host)
-	if h == nil || b.Power == api.PowerOff && b.OffBoot == h.BootID && h.LastSeen.After(b.OffSince) {
+	if h == nil || !b.OffSince.IsZero() && b.OffBoot == h.BootID && h.LastSeen.After(b.OffSince) {
 		return false // it may be lying; the next checks decide
 	}
 	return !h.Reinstalling(tx.Now())

@@ -86,6 +86,22 @@ func TestReturnedHostStaysOn(t *testing.T) {
 	r.must(r.PowerOff(t.Context(), "h"))
 }
 
+func TestOutageDoesNotRestoreTrust(t *testing.T) {
+	r := newRack(t)
+	r.fail(redfish.AlwaysOff)
+	r.check(api.BMCOK)
+	r.elapsed.Add(int64(pollInterval))
+	r.heartbeat("boot-1")
+	r.fail(redfish.NotReady)
+	if r.check(api.BMCUnreachable, "bmc-unreachable"); r.is(r.Usable) {
+		t.Error("the BMC may fence a host that has reported since it was read as off")
+	}
+	r.fail()
+	if r.check(api.BMCOK); !r.is(r.Usable) {
+		t.Error("the BMC is not usable although it reads on")
+	}
+}
+
 func TestOffWhileTheHostReports(t *testing.T) {
 	r := newRack(t)
 	r.fail(redfish.AlwaysOff)
