@@ -23,7 +23,11 @@ type BMCs interface {
 	LastEvents(tx *store.Tx, host string) []string
 }
 
-const powerRetry = 30 * time.Second
+const (
+	powerRetry = 30 * time.Second
+	// blocklistWait is how long a host stays off while Ceph does not blocklist it. Ceph may need it for its quorum.
+	blocklistWait = 2 * time.Minute
+)
 
 // powerState is the result of the power actions for one fence.
 type powerState struct {
@@ -54,7 +58,7 @@ func (s *site) nextPowerAction() (h *host, on bool) {
 		case p.busy:
 			busy = busy || !h.fence.IsProven()
 		case p.on || p.failure != "" && s.now.Sub(p.ended) < powerRetry:
-		case h.fence.IsCleared():
+		case h.fence.IsCleared(), h.fence.IsProven() && s.date.Sub(h.fence.Since).Abs() >= blocklistWait:
 			return h, true
 		case !p.off && !h.fence.IsProven() && h.bmc && !h.missed.IsZero() && s.silence(h) >= powerAfter:
 			off = h

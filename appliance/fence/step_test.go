@@ -74,6 +74,18 @@ func TestFenceByPowerSurvivesFailovers(t *testing.T) {
 	}
 }
 
+// TestPowerOnWithoutCeph has a Ceph cluster that needs the fenced host for its quorum.
+func TestPowerOnWithoutCeph(t *testing.T) {
+	w := newWorld(1)
+	m := w.machines[3]
+	m.record.bmc, m.record.applied = true, false
+	w.cable(3, true, 0, 1)
+	w.expect(t, "powered off", 9*time.Second, 11*time.Second, func() bool { return m.off })
+	clear(w.cut)
+	w.expect(t, "powered on", 2*time.Minute, 3*time.Minute, func() bool { return !m.off || m.isCleared() })
+	w.expect(t, "back", 0, 5*time.Second, w.isHealthy)
+}
+
 func TestOnePathSuffices(t *testing.T) {
 	w := newWorld(1)
 	w.cable(0, true, 0)
