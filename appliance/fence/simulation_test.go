@@ -60,6 +60,8 @@ type machine struct {
 	guard     *guard.Guard
 	orders    api.GuardOrders
 	trial     bool
+	filtered  bool // a firewall drops its heartbeats
+	stalled   bool // its daemon sends no requests
 	record    host // the site's side
 	bmcBroken bool
 }
@@ -125,7 +127,7 @@ func newWorld(seed uint64) *world {
 }
 
 func (w *world) send(d datagram) {
-	if !w.cut[[3]int{d.from, d.to, d.network}] && w.random.Float64() >= w.loss {
+	if !w.cut[[3]int{d.from, d.to, d.network}] && !w.machines[d.from].filtered && w.random.Float64() >= w.loss {
 		d.due = w.now + time.Duration(w.random.Float64()*float64(w.delay))
 		w.packets = append(w.packets, d)
 	}
@@ -231,7 +233,9 @@ func (w *world) site() *site {
 
 func (w *world) runSite() {
 	s := w.site()
-	reaches := func(m *machine) bool { return w.connected(w.leader, m.n) && w.random.Float64() >= w.loss }
+	reaches := func(m *machine) bool {
+		return w.connected(w.leader, m.n) && !m.stalled && w.random.Float64() >= w.loss
+	}
 	for _, m := range w.machines {
 		if h := &m.record; reaches(m) {
 			h.BootID, h.LastSeen = m.bootID(), s.date

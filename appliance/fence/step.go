@@ -15,6 +15,7 @@ const (
 	heldAfter     = time.Minute      // without a proof, an operator is needed
 	expectedAfter = 10 * time.Minute // a restart or a network trial has failed
 	resetAfter    = 10 * time.Minute // for a host without workloads
+	blockedDelay  = time.Minute      // added if its heartbeats had not been arriving, so that a daemon can restart
 )
 
 const (
@@ -74,6 +75,8 @@ func (s *site) towardProof(h *host, g *api.Guard) *api.Fence {
 	silence := s.silence(h)
 	if g.Expected {
 		silence -= expectedAfter
+	} else if len(g.Paths) > 0 && !slices.ContainsFunc(g.Paths, func(p api.Path) bool { return p.Up }) {
+		silence -= blockedDelay
 	}
 	byLease := g.IsArmed() && s.config.ByLease()
 	f.PowerOff = f.PowerOff || h.bmc && silence >= powerAfter

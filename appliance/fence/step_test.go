@@ -86,6 +86,22 @@ func TestPowerOnWithoutCeph(t *testing.T) {
 	w.expect(t, "back", 0, 5*time.Second, w.isHealthy)
 }
 
+// TestBlockedHeartbeats has a host whose only sign of life is its daemon.
+func TestBlockedHeartbeats(t *testing.T) {
+	w := newWorld(1)
+	m := w.machines[3]
+	m.record.bmc, m.filtered = true, true
+	w.run(time.Minute)
+	w.expectAlarm(t, "path-down")
+	m.stalled = true
+	w.run(30 * time.Second)
+	m.stalled = false
+	w.run(5 * time.Second)
+	w.expectUndisturbed(t)
+	w.cable(3, true, 0, 1)
+	w.expect(t, "cleared", time.Minute, 80*time.Second, m.isCleared)
+}
+
 func TestOnePathSuffices(t *testing.T) {
 	w := newWorld(1)
 	w.cable(0, true, 0)
