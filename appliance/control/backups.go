@@ -51,7 +51,7 @@ func (c *Config) adopt(ctx context.Context, restored, current *store.Store) erro
 	if err := software.Restored(ctx, restored, by); err != nil {
 		return err
 	}
-	if err := fence.Restored(ctx, restored); err != nil {
+	if err := fence.Restored(ctx, restored, current != nil); err != nil {
 		return err
 	}
 	_, err := restored.Update(ctx, func(tx *store.Tx) error {

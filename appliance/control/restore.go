@@ -33,7 +33,7 @@ func (c *Config) merge(
 		if err := restored.Import(ctx, now, history...); err != nil {
 			return err
 		}
-		if err := restored.Replace(ctx, now, "alarm", "lease", "address-ownership", "service"); err != nil {
+		if err := restored.Replace(ctx, now, "alarm", "lease", "address-ownership", "service", "fence"); err != nil {
 			return err
 		}
 		hosts, err := enrol.Merge(ctx, restored, now)

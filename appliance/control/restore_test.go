@@ -229,6 +229,27 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 	}
 }
 
+// TestRestoreKeepsFences has a host that is frozen and cut off. Without its fence, it would thaw when it returns.
+func TestRestoreKeepsFences(t *testing.T) {
+	r := newRestoreRig(t)
+	r.addWorkers("frozen", "returned")
+	fence := func(tx *store.Tx, host string) {
+		store.Fences().Put(tx, &api.Fence{Host: host, ID: host, State: api.FenceCleared, Proof: api.ProofLease})
+		store.Guards().Put(tx, &api.Guard{Host: host, Lease: &api.Lease{WatchdogSeconds: 10}})
+	}
+	r.update(func(tx *store.Tx) { fence(tx, "returned") })
+	content := r.backUp()
+	r.update(func(tx *store.Tx) {
+		store.Fences().Delete(tx, "returned")
+		fence(tx, "frozen")
+	})
+	r.restore(content)
+	r.update(func(tx *store.Tx) {
+		r.wantLines(store.Fences().IDs(tx), "frozen")
+		r.wantLines(store.Guards().IDs(tx))
+	})
+}
+
 // TestRestoreKeepsHistory also has the clock corrected before the restore: new records must sort after the kept ones.
 func TestRestoreKeepsHistory(t *testing.T) {
 	r := newRestoreRig(t)

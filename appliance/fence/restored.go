@@ -6,9 +6,9 @@ import (
 	"roost/appliance/store"
 )
 
-// Restored prepares a restored store. Since the backup, a fenced host may have returned, and an armed one may have
-// been disarmed.
-func Restored(ctx context.Context, s *store.Store) error {
+// Restored prepares a restored store. An armed host may have been disarmed since, and a fenced one may have returned.
+// merged means that the store has the site's current fences, which remain: without its fence, a frozen host would thaw.
+func Restored(ctx context.Context, s *store.Store, merged bool) error {
 	var ids []string
 	err := s.View(ctx, func(tx *store.Tx) error {
 		ids = append(store.Guards().IDs(tx), store.Fences().IDs(tx)...)
@@ -18,8 +18,9 @@ func Restored(ctx context.Context, s *store.Store) error {
 		return err
 	}
 	return s.Each(ctx, ids, func(tx *store.Tx, id string) error {
-		store.Guards().Delete(tx, id)
-		store.Fences().Delete(tx, id)
+		if store.Guards().Delete(tx, id); !merged {
+			store.Fences().Delete(tx, id)
+		}
 		return nil
 	})
 }
