@@ -2,6 +2,7 @@ package config
 
 import (
 	"context"
+	"reflect"
 	"slices"
 
 	"roost/appliance/api"
@@ -11,11 +12,15 @@ import (
 
 // Merge prepares the configurations in a restored store, which is the manager's, and returns how they differ from
 // those in the site's current store. The revision history is kept, and the backup's configuration becomes the newest
-// revision. SSH keys removed since the backup stay removed.
+// revision. SSH keys removed since the backup stay removed. The section network stays as it is, because the store and
+// Ceph run at its addresses, and can follow only a move in steps.
 func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) (out []api.RestoreChange, err error) {
 	now, name := m.site(current), store.Sites().Get(current, "site").Name
 	m.deriveAll(ctx) // against the backup's revisions, before the later ones are imported
 	if err := m.mergeSite(ctx, current, by); err != nil {
+		return nil, err
+	}
+	if err := m.keepHostNetworks(ctx, current); err != nil {
 		return nil, err
 	}
 	m.deriveAll(ctx)
@@ -67,6 +72,7 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 		}
 		if now := m.site(current); now != nil {
 			next.AuthorizedKeys = unrevoked(next.AuthorizedKeys, now.Config.AuthorizedKeys)
+			keepSiteNetwork(&next, now.Config)
 		}
 		if store.SiteRevisions().Get(tx, spec.RevisionID(backup.Revision)) == nil {
 			store.SiteRevisions().Put(tx, backup) // the hosts of the backup were derived from it
@@ -80,6 +86,44 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 		return nil
 	})
 	return err
+}
+
+// keepSiteNetwork gives a backup's configuration the current section network, with the settings that name its subnets.
+func keepSiteNetwork(backup, now *spec.SiteConfig) {
+	if reflect.DeepEqual(backup.Network, now.Network) {
+		return
+	}
+	backup.Network, backup.Addresses = now.Network, now.Addresses
+	if backup.Ceph != nil && now.Ceph != nil {
+		backup.Ceph = new(*backup.Ceph)
+		backup.Ceph.Network, backup.Ceph.Cluster = now.Ceph.Network, now.Ceph.Cluster
+	}
+}
+
+// keepHostNetworks keeps the current links and addresses of each host that has or had a section network.
+func (m *Manager) keepHostNetworks(ctx context.Context, current *store.Tx) error {
+	return m.config.Store.Each(ctx, store.Configs().IDs(current), func(tx *store.Tx, id string) (err error) {
+		backup, now := store.Configs().Get(tx, id), store.Configs().Get(current, id)
+		if backup == nil || now == nil || backup.Network == nil && now.Network == nil {
+			return nil
+		}
+		next, site := new(*backup), store.SiteRevisions().Last(tx)
+		if site != nil {
+			from, patch := m.overrides(tx, id, backup)
+			controller := hostByID(tx, id).Personality.RunsControlPlane()
+			if next, err = derive(site.Config, rebase(patch, from, site.Config), controller); err != nil {
+				return err
+			}
+		}
+		next.Network, next.SubnetAddresses, next.Interfaces = now.Network, now.SubnetAddresses, now.Interfaces
+		next.Provisioning, next.PXE, next.Range = now.Provisioning, now.PXE, now.Range
+		if site != nil {
+			put(tx, id, backup, next, site.Revision, diff(sharedSettings(site.Config), hostSettings(next)))
+		} else if !same(next, backup) {
+			store.Configs().PutAs(tx, id, next)
+		}
+		return nil
+	})
 }
 
 // keepHostKeys applies [unrevoked] to the SSH keys of each host.
