@@ -165,3 +165,22 @@ func TestNetworkOnTrial(t *testing.T) {
 		})
 	}
 }
+
+// TestFirstBootFallback reinstalls a host whose section network replaced interfaces, before the site moved.
+func TestFirstBootFallback(t *testing.T) {
+	c, err := firstHost(examples(t)["testdata/networks/10-rack"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Interfaces = static(1, "10.66.0.2/24")
+	a := agent(memory{}, nil)
+	if err := a.save(lastFile, c); err != nil {
+		t.Fatal(err)
+	}
+	a.Joins = true
+	a.Load()
+	a.trial.reverted = true
+	if got := a.trial.current(); len(got.AllLinks()) > 0 || got.Validate() != nil {
+		t.Errorf("it falls back to %v instead of DHCP", toDocument(got))
+	}
+}

@@ -174,7 +174,7 @@ func (a *Agent) resume() {
 	if stored.Revision == 0 && stored.Network != nil && previous == nil && a.Joins {
 		// The network from the installation is untested. The machine was discovered with DHCP.
 		previous, stored.Trial = new(stored.Config), true
-		previous.Network, previous.SubnetAddresses = nil, nil
+		previous.Network, previous.SubnetAddresses, previous.Interfaces = nil, nil, nil
 	}
 	if stored.Trial && err == nil && previous != nil {
 		a.trial = &trial{
