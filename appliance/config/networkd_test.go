@@ -151,3 +151,18 @@ func TestStaleLinks(t *testing.T) {
 		}
 	}
 }
+
+// TestMTUOfControllersSubnet checks a worker's VLAN on a link that has its MTU from a subnet of the controllers.
+func TestMTUOfControllersSubnet(t *testing.T) {
+	c, err := firstHost([]byte(strings.NewReplacer("controllers-only: true", "controllers-only: true\n      mtu: 9000",
+		"vlan: 10", "vlan: 10\n      mtu: 9000").Replace(string(examples(t)["testdata/networks/10-rack"]))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	delete(c.SubnetAddresses, "boot")
+	for _, name := range []string{"front0", "bond0", "bond0.10"} {
+		if mtu := c.Links().Named(name).MTU; mtu != 9000 {
+			t.Errorf("%s has the MTU %d", name, mtu)
+		}
+	}
+}

@@ -56,6 +56,8 @@ func (c *Config) Links() Links {
 	for name, s := range c.Network.AllSubnets() {
 		if address, assigned := c.addressIn(name); assigned {
 			links.attach(name, s, address)
+		} else if link := links.carrier(s); link != nil { // VLANs on the link may need this MTU
+			link.MTU = cmp.Or(link.MTU, s.MTU)
 		}
 	}
 	links.inheritMTUs()
