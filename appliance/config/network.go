@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -60,8 +61,34 @@ func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec
 				"define the rest with roost site config --edit", name)
 		}
 	}
+	if err := checkOutsideRange(tx, have, next); err != nil {
+		return err
+	}
 	if machine := store.Inventories().Peek(tx, h.ID); machine != nil {
 		return checkSelectors(machine, have, next)
+	}
+	return nil
+}
+
+// checkOutsideRange refuses a new static address that a controller may lease to another machine. Only interfaces
+// reserves one. The range of a provisioning subnet is part of the configuration, and is validated with it.
+func checkOutsideRange(tx *store.Tx, have, next *spec.Config) error {
+	added := slices.DeleteFunc(next.UniqueAddresses(), func(a netip.Addr) bool {
+		return have.Has(a.String()) || (&spec.Config{Interfaces: next.Interfaces}).Has(a.String())
+	})
+	if len(added) == 0 || next.Network.SubnetOf(spec.RoleProvisioning) != "" {
+		return nil
+	}
+	for _, c := range store.Configs().Scan(tx) {
+		first, last, err := c.DHCPRange()
+		if err != nil || c.PXE != "dhcp" || c.Hostname == next.Hostname ||
+			c.Network.SubnetOf(spec.RoleProvisioning) != "" {
+			continue
+		}
+		if i := slices.IndexFunc(added, func(a netip.Addr) bool { return !a.Less(first) && !last.Less(a) }); i >= 0 {
+			return fmt.Errorf("cannot use address %q: it is in the DHCP range %s of host %s; choose one outside it",
+				added[i], c.Range, c.Hostname)
+		}
 	}
 	return nil
 }

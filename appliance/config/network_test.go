@@ -174,3 +174,20 @@ func TestComponentsWithoutIPv4(t *testing.T) {
 		t.Errorf("no warning in %v, %v", plan, err)
 	}
 }
+
+// TestAddressInDHCPRange makes a lease static. The site reserves only the addresses under interfaces.
+func TestAddressInDHCPRange(t *testing.T) {
+	o := newRack(t, "w")
+	o.update(func(tx *store.Tx) {
+		c := store.Configs().Get(tx, "c")
+		c.Provisioning, c.PXE, c.Range = c.Interfaces[0].MAC, "dhcp", "10.77.0.128-10.77.0.254"
+		store.Configs().PutAs(tx, "c", c)
+	})
+	o.wantOfSite(withSubnets(77), "")
+	for address, want := range map[string]string{"10.77.0.150": "is in the DHCP range", "10.77.0.50": "<nil>"} {
+		next := o.changed("w", func(c *spec.Config) { c.SubnetAddresses["net77"] = address })
+		if _, err := o.Change(t.Context(), ann, "w", next); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", address, err, want)
+		}
+	}
+}
