@@ -116,10 +116,14 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	return nil
 }
 
-// takesTurns reports whether a configuration starts a trial of a network section, which other hosts may share.
+// takesTurns reports whether a configuration starts a trial that other hosts may share: that of a network section, or
+// of sysctls.
 func (a *Agent) takesTurns(next *spec.Config) bool {
-	return a.trial == nil && a.applied != nil && cmp.Or(a.applied.Network, next.Network) != nil &&
-		!a.applied.SameLinks(next)
+	if a.trial != nil || a.applied == nil {
+		return false
+	}
+	return cmp.Or(a.applied.Network, next.Network) != nil && !a.applied.SameLinks(next) ||
+		changesNetworkSysctls(a.applied, next)
 }
 
 // commit stores a configuration for the next boot and applies it now.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -140,5 +141,21 @@ func TestOwnProxy(t *testing.T) {
 	o.wantOfSite(use(spec.Proxy{URL: "http://p.example", Username: "u", Password: "secret"}), "")
 	if p := o.has("w").Proxy; p.Username+p.Password != "" || o.has("c").Proxy.Password != "secret" {
 		t.Errorf("w has %+v, and c %+v", p, o.has("c").Proxy)
+	}
+}
+
+// TestNetworkSysctlsTakeTurns checks that a wrong sysctl of the site cannot cut off all voters at once.
+func TestNetworkSysctlsTakeTurns(t *testing.T) {
+	for name, waits := range map[string]bool{"net.ipv4.conf.all.arp_ignore": true, "vm.swappiness": false} {
+		a, have, next := agent(memory{}, nil), &spec.Config{Revision: 1}, &spec.Config{Revision: 2}
+		a.Changed = func(context.Context, *spec.Config) error { return nil }
+		next.Sysctl = map[string]string{name: "8"}
+		a.order(t, have)
+		if err := a.Apply(t.Context(), &api.Orders{Config: next, NetworkAfter: "w"}); err != nil {
+			t.Fatal(err)
+		}
+		if (a.revision == 1) != waits || risksVote(have, next) != waits {
+			t.Errorf("%s: uses revision %d; risks its vote: %v", name, a.revision, risksVote(have, next))
+		}
 	}
 }

@@ -39,7 +39,7 @@ func checkWitness(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 
 // risksVote reports whether a change withdraws a host's vote, or may cut the host off until it is rolled back.
 func risksVote(have, next *spec.Config) bool {
-	return have.Vote && !next.Vote || !have.SameLinks(next)
+	return have.Vote && !next.Vote || !have.SameLinks(next) || changesNetworkSysctls(have, next)
 }
 
 // keepingQuorum refuses a change that endangers a voter that the quorum currently needs.
