@@ -235,7 +235,8 @@ func (m *Manager) checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config
 	if err := checkWitness(tx, h, have, next); err != nil {
 		return err
 	}
-	return cmp.Or(checkFamily(have, next), checkKubernetesChange(have.Kubernetes, next.Kubernetes))
+	return cmp.Or(checkFamily(have, next), checkKeepsIPv6(tx, h, have, next),
+		checkKubernetesChange(have.Kubernetes, next.Kubernetes))
 }
 
 // same reports whether two configurations are equal, ignoring their revisions.

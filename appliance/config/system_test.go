@@ -159,3 +159,26 @@ func TestNetworkSysctlsTakeTurns(t *testing.T) {
 		}
 	}
 }
+
+func TestDisableIPv6(t *testing.T) {
+	o := newRack(t, "w")
+	set := func(link, value string) func(*spec.SiteConfig) {
+		return func(c *spec.SiteConfig) {
+			c.Sysctl = map[string]string{"net.ipv6.conf." + link + ".disable_ipv6": value}
+		}
+	}
+	o.wantOfSite(set("all", "1"), "")
+	o.wantOfSite(set("all", "0"), "")
+	o.observe("w", func(h *api.Host) { h.Addresses = servers("fd00:77::1000") })
+	o.wantOfSite(set("all", "1"), "would remove the address fd00:77::1000")
+	o.observe("w", func(h *api.Host) { h.Addresses = servers("10.77.0.3 fd00:77::1000") })
+	o.wantOfSite(set("all", "1"), "")
+	o.wantOfSite(set("all", "0"), "")
+	o.wantOfSite(func(c *spec.SiteConfig) {
+		withSubnets(77)(c)
+		c.Network.Subnets["six"] = spec.Subnet{Link: "eno1", VLAN: 6, CIDR: "fd00:6::/64", Pool: "fd00:6::2-fd00:6::9"}
+	}, "")
+	o.wantOfSite(set("all", "1"), "would remove the address fd00:6::2")
+	o.wantOfSite(set("eno1/6", "1"), "would remove the address fd00:6::2")
+	o.wantOfSite(set("eno2", "1"), "")
+}
