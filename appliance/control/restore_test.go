@@ -250,6 +250,20 @@ func TestRestoreKeepsFences(t *testing.T) {
 	})
 }
 
+// TestRestoreKeepsOwnerOfService has hosts that the backup does not have. A removed one gets no order to stop.
+func TestRestoreKeepsOwnerOfService(t *testing.T) {
+	r := newRestoreRig(t)
+	content := r.backUp()
+	r.addWorkers("idle", "owner")
+	r.update(func(tx *store.Tx) {
+		store.ServiceGroups().Put(tx, &api.ServiceGroup{
+			Name: "db", Instances: []api.ServiceInstance{{Host: "owner", Exclusive: true}},
+		})
+	})
+	r.wantLines(r.restore(content), "host idle removed", "host owner kept")
+	r.update(func(tx *store.Tx) { r.wantLines(store.Configs().IDs(tx), "first", "owner") })
+}
+
 // TestRestoreKeepsHistory also has the clock corrected before the restore: new records must sort after the kept ones.
 func TestRestoreKeepsHistory(t *testing.T) {
 	r := newRestoreRig(t)

@@ -11,7 +11,8 @@ import (
 
 // Merge copies the facts about hosts from the site's current store into a restored one. Removed hosts and replaced
 // keys stay revoked, the current controllers remain, and hosts keep their state. Only their configuration comes from
-// the backup. Other hosts that were approved since the backup request readmission.
+// the backup. Other hosts that were approved since the backup request readmission, unless a service would then run
+// twice.
 func Merge(ctx context.Context, restored *store.Store, current *store.Tx) (changes []api.RestoreChange, err error) {
 	if err := restored.Import(ctx, current, removalKind); err != nil {
 		return nil, err
@@ -66,8 +67,9 @@ func (m *merger) merge(tx *store.Tx, id string) api.RestoreChange {
 	out := api.RestoreChange{Kind: "host", Name: now.Name}
 	removals().Delete(tx, id)
 	added := old == nil || isDiscovered(old)
+	serves := len(instanceBlockers(store.ServiceGroups().Scan(m.current), now)) > 0
 	switch {
-	case added && !now.Personality.RunsControlPlane():
+	case added && !now.Personality.RunsControlPlane() && !serves:
 		remove(tx, id)
 		out.Action, out.Detail = api.RestoreRemoves, "approved after the backup; it asks to be approved again"
 		return out
