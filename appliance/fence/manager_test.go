@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"context"
 	"log/slog"
 	"testing"
 
@@ -21,18 +22,22 @@ func (noBMCs) Usable(*store.Tx, string) bool               { return false }
 func (noBMCs) PoweredOffByOperator(*store.Tx, string) bool { return false }
 func (noBMCs) LastEvents(*store.Tx, string) []string       { return nil }
 
-// TestManager follows an operator's proof through a real store, until the host has returned.
+// TestManager follows an operator's proofs through a real store, until the host returns locked.
 func TestManager(t *testing.T) {
 	ctx := t.Context()
 	s, err := store.Open(ctx, store.Config{Dir: t.TempDir(), Name: "a"})
 	must(t, err)
 	t.Cleanup(s.Close)
-	var applied, undone bool
+	var applied, undone, locked bool
 	m := New(Config{
 		Store: s, Host: "a", BMCs: noBMCs{}, Log: slog.New(slog.DiscardHandler),
 		Services: func(*store.Tx) map[string][]string { return nil },
 		Applied:  func(*store.Tx, *api.Fence) bool { return applied },
 		Undone:   func(*store.Tx, *api.Fence) bool { return undone },
+		Lock: func(_ context.Context, _ store.Actor, id string, r *api.AdminRequest) (*api.AdminResult, error) {
+			locked = id == "b" && r.Force
+			return nil, nil
+		},
 	})
 	put := func(id, boot string, offline bool) {
 		h := &api.Host{ID: id, Name: id}
@@ -56,6 +61,11 @@ func TestManager(t *testing.T) {
 		return err
 	}
 	put("a", "1", false)
+	_, err = m.ensure(ctx)
+	must(t, err)
+	if f, err := m.Show(ctx, "a"); err != nil || f.Guard != nil {
+		t.Errorf("the only host of a site has %+v, %v", f, err)
+	}
 	put("b", "1", true)
 	expect("unarmed")
 	if err := confirm("a"); !api.Conflict.In(err) {
@@ -69,4 +79,18 @@ func TestManager(t *testing.T) {
 	expect("returning")
 	undone = true
 	expect("unarmed")
+	for _, boot := range []string{"2", "3"} {
+		if m.actions.Wait(); locked {
+			t.Fatalf("it is locked in boot %s", boot)
+		}
+		put("b", boot, true)
+		must(t, confirm("b"))
+		expect("cleared")
+		put("b", "next", false)
+		expect("returning")
+		expect("unarmed")
+	}
+	if m.actions.Wait(); !locked {
+		t.Error("it is not locked after three fences")
+	}
 }

@@ -89,6 +89,32 @@ func TestNoWorkAfterProof(t *testing.T) {
 	}
 }
 
+// TestNoFenceWhileOnePathWorks cuts one of the two networks between each pair of hosts, at random and in either
+// direction, while the active controller changes.
+func TestNoFenceWhileOnePathWorks(t *testing.T) {
+	for seed := range uint64(4) {
+		w := newWorld(seed)
+		for range 8 {
+			clear(w.cut)
+			for a := range w.machines {
+				for b := range a {
+					network := w.random.IntN(2)
+					w.cut[[3]int{a, b, network}] = w.random.IntN(4) > 0
+					w.cut[[3]int{b, a, network}] = w.random.IntN(4) > 0
+				}
+			}
+			if w.random.IntN(2) == 0 {
+				w.leader = -1
+			}
+			for range w.random.IntN(300) {
+				if w.run(simulationStep); !w.isHealthy() {
+					t.Fatalf("seed %d: at %v, a host is frozen, fenced or disarmed: %v", seed, w.now, w.alarms)
+				}
+			}
+		}
+	}
+}
+
 func (w *world) isHealthy() bool {
 	return !slices.ContainsFunc(w.machines, func(m *machine) bool {
 		return m.off || m.frozen || m.record.fence != nil || !m.record.guard.IsArmed()

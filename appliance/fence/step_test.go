@@ -74,6 +74,37 @@ func TestFenceByPowerSurvivesFailovers(t *testing.T) {
 	}
 }
 
+// TestFenceByLeaseSurvivesFailovers includes the states that a fence by power does not reach.
+func TestFenceByLeaseSurvivesFailovers(t *testing.T) {
+	for _, state := range []api.State{
+		api.FenceSuspect, api.FenceHeld, api.FenceProving, api.FenceProven, api.FenceCleared, api.FenceReturning,
+	} {
+		w := newWorld(1)
+		m, failovers := w.machines[3], 0
+		until := func(what string, done func() bool) {
+			t.Helper()
+			w.expect(t, string(state)+": "+what, 0, 2*time.Minute, func() bool {
+				if failovers == 0 && m.record.fence != nil && m.record.fence.State == state {
+					w.leader, failovers = -1, 1
+				}
+				return done()
+			})
+		}
+		if w.cable(3, true, 0, 1); state == api.FenceHeld {
+			w.config = &spec.Fencing{Lease: new(false)}
+			until("held", func() bool { return failovers > 0 })
+			w.run(5 * time.Second)
+			w.config = nil
+		}
+		until("cleared", m.isCleared)
+		clear(w.cut)
+		until("back", w.isHealthy)
+		if failovers != 1 || w.proofs[api.ProofLease] != 1 || m.boots != 2 || len(m.record.guard.Fenced) != 1 {
+			t.Errorf("%d failovers in state %s: proofs %v, boot %d", failovers, state, w.proofs, m.boots)
+		}
+	}
+}
+
 // TestPowerOnWithoutCeph has a Ceph cluster that needs the fenced host for its quorum.
 func TestPowerOnWithoutCeph(t *testing.T) {
 	w := newWorld(1)
