@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -55,4 +56,41 @@ func TestManager(t *testing.T) {
 	_, err = m.Request(ctx, store.Actor{Name: "operator/ann"}, "stop", "db", &api.ServiceRequest{})
 	b.must(err)
 	await(api.InstanceStopped, 0)
+}
+
+// TestStuckHostIsRestarted has a stop that hangs. The instance moves only when that boot has ended.
+func TestStuckHostIsRestarted(t *testing.T) {
+	var restarted []string
+	m := New(Config{Restart: func(_ context.Context, _ store.Actor, host string) error {
+		restarted = append(restarted, host)
+		return nil
+	}})
+	w := newWorld("a", "b")
+	do := func(command string) {
+		t.Helper()
+		if err := w.do(command); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(owner string, restarts ...string) {
+		t.Helper()
+		w.hosts["a"].report()
+		w.reconcile()
+		restarted = nil
+		err := m.restartStuck(t.Context(), &w.facts, []*api.ServiceGroup{w.record})
+		if err != nil || w.record.Instances[0].Host != owner || !slices.Equal(restarted, restarts) {
+			t.Fatalf("restarted %v, %v; the group:\n%s", restarted, err, w)
+		}
+	}
+	do(`configure {"exclusive": true}`)
+	w.converge()
+	do("move a b")
+	w.hosts["a"].State = api.InstanceStopping
+	expect("a")
+	w.hosts["a"].Stuck = "processes remain"
+	expect("a", "a")
+	w.hosts["a"].Restart = &api.Restart{}
+	expect("a")
+	do("reboot a")
+	expect("b")
 }
