@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -129,14 +130,25 @@ func (a *Agent) applyZone(c *spec.Config) error {
 	return ignoreMissing(err)
 }
 
+// sysctls returns the sysctls of a configuration. By default Linux answers ARP for all its addresses on every NIC, so a
+// subnet on the wrong link would reach other hosts and pass its trial, and two networks could share one path.
+func sysctls(c *spec.Config) map[string]string {
+	if c.Network == nil {
+		return c.Sysctl
+	}
+	all := map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
+	maps.Copy(all, c.Sysctl)
+	return all
+}
+
 // applyKernel has [Kernel] apply the modules and sysctls, and reads its status.
 func (a *Agent) applyKernel(ctx context.Context, c *spec.Config) error {
-	want, err := json.Marshal(spec.System{Sysctl: c.Sysctl, Modules: c.Modules})
+	want, err := json.Marshal(spec.System{Sysctl: sysctls(c), Modules: c.Modules})
 	if err != nil || string(want) == a.kernel {
 		return err
 	}
 	a.kernel = ""
-	unset, file := len(c.Sysctl)+len(c.Modules) == 0, linux.StateDir+"/"+kernelSpecFile
+	unset, file := len(sysctls(c))+len(c.Modules) == 0, linux.StateDir+"/"+kernelSpecFile
 	if !unset || a.exists(file) {
 		if err := a.runKernelUnit(ctx, want); err != nil {
 			return err

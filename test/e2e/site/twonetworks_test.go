@@ -26,6 +26,7 @@ func TestTwoNetworks(t *testing.T) {
 		set := func(c *spec.SiteConfig) { c.Addresses = []string{twoNetworksAddress + "/24"} }
 		return errors.Join(s.AwaitMoved(ctx), s.ChangeSite(ctx, set), s.AwaitMoved(ctx), s.awaitFirstNetwork(ctx))
 	})
+	s.Step("subnets on each other's NICs fail their trial", s.swapSubnets)
 	s.Step("the worker's first NIC fails", func(ctx context.Context) error {
 		return errors.Join(s.Worker.SetCable(false), s.staysOnline(ctx), s.AwaitFencing(ctx, "worker-0", "unarmed"),
 			s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "path-down") }))
@@ -114,4 +115,14 @@ func (s *site) routeOperator(ctx context.Context, verb string) error {
 		}
 	}
 	return nil
+}
+
+func (s *site) swapSubnets(ctx context.Context) error {
+	swap := func(c *spec.Config) {
+		first, second := c.Network.Subnets["first"], c.Network.Subnets["second"]
+		first.Link, second.Link = second.Link, first.Link
+		c.Network.Subnets["first"], c.Network.Subnets["second"] = first, second
+	}
+	return errors.Join(s.ChangeHost(ctx, "worker-0", swap), s.awaitRollback(ctx, "worker-0"),
+		s.ChangeHost(ctx, "worker-0", swap), s.awaitLinks(ctx, "worker-0"), s.awaitFirstNetwork(ctx))
 }
