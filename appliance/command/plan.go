@@ -43,7 +43,7 @@ func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 }
 
 func describeLink(l api.LinkStatus) string {
-	return fmt.Sprintf("link %s: %s\n    now %s", cli.Printable(l.Name), cli.Printable(l.Desired.String()),
+	return fmt.Sprintf("link %s: %s\n    currently %s", cli.Printable(l.Name), cli.Printable(l.Desired.String()),
 		cli.Printable(l.Actual.String()))
 }
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/command/depotarg"
 	"roost/appliance/seed"
+	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images/depot"
 )
@@ -106,7 +108,7 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) e
 	}
 	if err == nil && server.Seed != nil {
 		site, serves := server.Seed.Site, "now serves new machines itself"
-		if site.Config.PXE == "" || site.Config.PXE == "off" {
+		if cmp.Or(site.Config.PXE, "off") == "off" && site.Config.Network.SubnetOf(spec.RoleProvisioning) == "" {
 			serves = "serves no new machines, because pxe is off"
 		}
 		fmt.Fprintf(c.OutOrStdout(), "The first controller of site %s runs at %s and %s.\n"+

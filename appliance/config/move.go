@@ -30,7 +30,11 @@ func checkMove(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 		if next.Has(address.String()) || readdressed(have, next, address) {
 			continue
 		}
-		if why := removalBlocker(tx, h, have, address.String()); why != "" {
+		why := removalBlocker(tx, h, have, address.String())
+		if why != "" && next.Network != nil && len(next.Network.Subnets) == 0 && len(have.SubnetAddresses) > 0 {
+			return api.Invalid.Errorf("cannot use network: it has no subnets, but host %s needs its address %s; "+
+				"keep network.subnets", h.Name, address)
+		} else if why != "" {
 			return api.Invalid.Errorf("cannot configure host %s: it must keep the address %s: %s", h.Name, address, why)
 		}
 	}

@@ -132,10 +132,10 @@ func checkSelectors(machine *api.Inventory, have, next *spec.Config) error {
 			return fmt.Errorf("cannot use %s.set-name: the NIC keeps its name, %s; remove the field",
 				l.Field, nics[0].Name)
 		case users[nics[0].Name]+users[nics[0].MAC] != "":
-			return fmt.Errorf("cannot use %s: %s already uses %s; select another NIC",
-				l.Field, cmp.Or(users[nics[0].Name], users[nics[0].MAC]), nics[0].Name)
+			return fmt.Errorf("cannot use %s: it selects the NIC %s, and so does %s; select another NIC",
+				l.Field, nics[0].Name, cmp.Or(users[nics[0].Name], users[nics[0].MAC]))
 		default:
-			users[nics[0].Name] = l.Name
+			users[nics[0].Name] = l.Field
 		}
 	}
 	return nil
@@ -170,6 +170,11 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 		"The site stops serving DHCP; to keep it, give the provisioning subnet a range.")
 	warn(next.Ceph != nil && onlyIPv6(next, spec.RoleStorage), "Ceph is not supported without IPv4.")
 	warn(next.OpenStack != nil && onlyIPv6(next, spec.RoleCluster), "OpenStack is not supported without IPv4.")
+	former := maps.Collect(have.Network.AllSubnets())
+	for name, s := range next.Network.AllSubnets() {
+		warn(former[name].CIDR == s.CIDR && former[name].VLAN != s.VLAN, "Subnet "+name+" changes its VLAN: the "+
+			"trial fails unless the other hosts answer there. For all hosts, add a subnet and move the roles to it.")
+	}
 	adopts := have.Network == nil && next.Network != nil
 	warn(adopts && len(next.Interfaces) > 0, "The section network replaces interfaces, for as long as it is set.")
 	needs := next.NeedsNetworkSupport() && !have.NeedsNetworkSupport()

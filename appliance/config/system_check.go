@@ -101,8 +101,11 @@ func checkSysctl(root, name, value string) error {
 	info, err := os.Stat(file)
 	switch {
 	case err != nil || info.IsDir():
-		return fmt.Errorf("cannot use sysctl %q: the kernel does not have it; %s", name,
-			suggest(path.Base(file), siblings(file), "sysctl -a on a host lists the names"))
+		next := "sysctl -a on a host lists the names"
+		if near := spelling.Nearest(path.Base(file), siblings(file)); near != "" {
+			next = "did you mean " + strings.TrimSuffix(name, path.Base(file)) + near + "?"
+		}
+		return fmt.Errorf("cannot use sysctl %q: the kernel does not have it; %s", name, next)
 	case info.Mode()&0o200 == 0:
 		return fmt.Errorf("cannot use sysctl %q: it is read-only; remove it", name)
 	}

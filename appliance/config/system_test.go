@@ -46,7 +46,7 @@ func TestSystemNames(t *testing.T) {
 		{`"sysctl": {"net.ipv4.conf.bond0/7.rp_filter": "2", "net.sctp.rto_min": "1"}`, "<nil>"},
 		{`"timeZone": "Europe/Berlim"`, "did you mean Berlin?"},
 		{`"timeZone": "Europe"`, `"Europe"`},
-		{`"sysctl": {"vm.swapiness": "1"}`, `"vm.swapiness": the kernel does not have it; did you mean swappiness?`},
+		{`"sysctl": {"vm.swapiness": "1"}`, `"vm.swapiness": the kernel does not have it; did you mean vm.swappiness?`},
 		{`"sysctl": {"net.netfilter.nf_conntrack_mx": "1"}`, "nf_conntrack_max?"},
 		{`"sysctl": {"vm.swappiness": "10%"}`, "such as 60"},
 		{`"sysctl": {"fs.file-nr": "1"}`, "read-only"},

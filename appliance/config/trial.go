@@ -136,7 +136,7 @@ func (a *Agent) rollBack(ctx context.Context) error {
 	if err := a.apply(ctx, previous); err != nil {
 		return err
 	}
-	return rollbackError(next.Revision, cause)
+	return rollbackError(previous.Hostname, next.Revision, cause)
 }
 
 // rolledBack is part of a host's reason after a failed trial. Plans search for it, also in those of earlier releases.
@@ -148,8 +148,8 @@ func hasRolledBack(h *api.Host, c *spec.Config) bool {
 	return strings.Contains(why, rolledBack) && strings.Contains(why, fmt.Sprintf("configuration %d ", c.Revision))
 }
 
-func rollbackError(revision int64, cause string) error {
-	const next = "check its interfaces, or try again with roost host config HOST --retry"
+func rollbackError(host string, revision int64, cause string) error {
+	next := "check its network settings, or try again with roost host config " + host + " --retry"
 	if cause != "" {
 		return fmt.Errorf("configuration %d %s: %s; %s", revision, rolledBack, cause, next)
 	}
@@ -168,7 +168,7 @@ func (a *Agent) resume() {
 		return // this release cannot use it
 	}
 	if a.refused = stored.Refused; a.refused != 0 {
-		a.setError(rollbackError(a.refused, stored.Cause))
+		a.setError(rollbackError(stored.Hostname, a.refused, stored.Cause))
 	}
 	previous, err := load(a.State.Read, previousFile)
 	if stored.Revision == 0 && stored.Network != nil && previous == nil && a.Joins {

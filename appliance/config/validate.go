@@ -73,7 +73,7 @@ func checkAddressesFree(tx *store.Tx, h *api.Host, have, next *spec.Config) erro
 			default:
 				continue
 			}
-			return api.Invalid.Errorf("cannot configure host %s: cannot use address %s: %s; choose a free address",
+			return api.Invalid.Errorf("cannot configure host %s: cannot use address %q: %s; choose a free address",
 				h.Name, address, owner)
 		}
 	}

@@ -59,7 +59,7 @@ func (c *Config) ValidateProvisioning() error {
 			taken, err := netip.ParseAddr(address)
 			kept := i.Kept && a != i.Gateway
 			if err == nil && !kept && first.Compare(taken) <= 0 && taken.Compare(last) <= 0 {
-				return fmt.Errorf("cannot use DHCP range %s: it includes %s, which is in use; change one of them",
+				return fmt.Errorf("cannot use DHCP range %s: it includes %q, which is in use; change one of them",
 					c.Range, taken)
 			}
 		}

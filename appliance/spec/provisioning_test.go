@@ -28,8 +28,8 @@ func TestValidateProvisioning(t *testing.T) {
 		{"outside the controller's subnet", func(c *Config) { c.Range = "fd00::1-fd00::2" }},
 		{"only in the last group", func(c *Config) { c.Range = "fd00::1-fd00::1:2" }},
 		{"global or unique local", func(c *Config) { c.Range = "fe80::1-fe80::2" }},
-		{"10.77.0.2, which is in use", func(c *Config) { c.Range = "10.77.0.2-10.77.0.9" }},
-		{"10.77.0.1, which is in use", func(c *Config) { c.Range = "10.77.0.0-10.77.0.1" }},
+		{`"10.77.0.2", which is in use`, func(c *Config) { c.Range = "10.77.0.2-10.77.0.9" }},
+		{`"10.77.0.1", which is in use`, func(c *Config) { c.Range = "10.77.0.0-10.77.0.1" }},
 		{"outside the controller's subnet 10.77.0.0/24", func(c *Config) { c.Range = "10.77.0.250-10.77.1.5" }},
 	} {
 		c := good

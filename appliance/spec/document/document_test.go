@@ -71,6 +71,7 @@ func TestMistakes(t *testing.T) {
 		"flavors: {big: {cpu: 4}}\n":                                 `line 1: unknown field "cpu"; did you mean cpus?`,
 		"hostname: [w1]\n":                                           "line 1: hostname is a list; want a string",
 		"hostname: w1\nschema: \"1\"\n":                              `line 2: schema is "1"; want a number, without quotes`,
+		"hostname: w1\nschema: 9k\n":                                 `line 2: schema is "9k"; want a number, without a unit`,
 		"interfaces:\n  - dhcp: \"true\"\n":                          `line 2: dhcp is "true"; want true or false, without quotes`,
 		"dns: 10.0.0.1\n":                                            `line 1: dns is "10.0.0.1"; want a list`,
 		"# site\nschema: 1\ndns:\n  - a\n hostname: b\n":             "line 5: did not find expected key; check the indentation",

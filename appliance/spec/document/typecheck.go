@@ -123,6 +123,9 @@ func (c *checker) checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 
 func typeError(n *yaml.Node, name, got string, t reflect.Type) error {
 	want := "a number, without quotes"
+	if n.Style == 0 {
+		want = "a number, without a unit"
+	}
 	switch t.Kind() {
 	case reflect.String:
 		want = "a string"
