@@ -100,6 +100,9 @@
 - {name: fencing, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestFencing],
    shows: "an exclusive service moves after each proof, and never runs twice; a switch failure restarts nothing"}
+- {name: fencing-nemesis, tier: soak, limit: 30m,
+   packages: [./test/e2e/site], tests: [TestFencingNemesis],
+   shows: "seeded faults of two networks: no fence while one works, and never two owners"}
 - {name: fencing-vm, tier: soak, limit: 40m,
    packages: [./test/e2e/site], tests: [TestWatchdog],
    shows: "the watchdog of an armed VM passes between systemd and the guard, and resets it when the guard hangs"}
@@ -186,7 +189,7 @@
    shows: "power cuts of each host and of all, under writes to volumes, S3 and Kubernetes"}
 - {name: services-postgres, tier: soak, limit: 45m,
    packages: [./test/e2e/cluster], tests: [TestPostgres],
-   shows: "PostgreSQL on a volume loses no row in a move, a power cut and a cut cable"}
+   shows: "PostgreSQL on a volume loses no row in a move, a power cut, a cut cable and a hang"}
 - {name: cluster-cables, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestCables],
    shows: "the same with cables"}

@@ -35,15 +35,46 @@ func TestPostgres(t *testing.T) {
 	s.Build("1", "postgres")
 	s.installThree(containers("1"))
 	s.Step("PostgreSQL starts on a new volume", d.create)
-	d.survives(fault{
-		name:   "planned move",
-		inject: func(...string) error { return s.Roost(t.Context(), "service", "move", "db") },
-		repair: func(context.Context, ...string) error { return nil },
-	})
+	ctx := t.Context()
+	move := func(...string) error { return s.Roost(ctx, "service", "move", "db") }
+	returnsByItself := func(context.Context, ...string) error { return nil }
+	d.survives(fault{"planned move", move, returnsByItself})
 	d.survives(s.powerCut())
-	cable := s.cableCut()
-	cable.repair = func(_ context.Context, hosts ...string) error { return s.setCables(true, hosts...) }
-	d.survives(cable)
+	d.survives(fault{"cable", func(hosts ...string) error {
+		return errors.Join(d.startIntruder(ctx, hosts[0]), s.setCables(false, hosts...))
+	}, d.refuseIntruder})
+	d.survives(fault{"stop that hangs", func(hosts ...string) error {
+		// The server waits for its stopped children.
+		return errors.Join(s.Script(ctx, s.machines[hosts[0]],
+			"for p in $(cat /proc/$(systemctl show -P MainPID db)/task/*/children); do kill -STOP $p || true; done"),
+			move())
+	}, returnsByItself})
+	d.survives(fault{"host that hangs", func(hosts ...string) error {
+		return s.Script(ctx, s.machines[hosts[0]], "kill -STOP -1")
+	}, returnsByItself})
+	d.survives(fault{"cable, with a BMC", func(hosts ...string) error {
+		return errors.Join(s.AddBMC(ctx, hosts[0]), s.setCables(false, hosts...))
+	}, returnsByItself})
+}
+
+// startIntruder starts a process that writes to the volume, and that the guard does not freeze. It logs the time of
+// each acknowledged write.
+func (d *database) startIntruder(ctx context.Context, host string) error {
+	const write = `while sleep 0.2; do date | dd of=/var/lib/postgresql/intruder conv=fsync status=none && ` +
+		`mountpoint -q /var/lib/postgresql && date +%s >>/var/tmp/intruder; done`
+	if err := d.Script(ctx, d.machines[host], "systemd-run sh -c '"+write+"'"); err != nil {
+		return err
+	}
+	return d.await(ctx, func() error { return d.Script(ctx, d.machines[host], "test -s /var/tmp/intruder") })
+}
+
+// refuseIntruder restores the cable of a host whose volume has moved. It may complete no write before its restart.
+func (d *database) refuseIntruder(ctx context.Context, hosts ...string) error {
+	restored := time.Now().Unix()
+	if err := errors.Join(d.setCables(true, hosts...), d.AwaitFencing(ctx, hosts[0], "unarmed")); err != nil {
+		return err
+	}
+	return d.Script(ctx, d.machines[hosts[0]], fmt.Sprintf("test $(tail -n 1 /var/tmp/intruder) -lt %d", restored))
 }
 
 func TestManualHasThePostgresRecipe(t *testing.T) {
@@ -114,15 +145,20 @@ func (d *database) insertDuring(ctx context.Context, action func() error) (pause
 func (d *database) survives(f fault) {
 	d.T.Helper()
 	var host string
-	d.Step(f.name+": PostgreSQL starts on another host", func(ctx context.Context) error {
+	d.Step(f.name+": PostgreSQL starts again", func(ctx context.Context) error {
 		g, err := d.AwaitStandby(ctx, "db")
 		if err != nil {
 			return err
 		}
 		host = g.Instances[0].HostName
+		if err := d.AwaitFencing(ctx, host, "armed"); err != nil {
+			return err
+		}
 		pause, err := d.insertDuring(ctx, func() (err error) {
 			if err = f.inject(host); err == nil {
-				_, err = d.AwaitInstance(ctx, "db", host)
+				_, err = d.AwaitGroup(ctx, "db", func(now *api.ServiceGroup) bool {
+					return now.State == api.Up && now.Epoch > g.Epoch
+				})
 			}
 			return err
 		})
@@ -133,9 +169,15 @@ func (d *database) survives(f fault) {
 		if err := f.repair(ctx, host); err != nil {
 			return err
 		}
-		_, err := d.AwaitGroup(ctx, "db", func(g *api.ServiceGroup) bool { return len(g.Ineligible) == 0 })
-		return errors.Join(err, d.awaitHealthy(ctx), d.checkRows(ctx),
-			d.Script(ctx, d.machines[host], "test ! -e /var/lib/postgresql/main; ! systemctl is-active db"))
+		g, err := d.AwaitGroup(ctx, "db", func(g *api.ServiceGroup) bool { return len(g.Ineligible) == 0 })
+		if err != nil {
+			return err
+		}
+		for _, other := range d.except(g.Instances[0].HostName) { // a host that was reset may be the owner again
+			err = errors.Join(err,
+				d.Script(ctx, d.machines[other], "test ! -e /var/lib/postgresql/main; ! systemctl is-active db"))
+		}
+		return errors.Join(err, d.awaitHealthy(ctx), d.checkRows(ctx))
 	})
 }
 

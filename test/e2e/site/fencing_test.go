@@ -179,11 +179,8 @@ func (s *site) outage(ctx context.Context, host string, d time.Duration, frozen 
 		return err
 	}
 	sleep.For(ctx, d)
-	m, ended := s.MachineOf(host), time.Now()
-	err = errors.Join(s.Script(ctx, m, "grep -x "+frozen+freezer), set(true))
-	for _, other := range threeControllers {
-		err = errors.Join(err, s.AwaitReport(ctx, other, ended))
-	}
+	m := s.MachineOf(host)
+	err = errors.Join(s.Script(ctx, m, "grep -x "+frozen+freezer), set(true), s.awaitControllers(ctx))
 	after, failed := s.onControllers(ctx, identity)
 	if before != after {
 		err = errors.Join(err, fmt.Errorf("boots and processes were %q, and are %q", before, after))

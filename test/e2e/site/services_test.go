@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ const webAddress = "10.77.0.50" // of the first instance
 func TestServices(t *testing.T) {
 	s := start(t, "services")
 	s.Build("1", "edge-services")
+	s.Build("2", "edge-services-2")
 	s.MakeSite(e2e.Containers("1"))
 	s.Step("install the first controller", s.InstallController)
 	s.Step("two controllers join", s.GrowToThree)
@@ -56,6 +58,8 @@ func TestServices(t *testing.T) {
 	s.movesWeb("restart of the host", func(ctx context.Context, host string) error {
 		return s.Roost(ctx, "host", "restart", host, "--wait")
 	}, func(ctx context.Context, _ string) error { return s.AwaitVoters(ctx, 3) })
+	s.Step("an update to a release that breaks the group waits, and one instance keeps running", s.holdBrokenRelease)
+	s.Step("after a rollback, both instances have their addresses", s.leaveBrokenRelease)
 	s.movesWeb("host lost (target 5 s)", func(_ context.Context, host string) error {
 		return s.MachineOf(host).PowerOff()
 	}, nil)
@@ -164,4 +168,49 @@ func (s *site) failEverywhere(ctx context.Context) error {
 	}
 	return errors.Join(err, s.Roost(ctx, "service", "clear", "broken", "--wait"),
 		s.Roost(ctx, "service", "stop", "broken", "--wait"))
+}
+
+func (s *site) holdBrokenRelease(ctx context.Context) error {
+	if err := errors.Join(s.Publish(ctx, "2"), s.Roost(ctx, "update", "start", s.Digest("2"))); err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error {
+		var u api.Update
+		if err := s.Query(ctx, &u, "update", "status"); err != nil ||
+			strings.Contains(u.Reason, "service-group-start-failed") {
+			return err
+		}
+		return fmt.Errorf("the update is %s: %s", u.State, u.Reason)
+	}); err != nil {
+		return err
+	}
+	_, err := s.AwaitGroup(ctx, "web", func(g *api.ServiceGroup) bool { return len(g.ActiveHosts()) > 0 })
+	return errors.Join(err, s.Roost(ctx, "update", "status"), s.Roost(ctx, "service", "show", "web"))
+}
+
+func (s *site) leaveBrokenRelease(ctx context.Context) error {
+	err := s.Roost(ctx, "update", "abort")
+	for _, host := range threeControllers {
+		h, failed := s.AwaitHost(ctx, host, func(h *api.Host) error {
+			if s.Runs("1")(h) == nil {
+				return nil
+			}
+			return s.Runs("2")(h)
+		})
+		if err = errors.Join(err, failed); err == nil && s.Runs("2")(h) == nil {
+			err = errors.Join(s.AwaitVoters(ctx, 3), s.Roost(ctx, "host", "rollback", host, "--wait"))
+		}
+	}
+	if err := errors.Join(err, s.Roost(ctx, "service", "clear", "web", "--wait"), s.AwaitVoters(ctx, 3)); err != nil {
+		return err
+	}
+	g, err := s.AwaitStandby(ctx, "web")
+	if err != nil {
+		return err
+	}
+	for i, in := range g.Instances {
+		err = errors.Join(err,
+			s.Script(ctx, s.MachineOf(in.HostName), fmt.Sprintf("ip address | grep -F 10.77.0.%d/32", 50+i)))
+	}
+	return err
 }

@@ -73,11 +73,15 @@ func TestLeasesUnderLoad(t *testing.T) {
 			err = errors.Join(err, s.Script(ctx, s.Controller,
 				"systemd-run --collect -p RuntimeMaxSec="+duration.String()+" sh -c 'while :; do :; done'"))
 		}
-		var sum, load, samples float64
+		var sum, load, samples, armed float64
 		for end := time.Now().Add(duration); err == nil && time.Now().Before(end) && sleep.For(ctx, time.Minute); {
 			text, _ := os.ReadFile("/proc/loadavg") // Sscan fails without it
 			_, err = fmt.Sscan(string(text), &load)
 			sum, samples = sum+load, samples+1
+			var f api.HostFencing
+			if s.Query(ctx, &f, "host", "fence", "controller-0") == nil && f.Guard.IsArmed() {
+				armed++
+			}
 		}
 		status, failed := s.SiteStatus(ctx)
 		if err := errors.Join(err, failed); err != nil {
@@ -87,9 +91,10 @@ func TestLeasesUnderLoad(t *testing.T) {
 		for _, f := range status.Fencing {
 			freezes += f.Guard.Freezes + len(f.Guard.Fenced)
 		}
-		s.Figure("freezes; minutes; mean load", fmt.Sprintf("%d; %.0f; %.1f", freezes, samples, sum/samples))
-		if freezes > 0 {
-			return errors.New("a host lost its lease")
+		s.Figure("freezes; minutes; of these seen armed; mean load",
+			fmt.Sprintf("%d; %.0f; %.0f; %.1f", freezes, samples, armed, sum/samples))
+		if freezes > 0 || armed < 0.9*samples {
+			return errors.New("a host lost its lease, or had none to lose")
 		}
 		return nil
 	})

@@ -1,0 +1,98 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/lab"
+	"roost/appliance/spec"
+	"roost/images/sleep"
+	"roost/test/e2e"
+	"roost/test/scenario"
+)
+
+// TestFencingNemesis runs an exclusive service on three controllers with two networks, under seeded faults.
+func TestFencingNemesis(t *testing.T) {
+	s := start(t, "fencing-nemesis")
+	random := rand.New(rand.NewPCG(scenario.Seed(t), 0))
+	s.Build("1", "edge-services")
+	s.MakeSiteWithTwoNetworks(e2e.Containers("1")[:4])
+	s.Step("install the first controller", s.InstallController)
+	s.Step("two controllers join", s.GrowToThree)
+	s.Step("an exclusive service starts", func(ctx context.Context) error {
+		return errors.Join(s.AwaitMoved(ctx), s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true}))
+	})
+	for round := range 4 {
+		s.withOwner(fmt.Sprintf("round %d: one network works, so nothing is fenced or frozen", round),
+			func(ctx context.Context, host string) error { return s.failOneNetwork(ctx, host, round%2, random) })
+		s.withOwner(fmt.Sprintf("round %d: the owner is cut off until about its fence", round),
+			func(ctx context.Context, host string) error {
+				return s.isolate(ctx, host, 20*time.Second+time.Duration(random.Int64N(int64(15*time.Second))))
+			})
+	}
+	s.withOwner("the owner is cut off until it is fenced, and the epochs never interleave",
+		func(ctx context.Context, host string) error {
+			err := s.isolate(ctx, host, 100*time.Second) // also if silence counts from a minute after the last fault
+			if _, moved := s.AwaitInstance(ctx, "writer", host); err != nil || moved != nil {
+				return errors.Join(err, moved)
+			}
+			_, err = s.writerLog(ctx)
+			return err
+		})
+}
+
+// failOneNetwork disturbs one network and the control planes for longer than a fence takes.
+func (s *site) failOneNetwork(ctx context.Context, owner string, network int, random *rand.Rand) error {
+	state := func() (string, error) {
+		var g api.ServiceGroup
+		var f api.HostFencing
+		boots, err := s.onControllers(ctx, "cat /proc/sys/kernel/random/boot_id; systemctl show -P MainPID writer")
+		if err := errors.Join(err, s.Query(ctx, &g, "service", "show", "writer"),
+			s.Query(ctx, &f, "host", "fence", owner)); err != nil {
+			return "", err
+		}
+		return fmt.Sprintf("epoch %d, %d freezes, boots and processes %q", g.Epoch, f.Guard.Freezes, boots), nil
+	}
+	before, err := state()
+	err = errors.Join(err, s.MachineOf(owner).SetNICCable(network, false))
+	for range 8 {
+		m := s.MachineOf(threeControllers[random.IntN(3)])
+		if random.IntN(4) == 0 {
+			err = errors.Join(err, s.Script(ctx, m, "systemctl kill -s KILL roost-control || true"))
+		} else if m != s.MachineOf(owner) {
+			err = errors.Join(err, m.SetNICCable(network, random.IntN(3) == 0))
+		}
+		sleep.For(ctx, 5*time.Second)
+	}
+	if err := errors.Join(err, s.Lab.SetSwitch([]string{lab.Bridge, lab.SecondBridge}[network], true),
+		s.awaitControllers(ctx)); err != nil {
+		return err
+	}
+	after, err := state()
+	if err == nil && after != before {
+		err = fmt.Errorf("the service had %s, and has %s", before, after)
+	}
+	return err
+}
+
+// isolate pulls both cables of a host for a time.
+func (s *site) isolate(ctx context.Context, host string, d time.Duration) error {
+	m := s.MachineOf(host)
+	err := errors.Join(m.SetNICCable(0, false), m.SetNICCable(1, false))
+	sleep.For(ctx, d)
+	return errors.Join(err, m.SetNICCable(0, true), m.SetNICCable(1, true), s.awaitControllers(ctx))
+}
+
+// awaitControllers waits for a new report of each controller.
+func (s *site) awaitControllers(ctx context.Context) (err error) {
+	since := time.Now()
+	for _, host := range threeControllers {
+		err = errors.Join(err, s.AwaitReport(ctx, host, since))
+	}
+	return err
+}
