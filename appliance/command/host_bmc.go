@@ -47,6 +47,10 @@ func hostBMCCommand() *cobra.Command {
 			fmt.Fprintf(c.ErrOrStderr(), "Removed the BMC of %s from the site. Its user %s remains.\n", args[0], b.User)
 			return nil
 		}
+		if b.State == api.BMCOK && b.Power == api.PowerOff && b.OffBy == "" {
+			fmt.Fprintf(c.ErrOrStderr(), "The BMC reports %s as off. If the host is running, the site does not "+
+				"use this BMC for fencing; reset the BMC.\n", args[0])
+		}
 		if err := bmcTable(b).Print(c.OutOrStdout(), *format); err != nil || !o.check || b.State == api.BMCOK {
 			return err
 		}

@@ -20,8 +20,8 @@ func testFence(c *cobra.Command, site *client.Client, name string) error {
 		return err
 	}
 	before := checked.Host
-	if err := api.Refusal("test", before.Name, checked.Blockers, true); err != nil {
-		return err
+	if len(checked.Blockers) > 0 { // the test has no --force
+		return fmt.Errorf("cannot test host %s: %s", before.Name, api.Reasons(checked.Blockers))
 	}
 	await := func(done func(*api.Host) bool) error {
 		_, err := awaitBoot(c, wait, site, before, func(h *api.Host) error {

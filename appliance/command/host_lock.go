@@ -30,6 +30,9 @@ func hostLockCommand() *cobra.Command {
 				for _, workload := range h.Stop.Workloads {
 					rows = append(rows, []string{h.Name, "must leave", workload})
 				}
+				for _, workload := range h.Stop.Moves {
+					rows = append(rows, []string{h.Name, "moves", workload})
+				}
 			}
 			return rows
 		},

@@ -120,7 +120,10 @@ func (r *runner) check(ctx context.Context, i int) error {
 	case c.HTTP != "":
 		return checkHTTP(ctx, c.HTTP)
 	}
-	return r.agent.config.Systemd.Start(ctx, r.checkUnit(i))
+	if err := r.agent.config.Systemd.Start(ctx, r.checkUnit(i)); err != nil {
+		return fmt.Errorf("%s failed or took too long; see roost host logs HOST --unit %s", c.Exec[0], r.checkUnit(i))
+	}
+	return nil
 }
 
 // checkHTTP uses no proxy, and follows no redirect.

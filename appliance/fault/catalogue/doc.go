@@ -7,6 +7,7 @@
 //
 // Block as few updates as possible, because a release may be the fix. Use holds: all only if another restart could
 // remove the last replica of something, and holds: host only if the host could not install a release or boot again.
+// Use holds: updates if the release may be the cause.
 //
 // Never rename a kind: stored alarms and receivers refer to its ID.
 //

@@ -120,7 +120,7 @@ func (k Kind) Updates() string {
 		return from("this host is updated last, and alone", "", since, first)
 	case HoldHost:
 		return from("this host is not updated", "", since, first)
-	case HoldAll:
+	case HoldUpdates, HoldAll:
 		return from("no further "+holdGroups[k.Among]+" is updated", "", since, first)
 	}
 	return "not affected"

@@ -29,10 +29,19 @@ type Hold string
 
 // Holds, from the weakest to the strongest. The empty Hold blocks nothing.
 const (
-	HoldLast Hold = "last" // the host is updated last, and alone
-	HoldHost Hold = "host" // the host is not updated
-	HoldAll  Hold = "all"  // no further host is updated
+	HoldLast    Hold = "last"    // the host is updated last, and alone
+	HoldHost    Hold = "host"    // the host is not updated
+	HoldUpdates Hold = "updates" // no further host is updated
+	HoldAll     Hold = "all"     // the same, and no host is shut down without force
 )
+
+// Rank orders the holds from the weakest to the strongest. It is negative for an unknown one.
+func (h Hold) Rank() int {
+	return slices.Index([]Hold{"", HoldLast, HoldHost, HoldUpdates, HoldAll}, h)
+}
+
+// SiteWide reports whether the hold applies to other hosts than that of the alarm.
+func (h Hold) SiteWide() bool { return h.Rank() >= HoldUpdates.Rank() }
 
 // Controllers is a value of Kind.Among.
 const Controllers = "controllers"

@@ -119,8 +119,8 @@ func (k Kind) checkLevels() (problems []string) {
 			problems = append(problems, fmt.Sprintf("want warning, minor, major or critical, not %q", s))
 		}
 	}
-	if !slices.Contains([]Hold{"", HoldLast, HoldHost, HoldAll}, k.Holds) || k.HoldsFrom != "" && k.Holds == "" {
-		problems = append(problems, fmt.Sprintf("it cannot hold back %q: want last, host or all", k.Holds))
+	if k.Holds.Rank() < 0 || k.HoldsFrom != "" && k.Holds == "" {
+		problems = append(problems, fmt.Sprintf("it cannot hold back %q: want last, host, updates or all", k.Holds))
 	}
 	if k.Among != "" && (k.Holds != HoldAll || holdGroups[k.Among] == "") {
 		problems = append(problems,

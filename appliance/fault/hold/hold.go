@@ -45,7 +45,7 @@ func Of(alarms []*api.Alarm, hosts []*api.Host, despite []string) *Holds {
 			continue
 		}
 		scope := kind.HoldsAt(catalogue.Severity(a.Severity))
-		if scope == catalogue.HoldAll || scope != "" && a.State == api.Active {
+		if scope.SiteWide() || scope != "" && a.State == api.Active {
 			out.list = append(out.list, Hold{a, scope, out.where(a), kind.Among})
 		}
 	}
@@ -69,7 +69,7 @@ func (l *Holds) On(h *api.Host) (strongest *Hold) {
 	}
 	for i := range l.list {
 		next := &l.list[i]
-		if l.applies(next, h) && (strongest == nil || next.rank() > strongest.rank()) {
+		if l.applies(next, h) && (strongest == nil || next.Scope.Rank() > strongest.Scope.Rank()) {
 			strongest = next
 		}
 	}
@@ -78,7 +78,7 @@ func (l *Holds) On(h *api.Host) (strongest *Hold) {
 
 func (l *Holds) applies(hold *Hold, h *api.Host) bool {
 	own := hold.Alarm.Root() == "host/"+h.ID
-	if hold.Scope != catalogue.HoldAll {
+	if !hold.Scope.SiteWide() {
 		return own
 	}
 	return !own && serves(h, hold.among) && slices.ContainsFunc(l.hosts, func(other *api.Host) bool {
@@ -102,10 +102,6 @@ func inGroup(h *api.Host, among string) bool {
 func serves(h *api.Host, among string) bool {
 	c := h.Component(among)
 	return inGroup(h, among) && (c == nil || c.State != api.Failed || c.Serving)
-}
-
-func (h *Hold) rank() int {
-	return slices.Index([]catalogue.Hold{catalogue.HoldLast, catalogue.HoldHost, catalogue.HoldAll}, h.Scope)
 }
 
 // Stops reports whether the hold blocks the host entirely. Otherwise the host is updated last and alone.

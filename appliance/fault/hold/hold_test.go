@@ -49,7 +49,7 @@ func TestSingleHost(t *testing.T) {
 				return Of(alarms, hosts, nil).On(h).Stops()
 			})
 			if want := slices.Contains(cannot, kind.ID) ||
-				len(hosts) > 1 && kind.Holds == catalogue.HoldAll; stopped != want {
+				len(hosts) > 1 && kind.Holds.SiteWide(); stopped != want {
 				t.Errorf("%s keeps a site of %d hosts from updates: %v, want %v", kind.ID, len(hosts), stopped, want)
 			}
 			if Of(alarms, hosts, []string{kind.ID}).On(hosts[0]) != nil {
@@ -93,6 +93,7 @@ func TestOn(t *testing.T) {
 		{"not severe enough", alarm("ceph-full", "ceph", api.Major), a, ""},
 		{"severe enough", alarm("ceph-full", "ceph", api.Critical), a, catalogue.HoldAll},
 		{"the only controller", alarm("quorum-at-risk", "site", api.Major), c, ""},
+		{"a failed start", alarm("service-group-start-failed", "site/service/x", api.Minor), a, catalogue.HoldUpdates},
 		{"a paused update", alarm("update-paused", "update/1", api.Major), a, ""},
 		{"a kind of a later release", alarm("disk-sad", "host/a/disk/x", api.Major), a, ""},
 	} {

@@ -93,7 +93,7 @@
           run: roost service show SERVICE
         - do: After fixing the cause, clear the failure.
           run: roost service clear SERVICE
-      holds: all
+      holds: updates
 
     - id: messages-undelivered
       title: Notifications cannot be delivered
