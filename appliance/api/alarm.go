@@ -91,8 +91,8 @@ type Alarm struct {
 	Title   string `json:"title,omitempty"`   // title of the kind, such as "Disk is failing"
 	Remedy  string `json:"remedy,omitempty"`  // one sentence on how to fix the fault
 	Service bool   `json:"service,omitempty"` // the fault affects users
-	// Effect on updates: it blocks all hosts, blocks its host, or makes its host the last one.
-	Holds string `json:"holds,omitempty" enum:"all,host,last"`
+	// Effect on updates: it blocks all hosts (all: also their shutdown) or its host, or makes its host the last one.
+	Holds string `json:"holds,omitempty" enum:"all,updates,host,last"`
 
 	// State is the state of the alarm. The values mean pending, active and cleared, in that order.
 	State   State     `json:"state" enum:"pending,standing,ended"` // frozen: JSON values
