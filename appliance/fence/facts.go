@@ -23,6 +23,9 @@ type site struct {
 	config *spec.Fencing
 	newID  func() string
 
+	// The only controller has lost its link. With one other host, nothing else indicates a switch failure.
+	unlinked bool
+
 	braked    bool      // the storm brake is engaged
 	countFrom time.Time // earlier silence does not count
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"reflect"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ type Config struct {
 	Host, URL string // of this controller
 	Power     Power
 	BMCs      BMCs
+	Unlinked  func(netip.Addr) bool // reports whether an address of this controller has lost its link
 	// Services returns the exclusive services that could move to another host, by host ID.
 	Services func(*store.Tx) map[string][]string
 	// Applied reports whether Ceph has blocklisted a fenced host, and Undone whether all consequences have ended.
@@ -92,6 +94,9 @@ func (m *Manager) ensure(ctx context.Context) (busy bool, err error) {
 	var s *site
 	if err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error { s = m.read(tx); return nil }); err != nil {
 		return false, err
+	}
+	if len(s.hosts) == 2 && len(s.voters) == 1 {
+		s.unlinked = m.config.Unlinked(s.hosts[s.voters[0]].peer)
 	}
 	m.tracker.observe(s)
 	for _, h := range s.hosts {

@@ -3,6 +3,7 @@ package fence
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"testing"
 
 	"roost/appliance/api"
@@ -31,6 +32,7 @@ func TestManager(t *testing.T) {
 	var applied, undone, locked bool
 	m := New(Config{
 		Store: s, Host: "a", BMCs: noBMCs{}, Log: slog.New(slog.DiscardHandler),
+		Unlinked: func(netip.Addr) bool { return false },
 		Services: func(*store.Tx) map[string][]string { return nil },
 		Applied:  func(*store.Tx, *api.Fence) bool { return applied },
 		Undone:   func(*store.Tx, *api.Fence) bool { return undone },

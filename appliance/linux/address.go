@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink"
@@ -37,6 +38,12 @@ func (m Machine) DeleteLinks(names []string) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// Unlinked reports whether no network interface with a carrier has an address.
+func Unlinked(a netip.Addr) bool {
+	link, err := net.InterfaceByName(LinkWith(netip.PrefixFrom(a, a.BitLen()).String()))
+	return a.IsGlobalUnicast() && (err != nil || link.Flags&net.FlagRunning == 0)
 }
 
 // LinkWith returns the name of the network interface that has an address, given with its prefix length, or "".

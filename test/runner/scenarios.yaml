@@ -63,7 +63,7 @@
    shows: "containers: power cut, ordered restart, lost store, crashing daemon"}
 - {name: bmc, tier: soak, limit: 20m,
    packages: [./test/e2e/site], tests: [TestBMC],
-   shows: "containers with Redfish BMCs: identity, sensors, power, reinstallation"}
+   shows: "containers with Redfish BMCs: identity, sensors, power, reinstallation, fencing of one of two hosts"}
 - {name: controllers, tier: soak, limit: 40m,
    packages: [./test/e2e/site], tests: [TestControllers],
    shows: "three controllers: quorum loss, handover, update, replacement"}

@@ -4,18 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/appliance/lab/redfish"
 	"roost/appliance/spec"
+	"roost/images/sleep"
 	"roost/test/e2e"
 )
 
 // TestBMC controls the hosts of a site of two containers through their BMCs.
 func TestBMC(t *testing.T) {
 	s := start(t, "bmc")
-	s.Build("1", "edge")
+	s.Build("1", "edge-services")
 	s.MakeSite(e2e.Containers("1")[:2])
 	s.InstallPair()
 	s.Step("register both BMCs, and refuse another machine's", s.registerBMCs)
@@ -23,6 +27,34 @@ func TestBMC(t *testing.T) {
 	s.Step("a BMC that has changed switches nothing", s.changeBMC)
 	s.Step("power the worker off and on", s.cycleWorker)
 	s.Step("reinstall the worker", s.reinstallWorker)
+	s.Step("a switch failure fences nothing, but a cut cable does", s.fenceWorker)
+}
+
+func (s *site) fenceWorker(ctx context.Context) error {
+	err := s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true, Hosts: []string{"worker-0", "controller-0"}})
+	_, failed := s.AwaitInstance(ctx, "writer", "controller-0")
+	if err := errors.Join(err, failed, s.AwaitFencing(ctx, "worker-0", "unarmed"),
+		s.Lab.SetSwitch(lab.Bridge, false)); err != nil {
+		return err
+	}
+	sleep.For(ctx, 25*time.Second)
+	if err := errors.Join(s.Lab.SetSwitch(lab.Bridge, true), s.AwaitReport(ctx, "worker-0", time.Now())); err != nil {
+		return err
+	}
+	var audit []api.Record
+	if err := s.Query(ctx, &audit, "audit"); err != nil {
+		return err
+	}
+	attempted := func(e api.Record) bool { return e.Action == "power off silent host" }
+	if slices.ContainsFunc(audit, attempted) {
+		return errors.New("the site tried to power the worker off")
+	}
+	err = errors.Join(s.Worker.SetCable(false), s.awaitTakeover(ctx, "worker-0", api.ProofPower),
+		s.Query(ctx, &audit, "audit"))
+	if err == nil && !slices.ContainsFunc(audit, attempted) {
+		err = errors.New("the audit log has no power-off")
+	}
+	return err
 }
 
 func (s *site) registerBMCs(ctx context.Context) error {
