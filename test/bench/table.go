@@ -260,6 +260,9 @@ func (n *notes) mark(note string) string {
 
 // cell is a figure with how much better we are, or "failed", each with the number of its note.
 func (n *notes) cell(r Row, x Result) string {
+	if x.Failure == errNeedsLab.Error() {
+		return "-" + n.mark(x.Failure)
+	}
 	if x.Failure != "" {
 		return "failed" + n.mark(x.Failure)
 	}
