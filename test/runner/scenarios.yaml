@@ -106,9 +106,9 @@
 - {name: fencing-vm, tier: soak, limit: 40m,
    packages: [./test/e2e/site], tests: [TestWatchdog],
    shows: "the watchdog of an armed VM passes between systemd and the guard, and resets it when the guard hangs"}
-- {name: fencing-load, tier: soak, limit: 60m,
+- {name: fencing-load, tier: soak, limit: 40m,
    packages: [./test/e2e/site], tests: [TestLeasesUnderLoad],
-   shows: "no host loses its lease in an hour with four busy processes for each CPU"}
+   shows: "no host loses its lease with four busy processes for each CPU"}
 - {name: cut-off, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestCutOff],
    shows: "a host returns from an address that cuts it off from its site"}

@@ -11,15 +11,15 @@ import (
 	"roost/images/sleep"
 )
 
-var quietTime = flag.Duration("duration", 25*time.Minute, "how long TestQuiet leaves the site alone")
+var watchTime = flag.Duration("duration", 25*time.Minute, "how long TestQuiet and TestLeasesUnderLoad watch the site")
 
 // TestQuiet leaves a site alone. Other scenarios are too eventful to show what timers and watchdogs do then.
 func TestQuiet(t *testing.T) {
 	s := start(t, "quiet")
 	s.BuildEdge()
 	s.installThree()
-	s.Step("nothing happens for "+quietTime.String(), func(ctx context.Context) error {
-		return s.rest(ctx, *quietTime)
+	s.Step("nothing happens for "+watchTime.String(), func(ctx context.Context) error {
+		return s.rest(ctx, *watchTime)
 	})
 }
 

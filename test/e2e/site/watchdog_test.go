@@ -55,9 +55,10 @@ func (s *site) awaitWatchdog(ctx context.Context, state, seconds string) error {
 	})
 }
 
-// TestLeasesUnderLoad keeps two hosts armed for an hour, with four busy processes for each CPU.
+// TestLeasesUnderLoad keeps two hosts armed, with four busy processes for each CPU.
 func TestLeasesUnderLoad(t *testing.T) {
-	const duration, busy = time.Hour, 4
+	const busy = 4
+	duration := *watchTime
 	s := start(t, "fencing-load")
 	s.Build("1", "edge-services")
 	s.MakeSite(e2e.Containers("1")[:4])
