@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -168,8 +169,9 @@ func TestDiskFull(t *testing.T) {
 	b.group("base", aliases, pkg{name: "large", files: []tarFile{text("./usr/share/large", string(content))}})
 	want := b.build().Tree.Digest()
 	b.config.Store, b.store = store, store
-	if _, err := Tree(t.Context(), b.config); err == nil || !strings.Contains(err.Error(),
-		"no space left for the build") || !strings.Contains(err.Error(), "large") {
+	// The packages are unpacked in parallel, so the small one can be the first to find the disk full.
+	full := regexp.MustCompile(`no space left for the build.*cannot unpack (large|base-files) `)
+	if _, err := Tree(t.Context(), b.config); err == nil || !full.MatchString(err.Error()) {
 		t.Errorf("error %v, want one that names the full disk and the package", err)
 	}
 	if err := unix.Mount("roost-test", small, "tmpfs", unix.MS_REMOUNT, "size=16m"); err != nil {
