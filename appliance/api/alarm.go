@@ -200,11 +200,14 @@ type Message struct {
 // ManualReport is an operator's request to raise an alarm or to log an event.
 type ManualReport struct {
 	Host     string   `json:"host,omitempty"`     // name or ID of the affected host; the default is the site
-	Name     string   `json:"name,omitempty"`     // name of the alarm, unique on its host
+	Name     string   `json:"name,omitempty"`     // name of the alarm, unique on its host or entity
 	Severity Severity `json:"severity,omitempty"` // the default is major for an alarm, and none for an event
 	Title    string   `json:"title,omitempty"`    // short title
 	Text     string   `json:"text"`               // one sentence
 	Remedy   string   `json:"remedy,omitempty"`   // one sentence on how to fix the fault
+	// Affected VM, network or pod, instead of a host: openstack/machine/UUID, openstack/network/NAME or
+	// kubernetes/pod/NAMESPACE/NAME.
+	Entity string `json:"entity,omitempty"`
 }
 
 // Notice returns the equivalent notice of a program, so that both are validated alike.

@@ -13,9 +13,20 @@ import (
 // Alarms returns the alarms that need attention, and the revision from which to watch. With all, it also returns
 // alarms that are consequences of others, shelved, pending, or cleared within the last day.
 func (c *Client) Alarms(ctx context.Context, all bool) ([]api.Alarm, int64, error) {
-	path := "/v1/alarms"
+	return c.AlarmsOn(ctx, "", all)
+}
+
+// AlarmsOn is like [Client.Alarms], for one entity and its parts. An empty entity matches all.
+func (c *Client) AlarmsOn(ctx context.Context, entity string, all bool) ([]api.Alarm, int64, error) {
+	path, query := "/v1/alarms", url.Values{}
 	if all {
-		path += "?all=true"
+		query.Set("all", "true")
+	}
+	if entity != "" {
+		query.Set("entity", entity)
+	}
+	if len(query) > 0 {
+		path += "?" + query.Encode()
 	}
 	return list[api.Alarm](ctx, c, path)
 }
@@ -72,9 +83,19 @@ func (c *Client) markAlarm(ctx context.Context, alarm, verb string, in any) (*ap
 func (c *Client) Events(
 	ctx context.Context, host string, since time.Time, lines int,
 ) (events []api.Entry, revision int64, err error) {
-	query := url.Values{}
 	if host != "" {
-		query.Set("host", host)
+		host = "host/" + host
+	}
+	return c.EventsOn(ctx, host, since, lines)
+}
+
+// EventsOn is like [Client.Events], for one entity and its parts. An empty entity matches all.
+func (c *Client) EventsOn(
+	ctx context.Context, entity string, since time.Time, lines int,
+) (events []api.Entry, revision int64, err error) {
+	query := url.Values{}
+	if entity != "" {
+		query.Set("entity", entity)
 	}
 	if !since.IsZero() {
 		query.Set("since", since.UTC().Format(time.RFC3339Nano))

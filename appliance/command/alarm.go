@@ -71,11 +71,14 @@ func alarmTable(alarms []api.Alarm, now time.Time) cli.Table {
 	return t
 }
 
-// alarmProblem returns the text of an alarm, with its host and the alarm kinds that it suppresses.
+// alarmProblem returns the text of an alarm, with its host or workload and the alarm kinds that it suppresses.
 func alarmProblem(a api.Alarm) string {
 	text := a.Text
 	if host, _, _ := strings.Cut(a.Name, "/"); strings.HasPrefix(a.Entity, "host/") && !strings.HasPrefix(text, host) {
 		text = host + ": " + text
+	}
+	if entity := a.CustomEntity(); entity != "" {
+		text = entity + ": " + text
 	}
 	if len(a.Consequences) > 0 {
 		text += " (causes " + strings.Join(a.Consequences, ", ") + ")"

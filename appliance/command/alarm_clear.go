@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"regexp"
 
@@ -28,8 +29,8 @@ func alarmClearCommand() *cobra.Command {
 			n.Name = args[0]
 			return n.send(c, func(ctx context.Context, site *client.Client) error {
 				ref := n.Name
-				if n.host != "" && !alarmID.MatchString(ref) {
-					ref = n.host + "/" + ref
+				if within := cmp.Or(n.host, n.entity); within != "" && !alarmID.MatchString(ref) {
+					ref = within + "/" + ref
 				}
 				_, err := site.ClearAlarm(ctx, ref)
 				return err

@@ -12,6 +12,8 @@ import (
 	"roost/appliance/client"
 )
 
+const entityHelp = "show only this entity and its parts, such as openstack/machine/UUID or kubernetes/pod/NAMESPACE"
+
 func alarmListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
@@ -26,13 +28,14 @@ func alarmListCommand() *cobra.Command {
 	everywhere := cli.AllSitesFlag(c)
 	all := c.Flags().Bool("all", false,
 		"include hidden and pending alarms, and alarms that cleared in the last 24 hours")
+	entity := c.Flags().String("entity", "", entityHelp)
 	watch := c.Flags().BoolP("watch", "w", false, "print the list again after every change, until interrupted")
 	c.MarkFlagsMutuallyExclusive("watch", cli.AllSites)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		table := func(alarms []api.Alarm) cli.Table { return alarmTable(alarms, time.Now()) }
 		if *everywhere {
 			read := func(ctx context.Context, site *client.Client) ([]api.Alarm, error) {
-				alarms, _, err := site.Alarms(ctx, *all)
+				alarms, _, err := site.AlarmsOn(ctx, *entity, *all)
 				return alarms, err
 			}
 			return printAllSites(c, *format, table, read)
@@ -42,7 +45,7 @@ func alarmListCommand() *cobra.Command {
 			return err
 		}
 		show := func() (int64, error) {
-			alarms, revision, err := site.Alarms(c.Context(), *all)
+			alarms, revision, err := site.AlarmsOn(c.Context(), *entity, *all)
 			if err != nil {
 				return 0, err
 			}

@@ -21,7 +21,8 @@ func alarmRaiseCommand() *cobra.Command {
 			"On a host, this command works while the site is unreachable: the alarm persists across restarts and " +
 			"is sent when the connection returns. Elsewhere, the alarm is raised under your operator name.",
 		Example: "  roost alarm raise backup-failed \"the backup ended with status $?\" --severity minor --expires 25h\n" +
-			"  roost alarm raise leak 'water under the rack' --host worker-0",
+			"  roost alarm raise leak 'water under the rack' --host worker-0\n" +
+			"  roost alarm raise slow 'checkout takes 9 s' --entity kubernetes/pod/shop/web",
 		Args: cli.Exact(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			n.Name, n.Text = args[0], args[1]

@@ -30,6 +30,8 @@ func eventListCommand() *cobra.Command {
 	since := f.String("since", "",
 		"show events since a duration ago (2d, 1h30m) or a date and time (2026-12-20 10:00)")
 	host := f.String("host", "", "show events of this host only")
+	entity := f.String("entity", "", entityHelp)
+	c.MarkFlagsMutuallyExclusive("host", "entity")
 	lines := f.IntP("lines", "n", 100, "number of most recent events; 0 shows all, which is the default with --since")
 	watch := f.BoolP("watch", "w", false, "keep printing new events until interrupted")
 	cli.Offer(c, "host", completeHosts)
@@ -41,11 +43,14 @@ func eventListCommand() *cobra.Command {
 		if *since != "" && !f.Changed("lines") {
 			*lines = 0
 		}
+		if *host != "" {
+			*entity = "host/" + *host
+		}
 		site, err := connect(c)
 		if err != nil {
 			return err
 		}
-		events, revision, err := site.Events(c.Context(), *host, from, max(0, *lines))
+		events, revision, err := site.EventsOn(c.Context(), *entity, from, max(0, *lines))
 		if err != nil {
 			return err
 		}
@@ -63,7 +68,7 @@ func eventListCommand() *cobra.Command {
 				return nil // already printed with an earlier change
 			}
 			// Query again: watch events have no host names and are not filtered by host.
-			events, _, err := site.Events(c.Context(), *host, eventTime(begin), 0)
+			events, _, err := site.EventsOn(c.Context(), *entity, eventTime(begin), 0)
 			if err == nil {
 				last, err = printEvents(c.OutOrStdout(), events, *format, width, cmp.Or(last, "0"))
 			}
@@ -141,6 +146,9 @@ func eventText(e api.Entry) string {
 	text := cmp.Or(strings.TrimPrefix(e.Text, entity+": "), e.Title, e.Kind)
 	if e.Alarm != "" && e.Label() != e.Kind {
 		text = e.Label() + ": " + text
+	}
+	if workload := e.CustomEntity(); workload != "" {
+		text += " (" + workload + ")"
 	}
 	_, actor, _ := strings.Cut(e.By, "/")
 	actor = cmp.Or(e.ByName, actor)

@@ -14,7 +14,7 @@ import (
 // notice holds the arguments of roost alarm raise, clear and log.
 type notice struct {
 	api.Notice
-	host string
+	host, entity string
 }
 
 // defineOwnerFlags defines the flags that all three commands have.
@@ -23,7 +23,10 @@ func (n *notice) defineOwnerFlags(c *cobra.Command) {
 		"program that owns the alarm, on a host only (default: the calling service or user)")
 	c.Flags().StringVar(&n.host, "host", "",
 		"host that the alarm or message refers to, when not run on a host (default: the site)")
-	c.MarkFlagsMutuallyExclusive("program", "host")
+	c.Flags().StringVar(&n.entity, "entity", "",
+		"VM, network or pod that the alarm or message refers to, when not run on a host: "+
+			"openstack/machine/UUID, openstack/network/NAME or kubernetes/pod/NAMESPACE/NAME")
+	c.MarkFlagsMutuallyExclusive("program", "host", "entity")
 }
 
 func (n *notice) defineTextFlags(c *cobra.Command) {
@@ -39,7 +42,7 @@ func (n *notice) defineTextFlags(c *cobra.Command) {
 
 // isLocal reports whether the command runs on a host and addresses that host's daemon.
 func (n *notice) isLocal(c *cobra.Command) bool {
-	if site := c.Flags().Lookup("site"); n.host != "" || site != nil && site.Changed {
+	if site := c.Flags().Lookup("site"); n.host != "" || n.entity != "" || site != nil && site.Changed {
 		return false
 	}
 	return client.Local{}.Available() || c.Flags().Lookup("site") == nil
@@ -47,13 +50,16 @@ func (n *notice) isLocal(c *cobra.Command) bool {
 
 func (n *notice) remark() api.ManualReport {
 	return api.ManualReport{Host: n.host, Name: n.Name, Severity: n.Severity, Title: n.Title, Text: n.Text,
-		Remedy: n.Remedy}
+		Remedy: n.Remedy, Entity: n.entity}
 }
 
 // send sends the notice to the local daemon, or calls remote to send it to the site.
 func (n *notice) send(c *cobra.Command, remote func(ctx context.Context, site *client.Client) error) error {
 	check := n.Notice // validate a copy, so that the notice is sent unchanged
 	if err := check.Validate(); err != nil {
+		return cli.Usage(c, err)
+	}
+	if err := api.ValidateEntity(n.entity); err != nil && c.Flags().Changed("entity") {
 		return cli.Usage(c, err)
 	}
 	if n.isLocal(c) {

@@ -84,6 +84,8 @@ func TestActiveControllerIsMarked(t *testing.T) {
 func TestCustomAlarmNames(t *testing.T) {
 	for name, want := range map[string]string{
 		"site/person/ups": "site, ups", "worker-0/person": "worker-0", "worker-0/disk/S6X": "worker-0, disk S6X",
+
+		"kubernetes/pod/shop/web/person/slow": "kubernetes, pod shop web slow",
 	} {
 		if got := entityName(name); got != want {
 			t.Errorf("%s is shown as %q, want %q", name, got, want)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"roost/appliance/api"
 )
 
 // templateFuncs returns the functions for templates.
@@ -88,6 +90,9 @@ func size(n int64, step float64, units []string) string {
 
 // entityName formats an alarm's entity: worker-0/disk/S6X becomes "worker-0, disk S6X".
 func entityName(name string) string {
+	if entity, rest := api.CutEntity(name); rest != "" {
+		name = entity + strings.TrimPrefix("/"+rest, "/person")
+	}
 	parts := strings.Split(name, "/")
 	if len(parts) > 1 && parts[1] == "person" {
 		parts = slices.Delete(parts, 1, 2) // marks an operator's alarm or note

@@ -11,16 +11,25 @@ import (
 
 const (
 	fromOperators     = "people" // source of the alarms that operators raise
-	maxOperatorAlarms = 100      // per host
+	maxOperatorAlarms = 100      // per host, and for all VMs, all networks or all pods
+	maxEntity         = 250      // bytes; the store truncates a longer path
 )
 
-// remarkEntity returns the entity and the display name for an operator's remark about a host, or about the site if
-// host is empty. The path element "person" is stored and cannot change.
-func remarkEntity(tx *store.Tx, host string) (entity, name string, err error) {
-	if host == "" {
+// remarkEntity returns the entity and the display name for an operator's remark about a host, a VM, a network or a
+// pod, or else about the site. The path element "person" is stored and cannot change.
+func remarkEntity(tx *store.Tx, in *api.ManualReport) (entity, name string, err error) {
+	switch {
+	case in.Entity != "" && in.Host != "":
+		return "", "", api.Invalid.Errorf("cannot use both a host and an entity: omit one of them")
+	case len(in.Entity+"/person/"+in.Name) > maxEntity:
+		return "", "", api.Invalid.Errorf("cannot use entity %q: with the alarm's name, want at most %d characters",
+			api.Sanitize(in.Entity, 60), maxEntity-len("/person/"))
+	case in.Entity != "":
+		return in.Entity + "/person", in.Entity, api.ValidateEntity(in.Entity)
+	case in.Host == "":
 		return "site/person", "the site", nil
 	}
-	h, err := store.FindHost(tx, host)
+	h, err := store.FindHost(tx, in.Host)
 	if err != nil {
 		return "", "", err
 	}
@@ -34,7 +43,7 @@ func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.ManualRepor
 		return nil, err
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		entity, about, err := remarkEntity(tx, in.Host)
+		entity, about, err := remarkEntity(tx, in)
 		if err != nil {
 			return err
 		}
@@ -44,6 +53,9 @@ func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.ManualRepor
 		}
 		all := append(operatorAlarms(tx, &c), c)
 		if len(all) > maxOperatorAlarms {
+			if in.Entity != "" {
+				about = c.Root()
+			}
 			return api.Conflict.Errorf("cannot raise alarm %s: operators already raised %d on %s; clear some first",
 				n.Name, maxOperatorAlarms, about)
 		}
@@ -123,7 +135,7 @@ func (m *Manager) Note(ctx context.Context, by store.Actor, in *api.ManualReport
 		return nil, err
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		entity, about, err := remarkEntity(tx, in.Host)
+		entity, about, err := remarkEntity(tx, in)
 		if err != nil {
 			return err
 		}

@@ -107,11 +107,13 @@ func (r *snapshot) consequences(id string) []string {
 }
 
 // Find returns the alarm that ref identifies: an ID, a unique ID prefix, or the kind or custom name of a single active
-// alarm. A HOST/ or site/ prefix limits the search.
+// alarm. A HOST/ or site/ prefix, or the entity of a VM, network or pod, limits the search.
 func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 	all := read(tx)
 	name, within := ref, ""
-	if prefix, rest, limited := strings.Cut(ref, "/"); limited {
+	if entity, rest := api.CutEntity(ref); rest != "" {
+		name, within = rest, entity
+	} else if prefix, rest, limited := strings.Cut(ref, "/"); limited {
 		if name, within = rest, prefix; prefix != "site" {
 			h, err := store.FindHost(tx, prefix)
 			if err != nil {

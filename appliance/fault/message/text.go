@@ -39,8 +39,12 @@ func subject(n *api.Notification) string {
 	return site + line
 }
 
-// onHost returns " on HOST" for an alarm on a host, because the text of a custom alarm does not name it.
+// onHost returns " on HOST" for an alarm on a host, because the text of a custom alarm does not name it. It
+// does the same for a custom alarm on a VM, a network or a pod.
 func onHost(a *api.AlarmNotice) string {
+	if entity := (&api.Condition{Kind: a.Kind, Entity: a.Entity}).CustomEntity(); entity != "" {
+		return " on " + entity
+	}
 	if !strings.HasPrefix(a.Entity, "host/") || a.Name == "" || strings.HasPrefix(a.Name, "host/") {
 		return ""
 	}
