@@ -80,7 +80,7 @@ func commands(stdout io.Writer) *cobra.Command {
 		buildcommand.Build(), buildcommand.Lock(), buildcommand.Recipe(), buildcommand.Image(), buildcommand.Cache(),
 		buildcommand.Keys(),
 		command.PXE(), command.Site(), command.Operator(), command.Session(), command.Host(), command.Release(),
-		command.Service(),
+		command.Service(), command.Workload(),
 		command.Update(), command.Alarm(), command.Event(), command.Receiver(), command.Kubernetes(), command.Ceph(),
 		command.OpenStack(), command.Audit(), command.Support(), command.Console(), command.Version(),
 		command.Schema(recipe.Schema), labcommand.Lab(),

@@ -96,6 +96,7 @@ var mayImport = map[string][]string{
 		"appliance/software",
 		"appliance/spec",
 		"appliance/trust",
+		"appliance/workload",
 		"images",
 		"images/disk",
 		"images/durable",
@@ -233,6 +234,7 @@ var mayImport = map[string][]string{
 		"appliance/store",
 		"appliance/command/support", // for the test of a controller without quorum
 		"appliance/trust",
+		"appliance/workload",
 		"images",
 		"images/depot",
 		"images/durable",
@@ -337,6 +339,7 @@ var mayImport = map[string][]string{
 		"appliance/spec",
 		"appliance/store",
 		"appliance/trust",
+		"appliance/workload",
 		"images",
 		"images/schema",
 		"images/spelling",
@@ -346,6 +349,8 @@ var mayImport = map[string][]string{
 	},
 	"appliance/service/proxy": {"appliance/api", "appliance/spec", "images"},
 	"appliance/service/vip":   {"appliance/spec"},
+
+	"appliance/workload": {"appliance/api", "appliance/poll", "appliance/spec", "appliance/store"},
 
 	"appliance/service/redundancy": {"appliance/api", "appliance/spec"},
 	"appliance/software": {

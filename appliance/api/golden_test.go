@@ -79,6 +79,7 @@ func TestGolden(t *testing.T) {
 		"Difference":          &spec.Difference{},
 		"SiteConfig":          &spec.SiteConfig{},
 		"SiteRevision":        &spec.SiteRevision{},
+		"Workloads":           &Workloads{},
 	}
 	for name, v := range values {
 		t.Run(name, func(t *testing.T) {

@@ -53,6 +53,7 @@ import (
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/appliance/workload"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/durable"
@@ -114,6 +115,7 @@ type Control struct {
 	software    *software.Manager
 	components  *component.Manager
 	groups      *group.Manager
+	workloads   *workload.Manager
 	services    *service.Manager // nil on a seed
 	faults      *fault.Manager
 	messages    *message.Manager
@@ -271,6 +273,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.listManagers()
 	c.addGroups()
 	c.addFencing()
+	c.addWorkloads()
 	c.server = c.newServer(registry, siteDepot)
 	return nil
 }
@@ -354,7 +357,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}),
-		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups,
+		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, RebuildCeph: rebuild, Now: c.config.Now, Log: c.config.Log,

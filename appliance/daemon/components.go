@@ -79,6 +79,7 @@ func (d *daemon) components(
 		(slices.Contains(agent.Image, "ceph") || slices.Contains(agent.Image, "kubernetes")) {
 		loops = append(loops, func(ctx context.Context) error { return d.followIsolations(ctx, id, site) })
 	}
+	loops = append(loops, func(ctx context.Context) error { return d.listWorkloads(ctx, id, site, agent) })
 	config, _ := config.Committed(d.state.Read) // the configuration agent reports the error
 	if config == nil {
 		return agent, loops, nil // nothing is started or removed

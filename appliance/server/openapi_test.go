@@ -104,7 +104,7 @@ func TestResponsesMatchTheirSchemas(t *testing.T) {
 	}
 	for _, path := range []string{
 		"/v1/alarms", "/v1/alarm-overview", "/v1/alarm-kinds", "/v1/events", "/v1/audit", "/v1/site/operators",
-		"/v1/updates", "/v1/releases", "/v1/receivers", "/v1/services", "/v1/sessions",
+		"/v1/updates", "/v1/releases", "/v1/receivers", "/v1/services", "/v1/sessions", "/v1/workloads",
 	} {
 		var value any
 		if err := json.Unmarshal(o.call("admin", "GET", path, "").Body.Bytes(), &value); err != nil {

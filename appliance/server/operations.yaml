@@ -23,7 +23,7 @@ tags:
   - {name: Services, description: "Service groups: their placement, moves and restarts."}
   - {name: Updates, description: "Releases in the site's depot, and their rollout to hosts."}
   - {name: Alarms, description: "Alarms, their catalog, and the receivers that are notified of them."}
-  - {name: Monitoring, description: "The event log, the audit log, the stream of changes, and Prometheus metrics."}
+  - {name: Monitoring, description: "The event log, the audit log, workloads, the stream of changes, and metrics."}
   - {name: Access, description: "Operators, console sessions, certificates, and credentials for components."}
   - {name: Backup, description: Backup and restore of the site's store.}
   - {name: Node, description: "Operations that hosts call on their controller. Operators cannot use them."}
@@ -386,7 +386,8 @@ operations:
   raiseAlarm:
     tag: Alarms
     summary: Raise a custom alarm
-    description: Raises an alarm, or changes the one with this name and host. It stays active until it is cleared.
+    description: >-
+      Raises an alarm, or changes the one with this name and host or entity. It stays active until it is cleared.
     requires: [name, text]
   acknowledgeAlarm:
     tag: Alarms
@@ -453,8 +454,18 @@ operations:
     tag: Monitoring
     summary: Log an event
     description: Adds an operator's message to the event log.
-    reads: [host, severity, title, text]
+    reads: [host, entity, severity, title, text]
     requires: [text]
+  listWorkloads:
+    tag: Monitoring
+    summary: List VMs and pods
+    description: >-
+      Returns up to 3000 VMs and 3000 pods, with their migrations and alarms. The active controller queries OpenStack
+      and Kubernetes for each request, but at most once a second. If one of them fails to respond within six seconds,
+      the response has its last list, and `sources` has the reason.
+    parameters:
+      host: {description: "List only the workloads of this host, and those that migrate to or from it."}
+      kind: {enum: [vm, pod], description: List only workloads of this kind.}
   listAuditRecord:
     tag: Monitoring
     summary: List audit records

@@ -67,7 +67,7 @@ func (s *Server) table() []route {
 		s.enrollmentRoutes(), s.hostRoutes(), s.fenceRoutes(), s.bmcRoutes(), s.journalRoutes(),
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
 		s.recordRoutes(),
-		[]route{s.pollRoute(), describe},
+		[]route{s.workloadRoute(), s.pollRoute(), describe},
 	)
 }
 

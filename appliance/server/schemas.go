@@ -25,6 +25,7 @@ func newSchemaGenerator(fail func(error)) *schema.Generator {
 	maps.Copy(names, specSchemaNames())
 	maps.Copy(names, groupSchemaNames())
 	maps.Copy(names, fenceSchemaNames())
+	maps.Copy(names, workloadSchemaNames())
 	return schema.New(schema.Options{
 		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources(), images.Sources()},
 		RefPrefix: schemaPrefix,

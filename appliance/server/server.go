@@ -55,6 +55,7 @@ import (
 	"roost/appliance/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/appliance/workload"
 )
 
 const (
@@ -76,6 +77,7 @@ type Config struct {
 	Journal    *journal.Manager
 	BMCs       *bmc.Manager
 	Groups     *group.Manager // nil: service groups are read-only
+	Workloads  *workload.Manager
 	Faults     *fault.Manager
 	Messages   *message.Manager
 	Depot      software.Depot

@@ -29,6 +29,7 @@ import (
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/appliance/workload"
 	"roost/images"
 )
 
@@ -116,6 +117,8 @@ func newOffice(t *testing.T) *office {
 		Faults:   fault.New(fault.Config{Store: s}),
 		Messages: message.New(message.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
+
+		Workloads: workload.New(s),
 	})
 	o.handler = o.server.Handler()
 	return o
@@ -132,7 +135,11 @@ func connection(t *testing.T, chain string) *tls.ConnectionState {
 }
 
 func (o *office) call(caller, method, path, body string) *httptest.ResponseRecorder {
-	r := httptest.NewRequest(method, path, strings.NewReader(body))
+	return o.callWithin(context.Background(), caller, method, path, body)
+}
+
+func (o *office) callWithin(ctx context.Context, caller, method, path, body string) *httptest.ResponseRecorder {
+	r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(body))
 	r.RemoteAddr = "10.0.0.1:1234"
 	r.TLS = o.callers[caller]
 	if strings.HasPrefix(path, "/v1/watch") { // it would not end

@@ -1,0 +1,88 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+// Workload returns the roost workload command.
+func Workload() *cobra.Command {
+	return cli.Noun("workload", "List the VMs and pods of a site", workloadListCommand())
+}
+
+func workloadListCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List VMs and pods by host, with their migrations and alarms",
+		Long: fmt.Sprintf("List VMs and pods by host, with their migrations and alarms. Finished pods are omitted, "+
+			"and at most %d workloads of each kind are listed.\n\n"+
+			"If OpenStack or Kubernetes does not respond, the command prints its last list, and a warning with the "+
+			"age of that list.", api.MaxWorkloads),
+		Example: "  roost workload list --host worker-0\n  roost workload list --kind vm -o wide",
+		Args:    cli.Exact(0),
+	}
+	format := cli.WideFlag(c)
+	host := c.Flags().String("host", "", "show only the workloads of this host, and those that migrate to it")
+	kind := c.Flags().String("kind", "", "show only this kind: vm or pod")
+	cli.Offer(c, "host", completeHosts)
+	cli.Restrict(c, "kind", api.WorkloadVM, api.WorkloadPod)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		list, err := site.Workloads(c.Context(), *host, *kind)
+		if err != nil {
+			return err
+		}
+		for _, source := range list.Sources {
+			if warning := source.Warning(time.Now()); warning != "" {
+				fmt.Fprintln(c.ErrOrStderr(), "Warning: "+cli.Printable(warning))
+			}
+		}
+		return workloadTable(list).Print(c.OutOrStdout(), *format)
+	}
+	return c
+}
+
+func workloadTable(list *api.Workloads) cli.Table {
+	t := cli.Table{
+		Head:  []string{"HOST", "KIND", "PROJECT", "NAME", "STATE", "CPUS", "MEMORY", "MIGRATION", "ALARMS", "ENTITY"},
+		Wide:  []string{"CPUS", "MEMORY", "ENTITY"},
+		Value: list,
+	}
+	for _, w := range list.Items {
+		cpus, memory := "-", "-"
+		if w.CPUs > 0 {
+			cpus, memory = fmt.Sprint(w.CPUs), fmt.Sprintf("%d MiB", w.Memory>>20)
+		}
+		var alarms []string
+		for _, a := range w.Alarms {
+			alarms = append(alarms, a.Name)
+		}
+		t.Rows = append(t.Rows, []string{
+			dash(w.Host), w.Kind, dash(w.Project), dash(w.Name), w.Status(), cpus, memory, migrationText(w.Migration),
+			dash(strings.Join(alarms, ",")), w.Entity,
+		})
+	}
+	return t
+}
+
+func migrationText(m *api.Migration) string {
+	if m == nil {
+		return "-"
+	}
+	text := fmt.Sprintf("%s from %s to %s: %s", m.Type, m.Source, cmp.Or(m.Target, "another host"), m.Status)
+	if m.MemoryTotal > 0 {
+		text += fmt.Sprintf(", %d %%", m.Percent())
+	}
+	return text
+}

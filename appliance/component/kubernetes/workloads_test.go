@@ -1,0 +1,48 @@
+package kubernetes
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func TestWorkloadsOfPods(t *testing.T) {
+	var pods map[string]pod
+	if err := json.Unmarshal([]byte(`{
+		"1": {"metadata": {"namespace": "shop", "name": "web-5d-x", "labels": {"pod-template-hash": "5d"},
+			"ownerReferences": [{"kind": "ReplicaSet", "name": "web-5d"}]}, "spec": {"nodeName": "a"},
+			"status": {"phase": "Running", "containerStatuses": [{"state": {"waiting": {"reason": "ErrImagePull"}}}]}},
+		"2": {"metadata": {"namespace": "shop", "name": "big"}, "status": {"phase": "Pending"}},
+		"3": {"metadata": {"namespace": "shop", "name": "job"}, "status": {"phase": "Succeeded"}},
+		"4": {"metadata": {"namespace": "shop", "name": "old", "deletionTimestamp": "2026-12-20T11:00:00Z"},
+			"spec": {"nodeName": "b"}, "status": {"phase": "Running"}}}`), &pods); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, w := range workloadsOf(pods) {
+		got = append(got, fmt.Sprintf("%s,%s,%s,%s", w.Entity, w.Owner, w.Host, w.State))
+	}
+	if !slices.Equal(got, []string{
+		"kubernetes/pod/shop/web-5d-x,kubernetes/pod/shop/web,a,ErrImagePull", "kubernetes/pod/shop/big,,,Pending",
+		"kubernetes/pod/shop/old,,b,Terminating",
+	}) {
+		t.Errorf("the workloads are %q", got)
+	}
+}
+
+// TestWorkloadsNeedTheAPI checks that the cache is not reported as current while the API server is down.
+func TestWorkloadsNeedTheAPI(t *testing.T) {
+	h, _, c := newHostOf(t)
+	follow(t, h)
+	if err := ensure(t, h, wanted()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := h.Workloads(t.Context(), wanted()); err != nil {
+		t.Fatal(err)
+	}
+	c.leave()
+	if _, err := h.Workloads(t.Context(), wanted()); err == nil {
+		t.Error("pods are listed without an API server")
+	}
+}
