@@ -70,7 +70,7 @@ func addresses() map[string]string {
 		"forget": "/hosts/worker-1/forget", "off": "/hosts/controller-0/shutdown",
 		"force":  "/hosts/controller-0/lock/force",
 		"some":   "/releases/kubernetes-ceph:2.2.0/start?some=yes&host=controller-0",
-		"access": "/access", "help": "/help",
+		"access": "/access", "help": "/help", "workloads": "/workloads",
 		"failed": "/hosts/worker-0",
 	}
 }

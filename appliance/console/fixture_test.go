@@ -337,6 +337,7 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 	}
 	h.answers["POST /v1/updates"] = plan
 	h.answers["GET /v1/services"] = &api.List[*api.ServiceGroup]{}
+	h.answers["GET /v1/workloads"] = workloads()
 	h.configure()
 	h.answers["GET /v1/events"] = &api.List[*api.Entry]{Items: events(hosts, alarms)}
 	return h

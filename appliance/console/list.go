@@ -74,6 +74,8 @@ func (p *page) Suggestions() []string {
 	switch p.route.template {
 	case "hosts":
 		suggestions = []string{"state:offline", "-state:available"}
+	case "workloads":
+		suggestions = []string{"kind:vm", "kind:pod"}
 	case "alarms":
 		suggestions = append(suggestions, "severity:critical", "severity:major", "-severity:minor")
 	}
@@ -91,7 +93,7 @@ func (p *page) Suggestions() []string {
 func (p *page) Example() string {
 	return map[string]string{
 		"hosts": "state:offline -host:worker-0", "alarms": "host:worker-0 -kind:disk-slow",
-		"events": "host:worker-0 since:2d",
+		"events": "host:worker-0 since:2d", "workloads": "host:worker-0 kind:vm",
 	}[p.route.template]
 }
 

@@ -31,6 +31,7 @@ func routes() []route {
 		{"/{$}", "Site", "Site", "site", "roost alarm list", "/v1/alarms", ""},
 		{"/hosts", "Hosts", "Hosts", "hosts", "roost host list", "/v1/hosts", ""},
 		{"/hosts/{host}", "Hosts", "", "host", "roost host show {host}", "/v1/hosts/{host}", ""},
+		{"/workloads", "Workloads", "Workloads", "workloads", "roost workload list", "/v1/workloads", ""},
 		{"/services", "Services", "Services", "services", "roost site status", "/v1/site/services", ""},
 		{"/services/{service}", "Services", "", "service", "roost site status", "/v1/site/services", ""},
 		{
@@ -57,8 +58,8 @@ func routes() []route {
 // sections returns the navigation, in order.
 func sections() []section {
 	return []section{
-		{"Site", "/"}, {"Hosts", "/hosts"}, {"Services", "/services"}, {"Alarms", "/alarms"}, {"Events", "/events"},
-		{"Updates", "/updates"}, {"Configuration", "/configuration"},
+		{"Site", "/"}, {"Hosts", "/hosts"}, {"Workloads", "/workloads"}, {"Services", "/services"},
+		{"Alarms", "/alarms"}, {"Events", "/events"}, {"Updates", "/updates"}, {"Configuration", "/configuration"},
 	}
 }
 
@@ -200,6 +201,8 @@ func panels() map[string]string {
 		"service/parts":       "host audit",
 		"service/access":      "site audit",
 
+		"workloads/list": "alarm workload", // workloads are not records; console.js polls them
+
 		"alarms/list": "alarm",
 		"alarm/state": "alarm",
 
@@ -272,6 +275,10 @@ func (p *page) loadSubject() error {
 		g, err := p.Group()
 		p.route.title = g.Name
 		return err
+	case "workloads":
+		if _, err := p.workloads(); api.Misdirected.In(err) {
+			return err // the error page links to the active controller
+		}
 	case "edit":
 		if err := p.mayConfigure(); err != nil {
 			return err

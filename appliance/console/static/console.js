@@ -104,6 +104,12 @@ function tick() {
   }
 }
 
+// Workloads are not records, so the site sends no changes for them. A hidden tab causes no queries.
+function pollWorkloads() {
+  if (!document.hidden && stream.readyState === EventSource.OPEN) refresh(['workload']);
+  setTimeout(pollWorkloads, document.getElementById('migrations') ? 2000 : 5000);
+}
+
 function offerCopy(root) {
   if (!navigator.clipboard) return;
   for (const code of root.querySelectorAll('footer code, .cards code, .note code, .notice pre code')) {
@@ -141,4 +147,5 @@ document.addEventListener('keydown', e => {
 addEventListener('pagehide', () => stream?.close());
 addEventListener('pageshow', e => { if (e.persisted) location.reload(); });
 setInterval(tick, 1000);
+setTimeout(pollWorkloads, 2000);
 follow();

@@ -3,7 +3,8 @@
 
 {
   const pages = {
-    s: '/', h: '/hosts', v: '/services', a: '/alarms', e: '/events', u: '/updates', c: '/configuration',
+    s: '/', h: '/hosts', w: '/workloads', v: '/services', a: '/alarms', e: '/events', u: '/updates',
+    c: '/configuration',
   };
   const typing = 'input:not([type=checkbox]), textarea, select';
   let prefixAt = 0; // time when g was pressed
