@@ -126,6 +126,9 @@ type HostReport struct {
 	Restarted string         `json:"restarted,omitempty"` // ID of the last completed restart request
 	Locked    string         `json:"locked,omitempty"`    // ID of the lock in effect
 	Left      []string       `json:"left,omitempty"`      // workloads that remain on the host despite the lock
+
+	// Last stage of a shutdown of the site that the host has completed in this boot.
+	ShutdownStage ShutdownStage `json:"shutdownStage,omitempty" enum:"stop-workloads,power-off-workers,power-off-all"`
 }
 
 // AddReason appends a sentence to Reason.
@@ -172,4 +175,6 @@ type HostOrders struct {
 	Shutdown *Restart `json:"shutdown,omitempty"` // shutdown request; the host acts once on each ID
 	Lock     *Lock    `json:"lock,omitempty"`     // administrative lock; absent if workloads may run
 	Renew    bool     `json:"renew,omitempty"`    // request a new certificate now
+
+	SiteShutdown *ShutdownOrder `json:"siteShutdown,omitempty"` // present while the site is shutting down
 }

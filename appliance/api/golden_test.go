@@ -69,6 +69,8 @@ func TestGolden(t *testing.T) {
 		"ServiceGroup":        &ServiceGroup{},
 		"Session":             &Session{},
 		"Site":                &Site{},
+		"SiteShutdown":        &SiteShutdown{},
+		"SiteShutdownRequest": &SiteShutdownRequest{},
 		"SiteStatus":          &SiteStatus{},
 		"StoreStatus":         &StoreStatus{},
 		"Ticket":              &Ticket{},

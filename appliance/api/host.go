@@ -122,6 +122,9 @@ type HostStatus struct {
 	Restart *Restart       `json:"restart,omitempty"` // pending restart or shutdown request
 	Lock    *Lock          `json:"lock,omitempty"`    // administrative lock; absent if workloads may run
 
+	// Last stage of a shutdown of the site that the host has completed in this boot.
+	ShutdownStage ShutdownStage `json:"shutdownStage,omitempty" enum:"stop-workloads,power-off-workers,power-off-all"`
+
 	Supports []string `json:"supports,omitempty"` // features of the running release, such as lock and shutdown
 
 	// Time of the last heartbeat; updated with every change, and otherwise every 30 seconds.

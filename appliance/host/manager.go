@@ -18,6 +18,10 @@
 // An operator can lock a host, restart it, or shut it down. [Manager] runs the prechecks and stores the request;
 // [Locks] and [Restarts] carry it out on the host, across restarts of either side.
 //
+// A shutdown of the site is one record with a stage, which any active controller advances (shutdown_step.go). It names
+// one boot of each host, so it never repeats. [SiteShutdowns] stops a host's workloads, and powers it off at the
+// deadline even without the site. Locking the hosts instead would move workloads, and outlast the power failure.
+//
 // Rejected: pushing orders to hosts, which needs a listener on every host and is weaker evidence that the host is
 // alive; writing every heartbeat to the store, which would be most of its load with 200 hosts.
 package host
@@ -87,7 +91,8 @@ func New(config Config) *Manager {
 	}
 }
 
-// Ensure marks hosts without heartbeats as offline, and records when the others were last seen.
+// Ensure marks hosts without heartbeats as offline, and records when the others were last seen. It also advances a
+// shutdown of the site.
 func (m *Manager) Ensure(ctx context.Context) error {
 	now := m.config.Now()
 	var changed []string
@@ -131,7 +136,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		}
 		return nil
 	})
-	return errors.Join(err, m.flushLastSeen(ctx, now, known))
+	return errors.Join(err, m.advanceShutdown(ctx), m.flushLastSeen(ctx, now, known))
 }
 
 // wasOnline reports whether a silent host reported to this manager, or was online when the manager started. For other

@@ -22,16 +22,19 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	var config *spec.Config
 	var peers []api.Peer
 	var placement *api.Placement
+	var shutdown *api.SiteShutdown
+	var now time.Time
 	var changed bool
 	var waitsFor string
 	// Most reports change nothing, so a write transaction is opened only if needed.
 	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
 		if h = store.Hosts().Peek(tx, id); h != nil {
 			report = degradeIfWaiting(tx, h, report)
-			changed = applyReport(h, report, tx.Now()) != nil || report.Inventory != nil
+			changed = observeReport(tx, h, report) != nil || report.Inventory != nil
 			peers = m.ring.successors(tx, id, m.config.Now())
 		}
 		config, placement = store.Configs().Peek(tx, id), store.Placement(tx)
+		shutdown, now = tx.Shutdown(), tx.Now()
 		if h != nil && config != nil && config.Revision != report.Config {
 			waitsFor = networkBlocker(tx, m.turns.hosts(tx, config, m.config.Active, m.config.Now()), h, config)
 		}
@@ -54,6 +57,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 		}
 	}
 	out := orders(h, config, report, sleep.AlignToSecond(m.config.Now(), m.config.Interval))
+	orderShutdown(out, shutdown, h, now)
 	out.Peers, out.NetworkAfter = peers, waitsFor
 	if placement.Revision != 0 && placement.Revision != report.Placement &&
 		slices.Contains(report.Supports, api.Placements) {
@@ -68,7 +72,7 @@ func (m *Manager) store(ctx context.Context, id string, report *api.Report) (h *
 			return api.Gone.Errorf("cannot accept report: host %s is no longer part of this site", id)
 		}
 		before := h.Phase
-		next := applyReport(h, report, tx.Now())
+		next := observeReport(tx, h, report)
 		if next != nil {
 			h = next
 		}

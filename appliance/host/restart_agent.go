@@ -41,6 +41,7 @@ type Restarts struct {
 	Log      *slog.Logger
 
 	blocked atomic.Bool
+	held    atomic.Bool // the site is shutting down, so only a request without a wait ends this boot
 
 	mu         sync.Mutex // guards the fields below
 	record     restartRecord
@@ -60,10 +61,16 @@ func (r *Restarts) Load() error {
 
 // Apply accepts a requested restart. The site repeats the request until the host reports that it is complete.
 func (r *Restarts) Apply(_ context.Context, orders *api.Orders) error {
-	want := cmp.Or(orders.Restart, orders.Shutdown)
+	r.mu.Lock()
+	r.disrupt = orders.Disrupt
+	r.mu.Unlock()
+	return r.accept(cmp.Or(orders.Restart, orders.Shutdown), orders.Restart == nil)
+}
+
+// accept persists a request, which may be nil. A repeated one has no effect, even if off differs.
+func (r *Restarts) accept(want *api.Restart, off bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.disrupt = orders.Disrupt
 	if want == nil || want.ID == r.record.ID && want.Now == r.record.Now && want.Force == r.record.Force {
 		return nil
 	}
@@ -73,7 +80,7 @@ func (r *Restarts) Apply(_ context.Context, orders *api.Orders) error {
 		Time:  time.Now().UTC().Truncate(time.Second),
 		Now:   want.Now,
 		Force: want.Force,
-		Off:   orders.Restart == nil,
+		Off:   off,
 	}
 	if want.ID == r.record.ID { // the same request, now without waiting
 		next.Boot, next.Time = r.record.Boot, r.record.Time
@@ -111,6 +118,9 @@ func (r *Restarts) overrides() (now, force bool, changed <-chan struct{}) {
 	return pending && r.record.Now, pending && r.record.Force || r.disrupt, r.change
 }
 
+// Held reports whether a shutdown of the site keeps this host from restarting and from moving its workloads.
+func (r *Restarts) Held() bool { return r.held.Load() }
+
 // Report adds the ID of the last completed request, and the reason that a restart is waiting.
 func (r *Restarts) Report(_ context.Context, report *api.Report) error {
 	r.mu.Lock()
@@ -141,6 +151,7 @@ func (r *Restarts) Run(ctx context.Context) error {
 		if r.Await(ctx, record.Time, func() bool { return true }) != nil {
 			return nil
 		}
+		record, _ = r.pending() // another request may have replaced it
 		r.Log.Info("restarting or shutting down on request", "id", record.ID, "off", record.Off)
 		end := r.Reboot
 		if record.Off && r.PowerOff != nil {

@@ -44,6 +44,9 @@ func (r *Restarts) Await(ctx context.Context, since time.Time, wanted func() boo
 		r.blocked.Store(len(impact.Blockers) > 0)
 		may, why := mayRestart(impact, since, time.Now())
 		switch {
+		case r.Held():
+			r.setWaitReason("")
+			pause(ctx, pollInterval, changed)
 		case !may:
 			r.setWaitReason(why)
 			pause(ctx, pollInterval, changed)
