@@ -34,6 +34,10 @@ type Agent struct {
 
 	ID, Node string // ID and name of this host, for alarms
 
+	// Halted reports whether the site is shutting down, so that the steps of a [Halter] must not run. It may be nil.
+	Halted  func() bool
+	halting sync.Once
+
 	mu     sync.Mutex // guards the fields below
 	config *spec.Config
 	wake   chan struct{} // closed and replaced with each new configuration
@@ -166,7 +170,7 @@ func (a *Agent) current() (*spec.Config, <-chan struct{}) {
 
 // Ensure runs the steps of one component.
 func (a *Agent) Ensure(ctx context.Context, c Component, config *spec.Config) error {
-	if config == nil {
+	if config == nil || a.isHalted(c) {
 		return nil
 	}
 	wanted := c.Wanted(config)

@@ -29,13 +29,21 @@ const drainTimeout = time.Minute // for one round
 
 // Drain drains all configured components in parallel. An unresponsive component counts as still having workloads.
 func (a *Agent) Drain(ctx context.Context, force bool) []string {
+	return a.drainEach(ctx, func(ctx context.Context, d Drainable, config *spec.Config) ([]string, error) {
+		return d.Drain(ctx, config, force)
+	})
+}
+
+func (a *Agent) drainEach(
+	ctx context.Context, drain func(context.Context, Drainable, *spec.Config) ([]string, error),
+) []string {
 	config, _ := a.current()
 	if config == nil {
 		return []string{"unknown: this host has no configuration"}
 	}
 	lists := make([][]string, len(a.Components))
 	_ = a.eachDrainable(ctx, config, func(ctx context.Context, i int, d Drainable) error {
-		left, err := d.Drain(ctx, config, force)
+		left, err := drain(ctx, d, config)
 		if err != nil {
 			left = append(left, a.Components[i].Name()+": "+err.Error())
 		}

@@ -52,6 +52,7 @@ type daemon struct {
 	watchdog     *linux.Watchdog
 	vitals       *vitals
 	locks        *host.Locks
+	shutdowns    *host.SiteShutdowns
 	epochs       *host.Epochs
 	faults       *fault.Agent
 	services     *service.Agent
@@ -335,18 +336,14 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 				return nil
 			}),
 			host.Facts(func(_ context.Context, r *api.Report) error { d.reportComponents(components, r); return nil }),
-			host.Facts(func(_ context.Context, r *api.Report) (err error) {
-				if d.isController {
-					r.PublicKey, err = x509.MarshalPKIXPublicKey(id.Node.Public())
-				}
-				return err
-			}),
+			d.publicKey(id),
 			d.services, // before the configuration, which may enable a component
 			configuration,
 			host.Facts(fencing.Report),
 			host.Facts(settings.Report),
 			host.Facts(d.groups.Report),
 			restarts,
+			d.shutdowns,
 			d.locks,
 			d.faults,
 			probes,
@@ -360,6 +357,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		fencing.Run,
 		func(ctx context.Context) error { return d.reroute(ctx, id, p.site, configuration) },
 		restarts.Run,
+		d.shutdowns.Run,
 		d.locks.Run,
 		d.faults.Run,
 		d.programs(id, p.site).Run,
@@ -384,6 +382,16 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	d.ready(status)
 	d.machine.Console("roost: " + status + " runs " + d.version())
 	return group.Wait()
+}
+
+// publicKey returns the part that reports the node key of a controller.
+func (d *daemon) publicKey(id *trust.Identity) host.Facts {
+	return func(_ context.Context, r *api.Report) (err error) {
+		if d.isController {
+			r.PublicKey, err = x509.MarshalPKIXPublicKey(id.Node.Public())
+		}
+		return err
+	}
 }
 
 // programs returns the server that accepts alarms and log entries from local programs.

@@ -1,12 +1,15 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/host"
 	"roost/appliance/linux"
+	"roost/images/sleep"
 	"roost/updater"
 	"roost/updater/slot"
 )
@@ -25,7 +28,8 @@ func destination(s updater.State) *slot.Installed {
 	return s.From
 }
 
-// restarts returns the part that restarts this host, and makes the update engine wait for it.
+// restarts returns the part that restarts this host, and makes the update engine wait for it. It also sets
+// d.shutdowns, which ends a boot through that part.
 func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (*host.Restarts, error) {
 	r := &host.Restarts{
 		Files:    d.state,
@@ -36,6 +40,9 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 		PowerOff: p.host.PowerOff,
 	}
 	r.Move = func(ctx context.Context) []string {
+		if r.Held() {
+			return nil
+		}
 		if err := d.locks.BeginMove(); err != nil {
 			d.log.Warn("cannot move workloads", "error", err)
 			return nil // the restart may be the fix
@@ -69,6 +76,10 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 			updates(linux.UpdateLimit)
 			return p.engine.Status().Phase == state.Phase
 		})
+		for r.Held() && sleep.For(ctx, time.Second) { // the shutdown of the site ends this boot
+			updates(linux.UpdateLimit)
+		}
+		err = cmp.Or(err, ctx.Err())
 		// A release without a declaration may be too old to remove the cordon.
 		if err != nil || destination(state).Declaration == nil {
 			if err := d.locks.EndMove(ctx); err != nil {
@@ -77,5 +88,6 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 		}
 		return err
 	}
-	return r, nil
+	d.shutdowns = d.siteShutdowns(agent, r)
+	return r, d.shutdowns.Load()
 }

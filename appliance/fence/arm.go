@@ -31,6 +31,9 @@ func (s *site) nextGuard(h *host) *api.Guard {
 	if h.Reinstalling(s.date) { // its successor gets its addresses
 		g.Guarded = false
 	}
+	if h.Restart != nil && h.Restart.Site { // set with a report, and the host may power off before its next request
+		g.Expected = true
+	}
 	if g.Silent || !s.isFresh(h) || h.fence != nil && h.fence.BootID == h.BootID {
 		h.changing = time.Time{}
 		return &g

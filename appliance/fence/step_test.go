@@ -183,6 +183,15 @@ func TestNetworkTrialIsNoFailure(t *testing.T) {
 	w.expect(t, "fenced", 10*time.Minute, 11*time.Minute, func() bool { return m.frozen || m.off })
 }
 
+func TestSiteShutdownIsNoFailure(t *testing.T) {
+	w := newWorld(1)
+	m := w.machines[3]
+	m.record.bmc, m.record.Restart, m.off = true, &api.Restart{Off: true, Site: true}, true
+	if w.run(9 * time.Minute); m.record.fence.IsProven() || !m.off {
+		t.Errorf("a host that powered off at once has %+v", m.record.fence)
+	}
+}
+
 func TestOperatorsProof(t *testing.T) {
 	w := newWorld(1)
 	m := w.machines[3]

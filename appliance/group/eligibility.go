@@ -17,6 +17,8 @@ type facts struct {
 	early bool
 	nodes []*node
 	load  map[string]int // instances of all groups, by host ID
+
+	shutdown bool // the site is shutting down
 }
 
 // node is a host with everything that the site has about its current boot.

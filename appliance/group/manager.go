@@ -133,6 +133,7 @@ func (m *Manager) reconcile(ctx context.Context) (used bool, err error) {
 // read returns the facts.
 func (m *Manager) read(tx *store.Tx, t *term) *facts {
 	f := &facts{now: tx.Now(), epoch: t.epoch, early: time.Since(t.since) < statusLifetime, load: map[string]int{}}
+	f.shutdown = tx.Shutdown() != nil
 	statuses, byID := m.hub.Statuses(), map[string]*node{}
 	for _, h := range store.Hosts().Scan(tx) {
 		n := &node{Host: h}
@@ -215,7 +216,7 @@ func (m *Manager) restartStuck(ctx context.Context, f *facts, groups []*api.Serv
 		for _, in := range g.Instances {
 			n := f.node(in.Host)
 			if in.State == api.InstanceStopping && in.Successor != "" && g.Spec != nil && !g.Stopped &&
-				n.Restart == nil && n.statusOf(g.Name).Stuck != "" {
+				!f.shutdown && n.Restart == nil && n.statusOf(g.Name).Stuck != "" {
 				err = errors.Join(err, m.config.Restart(ctx, store.Actor{Name: actor}, n.ID))
 			}
 		}

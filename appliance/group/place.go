@@ -172,6 +172,8 @@ func (p *placer) evict(in *api.ServiceInstance) {
 		orderStop(in, "", "it was removed from the configuration")
 	case p.Stopped:
 		orderStop(in, n.Name, "an operator stopped it")
+	case p.shutdown:
+		orderStop(in, n.Name, "the site was shut down")
 	case p.Paused && (n.Lock == nil || !n.Lock.Force):
 	case in.Address != p.spec.Address(in.Index) || in.Exclusive != p.spec.IsExclusive() ||
 		(in.Volume > 0) != (p.spec.Volume != ""):
@@ -215,6 +217,8 @@ func (p *placer) assign(in *api.ServiceInstance) {
 	case p.Stopped:
 		in.State, in.Reason = api.InstanceStopped, "an operator stopped it"
 		in.Cause = "an operator started it"
+	case p.shutdown:
+		in.State, in.Reason = api.InstanceStopped, "the site is shutting down"
 	case p.Paused:
 		in.State, in.Reason = api.InstanceUnplaced, "the group is paused"
 	case p.spec.IsExclusive() && len(p.Unconfirmed) > 0:

@@ -118,6 +118,8 @@ func (w *world) do(command string) error {
 		h.Addresses = nil
 	case "forget":
 		w.nodes = slices.DeleteFunc(w.nodes, func(n *node) bool { return n == h.node })
+	case "shutdown":
+		w.shutdown = argument == "begins"
 	case "backup":
 		w.backup = w.record
 	case "restore":

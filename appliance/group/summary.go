@@ -77,7 +77,7 @@ func (p *placer) state() (_ api.State, reason string) {
 	switch {
 	case p.Spec == nil:
 		return api.Removed, reason
-	case p.Stopped:
+	case p.Stopped || p.shutdown:
 		return api.InstanceStopped, reason
 	case len(p.ActiveHosts()) == 0:
 		return api.Down, reason

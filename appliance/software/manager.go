@@ -101,14 +101,15 @@ func New(config Config) *Manager {
 	return &Manager{config: config, progress: map[string]progressMark{}}
 }
 
-// Ensure advances the running update based on the hosts' reports, and hands the site over before a restart.
+// Ensure advances the running update based on the hosts' reports, and hands the site over before a restart. It does
+// neither while the site is shutting down.
 func (m *Manager) Ensure(ctx context.Context) error {
 	if err := m.switchOver(ctx); err != nil {
 		return err
 	}
 	busy := false
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		busy = current(tx) != nil
+		busy = current(tx) != nil && tx.Shutdown() == nil
 		return nil
 	})
 	if err != nil || !busy {

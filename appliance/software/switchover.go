@@ -13,7 +13,7 @@ import (
 func (m *Manager) switchOver(ctx context.Context) error {
 	hosts := map[string]*api.Host{}
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		if all := store.Hosts().Scan(tx); slices.ContainsFunc(all, leavesSoon) {
+		if all := store.Hosts().Scan(tx); slices.ContainsFunc(all, leavesSoon) && tx.Shutdown() == nil {
 			for _, h := range all {
 				hosts[h.ID] = h
 			}
