@@ -23,6 +23,13 @@ func (c *Client) Shutdown(ctx context.Context, host string, want api.AdminReques
 	return c.administer(ctx, host, "shutdown", want)
 }
 
+// ShutDownSite requests a shutdown of all hosts.
+func (c *Client) ShutDownSite(ctx context.Context, want api.SiteShutdownRequest) (*api.SiteShutdown, error) {
+	out := &api.SiteShutdown{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/site/shutdown", want, out)
+	return out, err
+}
+
 func (c *Client) administer(
 	ctx context.Context, host, verb string, want api.AdminRequest,
 ) (*api.AdminResult, error) {

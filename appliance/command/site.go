@@ -20,6 +20,7 @@ func Site() *cobra.Command {
 		siteCertificateCommand(),
 		siteAuthorityCommand(),
 		siteHandoverCommand(),
+		siteShutdownCommand(),
 		siteBackupCommand(),
 		siteRestoreCommand(),
 		siteForgetCommand(),

@@ -23,7 +23,7 @@ type action struct {
 	call   string // API path, if it differs
 	method string // API method; empty: POST
 	form   string // template of the form fields; may be empty
-	typed  bool   // the action is destructive, so the user must type the host name
+	typed  bool   // the action is destructive, so the user must type the name of the host or site
 
 	body   func(*page) any
 	effect func(*page) (*effect, error) // nil: no confirmation, because the action is easily undone
@@ -32,6 +32,7 @@ type action struct {
 func actions() []action {
 	return append(slices.Concat(forgetActions(), powerActions(), groupActions()), []action{
 		fenceAction(),
+		siteShutdownAction(),
 		{
 			path: "/hosts/{host}/approve", title: "Approve {host}",
 			verb: "roost host approve {host} --personality worker",

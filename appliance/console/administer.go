@@ -14,7 +14,9 @@ func forced(*page) any { return api.AdminRequest{Force: true} }
 
 // typed returns the name that confirms a destructive action, and the user's input without the spaces that phones add.
 func (p *page) typed() (want, got string) {
-	if h, err := p.Host(); err == nil { // otherwise the effect has failed too
+	if p.request.PathValue("host") == "" {
+		want = p.SiteName()
+	} else if h, err := p.Host(); err == nil { // otherwise the effect has failed too
 		want = h.Name
 	}
 	return want, strings.TrimSpace(p.request.PostFormValue("typed"))

@@ -78,6 +78,12 @@ operations:
     summary: Switch over to another controller
     description: Makes a standby controller the active one. The site chooses it unless `host` is set.
     reads: [host, check]
+  shutDownSite:
+    tag: Site
+    summary: Shut down the site
+    description: >-
+      Stops the workloads of all hosts, and then powers the hosts off in order. It needs `force`. With `dryRun`, it only
+      returns the order and the blockers, or the shutdown in progress. A repeated request can bring the deadline forward.
   describeThisAPI:
     tag: Site
     summary: Get the OpenAPI document

@@ -12,6 +12,7 @@ func (s *Server) siteRoutes() []route {
 		on(http.MethodGet, "/v1/site", anyone, "showSite", s.site).watched("site"),
 		on(http.MethodPut, "/v1/site/current", operator, "chooseReleaseForNewMachines", s.setCurrent).
 			audited("choose release for new machines"),
+		on(http.MethodPost, "/v1/site/shutdown", operator, "shutDownSite", s.shutDownSite).audited("shut down site"),
 	}
 }
 
@@ -34,4 +35,8 @@ func (s *Server) site(c *call, _ *nothing) (*api.Site, error) {
 
 func (s *Server) setCurrent(c *call, in *releaseRequest) (*api.Site, error) {
 	return s.config.Software.SetCurrent(c.ctx, c.by, in.Release)
+}
+
+func (s *Server) shutDownSite(c *call, in *api.SiteShutdownRequest) (*api.SiteShutdown, error) {
+	return s.config.Host.ShutDownSite(c.ctx, c.by, in)
 }
