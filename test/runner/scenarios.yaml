@@ -205,6 +205,12 @@
 - {name: cluster-fence, tier: soak, limit: 30m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestFence],
    shows: "a host without a cable is fenced, its pod moves with its volume, and the host returns by itself"}
+- {name: cluster-shutdown, tier: soak, limit: 45m,
+   packages: [./test/e2e/cluster], tests: [TestShutdown],
+   shows: "three hosts with Ceph and PostgreSQL shut down in order, also with a failover, and return unattended"}
+- {name: cluster-shutdown-pods, tier: soak, limit: 45m, needs: [s3cmd], after: kubernetes-build,
+   packages: [./test/e2e/cluster], tests: [TestShutdownOfPods],
+   shows: "the same pods return after a shutdown of the site, with all records of their volumes"}
 - {name: cluster-update, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestUpdate],
    shows: "a rolling update of three hosts fails no request to a service"}
