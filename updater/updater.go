@@ -254,7 +254,11 @@ func (u *Updater) Rollback(ctx context.Context) error {
 
 // root converts a slot record to a snapshot.Release.
 func root(i slot.Installed) snapshot.Release {
-	return snapshot.Release{RootHash: i.RootHash, Version: i.Version}
+	r := snapshot.Release{RootHash: i.RootHash, Version: i.Version}
+	if s := i.Declaration.Of(images.OpenStack); s != nil {
+		r.Series = s.Name
+	}
+	return r
 }
 
 // Clear forgets that a release failed.

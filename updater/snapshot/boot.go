@@ -91,7 +91,7 @@ func (s *Store) take(r *Record, boot string) (time.Duration, error) {
 		return 0, err
 	}
 	taken := *r
-	taken.declare(s.Declared)
+	taken.declare(s.between(r.From, r.Target))
 	if err := s.checkSpace(&taken); err != nil {
 		return 0, err
 	}

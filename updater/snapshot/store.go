@@ -41,6 +41,7 @@ type Tree interface {
 type Release struct {
 	RootHash string         `json:"rootHash"`
 	Version  images.Version `json:"version,omitempty"`
+	Series   images.Version `json:"series,omitempty"` // of the schemas in [Store.Versioned]; empty if it is unknown
 }
 
 // Phase is the phase of a snapshot. Its values are stored.
@@ -81,8 +82,11 @@ type Store struct {
 	Tree     Tree
 	Area     string            // dedicated directory for snapshots, on the state file system
 	Declared []images.StateDir // state directories of the running release
-	Now      func() time.Time
-	Log      *slog.Logger
+	// Versioned are the paths among them whose format changes only with [Release.Series]. Between two releases of one
+	// series they are kept, so that a rollback loses nothing.
+	Versioned []string
+	Now       func() time.Time
+	Log       *slog.Logger
 }
 
 const recordFile = "kept.json"
@@ -129,6 +133,13 @@ func (s *Store) write(r *Record) error {
 		return fmt.Errorf("cannot write %s: %w", recordFile, err)
 	}
 	return s.Journal.Write(recordFile, append(data, '\n'))
+}
+
+// between returns the declared directories whose policy applies to a change between two releases.
+func (s *Store) between(a, b Release) []images.StateDir {
+	return slices.DeleteFunc(slices.Clone(s.Declared), func(d images.StateDir) bool {
+		return a.Series != "" && a.Series == b.Series && slices.Contains(s.Versioned, d.Path)
+	})
 }
 
 // declare adds the directories of a release. A directory inside a restored one is restored with it. A directory that
@@ -227,7 +238,7 @@ func (s *Store) Prepare(from, target Release) error {
 			cmp.Or(old.LastError, "the restore is in progress"))
 	}
 	r := &Record{Phase: Wanted, Target: target, From: from}
-	r.declare(s.Declared)
+	r.declare(s.between(from, target))
 	if err := s.write(r); err != nil {
 		return err
 	}
@@ -248,7 +259,7 @@ func (s *Store) CheckRollback(running, from Release) error {
 		return nil
 	}
 	declared := &Record{}
-	declared.declare(s.Declared)
+	declared.declare(s.between(running, from))
 	for _, d := range declared.Restore {
 		_, found, err := s.Tree.Size(d.Path)
 		if err != nil {

@@ -325,3 +325,24 @@ func FuzzRecord(f *testing.F) {
 		}
 	})
 }
+
+// TestSameSeries keeps a versioned directory through a rollback, unless its series has changed or is unknown.
+func TestSameSeries(t *testing.T) {
+	for series, restored := range map[images.Version]bool{"2025.1": false, "2024.1": true, "": true} {
+		s, err := newMachine().store(declared[:1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		from, to := oldRelease, newRelease
+		s.Versioned, from.Series, to.Series = []string{declared[0].Path}, series, "2025.1"
+		if err := s.CheckRollback(to, from); errors.Is(err, ErrNoCopy) != restored {
+			t.Errorf("a rollback to %q without a snapshot: %v", series, err)
+		}
+		err = s.Prepare(from, to)
+		_, bootErr := s.Boot(Start{RootHash: to.RootHash})
+		r, readErr := s.Record()
+		if err := errors.Join(err, bootErr, readErr); err != nil || (len(r.Restore) == 1) != restored {
+			t.Errorf("from %q: %+v, %v", series, r, err)
+		}
+	}
+}
