@@ -28,6 +28,8 @@ const (
 	FeaturePlacement = "placement"
 	// FeatureNetwork means that hosts configure the bonds, VLANs and subnets of a network section.
 	FeatureNetwork = "network"
+	// FeatureHypervisors means that OpenStack can run on several hosts, with disks and databases in Ceph.
+	FeatureHypervisors = "hypervisors"
 	// FeatureCephUpgrade means that the release can take over a cluster of an earlier major version of Ceph: it starts
 	// no daemon during its trial, and completes the upgrade afterwards. No release declares it yet.
 	FeatureCephUpgrade = "ceph-upgrade"
@@ -42,7 +44,7 @@ const (
 
 // Declare returns the declaration of a release that this version of Roost builds from components.
 func Declare(components []Component) *Declaration {
-	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork}}
+	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors}}
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)

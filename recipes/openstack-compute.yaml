@@ -5,5 +5,6 @@ include:
 name: openstack-compute
 version: 0.1.0
 description: the edge node with the OpenStack 2025.1 compute services
+recommends: [ceph-common, python3-rbd]    # for disks in Ceph
 needs: {memory: 4GiB}
 update: {gateSeconds: 300}

@@ -186,6 +186,7 @@ var mayImport = map[string][]string{
 		"appliance/api",
 		"appliance/certificate",
 		"appliance/component",
+		"appliance/guard/workload",
 		"appliance/spec",
 		"images",
 		"images/stall",

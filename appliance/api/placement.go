@@ -24,6 +24,7 @@ type Placement struct {
 	Monitors  Instances `json:"monitors,omitempty"`  // Ceph monitors
 	Managers  Instances `json:"managers,omitempty"`  // Ceph managers, metadata servers and S3 gateways
 	OpenStack Instances `json:"openstack,omitempty"` // OpenStack's control plane; at most one
+	Cloud     *Cloud    `json:"cloud,omitempty"`     // absent while all of OpenStack is on that host
 
 	// Addresses of the hosts' Ceph daemons on a site with subnets. They follow the storage subnet one host at a time.
 	Storage Instances `json:"storage,omitempty"`
@@ -104,6 +105,10 @@ func (p *Placement) Clone() *Placement {
 	}
 	out.Storage, out.Departures = slices.Clone(p.Storage), slices.Clone(p.Departures)
 	out.Isolations = slices.Clone(p.Isolations)
+	if p.Cloud != nil {
+		out.Cloud = new(*p.Cloud)
+		out.Cloud.Evacuations = slices.Clone(p.Cloud.Evacuations)
+	}
 	return &out
 }
 
@@ -198,6 +203,7 @@ type ServiceStatus struct {
 	Kubernetes *KubernetesStatus `json:"kubernetes,omitempty"` // state of Kubernetes on the host
 	Monitor    *MonitorStatus    `json:"monitor,omitempty"`    // state of the host's Ceph monitor
 	Data       *DataStatus       `json:"cephData,omitempty"`   // state of the data in Ceph
+	OpenStack  *OpenStackStatus  `json:"openstack,omitempty"`  // state of OpenStack on the host
 	Operations []Operation       `json:"operations,omitempty"` // long-running changes that the host is working on
 	// Addresses at which the host's components run, by the role of the subnet; absent on a site without subnets.
 	Bound map[string]string `json:"bound,omitempty"`

@@ -28,6 +28,7 @@ func (h *Host) AllSeries() map[string]images.Version {
 // SiteData is the state of a site that restricts which releases can run in it.
 type SiteData struct {
 	Clustered bool                      // see [Placement]
+	Cloud     *Cloud                    // see [Placement]
 	Network   bool                      // see [spec.Config.NeedsNetworkSupport]
 	Series    map[string]images.Version // of the stored data, by component
 }
@@ -39,6 +40,13 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 		return &Problem{
 			Kind:   Conflict,
 			Detail: "it supports components on only one controller, and the site runs them on several",
+			Hint:   "use a release that was built with this version of roost, or a later one",
+		}
+	}
+	if d.Cloud != nil && !release.Declaration.Has(Hypervisors) {
+		return &Problem{
+			Kind:   Conflict,
+			Detail: "it supports OpenStack on only one host, and the site runs it on several",
 			Hint:   "use a release that was built with this version of roost, or a later one",
 		}
 	}
@@ -68,7 +76,7 @@ func CheckInstall(release *Release, p *Placement, hosts []*Host) *Problem {
 			}
 		}
 	}
-	why := SiteData{Clustered: p.Clustered}.Check(release, nil)
+	why := SiteData{Clustered: p.Clustered, Cloud: p.Cloud}.Check(release, nil)
 	for _, component := range slices.Sorted(maps.Keys(running)) {
 		s := release.Declaration.Of(component)
 		if why == nil && s != nil && !slices.Contains(running[component], s.Name) {

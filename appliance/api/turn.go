@@ -14,18 +14,22 @@ func (h *Host) StoresData() bool {
 	return h.Phase == InService && (h.Component(images.Ceph) != nil || slices.ContainsFunc(h.Findings, gate))
 }
 
-// TurnBlocker returns why it is not this host's turn to restart, or "" if it is. Hosts that store data restart one at a
-// time. The site decides that, because two hosts that query Ceph at once both get permission.
+// TakesTurns reports whether the host restarts only while no other such host does.
+func (h *Host) TakesTurns() bool { return h.StoresData() || h.Component("openstack-compute") != nil }
+
+// TurnBlocker returns why it is not this host's turn to restart, or "" if it is. Hosts that store data or run VMs
+// restart one at a time. The site decides that, because two hosts that query Ceph at once both get permission, and
+// two hypervisors count on each other's memory.
 //
 // A host has the turn from the transaction that stores its update, rollback, restart or shutdown until its daemons
 // are running again. The turn is derived from those records, so it survives a failover and needs no release.
 func (h *Host) TurnBlocker(hosts []*Host) string {
-	if !h.StoresData() {
+	if !h.TakesTurns() {
 		return ""
 	}
 	blocker := ""
 	for _, other := range hosts {
-		if other.ID == h.ID || !other.StoresData() {
+		if other.ID == h.ID || !other.TakesTurns() {
 			continue
 		}
 		why := other.interruption()
@@ -39,7 +43,15 @@ func (h *Host) TurnBlocker(hosts []*Host) string {
 	if blocker == "" {
 		return ""
 	}
-	return "hosts with Ceph restart one at a time, and " + blocker
+	return h.Peers() + " restart one at a time, and " + blocker
+}
+
+// Peers names the hosts with which this one takes turns.
+func (h *Host) Peers() string {
+	if h.StoresData() {
+		return "hosts with Ceph"
+	}
+	return "hypervisors and hosts with Ceph"
 }
 
 // interruption describes the planned restart or shutdown that the host has not completed, or returns "".
@@ -61,7 +73,7 @@ func (h *Host) interruption() string {
 
 func (h *Host) startsCeph() bool {
 	c := h.Component(images.Ceph)
-	return h.Availability != Offline && (c == nil || c.State == Starting && !c.Serving)
+	return h.StoresData() && h.Availability != Offline && (c == nil || c.State == Starting && !c.Serving)
 }
 
 // DataRisk returns why a request to restart this host is refused, or "". It is either not the host's turn, or Ceph

@@ -37,12 +37,20 @@ func NewRequest() (key []byte, request string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	der, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		return nil, "", fmt.Errorf("cannot generate key: %w", err)
+	if key, err = EncodeKey(private); err != nil {
+		return nil, "", err
 	}
 	request, err = Request(private)
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), request, err
+	return key, request, err
+}
+
+// EncodeKey writes a private key in PEM (RFC 5958).
+func EncodeKey(key crypto.Signer) ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, fmt.Errorf("cannot encode key: %w", err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
 // ParseRequest parses a PEM certificate request and verifies its signature.

@@ -15,7 +15,8 @@ func hostLockCommand() *cobra.Command {
 		short: "Cordon and drain a host, for example for maintenance",
 		long: "Cordon and drain a host, for example for maintenance. No new pods or VMs start on it. Pods are " +
 			"evicted as with kubectl drain: disruption budgets are respected, and DaemonSet pods and the " +
-			"cluster's own pods remain. VMs are shut down until the host is unlocked. The host continues to " +
+			"cluster's own pods remain. VMs migrate live; those that cannot are shut down until the host is " +
+			"unlocked. The host continues to " +
 			"report its status and to receive updates, and stays locked across restarts.\n\n" +
 			"The host is locked once it is drained. Until then, roost host show lists the remaining workloads and " +
 			"why they remain.",

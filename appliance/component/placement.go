@@ -56,6 +56,16 @@ func (a *Agent) Place(before, after *api.Placement) {
 	a.interrupt()
 }
 
+// Restart runs the steps again as a planned start, because something else that they depend on has changed.
+func (a *Agent) Restart() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.config != nil {
+		a.config = new(*a.config) // a start is identified by its configuration
+	}
+	a.interrupt()
+}
+
 // viewOf returns the parts of a placement that a host acts on. Only hosts with a role can coordinate.
 func viewOf(p *api.Placement, host string) *api.Placement {
 	view := *p
@@ -73,8 +83,11 @@ func viewOf(p *api.Placement, host string) *api.Placement {
 }
 
 // rolesDiffer reports whether a host gains or loses a role, or one of its roles moves, or gains or loses its only
-// peer.
+// peer, or OpenStack spreads.
 func rolesDiffer(before, after *api.Placement, host string) bool {
+	if (before.Cloud == nil) != (after.Cloud == nil) || before.Cloud.HasVolume() != after.Cloud.HasVolume() {
+		return true
+	}
 	next := after.Roles()
 	for i, role := range before.Roles() {
 		old, now := role.On(host), next[i].On(host)

@@ -30,6 +30,7 @@ type Network interface {
 // NIC is a wired network interface.
 type NIC struct {
 	Index   int
+	Name    string
 	MAC     string // permanent MAC address
 	MTU     int
 	Carrier bool
@@ -171,7 +172,7 @@ func unusedNICs(c *spec.Config, nics []NIC) []NIC {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(nics), func(nic NIC) bool {
-		return nic.Port || physical[nic.MAC] || interfaceOf(c, nic.MAC) != nil
+		return nic.Port || physical[nic.MAC] || physical[nic.Name] || interfaceOf(c, nic.MAC) != nil
 	})
 }
 

@@ -209,17 +209,14 @@ func accessSteps() map[string][]instruction {
 	}
 }
 
-// cloudAddress returns the host part of the dashboard's URL, or "" if it is unknown. The dashboard accepts only the own
-// address of the host that runs it.
+// cloudAddress returns the host part of the dashboard's URL, or "" if it is unknown. The dashboard accepts only the
+// address in the catalog, and the own one of its host.
 func (p *page) cloudAddress(site *api.Site) string {
-	hosts := cmp.Or(p.status().Placement, api.FirstPlacement("", "", site.Controllers)).OpenStack
-	switch {
-	case len(hosts) == 0:
-		return ""
-	case strings.Contains(hosts[0].Address, ":"):
-		return "[" + hosts[0].Address + "]"
+	address := cmp.Or(p.status().Placement, api.FirstPlacement("", "", site.Controllers)).CloudAddress()
+	if strings.Contains(address, ":") {
+		return "[" + address + "]"
 	}
-	return hosts[0].Address
+	return address
 }
 
 // Access returns the steps to use the page's service.

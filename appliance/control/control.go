@@ -305,7 +305,7 @@ func (c *Control) listManagers() {
 		})
 		c.managers = append(c.managers, manager{
 			name: "placement", reconcile: c.services.Ensure,
-			watches: []string{"placement", "vote", "host", "config", "fence"},
+			watches: []string{"placement", "vote", "host", "config", "fence", "service"},
 			pause:   200 * time.Millisecond, every: 5 * time.Second,
 		})
 		c.serveIsolations()

@@ -6,17 +6,32 @@ import (
 	"roost/appliance/group"
 	"roost/appliance/linux"
 	"roost/appliance/service"
+	"roost/appliance/store"
 )
 
 // addFencing creates the fence manager. A seed does not run it.
 func (c *Control) addFencing() {
 	c.fences = fence.New(fence.Config{
 		Store: c.store, Host: c.config.hostID(), URL: c.config.Registry, Power: c.bmcs, BMCs: c.bmcs,
-		Services: group.Guarded, Applied: service.FenceApplied, Undone: service.FenceUndone, Lock: c.host.Lock,
+		Services: guarded, Applied: service.FenceApplied, Undone: service.FenceUndone, Lock: c.host.Lock,
 		Unlinked: linux.Unlinked, Log: c.config.Log,
 	})
 	if c.config.ownsDepot {
 		c.topics[api.GuardTopic] = c.fences.Hub
 		c.RunWhileActive(c.fences.Run)
 	}
+}
+
+// guarded returns, by host ID, the service groups and VMs that another host could take over.
+func guarded(tx *store.Tx) map[string][]string {
+	out, p := group.Guarded(tx), store.Placement(tx)
+	if !p.Cloud.HasCeph() {
+		return out
+	}
+	for _, h := range store.Hosts().Scan(tx) {
+		if h.Cloud().Guests && (p.Cloud.FailsOver() || !p.OpenStack.Has(h.ID)) {
+			out[h.ID] = append(out[h.ID], "VMs")
+		}
+	}
+	return out
 }

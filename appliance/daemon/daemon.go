@@ -283,7 +283,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		d.log.Error("components wait for the site to send the placement again", "error", unplaced)
 		components.AwaitPlacement(unplaced)
 	}
-	if d.groups, err = d.serviceGroups(id, p.site); err != nil {
+	if d.groups, err = d.serviceGroups(id, p.site, components); err != nil {
 		return err
 	}
 	d.locks.Workloads, d.services.Changed = hostWorkloads{components, d.groups}, components.Place

@@ -15,18 +15,26 @@ import (
 	"roost/appliance/group"
 	"roost/appliance/linux"
 	"roost/appliance/service/vip"
+	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/durable"
 )
 
 // serviceGroups returns the agent for the service groups of the running release.
-func (d *daemon) serviceGroups(id *trust.Identity, site *client.Client) (*group.Agent, error) {
+func (d *daemon) serviceGroups(
+	id *trust.Identity, site *client.Client, components *component.Agent,
+) (*group.Agent, error) {
 	config := group.AgentConfig{
 		Root: d.root, BootID: d.bootID, Systemd: &linux.Jobs{}, Reload: d.machine.ReloadUnits, Log: d.log,
 		Unlinked: linux.StandInAddresses,
 		Ceph: func(ctx context.Context) (*api.Credentials, error) {
 			return site.Join(ctx, api.Ceph, api.CredentialRequest{Schema: 1})
+		},
+		Changed: func(name string) {
+			if name == spec.CloudGroup {
+				components.Restart()
+			}
 		},
 		Watchdogs: func(ctx context.Context, on bool) error {
 			_, err := d.machine.Run(ctx, nil, "systemctl", "service-watchdogs", strconv.FormatBool(on))

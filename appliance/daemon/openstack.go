@@ -3,11 +3,14 @@ package daemon
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"roost/appliance/component"
 	"roost/appliance/component/openstack"
 	"roost/appliance/linux"
+	"roost/appliance/spec"
+	"roost/images"
 )
 
 func newOpenStack(env *componentEnv) (component.Component, func(context.Context) error, error) {
@@ -15,7 +18,14 @@ func newOpenStack(env *componentEnv) (component.Component, func(context.Context)
 	if err != nil {
 		return nil, nil, err
 	}
-	return &openstack.Controller{Host: openstackHost(env, keys), Placed: env.hasOpenStack}, nil, nil
+	c := &openstack.Controller{
+		Host: openstackHost(env, keys), Placed: env.hasOpenStack,
+		HasGroup: func() bool { return env.groups.Active(spec.CloudGroup) },
+	}
+	if !slices.ContainsFunc(env.image, func(part images.Component) bool { return part.Name == c.Name() }) {
+		return c, nil, nil
+	}
+	return c, func(ctx context.Context) error { return c.Run(ctx, env.log) }, nil
 }
 
 func newCompute(env *componentEnv) (component.Component, func(context.Context) error, error) {
@@ -28,6 +38,7 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 		Placed:        env.hasOpenStack,
 		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
 		Locked:        env.locks.Locked,
+		Cordoned:      env.locks.Cordoned,
 	}, nil, nil
 }
 
@@ -38,7 +49,11 @@ func (env *componentEnv) hasOpenStack() bool {
 func openstackHost(env *componentEnv, keys component.Files) openstack.Host {
 	return openstack.Host{Root: env.root, Machine: env.machine, Keys: keys, Join: env.join(openstack.Name),
 		Ceph: env.join("ceph"), Image: env.image, Monitors: func() string { return env.services.Placement().MonHost() },
-		Node: env.assignment.Name, Controllers: env.assignment.Controllers, Storage: env.storage, Now: time.Now}
+		Node: env.assignment.Name, Controllers: env.assignment.Controllers, Storage: env.storage, Now: time.Now,
+		Placement: env.services.Placement, RunsCeph: func(c *spec.Config) bool {
+			p, a := env.services.Placement(), env.assignment
+			return p.Monitors.Has(a.Host) || p.Managers.Has(a.Host) || len(c.Ceph.On(a.Name)) > 0
+		}}
 }
 
 // Front terminates TLS for OpenStack until ctx ends. path is the file with its routes.
@@ -49,4 +64,13 @@ func Front(ctx context.Context, path string, log *slog.Logger) error {
 	}
 	front.Ready = func() error { return linux.Machine{}.Notify(true, "serving OpenStack") }
 	return front.Run(ctx)
+}
+
+// Relay connects OpenStack's hosts until ctx ends. path is the file with its routes.
+func Relay(ctx context.Context, path string, log *slog.Logger) error {
+	relay, err := openstack.OpenRelay(path, log)
+	if err != nil {
+		return err
+	}
+	return relay.Run(ctx)
 }

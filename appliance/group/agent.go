@@ -13,6 +13,7 @@ import (
 	"roost/appliance/guard/workload"
 	"roost/appliance/linux"
 	"roost/appliance/poll"
+	"roost/appliance/spec"
 	"roost/images"
 	"roost/images/sleep"
 )
@@ -36,7 +37,8 @@ type AgentConfig struct {
 	Ceph     func(context.Context) (*api.Credentials, error) // requests this host's keys of Ceph
 	// Watchdogs switches the enforcement of WatchdogSec= for all services of the host.
 	Watchdogs func(ctx context.Context, on bool) error
-	Unlinked  func() []string // returns the addresses that the host keeps although their link is down; optional
+	Unlinked  func() []string    // returns the addresses that the host keeps although their link is down; optional
+	Changed   func(group string) // is called when an instance has changed its state; optional
 	Log       *slog.Logger
 }
 
@@ -165,6 +167,14 @@ func (a *Agent) Report(_ context.Context, report *api.Report) error {
 	return nil
 }
 
+// Active reports whether this host has an active instance of a group, and no order to stop it.
+func (a *Agent) Active(group string) bool {
+	return slices.ContainsFunc(a.runners, func(r *runner) bool {
+		s := r.snapshot()
+		return r.Name == group && s.State == api.InstanceActive && !s.Order.Stop
+	})
+}
+
 // Impact returns the impact of a restart of this host.
 func (a *Agent) Impact() (out api.RestartImpact) {
 	for _, r := range a.runners {
@@ -200,7 +210,7 @@ func (a *Agent) Uncordon() {
 func (a *Agent) Remaining() (left []string) {
 	for _, r := range a.runners {
 		switch s := r.snapshot(); {
-		case !s.runs():
+		case !s.runs() || r.Name == spec.CloudGroup && !s.Order.Movable && !s.Order.Stop:
 		case s.Order.Paused && !s.Order.Stop:
 			left = append(left, "service group "+r.Name+": it is paused; run roost service resume "+r.Name)
 		default:

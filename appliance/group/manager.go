@@ -71,7 +71,7 @@ func Guarded(tx *store.Tx) map[string][]string {
 	return out
 }
 
-// Run reconciles while this controller is active. Until the site has a group, it watches only the configuration.
+// Run reconciles while this controller is active. Until the site has a group, it watches no hosts.
 func (m *Manager) Run(ctx context.Context) error {
 	var watches sync.WaitGroup
 	defer watches.Wait()
@@ -82,7 +82,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.config.Store.Follow(ctx, kinds, 50*time.Millisecond, every, func(context.Context) { signal(m.changed) })
 		})
 	}
-	watch(time.Hour, "siteconfig")
+	watch(time.Hour, "siteconfig", "placement")
 	watchHosts := sync.OnceFunc(func() { watch(reconcileInterval, "service", "host", "guard", "fence") })
 	for retry := (<-chan time.Time)(nil); ; {
 		select {
@@ -176,6 +176,9 @@ func placeAll(tx *store.Tx, f *facts) (groups []*api.ServiceGroup) {
 	have, want := map[string]*api.ServiceGroup{}, map[string]*spec.Service{}
 	for name, s := range siteConfig(tx).Services {
 		have[name], want[name] = &api.ServiceGroup{Name: name}, &s
+	}
+	if s := cloudSpec(tx, f); s != nil {
+		have[spec.CloudGroup], want[spec.CloudGroup] = &api.ServiceGroup{Name: spec.CloudGroup}, s
 	}
 	for _, g := range store.ServiceGroups().Scan(tx) {
 		have[g.Name] = g

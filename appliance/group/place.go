@@ -174,7 +174,7 @@ func (p *placer) evict(in *api.ServiceInstance) {
 		orderStop(in, n.Name, "an operator stopped it")
 	case p.shutdown:
 		orderStop(in, n.Name, "the site was shut down")
-	case p.Paused && (n.Lock == nil || !n.Lock.Force):
+	case p.Paused && (n.Lock == nil || !n.Lock.Force), p.holdsCloud(in, n):
 	case in.Address != p.spec.Address(in.Index) || in.Exclusive != p.spec.IsExclusive() ||
 		(in.Volume > 0) != (p.spec.Volume != ""):
 		orderStop(in, n.Name, "its configuration changed")

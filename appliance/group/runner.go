@@ -128,6 +128,9 @@ func (r *runner) update(change func(*local)) error {
 	}
 	if next.State != r.state.State {
 		r.log.Info("instance changed its state", "state", next.State, "epoch", next.Epoch, "failure", next.Failure)
+		if changed := r.agent.config.Changed; changed != nil {
+			defer changed(r.Name)
+		}
 	}
 	r.state = next
 	r.agent.Wake()

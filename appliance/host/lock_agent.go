@@ -64,6 +64,13 @@ func (l *Locks) Locked() bool {
 	return l.record.ID != ""
 }
 
+// Cordoned reports whether no workload may be scheduled to the host.
+func (l *Locks) Cordoned() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.record.Cordoned
+}
+
 // Report adds the lock in effect and the remaining workloads.
 func (l *Locks) Report(_ context.Context, r *api.Report) error {
 	l.mu.Lock()

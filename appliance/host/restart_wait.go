@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ const (
 	waitLimit    = 30 * time.Minute
 	pollInterval = 10 * time.Second // interval of checks
 
-	moveLimit    = 10 * time.Minute // for workloads to move to other hosts
+	moveLimit    = 10 * time.Minute // for the next workload to move to another host
 	moveInterval = time.Second
 )
 
@@ -69,9 +70,12 @@ func (r *Restarts) Blocked() bool { return r.blocked.Load() }
 // move returns when the workloads have moved to other hosts, or the time limit has expired. Those that remain are
 // stopped gracefully by the shutdown.
 func (r *Restarts) move(ctx context.Context, wanted func() bool) {
-	end := time.Now().Add(moveLimit)
+	end, fewest := time.Time{}, math.MaxInt
 	for ctx.Err() == nil && wanted() {
 		left := r.Move(ctx)
+		if len(left) < fewest {
+			end, fewest = time.Now().Add(moveLimit), len(left)
+		}
 		now, _, changed := r.overrides()
 		if len(left) == 0 {
 			return

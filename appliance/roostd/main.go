@@ -35,7 +35,7 @@ import (
 	"roost/appliance/linux"
 )
 
-const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | grow | gate | address | front FILE | proxy FILE"
+const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | grow | gate | address | front FILE | proxy FILE | relay FILE"
 
 func main() {
 	if filepath.Base(os.Args[0]) == "roost" {
@@ -67,7 +67,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	defer stop()
 	log := linux.Log(stderr)
 	alone := slices.Equal(args, []string{"control", "alone"})
-	if len(args) != 1 && !alone && !(len(args) == 2 && (args[0] == "front" || args[0] == "proxy")) {
+	if len(args) != 1 && !alone && !(len(args) == 2 && slices.Contains([]string{"front", "proxy", "relay"}, args[0])) {
 		fmt.Fprintln(stderr, usage)
 		return 2
 	}
@@ -104,6 +104,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = errors.New("front needs a file of routes")
 		if len(args) == 2 {
 			err = daemon.Front(ctx, args[1], log)
+		}
+	case "relay":
+		err = errors.New("relay needs a file of routes")
+		if len(args) == 2 {
+			err = daemon.Relay(ctx, args[1], log)
 		}
 	case "proxy":
 		err = errors.New("proxy needs a file of routes")

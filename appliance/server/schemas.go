@@ -25,6 +25,7 @@ func newSchemaGenerator(fail func(error)) *schema.Generator {
 	maps.Copy(names, specSchemaNames())
 	maps.Copy(names, groupSchemaNames())
 	maps.Copy(names, fenceSchemaNames())
+	maps.Copy(names, cloudSchemaNames())
 	maps.Copy(names, workloadSchemaNames())
 	return schema.New(schema.Options{
 		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources(), images.Sources()},
@@ -160,6 +161,15 @@ func schemaNames() map[reflect.Type]string {
 	})
 }
 
+// cloudSchemaNames is like schemaNames, for OpenStack on several hosts.
+func cloudSchemaNames() map[reflect.Type]string {
+	return map[reflect.Type]string{
+		reflect.TypeFor[api.Cloud]():           "Cloud",
+		reflect.TypeFor[api.Evacuation]():      "Evacuation",
+		reflect.TypeFor[api.OpenStackStatus](): "OpenStackStatus",
+	}
+}
+
 // specSchemaNames is like schemaNames, for the types of package spec.
 func specSchemaNames() map[reflect.Type]string {
 	var cloud spec.OpenStack
@@ -181,6 +191,7 @@ func specSchemaNames() map[reflect.Type]string {
 		reflect.TypeFor[spec.Memory]():        "Memory",
 		reflect.TypeFor[spec.OIDC]():          "OIDC",
 		reflect.TypeFor[spec.OpenStack]():     "OpenStack",
+		reflect.TypeFor[spec.Tunnel]():        "CloudTunnel",
 		reflect.TypeFor[spec.CPUAllocation](): "Processors", // frozen: schema name
 		reflect.TypeFor[spec.Registry]():      "Registry",
 		reflect.TypeFor[spec.Resources]():     "Resources",

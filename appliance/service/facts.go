@@ -25,6 +25,8 @@ type facts struct {
 	cephKeys bool              // the site has issued keys of Ceph; set only while there is a founder or no placement
 	needed   map[string]string // why the store's quorum needs a draining host, by host ID
 
+	cloudOwner string // ID of the host that has the service group of OpenStack's control plane
+
 	fences    []*api.Fence
 	completed map[string]poll.Received[progress] // by host ID
 }

@@ -16,7 +16,7 @@ func (m *Manager) Blockers(tx *store.Tx, h *api.Host, want *api.ForgetRequest) [
 // Depart records the departure of a host that tx is about to remove.
 func (m *Manager) Depart(tx *store.Tx, h *api.Host, keepDisks bool) {
 	p, f := store.Placement(tx).Clone(), m.facts(tx)
-	if h.Phase != api.InService || f.config.Kubernetes == nil && f.config.Ceph == nil {
+	if h.Phase != api.InService || f.config.Kubernetes == nil && f.config.Ceph == nil && p.Cloud == nil {
 		return
 	}
 	if len(store.Placements().Scan(tx)) == 0 {
@@ -67,9 +67,12 @@ func blockers(p *api.Placement, f *facts, h *api.Host, want *api.ForgetRequest) 
 		})
 	}
 	ceph := f.runsCeph(p)
-	if f.config.OpenStack != nil && p.OpenStack.Has(h.ID) {
+	if f.config.OpenStack != nil && p.OpenStack.Has(h.ID) && !p.Cloud.FailsOver() {
 		add(true, "the control plane of OpenStack runs on it, and cannot move; "+
 			"remove openstack from the site's configuration first, with roost site config")
+	}
+	if online(h) && p.Cloud != nil && h.Cloud().Guests {
+		add(true, "it runs VMs; move them with roost host lock "+h.Name)
 	}
 	if !f.mayCluster(p) && (len(rolesOf(p, f, h.ID)) > 0 || want.Drain && ceph) {
 		add(want.Drain, "its roles and data cannot move yet: "+f.clusterBlocker())

@@ -152,6 +152,9 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 	for _, i := range p.Isolations {
 		f.configs[i.Host] = store.Configs().Peek(tx, i.Host)
 	}
+	if g := store.ServiceGroups().Peek(tx, spec.CloudGroup); g != nil && len(g.Instances) > 0 {
+		f.cloudOwner = g.Instances[0].Host
+	}
 	if p.Revision == 0 || p.Founder != "" {
 		f.cephKeys = m.config.HasCephKeys(tx)
 	}

@@ -30,6 +30,9 @@ func rebuild(backup *api.Placement, self *api.Host, url string) *api.Placement {
 	if p.Clustered = backup.Clustered || self.Later; backup.Founder != "" || backup.Revision == 0 {
 		p.Founder = self.ID
 	}
+	if c := backup.Cloud; c != nil {
+		p.Cloud = &api.Cloud{Ceph: c.Ceph, Volume: c.Volume, Address: c.Address}
+	}
 	for _, d := range backup.Departures {
 		if d.State != api.Draining {
 			d.State, d.Replaced = api.Removed, true

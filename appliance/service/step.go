@@ -27,7 +27,7 @@ func step(p *api.Placement, f *facts) (change string) {
 	}
 	steps := []func(*api.Placement, *facts) string{
 		stepActive, stepFounder, stepIsolations, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses,
-		stepSubnets, stepServers, stepCeph,
+		stepSubnets, stepServers, stepCeph, stepCloud,
 	}
 	for _, next := range steps {
 		if change = next(p, f); change != "" {
@@ -65,35 +65,6 @@ func stepUnclustered(p *api.Placement, f *facts) (change string) {
 		}
 	}
 	return change
-}
-
-// stepOpenStack places OpenStack's control plane. Its databases are local files, so it does not move while OpenStack
-// is configured: another host would start an empty cloud.
-func stepOpenStack(p *api.Placement, f *facts) string {
-	if len(p.OpenStack) == 0 {
-		if f.config.OpenStack == nil {
-			return ""
-		}
-		in, found := f.heir(p)
-		if !found {
-			return ""
-		}
-		p.OpenStack = api.Instances{in}
-		return "OpenStack's control plane is placed on " + in.Name
-	}
-	old := p.OpenStack[0]
-	gone := f.host(old.Host) == nil
-	if f.config.OpenStack == nil && (gone || p.Departure(old.Host) != nil) {
-		p.OpenStack = nil
-		return "OpenStack's control plane is no longer placed on " + old.Name
-	}
-	if h := f.named(old.Name); gone && h != nil && h.Personality.RunsControlPlane() {
-		if in, found := f.instance(h); found {
-			p.OpenStack = api.Instances{in}
-			return "OpenStack's control plane is placed on the reinstalled " + in.Name
-		}
-	}
-	return ""
 }
 
 // stepAddresses follows a host that has moved to another address. A monitor's address is part of the monitor map, so

@@ -29,7 +29,8 @@ func seriesRecords() store.Table[dataSeries] { return store.PerHost[dataSeries](
 // siteData returns the state that restricts the site's releases. It includes commits that are not recorded yet. The
 // caller may modify it.
 func siteData(tx *store.Tx) api.SiteData {
-	data := api.SiteData{Clustered: store.Placement(tx).Clustered, Series: map[string]images.Version{}}
+	p := store.Placement(tx)
+	data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: map[string]images.Version{}}
 	data.Network = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetworkSupport)
 	if stored := seriesRecords().Get(tx, "site"); stored != nil {
 		maps.Copy(data.Series, stored.Series)
@@ -85,6 +86,10 @@ func checkSeries(tx *store.Tx, release *api.Release, hosts []*api.Host, depot []
 		return slices.ContainsFunc(hosts, func(h *api.Host) bool { return h.ID == other.ID })
 	})
 	for _, h := range hosts {
+		if store.Placement(tx).Cloud.HasVolume() && direction(h, release, images.OpenStack) != 0 {
+			return api.Conflict.Errorf("it changes the series of OpenStack, and a failed migration of the " +
+				"databases on their volume could not be undone")
+		}
 		if why := (api.SiteData{Series: h.AllSeries()}).Check(release, depot); why != nil {
 			why.Detail += ", which host " + h.Name + " runs"
 			return why
@@ -191,7 +196,8 @@ func Accept(
 ) func(d *images.Declaration, rollback bool) error {
 	return func(d *images.Declaration, rollback bool) error {
 		h := api.Host{Components: components(), Software: api.Software{Running: &api.Release{Declaration: own}}}
-		data := api.SiteData{Clustered: placement().Clustered, Series: h.AllSeries()}
+		p := placement()
+		data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: h.AllSeries()}
 		if rollback {
 			delete(data.Series, images.OpenStack) // the snapshot is restored
 		}

@@ -22,15 +22,15 @@ func isBlocked(h *api.Host) bool {
 	return h.Availability != api.Offline && h.Stop != nil && len(h.Stop.Blockers) > 0
 }
 
-// dataBlocker returns why a host that stores data must not start its update yet, or "". Such hosts go one at a time,
+// dataBlocker returns why a host with data or VMs must not start its update yet, or "". Such hosts go one at a time,
 // regardless of the update's parallelism, and each only after Ceph has recovered from the previous one.
 func dataBlocker(u *api.Update, h *api.Host, hosts map[string]*api.Host) string {
-	if !h.StoresData() {
+	if !h.TakesTurns() {
 		return ""
 	}
 	for _, hu := range u.Hosts { // includes those that this step has just started
-		if other := hosts[hu.Host]; hu.State == running && other != nil && other.StoresData() {
-			return "hosts with Ceph are updated one at a time"
+		if other := hosts[hu.Host]; hu.State == running && other != nil && other.TakesTurns() {
+			return h.Peers() + " are updated one at a time"
 		}
 	}
 	var others []*api.Host

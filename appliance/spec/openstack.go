@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"net"
@@ -26,9 +27,23 @@ type OpenStack struct {
 	Images map[string]cloudImage `json:"images,omitempty"`
 	// Routers are the routers by name. Interfaces added through the OpenStack API are left alone.
 	Routers map[string]cloudRouter `json:"routers,omitempty"`
-	// Physical maps the name of each physical network (up to 11 characters) to the MAC address of the host's NIC that
-	// is dedicated to it. An empty address creates a bridge without an uplink.
+	// Physical maps the name of each physical network (up to 11 characters) to the name or MAC address of the host's
+	// interface that is dedicated to it. An empty value creates a bridge without an uplink.
 	Physical map[string]string `json:"physical,omitempty" example:"{outside: '52:54:00:12:34:57'}"`
+	// Tunnel gives a host's tunnels an address on a physical network, instead of the host's own. Open vSwitch needs
+	// that if the kernel does not have its datapath. Set it in the configuration of each hypervisor.
+	Tunnel *Tunnel `json:"tunnel,omitempty"`
+	// CPUModel is the QEMU model of the CPUs of VMs. Choose one that all hypervisors support, so that VMs can migrate
+	// between them. If empty, a VM gets all features of the host on which it starts.
+	CPUModel string `json:"cpuModel,omitempty" example:"Broadwell-noTSX-IBRS"`
+}
+
+// Tunnel is the endpoint of a hypervisor's Geneve tunnels.
+type Tunnel struct {
+	// Physical is the name of the physical network.
+	Physical string `json:"physical" example:"outside"`
+	// Address is the IPv4 address of the endpoint with its prefix length.
+	Address string `json:"address" example:"10.99.0.1/24"`
 }
 
 // cloudFlavor is a VM size.
@@ -105,7 +120,7 @@ func (o OpenStack) Defaults() OpenStack {
 func (o OpenStack) Validate(interfaces []Interface) error {
 	o = o.Defaults()
 	plain := regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-	names := []string{o.Region}
+	names := []string{o.Region, cmp.Or(o.CPUModel, o.Region)}
 	for name, quotas := range o.Projects {
 		names = append(names, name)
 		for quota, n := range quotas {
@@ -155,14 +170,28 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 	if err := o.validatePhysical(interfaces); err != nil {
 		return err
 	}
-	return o.validateRouters()
+	return cmp.Or(o.validateTunnel(), o.validateRouters())
+}
+
+func (o OpenStack) validateTunnel() error {
+	if o.Tunnel == nil {
+		return nil
+	}
+	if o.Physical[o.Tunnel.Physical] == "" {
+		return fmt.Errorf("cannot use physical network %q for tunnels: openstack.physical names no interface for it",
+			o.Tunnel.Physical)
+	}
+	if p, err := netip.ParsePrefix(o.Tunnel.Address); err != nil || !p.Addr().Is4() || p == p.Masked() {
+		return fmt.Errorf("cannot use address %q for tunnels: want a host address like 10.99.0.1/24", o.Tunnel.Address)
+	}
+	return nil
 }
 
 // validatePhysical checks the NICs of physical networks. A network that refers to an undefined physical network is
 // reported only at startup, because stored configurations must stay valid.
 func (o OpenStack) validatePhysical(interfaces []Interface) error {
 	plain := regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,10}$`) // part of the name of a network interface
-	taken := map[string]string{}
+	interfaceName, taken := regexp.MustCompile(`^[a-z][a-z0-9._-]{0,14}$`), map[string]string{}
 	for name, mac := range o.Physical {
 		if !plain.MatchString(name) {
 			return fmt.Errorf("cannot use name %q for a physical network: want letters, digits, and inner _ -, at most 11", name)
@@ -170,8 +199,9 @@ func (o OpenStack) validatePhysical(interfaces []Interface) error {
 		if mac == "" {
 			continue
 		}
-		if _, err := net.ParseMAC(mac); err != nil {
-			return fmt.Errorf("cannot attach physical network %s to interface %q: not a MAC address", name, mac)
+		if _, err := net.ParseMAC(mac); err != nil && !interfaceName.MatchString(mac) {
+			return fmt.Errorf("cannot attach physical network %s to interface %q: not a MAC address or a name",
+				name, mac)
 		}
 		if other := taken[strings.ToLower(mac)]; other != "" {
 			return fmt.Errorf("cannot attach physical networks %s and %s to one interface, %s: use VLANs on one of them", min(name, other), max(name, other), mac)

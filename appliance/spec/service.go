@@ -17,6 +17,9 @@ const ServicePool = "roost-services"
 // SiteGroup is the name of the built-in service group that follows the active controller.
 const SiteGroup = "site"
 
+// CloudGroup is the name of the built-in service group of OpenStack's control plane.
+const CloudGroup = "openstack"
+
 const maxInstances = 100
 
 // Service sets how many instances of a service group run, and where.
@@ -84,7 +87,7 @@ func (s *Service) VolumeBytes() int64 {
 
 func (s *Service) validate(name string, ceph *Ceph) error {
 	switch n, all := s.Instances(), s.Active == AllHosts; {
-	case name == "" || name == SiteGroup || len(name) > 32 || CheckName(name) != nil:
+	case name == "" || name == SiteGroup || name == CloudGroup || len(name) > 32 || CheckName(name) != nil:
 		return errors.New("want the name of a group in the recipe's services")
 	case all && (s.Standby != 0 || len(s.Addresses) > 0 || s.IsExclusive()):
 		return errors.New("active: all excludes standby, addresses, volume and exclusive; give a number")

@@ -43,6 +43,21 @@ remove:
   - /usr/share/qemu/trace-events-all
   - /usr/share/qemu/u-boot*
   - /usr/share/qemu/vof*
+edits:
+  # With disks in Ceph, an evacuation leaves the VM's directory behind, and the VM could not migrate back. A local disk
+  # must not arrive there, because nova would recreate it from its image at the next start.
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/driver.py
+    old: |2
+                  if os.path.exists(instance_dir):
+                      raise exception.DestinationDiskExists(path=instance_dir)
+    new: |2
+                  if CONF.libvirt.images_type == 'rbd':
+                      if is_block_migration:
+                          raise exception.InvalidLocalStorage(
+                              path=instance_dir, reason='this host has disks in Ceph')
+                      shutil.rmtree(instance_dir, ignore_errors=True)
+                  if os.path.exists(instance_dir):
+                      raise exception.DestinationDiskExists(path=instance_dir)
 state:
   - {path: /var/lib/iscsi, mode: 0700}
   - {path: /var/lib/libvirt}
@@ -60,9 +75,11 @@ state:
 users:
   - {name: openvswitch}
 ports:
-  - {port: 5900-6078, unit: openstack-libvirt.service, local: true}     # the console of each VM
-  - {port: 6079, unit: openstack-nova-novncproxy.service, local: true}  # noVNC backend
-  - {port: 6081, protocol: udp, unit: openstack-ovs-switch.service}     # Geneve tunnels between hypervisors
+  - {port: 5673, unit: openstack-relay-client.service, local: true}  # RabbitMQ on the control plane's host
+  - {port: 5900-6078, unit: openstack-libvirt.service}               # the console of each VM, with mutual TLS
+  - {port: 6081, protocol: udp, unit: openstack-ovs-switch.service}  # Geneve tunnels between hypervisors
+  - {port: 16514, unit: openstack-libvirt.service}                   # libvirt, for migrations, with mutual TLS
+  - {port: 49152-49215, unit: openstack-libvirt.service}             # the memory of migrating VMs, with mutual TLS
 sysctl:
   fs.aio-max-nr: 1048576
 files:
@@ -78,6 +95,24 @@ files:
       vport-geneve
       tun
       vhost_net
+  # For a resize to another host, nova copies a VM's files with ssh. If its disks are in Ceph, none of them is needed
+  # there. Otherwise the resize is refused, before the VM stops.
+  - path: /usr/lib/roost/nova/ssh
+    mode: 0755
+    content: |
+      #!/bin/sh
+      shift 3 # -o BatchMode=yes HOST
+      if [ "$1" = mkdir ] && ls "$3" | grep -vx disk.info | grep -q -e ^disk -e ^tpm; then
+        echo "a VM with a local disk cannot move to another host" >&2
+        exit 1
+      fi
+  - path: /usr/lib/roost/nova/scp
+    mode: 0755
+    content: |
+      #!/bin/sh
+      case "$*" in */disk.info) exit 0 ;; esac
+      echo "files of a VM cannot be copied to another host: $*" >&2
+      exit 1
   - {path: /etc/libvirt/qemu, link: ../../var/lib/libvirt/etc/qemu}
   - {path: /etc/libvirt/secrets, link: ../../var/lib/libvirt/etc/secrets}
   - {path: /etc/libvirt/storage, link: ../../var/lib/libvirt/etc/storage}

@@ -38,7 +38,7 @@ state:
   - {path: /var/lib/glance, owner: glance, mode: 0750}
   - {path: /var/lib/glance/images, owner: glance, mode: 0750}
   - {path: /var/lib/keystone, owner: keystone, mode: 0750}
-  # Schemas are migrated forward only.
+  # Schemas are migrated forward only. A rollback within one series of OpenStack keeps them.
   - {path: /var/lib/mysql, owner: mysql, mode: 0750, rollback: restore}
   - {path: /var/lib/neutron, owner: neutron, mode: 0750}
   - {path: /var/lib/nova, owner: nova, mode: 0750}
@@ -54,8 +54,11 @@ ports:
   - {port: 443, unit: openstack-front.service}                 # Horizon
   - {port: 4369, unit: openstack-queue.service, local: true}   # Erlang port mapper
   - {port: 5000, unit: openstack-front.service}                # Keystone
+  - {port: 5671, unit: openstack-relay-server.service}         # RabbitMQ, for hypervisors, with mutual TLS
   - {port: 5672, unit: openstack-queue.service, local: true}   # RabbitMQ
+  - {port: 6079, unit: openstack-nova-novncproxy.service, local: true}  # noVNC backend
   - {port: 6080, unit: openstack-front.service}                # noVNC, for browsers
+  - {port: 6642, unit: openstack-relay-server.service}         # OVN, for hypervisors, with mutual TLS
   - {port: 8774, unit: openstack-front.service}                # Nova
   - {port: 8775, unit: openstack-front.service}                # Nova metadata, for the metadata agent
   - {port: 8776, unit: openstack-front.service}                # Cinder

@@ -1,5 +1,6 @@
 # OpenStack images and volumes on Ceph RBD. roostd configures the services for it if the site configuration enables
 # both OpenStack and Ceph.
+include: [volumes.yaml]
 component: {name: openstack-rbd, of: python3-rbd}
 packages:
   - ceph-common    # cinder runs rbd
@@ -29,6 +30,23 @@ edits:
     new: |2
               if not removed:
                   self._move_volume_to_trash(client.ioctx, volume.name, delay)
+# The site starts this group once the control plane can fail over. roostd then runs the services as parts of its unit.
+services:
+  - name: openstack
+    units: [openstack-control-plane.service]
+    data: {path: /var/lib/openstack}
+    timeouts: {start: 1m, stop: 5m}
+state:
+  - {path: /var/lib/openstack, mode: 0700}
+units:
+  define:
+    openstack-control-plane.service: |
+      [Unit]
+      Description=OpenStack's control plane
+      [Service]
+      Type=oneshot
+      RemainAfterExit=yes
+      ExecStart=/usr/bin/true
 files:
   # At shutdown, VMs stop before the storage that holds their disks.
   - path: /usr/lib/systemd/system/ceph-mon@.service.d/50-openstack.conf

@@ -228,7 +228,8 @@ func usersOf(by component.Requester) ([]string, error) {
 		if runsDaemons(by) {
 			list = append(list, userBootstrap)
 		}
-		if slices.Contains(by.Config.Ceph.Pools, spec.ServicePool) {
+		if slices.Contains(by.Config.Ceph.Pools, spec.ServicePool) ||
+			by.Placement.Cloud.HasVolume() && by.Host.Personality.RunsControlPlane() {
 			list = append(list, userServices)
 		}
 		if by.Config.Kubernetes != nil {

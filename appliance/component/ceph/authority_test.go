@@ -219,7 +219,7 @@ func TestPools(t *testing.T) {
 		test.more.Ceph = &spec.Ceph{Pools: test.named}
 		if got := strings.Join(poolsOf(&spec.Config{
 			Shared: spec.Shared{Components: test.more},
-		}), " "); got != test.want {
+		}, nil), " "); got != test.want {
 			t.Errorf("pools %s, want %s", got, test.want)
 		}
 	}

@@ -132,7 +132,7 @@ func (h *Host) Report(c *spec.Config, status *api.ServiceStatus) {
 // plan derives the plan of this host from its configuration.
 func (h *Host) plan(c *spec.Config) (p plan, err error) {
 	p = plan{spec: c.Ceph.Defaults(), node: h.Node}
-	p.spec.Pools = poolsOf(c)
+	p.spec.Pools = poolsOf(c, h.Placement().Cloud)
 	if err := p.place(h.Placement(), h.ID); err != nil {
 		return p, err
 	}

@@ -7,11 +7,12 @@ import (
 	"strconv"
 	"strings"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 )
 
 // poolsOf returns the configured pools, and those of other components of the site that use Ceph.
-func poolsOf(c *spec.Config) []string {
+func poolsOf(c *spec.Config, cloud *api.Cloud) []string {
 	list := slices.Clone(c.Ceph.Defaults().Pools)
 	add := func(pool string) {
 		if !slices.Contains(list, pool) {
@@ -24,6 +25,9 @@ func poolsOf(c *spec.Config) []string {
 	if c.OpenStack != nil {
 		add(poolCinder)
 		add(poolGlance)
+	}
+	if cloud.HasVolume() {
+		add(spec.ServicePool)
 	}
 	return list
 }

@@ -4,6 +4,8 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
+	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -54,7 +56,7 @@ type Authority struct {
 func (Authority) Name() string { return Name }
 
 // EnsureSecrets generates the passwords and keys of a site, and rotates the token keys when due.
-func (Authority) EnsureSecrets(have component.Secrets, _ *api.Site, now time.Time) (added bool, err error) {
+func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.Time) (added bool, err error) {
 	generate := func(name string, encode func([]byte) string) {
 		if len(have[name]) > 0 {
 			return
@@ -72,14 +74,20 @@ func (Authority) EnsureSecrets(have component.Secrets, _ *api.Site, now time.Tim
 		key(name)
 	}
 	rotateTokenKeys(have, now, key)
-	return added, nil
+	for _, name := range hypervisorCertificates() {
+		if len(have[caSecret(name)]) == 0 && err == nil {
+			have[caSecret(name)], err = newCA(name, site.Name, now)
+			added = true
+		}
+	}
+	return added, err
 }
 
 // certServer is the certificate of the APIs.
 const certServer = "server"
 
-// Issue returns all secrets and a certificate to the controller that runs OpenStack, and the password of their role to
-// operators.
+// Issue returns all passwords to the controller that runs OpenStack, those of nova to hypervisors, and that of their
+// role to operators. Hosts also get certificates.
 func (a Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
@@ -100,31 +108,47 @@ func (a Authority) Issue(
 		out.Secrets[name] = have[name]
 		return out, nil
 	}
-	if by.Config.OpenStack == nil || !by.Placement.OpenStack.Has(by.Host.ID) {
-		return nil, api.Denied.Errorf("cannot issue secrets of OpenStack: host %s does not run its control plane",
+	return out, a.issueToHost(out, have, by, join, now)
+}
+
+func (a Authority) issueToHost(
+	out *api.Credentials, have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
+) (err error) {
+	owner, spread := by.Placement.OpenStack.Has(by.Host.ID), by.Placement.Cloud != nil
+	hypervisor := spread && by.Host.Personality.RunsWorkloads()
+	if by.Config.OpenStack == nil || !owner && !hypervisor {
+		return api.Denied.Errorf("cannot issue secrets of OpenStack: host %s does not run its control plane or VMs",
 			by.Host.Name)
 	}
 	for name, secret := range have {
-		out.Secrets[name] = secret
+		if owner && !strings.HasPrefix(name, caSecret("")) || slices.Contains(hostSecrets(), name) {
+			out.Secrets[name] = secret
+		}
 	}
+	out.Certificates = map[string]string{}
 	for name, request := range join.Requests {
-		if name != certServer {
-			return nil, api.Denied.Errorf("cannot issue certificate %q of OpenStack: there is no such certificate",
-				name)
+		switch {
+		case name == certServer && owner:
+			out.Certificates[name], err = a.Signer.Service(request, by.Host.Name, by.Served(), now)
+		case name == admission:
+			err = admit(by)
+		case hypervisor && slices.Contains(hypervisorCertificates(), name),
+			spread && slices.Contains(controllerCertificates(), name):
+			err = signPeer(out, have[caSecret(name)], name, request, by, now)
+		default:
+			err = api.Denied.Errorf("cannot issue certificate %q of OpenStack: this host has no such certificate", name)
 		}
-		chain, err := a.Signer.Service(request, by.Host.Name, by.Served(), now)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		out.Certificates = map[string]string{name: chain}
 	}
-	return out, nil
+	return nil
 }
 
-// addressOf returns the address of the host with OpenStack's control plane.
+// addressOf returns the address of OpenStack's APIs.
 func addressOf(p *api.Placement) (string, error) {
 	if len(p.OpenStack) == 0 {
 		return "", api.Conflict.Errorf("cannot reach OpenStack: no host runs its control plane; see roost site status")
 	}
-	return p.OpenStack[0].Address, nil
+	return p.CloudAddress(), nil
 }

@@ -18,7 +18,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
-	"roost/images"
 )
 
 // Images and volumes are stored in Ceph if the site runs Ceph and the release has the clients (component
@@ -60,21 +59,39 @@ func poolUnit(user string) string {
 
 // hasCeph reports whether images and volumes are stored in Ceph.
 func (h *Host) hasCeph(c *spec.Config) bool {
-	return c.Ceph != nil &&
-		slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == cephPart })
+	return c.Ceph != nil && (h.has(cephPart) && h.placement().Cloud == nil || h.placement().Cloud.HasCeph())
 }
 
-// complete returns an error if a field or key is missing.
-func (s *cephAccess) complete() error {
+// complete returns an error if a field or the key of a user is missing.
+func (s *cephAccess) complete(users []string) error {
 	if s.Address == "" || s.FSID == "" {
 		return errors.New("the site has not issued access to Ceph yet")
 	}
-	for _, user := range poolUsers() {
+	for _, user := range users {
 		if s.Keys[user] == "" {
 			return fmt.Errorf("the site has not issued the Ceph key of %s yet", user)
 		}
 	}
 	return nil
+}
+
+// cephUsers returns the users whose keys this part needs.
+func (b *reconciler) cephUsers() []string {
+	if b.isHypervisor() {
+		return []string{"cinder"}
+	}
+	return poolUsers()
+}
+
+func (b *reconciler) isHypervisor() bool { return b.user == "nova" }
+
+// cephFlags returns the flags with which Ceph's programs use the pool of a user.
+func (b *reconciler) cephFlags(user string) []string {
+	conf, keyring := cephConf, cephKeyring(user)
+	if b.isHypervisor() {
+		conf, keyring = hypervisorConf, hypervisorKeyring
+	}
+	return []string{"--conf", b.at(conf), "--id", user, "--keyring", b.at(keyring), "--pool", user}
 }
 
 // loadCephAccess loads this host's stored Ceph credentials into the plan.
@@ -87,7 +104,7 @@ func (b *reconciler) loadCephAccess(context.Context) error {
 		stored.Address = cmp.Or(b.Monitors(), stored.Address)
 	}
 	*b.ceph = stored
-	return stored.complete()
+	return stored.complete(b.cephUsers())
 }
 
 // fetchCephAccess requests the Ceph credentials for OpenStack from the site.
@@ -97,10 +114,10 @@ func (b *reconciler) fetchCephAccess(ctx context.Context) error {
 		return err
 	}
 	s := cephAccess{Address: material.Address, FSID: string(material.Secrets["fsid"]), Keys: map[string]string{}}
-	for _, user := range poolUsers() {
+	for _, user := range b.cephUsers() {
 		s.Keys[user] = string(material.Secrets["client."+user])
 	}
-	if err := s.complete(); err != nil {
+	if err := s.complete(b.cephUsers()); err != nil {
 		return err
 	}
 	text, err := json.Marshal(s)
@@ -210,8 +227,7 @@ func (b *reconciler) pool(user string) component.Step {
 		Check: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 			defer cancel()
-			_, err := b.Machine.Run(ctx, nil, "rados", "--conf", b.at(cephConf), "--id", user, "--keyring",
-				b.at(cephKeyring(user)), "--pool", user, "touch", probeObject)
+			_, err := b.Machine.Run(ctx, nil, "rados", append(b.cephFlags(user), "touch", probeObject)...)
 			if err != nil {
 				return fmt.Errorf("cannot write to Ceph pool %s: %w", user, err)
 			}

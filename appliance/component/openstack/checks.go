@@ -23,6 +23,8 @@ func (h *Controller) Checks() []component.Check {
 		{Source: "openstack", Find: h.findAPIs},
 		{Source: "openstack-machines", Find: h.findInstances, ErrorKind: "openstack-database-down"},
 		{Source: "openstack-queue", Find: h.findQueue, Every: 30 * time.Second},
+		{Source: "openstack-stranded", Find: h.findStranded},
+		{Source: "openstack-capacity", Find: h.findCapacity, Every: time.Minute},
 		{Source: "openstack-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
 	}
 }
@@ -101,6 +103,7 @@ func (h *Compute) Checks() []component.Check {
 		{Source: "openstack-network", Find: h.findDown("network-agent-down", stepNetwork,
 			(*computeReconciler).hasNetwork, unitSwitchDatabase, unitSwitch, unitChassis, unitMetadata)},
 		{Source: "openstack-uplinks", Find: h.findUplinks},
+		{Source: "openstack-disks", Find: h.findLocalDisks},
 	}
 }
 
@@ -115,7 +118,7 @@ func (h *Compute) findDown(
 	kind, step string, isRegistered func(*computeReconciler, context.Context) error, units ...string,
 ) func(context.Context, *spec.Config, *component.Faults) error {
 	return func(ctx context.Context, c *spec.Config, f *component.Faults) error {
-		if h.Locked != nil && h.Locked() {
+		if h.drained() || h.Locked != nil && h.Locked() {
 			return nil // its services are stopped
 		}
 		for _, unit := range units {
@@ -164,14 +167,13 @@ func (h *Host) links() (list []link) {
 	return list
 }
 
-// findUplinks detects physical networks whose NIC has no carrier. Only the controller runs VMs so far, so no other
-// host has uplinks.
+// findUplinks detects physical networks whose NIC has no carrier.
 func (h *Compute) findUplinks(_ context.Context, c *spec.Config, f *component.Faults) error {
 	links := h.links()
 	for _, network := range slices.Sorted(maps.Keys(c.OpenStack.Physical)) {
 		mac := c.OpenStack.Physical[network]
 		i := slices.IndexFunc(links, func(l link) bool {
-			return strings.EqualFold(l.mac, mac) && !strings.HasPrefix(l.name, uplinkPrefix)
+			return (l.name == mac || strings.EqualFold(l.mac, mac)) && !strings.HasPrefix(l.name, uplinkPrefix)
 		})
 		switch {
 		case mac == "":

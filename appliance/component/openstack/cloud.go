@@ -27,7 +27,7 @@ type cloud struct {
 func (b *reconciler) connect(ctx context.Context, act bool) (*cloud, error) {
 	key := b.keystone() + string(b.read("ca.crt"))
 	b.mu.Lock()
-	cached := b.cloud
+	cached := b.session
 	b.mu.Unlock()
 	if cached == nil || cached.key != key {
 		provider, err := b.logIn(ctx)
@@ -36,7 +36,7 @@ func (b *reconciler) connect(ctx context.Context, act bool) (*cloud, error) {
 		}
 		cached = &cloud{key: key, provider: provider}
 		b.mu.Lock()
-		b.cloud = cached
+		b.session = cached
 		b.mu.Unlock()
 	}
 	return &cloud{plan: b.plan, provider: cached.provider, act: act}, nil

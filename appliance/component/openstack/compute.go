@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/guard/workload"
 	"roost/appliance/spec"
 )
 
@@ -22,75 +24,140 @@ type Compute struct {
 	Placed        func() bool // reports whether the control plane is placed on this host
 	RunsWorkloads bool        // the host's personality runs workloads
 	Locked        func() bool // reports whether the host is locked; nil: never
+	Cordoned      func() bool // likewise, including the time around a planned restart
+
+	rounds sync.Mutex // serializes changes of the compute service
+	drain  *drain     // nil: none has begun; the host's mutex guards it
 }
 
 // Name returns the name of the component in the image.
 func (*Compute) Name() string { return "openstack-compute" }
 
-// Wanted reports whether this host should run VMs. Only the host of the control plane can, because the message queue
-// and OVN's southbound database are not reachable from others.
+// Wanted reports whether this host should run VMs.
 func (h *Compute) Wanted(c *spec.Config) bool {
-	return c.OpenStack != nil && h.RunsWorkloads && h.Placed()
+	cloud := h.placement().Cloud
+	return c.OpenStack != nil && h.RunsWorkloads && (cloud == nil && h.Placed() || cloud != nil && h.has(h.Name()))
 }
 
 // Steps returns the steps that install the compute services on this host, or remove them.
 func (h *Compute) Steps(c *spec.Config) []component.Step {
 	if !h.Wanted(c) {
-		return h.uninstallSteps(hypervisor{plan: &plan{}})
+		all := fullPlan()
+		return h.uninstallSteps(hypervisor{plan: &all, sharedDisks: true})
 	}
-	if h.Locked != nil && h.Locked() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	running := h.runsCompute(ctx)
+	if h.drained() || h.Locked != nil && h.Locked() && (h.placement().Cloud == nil || !running && !h.hasGuests()) {
 		return []component.Step{h.lockStep()}
 	}
 	b, err := h.newReconciler(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
+	p, err := b.hypervisor(c)
+	if err != nil {
+		return []component.Step{component.Impossible("allocation", err)}
+	}
+	b.deployment = p
+	steps := append([]component.Step{b.shutdownStep(), {Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}},
+		b.peerSteps(hypervisorCertificates())...)
+	if b.ceph != nil {
+		steps = append(steps, component.Step{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess})
+	}
+	steps = append(steps, component.Settings(b.Root, func() ([]component.File, error) {
+		for i, name := range peerFiles(certLibvirt) {
+			p.libvirtKeys[i] = string(b.read(name))
+		}
+		return b.all()
+	}), component.Step{Name: "services", Parallel: b.serviceLanes(p, running)})
+	// These load many Python modules, and would slow the APIs down if they started earlier.
+	return append(steps, component.Step{Name: "workers", Parallel: h.workerLanes(b, p),
+		Serves: func(context.Context) bool { return running && h.wasUp.Load() }})
+}
+
+// hypervisor returns the deployment of this host.
+func (b *computeReconciler) hypervisor(c *spec.Config) (*hypervisor, error) {
 	reserved, cpus, err := b.allocate(c)
 	if err != nil {
-		return []component.Step{component.Impossible("CPU and memory allocation", err)}
+		return nil, err
 	}
 	space, err := b.Machine.Space()
-	if err != nil {
-		return []component.Step{component.Impossible("disk allocation", err)}
-	}
-	b.deployment = hypervisor{
+	return &hypervisor{
 		plan:           &b.plan,
 		reserved:       reserved,
 		space:          reservedDisk(int(space>>20), c.Kubernetes != nil),
 		cpus:           cpus,
 		kvm:            b.exists("dev/kvm"),
 		kernelDatapath: b.hasKernelDatapath(),
-	}
-	steps := []component.Step{b.shutdownStep(), {Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}}
+		sharedDisks:    b.ceph != nil && b.cloud.HasCeph() && !b.keepsLocalDisks(),
+		cephClient:     b.ceph != nil && b.RunsCeph != nil && !b.RunsCeph(c),
+	}, err
+}
+
+// serviceLanes returns the steps that precede nova-compute. Once that runs, it waits for the control plane itself.
+func (b *computeReconciler) serviceLanes(p *hypervisor, running bool) [][]component.Step {
+	network := []component.Step{b.start(unitSwitchDatabase), b.start(unitSwitch), b.start(unitChassis)}
 	libvirt := []component.Step{b.start(unitGuestLog), b.start(unitLibvirt), b.start(unitGuests)}
-	awaited := b.controlPlaneSteps()
-	if h.hasCeph(c) {
-		b.ceph = &cephAccess{}
-		steps = append(steps, component.Step{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess})
-		libvirt = append(libvirt, component.Step{Name: "volume key", Check: b.hasVolumeKey, Apply: b.setVolumeKey})
-		awaited = append(awaited, b.pool("cinder")) // needed by the VMs that nova-compute resumes
+	var awaited []component.Step
+	if b.cloud != nil {
+		network = slices.Insert(network, 0, b.start(unitRelayClient))
 	}
-	return append(steps, []component.Step{
-		component.Settings(b.Root, b.all),
-		{Name: "services", Parallel: [][]component.Step{
-			{b.start(unitSwitchDatabase), b.start(unitSwitch), b.start(unitChassis)},
-			libvirt,
-			awaited,
-		}},
-		// These load many Python modules, and would slow the APIs down if they started earlier.
-		{Name: "workers", Parallel: [][]component.Step{
-			{
-				b.start(unitCompute),
-				b.throttled(component.Step{Name: stepHypervisor, Check: b.hasHypervisor, Limit: 3 * time.Minute}),
-				b.start(unitConsole),
-			},
-			{
-				b.start(unitMetadata),
-				b.throttled(component.Step{Name: stepNetwork, Check: b.hasNetwork, Limit: 3 * time.Minute}),
-			},
-			{b.throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.ensureUplinks})},
-		}},
-	}...)
+	if b.ceph != nil {
+		libvirt = append(libvirt, component.Step{Name: "volume key", Check: b.hasVolumeKey, Apply: b.setVolumeKey})
+	}
+	if b.cloud.HasCeph() && (b.cloud.FailsOver() || b.owner != "") {
+		libvirt = append(libvirt, component.Step{Name: "guard", Check: func(context.Context) error {
+			return workload.Registry{Root: b.Root}.Register("vms", "/"+guestSlice)
+		}})
+	}
+	if !running {
+		if awaited = b.controlPlaneSteps(); b.ceph != nil {
+			awaited = append(awaited, b.pool("cinder")) // needed by the VMs that nova-compute resumes
+		}
+	}
+	if p.sharedDisks {
+		awaited = append(awaited, b.convertStep())
+	}
+	return [][]component.Step{network, libvirt, awaited}
+}
+
+func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component.Step {
+	compute := []component.Step{
+		b.start(unitCompute), b.registered(component.Step{Name: stepHypervisor, Check: b.hasHypervisor}),
+	}
+	lanes := [][]component.Step{
+		{b.start(unitMetadata), b.registered(component.Step{Name: stepNetwork, Check: b.hasNetwork})},
+		{b.throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.ensureUplinks})},
+	}
+	if b.cloud != nil {
+		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.cloud.Ceph && !p.sharedDisks), compute[1])
+		lanes = append(lanes, []component.Step{b.strayStep()})
+	}
+	return slices.Insert(lanes, 0, compute)
+}
+
+// registered wraps a step that queries the control plane about this host. Once the hypervisor has been up, an outage of
+// another host's control plane no longer fails it: the VMs keep running.
+func (b *computeReconciler) registered(step component.Step) component.Step {
+	step = b.throttled(step)
+	check := step.Check
+	step.Limit, step.Check = 3*time.Minute, func(ctx context.Context) error {
+		wasUp := b.wasUp.Load()
+		if wasUp { // a request to a lost host must not delay the other steps
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, 10*time.Second)
+			defer cancel()
+		}
+		if err := check(ctx); err != nil && (!wasUp || errors.As(err, new(notRegistered))) {
+			return err
+		}
+		if step.Name == stepHypervisor && b.cloud != nil {
+			b.wasUp.Store(true)
+		}
+		return nil
+	}
+	return step
 }
 
 // Health checks share the results of these steps.
@@ -101,9 +168,24 @@ const (
 
 // newReconciler returns a reconciler whose plan has no secrets yet. The first steps add them.
 func (h *Compute) newReconciler(c *spec.Config) (*computeReconciler, error) {
-	address, err := h.advertisedAddress(c)
-	p := plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address}
+	p, err := h.newPlan(c)
+	if h.hasCeph(c) {
+		p.ceph = &cephAccess{}
+	}
 	return &computeReconciler{reconciler{Host: &h.Host, plan: p, user: "nova", project: "service"}}, err
+}
+
+// logIn returns a reconciler with the stored secrets, and its client.
+func (h *Compute) logIn(ctx context.Context, c *spec.Config) (*computeReconciler, *cloud, error) {
+	b, err := h.newReconciler(c)
+	if err == nil {
+		err = b.readSecrets(hostSecrets())
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	client, err := b.connect(ctx, false)
+	return b, client, err
 }
 
 // computeReconciler implements the steps of a compute host.
@@ -250,27 +332,17 @@ func (b *computeReconciler) hasHypervisor(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var have struct {
-		Hypervisors []struct {
-			State, Status string
-			Service       struct{ Host string }
-		}
-	}
-	compute := c.service("compute")
-	if _, err := compute.Get(ctx, compute.ServiceURL("os-hypervisors", "detail"), &have, nil); err != nil {
-		return fmt.Errorf("cannot list hypervisors of nova: %w", err)
-	}
-	for _, v := range have.Hypervisors {
-		if v.Service.Host == b.node && v.State == "up" {
-			return nil
-		}
+	nodes, err := c.nodes(ctx)
+	isUp := func(n node) bool { return n.Service.Host == b.node && n.State == "up" }
+	if err != nil || slices.ContainsFunc(nodes, isUp) {
+		return err
 	}
 	return notRegistered("this host has not registered as a hypervisor with nova yet")
 }
 
 // virsh runs a libvirt command.
-func (b *computeReconciler) virsh(ctx context.Context, input string, args ...string) (string, error) {
-	out, err := b.Machine.Run(ctx, []byte(input), "virsh", append([]string{"--connect", "qemu:///system", "--quiet"},
+func (h *Host) virsh(ctx context.Context, input string, args ...string) (string, error) {
+	out, err := h.Machine.Run(ctx, []byte(input), "virsh", append([]string{"--connect", "qemu:///system", "--quiet"},
 		args...)...)
 	return strings.TrimSpace(string(out)), err
 }

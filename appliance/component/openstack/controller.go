@@ -3,35 +3,48 @@ package openstack
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/certificate"
 	"roost/appliance/component"
+	"roost/appliance/guard/workload"
 	"roost/appliance/spec"
 )
 
 // Controller runs OpenStack's control plane on this host.
 type Controller struct {
 	Host
-	Placed func() bool                           // reports whether the control plane is placed on this host
-	Open   func(socket string) (Database, error) // opens the database; nil outside of tests
+	Placed func() bool // reports whether the control plane is placed on this host
+	// HasGroup reports whether the control plane's service group is active on this host.
+	HasGroup func() bool
+	Open     func(socket string) (Database, error) // opens the database; nil outside of tests
 
 	// The host's mutex guards these.
 	heads        map[string][]string // Alembic heads of the image, which do not change
 	domainStates map[string]string   // libvirt states of stopped VMs
+	evacuator    evacuator
 }
 
 // Name returns the name of the component in the image.
 func (*Controller) Name() string { return "openstack-controller" }
 
 // Wanted reports whether this host should run the control plane.
-func (h *Controller) Wanted(c *spec.Config) bool { return c.OpenStack != nil && h.Placed() }
+func (h *Controller) Wanted(c *spec.Config) bool {
+	return c.OpenStack != nil && h.Placed() && (!h.usesVolume() || h.HasGroup())
+}
 
 // Steps returns the steps that install the control plane on this host, or remove it.
 func (h *Controller) Steps(c *spec.Config) []component.Step {
+	h.mu.Lock()
+	h.evacuator.config = c
+	h.mu.Unlock()
+	if h.usesVolume() && (workload.Registry{Root: h.Root}).Frozen() { // systemd hangs on a job in a frozen slice
+		return []component.Step{component.Impossible("lease", workload.ErrFrozen)}
+	}
 	if !h.Wanted(c) {
-		return h.uninstallSteps(fullPlan(), caFile)
+		return h.uninstallSteps(fullPlan())
 	}
 	b, err := h.newReconciler(c)
 	if err != nil {
@@ -39,28 +52,27 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 	}
 	steps := append([]component.Step{{Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}},
 		h.sanRenewal.Steps(c, certServer, h.Keys, h.Now, h.Join)...)
-	if h.hasCeph(c) {
-		b.ceph = &cephAccess{}
+	steps = slices.Concat(steps, b.peerSteps(controllerCertificates()), b.volumeSteps())
+	if b.ceph != nil {
 		steps = append(steps, component.Step{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess})
 	}
-	workers := [][]component.Step{{b.start(unitWorkers)}, {b.start(unitMaintenance)}, {b.start(unitVolumeScheduler)},
-		b.volumeLane()}
-	for _, user := range maintainedProjects() {
-		workers = append(workers, []component.Step{b.start(maintenanceUnitOf(user))})
+	ovn := []component.Step{b.start(unitNorth), b.start(unitSouth), b.start(unitNorthd)}
+	if b.cloud != nil {
+		ovn = slices.Insert(ovn, 2, b.start(unitRelayServer))
 	}
 	steps = append(steps, []component.Step{
 		component.Settings(b.Root, b.all),
 		{Name: "services", Parallel: [][]component.Step{
 			{b.start(unitQueue)},
 			{b.start(unitCache), b.start(unitFront)},
-			{b.start(unitNorth), b.start(unitSouth), b.start(unitNorthd)},
+			ovn,
 			{
 				b.start(unitDatabase),
 				{Name: "databases", Check: b.withDatabase(hasDatabases), Apply: b.withDatabase(createDatabases)},
 				{Name: "projects", Parallel: b.lanes()},
 			},
 		}},
-		{Name: "workers", Parallel: workers},
+		{Name: "workers", Parallel: b.workerLanes()},
 	}...)
 	return append(append(steps, b.storageSteps()...),
 		b.throttled(component.Step{Name: "nova", Check: b.novaIsUp, Limit: 2 * time.Minute}),
@@ -69,10 +81,42 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 			Serves: component.Always})) // all APIs work by then
 }
 
+// workerLanes returns the steps that start the daemons other than APIs.
+func (b *controlReconciler) workerLanes() [][]component.Step {
+	lanes := [][]component.Step{{b.start(unitWorkers)}, {b.start(unitMaintenance)}, {b.start(unitVolumeScheduler)},
+		b.volumeLane()}
+	for _, user := range maintainedProjects() {
+		lanes = append(lanes, []component.Step{b.start(maintenanceUnitOf(user))})
+	}
+	if b.cloud != nil || b.has("openstack-compute") {
+		lanes = append(lanes, []component.Step{b.start(unitConsole)})
+	}
+	if b.volume {
+		lanes = append(lanes, []component.Step{{Name: "registered services", Check: b.withDatabase(hasNoStaleServices),
+			Apply: b.withDatabase(deleteStaleServices)}})
+	}
+	return lanes
+}
+
+// logIn returns a reconciler with the stored secrets, and its client.
+func (h *Controller) logIn(ctx context.Context, c *spec.Config) (*controlReconciler, *cloud, error) {
+	b, err := h.newReconciler(c)
+	if err == nil {
+		err = b.readSecrets(passwords())
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	client, err := b.connect(ctx, false)
+	return b, client, err
+}
+
 // newReconciler returns a reconciler whose plan has no secrets yet. The first steps add them.
 func (h *Controller) newReconciler(c *spec.Config) (*controlReconciler, error) {
-	address, err := h.advertisedAddress(c)
-	p := plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address}
+	p, err := h.newPlan(c)
+	if p.volume = h.usesVolume(); h.hasCeph(c) {
+		p.ceph = &cephAccess{}
+	}
 	b := &controlReconciler{
 		reconciler: reconciler{Host: &h.Host, plan: p, user: "admin", project: "admin"},
 		controller: h,
@@ -133,9 +177,11 @@ func (b *controlReconciler) hasKeys(context.Context) error {
 	if err := b.checkTokenKeys(b.Now()); err != nil {
 		return err
 	}
-	if err := certificate.Usable(b.read("server.crt"), b.read("server.key"), b.read("ca.crt"), b.address,
-		b.Now()); err != nil {
-		return fmt.Errorf("certificate of the APIs: %w", err)
+	for _, address := range []string{b.address, b.endpoint()} {
+		if err := certificate.Usable(b.read("server.crt"), b.read("server.key"), b.read("ca.crt"), address,
+			b.Now()); err != nil {
+			return fmt.Errorf("certificate of the APIs: %w", err)
+		}
 	}
 	return nil
 }

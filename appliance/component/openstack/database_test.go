@@ -13,7 +13,7 @@ import (
 
 // server is a database with as much of it as schemas need, and the programs that migrate them. As in MariaDB, a table
 // stays that was made before the power went, and making it again fails.
-type server struct {
+type mariadb struct {
 	machine
 	tables map[string][]string // by schema; nil: there is no such schema
 	at     map[string][]string // revisions that a schema says it is at
@@ -23,7 +23,7 @@ type server struct {
 	left   int // acts until the power goes; negative: it stays
 }
 
-func (s *server) act(what string) {
+func (s *mariadb) act(what string) {
 	if s.left == 0 {
 		panic("no power")
 	}
@@ -31,9 +31,9 @@ func (s *server) act(what string) {
 	s.acts = append(s.acts, what)
 }
 
-func (s *server) Close() error { return nil }
+func (s *mariadb) Close() error { return nil }
 
-func (s *server) Query(_ context.Context, query string) (list []string, err error) {
+func (s *mariadb) Query(_ context.Context, query string) (list []string, err error) {
 	words := quoted(query)
 	switch {
 	case strings.Contains(query, "FROM roost.unfinished"):
@@ -76,7 +76,7 @@ func quoted(query string) (words []string) {
 	return words
 }
 
-func (s *server) Exec(_ context.Context, query string) error {
+func (s *mariadb) Exec(_ context.Context, query string) error {
 	words := quoted(query)
 	verb, _, _ := strings.Cut(query, " (")
 	switch {
@@ -116,7 +116,7 @@ func (s *server) Exec(_ context.Context, query string) error {
 }
 
 // RunUnit runs migrations, each of which makes two tables.
-func (s *server) RunUnit(_ context.Context, unit string) error {
+func (s *mariadb) RunUnit(_ context.Context, unit string) error {
 	if unit == unitCells {
 		s.act("cells")
 		if len(s.at["nova_api"]) == 0 {
@@ -140,7 +140,7 @@ func (s *server) RunUnit(_ context.Context, unit string) error {
 	return nil
 }
 
-func (s *server) migrate(name string) error {
+func (s *mariadb) migrate(name string) error {
 	for n := 1; n <= s.latest; n++ {
 		revision := fmt.Sprint("r", n)
 		if slices.Contains(s.at[name], revision) || len(s.at[name]) > 0 && s.at[name][0] > revision {
@@ -160,7 +160,7 @@ func (s *server) migrate(name string) error {
 }
 
 // ensure has a new daemon see to the schemas, until it is done or the power goes.
-func (s *server) ensure(t *testing.T) (err error) {
+func (s *mariadb) ensure(t *testing.T) (err error) {
 	t.Helper()
 	defer func() {
 		if r := recover(); r != nil {
@@ -201,8 +201,8 @@ func flat(steps []component.Step) (list []component.Step) {
 	return list
 }
 
-func newServer(latest int) *server {
-	return &server{tables: map[string][]string{}, at: map[string][]string{}, latest: latest, left: -1}
+func newServer(latest int) *mariadb {
+	return &mariadb{tables: map[string][]string{}, at: map[string][]string{}, latest: latest, left: -1}
 }
 
 // TestSchemas makes every schema from nothing, with the power going before each thing that is done, and going again

@@ -29,6 +29,10 @@
 // stops first, then the VMs are shut down; nova resumes those that were running. If the host also runs pods, its
 // memory is divided between both.
 //
+// Several hosts ([api.Cloud]): hypervisors reach the control plane through a [Relay]. Each drains itself through nova's
+// API, and the control plane's host evacuates those that are fenced. ownership.go keeps a VM from running twice. The
+// control plane runs once, and fails over as a service group with its databases on a volume (volume.go).
+//
 // Only keystone users and the message queue have passwords. The database identifies each service by its Unix user,
 // which the kernel attests on a socket. Secrets are generated once per site, kept in its store, issued to controllers
 // over mutual TLS, and stored there in a root-only directory and in configuration files that one group can read. They
@@ -43,5 +47,7 @@
 // or Python for each query; RabbitMQ reads its users from a file, and one HTTP client writes the catalog); LVM as
 // cinder's backend (volumes on one host's disk, and root privileges for the service); a marker file for migrated
 // schemas (it would be wrong after a restore of the database; a table in the database records unfinished ones);
-// Debian's units of libvirtd and Open vSwitch (they start each other by sockets and scripts, and keep state in /etc).
+// Debian's units of libvirtd and Open vSwitch (they start each other by sockets and scripts, and keep state in /etc);
+// Galera and clustered OVN (three more quorums to form and repair); an sshd for nova's resize (with disks in Ceph it
+// would copy nothing that is needed); a CPU model chosen by the site (it would silently slow VMs down).
 package openstack

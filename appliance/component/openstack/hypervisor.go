@@ -1,11 +1,8 @@
 package openstack
 
 import (
-	"fmt"
-	"strconv"
+	"slices"
 	"strings"
-
-	"roost/appliance/component"
 )
 
 // hypervisor has all inputs for rendering the files of a compute host.
@@ -16,6 +13,10 @@ type hypervisor struct {
 	cpus           string // CPUs of VMs; empty: all
 	kvm            bool   // KVM is available
 	kernelDatapath bool   // Open vSwitch uses the kernel datapath, not the userspace one
+	sharedDisks    bool   // disks from images are in Ceph
+	cephClient     bool   // the host has no daemon of Ceph, whose component would write /etc/ceph
+
+	libvirtKeys [3]string // contents of its [peerFiles]
 }
 
 // Units of a compute host.
@@ -27,8 +28,8 @@ const (
 	unitGuestLog       = "openstack-virtlogd.service"
 	unitLibvirt        = "openstack-libvirt.service"
 	unitGuests         = "openstack-guests.service"
+	guestSlice         = "machine.slice"
 	unitCompute        = "openstack-nova-compute.service"
-	unitConsole        = "openstack-nova-novncproxy.service"
 )
 
 const (
@@ -38,6 +39,9 @@ const (
 	qemuConf     = "etc/libvirt/qemu.conf"
 	guestsConf   = "etc/default/libvirt-guests"
 	instancesDir = "/var/lib/nova/instances"
+	libvirtPKI   = runDir + "/libvirt"
+	qemuPKI      = "/run/libvirt/pki-qemu"
+	stubSSHDir   = "/usr/lib/roost/nova"
 )
 
 // switchUser runs Open vSwitch. Members of its group may use the switch.
@@ -58,10 +62,26 @@ func (p hypervisor) units() []service {
 			capabilities(true, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH", "CAP_FOWNER", "CAP_NET_ADMIN",
 				"CAP_SYS_ADMIN")...),
 	}
-	// The console proxy belongs to the control plane, but only sites with VMs need it.
-	compute = orderAfter(compute, unitDatabase, unitQueue)
-	return append(append(p.network(), p.libvirtUnits()...), compute,
-		worker(unitConsole, "nova", "/usr/bin/nova-novncproxy"))
+	list := append(p.network(), p.libvirtUnits()...)
+	if p.cloud != nil {
+		compute.lines = append(compute.lines, "Environment=PATH="+stubSSHDir+":/usr/sbin:/usr/bin",
+			"Restart=no") // each start needs an admission
+		compute.before = [][]string{{"-/usr/bin/cp", "--update=none", "/" + identityFile, "/var/lib/nova/"}}
+		list = append(list, relayUnit(unitRelayClient, computeKeys))
+	}
+	if p.sharedDisks {
+		compute.keys = append(compute.keys, hypervisorKeyring)
+		list = append(list, convertUnit())
+	}
+	return append(list, orderAfter(compute, unitDatabase, unitQueue, unitRelayClient))
+}
+
+// south returns the address of OVN's southbound database.
+func (p hypervisor) south() string {
+	if p.cloud != nil {
+		return "unix:/" + relayedSocket
+	}
+	return "unix:/" + ovnSocket("sb")
 }
 
 // capabilities returns the unit lines that limit a service to the named capabilities. A user other than root has them
@@ -121,9 +141,13 @@ func datapath(kernel bool) string {
 
 // switchSettings returns the external IDs that OVN reads from the switch's database.
 func (p hypervisor) switchSettings() (list []string) {
+	endpoint := p.address
+	if p.spec.Tunnel != nil {
+		endpoint, _, _ = strings.Cut(p.spec.Tunnel.Address, "/")
+	}
 	for _, pair := range [][2]string{
-		{"system-id", p.node}, {"hostname", p.node}, {"ovn-remote", "unix:/" + ovnSocket("sb")},
-		{"ovn-encap-type", "geneve"}, {"ovn-encap-ip", p.address},
+		{"system-id", p.node}, {"hostname", p.node}, {"ovn-remote", p.south()},
+		{"ovn-encap-type", "geneve"}, {"ovn-encap-ip", endpoint},
 		{"ovn-bridge", "br-int"}, {"ovn-bridge-datapath-type", datapath(p.kernelDatapath)},
 		{"ovn-cms-options", "enable-chassis-as-gw"},
 	} {
@@ -133,10 +157,11 @@ func (p hypervisor) switchSettings() (list []string) {
 }
 
 // libvirtUnits returns libvirtd, virtlogd, which rotates VM logs, and libvirt-guests, which shuts VMs down with the
-// host. That happens after nova-compute has stopped, which would otherwise record that their owners stopped them.
+// host. That happens after nova-compute has stopped, which would otherwise record that their owners stopped them. The
+// unit of libvirt-guests must not depend on the plan, because its restart would do the same.
 func (p hypervisor) libvirtUnits() []service {
 	home := []string{"RuntimeDirectory=libvirt", "RuntimeDirectoryPreserve=yes"}
-	return []service{
+	list := []service{
 		{name: unitGuestLog, description: "Logs of virtual machines", user: "root",
 			exec: []string{"/usr/sbin/virtlogd"}, writes: []string{instancesDir},
 			lines: append(home, "Type=notify", "UMask=0077", "LimitNOFILE=65536", "LogsDirectory=libvirt",
@@ -161,101 +186,21 @@ func (p hypervisor) libvirtUnits() []service {
 			lines: []string{"RemainAfterExit=yes", "ExecStop=/usr/lib/libvirt/libvirt-guests.sh stop",
 				"TimeoutStopSec=100s", "CapabilityBoundingSet=CAP_DAC_OVERRIDE"}},
 	}
-}
-
-// files returns the configuration and units of a compute host, except the CA certificate.
-func (p hypervisor) files() []component.File {
-	list := []component.File{
-		p.compute(), p.metadata(),
-		{Path: libvirtConf, Mode: 0o644, Text: lines(`unix_sock_group = "libvirt"`, `unix_sock_ro_perms = "0770"`,
-			`unix_sock_rw_perms = "0770"`, `auth_unix_ro = "none"`,
-			`auth_unix_rw = "none"`)},
-		// VMs are confined by their user, seccomp and a private /dev.
-		{
-			Path: qemuConf, Mode: 0o644,
-			Text: lines(`user = "libvirt-qemu"`, `group = "kvm"`, `security_driver = "none"`,
-				`vnc_listen = "127.0.0.1"`, `max_core = 0`),
-		},
-		{
-			Path: guestsConf, Mode: 0o644,
-			Text: lines("ON_BOOT=ignore", "ON_SHUTDOWN=shutdown", "PARALLEL_SHUTDOWN=8", "SHUTDOWN_TIMEOUT=60"),
-		},
-	}
-	for _, u := range p.units() {
-		list = append(list, u.unit().File())
+	if p.cloud != nil {
+		list[1] = withTLS(list[1])
 	}
 	return list
 }
 
-func lines(list ...string) string { return strings.Join(list, "\n") + "\n" }
-
-// compute returns nova-compute's configuration.
-func (p hypervisor) compute() component.File {
-	kind, shared := "qemu", []string{}
-	if p.kvm {
-		kind = "kvm"
+// withTLS makes libvirtd accept migrations, and gives QEMU its certificate under the names that it expects.
+func withTLS(u service) service {
+	files := peerPaths(computeKeys, certQEMU)
+	u.exec, u.wants = append(u.exec, "--listen"), append(u.wants, guestSlice)
+	u.uses = slices.Concat(u.uses, files, peerPaths(computeKeys, certLibvirt))
+	for _, pair := range [][2]string{{files[0], "server-cert"}, {files[0], "client-cert"}, {files[1], "server-key"},
+		{files[1], "client-key"}, {files[2], "ca-cert"}} {
+		u.before = append(u.before, []string{"/usr/bin/install", "-D", "-m", "0400", "-o", "libvirt-qemu",
+			"/" + pair[0], qemuPKI + "/" + pair[1] + ".pem"})
 	}
-	if p.cpus != "" {
-		shared = []string{"cpu_shared_set", p.cpus}
-	}
-	helper := []string{"helper_command", "/usr/bin/privsep-helper"}
-	return settings(
-		"nova-compute.conf",
-		section{
-			"DEFAULT",
-			[]string{
-				"transport_url",
-				p.queue(),
-				"my_ip",
-				p.address,
-				"host",
-				p.node,
-				"state_path",
-				"/var/lib/nova",
-				"instances_path",
-				instancesDir,
-				"compute_driver",
-				"libvirt.LibvirtDriver",
-				"resume_guests_state_on_host_boot",
-				"true",
-				"periodic_fuzzy_delay",
-				"0",
-				"reserved_host_memory_mb",
-				strconv.Itoa(p.reserved),
-				"reserved_host_disk_mb",
-				strconv.Itoa(p.space),
-				"allow_resize_to_same_host",
-				"true",
-			},
-		},
-		section{"compute", shared},
-		section{"libvirt", []string{"virt_type", kind}},
-		// Debian's QEMU has no SPICE, and consoles are reachable only through the site's console proxy.
-		section{"vnc", []string{"enabled", "true", "server_listen", "127.0.0.1", "server_proxyclient_address",
-			"127.0.0.1", "novncproxy_base_url", p.url(portConsole, "/vnc_lite.html")}},
-		section{"spice", []string{"enabled", "false"}},
-		section{"os_vif_ovs", []string{"ovsdb_connection", "unix:/" + switchSocket}},
-		section{"vif_plug_ovs_privileged", helper}, section{"vif_plug_linux_bridge_privileged", helper},
-		section{"nova_sys_admin", helper}, section{"privsep_osbrick", helper},
-		section{"glance", []string{"region_name", p.spec.Region, "cafile", "/" + caFile}},
-		p.access("service_user", "nova", "send_service_user_token", "true"), p.access("placement", "nova"),
-		p.access("neutron", "nova"),
-		p.access("cinder", "nova", "catalog_info", "volumev3::internalURL", "os_region_name", p.spec.Region),
-		section{"oslo_concurrency", []string{"lock_path", "/var/lib/nova/tmp"}},
-		section{"oslo_messaging_notifications", []string{"driver", "noop"}})
-}
-
-// metadata returns the configuration of the agent that proxies the metadata requests of VMs to nova.
-func (p hypervisor) metadata() component.File {
-	return settings("neutron-metadata.conf",
-		section{"DEFAULT", []string{"state_path", "/var/lib/neutron", "host", p.node, "nova_metadata_protocol",
-			"https", "nova_metadata_host", p.address,
-			"nova_metadata_port", fmt.Sprint(8775), "auth_ca_cert", "/" + caFile, "metadata_proxy_shared_secret",
-			p.secrets[secretMetadata],
-			"metadata_proxy_user", "neutron", "metadata_proxy_group", "neutron"}},
-		// it already runs as root with the capabilities that it needs
-		section{"agent", []string{"root_helper", "/usr/bin/env"}},
-		section{"ovn", []string{"ovn_sb_connection", "unix:/" + ovnSocket("sb")}},
-		section{"ovs", []string{"ovsdb_connection", "unix:/" + switchSocket}},
-		section{"oslo_concurrency", []string{"lock_path", "/var/lib/neutron/tmp"}})
+	return u
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"roost/appliance/api"
 )
 
 // withDatabase adapts a function that needs the database to a step's Check or Apply.
@@ -145,4 +147,4 @@ func (b *controlReconciler) hasAdministrator(ctx context.Context) error {
 }
 
 // fullPlan returns a plan with all optional parts.
-func fullPlan() plan { return plan{ceph: &cephAccess{}} }
+func fullPlan() plan { return plan{ceph: &cephAccess{}, cloud: &api.Cloud{}} }

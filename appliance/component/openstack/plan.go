@@ -1,11 +1,13 @@
 package openstack
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
 
+	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
 )
@@ -17,6 +19,10 @@ type plan struct {
 	address string         // advertised address of this host
 	secrets map[string]string
 	ceph    *cephAccess // nil: images are files, and there are no volumes
+
+	cloud  *api.Cloud // nil: all of OpenStack is on this host
+	owner  string     // address of the control plane's host; empty if that is this one
+	volume bool       // the control plane runs in its service group
 }
 
 // Paths on the machine, relative to its root.
@@ -24,6 +30,7 @@ const (
 	unitDir     = component.UnitDir
 	runDir      = "run/roost/openstack"     // configuration; volatile
 	keyDir      = "var/lib/roost/openstack" // secrets, key and certificates of this host
+	computeKeys = "var/lib/roost/openstack-compute"
 	neutronIni  = runDir + "/neutron-uwsgi.ini"
 	caFile      = runDir + "/ca.crt" // the site's root certificate
 	frontConf   = runDir + "/front.json"
@@ -93,8 +100,24 @@ func socketOf(name string) string { return "run/openstack-" + name + "/api.sock"
 // unitOf returns the name of a project's unit.
 func unitOf(name string) string { return "openstack-" + name + ".service" }
 
+// endpoint returns the address of the APIs. It changes with the move to the volume, which restarts them anyway.
+func (p plan) endpoint() string {
+	if (p.volume || p.cloud.FailsOver()) && p.cloud.Address != "" {
+		return p.cloud.Address
+	}
+	return cmp.Or(p.owner, p.address)
+}
+
+// serviceHost returns the host that the services of the control plane register as.
+func (p plan) serviceHost() string {
+	if p.volume {
+		return siteHost
+	}
+	return p.node
+}
+
 func (p plan) url(port int, path string) string {
-	host := p.address
+	host := p.endpoint()
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"
 	}

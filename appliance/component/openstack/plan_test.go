@@ -60,7 +60,8 @@ func TestIssue(t *testing.T) {
 		gets int
 	}{
 		"controller": {
-			controller(), api.CredentialRequest{Requests: map[string]string{certServer: request}}, "", len(have),
+			controller(), api.CredentialRequest{Requests: map[string]string{certServer: request}}, "",
+			len(have) - len(hypervisorCertificates()),
 		},
 		"another name": {
 			controller(), api.CredentialRequest{Requests: map[string]string{"root": request}}, api.Denied, 0,
@@ -364,7 +365,7 @@ func TestCutDatabase(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		first := strings.Fields(strings.ReplaceAll(strings.Join(ovsdb(unitNorth, "nb").before[0], " "),
+		first := strings.Fields(strings.ReplaceAll(strings.Join((plan{}).ovsdb(unitNorth, "nb").before[0], " "),
 			"/var/lib/ovn", dir))
 		out, err := exec.Command(strings.TrimPrefix(first[0], "-"), first[1:]...).CombinedOutput()
 		if _, gone := os.Stat(file); err != nil || (gone == nil) != stays {

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -42,9 +43,11 @@ type Host struct {
 	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
 	// like Join, for the site's Ceph
 	Ceph        func(context.Context, api.CredentialRequest) (*api.Credentials, error)
-	Image       []images.Component // running release
-	Node        string             // name of this host
-	Controllers []string           // controller URLs
+	Image       []images.Component      // running release
+	Node        string                  // name of this host
+	Controllers []string                // controller URLs
+	Placement   func() *api.Placement   // nil: all of OpenStack is on this host
+	RunsCeph    func(*spec.Config) bool // reports whether this host has daemons of Ceph; nil: it has
 	// Monitors returns the current monitors of Ceph for mon_host; nil or empty: those that came with the keys.
 	Monitors func() string
 	// Storage returns the bytes of this host's memory that Ceph needs; nil: none.
@@ -55,11 +58,13 @@ type Host struct {
 
 	mu        sync.Mutex             // guards the fields below
 	succeeded map[string]lastSuccess // last successes of throttled steps, by name
-	cloud     *cloud
+	session   *cloud
 
 	responded map[string]time.Time // time of the last response of each API
+	owned     map[string]time.Time // see setOwned
 
 	sanRenewal component.SANRenewal
+	wasUp      atomic.Bool // nova has had this hypervisor up, in a cloud on several hosts
 }
 
 // advertisedAddress returns the address at which others reach this host.
@@ -71,9 +76,42 @@ func (h *Host) advertisedAddress(c *spec.Config) (string, error) {
 	return address.String(), nil
 }
 
+func (h *Host) placement() *api.Placement {
+	if h.Placement == nil {
+		return &api.Placement{}
+	}
+	return h.Placement()
+}
+
+// has reports whether the running release has a component.
+func (h *Host) has(name string) bool {
+	return slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
+}
+
+// newPlan returns a plan without secrets.
+func (h *Host) newPlan(c *spec.Config) (p plan, err error) {
+	placement := h.placement()
+	p = plan{spec: c.OpenStack.Defaults(), node: h.Node, cloud: placement.Cloud}
+	if p.cloud != nil && len(placement.OpenStack) > 0 && placement.OpenStack[0].Name != h.Node {
+		p.owner = placement.OpenStack[0].Address
+	}
+	p.address, err = h.advertisedAddress(c)
+	return p, err
+}
+
+// stopAll stops the units of a part.
+func (h *Host) stopAll(ctx context.Context, all layout) error {
+	for _, u := range slices.Backward(all.units()) {
+		if err := h.Machine.StopUnit(ctx, u.name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // uninstallSteps returns the step that uninstalls a part. It keeps keys and state, in case the host runs the part
 // again.
-func (h *Host) uninstallSteps(all layout, more ...string) []component.Step {
+func (h *Host) uninstallSteps(all layout) []component.Step {
 	isUninstalled := func(context.Context) error {
 		for _, u := range all.units() {
 			if _, err := os.Stat(filepath.Join("/", h.Root, unitDir, u.name)); err == nil {
@@ -83,16 +121,11 @@ func (h *Host) uninstallSteps(all layout, more ...string) []component.Step {
 		return nil
 	}
 	uninstall := func(ctx context.Context) error {
-		for _, u := range slices.Backward(all.units()) {
-			if err := h.Machine.StopUnit(ctx, u.name); err != nil {
-				return err
-			}
+		if err := h.stopAll(ctx, all); err != nil {
+			return err
 		}
 		for _, f := range all.files() {
-			more = append(more, f.Path)
-		}
-		for _, path := range more {
-			if err := os.RemoveAll(filepath.Join("/", h.Root, path)); err != nil {
+			if err := os.RemoveAll(filepath.Join("/", h.Root, f.Path)); err != nil {
 				return fmt.Errorf("cannot uninstall OpenStack: %w", err)
 			}
 		}
@@ -151,14 +184,19 @@ type storedFile struct {
 	text []byte
 }
 
-// storeCredentials writes the issued credentials. It skips unchanged files, because newer ones would restart services.
+// storeCredentials writes the issued credentials.
 func (b *reconciler) storeCredentials(material *api.Credentials, more ...storedFile) error {
 	secrets, err := json.Marshal(material.Secrets)
 	if err != nil {
 		return fmt.Errorf("cannot store secrets: %w", err)
 	}
-	for _, f := range append([]storedFile{{secretsFile, secrets}, {"ca.crt", []byte(material.Authorities["site"])}},
-		more...) {
+	return b.store(append([]storedFile{{secretsFile, secrets}, {"ca.crt", []byte(material.Authorities["site"])}},
+		more...)...)
+}
+
+// store writes files of the key directory. It skips unchanged ones, because newer files would restart services.
+func (b *reconciler) store(files ...storedFile) error {
+	for _, f := range files {
 		if bytes.Equal(b.read(f.name), f.text) {
 			continue
 		}
@@ -237,7 +275,7 @@ func (b *reconciler) throttled(step component.Step) component.Step {
 	if err != nil {
 		return component.Impossible(step.Name, err)
 	}
-	key, check := b.address+" "+string(desired), step.Check
+	key, check := b.address+" "+b.endpoint()+" "+string(desired), step.Check
 	step.Check = func(ctx context.Context) error {
 		b.mu.Lock()
 		last := b.succeeded[step.Name]

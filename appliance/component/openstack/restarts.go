@@ -14,10 +14,11 @@ import (
 func Restarts(
 	h *api.Host, placement *api.Placement, before, after *spec.Config, storage func(*spec.Config, int64) int64,
 ) []component.Restart {
-	if !placement.OpenStack.Has(h.ID) {
+	owner := placement.OpenStack.Has(h.ID)
+	if !owner && (placement.Cloud == nil || !h.Cloud().Hypervisor) {
 		return nil
 	}
-	old, next := predict(h, before, storage), predict(h, after, storage)
+	old, next := predict(h, owner, before, storage), predict(h, owner, after, storage)
 	if component.AddsSiteAddress(before, after) {
 		next.Files = append(next.Files, component.File{Path: keyDir + "/" + certServer + ".crt", Text: "new"})
 	}
@@ -39,7 +40,9 @@ func Restarts(
 
 // predict returns the parts of a host's deployment that depend on its configuration. It ignores the address, which
 // does not change.
-func predict(h *api.Host, c *spec.Config, cephMemory func(*spec.Config, int64) int64) (out component.Deployment) {
+func predict(
+	h *api.Host, owner bool, c *spec.Config, cephMemory func(*spec.Config, int64) int64,
+) (out component.Deployment) {
 	if c.OpenStack == nil {
 		return out
 	}
@@ -47,7 +50,10 @@ func predict(h *api.Host, c *spec.Config, cephMemory func(*spec.Config, int64) i
 	if c.Ceph != nil {
 		p.ceph = &cephAccess{}
 	}
-	parts := []layout{p}
+	var parts []layout
+	if owner {
+		parts = append(parts, p)
+	}
 	if h.Personality.RunsWorkloads() {
 		parts = append(parts, hypervisor{
 			plan: &p, reserved: reservedMemory(c, h.Memory, cephMemory(c, h.Memory)),

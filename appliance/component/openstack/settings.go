@@ -44,6 +44,10 @@ func (p plan) files() []component.File {
 	list = append(list, p.dashboard(), p.frontFile(),
 		component.File{Path: bootEnv, Mode: 0o600, Text: "OS_BOOTSTRAP_PASSWORD=" +
 			p.secrets[userSecret("admin")] + "\n"})
+	if p.cloud != nil {
+		list = append(list, relayFile(unitRelayServer, Relay{Server: true,
+			Routes: map[string]string{":" + portQueue: localQueue, ":" + portSouth: "/" + ovnSocket("sb")}}))
+	}
 	for _, u := range p.units() {
 		list = append(list, u.unit().File())
 	}
@@ -75,8 +79,8 @@ func (p plan) tokens(user, kind string) section {
 }
 
 // queue returns the transport URL of the message queue.
-func (p plan) queue() string {
-	return "rabbit://openstack:" + p.secrets[secretQueue] + "@127.0.0.1:5672/"
+func (p plan) queue(address string) string {
+	return "rabbit://openstack:" + p.secrets[secretQueue] + "@" + address + "/"
 }
 
 // policies enforces the current default policies, under which the reader role cannot change anything. Otherwise cinder
@@ -88,7 +92,7 @@ func policies() section {
 func (p plan) projectFiles() []component.File {
 	proxied := section{"oslo_middleware", []string{"enable_proxy_headers_parsing", "true"}}
 	noNotifications := section{"oslo_messaging_notifications", []string{"driver", "noop"}}
-	queue := []string{"transport_url", p.queue()}
+	queue := []string{"transport_url", p.queue(localQueue)}
 	locks := func(user string) section {
 		return section{"oslo_concurrency", []string{"lock_path", "/var/lib/" + user + "/tmp"}}
 	}
@@ -114,16 +118,16 @@ func (p plan) projectFiles() []component.File {
 			section{"paste_deploy", []string{"flavor", "keystone", "config_file", "/etc/glance/glance-api-paste.ini"}},
 			p.tokens("glance", "image"), locks("glance"), policies(), proxied, noNotifications)...),
 		settings("nova.conf",
-			section{"DEFAULT", append(queue, "my_ip", p.address, "host", p.node, "state_path", "/var/lib/nova",
+			section{"DEFAULT", append(queue, "my_ip", p.address, "host", p.serviceHost(), "state_path", "/var/lib/nova",
 				"periodic_fuzzy_delay", "0",
-				"allow_resize_to_same_host", "true")}, // there is only one host
+				"allow_resize_to_same_host", "true")}, // it may be the only one
 			section{"api_database", connection("nova", "nova_api")}, section{"database", connection("nova", "nova")},
 			section{"api", []string{"auth_strategy", "keystone"}},
 			section{"wsgi", []string{"api_paste_config", "/etc/nova/api-paste.ini", "secure_proxy_ssl_header",
 				"HTTP_X_FORWARDED_PROTO"}},
 			section{"conductor", []string{"workers", "1"}},
 			section{"scheduler", []string{"workers", "1", "discover_hosts_in_cells_interval", "10"}},
-			section{"vnc", []string{"novncproxy_host", "127.0.0.1", "novncproxy_port", strconv.Itoa(portConsoleLocal)}},
+			p.consoleProxy(),
 			section{"glance", []string{"region_name", p.spec.Region, "cafile", "/" + caFile}},
 			p.tokens("nova", "compute"), p.access("service_user", "nova", "send_service_user_token", "true"),
 			p.access("placement", "placement"),
@@ -135,7 +139,7 @@ func (p plan) projectFiles() []component.File {
 			section{"DEFAULT", append(queue, "core_plugin", "ml2", "service_plugins", "ovn-router", "auth_strategy",
 				"keystone", "state_path", "/var/lib/neutron", "api_paste_config", "/etc/neutron/api-paste.ini",
 				"notify_nova_on_port_status_changes", "true", "notify_nova_on_port_data_changes",
-				"true", "host", p.node)},
+				"true", "host", p.serviceHost())},
 			section{"ml2", []string{"mechanism_drivers", "ovn", "type_drivers", "local,flat,vlan,geneve",
 				"tenant_network_types", "geneve", "extension_drivers", "port_security"}},
 			section{"ml2_type_geneve", []string{"vni_ranges", "1:65536", "max_header_size", "38"}},
@@ -144,12 +148,14 @@ func (p plan) projectFiles() []component.File {
 			section{"securitygroup", []string{"enable_security_group", "true"}},
 			section{"ovn", []string{"ovn_nb_connection", "unix:/" + ovnSocket("nb"), "ovn_sb_connection", "unix:/" +
 				ovnSocket("sb"), "ovn_metadata_enabled", "true",
-				"enable_distributed_floating_ip", "true"}},
+				// At the end of a live migration, a distributed address is not active on the target yet. The gateway
+				// would send the VM's packets from the router's address, and the peers would reset their connections.
+				"enable_distributed_floating_ip", strconv.FormatBool(p.cloud == nil)}},
 			section{"database", connection("neutron", "neutron")}, p.tokens("neutron", "network"),
 			p.access("nova", "nova"), p.access("placement", "placement"),
 			locks("neutron"), policies(), proxied, noNotifications),
 		settings("cinder.conf", append(p.volumeBackend(),
-			section{"DEFAULT", append(queue, "auth_strategy", "keystone", "my_ip", p.address, "host", p.node,
+			section{"DEFAULT", append(queue, "auth_strategy", "keystone", "my_ip", p.address, "host", p.serviceHost(),
 				"state_path", "/var/lib/cinder",
 				"api_paste_config", "/etc/cinder/api-paste.ini", "glance_api_servers", p.url(9292, ""),
 				"glance_ca_certificates_file", "/"+caFile)},
@@ -164,6 +170,16 @@ func (p plan) projectFiles() []component.File {
 		list = append(list, component.File{Path: keyFile(name), Mode: 0o600, Text: p.fernetKey(name)})
 	}
 	return list
+}
+
+// consoleProxy returns the settings of nova-novncproxy.
+func (p plan) consoleProxy() section {
+	s := section{"vnc", []string{"novncproxy_host", "127.0.0.1", "novncproxy_port", strconv.Itoa(portConsoleLocal)}}
+	if files := peerPaths("/run/credentials/"+unitConsole, certQEMU); p.cloud != nil {
+		s.values = append(s.values, "auth_schemes", "vencrypt", "vencrypt_client_cert", files[0],
+			"vencrypt_client_key", files[1], "vencrypt_ca_certs", files[2])
+	}
+	return s
 }
 
 // physical returns the names of the configured physical networks.
@@ -225,7 +241,8 @@ func (p plan) dashboard() component.File {
 		Text: strings.Join([]string{
 			"import os",
 			"SECRET_KEY = open(os.environ['CREDENTIALS_DIRECTORY'] + '/horizon.key').read()",
-			"ALLOWED_HOSTS = [" + quote(p.address) + ", " + quote(p.node) + ", 'localhost']",
+			"ALLOWED_HOSTS = [" + quote(p.address) + ", " + quote(p.endpoint()) + ", " + quote(p.node) +
+				", 'localhost']",
 			"OPENSTACK_KEYSTONE_URL = " + quote(p.keystone()),
 			"OPENSTACK_KEYSTONE_DEFAULT_ROLE = 'member'",
 			"OPENSTACK_SSL_CACERT = " + quote("/"+caFile),

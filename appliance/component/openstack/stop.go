@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"context"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"os"
@@ -35,6 +34,9 @@ func vmDependencies() []string {
 // it back, so an interrupted one may need manual repair.
 func (h *Controller) Stop(ctx context.Context, _ *spec.Config) (api.RestartImpact, error) {
 	out := api.RestartImpact{Stops: []string{"OpenStack's APIs and dashboard"}}
+	if h.placement().Cloud.FailsOver() {
+		out.Stops = nil // its service group reports that
+	}
 	for _, x := range allProjects() {
 		for _, s := range x.schemas {
 			unit := syncOf(s)
@@ -55,7 +57,7 @@ func (h *Controller) Stop(ctx context.Context, _ *spec.Config) (api.RestartImpac
 
 // shutdownStep returns a step that succeeds unless the host is shutting down. libvirt inhibits a shutdown while VMs
 // run, and nothing else would stop them before that delay ends. This step therefore shuts them down at once, while the
-// kubelet terminates pods. If a VM does not stop in time, libvirt stops, and systemd kills the VM.
+// kubelet terminates pods.
 func (b *computeReconciler) shutdownStep() component.Step {
 	check := func(ctx context.Context) error {
 		down, err := b.Machine.ShuttingDown(ctx)
@@ -77,11 +79,29 @@ func vmUnits() []string { return []string{unitCompute, unitGuests, unitLibvirt} 
 
 func (h *Host) stopVMs(ctx context.Context) error {
 	for _, name := range vmUnits() {
+		if name == unitLibvirt {
+			if err := h.destroyGuests(ctx); err != nil {
+				return err
+			}
+		}
 		if err := h.Machine.StopUnit(ctx, name); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// destroyGuests powers off the VMs that have not shut down in time. They would outlive libvirt.
+func (h *Host) destroyGuests(ctx context.Context) error {
+	running, err := h.guests()
+	if len(running) > 0 {
+		err = h.Machine.RunUnit(ctx, unitLibvirt)
+	}
+	for _, g := range running {
+		_, failure := h.virsh(ctx, "", "destroy", g.id)
+		err = errors.Join(err, failure)
+	}
+	return err
 }
 
 // lockStep returns the step that keeps VMs stopped on a locked host. Nova schedules none to a host whose nova-compute
@@ -97,84 +117,12 @@ func (h *Compute) lockStep() component.Step {
 				return fmt.Errorf("the host is locked, and %s is %s", name, state)
 			}
 		}
+		if h.hasGuests() {
+			return errors.New("the host is locked, and VMs are running")
+		}
 		return nil
 	}
 	return component.Step{
 		Name: "lock", Check: stopped, Apply: h.stopVMs, Limit: 3 * time.Minute, Serves: component.Always,
 	}
-}
-
-// Drain returns the virtual machines that have not been shut down yet; the steps of a locked host do that.
-func (h *Compute) Drain(context.Context, *spec.Config, bool) (left []string, err error) {
-	running, err := guests(filepath.Join("/", h.Root, guestsDir))
-	for _, name := range running {
-		left = append(left, "virtual machine "+name+" is shutting down")
-	}
-	return left, err
-}
-
-// Uncordon does nothing: the steps of an unlocked host start everything.
-func (h *Compute) Uncordon(context.Context, *spec.Config) error { return nil }
-
-// Stop reports which virtual machines a restart of this host stops.
-func (h *Compute) Stop(context.Context, *spec.Config) (api.RestartImpact, error) {
-	running, err := guests(filepath.Join("/", h.Root, guestsDir))
-	if err != nil || len(running) == 0 {
-		return api.RestartImpact{}, err
-	}
-	const limit = 10
-	text := strings.Join(running[:min(limit, len(running))], ", ")
-	if len(running) > limit {
-		text = fmt.Sprintf("%s and %d more", text, len(running)-limit)
-	}
-	return api.RestartImpact{
-		Stops: []string{
-			"virtual machines, which get a minute to shut down and start again with the host: " + text,
-		},
-		Stays:     []string{"disks of virtual machines"},
-		Workloads: []string{"virtual machines " + text},
-	}, nil
-}
-
-// guestsDir holds libvirt's state of each running VM.
-const guestsDir = "run/libvirt/qemu"
-
-// guests lists the running VMs by their display names.
-func guests(dir string) ([]string, error) {
-	files, err := filepath.Glob(filepath.Join(dir, "*.xml"))
-	if err != nil {
-		return nil, err
-	}
-	names := []string{}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if os.IsNotExist(err) {
-			continue // it has just stopped
-		}
-		if err != nil {
-			return nil, fmt.Errorf("cannot list running virtual machines: %w", err)
-		}
-		if name := guestName(text); name != "" {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names, nil
-}
-
-// guestName returns nova's name of a domain, otherwise libvirt's; empty without either.
-func guestName(text []byte) string {
-	var status struct {
-		Domain struct {
-			Name string `xml:"name"`
-			Nova string `xml:"metadata>instance>name"`
-		} `xml:"domain"`
-	}
-	if xml.Unmarshal(text, &status) != nil {
-		return ""
-	}
-	if status.Domain.Nova != "" {
-		return status.Domain.Nova
-	}
-	return status.Domain.Name
 }

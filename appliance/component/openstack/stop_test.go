@@ -52,7 +52,7 @@ func FuzzGuestName(f *testing.F) {
 	f.Add([]byte(running))
 	f.Add([]byte("<domstatus><domain><name>x</name>"))
 	f.Add([]byte(""))
-	f.Fuzz(func(_ *testing.T, text []byte) { guestName(text) })
+	f.Fuzz(func(_ *testing.T, text []byte) { parseGuest(text) })
 }
 
 // TestStopOrder follows After= through the units of a host that has all of OpenStack: systemd stops in the reverse

@@ -21,6 +21,7 @@ const (
 	unitMaintenance     = "openstack-neutron-maintenance.service"
 	unitVolumeScheduler = "openstack-cinder-scheduler.service"
 	unitVolume          = "openstack-cinder-volume.service"
+	unitConsole         = "openstack-nova-novncproxy.service"
 	unitBootstrap       = "openstack-keystone-bootstrap.service"
 	unitCells           = "openstack-nova-cells.service"
 )
@@ -57,7 +58,16 @@ func (p plan) units() []service {
 	for _, u := range p.workers() {
 		list = append(list, orderAfter(u, unitDatabase, unitQueue))
 	}
-	return append(list, p.oneshots()...)
+	list = slices.DeleteFunc(append(list, p.oneshots()...), func(u service) bool {
+		return u.name == unitMakeDatabase && p.cloud.HasVolume()
+	})
+	if p.cloud != nil {
+		list = append(list, relayUnit(unitRelayServer, keyDir))
+	}
+	for i := 0; p.volume && i < len(list); i++ {
+		list[i] = inGroup(list[i])
+	}
+	return list
 }
 
 // stores returns the services that hold the control plane's state.
@@ -75,11 +85,15 @@ func (p plan) stores() []service {
 		`Environment="RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1} +sbwt none +sbwtdcpu none +sbwtdio none"`,
 		"SuccessExitStatus=143",
 	}
+	create := []string{unitMakeDatabase}
+	if p.volume {
+		create = nil
+	}
 	return []service{
 		{name: unitDatabase, description: "Database of OpenStack", user: "mysql", exec: []string{
 			"/usr/sbin/mariadbd", "--defaults-file=/" + databaseConf,
 		},
-			wants: []string{unitMakeDatabase}, lines: []string{"Type=notify", "TimeoutStartSec=15min",
+			wants: create, lines: []string{"Type=notify", "TimeoutStartSec=15min",
 				"TimeoutStopSec=15min", "RuntimeDirectory=mysqld", "LimitNOFILE=32768",
 				"Environment=MALLOC_ARENA_MAX=1"},
 			writes: []string{"/var/lib/mysql"}, uses: []string{databaseConf}},
@@ -94,7 +108,7 @@ func (p plan) stores() []service {
 			"/usr/bin/memcached", "-s", "/" + cacheSocket, "-a", "0660", "-m", "64",
 		},
 			lines: []string{"Type=exec", "RuntimeDirectory=memcached", "MemoryDenyWriteExecute=yes"}},
-		ovsdb(unitNorth, "nb"), ovsdb(unitSouth, "sb"),
+		p.ovsdb(unitNorth, "nb"), p.ovsdb(unitSouth, "sb"),
 		{name: unitNorthd, description: "OVN, from networks to flows", user: "neutron",
 			exec: []string{"/usr/bin/ovn-northd", "--ovnnb-db=unix:/" + ovnSocket("nb"), "--ovnsb-db=unix:/" +
 				ovnSocket("sb"), "--unixctl=/run/openstack-ovn-northd/ctl"},
@@ -104,15 +118,17 @@ func (p plan) stores() []service {
 
 func ovnSocket(which string) string { return "run/openstack-ovn-" + which + "/db.sock" }
 
-// ovsdb returns the server of an OVN database. The database is converted to the image's schema at every start, which
-// is a no-op if it matches. ovsdb-tool creates a file before its content is durable, so a power cut may leave it
-// empty.
-func ovsdb(name, which string) service {
+// ovsdb returns the server of an OVN database. The database is converted only if the image has another schema: unlike
+// the server, ovsdb-tool rejects a record that a power cut has torn. It also creates a file before its content is
+// durable, so a power cut may leave that empty. The files are synchronous, because neutron does not ask for durable
+// commits, and would not notice a lost one.
+func (p plan) ovsdb(name, which string) service {
 	file, schema := "/var/lib/ovn/"+which+".db", "/usr/share/ovn/ovn-"+which+".ovsschema"
-	return service{
+	u := service{
 		name: name, description: "OVN, database " + which, user: "neutron", writes: []string{"/var/lib/ovn"},
 		before: [][]string{{"-/usr/bin/find", file, "-empty", "-delete"}, {"-/usr/bin/ovsdb-tool", "create", file,
-			schema}, {"/usr/bin/ovsdb-tool", "convert", file, schema}},
+			schema}, {"-/usr/bin/chattr", "+S", "/var/lib/ovn", file}, {"/bin/sh", "-c", fmt.Sprintf(
+			"'ovsdb-tool needs-conversion %s %s | grep -qx no || ovsdb-tool convert %[1]s %[2]s'", file, schema)}},
 		exec: []string{"/usr/sbin/ovsdb-server", "--remote=punix:/" + ovnSocket(which), "--unixctl=/" +
 			path.Dir(ovnSocket(which)) + "/ctl",
 			"--pidfile=/" + path.Dir(ovnSocket(which)) + "/pid", file},
@@ -120,6 +136,10 @@ func ovsdb(name, which string) service {
 		lines: []string{"Type=exec", "RuntimeDirectory=" + path.Base(path.Dir(ovnSocket(which))),
 			"StateDirectory=ovn", "UMask=0007"},
 	}
+	if p.volume {
+		u.before, u.lines = u.before[2:], slices.Delete(u.lines, 2, 3) // it creates neither file nor directory
+	}
+	return u
 }
 
 // front returns the TLS proxy, the only service that is reachable from outside.
@@ -158,7 +178,8 @@ func (p plan) api(x project) service {
 			"--wsgi-file", script,
 		}, x.args),
 		lines: []string{"Type=exec", "RuntimeDirectory=" + path.Base(dir), "WorkingDirectory=" + homeOf(x.user),
-			"KillSignal=SIGINT", "LimitNOFILE=65536", lowMemoryEnv,
+			"KillSignal=SIGINT", "SuccessExitStatus=30 SIGABRT", // how uwsgi ends on that signal
+			"LimitNOFILE=65536", lowMemoryEnv,
 			"Environment=OS_OSLO_MESSAGING_RABBIT__PROCESSNAME=" + x.name},
 	}
 	if x.env != "" {
@@ -229,6 +250,11 @@ func (p plan) workers() []service {
 		worker(unitMaintenance, "neutron", "/usr/lib/roost/openstack/neutron-maintenance"),
 		worker(unitVolumeScheduler, "cinder", "/usr/bin/cinder-scheduler"),
 	}
+	console := worker(unitConsole, "nova", "/usr/bin/nova-novncproxy")
+	if p.cloud != nil {
+		console.keys = append(console.keys, peerPaths(keyDir, certQEMU)...)
+	}
+	list = append(list, console)
 	for _, user := range maintainedProjects() {
 		list = append(list, p.maintenance(user))
 	}

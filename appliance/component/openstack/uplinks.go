@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -83,7 +84,38 @@ func (b *computeReconciler) uplinks(ctx context.Context) ([][]string, error) {
 	if changes := append(w.removals, w.additions...); len(changes) > 0 {
 		w.commands = append(w.commands, append([]string{"ovs-vsctl", "--timeout=20"}, changes...))
 	}
-	return w.commands, nil
+	tunnel, err := b.tunnelCommands(ctx)
+	return append(w.commands, tunnel...), err
+}
+
+// tunnelCommands returns the remaining commands until the bridge of the tunnels has their address.
+func (b *computeReconciler) tunnelCommands(ctx context.Context) ([][]string, error) {
+	t := b.spec.Tunnel
+	if t == nil {
+		return nil, nil
+	}
+	all, err := b.nics(ctx)
+	bridge, address := uplinkPrefix+t.Physical, netip.MustParsePrefix(t.Address).Addr().String() // validated
+	for _, c := range all {
+		for _, a := range c.Addresses {
+			if c.Name == bridge && a.Local == address && slices.Contains(c.Flags, "UP") {
+				return nil, nil
+			}
+		}
+	}
+	return [][]string{{"ip", "-4", "address", "flush", "dev", bridge},
+		{"ip", "address", "add", t.Address, "dev", bridge}, {"ip", "link", "set", "dev", bridge, "up"}}, err
+}
+
+func (b *computeReconciler) nics(ctx context.Context) (all []nic, err error) {
+	out, err := b.Machine.Run(ctx, nil, "ip", "-details", "-json", "address")
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(out, &all); err != nil {
+		return nil, errors.Join(errors.New("cannot read the host's network interfaces"), err)
+	}
+	return all, nil
 }
 
 // wiring collects the remaining commands, and the parts of one transaction of Open vSwitch.
@@ -147,18 +179,15 @@ func (b *computeReconciler) vsctl(ctx context.Context, args ...string) ([]string
 // findNIC returns the NIC of a physical network. It rejects one with a host address, because the switch would take its
 // packets and the host would become unreachable.
 func (b *computeReconciler) findNIC(ctx context.Context, network, mac string) (*nic, error) {
-	out, err := b.Machine.Run(ctx, nil, "ip", "-details", "-json", "address")
+	all, err := b.nics(ctx)
 	if err != nil {
 		return nil, err
-	}
-	var all []nic
-	if err := json.Unmarshal(out, &all); err != nil {
-		return nil, errors.Join(errors.New("cannot read the host's network interfaces"), err)
 	}
 	for _, c := range all {
 		// Virtual interfaces on top of a NIC, such as our bridge, have the same MAC address. In a container, all NICs
 		// are of kind veth.
-		if !strings.EqualFold(mac, cmp.Or(c.Permanent, c.MAC)) || c.Info.Kind != "" && c.Info.Kind != "veth" {
+		if c.Name != mac &&
+			(!strings.EqualFold(mac, cmp.Or(c.Permanent, c.MAC)) || c.Info.Kind != "" && c.Info.Kind != "veth") {
 			continue
 		}
 		for _, a := range c.Addresses {
@@ -169,6 +198,6 @@ func (b *computeReconciler) findNIC(ctx context.Context, network, mac string) (*
 		}
 		return &c, nil
 	}
-	return nil, fmt.Errorf("this host has no interface %s, which the configuration names for physical network %s",
-		mac, network)
+	return nil, fmt.Errorf("this host has no interface %s, which the configuration names for physical network %s; "+
+		"set its own in openstack.physical with roost host config %s --edit", mac, network, b.node)
 }

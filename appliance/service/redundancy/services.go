@@ -46,14 +46,36 @@ func (m *Model) build() []service {
 		all = append(all, m.ceph(address)...)
 	}
 	if runs(api.OpenStack) {
-		cloud := anyOne(m.providers(m.site.Placement.OpenStack.Members(), serves("openstack-controller")))
-		cloud.growth = advice{reason: "the control plane of OpenStack does not fail over"}
 		all = append(all, service{
 			name: openStackAPIs, title: "OpenStack APIs", phrase: "the OpenStack APIs", family: api.OpenStack,
-			groups: []*group{cloud},
+			groups: m.openStack(voters, address),
 		})
 	}
 	return all
+}
+
+// openStack returns the groups that OpenStack's control plane needs.
+func (m *Model) openStack(voters *group, address []*group) []*group {
+	p := m.site.Placement
+	owners := m.providers(p.OpenStack.Members(), serves("openstack-controller"))
+	if !p.Cloud.FailsOver() {
+		cloud := anyOne(owners)
+		cloud.growth = advice{"the databases of OpenStack are on one host",
+			"Give the site three controllers with OpenStack, copies in Ceph on three hosts, and addresses",
+			"roost site config --edit"}
+		return []*group{cloud}
+	}
+	for _, h := range m.controllers() {
+		if !p.OpenStack.Has(h.ID) && h.Cloud().Ceph && h.Lock == nil {
+			owners = append(owners, provider{Host: h, weight: 1})
+		}
+	}
+	cloud := anyOne(owners)
+	cloud.growth = advice{"no other controller can run OpenStack", "Unlock or add a controller", "roost host list"}
+	if cloud.stopped = len(owners) == 0 || !owners[0].works(); cloud.stopped {
+		cloud.report = advice{"its control plane is not running", "See why", "roost service show openstack"}
+	}
+	return append([]*group{cloud, voters}, address...)
 }
 
 // providers returns the hosts of a role.

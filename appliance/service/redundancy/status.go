@@ -107,6 +107,9 @@ func (m *Model) SinglePoints() (list []string) {
 				members := role.Instances(m.site.Placement).Members()
 				return len(members) == 1 && members.Has(h.ID)
 			}
+			if d.Family == api.OpenStack && m.site.Placement.Cloud.FailsOver() {
+				continue
+			}
 			hypervisor := d.Family == api.OpenStack && m.site.Placement.OpenStack.Has(h.ID)
 			if hypervisor || slices.ContainsFunc(d.Roles, alone) {
 				list = append(list, c.Name+" on "+h.Name)

@@ -132,7 +132,7 @@
       title: Virtual machine has no host
       entity: openstack/machine
       severity: critical
-      after: 5m
+      after: 1m
       means: The VM's host is offline, and no other host could start it.
       effect: The services in this VM are down.
       remedy:
@@ -140,7 +140,30 @@
           run: roost host list
       service: critical
       causes: [host-offline, host-restart-late]
-      planned: true
+
+    - id: failover-capacity-low
+      title: Too little memory for a failover
+      entity: openstack
+      severity: warning
+      after: 15m
+      means: The other hypervisors do not have enough free memory for the VMs of a host.
+      effect: Some of these VMs stop during an update of that host, or stay down if it fails.
+      remedy:
+        - do: Compare the memory of the hypervisors, and add a host or delete VMs.
+          run: openstack hypervisor list --long
+        - do: On hosts that also run pods, give VMs more of the memory with memory.machines.
+      causes: [host-offline, host-restart-late, hypervisor-down]
+
+    - id: machine-disks-local
+      title: Virtual machines have local disks
+      entity: host
+      severity: warning
+      after: 1m
+      means: VMs on this host were created before the cloud had several hosts, and their disks are not in Ceph.
+      effect: These VMs cannot migrate or be evacuated, and the host gets no further VMs.
+      remedy:
+        - do: Resume suspended VMs, confirm resizes, and restart the host, which copies the disks to Ceph.
+          run: roost host restart HOST --wait
 
     - id: machine-change-long
       title: Virtual machine operation is slow

@@ -1,0 +1,90 @@
+package api
+
+import (
+	"slices"
+
+	"roost/images"
+)
+
+// Cloud is the part of a [Placement] for an OpenStack that runs on several hosts. Releases without [Hypervisors]
+// cannot run in the site once it exists.
+type Cloud struct {
+	// The root disks of VMs are in Ceph, so VMs can move.
+	Ceph bool `json:"ceph,omitempty"`
+	// Whether the control plane's databases are on the volume of its service group; absent while they are local files.
+	Volume State `json:"volume,omitempty" enum:"moving,moved"`
+	// Virtual IP in the service catalog; absent if the catalog names the host of the control plane.
+	Address string `json:"address,omitempty"`
+
+	Evacuations []Evacuation `json:"evacuations,omitempty"` // hypervisors whose VMs start elsewhere
+}
+
+// Hypervisors is the feature of a release that can run OpenStack on several hosts.
+const Hypervisors = images.FeatureHypervisors
+
+// States of the control plane's databases.
+const (
+	Moving State = "moving" // only the host with the local files may mount the volume
+	Moved  State = "moved"
+)
+
+// HasVolume reports whether the control plane has a service group. c may be nil.
+func (c *Cloud) HasVolume() bool { return c != nil && c.Volume != "" }
+
+// FailsOver reports whether another controller can take the control plane over. c may be nil.
+func (c *Cloud) FailsOver() bool { return c != nil && c.Volume == Moved }
+
+// HasCeph reports whether VMs can move between hosts. c may be nil.
+func (c *Cloud) HasCeph() bool { return c != nil && c.Ceph }
+
+// CloudAddress returns the address of OpenStack's APIs, or "" if no host runs them.
+func (p *Placement) CloudAddress() string {
+	switch {
+	case len(p.OpenStack) == 0:
+		return ""
+	case p.Cloud.FailsOver() && p.Cloud.Address != "":
+		return p.Cloud.Address
+	}
+	return p.OpenStack[0].Address
+}
+
+// Evacuation is the restart of a lost hypervisor's VMs on other hosts. No hypervisor of that name starts while it
+// exists.
+type Evacuation struct {
+	ID   string `json:"id"`   // ID of the fence, or of the forgotten host
+	Name string `json:"name"` // host name
+	// Stage of the evacuation: evicting after a fence, removing after the host was forgotten, and lifting once the
+	// host or its successor is back.
+	State State `json:"state" enum:"evicting,removing,lifting"`
+}
+
+// Evacuation returns the evacuation of the host with a name, or nil. c may be nil.
+func (c *Cloud) Evacuation(name string) *Evacuation {
+	if c == nil {
+		return nil
+	}
+	if i := slices.IndexFunc(c.Evacuations, func(e Evacuation) bool { return e.Name == name }); i >= 0 {
+		return &c.Evacuations[i]
+	}
+	return nil
+}
+
+// OpenStackStatus is the state of OpenStack on a host.
+type OpenStackStatus struct {
+	Hypervisor bool `json:"hypervisor,omitempty"` // its release and personality let it run VMs
+	Ceph       bool `json:"ceph,omitempty"`       // its release has the control plane with Ceph's drivers
+	Guests     bool `json:"guests,omitempty"`     // VMs are running
+	Migrates   bool `json:"migrates,omitempty"`   // a drain needs the control plane for VMs that can move
+
+	Movable  bool         `json:"movable,omitempty"`  // it has the control plane's local files, and they fit the volume
+	Moved    bool         `json:"moved,omitempty"`    // it has copied them to the volume
+	Finished []Evacuation `json:"finished,omitempty"` // stages that its control plane has finished
+}
+
+// Cloud returns the state of OpenStack on the host, which is empty if it has none. h may be nil.
+func (h *Host) Cloud() OpenStackStatus {
+	if h == nil || h.OpenStack == nil {
+		return OpenStackStatus{}
+	}
+	return *h.OpenStack
+}

@@ -1,0 +1,327 @@
+package openstack
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+// Reasons for which Roost disables a compute service. It never enables one that was disabled for another reason.
+const (
+	cordonPrefix  = "roost: "
+	cordonRestart = cordonPrefix + "the host is restarting"
+	cordonLock    = cordonPrefix + "the host is locked"
+	cordonDisks   = cordonPrefix + "the host has VMs with local disks"
+)
+
+const (
+	maxAttempts  = 3                // of a VM's live migration, after which it counts as failed
+	attemptPause = 20 * time.Second // from the start of one to that of the next
+	failurePause = 5 * time.Minute  // likewise once it has failed
+	pollPause    = 2 * time.Second  // between queries of a drain
+)
+
+// drain is the progress of moving the VMs off this host.
+type drain struct {
+	attempts map[string]int       // live migrations that were requested, by VM ID
+	started  map[string]time.Time // of the last one
+	polled   time.Time
+	left     []string // result of the last round
+	reached  bool     // the control plane has responded
+	done     bool     // the VMs that still run are shut down
+}
+
+// departure is what happens to a VM when its host is drained.
+type departure struct {
+	server
+	stays string // why it cannot migrate; empty if it can
+}
+
+const noRoom = "no other hypervisor has room for it"
+
+// departures decides on each VM that runs on a host, or whose migration nova has not finished.
+func departures(host string, running []guest, servers []server, nodes []node, sameCPU bool) (list []departure) {
+	largestFirst(servers)
+	free, anyCPU := roomFor(host, nodes, sameCPU), roomFor(host, nodes, false)
+	for _, s := range servers {
+		d := departure{server: s}
+		switch i := slices.IndexFunc(running, func(g guest) bool { return g.id == s.ID }); {
+		case s.Task != "": // it is migrating, or may be running soon
+		case i < 0:
+			continue
+		case running[i].pinned != "":
+			d.stays = running[i].pinned
+		case s.State != "active" && s.State != "paused":
+			d.stays = "its state is " + s.State
+		case free.take(s.Flavor.RAM):
+		case len(anyCPU) > len(free) && anyCPU.take(s.Flavor.RAM):
+			d.stays = "the hypervisors with room have another CPU model; set openstack.cpuModel"
+		default:
+			d.stays = noRoom
+		}
+		list = append(list, d)
+	}
+	return list
+}
+
+// survey returns the departures of this host's VMs, and all hypervisors.
+func (b *computeReconciler) survey(ctx context.Context, c *cloud) ([]departure, []node, error) {
+	servers, err := c.servers(ctx, b.node)
+	if err != nil {
+		return nil, nil, err
+	}
+	nodes, err := c.nodes(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	running, err := b.guests()
+	return departures(b.node, running, servers, nodes, b.exists("dev/kvm") && b.spec.CPUModel == ""), nodes, err
+}
+
+// Stop reports which virtual machines a restart of this host migrates, and which it stops.
+func (h *Compute) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpact, err error) {
+	running, err := h.guests()
+	if err != nil || len(running) == 0 {
+		return out, err
+	}
+	var moves, stops []string
+	if !h.placement().Cloud.HasCeph() {
+		for _, g := range running {
+			stops = append(stops, g.name)
+		}
+	} else if moves, stops = h.predict(ctx, c, &out); len(moves) > 0 {
+		out.Moves = []string{"virtual machines, by live migration: " + listed(moves)}
+	}
+	if len(stops) > 0 {
+		out.Stops = []string{
+			"virtual machines, which get a minute to shut down and start again with the host: " + listed(stops),
+		}
+		out.Stays, out.Workloads = []string{"disks of virtual machines"}, []string{"virtual machines " + listed(stops)}
+	}
+	return out, nil
+}
+
+// predict returns the VMs that would migrate, and those that would stop. It adds the reasons to wait: a VM that was
+// announced to migrate is never shut down without an operator.
+func (h *Compute) predict(ctx context.Context, c *spec.Config, out *api.RestartImpact) (moves, stops []string) {
+	var list []departure
+	var nodes []node
+	b, client, err := h.logIn(ctx, c)
+	if err == nil {
+		list, nodes, err = b.survey(ctx, client)
+	}
+	if err != nil {
+		out.Wait = []string{"OpenStack's APIs do not respond, so VMs cannot migrate"}
+		return nil, nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, d := range list {
+		if h.drain != nil && h.drain.attempts[d.ID] >= maxAttempts && d.stays == "" {
+			out.Blockers = append(out.Blockers, failedMigration(d.server))
+		}
+		if d.stays == "" {
+			moves = append(moves, d.Name)
+		} else {
+			stops = append(stops, d.Name+" ("+d.stays+")")
+		}
+	}
+	for _, n := range nodes {
+		full := slices.ContainsFunc(list, func(d departure) bool { return d.stays == noRoom })
+		if full && n.Service.Host != h.Node && n.Service.Reason == cordonRestart {
+			out.Wait = append(out.Wait, "VMs need the memory of "+n.Service.Host+", which is restarting")
+		}
+	}
+	return moves, stops
+}
+
+// Move migrates the next VM before a restart, and returns those that it is waiting for.
+func (h *Compute) Move(ctx context.Context, c *spec.Config) []string {
+	if !h.placement().Cloud.HasCeph() {
+		return nil
+	}
+	return h.migrate(ctx, c, cordonRestart)
+}
+
+// Drain migrates the VMs that can move, unless force is set, and then has the steps shut the others down. It returns
+// those that remain.
+func (h *Compute) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
+	if !force && h.placement().Cloud != nil && !h.drained() && (h.runsCompute(ctx) || h.hasGuests()) {
+		if left = h.migrate(ctx, c, cordonLock); len(left) > 0 {
+			return left, nil
+		}
+	}
+	h.update(func(d *drain) { d.done = true })
+	running, err := h.guests()
+	for _, g := range running {
+		left = append(left, "virtual machine "+g.name+" is shutting down")
+	}
+	return left, err
+}
+
+// Uncordon ends a drain. The steps then start everything, and enable the compute service.
+func (h *Compute) Uncordon(context.Context, *spec.Config) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.drain = nil
+	delete(h.succeeded, stepScheduling)
+	return nil
+}
+
+// update changes the current drain, which it begins if there is none.
+func (h *Compute) update(change func(*drain)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.drain == nil {
+		h.drain = &drain{attempts: map[string]int{}, started: map[string]time.Time{}}
+	}
+	change(h.drain)
+}
+
+// drained reports whether the remaining VMs are to be shut down.
+func (h *Compute) drained() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.drain != nil && h.drain.done
+}
+
+func (h *Compute) runsCompute(ctx context.Context) bool {
+	state, err := h.Machine.UnitState(ctx, unitCompute)
+	return err != nil || state != "inactive" && state != "failed"
+}
+
+// migrate runs one round of a drain, and returns what it is waiting for.
+func (h *Compute) migrate(ctx context.Context, c *spec.Config, reason string) (left []string) {
+	h.rounds.Lock()
+	defer h.rounds.Unlock()
+	var last drain
+	if h.update(func(d *drain) { last = *d }); h.Now().Sub(last.polled).Abs() < pollPause {
+		return last.left
+	}
+	left, err := h.round(ctx, c, reason)
+	// A gateway fails over only while the control plane runs, so a restart also waits for the end of its move.
+	if err != nil && (h.hasGuests() || last.reached) {
+		left = []string{"waiting for OpenStack's APIs"}
+	}
+	h.update(func(d *drain) { d.polled, d.reached, d.left = h.Now(), d.reached || err == nil, left })
+	return left
+}
+
+// round cordons this host, and requests the next live migration unless one is in progress.
+func (h *Compute) round(ctx context.Context, c *spec.Config, reason string) (left []string, err error) {
+	b, client, err := h.logIn(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.cordon(ctx, client, reason); err != nil {
+		return nil, err
+	}
+	list, _, err := b.survey(ctx, client)
+	busy := slices.ContainsFunc(list, func(d departure) bool { return d.Task == "migrating" })
+	for _, d := range list {
+		var attempts int
+		var started time.Time
+		h.update(func(state *drain) { attempts, started = state.attempts[d.ID], state.started[d.ID] })
+		switch {
+		case d.Task == "migrating":
+			left = append(left, fmt.Sprintf("virtual machine %s is migrating (%d %%)", d.Name, d.Progress))
+		case d.Task != "":
+			left = append(left, "virtual machine "+d.Name+" is busy: "+strings.ReplaceAll(d.Task, "_", " "))
+		case d.stays != "":
+		case attempts >= maxAttempts && (busy || h.Now().Sub(started).Abs() < failurePause):
+			left = append(left, failedMigration(d.server))
+		case busy || h.Now().Sub(started).Abs() < attemptPause:
+			left = append(left, "virtual machine "+d.Name+" waits for its live migration")
+		default:
+			err = client.request(ctx, d.server, "os-migrateLive", object{"host": nil, "block_migration": false})
+			if refused := (refusal{}); errors.As(err, &refused) && refused.status < http.StatusInternalServerError {
+				err = nil // it counts as an attempt
+			}
+			if err != nil {
+				return nil, err
+			}
+			h.update(func(state *drain) { state.attempts[d.ID], state.started[d.ID] = attempts+1, h.Now() })
+			left, busy = append(left, "virtual machine "+d.Name+" is migrating (0 %)"), true
+		}
+	}
+	return left, err
+}
+
+func failedMigration(s server) string {
+	return "the live migration of virtual machine " + s.Name + " fails; see openstack server event list " + s.ID
+}
+
+// cordon disables this host's compute service for a reason, or enables it if that is empty.
+func (b *computeReconciler) cordon(ctx context.Context, c *cloud, reason string) error {
+	s, err := c.computeService(ctx, b.node)
+	switch {
+	case err != nil || s == nil:
+		return err
+	case s.Status == "disabled" && !strings.HasPrefix(s.Reason, cordonPrefix) || s.Reason == reason:
+		return nil
+	case reason == "":
+		return c.updateService(ctx, s, object{"status": "enabled"})
+	}
+	return c.updateService(ctx, s, object{"status": "disabled", "disabled_reason": reason})
+}
+
+const stepScheduling = "scheduling"
+
+// schedulingStep returns the step that lets nova schedule VMs here again after a drain or an evacuation.
+func (h *Compute) schedulingStep(b *computeReconciler, local bool) component.Step {
+	check := func(ctx context.Context) error {
+		c, err := b.connect(ctx, false)
+		if err != nil {
+			return err
+		}
+		s, err := c.computeService(ctx, b.node)
+		if err != nil || s == nil {
+			return cmp.Or(err, error(notRegistered("this host has not registered with nova yet")))
+		}
+		if s.ForcedDown { // nova refuses until nova-compute has removed the evacuated VMs
+			if err := c.updateService(ctx, s, object{"forced_down": false}); err != nil {
+				return notRegistered("nova has not accepted this host after its evacuation: " + err.Error())
+			}
+		}
+		h.rounds.Lock()
+		defer h.rounds.Unlock()
+		switch {
+		case h.Cordoned != nil && h.Cordoned():
+			return nil
+		case local:
+			return b.cordon(ctx, c, cordonDisks)
+		}
+		return b.cordon(ctx, c, "")
+	}
+	step := component.Step{Name: stepScheduling, Check: check}
+	if h.Cordoned != nil && h.Cordoned() {
+		step.Name = "cordon" // its result is cached under that name
+	}
+	return b.registered(step)
+}
+
+// Report adds this host's part in the cloud.
+func (h *Compute) Report(c *spec.Config, status *api.ServiceStatus) {
+	if c == nil || c.OpenStack == nil || !h.RunsWorkloads || !h.has(h.Name()) {
+		return
+	}
+	out := cmp.Or(status.OpenStack, &api.OpenStackStatus{})
+	running, _ := h.guests() // Stop reports the error
+	out.Hypervisor, out.Guests = true, len(running) > 0
+	out.Migrates = slices.ContainsFunc(running, func(g guest) bool { return g.pinned == "" })
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if d := h.drain; d != nil && (d.reached || d.done) {
+		out.Migrates = len(d.left) > 0 && !d.done
+	}
+	status.OpenStack = out
+}

@@ -1,0 +1,178 @@
+package openstack
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/component/componenttest"
+	"roost/appliance/spec"
+)
+
+// TestDeparturesFit checks random clouds: VMs never count on more memory than the others have, and none stays for want
+// of room that is left.
+func TestDeparturesFit(t *testing.T) {
+	for seed := range uint64(300) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		nodes := nodesWith(random.IntN(9), random.IntN(9), random.IntN(9))
+		nodes[2].Status = []string{"enabled", "disabled"}[random.IntN(2)]
+		var servers []server
+		var running []guest
+		for i := range random.IntN(6) {
+			servers = append(servers, vm(fmt.Sprint(i), 1+random.IntN(4)))
+			running = append(running, guest{id: servers[i].ID, pinned: []string{"", "", "pinned"}[random.IntN(3)]})
+		}
+		free := roomFor("a", nodes, false)
+		list := departures("a", running, servers, nodes, true)
+		for _, d := range list {
+			pinned := slices.Contains(running, guest{id: d.ID, pinned: "pinned"})
+			if pinned != (d.stays == "pinned") || !pinned && free.take(d.Flavor.RAM) != (d.stays == "") {
+				t.Fatalf("seed %d: %+v with %v left", seed, d, free)
+			}
+		}
+		if len(list) != len(running) {
+			t.Fatalf("seed %d: %d of %d VMs have a departure", seed, len(list), len(running))
+		}
+	}
+}
+
+func TestOtherCPUModel(t *testing.T) {
+	nodes := nodesWith(0, 4)
+	nodes[0].CPU.Features, nodes[1].CPU.Features = []string{"avx2", "avx512f"}, []string{"avx2"}
+	for sameCPU, want := range map[bool]bool{true: true, false: false} {
+		d := departures("a", []guest{{id: "web"}}, []server{vm("web", 1)}, nodes, sameCPU)[0]
+		if strings.Contains(d.stays, "openstack.cpuModel") != want {
+			t.Errorf("with the host's CPU model: %v, the VM stays because %q", sameCPU, d.stays)
+		}
+	}
+}
+
+func drainedHost(t *testing.T) (*fakeNova, *Compute, *spec.Config) {
+	n, h := newFakeNova(0, 5), &Compute{RunsWorkloads: true, Placed: placed}
+	n.attach(t, &h.Host, "a")
+	n.servers = []server{vm("db", 3), vm("web", 2), vm("huge", 9), vm("local", 1), vm("off", 1)}
+	for name, disk := range map[string]string{"db": "network", "web": "network", "huge": "network", "local": "file"} {
+		runGuest(t, &h.Host, name, disk)
+	}
+	return n, h, controller().Config
+}
+
+func TestRestartNamesWhatCannotMove(t *testing.T) {
+	n, h, c := drainedHost(t)
+	n.nodes = append(n.nodes, node{})
+	n.nodes[2].Service.Host, n.nodes[2].Service.Reason = "c", cordonRestart
+	impact, err := h.Stop(t.Context(), c)
+	want := `["virtual machines, by live migration: db, web"] ["virtual machines huge (no other hypervisor has room ` +
+		`for it), local (it has a local disk)"] ["VMs need the memory of c, which is restarting"]`
+	if got := fmt.Sprintf("%q %q %q", impact.Moves, impact.Workloads, impact.Wait); err != nil || got != want {
+		t.Errorf("got %s, %v", got, err)
+	}
+	n.down = true
+	if impact, _ := h.Stop(t.Context(), c); len(impact.Wait) == 0 {
+		t.Errorf("without the APIs, a restart does not wait: %+v", impact)
+	}
+}
+
+// TestDrain migrates one VM at a time, waits for one that fails, and only then has the others shut down.
+func TestDrain(t *testing.T) {
+	n, h, c := drainedHost(t)
+	round := func() string {
+		n.now = n.now.Add(attemptPause)
+		left, err := h.Drain(t.Context(), c, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Join(left, "; ")
+	}
+	round()
+	n.servers[0].Task, n.servers[0].Progress = "migrating", 40
+	want := "virtual machine db is migrating (40 %); virtual machine web waits for its live migration"
+	if got := round(); got != want || len(n.actions) != 1 || n.service.Reason != cordonLock {
+		t.Errorf("%s; requested %v of %+v", got, n.actions, n.service)
+	}
+	n.down = true
+	if got := round(); got != "waiting for OpenStack's APIs" || h.drained() {
+		t.Errorf("without the APIs: %s", got)
+	}
+	if len(h.Move(t.Context(), c)) == 0 {
+		t.Error("a restart proceeds before the next round")
+	}
+	n.down, n.servers[0].Host = false, "b"
+	if err := os.Remove(filepath.Join(h.Root, guestsDir, "db.xml")); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 * maxAttempts {
+		round()
+	}
+	var status api.ServiceStatus
+	impact, _ := h.Stop(t.Context(), c)
+	if h.Report(c, &status); len(n.actions) != 1+maxAttempts || round() != failedMigration(n.servers[1]) ||
+		len(impact.Blockers) != 1 || !status.OpenStack.Migrates {
+		t.Fatalf("after %v: %s, %+v, %+v", n.actions, round(), impact, status.OpenStack)
+	}
+	n.servers[1].Host = "b"
+	round()
+	if h.Report(c, &status); status.OpenStack.Migrates || h.Steps(c)[0].Name != "lock" {
+		t.Errorf("it reports %+v, and continues with %s", status.OpenStack, h.Steps(c)[0].Name)
+	}
+	if err := h.Steps(c)[0].Apply(t.Context()); err != nil || !strings.Contains(fmt.Sprint(n.ran), "destroy local") {
+		t.Errorf("a VM that ignores the shutdown keeps running: %v, %v", n.ran, err)
+	}
+}
+
+func TestSchedulingKeepsTheAdminsDecision(t *testing.T) {
+	for reason, want := range map[string]string{cordonLock: "enabled", "bad DIMM": "disabled"} {
+		n, h, c := drainedHost(t)
+		n.service.Status, n.service.Reason, n.service.ForcedDown = "disabled", reason, true
+		b, _, err := h.logIn(t.Context(), c)
+		if err == nil {
+			err = h.schedulingStep(b, false).Check(t.Context())
+		}
+		if err != nil || n.service.Status != want || n.service.ForcedDown {
+			t.Errorf("%s: %+v, %v", reason, n.service, err)
+		}
+	}
+}
+
+func TestCapacity(t *testing.T) {
+	vms := []footprint{{"a", 4}, {"b", 3}, {"a", 2}}
+	for want, nodes := range map[string][]node{
+		"": nodesWith(3, 4, 2),
+		"warning failover-capacity-low openstack: the other hypervisors could not take over all VMs of a (4 MiB)\n": nodesWith(
+			3, 3, 3),
+	} {
+		f := collect()
+		if reportCapacity(f, nodes, vms); componenttest.Lines(t, f.Conditions()) != want {
+			t.Errorf("got %v, want %s", f.Conditions(), want)
+		}
+	}
+}
+
+// TestLocalDisks switches nova to Ceph only while no VM needs the path of a local disk.
+func TestLocalDisks(t *testing.T) {
+	n, h, c := newFakeNova(), &Compute{}, controller().Config
+	c.Ceph = &spec.Ceph{}
+	n.attach(t, &h.Host, "a")
+	check := func(shared bool, alarm string) {
+		t.Helper()
+		b, _ := h.newReconciler(c)
+		p, err := b.hypervisor(c)
+		f := collect()
+		if err != nil || h.findLocalDisks(t.Context(), c, f) != nil ||
+			strings.Contains(p.compute().Text, "images_type = rbd") != shared ||
+			!strings.HasPrefix(componenttest.Lines(t, f.Conditions())+"none", alarm) {
+			t.Errorf("%+v, %v, %v", p, f.Conditions(), err)
+		}
+	}
+	writeFile(t, &h.Host, instancesDir+"/old/disk", "")
+	check(true, "none")
+	runGuest(t, &h.Host, "old", "file")
+	check(false, "warning machine-disks-local")
+	h.Keys.(keep)[convertedFile] = nil
+	check(true, "none")
+}

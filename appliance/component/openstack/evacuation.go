@@ -1,0 +1,216 @@
+package openstack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+	"roost/images/sleep"
+)
+
+const (
+	evacuationInterval = 2 * time.Second
+	evacuationRetry    = time.Minute // for a VM that is still on the lost host
+	parallelEvacuation = 4           // VMs of one host
+)
+
+// evacuator is the state of the evacuations. All of it can be observed again.
+type evacuator struct {
+	config   *spec.Config         // nil unless this host runs the control plane
+	finished []api.Evacuation     // see [api.OpenStackStatus]
+	tried    map[string]time.Time // by VM ID
+	stranded map[string]stranded  // by VM ID
+}
+
+// stranded is a VM that stays on a lost host.
+type stranded struct {
+	server
+	why string
+}
+
+// Run evacuates lost hypervisors while this host runs the control plane, until ctx ends.
+func (h *Controller) Run(ctx context.Context, log *slog.Logger) error {
+	for logged := ""; sleep.For(ctx, evacuationInterval); {
+		within, cancel := context.WithTimeout(ctx, 2*time.Minute)
+		err := h.evacuateAll(within)
+		cancel()
+		if text := fmt.Sprint(err); text != logged {
+			if logged = text; err != nil {
+				log.Warn("cannot evacuate VMs; retrying", "error", err)
+			}
+		}
+	}
+	return nil
+}
+
+func (h *Controller) evacuateAll(ctx context.Context) (err error) {
+	h.mu.Lock()
+	last := h.evacuator
+	h.mu.Unlock()
+	next := evacuator{tried: map[string]time.Time{}, stranded: map[string]stranded{}}
+	if cloud := h.placement().Cloud; cloud != nil && last.config != nil && h.Wanted(last.config) {
+		for _, e := range cloud.Evacuations {
+			finished := slices.Contains(last.finished, e)
+			if !finished {
+				var failure error
+				finished, failure = h.evacuate(ctx, e, &last, &next)
+				err = errors.Join(err, failure)
+			}
+			if finished {
+				next.finished = append(next.finished, e)
+			}
+		}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if next.config = h.evacuator.config; err != nil {
+		maps.Copy(next.tried, last.tried)
+		maps.Copy(next.stranded, last.stranded)
+	}
+	h.evacuator = next
+	return err
+}
+
+// evacuate takes the next step for one host, and reports whether the stage is finished.
+func (h *Controller) evacuate(ctx context.Context, e api.Evacuation, last, next *evacuator) (finished bool, err error) {
+	b, c, err := h.logIn(ctx, last.config)
+	if err != nil {
+		return false, err
+	}
+	service, err := c.computeService(ctx, e.Name)
+	if err != nil || service == nil {
+		return err == nil, err
+	}
+	if e.State != api.Lifting && !service.ForcedDown {
+		if err := c.updateService(ctx, service, object{"forced_down": true}); err != nil {
+			return false, err
+		}
+	}
+	servers, err := c.servers(ctx, e.Name)
+	if err != nil {
+		return false, err
+	}
+	active, err := c.evacuating(ctx, e.Name, "accepted", "pre-migrating")
+	switch {
+	case err != nil || e.State == api.Lifting:
+		return err == nil && len(active) == 0, err
+	case len(servers) == 0 && e.State == api.Removing:
+		err := c.nova(ctx, http.MethodDelete, "os-services/"+service.ID, nil, nil)
+		return err == nil, errors.Join(err, c.removeAgents(ctx, e.Name))
+	case len(servers) == 0:
+		return true, nil
+	}
+	nodes, err := c.nodes(ctx)
+	if err != nil {
+		return false, err
+	}
+	largestFirst(servers)
+	free := roomFor(e.Name, nodes, false)
+	for _, s := range servers {
+		next.tried[s.ID] = last.tried[s.ID]
+		why := "nova could not start it on another hypervisor; see openstack server event list " + s.ID
+		switch earlier, found := last.stranded[s.ID]; {
+		case slices.Contains(active, s.ID) || len(active) >= parallelEvacuation || s.State == "soft-delete":
+			continue
+		case h.Now().Sub(last.tried[s.ID]).Abs() < evacuationRetry:
+			if found {
+				why = earlier.why
+			}
+		case !free.take(s.Flavor.RAM):
+			why = noRoom
+		default:
+			if why, err = b.restart(ctx, c, s); err != nil {
+				return false, err
+			}
+			if why != inUse { // a client of the lost host soon expires
+				next.tried[s.ID] = h.Now()
+			}
+		}
+		if why == "" {
+			active = append(active, s.ID)
+		} else {
+			next.stranded[s.ID] = stranded{s, why}
+		}
+	}
+	return false, nil
+}
+
+const inUse = "another host has its disk open"
+
+// restart requests the evacuation of a VM, or returns why it must stay.
+func (b *reconciler) restart(ctx context.Context, c *cloud, s server) (why string, err error) {
+	if b.ceph == nil {
+		return "it has a local disk", nil
+	}
+	switch err := b.disksAreFree(ctx, s); {
+	case errors.Is(err, errLocalDisk): // nova would rebuild it from its image
+		return "it has a local disk", nil
+	case errors.Is(err, errDiskOpen): // its migration may have completed without nova's knowledge
+		return inUse, nil
+	case err != nil:
+		return "", err
+	}
+	if !slices.Contains([]string{"active", "stopped", "error"}, s.State) {
+		err = c.request(ctx, s, "os-resetState", object{"state": "error"})
+	}
+	if err == nil {
+		err = c.request(ctx, s, "evacuate", object{})
+	}
+	if refused := (refusal{}); errors.As(err, &refused) {
+		return "nova refused: " + strings.TrimSuffix(refused.message, "."), nil
+	}
+	return "", err
+}
+
+// evacuating returns the IDs of the VMs whose recent evacuation from a host has one of these statuses.
+func (c *cloud) evacuating(ctx context.Context, host string, statuses ...string) (ids []string, err error) {
+	var page struct {
+		Migrations []struct {
+			Server  string `json:"instance_uuid"`
+			Created string `json:"created_at"`
+			Status  string
+		}
+	}
+	// Nova never ends a record whose target was lost.
+	since := time.Now().Add(-10 * time.Minute).UTC().Format("2006-01-02T15:04:05")
+	err = c.nova(ctx, http.MethodGet, "os-migrations?migration_type=evacuation&source_compute="+host, nil, &page)
+	for _, m := range page.Migrations {
+		if slices.Contains(statuses, m.Status) && m.Created >= since {
+			ids = append(ids, m.Server)
+		}
+	}
+	return ids, err
+}
+
+// removeAgents deletes the agents of a forgotten host from neutron, and with them its chassis.
+func (c *cloud) removeAgents(ctx context.Context, host string) error {
+	var page struct{ Agents []struct{ ID string } }
+	network := c.service("network")
+	_, err := network.Get(ctx, network.ServiceURL("agents")+"?host="+host, &page, nil)
+	if err == nil && len(page.Agents) > 0 {
+		_, err = network.Delete(ctx, network.ServiceURL("agents", page.Agents[0].ID), nil)
+	}
+	return err
+}
+
+// findStranded reports the VMs that the evacuations have left behind.
+func (h *Controller) findStranded(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(h.evacuator.stranded)) {
+		if s := h.evacuator.stranded[id]; s.State != "stopped" {
+			f.Add("machine-stranded", "openstack/machine/"+id, nil,
+				fmt.Sprintf("virtual machine %s stays on the lost host %s: %s", s.Name, s.Host, s.why))
+		}
+	}
+	return nil
+}

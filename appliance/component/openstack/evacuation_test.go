@@ -1,0 +1,82 @@
+package openstack
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/component/componenttest"
+	"roost/appliance/spec"
+)
+
+func TestEvacuation(t *testing.T) {
+	n, h, c := newFakeNova(0, 6), &Controller{Placed: placed}, controller().Config
+	n.attach(t, &h.Host, "controller-0")
+	c.Ceph, h.evacuator.config = &spec.Ceph{}, c
+	n.servers = []server{vm("huge", 9), vm("local", 1), vm("open", 1), vm("paused", 1), vm("scratch", 1), vm("web", 1)}
+	n.servers[3].State, n.servers[4].Flavor.Ephemeral = "paused", 1
+	n.disks = map[string]int{"huge_disk": 0, "open_disk": 1, "paused_disk": 0, "scratch_disk": 0, "web_disk": 0}
+	n.placement.Cloud.Evacuations = []api.Evacuation{{ID: "f", Name: "a", State: api.Evicting}}
+	round := func() {
+		if err := h.evacuateAll(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	round()
+	n.evacuating = []string{"paused", "web"}
+	round()
+	if got := strings.Join(n.actions, ", "); got != "os-resetState paused, evacuate paused, evacuate web" ||
+		!n.service.ForcedDown {
+		t.Errorf("requested %s of %+v", got, n.service)
+	}
+	f, want := collect(), ""
+	for _, s := range [][2]string{{"huge", noRoom}, {"local", "it has a local disk"}, {"open", inUse},
+		{"scratch", "it has a local disk"}} {
+		want += fmt.Sprintf("critical machine-stranded openstack/machine/%s: virtual machine %[1]s stays on the lost "+
+			"host a: %s\n", s[0], s[1])
+	}
+	if err := h.findStranded(t.Context(), c, f); err != nil || componenttest.Lines(t, f.Conditions()) != want {
+		t.Errorf("got %v, %v", f.Conditions(), err)
+	}
+	n.placement.Cloud.Evacuations[0].State, n.actions, n.disks["open_disk"] = api.Lifting, nil, 0
+	for _, active := range [][]string{{"web"}, nil} {
+		n.evacuating = active
+		if round(); len(n.actions) > 0 || (len(h.evacuator.finished) == 1) != (active == nil) {
+			t.Errorf("for the returning host it requested %v, and finished %v during %v", n.actions,
+				h.evacuator.finished, active)
+		}
+	}
+}
+
+// TestSourceFailsAtTheEndOfAMigration leaves the VM on the target, while nova has it on the source.
+func TestSourceFailsAtTheEndOfAMigration(t *testing.T) {
+	n, source, target, c := newFakeNova(), &Compute{}, &Compute{}, controller().Config
+	n.attach(t, &source.Host, "a")
+	n.attach(t, &target.Host, "b")
+	source.Join = func(context.Context, api.CredentialRequest) (*api.Credentials, error) { return nil, nil }
+	c.Ceph, n.servers, n.disks["web_disk"] = &spec.Ceph{}, []server{vm("web", 1)}, 1
+	n.servers[0].Task = "migrating"
+	runGuest(t, &target.Host, "web", "network")
+	from, _, _ := source.logIn(t.Context(), c)
+	to, _, _ := target.logIn(t.Context(), c)
+	if err := from.admission(t.Context()); err == nil {
+		t.Error("the source starts the VM a second time")
+	}
+	for _, stage := range []string{"up", "evacuating", "down"} {
+		if n.service.State, n.evacuating = stage, nil; stage == "evacuating" {
+			n.service.State, n.evacuating = "down", []string{"web"}
+		}
+		err := to.strayStep().Check(t.Context())
+		destroyed := slices.ContainsFunc(n.ran, func(c string) bool { return strings.HasSuffix(c, "destroy web") })
+		if err != nil || destroyed != (stage == "down") {
+			t.Errorf("the source is %s, and the target ran %v: %v", stage, n.ran, err)
+		}
+	}
+	n.disks["web_disk"] = 0
+	if err := from.admission(t.Context()); err != nil {
+		t.Error(err)
+	}
+}

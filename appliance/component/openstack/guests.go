@@ -1,0 +1,73 @@
+package openstack
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// guestsDir holds libvirt's state of each running VM.
+const guestsDir = "run/libvirt/qemu"
+
+// guest is a VM that runs on this host.
+type guest struct {
+	id, name string
+	pinned   string // why it cannot leave this host; empty if it can
+}
+
+// guests lists the running VMs, sorted by their display names.
+func (h *Host) guests() (list []guest, err error) {
+	files, _ := filepath.Glob(filepath.Join("/", h.Root, guestsDir, "*.xml")) // the pattern is well-formed
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if os.IsNotExist(err) {
+			continue // it has just stopped
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cannot list running virtual machines: %w", err)
+		}
+		if g := parseGuest(text); g.name != "" {
+			list = append(list, g)
+		}
+	}
+	slices.SortFunc(list, func(a, b guest) int { return cmp.Compare(a.name, b.name) })
+	return list, nil
+}
+
+// hasGuests reports whether VMs may be running.
+func (h *Host) hasGuests() bool {
+	running, err := h.guests()
+	return err != nil || len(running) > 0
+}
+
+// parseGuest reads the state of a domain. The name is nova's, otherwise libvirt's, and empty without either.
+func parseGuest(text []byte) guest {
+	type device struct {
+		Type string `xml:"type,attr"`
+	}
+	var status struct {
+		Domain struct {
+			Name       string   `xml:"name"`
+			UUID       string   `xml:"uuid"`
+			Nova       string   `xml:"metadata>instance>name"`
+			Disks      []device `xml:"devices>disk"`
+			Devices    []device `xml:"devices>hostdev"`
+			Interfaces []device `xml:"devices>interface"`
+		} `xml:"domain"`
+	}
+	if xml.Unmarshal(text, &status) != nil {
+		return guest{}
+	}
+	d := status.Domain
+	g := guest{id: d.UUID, name: cmp.Or(d.Nova, d.Name)}
+	switch {
+	case slices.ContainsFunc(d.Disks, func(disk device) bool { return disk.Type != "network" }):
+		g.pinned = "it has a local disk"
+	case len(d.Devices) > 0 || slices.Contains(d.Interfaces, device{"hostdev"}):
+		g.pinned = "it has a PCI device"
+	}
+	return g
+}

@@ -1,0 +1,126 @@
+package openstack
+
+import (
+	"cmp"
+	"net"
+	"strconv"
+	"strings"
+
+	"roost/appliance/component"
+)
+
+// files returns the configuration and units of a compute host, except the CA certificate.
+func (p hypervisor) files() []component.File {
+	list := append([]component.File{p.compute(), p.metadata(), {
+		Path: guestsConf, Mode: 0o644,
+		Text: lines("ON_BOOT=ignore", "ON_SHUTDOWN=shutdown", "PARALLEL_SHUTDOWN=8", "SHUTDOWN_TIMEOUT=60"),
+	}}, append(p.libvirtFiles(), p.cephFiles()...)...)
+	if owner := cmp.Or(p.owner, p.address); p.cloud != nil {
+		list = append(list, relayFile(unitRelayClient, Relay{Routes: map[string]string{
+			relayedQueue: net.JoinHostPort(owner, portQueue), "/" + relayedSocket: net.JoinHostPort(owner, portSouth),
+		}}))
+	}
+	for _, u := range p.units() {
+		list = append(list, u.unit().File())
+	}
+	return list
+}
+
+func lines(list ...string) string { return strings.Join(list, "\n") + "\n" }
+
+// libvirtFiles returns the settings of libvirt and QEMU. VMs are confined by their user, seccomp and a private /dev.
+func (p hypervisor) libvirtFiles() (list []component.File) {
+	daemon := lines(`unix_sock_group = "libvirt"`, `unix_sock_ro_perms = "0770"`, `unix_sock_rw_perms = "0770"`,
+		`auth_unix_ro = "none"`, `auth_unix_rw = "none"`)
+	qemu := lines(`user = "libvirt-qemu"`, `group = "kvm"`, `security_driver = "none"`, `vnc_listen = "127.0.0.1"`,
+		`max_core = 0`)
+	if p.cloud != nil {
+		names := [3]string{libvirtPKI + "/clientcert.pem", libvirtPKI + "/clientkey.pem", libvirtPKI + "/cacert.pem"}
+		for i, name := range names {
+			list = append(list, component.File{Path: name, Mode: 0o600, Text: p.libvirtKeys[i]})
+		}
+		daemon += lines(`listen_tls = 1`, `listen_addr = "`+p.address+`"`, `cert_file = "/`+names[0]+`"`,
+			`key_file = "/`+names[1]+`"`, `ca_file = "/`+names[2]+`"`,
+			`host_uuid_source = "machine-id"`) // some boards share their SMBIOS UUID
+		qemu += lines(`default_tls_x509_cert_dir = "`+qemuPKI+`"`, `default_tls_x509_verify = 1`, `vnc_tls = 1`,
+			`vnc_tls_x509_verify = 1`, `migrate_tls_force = 1`)
+	}
+	return append(list, component.File{Path: libvirtConf, Mode: 0o644, Text: daemon},
+		component.File{Path: qemuConf, Mode: 0o644, Text: qemu})
+}
+
+// driver returns the settings of nova's libvirt driver.
+func (p hypervisor) driver() section {
+	s := section{"libvirt", []string{"virt_type", "qemu"}}
+	if p.kvm {
+		s.values[1] = "kvm"
+	}
+	if p.spec.CPUModel != "" {
+		s.values = append(s.values, "cpu_mode", "custom", "cpu_models", p.spec.CPUModel)
+	}
+	if p.cloud != nil {
+		// A VM that changes its memory faster than that is copied gets throttled, and at last paused for the rest.
+		s.values = append(s.values, "live_migration_uri", "qemu+tls://%s/system?pkipath=/"+libvirtPKI,
+			"live_migration_inbound_addr", p.address, "live_migration_with_native_tls", "true",
+			"live_migration_permit_auto_converge", "true", "live_migration_timeout_action", "force_complete",
+			"live_migration_completion_timeout", "30") // seconds for each GiB, and at least 2 GiB
+	}
+	if p.sharedDisks {
+		s.values = append(s.values, "images_type", "rbd", "images_rbd_pool", "cinder", "images_rbd_ceph_conf",
+			"/"+hypervisorConf, "rbd_user", "cinder", "rbd_secret_uuid", p.ceph.FSID)
+	}
+	return s
+}
+
+// compute returns nova-compute's configuration.
+func (p hypervisor) compute() component.File {
+	queue, listen, console, reserved := localQueue, "127.0.0.1", "127.0.0.1", p.space
+	if p.cloud != nil {
+		queue, listen, console = relayedQueue, p.address, p.address
+	}
+	if p.sharedDisks {
+		reserved = 0
+	}
+	var shared []string
+	if p.cpus != "" {
+		shared = []string{"cpu_shared_set", p.cpus}
+	}
+	helper := []string{"helper_command", "/usr/bin/privsep-helper"}
+	return settings("nova-compute.conf",
+		section{"DEFAULT", []string{"transport_url", p.queue(queue), "my_ip", p.address, "host", p.node,
+			"state_path", "/var/lib/nova", "instances_path", instancesDir, "compute_driver", "libvirt.LibvirtDriver",
+			"resume_guests_state_on_host_boot", "true", "periodic_fuzzy_delay", "0",
+			"reserved_host_memory_mb", strconv.Itoa(p.reserved), "reserved_host_disk_mb", strconv.Itoa(reserved),
+			"allow_resize_to_same_host", "true"}},
+		section{"compute", shared}, p.driver(),
+		// Debian's QEMU has no SPICE, and consoles are reachable only through the site's console proxy.
+		section{"vnc", []string{"enabled", "true", "server_listen", listen, "server_proxyclient_address", console,
+			"novncproxy_base_url", p.url(portConsole, "/vnc_lite.html")}},
+		section{"spice", []string{"enabled", "false"}},
+		section{"os_vif_ovs", []string{"ovsdb_connection", "unix:/" + switchSocket}},
+		section{"vif_plug_ovs_privileged", helper}, section{"vif_plug_linux_bridge_privileged", helper},
+		section{"nova_sys_admin", helper}, section{"privsep_osbrick", helper},
+		section{"glance", []string{"region_name", p.spec.Region, "cafile", "/" + caFile}},
+		p.access("service_user", "nova", "send_service_user_token", "true"), p.access("placement", "nova"),
+		p.access("neutron", "nova"),
+		p.access("cinder", "nova", "catalog_info", "volumev3::internalURL", "os_region_name", p.spec.Region),
+		section{"oslo_concurrency", []string{"lock_path", "/var/lib/nova/tmp"}},
+		section{"oslo_messaging_notifications", []string{"driver", "noop"}})
+}
+
+// metadata returns the configuration of the agent that proxies the metadata requests of VMs to nova.
+func (p hypervisor) metadata() component.File {
+	return settings("neutron-metadata.conf",
+		section{"DEFAULT", []string{"state_path", "/var/lib/neutron", "host", p.node, "nova_metadata_protocol",
+			"https", "nova_metadata_host", p.endpoint(), "nova_metadata_port", "8775", "auth_ca_cert", "/" + caFile,
+			"metadata_proxy_shared_secret", p.secrets[secretMetadata],
+			"metadata_proxy_user", "neutron", "metadata_proxy_group", "neutron"}},
+		// it already runs as root with the capabilities that it needs
+		section{"agent", []string{"root_helper", "/usr/bin/env"}},
+		// neutron's own, and that to stop the proxy of a network whose last VM has left
+		section{"privsep", []string{"capabilities",
+			"CAP_SYS_ADMIN,CAP_NET_ADMIN,CAP_DAC_OVERRIDE,CAP_DAC_READ_SEARCH,CAP_SYS_PTRACE,CAP_KILL"}},
+		section{"ovn", []string{"ovn_sb_connection", p.south()}},
+		section{"ovs", []string{"ovsdb_connection", "unix:/" + switchSocket}},
+		section{"oslo_concurrency", []string{"lock_path", "/var/lib/neutron/tmp"}})
+}

@@ -1,0 +1,112 @@
+package openstack
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/certificate"
+	"roost/appliance/component"
+	"roost/appliance/component/componenttest"
+)
+
+// hypervisorAt returns a worker of a cloud on several hosts.
+func hypervisorAt(address string) component.Requester {
+	by := controller()
+	by.Host = &api.Host{ID: "w0", Name: "worker-0", Personality: "worker"}
+	by.Config.Interfaces[0].Addresses, by.Placement.Cloud = []string{address + "/8"}, &api.Cloud{}
+	return by
+}
+
+func siteSecrets(t *testing.T) (Authority, component.Secrets) {
+	a, have := Authority{Signer: componenttest.NewSigner(t)}, component.Secrets{}
+	if _, err := a.EnsureSecrets(have, site(), time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	return a, have
+}
+
+func TestIssueToHypervisor(t *testing.T) {
+	a, have := siteSecrets(t)
+	_, request, _ := certificate.NewRequest()
+	issue := func(by component.Requester, name string) (*api.Credentials, error) {
+		return a.Issue(have, by, &api.CredentialRequest{Requests: map[string]string{name: request}}, time.Now())
+	}
+	by := hypervisorAt("10.0.0.3")
+	out, err := issue(by, admission)
+	if want := slices.Sorted(slices.Values(hostSecrets())); err != nil ||
+		!slices.Equal(slices.Sorted(maps.Keys(out.Secrets)), want) {
+		t.Errorf("it gets %v, %v", out, err)
+	}
+	if _, err := issue(by, certServer); !api.Denied.In(err) {
+		t.Errorf("the certificate of the APIs: %v", err)
+	}
+	owner := controller()
+	owner.Placement = by.Placement
+	if _, err := issue(owner, certLibvirt); !api.Denied.In(err) {
+		t.Errorf("the certificate of libvirt for a host without VMs: %v", err)
+	}
+	by.Placement.Cloud.Evacuations = []api.Evacuation{{Name: by.Host.Name, State: api.Lifting}}
+	if _, err := issue(by, admission); !api.Conflict.In(err) {
+		t.Errorf("admission during an evacuation: %v", err)
+	}
+}
+
+// TestRelay connects only the holders of a certificate for relays.
+func TestRelay(t *testing.T) {
+	a, have := siteSecrets(t)
+	open := func(cert string, r Relay) *Relay {
+		key, request, _ := certificate.NewRequest()
+		out, err := a.Issue(have, hypervisorAt("127.0.0.1"),
+			&api.CredentialRequest{Requests: map[string]string{cert: request, certRelay: request}}, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		h, files := &Host{Root: t.TempDir()}, peerFiles(certRelay)
+		for name, text := range map[string]string{files[0]: out.Certificates[cert], files[1]: string(key),
+			files[2]: out.Authorities[certRelay], "routes": relayFile("", r).Text} {
+			writeFile(t, h, name, text)
+		}
+		t.Setenv("CREDENTIALS_DIRECTORY", h.Root)
+		relay, err := OpenRelay(h.Root+"/routes", slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return relay
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	listen := func(serve func(net.Conn)) string {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		context.AfterFunc(ctx, func() { listener.Close() })
+		running.Go(func() {
+			for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+				serve(conn)
+			}
+		})
+		return listener.Addr().String()
+	}
+	queue := listen(func(conn net.Conn) { _, _ = io.WriteString(conn, "AMQP"); conn.Close() })
+	server := open(certRelay, Relay{Server: true})
+	owner := listen(func(conn net.Conn) { _ = server.forward(ctx, conn, queue) })
+	for cert, want := range map[string]string{certRelay: "AMQP", certQEMU: ""} {
+		client := open(cert, Relay{})
+		local, remote := net.Pipe()
+		running.Go(func() { _ = client.forward(ctx, remote, owner) })
+		if got, _ := io.ReadAll(local); string(got) != want {
+			t.Errorf("with the certificate of %s it reads %q", cert, got)
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package openstack
+
+import (
+	"context"
+	_ "embed" // of a script
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+// A control plane that fails over is a service group. The group mounts the volume and starts unitGroup, which has no
+// process. The services can start only while that unit is active, stop before it, and see the volume's directories in
+// place of the local ones. Nothing creates a database there, so a missing volume never becomes an empty cloud.
+const (
+	unitGroup  = "openstack-control-plane.service"
+	unitMove   = "openstack-move-databases.service"
+	groupSlice = "system-roost_openstack.slice"
+	volumeDir  = "/var/lib/openstack"
+
+	movedDir  = "/var/lib/mysql/moved" // the local databases, once the volume has them
+	imagesDir = "/var/lib/glance/images"
+	maxLocal  = 24 << 30 // bytes that may be copied to the volume
+
+	siteHost = "site" // the host that the services register as
+)
+
+// Databases returns the directories of the control plane's databases.
+func Databases() []string { return []string{"/var/lib/mysql", "/var/lib/ovn"} }
+
+// volumeDirs returns the directories that move to the volume.
+func volumeDirs() []string { return append(Databases(), imagesDir) }
+
+func onVolume(dir string) string { return volumeDir + "/" + filepath.Base(dir) }
+
+// inGroup returns a service as a part of the group.
+func inGroup(u service) service {
+	u.conditions = append(slices.Clone(u.conditions), "Requisite="+unitGroup, "After="+unitGroup)
+	u.lines = append(slices.Clone(u.lines), "Slice="+groupSlice)
+	for _, dir := range volumeDirs() {
+		if slices.ContainsFunc(u.writes, func(w string) bool { return strings.HasPrefix(dir+"/", w+"/") }) {
+			u.lines = append(u.lines, "BindPaths="+onVolume(dir)+":"+dir)
+		}
+	}
+	return u
+}
+
+//go:embed move.sh
+var moveScript string
+
+const moveScriptPath = runDir + "/move.sh"
+
+func moveUnit() service {
+	return service{
+		name: unitMove, description: "OpenStack, once: copy the databases to their volume", user: "root", oneshot: true,
+		conditions: []string{"Requisite=" + unitGroup, "After=" + unitGroup, "AssertPathIsMountPoint=" + volumeDir},
+		exec:       append([]string{"/bin/sh", "/" + moveScriptPath, volumeDir}, volumeDirs()...),
+		writes:     []string{volumeDir, "/var/lib/mysql"},
+		lines: append([]string{"TimeoutStartSec=2h", "Slice=" + groupSlice},
+			capabilities(false, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER")...),
+	}
+}
+
+// moved reports whether this host has copied its databases to the volume.
+func (h *Host) moved() bool {
+	_, err := os.Stat(filepath.Join("/", h.Root, movedDir))
+	return err == nil
+}
+
+// usesVolume reports whether the services must use the volume. Until that is mounted for the first time, they keep
+// running on the local files.
+func (h *Controller) usesVolume() bool {
+	cloud := h.placement().Cloud
+	return cloud.FailsOver() || cloud.HasVolume() && (h.moved() || h.HasGroup())
+}
+
+// volumeSteps returns the steps that move the databases to the volume, and verify that it has them.
+func (b *controlReconciler) volumeSteps() (steps []component.Step) {
+	if !b.volume {
+		return nil
+	}
+	if !b.cloud.FailsOver() {
+		steps = append(steps, component.Step{Name: "move to the volume", Check: func(context.Context) error {
+			if !b.moved() {
+				return errors.New("the databases are being copied")
+			}
+			return nil
+		}, Apply: b.moveDatabases})
+	}
+	present := func(context.Context) error {
+		if _, err := os.Stat(b.at(onVolume("/var/lib/mysql") + "/data/mysql")); err != nil {
+			return fmt.Errorf("the volume %s/%s-0 in Ceph does not have OpenStack's databases; restore that image: %w",
+				spec.ServicePool, spec.CloudGroup, err)
+		}
+		return nil
+	}
+	return append(steps, component.Step{Name: "volume", Check: present, Apply: present, Permanent: true})
+}
+
+func (b *controlReconciler) moveDatabases(ctx context.Context) error {
+	var workers errgroup.Group // each takes seconds to stop
+	for _, u := range fullPlan().units() {
+		if !slices.Contains(vmDependencies(), u.name) {
+			workers.Go(func() error { return b.Machine.StopUnit(ctx, u.name) })
+		}
+	}
+	if err := errors.Join(workers.Wait(), b.stopAll(ctx, fullPlan())); err != nil {
+		return err
+	}
+	script := component.File{Path: moveScriptPath, Mode: 0o644, Text: moveScript}
+	if err := errors.Join(script.Write(b.Root), moveUnit().unit().File().Write(b.Root)); err != nil {
+		return err
+	}
+	return b.Machine.RunUnit(ctx, unitMove)
+}
+
+// staleServices returns the condition for the rows that services registered under the name of a controller.
+const staleServices = " WHERE deleted = 0 AND host != '" + siteHost + "' AND `binary` IN " +
+	"('nova-conductor', 'nova-scheduler', 'nova-osapi_compute', 'nova-metadata', 'cinder-scheduler')"
+
+func hasNoStaleServices(ctx context.Context, db Database) error {
+	hosts, err := db.Query(ctx, "SELECT host FROM nova.services"+staleServices+
+		" UNION SELECT host FROM cinder.services"+staleServices)
+	if err == nil && len(hosts) > 0 {
+		err = fmt.Errorf("services are still registered on %s", hosts[0])
+	}
+	return err
+}
+
+func deleteStaleServices(ctx context.Context, db Database) error {
+	return execAll(ctx, db, "UPDATE nova.services SET deleted = id, deleted_at = UTC_TIMESTAMP()"+staleServices,
+		"UPDATE cinder.services SET deleted = 1, deleted_at = UTC_TIMESTAMP()"+staleServices)
+}
+
+// Report adds this host's part in the cloud.
+func (h *Controller) Report(c *spec.Config, status *api.ServiceStatus) {
+	if c == nil || c.OpenStack == nil || !h.has(h.Name()) {
+		return
+	}
+	if status.OpenStack == nil {
+		status.OpenStack = &api.OpenStackStatus{}
+	}
+	out, cloud := status.OpenStack, h.placement().Cloud
+	out.Ceph = h.has(cephPart)
+	if cloud != nil && !cloud.FailsOver() && h.Placed() {
+		out.Moved, out.Movable = h.moved(), !cloud.HasVolume() && h.localBytes() <= maxLocal
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	out.Finished = h.evacuator.finished
+}
+
+// localBytes returns the size of glance's files. The databases are small in comparison.
+func (h *Controller) localBytes() (sum int64) {
+	_ = filepath.WalkDir(filepath.Join("/", h.Root, imagesDir), func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return nil // an image was just deleted
+		}
+		if info, err := entry.Info(); err == nil {
+			sum += info.Size()
+		}
+		return nil
+	})
+	return sum
+}

@@ -1,0 +1,59 @@
+package openstack
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+)
+
+// TestVolumeNeverBecomesAnEmptyCloud follows the move, with a restart of the host at each stage.
+func TestVolumeNeverBecomesAnEmptyCloud(t *testing.T) {
+	n, mounted, c := newFakeNova(), false, controller().Config
+	h := &Controller{Placed: placed, HasGroup: func() bool { return mounted }}
+	n.attach(t, &h.Host, "controller-0")
+	n.placement.Cloud.Volume = api.Moving
+	state := func() string {
+		b, _ := h.newReconciler(c)
+		if !h.Wanted(c) {
+			return "stopped"
+		}
+		for _, step := range b.volumeSteps() {
+			if step.Check(t.Context()) != nil {
+				return step.Name
+			}
+		}
+		i := slices.IndexFunc(b.units(), func(u service) bool { return u.name == unitDatabase })
+		text := b.units()[i].unit().File().Text
+		if strings.Contains(text, "BindPaths=/var/lib/openstack/mysql:") && !strings.Contains(text, unitMakeDatabase) {
+			return "on the volume"
+		}
+		return "local"
+	}
+	expect := func(without, with string) {
+		t.Helper()
+		for group, want := range map[bool]string{false: without, true: with} {
+			if mounted = group; state() != want {
+				t.Errorf("%s, mounted: %v: it is %s, want %s", n.placement.Cloud.Volume, group, state(), want)
+			}
+		}
+	}
+	expect("local", "move to the volume")
+	writeFile(t, &h.Host, movedDir, "")
+	expect("stopped", "volume")
+	n.placement.Cloud.Volume = api.Moved
+	expect("stopped", "volume")
+	writeFile(t, &h.Host, volumeDir+"/mysql/data/mysql", "")
+	expect("stopped", "on the volume")
+}
+
+// TestGrowthKeepsGuests: a restart of this unit would shut all VMs down.
+func TestGrowthKeepsGuests(t *testing.T) {
+	alone, spread := someHypervisor(), someHypervisor()
+	spread.cloud, spread.ceph, spread.owner, spread.sharedDisks = &api.Cloud{}, &cephAccess{}, "10.0.0.9", true
+	before, after := alone.libvirtUnits()[2], spread.libvirtUnits()[2]
+	if before.name != unitGuests || before.unit().File() != after.unit().File() {
+		t.Errorf("%s became %s", before.unit().File().Text, after.unit().File().Text)
+	}
+}

@@ -1,0 +1,165 @@
+package service
+
+import (
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// stepOpenStack places OpenStack's control plane. While its databases are local files, it does not move as long as
+// OpenStack is configured: another host would start an empty cloud.
+func stepOpenStack(p *api.Placement, f *facts) string {
+	if p.Cloud.FailsOver() {
+		return followGroup(p, f)
+	}
+	if len(p.OpenStack) == 0 {
+		if f.config.OpenStack == nil {
+			return ""
+		}
+		in, found := f.heir(p)
+		if !found {
+			return ""
+		}
+		p.OpenStack = api.Instances{in}
+		return "OpenStack's control plane is placed on " + in.Name
+	}
+	old := p.OpenStack[0]
+	gone := f.host(old.Host) == nil
+	if f.config.OpenStack == nil && (gone || p.Departure(old.Host) != nil) {
+		p.OpenStack = nil
+		return "OpenStack's control plane is no longer placed on " + old.Name
+	}
+	if h := f.named(old.Name); gone && h != nil && h.Personality.RunsControlPlane() {
+		if in, found := f.instance(h); found {
+			p.OpenStack = api.Instances{in}
+			return "OpenStack's control plane is placed on the reinstalled " + in.Name
+		}
+	}
+	return ""
+}
+
+// followGroup records the owner of the control plane's service group. Between two owners the last one remains.
+func followGroup(p *api.Placement, f *facts) string {
+	h := f.host(f.cloudOwner)
+	if h == nil || p.OpenStack.Has(h.ID) {
+		return ""
+	}
+	in, found := f.instance(h)
+	if !found {
+		return ""
+	}
+	if address := f.address(h.ID, spec.RoleCluster); address != "" {
+		in.Address = address
+	}
+	p.OpenStack = api.Instances{in}
+	return "OpenStack's control plane moves to " + in.Name
+}
+
+// stepCloud spreads OpenStack over the hosts: first hypervisors, then disks in Ceph, then the control plane's volume.
+// None of these is ever undone.
+func stepCloud(p *api.Placement, f *facts) string {
+	if f.config.OpenStack == nil || len(p.OpenStack) == 0 {
+		return ""
+	}
+	owner := f.host(p.OpenStack[0].Host)
+	inCeph := f.config.Ceph != nil && owner.Cloud().Ceph
+	switch address := f.siteAddress(); {
+	case p.Cloud == nil:
+		if !f.maySpread(p, inCeph) {
+			return ""
+		}
+		p.Cloud, p.Clustered = &api.Cloud{Ceph: inCeph}, true
+		return "OpenStack runs on several hosts"
+	case !p.Cloud.Ceph && inCeph:
+		p.Cloud.Ceph = true
+		return "the disks of VMs move to Ceph"
+	case p.Cloud.Volume == "" && address != "" && f.mayMoveDatabases(p, owner):
+		p.Cloud.Volume, p.Cloud.Address = api.Moving, address
+		return "OpenStack's databases move to a volume"
+	case p.Cloud.Volume == api.Moving && owner.Cloud().Moved:
+		p.Cloud.Volume = api.Moved
+		return "OpenStack's databases are on their volume"
+	case p.Cloud.HasVolume() && p.Cloud.Address != address:
+		p.Cloud.Address = address
+		return "OpenStack's address follows that of the site"
+	}
+	return stepEvacuations(p, f, owner)
+}
+
+// siteAddress returns the site's first virtual IP, or "".
+func (f *facts) siteAddress() string {
+	if c := f.configs[f.active]; c != nil && len(c.SiteAddresses) > 0 {
+		address, _, _ := strings.Cut(c.SiteAddresses[0], "/")
+		return address
+	}
+	return ""
+}
+
+// maySpread reports whether a second host has a use for OpenStack, and all hosts have committed a release for that.
+func (f *facts) maySpread(p *api.Placement, inCeph bool) bool {
+	second := false
+	for _, h := range f.hosts {
+		if h.Phase != api.InService {
+			continue
+		}
+		concerned := h.Personality.RunsControlPlane() || h.Personality.RunsWorkloads()
+		if concerned && (!supported(h) || !slices.Contains(h.Supports, api.Hypervisors)) {
+			return false
+		}
+		second = second || !p.OpenStack.Has(h.ID) && (h.Cloud().Hypervisor || inCeph && h.Cloud().Ceph)
+	}
+	return second && f.mayCluster(p)
+}
+
+// mayMoveDatabases reports whether the volume would make the control plane survive the loss of its host.
+func (f *facts) mayMoveDatabases(p *api.Placement, owner *api.Host) bool {
+	data := f.data(p)
+	if !p.Cloud.Ceph || !online(owner) || !supported(owner) || owner.Lock != nil || !owner.Cloud().Movable ||
+		data.FailureDomain != "host" || data.Replicas < 2 || data.Inactive {
+		return false
+	}
+	c := owner.Component("openstack-controller")
+	return c.Serves() && slices.ContainsFunc(f.candidates(p), func(other candidate) bool {
+		return other.ID != owner.ID && other.Cloud().Ceph
+	})
+}
+
+// stepEvacuations has the control plane evacuate hosts that Ceph blocklists. An evacuation ends only when the control
+// plane confirms that it will start no further VM, because the returning host would start that VM too.
+func stepEvacuations(p *api.Placement, f *facts, owner *api.Host) string {
+	due := f.lostHypervisors(p)
+	for i, e := range p.Cloud.Evacuations {
+		switch finished := online(owner) && slices.Contains(owner.Cloud().Finished, e); {
+		case e.State == api.Lifting && finished:
+			p.Cloud.Evacuations = slices.Delete(p.Cloud.Evacuations, i, i+1)
+			return "the evacuation of " + e.Name + " has ended"
+		case e.State != api.Lifting && !slices.Contains(due, e) && (finished || e.State == api.Evicting):
+			p.Cloud.Evacuations[i].State = api.Lifting
+			return "the evacuation of " + e.Name + " is ending"
+		}
+	}
+	for _, e := range due {
+		if p.Cloud.Evacuation(e.Name) == nil {
+			p.Cloud.Evacuations = append(p.Cloud.Evacuations, e)
+			return "the VMs of " + e.Name + " are evacuated"
+		}
+	}
+	return ""
+}
+
+// lostHypervisors returns an evacuation for each host that can no longer run VMs or write to their disks.
+func (f *facts) lostHypervisors(p *api.Placement) (list []api.Evacuation) {
+	for _, i := range p.Isolations {
+		if i.State == api.Evicting && p.Cloud.Ceph && f.host(i.Host).Cloud().Hypervisor {
+			list = append(list, api.Evacuation{ID: i.Fence, Name: i.Name, State: api.Evicting})
+		}
+	}
+	for _, d := range p.Departures {
+		if (d.State == api.Removing || d.State == api.Removed) && !d.Replaced && f.named(d.Name) == nil {
+			list = append(list, api.Evacuation{ID: d.Host, Name: d.Name, State: api.Removing})
+		}
+	}
+	return list
+}

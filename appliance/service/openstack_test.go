@@ -1,0 +1,79 @@
+package service
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// cloudSite returns a site whose hosts can all run OpenStack. The host a has its control plane.
+func cloudSite() (*api.Placement, *facts) {
+	p, f := storageSite()
+	f.configs = map[string]*spec.Config{}
+	f.config.OpenStack, p.OpenStack = &spec.OpenStack{}, api.Instances{{Host: "a", Name: "a", State: api.Joined}}
+	for _, h := range f.hosts {
+		h.Personality, h.Supports = "all-in-one", append(h.Supports, api.Hypervisors)
+		h.OpenStack = &api.OpenStackStatus{Hypervisor: true, Ceph: true, Movable: true}
+		f.configs[h.ID], h.Later = &spec.Config{}, h.ID != "a"
+		f.votes = append(f.votes, &api.Member{Host: h.ID, Peer: "https://" + h.Addresses[0], State: api.Voter})
+	}
+	f.host("a").Components = []api.Component{{Name: "openstack-controller", State: api.Ready}}
+	return p, f
+}
+
+func TestCloudSpreads(t *testing.T) {
+	p, f := cloudSite()
+	expect := func(want *api.Cloud, owner string) {
+		t.Helper()
+		if converge(p, f, stepOpenStack, stepCloud); encode(p.Cloud) != encode(want) || !p.OpenStack.Has(owner) {
+			t.Fatalf("%s on %v, want %s on %s", encode(p.Cloud), p.OpenStack, encode(want), owner)
+		}
+	}
+	f.host("b").Software.Rollback = "requested"
+	expect(nil, "a")
+	f.host("b").Software.Rollback, f.cloudOwner = "", "b"
+	expect(&api.Cloud{Ceph: true}, "a")
+	f.configs[f.active].SiteAddresses = []string{"10.0.0.10/24"}
+	expect(&api.Cloud{Ceph: true, Volume: api.Moving, Address: "10.0.0.10"}, "a")
+	f.host("a").OpenStack.Moved = true
+	expect(&api.Cloud{Ceph: true, Volume: api.Moved, Address: "10.0.0.10"}, "b")
+	if why := (api.SiteData{Cloud: p.Cloud}).Check(&api.Release{}, nil); why == nil {
+		t.Error("a release for one host is accepted")
+	}
+}
+
+// TestEvacuationOutlastsTheControlPlanesView fences a host repeatedly, while the control plane acts on placements that
+// arrive late. The host must never be admitted while the control plane may still evacuate it.
+func TestEvacuationOutlastsTheControlPlanesView(t *testing.T) {
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		p, f := cloudSite()
+		p.Cloud = &api.Cloud{Ceph: true}
+		view, owner := p.Clone(), f.host("a").OpenStack
+		for n := range 200 {
+			switch random.IntN(8) {
+			case 0:
+				p.Isolations = []api.Isolation{{Fence: string(rune(n)), Host: "d", Name: "d", State: api.Evicting}}
+			case 1:
+				p.Isolations = nil
+			case 2:
+				view = p.Clone()
+			case 3:
+				owner.Finished = slices.Clone(view.Cloud.Evacuations)
+			default:
+				stepEvacuations(p, f, f.host("a"))
+			}
+			if e := view.Cloud.Evacuation("d"); e != nil && e.State != api.Lifting && p.Cloud.Evacuation("d") == nil {
+				t.Fatalf("seed %d: the host is admitted during %+v", seed, e)
+			}
+		}
+		for p.Isolations = nil; len(p.Cloud.Evacuations) > 0; {
+			if owner.Finished = slices.Clone(p.Cloud.Evacuations); stepEvacuations(p, f, f.host("a")) == "" {
+				t.Fatalf("seed %d: %+v remains", seed, p.Cloud.Evacuations)
+			}
+		}
+	}
+}
