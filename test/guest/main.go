@@ -2,7 +2,7 @@
 
 // Command guest is the only program of a virtual machine that tests start in OpenStack: its init. It takes its address
 // by DHCP and its name from the metadata service, counts its starts on its disk, says so on its console, and serves it
-// over HTTP.
+// over HTTP. On port 81 it stores numbered records.
 package main
 
 import (
@@ -63,6 +63,9 @@ func run() error {
 		return err
 	}
 	say := fmt.Sprintf("%s at %s, start %d", name, address, start)
+	if err := serveRecords("/dev/vda"); err != nil {
+		return err
+	}
 	fmt.Println("guest: I am", say)
 	return http.ListenAndServe(":80",
 		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, say) }))

@@ -183,6 +183,14 @@
    packages: [./test/e2e/openstack], tests: [TestAllInOne],
    shows: "a container with all components: power cut, update, rollback"}
 
+# OpenStack on three hosts
+- {name: cloud, tier: soak, limit: 60m,
+   packages: [./test/e2e/cluster], tests: [TestCloud],
+   shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated; the control plane fails over"}
+- {name: cloud-update, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+   packages: [./test/e2e/cluster], tests: [TestCloudUpdate],
+   shows: "three hosts with all components are updated while a VM keeps a TCP stream and pods write to volumes"}
+
 # Kubernetes and Ceph on three hosts
 - {name: cluster, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestPower],

@@ -35,6 +35,9 @@ func (s *site) installFirst(machines []e2e.Machine) {
 	if s.kubernetes {
 		flags = append(flags, "--kubernetes")
 	}
+	if s.openStack {
+		flags = append(flags, "--openstack", "--personality", s.personality())
+	}
 	s.MakeSite(machines, flags...)
 	for i, m := range append([]*lab.Machine{s.Controller, s.Worker}, s.Fleet...) {
 		s.machines[fmt.Sprint("controller-", i)] = m
@@ -56,6 +59,13 @@ func (s *site) growToThree() {
 	s.Step("with their disks, three copies and an address, the site becomes redundant", s.makeRedundant)
 }
 
+func (s *site) personality() string {
+	if s.openStack {
+		return "all-in-one"
+	}
+	return "controller"
+}
+
 // join approves blank machines as controllers.
 func (s *site) join(ctx context.Context, names ...string) error {
 	if err := s.powerOn(ctx, names...); err != nil {
@@ -66,7 +76,7 @@ func (s *site) join(ctx context.Context, names ...string) error {
 		if _, err := s.AwaitHost(ctx, mac, e2e.Discovered); err != nil {
 			return err
 		}
-		if err := s.Roost(ctx, "host", "approve", mac, "--personality", "controller", "--as", name,
+		if err := s.Roost(ctx, "host", "approve", mac, "--personality", s.personality(), "--as", name,
 			"--root-key", s.Path("site", "root.key")); err != nil {
 			return err
 		}
@@ -140,10 +150,14 @@ func inService(h *api.Host) error {
 
 // components returns the names of the site's components.
 func (s *site) components() []string {
+	names := []string{"ceph"}
 	if s.kubernetes {
-		return []string{"ceph", "kubernetes"}
+		names = append(names, "kubernetes")
 	}
-	return []string{"ceph"}
+	if s.openStack {
+		names = append(names, "openstack-compute")
+	}
+	return names
 }
 
 // awaitHealthy waits until Roost, Ceph and Kubernetes each report that the site has its full redundancy.

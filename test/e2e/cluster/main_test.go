@@ -38,6 +38,7 @@ const siteAddress = "10.77.0.10"
 type site struct {
 	*e2e.Site
 	kubernetes bool                    // the site runs Kubernetes beside Ceph
+	openStack  bool                    // likewise OpenStack, and its hosts are hypervisors
 	machines   map[string]*lab.Machine // by host name, including hosts that have not joined
 	hosts      []string                // hosts that have joined and not left
 	workers    []string                // further hosts, which have no role and no OSD

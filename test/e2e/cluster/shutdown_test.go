@@ -88,7 +88,8 @@ func (s *site) shutDown(ctx context.Context, inject func() error) error {
 	}
 	s.AllowIdle(3 * time.Minute)
 	err = s.await(ctx, func() error {
-		if on := slices.DeleteFunc(s.except(), func(h string) bool { return !s.machines[h].Running() }); len(on) > 0 {
+		all := append(s.except(), s.workers...)
+		if on := slices.DeleteFunc(all, func(h string) bool { return !s.machines[h].Running() }); len(on) > 0 {
 			return fmt.Errorf("%v are running", on)
 		}
 		return nil

@@ -73,7 +73,7 @@ func (s *site) measureCloud(ctx context.Context) error {
 
 // prepareGuest gives the cloud what a virtual machine needs.
 func (s *site) prepareGuest(ctx context.Context) error {
-	kernel, initrd, err := s.makeGuest(ctx)
+	kernel, initrd, err := s.Guest(ctx)
 	if err != nil {
 		return err
 	}
@@ -246,30 +246,12 @@ func (s *site) heardGuest(ctx context.Context, name string, start int) (line str
 	return line, err
 }
 
-// screenVisit opens a console by the address that nova gives for it, and reads what a screen says first (RFC 6143,
-// section 7.1.1), over a WebSocket (RFC 6455).
-const screenVisit = `
-import base64, os, socket, ssl, sys, urllib.parse, urllib.request
-page = urllib.parse.urlsplit(sys.argv[1])
-trust = ssl.create_default_context(cafile="/run/judge/ca.crt")
-assert b"noVNC" in urllib.request.urlopen(sys.argv[1], context=trust).read(), "no noVNC"
-path = urllib.parse.unquote(urllib.parse.parse_qs(page.query)["path"][0])
-s = trust.wrap_socket(socket.create_connection((page.hostname, page.port), 30), server_hostname=page.hostname)
-s.sendall(("GET /%s HTTP/1.1\r\nHost: %s\r\nOrigin: https://%s\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: binary\r\nSec-WebSocket-Key: %s\r\n\r\n"
-    % (path.lstrip("/"), page.netloc, page.netloc, base64.b64encode(os.urandom(16)).decode())).encode())
-said = b""
-while b"RFB 003." not in said:
-    more = s.recv(4096)
-    assert more, said
-    said += more
-`
-
 func (s *site) seeScreen(ctx context.Context) error {
 	var console struct{ URL string }
 	if err := s.openstack(ctx, &console, "console", "url", "show", "--novnc", "first"); err != nil {
 		return err
 	}
-	cmd, err := s.Controller.Command(ctx, "python3", "-c", screenVisit, console.URL)
+	cmd, err := s.Controller.Command(ctx, "python3", "-c", e2e.ScreenVisit, console.URL, e2e.ClientDir+"/ca.crt")
 	if err != nil {
 		return err
 	}
