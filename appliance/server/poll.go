@@ -5,10 +5,14 @@ import (
 	"net/http"
 
 	"roost/appliance/api"
+	"roost/appliance/workload"
 )
 
-// pollLimit is in bytes. The largest status is the list of workloads, with about 250 bytes for each.
-const pollLimit = 12 << 20
+// Limits of a status in bytes. The list of workloads has about 250 for each.
+const (
+	pollLimit   = 12 << 20
+	statusLimit = 1 << 20 // of all other topics
+)
 
 // Topic serves the long-poll requests of one manager; see package poll.
 type Topic interface {
@@ -24,6 +28,9 @@ func (s *Server) poll(c *call, in *api.Poll) (*api.PollResponse, error) {
 	topic := s.config.Topics[c.path("topic")]
 	if topic == nil {
 		return nil, api.NotFound.Errorf("cannot poll %q: this controller has no such topic", c.path("topic"))
+	}
+	if len(in.Status) > statusLimit && c.path("topic") != workload.Topic {
+		return nil, api.Invalid.Errorf("cannot poll %q: the status exceeds %d bytes", c.path("topic"), statusLimit)
 	}
 	return topic.Serve(c.ctx, c.caller.ID, in)
 }

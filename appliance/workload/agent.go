@@ -84,7 +84,8 @@ func newListing(items []api.Workload, err error) listing {
 	}
 	out := listing{Items: items[:min(len(items), api.MaxWorkloads)], Truncated: len(items) > api.MaxWorkloads}
 	for i := range out.Items {
-		if w := &out.Items[i]; w.Kind == api.WorkloadVM {
+		w := &out.Items[i]
+		if w.State = api.Sanitize(w.State, maxVMName); w.Kind == api.WorkloadVM {
 			w.Name, w.Project = api.Sanitize(w.Name, maxVMName), api.Sanitize(w.Project, maxVMName)
 		}
 	}

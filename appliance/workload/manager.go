@@ -3,7 +3,9 @@ package workload
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,9 +19,10 @@ const maxAge = time.Second
 
 // Manager keeps the last list of each kind in the memory of the active controller.
 type Manager struct {
-	store  *store.Store
-	hub    *poll.Hub[response, query]
-	active atomic.Bool
+	queried sync.Map // IDs of hosts
+	store   *store.Store
+	hub     *poll.Hub[response, query]
+	active  atomic.Bool
 
 	lock  chan struct{}     // held during a query, unlike a mutex with a cancelable wait; guards cache
 	cache map[string]cached // by kind
@@ -45,8 +48,11 @@ func New(s *store.Store) *Manager {
 	}
 }
 
-// Serve serves a request of [Topic].
+// Serve serves a request of [Topic]. Only a host that was queried may send lists, which can be large.
 func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error) {
+	if _, queried := m.queried.Load(host); !queried {
+		in.Status = json.RawMessage("{}")
+	}
 	return m.hub.Serve(ctx, host, in)
 }
 
@@ -147,6 +153,7 @@ func (m *Manager) query(ctx context.Context, sources []source) (map[string]respo
 		}
 	}
 	for host := range components {
+		m.queried.Store(host, true)
 		if err := m.hub.Publish(host, query{id, components[host]}); err != nil {
 			return nil, err
 		}
