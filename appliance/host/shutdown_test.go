@@ -229,3 +229,18 @@ func TestShutdownOfAHost(t *testing.T) {
 		})
 	}
 }
+
+// TestPowerFailsBeforeTheHostsTurn reports the request as complete, so that an earlier release does not repeat it.
+func TestPowerFailsBeforeTheHostsTurn(t *testing.T) {
+	s := &SiteShutdowns{Files: memoryFiles{shutdownFile: []byte(`{"id": "ups", "boot": "first"}`)}, Boot: "second"}
+	if err := s.Load(); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"ups", "restart"} {
+		report := &api.Report{Restarted: "restart"}
+		err := s.Report(t.Context(), report)
+		if err != nil || s.Apply(t.Context(), &api.Orders{}) != nil || report.Restarted != want {
+			t.Errorf("it reports %q, want %q", report.Restarted, want)
+		}
+	}
+}
