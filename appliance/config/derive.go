@@ -119,6 +119,7 @@ var unknownToFirstRelease = []string{
 	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
 	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness", "ceph.monitor",
 	"proxy", "certificateAuthorities", "timeZone", "sysctl", "modules", "ptp", "syslog", "kernelAddons",
+	"openstack.tunnel", "openstack.cpuModel",
 }
 
 // importOverrides returns the overrides of a host whose configuration an earlier release wrote. For fields that the

@@ -49,7 +49,9 @@ func (r *Restarts) Await(ctx context.Context, since time.Time, wanted func() boo
 			r.setWaitReason("")
 			pause(ctx, pollInterval, changed)
 		case !may:
-			r.setWaitReason(why)
+			if r.setWaitReason(why); moved {
+				r.Move(ctx) // the blocker may be a workload that is still moving
+			}
 			pause(ctx, pollInterval, changed)
 		case len(impact.Moves) > 0 && !moved:
 			r.move(ctx, wanted)

@@ -130,6 +130,9 @@ func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component
 		{b.start(unitMetadata), b.registered(component.Step{Name: stepNetwork, Check: b.hasNetwork})},
 		{b.throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.ensureUplinks})},
 	}
+	if !p.kernelDatapath {
+		lanes = append(lanes, []component.Step{{Name: "ports of VMs", Check: b.ensureTapsUp}})
+	}
 	if b.cloud != nil {
 		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.cloud.Ceph && !p.sharedDisks), compute[1])
 		lanes = append(lanes, []component.Step{b.strayStep()})

@@ -126,8 +126,12 @@ func (h *Compute) predict(ctx context.Context, c *spec.Config, out *api.RestartI
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, d := range list {
-		if h.drain != nil && h.drain.attempts[d.ID] >= maxAttempts && d.stays == "" {
+		switch {
+		case h.drain == nil || h.drain.done || d.stays != "":
+		case h.drain.attempts[d.ID] >= maxAttempts:
 			out.Blockers = append(out.Blockers, failedMigration(d.server))
+		case len(out.Blockers) == 0:
+			out.Blockers = []string{"virtual machines have not migrated yet"}
 		}
 		if d.stays == "" {
 			moves = append(moves, d.Name)

@@ -95,6 +95,9 @@ func TestDrain(t *testing.T) {
 	if got := round(); got != want || len(n.actions) != 1 || n.service.Reason != cordonLock {
 		t.Errorf("%s; requested %v of %+v", got, n.actions, n.service)
 	}
+	if impact, _ := h.Stop(t.Context(), c); len(impact.Blockers) != 1 {
+		t.Errorf("a restart does not wait for the migrations: %+v", impact)
+	}
 	n.down = true
 	if got := round(); got != "waiting for OpenStack's APIs" || h.drained() {
 		t.Errorf("without the APIs: %s", got)
@@ -175,4 +178,14 @@ func TestLocalDisks(t *testing.T) {
 	check(false, "warning machine-disks-local")
 	h.Keys.(keep)[convertedFile] = nil
 	check(true, "none")
+}
+
+func TestPortThatIsDown(t *testing.T) {
+	n, h, c := drainedHost(t)
+	writeFile(t, &h.Host, "sys/class/net/tapdown/flags", "0x1102\n")
+	writeFile(t, &h.Host, "sys/class/net/tapup/flags", "0x1103\n")
+	b, _ := h.newReconciler(c)
+	if err := b.ensureTapsUp(t.Context()); err != nil || fmt.Sprint(n.ran) != "[ip link set dev tapdown up]" {
+		t.Errorf("it ran %v: %v", n.ran, err)
+	}
 }

@@ -53,7 +53,8 @@ modules: [{name: a}]
 ptp: {interface: a}
 syslog: {server: a.example}
 alarms: {cpu-busy: {}}
-`, "kubernetes: {audit: {rules: [{level: None}]}}"}
+`, "kubernetes: {audit: {rules: [{level: None}]}}",
+		"openstack: {physical: {outside: eth1}, tunnel: {physical: outside, address: 10.99.0.2/24}}"}
 }
 
 func networkBases() (bases []string) {
