@@ -237,7 +237,8 @@ func TestPowerFailsBeforeTheHostsTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"ups", "restart"} {
-		report := &api.Report{Restarted: "restart"}
+		report := &api.Report{}
+		report.Restarted = "restart"
 		err := s.Report(t.Context(), report)
 		if err != nil || s.Apply(t.Context(), &api.Orders{}) != nil || report.Restarted != want {
 			t.Errorf("it reports %q, want %q", report.Restarted, want)
