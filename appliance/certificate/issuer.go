@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -125,4 +126,12 @@ func Usable(chain, key, root []byte, address string, now time.Time) error {
 			pair.Leaf.NotBefore.Format(time.DateOnly), pair.Leaf.NotAfter.Format(time.DateOnly))
 	}
 	return nil
+}
+
+// SelfSign returns the certificate of a site's CA that signs only leaf certificates.
+func SelfSign(key crypto.Signer, name, site string, now time.Time) (*x509.Certificate, error) {
+	return Issuer{Key: key}.Sign(&x509.Certificate{
+		Subject:               pkix.Name{CommonName: name, Organization: []string{site}},
+		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
+	}, key.Public(), now, RootLifetime)
 }

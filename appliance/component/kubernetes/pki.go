@@ -75,10 +75,7 @@ func newAuthority(name, site string, now time.Time) (cert, key []byte, err error
 	if err != nil {
 		return nil, nil, err
 	}
-	self, err := certificate.Issuer{Key: signer}.Sign(&x509.Certificate{
-		Subject:               pkix.Name{CommonName: name, Organization: []string{site}},
-		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
-	}, signer.Public(), now, certificate.RootLifetime)
+	self, err := certificate.SelfSign(signer, name, site, now)
 	if err != nil {
 		return nil, nil, err
 	}

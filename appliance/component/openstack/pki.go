@@ -34,10 +34,7 @@ func newCA(name, site string, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	self, err := certificate.Issuer{Key: key}.Sign(&x509.Certificate{
-		Subject:               pkix.Name{CommonName: "OpenStack " + name, Organization: []string{site}},
-		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
-	}, key.Public(), now, certificate.RootLifetime)
+	self, err := certificate.SelfSign(key, "OpenStack "+name, site, now)
 	if err != nil {
 		return nil, err
 	}
