@@ -96,6 +96,7 @@ var mayImport = map[string][]string{
 		"appliance/software",
 		"appliance/spec",
 		"appliance/trust",
+		"appliance/usage",
 		"appliance/workload",
 		"images",
 		"images/disk",
@@ -235,6 +236,7 @@ var mayImport = map[string][]string{
 		"appliance/store",
 		"appliance/command/support", // for the test of a controller without quorum
 		"appliance/trust",
+		"appliance/usage",
 		"appliance/workload",
 		"images",
 		"images/depot",
@@ -340,6 +342,7 @@ var mayImport = map[string][]string{
 		"appliance/spec",
 		"appliance/store",
 		"appliance/trust",
+		"appliance/usage",
 		"appliance/workload",
 		"images",
 		"images/schema",
@@ -351,6 +354,7 @@ var mayImport = map[string][]string{
 	"appliance/service/proxy": {"appliance/api", "appliance/spec", "images"},
 	"appliance/service/vip":   {"appliance/spec"},
 
+	"appliance/usage":    {"appliance/api", "appliance/linux", "appliance/store", "images/durable"},
 	"appliance/workload": {"appliance/api", "appliance/poll", "appliance/spec", "appliance/store"},
 
 	"appliance/service/redundancy": {"appliance/api", "appliance/spec"},

@@ -53,6 +53,7 @@ import (
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/appliance/usage"
 	"roost/appliance/workload"
 	"roost/images"
 	"roost/images/depot"
@@ -116,6 +117,7 @@ type Control struct {
 	components  *component.Manager
 	groups      *group.Manager
 	workloads   *workload.Manager
+	usage       *usage.Manager
 	services    *service.Manager // nil on a seed
 	faults      *fault.Manager
 	messages    *message.Manager
@@ -274,6 +276,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addGroups()
 	c.addFencing()
 	c.addWorkloads()
+	c.addUsage()
 	c.server = c.newServer(registry, siteDepot)
 	return nil
 }
@@ -357,7 +360,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}),
-		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads,
+		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, RebuildCeph: rebuild, Now: c.config.Now, Log: c.config.Log,

@@ -92,6 +92,9 @@ func (c *Control) Run(ctx context.Context, listener net.Listener) error {
 	if c.mirror != nil {
 		group.Go(func() error { return c.mirror.Run(ctx) })
 	}
+	if c.config.ownsDepot {
+		group.Go(func() error { return c.usage.Replicate(ctx) })
+	}
 	group.Go(func() error { return c.lead(ctx) })
 	return group.Wait()
 }

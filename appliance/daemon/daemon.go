@@ -34,6 +34,7 @@ import (
 	"roost/appliance/software"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
+	"roost/appliance/usage"
 	"roost/images"
 	"roost/images/durable"
 	"roost/updater"
@@ -320,6 +321,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	journals := &journal.Agent{Site: journalClient, Log: d.log}
 	settings, logs := d.settings(id.Assignment.Host)
 	probes := d.probes(id.Assignment.Host)
+	gauges := &usage.Agent{Root: d.root, Hardware: d.inventory}
 	agent := &host.Agent{
 		Site:     p.site,
 		Hardware: d.inventoryWithLinks,
@@ -342,6 +344,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			host.Facts(fencing.Report),
 			host.Facts(settings.Report),
 			host.Facts(d.groups.Report),
+			host.Facts(gauges.Report),
 			restarts,
 			d.shutdowns,
 			d.locks,
@@ -362,6 +365,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		d.faults.Run,
 		d.programs(id, p.site).Run,
 		probes.Run,
+		gauges.Run,
 		(&bmc.Agent{Site: p.site, Hardware: d.inventory}).Run,
 		settings.Run,
 		logs.Run,

@@ -59,6 +59,7 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 		return nil, err
 	}
 	s.config.Host.RecordContact(c.caller.ID, c.caller.Cert.NotAfter, in)
+	s.config.Usage.Observe(c.caller.ID, in.Usage)
 	orders.Epoch, orders.Renew = epoch, certs.Renewable(c.caller.Cert, s.config.Now())
 	return orders, nil
 }

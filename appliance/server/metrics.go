@@ -3,7 +3,9 @@ package server
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,7 +32,7 @@ type metric struct {
 }
 
 func siteMetrics() []metric {
-	return []metric{
+	all := []metric{
 		{"roost_alarms", "kind severity", "Number of active alarms, without shelved ones and consequences of others."},
 		{"roost_backup_timestamp_seconds", "place",
 			"Unix time of the newest backup; place is controller, or outside for a copy that left the site."},
@@ -39,6 +41,7 @@ func siteMetrics() []metric {
 			"Whether the BMC rates a sensor as ok; on the active controller."},
 		{"roost_bmc_sensor_value", "host sensor kind unit", "Last reading of a sensor; on the active controller."},
 		{"roost_bmc_up", "host", "Whether the last check of a host's BMC succeeded."},
+		{"roost_ceph_full_timestamp_seconds", "", "Unix time at which Ceph will be full; absent without a trend."},
 		{"roost_host_release_info", "host release version", "Release that a host in service runs; always 1."},
 		{"roost_host_up", "host", "Whether a host in service sends heartbeats."},
 		{"roost_hosts", "phase availability", "Number of hosts."},
@@ -58,6 +61,9 @@ func siteMetrics() []metric {
 			"Whether this controller has no quorum and responds from its local copy of the store."},
 		{"roost_updates", "state", "Whether an update is running or paused."},
 	}
+	all = slices.AppendSeq(all, maps.Values(usageMetrics()))
+	slices.SortFunc(all, func(a, b metric) int { return strings.Compare(a.name, b.name) })
+	return all
 }
 
 // MetricsReference returns a Markdown table of the metrics at /metrics. All of them are gauges.
@@ -94,6 +100,9 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 		return nil
 	})
 	if err != nil {
+		return err
+	}
+	if err := s.collectUsage(c, g); err != nil {
 		return err
 	}
 	receivers, err := s.config.Messages.List(c.ctx)

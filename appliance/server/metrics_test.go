@@ -27,11 +27,13 @@ func TestMetrics(t *testing.T) {
 	); w.Code != http.StatusOK {
 		t.Fatalf("a receiver is refused: %s", w.Body)
 	}
+	reportUsage(o)
 	w := o.call("reader", http.MethodGet, "/metrics", "")
 	text := w.Body.String()
 	for _, want := range []string{
 		`roost_host_up{host="host"} 1`, `roost_receiver_failing{receiver="am",type="alertmanager"} 0`,
-		`roost_updates{state="running"} 0`,
+		`roost_updates{state="running"} 0`, `roost_host_cpu_usage_ratio{host="host"} 0.25`,
+		`roost_host_temperature_celsius{host="host"} 48`, `roost_ceph_stored_bytes 980`,
 	} {
 		if !strings.Contains(text, want+"\n") {
 			t.Errorf("there is no %s in\n%s", want, text)

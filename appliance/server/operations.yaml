@@ -23,7 +23,7 @@ tags:
   - {name: Services, description: "Service groups: their placement, moves and restarts."}
   - {name: Updates, description: "Releases in the site's depot, and their rollout to hosts."}
   - {name: Alarms, description: "Alarms, their catalog, and the receivers that are notified of them."}
-  - {name: Monitoring, description: "The event log, the audit log, workloads, the stream of changes, and metrics."}
+  - {name: Monitoring, description: "The event log, the audit log, workloads, graphs, changes, and metrics."}
   - {name: Access, description: "Operators, console sessions, certificates, and credentials for components."}
   - {name: Backup, description: Backup and restore of the site's store.}
   - {name: Node, description: "Operations that hosts call on their controller. Operators cannot use them."}
@@ -45,6 +45,7 @@ parameters:
   service: {description: The name of the service group.}
   session: {description: The ID of the session.}
   component: {description: "The name of the component, such as `kubernetes`, `ceph` or `openstack`."}
+  period: {enum: [hour, day, month, year], description: The period that ends now. The default is `hour`.}
   reading: {description: The ID of the journal request.}
   after: {description: "The `next` value of the previous page. Omit it for the first page."}
   limit: {type: integer, description: "The maximum number of items, from 1 to 2000. The default is 500."}
@@ -472,6 +473,22 @@ operations:
     parameters:
       host: {description: "List only the workloads of this host, and those that migrate to or from it."}
       kind: {enum: [vm, pod], description: List only workloads of this kind.}
+  showUsage:
+    tag: Monitoring
+    summary: Get the current usage
+    description: Returns what each host used in its last ten seconds, and Ceph's usage with the time when it will be full.
+  showGraphsOfHost:
+    tag: Monitoring
+    summary: Get the graphs of a host
+    description: >-
+      Returns the usage of CPU, memory, disks and network, and the temperature, with the alarms and updates of the
+      period. Any controller serves them; a standby controller is up to half a minute behind.
+  showGraphsOfCeph:
+    tag: Monitoring
+    summary: Get the graph of Ceph's capacity
+    description: >-
+      Returns the size of Ceph's data and its capacity, with the alarms and updates of the period, and the time when it
+      will be full. A site without Ceph has no points.
   listAuditRecord:
     tag: Monitoring
     summary: List audit records
@@ -637,6 +654,12 @@ operations:
     tag: Node
     summary: Wait for a journal request
     description: Returns the next request of an operator to read this host's journal.
+  replicateGraphs:
+    tag: Node
+    summary: Copy the history of the graphs
+    description: Returns the changed rows of this controller's history to another controller.
+    parameters:
+      after: {description: The cursor of the previous response. Omit it for all rows.}
   pollOrders:
     tag: Node
     summary: Wait for changed orders

@@ -26,6 +26,7 @@ const (
 	mediaJSONLines   = "application/x-ndjson"
 	mediaEventStream = "text/event-stream"
 	mediaZip         = "application/zip"
+	mediaTSV         = "text/tab-separated-values"
 	mediaMetrics     = "text/plain; version=0.0.4"
 )
 
@@ -66,7 +67,7 @@ func (s *Server) table() []route {
 		s.siteConfigRoutes(), s.operatorRoutes(), s.certificateRoutes(), s.sessionRoutes(),
 		s.enrollmentRoutes(), s.hostRoutes(), s.fenceRoutes(), s.bmcRoutes(), s.journalRoutes(),
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
-		s.recordRoutes(),
+		s.recordRoutes(), s.usageRoutes(),
 		[]route{s.workloadRoute(), s.pollRoute(), describe},
 	)
 }

@@ -27,6 +27,7 @@ func newSchemaGenerator(fail func(error)) *schema.Generator {
 	maps.Copy(names, fenceSchemaNames())
 	maps.Copy(names, cloudSchemaNames())
 	maps.Copy(names, workloadSchemaNames())
+	maps.Copy(names, usageSchemaNames())
 	return schema.New(schema.Options{
 		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources(), images.Sources()},
 		RefPrefix: schemaPrefix,

@@ -55,6 +55,7 @@ import (
 	"roost/appliance/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/appliance/usage"
 	"roost/appliance/workload"
 )
 
@@ -78,6 +79,7 @@ type Config struct {
 	BMCs       *bmc.Manager
 	Groups     *group.Manager // nil: service groups are read-only
 	Workloads  *workload.Manager
+	Usage      *usage.Manager
 	Faults     *fault.Manager
 	Messages   *message.Manager
 	Depot      software.Depot

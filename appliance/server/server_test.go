@@ -29,6 +29,7 @@ import (
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/appliance/usage"
 	"roost/appliance/workload"
 	"roost/images"
 )
@@ -119,6 +120,7 @@ func newOffice(t *testing.T) *office {
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 
 		Workloads: workload.New(s),
+		Usage:     usage.New(usage.Config{Store: s}),
 	})
 	o.handler = o.server.Handler()
 	return o

@@ -1,0 +1,98 @@
+package server
+
+import (
+	"net/http"
+	"reflect"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+	"roost/appliance/usage"
+)
+
+func (s *Server) usageRoutes() []route {
+	get := http.MethodGet
+	return []route{
+		on(get, "/v1/usage", reader, "showUsage", list(s.config.Usage.Current)).activeOnly(),
+		on(get, "/v1/hosts/{host}/graphs", reader, "showGraphsOfHost", s.hostGraphs).reads("period"),
+		on(get, "/v1/ceph/graphs", reader, "showGraphsOfCeph", s.cephGraphs).reads("period"),
+		{
+			method: get, path: usage.Route, access: node, id: "replicateGraphs", query: []string{"after"},
+			stream: s.exportGraphs, produces: mediaTSV,
+		},
+	}
+}
+
+func (s *Server) hostGraphs(c *call, _ *nothing) (*api.Graphs, error) {
+	return s.config.Usage.HostGraphs(c.ctx, c.path("host"), c.request.URL.Query().Get("period"))
+}
+
+func (s *Server) cephGraphs(c *call, _ *nothing) (*api.Graphs, error) {
+	return s.config.Usage.CephGraphs(c.ctx, c.request.URL.Query().Get("period"))
+}
+
+// exportGraphs sends the history to another controller.
+func (s *Server) exportGraphs(c *call, w http.ResponseWriter) error {
+	err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		if h := store.Hosts().Peek(tx, c.caller.ID); h == nil || !h.Personality.RunsControlPlane() {
+			return api.Conflict.Errorf("cannot replicate graphs to %s: it is not a controller", c.by.Name)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", mediaTSV)
+	s.config.Usage.Export(w, c.request.URL.Query().Get("after")) // fails only if the caller has disconnected
+	return nil
+}
+
+// usageMetrics returns the metric of each gauge, by the gauge's name.
+func usageMetrics() map[string]metric {
+	host := func(name, help string) metric { return metric{name, "host", help + "; on the active controller."} }
+	return map[string]metric{
+		api.GaugeCPU:       host("roost_host_cpu_usage_ratio", "Share of the time of all CPUs that is in use"),
+		api.GaugeMemory:    host("roost_host_memory_usage_ratio", "Share of the memory that is not available"),
+		api.GaugeDisk:      host("roost_host_disk_usage_ratio", "Share of the state partition that is in use"),
+		api.GaugeDiskRead:  host("roost_host_disk_read_bytes_per_second", "Rate of reads from all disks"),
+		api.GaugeDiskWrite: host("roost_host_disk_write_bytes_per_second", "Rate of writes to all disks"),
+		api.GaugeReceive:   host("roost_host_network_receive_bytes_per_second", "Incoming traffic of all NICs"),
+		api.GaugeTransmit:  host("roost_host_network_transmit_bytes_per_second", "Outgoing traffic of all NICs"),
+
+		api.GaugeTemperature: host("roost_host_temperature_celsius", "Temperature of the hottest CPU package"),
+
+		api.GaugeStored:   {"roost_ceph_stored_bytes", "", "Size of one replica of the data in Ceph, rounded up."},
+		api.GaugeCapacity: {"roost_ceph_capacity_bytes", "", "Size of Ceph's OSDs, divided by the number of replicas."},
+	}
+}
+
+// collectUsage adds the metrics of the current usage.
+func (s *Server) collectUsage(c *call, g gauges) error {
+	current, err := s.config.Usage.Current(c.ctx)
+	if err != nil {
+		return err
+	}
+	metrics := usageMetrics()
+	for _, h := range current.Hosts {
+		for gauge, value := range h.Usage {
+			g.add(metrics[gauge].name, value, h.Name)
+		}
+	}
+	for gauge, value := range current.Ceph {
+		g.add(metrics[gauge].name, value)
+	}
+	if !current.CephFull.IsZero() {
+		g.add("roost_ceph_full_timestamp_seconds", float64(current.CephFull.Unix()))
+	}
+	return nil
+}
+
+func usageSchemaNames() map[reflect.Type]string {
+	return map[reflect.Type]string{
+		reflect.TypeFor[api.Gauge]():      "Gauge",
+		reflect.TypeFor[api.GraphMark]():  "GraphMark",
+		reflect.TypeFor[api.GraphPoint](): "GraphPoint",
+		reflect.TypeFor[api.Graphs]():     "Graphs",
+		reflect.TypeFor[api.HostUsage]():  "HostUsage",
+		reflect.TypeFor[api.SiteUsage]():  "SiteUsage",
+	}
+}

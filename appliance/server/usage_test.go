@@ -1,0 +1,69 @@
+package server
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// reportUsage sends the report of a host that has every gauge and coordinates a full Ceph cluster, and records it.
+func reportUsage(o *office) {
+	o.t.Helper()
+	r := api.Report{Schema: 1, Phase: api.InService, Usage: api.Usage{
+		"cpu": 0.25, "memory": 0.5, "disk": 0.1, "diskRead": 1, "diskWrite": 2, "networkReceive": 3,
+		"networkTransmit": 4, "temperature": 48, "ofALaterRelease": 1,
+	}}
+	r.BootID, r.Origin, r.Healthy = "1", "disk", true
+	r.Data = &api.DataStatus{OSDs: 2, Capacity: 2000, Stored: 980, Replicas: 2, Hosts: []string{"host"}}
+	body, _ := json.Marshal(r)
+	if w := o.call("host", http.MethodPost, "/v1/node/report", string(body)); w.Code != http.StatusOK {
+		o.t.Fatalf("the report is refused: %s", w.Body)
+	}
+	if err := o.server.config.Usage.Record(o.t.Context()); err != nil {
+		o.t.Fatal(err)
+	}
+}
+
+func TestUsage(t *testing.T) {
+	o := newOffice(t)
+	reportUsage(o)
+	for path, want := range map[string]string{
+		"/v1/usage":                         `"name":"host","usage":{"cpu":0.25,"disk":0.1,`,
+		"/v1/hosts/host/graphs":             `"peak":{"cpu":0.25,`,
+		"/v1/hosts/replaced/graphs":         `"points":[],"marks":[]`,
+		"/v1/hosts/host/graphs?period=year": `"step":86400`,
+		"/v1/hosts/host/graphs?period=week": "is not hour, day, month or year",
+		"/v1/hosts/none/graphs":             "cannot find host",
+		"/v1/ceph/graphs?period=month":      `"peak":{"capacity":1000,"stored":980}}],"marks":[],"full":`,
+		"/metrics":                          "\nroost_ceph_full_timestamp_seconds ",
+	} {
+		if got := o.call("reader", http.MethodGet, path, "").Body.String(); !strings.Contains(got, want) {
+			t.Errorf("%s: no %s in %s", path, want, got)
+		}
+	}
+}
+
+func TestOnlyControllersReplicateGraphs(t *testing.T) {
+	o := newOffice(t)
+	reportUsage(o)
+	if w := o.call("host", http.MethodGet, "/v1/node/graphs", ""); w.Code != http.StatusConflict {
+		t.Errorf("a worker gets %d %s", w.Code, w.Body)
+	}
+	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
+		h := store.Hosts().Get(tx, "host")
+		h.Personality = "controller"
+		store.Hosts().Put(tx, h)
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	cursor, rows, _ := strings.Cut(o.call("host", http.MethodGet, "/v1/node/graphs", "").Body.String(), "\n")
+	again := o.call("host", http.MethodGet, "/v1/node/graphs?after="+cursor, "").Body.String()
+	if !strings.Contains(rows, "\nhost\t") || again != cursor+"\n" {
+		t.Errorf("a controller gets %q, and then %q", rows, again)
+	}
+}

@@ -1,0 +1,51 @@
+package usage
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"roost/appliance/api"
+	"roost/images/sleep"
+)
+
+// Agent measures the usage of a host. It has its own loop, so that a sensor or a disk that hangs delays no heartbeat.
+type Agent struct {
+	Root     string                         // root directory of the machine
+	Hardware func() (*api.Inventory, error) // names the disks and NICs
+
+	last atomic.Pointer[measurement]
+}
+
+// measurement is the usage between two readings.
+type measurement struct {
+	usage api.Usage
+	at    time.Time
+}
+
+// Run measures until ctx ends.
+func (a *Agent) Run(ctx context.Context) error {
+	before := a.read()
+	for sleep.For(ctx, sleep.AlignToSecond(time.Now(), sampleInterval)) {
+		now := a.read()
+		a.last.Store(&measurement{now.since(before), now.at})
+		before = now
+	}
+	return nil
+}
+
+func (a *Agent) read() *reading {
+	hardware, err := a.Hardware()
+	if err != nil {
+		hardware = &api.Inventory{}
+	}
+	return read(a.Root, hardware)
+}
+
+// Report adds the last measurement to a report, unless it is too old.
+func (a *Agent) Report(_ context.Context, r *api.Report) error {
+	if last := a.last.Load(); last != nil && time.Since(last.at) <= maxSampleAge {
+		r.Usage = last.usage
+	}
+	return nil
+}
