@@ -22,7 +22,7 @@ func Host() *cobra.Command {
 		hostListCommand(),
 		hostShowCommand(), hostLinksCommand(),
 		hostFenceCommand(),
-		hostHealthCommand(),
+		hostHealthCommand(), hostTopCommand(),
 		hostSensorsCommand(), hostBMCCommand(), hostPowerCommand(), hostReinstallCommand(),
 		hostConfigCommand(),
 		hostApproveCommand(),

@@ -1,6 +1,7 @@
 package command
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"net/url"
@@ -15,8 +16,12 @@ import (
 	"roost/images/durable"
 )
 
+//go:embed grafana.json
+var grafanaDashboard string
+
 func siteMetricsCommand() *cobra.Command {
 	var dir string
+	var dashboard bool
 	c := &cobra.Command{
 		Use:   "metrics",
 		Short: "Print the site's Prometheus metrics, or write a scrape configuration",
@@ -27,11 +32,18 @@ func siteMetricsCommand() *cobra.Command {
 			"Prometheus user or change the owner of key.pem.",
 		Example: "  roost site metrics\n" +
 			"  roost operator add prometheus --role reader --file prometheus.json\n" +
-			"  roost site metrics --site ./prometheus.json --scrape-config /etc/prometheus/roost",
+			"  roost site metrics --site ./prometheus.json --scrape-config /etc/prometheus/roost\n" +
+			"  roost site metrics --dashboard > roost.json",
 		Args: cli.Exact(0),
 	}
 	c.Flags().StringVar(&dir, "scrape-config", "", "write a Prometheus scrape configuration to this directory")
+	c.Flags().BoolVar(&dashboard, "dashboard", false, "print a Grafana dashboard of the metrics; needs no site")
+	c.MarkFlagsMutuallyExclusive("dashboard", "scrape-config")
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		if dashboard {
+			_, err := fmt.Fprint(c.OutOrStdout(), grafanaDashboard)
+			return err
+		}
 		own, site, err := connectWithContext(c)
 		if err != nil {
 			return err
