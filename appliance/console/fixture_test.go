@@ -324,7 +324,9 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		h.answers[at+"/health"] = &api.Health{Host: host.Name, Availability: host.Availability}
 		h.answers[at+"/inventory"] = hardware()
 		h.answers[at+"/links"] = links()
+		h.answers[at+"/graphs"] = exampleGraphs("hour", time.Minute, 60, api.HostGauges())
 	}
+	h.answers["GET /v1/ceph/graphs"] = exampleGraphs("month", 4*time.Hour, 180, api.CephGauges())
 	updates := []*api.Update{past}
 	if update != nil {
 		updates = append(updates, update)

@@ -203,6 +203,9 @@ func panels() map[string]string {
 
 		"workloads/list": "alarm workload", // workloads are not records; console.js polls them
 
+		"host/graphs": "usage", // not a record either
+		"site/ceph":   "usage",
+
 		"alarms/list": "alarm",
 		"alarm/state": "alarm",
 

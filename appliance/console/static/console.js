@@ -147,5 +147,6 @@ document.addEventListener('keydown', e => {
 addEventListener('pagehide', () => stream?.close());
 addEventListener('pageshow', e => { if (e.persisted) location.reload(); });
 setInterval(tick, 1000);
+setInterval(() => document.hidden || stream.readyState !== EventSource.OPEN || refresh(['usage']), 30000);
 setTimeout(pollWorkloads, 2000);
 follow();

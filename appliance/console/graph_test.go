@@ -1,0 +1,143 @@
+package console
+
+import (
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"roost/appliance/api"
+)
+
+// exampleGraphs returns a period with the given number of points, an update, and an outage with its alarm.
+func exampleGraphs(period string, step time.Duration, steps int, gauges []api.Gauge) *api.Graphs {
+	to := today.Truncate(step).Add(step)
+	at := func(i int) time.Time { return to.Add(time.Duration(i-steps) * step) }
+	g := &api.Graphs{Period: period, From: at(0), To: to, Step: int(step.Seconds()), Gauges: gauges}
+	r, outage := rand.New(rand.NewPCG(1, 1)), steps*2/3
+	for i := range steps {
+		wave, grown := 0.5+0.3*math.Sin(float64(i)*12/float64(steps)), float64(i)/float64(steps)
+		p := api.GraphPoint{Time: at(i), Peak: api.Usage{}, Mean: api.Usage{
+			"cpu": 0.6*wave + 0.1*r.Float64(), "memory": 0.4 + 0.1*wave, "disk": 0.2 + 0.1*grown,
+			"diskRead": 20e6 * r.Float64(), "diskWrite": 80e6*wave + 9e6*r.Float64(), "temperature": 40 + 25*wave,
+			"networkReceive": 200e6*wave + 30e6*r.Float64(), "networkTransmit": 40e6 + 20e6*r.Float64(),
+		}}
+		for _, gauge := range api.HostGauges() {
+			p.Peak[gauge.Name] = p.Mean[gauge.Name] * (1.05 + 0.2*r.Float64())
+		}
+		if len(gauges) == len(api.CephGauges()) {
+			p.Mean = api.Usage{"stored": 1.6e12 + 0.12e12*math.Floor(6*grown), "capacity": 3.84e12}
+			p.Peak, g.Full = p.Mean, today.AddDate(0, 2, 0)
+		}
+		if i < outage || i >= outage+3 {
+			g.Points = append(g.Points, p)
+		}
+	}
+	g.Marks = []api.GraphMark{
+		{Kind: "update", Name: "2.1.0", From: at(steps / 4), To: at(steps/4 + 2)},
+		{Kind: "alarm", Name: "link-down", Severity: api.Major, From: at(outage), To: at(outage + 3)},
+	}
+	return g
+}
+
+// withYear returns a site whose worker has the largest graphs: a year, with other marks on each day.
+func withYear() *harbour {
+	h, g := healthy(), exampleGraphs("year", 24*time.Hour, 365, api.HostGauges())
+	g.Marks = nil
+	for i, p := range g.Points {
+		severity, to := []api.Severity{api.Minor, api.Major, api.Critical}[i*i%7%3], p.Time.Add(24*time.Hour)
+		g.Marks = append(g.Marks, api.GraphMark{Kind: "update", Name: "2", From: p.Time, To: to},
+			api.GraphMark{Kind: "alarm", Name: "<img src=x>", Severity: severity, From: p.Time, To: to})
+	}
+	h.answers["GET /v1/hosts/worker-0/graphs"] = g
+	return h
+}
+
+func TestGraphsOfAYear(t *testing.T) {
+	page := ask(withYear(), "/hosts/worker-0?period=year").Body.String()
+	size := len(compress([]byte(page), 5))
+	t.Logf("the page has %d bytes, and %d compressed", len(page), size)
+	if strings.Count(page, "<figure") != 6 || size > 30_000 {
+		t.Errorf("%d charts in %d compressed bytes", strings.Count(page, "<figure"), size)
+	}
+	if strings.Contains(page, "<img") || strings.Contains(page, "style=") || strings.Contains(page, "ZgotmplZ") {
+		t.Errorf("the page has markup of an alarm, or what its policy refuses: %s", page)
+	}
+}
+
+func BenchmarkHostPage(b *testing.B) {
+	h := withYear()
+	c := New(Config{API: h, Sessions: h, Now: clockOfTests})
+	for b.Loop() {
+		r := httptest.NewRequest(http.MethodGet, "/hosts/worker-0?period=year", nil)
+		r.RemoteAddr = "127.0.0.1:1"
+		r.Header.Set("Accept-Encoding", "gzip")
+		r.AddCookie(&http.Cookie{Name: cookie, Value: "secret"})
+		w := httptest.NewRecorder()
+		if c.ServeHTTP(w, r); w.Code != http.StatusOK {
+			b.Fatal(w.Code)
+		}
+	}
+}
+
+func TestGapInterruptsLine(t *testing.T) {
+	g := &graphs{Graphs: &api.Graphs{From: today, Step: 60}}
+	for minute, v := range []float64{0, 0.5, -1, 1} {
+		if u := (api.Usage{"cpu": v}); v >= 0 {
+			at := today.Add(time.Duration(minute) * time.Minute)
+			g.Points = append(g.Points, api.GraphPoint{Time: at, Mean: u, Peak: u})
+		}
+	}
+	path, area := g.paths("cpu", 0, 1)
+	if path != "M1 200l0 0 2 -100M7 0l0 0" || area != "M1 200V200l0 0 2 -100V200M7 200V0l0 0V200" {
+		t.Errorf("the line is %q, and the area %q", path, area)
+	}
+}
+
+func TestScaleFitsValues(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	for range 1000 {
+		most := math.Pow(10, 3+15*r.Float64())
+		if _, high := scale(api.Bytes, 0, most); high < most || high > 1.5*most {
+			t.Fatalf("the axis for %v ends at %v", most, high)
+		}
+	}
+	if low, high := scale(api.Celsius, -7, 104); low != -20 || high != 120 {
+		t.Errorf("temperatures reach from %v to %v", low, high)
+	}
+}
+
+func TestGraphTexts(t *testing.T) {
+	h := healthy()
+	h.answers["GET /v1/hosts/worker-1/graphs"] = &api.Graphs{Period: "hour"}
+	for path, want := range map[string]string{
+		"/": "Ceph will be full on about 20 February 2027.", "/hosts/worker-0": "link-down",
+		"/hosts/worker-1": "Nothing was measured in the last hour.",
+	} {
+		if page := ask(h, path).Body.String(); !strings.Contains(page, want) {
+			t.Errorf("%s has no %q: %s", path, want, page)
+		}
+	}
+	h.answers["GET /v1/ceph/graphs"] = &api.Graphs{Period: "month"}
+	if strings.Contains(ask(h, "/").Body.String(), "Ceph capacity") {
+		t.Error("a site without Ceph has its graph")
+	}
+}
+
+func TestGraphsInBrowser(t *testing.T) {
+	site := serve(t, withYear())
+	b := open(t, browser(t), site.URL)
+	for name, path := range map[string]string{"hour": "/hosts/worker-1", "year": "/hosts/worker-0", "ceph": "/"} {
+		b.Inspect(path)
+		b.Clean(path)
+		if *shots != "" {
+			b.Do(chromedp.Navigate(site.URL + path))
+			b.Photograph(*shots, "graphs-"+name)
+		}
+	}
+}
