@@ -152,6 +152,7 @@ var mayImport = map[string][]string{
 		"appliance/fault/catalogue",
 		"appliance/fault/hold",
 		"appliance/fault/mib",
+		"appliance/inventory/topology",
 		"appliance/seed",
 		"appliance/spec",
 		"appliance/spec/document",
@@ -201,7 +202,9 @@ var mayImport = map[string][]string{
 	},
 	"appliance/console": {
 		"appliance/api", "appliance/fault/hold", "appliance/spec", "appliance/spec/document", "images", "images/schema",
+		"appliance/inventory/topology",
 	},
+	"appliance/inventory/topology": {"appliance/api", "appliance/spec"},
 	"appliance/control": {
 		"appliance/api",
 		"appliance/backup",

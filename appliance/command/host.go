@@ -21,6 +21,7 @@ func Host() *cobra.Command {
 		"Approve, monitor and manage the hosts of a site",
 		hostListCommand(),
 		hostShowCommand(), hostLinksCommand(),
+		hostCPUsCommand(), hostMemoryCommand(), hostDisksCommand(), hostInterfacesCommand(), hostDevicesCommand(),
 		hostFenceCommand(),
 		hostHealthCommand(), hostTopCommand(),
 		hostSensorsCommand(), hostBMCCommand(), hostPowerCommand(), hostReinstallCommand(),
