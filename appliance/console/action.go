@@ -23,14 +23,20 @@ type action struct {
 	call   string // API path, if it differs
 	method string // API method; empty: POST
 	form   string // template of the form fields; may be empty
+	role   string // role that it needs; empty: operator
 	typed  bool   // the action is destructive, so the user must type the name of the host or site
 
 	body   func(*page) any
+	check  func(*page) error            // validates the form before the call; may be nil
 	effect func(*page) (*effect, error) // nil: no confirmation, because the action is easily undone
 }
 
 func actions() []action {
-	return append(slices.Concat(forgetActions(), powerActions(), groupActions()), []action{
+	groups := slices.Concat(forgetActions(), powerActions(), bmcActions(), groupActions(), followActions(),
+		receiverActions(), operatorActions(), releaseActions())
+	return append(groups, []action{
+		handoverAction(),
+		despiteAction(),
 		fenceAction(),
 		siteShutdownAction(),
 		{
@@ -57,7 +63,7 @@ func actions() []action {
 			path: "/hosts/{host}/lock/force", title: "Force lock of {host}", verb: "roost host lock {host} --force",
 			back: "/hosts/{host}", call: "/v1/hosts/{host}/lock", typed: true, body: forced, effect: forceLockEffect,
 		},
-		{path: "/hosts/{host}/unlock", back: "/hosts/{host}", body: emptyBody},
+		{path: "/hosts/{host}/unlock", verb: "roost host unlock {host}", back: "/hosts/{host}", body: emptyBody},
 		{
 			path: "/hosts/{host}/shutdown", title: "Shut down {host}", verb: "roost host shutdown {host}",
 			back: "/hosts/{host}", body: emptyBody,
@@ -78,15 +84,19 @@ func actions() []action {
 			call: "/v1/hosts/{host}/rollback?force=true", typed: true,
 			effect: func(p *page) (*effect, error) { return rollbackEffect(p, true) },
 		},
-		{path: "/hosts/{host}/clear", back: "/hosts/{host}", body: emptyBody},
-		{path: "/alarms/{alarm}/acknowledge", back: "/alarms/{alarm}", body: func(p *page) any {
-			return api.Annotation{Note: p.request.PostFormValue("note")}
-		}},
-		{path: "/alarms/{alarm}/shelve", back: "/alarms/{alarm}", body: func(p *page) any {
-			return api.Annotation{Note: p.request.PostFormValue("note"), Until: p.now.Add(8 * time.Hour)}
-		}},
-		{path: "/alarms/{alarm}/unshelve", back: "/alarms/{alarm}"},
-		{path: "/alarms/{alarm}/clear", back: "/alarms"},
+		{path: "/hosts/{host}/clear", verb: "roost host clear {host}", back: "/hosts/{host}", body: emptyBody},
+		{
+			path: "/alarms/{alarm}/acknowledge", verb: "roost alarm acknowledge {alarm}", back: "/alarms/{alarm}",
+			body: func(p *page) any { return api.Annotation{Note: p.Entered("note")} },
+		},
+		{
+			path: "/alarms/{alarm}/shelve", verb: "roost alarm shelve {alarm} --for 8h", back: "/alarms/{alarm}",
+			body: func(p *page) any {
+				return api.Annotation{Note: p.Entered("note"), Until: p.now.Add(8 * time.Hour)}
+			},
+		},
+		{path: "/alarms/{alarm}/unshelve", verb: "roost alarm unshelve {alarm}", back: "/alarms/{alarm}"},
+		{path: "/alarms/{alarm}/clear", verb: "roost alarm clear {alarm}", back: "/alarms"},
 		{
 			path: "/releases/{release}/start", title: "Update to {release}", verb: "roost update start {release}",
 			back: "/updates", call: "/v1/updates", form: "hosts",
@@ -173,7 +183,7 @@ func (c *Console) confirm(a action) http.Handler {
 }
 
 func (a action) route() route {
-	section := ""
+	section := "Site"
 	for _, s := range sections() {
 		if a.back == s.Path || strings.HasPrefix(a.back, s.Path+"/") {
 			section = s.Name
@@ -187,11 +197,7 @@ func (a action) route() route {
 
 // writeConfirmation renders the confirmation page. Only Changed and Refused are read from q.
 func (c *Console) writeConfirmation(w http.ResponseWriter, r *http.Request, p *page, a action, q confirmation) {
-	if !p.May("operator") {
-		c.fail(w, r, p.session, p.denied())
-		return
-	}
-	if err := c.config.API.Permits(p.session, p.route.method, p.fill(p.route.call, escape), a.request(p)); err != nil {
+	if err := p.permitted(cmp.Or(a.role, "operator"), a.request(p)); err != nil {
 		c.fail(w, r, p.session, err) // fail before the user reads and fills in the form
 		return
 	}
@@ -230,8 +236,8 @@ func (c *Console) perform(a action) http.Handler {
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, 16<<10)
 		p := c.page(r, who, a.route())
-		if !p.May("operator") {
-			c.fail(w, r, who, p.denied())
+		if role := cmp.Or(a.role, "operator"); !p.May(role) {
+			c.fail(w, r, who, p.denied(role))
 			return
 		}
 		if a.effect != nil {
@@ -244,8 +250,8 @@ func (c *Console) perform(a action) http.Handler {
 				return
 			}
 		}
-		err := c.config.API.Call(r.Context(), who, p.route.method, p.fill(p.route.call, escape), a.request(p), nil)
-		if a.form == "approval" && (api.Invalid.In(err) || api.Conflict.In(err)) { // the user can try another name
+		err := a.submit(p)
+		if a.form != "" && a.form != "hosts" && (api.Invalid.In(err) || api.Conflict.In(err)) { // can be corrected
 			c.writeConfirmation(w, r, p, a, confirmation{Refused: p.problem(err)})
 			return
 		}
@@ -257,14 +263,31 @@ func (c *Console) perform(a action) http.Handler {
 	})
 }
 
+func (a action) submit(p *page) error {
+	if a.check != nil {
+		if err := a.check(p); err != nil {
+			return err
+		}
+	}
+	return p.console.config.API.Call(p.ctx, p.session, p.route.method, p.fill(p.route.call, escape), a.request(p), nil)
+}
+
 // May reports whether the signed-in user has at least the given role.
 func (p *page) May(role string) bool {
 	order := []string{"reader", "operator", "admin"}
 	return p.session != nil && slices.Index(order, p.session.Role) >= slices.Index(order, role)
 }
 
-func (p *page) denied() error {
-	return api.Denied.Errorf("cannot make changes: this needs the role operator; yours is %s", p.session.Role)
+func (p *page) denied(role string) error {
+	return api.Denied.Errorf("cannot make changes: this needs the role %s; yours is %s", role, p.session.Role)
+}
+
+// permitted returns an error if the user's role or the age of the session rules out the page's API call.
+func (p *page) permitted(role string, in any) error {
+	if !p.May(role) {
+		return p.denied(role)
+	}
+	return p.console.config.API.Permits(p.session, p.route.method, p.fill(p.route.call, escape), in)
 }
 
 const unknownStop = "unknown: the release on this host does not report what a restart stops"

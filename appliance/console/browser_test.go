@@ -72,6 +72,15 @@ func addresses() map[string]string {
 		"some":   "/releases/kubernetes-ceph:2.2.0/start?some=yes&host=controller-0",
 		"access": "/access", "help": "/help", "workloads": "/workloads",
 		"failed": "/hosts/worker-0",
+
+		"logs": "/hosts/controller-0/logs", "hardware": "/hosts/controller-0/hardware",
+		"degraded": "/hosts/worker-0/hardware", "discovered": "/hosts/new-9c1f03be/hardware",
+		"hostconfig": "/hosts/controller-0/configuration", "bmc": "/hosts/controller-0/bmc/register",
+		"cpus":    "/hosts/controller-0/configuration/edit?setting=processors",
+		"network": "/hosts/controller-0/configuration/edit?setting=network",
+
+		"controllers": "/controllers", "handover": "/controllers/controller-1/handover", "backups": "/backups",
+		"receivers": "/receivers", "receiver": "/receivers/add", "role": "/operators/" + keyOf("bert") + "/role",
 	}
 }
 
@@ -84,14 +93,16 @@ func TestPages(t *testing.T) {
 		if condition != "broken" && *shots == "" && !scenario.Is("console-pages") {
 			continue
 		}
-		site := serve(t, make())
+		h := make()
+		h.role = "admin"
+		site := serve(t, h)
 		for name, address := range addresses() {
 			if condition == "stormy" &&
 				!slices.Contains([]string{"site", "hosts", "alarms", "events", "updates"}, name) {
 				continue // it has long lists, and the other pages are as elsewhere
 			}
 			switch name {
-			case "alarm", "approve", "failed":
+			case "alarm", "approve", "failed", "degraded", "discovered":
 				if condition != "broken" {
 					continue // there is none
 				}
@@ -122,24 +133,19 @@ func TestLive(t *testing.T) {
 	h := healthy()
 	site := serve(t, h)
 	b := open(t, browser(t), site.URL)
-	b.Do(chromedp.Navigate(site.URL + "/hosts/worker-0"))
+	b.Do(chromedp.Navigate(site.URL + "/hosts/worker-0/hardware"))
 	b.Within(time.Minute, `document.querySelector('.live.on') !== null`)
-	consoletest.Eval[bool](
-		b,
-		`document.querySelector('#hardware details').open = true; document.querySelector('#state a, .path a').focus(); true`,
-	)
+	consoletest.Eval[bool](b,
+		`document.querySelector('#devices details').open = true; document.querySelector('#nodes a').focus(); true`)
 	<-h.followed()
 	changed := machine("worker-0", "worker", 40)
-	changed.Availability, changed.Reason = api.Failed, "a gate does not hold"
+	changed.Availability = api.Offline
 	h.change("GET /v1/hosts/worker-0", "host", changed)
-	took := b.Within(time.Minute, `document.querySelector('h1').innerText.includes('failed')`)
-	t.Logf("a change is on the page after %s", took)
-	h.change("GET /v1/hosts/worker-0/inventory", "inventory", &api.Inventory{Disks: []api.Disk{{Path: "/dev/new"}}})
-	b.Within(time.Minute, `document.querySelector('#hardware').innerText.includes('/dev/new')`)
-	if !consoletest.Eval[bool](
-		b,
-		`document.querySelector('#hardware details').open && document.activeElement.textContent === 'Hosts'`,
-	) {
+	t.Logf("a change is on the page after %s", b.Shows(time.Minute, "worker-0 is offline"))
+	h.change("GET /v1/hosts/worker-0/inventory", "inventory", &api.Inventory{PCI: []api.Device{{Address: "new"}}})
+	b.Within(time.Minute, `document.querySelector('#devices').innerText.includes('new')`)
+	if !consoletest.Eval[bool](b,
+		`document.querySelector('#devices details').open && document.activeElement.textContent === 'Change CPU sets'`) {
 		t.Error("a change closed what was open, or took the focus")
 	}
 	b.Clean("a page that changes")

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -31,16 +30,29 @@ type draft struct {
 	Problem   *api.Problem // reason that it cannot be applied
 	Conflicts []string     // fields that another user changed concurrently
 
+	preview
+
+	want *spec.SiteConfig
+}
+
+// preview is the plan of a change of the site's or a host's configuration, for display.
+type preview struct {
 	Differences []difference
 	Overrides   []string
 	Links       []string // not in the digest, because their actual state changes by itself
 	Restarts    []string
 	Warnings    []string
+	Undo        string
 	FutureOnly  bool   // the change affects only hosts that join later
 	Digest      string // identifies the plan, so that the user confirms exactly what was displayed
 	Changed     bool
+}
 
-	want *spec.SiteConfig
+func previewOf(plan *api.ConfigPlan) preview {
+	return preview{
+		Differences: differences(plan), Overrides: overrides(plan), Links: plannedLinks(plan),
+		Restarts: restarts(plan), Warnings: planWarnings(plan),
+	}
 }
 
 // configureRoute is the route of the page that shows a plan and applies it.
@@ -87,19 +99,17 @@ func (d *draft) field(c *spec.SiteConfig) *[]string {
 	return field
 }
 
-func (d *draft) write(c *spec.SiteConfig) error {
+func (d *draft) write(c *spec.SiteConfig) (err error) {
 	text := *c
 	text.Revision = 0 // it is a separate form field
-	var b bytes.Buffer
-	err := document.Write(&b, &text)
-	d.Text = b.String()
+	d.Text, err = toYAML(&text)
 	return err
 }
 
 // mayConfigure returns an error if the user cannot change the configuration, so that they do not edit in vain.
 func (p *page) mayConfigure() error {
 	if !p.May("operator") {
-		return p.denied()
+		return p.denied("operator")
 	}
 	apply := configureRoute()
 	return p.console.config.API.Permits(p.session, apply.method, apply.call, nil)
@@ -115,7 +125,7 @@ func (c *Console) configure(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, configLimit)
 	p := c.page(r, who, configureRoute())
 	if !p.May("operator") {
-		c.fail(w, r, who, p.denied())
+		c.fail(w, r, who, p.denied("operator"))
 		return
 	}
 	d, err := p.readDraft()
@@ -224,13 +234,13 @@ func (p *page) planDraft(d *draft) error {
 	if err != nil {
 		return err
 	}
-	d.Differences, d.Overrides = differences(plan), overrides(plan)
-	d.Links, d.Restarts, d.Warnings = plannedLinks(plan), restarts(plan), planWarnings(plan)
+	d.preview = previewOf(plan)
+	d.Undo = fmt.Sprintf("To undo it later, restore revision %d.", d.Revision)
 	if backups := backupDifference(have.Backup, d.want.Backup); backups != nil {
 		d.Differences = append(d.Differences, *backups)
 	}
 	d.FutureOnly = len(d.Differences) == 0 && !reflect.DeepEqual(fields(have), fields(d.want))
-	d.setDigest()
+	d.setDigest(d.Revision)
 	return nil
 }
 
@@ -249,9 +259,9 @@ func backupDifference(have, want *spec.BackupTarget) *difference {
 	return out
 }
 
-func (d *draft) setDigest() {
+func (d *preview) setDigest(revision int64) {
 	// Strings always marshal.
-	text, _ := json.Marshal([]any{d.Differences, d.Overrides, d.Restarts, d.Warnings, d.FutureOnly, d.Revision})
+	text, _ := json.Marshal([]any{d.Differences, d.Overrides, d.Restarts, d.Warnings, d.FutureOnly, revision})
 	sum := sha256.Sum256(text)
 	d.Digest = hex.EncodeToString(sum[:8])
 }
@@ -350,15 +360,8 @@ func restoreEffect(p *page) (*effect, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &effect{
-		Warnings: planWarnings(&plan), Stops: restarts(&plan), Stays: overrides(&plan),
-		Undo: fmt.Sprintf("Restore revision %d, the current one.", plan.Revision),
-	}
-	for _, d := range differences(&plan) {
-		before, after := join(orElse(d.Before, "not set")), join(orElse(d.After, "not set"))
-		e.Effects = append(e.Effects,
-			fmt.Sprintf("%s %s: %s instead of %s. %s", d.Name, d.Where, after, before, d.Effect))
-	}
+	e := planEffect(&plan)
+	e.Undo = fmt.Sprintf("Restore revision %d, the current one.", plan.Revision)
 	if backups := backupDifference(have.Backup, want.Backup); backups != nil {
 		text := "Backups, starting with the next: " + join(backups.After)
 		if len(backups.Before) > 0 {
@@ -370,4 +373,15 @@ func restoreEffect(p *page) (*effect, error) {
 		e.Effects = []string{"nothing changes on any host"}
 	}
 	return e, nil
+}
+
+// planEffect describes a plan on a confirmation page.
+func planEffect(plan *api.ConfigPlan) *effect {
+	e := &effect{Warnings: planWarnings(plan), Stops: restarts(plan), Stays: overrides(plan)}
+	for _, d := range differences(plan) {
+		before, after := join(orElse(d.Before, "not set")), join(orElse(d.After, "not set"))
+		e.Effects = append(e.Effects,
+			fmt.Sprintf("%s %s: %s instead of %s. %s", d.Name, d.Where, after, before, d.Effect))
+	}
+	return e
 }

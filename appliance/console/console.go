@@ -7,8 +7,8 @@
 // Users sign in with a link from roost console. A session lasts until it expires or the operator is removed (package
 // trust). Pages warn before it expires, and move it automatically when the browser changes networks.
 //
-// An action shows its effects first. A destructive one requires typing the host name. A change of the site
-// configuration shows its plan, and preserves concurrent changes by other users.
+// An action shows its effects first. A destructive one requires typing the host name. A change of the site's
+// or a host's configuration shows its plan, and never undoes a concurrent change by another user.
 //
 // Promises: every page works without scripts, loads nothing from other origins, and escapes all data that machines
 // report. With scripts, a panel reloads when a record of its kind changes. If one panel fails, it shows the error and
@@ -40,6 +40,8 @@ type API interface {
 	// Call sends in as JSON, unless it is nil, and decodes the response into out. API errors have the type
 	// api.Problem.
 	Call(ctx context.Context, who *api.Session, method, path string, in, out any) error
+	// Stream is like Call, but writes a successful response to w as it arrives.
+	Stream(ctx context.Context, who *api.Session, method, path string, in any, w http.ResponseWriter) error
 	// Permits returns an error if the session is too old for a call. It has no side effects.
 	Permits(who *api.Session, method, path string, in any) error
 	// Follow calls send with the changes after a revision, or from now on if it is 0, until send fails or ctx ends.
@@ -99,6 +101,9 @@ func New(config Config) *Console {
 		}
 	}
 	c.mux.HandleFunc("POST /configuration/edit", c.configure)
+	c.mux.HandleFunc("POST "+hostEditRoute().path, c.configureHost)
+	c.mux.HandleFunc("GET /hosts/{host}/logs/stream", c.followLogs)
+	c.mux.HandleFunc("POST /backups/download", c.downloadBackup)
 	c.mux.HandleFunc("GET /enter/{ticket}", c.confirmSignIn)
 	c.mux.HandleFunc("POST /enter/{ticket}", c.signIn)
 	c.mux.HandleFunc("POST /leave", c.signOut)

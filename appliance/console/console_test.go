@@ -76,7 +76,7 @@ func TestVerdict(t *testing.T) {
 // TestOnePanelFails: it says why, and the others are there.
 func TestOnePanelFails(t *testing.T) {
 	h := healthy()
-	h.answers["GET /v1/hosts/worker-0/inventory"] = errors.New("the disk caught fire")
+	h.answers["GET /v1/hosts/worker-0/links"] = errors.New("the disk caught fire")
 	w := ask(h, "/hosts/worker-0")
 	page := w.Body.String()
 	if w.Code != http.StatusOK || !strings.Contains(page, "Slot A") ||

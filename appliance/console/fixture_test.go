@@ -37,6 +37,9 @@ type harbour struct {
 	begun     time.Time     // the session; zero: just now
 	left      time.Duration // of the session; 0: all of it
 	moved     chan string   // addresses from which it went on; nil: nobody listens
+
+	logged     chan api.JournalLine // new lines of a journal that is followed
+	unfollowed chan struct{}        // receives when its reader has left
 }
 
 func (h *harbour) Call(_ context.Context, who *api.Session, method, path string, in, out any) error {
@@ -322,7 +325,7 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		h.answers[at] = host
 		h.answers[do+"/power"] = &api.PowerResult{Host: host}
 		h.answers[at+"/health"] = &api.Health{Host: host.Name, Availability: host.Availability}
-		h.answers[at+"/inventory"] = hardware()
+		h.equip(host)
 		h.answers[at+"/links"] = links()
 		h.answers[at+"/graphs"] = exampleGraphs("hour", time.Minute, 60, api.HostGauges())
 	}
@@ -341,6 +344,7 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 	h.answers["GET /v1/services"] = &api.List[*api.ServiceGroup]{}
 	h.answers["GET /v1/workloads"] = workloads()
 	h.configure()
+	h.administer(len(alarms) > 0)
 	h.answers["GET /v1/events"] = &api.List[*api.Entry]{Items: events(hosts, alarms)}
 	return h
 }

@@ -25,6 +25,7 @@ func templateFuncs(build string, now func() time.Time) template.FuncMap {
 		"bytes":       func(n int64) string { return size(n, 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}) },
 		"disk":        func(n int64) string { return size(n, 1000, []string{"B", "kB", "MB", "GB", "TB", "PB"}) },
 		"displayName": displayName, "serviceOf": serviceOf, "actor": actorName, "updateBadge": updateBadge,
+		"linkBadge": linkBadge, "sensorBadge": sensorBadge, "severe": severe,
 		"first": func(n int, alarms []alarmView) []alarmView { return alarms[:min(n, len(alarms))] },
 		"list":  func(parts ...any) []any { return parts },
 		"took": func(from, to time.Time) string {

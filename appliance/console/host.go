@@ -78,6 +78,12 @@ func (h hostView) RoleIn(component string) string {
 // Offline reports whether the host's status is outdated and it receives no orders.
 func (h hostView) Offline() bool { return h.Availability == api.Offline }
 
+// Approved reports whether the host has a configuration.
+func (h hostView) Approved() bool { return h.Phase != api.Discovered }
+
+// Monitored reports whether the host would report a fault of its hardware now.
+func (h hostView) Monitored() bool { return h.Phase == api.InService && !h.Offline() }
+
 // isOff reports whether the host was requested to shut down.
 func (h hostView) isOff() bool { return h.Restart != nil && h.Restart.Off }
 

@@ -31,7 +31,7 @@ var (
 func mainPages() map[string]string {
 	return map[string]string{
 		"site": "/", "host": "/hosts/worker-0", "alarms": "/alarms", "updates": "/updates",
-		"configuration": "/configuration",
+		"configuration": "/configuration", "hardware": "/hosts/worker-0/hardware",
 	}
 }
 

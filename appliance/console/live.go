@@ -17,16 +17,30 @@ const (
 	writeTimeout      = 10 * time.Second // for a browser to receive an event
 )
 
-// live streams the kinds of changed records to a page, as server-sent events (WHATWG HTML, section 9.2):
+// live streams the kinds of changed records to a page, as the event change; its data is "all" after a gap.
+func (c *Console) live(w http.ResponseWriter, r *http.Request) {
+	after, _ := strconv.ParseInt(r.URL.Query().Get("after"), 10, 64) // an invalid revision means from now on
+	c.stream(w, r, func(ctx context.Context, _ *api.Session, send func(event, data string) error) {
+		err := c.config.API.Follow(ctx, max(0, after), func(events []api.Event) error {
+			return send("change", kindsOf(events))
+		})
+		if ctx.Err() == nil {
+			c.config.Log.Warn("cannot follow changes for the console", "error", err)
+		}
+	})
+}
+
+// producer sends events to a signed-in user until ctx ends.
+type producer func(ctx context.Context, who *api.Session, send func(event, data string) error)
+
+// stream serves server-sent events (WHATWG HTML, section 9.2) while the session lasts: those of produce, and these:
 //
 //	hello    the server's build and the time
-//	change   the kinds of changed records; "all" after a gap
 //	alive    the time
 //	leaving  this controller is stopping or restarting
 //	moved    the browser's address differs from its session's
 //	over     the session has ended
-func (c *Console) live(w http.ResponseWriter, r *http.Request) {
-	after, _ := strconv.ParseInt(r.URL.Query().Get("after"), 10, 64) // an invalid revision means from now on
+func (c *Console) stream(w http.ResponseWriter, r *http.Request, produce producer) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	control := http.NewResponseController(w)
 	send := func(event, data string) error {
@@ -38,7 +52,8 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 		return control.Flush()
 	}
 	clock := func() string { return c.config.Now().Local().Format("15:04:05") }
-	if who, moved, err := c.authenticate(r); err != nil {
+	who, moved, err := c.authenticate(r)
+	if err != nil {
 		return // the browser reconnects
 	} else if who == nil {
 		send(noSessionEvent(moved), clock())
@@ -48,20 +63,17 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	ctx, cancel := context.WithCancel(r.Context())
-	changes, done := make(chan string), make(chan struct{})
+	events, done := make(chan [2]string), make(chan struct{})
 	go func() {
 		defer close(done)
-		err := c.config.API.Follow(ctx, max(0, after), func(events []api.Event) error {
+		produce(ctx, who, func(event, data string) error {
 			select {
-			case changes <- kindsOf(events):
+			case events <- [2]string{event, data}:
 				return nil
 			case <-ctx.Done():
 				return ctx.Err()
 			}
 		})
-		if ctx.Err() == nil {
-			c.config.Log.Warn("cannot follow changes for the console", "error", err)
-		}
 	}()
 	defer func() {
 		cancel()
@@ -72,8 +84,8 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	for {
 		var err error
 		select {
-		case kinds := <-changes:
-			err = send("change", kinds)
+		case e := <-events:
+			err = send(e[0], e[1])
 		case <-tick.C:
 			if who, moved, unknown := c.authenticate(r); unknown == nil && who == nil {
 				send(noSessionEvent(moved), clock())

@@ -31,6 +31,19 @@ func routes() []route {
 		{"/{$}", "Site", "Site", "site", "roost alarm list", "/v1/alarms", ""},
 		{"/hosts", "Hosts", "Hosts", "hosts", "roost host list", "/v1/hosts", ""},
 		{"/hosts/{host}", "Hosts", "", "host", "roost host show {host}", "/v1/hosts/{host}", ""},
+		{
+			"/hosts/{host}/hardware", "Hosts", "Hardware", "hardware", "roost host devices {host}",
+			"/v1/hosts/{host}/inventory", "",
+		},
+		{
+			"/hosts/{host}/logs", "Hosts", "Logs", "logs", "roost host logs {host}", "/v1/hosts/{host}/journal",
+			http.MethodPost,
+		},
+		{
+			"/hosts/{host}/configuration", "Hosts", "Configuration", "hostconfig", "roost host config {host}",
+			"/v1/hosts/{host}/config", "",
+		},
+		hostEditRoute(),
 		{"/workloads", "Workloads", "Workloads", "workloads", "roost workload list", "/v1/workloads", ""},
 		{"/services", "Services", "Services", "services", "roost site status", "/v1/site/services", ""},
 		{"/services/{service}", "Services", "", "service", "roost site status", "/v1/site/services", ""},
@@ -51,7 +64,10 @@ func routes() []route {
 			"/v1/site/config", "",
 		},
 		{"/help", "", "Help", "help", "", "", ""},
-		{"/access", "", "Signed-in browsers", "access", "roost session list", "/v1/sessions", ""},
+		{"/controllers", "Site", "Controllers", "controllers", "roost site status", "/v1/site/status", ""},
+		{"/backups", "Site", "Backups", "backups", "roost site status", "/v1/site/status", ""},
+		{"/receivers", "Site", "Receivers", "receivers", "roost receiver list", "/v1/receivers", ""},
+		{"/access", "Site", "Access", "access", "roost operator list", "/v1/site/operators", ""},
 	}
 }
 
@@ -67,15 +83,9 @@ type section struct{ Name, Path string }
 
 // Verbs returns all commands that pages display, with their placeholders.
 func Verbs() (verbs []string) {
-	verbs = append(verbs, configureRoute().verb)
-	for _, p := range routes() {
-		if p.verb != "" {
-			verbs = append(verbs, p.verb)
-		}
-	}
-	for _, a := range actions() {
-		if a.verb != "" {
-			verbs = append(verbs, a.verb)
+	for _, e := range Equivalents() {
+		if e.Verb != "" {
+			verbs = append(verbs, e.Verb)
 		}
 	}
 	for _, step := range firstSteps()[1:] {
@@ -100,6 +110,7 @@ type page struct {
 	session *api.Session
 	now     time.Time
 	route   route
+	flags   string         // of the equivalent command; unlike its placeholders, they are shown verbatim
 	cache   map[string]any // API responses by path, and derived values by name
 	oldest  *int64         // lowest revision of the cached lists; 0 if there are none
 
@@ -189,8 +200,16 @@ func panels() map[string]string {
 		"host/machine":  "host",
 		"host/fencing":  "host alarm",
 		"host/network":  "inventory host",
-		"host/hardware": "inventory",
 		"host/power":    "bmc host alarm",
+
+		"hardware/nodes":   "inventory host alarm audit",
+		"hardware/sensors": "bmc host",
+		"hardware/devices": "inventory",
+		"hostconfig/text":  "host audit",
+
+		"controllers/list": "host alarm audit",
+		"backups/state":    "alarm audit",
+		"receivers/list":   "alarm audit",
 
 		"group/state":         "service audit",
 		"services/groups":     "service audit",
@@ -219,7 +238,8 @@ func panels() map[string]string {
 		"updates/releases": "release site",
 		"updates/past":     "update",
 
-		"access/list": "",
+		"access/operators": "site",
+		"access/list":      "",
 	}
 }
 
@@ -262,6 +282,26 @@ func (p *page) loadSubject() error {
 			return err
 		}
 		p.route.title = h.Name
+	case "hardware", "hostconfig", "logs":
+		h, err := get[api.Host](p, p.pathFor("/v1/hosts/%s", "host"))
+		if p.route.title += " of " + h.Name; err != nil || p.route.template != "logs" {
+			return err
+		}
+		return p.loadLogs()
+	case "hostedit":
+		if err := p.permitted("operator", nil); err != nil {
+			return err
+		}
+		_, err := p.loadHostDraft()
+		return err
+	case "backups":
+		if _, err := p.SiteStatus(); api.Misdirected.In(err) {
+			return err
+		}
+	case "receivers":
+		if _, err := p.Receivers(); api.Misdirected.In(err) || api.Denied.In(err) {
+			return err
+		}
 	case "alarm":
 		a, err := p.Alarm()
 		if err != nil {
@@ -298,6 +338,11 @@ func get[T any](p *page, path string) (*T, error) {
 		out := new(T)
 		return out, p.console.config.API.Call(p.ctx, p.session, http.MethodGet, path, nil, out)
 	})
+}
+
+// post calls the API for a preview, which changes nothing.
+func (p *page) post(path string, in, out any) error {
+	return p.console.config.API.Call(p.ctx, p.session, http.MethodPost, path, in, out)
 }
 
 // once computes a value for the first panel that needs it, and caches it for the others.
@@ -395,7 +440,7 @@ func (p *page) SiteName() string {
 }
 
 // Verb returns the equivalent roost command.
-func (p *page) Verb() string { return p.fill(p.route.verb, identity) }
+func (p *page) Verb() string { return p.fill(p.route.verb, identity) + p.flags }
 
 // Call returns the equivalent API call.
 func (p *page) Call() string {
@@ -406,7 +451,10 @@ func identity(text string) string { return text }
 func escape(text string) string   { return url.PathEscape(text) }
 
 func (p *page) fill(text string, escape func(string) string) string {
-	for _, name := range []string{"host", "service", "alarm", "update", "release", "revision"} {
+	for _, name := range []string{
+		"host", "service", "alarm", "update", "release", "revision", "field", "receiver", "operator", "fingerprint",
+		"kind",
+	} {
 		text = strings.ReplaceAll(text, "{"+name+"}", escape(p.request.PathValue(name)))
 	}
 	return text

@@ -11,10 +11,10 @@ import (
 func powerActions() []action {
 	const call, back = "/v1/hosts/{host}/power", "/hosts/{host}"
 	list := []action{
-		{path: "/hosts/{host}/bmc/check", back: back},
-		{path: "/hosts/{host}/power/on", back: back, call: call, body: func(*page) any {
-			return api.PowerRequest{Action: api.PowerOn}
-		}},
+		{
+			path: "/hosts/{host}/power/on", verb: "roost host power {host} on", back: back, call: call,
+			body: func(*page) any { return api.PowerRequest{Action: api.PowerOn} },
+		},
 	}
 	titles := map[api.Power]string{api.PowerOff: "Power off {host}", api.PowerReset: "Reset {host}"}
 	for _, power := range []api.Power{api.PowerOff, api.PowerReset} {
@@ -56,6 +56,43 @@ func powerEffect(p *page, want api.PowerRequest) (*effect, error) {
 	}
 	e.addBlockers(p, "power/"+string(want.Action), answer.Blockers, want.Force)
 	return e, nil
+}
+
+// bmcActions returns the buttons that register, check and remove a BMC.
+func bmcActions() []action {
+	const call, back = "/v1/hosts/{host}/bmc", "/hosts/{host}"
+	return []action{
+		{path: "/hosts/{host}/bmc/check", verb: "roost host bmc {host} --check", back: back},
+		{
+			path: "/hosts/{host}/bmc/register", title: "Register the BMC of {host}", verb: "roost host bmc {host}",
+			back: back, call: call, method: http.MethodPut, form: "bmc",
+			body: func(p *page) any {
+				return api.BMCAccess{
+					Address: strings.TrimSpace(p.Entered("address")), User: strings.TrimSpace(p.Entered("user")),
+					Password: p.Entered("password"),
+				}
+			},
+			effect: func(p *page) (*effect, error) {
+				_, err := p.Host()
+				return &effect{Effects: []string{
+					"the site checks that the BMC belongs to the host, and pins its certificate",
+					"if all fields are empty, the host creates the user roost in its BMC, with a random password",
+				}}, err
+			},
+		},
+		{
+			path: "/hosts/{host}/bmc/remove", title: "Remove the BMC of {host}", verb: "roost host bmc {host} --remove",
+			back: back, call: call, method: http.MethodDelete,
+			effect: func(p *page) (*effect, error) {
+				_, err := p.Host()
+				return &effect{
+					Stops: []string{"power control, and fencing through the BMC"},
+					Lost:  []string{"the site's copy of its address and password"},
+					Stays: []string{"the user in the BMC"}, Undo: "Register it again.",
+				}, err
+			},
+		},
+	}
 }
 
 // BMC returns the BMC of the page's host, or nil if none is registered.

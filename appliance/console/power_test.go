@@ -11,10 +11,9 @@ func TestPower(t *testing.T) {
 	h := broken()
 	const host = " /v1/hosts/worker-0"
 	h.answers["GET"+host+"/bmc"] = &api.BMC{Address: "https://bmc.example:443", State: api.BMCOK, Power: api.PowerOn}
-	h.answers["GET"+host+"/sensors"] = &api.Sensors{Sensors: []api.Sensor{{Name: "CPU", Value: new(45.5), Unit: "Cel"}}}
 	h.answers["POST"+host+"/power"] = &api.PowerResult{Blockers: []api.Blocker{{Reason: "it has the last copy"}}}
 	for path, texts := range map[string][]string{
-		"/hosts/worker-0":                 {"bmc.example", "45.5 °C", "/hosts/worker-0/power/reset"},
+		"/hosts/worker-0":                 {"bmc.example", "/hosts/worker-0/power/reset"},
 		"/hosts/worker-0/power/off":       {"the last copy", "/hosts/worker-0/power/off/force"},
 		"/hosts/worker-0/power/off/force": {"the last copy", "type worker-0"},
 	} {

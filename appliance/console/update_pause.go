@@ -1,6 +1,10 @@
 package console
 
-import "roost/appliance/api"
+import (
+	"strings"
+
+	"roost/appliance/api"
+)
 
 func pauseEffect(p *page) (*effect, error) {
 	u, err := p.selectedUpdate()
@@ -34,6 +38,34 @@ func resumeEffect(p *page) (*effect, error) {
 		}
 	}
 	return e, nil
+}
+
+// Override returns the kind of alarm that the update's reason offers to ignore, or "".
+func (u updateView) Override() string {
+	_, kind, _ := strings.Cut(u.Reason, " --despite ")
+	return kind
+}
+
+func despiteAction() action {
+	return action{
+		path: "/updates/{update}/despite/{kind}", title: "Continue despite {kind}", back: "/updates",
+		verb: "roost update resume {update} --despite {kind}", call: "/v1/updates/{update}/despite", typed: true,
+		body: func(p *page) any { return api.AlarmOverride{Kinds: []string{p.request.PathValue("kind")}} },
+		effect: func(p *page) (*effect, error) {
+			u, err := p.selectedUpdate()
+			if err != nil {
+				return nil, err
+			}
+			kind := p.request.PathValue("kind")
+			if u.Override() != kind {
+				return &effect{Blockers: []string{"the update is not waiting because of " + kind}}, nil
+			}
+			return &effect{
+				Warnings: []string{u.Reason}, Undo: "Pause or abort the update.",
+				Effects: []string{"the rest of this update ignores " + kind + ", which can interrupt services"},
+			}, nil
+		},
+	}
 }
 
 func abortEffect(p *page) (*effect, error) {

@@ -32,6 +32,17 @@ type consoleAPI struct {
 
 // Call implements [console.API].
 func (a consoleAPI) Call(ctx context.Context, session *api.Session, method, path string, in, out any) error {
+	response := &responseBuffer{header: http.Header{}}
+	if err := a.Stream(ctx, session, method, path, in, response); err != nil || out == nil {
+		return err
+	}
+	return json.Unmarshal(response.body.Bytes(), out)
+}
+
+// Stream implements [console.API].
+func (a consoleAPI) Stream(
+	ctx context.Context, session *api.Session, method, path string, in any, w http.ResponseWriter,
+) error {
 	body := []byte(nil)
 	if in != nil {
 		var err error
@@ -45,30 +56,48 @@ func (a consoleAPI) Call(ctx context.Context, session *api.Session, method, path
 		return err
 	}
 	r.RemoteAddr = net.JoinHostPort(session.Source, "0")
-	response := &responseBuffer{header: http.Header{}, status: http.StatusOK}
-	a.mux.ServeHTTP(response, r)
-	if response.status >= http.StatusMultipleChoices {
-		problem := &api.Problem{}
-		if json.Unmarshal(response.body.Bytes(), problem) != nil {
-			return errors.New("cannot call the site: its response is malformed")
-		}
-		return problem
-	}
-	if out == nil {
+	response := &problemFilter{ResponseWriter: w}
+	if a.mux.ServeHTTP(response, r); response.problem == nil {
 		return nil
 	}
-	return json.Unmarshal(response.body.Bytes(), out)
+	problem := &api.Problem{}
+	if json.Unmarshal(response.problem.Bytes(), problem) != nil {
+		return errors.New("cannot call the site: its response is malformed")
+	}
+	return problem
+}
+
+// problemFilter passes a successful response on, and keeps the body of any other.
+type problemFilter struct {
+	http.ResponseWriter
+	problem *bytes.Buffer // nil unless the call has failed
+}
+
+func (f *problemFilter) Unwrap() http.ResponseWriter { return f.ResponseWriter }
+
+func (f *problemFilter) WriteHeader(status int) {
+	if status >= http.StatusMultipleChoices {
+		f.problem = &bytes.Buffer{}
+		return
+	}
+	f.ResponseWriter.WriteHeader(status)
+}
+
+func (f *problemFilter) Write(b []byte) (int, error) {
+	if f.problem != nil {
+		return f.problem.Write(b)
+	}
+	return f.ResponseWriter.Write(b)
 }
 
 // responseBuffer is an [http.ResponseWriter] that buffers the response.
 type responseBuffer struct {
 	header http.Header
-	status int
 	body   bytes.Buffer
 }
 
 func (a *responseBuffer) Header() http.Header         { return a.header }
-func (a *responseBuffer) WriteHeader(status int)      { a.status = status }
+func (a *responseBuffer) WriteHeader(int)             {}
 func (a *responseBuffer) Write(b []byte) (int, error) { return a.body.Write(b) }
 
 // Follow implements [console.API].

@@ -194,3 +194,27 @@ func TestOtherSitesCannotUseCertificates(t *testing.T) {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }
+
+// TestConsoleStreamsNeedTheRole: journals and backups have the same authorization in a browser as in the API.
+func TestConsoleStreamsNeedTheRole(t *testing.T) {
+	o := newOffice(t)
+	const allowed, denied = "not polling for journal requests", "it needs the role operator"
+	for _, c := range [][3]string{
+		{"reader", "", denied}, {"admin", "reader", denied}, {"operator", "", allowed},
+	} {
+		session := o.signIn(c[0], c[1])
+		for _, path := range []string{"/hosts/host/logs", "/hosts/host/logs/stream"} {
+			if w := o.browse(http.MethodGet, path, session); !strings.Contains(w.Body.String(), c[2]) {
+				t.Errorf("%s as %q: %d %s", path, c[:2], w.Code, w.Body)
+			}
+		}
+		if w := o.browse(http.MethodPost, "/backups/download", session); w.Code != http.StatusForbidden ||
+			!strings.HasPrefix(w.Header().Get("Content-Type"), "text/html") {
+			t.Errorf("a backup as %q: %d %s", c[:2], w.Code, w.Header())
+		}
+	}
+	w := o.browse(http.MethodGet, "/hosts/host/logs/stream", "")
+	if !strings.HasPrefix(w.Body.String(), "event: over") {
+		t.Errorf("without a session: %s", w.Body)
+	}
+}

@@ -313,6 +313,10 @@ func isDryRun(r route, in any) bool {
 		return in.DryRun
 	case *api.ForgetRequest:
 		return in.DryRun
+	case *api.Prune:
+		return in.DryRun
+	case *api.Handover:
+		return in.Check
 	}
 	return strings.HasSuffix(r.path, "/plan")
 }

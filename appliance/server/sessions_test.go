@@ -48,6 +48,9 @@ func TestOldSessionsDoNothingDangerous(t *testing.T) {
 			{http.MethodDelete, "/v1/site/operators/none", nil, true},
 			{http.MethodPut, "/v1/site/operators/none", api.Operator{}, true},
 			{http.MethodDelete, "/v1/site/certificate", nil, true},
+			{http.MethodGet, "/v1/site/backup", nil, true},
+			{http.MethodPut, "/v1/receivers/none", api.Receiver{}, true},
+			{http.MethodDelete, "/v1/receivers/none", nil, true},
 			{http.MethodPut, "/v1/site/config", spec.SiteConfig{}, true},
 			{http.MethodPost, "/v1/site/config/plan", spec.SiteConfig{}, false},
 			{http.MethodPost, "/v1/hosts/none/shutdown", force, true},
@@ -100,8 +103,8 @@ func TestDangerousRoutesExist(t *testing.T) {
 			n++
 		}
 	}
-	if n != 15 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 15", n)
+	if n != 18 {
+		t.Errorf("%d routes are dangerous whatever they are given, want 18", n)
 	}
 }
 
@@ -109,7 +112,7 @@ func TestDangerousRoutesExist(t *testing.T) {
 func TestSessionsPage(t *testing.T) {
 	o := newOffice(t)
 	admin, phone := o.signIn("admin", ""), o.signIn("reader", "")
-	if w := o.browse(http.MethodGet, "/access", phone); strings.Contains(w.Body.String(), "admin") {
+	if w := o.browse(http.MethodGet, "/access?panel=list", phone); strings.Contains(w.Body.String(), "admin") {
 		t.Errorf("a reader sees %s", w.Body)
 	}
 	page := o.browse(http.MethodGet, "/access", admin).Body.String()

@@ -1,7 +1,9 @@
 package site
 
 import (
+	"archive/zip"
 	"bufio"
+	"bytes"
 	"crypto/tls"
 	"encoding/json"
 	"io"
@@ -20,6 +22,7 @@ func TestConsoleOfARealSite(t *testing.T) {
 	t.Parallel()
 	s := newRefusing(t)
 	s.saveContext()
+	s.journal(s.worker.machine, "<b>started</b>")
 	out, ok := s.roost("console", "-o", "json")
 	var link struct {
 		URL         string
@@ -55,6 +58,10 @@ func TestConsoleOfARealSite(t *testing.T) {
 		"/updates": "1.1", "/hosts/worker-0/restart": "Stops", "/hosts/worker-0/lock": "Effects",
 		"/hosts/worker-0/forget": "Lost", "/hosts/worker-0/shutdown": "Effects", "/services": "Services",
 		"/configuration": "Time servers", "/configuration/edit": "schema: 1", "/access": "this browser",
+		"/controllers": "one controller", "/backups": "Download", "/receivers": "No receiver",
+		"/hosts/worker-0/hardware": "NUMA node 0", "/hosts/worker-0/logs": "&lt;b&gt;started",
+		"/hosts/worker-0/configuration": "hostname: worker-0", "/hosts/worker-0/follow/all": "Nothing changes now",
+		"/controllers/controller-0/handover": "Blockers", "/releases/prune": "No release can be deleted",
 	} {
 		answer, err := browser.Get(site + path)
 		if err != nil {
@@ -68,7 +75,29 @@ func TestConsoleOfARealSite(t *testing.T) {
 			t.Errorf("%s: %v, %s, want %q in\n%s", path, err, answer.Status, want, text)
 		}
 	}
-	s.configureWith(browser, site+"/configuration/edit")
+	s.configureWith(browser, site+"/configuration/edit?setting=ntp", "on all hosts",
+		url.Values{"setting": {"ntp"}, "value": {"10.0.0.7"}})
+	s.configureWith(browser, site+"/hosts/worker-0/configuration/edit?setting=processors", "<ins>platform 0</ins>",
+		url.Values{"platform": {"0"}})
+	s.configureWith(browser, site+"/hosts/worker-0/configuration/edit?setting=network", "rolls it back",
+		url.Values{"text": {"interfaces: [{mac: '" + mac(1) + "', dhcp: true, mtu: 1400}]"}})
+	out, _ = s.roost("host", "config", "worker-0")
+	for _, want := range []string{"10.0.0.7", "platform:", "mtu: 1400"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("there is no %q in the configuration of worker-0: %s", want, out)
+		}
+	}
+	for verb, want := range map[string]string{
+		"cpus": "platform", "memory": "GiB", "disks": "system", "interfaces": "NEIGHBOR", "devices": "DRIVER",
+	} {
+		table, _ := s.roost("host", verb, "worker-0")
+		if out, ok := s.roost("host", verb, "worker-0", "-o", "json"); !ok || !strings.HasPrefix(out, "[") ||
+			!strings.Contains(table, want) {
+			t.Errorf("roost host %s prints\n%s\n%s", verb, table, out)
+		}
+		t.Log(table)
+	}
+	s.downloadBackup(browser, site)
 	if answer, err = browser.Get(site + "/live"); err != nil {
 		t.Fatal(err)
 	}
@@ -82,8 +111,27 @@ func TestConsoleOfARealSite(t *testing.T) {
 	t.Errorf("the stream ended before anything changed: %v", heard.Err())
 }
 
-// configureWith gives the hosts another time server by the form of the console, as a browser without scripts does.
-func (s *refusing) configureWith(browser *http.Client, form string) {
+// downloadBackup checks that the console's download is a complete archive, and counts as an off-site backup.
+func (s *refusing) downloadBackup(browser *http.Client, site string) {
+	answer, err := browser.PostForm(site+"/backups/download", nil)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	file, err := io.ReadAll(answer.Body)
+	if err == nil {
+		_, err = zip.NewReader(bytes.NewReader(file), answer.ContentLength)
+	}
+	if err != nil {
+		s.t.Fatalf("%v in %.2000s", err, file)
+	}
+	if status, err := s.admin.Status(s.ctx); err != nil || status.Backup.Offsite == nil {
+		s.t.Errorf("the download is not recorded: %+v, %v", status, err)
+	}
+}
+
+// configureWith submits a form of the console and confirms its plan, as a browser without scripts does.
+func (s *refusing) configureWith(browser *http.Client, form, planned string, change url.Values) {
 	s.t.Helper()
 	read := func(answer *http.Response, err error) string {
 		s.t.Helper()
@@ -105,15 +153,11 @@ func (s *refusing) configureWith(browser *http.Client, form string) {
 		}
 		return found[1:]
 	}
-	revision := field(read(browser.Get(form+"?setting=ntp")), "revision")
-	change := url.Values{"revision": revision, "setting": {"ntp"}, "value": {"10.0.0.7"}}
+	change["revision"] = field(read(browser.Get(form)), "revision")
 	plan := read(browser.PostForm(form, change))
-	if !strings.Contains(plan, "on all hosts") {
+	if !strings.Contains(plan, planned) {
 		s.t.Errorf("the plan is %s", plan)
 	}
 	change["seal"] = field(plan, "seal")
 	read(browser.PostForm(form, change))
-	if out, ok := s.roost("host", "config", "worker-0"); !ok || !strings.Contains(out, "10.0.0.7") {
-		s.t.Errorf("the configuration of worker-0 is %s", out)
-	}
 }

@@ -1,0 +1,153 @@
+package console
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// hostDraft is a part of a host's configuration being edited. As with a [draft], the form carries it.
+type hostDraft struct {
+	hostSetting
+	Inputs   []input
+	Revision int64        // revision on which the draft is based
+	Problem  *api.Problem // reason that it cannot be applied
+	preview
+}
+
+// hostEditRoute is the route of the form, and of the page that shows its plan.
+func hostEditRoute() route {
+	return route{
+		"/hosts/{host}/configuration/edit", "Hosts", "", "hostedit", "roost host config {host} --edit",
+		"/v1/hosts/{host}/config", http.MethodPut,
+	}
+}
+
+// hostConfig returns the configuration of the page's host.
+func (p *page) hostConfig() (*spec.Config, error) {
+	return get[spec.Config](p, p.pathFor("/v1/hosts/%s/config", "host"))
+}
+
+// HostConfigText returns the configuration of the page's host as YAML.
+func (p *page) HostConfigText() (string, error) {
+	c, err := p.hostConfig()
+	if err != nil {
+		return "", err
+	}
+	return toYAML(c)
+}
+
+// loadHostDraft sets the page's data to the current values of the setting that the URL names.
+func (p *page) loadHostDraft() (*hostDraft, error) {
+	s, err := p.hostSetting()
+	if err != nil {
+		return nil, err
+	}
+	c, err := p.hostConfig()
+	if err != nil {
+		return nil, err
+	}
+	d := &hostDraft{hostSetting: s, Revision: c.Revision}
+	p.Data, p.route.title = d, "Change the "+s.Noun+" of "+c.Hostname
+	d.Inputs, err = s.inputs(c)
+	return d, err
+}
+
+// configureHost handles a submitted draft of a host, in the steps of [Console.configure].
+func (c *Console) configureHost(w http.ResponseWriter, r *http.Request) {
+	who := c.requireSession(w, r)
+	if who == nil {
+		return
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, configLimit)
+	p := c.page(r, who, hostEditRoute())
+	d, err := p.readHostDraft()
+	if err != nil {
+		c.fail(w, r, who, err)
+		return
+	}
+	applied, again := false, r.PostForm.Has("again")
+	if err = p.permitted("operator", nil); err == nil && !again { // an old session keeps the text in the form
+		applied, err = p.submitHostDraft(d)
+	}
+	switch d.Changed = r.PostFormValue("seal") != ""; {
+	case err != nil:
+		d.Problem = p.problem(err)
+		c.write(w, r, max(d.Problem.Status, http.StatusBadRequest), p, "hostedit.html")
+	case applied:
+		http.Redirect(w, r, p.HostDraftBack(), http.StatusSeeOther)
+	case again:
+		c.write(w, r, http.StatusOK, p, "hostedit.html")
+	case d.Changed:
+		c.write(w, r, http.StatusConflict, p, "hostplan.html")
+	default:
+		c.write(w, r, http.StatusOK, p, "hostplan.html")
+	}
+}
+
+// readHostDraft parses the submitted form.
+func (p *page) readHostDraft() (*hostDraft, error) {
+	if !p.May("operator") {
+		return nil, p.denied("operator")
+	}
+	if err := p.request.ParseForm(); err != nil {
+		return nil, api.Invalid.Errorf("cannot read the form: it is truncated or too large")
+	}
+	d, err := p.loadHostDraft()
+	if err != nil {
+		return nil, err
+	}
+	if d.Revision, err = strconv.ParseInt(p.Entered("revision"), 10, 64); err != nil || d.Revision < 1 {
+		return nil, api.Invalid.Errorf("cannot read the form: it has no revision")
+	}
+	for i, in := range d.Inputs {
+		d.Inputs[i].Value = strings.ReplaceAll(p.Entered(in.Name), "\r\n", "\n")
+	}
+	return d, nil
+}
+
+// submitHostDraft fills in the plan of a draft, and applies the draft if the user has confirmed that plan.
+func (p *page) submitHostDraft(d *hostDraft) (applied bool, err error) {
+	have, err := p.hostConfig()
+	if err != nil {
+		return false, err
+	}
+	if have.Revision != d.Revision {
+		conflict := api.Conflict.Errorf("the host's configuration has changed since you began; nothing was applied")
+		conflict.Status, conflict.Hint = http.StatusConflict, "copy your changes, and open this form again"
+		if d.ID != "" { // the other settings keep their new values
+			d.Revision, conflict.Hint = have.Revision, "submit again to compare your values with the current ones"
+		}
+		return false, conflict
+	}
+	want, values := *have, []string{}
+	for _, in := range d.Inputs {
+		values = append(values, in.Value)
+	}
+	if err := d.set(&want, values); err != nil {
+		return false, api.Invalid.Wrap(err)
+	}
+	want.Schema, want.Revision = 1, d.Revision
+	var plan api.ConfigPlan
+	if err := p.post(p.pathFor("/v1/hosts/%s/config/plan", "host"), &want, &plan); err != nil {
+		return false, err
+	}
+	d.preview = previewOf(&plan)
+	d.Overrides, d.Undo = nil, "Values that differ from the site's settings stay as overrides until you remove them."
+	if d.setDigest(d.Revision); d.Digest != p.Entered("seal") {
+		return false, nil
+	}
+	err = p.console.config.API.Call(p.ctx, p.session, p.route.method, p.fill(p.route.call, escape), &want, nil)
+	return err == nil, err
+}
+
+// HostDraftBack returns the page that shows the setting being edited.
+func (p *page) HostDraftBack() string {
+	if p.Query("setting") == "" {
+		return p.pathFor("/hosts/%s/configuration", "host")
+	}
+	return p.pathFor("/hosts/%s/hardware", "host")
+}
