@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
 	"roost/images/durable"
 )
@@ -26,7 +25,7 @@ type file struct {
 }
 
 // load merges the file into an empty history, and counts the damaged lines.
-func (f *file) load(h *history, now time.Time) (damaged int, err error) {
+func (f *file) load(h *history) (damaged int, err error) {
 	in, err := os.Open(filepath.Join(f.dir, fileName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
@@ -34,7 +33,7 @@ func (f *file) load(h *history, now time.Time) (damaged int, err error) {
 		return 0, err
 	}
 	defer in.Close()
-	if damaged, err = h.read(bufio.NewReaderSize(in, 64<<10), now); damaged == 0 && err == nil {
+	if damaged, err = readLines(bufio.NewReaderSize(in, 64<<10), h.restore); damaged == 0 && err == nil {
 		_, f.saved = h.state() // otherwise the next save replaces the file
 	}
 	return damaged, err

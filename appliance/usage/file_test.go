@@ -12,10 +12,10 @@ import (
 	"roost/appliance/api"
 )
 
-func reload(t *testing.T, dir string, now time.Time) (h *history, f *file, damaged int) {
+func reload(t *testing.T, dir string) (h *history, f *file, damaged int) {
 	t.Helper()
 	h, f = newHistory(), &file{dir: dir}
-	damaged, err := f.load(h, now)
+	damaged, err := f.load(h)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func TestFileStaysSmall(t *testing.T) {
 			t.Logf("compacted from %d to %d bytes", size, info.Size())
 		}
 		size = info.Size()
-		if loaded, _, damaged := reload(t, f.dir, now); text(loaded) != text(h) || damaged > 0 {
+		if loaded, _, damaged := reload(t, f.dir); text(loaded) != text(h) || damaged > 0 {
 			t.Fatalf("round %d: the file differs from the history", round)
 		}
 	}
@@ -73,7 +73,7 @@ func TestDamageLosesOnlyItsRows(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, fileName), b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		loaded, f, damaged := reload(t, dir, noon)
+		loaded, f, damaged := reload(t, dir)
 		for line := range strings.Lines(text(loaded)) {
 			if !strings.Contains(good, line) {
 				t.Fatalf("seed %d: a row has changed: %s", seed, line)
@@ -85,7 +85,7 @@ func TestDamageLosesOnlyItsRows(t *testing.T) {
 		if err := f.save(loaded); err != nil {
 			t.Fatal(err)
 		}
-		if again, _, damaged := reload(t, dir, noon); damaged > 0 || text(again) != text(loaded) {
+		if again, _, damaged := reload(t, dir); damaged > 0 || text(again) != text(loaded) {
 			t.Errorf("seed %d: saving does not repair the file", seed)
 		}
 	}
@@ -100,7 +100,22 @@ func TestSaveAfterFailure(t *testing.T) {
 	if err := os.Remove(f.dir); err != nil || f.save(h) != nil {
 		t.Fatalf("cannot save: %v", err)
 	}
-	if loaded, _, _ := reload(t, f.dir, noon); text(loaded) != text(h) {
+	if loaded, _, _ := reload(t, f.dir); text(loaded) != text(h) {
 		t.Error("the changes before the failure are lost")
+	}
+}
+
+// TestLoadIgnoresTheClock starts a controller whose clock was reset, after its rings have wrapped in the file.
+func TestLoadIgnoresTheClock(t *testing.T) {
+	h, f := newHistory(), &file{dir: t.TempDir()}
+	for hours := range time.Duration(3) {
+		h.add("a", noon.Add(hours*time.Hour), cpu(1), marks{})
+		if err := f.save(h); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m := New(Config{Dir: f.dir, Now: func() time.Time { return noon.AddDate(-10, 0, 0) }})
+	if got := text(m.history()); got != text(h) {
+		t.Errorf("loaded\n%s\ninstead of\n%s", got, text(h))
 	}
 }

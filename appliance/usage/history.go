@@ -82,8 +82,12 @@ func (h *history) add(subject string, now time.Time, sample *values, m marks) {
 	}
 }
 
-// merge merges a stored or replicated record. Of two steps for one position it keeps the one that is nearer to now, so
-// that rows from a clock that was far ahead do not displace the present.
+// restore applies a line of the file, in which the last line of a position is the current one. It does not use the
+// clock, which can be wrong after a power cut.
+func (h *history) restore(in *record) { h.merge(in, periods()[in.period].start(in.step)) }
+
+// merge merges a replicated record. Of two steps for one position it keeps the one that is nearer to now, so that
+// rows from a clock that was far ahead do not displace the present.
 func (h *history) merge(in *record, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -140,13 +144,18 @@ func (h *history) appendLines(b []byte, subject string, after uint64) []byte {
 	return b
 }
 
-// read merges lines until they end, and counts the damaged ones.
+// read merges replicated lines until they end, and counts the damaged ones.
 func (h *history) read(in *bufio.Reader, now time.Time) (damaged int, err error) {
+	return readLines(in, func(r *record) { h.merge(r, now) })
+}
+
+// readLines calls each with the record of every intact line, and counts the damaged ones.
+func readLines(in *bufio.Reader, each func(*record)) (damaged int, err error) {
 	for {
 		line, err := in.ReadSlice('\n') // a line that exceeds the buffer counts as several damaged ones
 		line = bytes.TrimSuffix(line, []byte("\n"))
 		if r, ok := parseLine(line); ok {
-			h.merge(&r, now)
+			each(&r)
 		} else if len(line) > 0 {
 			damaged++
 		}

@@ -57,7 +57,7 @@ func New(config Config) *Manager {
 		if config.Dir == "" {
 			return h
 		}
-		if damaged, err := m.file.load(h, config.Now()); damaged > 0 || err != nil {
+		if damaged, err := m.file.load(h); damaged > 0 || err != nil {
 			config.Log.Warn("cannot read all of the stored graphs", "damagedLines", damaged, "error", err)
 		}
 		return h
