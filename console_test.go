@@ -19,6 +19,7 @@ import (
 var shownOnPage = map[string]string{
 	"alarm disable": "/configuration/edit", "alarm enable": "/configuration/edit", "alarm explain": "/alarms/{alarm}",
 	"alarm log": "/events", "audit": "/events", "release list": "/updates", "update list": "/updates",
+	"host top":    "/hosts/{host}",
 	"host health": "/hosts/{host}", "host links": "/hosts/{host}", "host cpus": "/hosts/{host}/hardware",
 	"host memory": "/hosts/{host}/hardware", "host disks": "/hosts/{host}/hardware",
 	"host interfaces": "/hosts/{host}/hardware", "host sensors": "/hosts/{host}/hardware",
