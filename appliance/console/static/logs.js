@@ -49,6 +49,7 @@
   button.hidden = false;
   button.addEventListener('click', () => {
     if (following()) return stop('');
+    if (typing()) list.replaceChildren(); // they are of another filter, and the new one may match nothing
     button.setAttribute('aria-pressed', 'true');
     connect();
   });
