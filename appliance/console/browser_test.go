@@ -56,7 +56,9 @@ func open(t *testing.T, parent context.Context, site string) *consoletest.Tab {
 
 // sites are made up in the conditions that a page must show well.
 func sites() map[string]func() *harbour {
-	return map[string]func() *harbour{"healthy": healthy, "broken": broken, "fresh": fresh, "stormy": stormy}
+	return map[string]func() *harbour{
+		"healthy": healthy, "broken": broken, "fresh": fresh, "large": large, "stormy": stormy,
+	}
 }
 
 // addresses are one of each page.
@@ -97,9 +99,9 @@ func TestPages(t *testing.T) {
 		h.role = "admin"
 		site := serve(t, h)
 		for name, address := range addresses() {
-			if condition == "stormy" &&
-				!slices.Contains([]string{"site", "hosts", "alarms", "events", "updates"}, name) {
-				continue // it has long lists, and the other pages are as elsewhere
+			lists := []string{"site", "hosts", "alarms", "events", "updates", "services", "service", "start"}
+			if (condition == "large" || condition == "stormy") && !slices.Contains(lists, name) {
+				continue // they have long lists, and the other pages are as elsewhere
 			}
 			switch name {
 			case "alarm", "approve", "failed", "degraded", "discovered":

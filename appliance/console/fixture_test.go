@@ -563,13 +563,13 @@ func fresh() *harbour {
 	return out
 }
 
-// stormy is a site of 60 machines on which a switch has failed: a third of them are off, and each brings its own
+// stormy is a site of 200 machines on which a switch has failed: a third of them are off, and each brings its own
 // alarms.
 func stormy() *harbour {
 	var hosts []*api.Host
 	var alarms []*api.Alarm
-	for i := range 60 {
-		h := machine(fmt.Sprintf("worker-%02d", i), "worker", int64(20+i%40))
+	for i := range 200 {
+		h := machine(fmt.Sprintf("worker-%03d", i), "worker", int64(20+i%40))
 		hosts = append(hosts, h)
 		for disk := range 4 {
 			a := alarm(
@@ -593,4 +593,13 @@ func stormy() *harbour {
 		alarms = append(alarms, off)
 	}
 	return site(hosts, alarms, stopped(hosts[0], hosts[1], hosts[2]))
+}
+
+// large is a healthy site of 200 hosts.
+func large() *harbour {
+	hosts := []*api.Host{machine("controller-0", "controller", 26)}
+	for i := range 199 {
+		hosts = append(hosts, machine(fmt.Sprint("worker-", i), "worker", int64(20+i%40)))
+	}
+	return site(hosts, nil, nil)
 }

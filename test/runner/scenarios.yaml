@@ -264,7 +264,7 @@
    shows: "2000 rounds of the model of alarms"}
 - {name: console-pages, tier: soak, limit: 20m, needs: *browser,
    packages: [./appliance/console], tests: [TestPages],
-   shows: "accessibility and layout of every page of the console, for four sites"}
+   shows: "accessibility and layout of every page of the console, for five sites"}
 - {name: csi-sanity, tier: soak, limit: 20m,
    packages: [./appliance/component/volume], tests: [TestSanity],
    shows: "the conformance suite of CSI against the volume driver"}
