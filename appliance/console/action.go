@@ -116,7 +116,7 @@ func actions() []action {
 		},
 		{
 			path: "/services/ceph/rebuild", title: "Rebuild the monitors of Ceph", verb: "roost ceph rebuild",
-			back: "/services/ceph", call: "/v1/ceph/rebuild", body: rebuildBody, effect: rebuildEffect,
+			back: "/services/ceph", call: "/v1/ceph/rebuild", role: "admin", body: rebuildBody, effect: rebuildEffect,
 		},
 		{
 			path: "/configuration/{revision}/restore", title: "Restore revision {revision}",
