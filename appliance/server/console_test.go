@@ -1,13 +1,19 @@
 package server
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/console"
+	"roost/appliance/journal"
 	"roost/appliance/store"
 	"roost/images"
 )
@@ -216,5 +222,68 @@ func TestConsoleStreamsNeedTheRole(t *testing.T) {
 	w := o.browse(http.MethodGet, "/hosts/host/logs/stream", "")
 	if !strings.HasPrefix(w.Body.String(), "event: over") {
 		t.Errorf("without a session: %s", w.Body)
+	}
+}
+
+// TestEveryFormIsProtected submits each form of the console without a session, from another site, and with too low a
+// role for its API route.
+func TestEveryFormIsProtected(t *testing.T) {
+	o := newOffice(t)
+	sessions := map[access]string{}
+	for _, role := range []access{reader, operator, admin} {
+		sessions[role] = o.signIn(string(role), "")
+	}
+	for _, e := range console.Equivalents() {
+		method, call, _ := strings.Cut(e.Call, " ")
+		call, _, _ = strings.Cut(call, "?")
+		if e.Path != "/backups/download" && method == http.MethodGet || strings.HasSuffix(e.Path, "/logs") {
+			continue // a page
+		}
+		path := pathParameter.ReplaceAllString(e.Path, "host")
+		if w := o.browse(http.MethodPost, path, ""); w.Code != http.StatusUnauthorized {
+			t.Errorf("%s without a session: %d", path, w.Code)
+		}
+		w := o.browse(http.MethodPost, path, sessions[admin], "Sec-Fetch-Site", "same-site")
+		if w.Code != http.StatusForbidden {
+			t.Errorf("%s from another origin: %d", path, w.Code)
+		}
+		i := slices.IndexFunc(o.server.routes, func(r route) bool {
+			return r.method == method && matchesPattern(r.path, call)
+		})
+		if i < 0 {
+			t.Fatalf("%s calls %s, which does not exist", path, e.Call)
+		}
+		for role, session := range sessions {
+			if rank(role) >= rank(o.server.routes[i].access) {
+				continue
+			}
+			if w := o.browse(http.MethodPost, path, session); w.Code != http.StatusForbidden {
+				t.Errorf("%s as %s: %d", path, role, w.Code)
+			}
+		}
+	}
+}
+
+// TestLogsOfAHostAreText relays a line with markup and one of a megabyte from a host to the Logs page.
+func TestLogsOfAHostAreText(t *testing.T) {
+	o := newOffice(t)
+	journals := journal.New(o.store, journal.Limits{Host: time.Minute})
+	o.server.config.Journal = journals
+	var lines bytes.Buffer
+	for _, message := range []string{"<script>alert(1)</script>", strings.Repeat("x", 1<<20), "the last line"} {
+		json.NewEncoder(&lines).Encode(api.JournalLine{Message: message})
+	}
+	var host sync.WaitGroup
+	defer host.Wait()
+	host.Go(func() {
+		if request := journals.Await(t.Context(), "host", time.Minute); request != nil {
+			o.call("host", http.MethodPost, "/v1/node/journal/"+request.ID, lines.String())
+		}
+	})
+	page := o.browse(http.MethodGet, "/hosts/host/logs", o.signIn("operator", "")).Body.String()
+	for _, want := range []string{"&lt;script&gt;alert(1)", "more bytes", "the last line"} {
+		if !strings.Contains(page, want) || len(page) > 32<<10 {
+			t.Errorf("there is no %q in %d bytes: %.9000s", want, len(page), page)
+		}
 	}
 }

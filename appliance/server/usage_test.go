@@ -2,12 +2,17 @@ package server
 
 import (
 	"encoding/json"
+	"fmt"
+	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/appliance/usage"
 )
 
 // reportUsage sends the report of a host that has every gauge and coordinates a full Ceph cluster, and records it.
@@ -65,5 +70,52 @@ func TestOnlyControllersReplicateGraphs(t *testing.T) {
 	again := o.call("host", http.MethodGet, "/v1/node/graphs?after="+cursor, "").Body.String()
 	if !strings.Contains(rows, "\nhost\t") || again != cursor+"\n" {
 		t.Errorf("a controller gets %q, and then %q", rows, again)
+	}
+}
+
+// TestHostPageOfALargeSite serves a host's page with a year of noisy graphs, on a site of 200 hosts. It only logs the
+// time, which depends on the load of the machine.
+func TestHostPageOfALargeSite(t *testing.T) {
+	o, now, random := newOffice(t), time.Now().AddDate(-1, 0, 0), rand.New(rand.NewPCG(1, 1))
+	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
+		for i := range 198 {
+			name := fmt.Sprint("worker-", i)
+			store.Hosts().Put(tx, &api.Host{Schema: 1, ID: name, Name: name, Phase: api.InService})
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	graphs := usage.New(usage.Config{Store: o.store, Now: func() time.Time { return now }})
+	o.server.config.Usage = graphs
+	for ; now.Before(time.Now()); now = now.Add(12 * time.Hour) {
+		sample := api.Usage{}
+		for _, g := range api.HostGauges() {
+			sample[g.Name] = random.Float64() * map[api.Unit]float64{
+				api.Ratio: 1, api.BytesPerSecond: 1e9, api.Celsius: 100,
+			}[g.Unit]
+		}
+		graphs.Observe("host", sample)
+		if err := graphs.Record(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const path = "/hosts/host?period=year"
+	session := o.signIn("reader", "")
+	page := o.browse(http.MethodGet, path, session).Body.String()
+	if strings.Count(page, "<figure") != 6 || strings.Contains(page, `class="failed"`) {
+		t.Fatalf("a chart is missing, or a panel has failed: %s", page)
+	}
+	var times []time.Duration
+	size := 0
+	for range 21 {
+		began := time.Now()
+		size = o.browse(http.MethodGet, path, session, "Accept-Encoding", "gzip").Body.Len()
+		times = append(times, time.Since(began))
+	}
+	slices.Sort(times)
+	t.Logf("%d bytes compressed; best %v, median %v, worst %v", size, times[0], times[10], times[20])
+	if size > 30_000 {
+		t.Errorf("the page has %d bytes compressed", size)
 	}
 }
