@@ -61,7 +61,7 @@ func TestGraphsSummarizeSamples(t *testing.T) {
 			samples[now] = r.Float64()
 			h.add("a", now, cpu(samples[now]), marks{})
 		}
-		for period := range periods() {
+		for period := range api.Periods() {
 			g := h.graphs("a", api.HostGauges(), period, now)
 			steps := map[int][]float64{}
 			for at, v := range samples {
@@ -162,7 +162,7 @@ func FuzzRead(f *testing.F) {
 		h, again := newHistory(), newHistory()
 		h.read(bufio.NewReader(bytes.NewReader(appendChecksum([]byte(fields), 0))), noon)
 		h.add("a", noon, cpu(1), marks{})
-		for period := range periods() {
+		for period := range api.Periods() {
 			if _, err := json.Marshal(h.graphs("a", api.HostGauges(), period, noon)); err != nil {
 				t.Fatal(err)
 			}

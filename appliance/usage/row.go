@@ -179,5 +179,5 @@ func parseLine(line []byte) (r record, ok bool) {
 	if severity := api.Severity(f[4]); severity.Rank() > 0 {
 		r.mark(marks{severity: severity, alarm: f[5]})
 	}
-	return r, ok && r.period < len(periods()) && r.step > 0
+	return r, ok && r.period <= year && r.step > 0
 }
