@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"roost/appliance/api"
 	"roost/appliance/console/consoletest"
@@ -149,7 +150,8 @@ func TestFollowLogs(t *testing.T) {
 	h.logged, h.unfollowed = make(chan api.JournalLine), make(chan struct{}, 2)
 	b := open(t, browser(t), serve(t, h).URL)
 	b.Visit("/hosts/worker-0/logs")
-	b.Press("Follow")
+	b.Focus("Follow")
+	b.Do(chromedp.KeyEvent(kb.Enter))
 	h.logged <- api.JournalLine{Message: "new\n\nevent: end\n" + hostileLine}
 	b.Shows(time.Minute, "event: end")
 	count := func(selector string) int {

@@ -92,7 +92,8 @@ func (b *Tab) listen(event any) {
 	case *log.EventEntryAdded:
 		message = fmt.Sprintf("%s: %s %s", e.Entry.Level, e.Entry.Text, e.Entry.URL)
 	case *network.EventRequestWillBeSent:
-		if !strings.HasPrefix(e.Request.URL, b.site+"/") {
+		// The icons of Chromium's own controls are data URLs. A page's would violate its policy, which is logged.
+		if !strings.HasPrefix(e.Request.URL, b.site+"/") && !strings.HasPrefix(e.Request.URL, "data:") {
 			message = "request to another origin: " + e.Request.URL
 		}
 	}
