@@ -79,6 +79,9 @@ type OpenStackStatus struct {
 	Movable  bool         `json:"movable,omitempty"`  // it has the control plane's local files, and they fit the volume
 	Moved    bool         `json:"moved,omitempty"`    // it has copied them to the volume
 	Finished []Evacuation `json:"finished,omitempty"` // stages that its control plane has finished
+
+	// Databases as its control plane has them: their series, their last restore, and the restore that has failed.
+	Databases CloudDatabases `json:"databases,omitzero"`
 }
 
 // Cloud returns the state of OpenStack on the host, which is empty if it has none. h may be nil.

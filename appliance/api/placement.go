@@ -26,6 +26,8 @@ type Placement struct {
 	OpenStack Instances `json:"openstack,omitempty"` // OpenStack's control plane; at most one
 	Cloud     *Cloud    `json:"cloud,omitempty"`     // absent while all of OpenStack is on that host
 
+	Databases CloudDatabases `json:"databases,omitzero"` // state of OpenStack's databases
+
 	// Addresses of the hosts' Ceph daemons on a site with subnets. They follow the storage subnet one host at a time.
 	Storage Instances `json:"storage,omitempty"`
 

@@ -166,6 +166,9 @@ func schemaNames() map[reflect.Type]string {
 func cloudSchemaNames() map[reflect.Type]string {
 	return map[reflect.Type]string{
 		reflect.TypeFor[api.Cloud]():           "Cloud",
+		reflect.TypeFor[api.CloudDatabases]():  "CloudDatabases",
+		reflect.TypeFor[api.CloudRestore]():    "CloudRestore",
+		reflect.TypeFor[api.CloudTrial]():      "CloudTrial",
 		reflect.TypeFor[api.Evacuation]():      "Evacuation",
 		reflect.TypeFor[api.OpenStackStatus](): "OpenStackStatus",
 	}
