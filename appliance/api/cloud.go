@@ -37,6 +37,11 @@ func (c *Cloud) FailsOver() bool { return c != nil && c.Volume == Moved }
 // HasCeph reports whether VMs can move between hosts. c may be nil.
 func (c *Cloud) HasCeph() bool { return c != nil && c.Ceph }
 
+// MayRunCloud reports whether a host can take over OpenStack's control plane, apart from the series of its release.
+func (p *Placement) MayRunCloud(h *Host) bool {
+	return h.Personality.RunsControlPlane() && h.Cloud().Ceph && p.Departure(h.ID) == nil
+}
+
 // CloudAddress returns the address of OpenStack's APIs, or "" if no host runs them.
 func (p *Placement) CloudAddress() string {
 	switch {

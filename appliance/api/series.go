@@ -25,6 +25,14 @@ func (h *Host) AllSeries() map[string]images.Version {
 	return all
 }
 
+// SeriesOf returns the series of a component in the release, or "". r may be nil.
+func (r *Release) SeriesOf(component string) images.Version {
+	if r == nil || r.Declaration.Of(component) == nil {
+		return ""
+	}
+	return r.Declaration.Of(component).Name
+}
+
 // SiteData is the state of a site that restricts which releases can run in it.
 type SiteData struct {
 	Clustered bool                      // see [Placement]

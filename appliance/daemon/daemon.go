@@ -288,7 +288,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		return err
 	}
 	d.locks.Workloads, d.services.Changed = hostWorkloads{components, d.groups}, components.Place
-	p.gates.Component, p.gates.Serves = components.Ready, components.Serves
+	p.gates.Component, p.gates.Serves = d.componentGate(components, id.Assignment.Host, p.engine), components.Serves
 	if err := d.restrictReleases(p, components); err != nil {
 		return err
 	}

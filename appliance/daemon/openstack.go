@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/images"
+	"roost/updater"
 )
 
 func newOpenStack(env *componentEnv) (component.Component, func(context.Context) error, error) {
@@ -21,11 +23,33 @@ func newOpenStack(env *componentEnv) (component.Component, func(context.Context)
 	c := &openstack.Controller{
 		Host: openstackHost(env, keys), Placed: env.hasOpenStack,
 		HasGroup: func() bool { return env.groups.Active(spec.CloudGroup) },
+		BootID:   env.bootID,
 	}
 	if !slices.ContainsFunc(env.image, func(part images.Component) bool { return part.Name == c.Name() }) {
 		return c, nil, nil
 	}
 	return c, func(ctx context.Context) error { return c.Run(ctx, env.log) }, nil
+}
+
+// componentGate returns the health gate of the components, which includes the trial of OpenStack's control plane.
+func (d *daemon) componentGate(agent *component.Agent, host string, engine *updater.Updater) func(string) error {
+	var cloud *openstack.Controller
+	for _, c := range agent.Components {
+		if controller, ok := c.(*openstack.Controller); ok {
+			cloud = controller
+		}
+	}
+	cloud.OnTrial = func() bool {
+		s := engine.Status()
+		return s.Target != nil && s.Target.RootHash == d.boot.RootHash &&
+			slices.Contains([]updater.Phase{updater.Armed, updater.Trial, updater.Healthy, updater.RollingBack}, s.Phase)
+	}
+	return func(name string) error {
+		if name != cloud.Name() {
+			return agent.Ready(name)
+		}
+		return cmp.Or(cloud.Trial(host), agent.Ready(name))
+	}
 }
 
 func newCompute(env *componentEnv) (component.Component, func(context.Context) error, error) {

@@ -6,6 +6,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 // cloudVolume is the size of the volume with OpenStack's databases. It is sparse.
@@ -18,15 +19,36 @@ func cloudSpec(tx *store.Tx, f *facts) *spec.Service {
 		return nil
 	}
 	s := &spec.Service{Volume: cloudVolume}
-	for _, n := range f.nodes {
-		if p.Cloud.FailsOver() && n.Personality.RunsControlPlane() && n.Cloud().Ceph && p.Departure(n.ID) == nil {
-			s.Hosts = append(s.Hosts, n.Name)
-		}
+	if p.Cloud.FailsOver() {
+		s.Hosts = cloudHosts(p, f.nodes)
 	}
 	if slices.Sort(s.Hosts); len(s.Hosts) == 0 {
 		s.Hosts = []string{p.OpenStack[0].Name}
 	}
 	return s
+}
+
+// cloudHosts returns the controllers that may have the control plane: the one that tests its release, otherwise those
+// with the series of the databases, otherwise all. An owner with a newer series stays, to commit its migration.
+func cloudHosts(p *api.Placement, nodes []*node) []string {
+	var matching, all []string
+	for _, n := range nodes {
+		tested := p.Databases.Trial.Host == n.ID && (n.Software.Trial || p.Databases.Trial.Failed)
+		newer := n.Software.Running.SeriesOf(images.OpenStack).Compare(p.Databases.Series)
+		switch {
+		case !p.MayRunCloud(n.Host), tested && (p.Databases.Trial.Failed || n.silent()):
+			continue
+		case tested:
+			return []string{n.Name}
+		case newer == 0, newer > 0 && p.OpenStack.Has(n.ID) && p.Databases.Series != "":
+			matching = append(matching, n.Name)
+		}
+		all = append(all, n.Name)
+	}
+	if len(matching) > 0 {
+		return matching
+	}
+	return all
 }
 
 // holdsCloud reports whether OpenStack's control plane stays on a host that is locked or about to restart. A live

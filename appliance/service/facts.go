@@ -26,6 +26,8 @@ type facts struct {
 	needed   map[string]string // why the store's quorum needs a draining host, by host ID
 
 	cloudOwner string // ID of the host that has the service group of OpenStack's control plane
+	cloudHeld  bool   // an operator has stopped or paused that group
+	undo       string // ID of the last update if it is an undo
 
 	fences    []*api.Fence
 	completed map[string]poll.Received[progress] // by host ID

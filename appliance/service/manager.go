@@ -153,14 +153,16 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 		f.configs[i.Host] = store.Configs().Peek(tx, i.Host)
 	}
 	if g := store.ServiceGroups().Peek(tx, spec.CloudGroup); g != nil && len(g.Instances) > 0 {
-		f.cloudOwner = g.Instances[0].Host
+		f.cloudOwner, f.cloudHeld = g.Instances[0].Host, g.Stopped || g.Paused
 	}
 	if p.Revision == 0 || p.Founder != "" {
 		f.cephKeys = m.config.HasCephKeys(tx)
 	}
-	if !p.Clustered {
+	if !p.Clustered || f.allOlder(p) {
 		u := store.Updates().Last(tx)
-		f.updating = u != nil && u.State != api.Done
+		if f.updating = u != nil && u.State != api.Done; u != nil && u.Undoes != "" {
+			f.undo = u.ID
+		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -131,7 +131,7 @@ func (a Authority) issueToHost(
 		case name == certServer && owner:
 			out.Certificates[name], err = a.Signer.Service(request, by.Host.Name, by.Served(), now)
 		case name == admission:
-			err = admit(by)
+			err = admit(by, request)
 		case hypervisor && slices.Contains(hypervisorCertificates(), name),
 			spread && slices.Contains(controllerCertificates(), name):
 			err = signPeer(out, have[caSecret(name)], name, request, by, now)

@@ -118,7 +118,7 @@ func (h *Compute) findDown(
 	kind, step string, isRegistered func(*computeReconciler, context.Context) error, units ...string,
 ) func(context.Context, *spec.Config, *component.Faults) error {
 	return func(ctx context.Context, c *spec.Config, f *component.Faults) error {
-		if h.drained() || h.Locked != nil && h.Locked() {
+		if h.drained() || h.Locked != nil && h.Locked() || h.placement().Databases.Restore.Pending() {
 			return nil // its services are stopped
 		}
 		for _, unit := range units {

@@ -60,6 +60,7 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 		return []component.Step{component.Impossible("allocation", err)}
 	}
 	b.deployment = p
+	restoring := b.restoring() && h.wasUp.Load() // its VMs keep running
 	steps := append([]component.Step{b.shutdownStep(), {Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}},
 		b.peerSteps(hypervisorCertificates())...)
 	if b.ceph != nil {
@@ -70,10 +71,11 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 			p.libvirtKeys[i] = string(b.read(name))
 		}
 		return b.all()
-	}), component.Step{Name: "services", Parallel: b.serviceLanes(p, running)})
+	}), component.Step{Name: "services", Parallel: b.serviceLanes(p, running),
+		Serves: func(context.Context) bool { return restoring }})
 	// These load many Python modules, and would slow the APIs down if they started earlier.
 	return append(steps, component.Step{Name: "workers", Parallel: h.workerLanes(b, p),
-		Serves: func(context.Context) bool { return running && h.wasUp.Load() }})
+		Serves: func(context.Context) bool { return restoring || running && h.wasUp.Load() }})
 }
 
 // hypervisor returns the deployment of this host.
@@ -137,7 +139,7 @@ func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component
 		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.cloud.Ceph && !p.sharedDisks), compute[1])
 		lanes = append(lanes, []component.Step{b.strayStep()})
 	}
-	return slices.Insert(lanes, 0, compute)
+	return slices.Insert(lanes, 0, append(b.restoreSteps(), compute...))
 }
 
 // registered wraps a step that queries the control plane about this host. Once the hypervisor has been up, an outage of

@@ -3,6 +3,7 @@ package openstack
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -20,8 +21,14 @@ type Controller struct {
 	// HasGroup reports whether the control plane's service group is active on this host.
 	HasGroup func() bool
 	Open     func(socket string) (Database, error) // opens the database; nil outside of tests
+	BootID   string
+	OnTrial  func() bool // reports whether the running release is not committed yet; nil: it is
+	// Fetch downloads the dump of a restore from the site.
+	Fetch func(ctx context.Context, restore string, to io.Writer) error
 
 	// The host's mutex guards these.
+	marks        marks               // of the databases, while this host has them
+	failed       api.CloudRestore    // last restore that has failed here
 	heads        map[string][]string // Alembic heads of the image, which do not change
 	domainStates map[string]string   // libvirt states of stopped VMs
 	evacuator    evacuator
@@ -44,6 +51,7 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 		return []component.Step{component.Impossible("lease", workload.ErrFrozen)}
 	}
 	if !h.Wanted(c) {
+		h.setMarks(marks{})
 		return h.uninstallSteps(fullPlan())
 	}
 	b, err := h.newReconciler(c)
@@ -52,7 +60,10 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 	}
 	steps := append([]component.Step{{Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}},
 		h.sanRenewal.Steps(c, certServer, h.Keys, h.Now, h.Join)...)
-	steps = slices.Concat(steps, b.peerSteps(controllerCertificates()), b.volumeSteps())
+	steps = slices.Concat(steps, b.peerSteps(controllerCertificates()))
+	if b.volume && !b.cloud.FailsOver() {
+		steps = append(steps, b.moveStep())
+	}
 	if b.ceph != nil {
 		steps = append(steps, component.Step{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess})
 	}
@@ -60,8 +71,12 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 	if b.cloud != nil {
 		ovn = slices.Insert(ovn, 2, b.start(unitRelayServer))
 	}
+	steps = append(steps, component.Settings(b.Root, b.all), b.restoreStep())
+	if b.volume {
+		steps = append(steps, b.volumeStep())
+	}
 	steps = append(steps, []component.Step{
-		component.Settings(b.Root, b.all),
+		b.seriesStep(),
 		{Name: "services", Parallel: [][]component.Step{
 			{b.start(unitQueue)},
 			{b.start(unitCache), b.start(unitFront)},
@@ -69,9 +84,11 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 			{
 				b.start(unitDatabase),
 				{Name: "databases", Check: b.withDatabase(hasDatabases), Apply: b.withDatabase(createDatabases)},
+				b.listStep(),
 				{Name: "projects", Parallel: b.lanes()},
 			},
 		}},
+		b.commitStep(),
 		{Name: "workers", Parallel: b.workerLanes()},
 	}...)
 	return append(append(steps, b.storageSteps()...),

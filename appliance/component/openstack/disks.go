@@ -56,6 +56,9 @@ func (b *reconciler) disksAreFree(ctx context.Context, s server) error {
 		return errLocalDisk
 	}
 	for _, image := range root { // any one that is closed suffices, because others may be attached to several VMs
+		if !slices.Contains(images, image) {
+			return errLocalDisk
+		}
 		var status struct{ Watchers []any }
 		if out, err = b.rbd(ctx, "status", image); err == nil {
 			err = json.Unmarshal(out, &status)

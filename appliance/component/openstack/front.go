@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -41,12 +42,13 @@ type Front struct {
 	Certificate tls.Certificate
 	Ready       func() error // called once all ports listen; may be nil
 	Log         *slog.Logger
+	ReadOnly    string // file that exists while the APIs must refuse changes
 }
 
 // OpenFront reads the routes from path, and the certificate from the systemd credentials directory.
 func OpenFront(path string, log *slog.Logger) (*Front, error) {
 	b, err := os.ReadFile(path)
-	f := &Front{Log: log}
+	f := &Front{Log: log, ReadOnly: "/" + readOnlyFlag}
 	if err == nil {
 		err = json.Unmarshal(b, &f.Routes)
 	}
@@ -72,7 +74,8 @@ func (f *Front) Run(ctx context.Context) error {
 			return fmt.Errorf("cannot serve port %d: %w", r.Port, err)
 		}
 		server := &http.Server{
-			Handler: f.proxy(r), TLSConfig: settings, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+			Handler: f.guard(r, f.proxy(r)), TLSConfig: settings,
+			ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 			ErrorLog: slog.NewLogLogger(f.Log.Handler(), slog.LevelDebug), // TLS handshake errors of clients
 		}
 		group.Go(func() error {
@@ -94,6 +97,32 @@ func (f *Front) Run(ctx context.Context) error {
 		}
 	}
 	return group.Wait()
+}
+
+// guard refuses changes while a migration of the databases may still be reverted.
+func (f *Front) guard(route Route, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if changes(route.Port, r) {
+			if _, err := os.Stat(f.ReadOnly); err == nil {
+				w.Header().Set("Retry-After", "30")
+				http.Error(w, "OpenStack is read-only until its update is committed", http.StatusServiceUnavailable)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// changes reports whether a request stores something that would not be stored again after a revert. The dashboard only
+// calls the APIs, hypervisors repeat their reports to placement, and roostd repeats all but the actions of VMs.
+func changes(port int, r *http.Request) bool {
+	const dashboard, placement = 443, 8778
+	switch {
+	case r.Method == http.MethodGet, r.Method == http.MethodHead, r.Method == http.MethodOptions,
+		port == dashboard, port == placement, r.URL.Path == "/v3/auth/tokens":
+		return false
+	}
+	return !strings.HasPrefix(r.UserAgent(), "roost ") || strings.HasSuffix(r.URL.Path, "/action")
 }
 
 // proxy returns the handler that forwards requests to a route's service.

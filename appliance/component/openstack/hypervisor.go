@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -55,6 +56,8 @@ func (p hypervisor) units() []service {
 		exec: []string{"/usr/bin/nova-compute", "--config-file=%d/nova-compute.conf"},
 		keys: []string{runDir + "/nova-compute.conf"}, uses: []string{caFile},
 		writes: []string{"/var/lib/nova"},
+		before: [][]string{{"/bin/sh", "-c", fmt.Sprintf("'cmp -s /%[1]s %[2]s || ! [ -e /%[1]s ] || cp /%[1]s %[2]s'",
+			identityFile, "/var/lib/nova/compute_id")}},
 		// QEMU's user must traverse the directories that nova creates. The privsep helpers inherit the capabilities,
 		// instead of using sudo.
 		lines: append([]string{"Type=exec", "UMask=0022", "WorkingDirectory=/var/lib/nova", "LimitNOFILE=65536",
@@ -66,7 +69,6 @@ func (p hypervisor) units() []service {
 	if p.cloud != nil {
 		compute.lines = append(compute.lines, "Environment=PATH="+stubSSHDir+":/usr/sbin:/usr/bin",
 			"Restart=no") // each start needs an admission
-		compute.before = [][]string{{"-/usr/bin/cp", "--update=none", "/" + identityFile, "/var/lib/nova/"}}
 		list = append(list, relayUnit(unitRelayClient, computeKeys))
 	}
 	if p.sharedDisks {

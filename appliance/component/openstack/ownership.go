@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -18,7 +19,11 @@ import (
 const admission = "admission"
 
 // admit is the site's response to such a request. The placement that a host has stored may predate its fence.
-func admit(by component.Requester) error {
+// restored is the ID of the last restore that the host has followed.
+func admit(by component.Requester, restored string) error {
+	if d := by.Placement.Databases; d.Restore.Pending() || d.Restored != "" && d.Restored != restored {
+		return api.Conflict.Errorf("%s has yet to follow the restore of OpenStack's databases", by.Host.Name)
+	}
 	if by.Placement.Isolation(by.Host.ID).InForce() || by.Placement.Cloud.Evacuation(by.Host.Name) != nil {
 		return api.Conflict.Errorf("the VMs of %s are being evacuated; roost alarm list shows any that are stranded",
 			by.Host.Name)
@@ -26,7 +31,7 @@ func admit(by component.Requester) error {
 	return nil
 }
 
-// identityFile has nova's ID of this hypervisor, for a reinstalled host that has lost its own copy.
+// identityFile has nova's ID of this hypervisor, which differs from its own copy after a reinstallation or a restore.
 const identityFile = runDir + "/compute_id"
 
 // admitted returns the steps that start nova-compute only with an admission.
@@ -51,13 +56,19 @@ func (b *computeReconciler) admitted(start component.Step) []component.Step {
 func (b *computeReconciler) admission(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if _, err := b.Join(ctx, api.CredentialRequest{Schema: 1, Requests: map[string]string{admission: ""}}); err != nil {
+	requests := map[string]string{admission: string(b.read(restoredFile))}
+	if _, err := b.Join(ctx, api.CredentialRequest{Schema: 1, Requests: requests}); err != nil {
 		return err
 	}
 	c, err := b.connect(ctx, false)
 	if err != nil {
 		return err
 	}
+	return b.claim(ctx, c, func(s server) bool { return s.Task == "migrating" })
+}
+
+// claim returns nil if no other host runs one of this host's VMs that are in doubt, and adopts nova's ID of this host.
+func (b *computeReconciler) claim(ctx context.Context, c *cloud, inDoubt func(server) bool) error {
 	servers, serversErr := c.servers(ctx, b.node)
 	nodes, nodesErr := c.nodes(ctx)
 	running, err := b.guests()
@@ -66,7 +77,7 @@ func (b *computeReconciler) admission(ctx context.Context) error {
 	}
 	for _, s := range servers {
 		here := slices.ContainsFunc(running, func(g guest) bool { return g.id == s.ID })
-		if b.ceph == nil || s.Task != "migrating" || here {
+		if b.ceph == nil || !inDoubt(s) || here {
 			continue
 		}
 		if err := b.disksAreFree(ctx, s); err != nil && !errors.Is(err, errLocalDisk) {
@@ -76,7 +87,7 @@ func (b *computeReconciler) admission(ctx context.Context) error {
 	if i := slices.IndexFunc(nodes, func(n node) bool { return n.Service.Host == b.node }); i >= 0 {
 		return component.File{Path: identityFile, Mode: 0o644, Text: nodes[i].ID}.Write(b.Root)
 	}
-	return nil
+	return os.RemoveAll(b.at(identityFile))
 }
 
 // strayStep returns the step that destroys the VMs that nova has on record for a host that is down. They have arrived

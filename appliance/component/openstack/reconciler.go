@@ -268,6 +268,13 @@ type lastSuccess struct {
 	at   time.Time
 }
 
+// forgetResponses discards what this host knows from the services, because their data has changed.
+func (h *Host) forgetResponses() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.succeeded, h.session, h.owned = nil, nil, nil
+}
+
 // throttled wraps a step whose check is expensive for the services: after a success, the check is skipped for a
 // minute. A check times out after a minute.
 func (b *reconciler) throttled(step component.Step) component.Step {

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
@@ -27,7 +25,9 @@ const (
 	groupSlice = "system-roost_openstack.slice"
 	volumeDir  = "/var/lib/openstack"
 
-	movedDir  = "/var/lib/mysql/moved" // the local databases, once the volume has them
+	mysqlDir  = "/var/lib/mysql"
+	ovnDir    = "/var/lib/ovn"
+	movedDir  = mysqlDir + "/moved" // the local databases, once the volume has them
 	imagesDir = "/var/lib/glance/images"
 	maxLocal  = 24 << 30 // bytes that may be copied to the volume
 
@@ -35,7 +35,7 @@ const (
 )
 
 // Databases returns the directories of the control plane's databases.
-func Databases() []string { return []string{"/var/lib/mysql", "/var/lib/ovn"} }
+func Databases() []string { return []string{mysqlDir, ovnDir} }
 
 // volumeDirs returns the directories that move to the volume.
 func volumeDirs() []string { return append(Databases(), imagesDir) }
@@ -83,37 +83,30 @@ func (h *Controller) usesVolume() bool {
 	return cloud.FailsOver() || cloud.HasVolume() && (h.moved() || h.HasGroup())
 }
 
-// volumeSteps returns the steps that move the databases to the volume, and verify that it has them.
-func (b *controlReconciler) volumeSteps() (steps []component.Step) {
-	if !b.volume {
+// moveStep returns the step that moves the databases to the volume.
+func (b *controlReconciler) moveStep() component.Step {
+	return component.Step{Name: "move to the volume", Check: func(context.Context) error {
+		if !b.moved() {
+			return errors.New("the databases are being copied")
+		}
 		return nil
-	}
-	if !b.cloud.FailsOver() {
-		steps = append(steps, component.Step{Name: "move to the volume", Check: func(context.Context) error {
-			if !b.moved() {
-				return errors.New("the databases are being copied")
-			}
-			return nil
-		}, Apply: b.moveDatabases})
-	}
+	}, Apply: b.moveDatabases}
+}
+
+// volumeStep returns the step that verifies that the volume has the databases.
+func (b *controlReconciler) volumeStep() component.Step {
 	present := func(context.Context) error {
 		if _, err := os.Stat(b.at(onVolume("/var/lib/mysql") + "/data/mysql")); err != nil {
-			return fmt.Errorf("the volume %s/%s-0 in Ceph does not have OpenStack's databases; restore that image: %w",
-				spec.ServicePool, spec.CloudGroup, err)
+			return fmt.Errorf("the volume %s/%s-0 in Ceph does not have OpenStack's databases; restore that image, or "+
+				"run roost openstack restore with a backup: %w", spec.ServicePool, spec.CloudGroup, err)
 		}
 		return nil
 	}
-	return append(steps, component.Step{Name: "volume", Check: present, Apply: present, Permanent: true})
+	return component.Step{Name: "volume", Check: present, Apply: present, Permanent: true}
 }
 
 func (b *controlReconciler) moveDatabases(ctx context.Context) error {
-	var workers errgroup.Group // each takes seconds to stop
-	for _, u := range fullPlan().units() {
-		if !slices.Contains(vmDependencies(), u.name) {
-			workers.Go(func() error { return b.Machine.StopUnit(ctx, u.name) })
-		}
-	}
-	if err := errors.Join(workers.Wait(), b.stopAll(ctx, fullPlan())); err != nil {
+	if err := b.stopServices(ctx); err != nil {
 		return err
 	}
 	script := component.File{Path: moveScriptPath, Mode: 0o644, Text: moveScript}
@@ -150,7 +143,7 @@ func (h *Controller) Report(c *spec.Config, status *api.ServiceStatus) {
 		status.OpenStack = &api.OpenStackStatus{}
 	}
 	out, cloud := status.OpenStack, h.placement().Cloud
-	out.Ceph = h.has(cephPart)
+	out.Ceph, out.Databases = h.has(cephPart), h.reportDatabases(c)
 	if cloud != nil && !cloud.FailsOver() && h.Placed() {
 		out.Moved, out.Movable = h.moved(), !cloud.HasVolume() && h.localBytes() <= maxLocal
 	}

@@ -19,8 +19,8 @@ func TestVolumeNeverBecomesAnEmptyCloud(t *testing.T) {
 		if !h.Wanted(c) {
 			return "stopped"
 		}
-		for _, step := range b.volumeSteps() {
-			if step.Check(t.Context()) != nil {
+		for _, step := range h.Steps(c) {
+			if slices.Contains([]string{"move to the volume", "volume"}, step.Name) && step.Check(t.Context()) != nil {
 				return step.Name
 			}
 		}

@@ -1,0 +1,180 @@
+package openstack
+
+import (
+	"context"
+	_ "embed" // of a script
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+//go:embed databases.sh
+var databasesScript string
+
+const (
+	unitDatabases       = "openstack-change-databases.service"
+	unitDump            = "openstack-dump-databases.service"
+	databasesScriptPath = runDir + "/databases.sh"
+	fetchedDump         = keyDir + "/restore.tar.gz"
+)
+
+// script runs a verb of databases.sh as a unit.
+func (b *controlReconciler) script(ctx context.Context, unit string, args ...string) error {
+	u := service{
+		name: unit, description: "OpenStack, once: " + args[0] + " (databases)", user: "root", oneshot: true,
+		exec: append([]string{"/bin/sh", "/" + databasesScriptPath}, args...), writes: volumeDirs(),
+		lines: append(capabilities(false, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER"), "TimeoutStartSec=1h",
+			fmt.Sprintf("Environment=MYSQL=%s OVN=%s IMAGES=%s", stateDir(mysqlDir, b.volume),
+				stateDir(ovnDir, b.volume), stateDir(imagesDir, b.volume)),
+			fmt.Sprintf("Environment=SOCKET=/%s NORTH=/%s CONF=/%s", database, ovnSocket("nb"), databaseConf)),
+	}
+	if b.volume {
+		u.conditions, u.writes = moveUnit().conditions, []string{volumeDir}
+		u.lines = append(u.lines, "Slice="+groupSlice)
+	}
+	// A previous daemon may have left another verb running.
+	if err := errors.Join(b.Machine.StopUnit(ctx, unit), u.unit().File().Write(b.Root),
+		component.File{Path: databasesScriptPath, Mode: 0o644, Text: databasesScript}.Write(b.Root)); err != nil {
+		return err
+	}
+	if err := b.Machine.RunUnit(ctx, unit); err != nil { // a failed unit would fail the host's health gate
+		return errors.Join(err, b.Machine.StopUnit(context.WithoutCancel(ctx), unit))
+	}
+	return nil
+}
+
+// stopServices stops the control plane, and forgets what it has responded.
+func (b *controlReconciler) stopServices(ctx context.Context) error {
+	var workers errgroup.Group // each takes seconds to stop
+	for _, u := range fullPlan().units() {
+		if !slices.Contains(vmDependencies(), u.name) {
+			workers.Go(func() error { return b.Machine.StopUnit(ctx, u.name) })
+		}
+	}
+	err := errors.Join(workers.Wait(), b.stopAll(ctx, fullPlan()))
+	b.forgetResponses()
+	return err
+}
+
+// Dump returns a consistent copy of the databases, as a tar file with gzip. It must not be called concurrently.
+func (h *Controller) Dump(ctx context.Context, c *spec.Config) (io.ReadCloser, error) {
+	if !h.Wanted(c) {
+		return nil, errors.New("this host does not have OpenStack's control plane")
+	}
+	b, err := h.newReconciler(c)
+	if err != nil {
+		return nil, err
+	}
+	if m, err := h.readMarks(b.volume); err != nil || m.series != h.series() || m.boot != "" {
+		return nil, errors.Join(err, errors.New("OpenStack's databases are being created or migrated"))
+	}
+	args := []string{"dump", string(h.series()), "roost"}
+	for _, x := range allProjects() {
+		for _, s := range x.schemas {
+			if !slices.Contains(args, s.name) {
+				args = append(args, s.name)
+			}
+		}
+	}
+	if err := b.script(ctx, unitDump, args...); err != nil {
+		return nil, err
+	}
+	file, err := os.Open(b.at(stateDir(mysqlDir, b.volume) + "/dump/dump.tar.gz"))
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the dump: %w", err)
+	}
+	return file, nil
+}
+
+// restoreStep returns the step that carries out the site's order to restore the databases.
+func (b *controlReconciler) restoreStep() component.Step {
+	h, order := b.controller, b.placement().Databases.Restore
+	check := func(context.Context) error {
+		m, err := b.marks()
+		if err == nil && order.Pending() && m.restored != order.ID && h.failedRestore().ID != order.ID {
+			err = errors.New("the databases are being restored")
+		}
+		return err
+	}
+	return component.Step{Name: "restore", Check: check, Apply: func(ctx context.Context) error {
+		m, err := b.marks()
+		if err != nil {
+			return err
+		}
+		if order.From == api.FromSnapshot && m.series == b.series() || order.IfMissing && m.exists {
+			return b.script(ctx, unitDatabases, "keep", order.ID)
+		}
+		dir, err := b.stage(ctx, order, m)
+		if final := (failedRestore{}); errors.As(err, &final) && ctx.Err() == nil {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			h.failed, h.failed.Error = order, api.Sanitize(err.Error(), 300)
+			return nil
+		}
+		if err == nil {
+			err = b.stopServices(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		return b.script(ctx, unitDatabases, "swap", dir, order.ID)
+	}}
+}
+
+// failedRestore is an error that another attempt would meet again.
+type failedRestore struct{ error }
+
+func (h *Controller) failedRestore() api.CloudRestore {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.failed
+}
+
+// stage prepares the restored databases while the services keep running, and returns their directory.
+func (b *controlReconciler) stage(ctx context.Context, order api.CloudRestore, m marks) (string, error) {
+	if order.From == api.FromSnapshot {
+		if m.snapshot != b.series() {
+			return "", failedRestore{fmt.Errorf("the volume has no snapshot of OpenStack %s", b.series())}
+		}
+		return "before", nil
+	}
+	file, err := os.OpenFile(b.at(fetchedDump), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return "", failedRestore{err}
+	}
+	defer os.Remove(file.Name())
+	err = errors.Join(b.controller.Fetch(ctx, order.ID, file), file.Close())
+	if api.NotFound.In(err) || api.Gone.In(err) {
+		return "", failedRestore{err}
+	}
+	if err != nil {
+		return "", err
+	}
+	if err := b.script(ctx, unitDatabases, "load", string(b.series()), "/"+fetchedDump); err != nil {
+		return "", failedRestore{fmt.Errorf("cannot load the dump; see roost host logs %s --unit %s", b.node,
+			unitDatabases)}
+	}
+	return "staged", nil
+}
+
+// reportDatabases returns the state of the databases, if this host has them.
+func (h *Controller) reportDatabases(c *spec.Config) (out api.CloudDatabases) {
+	if !h.Wanted(c) {
+		return out
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.marks.boot == "" {
+		out.Series = h.marks.series
+	}
+	out.Restored, out.Restore = h.marks.restored, h.failed
+	return out
+}

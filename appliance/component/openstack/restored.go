@@ -1,0 +1,132 @@
+package openstack
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/component"
+	"roost/images/sleep"
+)
+
+// Restored databases know nothing of the VMs that were created, moved or given a volume since. Each hypervisor
+// therefore stops nova-compute, and shuts down the VMs that nova has no such record of. It starts again once no other
+// host runs a VM that nova has on record for it. No disk is deleted.
+
+// restoredFile has the ID of the last restore that this host has followed.
+const restoredFile = "restored"
+
+const shutdownGrace = time.Minute
+
+// restoring reports whether the databases are being restored, or this host has yet to follow a restore.
+func (b *computeReconciler) restoring() bool {
+	d := b.placement().Databases
+	return d.Restore.Pending() || d.Restored != "" && d.Restored != string(b.read(restoredFile))
+}
+
+// restoreSteps returns the steps that precede nova-compute.
+func (b *computeReconciler) restoreSteps() []component.Step {
+	stopped := func(ctx context.Context) error {
+		if !b.restoring() {
+			return nil
+		}
+		state, err := b.Machine.UnitState(ctx, unitCompute)
+		if err == nil && state != "inactive" && state != "failed" {
+			err = errors.New("nova-compute is stopping")
+		}
+		return err
+	}
+	return []component.Step{
+		{Name: "restore", Check: stopped, Apply: func(ctx context.Context) error {
+			return b.Machine.StopUnit(ctx, unitCompute)
+		}},
+		{Name: "restored VMs", Limit: time.Hour, Check: func(ctx context.Context) error {
+			if !b.restoring() {
+				return nil
+			}
+			d := b.placement().Databases
+			if d.Restore.Pending() {
+				return errors.New("OpenStack's databases are being restored")
+			}
+			ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+			defer cancel()
+			if err := errors.Join(stopped(ctx), b.followRestore(ctx)); err != nil {
+				return err
+			}
+			return b.Keys.Write(restoredFile, []byte(d.Restored))
+		}},
+	}
+}
+
+func (b *computeReconciler) followRestore(ctx context.Context) error {
+	b.forgetResponses()
+	c, err := b.connect(ctx, false)
+	if err != nil {
+		return err
+	}
+	domains, err := b.virsh(ctx, "", "list", "--all", "--uuid")
+	if err != nil {
+		return err
+	}
+	var foreign []string
+	for id := range strings.FieldsSeq(domains) {
+		s, err := c.server(ctx, id)
+		if refused := (refusal{}); err != nil && (!errors.As(err, &refused) || refused.status != http.StatusNotFound) {
+			return fmt.Errorf("cannot read VM %s: %w", id, err)
+		}
+		definition, err := b.virsh(ctx, "", "dumpxml", id)
+		if err != nil {
+			return err
+		}
+		if s.Host != b.node || !hasVolumes(definition, s) {
+			foreign = append(foreign, id)
+		}
+	}
+	if err := b.removeDomains(ctx, foreign); err != nil {
+		return err
+	}
+	return b.claim(ctx, c, func(server) bool { return true })
+}
+
+// hasVolumes reports whether a domain has exactly the volumes that nova has on record. Their IDs are its serials.
+func hasVolumes(definition string, s server) bool {
+	var domain struct {
+		Serials []string `xml:"devices>disk>serial"`
+	}
+	return xml.Unmarshal([]byte(definition), &domain) == nil && len(domain.Serials) == len(s.Volumes) &&
+		!slices.ContainsFunc(s.Volumes, func(v struct{ ID string }) bool { return !slices.Contains(domain.Serials, v.ID) })
+}
+
+// removeDomains shuts VMs down, and frees their names in libvirt, which nova gives out again.
+func (b *computeReconciler) removeDomains(ctx context.Context, ids []string) error {
+	running := func() []string {
+		list, err := b.guests()
+		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+			return err == nil && !slices.ContainsFunc(list, func(g guest) bool { return g.id == id })
+		})
+	}
+	for _, id := range running() {
+		_, _ = b.virsh(ctx, "", "shutdown", id) // a paused VM refuses, and is destroyed
+	}
+	for end := b.Now().Add(shutdownGrace); len(running()) > 0 && b.Now().Before(end); {
+		if !sleep.For(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+	for _, id := range running() {
+		if _, err := b.virsh(ctx, "", "destroy", id); err != nil {
+			return err
+		}
+	}
+	for _, id := range ids {
+		if _, err := b.virsh(ctx, "", "undefine", "--managed-save", "--keep-nvram", id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
