@@ -88,10 +88,14 @@ func (f *Fixture) prepare(ctx context.Context, out io.Writer) error {
 }
 
 // build builds a recipe with its committed lock. If the mirror has dropped a package of that, it locks a copy again.
+// The recipe is in testdata, or one that a scenario has written to the fixture, or a shipped one.
 func (f *Fixture) build(ctx context.Context, recipe string, out io.Writer) (Release, error) {
 	r := Release{Depot: filepath.Join(f.Dir, recipe+".depot")}
 	flags := []string{"--keys", f.Keys, "--depot", r.Depot, "-o", "json"}
 	file := filepath.Join(f.Source, "test", "e2e", "testdata", recipe+".yaml")
+	if _, err := os.Stat(file); err != nil {
+		file = filepath.Join(f.Dir, recipe+".yaml")
+	}
 	name := file
 	if _, err := os.Stat(file); err != nil {
 		file, name = filepath.Join(f.Source, "recipes", recipe+".yaml"), "roost:"+recipe+".yaml"

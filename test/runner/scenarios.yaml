@@ -190,6 +190,12 @@
 - {name: cloud-update, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestCloudUpdate],
    shows: "three hosts with all components are updated while a VM keeps a TCP stream and pods write to volumes"}
+- {name: cloud-undo, tier: soak, limit: 60m,
+   packages: [./test/e2e/cluster], tests: [TestCloudUndo],
+   shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series is undone"}
+- {name: cloud-restore, tier: soak, limit: 60m,
+   packages: [./test/e2e/cluster], tests: [TestCloudRestore],
+   shows: "backups restore OpenStack's databases on one host and on three, and after the loss of their volume"}
 
 # Kubernetes and Ceph on three hosts
 - {name: cluster, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,

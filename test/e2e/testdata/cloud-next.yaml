@@ -1,0 +1,14 @@
+# A release after cloud-earlier, with a schema that the earlier one cannot use.
+include: [cloud-ceph.yaml]
+name: cloud
+version: 2.0.0
+update: {gateSeconds: 600}
+files:
+  - path: /usr/lib/python3/dist-packages/placement/db/sqlalchemy/alembic/versions/next.py
+    content: |
+      from alembic import op
+      revision = 'next'
+      down_revision = 'a082b8bb98d0'
+
+      def upgrade():
+          op.execute('CREATE TABLE next (id INT PRIMARY KEY)')
