@@ -1,10 +1,12 @@
 package group
 
 import (
+	"strings"
 	"testing"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
+	"roost/images"
 )
 
 // TestControlPlaneLeavesLast keeps OpenStack's control plane on a locked host until the VMs have migrated, and as long
@@ -31,6 +33,34 @@ func TestControlPlaneLeavesLast(t *testing.T) {
 		a.Lock, b.Lock, a.OpenStack = test.lock, test.other, &api.OpenStackStatus{Migrates: test.migrates}
 		if in := place(record, &spec.Service{}, &w.facts).Instances[0]; in.Stop != test.stops {
 			t.Errorf("%s: %+v", name, in)
+		}
+	}
+}
+
+func TestControlPlaneFollowsTheSeries(t *testing.T) {
+	for name, test := range map[string]struct {
+		series string // of the hosts a, b and c; b has the control plane, and its databases have 2
+		trial  api.CloudTrial
+		want   string
+	}{
+		"steady":                  {"222", api.CloudTrial{}, "abc"},
+		"trial":                   {"223", api.CloudTrial{Host: "c"}, "c"},
+		"failed trial":            {"232", api.CloudTrial{Host: "b", Failed: true}, "ac"},
+		"migration to commit":     {"233", api.CloudTrial{}, "ab"},
+		"after the commit":        {"121", api.CloudTrial{}, "b"},
+		"all hosts have returned": {"111", api.CloudTrial{}, "abc"},
+	} {
+		w := newWorld("a", "b", "c")
+		for i, n := range w.nodes {
+			n.Personality, n.OpenStack, n.Software.Trial = "all-in-one", &api.OpenStackStatus{Ceph: true}, true
+			n.Software.Running = &api.Release{Declaration: &images.Declaration{
+				Series: []images.Series{{Component: images.OpenStack, Name: images.Version(test.series[i : i+1])}},
+			}}
+		}
+		p := &api.Placement{OpenStack: api.Instances{{Host: "b"}},
+			Databases: api.CloudDatabases{Series: "2", Trial: test.trial}}
+		if got := strings.Join(cloudHosts(p, w.nodes), ""); got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
 		}
 	}
 }

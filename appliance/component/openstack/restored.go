@@ -55,7 +55,12 @@ func (b *computeReconciler) restoreSteps() []component.Step {
 			}
 			ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 			defer cancel()
-			if err := errors.Join(stopped(ctx), b.followRestore(ctx)); err != nil {
+			b.forgetResponses()
+			c, err := b.connect(ctx, false)
+			if err := errors.Join(err, stopped(ctx)); err != nil {
+				return err
+			}
+			if err := b.followRestore(ctx, c); err != nil {
 				return err
 			}
 			return b.Keys.Write(restoredFile, []byte(d.Restored))
@@ -63,12 +68,7 @@ func (b *computeReconciler) restoreSteps() []component.Step {
 	}
 }
 
-func (b *computeReconciler) followRestore(ctx context.Context) error {
-	b.forgetResponses()
-	c, err := b.connect(ctx, false)
-	if err != nil {
-		return err
-	}
+func (b *computeReconciler) followRestore(ctx context.Context, c *cloud) error {
 	domains, err := b.virsh(ctx, "", "list", "--all", "--uuid")
 	if err != nil {
 		return err
