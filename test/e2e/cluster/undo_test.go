@@ -18,10 +18,10 @@ import (
 // TestCloudUndo updates three hosts to another series of OpenStack: one whose migration fails, and one that is undone.
 func TestCloudUndo(t *testing.T) {
 	s := start(t, "cloud-undo")
-	s.Step("write a recipe with the previous series", func(context.Context) error { return s.writeEarlier() })
-	s.Build("1", "cloud-earlier")
 	s.Build("broken", "cloud-broken")
 	s.Build("2", "cloud-next")
+	s.Step("write a recipe with the previous series", s.writeEarlier)
+	s.Build("1", "cloud-earlier")
 	s.installCloud()
 	s.Step("the cloud grows to three hosts", s.growCloud)
 	var g, late *guest
@@ -51,10 +51,9 @@ func TestCloudUndo(t *testing.T) {
 
 // writeEarlier writes cloud-ceph as the recipe cloud-earlier. Debian has only one series of OpenStack, but the version
 // of its Glance is that of the previous Nova, so a release with that version declares the previous series.
-func (s *site) writeEarlier() error {
+func (s *site) writeEarlier(ctx context.Context) (err error) {
 	edit := strings.NewReplacer("of: nova-api", "of: glance-api", "of: nova-compute-kvm", "of: glance-api",
 		"[openstack.yaml", `["roost:parts/openstack.yaml"`, "roost:parts/openstack-co", "openstack-co")
-	err := os.MkdirAll(s.Fixture.Dir, 0o755)
 	for to, from := range map[string]string{
 		"cloud-earlier.yaml":        "test/e2e/testdata/cloud-ceph.yaml",
 		"cloud-earlier.lock":        "test/e2e/testdata/cloud-ceph.lock",
@@ -65,7 +64,7 @@ func (s *site) writeEarlier() error {
 		text = []byte(edit.Replace(string(text)))
 		err = errors.Join(err, cause, os.WriteFile(filepath.Join(s.Fixture.Dir, to), text, 0o644))
 	}
-	return err
+	return errors.Join(err, s.Roost(ctx, "lock", filepath.Join(s.Fixture.Dir, "cloud-earlier.yaml")))
 }
 
 func (s *site) awaitSeries(ctx context.Context, want images.Version) error {

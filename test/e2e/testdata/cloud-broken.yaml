@@ -1,5 +1,5 @@
 # A release after cloud-earlier, whose migration fails after it has destroyed data.
-include: [cloud-ceph.yaml]
+include: ["roost:edge.yaml", "roost:parts/ceph.yaml", "roost:parts/openstack-controller.yaml", "roost:parts/openstack-rbd.yaml", "roost:parts/openstack-compute.yaml"]
 name: cloud
 version: 1.5.0
 update: {gateSeconds: 300, tries: 1}

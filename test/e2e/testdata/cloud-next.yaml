@@ -1,5 +1,5 @@
 # A release after cloud-earlier, with a schema that the earlier one cannot use.
-include: [cloud-ceph.yaml]
+include: ["roost:edge.yaml", "roost:parts/ceph.yaml", "roost:parts/openstack-controller.yaml", "roost:parts/openstack-rbd.yaml", "roost:parts/openstack-compute.yaml"]
 name: cloud
 version: 2.0.0
 update: {gateSeconds: 600}
