@@ -24,7 +24,7 @@ func TestCloud(t *testing.T) {
 	s.Build("1", "cloud-ceph")
 	s.Build("compute", "openstack-compute")
 	var old, g *guest
-	s.installCloud()
+	s.installCloud("compute")
 	s.Step("a VM with a local disk starts", func(ctx context.Context) (err error) {
 		old, err = s.startGuest(ctx, "old", "")
 		return err
@@ -87,12 +87,13 @@ func TestCloudUpdate(t *testing.T) {
 }
 
 // installCloud are the steps that make a cloud of one host. Each machine's second NIC is its physical network.
-func (s *site) installCloud() {
+// worker is the release of the fourth machine, if that differs.
+func (s *site) installCloud(worker ...string) {
 	s.T.Helper()
 	s.openStack = true
 	machines := containers("1")
-	if !s.kubernetes {
-		machines[3] = e2e.Container("c4", "compute")
+	if len(worker) > 0 {
+		machines[3] = e2e.Container("c4", worker[0])
 	}
 	for i := range machines {
 		machines[i].ExtraNICs = 1
