@@ -76,6 +76,8 @@ func TestGolden(t *testing.T) {
 		"SiteUsage":           &SiteUsage{},
 		"StoreStatus":         &StoreStatus{},
 		"Ticket":              &Ticket{},
+		"UndoPlan":            &UndoPlan{},
+		"UndoRequest":         &UndoRequest{},
 		"Update":              &Update{},
 		"Vote":                &Member{},
 		"VoteRequest":         &MemberRequest{},

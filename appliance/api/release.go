@@ -55,7 +55,8 @@ type Update struct {
 	// Controllers are updated before the other hosts, because a component changes to a newer series; set by the server.
 	ControllersFirst bool `json:"controllersFirst,omitempty"`
 	// ID of the update that this one undoes: its hosts go back to their previous release; set by the server.
-	Undoes string `json:"undoes,omitempty"`
+	Undoes string    `json:"undoes,omitempty"`
+	Undone UndoState `json:"undone,omitzero"` // state of an undo; set by the server
 	// Consequences of the update, such as outages and the end of rollbacks; set by the server.
 	Notes []string `json:"notes,omitempty"`
 	// Change nothing, and return the plan with a note on each host's blockers.

@@ -179,6 +179,13 @@ func (c *Client) AbortUpdate(ctx context.Context, id string) (*api.Update, error
 	return c.updateAction(ctx, id, "abort")
 }
 
+// UndoUpdate rolls the hosts of an update back; "latest" names the newest one whose release a host still runs.
+func (c *Client) UndoUpdate(ctx context.Context, id string, want api.UndoRequest) (*api.UndoPlan, error) {
+	out := &api.UndoPlan{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/updates/"+url.PathEscape(id)+"/undo", want, out)
+	return out, err
+}
+
 func (c *Client) updateAction(ctx context.Context, id, verb string) (*api.Update, error) {
 	out := &api.Update{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/updates/"+url.PathEscape(id)+"/"+verb, struct{}{}, out)

@@ -316,6 +316,13 @@ operations:
     tag: Updates
     summary: Abort an update
     description: Ends an update. A host in its trial boot finishes the trial; the others keep their current release.
+  undoUpdate:
+    tag: Updates
+    summary: Undo an update
+    description: >-
+      Starts an update that rolls the hosts of this one back, in reverse order. `latest` names the newest update whose
+      release a host still runs. A paused update is aborted. If OpenStack's series goes back, its databases return to
+      their snapshot, and the request needs `acceptLoss`. With `dryRun`, the response is the plan and nothing changes.
   rollBackHost:
     tag: Updates
     summary: Roll back a host

@@ -166,9 +166,13 @@ func schemaNames() map[reflect.Type]string {
 func cloudSchemaNames() map[reflect.Type]string {
 	return map[reflect.Type]string{
 		reflect.TypeFor[api.Cloud]():           "Cloud",
+		reflect.TypeFor[api.CloudChange]():     "CloudChange",
 		reflect.TypeFor[api.CloudDatabases]():  "CloudDatabases",
 		reflect.TypeFor[api.CloudRestore]():    "CloudRestore",
 		reflect.TypeFor[api.CloudTrial]():      "CloudTrial",
+		reflect.TypeFor[api.UndoPlan]():        "UndoPlan",
+		reflect.TypeFor[api.UndoRequest]():     "UndoRequest",
+		reflect.TypeFor[api.UndoState]():       "UndoState",
 		reflect.TypeFor[api.Evacuation]():      "Evacuation",
 		reflect.TypeFor[api.OpenStackStatus](): "OpenStackStatus",
 	}

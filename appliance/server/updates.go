@@ -25,6 +25,8 @@ func (s *Server) updateRoutes() []route {
 			audited("continue update despite alarms"),
 		on(post, "/v1/updates/{update}/abort", operator, "abortUpdate", act("update", s.config.Software.Abort)).
 			audited("abort update"),
+		on(post, "/v1/updates/{update}/undo", operator, "undoUpdate", change("update", s.config.Software.Undo)).
+			audited("undo update"),
 	}
 }
 

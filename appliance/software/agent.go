@@ -119,6 +119,7 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 		}
 	}
 	if orders.Rollback != "" && orders.Rollback != a.journal.Rollback {
+		a.journal.Refused = ""
 		if err := a.Engine.Rollback(ctx); err != nil {
 			a.Log.Warn("cannot roll back", "error", err)
 			a.journal.Refused = err.Error()

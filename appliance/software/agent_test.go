@@ -181,6 +181,11 @@ func TestRollbackOnce(t *testing.T) {
 	if f := facts(t, a); f.Rollback != "8" || f.Error == "" {
 		t.Errorf("a refused rollback: %+v", f)
 	}
+	e.answer = nil
+	apply(t, a, &api.Orders{Target: api.Target{Rollback: "9"}})
+	if f := facts(t, a); f.Phase == api.UpdateRefused {
+		t.Errorf("a rollback after a refused one: %+v", f)
+	}
 }
 
 // TestEvidenceIsKept has the engine forget one failure for the next; the agent keeps both until they are cleared.

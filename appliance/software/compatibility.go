@@ -35,6 +35,9 @@ func siteData(tx *store.Tx) api.SiteData {
 	if stored := seriesRecords().Get(tx, "site"); stored != nil {
 		maps.Copy(data.Series, stored.Series)
 	}
+	if p.Cloud.HasVolume() && p.Databases.Series != "" {
+		data.Series[images.OpenStack] = p.Databases.Series
+	}
 	for _, h := range store.Hosts().Scan(tx) {
 		if h.Software.Updating() { // it may be on trial
 			continue
@@ -53,7 +56,7 @@ func (m *Manager) recordSeries(ctx context.Context) error {
 	due := false
 	record := func(tx *store.Tx) error {
 		stored, now := seriesRecords().Get(tx, "site"), siteData(tx).Series
-		// A rollback restores OpenStack's databases, so their series is always that of the running release.
+		// A rollback or an undo restores OpenStack's databases, so their series can go back.
 		delete(now, images.OpenStack)
 		if due = len(now) > 0 && (stored == nil || !maps.Equal(stored.Series, now)); due {
 			seriesRecords().PutAs(tx, "site", &dataSeries{Schema: 1, Series: now})
@@ -79,17 +82,16 @@ func direction(h *api.Host, release *api.Release, component string) int {
 // checkSeries rejects a release that the site's data or the hosts' components cannot change to. depot lists the site's
 // releases, of which it may suggest one.
 func checkSeries(tx *store.Tx, release *api.Release, hosts []*api.Host, depot []api.Release) *api.Problem {
+	for _, h := range hosts {
+		if why := checkDatabases(tx, h, release); why != nil {
+			return why
+		}
+	}
 	if why := siteData(tx).Check(release, depot); why != nil {
 		return why
 	}
-	unchanged := slices.DeleteFunc(slices.Clone(store.Hosts().Scan(tx)), func(other *api.Host) bool {
-		return slices.ContainsFunc(hosts, func(h *api.Host) bool { return h.ID == other.ID })
-	})
+	unchanged := without(tx, hosts)
 	for _, h := range hosts {
-		if store.Placement(tx).Cloud.HasVolume() && direction(h, release, images.OpenStack) != 0 {
-			return api.Conflict.Errorf("it changes the series of OpenStack, and a failed migration of the " +
-				"databases on their volume could not be undone")
-		}
 		if why := (api.SiteData{Series: h.AllSeries()}).Check(release, depot); why != nil {
 			why.Detail += ", which host " + h.Name + " runs"
 			return why
@@ -99,6 +101,25 @@ func checkSeries(tx *store.Tx, release *api.Release, hosts []*api.Host, depot []
 		}
 	}
 	return nil
+}
+
+// without returns the site's hosts except for the given ones.
+func without(tx *store.Tx, hosts []*api.Host) []*api.Host {
+	return slices.DeleteFunc(slices.Clone(store.Hosts().Scan(tx)), func(other *api.Host) bool {
+		return slices.ContainsFunc(hosts, func(h *api.Host) bool { return h.ID == other.ID })
+	})
+}
+
+// checkDatabases rejects a release for a controller if its OpenStack is older than the databases on their volume. Only
+// an undo returns them to their snapshot.
+func checkDatabases(tx *store.Tx, h *api.Host, release *api.Release) *api.Problem {
+	p, to := store.Placement(tx), release.Declaration.Of(images.OpenStack)
+	if !p.Cloud.HasVolume() || !h.Personality.RunsControlPlane() || to == nil || p.Databases.Series == "" ||
+		to.Name.Compare(p.Databases.Series) >= 0 {
+		return nil
+	}
+	return conflict(fmt.Sprintf("OpenStack %s cannot run with the databases of %s", to.Name, p.Databases.Series),
+		"roost update undo returns the hosts and the databases together")
 }
 
 // order decides whether the controllers or the other hosts go first, and sorts hosts accordingly.
@@ -127,14 +148,14 @@ func order(u *api.Update, hosts []*api.Host) *api.Problem {
 }
 
 // checkRollback returns a problem if the site's data or the other hosts rule out a host's fallback release.
-func checkRollback(tx *store.Tx, h *api.Host) *api.Problem {
+func checkRollback(tx *store.Tx, h *api.Host, others []*api.Host) *api.Problem {
 	to, data := h.Software.Fallback, siteData(tx)
-	delete(data.Series, images.OpenStack) // the host restores its snapshot, or refuses if it has none
+	delete(data.Series, images.OpenStack) // the databases return to their snapshot
 	if why := data.Check(to, nil); why != nil {
 		why.Detail = fmt.Sprintf("%s %s cannot run in the site: %s", to.Name, to.Version, why.Detail)
 		return why
 	}
-	if why := skew(h, to, slices.Values(store.Hosts().Scan(tx))); why != "" {
+	if why := skew(h, to, slices.Values(others)); why != "" {
 		return &api.Problem{Kind: api.Conflict, Detail: why, Hint: "roll that host back first"}
 	}
 	return nil
@@ -171,6 +192,10 @@ func notes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
 		list = append(list, "the new major version of Ceph converts its data, and no host can roll back after its "+
 			"commit; the update needs --no-way-back, and the site's backup does not contain that data")
 	}
+	if slices.ContainsFunc(hosts, func(h *api.Host) bool { return direction(h, &u.Release, images.OpenStack) > 0 }) {
+		list = append(list, "the new series of OpenStack migrates its databases; roost update undo returns them to "+
+			"their state before the update, and loses all later changes, such as new VMs, volumes and networks")
+	}
 	if note := api.SpreadNote(store.Hosts().Scan(tx)); note != "" && u.Release.Declaration.Has(api.Placements) {
 		list = append(list, note)
 	}
@@ -180,6 +205,11 @@ func notes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
 	if u.ControllersFirst {
 		list = append(list, "controllers go first, because a component changes to a newer series")
 	}
+	return append(list, outages(u, hosts)...)
+}
+
+// outages returns a note for each host whose restart makes a service unavailable.
+func outages(u *api.Update, hosts []*api.Host) (list []string) {
 	for _, h := range hosts {
 		if h.Stop != nil && len(h.Stop.Unreachable) > 0 && !runs(h, u) {
 			list = append(list, fmt.Sprintf("%s is unavailable while host %s restarts",

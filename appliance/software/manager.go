@@ -8,6 +8,8 @@
 // Hosts with Ceph go one at a time. A release declares the series of its components: one that the stored data cannot
 // change to is refused, and a newer one puts the controllers first.
 //
+// An undo is an update whose hosts roll back to the release in their other slot, see [Manager.Undo].
+//
 // Alarms can defer a host to the end or block the rollout. Package hold decides that, and the update's reason reports
 // it.
 //
@@ -25,9 +27,11 @@
 package software
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -57,6 +61,10 @@ type Config struct {
 	Safeguard func(context.Context) error
 	// Backup replaces Safeguard before a step without return, for which an earlier backup is not enough. It may be nil.
 	Backup func(context.Context) error
+
+	// CloudChanges lists the resources of OpenStack that were created or deleted since the snapshot of its databases.
+	// It may be nil.
+	CloudChanges func(context.Context) ([]api.CloudChange, error)
 
 	// Controllers returns the state of the site's controllers; it is nil on a single-controller site. Handover makes
 	// another controller active.
@@ -123,7 +131,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		if update == nil {
 			return nil
 		}
-		site := readSite(tx, update.Despite)
+		site := readSite(tx, update)
 		site.controllers = controllers
 		var next *api.Update
 		var targets []target
@@ -148,14 +156,26 @@ func (m *Manager) controllers(ctx context.Context) Controllers {
 	return m.config.Controllers(ctx)
 }
 
-// readSite reads the state that an update depends on. It ignores alarms of the kinds in despite.
-func readSite(tx *store.Tx, despite []string) siteState {
-	all := store.Hosts().Scan(tx)
+// readSite reads the state that an update depends on. It ignores the alarms that the update overrides.
+func readSite(tx *store.Tx, u *api.Update) siteState {
+	all, despite := store.Hosts().Scan(tx), u.Despite
+	if u.Undoes != "" { // this alarm keeps a suspect release from spreading, and an undo removes that release
+		despite = append(slices.Clip(despite), "service-group-start-failed")
+	}
 	hosts := make(map[string]*api.Host, len(all))
 	for _, h := range all {
 		hosts[h.ID] = h
 	}
-	return siteState{hosts: hosts, holds: hold.Of(store.Alarms().Scan(tx), all, despite), now: tx.Now()}
+	for _, hu := range u.Hosts {
+		if h := hosts[hu.Host]; u.Undoes != "" && hu.State == waiting && h != nil && onlyCloudFails(h) {
+			available := *h
+			available.Availability, hosts[h.ID] = api.Available, &available
+		}
+	}
+	return siteState{
+		hosts: hosts, holds: hold.Of(store.Alarms().Scan(tx), all, despite),
+		databases: store.Placement(tx).Databases, now: tx.Now(),
+	}
 }
 
 // assign writes the targets of hosts into the store.
@@ -165,8 +185,12 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target) {
 		if h == nil {
 			continue
 		}
-		t := withdrawn(h)
-		if next.update {
+		t := released(h, update)
+		switch {
+		case next.update && update.Undoes != "":
+			// With the attempt, a controller whose release has no undo also waits for the host.
+			t.Rollback, t.Attempt = cmp.Or(h.Software.Rollback, tx.NextID()), tx.NextID()
+		case next.update:
 			release := update.Release
 			t.Wanted, t.Force, t.Attempt = &release, update.Force, tx.NextID()
 			t.ChangeRecipe = update.ChangeRecipe && otherRecipe(h, &release)
@@ -177,7 +201,11 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target) {
 		if hu.State != running || !disrupts(update) {
 			continue
 		}
-		if h := store.Hosts().Get(tx, hu.Host); h != nil && h.Software.Wanted != nil && !h.Software.Disrupt {
+		h := store.Hosts().Get(tx, hu.Host)
+		if h == nil || h.Software.Disrupt {
+			continue
+		}
+		if s := h.Software; s.Wanted != nil || s.Rollback != "" || s.Phase.RollingBack() {
 			h.Software.Disrupt = true
 			store.SetTarget(tx, h.ID, h.Software.Target)
 		}
@@ -191,6 +219,15 @@ func withdrawn(h *api.Host) api.Target {
 	return t
 }
 
+// released is like withdrawn, and also withdraws the rollback that an undo has requested.
+func released(h *api.Host, u *api.Update) api.Target {
+	t := withdrawn(h)
+	if u.Undoes != "" {
+		t.Rollback = ""
+	}
+	return t
+}
+
 // record audits a change of an update's state. Once all hosts of its recipe run the release, it becomes the release
 // for new machines, unless those install another recipe that hosts of the site still run.
 func (m *Manager) record(tx *store.Tx, before, after *api.Update) {
@@ -198,7 +235,11 @@ func (m *Manager) record(tx *store.Tx, before, after *api.Update) {
 		return
 	}
 	tx.Audit(store.Actor{Name: "manager/software"}, "update is "+string(after.State), "update/"+after.ID, after.Reason)
-	if after.State == api.Done && len(after.Only) == 0 && allDone(after) && !currentIsLeftOut(tx, after) {
+	if after.State != api.Done || len(after.Only) > 0 || !allDone(after) || currentIsLeftOut(tx, after) {
+		return
+	}
+	site, stored := store.Sites().Get(tx, "site"), store.Releases().Get(tx, string(after.Release.Digest)) != nil
+	if after.Undoes == "" || stored && site != nil && site.Current == after.Undone.Release {
 		store.SetCurrent(tx, after.Release.Digest)
 	}
 }

@@ -67,24 +67,26 @@ func (m *Manager) Abort(ctx context.Context, by store.Actor, id string) (*api.Up
 		if u.State == api.Done {
 			return api.Conflict.Errorf("cannot abort update %s: it is done", u.ID)
 		}
-		for i := range u.Hosts {
-			hu := &u.Hosts[i]
-			if hu.State == running {
-				if h := store.Hosts().Get(tx, hu.Host); h != nil {
-					store.SetTarget(tx, h.ID, withdrawn(h))
-					if runs(h, u) {
-						hu.Note = "it already runs the release; to leave it, run roost host rollback " + h.Name
-					}
-				}
-			}
-			if hu.State == waiting || hu.State == running {
-				hu.State, hu.Finished = skipped, tx.Now()
-			}
-		}
-		u.PausedBy = ""
-		u.State, u.Finished, u.Reason = api.Done, tx.Now(), "aborted by "+by.Name+": "+summary(u)
+		abort(tx, by, u)
 		return nil
 	})
+}
+
+func abort(tx *store.Tx, by store.Actor, u *api.Update) {
+	for i := range u.Hosts {
+		hu := &u.Hosts[i]
+		if h := store.Hosts().Get(tx, hu.Host); h != nil && hu.State == running {
+			store.SetTarget(tx, h.ID, released(h, u))
+			if runs(h, u) && u.Undoes == "" {
+				hu.Note = "it already runs the release; to leave it, run roost host rollback " + h.Name
+			}
+		}
+		if hu.State == waiting || hu.State == running {
+			hu.State, hu.Finished = skipped, tx.Now()
+		}
+	}
+	u.PausedBy = ""
+	u.State, u.Finished, u.Reason = api.Done, tx.Now(), "aborted by "+by.Name+": "+summary(u)
 }
 
 func (m *Manager) change(

@@ -86,14 +86,19 @@ func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Updat
 		if update, err = propose(tx, want, release, active, depot); err != nil {
 			return err
 		}
-		update.DryRun = true
-		site := readSite(tx, want.Despite)
-		for i := range update.Hosts {
-			update.Hosts[i].Note = precheck(update, site.hosts[update.Hosts[i].Host], site)
-		}
+		annotate(tx, update)
 		return nil
 	})
 	return update, err
+}
+
+// annotate marks an update as a dry run, and notes the blocker of each host.
+func annotate(tx *store.Tx, u *api.Update) {
+	u.DryRun = true
+	site := readSite(tx, u)
+	for i := range u.Hosts {
+		u.Hosts[i].Note = precheck(u, site.hosts[u.Hosts[i].Host], site)
+	}
 }
 
 // suggestions returns the releases that a refusal may suggest as a step in between.
@@ -149,14 +154,9 @@ func checkDespite(kinds []string) error {
 func propose(
 	tx *store.Tx, want *api.Update, release *api.Release, active string, depot []api.Release,
 ) (*api.Update, error) {
-	if other := current(tx); other != nil {
-		return nil, &api.Problem{
-			Kind: api.Conflict,
-			Detail: fmt.Sprintf("cannot start update: update %s to %s is %s",
-				other.ID, other.Release.Version, other.State),
-			Hint: "roost update status " + other.ID + " shows its progress; wait for it, or abort it with " +
-				"roost update abort " + other.ID,
-		}
+	if why := cmp.Or(inProgress(current(tx)), checkRestore(tx)); why != nil {
+		why.Detail = "cannot start update: " + why.Detail
+		return nil, why
 	}
 	hosts, err := choose(tx, want.Only, active)
 	if err != nil {
@@ -190,6 +190,23 @@ func propose(
 		update.Hosts = append(update.Hosts, api.HostUpdate{Host: h.ID, Name: h.Name, State: waiting})
 	}
 	return update, nil
+}
+
+// inProgress returns the refusal of another update while u is running or paused. It returns nil if u is nil.
+func inProgress(u *api.Update) *api.Problem {
+	if u == nil {
+		return nil
+	}
+	return conflict(fmt.Sprintf("update %s to %s is %s", u.ID, u.Release.Version, u.State),
+		"roost update status "+u.ID+" shows its progress; wait for it, or abort it with roost update abort "+u.ID)
+}
+
+// checkRestore refuses an update while OpenStack's databases are being replaced.
+func checkRestore(tx *store.Tx) *api.Problem {
+	if !store.Placement(tx).Databases.Restore.Pending() {
+		return nil
+	}
+	return conflict("OpenStack's databases are being restored", "wait until the restore has ended")
 }
 
 // find looks up a release in the site's depot.

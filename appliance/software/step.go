@@ -32,6 +32,7 @@ type siteState struct {
 	hosts       map[string]*api.Host
 	controllers Controllers
 	holds       *hold.Holds // blocking alarms; may be nil
+	databases   api.CloudDatabases
 	now         time.Time
 }
 
@@ -64,6 +65,7 @@ func step(u *api.Update, site siteState, overdue overdueFunc) (_ *api.Update, _ 
 	started, successor, blocked := start(&next, site)
 	targets = append(targets, started...)
 	switch {
+	case finished(&next) && awaitDatabases(&next, site):
 	case finished(&next):
 		next.State, next.Finished, next.Reason = api.Done, site.now, ""
 		if !allDone(&next) {
@@ -88,6 +90,9 @@ func observe(
 	if h == nil {
 		hu.State, hu.Finished = skipped, now
 		return nil, ""
+	}
+	if u.Undoes != "" {
+		return observeRollback(hu, h, u, now, overdue)
 	}
 	if h.Software.Attempt == "" { // set when the host started; only a rollback removes it
 		hu.State, hu.Finished, hu.Note = skipped, now, "rolled back on request"
@@ -206,7 +211,9 @@ func startHealthy(
 			continue
 		case runs(h, u) && !h.Software.Trial:
 			hu.State, hu.Started, hu.Finished = done, site.now, site.now
-			hu.Phase, hu.Progress = api.UpdateCommitted, 100
+			if hu.Phase, hu.Progress = api.UpdateCommitted, 100; u.Undoes != "" {
+				hu.Phase = api.UpdateRolledBack
+			}
 			continue
 		}
 		if count(u, running) >= maxParallel(u, h, hosts) || waitsForGroup(u, h, hosts) {
@@ -318,7 +325,12 @@ func waitsForGroup(u *api.Update, h *api.Host, hosts map[string]*api.Host) bool 
 	})
 }
 
+// runs reports whether a host runs the release of an update. For an undo, that is any but the undone one, because the
+// hosts may have had different releases before.
 func runs(h *api.Host, u *api.Update) bool {
+	if u.Undoes != "" {
+		return h.Software.Running != nil && h.Software.Running.Digest != u.Undone.Release
+	}
 	return h.Software.Running != nil && h.Software.Running.Digest == u.Release.Digest
 }
 

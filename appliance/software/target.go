@@ -31,11 +31,11 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 			return t, api.Conflict.Errorf("cannot roll back host %s: update %s is running; abort it first",
 				h.Name, u.ID)
 		}
-		if why := cmp.Or(unreadable(tx, h, h.Software.Fallback), checkRollback(tx, h)); why != nil {
+		to, all := h.Software.Fallback, store.Hosts().Scan(tx)
+		if why := cmp.Or(unreadable(tx, h, to), checkDatabases(tx, h, to), checkRollback(tx, h, all)); why != nil {
 			why.Detail = fmt.Sprintf("cannot roll back host %s: %s", h.Name, why.Detail)
 			return t, why
 		}
-		all := store.Hosts().Scan(tx)
 		err = cmp.Or(h.CheckQuorum("roll back", all, store.Votes().Scan(tx)), h.CheckTurn("roll back", all))
 		if err != nil && !force {
 			return t, err

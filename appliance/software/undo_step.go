@@ -1,0 +1,90 @@
+package software
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"roost/appliance/api"
+	"roost/images"
+)
+
+// observeRollback is [observe] for a host of an undo.
+func observeRollback(
+	hu *api.HostUpdate, h *api.Host, u *api.Update, now time.Time, overdue overdueFunc,
+) (targets []target, fault string) {
+	s := h.Software
+	if hu.Note = ""; s.Rollback == "" { // otherwise the host's phase is that of the undone update
+		if hu.Phase != s.Phase || s.Phase.RollingBack() && isBlocked(h) && now.Sub(hu.Progressed) > 5*time.Minute {
+			hu.Progressed = now
+		}
+		hu.Phase = s.Phase
+	}
+	ended, why := s.Rollback == "" && !s.Updating(), ""
+	healthy := h.Availability == api.Available || hu.WasUnhealthy && isUnhealthy(h) ||
+		onlyCloudFails(h) && now.Sub(hu.Progressed) > cloudGrace
+	switch timedOut, limit := overdue(hu); {
+	case ended && runs(h, u) && healthy:
+		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, api.UpdateRolledBack, 100
+		return []target{{hu.Host, false}}, ""
+	case ended && !runs(h, u):
+		why = cmp.Or(s.Error, "it has not changed its release")
+	case timedOut:
+		why = fmt.Sprintf("no progress for %s, last phase %s", limit, orUnknown(string(hu.Phase)))
+	case ended && isUnhealthy(h):
+		hu.Note = fmt.Sprintf("it is %s: %s; see roost host health %s", h.Availability, h.Reason, h.Name)
+		return nil, ""
+	default:
+		if s.Phase == api.UpdateRollingBack {
+			hu.Note = h.Reason // why it has not restarted yet
+		}
+		return nil, ""
+	}
+	hu.State, hu.Finished = failed, now
+	hu.Failure = &api.Failure{Release: u.Release.Digest, Version: u.Release.Version, Reason: why, Time: now}
+	return []target{{hu.Host, false}}, fmt.Sprintf("host %s has not rolled back: %s%s", h.Name, why, stillRuns(h))
+}
+
+// awaitDatabases reports whether an undo whose hosts have finished must wait for the restore of OpenStack's databases,
+// and sets its reason. Each failed restore pauses it once.
+func awaitDatabases(u *api.Update, site siteState) bool {
+	db, waits := site.databases, u.Undone.Series != "" && site.databases.Series == u.Undone.Series
+	for _, h := range site.hosts {
+		waits = waits && !keepsDatabases(h, db.Series)
+	}
+	switch {
+	case !waits && (u.Undone.Series == "" || !db.Restore.Pending()):
+		return false
+	case db.Restore.Error != "" && db.Restore.ID != u.Undone.FailedRestore:
+		u.State, u.Reason = api.Paused, "cannot restore OpenStack's databases: "+db.Restore.Error
+		u.Undone.FailedRestore = db.Restore.ID
+	default:
+		u.Reason = "waiting for OpenStack's databases to return to their snapshot"
+	}
+	return true
+}
+
+// keepsDatabases reports whether a host is a controller whose release has a series of OpenStack.
+func keepsDatabases(h *api.Host, series images.Version) bool {
+	if h.Phase != api.InService || !h.Personality.RunsControlPlane() || h.Software.Running == nil {
+		return false
+	}
+	s := h.Software.Running.Declaration.Of(images.OpenStack)
+	return s != nil && s.Name == series
+}
+
+// cloudGrace is how long an undo waits for OpenStack on a host that has rolled back, so that the next host's VMs can
+// migrate to it.
+const cloudGrace = 5 * time.Minute
+
+// onlyCloudFails reports whether a host is up, and all its failing health gates are OpenStack's. They must not block an
+// undo, because they may not pass before the last controller has rolled back and the databases are restored.
+func onlyCloudFails(h *api.Host) (fails bool) {
+	for _, f := range h.Findings {
+		if f.Kind == api.GateFinding && api.Describe(f.Name).Family != images.OpenStack {
+			return false
+		}
+		fails = fails || f.Kind == api.GateFinding
+	}
+	return fails && h.Availability != api.Offline
+}
