@@ -16,7 +16,7 @@ import (
 func Update() *cobra.Command {
 	return cli.Noun("update", "Roll out releases to the hosts of a site",
 		updateStartCommand(), updateListCommand(), updateStatusCommand(),
-		updatePauseCommand(), updateResumeCommand(), updateAbortCommand())
+		updatePauseCommand(), updateResumeCommand(), updateAbortCommand(), updateUndoCommand())
 }
 
 func changeUpdate(
@@ -72,7 +72,7 @@ func updateTable(u *api.Update) cli.Table {
 		Wide:  []string{"UPDATE"},
 		Value: u,
 	}
-	release := u.Release.Name + " " + string(u.Release.Version)
+	release := u.Title()
 	for _, h := range u.Hosts {
 		failure := dash(h.Note)
 		if h.Failure != nil {

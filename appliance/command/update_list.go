@@ -61,7 +61,7 @@ func updatesTable(updates []api.Update) cli.Table {
 			t.Rows,
 			[]string{
 				u.ID,
-				u.Release.Name + " " + string(u.Release.Version),
+				u.Title(),
 				string(u.State),
 				fmt.Sprintf("%d/%d", done, len(u.Hosts)),
 				u.Started.Local().Format("2006-01-02 15:04"),

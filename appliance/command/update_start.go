@@ -134,7 +134,7 @@ func blockerTable(u *api.Update) cli.Table {
 		if h.Note != "" {
 			blockers = cli.Printable(h.Note)
 		}
-		t.Rows = append(t.Rows, []string{h.Name, u.Release.Name + " " + string(u.Release.Version), blockers})
+		t.Rows = append(t.Rows, []string{h.Name, u.Title(), blockers})
 	}
 	for _, h := range u.LeftOut {
 		t.Rows = append(t.Rows, []string{h.Name, "-", "excluded: runs recipe " + h.Recipe})

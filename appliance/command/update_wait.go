@@ -147,10 +147,11 @@ func unfinishedError(u *api.Update) error {
 	if u.PausedBy != "" {
 		return fmt.Errorf("update %s was paused by %s; roost update resume continues it", u.ID, u.PausedBy)
 	}
-	name := ""
-	if i := slices.IndexFunc(u.Hosts, func(h api.HostUpdate) bool { return h.State == "failed" }); i >= 0 {
-		name = u.Hosts[i].Name
+	i := slices.IndexFunc(u.Hosts, func(h api.HostUpdate) bool { return h.State == "failed" })
+	if i < 0 {
+		return fmt.Errorf("update %s is paused: %s; roost update resume retries", u.ID, u.Reason)
 	}
+	name := u.Hosts[i].Name
 	return fmt.Errorf("update %s is paused: %s\n"+
 		"  roost host show %s       shows the details\n"+
 		"  roost update resume %s   retries, or skips a host that rejects the release\n"+
