@@ -41,8 +41,8 @@ func (d *daemon) componentGate(agent *component.Agent, host string, engine *upda
 	}
 	cloud.OnTrial = func() bool {
 		s := engine.Status()
-		return s.Target != nil && s.Target.RootHash == d.boot.RootHash &&
-			slices.Contains([]updater.Phase{updater.Armed, updater.Trial, updater.Healthy, updater.RollingBack}, s.Phase)
+		uncommitted := []updater.Phase{updater.Armed, updater.Trial, updater.Healthy, updater.RollingBack}
+		return s.Target != nil && s.Target.RootHash == d.boot.RootHash && slices.Contains(uncommitted, s.Phase)
 	}
 	return func(name string) error {
 		if name != cloud.Name() {

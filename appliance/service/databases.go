@@ -9,8 +9,8 @@ import (
 	"roost/images"
 )
 
-// trialPatience is the time for which the control plane may fail on a controller that is on trial.
-const trialPatience = time.Minute
+// trialFailureTimeout is the time for which the control plane may fail on a controller that is on trial.
+const trialFailureTimeout = time.Minute
 
 // stepDatabases follows what the control plane reports about its databases, and orders their return to the snapshot
 // when an update is undone.
@@ -63,7 +63,7 @@ func stepTrial(p *api.Placement, f *facts) string {
 		case trial.Failed && !h.Software.Trial && h.Software.Phase != api.UpdateRollingBack:
 			trial.Failed = false
 			return "OpenStack's control plane may be tried on " + h.Name + " again"
-		case !trial.Failed && h.Software.Trial && failedFor(h.Component("openstack-controller"), f.now) > trialPatience:
+		case !trial.Failed && h.Software.Trial && failedFor(h, f.now) > trialFailureTimeout:
 			trial.Failed = true
 			return "OpenStack's control plane has failed during the trial of " + h.Name
 		}
@@ -83,7 +83,8 @@ func stepTrial(p *api.Placement, f *facts) string {
 	return ""
 }
 
-func failedFor(c *api.Component, now time.Time) time.Duration {
+func failedFor(h *api.Host, now time.Time) time.Duration {
+	c := h.Component("openstack-controller")
 	if c == nil || c.State != api.Failed || c.Serving {
 		return 0
 	}

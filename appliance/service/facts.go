@@ -27,7 +27,7 @@ type facts struct {
 
 	cloudOwner string // ID of the host that has the service group of OpenStack's control plane
 	cloudHeld  bool   // an operator has stopped or paused that group
-	undo       string // ID of the last update if it is an undo
+	undo       string // ID for the restore that an undo needs; it changes when the undo resumes after a failure
 
 	fences    []*api.Fence
 	completed map[string]poll.Received[progress] // by host ID

@@ -160,8 +160,8 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 	}
 	if !p.Clustered || f.allOlder(p) {
 		u := store.Updates().Last(tx)
-		if f.updating = u != nil && u.State != api.Done; u != nil && u.Undoes != "" {
-			f.undo = u.ID
+		if f.updating = u != nil && u.State != api.Done; u != nil && u.Undoes != "" && u.State != api.Paused {
+			f.undo = u.ID + u.Undone.FailedRestore
 		}
 	}
 	m.mu.Lock()

@@ -268,7 +268,7 @@ type lastSuccess struct {
 	at   time.Time
 }
 
-// forgetResponses discards what this host knows from the services, because their data has changed.
+// forgetResponses discards the cached responses of the services, because their data has changed.
 func (h *Host) forgetResponses() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"roost/images/sleep"
 )
 
-// Restored databases know nothing of the VMs that were created, moved or given a volume since. Each hypervisor
+// Restored databases have no record of the VMs that were created, moved or given a volume since. Each hypervisor
 // therefore stops nova-compute, and shuts down the VMs that nova has no such record of. It starts again once no other
 // host runs a VM that nova has on record for it. No disk is deleted.
 
@@ -98,8 +98,9 @@ func hasVolumes(definition string, s server) bool {
 	var domain struct {
 		Serials []string `xml:"devices>disk>serial"`
 	}
+	detached := func(v struct{ ID string }) bool { return !slices.Contains(domain.Serials, v.ID) }
 	return xml.Unmarshal([]byte(definition), &domain) == nil && len(domain.Serials) == len(s.Volumes) &&
-		!slices.ContainsFunc(s.Volumes, func(v struct{ ID string }) bool { return !slices.Contains(domain.Serials, v.ID) })
+		!slices.ContainsFunc(s.Volumes, detached)
 }
 
 // removeDomains shuts VMs down, and frees their names in libvirt, which nova gives out again.

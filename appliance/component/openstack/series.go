@@ -158,7 +158,7 @@ func (b *controlReconciler) prepare(ctx context.Context, need preparation, m mar
 	return b.script(ctx, unitDatabases, "begin", string(b.series()), b.controller.BootID)
 }
 
-// listStep returns the step that records the contents before a migration, so that an undo can say what it loses.
+// listStep returns the step that records the contents before a migration, so that an undo can list what it loses.
 func (b *controlReconciler) listStep() component.Step {
 	return b.markStep("contents", func(m marks) bool { return m.boot != "" && !m.listed }, "list")
 }
@@ -193,7 +193,7 @@ func (b *controlReconciler) setReadOnly(on bool) error {
 
 func (h *Controller) onTrial() bool { return h.OnTrial != nil && h.OnTrial() }
 
-// Trial returns an error while this host's trial lacks the control plane: a standby proves nothing about OpenStack.
+// Trial returns an error while this host's trial waits for the control plane: a standby proves nothing about OpenStack.
 func (h *Controller) Trial(host string) error {
 	switch trial := h.placement().Databases.Trial; {
 	case trial.Host != host || !h.onTrial() || !h.has(h.Name()) || !h.has(cephPart):

@@ -140,7 +140,7 @@ func (g *guest) forget(ctx context.Context, late *guest, command ...string) erro
 		}
 		if now, cause := g.ask(ctx, "read"); err == nil &&
 			(cause != nil || now.record != written.record || len(hosts) == 0 || hosts[0] != host) {
-			err = errors.Join(cause, fmt.Errorf("VM %s has record %d on %v; nova has %s", g.name, now.record, hosts, host))
+			err = errors.Join(cause, fmt.Errorf("it has record %d on %v; nova has %s", now.record, hosts, host))
 		}
 		return err
 	}); err != nil {
@@ -202,7 +202,8 @@ func (g *guest) loseDatabases(ctx context.Context) error {
 		return err
 	}
 	if err := g.awaitHost(ctx, owner, func(h *api.Host) error {
-		if c := h.Component("openstack-controller"); c == nil || !strings.Contains(c.Reason, "roost openstack restore") {
+		c := h.Component("openstack-controller")
+		if c == nil || !strings.Contains(c.Reason, "roost openstack restore") {
 			return fmt.Errorf("the control plane is %+v", c)
 		}
 		return nil
