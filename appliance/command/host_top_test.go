@@ -38,14 +38,16 @@ func TestTopOfHost(t *testing.T) {
 	g := &api.Graphs{Period: "hour", From: from, To: from.Add(time.Hour), Step: 60, Gauges: api.HostGauges()}
 	for minute := 30; minute < 60; minute++ {
 		u := api.Usage{"cpu": float64(minute-30) / 29, "diskRead": 123e6, "temperature": -5}
-		g.Points = append(g.Points, api.GraphPoint{Time: from.Add(time.Duration(minute) * time.Minute), Mean: u, Peak: u})
+		g.Points = append(g.Points, api.GraphPoint{Time: from.Add(time.Duration(minute) * time.Minute),
+			Mean: u, Peak: u})
 	}
 	g.Marks = []api.GraphMark{{Kind: "alarm", Name: "leak\x1b[2J", Severity: api.Major, From: from, To: g.To}}
 	var out strings.Builder
 	if err := printGraphs(&out, g, "table"); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"100 %     50 %      100 %     ···············▁▂▂▃", "▇██\n", "13:00  major alarm leak"} {
+	for _, want := range []string{"100 %     50 %      100 %     ···············▁▂▂▃",
+		"▇██\n", "13:00  major alarm leak"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, &out)
 		}

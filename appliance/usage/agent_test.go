@@ -29,7 +29,8 @@ func writeCounters(t *testing.T, root string, n, secondNIC int) {
 		"sys/class/hwmon/hwmon2/name": "drivetemp\n", "sys/class/hwmon/hwmon2/temp1_input": "70000\n",
 	} {
 		path := filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil || os.WriteFile(path, []byte(content), 0o600) != nil {
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil ||
+			os.WriteFile(path, []byte(content), 0o600) != nil {
 			t.Fatal("cannot write", path, err)
 		}
 	}

@@ -67,7 +67,8 @@ func TestCephUsage(t *testing.T) {
 		host("former", api.Offline, api.DataStatus{Capacity: 400, Replicas: 3, Stored: 1, Hosts: []string{"former"}}),
 		host("draining", api.Available, api.DataStatus{Capacity: 5000}),
 		{Name: "worker"},
-		host("now", api.Degraded, api.DataStatus{Capacity: 600, Replicas: 2, Stored: 70, Hosts: []string{"former", "now"}}),
+		host("now", api.Degraded, api.DataStatus{Capacity: 600, Replicas: 2, Stored: 70,
+			Hosts: []string{"former", "now"}}),
 	}
 	if u := cephUsage(hosts); u[api.GaugeStored] != 70 || u[api.GaugeCapacity] != 500 {
 		t.Errorf("got %v", u)
