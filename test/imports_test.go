@@ -360,6 +360,11 @@ var mayImport = map[string][]string{
 	"appliance/usage":    {"appliance/api", "appliance/linux", "appliance/store", "images/durable"},
 	"appliance/workload": {"appliance/api", "appliance/poll", "appliance/spec", "appliance/store"},
 
+	"appliance/dump/dumptest": {},
+	"appliance/dump": {
+		"appliance/api", "appliance/poll", "appliance/spec", "appliance/store", "images", "images/durable",
+	},
+
 	"appliance/service/redundancy": {"appliance/api", "appliance/spec"},
 	"appliance/software": {
 		"appliance/spec",

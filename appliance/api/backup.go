@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"roost/images"
+)
 
 // SiteStatus summarizes the redundancy of a site: its services, store, backups and alarm receivers.
 type SiteStatus struct {
@@ -28,6 +32,26 @@ type BackupStatus struct {
 
 	Target      string `json:"target,omitempty"`        // configured backup target outside the site
 	TargetError string `json:"targetTrouble,omitempty"` // error of the last upload to the target, if it failed
+
+	// Dump of OpenStack's databases that backups contain. It is empty if there is none, and absent without OpenStack.
+	OpenStack      *CloudDump `json:"openstack,omitempty"`
+	OpenStackError string     `json:"openstackError,omitempty"` // why the last backup has no new dump
+}
+
+// CloudDump describes a dump of OpenStack's databases.
+type CloudDump struct {
+	Time   time.Time      `json:"time,omitzero"`    // time at which it was started
+	Series images.Version `json:"series,omitempty"` // series of OpenStack
+	Size   int64          `json:"size,omitempty"`   // compressed size in bytes
+}
+
+// CloudRestoration describes a restore of OpenStack's databases from a backup.
+type CloudRestoration struct {
+	ID   string    `json:"id,omitempty"` // ID of the restore in the placement; absent in a plan
+	From CloudDump `json:"from"`         // dump in the backup
+
+	Changes   []CloudChange `json:"changes,omitempty"`   // changes since the dump; only in a plan
+	ListError string        `json:"listError,omitempty"` // why a plan cannot list the changes
 }
 
 // OffsiteBackup is a backup that survives the loss of the controller.
