@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -39,7 +40,7 @@ const (
 	partial = ".partial"
 )
 
-// Config configures a [Manager]. All but Store, Target, Full, Now and Log are required.
+// Config configures a [Manager]. All but Store, Dumps, Target, Full, Now and Log are required.
 type Config struct {
 	Dir       string // directory of the site's store; backups are in its subdirectory backup
 	Name      string // name of the store's member
@@ -48,7 +49,7 @@ type Config struct {
 	Store     *store.Store      // nil if it cannot be opened; backups can then only be restored
 	Trial     bool              // this release is on trial: the previous one must be able to open the store again
 	// Adopt assigns a restored store to this controller, before it is used.
-	Adopt func(ctx context.Context, restored *store.Store, from *Manifest) error
+	Adopt func(ctx context.Context, restored *store.Store, from *Backup) error
 	// Merge carries what a restore must not undo from Store into a restored store, before Adopt, and returns what the
 	// restore changes. It has no other effect, because a dry run calls it, too. May be nil.
 	Merge func(ctx context.Context, restored *store.Store, by store.Actor) ([]api.RestoreChange, error)
@@ -57,6 +58,7 @@ type Config struct {
 	Report func(ctx context.Context, restored *store.Store, r *api.Restoration) ([]api.RestoreChange, error)
 	// Target returns the destination of backups, or nil for none.
 	Target func(tx *store.Tx) *spec.BackupTarget
+	Dumps  Dumps
 	Full   func() error // returns an error while the disk is short of space; may be nil
 	Now    func() time.Time
 	Log    *slog.Logger
@@ -72,6 +74,8 @@ type Manager struct {
 	lastErr error      // error of the last backup
 	sendErr error      // error of the last upload
 
+	dumpErr atomic.Pointer[error] // result of the last request for a dump
+
 	sender sender // used only by Send
 }
 
@@ -82,6 +86,9 @@ func New(config Config) *Manager {
 	}
 	if config.Target == nil {
 		config.Target = func(*store.Tx) *spec.BackupTarget { return nil }
+	}
+	if config.Dumps == nil {
+		config.Dumps = noDumps{}
 	}
 	if config.Full == nil {
 		config.Full = func() error { return nil }
@@ -188,6 +195,7 @@ func (m *Manager) Safeguard(ctx context.Context, reason string) error {
 
 // Create creates a backup on the controller, with the reason in its manifest.
 func (m *Manager) Create(ctx context.Context, reason string) error {
+	m.refreshDump(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lastErr = diskFull(m.create(ctx, reason))
@@ -222,6 +230,7 @@ func diskFull(err error) error {
 // Without disk space, the backup is created in memory. It is not streamed, because a slow client would hold the
 // snapshot open, and the store cannot grow meanwhile.
 func (m *Manager) Fetch(ctx context.Context, reason string) (*os.File, error) {
+	m.refreshDump(ctx)
 	if m.config.Full() == nil {
 		file, err := m.anonymousFile()
 		if err == nil {
@@ -289,17 +298,29 @@ func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 	if err != nil {
 		return err
 	}
-	var recipients []crypto.PublicKey
-	if m.config.NodeKey != nil {
-		recipients = append(recipients, m.config.NodeKey.Public())
-	}
-	return Write(w, manifest, m.config.Authority, recipients, func(w io.Writer, manifest *Manifest) (err error) {
+	from := payload{snapshot: func(w io.Writer, manifest *Manifest) (err error) {
 		if manifest.Revision, manifest.Engine, err = m.config.Store.Snapshot(ctx, w); err != nil {
 			return err
 		}
 		manifest.SiteKey, err = m.config.Store.SiteKey(ctx)
 		return err
-	})
+	}}
+	file, dump, err := m.config.Dumps.Latest(ctx)
+	if err != nil {
+		return err
+	}
+	if file != nil {
+		defer file.Close()
+		// In memory, a large dump must not displace the store.
+		if memory, limited := w.(*limitedWriter); !limited || dump.Size < int64(memory.left/2) {
+			manifest.OpenStack, from.dump = dump, file
+		}
+	}
+	var recipients []crypto.PublicKey
+	if m.config.NodeKey != nil {
+		recipients = append(recipients, m.config.NodeKey.Public())
+	}
+	return write(w, manifest, m.config.Authority, recipients, from)
 }
 
 // temporary creates a file beside the backups, and deletes those that a crash left.
@@ -371,6 +392,9 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 		out.Backup.TargetError = m.sendErr.Error()
 	}
 	m.mu.Unlock()
+	if err := m.dumpStatus(ctx, &out.Backup); err != nil {
+		return nil, err
+	}
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if target := m.config.Target(tx); target != nil {
 			out.Backup.Target = target.String()

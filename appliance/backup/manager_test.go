@@ -71,7 +71,7 @@ func keep(t *testing.T) *kept {
 	}
 	k.Manager = New(Config{
 		Dir: dir, Name: "c", Authority: s.controller, NodeKey: s.node, Store: records,
-		Adopt:  func(context.Context, *store.Store, *Manifest) error { return nil },
+		Adopt:  func(context.Context, *store.Store, *Backup) error { return nil },
 		Target: func(*store.Tx) *spec.BackupTarget { return k.target },
 		Full:   func() error { return k.full },
 		Now:    func() time.Time { return k.now },
@@ -156,7 +156,7 @@ func TestRestoreEncryptedRecords(t *testing.T) {
 	if err := k.config.Store.EnableEncryption(t.Context(), share("old")); err != nil {
 		t.Fatal(err)
 	}
-	k.config.Adopt = func(ctx context.Context, restored *store.Store, m *Manifest) error {
+	k.config.Adopt = func(ctx context.Context, restored *store.Store, m *Backup) error {
 		if m.Level != level || len(m.SiteKey) == 0 {
 			t.Errorf("an earlier release would misread %+v", m)
 		}

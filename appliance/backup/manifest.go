@@ -4,6 +4,9 @@
 // site's store, compressed and encrypted (age-encryption.org/v1); manifest.json, with the site, the time and the
 // versions; and signature.json, the signature of a site CA on the manifest, whose digest in turn covers the snapshot.
 //
+// A dump of OpenStack's databases precedes the snapshot in store.age, as a skippable frame (RFC 8878, section 3.1.2).
+// Earlier releases refuse a fourth entry, but skip that frame.
+//
 // Promises:
 //   - The file alone reveals only the manifest, which contains public facts. The entire store is encrypted, not only
 //     the records that are known to contain secrets: Kubernetes also stores secrets there, and configurations contain
@@ -26,6 +29,7 @@ import (
 	"fmt"
 	"time"
 
+	"roost/appliance/api"
 	"roost/images"
 )
 
@@ -45,6 +49,8 @@ type Manifest struct {
 	Engine      string    `json:"engine"`   // version of the storage engine that wrote the snapshot
 	// SiteKey is the key of the store's records, encrypted like the snapshot. It is empty if they are not encrypted.
 	SiteKey []byte `json:"siteKey,omitempty"`
+
+	OpenStack *api.CloudDump `json:"openstack,omitempty"` // dump in store.age; nil: none
 
 	Size   int64         `json:"size"`   // bytes of store.age
 	Digest images.Digest `json:"digest"` // of store.age

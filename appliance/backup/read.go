@@ -28,6 +28,7 @@ const documentLimit = 1 << 20 // bytes of manifest and signature
 // Backup is a verified backup file.
 type Backup struct {
 	Manifest
+	Seed  bool // [Manager.Repair] restores it as the backup that a seed has passed on
 	store *zip.File
 }
 
@@ -183,15 +184,24 @@ func (b *Backup) siteKey(key string) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-func decrypt(w io.Writer, r io.Reader, key string) error {
+// unseal returns the decrypted frames.
+func unseal(r io.Reader, key string) (io.Reader, error) {
 	identity, err := age.ParseX25519Identity(key)
 	if err != nil {
 		// The library's error may contain part of the key.
-		return errors.New("cannot open backup: this is not the key of a backup")
+		return nil, errors.New("cannot open backup: this is not the key of a backup")
 	}
 	plain, err := age.Decrypt(r, identity)
 	if err != nil {
-		return fmt.Errorf("cannot open backup: %w", err)
+		return nil, fmt.Errorf("cannot open backup: %w", err)
+	}
+	return plain, nil
+}
+
+func decrypt(w io.Writer, r io.Reader, key string) error {
+	plain, err := unseal(r, key)
+	if err != nil {
+		return err
 	}
 	unpacked, err := zstd.NewReader(plain, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(8<<20))
 	if err != nil {

@@ -27,9 +27,9 @@ func (m *Manager) Upload(r io.Reader) (b *Backup, file *os.File, err error) {
 	size, err := io.Copy(file, io.LimitReader(r, uploadLimit+1))
 	switch {
 	case err != nil:
-		err = api.Invalid.Errorf("cannot restore site: the upload is incomplete: %v", err)
+		err = api.Invalid.Errorf("cannot use this backup: the upload is incomplete: %v", err)
 	case size > uploadLimit:
-		err = api.Invalid.Errorf("cannot restore site: the file is larger than any backup")
+		err = api.Invalid.Errorf("cannot use this backup: the file is larger than any backup")
 	default:
 		b, err = Open(file, size, m.config.Authority.Root())
 		err = api.Invalid.Wrap(err)
@@ -90,6 +90,17 @@ func (m *Manager) Plan(ctx context.Context, b *Backup, key string, by store.Acto
 	return out, err
 }
 
+// unlock returns key or, if it is empty, the key of a backup that this controller can decrypt.
+func (m *Manager) unlock(b *Backup, key string) (string, error) {
+	if key != "" {
+		return key, nil
+	}
+	if m.config.NodeKey == nil {
+		return "", ErrLocked
+	}
+	return b.Unlock(m.config.NodeKey)
+}
+
 // staging is the directory of a restored store that is not complete yet.
 func (m *Manager) staging() string { return filepath.Join(m.config.Dir, "restoring") }
 
@@ -98,13 +109,8 @@ func (m *Manager) staging() string { return filepath.Join(m.config.Dir, "restori
 func (m *Manager) stage(
 	ctx context.Context, b *Backup, key string, by store.Actor,
 ) (restored *store.Store, out *api.Restoration, err error) {
-	if key == "" && m.config.NodeKey == nil {
-		return nil, nil, ErrLocked
-	}
-	if key == "" {
-		if key, err = b.Unlock(m.config.NodeKey); err != nil {
-			return nil, nil, err
-		}
+	if key, err = m.unlock(b, key); err != nil {
+		return nil, nil, err
 	}
 	config := store.Config{
 		Dir: m.staging(), Name: m.config.Name, Existing: true, Trial: m.config.Trial, Now: m.config.Now,
@@ -172,7 +178,7 @@ func (m *Manager) adopt(
 	if err := restored.Supersede(ctx); err != nil {
 		return err
 	}
-	err := m.config.Adopt(ctx, restored, &b.Manifest)
+	err := m.config.Adopt(ctx, restored, b)
 	if err == nil && m.config.Report != nil {
 		r.Changes, err = m.config.Report(ctx, restored, r)
 	}
@@ -229,7 +235,7 @@ func (m *Manager) repairFrom(ctx context.Context, path, reason string) (*api.Res
 	if err != nil {
 		return nil, err
 	}
-	if filepath.Base(path) == FromSeed+suffix {
+	if b.Seed = filepath.Base(path) == FromSeed+suffix; b.Seed {
 		reason = "this controller replaces one that was lost"
 	}
 	return m.Restore(ctx, b, "", store.Actor{Name: siteActor}, reason)

@@ -34,6 +34,20 @@ func Write(
 	w io.Writer, m *Manifest, by *trust.Authority, recipients []crypto.PublicKey,
 	snapshot func(io.Writer, *Manifest) error,
 ) error {
+	return write(w, m, by, recipients, payload{snapshot: snapshot})
+}
+
+// payload is the source of store.age.
+type payload struct {
+	dump     io.Reader // the dump that the manifest describes; nil: none
+	snapshot func(io.Writer, *Manifest) error
+}
+
+func write(w io.Writer, m *Manifest, by *trust.Authority, recipients []crypto.PublicKey, from payload) error {
+	var frame io.Reader
+	if from.dump != nil {
+		frame = io.MultiReader(bytes.NewReader(frameHeader(m.OpenStack.Size)), from.dump)
+	}
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
@@ -47,14 +61,17 @@ func Write(
 	}
 	archive := zip.NewWriter(w)
 	err = add(archive, storeName, m, func(w io.Writer) error {
-		return encrypt(w, key.Recipient(), func(w io.Writer) error { return snapshot(w, m) })
+		return encrypt(w, key.Recipient(), frame, func(w io.Writer) error { return from.snapshot(w, m) })
 	})
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
 	if len(m.SiteKey) > 0 {
 		var locked bytes.Buffer
-		err := encrypt(&locked, key.Recipient(), func(w io.Writer) error { _, err := w.Write(m.SiteKey); return err })
+		err := encrypt(&locked, key.Recipient(), nil, func(w io.Writer) error {
+			_, err := w.Write(m.SiteKey)
+			return err
+		})
 		if err != nil {
 			return fmt.Errorf("cannot write backup: %w", err)
 		}
@@ -121,8 +138,12 @@ func (c *counter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func encrypt(w io.Writer, to age.Recipient, write func(io.Writer) error) error {
+// encrypt encrypts a finished frame, unless it is nil, and then the compressed output of write.
+func encrypt(w io.Writer, to age.Recipient, frame io.Reader, write func(io.Writer) error) error {
 	encrypted, err := age.Encrypt(w, to)
+	if err == nil && frame != nil {
+		_, err = io.Copy(encrypted, frame)
+	}
 	if err != nil {
 		return err
 	}

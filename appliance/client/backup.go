@@ -43,17 +43,17 @@ func (c *Client) fetch(ctx context.Context, path string, w io.Writer) error {
 
 // Restore restores the site from a backup. The key decrypts the backup; it is empty if the controller's own key does.
 func (c *Client) Restore(ctx context.Context, backup io.Reader, key string) (*api.Restoration, error) {
-	return c.postBackup(ctx, "/v1/site/restore", backup, key)
+	return postBackup[api.Restoration](ctx, c, "/v1/site/restore", backup, key)
 }
 
 // postBackup uploads a backup to one of the restore routes, and decodes the response.
-func (c *Client) postBackup(ctx context.Context, path string, backup io.Reader, key string) (*api.Restoration, error) {
+func postBackup[T any](ctx context.Context, c *Client, path string, backup io.Reader, key string) (*T, error) {
 	response, err := c.transfer(ctx, http.MethodPost, path, backup, key)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
-	out := &api.Restoration{}
+	out := new(T)
 	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(out); err != nil {
 		return nil, fmt.Errorf("cannot read the response to the restore request: %w", err)
 	}

@@ -12,7 +12,7 @@ import (
 
 // PlanRestore returns what [Client.Restore] would change, and changes nothing.
 func (c *Client) PlanRestore(ctx context.Context, backup io.Reader, key string) (*api.Restoration, error) {
-	plan, err := c.postBackup(ctx, "/v1/site/restore/plan", backup, key)
+	plan, err := postBackup[api.Restoration](ctx, c, "/v1/site/restore/plan", backup, key)
 	if errors.Is(err, errTooOld) {
 		return nil, errors.New("the release of the site's controller is too old to plan a restore")
 	}

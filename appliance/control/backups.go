@@ -23,12 +23,14 @@ var ErrRestored = errors.New("the site is restored")
 const memberName = "controller"
 
 // backups returns the backup manager. Without a store, it can only restore.
-func (c *Config) backups(s *store.Store, target func(*store.Tx) *spec.BackupTarget) *backup.Manager {
+func (c *Config) backups(
+	s *store.Store, target func(*store.Tx) *spec.BackupTarget, dumps backup.Dumps,
+) *backup.Manager {
 	config := backup.Config{
 		Dir: c.Dir, Name: memberName, Authority: c.Authority, NodeKey: c.hostKey, Store: s, Trial: c.trial,
-		Full: c.full, Target: target, Egress: c.egress,
-		Adopt: func(ctx context.Context, restored *store.Store, _ *backup.Manifest) error {
-			return c.adopt(ctx, restored, s)
+		Full: c.full, Target: target, Dumps: dumps, Egress: c.egress,
+		Adopt: func(ctx context.Context, restored *store.Store, from *backup.Backup) error {
+			return c.adopt(ctx, restored, s, c.stageSeedDump(from))
 		},
 		Now: c.Now, Log: c.Log,
 	}
@@ -42,8 +44,9 @@ func (c *Config) backups(s *store.Store, target func(*store.Tx) *spec.BackupTarg
 	return backup.New(config)
 }
 
-// adopt prepares a restored store for use by this controller. current is the site's current store, or nil.
-func (c *Config) adopt(ctx context.Context, restored, current *store.Store) error {
+// adopt prepares a restored store for use by this controller. current is the site's current store, or nil. dump is
+// the ID of a staged dump of OpenStack's databases, or "".
+func (c *Config) adopt(ctx context.Context, restored, current *store.Store, dump string) error {
 	by := store.Actor{Name: "manager/site"}
 	if err := restored.Share(ctx, c.recipients()); err != nil {
 		return err
@@ -61,7 +64,7 @@ func (c *Config) adopt(ctx context.Context, restored, current *store.Store) erro
 		configs := config.New(config.Config{Store: restored, Host: c.Self.ID, Initial: c.Config})
 		services := c.services(restored, configs.Components, nil)
 		if current == nil {
-			services.Restore(tx, c.Self, c.placement)
+			services.Restore(tx, c.Self, c.placement, dump)
 		}
 		if enrol.ReplaceControllers(tx, c.Self, c.Config, func(h *api.Host) { services.Depart(tx, h, true) }) {
 			trust.SetOnlyController(tx, c.Registry)

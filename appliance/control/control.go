@@ -37,6 +37,7 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/config"
 	"roost/appliance/control/member"
+	"roost/appliance/dump"
 	"roost/appliance/egress"
 	"roost/appliance/enrol"
 	"roost/appliance/fault"
@@ -127,6 +128,7 @@ type Control struct {
 	roster      *bootPolicy
 	mirror      *software.Mirror // nil on a seed
 	backups     *backup.Manager  // nil on a seed
+	dumps       *dump.Manager    // nil on a seed
 	quorum      *quorum.Manager  // nil on a seed
 	provisioner *provisioner     // nil on a seed
 
@@ -238,10 +240,12 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		Active: config.hostID(),
 		Store:  c.store, Interval: config.Heartbeat, Offline: config.Offline, Now: config.Now, Log: config.Log,
 	})
+	c.topics = map[string]server.Topic{}
 	var safeguard, backup func(context.Context) error
 	if config.ownsDepot {
 		config.dissolve = func(ctx context.Context) error { return c.quorum.Dissolve(ctx) }
-		c.backups = config.backups(c.store, c.configs.BackupTarget)
+		c.dumps = c.newDumps()
+		c.backups = config.backups(c.store, c.configs.BackupTarget, c.dumps)
 		safeguard = func(ctx context.Context) error { return c.backups.Safeguard(ctx, "before an update") }
 		backup = func(ctx context.Context) error { return c.backups.Create(ctx, "before an update without rollback") }
 		c.quorum = c.newQuorum()
@@ -271,7 +275,6 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.messages = message.New(message.Config{
 		Store: c.store, Allow: config.Allow, Egress: config.egress, Log: config.Log,
 	})
-	c.topics = map[string]server.Topic{}
 	c.listManagers()
 	c.addGroups()
 	c.addFencing()
@@ -363,7 +366,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
-		Topics: c.topics, RebuildCeph: rebuild, Now: c.config.Now, Log: c.config.Log,
+		Topics: c.topics, RebuildCeph: rebuild, Dumps: c.dumps, Now: c.config.Now, Log: c.config.Log,
 	})
 }
 

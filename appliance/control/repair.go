@@ -27,7 +27,7 @@ func openOrRepair(ctx context.Context, config Config) (control *Control, err err
 	repair := member.Repair{
 		Store: config.store(), BootID: config.bootID,
 		Restore: func(ctx context.Context, reason string) (*api.Restoration, error) {
-			return config.backups(nil, nil).Repair(ctx, reason)
+			return config.backups(nil, nil, nil).Repair(ctx, reason)
 		},
 	}
 	err = repair.Open(ctx, func(ctx context.Context) (err error) {

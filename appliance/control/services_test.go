@@ -197,7 +197,7 @@ func TestPlacementOnBlankMachine(t *testing.T) {
 	r.check(err)
 	next := r.controller("next", false)
 	next.Self.Name, next.Registry = "first", "https://10.0.0.9:7443"
-	_, err = next.backups(nil, nil).Restore(t.Context(), b, key, r.ann, "")
+	_, err = next.backups(nil, nil, nil).Restore(t.Context(), b, key, r.ann, "")
 	r.check(err)
 	r.open(next)
 	p := r.placement()

@@ -31,7 +31,7 @@ func TestRestoredSiteHasNoSessions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.config.adopt(t.Context(), c.store, nil); err != nil {
+	if err := c.config.adopt(t.Context(), c.store, nil, ""); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.trust.Session(t.Context(), session); !api.Denied.In(err) {

@@ -248,6 +248,8 @@ func (m *apiModel) success(r route) (status string, _ response) {
 	switch {
 	case r.produces == mediaZip:
 		return ok("A backup of the site.", r.produces, nil)
+	case r.produces == mediaGzip:
+		return ok("A dump of OpenStack's databases.", r.produces, nil)
 	case r.produces == mediaTSV:
 		return ok("A cursor, and then one row of the history per line.", r.produces, nil)
 	case r.produces == mediaMetrics:

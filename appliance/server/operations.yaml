@@ -600,7 +600,9 @@ operations:
   backUpSite:
     tag: Backup
     summary: Download a backup
-    description: Creates an encrypted backup of the site's store and returns it.
+    description: >-
+      Creates an encrypted backup of the site's store and returns it. On a site with OpenStack, it first waits up to 30
+      seconds for a new dump of OpenStack's databases; otherwise the backup contains the last one.
   planSiteRestore:
     tag: Backup
     summary: Preview a restore
@@ -611,6 +613,19 @@ operations:
     description: >-
       Backs up the current store, replaces it with the uploaded backup, and restarts the control plane. It is refused
       while the controller's release is on trial.
+  planOpenStackRestore:
+    tag: Backup
+    summary: Preview a restore of OpenStack
+    description: >-
+      Returns the resources of OpenStack that were created or deleted since the uploaded backup, or the reason why they
+      cannot be listed. It waits up to two minutes for a dump of the current databases, and changes nothing.
+  restoreOpenStack:
+    tag: Backup
+    summary: Restore OpenStack's databases
+    description: >-
+      Backs up the site, and orders the restore of OpenStack's databases from the uploaded backup. The placement in the
+      site's status later has the result. It is refused during an update or another restore, and for a backup of
+      another series of OpenStack.
 
   reportAnUnknownMachine:
     tag: Node
@@ -641,6 +656,21 @@ operations:
     tag: Node
     summary: Download the initial backup
     description: Returns the backup from which a seed's new controller starts, encrypted for the host's key.
+  uploadOpenStackDump:
+    tag: Node
+    summary: Upload a dump of OpenStack
+    description: >-
+      Stores the dump of OpenStack's databases that the site has requested from this host. It may have up to 256 MiB.
+    parameters:
+      id: {description: The ID of the request for the dump.}
+  downloadOpenStackDump:
+    tag: Node
+    summary: Download a dump of OpenStack
+    description: >-
+      Returns the dump of a pending restore to the host of OpenStack's control plane. The status 410 means that the
+      active controller does not have it, and that the restore must be repeated.
+    parameters:
+      id: {description: The ID of the restore.}
   listTrialPeers:
     tag: Node
     summary: List peers for a network trial

@@ -175,6 +175,10 @@ func cloudSchemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.UndoState]():       "UndoState",
 		reflect.TypeFor[api.Evacuation]():      "Evacuation",
 		reflect.TypeFor[api.OpenStackStatus](): "OpenStackStatus",
+
+		reflect.TypeFor[api.CloudChange]():      "CloudChange",
+		reflect.TypeFor[api.CloudDump]():        "CloudDump",
+		reflect.TypeFor[api.CloudRestoration](): "CloudRestoration",
 	}
 }
 

@@ -44,6 +44,7 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/config"
 	"roost/appliance/console"
+	"roost/appliance/dump"
 	"roost/appliance/enrol"
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
@@ -84,6 +85,7 @@ type Config struct {
 	Messages   *message.Manager
 	Depot      software.Depot
 	Backups    *backup.Manager  // nil on a seed
+	Dumps      *dump.Manager    // nil on a seed
 	Quorum     *quorum.Manager  // nil on a seed
 	Topics     map[string]Topic // by name
 	// Operations returns the changes of components that are in progress. It is nil on a seed.

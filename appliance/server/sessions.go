@@ -51,7 +51,7 @@ func (s *Server) endSession(c *call, _ *nothing) (*api.Session, error) {
 func dangerous(r route, in any) bool {
 	switch r.method + " " + r.path {
 	case "POST /v1/hosts/{host}/approve", "DELETE /v1/hosts/{host}", "POST /v1/site/restore",
-		"POST /v1/ceph/rebuild", "POST /v1/hosts/{host}/fence",
+		"POST /v1/ceph/rebuild", "POST /v1/openstack/restore", "POST /v1/hosts/{host}/fence",
 		"PUT /v1/site/operators/{fingerprint}", "DELETE /v1/site/operators/{fingerprint}",
 		"PUT /v1/hosts/{host}/bmc", "DELETE /v1/hosts/{host}/bmc", "POST /v1/hosts/{host}/reinstall",
 		"PUT /v1/site/certificate", "DELETE /v1/site/certificate",

@@ -103,8 +103,8 @@ func TestDangerousRoutesExist(t *testing.T) {
 			n++
 		}
 	}
-	if n != 18 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 18", n)
+	if n != 19 {
+		t.Errorf("%d routes are dangerous whatever they are given, want 19", n)
 	}
 }
 

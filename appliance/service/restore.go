@@ -9,11 +9,15 @@ import (
 func Merge(tx, current *store.Tx) { store.Placements().Copy(tx, current, "site") }
 
 // Restore replaces the placement of a restored store if the site's current one is lost, which leaves self as the only
-// controller. stored is the placement that its host has stored, or nil.
-func (m *Manager) Restore(tx *store.Tx, self *api.Host, stored *api.Placement) {
+// controller. stored is the placement that its host has stored, or nil. dump is the ID of a restore of OpenStack's
+// databases, or ""; it is ordered only if the stored placement is lost too, because otherwise the databases are not.
+func (m *Manager) Restore(tx *store.Tx, self *api.Host, stored *api.Placement, dump string) {
 	p := stored
 	if stored == nil || stored.Revision == 0 {
 		p = rebuild(store.Placement(tx), self, m.config.URL)
+		if dump != "" { // databases on a volume may have survived the controllers
+			p.Databases.Restore = api.CloudRestore{ID: dump, From: api.FromDump, IfMissing: p.Cloud.HasVolume()}
+		}
 	}
 	p = p.Clone()
 	if m.config.HasCephKeys(tx) || m.facts(tx).reportsCeph() {
@@ -22,11 +26,18 @@ func (m *Manager) Restore(tx *store.Tx, self *api.Host, stored *api.Placement) {
 	store.Placements().Put(tx, p)
 }
 
+// OrderRestore records a restore of OpenStack's databases. The caller has checked that none is pending.
+func OrderRestore(tx *store.Tx, r api.CloudRestore) {
+	p := store.Placement(tx).Clone()
+	p.Databases.Restore = r
+	store.Placements().Put(tx, p)
+}
+
 // rebuild returns a placement with all roles on one controller. Of the backup's, it keeps only what cannot have been
 // undone since. Other hosts may have taken the names of departed ones, so only their addresses still count.
 func rebuild(backup *api.Placement, self *api.Host, url string) *api.Placement {
 	p := api.FirstPlacement(self.ID, self.Name, []string{url})
-	p.Generation = backup.Generation
+	p.Generation, p.Databases.Series = backup.Generation, backup.Databases.Series
 	if p.Clustered = backup.Clustered || self.Later; backup.Founder != "" || backup.Revision == 0 {
 		p.Founder = self.ID
 	}
