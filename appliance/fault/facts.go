@@ -318,4 +318,22 @@ func (f *collector) backups() {
 	case failure != "": // otherwise the first backup follows within an hour
 		f.add(fromBackups, "backup-old", "site", nil, "there is no"+where+" backup yet: "+failure)
 	}
+	f.dumps()
+}
+
+// dumps reports backups without recent databases of OpenStack.
+func (f *collector) dumps() {
+	const kind = "backup-incomplete"
+	dump, failure := f.facts.Backup.OpenStack, ""
+	if reason := f.facts.Backup.OpenStackError; reason != "" {
+		failure = ": " + reason
+	}
+	switch {
+	case dump == nil:
+	case dump.Time.IsZero():
+		f.add(fromBackups, kind, "site", nil, "backups do not contain OpenStack's databases"+failure)
+	default:
+		f.measure(fromBackups, kind, "site", nil, -f.daysUntil(dump.Time),
+			"backups contain OpenStack's databases as of "+dump.Time.UTC().Format(time.DateOnly)+failure)
+	}
 }

@@ -133,6 +133,20 @@ func TestConditions(t *testing.T) {
 	})
 }
 
+func TestIncompleteBackups(t *testing.T) {
+	find(t, []factCase{
+		{"OpenStack was never dumped", func(f *Facts, _ *api.Host) {
+			f.Backup = &api.BackupStatus{Newest: start, OpenStack: &api.CloudDump{}}
+		}, []string{"minor backup-incomplete site: roost site status"}},
+		{"the dump of OpenStack is old", func(f *Facts, _ *api.Host) {
+			f.Backup = &api.BackupStatus{Newest: start, OpenStack: &api.CloudDump{Time: start.Add(-49 * time.Hour)}}
+		}, []string{"minor backup-incomplete site: roost site status"}},
+		{"one dump of OpenStack has failed", func(f *Facts, _ *api.Host) {
+			f.Backup = &api.BackupStatus{Newest: start, OpenStack: &api.CloudDump{Time: start}, OpenStackError: "down"}
+		}, nil},
+	})
+}
+
 // starts is a host whose Kubernetes has been starting for a time, and whose health checks with these names fail.
 func starts(since time.Duration, gates ...string) func(*Facts, *api.Host) {
 	return func(_ *Facts, h *api.Host) {

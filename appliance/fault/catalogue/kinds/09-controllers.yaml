@@ -109,6 +109,20 @@
         - do: Check why the automatic backups fail.
           run: roost site status
 
+    - id: backup-incomplete
+      title: Backups miss OpenStack's databases
+      entity: site
+      severity: minor
+      limit: {value: 1, unit: days since the last dump of the databases}
+      after: 2h
+      means: The backups of the site contain no dump of OpenStack's databases, or only an old one.
+      effect: If the databases are lost now, OpenStack forgets all changes since the last dump.
+      remedy:
+        - do: Check why the dump fails, and whether OpenStack's control plane is running.
+          run: roost site status
+        - do: Then back up the site.
+          run: roost site backup FILE
+
     - id: daemon-stuck
       title: Roost daemon hung
       entity: host
