@@ -51,8 +51,8 @@ var verbsNotInConsole = map[string]string{
 	"kubernetes kubeconfig": credentials, "openstack credentials": credentials,
 
 	"site authority": rootKey, "site certificate": ownTLS, "alarm raise": scripts, "host reinstall": repeated,
-	"site restore": files,
-	"alarm kinds":  "it is a reference; the page of an alarm describes its kind",
+	"site restore": files, "openstack restore": files,
+	"alarm kinds": "it is a reference; the page of an alarm describes its kind",
 }
 
 // routesNotInConsole lists the operators' routes other than GET that no button calls.
@@ -62,6 +62,7 @@ var routesNotInConsole = map[string]string{
 	"POST /v1/operator/ticket": credentials, "PUT /v1/site/authorities/{}": rootKey,
 	"PUT /v1/site/certificate": ownTLS, "DELETE /v1/site/certificate": ownTLS,
 	"POST /v1/site/restore": files, "POST /v1/site/restore/plan": files,
+	"POST /v1/openstack/restore": files, "POST /v1/openstack/restore/plan": files,
 
 	"POST /v1/site/config/plan": preview, "POST /v1/site/config/revisions/{}/plan": preview,
 	"POST /v1/hosts/{}/config/plan": preview, "POST /v1/hosts/{}/config/follow/plan": preview,

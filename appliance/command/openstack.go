@@ -50,7 +50,8 @@ func OpenStack() *cobra.Command {
 			return saveCredentials(dir, access)
 		},
 	}
-	return cli.Noun("openstack", "Access the site's OpenStack cloud", credentials)
+	return cli.Noun("openstack", "Access and restore the site's OpenStack cloud",
+		credentials, openstackRestoreCommand())
 }
 
 func saveCredentials(dir string, access *openstack.Credentials) error {

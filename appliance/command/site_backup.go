@@ -1,15 +1,19 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/api"
 	"roost/appliance/backup"
 	"roost/appliance/certificate"
 	"roost/appliance/cli"
@@ -21,10 +25,12 @@ func siteBackupCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Save a backup of the site to a file",
-		Long: "Save a backup of the site to a file. It contains hosts, configurations, operators, component secrets " +
-			"and Kubernetes objects, but no releases, volumes or databases. The file is encrypted, and the site's " +
-			"root.key decrypts it: keep both, in different places. An existing file is replaced only when the new " +
-			"one is complete.\n\n" +
+		Long: "Save a backup of the site to a file. It contains hosts, configurations, operators, component secrets, " +
+			"Kubernetes objects and OpenStack's databases, but no releases, images, volumes or VM disks. The file " +
+			"is encrypted, and the site's root.key decrypts it: keep both, in different places. An existing file " +
+			"is replaced only when the new one is complete.\n\n" +
+			"If OpenStack's databases cannot be dumped within 30 seconds, the backup contains the last dump, and " +
+			"the command prints a warning.\n\n" +
 			"The controller also creates a backup every hour and before every update, and keeps backups for the " +
 			"last 24 hours and 7 days. It uploads them off-site if the site configuration (roost site config) " +
 			"specifies an SMB share or an S3 bucket:\n\n" +
@@ -52,8 +58,26 @@ func siteBackupCommand() *cobra.Command {
 			if statErr == nil {
 				fmt.Fprintln(c.ErrOrStderr(), "The existing file was replaced.")
 			}
+			if status, err := site.Status(c.Context()); err == nil { // the backup is saved in any case
+				warnOfDump(c.ErrOrStderr(), m, status)
+			}
 			return nil
 		},
+	}
+}
+
+// warnOfDump warns if the site has OpenStack, and a new backup has no new dump of its databases.
+func warnOfDump(w io.Writer, m *backup.Manifest, status *api.SiteStatus) {
+	reason := status.Backup.OpenStackError
+	if m.OpenStack == nil && status.Backup.OpenStack != nil {
+		reason = cmp.Or(reason, "the controller's disk is short of space")
+	}
+	if status.Backup.OpenStack == nil &&
+		slices.ContainsFunc(status.Services, func(s api.Service) bool { return s.Component == api.OpenStack }) {
+		reason = "the site's release is too old; update it with roost update start"
+	}
+	if reason != "" {
+		fmt.Fprintf(w, "warning: the backup %s: %s\n", describeDump(m.OpenStack), reason)
 	}
 }
 

@@ -25,7 +25,8 @@ func siteRestoreCommand() *cobra.Command {
 		Short: "Restore the site from a backup; later changes are lost",
 		Long: "Restore the site's configurations, receivers and Kubernetes objects from a backup. Later changes to " +
 			"them are lost; the controller first backs up the current state. Hosts keep running their releases. " +
-			"The site accepts no changes for a few seconds.\n\n" +
+			"The site accepts no changes for a few seconds. OpenStack's databases are not changed; roost " +
+			"openstack restore restores them.\n\n" +
 			"A restore never brings back revoked access: removed operators, hosts and SSH keys stay removed. " +
 			"Operators that were added after the backup are removed, except you. Hosts that were added after the " +
 			"backup must be approved again, except controllers. The audit log, events and releases are kept. " +
@@ -55,6 +56,11 @@ func siteRestoreCommand() *cobra.Command {
 		}
 		at := b.Time.Local().Format(time.DateTime)
 		fmt.Fprintf(c.ErrOrStderr(), "%s is a backup of site %s as of %s.\n", args[0], b.Site, at)
+		if b.OpenStack != nil {
+			fmt.Fprintf(c.ErrOrStderr(),
+				"OpenStack's databases stay unchanged; to restore them, run roost openstack restore %s.\n",
+				args[0])
+		}
 		key := ""
 		if rootKey != "" {
 			if key, err = unlockBackup(b, rootKey); err != nil {

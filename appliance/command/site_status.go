@@ -51,6 +51,7 @@ func siteStatusCommand() *cobra.Command {
 		if err := t.Print(c.OutOrStdout(), *format); err != nil || *format != "table" {
 			return err
 		}
+		printCloudStatus(c.OutOrStdout(), status)
 		printReceivers(c.OutOrStdout(), status)
 		if err := printControllers(c.OutOrStdout(), status); err != nil {
 			return err

@@ -1,0 +1,162 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/backup"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/images/sleep"
+)
+
+// cloudRestoreTimeout is how long the command waits for the result of a restore.
+const cloudRestoreTimeout = 30 * time.Minute
+
+// cloudRestoreFlags are the flags of roost openstack restore.
+type cloudRestoreFlags struct {
+	rootKey  string
+	dry, yes bool
+}
+
+func openstackRestoreCommand() *cobra.Command {
+	var flags cloudRestoreFlags
+	c := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Restore OpenStack's databases from a backup of the site",
+		Long: "Replace OpenStack's databases with those in a backup of the site. OpenStack forgets the resources " +
+			"that were created since, and lists deleted ones again without their data. The command lists both, " +
+			"asks for confirmation, and backs up the current state first.\n\n" +
+			"OpenStack's APIs stop for a minute or two. VMs that the restored databases do not know, or know on " +
+			"another host, are shut down. No disk is deleted. The backup must be of the series of OpenStack that " +
+			"the site runs.\n\n" +
+			"A controller can decrypt the backups that it created. For other backups, pass --root-key; the key " +
+			"stays on this computer.",
+		Args:    cli.Exact(1),
+		Example: "  roost openstack restore mysite.backup --dry-run\n  roost openstack restore mysite.backup",
+		RunE:    func(c *cobra.Command, args []string) error { return restoreCloud(c, args[0], flags) },
+	}
+	c.Flags().StringVar(&flags.rootKey, "root-key", "",
+		"file with the site's root key, which decrypts any backup of the site")
+	c.Flags().BoolVarP(&flags.dry, "dry-run", "n", false, "only verify the file and list the changes")
+	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "do not ask for confirmation")
+	return c
+}
+
+func restoreCloud(c *cobra.Command, path string, flags cloudRestoreFlags) error {
+	own, site, err := connectWithContext(c)
+	if err != nil {
+		return err
+	}
+	defer site.Close()
+	file, err := os.Open(path)
+	if err != nil {
+		return fmt.Errorf("cannot restore OpenStack: %w", err)
+	}
+	defer file.Close()
+	b, size, err := checkBackup(file, own.Root)
+	if err != nil {
+		return err
+	}
+	if b.OpenStack == nil {
+		return backup.ErrNoDump
+	}
+	key, at := "", b.OpenStack.Time.Local().Format(time.DateTime)
+	if flags.rootKey != "" {
+		if key, err = unlockBackup(b, flags.rootKey); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "%s has the databases of OpenStack %s as of %s.\n", path, b.OpenStack.Series, at)
+	plan, err := site.RestoreOpenStack(c.Context(), io.NewSectionReader(file, 0, size), key, true)
+	if err != nil {
+		return err
+	}
+	if err := printCloudPlan(c, plan); err != nil || flags.dry {
+		return err
+	}
+	if err := confirm(c, flags.yes, "Stop OpenStack's APIs and replace its databases?"); err != nil {
+		return err
+	}
+	ordered, err := site.RestoreOpenStack(c.Context(), io.NewSectionReader(file, 0, size), key, false)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(c.ErrOrStderr(), "Restoring; this continues if the command is interrupted.")
+	if err := awaitCloudRestore(c.Context(), site, ordered.ID); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.OutOrStdout(), "Restored OpenStack as of %s.\n", at)
+	return nil
+}
+
+func printCloudPlan(c *cobra.Command, plan *api.CloudRestoration) error {
+	if plan.ListError != "" {
+		fmt.Fprintf(c.ErrOrStderr(), "warning: cannot list what OpenStack would forget: %s\n", plan.ListError)
+		return nil
+	}
+	if len(plan.Changes) == 0 {
+		fmt.Fprintln(c.OutOrStdout(), "No resource was created or deleted since. Other changes would be lost.")
+		return nil
+	}
+	t := cli.Table{Head: []string{"KIND", "NAME", "ID", "EFFECT"}}
+	for _, change := range plan.Changes {
+		effect := "forgotten"
+		if change.Change == "deleted" {
+			effect = "listed again, without its data"
+		}
+		t.Rows = append(t.Rows, []string{change.Kind, cmp.Or(change.Name, "-"), change.ID, effect})
+	}
+	return t.Print(c.OutOrStdout(), "table")
+}
+
+// awaitCloudRestore waits until a restore has ended. It outlasts a failover of the site's API.
+func awaitCloudRestore(ctx context.Context, site *client.Client, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, cloudRestoreTimeout)
+	defer cancel()
+	for {
+		if status, err := site.Status(ctx); err == nil && !status.Stale && status.Placement != nil {
+			switch databases := status.Placement.Databases; {
+			case databases.Restored == id:
+				return nil
+			case databases.Restore.ID != id:
+				return errors.New("cannot confirm the restore: another one has replaced it; see roost site status")
+			case databases.Restore.Error != "":
+				return fmt.Errorf("cannot restore OpenStack; its databases are unchanged: %s", databases.Restore.Error)
+			}
+		}
+		if !sleep.For(ctx, time.Second) {
+			return errors.New("stopped waiting for the restore, which continues; see roost site status")
+		}
+	}
+}
+
+// printCloudStatus reports a restore of OpenStack that is pending or has failed, and a failure of its last dump.
+func printCloudStatus(w io.Writer, status *api.SiteStatus) {
+	if p := status.Placement; p != nil && p.Databases.Restore.Pending() {
+		fmt.Fprintln(w, "\nOpenStack's databases are being restored.")
+		return
+	} else if p != nil && p.Databases.Restore.Error != "" {
+		fmt.Fprintf(w, "\nThe last restore of OpenStack has failed, and left its databases unchanged: %s.\n",
+			p.Databases.Restore.Error)
+	}
+	if b := status.Backup; b.OpenStackError != "" {
+		fmt.Fprintf(w, "\nThe last backup %s: %s.\n", describeDump(b.OpenStack), b.OpenStackError)
+	}
+}
+
+// describeDump completes a sentence about a backup that has no new dump.
+func describeDump(dump *api.CloudDump) string {
+	if dump == nil || dump.Time.IsZero() {
+		return "does not contain OpenStack's databases"
+	}
+	return "contains OpenStack's databases only as of " + dump.Time.Local().Format(time.DateTime)
+}
