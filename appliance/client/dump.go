@@ -50,5 +50,9 @@ func (c *Client) UploadDump(ctx context.Context, id string, dump io.Reader) erro
 // DownloadDump writes the dump of a pending restore to w. An error of the kind [api.Gone] is final; after any other,
 // the caller should discard what was written and retry.
 func (c *Client) DownloadDump(ctx context.Context, restore string, w io.Writer) error {
-	return c.fetch(ctx, dumpPath+url.QueryEscape(restore), w)
+	err := c.fetch(ctx, dumpPath+url.QueryEscape(restore), w)
+	if errors.Is(err, errTooOld) {
+		return api.Gone.Errorf("cannot download dump: the active controller's release is too old; update the site")
+	}
+	return err
 }
