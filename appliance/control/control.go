@@ -242,17 +242,18 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	})
 	c.topics = map[string]server.Topic{}
 	var safeguard, backup func(context.Context) error
+	var changes func(context.Context) ([]api.CloudChange, error)
 	if config.ownsDepot {
 		config.dissolve = func(ctx context.Context) error { return c.quorum.Dissolve(ctx) }
 		c.dumps = c.newDumps()
 		c.backups = config.backups(c.store, c.configs.BackupTarget, c.dumps)
 		safeguard = func(ctx context.Context) error { return c.backups.Safeguard(ctx, "before an update") }
 		backup = func(ctx context.Context) error { return c.backups.Create(ctx, "before an update without rollback") }
-		c.quorum = c.newQuorum()
+		c.quorum, changes = c.newQuorum(), c.dumps.SinceSnapshot
 	}
 	c.software = software.New(
 		software.Config{
-			Controllers: c.controllers, Handover: c.store.Handover, Peers: config.peers,
+			Controllers: c.controllers, Handover: c.store.Handover, Peers: config.peers, CloudChanges: changes,
 
 			Store:       c.store,
 			Depot:       releases,

@@ -23,7 +23,7 @@ func newOpenStack(env *componentEnv) (component.Component, func(context.Context)
 	c := &openstack.Controller{
 		Host: openstackHost(env, keys), Placed: env.hasOpenStack,
 		HasGroup: func() bool { return env.groups.Active(spec.CloudGroup) },
-		BootID:   env.bootID,
+		BootID:   env.bootID, Fetch: env.site.DownloadDump,
 	}
 	if !slices.ContainsFunc(env.image, func(part images.Component) bool { return part.Name == c.Name() }) {
 		return c, nil, nil

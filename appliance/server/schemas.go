@@ -166,7 +166,6 @@ func schemaNames() map[reflect.Type]string {
 func cloudSchemaNames() map[reflect.Type]string {
 	return map[reflect.Type]string{
 		reflect.TypeFor[api.Cloud]():           "Cloud",
-		reflect.TypeFor[api.CloudChange]():     "CloudChange",
 		reflect.TypeFor[api.CloudDatabases]():  "CloudDatabases",
 		reflect.TypeFor[api.CloudRestore]():    "CloudRestore",
 		reflect.TypeFor[api.CloudTrial]():      "CloudTrial",
