@@ -5,7 +5,8 @@ import "roost/images"
 // CloudDatabases is the part of a [Placement] for the databases of OpenStack's control plane. The databases themselves
 // record their series and their last restore, and the site copies both from the host that has them.
 type CloudDatabases struct {
-	Series images.Version `json:"series,omitempty"` // series of OpenStack that has last committed its schemas
+	Series   images.Version `json:"series,omitempty"`   // series of OpenStack that has last committed its schemas
+	Snapshot images.Version `json:"snapshot,omitempty"` // series of the snapshot on their volume
 	// Controller that takes the control plane during its trial, to test its release with the site's data.
 	Trial    CloudTrial   `json:"trial,omitzero"`
 	Restore  CloudRestore `json:"restore,omitzero"`   // restore that is in progress, or has failed

@@ -49,6 +49,8 @@ type UndoState struct {
 	Release images.Digest `json:"release"` // release that the hosts leave
 	// Series of OpenStack that the hosts leave; absent if their previous release has the same.
 	Series images.Version `json:"series,omitempty"`
+	// The operator has accepted that OpenStack's databases return to their snapshot.
+	Loses bool `json:"loses,omitempty"`
 	// ID of the last failed restore of OpenStack's databases that has paused the undo, or preceded it. A running undo
 	// waits for another restore.
 	FailedRestore string `json:"failedRestore,omitempty"`

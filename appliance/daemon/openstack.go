@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -9,11 +8,14 @@ import (
 
 	"roost/appliance/component"
 	"roost/appliance/component/openstack"
+	"roost/appliance/dump"
 	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/images"
 	"roost/updater"
 )
+
+var _ dump.Source = (*openstack.Controller)(nil)
 
 func newOpenStack(env *componentEnv) (component.Component, func(context.Context) error, error) {
 	keys, err := env.keys(openstack.Name)
@@ -45,10 +47,14 @@ func (d *daemon) componentGate(agent *component.Agent, host string, engine *upda
 		return s.Target != nil && s.Target.RootHash == d.boot.RootHash && slices.Contains(uncommitted, s.Phase)
 	}
 	return func(name string) error {
-		if name != cloud.Name() {
+		if name != cloud.Name() || !cloud.OnTrial() {
 			return agent.Ready(name)
 		}
-		return cmp.Or(cloud.Trial(host), agent.Ready(name))
+		// A standby inherits the faults of the cloud, such as a resource that cannot be created.
+		if err := cloud.Trial(host); err != nil || d.services.Placement().Cloud.FailsOver() && agent.Serves(name) {
+			return err
+		}
+		return agent.Ready(name)
 	}
 }
 

@@ -35,12 +35,14 @@ func cloudHosts(p *api.Placement, nodes []*node) []string {
 	for _, n := range nodes {
 		tested := p.Databases.Trial.Host == n.ID && (n.Software.Trial || p.Databases.Trial.Failed)
 		newer := n.Software.Running.SeriesOf(images.OpenStack).Compare(p.Databases.Series)
+		c := n.Component("openstack-controller")
+		failed := c != nil && c.State == api.Failed && !c.Serving
 		switch {
 		case !p.MayRunCloud(n.Host), tested && (p.Databases.Trial.Failed || n.silent()):
 			continue
 		case tested:
 			return []string{n.Name}
-		case newer == 0, newer > 0 && p.OpenStack.Has(n.ID) && p.Databases.Series != "":
+		case newer == 0, newer > 0 && p.OpenStack.Has(n.ID) && p.Databases.Series != "" && !failed:
 			matching = append(matching, n.Name)
 		}
 		all = append(all, n.Name)
@@ -51,13 +53,13 @@ func cloudHosts(p *api.Placement, nodes []*node) []string {
 	return all
 }
 
-// holdsCloud reports whether OpenStack's control plane stays on a host that is locked or about to restart. A live
+// holdsCloud reports whether OpenStack's control plane stays on a host that it would otherwise leave. A live
 // migration does not survive its move, and the other hosts need it even if no controller can take it.
 func (p *placer) holdsCloud(in *api.ServiceInstance, n *node) bool {
-	if p.Name != spec.CloudGroup || n.Lock == nil && !n.draining() || n.Lock != nil && n.Lock.Force {
+	leaves := n.Lock != nil || n.draining()
+	if p.Name != spec.CloudGroup || !leaves && p.excluded(n) == "" || n.Lock != nil && n.Lock.Force {
 		return false
 	}
-	return p.successor(in) == nil || in.State == api.InstanceActive && slices.ContainsFunc(p.nodes, func(n *node) bool {
-		return n.Cloud().Migrates && !n.silent() && (n.Lock != nil || n.draining())
-	})
+	migrates := func(n *node) bool { return n.Cloud().Migrates && !n.silent() && (n.Lock != nil || n.draining()) }
+	return leaves && p.successor(in) == nil || in.State == api.InstanceActive && slices.ContainsFunc(p.nodes, migrates)
 }

@@ -69,6 +69,10 @@ func dangerous(r route, in any) bool {
 		return a.Action != api.PowerOn && !a.DryRun
 	case api.PowerRequest:
 		return a.Action != api.PowerOn && !a.DryRun
+	case *api.UndoRequest:
+		return a.AcceptLoss && !a.DryRun
+	case api.UndoRequest:
+		return a.AcceptLoss && !a.DryRun
 	case *api.ForgetRequest:
 		return !a.DryRun
 	case api.ForgetRequest:

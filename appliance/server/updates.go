@@ -25,9 +25,14 @@ func (s *Server) updateRoutes() []route {
 			audited("continue update despite alarms"),
 		on(post, "/v1/updates/{update}/abort", operator, "abortUpdate", act("update", s.config.Software.Abort)).
 			audited("abort update"),
-		on(post, "/v1/updates/{update}/undo", operator, "undoUpdate", change("update", s.config.Software.Undo)).
-			audited("undo update"),
+		on(post, "/v1/updates/{update}/undo", operator, "undoUpdate", s.undo).audited("undo update"),
 	}
+}
+
+// undo lets only an admin accept a loss, which is that of a restore.
+func (s *Server) undo(c *call, in *api.UndoRequest) (*api.UndoPlan, error) {
+	in.AcceptLoss = in.AcceptLoss && c.role == admin
+	return s.config.Software.Undo(c.ctx, c.by, c.path("update"), in)
 }
 
 func (s *Server) update(c *call, _ *nothing) (u *api.Update, err error) {

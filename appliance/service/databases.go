@@ -15,6 +15,10 @@ const trialFailureTimeout = time.Minute
 // stepDatabases follows what the control plane reports about its databases, and orders their return to the snapshot
 // when an update is undone.
 func stepDatabases(p *api.Placement, f *facts) string {
+	if d := &p.Databases; f.config.OpenStack == nil && (d.Restore.ID != "" || d.Trial.Host != "") {
+		d.Restore, d.Trial = api.CloudRestore{}, api.CloudTrial{}
+		return "the orders for OpenStack's databases end with its removal"
+	}
 	if f.config.OpenStack == nil || len(p.OpenStack) == 0 {
 		return ""
 	}
@@ -29,11 +33,11 @@ func stepDatabases(p *api.Placement, f *facts) string {
 	case d.Restore.Pending() && have.Restore.ID == d.Restore.ID && have.Restore.Error != "":
 		d.Restore.Error = api.Sanitize(have.Restore.Error, 300)
 		return "the restore of OpenStack's databases has failed"
-	case have.Series != "" && have.Series != d.Series:
+	case have.Series != "" && (have.Series != d.Series || have.Snapshot != d.Snapshot):
 		if d.Series != "" && have.Series.Compare(d.Series) < 0 { // the rollback of their host has restored them
 			d.Restored = "rollback-" + strconv.FormatInt(p.Revision, 10)
 		}
-		d.Series = have.Series
+		d.Series, d.Snapshot = have.Series, have.Snapshot
 		return "OpenStack's databases have the series " + string(d.Series)
 	case f.undo != "" && f.undo != d.Restore.ID && f.undo != d.Restored && !d.Restore.Pending() && f.allOlder(p):
 		d.Restore = api.CloudRestore{ID: f.undo, From: api.FromSnapshot}
@@ -63,7 +67,7 @@ func stepTrial(p *api.Placement, f *facts) string {
 		case trial.Failed && !h.Software.Trial && h.Software.Phase != api.UpdateRollingBack:
 			trial.Failed = false
 			return "OpenStack's control plane may be tried on " + h.Name + " again"
-		case !trial.Failed && h.Software.Trial && failedFor(h, f.now) > trialFailureTimeout:
+		case !trial.Failed && h.Software.Trial && f.cloudFailedOn(h):
 			trial.Failed = true
 			return "OpenStack's control plane has failed during the trial of " + h.Name
 		}
@@ -83,10 +87,9 @@ func stepTrial(p *api.Placement, f *facts) string {
 	return ""
 }
 
-func failedFor(h *api.Host, now time.Time) time.Duration {
+// cloudFailedOn reports whether the control plane, or its service group, has failed in a host's current boot.
+func (f *facts) cloudFailedOn(h *api.Host) bool {
 	c := h.Component("openstack-controller")
-	if c == nil || c.State != api.Failed || c.Serving {
-		return 0
-	}
-	return now.Sub(c.Since)
+	return c != nil && c.State == api.Failed && !c.Serving && f.now.Sub(c.Since) > trialFailureTimeout ||
+		slices.ContainsFunc(f.cloudFailures, func(x api.InstanceFailure) bool { return x.BootID == h.BootID })
 }

@@ -25,9 +25,10 @@ type facts struct {
 	cephKeys bool              // the site has issued keys of Ceph; set only while there is a founder or no placement
 	needed   map[string]string // why the store's quorum needs a draining host, by host ID
 
-	cloudOwner string // ID of the host that has the service group of OpenStack's control plane
-	cloudHeld  bool   // an operator has stopped or paused that group
-	undo       string // ID for the restore that an undo needs; it changes when the undo resumes after a failure
+	cloudOwner    string                // ID of the host that has the service group of OpenStack's control plane
+	cloudHeld     bool                  // an operator has stopped or paused that group
+	cloudFailures []api.InstanceFailure // of that group
+	undo          string                // ID for the restore that an undo needs; it changes when the undo resumes after a failure
 
 	fences    []*api.Fence
 	completed map[string]poll.Received[progress] // by host ID

@@ -154,13 +154,14 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 	}
 	if g := store.ServiceGroups().Peek(tx, spec.CloudGroup); g != nil && len(g.Instances) > 0 {
 		f.cloudOwner, f.cloudHeld = g.Instances[0].Host, g.Stopped || g.Paused
+		f.cloudFailures = g.Failures
 	}
 	if p.Revision == 0 || p.Founder != "" {
 		f.cephKeys = m.config.HasCephKeys(tx)
 	}
 	if !p.Clustered || f.allOlder(p) {
 		u := store.Updates().Last(tx)
-		if f.updating = u != nil && u.State != api.Done; u != nil && u.Undoes != "" && u.State != api.Paused {
+		if f.updating = u != nil && u.State != api.Done; u != nil && u.Undone.Loses && u.State == api.Running {
 			f.undo = u.ID + u.Undone.FailedRestore
 		}
 	}

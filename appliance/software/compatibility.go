@@ -110,12 +110,17 @@ func without(tx *store.Tx, hosts []*api.Host) []*api.Host {
 	})
 }
 
-// checkDatabases rejects a release for a controller if its OpenStack is older than the databases on their volume. Only
-// an undo returns them to their snapshot.
+// checkDatabases rejects a release whose OpenStack is older than the databases on their volume, which only an undo
+// returns to their snapshot. A worker may go back while another one has that series; otherwise Nova would refuse it.
 func checkDatabases(tx *store.Tx, h *api.Host, release *api.Release) *api.Problem {
 	p, to := store.Placement(tx), release.Declaration.Of(images.OpenStack)
-	if !p.Cloud.HasVolume() || !h.Personality.RunsControlPlane() || to == nil || p.Databases.Series == "" ||
-		to.Name.Compare(p.Databases.Series) >= 0 {
+	if p.Cloud == nil || to == nil || p.Databases.Series == "" || to.Name.Compare(p.Databases.Series) >= 0 ||
+		!p.Cloud.HasVolume() && p.OpenStack.Has(h.ID) {
+		return nil
+	}
+	if !h.Personality.RunsControlPlane() && slices.ContainsFunc(store.Hosts().Scan(tx), func(other *api.Host) bool {
+		return other.Cloud().Hypervisor && other.Series(images.OpenStack) == to.Name
+	}) {
 		return nil
 	}
 	return conflict(fmt.Sprintf("OpenStack %s cannot run with the databases of %s", to.Name, p.Databases.Series),

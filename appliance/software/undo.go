@@ -46,7 +46,7 @@ func startUndo(tx *store.Tx, by store.Actor, plan *api.UndoPlan, want *api.UndoR
 			return &api.Problem{
 				Kind:   api.Conflict,
 				Detail: "cannot undo update " + u.Undoes + ": all changes in OpenStack since then would be lost",
-				Hint:   "roost update undo lists them, and asks you to accept the loss",
+				Hint:   "roost update undo lists them, and asks to accept the loss, which needs the role admin",
 			}
 		}
 		detail += ", loss of OpenStack's changes accepted"
@@ -121,9 +121,15 @@ func proposeUndo(tx *store.Tx, id string, despite []string, active string) (*api
 	plan.Loses = plan.Loses && !slices.ContainsFunc(without(tx, hosts), func(h *api.Host) bool {
 		return keepsDatabases(h, u.Undone.Series)
 	})
-	if plan.Loses {
+	if u.Undone.Loses = plan.Loses; plan.Loses {
+		if p := store.Placement(tx); p.Cloud.HasVolume() && p.Databases.Series == u.Undone.Series &&
+			p.Databases.Snapshot != previous.SeriesOf(images.OpenStack) {
+			return nil, conflict("cannot undo update "+undone.ID+": the volume of OpenStack's databases has no "+
+				"snapshot from before it", "update to a later release instead")
+		}
 		u.Notes = []string{"OpenStack's databases return to their state before update " + undone.ID +
-			", and its APIs are unavailable meanwhile"}
+			", with the passwords, roles and security groups of that time; its APIs are unavailable meanwhile",
+			"most VMs restart: an earlier Nova accepts no VMs until then, and each VM returns to its host of that time"}
 	}
 	u.Notes = append(u.Notes, "each host then refuses "+undone.Title()+" until you run roost host clear")
 	u.Notes = append(u.Notes, outages(u, hosts)...)

@@ -48,7 +48,7 @@ func observeRollback(
 // awaitDatabases reports whether an undo whose hosts have finished must wait for the restore of OpenStack's databases,
 // and sets its reason. Each failed restore pauses it once.
 func awaitDatabases(u *api.Update, site siteState) bool {
-	db, waits := site.databases, u.Undone.Series != "" && site.databases.Series == u.Undone.Series
+	db, waits := site.databases, u.Undone.Loses && site.databases.Series == u.Undone.Series
 	for _, h := range site.hosts {
 		waits = waits && !keepsDatabases(h, db.Series)
 	}

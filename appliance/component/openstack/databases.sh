@@ -6,7 +6,16 @@
 set -eu
 data=$MYSQL/data
 
-sql() { mariadb --no-defaults --socket="$SOCKET" --default-character-set=utf8mb4 --batch --sandbox "$@"; }
+sql() {
+	mariadb --no-defaults --socket="$SOCKET" --default-character-set=utf8mb4 --batch --sandbox \
+		--skip-print-query-on-error "$@"
+}
+
+# scratch DIRECTORY... removes directories, and again after a failure: they share their space with the live databases.
+scratch() {
+	rm -rf "$@"
+	trap "[ \$? = 0 ] || rm -rf $*" EXIT
+}
 
 # write FILE replaces a file with the standard input.
 write() { cat >"$1.new" && sync "$1.new" && mv "$1.new" "$1" && sync "${1%/*}"; }
@@ -26,22 +35,31 @@ contents() {
 	END
 }
 
-# dump SERIES DATABASE... OVN comes first, because neutron brings an older OVN up to date by itself.
+revisions() { sql -e 'CHECKSUM TABLE neutron.ovn_revision_numbers'; }
+
+# dump SERIES DATABASE... Neutron would not notice a change that it has written to OVN between the two copies, so they
+# are repeated after one. The last attempt is better than no dump.
 dump() {
-	rm -rf "$MYSQL/dump" && mkdir -m 0700 "$MYSQL/dump" && cd "$MYSQL/dump"
+	scratch "$MYSQL/dump"
+	mkdir -m 0700 "$MYSQL/dump" && cd "$MYSQL/dump"
 	echo "$1" >series
 	shift
 	contents >contents.json
 	before=
 	[ ! -e "$data/roost-before.json" ] || { cp "$data/roost-before.json" before.json && before=before.json; }
-	ovsdb-client --timeout=60 backup "unix:$NORTH" >ovn-nb.db
-	mariadb-dump --no-defaults --socket="$SOCKET" --single-transaction --hex-blob --databases "$@" >mariadb.sql
+	for attempt in 1 2 3; do
+		written=$(revisions)
+		ovsdb-client --timeout=60 backup "unix:$NORTH" >ovn-nb.db
+		mariadb-dump --no-defaults --socket="$SOCKET" --single-transaction --hex-blob --databases "$@" >mariadb.sql
+		[ "$(revisions)" != "$written" ] || break
+		echo "networks have changed during attempt $attempt"
+	done
 	tar -czf dump.tar.gz --remove-files series contents.json $before ovn-nb.db mariadb.sql
 }
 
 # snapshot copies the databases. The services are stopped.
 snapshot() {
-	rm -rf "$MYSQL/staged" "$MYSQL/before"
+	scratch "$MYSQL/staged" "$MYSQL/before" "$MYSQL/replaced"
 	cp -aT "$data" "$MYSQL/staged"
 	rm -f "$MYSQL/staged/roost-before.json"
 	for db in nb sb; do cp "$OVN/$db.db" "$MYSQL/staged/roost-$db.db"; done
@@ -63,7 +81,8 @@ keep() { echo "$1" | write "$data/roost-restored"; }
 # load SERIES FILE builds new databases from a dump, beside those that are in use.
 load() {
 	staged=$MYSQL/staged SOCKET=$(mktemp -d)/socket
-	mkdir -p "$MYSQL" && rm -rf "$staged" "$MYSQL/load" && mkdir -m 0700 "$MYSQL/load"
+	scratch "$staged" "$MYSQL/load" "$MYSQL/replaced"
+	mkdir -p "$MYSQL" && mkdir -m 0700 "$MYSQL/load"
 	tar -xzf "$2" -C "$MYSQL/load" --no-same-owner series ovn-nb.db mariadb.sql
 	[ "$(cat "$MYSQL/load/series")" = "$1" ] || { echo "the dump is not of OpenStack $1" >&2 && exit 1; }
 	ovsdb-tool compact "$MYSQL/load/ovn-nb.db"

@@ -43,31 +43,42 @@ func (b *reconciler) disksAreFree(ctx context.Context, s server) error {
 			root = append(root, "volume-"+v.ID)
 		}
 	}
-	out, err := b.rbd(ctx, "ls")
-	var images []string
-	if err == nil {
-		err = json.Unmarshal(out, &images)
-	}
+	images, err := b.images(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot list the disks in Ceph: %w", err)
+		return err
 	}
 	ephemeral := slices.Contains(images, s.ID+"_disk.eph0") || slices.Contains(images, s.ID+"_disk.local")
 	if s.Image != "" && !slices.Contains(images, root[0]) || s.Flavor.Ephemeral > 0 && !ephemeral {
 		return errLocalDisk
 	}
 	for _, image := range root { // any one that is closed suffices, because others may be attached to several VMs
-		if !slices.Contains(images, image) {
-			return errLocalDisk
-		}
-		var status struct{ Watchers []any }
-		if out, err = b.rbd(ctx, "status", image); err == nil {
-			err = json.Unmarshal(out, &status)
-		}
-		if err != nil || len(status.Watchers) == 0 {
+		if open, err := b.isOpen(ctx, image); err != nil || !open {
 			return err
 		}
 	}
 	return errDiskOpen
+}
+
+// images returns the names of all disks and volumes in Ceph.
+func (b *reconciler) images(ctx context.Context) (names []string, err error) {
+	out, err := b.rbd(ctx, "ls")
+	if err == nil {
+		err = json.Unmarshal(out, &names)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the disks in Ceph: %w", err)
+	}
+	return names, nil
+}
+
+// isOpen reports whether a client watches an image.
+func (b *reconciler) isOpen(ctx context.Context, image string) (bool, error) {
+	var status struct{ Watchers []any }
+	out, err := b.rbd(ctx, "status", image)
+	if err == nil {
+		err = json.Unmarshal(out, &status)
+	}
+	return len(status.Watchers) > 0, err
 }
 
 func (b *reconciler) rbd(ctx context.Context, args ...string) ([]byte, error) {

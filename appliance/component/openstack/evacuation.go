@@ -27,6 +27,7 @@ const (
 type evacuator struct {
 	config   *spec.Config         // nil unless this host runs the control plane
 	finished []api.Evacuation     // see [api.OpenStackStatus]
+	restored string               // ID of the last restore, which may have undone them
 	tried    map[string]time.Time // by VM ID
 	stranded map[string]stranded  // by VM ID
 }
@@ -56,10 +57,11 @@ func (h *Controller) evacuateAll(ctx context.Context) (err error) {
 	h.mu.Lock()
 	last := h.evacuator
 	h.mu.Unlock()
-	next := evacuator{tried: map[string]time.Time{}, stranded: map[string]stranded{}}
+	restored := h.placement().Databases.Restored
+	next := evacuator{restored: restored, tried: map[string]time.Time{}, stranded: map[string]stranded{}}
 	if cloud := h.placement().Cloud; cloud != nil && last.config != nil && h.Wanted(last.config) {
 		for _, e := range cloud.Evacuations {
-			finished := slices.Contains(last.finished, e)
+			finished := slices.Contains(last.finished, e) && last.restored == restored
 			if !finished {
 				var failure error
 				finished, failure = h.evacuate(ctx, e, &last, &next)

@@ -64,11 +64,16 @@ func (b *computeReconciler) admission(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.claim(ctx, c, func(s server) bool { return s.Task == "migrating" })
+	return b.claim(ctx, c, func(s server) error {
+		if s.Task != "migrating" {
+			return nil
+		}
+		return b.disksAreFree(ctx, s)
+	})
 }
 
-// claim returns nil if no other host runs one of this host's VMs that are in doubt, and adopts nova's ID of this host.
-func (b *computeReconciler) claim(ctx context.Context, c *cloud, inDoubt func(server) bool) error {
+// claim returns nil if each VM of this host runs here or is free, and adopts nova's ID of this host.
+func (b *computeReconciler) claim(ctx context.Context, c *cloud, free func(server) error) error {
 	servers, serversErr := c.servers(ctx, b.node)
 	nodes, nodesErr := c.nodes(ctx)
 	running, err := b.guests()
@@ -77,10 +82,10 @@ func (b *computeReconciler) claim(ctx context.Context, c *cloud, inDoubt func(se
 	}
 	for _, s := range servers {
 		here := slices.ContainsFunc(running, func(g guest) bool { return g.id == s.ID })
-		if b.ceph == nil || !inDoubt(s) || here {
+		if b.ceph == nil || here {
 			continue
 		}
-		if err := b.disksAreFree(ctx, s); err != nil && !errors.Is(err, errLocalDisk) {
+		if err := free(s); err != nil && !errors.Is(err, errLocalDisk) {
 			return fmt.Errorf("VM %s may have migrated: %w", s.Name, err)
 		}
 	}
@@ -95,7 +100,7 @@ func (b *computeReconciler) claim(ctx context.Context, c *cloud, inDoubt func(se
 func (b *computeReconciler) strayStep() component.Step {
 	return component.Step{Name: "stray VMs", Serves: component.Always, Check: func(ctx context.Context) error {
 		running, err := b.guests()
-		if err != nil || len(running) == 0 {
+		if err != nil || len(running) == 0 || b.restoring() {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(ctx, 20*time.Second)

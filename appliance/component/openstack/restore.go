@@ -113,20 +113,29 @@ func (b *controlReconciler) restoreStep() component.Step {
 			return b.script(ctx, unitDatabases, "keep", order.ID)
 		}
 		dir, err := b.stage(ctx, order, m)
+		if err == nil {
+			err = b.swap(ctx, dir, order.ID)
+		}
 		if final := (failedRestore{}); errors.As(err, &final) && ctx.Err() == nil {
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			h.failed, h.failed.Error = order, api.Sanitize(err.Error(), 300)
 			return nil
 		}
-		if err == nil {
-			err = b.stopServices(ctx)
-		}
-		if err != nil {
-			return err
-		}
-		return b.script(ctx, unitDatabases, "swap", dir, order.ID)
+		return err
 	}}
+}
+
+// swap puts the staged databases in use.
+func (b *controlReconciler) swap(ctx context.Context, dir, id string) error {
+	if err := b.stopServices(ctx); err != nil {
+		return err
+	}
+	err := b.script(ctx, unitDatabases, "swap", dir, id)
+	if m, unknown := b.marks(); err != nil && unknown == nil && m.restored != id {
+		return failedRestore{err}
+	}
+	return err
 }
 
 // failedRestore is an error that another attempt would meet again.
@@ -152,7 +161,7 @@ func (b *controlReconciler) stage(ctx context.Context, order api.CloudRestore, m
 	}
 	defer os.Remove(file.Name())
 	err = errors.Join(b.controller.Fetch(ctx, order.ID, file), file.Close())
-	if api.NotFound.In(err) || api.Gone.In(err) {
+	if api.NotFound.In(err) || api.Gone.In(err) || errors.As(err, new(*os.PathError)) {
 		return "", failedRestore{err}
 	}
 	if err != nil {
@@ -173,7 +182,7 @@ func (h *Controller) reportDatabases(c *spec.Config) (out api.CloudDatabases) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.marks.boot == "" {
-		out.Series = h.marks.series
+		out.Series, out.Snapshot = h.marks.series, h.marks.snapshot
 	}
 	out.Restored, out.Restore = h.marks.restored, h.failed
 	return out

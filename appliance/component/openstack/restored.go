@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"cmp"
 	"context"
 	"encoding/xml"
 	"errors"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 
 	"roost/appliance/component"
 	"roost/images/sleep"
@@ -90,7 +93,27 @@ func (b *computeReconciler) followRestore(ctx context.Context, c *cloud) error {
 	if err := b.removeDomains(ctx, foreign); err != nil {
 		return err
 	}
-	return b.claim(ctx, c, func(server) bool { return true })
+	return b.claim(ctx, c, func(s server) error { return b.allDisksAreFree(ctx, c, s) })
+}
+
+// allDisksAreFree returns nil if no client has a disk of a VM open, apart from volumes that several VMs may share.
+func (b *computeReconciler) allDisksAreFree(ctx context.Context, c *cloud, s server) error {
+	images, err := b.images(ctx)
+	for _, image := range images {
+		id, isVolume := strings.CutPrefix(image, "volume-")
+		if !strings.HasPrefix(image, s.ID+"_disk") && !slices.Contains(s.Volumes, struct{ ID string }{id}) {
+			continue
+		}
+		if open, err := b.isOpen(ctx, image); err != nil || open && !(isVolume && c.isShared(ctx, id)) {
+			return cmp.Or(err, errDiskOpen)
+		}
+	}
+	return err
+}
+
+func (c *cloud) isShared(ctx context.Context, volume string) bool {
+	v, err := volumes.Get(ctx, c.service("volumev3"), volume).Extract()
+	return err == nil && v.Multiattach
 }
 
 // hasVolumes reports whether a domain has exactly the volumes that nova has on record. Their IDs are its serials.

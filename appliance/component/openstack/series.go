@@ -165,14 +165,16 @@ func (b *controlReconciler) listStep() component.Step {
 
 // commitStep returns the step that ends a migration, or records the series for the first time.
 func (b *controlReconciler) commitStep() component.Step {
-	return b.markStep("commit", func(m marks) bool {
+	step := b.markStep("commit", func(m marks) bool {
 		return m.exists && b.series() != "" && (m.series == "" || m.boot != "" && !b.controller.onTrial())
 	}, "commit", string(b.series()))
+	step.Serves = component.Always
+	return step
 }
 
 // markStep returns a step that runs a verb of the script when it is due. The services keep running.
 func (b *controlReconciler) markStep(name string, due func(marks) bool, args ...string) component.Step {
-	return component.Step{Name: name, Serves: component.Always, Check: func(context.Context) error {
+	return component.Step{Name: name, Check: func(context.Context) error {
 		m, err := b.marks()
 		switch {
 		case err != nil:
