@@ -33,6 +33,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -326,7 +327,7 @@ func (s *Store) Update(ctx context.Context, f func(tx *Tx) error) (int64, error)
 		// begin blocks while there is no quorum. It runs before the lock is taken, so that waiting updates time out
 		// together, not one after another.
 		tx, err := s.begin(ctx)
-		if err != nil {
+		if err = cmp.Or(err, ctx.Err()); err != nil { // etcd may serve a read although ctx has ended
 			return 0, err
 		}
 		revision, done, err := s.commit(ctx, tx, held, faults, f)

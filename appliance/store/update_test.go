@@ -47,6 +47,18 @@ func TestUpdatesWaitSideBySide(t *testing.T) {
 	}
 }
 
+// lateCancel is a canceled context whose Done channel no select chooses, as happens when another case is ready too.
+type lateCancel struct{ context.Context }
+
+func (lateCancel) Err() error { return context.Canceled }
+
+func TestCanceledUpdateDoesNotRun(t *testing.T) {
+	_, err := opened(t).Update(lateCancel{t.Context()}, func(*Tx) error { return errors.New("the update ran") })
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("Update returned %v, want %v", err, context.Canceled)
+	}
+}
+
 // TestFullStoreKeepsOtherAlarms has a store run full in which a member is known to be corrupt.
 func TestFullStoreKeepsOtherAlarms(t *testing.T) {
 	s := opened(t)
