@@ -112,13 +112,15 @@ func (r *report) endPackage(e event) {
 	output := r.take([2]string{e.Package, ""})
 	switch {
 	case e.Action == "fail":
+		unfinished := ""
 		for key := range r.output {
 			if key[0] == e.Package && !r.live() { // the package crashed, or was stopped
-				r.print(fmt.Sprintf("--- UNFINISHED: %s\n%s", key[1], r.take(key)))
+				unfinished += fmt.Sprintf("--- UNFINISHED: %s\n%s", key[1], r.take(key))
 			}
 		}
+		output = unfinished + output
 		r.print(output)
-		r.problems = append(r.problems, fmt.Errorf("package %s failed", e.Package))
+		r.problems = append(r.problems, fmt.Errorf("package %s failed%s", e.Package, timeoutSummary(output)))
 	case e.Action == "pass" && !r.live():
 		r.print(fmt.Sprintf("ok    %-48s %6.1f s", e.Package, e.Elapsed))
 	}
