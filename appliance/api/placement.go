@@ -38,6 +38,8 @@ type Placement struct {
 	Rebuild       *Rebuild  `json:"rebuild,omitempty"` // restoration of the monitors that is in progress
 	// ID of the last rebuild. The monitors' key depends on it, so that former monitors cannot reach the new ones.
 	Generation int64 `json:"cephGeneration,omitempty"`
+	// Request to raise Ceph's full ratio; absent once it has expired.
+	FullRatio *RaisedFullRatio `json:"cephFullRatio,omitempty"`
 
 	Departures []Departure `json:"departures,omitempty"` // hosts that are leaving the site, or have left it
 	Isolations []Isolation `json:"isolations,omitempty"` // hosts that are fenced, or recently were

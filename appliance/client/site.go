@@ -206,6 +206,13 @@ func (c *Client) RebuildCeph(ctx context.Context, request api.RebuildRequest) (*
 	return out, err
 }
 
+// RaiseFullRatio raises Ceph's full ratio for [api.FullRatioPeriod].
+func (c *Client) RaiseFullRatio(ctx context.Context) (*api.RaisedFullRatio, error) {
+	out := &api.RaisedFullRatio{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/ceph/raise-full-ratio", nil, out)
+	return out, err
+}
+
 // Audit returns the audit log, oldest first.
 func (c *Client) Audit(ctx context.Context) ([]api.Record, int64, error) {
 	return list[api.Record](ctx, c, "/v1/audit")

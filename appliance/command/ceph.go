@@ -60,5 +60,6 @@ func Ceph() *cobra.Command {
 		fmt.Fprintf(c.OutOrStdout(), "Wrote the keyrings of %s to %s.\n", strings.Join(files.Users, " and "), dir)
 		return nil
 	}
-	return cli.Noun("ceph", "Access and repair the site's Ceph cluster", access, cephRebuildCommand())
+	return cli.Noun("ceph", "Access and repair the site's Ceph cluster", access, cephRaiseFullRatioCommand(),
+		cephRebuildCommand())
 }

@@ -40,6 +40,7 @@ func actions() []action {
 		undoAction(),
 		fenceAction(),
 		siteShutdownAction(),
+		fullRatioAction(),
 		{
 			path: "/hosts/{host}/approve", title: "Approve {host}",
 			verb: "roost host approve {host} --personality worker",

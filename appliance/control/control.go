@@ -357,8 +357,9 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		c.config.Log.Warn("cannot store the server certificate; browsers will warn again after a restart", "error", err)
 	}
 	var rebuild func(context.Context, store.Actor, api.RebuildRequest) (*api.Rebuild, error)
+	var raise func(context.Context, store.Actor) (*api.RaisedFullRatio, error)
 	if c.services != nil {
-		rebuild = c.services.RebuildCeph
+		rebuild, raise = c.services.RebuildCeph, c.services.RaiseFullRatio
 	}
 	return server.New(server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
@@ -367,7 +368,8 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
-		Topics: c.topics, RebuildCeph: rebuild, Dumps: c.dumps, Now: c.config.Now, Log: c.config.Log,
+		Topics: c.topics, RebuildCeph: rebuild, RaiseFullRatio: raise, Dumps: c.dumps,
+		Now: c.config.Now, Log: c.config.Log,
 	})
 }
 

@@ -15,6 +15,8 @@ func (s *Server) componentRoutes() []route {
 			audited("get access to component"),
 		on(http.MethodPost, "/v1/ceph/rebuild", admin, "rebuildMonitorsOfCeph", s.rebuildCeph).
 			audited("rebuild monitors"),
+		on(http.MethodPost, "/v1/ceph/raise-full-ratio", operator, "raiseFullRatioOfCeph", s.raiseFullRatio).
+			audited("raise full ratio"),
 		on(http.MethodPost, "/v1/node/components/{component}", node, "joinComponent",
 			change("component", s.config.Components.Join)).
 			audited("join component").maxBody(inventoryLimit),
@@ -26,6 +28,13 @@ func (s *Server) rebuildCeph(c *call, in *api.RebuildRequest) (*api.Rebuild, err
 		return nil, api.Conflict.Errorf("cannot rebuild Ceph's monitors: the site has no controller yet")
 	}
 	return s.config.RebuildCeph(c.ctx, c.by, *in)
+}
+
+func (s *Server) raiseFullRatio(c *call, _ *nothing) (*api.RaisedFullRatio, error) {
+	if s.config.RaiseFullRatio == nil {
+		return nil, api.Conflict.Errorf("cannot raise Ceph's full ratio: the site has no controller yet")
+	}
+	return s.config.RaiseFullRatio(c.ctx, c.by)
 }
 
 // accessComponent issues an operator's credentials for a component, and records their expiry.

@@ -590,6 +590,12 @@ operations:
     summary: Get credentials for a component
     description: Issues credentials for Kubernetes, Ceph or OpenStack. Their rights follow from the caller's role.
 
+  raiseFullRatioOfCeph:
+    tag: Services
+    summary: Raise the full ratio of Ceph
+    description: >-
+      Raises Ceph's full ratio by 0.02, to at most 0.97, so that the users of a full cluster can delete data. The ratio
+      returns to its previous value after an hour. A repeated request restarts the hour, and raises it no further.
   rebuildMonitorsOfCeph:
     tag: Backup
     summary: Restore the monitors of Ceph

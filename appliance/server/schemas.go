@@ -67,6 +67,7 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.Instance]():            "Instance",
 		reflect.TypeFor[api.KubernetesStatus]():    "KubernetesStatus",
 		reflect.TypeFor[api.MonitorStatus]():       "CephMonitorStatus",
+		reflect.TypeFor[api.RaisedFullRatio]():     "CephRaisedFullRatio",
 		reflect.TypeFor[api.Rebuild]():             "CephRebuild",
 		reflect.TypeFor[api.RebuildRequest]():      "CephRebuildRequest",
 		reflect.TypeFor[api.RebuildStatus]():       "CephRebuildStatus",

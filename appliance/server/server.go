@@ -94,7 +94,9 @@ type Config struct {
 	Activate func(context.Context, store.Actor, *api.Handover) (*api.Handover, error)
 	// RebuildCeph starts the restoration of Ceph's monitors. It is nil on a seed.
 	RebuildCeph func(context.Context, store.Actor, api.RebuildRequest) (*api.Rebuild, error)
-	Restored    func() // called when a restored store is ready
+	// RaiseFullRatio raises Ceph's full ratio temporarily. It is nil on a seed.
+	RaiseFullRatio func(context.Context, store.Actor) (*api.RaisedFullRatio, error)
+	Restored       func() // called when a restored store is ready
 	// SeedBackup writes the backup from which a seed's new controller starts, encrypted for a key; nil: none.
 	SeedBackup func(w io.Writer, to crypto.PublicKey) error
 	Registry   http.Handler // OCI distribution API at /v2/; nil: none

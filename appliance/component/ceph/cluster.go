@@ -51,6 +51,7 @@ type cluster struct {
 type osdMap struct {
 	Epoch        int               `json:"epoch"`
 	CrushVersion int               `json:"crush_version"`
+	FullRatio    float64           `json:"full_ratio"`
 	OSDs         []member          `json:"osds"`
 	Downs        []downStamp       `json:"osd_xinfo"`
 	Pools        []pool            `json:"pools"`

@@ -24,8 +24,9 @@ const (
 
 // loop is the state of [Host.Run].
 type loop struct {
-	dropped time.Time  // last restart by dropLostMessages
-	poolsMu sync.Mutex // held while the defaults or sizes of pools change
+	dropped   time.Time      // last restart by dropLostMessages
+	fullRatio fullRatioState // that was last reconciled
+	poolsMu   sync.Mutex     // held while the defaults or sizes of pools change
 
 	loopMu    sync.Mutex // guards the fields below
 	config    *spec.Config
@@ -97,6 +98,7 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 		h.mu.Lock()
 		h.verified = nil // another coordinator may change the options
 		h.mu.Unlock()
+		h.fullRatio = fullRatioState{}
 		h.update(func() { h.summary, h.replicating, h.departures = api.DataStatus{}, nil, departures{} })
 	}
 	if b == nil {
@@ -108,7 +110,7 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 	}
 	parts := []func(context.Context) error{b.passRetiring, b.dropLostMessages}
 	if b.coordinates {
-		parts = slices.Insert(parts, 0, b.passDepartures, b.passReplication)
+		parts = slices.Insert(parts, 0, b.passDepartures, b.passReplication, b.passFullRatio)
 	}
 	for _, part := range parts {
 		within, cancel := context.WithTimeout(ctx, passTimeout)

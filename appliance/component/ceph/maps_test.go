@@ -29,6 +29,9 @@ type clusterMaps struct {
 	health  map[string]any
 
 	remapped []actingSet
+
+	fullRatio   float32 // 0.95 if zero
+	normalRatio string  // value of fullRatioKey
 }
 
 const testWeight = 1 << 16 // 1 TiB
@@ -154,12 +157,17 @@ func (w *world) queryMaps(line string) (value any, known bool) {
 		return status, true
 	case line == "osd dump":
 		return osdMap{Epoch: len(w.acts), OSDs: w.osds, Downs: w.downs, Pools: w.pools,
-			Ranges: w.maps.ranges, Remapped: w.maps.remapped}, true
+			Ranges: w.maps.ranges, Remapped: w.maps.remapped,
+			FullRatio: float64(cmp.Or(w.maps.fullRatio, 0.95))}, true
 	case line == "osd crush dump":
 		return w.crush(), true
 	case line == "config-key dump "+ledgerKey && w.maps.ledger == "", strings.HasPrefix(line, "osd getcrushmap "),
 		strings.HasPrefix(line, "osd ok-to-stop ") && !w.maps.needed, strings.HasSuffix(line, " get_latest_osdmap"):
 		return map[string]string{}, true
+	case line == "config-key dump "+fullRatioKey && w.maps.normalRatio == "":
+		return map[string]string{}, true
+	case line == "config-key dump "+fullRatioKey:
+		return map[string]string{fullRatioKey: w.maps.normalRatio}, true
 	case line == "config-key dump "+ledgerKey:
 		return map[string]string{ledgerKey: w.maps.ledger}, true
 	case strings.HasPrefix(line, "tell osd."):
@@ -232,6 +240,10 @@ func (w *world) changeMaps(input []byte, fields []string) func() error {
 		}
 	case is("config-key set " + ledgerKey):
 		return func() error { w.maps.ledger = string(input); return nil }
+	case is("config-key set " + fullRatioKey), line == "config-key rm "+fullRatioKey:
+		return func() error { w.maps.normalRatio = strings.Join(fields[3:], ""); return nil }
+	case is("osd set-full-ratio"):
+		return func() error { _, err := fmt.Sscan(fields[2], &w.maps.fullRatio); return err }
 	case is("osd blocklist add"):
 		return func() error { return nil }
 	case is("osd blocklist range"):

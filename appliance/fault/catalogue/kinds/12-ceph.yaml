@@ -93,6 +93,8 @@
       remedy:
         - do: Delete unneeded data, or add a disk today.
           run: ceph df
+        - do: If writes have stopped and nothing can be deleted, allow 2 % more for an hour.
+          run: roost ceph raise-full-ratio
         - do: To add a disk, list it in the site's configuration.
           run: roost site config --edit
       service: critical
