@@ -10,6 +10,7 @@ import (
 	"roost/appliance/component/openstack"
 	"roost/appliance/dump"
 	"roost/appliance/linux"
+	"roost/appliance/service/vip"
 	"roost/appliance/spec"
 	"roost/images"
 	"roost/updater"
@@ -63,13 +64,17 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 	if err != nil {
 		return nil, nil, err
 	}
+	var abort func(context.Context) error // OpenStack's services call each other at the site's address
+	if images.Declare(env.image).Of(images.OpenStack) != nil {
+		abort = func(ctx context.Context) error { return vip.AbortConnections(ctx, env.log) }
+	}
 	return &openstack.Compute{
 		Host:          openstackHost(env, keys),
 		Placed:        env.hasOpenStack,
 		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
 		Locked:        env.locks.Locked,
 		Cordoned:      env.locks.Cordoned,
-	}, nil, nil
+	}, abort, nil
 }
 
 func (env *componentEnv) hasOpenStack() bool {
