@@ -97,7 +97,12 @@ func New(t *testing.T, name string) *Site {
 	t.Cleanup(func() {
 		defer stop()
 		background.Wait()
-		s.close()
+		defer s.close()
+		if os.Getenv("ROOST_HOLD") == "end" && !t.Failed() {
+			s.ctx, stop = signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT)
+			defer stop()
+			s.hold()
+		}
 	})
 	return s
 }

@@ -43,7 +43,10 @@ func TestCloudUndo(t *testing.T) {
 		return errors.Join(err, s.Refused(ctx, []string{"roost update undo"}, "host", "rollback", second))
 	})
 	s.Step("undo: the later VM is named and shut down, the other returns", func(ctx context.Context) error {
-		return errors.Join(g.forget(ctx, late, "update", "undo", "--wait"), s.awaitSeries(ctx, "2024.2"),
+		if err := g.forget(ctx, late, []string{"update", "undo"}, "--wait"); err != nil {
+			return err
+		}
+		return errors.Join(s.awaitSeries(ctx, "2024.2"),
 			s.awaitHost(ctx, first, s.Runs("1")), s.awaitHost(ctx, second, s.Runs("1")),
 			s.awaitHost(ctx, third, s.Runs("1")))
 	})
@@ -113,7 +116,7 @@ func (g *guest) failMigration(ctx context.Context) error {
 
 // forget runs a command that takes the databases back to before the VM late. The command must name that VM first, and
 // afterwards that must be off and have its disk. The guest must run on one host, and a new VM must start.
-func (g *guest) forget(ctx context.Context, late *guest, command ...string) error {
+func (g *guest) forget(ctx context.Context, late *guest, command []string, flags ...string) error {
 	var server struct{ ID string }
 	var plan strings.Builder
 	dry := g.Command(ctx, append(command, "--dry-run")...)
@@ -126,7 +129,7 @@ func (g *guest) forget(ctx context.Context, late *guest, command ...string) erro
 		return err
 	}
 	written, err := g.ask(ctx, "write 4711")
-	if err := errors.Join(err, g.Roost(ctx, append(command, "--yes")...)); err != nil {
+	if err := errors.Join(err, g.Roost(ctx, append(append(command, "--yes"), flags...)...)); err != nil {
 		return err
 	}
 	if err := g.await(ctx, func() error {
@@ -174,7 +177,7 @@ func TestCloudRestore(t *testing.T) {
 		if err := errors.Join(err, meanwhile()); err != nil {
 			return err
 		}
-		return g.forget(ctx, late, "openstack", "restore", s.Path(name))
+		return g.forget(ctx, late, []string{"openstack", "restore", s.Path(name)})
 	}
 	s.Step("one host: a restore forgets a later VM, and an earlier one keeps running", func(ctx context.Context) error {
 		var err error
