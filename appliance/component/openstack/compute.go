@@ -139,7 +139,7 @@ func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component
 		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.cloud.Ceph && !p.sharedDisks), compute[1])
 		lanes = append(lanes, []component.Step{b.strayStep()})
 	}
-	return slices.Insert(lanes, 0, append(b.restoreSteps(), compute...))
+	return slices.Insert(lanes, 0, slices.Concat(b.restoreSteps(), compute, []component.Step{b.returnedStep()}))
 }
 
 // registered wraps a step that queries the control plane about this host. Once the hypervisor has been up, an outage of

@@ -21,10 +21,11 @@ import (
 // therefore stops nova-compute, and shuts down the VMs that nova has no such record of. It starts again once no other
 // host runs a VM that nova has on record for it. No disk is deleted.
 
-// restoredFile has the ID of the last restore that this host has followed.
-const restoredFile = "restored"
-
-const shutdownGrace = time.Minute
+const (
+	restoredFile  = "restored" // has the ID of the last restore that this host has followed
+	returnedFile  = "returned" // has the IDs of the VMs that must start here after it
+	shutdownGrace = time.Minute
+)
 
 // restoring reports whether the databases are being restored, or this host has yet to follow a restore.
 func (b *computeReconciler) restoring() bool {
@@ -93,7 +94,51 @@ func (b *computeReconciler) followRestore(ctx context.Context, c *cloud) error {
 	if err := b.removeDomains(ctx, foreign); err != nil {
 		return err
 	}
-	return b.claim(ctx, c, func(s server) error { return b.allDisksAreFree(ctx, c, s) })
+	var returned []string
+	err = b.claim(ctx, c, func(s server) error {
+		if s.State == "active" {
+			returned = append(returned, s.ID)
+		}
+		return b.allDisksAreFree(ctx, c, s)
+	})
+	return cmp.Or(err, b.Keys.Write(returnedFile, []byte(strings.Join(returned, " "))))
+}
+
+// returnedStep returns the step that reboots, once, the VMs that nova-compute could not start after a restore. Only
+// with a request's token can it download a kernel that is an image of its own.
+func (b *computeReconciler) returnedStep() component.Step {
+	return component.Step{Name: "returned VMs", Serves: component.Always, Check: func(ctx context.Context) error {
+		ids := strings.Fields(string(b.read(returnedFile)))
+		if len(ids) == 0 {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		c, err := b.connect(ctx, false)
+		if err != nil {
+			return err
+		}
+		servers, err := c.servers(ctx, b.node)
+		for _, s := range servers {
+			switch {
+			case !slices.Contains(ids, s.ID) || s.Task != "":
+			case s.State == "error":
+				err = errors.Join(err, c.request(ctx, s, "reboot", object{"type": "HARD"}))
+			case s.State == "active" && !b.runs(s.ID):
+				return fmt.Errorf("VM %s is starting", s.Name)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return b.Keys.Write(returnedFile, nil)
+	}, Limit: 10 * time.Minute}
+}
+
+// runs reports whether a VM may be running on this host.
+func (h *Host) runs(id string) bool {
+	list, err := h.guests()
+	return err != nil || slices.ContainsFunc(list, func(g guest) bool { return g.id == id })
 }
 
 // allDisksAreFree returns nil if no client has a disk of a VM open, apart from volumes that several VMs may share.
@@ -129,10 +174,7 @@ func hasVolumes(definition string, s server) bool {
 // removeDomains shuts VMs down, and frees their names in libvirt, which nova gives out again.
 func (b *computeReconciler) removeDomains(ctx context.Context, ids []string) error {
 	running := func() []string {
-		list, err := b.guests()
-		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
-			return err == nil && !slices.ContainsFunc(list, func(g guest) bool { return g.id == id })
-		})
+		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !b.runs(id) })
 	}
 	for _, id := range running() {
 		_, _ = b.virsh(ctx, "", "shutdown", id) // a paused VM refuses, and is destroyed
