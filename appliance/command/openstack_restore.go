@@ -94,7 +94,8 @@ func restoreCloud(c *cobra.Command, path string, flags cloudRestoreFlags) error 
 	if err := awaitCloudRestore(c.Context(), site, ordered.ID); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.OutOrStdout(), "Restored OpenStack as of %s.\n", at)
+	fmt.Fprintf(c.OutOrStdout(), "Restored OpenStack as of %s. Its services are starting; see roost host list.\n",
+		at)
 	return nil
 }
 

@@ -28,7 +28,7 @@ type facts struct {
 	cloudOwner    string                // ID of the host that has the service group of OpenStack's control plane
 	cloudHeld     bool                  // an operator has stopped or paused that group
 	cloudFailures []api.InstanceFailure // of that group
-	undo          string                // ID for the restore that an undo needs; it changes when the undo resumes after a failure
+	undo          string                // ID for the restore of an undo; new after each failure
 
 	fences    []*api.Fence
 	completed map[string]poll.Received[progress] // by host ID

@@ -31,7 +31,7 @@ func updatedSite(t *testing.T, version images.Version, only ...string) *undoSite
 	changeHosts(t, s, func(h *api.Host) { h.Components[1].State = api.Ready }, "c0", "c1", "w0")
 	site.databases(api.CloudDatabases{Series: "2025.1"})
 	site.update(version, only...)
-	site.databases(api.CloudDatabases{Series: releases[version].Declaration.Of(images.OpenStack).Name})
+	site.databases(api.CloudDatabases{Series: releases[version].SeriesOf(images.OpenStack), Snapshot: "2025.1"})
 	return site
 }
 
@@ -130,7 +130,10 @@ func TestUndoOfOpenStackSeries(t *testing.T) {
 	wantText(t, s.undo("latest", dry), "[{vm 7 web created}]")
 	wantText(t, s.undo("latest", api.UndoRequest{}), "would be lost")
 
-	db := api.CloudDatabases{Series: "2026.1", Restore: api.CloudRestore{ID: "1"}}
+	s.databases(api.CloudDatabases{Series: "2026.1"})
+	wantText(t, s.undo("latest", dry), "has no snapshot from before it")
+
+	db := api.CloudDatabases{Series: "2026.1", Snapshot: "2025.1", Restore: api.CloudRestore{ID: "1"}}
 	s.databases(db)
 	wantText(t, s.undo("latest", dry), "are being restored")
 	wantText(t, planOf(t, s.Manager, "19"), "are being restored")

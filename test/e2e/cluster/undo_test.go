@@ -156,6 +156,9 @@ func (g *guest) forget(ctx context.Context, late *guest, command []string, flags
 		"test -e /var/lib/nova/instances/%s/disk || rbd info cinder/%[1]s_disk", server.ID)); err != nil {
 		return err
 	}
+	if err := g.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-controller", "openstack-compute")); err != nil {
+		return err
+	}
 	next, err := g.startGuest(ctx, late.name+"-2", "")
 	if err != nil {
 		return err
@@ -201,7 +204,7 @@ func (g *guest) loseDatabases(ctx context.Context) error {
 		return err
 	}
 	if err := g.Script(ctx, g.machines[owner],
-		"systemctl stop openstack-database openstack-ovn-nb openstack-ovn-sb; rm -rf /var/lib/openstack/*"); err != nil {
+		"rm -rf /var/lib/openstack/*; systemctl kill -s KILL openstack-database openstack-ovn-sb"); err != nil {
 		return err
 	}
 	if err := g.awaitHost(ctx, owner, func(h *api.Host) error {
