@@ -89,7 +89,7 @@ load() {
 	set -- "$1" --defaults-file="$CONF" --datadir="$staged"
 	mariadb-install-db "$2" "$3" --auth-root-authentication-method=socket --skip-test-db >/dev/null
 	mariadbd "$2" "$3" --user=root --socket="$SOCKET" --pid-file="$SOCKET.pid" --secure-file-priv="$MYSQL/load" \
-		--max-allowed-packet=1G &
+		--max-allowed-packet=1G --debug-no-sync --innodb-flush-log-at-trx-commit=0 & # swap flushes them
 	until sql -e 'SELECT 1' >/dev/null 2>&1; do kill -0 $! && sleep 0.2 || exit; done
 	sql --binary-mode --max-allowed-packet=1G <"$MYSQL/load/mariadb.sql"
 	kill $! && wait $!

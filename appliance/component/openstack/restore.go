@@ -74,7 +74,7 @@ func (h *Controller) Dump(ctx context.Context, c *spec.Config) (io.ReadCloser, e
 		return nil, err
 	}
 	if m, err := h.readMarks(b.volume); err != nil || m.series != h.series() || m.boot != "" {
-		return nil, errors.Join(err, errors.New("OpenStack's databases are being created or migrated"))
+		return nil, errors.Join(err, errors.New("OpenStack's databases are missing or being migrated"))
 	}
 	args := []string{"dump", string(h.series()), "roost"}
 	for _, x := range allProjects() {
