@@ -74,7 +74,7 @@ func openFile(open opener, file folderFile, root *x509.Certificate) (*Backup, er
 func open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error) {
 	archive, err := zip.NewReader(file, size)
 	if err != nil {
-		return nil, errors.New("it is truncated, or not a site backup; download it again with roost site backup")
+		return nil, errors.New("it is truncated, or not a site backup; copy it again, or use another one")
 	}
 	entries := archive.File
 	if !slices.EqualFunc(entries, []string{

@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +30,11 @@ func hostLockCommand() *cobra.Command {
 			var rows [][]string
 			if h.Stop != nil {
 				for _, workload := range h.Stop.Workloads {
-					rows = append(rows, []string{h.Name, "must leave", workload})
+					effect := "must leave"
+					if strings.HasPrefix(workload, "virtual machines ") { // those that can migrate are in Moves
+						effect = "shuts down"
+					}
+					rows = append(rows, []string{h.Name, effect, workload})
 				}
 				for _, workload := range h.Stop.Moves {
 					rows = append(rows, []string{h.Name, "moves", workload})

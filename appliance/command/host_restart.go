@@ -27,8 +27,9 @@ func hostRestartCommand() *cobra.Command {
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	c.Long = "Restart a host gracefully: pods move to other nodes, those that remain get their preStop hooks, " +
-		"SIGTERM and their grace period, VMs are shut down, then databases and storage stop. A host first waits " +
+	c.Long = "Restart a host gracefully: pods and VMs move to other hosts. Pods that remain get their preStop " +
+		"hooks, SIGTERM and their grace period, and VMs that remain are shut down. Then databases and storage " +
+		"stop. A host first waits " +
 		"until Ceph can do without it, and up to 30 minutes for other work; roost host show shows the reason.\n\n" +
 		"--now skips the wait and the move. It also applies to an update that is waiting to restart the host.\n\n" +
 		"The restart is refused if the site would lose quorum because another voter is down or about to restart. " +

@@ -99,7 +99,7 @@ func (h *Compute) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpa
 			stops = append(stops, g.name)
 		}
 	} else if moves, stops = h.predict(ctx, c, &out); len(moves) > 0 {
-		out.Moves = []string{"virtual machines, by live migration: " + listed(moves)}
+		out.Moves = []string{"virtual machines " + listed(moves)}
 	}
 	if len(stops) > 0 {
 		out.Stops = []string{

@@ -67,7 +67,7 @@ func TestRestartNamesWhatCannotMove(t *testing.T) {
 	n.nodes = append(n.nodes, node{})
 	n.nodes[2].Service.Host, n.nodes[2].Service.Reason = "c", cordonRestart
 	impact, err := h.Stop(t.Context(), c)
-	want := `["virtual machines, by live migration: db, web"] ["virtual machines huge (no other hypervisor has room ` +
+	want := `["virtual machines db, web"] ["virtual machines huge (no other hypervisor has room ` +
 		`for it), local (it has a local disk)"] ["VMs need the memory of c, which is restarting"]`
 	if got := fmt.Sprintf("%q %q %q", impact.Moves, impact.Workloads, impact.Wait); err != nil || got != want {
 		t.Errorf("got %s, %v", got, err)
