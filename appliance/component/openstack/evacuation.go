@@ -161,6 +161,11 @@ func (b *reconciler) restart(ctx context.Context, c *cloud, s server) (why strin
 	case err != nil:
 		return "", err
 	}
+	if s.Task == "migrating" || s.State == "error" { // an earlier attempt leaves it in that state
+		if err := b.removeLeftovers(ctx, s); err != nil {
+			return err.Error(), nil
+		}
+	}
 	if !slices.Contains([]string{"active", "stopped", "error"}, s.State) {
 		err = c.request(ctx, s, "os-resetState", object{"state": "error"})
 	}
