@@ -2,11 +2,14 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/chromedp/chromedp"
 )
@@ -33,4 +36,65 @@ func InNamespace(name string) chromedp.ExecAllocatorOption {
 	return chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
 		cmd.Path, cmd.Args = "/usr/sbin/ip", append([]string{"ip", "netns", "exec", name}, cmd.Args...)
 	})
+}
+
+// Browse runs steps in a browser in the lab's network. Each person has a home directory under browser.
+func (s *Site) Browse(ctx context.Context, person string, steps ...chromedp.Action[chromedp.Void]) error {
+	home := s.Path("browser", person)
+	if err := os.MkdirAll(home, 0o700); err != nil {
+		return err
+	}
+	options := append(chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.ExecPath("chromium"), chromedp.Env("HOME="+home),
+		chromedp.UserDataDir(filepath.Join(home, "profile")), chromedp.WindowSize(1400, 1000),
+		chromedp.Flag("no-sandbox", true), // it is root
+		chromedp.Flag("disable-gpu", true), chromedp.Flag("disable-quic", true),
+		chromedp.Flag("disable-component-update", true),
+		InNamespace(s.Lab.Namespace()))
+	ctx, stop := chromedp.NewExecAllocator(ctx, options...)
+	defer stop()
+	ctx, leave := chromedp.NewContext(ctx)
+	defer leave()
+	if err := chromedp.Do(ctx); err != nil { // the browser ends with the context of its first run
+		return fmt.Errorf("cannot start the browser: %w", err)
+	}
+	within, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	for n, step := range steps {
+		if err := chromedp.Do(within, step); err != nil {
+			return fmt.Errorf("the browser's step %d: %w; %s", n+1, err, describePage(ctx))
+		}
+	}
+	return nil
+}
+
+// describePage says what the browser shows.
+func describePage(ctx context.Context) string {
+	within, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	place, err := chromedp.Run(within, chromedp.Location())
+	text, also := chromedp.Run(within, chromedp.Text("body"))
+	if err := errors.Join(err, also); err != nil {
+		return fmt.Sprintf("it cannot say what it shows: %v", err)
+	}
+	return fmt.Sprintf("it is at %s and shows %.2000q", place, text)
+}
+
+// HorizonLogin returns the step that logs in on Horizon's first page. dir is from roost openstack credentials.
+func HorizonLogin(dir string) (chromedp.Action[chromedp.Void], error) {
+	var access struct {
+		Clouds map[string]struct {
+			Auth struct{ Username, Password string }
+		}
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "clouds.yaml"))
+	if err == nil {
+		err = json.Unmarshal(text, &access) // it is JSON, which is YAML
+	}
+	auth := access.Clouds[SiteName].Auth
+	return chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
+		return chromedp.Do(ctx, chromedp.SendKeys("#id_username", auth.Username),
+			chromedp.SendKeys("#id_password", auth.Password), chromedp.Click("#loginBtn"),
+			chromedp.WaitVisible(".user-menu"))
+	}), err
 }

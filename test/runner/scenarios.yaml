@@ -190,6 +190,9 @@
 - {name: cloud-update, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
    packages: [./test/e2e/cluster], tests: [TestCloudUpdate],
    shows: "three hosts with all components are updated while a VM keeps a TCP stream and pods write to volumes"}
+- {name: cloud-faults, tier: soak, limit: 60m, needs: [chromium, libnss3-tools],
+   packages: [./test/e2e/cluster], tests: [TestCloudFaults],
+   shows: "a cloud of the previous release grows through power cuts; migrations that stall or lose a host; a full Ceph"}
 - {name: cloud-undo, tier: soak, limit: 60m,
    packages: [./test/e2e/cluster], tests: [TestCloudUndo],
    shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series is undone"}

@@ -86,20 +86,29 @@ func TestCloudUpdate(t *testing.T) {
 	s.finish()
 }
 
-// installCloud are the steps that make a cloud of one host. Each machine's second NIC is its physical network.
-// worker is the release of the fourth machine, if that differs.
+// installCloud are the steps that make a cloud of one host, which is ready for VMs and further hosts. worker is the
+// release of the fourth machine, if that differs.
 func (s *site) installCloud(worker ...string) {
 	s.T.Helper()
-	s.openStack = true
 	machines := containers("1")
 	if len(worker) > 0 {
 		machines[3] = e2e.Container("c4", worker[0])
 	}
+	s.installOpenStack(machines)
+	s.Step("add a tunnel address, and upload an image", func(ctx context.Context) error {
+		return errors.Join(s.addTunnel(ctx, first), s.prepareGuests(ctx))
+	})
+}
+
+// installOpenStack are the steps that install the first host. Each machine's second NIC is its physical network.
+func (s *site) installOpenStack(machines []e2e.Machine) {
+	s.T.Helper()
+	s.openStack = true
 	for i := range machines {
 		machines[i].ExtraNICs = 1
 	}
 	s.installFirst(machines)
-	s.Step("declare networks, and upload an image", func(ctx context.Context) error {
+	s.Step("declare flavors and networks", func(ctx context.Context) error {
 		var declared spec.OpenStack
 		if err := json.Unmarshal(fmt.Appendf(nil, `{
 			"physical": {"plant": "eth1"},
@@ -113,17 +122,10 @@ func (s *site) installCloud(worker ...string) {
 		}`, lab.Subnet, lab.Gateway), &declared); err != nil {
 			return err
 		}
-		if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 			c.OpenStack = &declared
 			c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"} // both NICs are on one switch
-		}); err != nil {
-			return err
-		}
-		if err := s.addTunnel(ctx, first); err != nil {
-			return err
-		}
-		return errors.Join(s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-controller", "openstack-compute")),
-			s.prepareGuests(ctx))
+		})
 	})
 }
 
@@ -140,10 +142,21 @@ func (s *site) addTunnel(ctx context.Context, host string) error {
 
 // growCloud adds two controllers, and waits until the control plane can fail over.
 func (s *site) growCloud(ctx context.Context) error {
+	if err := s.addControllers(ctx); err != nil {
+		return err
+	}
+	return s.awaitCloud(ctx)
+}
+
+func (s *site) addControllers(ctx context.Context) error {
 	if err := s.join(ctx, second, third); err != nil {
 		return err
 	}
-	if err := errors.Join(s.addTunnel(ctx, second), s.addTunnel(ctx, third), s.makeRedundant(ctx)); err != nil {
+	return errors.Join(s.addTunnel(ctx, second), s.addTunnel(ctx, third), s.declareRedundancy(ctx))
+}
+
+func (s *site) awaitCloud(ctx context.Context) error {
+	if err := s.awaitRedundant(ctx); err != nil {
 		return err
 	}
 	_, err := s.awaitOwner(ctx)

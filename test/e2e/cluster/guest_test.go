@@ -40,7 +40,8 @@ func (s *site) fetchCloud(ctx context.Context) error {
 // prepareGuests uploads the image of test/guest, and admits its clients.
 func (s *site) prepareGuests(ctx context.Context) error {
 	kernel, initrd, err := s.Guest(ctx)
-	if err := errors.Join(err, s.fetchCloud(ctx)); err != nil {
+	ready := e2e.Ready(time.Time{}, "openstack-controller", "openstack-compute")
+	if err := errors.Join(err, s.awaitHost(ctx, first, ready), s.fetchCloud(ctx)); err != nil {
 		return err
 	}
 	for name, content := range map[string][]byte{"aki": kernel, "ari": initrd, "raw": make([]byte, 1<<20)} {

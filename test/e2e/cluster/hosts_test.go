@@ -95,12 +95,16 @@ func (s *site) disk(host string, n int) spec.CephDisk {
 	return spec.CephDisk{Host: host, Path: s.machines[host].DataID(n)}
 }
 
-func (s *site) makeRedundant(ctx context.Context) error {
+func (s *site) declareRedundancy(ctx context.Context) error {
 	s.osds = 3
-	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+	return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 		c.Addresses, c.Ceph.Copies = []string{siteAddress + "/24"}, 3
 		c.Ceph.Disks = []spec.CephDisk{s.disk(first, 0), s.disk(second, 0), s.disk(third, 0)}
-	}); err != nil {
+	})
+}
+
+func (s *site) makeRedundant(ctx context.Context) error {
+	if err := s.declareRedundancy(ctx); err != nil {
 		return err
 	}
 	return s.awaitRedundant(ctx)

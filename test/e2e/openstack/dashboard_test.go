@@ -2,11 +2,8 @@ package openstack
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -22,23 +19,14 @@ import (
 // out. The browser knows the site's authority as any other, so what it checks of the certificate is all that it ever
 // checks.
 func (s *site) openDashboard(ctx context.Context) error {
-	text, err := os.ReadFile(s.Path("cloud", "clouds.yaml"))
+	logIn, err := e2e.HorizonLogin(s.Path("cloud"))
 	if err != nil {
 		return err
 	}
-	var access struct {
-		Clouds map[string]struct {
-			Auth struct{ Username, Password string }
-		}
-	}
-	if err := json.Unmarshal(text, &access); err != nil { // it is JSON, which is YAML
-		return err
-	}
-	auth := access.Clouds[e2e.SiteName].Auth
 	const address = lab.Controller
 	site := "https://" + address
 	const sessionCookie, stranger = "sessionid", "ERR_CERT_AUTHORITY_INVALID"
-	if err := s.browse(ctx, "stranger", chromedp.Navigate(site+"/")); err == nil ||
+	if err := s.Browse(ctx, "stranger", chromedp.Navigate(site+"/")); err == nil ||
 		!strings.Contains(err.Error(), stranger) {
 		return fmt.Errorf("a browser that does not know the site says %v, want %s", err, stranger)
 	}
@@ -47,12 +35,9 @@ func (s *site) openDashboard(ctx context.Context) error {
 	}
 	start := time.Now()
 	session := ""
-	err = s.browse(ctx, "operator",
+	err = s.Browse(ctx, "operator",
 		chromedp.Navigate(site+"/"),
-		chromedp.SendKeys("#id_username", auth.Username),
-		chromedp.SendKeys("#id_password", auth.Password),
-		chromedp.Click("#loginBtn"),
-		chromedp.WaitVisible(".user-menu"),
+		logIn,
 		chromedp.Navigate(site+"/identity/"),
 		chromedp.WaitVisible(`//td[normalize-space()="judge"]`),
 		chromedp.Navigate(site+"/project/networks/"),
@@ -93,46 +78,4 @@ func (s *site) openDashboard(ctx context.Context) error {
 	s.Figure("a browser logs in, makes a network and logs out", e2e.Since(start))
 	return errors.Join(s.openstack(ctx, nil, "network", "show", "clicked"),
 		s.openstack(ctx, nil, "subnet", "show", "clicked"))
-}
-
-// browse has a browser of this computer, in the lab's network, take steps for a person, whose home it has.
-func (s *site) browse(ctx context.Context, person string, steps ...chromedp.Action[chromedp.Void]) error {
-	home := s.Path("browser", person)
-	if err := os.MkdirAll(home, 0o700); err != nil {
-		return err
-	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath("chromium"), chromedp.Env("HOME="+home),
-		chromedp.UserDataDir(filepath.Join(home, "profile")), chromedp.WindowSize(1400, 1000),
-		chromedp.Flag("no-sandbox", true), // it is root
-		chromedp.Flag("disable-gpu", true), chromedp.Flag("disable-quic", true),
-		chromedp.Flag("disable-component-update", true),
-		e2e.InNamespace(s.Lab.Namespace()))
-	ctx, stop := chromedp.NewExecAllocator(ctx, options...)
-	defer stop()
-	ctx, leave := chromedp.NewContext(ctx)
-	defer leave()
-	if err := chromedp.Do(ctx); err != nil { // the browser ends with the context of its first run
-		return fmt.Errorf("cannot start the browser: %w", err)
-	}
-	within, cancel := context.WithTimeout(ctx, 5*time.Minute)
-	defer cancel()
-	for n, step := range steps {
-		if err := chromedp.Do(within, step); err != nil {
-			return fmt.Errorf("the browser's step %d: %w; %s", n+1, err, page(ctx))
-		}
-	}
-	return nil
-}
-
-// page says what the browser shows.
-func page(ctx context.Context) string {
-	within, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	place, err := chromedp.Run(within, chromedp.Location())
-	text, also := chromedp.Run(within, chromedp.Text("body"))
-	if err := errors.Join(err, also); err != nil {
-		return fmt.Sprintf("it cannot say what it shows: %v", err)
-	}
-	return fmt.Sprintf("it is at %s and shows %.2000q", place, text)
 }

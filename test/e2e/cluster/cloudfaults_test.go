@@ -1,0 +1,173 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"roost/test/e2e"
+)
+
+// TestCloudFaults grows a cloud of the previous release through power cuts, and then disturbs its migrations and Ceph.
+func TestCloudFaults(t *testing.T) {
+	s := start(t, "cloud-faults")
+	s.WithReleased(e2e.PreviousRelease, func() {
+		s.Step("lock its recipe of a cloud", s.lockReleased)
+		s.Build("1", "cloud-released")
+	})
+	s.Build("2", "cloud-ceph")
+	s.WithReleased(e2e.PreviousRelease, func() { s.installOpenStack(containers("2")) })
+	var g *guest
+	s.Step("a VM with a local disk starts", func(ctx context.Context) (err error) {
+		if err = s.prepareGuests(ctx); err == nil {
+			g, err = s.startGuest(ctx, "old", "")
+		}
+		return err
+	})
+	s.Step("update to these sources", func(ctx context.Context) error {
+		return g.restarted(ctx, "update of one host", func() error { return s.UpdateAll("2", first)(ctx) })
+	})
+	s.Step("the cloud grows, and its host loses power at each step of the move", func(ctx context.Context) error {
+		return g.restarted(ctx, "growth with three power cuts", func() error { return s.interruptMove(ctx) })
+	})
+	s.Step("on another host, the control plane shows the VM in Horizon", func(ctx context.Context) error {
+		return errors.Join(s.Roost(ctx, "service", "move", "openstack", "--to", third, "--wait"), s.awaitAPIs(ctx),
+			s.checkNetwork(ctx, "last"), g.checkHorizon(ctx))
+	})
+	s.Step("the source of a migration loses its power", func(ctx context.Context) error {
+		if err := errors.Join(s.AwaitFencing(ctx, first, "armed"), g.startMigration(ctx, first, second)); err != nil {
+			return err
+		}
+		return g.loseHost(ctx, "source lost", first)
+	})
+	s.Step("a lock migrates a VM that never converges", func(ctx context.Context) error { return g.churn(ctx) })
+	s.Step("in a full Ceph, a VM can be deleted", func(ctx context.Context) error { return g.fillCeph(ctx) })
+}
+
+// lockReleased writes the recipe cloud-released, with a version before that of cloud-ceph.
+func (s *site) lockReleased(ctx context.Context) error {
+	text, err := os.ReadFile(filepath.Join(s.Fixture.Source, "test/vm/testdata/cloud-ceph.yaml"))
+	if err != nil {
+		return err
+	}
+	file := filepath.Join(s.Fixture.Dir, "cloud-released.yaml")
+	s.AllowIdle(25 * time.Minute) // the compiler is silent
+	return errors.Join(os.WriteFile(file, []byte(strings.Replace(string(text), "1.0.0", "0.9.0", 1)), 0o644),
+		e2e.Compile(ctx, s.Fixture.Source, ".", s.Fixture.Roost()), s.Roost(ctx, "lock", file))
+}
+
+// pauseMove makes the move of the databases hang in its first call of sync at which a condition holds.
+const pauseMove = `unit=/run/systemd/system/openstack-move-databases.service.d; mkdir -p $unit /var/lib/pause
+	printf '#!/bin/sh\n%s && exec sleep 4711\nexec /usr/bin/sync "$@"\n' >/var/lib/pause/sync
+	chmod 755 /var/lib/pause/sync; mount --bind /var/lib/pause /var/lib/pause; mount -o remount,bind,exec /var/lib/pause
+	printf '[Service]\nEnvironment=PATH=/var/lib/pause:/usr/bin\n' >$unit/pause.conf; systemctl daemon-reload`
+
+// interruptMove grows the cloud, and cuts the power of its first host when the copy of the databases is not yet
+// durable, when it is complete, and when the host has given up its own.
+func (s *site) interruptMove(ctx context.Context) error {
+	m := s.machines[first]
+	for i, condition := range []string{
+		"test -d /var/lib/openstack/images",
+		"/usr/bin/sync -f /var/lib/openstack; test -e /var/lib/openstack/copy-id",
+		"/usr/bin/sync -f /var/lib/mysql; test -d /var/lib/mysql/moved",
+	} {
+		err := s.await(ctx, func() error { return s.Script(ctx, m, fmt.Sprintf(pauseMove, condition)) })
+		if err == nil && i == 0 {
+			err = errors.Join(s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-controller")),
+				s.openstack(ctx, nil, "network create last"), s.addTunnel(ctx, first), s.addControllers(ctx))
+		}
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(s.await(ctx, func() error {
+			return s.Script(ctx, m, "systemctl status openstack-move-databases | grep -q 'sleep 4711'")
+		}), s.powerOff(first), s.powerOn(ctx, first)); err != nil {
+			return err
+		}
+		fmt.Fprintf(s.Out, "      %s power cut at: %s\n", time.Now().Format(time.TimeOnly), condition)
+	}
+	return errors.Join(s.awaitCloud(ctx), s.checkNetwork(ctx, "last"))
+}
+
+func (g *guest) checkHorizon(ctx context.Context) error {
+	logIn, err := e2e.HorizonLogin(g.Path("access", "cloud"))
+	err = errors.Join(err, e2e.TrustAuthority(ctx, g.Path("browser", "operator"), g.Path("access", "cloud", "ca.crt")))
+	if err != nil {
+		return err
+	}
+	g.AllowIdle(5 * time.Minute)
+	return g.Browse(ctx, "operator", chromedp.Navigate("https://"+siteAddress+"/"), logIn,
+		chromedp.Navigate("https://"+siteAddress+"/project/instances/"),
+		chromedp.WaitVisible(`//tr[.//a[normalize-space()="`+g.name+`"]]/td[normalize-space()="Running"]`))
+}
+
+// limitMigration limits the next migration of a host's only VM, in MiB/s.
+func (s *site) limitMigration(ctx context.Context, host string, rate int) error {
+	return s.Script(ctx, s.machines[host], fmt.Sprintf("virsh migrate-setspeed $(virsh list --name) %d", rate))
+}
+
+// startMigration returns while the memory of the VM is being copied.
+func (g *guest) startMigration(ctx context.Context, from, to string) error {
+	if err := errors.Join(g.limitMigration(ctx, from, 2), g.openstack(ctx, nil,
+		"--os-compute-api-version 2.30 server migrate --live-migration --host "+to+" "+g.name)); err != nil {
+		return err
+	}
+	return g.await(ctx, func() error {
+		return g.Script(ctx, g.machines[from], "virsh domjobinfo $(virsh list --name) | grep 'Memory processed:.*MiB'")
+	})
+}
+
+// churn locks the host of a VM that changes its memory faster than the migration copies it.
+func (g *guest) churn(ctx context.Context) error {
+	host, err := g.host(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = g.ask(ctx, "churn")
+	if err := errors.Join(err, g.limitMigration(ctx, host, 8)); err != nil {
+		return err
+	}
+	return errors.Join(g.lockHost(ctx), g.Script(ctx, g.machines[host],
+		"journalctl -b -u 'openstack-*' | grep 'Live migration not completed after'"))
+}
+
+// fillCeph lowers the full ratio to the usage, which blocks all writes. The guest's must continue afterwards.
+func (g *guest) fillCeph(ctx context.Context) error {
+	var usage struct {
+		Nodes []struct{ Utilization float64 }
+	}
+	other, err := g.startGuest(ctx, "spare", "")
+	if err := errors.Join(err, g.ceph(ctx, &usage, "osd", "df")); err != nil {
+		return err
+	}
+	fullest := 0.0
+	for _, osd := range usage.Nodes {
+		fullest = max(fullest, osd.Utilization/100)
+	}
+	setRatios := func(nearly, backfill, full float64) (err error) {
+		for name, ratio := range map[string]float64{"nearfull": nearly, "backfillfull": backfill, "full": full} {
+			err = errors.Join(err, g.ceph(ctx, nil, "osd", "set-"+name+"-ratio", fmt.Sprintf("%.4f", ratio)))
+		}
+		return err
+	}
+	return g.unbroken(ctx, "full Ceph: longest pause of a guest's writes", true, func() error {
+		if err := errors.Join(setRatios(fullest/2, fullest-0.004, fullest-0.002), g.await(ctx, func() error {
+			_, err := g.stock(ctx, "", "sh", "-c", "timeout 60 rados -p cinder put probe /etc/passwd; test $? = 124")
+			return err
+		})); err != nil {
+			return err
+		}
+		if err := errors.Join(g.Roost(ctx, "ceph", "raise-full-ratio"), g.awaitAPIs(ctx)); err != nil {
+			return err
+		}
+		return errors.Join(g.openstack(ctx, nil, "server delete --wait "+other.name), setRatios(0.85, 0.9, 0.95),
+			g.awaitHealthy(ctx), g.runsOnce(ctx))
+	})
+}
