@@ -96,7 +96,7 @@ func (s *site) installCloud(worker ...string) {
 	}
 	s.installOpenStack(machines)
 	s.Step("add a tunnel address, and upload an image", func(ctx context.Context) error {
-		return errors.Join(s.addTunnel(ctx, first), s.prepareGuests(ctx))
+		return errors.Join(s.prepareGrowth(ctx), s.prepareGuests(ctx))
 	})
 }
 
@@ -109,9 +109,14 @@ func (s *site) installOpenStack(machines []e2e.Machine) {
 	}
 	s.installFirst(machines)
 	s.Step("declare flavors and networks", func(ctx context.Context) error {
+		mac, err := s.Exec(ctx, s.machines[first], // both NICs are on one switch
+			"echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore; cat /sys/class/net/eth1/address")
+		if err != nil {
+			return err
+		}
 		var declared spec.OpenStack
 		if err := json.Unmarshal(fmt.Appendf(nil, `{
-			"physical": {"plant": "eth1"},
+			"physical": {"plant": %q},
 			"flavors": {"guest": {"cpus": 1, "memory": 320, "disk": 1}, "more": {"cpus": 1, "memory": 384, "disk": 1}},
 			"networks": {
 				"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.200-10.77.0.219", "physical": "plant",
@@ -119,14 +124,19 @@ func (s *site) installOpenStack(machines []e2e.Machine) {
 				"inner": {"subnet": "192.168.7.0/24"}
 			},
 			"routers": {"edge": {"external": "outside", "networks": ["inner"]}}
-		}`, lab.Subnet, lab.Gateway), &declared); err != nil {
+		}`, mac, lab.Subnet, lab.Gateway), &declared); err != nil {
 			return err
 		}
-		return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-			c.OpenStack = &declared
-			c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"} // both NICs are on one switch
-		})
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.OpenStack = &declared })
 	})
+}
+
+// prepareGrowth makes the settings that the previous release lacks.
+func (s *site) prepareGrowth(ctx context.Context) error {
+	return errors.Join(s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
+		c.OpenStack.Physical["plant"] = "eth1"
+	}), s.addTunnel(ctx, first))
 }
 
 // addTunnel gives a host the address that Open vSwitch needs without the kernel's datapath.

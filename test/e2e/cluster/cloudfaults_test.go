@@ -32,7 +32,9 @@ func TestCloudFaults(t *testing.T) {
 		return err
 	})
 	s.Step("update to these sources", func(ctx context.Context) error {
-		return g.restarted(ctx, "update of one host", func() error { return s.UpdateAll("2", first)(ctx) })
+		return g.restarted(ctx, "update of one host", func() error {
+			return errors.Join(s.UpdateAll("2", first)(ctx), s.prepareGrowth(ctx))
+		})
 	})
 	s.Step("the cloud grows, and its host loses power at each step of the move", func(ctx context.Context) error {
 		return g.restarted(ctx, "growth with three power cuts", func() error { return s.interruptMove(ctx) })
@@ -81,7 +83,7 @@ func (s *site) interruptMove(ctx context.Context) error {
 		err := s.await(ctx, func() error { return s.Script(ctx, m, fmt.Sprintf(pauseMove, condition)) })
 		if err == nil && i == 0 {
 			err = errors.Join(s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-controller")),
-				s.openstack(ctx, nil, "network create last"), s.addTunnel(ctx, first), s.addControllers(ctx))
+				s.openstack(ctx, nil, "network create last"), s.addControllers(ctx))
 		}
 		if err != nil {
 			return err

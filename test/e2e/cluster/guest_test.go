@@ -61,7 +61,8 @@ func (s *site) prepareGuests(ctx context.Context) error {
 			"--property ramdisk_id=%s --property os_command_line=console=ttyS0 --property os_shutdown_timeout=1",
 			parts[0].ID, parts[1].ID)),
 		s.openstack(ctx, nil, "security group create guests"),
-		s.openstack(ctx, nil, "security group rule create guests --protocol tcp --dst-port 80:81"))
+		s.openstack(ctx, nil, "security group rule create guests --protocol tcp --dst-port 80:81"),
+		s.await(ctx, func() error { return s.openstack(ctx, nil, "router show edge") }), s.awaitHost(ctx, first, ready))
 }
 
 // guest is a VM with a floating address.
