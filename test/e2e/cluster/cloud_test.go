@@ -304,16 +304,21 @@ func (g *guest) lockHost(ctx context.Context) error {
 		return err
 	}
 	g.Figure("lock of a host with VMs", e2e.Since(began))
-	return errors.Join(g.Roost(ctx, "host", "unlock", host, "--wait"), g.await(ctx, func() error {
+	return errors.Join(g.Roost(ctx, "host", "unlock", host, "--wait"), g.awaitNova(ctx), g.runsOnce(ctx))
+}
+
+// awaitNova waits until all services of nova are enabled and up.
+func (s *site) awaitNova(ctx context.Context) error {
+	return s.await(ctx, func() error {
 		var services []struct{ Host, Status, State string }
-		err := g.openstack(ctx, &services, "compute service list")
-		for _, s := range services {
-			if s.Status != "enabled" || s.State != "up" {
-				err = fmt.Errorf("a service of nova is %+v", s)
+		err := s.openstack(ctx, &services, "compute service list")
+		for _, service := range services {
+			if service.Status != "enabled" || service.State != "up" {
+				err = fmt.Errorf("a service of nova is %+v", service)
 			}
 		}
 		return err
-	}), g.runsOnce(ctx))
+	})
 }
 
 // resize changes the flavor, and then migrates the VM cold in case nova has chosen the same host.

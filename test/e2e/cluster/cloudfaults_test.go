@@ -117,7 +117,7 @@ func (s *site) limitMigration(ctx context.Context, host string, rate int) error 
 
 // startMigration returns while the memory of the VM is being copied.
 func (g *guest) startMigration(ctx context.Context, from, to string) error {
-	if err := errors.Join(g.limitMigration(ctx, from, 2), g.openstack(ctx, nil,
+	if err := errors.Join(g.awaitNova(ctx), g.limitMigration(ctx, from, 2), g.openstack(ctx, nil,
 		"--os-compute-api-version 2.30 server migrate --live-migration --host "+to+" "+g.name)); err != nil {
 		return err
 	}
