@@ -3,6 +3,7 @@ package journal
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -115,11 +116,20 @@ type writer struct {
 
 func (w *writer) write(line *api.JournalLine) error {
 	text, err := json.Marshal(line)
+	if len(text) >= maxEntrySize { // escaping can make it six times as long
+		text, err = json.Marshal(placeholder(line.Time))
+	}
 	if err != nil {
 		return err
 	}
 	_, err = w.out.Write(append(text, '\n'))
 	return err
+}
+
+// placeholder replaces an entry that is too large, which would otherwise end every read that reaches it. It has no
+// priority, so that no filter hides it.
+func placeholder(at time.Time) *api.JournalLine {
+	return &api.JournalLine{Time: at, Source: "roostd", Message: "a journal entry is too large to send"}
 }
 
 // read writes the existing lines and then, if the query follows the journal, new ones.
@@ -133,7 +143,7 @@ func (a *Agent) read(ctx context.Context, q *api.JournalQuery, w *writer) error 
 		err = a.last(ctx, q.Lines, filter, w)
 	} else {
 		err = a.each(ctx, filter, func(line *api.JournalLine, cursor string) error {
-			w.cursor = cursor
+			w.cursor = cmp.Or(cursor, w.cursor)
 			if !meetsPriority(line, w.minPriority) {
 				return nil
 			}
@@ -186,7 +196,7 @@ func (a *Agent) last(ctx context.Context, n int, filter []string, w *writer) err
 	return nil
 }
 
-// each calls f for every entry that journalctl writes.
+// each calls f for every entry that journalctl writes. A placeholder has no cursor, and the time of the entry before.
 func (a *Agent) each(ctx context.Context, args []string, f func(line *api.JournalLine, cursor string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -198,21 +208,29 @@ func (a *Agent) each(ctx context.Context, args []string, f func(line *api.Journa
 		cancel()
 		out.Close()
 	}()
-	rows := bufio.NewScanner(out)
-	rows.Buffer(make([]byte, 0, 64<<10), maxEntrySize)
-	for rows.Scan() {
-		if len(bytes.TrimSpace(rows.Bytes())) == 0 {
+	for in, previous := bufio.NewReaderSize(out, 64<<10), time.Now().UTC(); ; {
+		entry, err := readLine(in)
+		line, cursor := placeholder(previous), ""
+		switch {
+		case err == io.EOF:
+			return nil
+		case err == errTooLong:
+			for err = bufio.ErrBufferFull; err == bufio.ErrBufferFull; {
+				_, err = in.ReadSlice('\n')
+			}
+		case err == nil && len(bytes.TrimSpace(entry)) == 0:
 			continue
+		case err == nil:
+			*line, cursor, err = parse(entry)
 		}
-		line, cursor, err := parse(rows.Bytes())
 		if err != nil {
 			return err
 		}
-		if err := f(&line, cursor); err != nil {
+		previous = line.Time
+		if err := f(line, cursor); err != nil {
 			return err
 		}
 	}
-	return rows.Err()
 }
 
 // arguments returns the journalctl arguments for a query. Priority is not among them, because the agent derives it

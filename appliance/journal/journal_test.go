@@ -149,10 +149,10 @@ func site(t *testing.T, limits Limits) *Manager {
 }
 
 // serve runs the agent of a host until the test ends.
-func serve(t *testing.T, m *Manager, host *machine) {
+func serve(t *testing.T, m *Manager, start func(context.Context, ...string) (io.ReadCloser, error)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	agent := &Agent{Site: wire{m, "h1"}, Start: host.start, Log: slog.New(slog.DiscardHandler)}
+	agent := &Agent{Site: wire{m, "h1"}, Start: start, Log: slog.New(slog.DiscardHandler)}
 	go func() { ended <- agent.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
@@ -165,7 +165,7 @@ func serve(t *testing.T, m *Manager, host *machine) {
 // TestRead takes lines from a host's journal to an operator.
 func TestRead(t *testing.T) {
 	m, host := site(t, Limits{Bytes: 4000}), &machine{entries: 1000}
-	serve(t, m, host)
+	serve(t, m, host.start)
 	read := func(q api.JournalQuery, enough int) (text string, err error) {
 		n := 0
 		err = m.Read(t.Context(), store.Actor{Name: "operator/ann"}, "worker-0", &q, func(line []byte, _ bool) error {
@@ -255,3 +255,29 @@ func (o old) AwaitJournal(context.Context, time.Duration) (*api.JournalRequest, 
 func (old) SendJournal(context.Context, string, io.Reader) error { return nil }
 
 func (old) Close() {}
+
+// TestLargeEntries reads past entries whose JSON is several times as long as their megabyte of text. journalctl writes
+// a message with a control character as an array of numbers, and Go escapes markup.
+func TestLargeEntries(t *testing.T) {
+	plain := strings.Repeat("x", 1<<20)
+	for name, c := range map[string]struct{ message, want string }{
+		"plain":   {`"` + plain + `"`, plain},
+		"markup":  {`"` + strings.Repeat("<", 1<<20) + `"`, "too large"},
+		"control": {"[27" + strings.Repeat(",120", 1<<20) + "]", "too large"},
+	} {
+		m, entries := site(t, Limits{}), `{"MESSAGE":"a"}`+"\n"+`{"MESSAGE":`+c.message+"}\n"+`{"MESSAGE":"b"}`+"\n"
+		serve(t, m, func(context.Context, ...string) (io.ReadCloser, error) {
+			return io.NopCloser(strings.NewReader(entries)), nil
+		})
+		for _, q := range []api.JournalQuery{{}, {Lines: 10}} {
+			var lines []string
+			err := m.Read(t.Context(), store.Actor{Name: "operator/ann"}, "worker-0", &q, func(l []byte, _ bool) error {
+				lines = append(lines, string(l))
+				return nil
+			})
+			if err != nil || len(lines) != 3 || !strings.Contains(lines[1], c.want) {
+				t.Errorf("%s, %d lines: %.200q, %v", name, q.Lines, lines, err)
+			}
+		}
+	}
+}

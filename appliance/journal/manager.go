@@ -277,6 +277,8 @@ func (m *Manager) Receive(ctx context.Context, host, id string, lines io.Reader,
 	}
 }
 
+var errTooLong = fmt.Errorf("a line has more than %d MB", maxEntrySize>>20)
+
 // readLine reads one line including its newline. It discards an incomplete last line.
 func readLine(in *bufio.Reader) (line []byte, err error) {
 	for {
@@ -286,7 +288,7 @@ func readLine(in *bufio.Reader) (line []byte, err error) {
 		case err == bufio.ErrBufferFull && len(line) < maxEntrySize:
 			continue
 		case err == bufio.ErrBufferFull:
-			return nil, fmt.Errorf("a line has more than %d MB", maxEntrySize>>20)
+			return nil, errTooLong
 		case err != nil:
 			return nil, err
 		}
