@@ -281,3 +281,17 @@ func TestLargeEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestTooManyReadersOfAHost(t *testing.T) {
+	m := site(t, Limits{Host: time.Millisecond})
+	for i := range maxReaders {
+		m.register(&session{JournalRequest: api.JournalRequest{ID: fmt.Sprint(i)}, host: "h1"})
+	}
+	err := m.Read(t.Context(), store.Actor{Name: "operator/ann"}, "worker-0", &api.JournalQuery{}, nil)
+	if !api.Conflict.In(err) || !strings.Contains(err.Error(), "already has 4 readers") {
+		t.Errorf("the fifth reader gets %v", err)
+	}
+	if err := m.register(&session{host: "h2"}); err != nil {
+		t.Errorf("the reader of another host gets %v", err)
+	}
+}

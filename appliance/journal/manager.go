@@ -134,6 +134,18 @@ func (m *Manager) register(r *session) error {
 	if len(m.sessions) >= maxSessions {
 		return api.Busy.Errorf("cannot read journal: %d reads are already in progress", maxSessions)
 	}
+	readers := 0
+	for _, other := range m.sessions {
+		if other.host == r.host {
+			readers++
+		}
+	}
+	if readers >= maxReaders {
+		return &api.Problem{
+			Kind: api.Conflict, Detail: fmt.Sprintf("cannot read journal: the host already has %d readers", readers),
+			Hint: "stop following it in another browser tab or terminal",
+		}
+	}
 	m.sessions[r.ID] = r
 	return nil
 }
