@@ -61,7 +61,7 @@ func usageMetrics() map[string]metric {
 		api.GaugeTemperature: host("roost_host_temperature_celsius", "Temperature of the hottest CPU package"),
 
 		api.GaugeStored:   {"roost_ceph_stored_bytes", "", "Size of one replica of the data in Ceph, rounded up."},
-		api.GaugeCapacity: {"roost_ceph_capacity_bytes", "", "Size of Ceph's OSDs, divided by the number of replicas."},
+		api.GaugeCapacity: {"roost_ceph_capacity_bytes", "", "Size of the data that fits into Ceph with all replicas."},
 	}
 }
 

@@ -22,18 +22,36 @@ func cephUsage(hosts []*api.Host) api.Usage {
 	if i < 0 {
 		return nil
 	}
-	cluster, raw := hosts[i].Data, int64(0)
+	cluster, sizes := hosts[i].Data, []int64{}
 	for _, h := range hosts {
-		if h.Data != nil && slices.Contains(cluster.Hosts, h.Name) {
-			raw += h.Data.Capacity
+		if h.Data != nil && h.Data.Capacity > 0 && slices.Contains(cluster.Hosts, h.Name) {
+			sizes = append(sizes, h.Data.Capacity)
 		}
 	}
-	if raw == 0 {
+	if len(sizes) == 0 {
 		return nil
 	}
-	return api.Usage{
-		api.GaugeStored: float64(cluster.Stored), api.GaugeCapacity: float64(raw / int64(cluster.Replicas)),
+	return api.Usage{api.GaugeStored: float64(cluster.Stored), api.GaugeCapacity: float64(capacity(cluster, sizes))}
+}
+
+// capacity returns how much data fits on hosts of the given sizes. A host has only some replicas of each object, so
+// the smaller hosts must have room for all the others.
+func capacity(cluster *api.DataStatus, sizes []int64) int64 {
+	perHost := cluster.ReplicasPerHost
+	if perHost <= 0 {
+		perHost = cluster.Replicas
 	}
+	slices.Sort(sizes)
+	var raw int64
+	for _, size := range sizes {
+		raw += size
+	}
+	fits := raw
+	for replicas := min(cluster.Replicas, perHost*len(sizes)); replicas > 0 && len(sizes) > 0; replicas -= perHost {
+		fits = min(fits, raw/int64(replicas))
+		raw, sizes = raw-sizes[len(sizes)-1], sizes[:len(sizes)-1]
+	}
+	return fits
 }
 
 // forecast returns when Ceph will be full, or zero without a trend. days are the points of the year.

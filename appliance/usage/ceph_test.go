@@ -77,3 +77,23 @@ func TestCephUsage(t *testing.T) {
 		t.Errorf("without a coordinator: %v", u)
 	}
 }
+
+func TestCapacityOfUnequalHosts(t *testing.T) {
+	for _, c := range []struct {
+		replicas, perHost int
+		sizes             []int64
+		want              int64
+	}{
+		{3, 1, []int64{100, 100, 100}, 100},
+		{3, 1, []int64{100, 1000, 100}, 100},
+		{3, 1, []int64{100, 1000, 100, 100}, 150},
+		{3, 1, []int64{100, 100}, 100}, // the OSDs of the third host are out
+		{4, 2, []int64{400, 100}, 50},
+		{2, 2, []int64{400, 100}, 250},
+		{2, 0, []int64{400, 100}, 250},
+	} {
+		if got := capacity(&api.DataStatus{Replicas: c.replicas, ReplicasPerHost: c.perHost}, c.sizes); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
