@@ -35,6 +35,8 @@ type Manager struct {
 	history func() *history // loads it on first use, so that it does not delay the start of a controller
 	file    file
 
+	synchronized time.Time // by the wall clock; only for [Manager.Replicate]
+
 	mu      sync.Mutex        // guards samples
 	samples map[string]sample // by host ID
 }

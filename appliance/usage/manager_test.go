@@ -256,3 +256,21 @@ func BenchmarkSite(b *testing.B) {
 	b.ReportMetric(first/hosts, "B/host")
 	b.ReportMetric((size()-first)/hosts/seconds*86400, "B/host/day")
 }
+
+// TestCopyAfterAClockStep starts a controller whose clock has stood still while it was off.
+func TestCopyAfterAClockStep(t *testing.T) {
+	s := newSite(t, 1)
+	s.start("a")
+	s.start("b")
+	s.record("a", 60)
+	s.synchronize("b")
+	stopped := s.now
+	s.record("a", 120)
+	correct := s.now
+	for _, s.now = range []time.Time{stopped, correct} {
+		s.synchronize("b")
+	}
+	if got := len(s.graphs("b").Points); got != 60 {
+		t.Errorf("after the step, it has %d points of the last hour", got)
+	}
+}

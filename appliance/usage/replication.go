@@ -23,6 +23,9 @@ const Route = "/v1/node/graphs" // frozen: a route
 // responseTimeout keeps a controller that is down from delaying the next copy from the others.
 const responseTimeout = 5 * time.Second
 
+// clockStep is the time between two copies from which the clock counts as stepped.
+const clockStep = 5 * time.Minute
+
 // Export writes a line with a cursor, and then the rows that changed after an earlier cursor. If that is empty, or
 // from before a restart of this controller, it writes all rows.
 func (m *Manager) Export(w io.Writer, cursor string) error {
@@ -65,7 +68,11 @@ func (m *Manager) Replicate(ctx context.Context) error {
 func (m *Manager) synchronize(ctx context.Context, cursors map[string]*string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*pullInterval)
 	defer cancel()
-	h := m.history()
+	h, now := m.history(), m.config.Now().Round(0)
+	if now.Sub(m.synchronized).Abs() > clockStep {
+		clear(cursors) // a wrong clock may have rejected or overwritten rows
+	}
+	m.synchronized = now
 	var controllers []string
 	known := map[string]bool{cephSubject: true}
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
