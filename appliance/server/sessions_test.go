@@ -53,6 +53,8 @@ func TestOldSessionsDoNothingDangerous(t *testing.T) {
 			{http.MethodDelete, "/v1/receivers/none", nil, true},
 			{http.MethodPut, "/v1/site/config", spec.SiteConfig{}, true},
 			{http.MethodPost, "/v1/site/config/plan", spec.SiteConfig{}, false},
+			{http.MethodPost, "/v1/hosts/none/config/follow", api.FollowRequest{}, true},
+			{http.MethodPost, "/v1/hosts/none/config/follow/plan", api.FollowRequest{}, false},
 			{http.MethodPost, "/v1/hosts/none/shutdown", force, true},
 			{http.MethodPost, "/v1/hosts/none/lock", force, true},
 			{http.MethodPost, "/v1/hosts/none/lock", dry, false},
@@ -103,8 +105,8 @@ func TestDangerousRoutesExist(t *testing.T) {
 			n++
 		}
 	}
-	if n != 19 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 19", n)
+	if n != 20 {
+		t.Errorf("%d routes are dangerous whatever they are given, want 20", n)
 	}
 }
 
