@@ -23,6 +23,7 @@ const (
 	maxLogLines     = 1000
 	maxLogMessage   = 4096 // bytes
 	maxLogSource    = 64   // bytes
+	logTimeout      = 30 * time.Second
 )
 
 // localTime is the format of an input of type datetime-local. Browsers omit seconds that are zero.
@@ -136,7 +137,9 @@ func (p *page) loadLogs() error {
 	if !q.Since.IsZero() {
 		q.Lines = 0
 	}
-	err = p.readJournal(p.ctx, q, func(l logLine) error {
+	ctx, cancel := context.WithTimeout(p.ctx, logTimeout)
+	defer cancel()
+	err = p.readJournal(ctx, q, func(l logLine) error {
 		if len(out.Lines) < limit {
 			out.Lines = append(out.Lines, l)
 			return nil
@@ -153,6 +156,11 @@ func (p *page) loadLogs() error {
 	switch {
 	case api.Denied.In(err), api.Misdirected.In(err):
 		return err
+	case err != errEnough && ctx.Err() != nil:
+		out.Problem = &api.Problem{
+			Detail: "the host has not finished reading its journal after " + span(logTimeout),
+			Hint:   "choose a component or a later time, or use roost host logs, which waits longer",
+		}
 	case err != nil && err != errEnough:
 		out.Problem = p.problem(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -16,11 +17,12 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/console/consoletest"
+	"roost/images/sleep"
 )
 
 const journalCall = "POST /v1/hosts/worker-0/journal"
 
-// Stream serves bytes or a journal. A journal that is followed continues with the lines in h.logged.
+// Stream serves bytes, a delay or a journal. A journal that is followed continues with the lines in h.logged.
 func (h *harbour) Stream(
 	ctx context.Context, _ *api.Session, method, path string, in any, w http.ResponseWriter,
 ) error {
@@ -32,6 +34,8 @@ func (h *harbour) Stream(
 	switch answer := answer.(type) {
 	case error:
 		return answer
+	case time.Duration:
+		sleep.For(ctx, answer)
 	case []byte:
 		w.Write(answer)
 	case []api.JournalLine:
@@ -142,6 +146,14 @@ func TestLogsFail(t *testing.T) {
 	contains(t, ask(h, "/hosts/worker-0/logs").Body.String(), "it is offline", `name="unit"`)
 	contains(t, ask(h, "/hosts/worker-0/logs/stream").Body.String(),
 		"event: end\ndata: \"Cannot read the journal: it is offline.\"\n\n")
+}
+
+func TestLogsOfASlowHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := healthy()
+		h.answers[journalCall] = time.Hour
+		contains(t, ask(h, "/hosts/worker-0/logs").Body.String(), "reading its journal after 30 s", `name="unit"`)
+	})
 }
 
 // TestFollowLogs: new lines appear as text, their number is bounded, and stopping releases the host.
