@@ -51,7 +51,7 @@ func hostTopCommand() *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		for {
+		show := func() error {
 			var out strings.Builder
 			if *watch && *format == "table" && cli.TerminalWidth(c.OutOrStdout()) > 0 {
 				out.WriteString("\x1b[H\x1b[2J") // clears the screen
@@ -59,15 +59,27 @@ func hostTopCommand() *cobra.Command {
 			if err := printTop(c.Context(), &out, site, topOptions{args, *period, *by, *format}); err != nil {
 				return err
 			}
-			if _, err := io.WriteString(c.OutOrStdout(), out.String()); err != nil || !*watch {
-				return err
-			}
-			if !sleep.For(c.Context(), topInterval) {
-				return c.Context().Err()
-			}
+			_, err := io.WriteString(c.OutOrStdout(), out.String())
+			return err
 		}
+		if err := show(); err != nil || !*watch {
+			return err
+		}
+		return repeatTop(c.Context(), c.ErrOrStderr(), show)
 	}
 	return c
+}
+
+// repeatTop calls show at an interval. It continues through a failover, but not after a refusal.
+func repeatTop(ctx context.Context, stderr io.Writer, show func() error) error {
+	for sleep.For(ctx, topInterval) {
+		if err := show(); api.Denied.In(err) || api.NotFound.In(err) {
+			return err
+		} else if err != nil && ctx.Err() == nil {
+			fmt.Fprintf(stderr, "roost: %s; retrying\n", cli.Printable(err.Error()))
+		}
+	}
+	return ctx.Err()
 }
 
 type topOptions struct {

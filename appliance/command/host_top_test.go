@@ -1,8 +1,10 @@
 package command
 
 import (
+	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf8"
 
@@ -57,4 +59,18 @@ func TestTopOfHost(t *testing.T) {
 			t.Errorf("the line is too long or has an escape: %q", line)
 		}
 	}
+}
+
+func TestTopContinuesThroughAFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var stderr strings.Builder
+		results := []error{io.EOF, api.Misdirected.Errorf("standby"), nil, api.Denied.Errorf("removed")}
+		err := repeatTop(t.Context(), &stderr, func() (err error) {
+			err, results = results[0], results[1:]
+			return err
+		})
+		if !api.Denied.In(err) || strings.Count(stderr.String(), "retrying") != 2 {
+			t.Errorf("%v:\n%s", err, &stderr)
+		}
+	})
 }
