@@ -31,7 +31,8 @@ var (
 func mainPages() map[string]string {
 	return map[string]string{
 		"site": "/", "host": "/hosts/worker-0", "alarms": "/alarms", "updates": "/updates",
-		"configuration": "/configuration", "hardware": "/hosts/worker-0/hardware",
+		"configuration": "/configuration", "hardware": "/hosts/worker-0/hardware", "logs": "/hosts/worker-0/logs",
+		"controllers": "/controllers",
 	}
 }
 
@@ -61,7 +62,11 @@ func working() *harbour {
 			{Host: controller.ID, Name: controller.Name, State: "waiting", Note: "goes last"},
 		},
 	}
-	return site([]*api.Host{controller, first, second}, []*api.Alarm{disk, clock}, update)
+	h := site([]*api.Host{controller, first, second}, []*api.Alarm{disk, clock}, update)
+	h.answers[journalCall] = slices.DeleteFunc(journal(), func(l api.JournalLine) bool {
+		return l.Message == hostileLine
+	})
+	return h
 }
 
 // TestLayout compares the columns in which the main parts of the main pages stand, and sees that none lies on the next.
