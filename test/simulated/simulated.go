@@ -128,6 +128,11 @@ func Worker(site *client.Client, mac string) *host.Agent {
 		Parts: []host.Part{host.Facts(func(_ context.Context, r *api.Report) error {
 			r.BootID, r.Origin, r.Healthy = boot, "disk", true
 			r.Vitals = &api.Vitals{Daemon: 40 << 20, Used: 300 << 20, Peak: 400 << 20, Kernel: 900, Userspace: 3000}
+			r.Usage = api.Usage{
+				api.GaugeCPU: 0.1234, api.GaugeMemory: 0.4567, api.GaugeDisk: 0.0789, api.GaugeTemperature: 48.5,
+				api.GaugeDiskRead: 123456, api.GaugeDiskWrite: 2345678,
+				api.GaugeReceive: 3456789, api.GaugeTransmit: 456789,
+			}
 			return nil
 		})},
 	}
