@@ -3,8 +3,6 @@ package console
 import (
 	"math"
 	"math/rand/v2"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -67,21 +65,6 @@ func TestGraphsOfAYear(t *testing.T) {
 	}
 	if strings.Contains(page, "<img") || strings.Contains(page, "style=") || strings.Contains(page, "ZgotmplZ") {
 		t.Errorf("the page has markup of an alarm, or what its policy refuses: %s", page)
-	}
-}
-
-func BenchmarkHostPage(b *testing.B) {
-	h := withYear()
-	c := New(Config{API: h, Sessions: h, Now: clockOfTests})
-	for b.Loop() {
-		r := httptest.NewRequest(http.MethodGet, "/hosts/worker-0?period=year", nil)
-		r.RemoteAddr = "127.0.0.1:1"
-		r.Header.Set("Accept-Encoding", "gzip")
-		r.AddCookie(&http.Cookie{Name: cookie, Value: "secret"})
-		w := httptest.NewRecorder()
-		if c.ServeHTTP(w, r); w.Code != http.StatusOK {
-			b.Fatal(w.Code)
-		}
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,8 +72,7 @@ func TestOnlyControllersReplicateGraphs(t *testing.T) {
 	}
 }
 
-// TestHostPageOfALargeSite serves a host's page with a year of noisy graphs, on a site of 200 hosts. It only logs the
-// time, which depends on the load of the machine.
+// TestHostPageOfALargeSite serves a host's page with a year of noisy graphs, on a site of 200 hosts.
 func TestHostPageOfALargeSite(t *testing.T) {
 	o, now, random := newOffice(t), time.Now().AddDate(-1, 0, 0), rand.New(rand.NewPCG(1, 1))
 	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
@@ -106,16 +104,7 @@ func TestHostPageOfALargeSite(t *testing.T) {
 	if strings.Count(page, "<figure") != 6 || strings.Contains(page, `class="failed"`) {
 		t.Fatalf("a chart is missing, or a panel has failed: %s", page)
 	}
-	var times []time.Duration
-	size := 0
-	for range 21 {
-		began := time.Now()
-		size = o.browse(http.MethodGet, path, session, "Accept-Encoding", "gzip").Body.Len()
-		times = append(times, time.Since(began))
-	}
-	slices.Sort(times)
-	t.Logf("%d bytes compressed; best %v, median %v, worst %v", size, times[0], times[10], times[20])
-	if size > 30_000 {
+	if size := o.browse(http.MethodGet, path, session, "Accept-Encoding", "gzip").Body.Len(); size > 30_000 {
 		t.Errorf("the page has %d bytes compressed", size)
 	}
 }

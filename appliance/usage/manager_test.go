@@ -8,10 +8,8 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"reflect"
-	"syscall"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -202,59 +200,6 @@ func TestCurrentOmitsImpossibleAndOldValues(t *testing.T) {
 		got.Hosts[1].Usage != nil {
 		t.Errorf("got %+v, %v", got, err)
 	}
-}
-
-// BenchmarkSite runs five minutes of three controllers with 200 hosts and a full year. It reports the CPU share of all
-// three together, without TLS, and the bytes that one appends for each host and day.
-func BenchmarkSite(b *testing.B) {
-	const hosts = 200
-	s, names := newSite(b, hosts), []string{"a", "b", "c"}
-	for _, name := range names {
-		s.start(name)
-	}
-	a := s.controllers["a"]
-	for i := range hosts {
-		fillYear(a.history(), hostID(i), marks{})
-	}
-	round := func(save bool) {
-		for _, name := range names {
-			s.synchronize(name)
-			if m := s.controllers[name]; save && m.file.save(m.history()) != nil {
-				b.Fatal("cannot save")
-			}
-		}
-	}
-	round(true)
-	round(true)
-	size := func() float64 {
-		info, _ := os.Stat(filepath.Join(a.file.dir, fileName))
-		return float64(info.Size())
-	}
-	cpuSeconds := func() float64 {
-		var u syscall.Rusage
-		syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-		return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
-	}
-	first, start, usage := size(), cpuSeconds(), (&values{.123456, .234567, .345678, 1e7, 2e7, 3e7, 4e7, 51.5})
-	for b.Loop() {
-		for tick := 1; tick <= int(saveInterval/sampleInterval); tick++ {
-			s.now = s.now.Add(sampleInterval)
-			for i := range 2 * hosts { // two heartbeats
-				usage[3+i%4] += 12345
-				a.Observe(hostID(i%hosts), usage.usage(api.HostGauges()))
-			}
-			if err := a.Record(b.Context()); err != nil {
-				b.Fatal(err)
-			}
-			if elapsed := time.Duration(tick) * sampleInterval; elapsed%pullInterval == 0 {
-				round(elapsed == saveInterval)
-			}
-		}
-	}
-	seconds := float64(b.N) * saveInterval.Seconds()
-	b.ReportMetric(100*(cpuSeconds()-start)/seconds, "%core")
-	b.ReportMetric(first/hosts, "B/host")
-	b.ReportMetric((size()-first)/hosts/seconds*86400, "B/host/day")
 }
 
 // TestCopyAfterAClockStep starts a controller whose clock has stood still while it was off.

@@ -29,7 +29,7 @@ func (b *bench) alarms(ctx context.Context) ([]Row, error) {
 		list, settle time.Duration
 		idle         float64
 	}
-	s, m, err := b.storm(ctx, nil)
+	s, m, err := b.storm(ctx, perHost, nil)
 	if err == nil {
 		defer s.Close()
 		took.list, err = slowest(100, func(int) error { return readPage(ctx, s) })
@@ -52,8 +52,9 @@ func (b *bench) alarms(ctx context.Context) ([]Row, error) {
 	}, err
 }
 
-// storm returns a store in which the alarms stand, and their manager. The store is that of a site, unless this is nil.
-func (b *bench) storm(ctx context.Context, site *control.Config) (*store.Store, *fault.Manager, error) {
+// storm returns a store in which each host has some alarms, and their manager. The store is that of a site, unless this
+// is nil.
+func (b *bench) storm(ctx context.Context, alarms int, site *control.Config) (*store.Store, *fault.Manager, error) {
 	dir := filepath.Join(b.dir, "alarms")
 	if err := os.RemoveAll(dir); err != nil {
 		return nil, nil, err
@@ -79,7 +80,7 @@ func (b *bench) storm(ctx context.Context, site *control.Config) (*store.Store, 
 						ID: hostID(n), Name: hostID(n), Phase: api.InService,
 						HostStatus: api.HostStatus{Availability: api.Available},
 					}, nil)
-				settleHost(tx, n, perHost)
+				settleHost(tx, n, alarms)
 				return nil
 			})
 		}

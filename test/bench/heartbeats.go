@@ -43,7 +43,7 @@ func (b *bench) heartbeats(ctx context.Context) ([]Row, error) {
 	}, err
 }
 
-func (b *bench) voterUsage(ctx context.Context) (used usage, err error) {
+func (b *bench) voterUsage(ctx context.Context) (used consumption, err error) {
 	w, err := lay(ctx)
 	if err != nil {
 		return used, err

@@ -19,7 +19,7 @@ const (
 
 // hosts measures the active one of three controllers while many hosts report to it.
 func (b *bench) hosts(ctx context.Context) ([]Row, error) {
-	used := usage{over: watched}
+	used := consumption{over: watched}
 	err := b.crowd(ctx, &epochs{}, func(s *site, active string) (err error) {
 		used, err = watch(ctx, s.running[active].cmd.Process.Pid)
 		return err
@@ -31,16 +31,19 @@ func (b *bench) hosts(ctx context.Context) ([]Row, error) {
 		{What: what + "resident", Unit: Megabytes, Target: Target{Limit: 150},
 			Results: []Result{sideOf(ours, float64(used.resident)/1e6, note, err)}},
 		{What: what + "of a core", Unit: Percent, Target: Target{Limit: 5},
-			Results: []Result{sideOf(ours, 100*used.processor.Seconds()/used.over.Seconds(), note, err)}},
+			Results: []Result{sideOf(ours, used.percent(), note, err)}},
 	}, err
 }
 
-// usage is what a process took.
-type usage struct {
+// consumption is what a process took.
+type consumption struct {
 	resident  int64 // bytes, at most
 	processor time.Duration
 	over      time.Duration
 }
+
+// percent returns the share of a core.
+func (c consumption) percent() float64 { return 100 * c.processor.Seconds() / c.over.Seconds() }
 
 // crowd calls measure while the simulated hosts report to three controllers.
 func (b *bench) crowd(ctx context.Context, heard *epochs, measure func(s *site, active string) error) error {
@@ -73,9 +76,9 @@ func (b *bench) crowd(ctx context.Context, heard *epochs, measure func(s *site, 
 }
 
 // watch returns what a process uses for as long as watched says.
-func watch(ctx context.Context, pid int) (usage, error) { return watchFor(ctx, pid, watched) }
+func watch(ctx context.Context, pid int) (consumption, error) { return watchFor(ctx, pid, watched) }
 
-func watchFor(ctx context.Context, pid int, period time.Duration) (used usage, err error) {
+func watchFor(ctx context.Context, pid int, period time.Duration) (used consumption, err error) {
 	status := fmt.Sprintf("/proc/%d/status", pid)
 	begun := time.Now()
 	before, err := spent(pid)

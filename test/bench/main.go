@@ -52,7 +52,7 @@ func (b *bench) parts() []part {
 		{"build", b.build}, {"boot", b.boot}, {"firmware", b.firmware}, {"tftp", b.tftp}, {"http", b.http},
 		{"dhcp", b.dhcp}, {"memory", b.memory}, {"takeover", b.takeover}, {"hosts", b.hosts},
 		{"alarms", b.alarms}, {"console", b.pages}, {"programs", b.programs}, {"limits", b.limits},
-		{"services", b.services}, {"heartbeats", b.heartbeats}, {"steady", b.steady},
+		{"services", b.services}, {"heartbeats", b.heartbeats}, {"graphs", b.graphs}, {"steady", b.steady},
 	}
 }
 

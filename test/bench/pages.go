@@ -32,14 +32,22 @@ import (
 	"roost/appliance/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/appliance/usage"
 	"roost/images"
 )
 
 const consoleCookie = "__Host-roost"
 
-// pages measures the web console while many alarms stand, of each of which the event log tells.
-func (b *bench) pages(ctx context.Context) ([]Row, error) {
-	b.say("the web console of a site with %d standing alarms", standing)
+// consoleSite is a site's server in this process, with a signed-in admin.
+type consoleSite struct {
+	store  *store.Store
+	server *server.Server
+	secret string // of the session
+}
+
+// openConsole returns a site whose hosts each have some alarms, and their graphs in a directory, which may be empty.
+// The caller closes its store.
+func (b *bench) openConsole(ctx context.Context, alarms int, graphs string) (*consoleSite, error) {
 	key, err := certs.NewKey()
 	if err != nil {
 		return nil, err
@@ -49,16 +57,18 @@ func (b *bench) pages(ctx context.Context) ([]Row, error) {
 		return nil, err
 	}
 	anna := images.DigestOf([]byte("anna"))
-	s, faults, err := b.storm(ctx, &control.Config{
-		Authority: root, Site: api.Site{Name: "bench", Operators: map[images.Digest]string{anna: "anna admin"}},
+	s, faults, err := b.storm(ctx, alarms, &control.Config{
+		Authority: root, Site: api.Site{
+			Name: "bench", Operators: map[images.Digest]string{anna: "anna admin"}, Controllers: controllerURLs(),
+		},
 	})
 	if err != nil {
 		return nil, err
 	}
-	defer s.Close()
 	people := trust.New(s, root)
 	secret, err := signIn(ctx, people, anna)
 	if err != nil {
+		s.Close()
 		return nil, err
 	}
 	bmcs := bmc.New(bmc.Config{Store: s})
@@ -73,13 +83,28 @@ func (b *bench) pages(ctx context.Context) ([]Row, error) {
 		Groups:   group.New(group.Config{Store: s}),
 		Messages: message.New(message.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{}),
+		Usage:    usage.New(usage.Config{Store: s, Dir: graphs}),
 	})
-	handler := site.Handler()
+	return &consoleSite{s, site, secret}, nil
+}
+
+// pages measures the web console while many alarms stand, of each of which the event log tells.
+func (b *bench) pages(ctx context.Context) ([]Row, error) {
+	b.say("the web console of a site with %d standing alarms", standing)
+	c, err := b.openConsole(ctx, perHost, "")
+	if err != nil {
+		return nil, err
+	}
+	defer c.store.Close()
+	handler, secret := c.server.Handler(), c.secret
 	var rows []Row
 	var failures []error
 	for _, path := range []string{"/alarms?from=5000", "/events"} {
 		name, _, _ := strings.Cut(path[1:], "?")
-		took, err := slowest(100, func(int) error { return visit(handler, path, secret) })
+		took, err := slowest(100, func(int) error {
+			_, err := visit(handler, path, secret)
+			return err
+		})
 		failures = append(failures, err)
 		rows = append(rows, Row{
 			What: fmt.Sprintf("%d %s, a page of the console", standing, name), Unit: Seconds,
@@ -87,7 +112,7 @@ func (b *bench) pages(ctx context.Context) ([]Row, error) {
 			Results: []Result{sideOf(ours, took.Seconds(), "in the server, the 99th of 100", err)},
 		})
 	}
-	kept, err := keeps(site, secret)
+	kept, err := keeps(c.server, secret)
 	failures = append(failures, err)
 	rows = append(rows, Row{
 		What: "memory that the console keeps", Unit: Megabytes, Target: Target{Limit: 10},
@@ -120,17 +145,17 @@ func signIn(ctx context.Context, people *trust.Manager, key images.Digest) (stri
 	return secret, err
 }
 
-// visit makes one page.
-func visit(handler http.Handler, path, secret string) error {
+// visit makes one page, and returns its compressed size.
+func visit(handler http.Handler, path, secret string) (int, error) {
 	r := httptest.NewRequest(http.MethodGet, path, nil)
 	r.RemoteAddr, r.TLS = "127.0.0.1:1", &tls.ConnectionState{}
 	r.Header.Set("Accept-Encoding", "gzip")
 	r.AddCookie(&http.Cookie{Name: consoleCookie, Value: secret})
 	w := httptest.NewRecorder()
 	if handler.ServeHTTP(w, r); w.Code != http.StatusOK {
-		return fmt.Errorf("%s is answered with %d", path, w.Code)
+		return 0, fmt.Errorf("%s is answered with %d", path, w.Code)
 	}
-	return nil
+	return w.Body.Len(), nil
 }
 
 // keeps returns by how many megabytes a second console makes the heap larger. What the first one had the store
@@ -147,7 +172,7 @@ func keeps(site *server.Server, secret string) (float64, error) {
 	handler := site.Handler()
 	for range 50 {
 		for _, path := range []string{"/", "/hosts", "/alarms", "/events"} {
-			if err := visit(handler, path, secret); err != nil {
+			if _, err := visit(handler, path, secret); err != nil {
 				return 0, err
 			}
 		}

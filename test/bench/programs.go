@@ -122,7 +122,7 @@ func (b *bench) programs(ctx context.Context) ([]Row, error) {
 
 // alarming is what was measured.
 type alarming struct {
-	with, without usage           // of hosts that take alarms, and do not
+	with, without consumption     // of hosts that take alarms, and do not
 	seen          []time.Duration // until a watcher saw an alarm
 	waits         []time.Duration // of programs for their answers
 }

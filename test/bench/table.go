@@ -20,6 +20,7 @@ type Unit string
 // Units.
 const (
 	Seconds   Unit = "s"
+	Kilobytes Unit = "KB"
 	Megabytes Unit = "MB"
 	Rate      Unit = "MB/s"
 	Exchanges Unit = "/s"
@@ -38,6 +39,8 @@ func (u Unit) format(v float64) string {
 		return fmt.Sprintf("%.0f", v)
 	case u == Percent:
 		return fmt.Sprintf("%.2f %%", v)
+	case u == Seconds && v < 0.1:
+		return fmt.Sprintf("%.3f s", v)
 	case u == Seconds && v < 10:
 		return fmt.Sprintf("%.2f s", v)
 	case v >= 100:
