@@ -57,7 +57,7 @@ func TestAdvice(t *testing.T) {
 		{cloud(3, 3), func(t *api.Topology) { t.Hosts[0].Data.Degraded = true }, "cephfs",
 			"degraded | stops without a, b or c | Wait until Ceph has recovered"},
 		{cloud(3, 3), func(t *api.Topology) { t.Hosts[1].Monitor.InQuorum = false }, "ceph-monitors",
-			"degraded | stops without a or c | Wait until b has joined the quorum"},
+			"degraded | stops without a or c | Wait until the quorum includes b"},
 		{cloud(3, 3), func(t *api.Topology) { t.Hosts[0].Data.Replicas = 0 }, "ceph-data", "unknown | - | "},
 		{cloud(3, 3), func(t *api.Topology) {
 			t.Placement.Servers[1].State, t.Placement.Servers[2].State = api.Joining, api.Joining
