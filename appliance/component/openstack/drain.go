@@ -257,6 +257,27 @@ func (h *Compute) round(ctx context.Context, c *spec.Config, reason string) (lef
 			left, busy = append(left, "virtual machine "+d.Name+" is migrating (0 %)"), true
 		}
 	}
+	if err != nil || len(left) > 0 {
+		return left, err
+	}
+	return client.finishing(ctx, b.node)
+}
+
+// finishing reports a live migration whose VM has left a host that has yet to release its resources. If nova-compute
+// stopped now, they would stay allocated. Nova never ends the record of one that was interrupted.
+func (c *cloud) finishing(ctx context.Context, host string) (left []string, err error) {
+	var page struct {
+		Migrations []struct {
+			Updated string `json:"updated_at"`
+		}
+	}
+	err = c.nova(ctx, http.MethodGet, "os-migrations?migration_type=live-migration&status=running&source_compute="+host,
+		nil, &page)
+	for _, m := range page.Migrations {
+		if m.Updated >= ago(2*time.Minute) {
+			left = []string{"nova is finishing a live migration"}
+		}
+	}
 	return left, err
 }
 

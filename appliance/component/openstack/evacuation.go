@@ -188,7 +188,7 @@ func (c *cloud) evacuating(ctx context.Context, host string, statuses ...string)
 		}
 	}
 	// Nova never ends a record whose target was lost.
-	since := time.Now().Add(-10 * time.Minute).UTC().Format("2006-01-02T15:04:05")
+	since := ago(10 * time.Minute)
 	err = c.nova(ctx, http.MethodGet, "os-migrations?migration_type=evacuation&source_compute="+host, nil, &page)
 	for _, m := range page.Migrations {
 		if slices.Contains(statuses, m.Status) && m.Created >= since {

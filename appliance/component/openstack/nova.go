@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 )
@@ -111,6 +112,9 @@ func (c *cloud) computeService(ctx context.Context, host string) (*computeServic
 	}
 	return page.Services[0], nil
 }
+
+// ago returns a past time in the format of nova, which sorts as text.
+func ago(d time.Duration) string { return time.Now().Add(-d).UTC().Format("2006-01-02T15:04:05") }
 
 // object is the body of a request.
 type object map[string]any
