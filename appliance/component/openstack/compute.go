@@ -133,7 +133,9 @@ func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component
 		{b.throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.ensureUplinks})},
 	}
 	if !p.kernelDatapath {
-		lanes = append(lanes, []component.Step{{Name: "ports of VMs", Check: b.ensureTapsUp}})
+		lanes = append(lanes, []component.Step{
+			{Name: "ports of VMs", Check: b.ensureTapsUp}, {Name: "stale ports", Check: b.removeStalePorts},
+		})
 	}
 	if b.cloud != nil {
 		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.cloud.Ceph && !p.sharedDisks), compute[1])

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component/componenttest"
@@ -118,7 +119,11 @@ func TestDrain(t *testing.T) {
 		len(impact.Blockers) != 1 || !status.OpenStack.Migrates {
 		t.Fatalf("after %v: %s, %+v, %+v", n.actions, round(), impact, status.OpenStack)
 	}
-	n.servers[1].Host = "b"
+	n.servers[1].Host, n.migrated = "b", ago(0)
+	if got := round(); got != "nova is finishing a live migration" || h.drained() {
+		t.Errorf("before the source has released the VM: %s", got)
+	}
+	n.migrated = ago(time.Hour)
 	round()
 	if h.Report(c, &status); status.OpenStack.Migrates || h.Steps(c)[0].Name != "lock" {
 		t.Errorf("it reports %+v, and continues with %s", status.OpenStack, h.Steps(c)[0].Name)
@@ -186,6 +191,17 @@ func TestPortThatIsDown(t *testing.T) {
 	writeFile(t, &h.Host, "sys/class/net/tapup/flags", "0x1103\n")
 	b, _ := h.newReconciler(c)
 	if err := b.ensureTapsUp(t.Context()); err != nil || fmt.Sprint(n.ran) != "[ip link set dev tapdown up]" {
+		t.Errorf("it ran %v: %v", n.ran, err)
+	}
+}
+
+func TestPortWithoutDevice(t *testing.T) {
+	n, h, c := drainedHost(t)
+	writeFile(t, &h.Host, "sys/class/net/tapused/flags", "0x1103\n")
+	n.ports = "1\ntapused\n\n2\ntapstale\n"
+	b, _ := h.newReconciler(c)
+	err := b.removeStalePorts(t.Context())
+	if err != nil || len(n.ran) != 1 || !strings.HasSuffix(n.ran[0], "get interface 2 name -- del-port tapstale") {
 		t.Errorf("it ran %v: %v", n.ran, err)
 	}
 }

@@ -28,6 +28,8 @@ type fakeNova struct {
 	nodes      []node
 	service    computeService // of the host "a"
 	evacuating []string
+	migrated   string         // the last update of a live migration that is running
+	ports      string         // of VMs in Open vSwitch
 	disks      map[string]int // watchers, by the name of an image
 	actions    []string       // that were requested, as "evacuate web"
 	down       bool
@@ -78,6 +80,8 @@ func (n *fakeNova) RoundTrip(r *http.Request) (*http.Response, error) {
 		out = object{"hypervisors": n.nodes}
 	case path == "os-services":
 		out = object{"services": []computeService{n.service}}
+	case path == "os-migrations" && r.URL.Query().Get("migration_type") == "live-migration":
+		out = object{"migrations": []object{{"updated_at": n.migrated}}}
 	case path == "os-migrations":
 		list := []object{{"instance_uuid": "web", "status": "accepted", "created_at": "2001-01-01T00:00:00.000000"}}
 		for _, id := range n.evacuating {
@@ -106,6 +110,8 @@ func (n *fakeNova) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (n *fakeNova) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
 	switch last := args[len(args)-1]; {
+	case program == "ovs-vsctl" && slices.Contains(args, "find"):
+		return []byte(n.ports), nil
 	case program != "rbd":
 		return n.machine.Run(ctx, input, program, args...)
 	case last == "ls":

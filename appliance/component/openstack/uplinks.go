@@ -8,10 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -203,18 +200,4 @@ func (b *computeReconciler) findNIC(ctx context.Context, network, mac string) (*
 	}
 	return nil, fmt.Errorf("this host has no interface %s, which the configuration names for physical network %s; "+
 		"set its own in openstack.physical with roost host config %s --edit", mac, network, b.node)
-}
-
-// ensureTapsUp sets the ports of VMs up. The userspace datapath writes all flags of a new port back when it makes that
-// promiscuous, and so can undo libvirt's change.
-func (b *computeReconciler) ensureTapsUp(ctx context.Context) error {
-	files, _ := filepath.Glob(b.at("sys/class/net/tap*/flags")) // the pattern is well-formed
-	for _, file := range files {
-		text, _ := os.ReadFile(file) // it is gone if its VM has stopped
-		flags, err := strconv.ParseUint(strings.TrimSpace(string(text)), 0, 32)
-		if port := filepath.Base(filepath.Dir(file)); err == nil && flags&1 == 0 { // IFF_UP
-			_, _ = b.Machine.Run(ctx, nil, "ip", "link", "set", "dev", port, "up") // likewise
-		}
-	}
-	return nil
 }
