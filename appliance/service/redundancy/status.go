@@ -82,7 +82,7 @@ func (g *group) explain() advice {
 		return repair(missing)
 	case !g.down() && !g.weak && !g.unknown:
 		joining := List(g.hosts(isLeaving))
-		return advice{"the quorum still lacks " + joining, "Wait until the quorum includes " + joining, ""}
+		return advice{"the quorum does not include " + joining, "Wait until the quorum includes " + joining, ""}
 	case len(g.providers) == 0 && !g.unknown:
 		return advice{"no host runs its control plane", g.growth.remedy, g.growth.next}
 	}

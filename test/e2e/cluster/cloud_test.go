@@ -131,7 +131,7 @@ func (s *site) installOpenStack(machines []e2e.Machine) {
 	})
 }
 
-// prepareGrowth makes the settings that the previous release lacks.
+// prepareGrowth makes the settings that the previous release does not have.
 func (s *site) prepareGrowth(ctx context.Context) error {
 	return errors.Join(s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 		c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
