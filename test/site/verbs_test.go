@@ -236,9 +236,9 @@ func (s *refusing) journal(m *machine, messages ...string) {
 			return nil, os.ErrNotExist
 		}
 		if slices.Contains(args, "--reverse") {
-			lines := bytes.SplitAfter(bytes.TrimSpace(entries), []byte("\n"))
+			lines := bytes.SplitAfter(entries, []byte("\n"))
 			slices.Reverse(lines)
-			return io.NopCloser(bytes.NewReader(bytes.Join(lines, []byte("\n")))), nil
+			return io.NopCloser(bytes.NewReader(bytes.Join(lines, nil))), nil
 		}
 		return io.NopCloser(bytes.NewReader(entries)), nil
 	}}
