@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"roost/appliance/api"
 	"roost/images/sleep"
 )
@@ -60,6 +62,10 @@ func (s *Store) mergeParts(ctx context.Context, events []api.Event) []api.Event 
 func (s *Store) hostAt(ctx context.Context, e api.Event) json.RawMessage {
 	tx := &Tx{ctx: ctx, client: s.client, cache: &s.cache, head: head{revision: e.Revision}}
 	h := Hosts().Get(tx, e.ID)
+	// etcd notifies its watchers just before it makes the revision readable.
+	if errors.Is(tx.err, rpctypes.ErrFutureRev) && sleep.For(ctx, time.Millisecond) {
+		return s.hostAt(ctx, e)
+	}
 	if h == nil || tx.err != nil {
 		return nil
 	}
