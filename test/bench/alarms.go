@@ -22,7 +22,7 @@ const (
 	alarmsPage = 500    // what the server gives to who asks for no number
 )
 
-// alarms measures the fault manager while many alarms stand.
+// alarms measures the fault manager with many active alarms.
 func (b *bench) alarms(ctx context.Context) ([]Row, error) {
 	b.say("a store with %d standing alarms", standing)
 	var took struct {

@@ -88,7 +88,7 @@ func (b *bench) openConsole(ctx context.Context, alarms int, graphs string) (*co
 	return &consoleSite{s, site, secret}, nil
 }
 
-// pages measures the web console while many alarms stand, of each of which the event log tells.
+// pages measures the web console with many active alarms, each of which has an entry in the event log.
 func (b *bench) pages(ctx context.Context) ([]Row, error) {
 	b.say("the web console of a site with %d standing alarms", standing)
 	c, err := b.openConsole(ctx, perHost, "")
