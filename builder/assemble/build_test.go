@@ -251,7 +251,7 @@ func hostTools(t *testing.T) pkg {
 		}
 		p.files = append(p.files, tool("."+at, string(content)))
 	}
-	for _, name := range strings.Fields("sh unshare setpriv mount cat rm mkdir ln mv chmod chown sleep grep touch rmdir cp ls tar dpkg dpkg-deb dpkg-query dpkg-split dpkg-trigger dpkg-divert update-alternatives diff ldconfig start-stop-daemon") {
+	for _, name := range strings.Fields("sh unshare setpriv cat rm mkdir ln mv chmod chown sleep grep touch rmdir cp ls tar dpkg dpkg-deb dpkg-query dpkg-split dpkg-trigger dpkg-divert update-alternatives diff ldconfig start-stop-daemon") {
 		found, err := exec.LookPath(name)
 		if err != nil {
 			t.Skipf("needs %s on the host; CI has it", name)

@@ -261,13 +261,8 @@ func makeDevices(dev string) error {
 	return os.Mkdir(filepath.Join(dev, "shm"), 0o1777)
 }
 
-// enter runs before the job's script. It makes /proc/sys read-only and drops the capabilities that no package needs.
-const enter = `set -e
-umask 022
-if [ -x /usr/bin/mount ]; then
-	mount --bind /proc/sys /proc/sys
-	mount -o remount,bind,ro /proc/sys
-fi
+// enter runs before the job's script. It drops the capabilities that no package needs.
+const enter = "set -e\n" + awaitProtection + `umask 022
 drop=-sys_module,-sys_time,-sys_boot,-sys_rawio,-sys_pacct,-syslog,-wake_alarm,-block_suspend,-audit_control,-mac_admin,-mac_override,-sys_admin,-sys_ptrace,-mknod,-net_admin,-bpf,-perfmon,-linux_immutable
 exec setpriv --bounding-set=$drop --inh-caps=-all -- /bin/sh -e /run/roost/script
 `
@@ -310,7 +305,7 @@ func (a *assembly) execute(ctx context.Context, root string, j job) error {
 			return err
 		}
 	}
-	err := cmd.Run()
+	err := runProtected(cmd)
 	out.flush()
 	if ctx.Err() != nil {
 		return ctx.Err()

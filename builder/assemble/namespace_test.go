@@ -105,7 +105,7 @@ func TestRunIsConfined(t *testing.T) {
 [ $$ = 1 ]
 read name </proc/sys/kernel/hostname; echo "host $name"
 while read -r interface rest; do case $interface in *:) echo "link $interface";; esac; done </proc/net/dev
-if (echo 1 >/proc/sys/vm/drop_caches) 2>/dev/null; then echo "drop_caches written"; fi
+for f in /proc/sys/vm/drop_caches /proc/sysrq-trigger; do if [ -w $f ]; then echo "$f is writable"; fi; done
 for f in /dev/*; do echo "$f"; done
 echo "locale $LC_ALL, epoch $SOURCE_DATE_EPOCH, user ${USER-none}"
 while read -r key value; do [ $key != CapBnd: ] || echo "bounding $value"; done </proc/self/status
