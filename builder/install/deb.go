@@ -11,13 +11,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"time"
 )
 
 // architecture is the architecture of roost and of the images that it builds.
-const architecture = "amd64"
+const architecture = runtime.GOARCH
 
 // control is the package's control file. Packages that only the lab or individual verbs need are suggested.
 const control = `Package: roost

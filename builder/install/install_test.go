@@ -24,7 +24,7 @@ func TestPackage(t *testing.T) {
 	if _, err := makePackage(t.Context(), dir); err != nil {
 		t.Fatal(err)
 	}
-	packages, err := filepath.Glob(filepath.Join(dir, "roost_*_amd64.deb"))
+	packages, err := filepath.Glob(filepath.Join(dir, "roost_*_"+architecture+".deb"))
 	if err != nil || len(packages) != 1 {
 		t.Fatalf("made %v, %v", packages, err)
 	}

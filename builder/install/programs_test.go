@@ -36,7 +36,7 @@ func TestPrograms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(dir, "roost-programs_1.0_amd64.deb")
+	file := filepath.Join(dir, "roost-programs_1.0_"+architecture+".deb")
 	about, err := exec.Command("dpkg-deb", "--field", file, "Package", "Source", "Depends", "Enhances").Output()
 	const want = "Package: roost-programs\nSource: roost\nDepends: roost\nEnhances: roost\n"
 	if err != nil || string(about) != want {
