@@ -163,12 +163,15 @@ func (d *Delta) Export(ctx context.Context, file string) error {
 }
 
 // FetchDelta downloads the patches that a host needs to update from the release base to r. It stores them in the layout
-// directory dir, and resumes an earlier download. It returns nil if the depot has no such delta.
+// directory dir, and resumes an earlier download. It returns nil if the depot has no such delta, and makes none.
 func (r *Release) FetchDelta(
 	ctx context.Context, base images.Digest, dir string, progress func(Progress),
 ) (*delta.Delta, error) {
 	deltas, err := r.deltas(ctx)
 	d := deltaFrom(deltas, base)
+	if d == nil && err == nil {
+		d, err = r.demandDelta(ctx, base)
+	}
 	if d == nil {
 		return nil, err
 	}

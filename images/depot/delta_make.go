@@ -20,20 +20,24 @@ import (
 // MakeDelta makes the delta from base to target. It needs space for the base's root image and for the delta in the
 // directory for temporary files. The caller closes the result.
 func MakeDelta(ctx context.Context, base, target *Release) (*Delta, error) {
+	return makeDeltaIn(ctx, os.TempDir(), base, target)
+}
+
+func makeDeltaIn(ctx context.Context, dir string, base, target *Release) (*Delta, error) {
 	d := &Delta{target: target, Delta: &release.Delta{Target: target.Manifest.Descriptor(), Base: base.Manifest.Digest,
 		BaseVersion: base.Document.Version, Patches: map[images.Kind][]release.Descriptor{}}}
-	if err := d.make(ctx, base); err != nil {
+	if err := d.make(ctx, dir, base); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot make a delta from %s to %s: %w", base.Document.Version,
 			target.Document.Version, err), d.Close())
 	}
 	return d, nil
 }
 
-func (d *Delta) make(ctx context.Context, base *Release) (err error) {
+func (d *Delta) make(ctx context.Context, dir string, base *Release) (err error) {
 	if d.config, err = newDeltaConfig(ctx, d.target); err != nil {
 		return err
 	}
-	if d.temporary, err = os.MkdirTemp("", "roost-delta"); err != nil {
+	if d.temporary, err = os.MkdirTemp(dir, "roost-delta"); err != nil {
 		return err
 	}
 	if d.depot, err = Open(ctx, "oci:"+d.temporary, Options{Create: true}); err != nil {

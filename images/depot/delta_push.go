@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 
@@ -168,7 +167,11 @@ func (c *copier) rebuild(ctx context.Context, to *remote, d *Delta) error {
 		return err
 	}
 	for n := 1; ; n++ {
-		result, err := to.rebuildOnce(ctx, c.repository, body)
+		result, err := to.runJob(ctx, request{
+			method: http.MethodPost, repository: c.repository, path: c.repository + rebuildPath,
+			header: http.Header{"Content-Type": {"application/json"}},
+			body:   bytes.NewReader(body), length: int64(len(body)),
+		})
 		if err == nil && result.Error != "" {
 			return fmt.Errorf("the site cannot apply the delta: %s", result.Error)
 		}
@@ -179,22 +182,4 @@ func (c *copier) rebuild(ctx context.Context, to *remote, d *Delta) error {
 			return err
 		}
 	}
-}
-
-func (s *remote) rebuildOnce(ctx context.Context, repository string, body []byte) (result rebuildResult, err error) {
-	watch := newSendWatchdog(ctx, s.retry.stall)
-	defer watch.cancel(nil)
-	resp, err := s.do(watch.ctx, request{
-		method: http.MethodPost, repository: repository, path: repository + rebuildPath, want: []int{http.StatusOK},
-		header: http.Header{"Content-Type": {"application/json"}},
-		body:   bytes.NewReader(body), length: int64(len(body)),
-	})
-	if err == nil {
-		defer resp.Body.Close()
-		err = json.NewDecoder(watch.reader(io.LimitReader(resp.Body, maxManifest))).Decode(&result)
-	}
-	if err != nil && errors.Is(context.Cause(watch.ctx), ErrStalled) {
-		err = ErrStalled
-	}
-	return result, err
 }

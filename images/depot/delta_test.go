@@ -413,6 +413,42 @@ func TestFetchDelta(t *testing.T) {
 	}
 }
 
+// TestDeltaOnDemand checks that the site makes a missing delta once, and only for a host with a rate limit.
+func TestDeltaOnDemand(t *testing.T) {
+	s := newDeltaSite(t, 1)
+	s.two.Publish(t, depottest.Open(t, "oci:"+s.dir), s.key)
+	var demands int
+	var host string
+	s.intercept = func(w http.ResponseWriter, r *http.Request, registry http.Handler) {
+		if host = r.Host; strings.Contains(r.URL.Path, "/_roost/delta/") {
+			demands++
+		}
+		registry.ServeHTTP(w, r)
+	}
+	unlimited, err := s.site.Get(t.Context(), "edge:2")
+	if err != nil || s.hasDelta(t, unlimited) {
+		t.Fatalf("a host without a limit got a delta: %v", err)
+	}
+	site, err := depot.Open(t.Context(), "docker://"+host, depot.Options{Rate: func() int64 { return 1e9 }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer site.Close()
+	limited, err := site.Get(t.Context(), "edge:2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !s.hasDelta(t, limited) || !s.hasDelta(t, limited) || !s.hasDelta(t, unlimited) || demands != 1 {
+		t.Errorf("a host has no delta after %d requests", demands)
+	}
+	if d, err := limited.FetchDelta(t.Context(), images.DigestOf(nil), t.TempDir(), nil); d != nil || err != nil {
+		t.Errorf("a base that the site does not have: %v, %v", d, err)
+	}
+	if problems, err := depot.Check(s.dir, true); err != nil || len(problems) > 0 {
+		t.Errorf("the site's depot is damaged: %v, %v", problems, err)
+	}
+}
+
 // TestLargeDelta checks a patch of several layers.
 func TestLargeDelta(t *testing.T) {
 	s := newDeltaSite(t, 1)

@@ -2,13 +2,11 @@ package depot
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
-	"time"
 
 	"roost/images"
 	"roost/images/delta"
@@ -20,7 +18,6 @@ import (
 const (
 	headerEncoder = "Roost-Delta-Encoder"   // frozen: in the response to /v2/, with the value frame.Fingerprint
 	rebuildPath   = "/_roost/delta/rebuild" // frozen: follows the repository
-	keepAlive     = 5 * time.Second
 )
 
 // rebuildRequest is sent after the release document and the blobs of the delta.
@@ -43,11 +40,6 @@ func newRebuildRequest(b release.Bundle, delta []byte) rebuildRequest {
 	return q
 }
 
-// rebuildResult ends the response. A rebuild can take minutes, so newlines precede it to keep the connection alive.
-type rebuildResult struct {
-	Error string `json:"error,omitempty"`
-}
-
 // rebuild stores the blobs that a delta produces. It writes no manifest: the client continues with a normal push.
 func (g *Registry) rebuild(w http.ResponseWriter, r *http.Request, q route) error {
 	body, err := readBody(w, r, maxManifest)
@@ -63,28 +55,8 @@ func (g *Registry) rebuild(w http.ResponseWriter, r *http.Request, q route) erro
 			return httpErrorf(http.StatusForbidden, "DENIED", "%v", err)
 		}
 	}
-	done := make(chan error)
-	go func() {
-		g.rebuilding.Lock()
-		defer g.rebuilding.Unlock()
-		done <- g.layout.rebuild(r.Context(), d)
-	}()
-	w.Header().Set("Content-Type", "application/json")
-	for tick := time.Tick(keepAlive); ; {
-		select {
-		case <-tick:
-			_, _ = io.WriteString(w, "\n") // a disconnection cancels the context
-			_ = http.NewResponseController(w).Flush()
-		case err := <-done:
-			var result rebuildResult
-			if err != nil {
-				result.Error = err.Error()
-				g.config.Logger.Warn("cannot rebuild release from delta", "release", d.Target.Digest, "error", err)
-			}
-			_ = json.NewEncoder(w).Encode(result) // the client may have disconnected
-			return nil
-		}
-	}
+	g.serveJob(w, "rebuild from a delta", d.Target.Digest, func() error { return g.layout.rebuild(r.Context(), d) })
+	return nil
 }
 
 func (g *Registry) loadRebuild(ctx context.Context, repository string, body []byte) (*Delta, error) {

@@ -59,7 +59,7 @@ type Registry struct {
 	uploads *uploads
 	config  RegistryConfig
 
-	rebuilding sync.Mutex // one rebuild at a time, because each needs space for a root image
+	jobs sync.Mutex // one delta is made or applied at a time, because each needs space for a root image
 }
 
 // NewRegistry opens the layout directory at path, creating it if necessary, and checks that all blobs in its index
@@ -137,6 +137,7 @@ func (g *Registry) serve(w http.ResponseWriter, r *http.Request) error {
 		endpointTags:      {http.MethodGet: g.tags},
 		endpointReferrers: {http.MethodGet: g.referrers},
 		endpointRebuild:   {http.MethodPost: g.rebuild},
+		endpointDelta:     {http.MethodGet: g.makeDelta},
 		endpointManifest: {http.MethodGet: g.getManifest, http.MethodPut: g.putManifest,
 			http.MethodDelete: g.deleteManifest},
 		endpointBlob:    {http.MethodGet: g.getBlob},

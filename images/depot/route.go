@@ -20,6 +20,7 @@ const (
 	endpointUpload
 	endpointReferrers
 	endpointRebuild
+	endpointDelta
 )
 
 // route is a parsed and validated request path. argument is a tag, a digest or an upload ID. No part that is used in a
@@ -71,6 +72,7 @@ func splitRoute(rest string) (route, bool) {
 		{"/blobs", endpointBlob, validDigest},
 		{"/manifests", endpointManifest, func(s string) bool { return validTag(s) || validDigest(s) }},
 		{"/referrers", endpointReferrers, validDigest},
+		{demandPath, endpointDelta, validDigest},
 	} {
 		if repository, ok := strings.CutSuffix(head, e.suffix); ok {
 			return route{e.endpoint, repository, argument}, e.valid(argument)

@@ -94,4 +94,11 @@ func TestUpdateByDelta(t *testing.T) {
 	if update(five) {
 		t.Error("the host downloaded a full part")
 	}
+
+	// The site has no delta from the host's release, and makes it.
+	six := similar("6.0")
+	s.expects(nil, "release", "push", source, "--full")
+	if update(six) {
+		t.Error("the host downloaded a full part")
+	}
 }
