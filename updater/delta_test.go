@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"roost/images"
 	"roost/images/delta"
@@ -148,6 +150,31 @@ func TestDeltaFallsBack(t *testing.T) {
 			d.machine.on(t, 0)
 			d.machine.work(t)
 			want(t, d.machine, "runs 2", "phase committed")
+		})
+	}
+}
+
+// TestStageByDelta checks that staging downloads only the delta, and the full image if the delta is damaged.
+func TestStageByDelta(t *testing.T) {
+	for _, damaged := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			d, dir := newDeltaMachine(t), t.TempDir()
+			if damaged {
+				d.change(images.KindRoot, func(b []byte) []byte { return b[:len(b)-1] })
+			}
+			stage := updater.NewStage(d, dir, slog.New(slog.DiscardHandler))
+			stage.Engine = d.machine.updater
+			stage.Space = func(string) (int64, int64, error) { return 1 << 40, 1 << 40, nil }
+			stage.Set(updater.StageOrder{ID: "1", Reference: "2"})
+			go stage.Run(t.Context())
+			synctest.Wait()
+			root, err := os.ReadFile(filepath.Join(dir, d.two.Document.Root.Digest.Hex()))
+			if s := stage.Status(); !s.Complete || s.Stored != s.Size || !bytes.Equal(root, d.two.Parts[images.KindRoot]) {
+				t.Errorf("status %+v, root: %v", s, err)
+			}
+			if left, _ := os.ReadDir(stage.Engine.Deltas); len(left) > 0 || (len(d.full) > 0) != damaged {
+				t.Errorf("damaged %t: downloaded %v, and left %v", damaged, d.full, left)
+			}
 		})
 	}
 }

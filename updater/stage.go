@@ -30,6 +30,8 @@ import (
 type Stage struct {
 	// Space returns the free and total bytes of the directory's file system. It may be replaced before Run.
 	Space func(dir string) (free, total int64, err error)
+	// Engine, if set before Run, produces the parts from a delta where the site has one.
+	Engine *Updater
 
 	fetcher Fetcher
 	dir     string
@@ -228,13 +230,42 @@ func (s *Stage) fill(ctx context.Context, order StageOrder) error {
 		return err
 	}
 	s.report(order, func(status *StageStatus) { *status = progress })
-	for _, kind := range missing {
-		if err := s.download(ctx, order, source, kind, dir); err != nil {
-			return fmt.Errorf("cannot stage the %s: %w", kind, err)
+	if !slices.Contains(missing, images.KindRoot) || !s.storeByDelta(ctx, order, source, missing, dir) {
+		s.report(order, func(status *StageStatus) { *status = progress })
+		if err := storeParts(ctx, source, missing, dir, func(n int) {
+			s.report(order, func(status *StageStatus) { status.Stored += int64(n) })
+		}); err != nil {
+			return err
 		}
 	}
-	s.report(order, func(status *StageStatus) { status.Complete = true })
+	s.report(order, func(status *StageStatus) { status.Stored, status.Complete = status.Size, true })
 	return nil
+}
+
+// storeByDelta stores parts from a delta, and reports whether that succeeded. The progress is that of the download.
+func (s *Stage) storeByDelta(
+	ctx context.Context, order StageOrder, source *Source, kinds []images.Kind, dir *durable.Dir,
+) bool {
+	if s.Engine == nil {
+		return false
+	}
+	rebuilt, err := s.Engine.Download(ctx, source, func(done, total, _ int64) {
+		s.report(order, func(status *StageStatus) {
+			status.Stored = int64(float64(status.Size) * float64(done) / float64(max(total, 1)))
+		})
+	})
+	if rebuilt != nil {
+		defer rebuilt.close()
+		err = storeParts(ctx, rebuilt, kinds, dir, func(int) {})
+	}
+	if ctx.Err() != nil { // an update or the next attempt resumes the download
+		return false
+	}
+	s.Engine.removeDeltas("")
+	if err != nil {
+		s.log.Warn("cannot stage by delta, downloading the full image", "error", err)
+	}
+	return rebuilt != nil && err == nil
 }
 
 // checkRoom returns an error unless a fifth of the file system, or 16 GiB, remains free after need bytes. The kubelet
@@ -251,19 +282,20 @@ func (s *Stage) checkRoom(need int64) error {
 	return nil
 }
 
-func (s *Stage) download(
-	ctx context.Context, order StageOrder, source *Source, kind images.Kind, dir *durable.Dir,
-) error {
-	content, err := source.Open(ctx, kind)
-	if err != nil {
-		return err
+// storeParts writes parts to dir, each under its digest.
+func storeParts(ctx context.Context, from *Source, kinds []images.Kind, dir *durable.Dir, progress func(n int)) error {
+	for _, kind := range kinds {
+		content, err := from.Open(ctx, kind)
+		if err == nil {
+			part := from.Release.Part(kind)
+			_, err = dir.WriteFrom(part.Digest.Hex(), newPartReader(content, part, progress))
+			content.Close()
+		}
+		if err != nil {
+			return fmt.Errorf("cannot stage the %s: %w", kind, err)
+		}
 	}
-	defer content.Close()
-	part := source.Release.Part(kind)
-	_, err = dir.WriteFrom(part.Digest.Hex(), newPartReader(content, part, func(n int) {
-		s.report(order, func(status *StageStatus) { status.Stored += int64(n) })
-	}))
-	return err
+	return nil
 }
 
 // partReader returns io.EOF only if the content has the digest of a part, and reads at most one byte beyond its size.

@@ -243,6 +243,7 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 	if err != nil {
 		return err
 	}
+	stage.Engine = engine
 	if err := engine.Start(ctx); err != nil {
 		return err
 	}
