@@ -19,7 +19,7 @@ import (
 	"roost/images/depot"
 )
 
-// delta compares deltas of edge with xdelta3. The target has all current updates, and the base is the last point
+// delta compares deltas of edge with xdelta3 and RAUC. The target has all current updates, and the base is the last point
 // release of Debian, once with its own kernel and once with the target's.
 func (b *bench) delta(ctx context.Context) (rows []Row, err error) {
 	e, err := b.built(ctx)
@@ -58,6 +58,9 @@ func (b *bench) delta(ctx context.Context) (rows []Row, err error) {
 		if err != nil {
 			return rows, err
 		}
+		if own.adaptive, err = adaptiveDownload(b.path("delta")); err != nil {
+			return rows, err
+		}
 		rows = append(rows, own.rows(c.what, c.limit, b.xdelta(ctx, own))...)
 	}
 	return rows, os.RemoveAll(b.path("delta"))
@@ -66,6 +69,7 @@ func (b *bench) delta(ctx context.Context) (rows []Row, err error) {
 // deltaFigures describes the root image, hash tree and UKI of one update.
 type deltaFigures struct {
 	size, full  int64 // bytes to download with and without the delta
+	adaptive    int64 // bytes to download with RAUC's method
 	verity      int64 // bytes of the compressed hash tree
 	root        int64 // bytes of the root image
 	make, apply measured
@@ -82,7 +86,9 @@ func (own deltaFigures) rows(what string, limit float64, peer deltaFigures) []Ro
 	}
 	return []Row{
 		{What: "delta of edge " + what + ", share of the download", Unit: Percent, Target: Target{Limit: limit},
-			Results: []Result{{Who: ours, Value: share(own), Note: "both releases have the same roostd"}, peerShare}},
+			Results: []Result{{Who: ours, Value: share(own), Note: "both releases have the same roostd"}, peerShare,
+				{Who: "RAUC", Value: share(deltaFigures{size: own.adaptive}),
+					Note: "a lower bound, computed with the method of RAUC's adaptive updates; RAUC is not run"}}},
 		{What: "  time to make it", Unit: Seconds, Target: Target{Limit: 30},
 			Results: []Result{own.make.result(ours), peer.make.result(who)}},
 		{What: "  time to apply it, for each GB", Unit: Seconds, Target: Target{Limit: 30},
