@@ -35,13 +35,8 @@ func releasePushCommand() *cobra.Command {
 		"release to copy: digest, version or NAME:VERSION (default: the newest)")
 	c.Flags().BoolVar(&o.replace, "replace", false, "replace a different build of the same version")
 	c.Flags().BoolVar(&current, "current", false, "make it the release that new machines install")
-	c.Flags().BoolVar(&o.full, "full", false, "send the full image, which is faster than a delta on a fast link")
-	var rate string
-	c.Flags().StringVar(&rate, "limit-rate", "", "maximum bandwidth to the site, such as 500kbit or 2Mbit")
-	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		if o.rate, err = spec.Rate(rate).Bytes(); err != nil {
-			return err
-		}
+	o.define(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
 		if err != nil {
 			return err
@@ -64,8 +59,19 @@ func releasePushCommand() *cobra.Command {
 
 type pushOptions struct {
 	replace bool
+	dryRun  bool  // see releaseFor
 	full    bool  // send no delta
 	rate    int64 // bytes per second; 0 is unlimited
+}
+
+// define adds the flags of every verb that can copy a release to the site.
+func (o *pushOptions) define(c *cobra.Command) {
+	c.Flags().BoolVar(&o.full, "full", false, "copy the full image, which is faster than a delta on a fast link")
+	c.Flags().Func("limit-rate", "maximum `bandwidth` of the copy to the site, such as 500kbit or 2Mbit",
+		func(rate string) (err error) {
+			o.rate, err = spec.Rate(rate).Bytes()
+			return err
+		})
 }
 
 // pushRelease copies a release from a depot to the site's depot, from which hosts download it.

@@ -38,6 +38,8 @@ func updateStageCommand() *cobra.Command {
 	f.BoolVar(&want.Force, "force", false, "allow an older version, or a different build of the running version")
 	f.BoolVar(&want.ChangeRecipe, "change-recipe", false, "include hosts that run another recipe")
 	f.BoolVar(&discard, "discard", false, "make all hosts stop staging, and delete what they have staged")
+	var push pushOptions
+	push.define(c)
 	wait.Define(c, "wait until the downloads have ended, and fail if a host has not staged the release")
 	c.MarkFlagsMutuallyExclusive("discard", "wait")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -67,7 +69,7 @@ func updateStageCommand() *cobra.Command {
 			fmt.Fprintf(c.ErrOrStderr(), "Hosts that delete their staged release: %d\n", len(staging.Hosts))
 			staging.Hosts = staging.Hosts[:0]
 		case len(args) > 0:
-			if want.Release, err = releaseFor(c, site, args[0], selector, false); err != nil {
+			if want.Release, err = releaseFor(c, site, args[0], selector, push); err != nil {
 				return err
 			}
 			if staging, err = site.Stage(c.Context(), want); err != nil {

@@ -23,6 +23,7 @@ func updateStartCommand() *cobra.Command {
 	var wait cli.Wait
 	var selector string
 	var soak time.Duration
+	var push pushOptions
 	c := &cobra.Command{
 		Use:   "start NAME:VERSION|DIGEST|DEPOT",
 		Short: "Roll out a release to the site: workers first, the active controller last",
@@ -67,6 +68,7 @@ func updateStartCommand() *cobra.Command {
 	f.DurationVar(&soak, "soak", 0, "time for which the canaries must run without a fault (default with --canary: 1h)")
 	f.BoolVarP(&want.DryRun, "dry-run", "n", false, "only show the blockers and the expected times of each host")
 	despiteFlag(c, &want.Despite)
+	push.define(c)
 	wait.Define(c, "wait until the update is done or paused, and fail if a host was not updated")
 	c.MarkFlagsMutuallyExclusive("dry-run", "wait")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -95,7 +97,8 @@ func updateStartCommand() *cobra.Command {
 				return err
 			}
 		}
-		if want.Release, err = releaseFor(c, site, args[0], selector, want.DryRun); err != nil {
+		push.dryRun = want.DryRun
+		if want.Release, err = releaseFor(c, site, args[0], selector, push); err != nil {
 			return err
 		}
 		first := spreadNote(c.Context(), site, want.Release)
@@ -148,7 +151,7 @@ func checkBeforeCopy(c *cobra.Command, site *client.Client, ref, selector string
 	if err != nil || !slices.ContainsFunc(hosts, func(h api.Host) bool { return len(h.AllSeries()) > 0 }) {
 		return nil // the copy reports an error with the next step
 	}
-	if want.Release, err = releaseFor(c, site, ref, selector, true); err != nil {
+	if want.Release, err = releaseFor(c, site, ref, selector, pushOptions{dryRun: true}); err != nil {
 		return err
 	}
 	for _, h := range hosts {
@@ -179,11 +182,11 @@ func blockerTable(u *api.Update) cli.Table {
 
 // releaseFor resolves ref to a release in the site's depot. If ref names another depot, it first copies the release,
 // unless this is a dry run.
-func releaseFor(c *cobra.Command, site *client.Client, ref, selector string, dry bool) (out api.Release, err error) {
+func releaseFor(c *cobra.Command, site *client.Client, ref, selector string, o pushOptions) (out api.Release, err error) {
 	name, version, named := strings.Cut(ref, ":")
 	switch {
 	case isDepot(ref):
-		if dry {
+		if o.dryRun {
 			err := depotarg.WithRelease(c, ref, selector, func(r *depot.Release) error {
 				d := r.Document
 				out = api.Release{
@@ -199,7 +202,7 @@ func releaseFor(c *cobra.Command, site *client.Client, ref, selector string, dry
 			})
 			return out, err
 		}
-		r, err := pushRelease(c, site, ref, selector, pushOptions{})
+		r, err := pushRelease(c, site, ref, selector, o)
 		if err != nil {
 			return api.Release{}, err
 		}

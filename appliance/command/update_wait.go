@@ -96,6 +96,9 @@ func updateStep(h api.HostUpdate) string {
 			api.UpdateRollingBack: "rolling back", api.UpdateReturned: "rolling back",
 		}[h.Phase], "starting")
 	}
+	if h.State == "done" && h.Saved > 0 {
+		step += ", a delta saved " + cli.Size(h.Saved)
+	}
 	switch {
 	case h.Note == "":
 		return step
