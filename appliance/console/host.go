@@ -180,13 +180,19 @@ func (h hostView) PendingRequest() string {
 // Hosts returns all machines, with those awaiting approval last.
 func (p *page) Hosts() ([]hostView, error) { return once(p, "hosts", p.sortHosts) }
 
+// compareNames orders a final number by its value, so that worker-2 precedes worker-10.
+func compareNames(a, b string) int {
+	stem := func(name string) string { return strings.TrimRight(name, "0123456789") }
+	return cmp.Or(strings.Compare(stem(a), stem(b)), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
+}
+
 func (p *page) sortHosts() ([]hostView, error) {
 	hosts, err := list[*api.Host](p, "/v1/hosts")
 	if err != nil {
 		return nil, err
 	}
 	slices.SortFunc(hosts, func(a, b *api.Host) int {
-		return cmp.Or(cmp.Compare(pendingRank(a), pendingRank(b)), strings.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(pendingRank(a), pendingRank(b)), compareNames(a.Name, b.Name))
 	})
 	alarms, err := p.Overview() // on error, show the hosts without alarms
 	out := make([]hostView, 0, len(hosts))
