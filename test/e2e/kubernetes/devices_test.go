@@ -54,8 +54,8 @@ func TestDevices(t *testing.T) {
 	s := &devices{site: start(t, "devices")}
 	s.Virtual = true
 	s.Build("1", "kubernetes-dpdk")
-	s.MakeSingle(lab.Spec{CPUs: 3, Memory: 5 << 30, Slots: slots(), IOMMU: true},
-		"--kubernetes", "--platform-cpus", "0", "--huge-pages", "2Mi=128")
+	s.MakeSingle(lab.Spec{CPUs: 4, Memory: 5 << 30, Slots: slots(), IOMMU: true},
+		"--kubernetes", "--platform-cpus", "0-1", "--huge-pages", "2Mi=128") // one emulated CPU is too slow
 	s.BringUp("kubernetes")
 	s.Step("bad entries are refused", s.refuse)
 	s.Step("the host binds the devices", func(ctx context.Context) error {
@@ -234,7 +234,7 @@ func (s *devices) awaitForwarder(ctx context.Context) error {
 	})
 }
 
-// startForwarder first waits for the kubelet with the topology policy. CPU 1 is free too, but on the other node.
+// startForwarder first waits for the kubelet with the topology policy. CPU 2 is free too, but on the other node.
 func (s *devices) startForwarder(ctx context.Context) error {
 	if err := s.Eventually(ctx, func() error {
 		out, err := s.Kubectl(ctx, "", "get", "--raw", "/api/v1/nodes/"+theHost+"/proxy/configz")
@@ -253,8 +253,8 @@ func (s *devices) startForwarder(ctx context.Context) error {
 	}
 	out, err := s.inPod(ctx, allowedProcessors+`; fallocate --length 8MiB /huge/file
 		cat /sys/devices/system/node/node[01]/hugepages/hugepages-2048kB/free_hugepages; rm /huge/file`)
-	if err == nil && out != "2\n64\n60" {
-		err = fmt.Errorf("the pod's CPU, and free pages of both nodes with a file of four: %q, want 2, 64, 60", out)
+	if err == nil && out != "3\n64\n60" {
+		err = fmt.Errorf("the pod's CPU, and free pages of both nodes with a file of four: %q, want 3, 64, 60", out)
 	}
 	return err
 }
