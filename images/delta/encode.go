@@ -14,21 +14,31 @@ import (
 
 const (
 	maxSegment = 4 << 20 // bytes of output
-	stride     = 16      // the index has one entry for this many bytes of the base
+	stride     = 16      // bytes of the shortest match
 	advantage  = 12      // bytes by which a match must exceed the current alignment to replace it
 	maxGap     = 256     // bytes without a match beyond which literals compress better than differences
 	maxWorkers = 4       // each needs about 50 MB
+	smallIndex = 1 << 24 // entries of four bytes
 )
 
 // Encode writes the patch that turns base into target. Besides base, it needs a quarter of its size in memory.
 func Encode(ctx context.Context, w io.Writer, base []byte, target io.Reader) error {
-	segments := make([][]byte, min(runtime.GOMAXPROCS(0), maxWorkers))
+	return encode(ctx, w, newIndex(base, stride), target, min(runtime.GOMAXPROCS(0), maxWorkers))
+}
+
+// EncodeSmall is like Encode, but uses one CPU and about 120 MB besides base. Its patch for a base above 256 MiB is
+// larger, because it misses short matches.
+func EncodeSmall(ctx context.Context, w io.Writer, base []byte, target io.Reader) error {
+	return encode(ctx, w, newIndex(base, stride*(1+len(base)/stride/smallIndex)), target, 1)
+}
+
+func encode(ctx context.Context, w io.Writer, x *index, target io.Reader, parallel int) error {
+	segments := make([][]byte, parallel)
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBetterCompression),
 		zstd.WithEncoderConcurrency(len(segments)), zstd.WithWindowSize(maxSegment), zstd.WithLowerEncoderMem(true))
 	if err != nil {
 		return err
 	}
-	x := newIndex(base)
 	for more := true; more; {
 		var workers sync.WaitGroup
 		clear(segments)
@@ -55,15 +65,15 @@ func Encode(ctx context.Context, w io.Writer, base []byte, target io.Reader) err
 	return nil
 }
 
-// index finds strings of stride bytes at the aligned offsets of a base.
+// index finds strings of stride bytes at every multiple of step in a base.
 type index struct {
 	base  []byte
 	table []uint32 // offset / stride, by hash
 }
 
-func newIndex(base []byte) *index {
-	x := &index{base: base, table: make([]uint32, len(base)/stride+1)}
-	for at := 0; at+stride <= len(base); at += stride {
+func newIndex(base []byte, step int) *index {
+	x := &index{base: base, table: make([]uint32, len(base)/step+1)}
+	for at := 0; at+stride <= len(base); at += step {
 		*x.entry(base[at:]) = uint32(at / stride)
 	}
 	return x

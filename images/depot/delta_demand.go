@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"roost/images"
+	"roost/images/delta"
 )
 
 // A Registry makes a delta between two of its releases on demand. This is an extension of the distribution API. It
@@ -16,6 +17,7 @@ import (
 const (
 	demandPath    = "/_roost/delta" // frozen: follows the repository, and precedes /TARGET?base=BASE
 	demandTimeout = 20 * time.Minute
+	demandPause   = 6 * time.Hour // after a failure, so that the next host does not wait for the same
 )
 
 // demandDelta asks the depot of r to make the delta from base, and returns it. It returns nil unless the depot is a
@@ -41,39 +43,67 @@ func (r *Release) demandDelta(ctx context.Context, base images.Digest) (*Delta, 
 	return deltaFrom(deltas, base), err
 }
 
-// makeDelta makes and stores a delta, unless the registry has it. Hosts that ask at the same time share the work.
+// makeDelta makes and stores a delta to a later version of a recipe, unless the registry has it. Hosts that ask at
+// the same time share the work, which continues if they stop waiting.
 func (g *Registry) makeDelta(w http.ResponseWriter, r *http.Request, q route) error {
-	ctx, digest := r.Context(), r.URL.Query().Get("base")
-	if !validDigest(digest) || digest == q.argument {
-		return httpErrorf(http.StatusBadRequest, "DIGEST_INVALID", "base must be the digest of another release")
+	digest := r.URL.Query().Get("base")
+	if !validDigest(digest) {
+		return httpErrorf(http.StatusBadRequest, "DIGEST_INVALID", "base must be the digest of a release")
 	}
 	own := &Release{depot: &Depot{storage: g.layout}, repository: q.repository}
-	base, err1 := own.sibling(ctx, images.Digest(digest))
-	target, err2 := own.sibling(ctx, images.Digest(q.argument))
+	base, err1 := own.sibling(r.Context(), images.Digest(digest))
+	target, err2 := own.sibling(r.Context(), images.Digest(q.argument))
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
+	if from, to := base.Document, target.Document; from.Name != to.Name || from.Architecture != to.Architecture ||
+		from.Version.Compare(to.Version) >= 0 {
+		return ErrNotFound
+	}
 	g.serveJob(w, "make a delta", target.Manifest.Digest, func() error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), demandTimeout)
+		defer cancel()
 		if deltas, err := target.deltas(ctx); err != nil || deltaFrom(deltas, base.Manifest.Digest) != nil {
 			return err
 		}
-		// The delta exists twice for a moment, and is no larger than the release.
-		if err := g.layout.checkSpace(base.Document.Root.Size + 2*sizeOf(target.items())); err != nil {
-			return err
+		pair := digest + q.argument
+		if last := g.failedDeltas[pair]; time.Since(last.at) < demandPause {
+			return last.err
 		}
-		scratch := g.layout.at(partialDirectory, "delta")
-		if err := errors.Join(os.RemoveAll(scratch), os.Mkdir(scratch, 0o700)); err != nil { // a crash leaves files
-			return err
-		}
-		d, err := makeDeltaIn(ctx, scratch, base, target)
+		err := g.layout.storeDelta(ctx, base, target)
 		if err != nil {
-			return err
+			g.failedDeltas[pair] = failure{time.Now(), err}
 		}
-		defer d.Close()
-		if _, err := own.sibling(ctx, target.Manifest.Digest); err != nil { // deleted meanwhile
-			return err
-		}
-		return d.Attach(ctx, target)
+		return err
 	})
 	return nil
+}
+
+type failure struct {
+	at  time.Time
+	err error
+}
+
+// storeDelta makes a delta between two releases of the layout. It shares its process with a site's control plane.
+func (l *layout) storeDelta(ctx context.Context, base, target *Release) error {
+	scratch := l.at(partialDirectory, "delta")
+	if err := errors.Join(os.RemoveAll(scratch), os.Mkdir(scratch, 0o700)); err != nil { // a crash leaves files
+		return err
+	}
+	// The delta exists twice for a moment.
+	if err := l.checkSpace(base.Document.Root.Size + 2*sizeOf(target.items())); err != nil {
+		return err
+	}
+	d, err := makeDeltaIn(ctx, scratch, delta.EncodeSmall, base, target)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	if d.Size()*100 > d.Full()*maxShare {
+		return fmt.Errorf("a delta would save less than %d %%", 100-maxShare)
+	}
+	if _, err := target.sibling(ctx, target.Manifest.Digest); err != nil { // deleted meanwhile
+		return err
+	}
+	return d.Attach(ctx, target)
 }

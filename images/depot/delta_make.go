@@ -20,12 +20,15 @@ import (
 // MakeDelta makes the delta from base to target. It needs space for the base's root image and for the delta in the
 // directory for temporary files. The caller closes the result.
 func MakeDelta(ctx context.Context, base, target *Release) (*Delta, error) {
-	return makeDeltaIn(ctx, os.TempDir(), base, target)
+	return makeDeltaIn(ctx, os.TempDir(), delta.Encode, base, target)
 }
 
-func makeDeltaIn(ctx context.Context, dir string, base, target *Release) (*Delta, error) {
-	d := &Delta{target: target, Delta: &release.Delta{Target: target.Manifest.Descriptor(), Base: base.Manifest.Digest,
-		BaseVersion: base.Document.Version, Patches: map[images.Kind][]release.Descriptor{}}}
+type patchEncoder func(ctx context.Context, w io.Writer, base []byte, target io.Reader) error
+
+func makeDeltaIn(ctx context.Context, dir string, encoder patchEncoder, base, target *Release) (*Delta, error) {
+	d := &Delta{target: target, encoder: encoder, Delta: &release.Delta{Target: target.Manifest.Descriptor(),
+		Base: base.Manifest.Digest, BaseVersion: base.Document.Version,
+		Patches: map[images.Kind][]release.Descriptor{}}}
 	if err := d.make(ctx, dir, base); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot make a delta from %s to %s: %w", base.Document.Version,
 			target.Document.Version, err), d.Close())
@@ -135,7 +138,7 @@ func (d *Delta) encode(ctx context.Context, kind images.Kind, base []byte, targe
 		}
 		return nil
 	}
-	err := delta.Encode(ctx, writerFunc(func(p []byte) (int, error) {
+	err := d.encoder(ctx, writerFunc(func(p []byte) (int, error) {
 		pending.Write(p)
 		return len(p), flush(release.DeltaLayer)
 	}), base, target)

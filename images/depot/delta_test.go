@@ -444,6 +444,13 @@ func TestDeltaOnDemand(t *testing.T) {
 	if d, err := limited.FetchDelta(t.Context(), images.DigestOf(nil), t.TempDir(), nil); d != nil || err != nil {
 		t.Errorf("a base that the site does not have: %v, %v", d, err)
 	}
+	older, err := site.Get(t.Context(), "edge:1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d, err := older.FetchDelta(t.Context(), limited.Manifest.Digest, t.TempDir(), nil); d != nil || err != nil {
+		t.Errorf("a downgrade: %v, %v", d, err)
+	}
 	if problems, err := depot.Check(s.dir, true); err != nil || len(problems) > 0 {
 		t.Errorf("the site's depot is damaged: %v, %v", problems, err)
 	}

@@ -59,7 +59,8 @@ type Registry struct {
 	uploads *uploads
 	config  RegistryConfig
 
-	jobs sync.Mutex // one delta is made or applied at a time, because each needs space for a root image
+	jobs         sync.Mutex         // one delta is made or applied at a time, because each needs space for a root image
+	failedDeltas map[string]failure // by the digests of base and target
 }
 
 // NewRegistry opens the layout directory at path, creating it if necessary, and checks that all blobs in its index
@@ -92,7 +93,7 @@ func NewRegistry(path string, c RegistryConfig) (*Registry, error) {
 	for _, p := range problems {
 		c.Logger.Error("registry content is damaged", "manifest", p.Manifest, "tag", p.Tag, "problem", p.Err)
 	}
-	return &Registry{layout: l, uploads: u, config: c}, nil
+	return &Registry{layout: l, uploads: u, config: c, failedDeltas: map[string]failure{}}, nil
 }
 
 // httpError is an error that is returned to the client.
