@@ -203,7 +203,7 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 	defer source.close()
 	defer func() {
 		if ctx.Err() == nil { // otherwise the action is repeated
-			u.removeDeltas("")
+			u.removeDeltas()
 		}
 	}()
 	tries := s.Target.Update.Tries
@@ -214,7 +214,7 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 	if u.Snapshots != nil {
 		err := u.Snapshots.Prepare(root(*s.From), root(s.Target.Installed))
 		if errors.Is(err, snapshot.ErrNoSpace) {
-			u.removeDeltas("") // the UKI is downloaded instead
+			u.removeDeltas() // the UKI is downloaded instead
 			err = u.Snapshots.Prepare(root(*s.From), root(s.Target.Installed))
 		}
 		if err != nil {
@@ -233,7 +233,7 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 		}
 		if err == nil {
 			err = esp.Arm(ctx, ukiOf(s.Target.Installed), tries, func(ctx context.Context) (io.ReadCloser, error) {
-				if uki, err := u.openRebuiltUKI(source); err == nil {
+				if uki, err := deltaDir(u.Deltas).openUKI(source); err == nil {
 					return uki, nil
 				}
 				return source.Open(ctx, images.KindUKI)

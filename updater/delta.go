@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -24,24 +25,27 @@ type rootReader interface {
 	OpenRoot(slot.ID) (slot.View, error)
 }
 
-// Download stores the delta from the running release to source in the directory Deltas, and returns a source that
-// produces the parts from it, which the caller closes. It returns nil if there is no such delta. It changes no slot,
-// and a repeated call downloads only what is missing.
-func (u *Updater) Download(ctx context.Context, source *Source, progress DeltaProgress) (*Source, error) {
+// deltaDir is a directory with downloaded deltas. An update and the stage each have their own.
+type deltaDir string
+
+// download stores the delta from the running release to source in dir, and returns a source that produces the parts
+// from it, which the caller closes. It returns nil if there is no such delta. It changes no slot, and a repeated call
+// downloads only what is missing.
+func (u *Updater) download(ctx context.Context, source *Source, dir deltaDir, progress DeltaProgress) (*Source, error) {
 	slots, ok := u.Slots.(rootReader)
-	if !ok || u.Deltas == "" || source.Delta == nil {
+	if !ok || dir == "" || source.Delta == nil {
 		return nil, nil
 	}
 	m, err := u.machine(ctx)
 	if err != nil {
 		return nil, err
 	}
-	u.removeDeltas(source.Manifest)
-	d, err := source.Delta(ctx, m.Running.Manifest, u.deltaPath(source, "layers"), progress)
+	dir.remove(source.Manifest, u.Log)
+	d, err := source.Delta(ctx, m.Running.Manifest, dir.path(source, "layers"), progress)
 	if d == nil || err != nil {
 		return nil, err
 	}
-	if err := u.rebuildUKI(ctx, source, d, m.Running); err != nil {
+	if err := u.rebuildUKI(ctx, source, dir, d, m.Running); err != nil {
 		return nil, fmt.Errorf("cannot rebuild the UKI: %w", err)
 	}
 	running := slot.A
@@ -56,32 +60,37 @@ func (u *Updater) Download(ctx context.Context, source *Source, progress DeltaPr
 	return &Source{Manifest: source.Manifest, Release: source.Release, Close: root.Close,
 		Open: func(ctx context.Context, kind images.Kind) (io.ReadCloser, error) {
 			if kind == images.KindUKI {
-				return u.openRebuiltUKI(source)
+				return dir.openUKI(source)
 			}
 			return d.Apply(ctx, kind, root)
 		}}, nil
 }
 
-func (u *Updater) deltaPath(source *Source, name string) string {
-	return filepath.Join(u.Deltas, source.Manifest.Hex(), name)
+func (dir deltaDir) path(source *Source, name string) string {
+	return filepath.Join(string(dir), source.Manifest.Hex(), name)
 }
 
-// removeDeltas deletes the downloads of all releases except keep, which may be empty.
-func (u *Updater) removeDeltas(keep images.Digest) {
-	entries, _ := os.ReadDir(u.Deltas) // it does not exist before the first delta
+// removeDeltas deletes the deltas of updates.
+func (u *Updater) removeDeltas() { deltaDir(u.Deltas).remove("", u.Log) }
+
+// remove deletes the downloads of all releases except keep, which may be empty.
+func (dir deltaDir) remove(keep images.Digest, log *slog.Logger) {
+	entries, _ := os.ReadDir(string(dir)) // it does not exist before the first delta
 	for _, e := range entries {
 		if e.Name() == keep.Hex() {
 			continue
 		}
-		if err := os.RemoveAll(filepath.Join(u.Deltas, e.Name())); err != nil {
-			u.Log.Warn("cannot remove a downloaded delta", "error", err)
+		if err := os.RemoveAll(filepath.Join(string(dir), e.Name())); err != nil {
+			log.Warn("cannot remove a downloaded delta", "error", err)
 		}
 	}
 }
 
 // rebuildUKI stores the target's UKI beside the delta. The file is not synced, because each use verifies it.
-func (u *Updater) rebuildUKI(ctx context.Context, source *Source, d *delta.Delta, running slot.Installed) error {
-	base, err := os.Create(u.deltaPath(source, "base.efi")) // a patch needs random access
+func (u *Updater) rebuildUKI(
+	ctx context.Context, source *Source, dir deltaDir, d *delta.Delta, running slot.Installed,
+) error {
+	base, err := os.Create(dir.path(source, "base.efi")) // a patch needs random access
 	if err != nil {
 		return err
 	}
@@ -95,7 +104,7 @@ func (u *Updater) rebuildUKI(ctx context.Context, source *Source, d *delta.Delta
 		return err
 	}
 	defer content.Close()
-	f, err := os.Create(u.deltaPath(source, string(images.KindUKI)))
+	f, err := os.Create(dir.path(source, string(images.KindUKI)))
 	if err != nil {
 		return err
 	}
@@ -103,16 +112,16 @@ func (u *Updater) rebuildUKI(ctx context.Context, source *Source, d *delta.Delta
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	verified, err := u.openRebuiltUKI(source)
+	verified, err := dir.openUKI(source)
 	if err != nil {
 		return err
 	}
 	return verified.Close()
 }
 
-// openRebuiltUKI opens the result of rebuildUKI, if it has the signed digest.
-func (u *Updater) openRebuiltUKI(source *Source) (io.ReadCloser, error) {
-	f, err := os.Open(u.deltaPath(source, string(images.KindUKI)))
+// openUKI opens the result of rebuildUKI, if it has the signed digest.
+func (dir deltaDir) openUKI(source *Source) (io.ReadCloser, error) {
+	f, err := os.Open(dir.path(source, string(images.KindUKI)))
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +139,7 @@ func (u *Updater) openRebuiltUKI(source *Source) (io.ReadCloser, error) {
 // writeByDelta calls write with the parts from a delta, and reports whether that succeeded.
 func (u *Updater) writeByDelta(ctx context.Context, source *Source, write func(*Source) error) bool {
 	var counted int64
-	rebuilt, err := u.Download(ctx, source, func(done, _, saved int64) {
+	rebuilt, err := u.download(ctx, source, deltaDir(u.Deltas), func(done, _, saved int64) {
 		u.count(max(done-counted, 0))
 		counted = max(counted, done)
 		u.saved.Store(saved)
@@ -145,7 +154,7 @@ func (u *Updater) writeByDelta(ctx context.Context, source *Source, write func(*
 	u.saved.Store(0)
 	if err != nil && ctx.Err() == nil {
 		u.Log.Warn("cannot update by delta, downloading the full image", "error", err)
-		u.removeDeltas("")
+		u.removeDeltas()
 	}
 	return false
 }

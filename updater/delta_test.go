@@ -158,7 +158,7 @@ func TestDeltaFallsBack(t *testing.T) {
 func TestStageByDelta(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			d, dir := newDeltaMachine(t), t.TempDir()
+			d, dir := newDeltaMachine(t), filepath.Join(t.TempDir(), "staged")
 			if damaged {
 				d.change(images.KindRoot, func(b []byte) []byte { return b[:len(b)-1] })
 			}
@@ -172,7 +172,7 @@ func TestStageByDelta(t *testing.T) {
 			if s := stage.Status(); !s.Complete || s.Stored != s.Size || !bytes.Equal(root, d.two.Parts[images.KindRoot]) {
 				t.Errorf("status %+v, root: %v", s, err)
 			}
-			if left, _ := os.ReadDir(stage.Engine.Deltas); len(left) > 0 || (len(d.full) > 0) != damaged {
+			if left, _ := os.ReadDir(dir + ".delta"); len(left) > 0 || (len(d.full) > 0) != damaged {
 				t.Errorf("damaged %t: downloaded %v, and left %v", damaged, d.full, left)
 			}
 		})

@@ -18,7 +18,7 @@
 //   - A failed release, identified by its manifest digest, is refused until an operator clears it.
 //   - A rollback restores the state directories that the recipe marks for it. An update is refused if their snapshot
 //     would not fit; see package snapshot.
-//   - An update by delta passes the same checks as a full image, which it falls back to; see [Updater.Download].
+//   - An update by delta passes the same checks as a full image, which it falls back to.
 //   - After a rollback, the host reports the cause (gate, panic, hang, rejected by the firmware, requested), the failed
 //     gates, the last log lines of the failed boot and its pstore records.
 //   - A release can be downloaded ahead of its update without a change of any slot; see [Stage].

@@ -80,7 +80,7 @@ func (s *Stage) Open(ctx context.Context, reference string) (*Source, error) {
 	}
 	staged := &Source{Manifest: source.Manifest, Release: source.Release, Close: source.Close}
 	staged.Open = func(ctx context.Context, kind images.Kind) (io.ReadCloser, error) {
-		f, err := s.openPart(source.Release.Part(kind))
+		f, err := s.openPart(ctx, source.Release.Part(kind))
 		if err == nil {
 			return f, nil
 		}
@@ -93,12 +93,12 @@ func (s *Stage) Open(ctx context.Context, reference string) (*Source, error) {
 }
 
 // openPart opens a staged part. It verifies it first, because an update cannot change its source halfway.
-func (s *Stage) openPart(part images.Part) (*os.File, error) {
+func (s *Stage) openPart(ctx context.Context, part images.Part) (*os.File, error) {
 	f, err := os.Open(filepath.Join(s.dir, part.Digest.Hex()))
 	if err != nil {
 		return nil, err
 	}
-	if _, err = io.Copy(io.Discard, newPartReader(f, part, func(int) {})); err == nil {
+	if _, err = io.Copy(io.Discard, newPartReader(ctx, f, part, func(int) {})); err == nil {
 		_, err = f.Seek(0, io.SeekStart)
 	}
 	if err != nil {
@@ -126,6 +126,7 @@ func (s *Stage) Set(order StageOrder) {
 
 // Drop deletes the staged files to free their space, and reports whether there were any.
 func (s *Stage) Drop() bool {
+	s.deltas().remove("", s.log)
 	_, err := os.Stat(s.dir)
 	return err == nil && os.RemoveAll(s.dir) == nil
 }
@@ -186,7 +187,7 @@ func (s *Stage) reconcile(ctx context.Context, order StageOrder) {
 
 // empty removes the directory, and then the status of the release that was in it.
 func (s *Stage) empty() error {
-	err := os.RemoveAll(s.dir)
+	err := errors.Join(os.RemoveAll(s.dir), os.RemoveAll(string(s.deltas())))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil && s.order.Reference == "" {
@@ -242,6 +243,8 @@ func (s *Stage) fill(ctx context.Context, order StageOrder) error {
 	return nil
 }
 
+func (s *Stage) deltas() deltaDir { return deltaDir(s.dir + ".delta") }
+
 // storeByDelta stores parts from a delta, and reports whether that succeeded. The progress is that of the download.
 func (s *Stage) storeByDelta(
 	ctx context.Context, order StageOrder, source *Source, kinds []images.Kind, dir *durable.Dir,
@@ -249,7 +252,7 @@ func (s *Stage) storeByDelta(
 	if s.Engine == nil {
 		return false
 	}
-	rebuilt, err := s.Engine.Download(ctx, source, func(done, total, _ int64) {
+	rebuilt, err := s.Engine.download(ctx, source, s.deltas(), func(done, total, _ int64) {
 		s.report(order, func(status *StageStatus) {
 			status.Stored = int64(float64(status.Size) * float64(done) / float64(max(total, 1)))
 		})
@@ -258,10 +261,10 @@ func (s *Stage) storeByDelta(
 		defer rebuilt.close()
 		err = storeParts(ctx, rebuilt, kinds, dir, func(int) {})
 	}
-	if ctx.Err() != nil { // an update or the next attempt resumes the download
+	if ctx.Err() != nil { // the next attempt resumes the download
 		return false
 	}
-	s.Engine.removeDeltas("")
+	s.deltas().remove("", s.log)
 	if err != nil {
 		s.log.Warn("cannot stage by delta, downloading the full image", "error", err)
 	}
@@ -288,7 +291,7 @@ func storeParts(ctx context.Context, from *Source, kinds []images.Kind, dir *dur
 		content, err := from.Open(ctx, kind)
 		if err == nil {
 			part := from.Release.Part(kind)
-			_, err = dir.WriteFrom(part.Digest.Hex(), newPartReader(content, part, progress))
+			_, err = dir.WriteFrom(part.Digest.Hex(), newPartReader(ctx, content, part, progress))
 			content.Close()
 		}
 		if err != nil {
@@ -304,13 +307,17 @@ type partReader struct {
 	part     images.Part
 	hash     hash.Hash
 	progress func(n int)
+	canceled func() error // local content does not check that
 }
 
-func newPartReader(content io.Reader, part images.Part, progress func(n int)) *partReader {
-	return &partReader{io.LimitReader(content, part.Size+1), part, sha256.New(), progress}
+func newPartReader(ctx context.Context, content io.Reader, part images.Part, progress func(n int)) *partReader {
+	return &partReader{io.LimitReader(content, part.Size+1), part, sha256.New(), progress, ctx.Err}
 }
 
 func (r *partReader) Read(p []byte) (int, error) {
+	if err := r.canceled(); err != nil {
+		return 0, err
+	}
 	n, err := r.content.Read(p)
 	r.hash.Write(p[:n])
 	r.progress(n)

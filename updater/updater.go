@@ -368,7 +368,7 @@ func (u *Updater) Run(ctx context.Context) error {
 			u.pause(ctx)
 		case !more:
 			if !u.Status().Phase.Busy() {
-				u.removeDeltas("") // of an update that has failed or was aborted
+				u.removeDeltas() // of an update that has failed or was aborted
 			}
 			u.expect(0)
 			if !u.waitIdle(ctx) {
