@@ -112,7 +112,7 @@ func (s *devices) refuse(ctx context.Context) error {
 	another.ID = "8086:1521"
 	return errors.Join(
 		s.refused(ctx, "the system disk", entry("bad", machine.Disks[0].Controllers[0], 0)),
-		s.refused(ctx, "the host's network configuration", entry("bad", management[0].Bus, 0)),
+		s.refused(ctx, "first change the host's network", entry("bad", management[0].Bus, 0)),
 		s.refused(ctx, "two owners", entry("bad", "0000:00:1f.3", 0)), // SMBus, in one group with SATA
 		s.refused(ctx, "at most 7", entry("bad", s.fast.PCI, 8)),
 		s.refused(ctx, "instead of 8086:1521", another))
