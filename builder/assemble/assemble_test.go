@@ -352,7 +352,8 @@ func TestComponentEdits(t *testing.T) {
 	r.Groups = []recipe.Group{{Name: "tool", GID: 2000}}
 	r.Users = []recipe.User{{Name: "tool", UID: 2000, Group: "tool", Home: "/nonexistent", Shell: "/x"}}
 	r.Moves = []recipe.Move{{From: "/var/lib/dashboard/static", To: "/usr/share/dashboard/static"}}
-	r.Edits = []recipe.Edit{{Path: "/usr/share/tool.py", Old: "import b\n", New: "b = 1\n"}}
+	r.Edits = []recipe.Edit{{Path: "/usr/share/tool.py", Old: "import b\n", New: "b = 1\n"},
+		{Path: "/usr/share/tool.py", Old: "import c\n", New: "c = 1\n", Optional: true}}
 	b.config.IDs = IDs{Users: []UserID{{Name: "fixed", UID: 402, GID: 402, Home: "/nonexistent",
 		Shell: "/usr/sbin/nologin"}}}
 	r.Users = append(r.Users, recipe.User{Name: "fixed", Group: "fixed"})

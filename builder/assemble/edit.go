@@ -128,7 +128,9 @@ func (a *assembly) editText(d *tree.Draft, change recipe.Edit) error {
 	if err != nil {
 		return err
 	}
-	if n := strings.Count(string(text), change.Old); n != 1 {
+	if n := strings.Count(string(text), change.Old); n == 0 && change.Optional {
+		return nil
+	} else if n != 1 {
 		return fmt.Errorf("%q occurs %d times, want once; check the file in this version of the package",
 			change.Old, n)
 	}

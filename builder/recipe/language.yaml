@@ -350,6 +350,7 @@ keys:
       - {name: path, type: path, required: true, doc: The file to edit.}
       - {name: old, type: string, required: true, doc: The text to replace. The build fails unless it occurs exactly once.}
       - {name: new, type: string, required: true, doc: The replacement.}
+      - {name: optional, type: boolean, doc: "Set to `true` to skip the edit if the file does not have the text, as in another suite."}
     example: |
       edits:
         - {path: /etc/pam.d/sshd, old: "pam_motd.so", new: "pam_motd.so noupdate"}

@@ -118,6 +118,7 @@ func (d *decoder) edits(n *yaml.Node) (list []Edit) {
 			field{"path", func(n *yaml.Node) { e.Path = d.imagePath(n, "path") }},
 			field{"old", func(n *yaml.Node) { e.Old, _ = d.text(n, "old") }},
 			field{"new", func(n *yaml.Node) { e.New, _ = d.text(n, "new") }},
+			field{"optional", func(n *yaml.Node) { e.Optional = d.boolean(n, "optional") }},
 		)
 		if !d.require(n, seen, "edit", "path", "old", "new") {
 			return

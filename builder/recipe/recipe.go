@@ -185,6 +185,8 @@ type Edit struct {
 	Old  string   `json:"old"` // must occur exactly once
 	New  string   `json:"new"`
 	At   Position `json:"-"`
+
+	Optional bool `json:"optional,omitempty"` // Old may also be absent
 }
 
 // Units configures systemd units. A unit is in at most one of the three lists.

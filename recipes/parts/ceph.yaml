@@ -13,10 +13,11 @@ recommends: [chrony]
 coexist: [time-daemon]
 edits:
   # The manager runs each module in a subinterpreter, which bcrypt does not support. bcrypt is used only for dashboard
-  # passwords.
+  # passwords. Ceph 20 no longer imports it there.
   - path: /usr/share/ceph/mgr/mgr_util.py
     old: "import bcrypt\n"
     new: "try:\n    import bcrypt\nexcept ImportError:\n    bcrypt = None\n"
+    optional: true
 remove:
   # Linker, assembler and profiler.
   - /usr/bin/x86_64-linux-gnu-*
@@ -27,10 +28,10 @@ remove:
   - /usr/lib/python3/dist-packages/*/test/**
   - /usr/lib/python3/dist-packages/*/tests/**
   - /usr/lib/python3/dist-packages/*/*/tests/**
-  - /usr/lib/python3.13/test/**
-  - /usr/lib/python3.13/idlelib/**
-  - /usr/lib/python3.13/turtledemo/**
-  - /usr/lib/python3.13/ensurepip/**
+  - /usr/lib/python3.*/test/**
+  - /usr/lib/python3.*/idlelib/**
+  - /usr/lib/python3.*/turtledemo/**
+  - /usr/lib/python3.*/ensurepip/**
 state:
   - {path: /var/lib/ceph, owner: ceph, mode: 0750}
   - {path: /var/lib/ceph/bootstrap-mds, owner: ceph, mode: 0700}
