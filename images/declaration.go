@@ -30,8 +30,8 @@ const (
 	FeatureNetwork = "network"
 	// FeatureHypervisors means that OpenStack can run on several hosts, with disks and databases in Ceph.
 	FeatureHypervisors = "hypervisors"
-	// FeatureCephUpgrade means that the release can take over a cluster of an earlier major version of Ceph: it starts
-	// no daemon during its trial, and completes the upgrade afterwards. No release declares it yet.
+	// FeatureCephUpgrade means that the release can take part in an upgrade to a new major version of Ceph. With a
+	// later version than the cluster's, it starts no daemon until an operator has confirmed the upgrade.
 	FeatureCephUpgrade = "ceph-upgrade"
 )
 
@@ -50,8 +50,16 @@ func Declare(components []Component) *Declaration {
 			d.Series = append(d.Series, s)
 		}
 	}
+	if s := d.Of(Ceph); s != nil && CephName(s.Name) != "" {
+		d.Features = append(d.Features, FeatureCephUpgrade)
+	}
 	slices.SortFunc(d.Series, func(a, b Series) int { return strings.Compare(a.Component, b.Component) })
 	return d
+}
+
+// CephName returns the name of a major version of Ceph, or "" if Roost cannot upgrade a cluster to it.
+func CephName(series Version) string {
+	return map[Version]string{"18": "reef", "19": "squid", "20": "tentacle"}[series]
 }
 
 // seriesOf applies the upgrade policy of a component's project to its version.

@@ -37,6 +37,7 @@ func TestGolden(t *testing.T) {
 		"CredentialRequest":   &CredentialRequest{},
 		"Credentials":         &Credentials{},
 		"Despite":             &AlarmOverride{},
+		"CephUpgradeRequest":  &CephUpgradeRequest{},
 		"Enrolment":           &Enrollment{},
 		"Entry":               &Entry{},
 		"Event":               &Event{},

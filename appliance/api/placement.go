@@ -40,6 +40,8 @@ type Placement struct {
 	Generation int64 `json:"cephGeneration,omitempty"`
 	// Request to raise Ceph's full ratio; absent once it has expired.
 	FullRatio *RaisedFullRatio `json:"cephFullRatio,omitempty"`
+	// Major version of Ceph; absent for a cluster that has always had version 18.
+	Ceph CephVersion `json:"cephVersion,omitzero"`
 
 	Departures []Departure `json:"departures,omitempty"` // hosts that are leaving the site, or have left it
 	Isolations []Isolation `json:"isolations,omitempty"` // hosts that are fenced, or recently were
@@ -211,12 +213,14 @@ type ServiceStatus struct {
 	Operations []Operation       `json:"operations,omitempty"` // long-running changes that the host is working on
 	// Addresses at which the host's components run, by the role of the subnet; absent on a site without subnets.
 	Bound map[string]string `json:"bound,omitempty"`
+	// Last stage of an upgrade of Ceph that the host has completed; absent unless one is in progress.
+	CephStage State `json:"cephStage,omitempty" enum:"monitors,managers,osds,mds,gateways,completing"`
 }
 
 // Operation is a long-running change of a component, which resumes after any interruption.
 type Operation struct {
 	// Kind of the change.
-	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move"`
+	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade"`
 	Subject  string `json:"subject"`            // affected host, disk or component
 	Step     string `json:"step"`               // current step, in a few words
 	Progress int    `json:"progress,omitempty"` // progress of the step in percent, if it can be measured

@@ -52,6 +52,8 @@ type Update struct {
 	ChangeRecipe bool `json:"changeRecipe,omitempty"`
 	// Accept a step that cannot be undone: a new major version of Ceph.
 	NoWayBack bool `json:"noWayBack,omitempty"`
+	// The release has a new major version of Ceph, which stays stopped until it is confirmed; set by the server.
+	UpgradesCeph bool `json:"upgradesCeph,omitempty"`
 	// Ignore the site's update window.
 	Now bool `json:"now,omitempty"`
 	// Number of hosts that are updated first, and must then run for soakSeconds without a new alarm or a restart.

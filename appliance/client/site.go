@@ -234,6 +234,13 @@ func (c *Client) RebuildCeph(ctx context.Context, request api.RebuildRequest) (*
 	return out, err
 }
 
+// UpgradeCeph confirms a new major version of Ceph, or returns the upgrade in progress.
+func (c *Client) UpgradeCeph(ctx context.Context, request api.CephUpgradeRequest) (*api.CephVersion, error) {
+	out := &api.CephVersion{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/ceph/upgrade", request, out)
+	return out, err
+}
+
 // RaiseFullRatio raises Ceph's full ratio for [api.FullRatioPeriod].
 func (c *Client) RaiseFullRatio(ctx context.Context) (*api.RaisedFullRatio, error) {
 	out := &api.RaisedFullRatio{}

@@ -17,7 +17,7 @@ import (
 func Update() *cobra.Command {
 	return cli.Noun("update", "Roll out releases to the hosts of a site",
 		updateStartCommand(), updateStageCommand(), updateListCommand(), updateStatusCommand(),
-		updatePauseCommand(), updateResumeCommand(), updateAbortCommand(), updateUndoCommand())
+		updatePauseCommand(), updateResumeCommand(), updateAbortCommand(), updateUndoCommand(), updateFinishCommand())
 }
 
 func changeUpdate(

@@ -62,7 +62,8 @@ func updateStartCommand() *cobra.Command {
 		"allow a downgrade to an older version, or a different build of the version that a host runs")
 	f.BoolVar(&want.ChangeRecipe, "change-recipe", false,
 		"switch hosts that run another recipe to the recipe of the release")
-	f.BoolVar(&want.NoWayBack, "no-way-back", false, "accept a new major version of Ceph, which cannot be rolled back")
+	f.BoolVar(&want.NoWayBack, "no-way-back", false,
+		"accept a new major version of Ceph: an outage, and no rollback after roost update finish")
 	f.BoolVar(&want.Now, "now", false, "ignore the site's update window")
 	f.IntVar(&want.Canary, "canary", 0, "number of hosts to update first and watch (default with --soak: 1)")
 	f.DurationVar(&soak, "soak", 0, "time for which the canaries must run without a fault (default with --canary: 1h)")

@@ -83,10 +83,11 @@ func viewOf(p *api.Placement, host string) *api.Placement {
 }
 
 // rolesDiffer reports whether a host gains or loses a role, or one of its roles moves, or gains or loses its only
-// peer, or OpenStack spreads or is restored.
+// peer, or OpenStack spreads or is restored, or an upgrade of Ceph advances.
 func rolesDiffer(before, after *api.Placement, host string) bool {
 	if (before.Cloud == nil) != (after.Cloud == nil) || before.Cloud.HasVolume() != after.Cloud.HasVolume() ||
-		before.Databases.Restore != after.Databases.Restore || before.Databases.Restored != after.Databases.Restored {
+		before.Databases.Restore != after.Databases.Restore || before.Databases.Restored != after.Databases.Restored ||
+		before.Ceph.Stage != after.Ceph.Stage {
 		return true
 	}
 	next := after.Roles()

@@ -41,6 +41,7 @@ func actions() []action {
 		fenceAction(),
 		siteShutdownAction(),
 		fullRatioAction(),
+		cephUpgradeAction(),
 		{
 			path: "/hosts/{host}/approve", title: "Approve {host}",
 			verb: "roost host approve {host} --personality worker",

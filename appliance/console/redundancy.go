@@ -88,7 +88,7 @@ type operationView struct{ api.Operation }
 func (o operationView) Title() string {
 	verb := map[string]string{
 		"join": "Join", "replicate": "Replicate", "retire-disk": "Retire", "move": "Move",
-		"remove-host": "Remove", "rebuild": "Rebuild",
+		"remove-host": "Remove", "rebuild": "Rebuild", api.PendingUpgrade: "Upgrade", api.Upgrade: "Upgrade",
 	}[o.Kind]
 	return cmp.Or(verb, o.Kind) + " " + o.Subject
 }
@@ -98,6 +98,8 @@ func (o operationView) Badge() badge {
 	switch {
 	case o.Blocker != "":
 		return severe(api.Minor, "blocked")
+	case o.Kind == api.PendingUpgrade:
+		return severe(api.Major, "not confirmed")
 	case o.Progress > 0:
 		return busy(fmt.Sprintf("running, %d %%", o.Progress))
 	}

@@ -20,6 +20,7 @@ func rollout(p *page, dry bool) *api.Update {
 	return &api.Update{
 		Release: selectedRelease(p), Only: p.request.URL.Query()["host"], DryRun: dry,
 		Now: p.Query("now") != "", Canary: canary, SoakSeconds: int(soak / time.Second),
+		NoWayBack: p.Query("no-way-back") != "",
 	}
 }
 
@@ -53,6 +54,9 @@ func startVerb(want *api.Update) string {
 	}
 	if want.Now {
 		verb += " --now"
+	}
+	if want.NoWayBack {
+		verb += " --no-way-back"
 	}
 	return verb
 }
@@ -105,6 +109,15 @@ func startEffect(p *page) (*effect, error) {
 	e := &effect{
 		Warnings: plan.Notes, Schedule: schedule(&plan, p.now),
 		Undo: "Abort the update at any time. Updated hosts can be rolled back individually.",
+	}
+	if plan.UpgradesCeph {
+		e.Undo = "Undo the update before you finish the upgrade of Ceph. Afterwards it cannot be undone."
+		if !want.NoWayBack {
+			query := p.request.URL.Query()
+			query.Set("no-way-back", "yes")
+			e.Blockers = []string{"the release has a new major version of Ceph; read the warnings first"}
+			e.ForcePath = p.request.URL.EscapedPath() + "?" + query.Encode()
+		}
 	}
 	for _, planned := range plan.Hosts {
 		text := planned.Name + " restarts"

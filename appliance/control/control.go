@@ -358,8 +358,9 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 	}
 	var rebuild func(context.Context, store.Actor, api.RebuildRequest) (*api.Rebuild, error)
 	var raise func(context.Context, store.Actor) (*api.RaisedFullRatio, error)
+	var upgrade func(context.Context, store.Actor, api.CephUpgradeRequest) (*api.CephVersion, error)
 	if c.services != nil {
-		rebuild, raise = c.services.RebuildCeph, c.services.RaiseFullRatio
+		rebuild, raise, upgrade = c.services.RebuildCeph, c.services.RaiseFullRatio, c.services.UpgradeCeph
 	}
 	return server.New(server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
@@ -368,7 +369,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
-		Topics: c.topics, RebuildCeph: rebuild, RaiseFullRatio: raise, Dumps: c.dumps,
+		Topics: c.topics, RebuildCeph: rebuild, RaiseFullRatio: raise, UpgradeCeph: upgrade, Dumps: c.dumps,
 		Now: c.config.Now, Log: c.config.Log,
 	})
 }

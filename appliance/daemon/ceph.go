@@ -37,6 +37,9 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 			return install.Inspect(ctx, filepath.Join("/", env.root, path))
 		},
 	}
+	if s := images.Declare(env.image).Of(images.Ceph); s != nil {
+		h.Series = s.Name
+	}
 	h.Observe(context.Background()) // for the first heartbeat
 	return h, func(ctx context.Context) error {
 		group, ctx := errgroup.WithContext(ctx)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/component/ceph"
 	"roost/appliance/component/openstack"
 	"roost/appliance/device"
 	"roost/appliance/dump"
@@ -37,16 +38,19 @@ func newOpenStack(env *componentEnv) (component.Component, func(context.Context)
 
 // componentGate returns the health gate of the components, which includes the trial of OpenStack's control plane.
 func (d *daemon) componentGate(agent *component.Agent, host string, engine *updater.Updater) func(string) error {
-	var cloud *openstack.Controller
-	for _, c := range agent.Components {
-		if controller, ok := c.(*openstack.Controller); ok {
-			cloud = controller
-		}
-	}
-	cloud.OnTrial = func() bool {
+	onTrial := func() bool {
 		s := engine.Status()
 		uncommitted := []updater.Phase{updater.Armed, updater.Trial, updater.Healthy, updater.RollingBack}
 		return s.Target != nil && s.Target.RootHash == d.boot.RootHash && slices.Contains(uncommitted, s.Phase)
+	}
+	var cloud *openstack.Controller
+	for _, c := range agent.Components {
+		switch c := c.(type) {
+		case *openstack.Controller:
+			cloud, c.OnTrial = c, onTrial
+		case *ceph.Host:
+			c.OnTrial = onTrial
+		}
 	}
 	return func(name string) error {
 		if name != cloud.Name() || !cloud.OnTrial() {

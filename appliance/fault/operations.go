@@ -6,10 +6,14 @@ import (
 	"roost/appliance/api"
 )
 
-// operations reports joins, removals and rebuilds that cannot continue. Ceph has its own alarms for moving data.
+// operations reports those that cannot continue without an operator. Ceph has its own alarms for moving data.
 func (f *collector) operations() {
 	f.owns(fromOperations, "operation-stuck")
+	f.owns(fromOperations, "ceph-upgrade-pending")
 	for _, o := range f.facts.Operations {
+		if o.Kind == api.PendingUpgrade {
+			f.add(fromOperations, "ceph-upgrade-pending", "ceph", nil, o.Step)
+		}
 		if o.Blocker != "" && o.Kind != "replicate" && o.Kind != "retire-disk" {
 			f.add(fromOperations, "operation-stuck", "site/operation/"+o.Kind+"-"+o.Subject, nil,
 				o.Subject+": "+o.Describe())

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/test/scenario"
 )
 
 func TestStuckOperationClears(t *testing.T) {
@@ -19,4 +20,21 @@ func TestStuckOperationClears(t *testing.T) {
 		return
 	}
 	t.Error("the blocked operation raises no alarm")
+}
+
+func TestPendingUpgradeOfCeph(t *testing.T) {
+	for kind, want := range map[string]string{api.PendingUpgrade: "ceph-upgrade-pending", api.Upgrade: ""} {
+		got := ""
+		for _, list := range (&Facts{Operations: []api.Operation{{Kind: kind, Step: "waiting"}}}).Conditions() {
+			for _, c := range list {
+				if c.Entity == "ceph" {
+					got += c.Kind
+					scenario.SawAlarm(t, c.Kind)
+				}
+			}
+		}
+		if got != want {
+			t.Errorf("the operation %s raises %q", kind, got)
+		}
+	}
 }

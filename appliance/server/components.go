@@ -17,6 +17,7 @@ func (s *Server) componentRoutes() []route {
 			audited("rebuild monitors"),
 		on(http.MethodPost, "/v1/ceph/raise-full-ratio", operator, "raiseFullRatioOfCeph", s.raiseFullRatio).
 			audited("raise full ratio"),
+		on(http.MethodPost, "/v1/ceph/upgrade", operator, "upgradeCeph", s.upgradeCeph).audited("upgrade Ceph"),
 		on(http.MethodPost, "/v1/node/components/{component}", node, "joinComponent",
 			change("component", s.config.Components.Join)).
 			audited("join component").maxBody(inventoryLimit),
@@ -35,6 +36,13 @@ func (s *Server) raiseFullRatio(c *call, _ *nothing) (*api.RaisedFullRatio, erro
 		return nil, api.Conflict.Errorf("cannot raise Ceph's full ratio: the site has no controller yet")
 	}
 	return s.config.RaiseFullRatio(c.ctx, c.by)
+}
+
+func (s *Server) upgradeCeph(c *call, in *api.CephUpgradeRequest) (*api.CephVersion, error) {
+	if s.config.UpgradeCeph == nil {
+		return nil, api.Conflict.Errorf("cannot upgrade Ceph: the site has no controller yet")
+	}
+	return s.config.UpgradeCeph(c.ctx, c.by, *in)
 }
 
 // accessComponent issues an operator's credentials for a component, and records their expiry.

@@ -620,6 +620,13 @@ operations:
     description: >-
       Raises Ceph's full ratio by 0.02, to at most 0.97, so that the users of a full cluster can delete data. The ratio
       returns to its previous value after an hour. A repeated request restarts the hour, and raises it no further.
+  upgradeCeph:
+    tag: Services
+    summary: Start a new major version of Ceph
+    description: >-
+      Lets the major version of Ceph that an update has installed convert the data, which cannot be undone. It is
+      refused until all hosts with monitors and managers have committed that version. The site's status lists the
+      progress. A repeated request returns the upgrade in progress.
   rebuildMonitorsOfCeph:
     tag: Backup
     summary: Restore the monitors of Ceph

@@ -94,6 +94,8 @@ type Config struct {
 	Activate func(context.Context, store.Actor, *api.Handover) (*api.Handover, error)
 	// RebuildCeph starts the restoration of Ceph's monitors. It is nil on a seed.
 	RebuildCeph func(context.Context, store.Actor, api.RebuildRequest) (*api.Rebuild, error)
+	// UpgradeCeph confirms a new major version of Ceph. It is nil on a seed.
+	UpgradeCeph func(context.Context, store.Actor, api.CephUpgradeRequest) (*api.CephVersion, error)
 	// RaiseFullRatio raises Ceph's full ratio temporarily. It is nil on a seed.
 	RaiseFullRatio func(context.Context, store.Actor) (*api.RaisedFullRatio, error)
 	Restored       func() // called when a restored store is ready

@@ -74,6 +74,10 @@ func dangerous(r route, in any) bool {
 		return a.AcceptLoss && !a.DryRun
 	case api.UndoRequest:
 		return a.AcceptLoss && !a.DryRun
+	case *api.CephUpgradeRequest:
+		return !a.DryRun
+	case api.CephUpgradeRequest:
+		return !a.DryRun
 	case *api.ForgetRequest:
 		return !a.DryRun
 	case api.ForgetRequest:

@@ -45,6 +45,8 @@ func TestOldSessionsDoNothingDangerous(t *testing.T) {
 			{http.MethodPost, "/v1/hosts/none/forget", api.ForgetRequest{DryRun: true}, false},
 			{http.MethodPost, "/v1/site/restore", nil, true},
 			{http.MethodPost, "/v1/ceph/rebuild", api.RebuildRequest{}, true},
+			{http.MethodPost, "/v1/ceph/upgrade", api.CephUpgradeRequest{}, true},
+			{http.MethodPost, "/v1/ceph/upgrade", api.CephUpgradeRequest{DryRun: true}, false},
 			{http.MethodDelete, "/v1/site/operators/none", nil, true},
 			{http.MethodPut, "/v1/site/operators/none", api.Operator{}, true},
 			{http.MethodDelete, "/v1/site/certificate", nil, true},

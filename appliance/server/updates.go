@@ -38,6 +38,9 @@ func (s *Server) updateRoutes() []route {
 
 func updateSchemaNames() map[reflect.Type]string {
 	return map[reflect.Type]string{
+		reflect.TypeFor[api.CephUpgradeRequest](): "CephUpgradeRequest",
+		reflect.TypeFor[api.CephVersion]():        "CephVersion",
+
 		reflect.TypeFor[api.HostStaging]():  "HostStaging",
 		reflect.TypeFor[api.SkipRequest]():  "SkipRequest",
 		reflect.TypeFor[api.StageOrder]():   "StageOrder",

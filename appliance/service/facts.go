@@ -22,6 +22,7 @@ type facts struct {
 	configs map[string]*spec.Config // by host ID; values may be nil; without subnets, only of the store's members
 
 	updating bool              // an update is running or paused
+	rollout  bool              // an update is running
 	cephKeys bool              // the site has issued keys of Ceph; set only while there is a founder or no placement
 	needed   map[string]string // why the store's quorum needs a draining host, by host ID
 

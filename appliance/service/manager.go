@@ -159,8 +159,8 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 	if p.Revision == 0 || p.Founder != "" {
 		f.cephKeys = m.config.HasCephKeys(tx)
 	}
-	if !p.Clustered || f.allOlder(p) {
-		u := store.Updates().Last(tx)
+	u := store.Updates().Last(tx)
+	if f.rollout = u != nil && u.State == api.Running; !p.Clustered || f.allOlder(p) {
 		if f.updating = u != nil && u.State != api.Done; u != nil && u.Undone.Loses && u.State == api.Running {
 			f.undo = u.ID + u.Undone.FailedRestore
 		}

@@ -76,6 +76,10 @@ func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string)
 	if p.Revision == 0 || !f.mayCluster(p) {
 		return "some hosts run an earlier release, or are being updated or installed", "see roost host list"
 	}
+	if h := f.heldHost(p); h != nil {
+		return "host " + h.Name + " keeps a new major version of Ceph stopped",
+			"start it with roost update finish, or go back with roost update undo"
+	}
 	hosts := f.cephHosts(p)
 	names := func(has func(*api.Host) bool) string {
 		var list []string

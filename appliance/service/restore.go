@@ -37,7 +37,7 @@ func OrderRestore(tx *store.Tx, r api.CloudRestore) {
 // undone since. Other hosts may have taken the names of departed ones, so only their addresses still count.
 func rebuild(backup *api.Placement, self *api.Host, url string) *api.Placement {
 	p := api.FirstPlacement(self.ID, self.Name, []string{url})
-	p.Generation, p.Databases.Series = backup.Generation, backup.Databases.Series
+	p.Generation, p.Databases.Series, p.Ceph = backup.Generation, backup.Databases.Series, backup.Ceph
 	if p.Clustered = backup.Clustered || self.Later; backup.Founder != "" || backup.Revision == 0 {
 		p.Founder = self.ID
 	}

@@ -42,11 +42,14 @@ func siteData(tx *store.Tx) api.SiteData {
 		if h.Software.Updating() { // it may be on trial
 			continue
 		}
-		for component, series := range h.AllSeries() {
+		for component, series := range p.DataSeries(h) {
 			if have := data.Series[component]; have == "" || have.Compare(series) < 0 {
 				data.Series[component] = series
 			}
 		}
+	}
+	if p.Ceph.Series != "" && p.Founder == "" {
+		data.Series[images.Ceph] = p.Ceph.Series
 	}
 	return data
 }
@@ -92,7 +95,7 @@ func checkSeries(tx *store.Tx, release *api.Release, hosts []*api.Host, depot []
 	}
 	unchanged := without(tx, hosts)
 	for _, h := range hosts {
-		if why := (api.SiteData{Series: h.AllSeries()}).Check(release, depot); why != nil {
+		if why := (api.SiteData{Series: store.Placement(tx).DataSeries(h)}).Check(release, depot); why != nil {
 			why.Detail += ", which host " + h.Name + " runs"
 			return why
 		}
@@ -185,18 +188,9 @@ func skew(h *api.Host, release *api.Release, others iter.Seq[*api.Host]) (why st
 	return why
 }
 
-// upgradesCeph reports whether an update takes the site's Ceph to a new major version, which cannot be undone.
-func upgradesCeph(tx *store.Tx, release *api.Release) bool {
-	from, to := siteData(tx).Series[images.Ceph], release.Declaration.Of(images.Ceph)
-	return from != "" && to != nil && to.Name != from
-}
-
 // notes returns what an operator must know before an update starts, the most important first.
 func notes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
-	if upgradesCeph(tx, &u.Release) {
-		list = append(list, "the new major version of Ceph converts its data, and no host can roll back after its "+
-			"commit; the update needs --no-way-back, and the site's backup does not contain that data")
-	}
+	list = cephNotes(tx, u, hosts)
 	if slices.ContainsFunc(hosts, func(h *api.Host) bool { return direction(h, &u.Release, images.OpenStack) > 0 }) {
 		list = append(list, "the new series of OpenStack migrates its databases; roost update undo returns them to "+
 			"their state before the update, and loses all later changes, such as new VMs, volumes and networks")
@@ -232,7 +226,7 @@ func Accept(
 	return func(d *images.Declaration, rollback bool) error {
 		h := api.Host{Components: components(), Software: api.Software{Running: &api.Release{Declaration: own}}}
 		p := placement()
-		data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: h.AllSeries()}
+		data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: p.DataSeries(&h)}
 		if rollback {
 			delete(data.Series, images.OpenStack) // the snapshot is restored
 		}

@@ -40,8 +40,8 @@ func cloudSite(t *testing.T) (*Manager, *store.Store, map[images.Version]*api.Re
 		switch version {
 		case "1":
 			r.Declaration = nil
-		case "15":
-			r.Declaration.Features = append(r.Declaration.Features, images.FeatureCephUpgrade)
+		case "14":
+			r.Declaration.Features = images.Declare(nil).Features
 		}
 		releases[version], depot.releases = r, append(depot.releases, *r)
 	}
@@ -104,7 +104,7 @@ func TestPlanBySeries(t *testing.T) {
 		"12": "[c1 c0 w0] [controllers go first",
 		"13": "kubernetes 1.39 cannot directly follow 1.37 (first update to cloud:12, which has kubernetes 1.38)",
 		"14": "the Roost that built it cannot upgrade ceph from 18 to 20",
-		"15": "[c1 c0 w0] [the new major version of Ceph",
+		"15": "[c1 c0] [the new major version of Ceph",
 		"16": "ceph 21 cannot directly follow 18 (first update to cloud:15, which has ceph 20)",
 		"17": "its newer openstack needs the controllers first, and its older kubernetes needs them last",
 		"18": "openstack 2027.1 cannot directly follow 2025.1 (first update to cloud:17, which has openstack 2026.1)",
@@ -139,30 +139,6 @@ func TestStoredSeriesOutlastsRollback(t *testing.T) {
 	runs("10", "", false, "c0", "c1", "w0")
 	wantText(t, planOf(t, m, "8"), "kubernetes 1.36 cannot go back from 1.38")
 	wantText(t, planOf(t, m, "13"), "kubernetes 1.39 cannot directly follow 1.37, which host w0 runs")
-}
-
-func TestNewMajorOfCephHasNoWayBack(t *testing.T) {
-	m, s, releases := cloudSite(t)
-	want := &api.Update{Release: api.Release{Version: "15"}}
-	_, err := m.Start(t.Context(), store.Actor{}, want)
-	wantText(t, err, "--no-way-back")
-	backup := errors.New("the disk is full")
-	want.NoWayBack, m.config.Backup = true, func(context.Context) error { return backup }
-	_, err = m.Start(t.Context(), store.Actor{}, want)
-	wantText(t, err, "cannot back up the site first: the disk is full")
-	backup = nil
-	u, err := m.Start(t.Context(), store.Actor{}, want)
-	if err == nil {
-		_, err = m.Abort(t.Context(), store.Actor{}, u.ID)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	changeHosts(t, s, func(h *api.Host) {
-		h.Software.Running, h.Software.Fallback = releases["15"], releases["10"]
-	}, "c1")
-	_, err = m.Rollback(t.Context(), store.Actor{}, "c1", true)
-	wantText(t, err, "ceph 18 cannot go back from 20")
 }
 
 // TestClusteredSiteNeedsPlacements follows a site from the release before placements until its components spread.

@@ -140,7 +140,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		var next *api.Update
 		var targets []target
 		next, targets, successor = step(update, site, m.overdue(tx.Now()))
-		m.assign(tx, next, targets)
+		m.assign(tx, next, targets, disrupts(next) || site.stopsCeph)
 		if !reflect.DeepEqual(next, update) {
 			store.Updates().Put(tx, next)
 			m.record(tx, update, next)
@@ -170,8 +170,14 @@ func readSite(tx *store.Tx, u *api.Update) siteState {
 	for _, h := range all {
 		hosts[h.ID] = h
 	}
+	p := store.Placement(tx)
+	stops := stopsCeph(u, p, hosts)
+	if stops {
+		despite = slices.Concat(despite, stoppedCephAlarms())
+	}
 	for _, hu := range u.Hosts {
-		if h := hosts[hu.Host]; u.Undoes != "" && hu.State == waiting && h != nil && onlyCloudFails(h) {
+		if h := hosts[hu.Host]; h != nil && (u.Undoes != "" && hu.State == waiting && onlyCloudFails(h) ||
+			stops && onlyFails(h, images.Ceph)) {
 			available := *h
 			available.Availability, hosts[h.ID] = api.Available, &available
 		}
@@ -179,7 +185,7 @@ func readSite(tx *store.Tx, u *api.Update) siteState {
 	alarms := store.Alarms().Scan(tx)
 	site := siteState{
 		hosts: hosts, holds: hold.Of(alarms, all, despite), alarms: alarms,
-		databases: store.Placement(tx).Databases, now: tx.Now(),
+		databases: p.Databases, stopsCeph: stops, now: tx.Now(),
 	}
 	if last := store.SiteRevisions().Last(tx); last != nil {
 		site.window, site.windowError = last.Config.UpdateSchedule()
@@ -187,8 +193,8 @@ func readSite(tx *store.Tx, u *api.Update) siteState {
 	return site
 }
 
-// assign writes the targets of hosts into the store.
-func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target) {
+// assign writes the targets of hosts into the store. With disrupt, hosts restart even if data becomes unavailable.
+func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target, disrupt bool) {
 	for _, next := range targets {
 		h := store.Hosts().Get(tx, next.host)
 		if h == nil {
@@ -214,7 +220,7 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target) {
 		store.SetTarget(tx, h.ID, t)
 	}
 	for _, hu := range update.Hosts { // an override also applies to hosts that have already started
-		if hu.State != running || !disrupts(update) {
+		if hu.State != running || !disrupt {
 			continue
 		}
 		h := store.Hosts().Get(tx, hu.Host)

@@ -130,7 +130,7 @@ func precheck(u *api.Update, h *api.Host, site siteState) string {
 		return "skipped: " + leftBehind
 	case held.Stops() || isUnreachable(h):
 		return waitReason(h, held)
-	case isBlocked(h) && !disrupts(u):
+	case isBlocked(h) && !disrupts(u) && !site.stopsCeph:
 		return "waits, because " + h.Stop.Blockers[0]
 	case held != nil:
 		return fmt.Sprintf("updated last, because of %s", held)
@@ -192,13 +192,12 @@ func propose(
 		Despite: want.Despite, State: api.Running, Started: tx.Now(),
 		ChangeRecipe: want.ChangeRecipe, LeftOut: leftOut, NoWayBack: want.NoWayBack, Now: want.Now,
 	}
-	why := cmp.Or(checkSeries(tx, release, hosts, depot), checkAddons(tx, release, hosts), order(update, hosts),
+	hosts, why := limitForCeph(tx, update, want, hosts)
+	why = cmp.Or(checkSeries(tx, release, hosts, depot), why, checkAddons(tx, release, hosts), order(update, hosts),
 		setCanary(update, want, hosts))
-	if why == nil && upgradesCeph(tx, release) && !want.NoWayBack && !want.DryRun {
-		why = &api.Problem{
-			Kind: api.Conflict, Detail: "its new major version of Ceph cannot be rolled back",
-			Hint: "back up the data in Ceph, then use --no-way-back",
-		}
+	if why == nil && update.UpgradesCeph && !want.NoWayBack && !want.DryRun {
+		why = conflict("its new major version of Ceph needs an outage, and cannot be rolled back once it has started",
+			"read the notes of --dry-run, back up the data in Ceph, then use --no-way-back")
 	}
 	if why != nil {
 		why.Detail = fmt.Sprintf("cannot start update to %s %s: %s", release.Name, release.Version, why.Detail)

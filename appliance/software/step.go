@@ -35,6 +35,7 @@ type siteState struct {
 	holds       *hold.Holds // blocking alarms; may be nil
 	alarms      []*api.Alarm
 	databases   api.CloudDatabases
+	stopsCeph   bool           // see [stopsCeph]
 	window      *spec.Schedule // nil if the site has none
 	windowError error
 	now         time.Time
@@ -247,7 +248,10 @@ func startHealthy(
 			continue
 		}
 		held := site.holds.On(h)
-		why := cmp.Or(dataBlocker(u, h, hosts), skew(h, &u.Release, maps.Values(hosts)))
+		why := skew(h, &u.Release, maps.Values(hosts))
+		if !site.stopsCeph {
+			why = cmp.Or(dataBlocker(u, h, hosts), why)
+		}
 		if why != "" && !held.Stops() {
 			if blocked = cmp.Or(blocked, why); h.Personality.RunsControlPlane() {
 				return targets, "", blocked, last

@@ -79,9 +79,12 @@ const cloudGrace = 5 * time.Minute
 
 // onlyCloudFails reports whether a host is up, and all its failing health gates are OpenStack's. They must not block an
 // undo, because they may not pass before the last controller has rolled back and the databases are restored.
-func onlyCloudFails(h *api.Host) (fails bool) {
+func onlyCloudFails(h *api.Host) bool { return onlyFails(h, images.OpenStack) }
+
+// onlyFails reports whether a host is up, and all its failing health gates are those of one family of components.
+func onlyFails(h *api.Host, family string) (fails bool) {
 	for _, f := range h.Findings {
-		if f.Kind == api.GateFinding && api.Describe(f.Name).Family != images.OpenStack {
+		if f.Kind == api.GateFinding && api.Describe(f.Name).Family != family {
 			return false
 		}
 		fails = fails || f.Kind == api.GateFinding

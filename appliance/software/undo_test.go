@@ -165,8 +165,6 @@ func TestUndoLeavesDatabasesToAnotherController(t *testing.T) {
 }
 
 func TestUndoRefusals(t *testing.T) {
-	wantText(t, updatedSite(t, "15").undo("latest", api.UndoRequest{}), "ceph 18 cannot go back from 20")
-
 	s := updatedSite(t, "19")
 	write(t, s.store, func(tx *store.Tx) { store.Placements().Put(tx, &api.Placement{Schema: 1}) })
 	wantText(t, s.undo("latest", api.UndoRequest{}), "no longer has the snapshot")

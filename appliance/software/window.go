@@ -23,7 +23,7 @@ func scheduled(u *api.Update, hu *api.HostUpdate, site siteState) *delay {
 	}
 	const override = "roost update resume --now ignores the window"
 	switch {
-	case u.Now || u.Undoes != "":
+	case u.Now || u.Undoes != "" || site.stopsCeph:
 		return nil
 	case site.windowError != nil:
 		return &delay{reason: site.windowError.Error() + "; " + override}

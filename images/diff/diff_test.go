@@ -119,10 +119,11 @@ func TestSteps(t *testing.T) {
 	}{
 		{with("1", "kubernetes", "1.36.1"), with("2", "kubernetes", "1.37.0"), "", ""},
 		{with("1", "kubernetes", "1.36.1"), with("2", "kubernetes", "1.38.0"), "cannot directly follow 1.36", ""},
-		{with("1", "ceph", "18.2.7"), with("2", "ceph", "20.2.0"), "cannot upgrade ceph", "cannot go back to 18"},
+		{with("1", "ceph", "18.2.7"), with("2", "ceph", "20.2.0"), "", "cannot go back to 18 after roost"},
+		{with("1", "ceph", "20.2.0"), with("2", "ceph", "22.2.0"), "cannot upgrade ceph", "cannot go back to 20"},
 		{with("1", "ceph", "20.2.0"), with("2", "ceph", "18.2.7"), "cannot go back from 20", ""},
 		{with("1", "openstack-compute", "2:31.0"), with("2", "openstack-compute", "2:33.0"), "", "roost update undo"},
-		{earlier, with("2", "ceph", "20.2.0"), "cannot upgrade ceph", "cannot go back to 18"},
+		{earlier, with("2", "ceph", "20.2.0"), "", "cannot go back to 18 after roost"},
 		{earlier, with("2", "ceph", "18.2.8"), "", "on several controllers, it refuses edge 1"},
 		{with("2", "ceph", "18.2.8"), earlier, "on several controllers refuses edge 1", ""},
 		{release(t, "1", nil), floor, "", "edge 1 is below the rollback floor 2"},

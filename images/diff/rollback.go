@@ -30,6 +30,9 @@ func (d *Diff) checkSeries(from, to *images.Declaration, b Release) {
 			if old.Component == images.OpenStack {
 				text += ", except with roost update undo"
 			}
+			if old.Component == images.Ceph {
+				text += " after roost update finish; all data in Ceph is unavailable during the update"
+			}
 			d.NoReturn = append(d.NoReturn, text)
 		}
 	}

@@ -51,6 +51,8 @@ type cluster struct {
 type osdMap struct {
 	Epoch        int               `json:"epoch"`
 	CrushVersion int               `json:"crush_version"`
+	Flags        string            `json:"flags"`               // separated by commas
+	Release      string            `json:"require_osd_release"` // name of the oldest version that may join
 	FullRatio    float64           `json:"full_ratio"`
 	OSDs         []member          `json:"osds"`
 	Downs        []downStamp       `json:"osd_xinfo"`
@@ -193,8 +195,14 @@ func (c *cluster) checkOSD(o *osd) error {
 
 // harmless lists health checks that do not affect service. Slow OSD heartbeats indicate a busy host or network, and
 // are reported for up to 15 minutes. Overdue scrubs are normal after a week or two without power; Ceph catches up on
-// its own.
+// its own. Since 20.2.4, Ceph also reports the only type of key that earlier versions and [keyOf] have.
 var harmless = []string{
+	"AUTH_INSECURE_CLIENT_KEY_TYPE",
+	"AUTH_INSECURE_KEYS_ALLOWED",
+	"AUTH_INSECURE_KEYS_CREATABLE",
+	"AUTH_INSECURE_ROTATING_SERVICE_KEY_TYPE",
+	"AUTH_INSECURE_SERVICE_KEY_TYPE",
+	"AUTH_INSECURE_SERVICE_TICKETS",
 	"OSD_SLOW_PING_TIME_BACK",
 	"OSD_SLOW_PING_TIME_FRONT",
 	"PG_NOT_DEEP_SCRUBBED",
@@ -227,4 +235,12 @@ func (c *cluster) reachable() error {
 }
 
 // available reports whether the cluster serves all data, possibly with warnings.
-func (c *cluster) available() bool { return c.Health.Status != "HEALTH_ERR" && c.reachable() == nil }
+func (c *cluster) available() bool {
+	failed, explained := false, c.Health.Status != "HEALTH_ERR"
+	for code, check := range c.Health.Checks {
+		if c.Health.Status == "HEALTH_ERR" && check.Severity == "HEALTH_ERR" && !check.Muted {
+			failed, explained = failed || !slices.Contains(harmless, code), true
+		}
+	}
+	return explained && !failed && c.reachable() == nil
+}

@@ -332,6 +332,11 @@ func (h *Host) wipe(o *osd) error {
 	head := make([]byte, min(edge, device.Size()))
 	tail := append(make([]byte, len(head)-markSize), newMark(o.UUID)...)
 	_, err = device.WriteAt(head, 0)
+	for _, at := range []int64{1 << 30, 10 << 30, 100 << 30, 1000 << 30} { // since Ceph 19, copies of BlueStore's label
+		if err == nil && at+labelSize <= device.Size() {
+			_, err = device.WriteAt(make([]byte, labelSize), at)
+		}
+	}
 	if err == nil {
 		err = device.Sync() // the wipe must be durable before the mark
 	}

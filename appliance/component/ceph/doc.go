@@ -31,6 +31,9 @@
 // Changing the replica count, pools, disks or monitors restarts nothing. Changing addresses restarts the daemons; the
 // OSDs of a host restart one at a time, and not while an OSD is being created. [Restarts] predicts this.
 //
+// A release with a later major version than the placement's starts no daemon. Once an operator has confirmed it, all
+// hosts start their daemons in the stages that the site orders (upgrade.go).
+//
 // OSD keys are derived from a key that all OSD hosts share, so an OSD can move to another host with its disk. Disk
 // encryption keys are derived per host name, so only that host can open an encrypted disk.
 //

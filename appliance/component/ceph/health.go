@@ -18,9 +18,10 @@ import (
 func (h *Host) Checks() []component.Check {
 	return []component.Check{
 		{Source: "ceph", Find: h.findHealth, ErrorKind: "ceph-silent"},
-		{Source: "ceph-monitor", Find: h.findMonitor},
-		{Source: "ceph-disks", Find: h.findDisks},
-		{Source: "ceph-objects", Find: h.findObjects, ErrorKind: "ceph-objects-down"},
+		h.from(api.CephMonitors, component.Check{Source: "ceph-monitor", Find: h.findMonitor}),
+		h.from(api.CephOSDs, component.Check{Source: "ceph-disks", Find: h.findDisks}),
+		h.from(api.CephGateways,
+			component.Check{Source: "ceph-objects", Find: h.findObjects, ErrorKind: "ceph-objects-down"}),
 		{Source: "ceph-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
 	}
 }
@@ -46,6 +47,9 @@ func (h *Host) findHealth(ctx context.Context, config *spec.Config, f *component
 		return fmt.Errorf("the monitors are not responding: %w", err)
 	}
 	if b.coordinates {
+		if b.plan.placement.Ceph.Stage != "" {
+			c = c.withoutUpgradeWarnings()
+		}
 		c.faults(f, b.spec.Files)
 		b.redundancyFaults(c, f)
 	}

@@ -18,6 +18,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
+	"roost/images"
 )
 
 // Machine is the host interface that Ceph needs; linux.Machine implements it.
@@ -55,6 +56,8 @@ type Host struct {
 	Now        func() time.Time
 	Controller bool                            // this host is a controller
 	InImage    bool                            // the running release has Ceph
+	Series     images.Version                  // its major version; empty if that is unknown
+	OnTrial    func() bool                     // the running release is not committed; may be nil
 	FreeSpace  func() (percent int, err error) // of the state partition
 	// Dial connects to the daemons of this host; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -98,8 +101,13 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		component.Settings(h.Root, b.planned),
 		{Name: "remove unused services", Check: b.hasNoUnusedServices, Apply: b.removeUnusedServices},
 	}
-	if p.placement.Rebuild != nil {
+	switch {
+	case h.holds(p.placement):
+		return append(steps, component.Step{Name: "programs", Check: b.programsStart})
+	case p.placement.Rebuild != nil:
 		return append(steps, b.rebuildSteps()...)
+	case h.upgrades(p.placement):
+		return append(steps, b.upgradeSteps()...)
 	}
 	steps = slices.Concat(steps, b.monitorSteps(), b.moveSteps())
 	if p.manages {
@@ -107,8 +115,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		if lanes := b.services(); len(lanes) > 0 {
 			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 		}
-		steps = append(steps,
-			b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.isManagerUp, Limit: 2 * time.Minute}))
+		steps = append(steps, b.metricsStep())
 		steps = append(steps, h.bound.management.Steps(c, p.own.String())...)
 	} else {
 		steps = append(steps, b.osdSteps()...)
@@ -121,6 +128,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 func (h *Host) Report(c *spec.Config, status *api.ServiceStatus) {
 	h.reportMonitor(c, status)
 	h.reportData(c, status)
+	h.reportUpgrade(status)
 	if c != nil && h.Wanted(c) {
 		h.bound.storage.Report(c, spec.RoleStorage, status)
 	}
@@ -131,7 +139,7 @@ func (h *Host) Report(c *spec.Config, status *api.ServiceStatus) {
 
 // plan derives the plan of this host from its configuration.
 func (h *Host) plan(c *spec.Config) (p plan, err error) {
-	p = plan{spec: c.Ceph.Defaults(), node: h.Node}
+	p = plan{spec: c.Ceph.Defaults(), node: h.Node, series: h.Series}
 	p.spec.Pools = poolsOf(c, h.Placement().Cloud)
 	if err := p.place(h.Placement(), h.ID); err != nil {
 		return p, err

@@ -251,6 +251,9 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if slices.Equal(args, []string{"--version"}) && program != w.maps.broken {
+		return nil, nil
+	}
 	if !w.ownQuorum() && !w.peers.quorum {
 		return nil, errors.New("timed out")
 	}

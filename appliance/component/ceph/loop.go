@@ -33,6 +33,7 @@ type loop struct {
 	placement *api.Placement
 	wake      chan struct{}
 	retiring  []api.Operation // of this host
+	stage     api.State       // of an upgrade, the last that this host has completed
 	// Only on the coordinator:
 	summary     api.DataStatus
 	replicating *api.Operation

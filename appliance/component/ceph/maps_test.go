@@ -16,6 +16,9 @@ import (
 
 // clusterMaps is the part of the world that concerns the placement of data, and other hosts' OSDs.
 type clusterMaps struct {
+	flags, release string // of the OSD map
+	broken         string // a program that does not start
+
 	hosts   map[int]string // of OSDs; "one" if absent
 	weights map[int]int    // testWeight if absent
 	buckets []string       // hosts, including those without OSDs
@@ -157,7 +160,7 @@ func (w *world) queryMaps(line string) (value any, known bool) {
 		return status, true
 	case line == "osd dump":
 		return osdMap{Epoch: len(w.acts), OSDs: w.osds, Downs: w.downs, Pools: w.pools,
-			Ranges: w.maps.ranges, Remapped: w.maps.remapped,
+			Ranges: w.maps.ranges, Remapped: w.maps.remapped, Flags: w.maps.flags, Release: w.maps.release,
 			FullRatio: float64(cmp.Or(w.maps.fullRatio, 0.95))}, true
 	case line == "osd crush dump":
 		return w.crush(), true
@@ -199,6 +202,10 @@ func (w *world) changeMaps(input []byte, fields []string) func() error {
 		}
 	}
 	switch {
+	case line == "osd set noout", line == "osd unset noout":
+		return func() error { w.maps.flags = map[string]string{"set": "sortbitwise,noout"}[fields[1]]; return nil }
+	case is("osd require-osd-release"):
+		return func() error { w.maps.release = fields[2]; return nil }
 	case is("osd out"):
 		return each(fields[2:], func(m *member) { m.In = 0 })
 	case is("osd down"):

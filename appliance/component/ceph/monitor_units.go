@@ -86,7 +86,11 @@ func (p plan) inScratchDir(commands ...string) []string {
 
 // soleMap returns the command that writes /tmp/monmap with only this host's monitor.
 func (p plan) soleMap(fsid string) string {
-	return "monmaptool --create --clobber --fsid " + fsid + " --addv " + p.node + " " +
+	ciphers := ""
+	if p.series != "" && p.series.Compare("20") >= 0 { // as in an upgraded cluster; a new map would refuse all our keys
+		ciphers = " --auth-allowed-ciphers aes,aes256k --auth-preferred-cipher aes --auth-service-cipher aes"
+	}
+	return "monmaptool --create --clobber" + ciphers + " --fsid " + fsid + " --addv " + p.node + " " +
 		api.MonitorAddress(p.monitorAddress()) + " /tmp/monmap"
 }
 

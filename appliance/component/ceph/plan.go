@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
+	"roost/images"
 )
 
 // Paths on the machine, relative to its root.
@@ -32,6 +33,7 @@ const (
 type plan struct {
 	spec        spec.Ceph // with defaults
 	node        string
+	series      images.Version
 	own         netip.Addr // this host in the placement: its metrics and gateway
 	storage     netip.Addr // this host in the storage subnet; invalid on a site without subnets
 	monitor     netip.Addr // its monitor there, which differs only after the host has lost that address

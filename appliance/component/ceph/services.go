@@ -43,6 +43,10 @@ func (b *reconciler) startManager() component.Step {
 	return step
 }
 
+func (b *reconciler) metricsStep() component.Step {
+	return b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.isManagerUp, Limit: 2 * time.Minute})
+}
+
 // isManagerUp returns nil if this host's manager serves metrics, or is a standby. A standby of Debian's Ceph 18
 // does not listen, because it fails to load the module's class for standbys.
 func (b *reconciler) isManagerUp(ctx context.Context) error {

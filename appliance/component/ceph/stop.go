@@ -53,6 +53,9 @@ func (h *Host) restartImpact(ctx context.Context, c *spec.Config, current bool) 
 	if err != nil {
 		return api.RestartImpact{}, err
 	}
+	if h.holds(p.placement) { // no daemon is running
+		return api.RestartImpact{}, nil
+	}
 	b := &reconciler{Host: h, plan: p}
 	facts := restartState{monitor: p.hasMonitor, monitors: p.placement.Monitors}
 	facts.onlyManager = p.manages && len(p.placement.Managers) == 1

@@ -45,6 +45,9 @@ func (m *Model) monitors() *group {
 	switch {
 	case m.site.Placement.Rebuild != nil:
 		g.stopped, g.repair = true, advice{"the monitors are being rebuilt", "Wait until the rebuild has finished", ""}
+	case slices.ContainsFunc(m.site.Hosts, m.site.Placement.HoldsCeph):
+		g.repair = advice{"a new major version of Ceph stays stopped until it is confirmed",
+			"Confirm it when the update has ended, or undo the update", "roost update finish"}
 	case m.site.Placement.Founder == "" && lost > g.spare:
 		g.repair = advice{"too many monitors have lost their databases", "Restore the monitors", "roost ceph rebuild"}
 	}

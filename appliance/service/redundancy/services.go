@@ -173,7 +173,10 @@ func (m *Model) ceph(address []*group) []service {
 		name: "ceph-data", title: "Data in Ceph", phrase: "the data in Ceph", family: api.Ceph,
 		groups: []*group{stored.group, monitors}, replicas: stored,
 	}}
-	managers := anyOne(m.providers(m.site.Placement.Managers.Members(), serves(api.Ceph)))
+	p := m.site.Placement
+	managers := anyOne(m.providers(p.Managers.Members(), func(h *api.Host) bool {
+		return h.Component(api.Ceph).Serves() && !p.HoldsCeph(h) && p.Ceph.Reached(api.CephGateways)
+	}))
 	managers.growth = m.moreInstances(single, api.Ceph, m.site.Placement.Managers)
 	storage := []*group{managers, stored.group, monitors}
 	config := m.site.Config.Ceph

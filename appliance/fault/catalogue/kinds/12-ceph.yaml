@@ -16,6 +16,18 @@
       holds: last
       causes: [filesystem-full, filesystem-read-only, disk-missing, disk-locked]
 
+    - id: ceph-upgrade-pending
+      title: Upgrade of Ceph is not confirmed
+      entity: ceph
+      severity: major
+      means: A host has committed a release with a new major version of Ceph, and keeps its daemons stopped.
+      effect: The data is unchanged. It is unavailable while half of the monitors or more are stopped.
+      remedy:
+        - do: When the update has ended, start the new version, which cannot be undone.
+          run: roost update finish
+        - do: Or return the hosts to the previous version.
+          run: roost update undo
+
     - id: ceph-silent
       title: Ceph is not responding
       entity: ceph

@@ -1,0 +1,139 @@
+package software
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+	"roost/images"
+)
+
+// cephSite is a cloudSite whose controllers have the monitors.
+func cephSite(t *testing.T) (*Manager, *store.Store, map[images.Version]*api.Release) {
+	m, s, releases := cloudSite(t)
+	m.config.Controllers = nil
+	placeCeph(t, s, api.CephVersion{})
+	return m, s, releases
+}
+
+func placeCeph(t *testing.T, s *store.Store, version api.CephVersion) {
+	write(t, s, func(tx *store.Tx) {
+		role := api.Instances{{Host: "c0"}, {Host: "c1"}}
+		store.Placements().Put(tx, &api.Placement{Schema: 1, Monitors: role, Managers: role, Ceph: version})
+	})
+}
+
+// runUpdate lets the hosts follow the current update until it is done. While a host holds Ceph, the others have lost
+// their quorum: they are unhealthy, and restart only if the update accepts an outage.
+func runUpdate(t *testing.T, m *Manager, s *store.Store) {
+	t.Helper()
+	var u *api.Update
+	for range 20 {
+		if err := errors.Join(m.Ensure(t.Context()), m.recordSeries(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		write(t, s, func(tx *store.Tx) {
+			u = store.Updates().Last(tx)
+			p, stopped, hosts := store.Placement(tx), false, store.Hosts().List(tx)
+			for _, h := range hosts {
+				switch w := &h.Software; {
+				case isBlocked(h) && !w.Disrupt:
+				case w.Wanted != nil && w.Attempted != w.Attempt:
+					w.Attempted, w.Phase, w.Running, w.Fallback = w.Attempt, api.UpdateCommitted, w.Wanted, w.Running
+				case w.Rollback != "":
+					w.Rollback, w.Phase, w.Running, w.Fallback = "", api.UpdateRolledBack, w.Fallback, nil
+				}
+				stopped = stopped || p.HoldsCeph(h)
+			}
+			for _, h := range hosts {
+				if h.Availability, h.Stop, h.Findings = api.Available, nil, nil; stopped && !p.HoldsCeph(h) {
+					h.Availability, h.Stop = api.Degraded, &api.RestartImpact{Blockers: []string{"no quorum"}}
+					h.Findings = []api.Finding{{Kind: api.GateFinding, Name: "ceph"}}
+				}
+				store.Hosts().Put(tx, h)
+			}
+			alarm := &api.Alarm{ID: "1", State: api.Cleared}
+			if alarm.Kind, alarm.Entity, alarm.Severity = "ceph-silent", "ceph", api.Critical; stopped {
+				alarm.State = api.Active
+			}
+			store.Alarms().Put(tx, alarm)
+		})
+		if u.State == api.Done && allDone(u) {
+			return
+		}
+	}
+	t.Fatalf("the update is %s: %s: %+v", u.State, u.Reason, u.Hosts)
+}
+
+func startCephUpgrade(t *testing.T, m *Manager, s *store.Store) {
+	t.Helper()
+	want := &api.Update{Release: api.Release{Version: "15"}, NoWayBack: true}
+	if _, err := m.Start(t.Context(), store.Actor{}, want); err != nil {
+		t.Fatal(err)
+	}
+	runUpdate(t, m, s)
+}
+
+func TestNewMajorOfCephIsAnnounced(t *testing.T) {
+	m, s, releases := cephSite(t)
+	for _, want := range []string{"[c0 c1] [the new major version of Ceph is a step without return",
+		"unavailable from the restart of the first host", "start the update again after roost update finish"} {
+		wantText(t, planOf(t, m, "15"), want)
+	}
+	wantText(t, planOf(t, m, "15", "w0"), "then run roost update finish")
+	want := &api.Update{Release: api.Release{Version: "15"}}
+	_, err := m.Start(t.Context(), store.Actor{}, want)
+	wantText(t, err, "--no-way-back")
+	want.NoWayBack, want.Canary = true, 1
+	_, err = m.Start(t.Context(), store.Actor{}, want)
+	wantText(t, err, "a canary cannot test")
+	m.config.Backup = func(context.Context) error { return errors.New("the disk is full") }
+	_, err = m.Start(t.Context(), store.Actor{}, want)
+	wantText(t, err, "cannot back up the site first: the disk is full")
+	changeHosts(t, s, func(h *api.Host) { h.Software.Running = releases["1"] }, "w0")
+	wantText(t, planOf(t, m, "15"), "the release on host w0 cannot take part")
+}
+
+func TestUndoBeforeConfirmationOfCeph(t *testing.T) {
+	m, s, _ := cephSite(t)
+	startCephUpgrade(t, m, s)
+	wantText(t, planOf(t, m, "15"), "has not been confirmed")
+	if _, err := m.Undo(t.Context(), store.Actor{}, "latest", &api.UndoRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	runUpdate(t, m, s)
+	wantText(t, planOf(t, m, "11"), "[w0 c0 c1] []")
+}
+
+func TestNoRollbackAfterConfirmationOfCeph(t *testing.T) {
+	m, s, _ := cephSite(t)
+	startCephUpgrade(t, m, s)
+	placeCeph(t, s, api.CephVersion{Series: "20", Stage: api.CephMonitors})
+	const refusal = "ceph 18 cannot go back from 20"
+	_, err := m.Rollback(t.Context(), store.Actor{}, "c1", true)
+	wantText(t, err, refusal)
+	_, err = m.Undo(t.Context(), store.Actor{}, "latest", &api.UndoRequest{})
+	wantText(t, err, refusal)
+	wantText(t, planOf(t, m, "11", "w0"), refusal)
+	wantText(t, planOf(t, m, "15"), "Ceph is still upgrading its monitors")
+	placeCeph(t, s, api.CephVersion{Series: "20", Stage: api.CephOSDs})
+	wantText(t, planOf(t, m, "15"), "[c0 c1 w0] [Ceph 20 converts a host's OSDs after its commit")
+}
+
+// TestHostKeepsFallbackUntilConfirmation checks the rule by which a host also removes its fallback release.
+func TestHostKeepsFallbackUntilConfirmation(t *testing.T) {
+	placement, old := &api.Placement{}, releaseWith("1", "ceph=18.2.7").Declaration
+	accepts := func(own *images.Declaration) error {
+		return Accept(own, func() []api.Component { return []api.Component{{Name: "ceph"}} },
+			func() *api.Placement { return placement })(old, true)
+	}
+	next := releaseWith("2", "ceph=20.2.4").Declaration
+	before := accepts(next)
+	placement.Ceph.Series = "20"
+	if err := errors.Join(before, accepts(old)); err != nil {
+		t.Error(err)
+	}
+	wantText(t, accepts(next), "ceph 18 cannot go back from 20")
+}
