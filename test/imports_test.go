@@ -192,7 +192,7 @@ var mayImport = map[string][]string{
 		"appliance/store",
 	},
 	"appliance/component/ceph": {
-		"appliance/api", "appliance/certificate", "appliance/component", "appliance/spec", "images/durable",
+		"appliance/api", "appliance/certificate", "appliance/component", "appliance/spec", "images", "images/durable",
 	},
 	"appliance/component/chrony": {"appliance/api", "appliance/component", "appliance/linux", "appliance/spec"},
 	"appliance/component/kubernetes": {

@@ -182,6 +182,9 @@
 - {name: ceph, tier: soak, limit: 40m, needs: [ceph-fuse, curl, s3cmd],
    packages: [./test/e2e/ceph], tests: [TestCeph],
    shows: "a container: block devices, file system, S3, power cut, disk changes"}
+- {name: ceph-upgrade, tier: soak, limit: 60m, needs: [ceph-fuse, curl, s3cmd],
+   packages: [./test/e2e/ceph], tests: [TestUpgrade],
+   shows: "a container with data goes from Ceph 18 to 20: a failed gate, an undo, a power cut, no rollback afterwards"}
 - {name: openstack, tier: soak, limit: 50m, needs: [chromium, libnss3-tools],
    packages: [./test/e2e/openstack], tests: [TestOpenStack],
    shows: "a container: the control plane and its dashboard"}
