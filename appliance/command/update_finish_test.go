@@ -37,3 +37,18 @@ func TestUpgradeStep(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlierReleaseGetsNoNewCeph(t *testing.T) {
+	current := &api.Release{Declaration: images.Declare([]images.Component{{Name: "ceph", Version: "18.2.7"}})}
+	for _, c := range []struct {
+		running *api.Release
+		to      images.Version
+		refused bool
+	}{{&api.Release{}, "20", true}, {&api.Release{}, "18", false}, {nil, "", false}, {current, "20", false}} {
+		h := api.Host{Phase: api.InService, Components: []api.Component{{Name: "ceph"}}}
+		h.Software.Running = c.running
+		if err := refuseCephUpgrade([]api.Host{h}, func() images.Version { return c.to }); (err != nil) != c.refused {
+			t.Errorf("from %+v to Ceph %q: %v", c.running, c.to, err)
+		}
+	}
+}

@@ -1,11 +1,14 @@
 package command
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -130,6 +133,9 @@ func checkSelector(c *cobra.Command, selector, ref string) error {
 
 // startUpdate sends the request. It repeats it without the fields that an earlier release refuses and does not need.
 func startUpdate(c *cobra.Command, site *client.Client, want api.Update) (*api.Update, error) {
+	if err := checkCephUpgrade(c.Context(), site, want.Release); err != nil {
+		return nil, err
+	}
 	u, err := site.StartUpdate(c.Context(), want)
 	switch {
 	case !api.Invalid.In(err) || !strings.Contains(err.Error(), "unknown field"):
@@ -149,7 +155,8 @@ func startUpdate(c *cobra.Command, site *client.Client, want api.Update) (*api.U
 // copied over a slow link in vain.
 func checkBeforeCopy(c *cobra.Command, site *client.Client, ref, selector string, want api.Update) error {
 	hosts, _, err := site.Hosts(c.Context())
-	if err != nil || !slices.ContainsFunc(hosts, func(h api.Host) bool { return len(h.AllSeries()) > 0 }) {
+	restricts := func(h api.Host) bool { return len(h.AllSeries()) > 0 || h.StoresData() }
+	if err != nil || !slices.ContainsFunc(hosts, restricts) {
 		return nil // the copy reports an error with the next step
 	}
 	if want.Release, err = releaseFor(c, site, ref, selector, pushOptions{dryRun: true}); err != nil {
@@ -159,10 +166,41 @@ func checkBeforeCopy(c *cobra.Command, site *client.Client, ref, selector string
 		if (api.SiteData{Clustered: true, Series: h.AllSeries()}).Check(&want.Release, nil) != nil {
 			want.DryRun = true
 			_, err = startUpdate(c, site, want)
-			break
+			return err
 		}
 	}
-	return err
+	return checkCephUpgrade(c.Context(), site, want.Release)
+}
+
+// checkCephUpgrade refuses a new major version of Ceph while a host cannot take part in its upgrade. The site cannot be
+// relied on for that, because its active controller may run such a release.
+func checkCephUpgrade(ctx context.Context, site *client.Client, release api.Release) error {
+	hosts, _, err := site.Hosts(ctx)
+	if err != nil {
+		return nil // the update fails too
+	}
+	return refuseCephUpgrade(hosts, sync.OnceValue(func() images.Version {
+		if release.Declaration == nil {
+			release.Declaration = declarationIn(ctx, site, release)
+		}
+		return release.SeriesOf(images.Ceph)
+	}))
+}
+
+// refuseCephUpgrade returns an error if a host without support for upgrades has an earlier Ceph than the series to.
+func refuseCephUpgrade(hosts []api.Host, to func() images.Version) error {
+	for _, h := range hosts {
+		r, from := h.Software.Running, cmp.Or(h.CephSeries(), api.FirstCephSeries)
+		earlier := h.StoresData() && (r == nil || !r.Declaration.Has(images.FeatureCephUpgrade))
+		if earlier && to() != "" && to().Compare(from) > 0 {
+			return &api.Problem{
+				Kind:   api.Conflict,
+				Detail: "cannot start update: the release on host " + h.Name + " cannot upgrade Ceph",
+				Hint:   "first update it to a release with Ceph " + string(from) + " built by this version of roost",
+			}
+		}
+	}
+	return nil
 }
 
 // blockerTable lists the blockers, warnings and expected times that a dry run found for each host.

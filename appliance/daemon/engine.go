@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/ceph"
 	"roost/appliance/config"
 	"roost/appliance/linux"
 	"roost/appliance/software"
@@ -78,6 +80,11 @@ func (d *daemon) restrictReleases(p *parts, components *component.Agent) error {
 	p.engine.Accept = func(release *images.Declaration, rollback bool) error {
 		if !release.Has(api.Networks) && config.HasConfirmedNetwork(d.state.Read) {
 			return errors.New("it does not support this host's network")
+		}
+		for _, c := range components.Components {
+			if storage, ok := c.(*ceph.Host); ok {
+				return cmp.Or(accept(release, rollback), storage.CheckRelease(release))
+			}
 		}
 		return accept(release, rollback)
 	}

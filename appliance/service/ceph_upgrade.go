@@ -60,6 +60,18 @@ func (f *facts) heldHost(p *api.Placement) *api.Host {
 	return nil
 }
 
+// upgradeHosts returns the hosts with Ceph, including those that are booting and do not report its state yet.
+func (f *facts) upgradeHosts(p *api.Placement) []*api.Host {
+	hosts := f.cephHosts(p)
+	for _, h := range f.hosts {
+		if online(h) && h.Monitor == nil && h.CephSeries() != "" &&
+			(p.ControlsCeph(h.ID) || len(f.config.Ceph.On(h.Name)) > 0) {
+			hosts = append(hosts, h)
+		}
+	}
+	return hosts
+}
+
 // nextSeries returns the series to which Ceph can be upgraded now, or why there is none.
 func nextSeries(p *api.Placement, f *facts) (images.Version, *api.Problem) {
 	held := f.heldHost(p)
@@ -73,7 +85,7 @@ func nextSeries(p *api.Placement, f *facts) (images.Version, *api.Problem) {
 		return "", &api.Problem{Detail: "its monitors are being rebuilt", Hint: "go back with roost update undo"}
 	}
 	series := held.CephSeries()
-	for _, h := range f.cephHosts(p) {
+	for _, h := range f.upgradeHosts(p) {
 		why, hint := "", "wait for it"
 		switch s, c := h.Software, h.Component(api.Ceph); {
 		case !online(h):
@@ -108,6 +120,18 @@ func stepCephSeries(p *api.Placement, f *facts) string {
 	return "a new Ceph cluster has version " + string(p.Ceph.Series)
 }
 
+// stepConvertedCeph resumes an upgrade that only the hosts know of, because an earlier backup has been restored. It
+// begins at the OSDs: no earlier monitor ran at the confirmation, and that stage lets the remaining hosts be updated.
+func stepConvertedCeph(p *api.Placement, f *facts) string {
+	for _, h := range f.hosts {
+		if h.CephStage != "" && f.runsCeph(p) && p.HoldsCeph(h) {
+			p.Ceph = api.CephVersion{Series: h.CephSeries(), Stage: api.CephOSDs, Since: f.now}
+			return fmt.Sprintf("host %s has already converted its data to Ceph %s", h.Name, p.Ceph.Series)
+		}
+	}
+	return ""
+}
+
 // stepCephUpgrade advances the upgrade once all hosts have completed its stage.
 func stepCephUpgrade(p *api.Placement, f *facts) string {
 	if p.Ceph.Stage == "" || !f.runsCeph(p) || p.Rebuild != nil {
@@ -129,10 +153,12 @@ func stepCephUpgrade(p *api.Placement, f *facts) string {
 // that has committed the series does not count, because it can never run an earlier daemon again.
 func stageBlocker(p *api.Placement, f *facts) (why, hint string) {
 	managers := 0
-	for _, h := range f.cephHosts(p) {
+	for _, h := range f.upgradeHosts(p) {
 		committed := h.CephSeries() == p.Ceph.Series && !h.Software.Updating()
+		mayHaveOSDs := osdsOf(h) > 0 || h.Monitor != nil && h.Monitor.HasOSDs ||
+			h.Monitor == nil && h.CephSeries() != "" && len(f.config.Ceph.On(h.Name)) > 0
 		switch {
-		case !committed && p.Ceph.Reached(api.CephOSDs) && (osdsOf(h) > 0 || h.Monitor != nil && h.Monitor.HasOSDs):
+		case !committed && p.Ceph.Reached(api.CephOSDs) && mayHaveOSDs:
 			return fmt.Sprintf("host %s has not committed a release with Ceph %s", h.Name, p.Ceph.Series),
 				"update it with roost update start, or remove it with roost host forget " + h.Name
 		case h.CephSeries() != p.Ceph.Series || !online(h):

@@ -130,3 +130,29 @@ func TestSeriesOfNewCluster(t *testing.T) {
 		t.Errorf("with an existing cluster: %s", change)
 	}
 }
+
+func TestStageWaitsForBootingHost(t *testing.T) {
+	for name, stage := range map[string]api.State{"b": api.CephMonitors, "s": api.CephOSDs} {
+		s := heldSite(t, "a", "b", "c")
+		s.p.Ceph = api.CephVersion{Series: "20", Stage: stage}
+		for _, h := range s.f.hosts {
+			if h.CephStage = stage; h.Name == name {
+				h.CephStage, h.Monitor, h.Data = "", nil, nil
+			}
+		}
+		if why, _ := stageBlocker(s.p, s.f); !strings.HasPrefix(why, "host "+name+" has not") {
+			t.Errorf("while host %s boots, the stage %s waits for %q", name, stage, why)
+		}
+	}
+}
+
+func TestRestoredSiteLearnsOfConversion(t *testing.T) {
+	s := heldSite(t, "a")
+	if change := stepConvertedCeph(s.p, s.f); change != "" {
+		t.Errorf("before the confirmation: %s", change)
+	}
+	s.f.host("a").CephStage = api.CephMonitors
+	if stepConvertedCeph(s.p, s.f); s.p.Ceph.Series != "20" || upgrades(s.p, s.f)[0].Kind != api.Upgrade {
+		t.Errorf("with converted data: %+v", s.p.Ceph)
+	}
+}

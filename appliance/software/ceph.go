@@ -31,7 +31,9 @@ func limitForCeph(tx *store.Tx, u, want *api.Update, hosts []*api.Host) ([]*api.
 	if !p.Ceph.Reached(api.CephOSDs) && slices.ContainsFunc(hosts, raises) {
 		return nil, conflict("Ceph is still upgrading its "+string(p.Ceph.Stage), "wait for it; see roost site status")
 	}
-	if u.UpgradesCeph = upgradesCeph(tx, &u.Release); !u.UpgradesCeph {
+	// While Ceph is turned off, nothing stops or converts. Its hosts hold the new version when it is turned on again.
+	u.UpgradesCeph = upgradesCeph(tx, &u.Release) && slices.ContainsFunc(all, (*api.Host).StoresData)
+	if !u.UpgradesCeph {
 		return hosts, nil
 	}
 	first := slices.DeleteFunc(slices.Clone(hosts), func(h *api.Host) bool { return !precedesConfirmation(p, h) })
@@ -40,8 +42,6 @@ func limitForCeph(tx *store.Tx, u, want *api.Update, hosts []*api.Host) ([]*api.
 		return h.StoresData() && (r == nil || !r.Declaration.Has(images.FeatureCephUpgrade))
 	})
 	switch {
-	case !slices.ContainsFunc(all, (*api.Host).StoresData): // Ceph is turned off
-		return hosts, nil
 	case p.Ceph.Stage != "":
 		return nil, conflict("the previous upgrade of Ceph is not complete", "wait for it; see roost site status")
 	case earlier >= 0:

@@ -137,3 +137,26 @@ func TestHostKeepsFallbackUntilConfirmation(t *testing.T) {
 	}
 	wantText(t, accepts(next), "ceph 18 cannot go back from 20")
 }
+
+func TestUpdateWhileCephIsOff(t *testing.T) {
+	m, s, _ := cephSite(t)
+	if err := m.recordSeries(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	changeHosts(t, s, func(h *api.Host) { h.Components = nil }, "c0", "c1", "w0")
+	u, err := m.Start(t.Context(), store.Actor{}, &api.Update{Release: api.Release{Version: "15"}})
+	if err != nil || u.UpgradesCeph {
+		t.Errorf("got %+v, %v", u, err)
+	}
+}
+
+func TestPlacementTakesStoredSeriesOfCeph(t *testing.T) {
+	m, s, _ := cephSite(t)
+	write(t, s, func(tx *store.Tx) {
+		seriesRecords().PutAs(tx, "site", &dataSeries{Schema: 1, Series: map[string]images.Version{images.Ceph: "19"}})
+	})
+	if err := m.recordSeries(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	write(t, s, func(tx *store.Tx) { wantText(t, store.Placement(tx).CephSeries(), "19") })
+}

@@ -101,9 +101,13 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		component.Settings(h.Root, b.planned),
 		{Name: "remove unused services", Check: b.hasNoUnusedServices, Apply: b.removeUnusedServices},
 	}
-	switch {
-	case h.holds(p.placement):
+	if h.holds(p.placement) {
 		return append(steps, component.Step{Name: "programs", Check: b.programsStart})
+	}
+	if h.Series != "" {
+		steps = append(steps, h.recordSeries())
+	}
+	switch {
 	case p.placement.Rebuild != nil:
 		return append(steps, b.rebuildSteps()...)
 	case h.upgrades(p.placement):

@@ -23,7 +23,43 @@ func (h *Host) holds(p *api.Placement) bool {
 	if h.Series == "" {
 		return false
 	}
-	return h.Series.Compare(p.CephSeries()) > 0 || h.upgrades(p) && h.OnTrial != nil && h.OnTrial()
+	return h.Series.Compare(p.CephSeries()) > 0 ||
+		h.upgrades(p) && h.OnTrial != nil && h.OnTrial() && h.opened() != h.Series
+}
+
+// seriesFile, among the keys, has the latest series that may have opened this host's data. It outlasts a restore of the
+// site, whose backup may be older than the upgrade.
+const seriesFile = "series"
+
+// opened returns the series in [seriesFile], or [api.FirstCephSeries] if it cannot be read.
+func (h *Host) opened() images.Version {
+	text, err := h.Keys.Read(seriesFile)
+	if err != nil || len(text) == 0 {
+		return api.FirstCephSeries
+	}
+	return images.Version(text)
+}
+
+// recordSeries returns the step that precedes all programs that open the data.
+func (h *Host) recordSeries() component.Step {
+	return component.Step{
+		Name: "version",
+		Check: func(context.Context) error {
+			if h.Series.Compare(h.opened()) > 0 {
+				return fmt.Errorf("version %s is not recorded yet", h.Series)
+			}
+			return nil
+		},
+		Apply: func(context.Context) error { return h.Keys.Write(seriesFile, []byte(h.Series)) },
+	}
+}
+
+// CheckRelease returns why a release cannot open the data that this host has converted, whatever the placement says.
+func (h *Host) CheckRelease(d *images.Declaration) error {
+	if series := h.opened(); series != api.FirstCephSeries {
+		return d.CheckData(images.Ceph, series)
+	}
+	return nil
 }
 
 // upgrades reports whether an upgrade to this host's series is in progress. Other hosts run their daemons as usual.
@@ -102,10 +138,13 @@ func (b *reconciler) completes(stage api.State) component.Step {
 	}}
 }
 
-// reportUpgrade adds the last stage that this host has completed.
+// reportUpgrade adds the last stage that this host has completed. A host with converted data also reports a stage if
+// the placement has lost the upgrade, from which the site learns of it.
 func (h *Host) reportUpgrade(status *api.ServiceStatus) {
-	if h.upgrades(h.Placement()) {
+	if p := h.Placement(); h.upgrades(p) {
 		h.update(func() { status.CephStage = h.stage })
+	} else if h.holds(p) && h.opened() == h.Series && h.Series != api.FirstCephSeries {
+		status.CephStage = api.CephMonitors
 	}
 }
 

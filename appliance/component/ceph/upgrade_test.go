@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/images"
 )
 
 // upgraded returns the daemon after a boot of a release with Ceph 20.
@@ -123,4 +124,26 @@ func TestKeyTypeIsNoFault(t *testing.T) {
 	if c.Health.Checks["OSD_FULL"] = (healthCheck{Severity: "HEALTH_ERR"}); c.healthy() == nil || c.available() {
 		t.Error("they hide a full OSD")
 	}
+}
+
+// TestConvertedHost checks a host whose data Ceph 20 has opened: on trial for another build, and after the restore of a
+// backup from before the upgrade.
+func TestConvertedHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, version := worldWithData(t), api.CephVersion{Series: "20", Stage: api.CephMonitors}
+		earlier := images.Declare([]images.Component{{Name: "ceph", Version: "18.2.7"}})
+		h := w.upgraded(&version)
+		if err := errors.Join(h.CheckRelease(earlier), w.ensure(h, all())); err != nil {
+			t.Fatal(err)
+		}
+		h = w.upgraded(&version)
+		h.OnTrial = func() bool { return true }
+		if err := w.ensure(h, all()); err != nil || stageOf(h) != api.CephMonitors {
+			t.Errorf("on trial: %v, stage %q", err, stageOf(h))
+		}
+		h = w.upgraded(&api.CephVersion{})
+		if err := h.CheckRelease(earlier); !strings.Contains(fmt.Sprint(err), "go back from 20") || stageOf(h) == "" {
+			t.Errorf("after a restore: %v, stage %q", err, stageOf(h))
+		}
+	})
 }
