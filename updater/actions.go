@@ -171,7 +171,7 @@ func (u *Updater) check(ctx context.Context, s State) (Event, error) {
 		gates = u.baselineGates(s)
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
-	results := u.Gates.Check(limited, gates)
+	results := append(u.Gates.Check(limited, gates), u.checkUplink(limited, s)...)
 	cancel()
 	if facts, err = u.Host.Facts(ctx); err != nil {
 		return nil, err

@@ -343,7 +343,7 @@ func (s State) failing(results []Result) []Result {
 			failing = append(failing, results[i])
 		}
 	}
-	return failing
+	return append(failing, s.failingUplink(results)...)
 }
 
 func (s State) bootLogs(f BootLogs) State {

@@ -11,6 +11,7 @@ import (
 //go:embed release.go restart.go restore.go service.go shutdown.go site.go software.go ticket.go undo.go
 //go:embed bmc.go ceph_full.go cloud.go cloud_databases.go fence.go group.go guard.go poll.go usage.go workload.go
 //go:embed rollout.go staging.go
+//go:embed campaign.go fleet.go fleet_link.go hub.go
 var sources embed.FS
 
 // Sources returns the files that declare the package's JSON types. Their comments are the descriptions in the OpenAPI

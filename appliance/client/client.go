@@ -60,6 +60,8 @@ type Config struct {
 	// Certificate returns the client certificate for each handshake; nil: none.
 	Certificate func() (*tls.Certificate, error)
 	Dial        func(ctx context.Context, network, address string) (net.Conn, error) // nil: a plain dialer
+	// Tunnel means that Dial reaches the active controller whatever the address, so the site's other URLs are not used.
+	Tunnel bool
 	// PingAfter is how long a connection to one of several controllers may be idle before it is probed; the default is
 	// 2 s. Every probe wakes the controller, so clients that exist by the hundred wait longer. A connection to the
 	// only controller gets at least 15 s.
@@ -95,7 +97,7 @@ func New(config Config) (*Client, error) {
 	}
 	controllers := &controllers{
 		connect: config.Dial, persist: config.Keep, first: first, current: first,
-		listed: config.URLs, persisted: config.URLs, spare: endpoint(config.Spare),
+		listed: config.URLs, persisted: config.URLs, spare: endpoint(config.Spare), tunnel: config.Tunnel,
 	}
 	if controllers.connect == nil {
 		controllers.connect = (&net.Dialer{Timeout: connectTimeout, KeepAlive: 15 * time.Second}).DialContext

@@ -1,11 +1,13 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,6 +30,9 @@ type Context struct {
 
 	Controllers []string        `json:"controllers,omitempty"` // last known URLs of all controllers; may be empty
 	Retired     []images.Digest `json:"retired,omitempty"`     // retired controller CAs
+
+	// Call connects to a target of a site that is reached through a hub; it is nil for other sites.
+	Call func(ctx context.Context, target string) (net.Conn, error) `json:"-"`
 
 	file    string     // file that it was loaded from, if any
 	writing sync.Mutex // held while the file is updated
@@ -188,12 +193,19 @@ func (c *Context) Client(options ...func(*Config)) (*Client, error) {
 		URL: c.URL, URLs: c.Controllers, Root: []byte(c.Root), Certificate: own, Retired: retired,
 		Keep: func(urls []string) error { return c.update(func(stored *Context) { stored.follow(urls) }) },
 	}
+	if c.Call != nil {
+		config.Tunnel = true
+		config.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return c.Call(ctx, "api") }
+	}
 	for _, change := range options {
 		change(&config)
 	}
 	client, err := New(config)
 	if err != nil {
 		return nil, err
+	}
+	if c.Call != nil {
+		return client, nil // the hub's errors have their own hints
 	}
 	client.hint = "; check that the controller is on and reachable from this computer (for a lab, use roost lab " +
 		"exec -- roost ...). An update also restarts the controller: try again in a minute"

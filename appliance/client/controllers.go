@@ -30,6 +30,7 @@ type controllers struct {
 	connect func(ctx context.Context, network, address string) (net.Conn, error) // without TLS
 	persist func(urls []string) error                                            // may be nil
 	spare   string                                                               // see [Config]
+	tunnel  bool                                                                 // see [Config]
 	skips   atomic.Uint64                                                        // calls of TryNextController
 
 	mu        sync.Mutex // guards the fields below
@@ -82,7 +83,7 @@ func (c *controllers) observe(header http.Header) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(urls) == 0 || slices.Equal(urls, c.persisted) {
+	if len(urls) == 0 || c.tunnel || slices.Equal(urls, c.persisted) {
 		return
 	}
 	c.listed = urls

@@ -17,11 +17,15 @@ func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Shared) error {
 	if setting == "" || site == nil {
 		return nil
 	}
+	role := by.Role
 	for _, entry := range site.Operators {
-		if name, role, _ := strings.Cut(entry, " "); by.Name == "operator/"+name && role != "admin" {
-			return api.Denied.Errorf("cannot change %s with the role %s: it can give control of the site's "+
-				"hosts; ask an admin", setting, role)
+		if name, own, _ := strings.Cut(entry, " "); by.Name == "operator/"+name && own != "admin" {
+			role = own
 		}
+	}
+	if role != "" && role != "admin" {
+		return api.Denied.Errorf("cannot change %s with the role %s: it can give control of the site's "+
+			"hosts; ask an admin", setting, role)
 	}
 	return nil
 }

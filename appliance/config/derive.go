@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
+	"roost/appliance/spec/patch"
 )
 
 // document is a configuration as generic JSON, without schema, revision and nulls. Nested objects are documents too.
@@ -49,10 +49,9 @@ func hostSettings(host *spec.Config) document {
 	return out
 }
 
-func parse(text []byte) (out document) {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	if decoder.Decode(&out) != nil || out == nil {
+func parse(text []byte) document {
+	out, err := patch.Parse(text)
+	if err != nil {
 		return document{}
 	}
 	return out
@@ -70,48 +69,10 @@ func dropNulls(d document) {
 }
 
 // diff returns the merge patch (RFC 7386) that turns from into to.
-func diff(from, to document) document {
-	patch := document{}
-	for name := range from {
-		if _, ok := to[name]; !ok {
-			patch[name] = nil
-		}
-	}
-	for name, value := range to {
-		group, isGroup := value.(document)
-		before, wasGroup := from[name].(document)
-		switch {
-		case isGroup && wasGroup:
-			if nested := diff(before, group); len(nested) > 0 {
-				patch[name] = nested
-			}
-		case !reflect.DeepEqual(from[name], value):
-			patch[name] = value
-		}
-	}
-	return patch
-}
+func diff(from, to document) document { return patch.Diff(from, to) }
 
-// merge applies a merge patch (RFC 7386).
-func merge(onto, patch document) document {
-	out := maps.Clone(onto)
-	if out == nil {
-		out = document{}
-	}
-	for name, value := range patch {
-		group, isGroup := value.(document)
-		switch {
-		case value == nil:
-			delete(out, name)
-		case isGroup:
-			below, _ := out[name].(document)
-			out[name] = merge(below, group)
-		default:
-			out[name] = value
-		}
-	}
-	return out
-}
+// merge applies a merge patch.
+func merge(onto, changes document) document { return patch.Merge(onto, changes) }
 
 // unknownToFirstRelease are the fields that the first release does not support. It drops them from every configuration
 // that it writes. An asterisk matches every key of an object.

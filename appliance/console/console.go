@@ -118,7 +118,22 @@ func New(config Config) *Console {
 
 // ServeHTTP implements [http.Handler].
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h := w.Header()
+	SetHeaders(w.Header())
+	if err := c.protection.Check(r); err != nil {
+		c.fail(w, r, nil, api.Denied.Errorf("cannot accept a cross-site request"))
+		return
+	}
+	c.mux.ServeHTTP(w, r)
+}
+
+// Frame returns the handler of /static/ and the template functions, for other pages in the console's style.
+func Frame(now func() time.Time) (static http.Handler, funcs template.FuncMap) {
+	files := readFiles()
+	return files, templateFuncs(files.build, now)
+}
+
+// SetHeaders sets the security headers of a page.
+func SetHeaders(h http.Header) {
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "+
 		"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	h.Set("Referrer-Policy", "no-referrer")
@@ -126,11 +141,6 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
-	if err := c.protection.Check(r); err != nil {
-		c.fail(w, r, nil, api.Denied.Errorf("cannot accept a cross-site request"))
-		return
-	}
-	c.mux.ServeHTTP(w, r)
 }
 
 func (c *Console) unknown(w http.ResponseWriter, r *http.Request) {

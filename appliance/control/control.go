@@ -43,6 +43,7 @@ import (
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
 	"roost/appliance/fence"
+	"roost/appliance/fleet"
 	"roost/appliance/group"
 	"roost/appliance/host"
 	"roost/appliance/journal"
@@ -80,6 +81,7 @@ type Config struct {
 	Heartbeat  time.Duration
 	Offline    time.Duration          // time without a heartbeat after which a host is offline; 6 heartbeats if zero
 	Allow      func(netip.Addr) error // checks the addresses of alarm receivers and BMCs; see [message.Config]
+	Fleet      fleet.Timing           // intervals of the link to the hub; the zero value has the defaults
 	Now        func() time.Time
 	Log        *slog.Logger
 
@@ -131,6 +133,8 @@ type Control struct {
 	dumps       *dump.Manager    // nil on a seed
 	quorum      *quorum.Manager  // nil on a seed
 	provisioner *provisioner     // nil on a seed
+	fleet       server.Fleet     // nil on a seed
+	calls       net.Listener     // connections from the hub to the API; nil on a seed
 
 	topics          map[string]server.Topic
 	storeConditions atomic.Pointer[[]api.Condition] // conditions of this host's store; nil before the first check
@@ -281,6 +285,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addFencing()
 	c.addWorkloads()
 	c.addUsage()
+	c.addFleet(registry)
 	c.server = c.newServer(registry, siteDepot)
 	return nil
 }
@@ -370,7 +375,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, RebuildCeph: rebuild, RaiseFullRatio: raise, UpgradeCeph: upgrade, Dumps: c.dumps,
-		Now: c.config.Now, Log: c.config.Log,
+		Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
 	})
 }
 

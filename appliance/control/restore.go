@@ -33,7 +33,8 @@ func (c *Config) merge(
 		if err := restored.Import(ctx, now, history...); err != nil {
 			return err
 		}
-		if err := restored.Replace(ctx, now, "alarm", "lease", "address-ownership", "service", "fence"); err != nil {
+		present := []string{"alarm", "lease", "address-ownership", "service", "fence", membershipKind}
+		if err := restored.Replace(ctx, now, present...); err != nil {
 			return err
 		}
 		hosts, err := enrol.Merge(ctx, restored, now)

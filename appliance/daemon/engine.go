@@ -14,8 +14,11 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
 	"roost/appliance/config"
+	"roost/appliance/control"
+	"roost/appliance/egress"
 	"roost/appliance/linux"
 	"roost/appliance/software"
+	"roost/appliance/spec"
 	"roost/images"
 	"roost/updater"
 	"roost/updater/boot"
@@ -63,8 +66,17 @@ func openEngine(
 		Journal: d.state, Fetcher: fetcher, Slots: slots, Gates: gates, Log: d.log, Now: time.Now,
 		Pause: 5 * time.Second, Expect: d.watchdog.Part("updates"),
 		Boot: esp, Host: host, Snapshots: store, FirstGates: first,
-		Deltas: filepath.Join("/", d.root, linux.StateDir, "deltas"),
+		Deltas: filepath.Join("/", d.root, linux.StateDir, "deltas"), Uplink: d.checkUplink,
 	}, host, nil
+}
+
+// checkUplink connects to the hub, if this host is a controller of a site that has one.
+func (d *daemon) checkUplink(ctx context.Context) (checked bool, err error) {
+	policy := &egress.Policy{Root: d.root, Config: func() (*spec.Config,
+		error) {
+		return config.Committed(d.state.Read)
+	}}
+	return control.CheckUplink(ctx, filepath.Join("/", d.root, linux.ControlDir), policy)
 }
 
 // restrictReleases makes the update engine refuse and retire releases that cannot run with the site's placement or the

@@ -92,6 +92,9 @@ func (s *Server) authenticate(r *http.Request) *call {
 
 // authorize checks that the caller has the required access.
 func (s *Server) authorize(c *call, need access) error {
+	if c.by.Source == api.HubSource && need != anyone && rank(need) < 0 { // a stolen hub could offer false machines
+		return api.Denied.Errorf("cannot do this through the hub: it is only for machines in the site's network")
+	}
 	switch need {
 	case anyone:
 		return nil
@@ -149,7 +152,7 @@ func (s *Server) authorizeOperator(c *call, need access) error {
 	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		name, role, err := checkRole(store.Sites().Get(tx, "site"), c, need)
 		if name != "" {
-			c.by.Name, c.role = "operator/"+name, role
+			c.by.Name, c.role, c.caller.Kind = "operator/"+name, role, "operator"
 		}
 		return err
 	})
@@ -157,7 +160,7 @@ func (s *Server) authorizeOperator(c *call, need access) error {
 
 // checkRole looks up the operator in the site record, and returns an error if their role is lower than need.
 func checkRole(site *api.Site, c *call, need access) (name string, role access, err error) {
-	if c.caller.Kind != "operator" {
+	if c.caller.Kind != "operator" && !isFromFleet(site, c) {
 		return "", "", wrongCertificate(c, "it needs an operator's certificate")
 	}
 	if site == nil {

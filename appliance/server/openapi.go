@@ -102,6 +102,18 @@ func OpenAPI() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return m.document("Roost site control", object{
+		"url": "https://{controller}:7443",
+		"variables": object{"controller": object{
+			"default":     "controller.roost.internal",
+			"description": "A site address, or the address of a controller. The default is in every certificate.",
+		}},
+	})
+}
+
+type object = map[string]any
+
+func (m *apiModel) document(title string, server object) ([]byte, error) {
 	paths := map[string]map[string]*operation{}
 	for _, o := range m.operations {
 		if paths[o.path] == nil {
@@ -109,19 +121,12 @@ func OpenAPI() ([]byte, error) {
 		}
 		paths[o.path][strings.ToLower(o.method)] = o
 	}
-	type object = map[string]any
 	text, err := json.MarshalIndent(object{
 		"openapi": "3.1.0",
-		"info":    object{"title": "Roost site control", "version": "1", "description": m.docs.Description},
-		"servers": []object{{
-			"url": "https://{controller}:7443",
-			"variables": object{"controller": object{
-				"default":     "controller.roost.internal",
-				"description": "A site address, or the address of a controller. The default is in every certificate.",
-			}},
-		}},
-		"tags":  m.docs.Tags,
-		"paths": paths,
+		"info":    object{"title": title, "version": "1", "description": m.docs.Description},
+		"servers": []object{server},
+		"tags":    m.docs.Tags,
+		"paths":   paths,
 		"components": object{
 			"schemas": m.schemas.Definitions(),
 			"responses": object{"Problem": response{
@@ -144,15 +149,19 @@ func (s *Server) openAPI(*call, any) (any, error) {
 }
 
 func newAPIModel() (*apiModel, error) {
+	return buildAPIModel(operationsYAML, New(Config{}).routes, newSchemaGenerator)
+}
+
+func buildAPIModel(docs []byte, routes []route, schemas func(fail func(error)) *schema.Generator) (*apiModel, error) {
 	m := &apiModel{}
-	decoder := yaml.NewDecoder(bytes.NewReader(operationsYAML))
+	decoder := yaml.NewDecoder(bytes.NewReader(docs))
 	decoder.KnownFields(true)
 	if err := decoder.Decode(&m.docs); err != nil {
 		return nil, fmt.Errorf("cannot read operations.yaml: %w", err)
 	}
-	m.schemas = newSchemaGenerator(func(err error) { m.errs = append(m.errs, err) })
+	m.schemas = schemas(func(err error) { m.errs = append(m.errs, err) })
 	m.problem = m.schemas.For(reflect.TypeFor[api.Problem]())
-	for _, r := range New(Config{}).routes {
+	for _, r := range routes {
 		m.operations = append(m.operations, m.operation(r))
 	}
 	return m, errors.Join(append(m.errs, m.schemas.Err())...)
@@ -248,6 +257,8 @@ func (m *apiModel) success(r route) (status string, _ response) {
 	switch {
 	case r.produces == mediaZip:
 		return ok("A backup of the site.", r.produces, nil)
+	case r.produces == mediaBytes:
+		return ok("The bytes of a connection.", r.produces, nil)
 	case r.produces == mediaGzip:
 		return ok("A dump of OpenStack's databases.", r.produces, nil)
 	case r.produces == mediaTSV:

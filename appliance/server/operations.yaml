@@ -330,6 +330,32 @@ operations:
       Starts an update that rolls the hosts of this one back, in reverse order. `latest` names the newest update whose
       release a host still runs. A paused update is aborted. If OpenStack's series goes back, its databases return to
       their snapshot, and the request needs `acceptLoss`. With `dryRun`, the response is the plan and nothing changes.
+  showMembership:
+    tag: Site
+    summary: Show the site's membership in a fleet
+    description: Returns the hub's permissions, the site's signed documents, and the state of the link.
+  joinFleet:
+    tag: Site
+    summary: Join a fleet, or change the hub's permissions
+    description: >-
+      The documents must include the charter and this site's admission. The site pins the fleet key. It must leave
+      a fleet before it joins another.
+    reads: [fleet, documents, allow, heartbeatSeconds, rate, offline]
+    requires: [fleet, documents]
+  leaveFleet:
+    tag: Site
+    summary: Leave the fleet
+    description: Closes the link, and removes the operators who came from the fleet. The configuration stays as it is.
+  applyOrder:
+    tag: Configuration
+    summary: Apply an order from a file
+    description: >-
+      Verifies the documents as if the hub had delivered them, and applies the order at once. It is for sites without
+      a link.
+  showSignedReport:
+    tag: Site
+    summary: Get a signed report for the hub
+    description: Returns the site's report with the signature of this controller. It is for sites without a link.
   showStaging:
     tag: Updates
     summary: Show staged releases

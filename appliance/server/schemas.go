@@ -29,6 +29,7 @@ func newSchemaGenerator(fail func(error)) *schema.Generator {
 	maps.Copy(names, cloudSchemaNames())
 	maps.Copy(names, workloadSchemaNames())
 	maps.Copy(names, usageSchemaNames())
+	maps.Copy(names, fleetSchemaNames())
 	return schema.New(schema.Options{
 		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources(), images.Sources()},
 		RefPrefix: schemaPrefix,

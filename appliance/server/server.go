@@ -88,6 +88,8 @@ type Config struct {
 	Dumps      *dump.Manager    // nil on a seed
 	Quorum     *quorum.Manager  // nil on a seed
 	Topics     map[string]Topic // by name
+	Fleet      Fleet            // nil on a seed
+	Calls      net.Listener     // connections that arrive through the hub; may be nil
 	// Operations returns the changes of components that are in progress. It is nil on a seed.
 	Operations func(*store.Tx) []api.Operation
 	// Activate switches over to another controller.
@@ -168,6 +170,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		stop()
 		<-following
 	}()
+	defer s.serveCalls(server)()
 	served := make(chan error, 1)
 	go func() { served <- server.ServeTLS(netutil.LimitListener(listener, maxConnections), "", "") }()
 	select {

@@ -55,6 +55,7 @@ func dangerous(r route, in any) bool {
 		"PUT /v1/site/operators/{fingerprint}", "DELETE /v1/site/operators/{fingerprint}",
 		"PUT /v1/hosts/{host}/bmc", "DELETE /v1/hosts/{host}/bmc", "POST /v1/hosts/{host}/reinstall",
 		"PUT /v1/site/certificate", "DELETE /v1/site/certificate",
+		"PUT /v1/site/membership", "DELETE /v1/site/membership", "POST /v1/site/membership/order",
 		"GET /v1/site/backup", "PUT /v1/receivers/{receiver}", "DELETE /v1/receivers/{receiver}",
 		// A configuration contains the SSH keys of the hosts and the disks to wipe.
 		"PUT /v1/site/config", "POST /v1/site/config/revisions/{revision}/restore", "PUT /v1/hosts/{host}/config",

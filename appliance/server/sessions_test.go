@@ -107,8 +107,8 @@ func TestDangerousRoutesExist(t *testing.T) {
 			n++
 		}
 	}
-	if n != 20 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 20", n)
+	if n != 23 {
+		t.Errorf("%d routes are dangerous whatever they are given, want 23", n)
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -150,7 +149,7 @@ func (m *Manager) SetOperator(
 
 // validateOperator validates a request independently of the site, and returns its key, if it has one.
 func validateOperator(key images.Digest, want *api.Operator) (crypto.PublicKey, error) {
-	if !operatorName.MatchString(want.Name) || utf8.RuneCountInString(want.Name) > 64 {
+	if !IsOperatorName(want.Name) {
 		return nil, api.Invalid.Errorf(
 			"cannot use name %q for an operator: want letters, digits and . _ @ + -, at most 64",
 			want.Name,
@@ -204,10 +203,10 @@ func (m *Manager) claimName(tx *store.Tx, site *api.Site, by store.Actor, key im
 	return nil
 }
 
-// hasAdmin returns an error if the site has no admin.
+// hasAdmin returns an error if the site has no admin of its own.
 func hasAdmin(site *api.Site) error {
 	for key := range site.Operators {
-		if _, role, _ := OperatorOf(site, key); role == "admin" {
+		if name, role, _ := OperatorOf(site, key); role == "admin" && !isFromFleet(name) {
 			return nil
 		}
 	}
@@ -238,6 +237,10 @@ func (m *Manager) RemoveOperator(
 				Detail: fmt.Sprintf("cannot remove operator: no operator has the key %s", key),
 				Hint:   "roost operator list shows all operators",
 			}
+		}
+		if isFromFleet(name) {
+			return api.Conflict.Errorf("cannot remove operator %s: the fleet adds them; use roost fleet person remove, "+
+				"or withdraw the permission people with roost site join --allow", name)
 		}
 		out = operatorRecord(tx, site, key)
 		delete(site.Operators, key)

@@ -23,6 +23,8 @@ type CopyOptions struct {
 	// SendDelta sends a delta instead of the parts if the destination is a [Registry] that has a suitable base. After
 	// any error, the parts are sent.
 	SendDelta bool
+	// OnlyPrepared limits SendDelta to the deltas that the source has, because making one reads both releases from it.
+	OnlyPrepared bool
 	// KeepDeltas also copies the deltas that are attached to the release.
 	KeepDeltas bool
 	// Notify is called with a sentence for the user before a slow step, and when a delta is not used. It may be nil.

@@ -91,6 +91,9 @@ func (c *copier) chooseDelta(ctx context.Context, bases []Entry, encoder string,
 		if d := deltaFrom(prepared, e.Digest); d != nil {
 			return d, nil
 		}
+		if o.OnlyPrepared {
+			continue
+		}
 		base, err := c.from.sibling(ctx, e.Digest)
 		switch {
 		case errors.Is(err, ErrNotFound):

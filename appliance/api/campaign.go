@@ -1,0 +1,123 @@
+package api
+
+import (
+	"time"
+
+	"roost/images"
+)
+
+// States of a campaign, in addition to Running, Paused and Done.
+const (
+	Stopped State = "stopped" // it stopped by itself after failures; a person resumes or aborts it
+	Aborted State = "aborted"
+)
+
+// Kinds of campaign.
+const (
+	CampaignUpdate    = "update"
+	CampaignConfigure = "configure"
+)
+
+// CampaignOptions controls how fast a campaign proceeds, and when it stops.
+type CampaignOptions struct {
+	// Size of each wave between the canaries and the last wave, in percent of the sites; the default is 1 and 10.
+	Waves []int `json:"waves,omitempty"`
+	// Time for which a site must stay connected without a new major alarm; the default is an hour, or 10 minutes for
+	// orders.
+	SoakSeconds int `json:"soakSeconds,omitempty"`
+	// Time after which a site that is silent since it began counts as failed; the default is 30 minutes.
+	LostSeconds      int `json:"lostSeconds,omitempty"`
+	Parallelism      int `json:"parallelism,omitempty"`      // number of sites that update at once; the default is 100
+	StageParallelism int `json:"stageParallelism,omitempty"` // number of sites that download at once; the default is 50
+	// Number of failed sites that stops the campaign; the default is 5, or 2 % of the sites that have begun if that is
+	// more. A failed canary always stops it.
+	MaxFailures int  `json:"maxFailures,omitempty"`
+	StageOnly   bool `json:"stageOnly,omitempty"` // only copy the releases to the sites
+}
+
+// CampaignRequest starts a campaign, either for a version or for a set of orders.
+type CampaignRequest struct {
+	Version images.Version   `json:"version,omitempty"` // roll out each release of this version in the hub's depot
+	Select  string           `json:"select,omitempty"`  // selector of the sites to update; the default is all
+	Orders  []SignedDocument `json:"orders,omitempty"`  // one order for each site to configure
+	CampaignOptions
+	DryRun bool `json:"dryRun,omitempty"` // change nothing, and return the campaign that would start
+}
+
+// Campaign is a rollout of a version or of orders to many sites, in waves.
+type Campaign struct {
+	ID       string       `json:"id"`                           // sorts by time
+	Kind     string       `json:"kind" enum:"update,configure"` // what it rolls out
+	Releases []ReleaseRef `json:"releases,omitempty"`           // one release for each recipe
+	Select   string       `json:"select,omitempty"`             // selector of its sites
+	// Groups that it is limited to; the default is all. Only people with access to all of them can see it.
+	Groups []string `json:"groups,omitempty"`
+	CampaignOptions
+
+	// State of the campaign.
+	State  State  `json:"state" enum:"running,paused,stopped,done,aborted"`
+	Reason string `json:"reason,omitempty"` // why it has stopped, or who paused or aborted it
+	Wave   int    `json:"wave"`             // newest wave that has begun; the canaries are wave 0
+	Last   int    `json:"last"`             // number of the last wave
+	// No site will change any more. Until then, a campaign that is done still updates new and returning sites.
+	Closed bool `json:"closed,omitempty"`
+
+	By      string    `json:"by"`      // person who started it
+	Started time.Time `json:"started"` // start time
+	Changed time.Time `json:"changed"` // last change of state
+
+	Progress []map[TaskState]int `json:"progress,omitempty"` // number of sites by state in each wave; computed on read
+	Failures []FailureCount      `json:"failures,omitempty"` // failed and lost sites by cause; computed on read
+}
+
+// Title names what the campaign rolls out.
+func (c *Campaign) Title() string {
+	switch {
+	case len(c.Releases) == 0:
+		return "configuration"
+	case c.StageOnly:
+		return "staging of " + string(c.Releases[0].Version)
+	}
+	return "update to " + string(c.Releases[0].Version)
+}
+
+// Count returns the number of sites in the given states, or in all states.
+func (c *Campaign) Count(states ...TaskState) (n int) {
+	if len(states) == 0 {
+		states = TaskStates()
+	}
+	for _, wave := range c.Progress {
+		for _, state := range states {
+			n += wave[state]
+		}
+	}
+	return n
+}
+
+// FailureCount is a cause of failure and the sites that it affects.
+type FailureCount struct {
+	Reason string   `json:"reason"` // the cause
+	Count  int      `json:"count"`  // number of sites
+	Sites  []string `json:"sites"`  // names of the first 10
+}
+
+// CampaignSite is the progress of one site in a campaign.
+type CampaignSite struct {
+	Site    string    `json:"site"`              // site ID
+	Name    string    `json:"name"`              // site name
+	Wave    int       `json:"wave"`              // wave of the site; 0 for a canary
+	State   TaskState `json:"state"`             // progress
+	Reason  string    `json:"reason,omitempty"`  // why the site waits, failed or was skipped
+	Since   time.Time `json:"since"`             // last change of state
+	Begun   time.Time `json:"begun,omitzero"`    // time at which the hub let it begin
+	Attempt int       `json:"attempt,omitempty"` // number of retries after an outage of the hub
+	// A person resumed the campaign after this site had failed, so the failure no longer counts.
+	Accepted bool `json:"accepted,omitempty"`
+	// IDs of the major and critical alarms that the site had when it began, separated by spaces.
+	KnownAlarms string `json:"knownAlarms,omitempty"`
+}
+
+// SiteNames is a list of sites.
+type SiteNames struct {
+	Sites []string `json:"sites"` // names of the sites
+}

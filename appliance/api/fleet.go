@@ -1,0 +1,197 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"roost/appliance/spec"
+)
+
+// SignedDocument is a document of a fleet with its signature. It is stored and forwarded byte for byte.
+type SignedDocument struct {
+	Document  []byte `json:"document"`  // the document, JSON
+	Key       string `json:"key"`       // public key of the signer, as printed by roost operator key
+	Signature []byte `json:"signature"` // ASN.1 ECDSA over SHA-256 of the kind and the document
+}
+
+// DocumentVersion orders the documents of one kind. A new charter supersedes every serial that was signed before it.
+type DocumentVersion struct {
+	Charter int64 `json:"charter"` // serial of the charter under which the document was signed
+	Serial  int64 `json:"serial"`  // increases with each document
+}
+
+// Compare returns -1, 0 or 1 if v is older than, equal to or newer than w.
+func (v DocumentVersion) Compare(w DocumentVersion) int {
+	return cmp.Or(cmp.Compare(v.Charter, w.Charter), cmp.Compare(v.Serial, w.Serial))
+}
+
+// DocumentHeader is the start of every document of a fleet.
+type DocumentHeader struct {
+	Fleet   string          `json:"fleet"`   // public fleet key
+	Version DocumentVersion `json:"version"` // version of the document
+}
+
+// Charter names the hub and the admins of a fleet. The fleet key signs it.
+type Charter struct {
+	DocumentHeader
+	Name   string   `json:"name"`   // name of the fleet
+	URLs   []string `json:"urls"`   // base URLs of the hub, in the order in which sites try them
+	HubKey string   `json:"hubKey"` // public key of the hub
+	Admins []Person `json:"admins"` // they sign the list of people and admissions
+}
+
+// Person is a user of a fleet, identified by a public key.
+type Person struct {
+	Name   string   `json:"name"`                              // unique name
+	Key    string   `json:"key,omitempty"`                     // public key, as printed by roost operator key
+	Role   string   `json:"role" enum:"reader,operator,admin"` // role in the groups
+	Groups []string `json:"groups,omitempty"`                  // groups of sites; the default is all
+}
+
+// RoleRank orders roles from 1 (reader) to 3 (admin). It returns 0 for an unknown one.
+func RoleRank(role string) int {
+	return slices.Index([]string{"reader", "operator", "admin"}, role) + 1
+}
+
+// Covers reports whether the person has their role in a group.
+func (p *Person) Covers(group string) bool {
+	return len(p.Groups) == 0 || slices.Contains(p.Groups, group)
+}
+
+// CoversAll is like Covers for several groups. The empty list means all groups.
+func (p *Person) CoversAll(groups []string) bool {
+	return len(p.Groups) == 0 ||
+		len(groups) > 0 && !slices.ContainsFunc(groups, func(group string) bool { return !p.Covers(group) })
+}
+
+// People lists the users of a fleet besides the admins of its charter. One of those admins signs it.
+type People struct {
+	DocumentHeader
+	Replaces DocumentVersion `json:"replaces"` // version that the signer edited
+	People   []Person        `json:"people"`   // users
+}
+
+// Admission binds the root certificate of a site to a name and a group. An admin of the charter signs it.
+type Admission struct {
+	DocumentHeader
+	Site  string `json:"site"`  // site ID: SHA-256 of the root certificate
+	Name  string `json:"name"`  // name of the site, unique in the fleet
+	Group string `json:"group"` // group, which determines who has access
+	Root  string `json:"root"`  // root certificate, PEM
+}
+
+// SiteOrder is the configuration that one site is to have. An operator of the site's group signs it.
+type SiteOrder struct {
+	DocumentHeader
+	Site      string          `json:"site"`                // site ID
+	Config    json.RawMessage `json:"config"`              // merge patch (RFC 7386) of the site configuration
+	Overwrite bool            `json:"overwrite,omitempty"` // apply it even if the site has drifted from its last order
+}
+
+// FleetDocuments is a set of signed documents.
+type FleetDocuments struct {
+	Charter   *SignedDocument `json:"charter,omitempty"`   // hub and admins of the fleet
+	People    *SignedDocument `json:"people,omitempty"`    // other users of the fleet
+	Admission *SignedDocument `json:"admission,omitempty"` // name and group of one site
+	Order     *SignedDocument `json:"order,omitempty"`     // configuration of that site
+}
+
+// DocumentVersions has the versions of a set of documents.
+type DocumentVersions struct {
+	Charter   DocumentVersion `json:"charter,omitzero"`   // version of the charter
+	People    DocumentVersion `json:"people,omitzero"`    // version of the list of people
+	Admission DocumentVersion `json:"admission,omitzero"` // version of the admission
+	Order     DocumentVersion `json:"order,omitzero"`     // version of the order
+}
+
+// Version returns the version that a document states, without verifying it. It is zero for nil.
+func (d *SignedDocument) Version() DocumentVersion {
+	var header DocumentHeader
+	if d != nil && json.Unmarshal(d.Document, &header) != nil {
+		return DocumentVersion{}
+	}
+	return header.Version
+}
+
+// Versions returns the versions that the documents state.
+func (d FleetDocuments) Versions() DocumentVersions {
+	return DocumentVersions{d.Charter.Version(), d.People.Version(), d.Admission.Version(), d.Order.Version()}
+}
+
+// NewerThan returns the documents whose own versions are above those of a peer.
+func (d FleetDocuments) NewerThan(own, peer DocumentVersions) FleetDocuments {
+	pick := func(document *SignedDocument, own, peer DocumentVersion) *SignedDocument {
+		if own.Compare(peer) > 0 {
+			return document
+		}
+		return nil
+	}
+	return FleetDocuments{
+		pick(d.Charter, own.Charter, peer.Charter), pick(d.People, own.People, peer.People),
+		pick(d.Admission, own.Admission, peer.Admission), pick(d.Order, own.Order, peer.Order),
+	}
+}
+
+// Permissions that a site can give its hub.
+const (
+	AllowUpdate    = "update"    // start a newer signed release of the same recipe
+	AllowConfigure = "configure" // deliver signed orders
+	AllowPeople    = "people"    // deliver the signed list of people, who are then operators of the site
+	AllowReach     = "reach"     // open calls
+	AllowBackup    = "backup"    // store encrypted backups
+)
+
+// HubPermissions returns all permissions.
+func HubPermissions() []string {
+	return []string{AllowUpdate, AllowConfigure, AllowPeople, AllowReach, AllowBackup}
+}
+
+// FleetMembership connects a site to a fleet, and states what the hub may do. Reports are always sent.
+type FleetMembership struct {
+	Fleet     string         `json:"fleet"`     // public fleet key, which the site pins
+	Documents FleetDocuments `json:"documents"` // the newest documents that the site has accepted
+	// Permissions of the hub.
+	Allow []string `json:"allow,omitempty" enum:"update,configure,people,reach,backup"`
+	// Interval of heartbeats, from 10 to 600; the default is 60.
+	HeartbeatSeconds int `json:"heartbeatSeconds,omitempty"`
+	// Bandwidth limit for releases and backups, such as 2Mbit; the default is none.
+	Rate    spec.Rate `json:"rate,omitempty"`
+	Offline bool      `json:"offline,omitempty"` // the site has no link; orders and reports travel as files
+
+	Connected bool   `json:"connected,omitempty"` // the link is up; computed on read
+	Problem   string `json:"problem,omitempty"`   // why the link is down; computed on read
+}
+
+// Allows reports whether the hub has a permission.
+func (m *FleetMembership) Allows(permission string) bool { return slices.Contains(m.Allow, permission) }
+
+// HeartbeatInterval returns the interval for a number of seconds that a site has stated.
+func HeartbeatInterval(seconds int) time.Duration {
+	return time.Duration(min(max(cmp.Or(seconds, 60), 10), 600)) * time.Second
+}
+
+// FleetOperatorPrefix starts the name of each operator of a site who comes from the fleet's documents. The name of a
+// site's own operator cannot contain the colon.
+const FleetOperatorPrefix = "fleet:"
+
+// HubSource is the source address of requests that arrive through the hub, and the actor of the hub's changes.
+const HubSource = "hub"
+
+// SignedReport is a report that travels as a file.
+type SignedReport struct {
+	Report    []byte         `json:"report"`    // the report, JSON
+	Time      time.Time      `json:"time"`      // time of the report; it is signed, too
+	Signature []byte         `json:"signature"` // signature of a site CA
+	Chain     string         `json:"chain"`     // certificate of that CA, PEM
+	Documents FleetDocuments `json:"documents"` // the site's documents
+}
+
+// ReportSignature is the kind of document under which a site signs a report.
+const ReportSignature = "report"
+
+// Statement returns the bytes that the site signs.
+func (r *SignedReport) Statement() []byte {
+	return append([]byte(r.Time.UTC().Format(time.RFC3339Nano)+"\n"), r.Report...)
+}

@@ -1,0 +1,129 @@
+package api
+
+import "time"
+
+// States of a site at the hub.
+const (
+	SitePlanned   = "planned"   // admitted, and has never reported
+	SiteConnected = "connected" // its link is up
+	SiteSilent    = "silent"    // its link is down, so its report may be out of date
+	SiteOffline   = "offline"   // it has no link, and reports by file
+)
+
+// FleetSite is the hub's record of a site.
+type FleetSite struct {
+	ID     string            `json:"id"`               // SHA-256 of the site's root certificate
+	Name   string            `json:"name"`             // name in the fleet
+	Group  string            `json:"group"`            // group, from the site's admission
+	Labels map[string]string `json:"labels,omitempty"` // labels, which select sites and give no rights
+	// State of the link. Unless it is connected, the other fields describe the time in lastSeen.
+	State    string    `json:"state" enum:"planned,connected,silent,offline"`
+	LastSeen time.Time `json:"lastSeen,omitzero"` // time of the last heartbeat or report
+
+	Hosts    int              `json:"hosts"`              // number of hosts
+	Releases []ReleaseRef     `json:"releases,omitempty"` // releases that the hosts run
+	Active   map[Severity]int `json:"active,omitempty"`   // number of the site's active alarms by severity
+	Drift    []string         `json:"drift,omitempty"`    // fields that differ from the last order
+
+	Report    *FleetReport   `json:"report,omitempty"`   // last report; omitted in lists
+	Backups   []FleetBackup  `json:"backups,omitempty"`  // backups at the hub, newest first; omitted in lists
+	Documents FleetDocuments `json:"documents,omitzero"` // admission and last order; in lists only on request
+}
+
+// FleetBackup is a backup of a site at the hub.
+type FleetBackup struct {
+	Name string    `json:"name"` // file name
+	Time time.Time `json:"time"` // time of arrival
+	Size int64     `json:"size"` // size in bytes
+}
+
+// FleetAlarm is an active alarm of a site, or an alarm of the hub about sites or campaigns.
+type FleetAlarm struct {
+	ID       string    `json:"id"`               // stable ID; at the hub, it is unique in the fleet
+	Kind     string    `json:"kind"`             // kind in the alarm catalog
+	Severity Severity  `json:"severity"`         // urgency
+	Name     string    `json:"name,omitempty"`   // display name of the host or other entity
+	Title    string    `json:"title"`            // title of the kind
+	Text     string    `json:"text"`             // one sentence that describes the fault
+	Remedy   string    `json:"remedy,omitempty"` // one sentence on how to fix it
+	Raised   time.Time `json:"raised"`           // start of the condition
+
+	Site  string `json:"site,omitempty"`  // name of the site; set by the hub
+	Group string `json:"group,omitempty"` // group of the site; set by the hub
+	Stale bool   `json:"stale,omitempty"` // the site is not connected, so the alarm may have cleared; set by the hub
+
+	Acknowledged *Annotation `json:"acknowledged,omitempty"` // set if it was acknowledged at the hub
+	Shelved      *Annotation `json:"shelved,omitempty"`      // set if it is shelved at the hub
+}
+
+// HubPage is one page of a list at the hub.
+type HubPage[T any] struct {
+	Items []T    `json:"items"`          // objects of this page
+	Found int    `json:"found"`          // number of objects on all pages; 0 for the audit log
+	Next  string `json:"next,omitempty"` // value of the parameter after for the next page; absent on the last page
+}
+
+// FleetStatus summarizes the sites that the caller has access to.
+type FleetStatus struct {
+	Name     string           `json:"name"`     // name of the fleet
+	Caller   Person           `json:"caller"`   // the caller, with their role and groups
+	Sites    map[string]int   `json:"sites"`    // number of sites by state
+	Active   map[Severity]int `json:"active"`   // number of alarms by severity, without shelved ones
+	Kinds    []AlarmCount     `json:"kinds"`    // those alarms by kind, most severe first
+	Releases []ReleaseCount   `json:"releases"` // releases that sites run, newest first
+}
+
+// AlarmCount is the number of alarms of one kind.
+type AlarmCount struct {
+	Kind     string   `json:"kind"`     // kind in the alarm catalog
+	Title    string   `json:"title"`    // title of the kind
+	Severity Severity `json:"severity"` // highest severity
+	Count    int      `json:"count"`    // number of alarms
+}
+
+// ReleaseCount is the number of sites that run a release.
+type ReleaseCount struct {
+	ReleaseRef
+	Sites int `json:"sites"` // number of sites with a host that runs it
+}
+
+// HubRelease is a release in the hub's depot.
+type HubRelease struct {
+	ReleaseCount
+	Size     int64     `json:"size"`     // download size in bytes
+	Created  time.Time `json:"created"`  // build time
+	Packages int       `json:"packages"` // number of packages and Go modules in its SBOM; 0 if it has none
+}
+
+// LabelChange is a change of a site's labels.
+type LabelChange struct {
+	Set    map[string]string `json:"set,omitempty"`    // labels to add or change
+	Remove []string          `json:"remove,omitempty"` // names of labels to remove
+}
+
+// PackageSearch is the result of a search for a package in the releases that sites have.
+type PackageSearch struct {
+	Matches []PackageMatch `json:"matches"` // releases that contain a matching package
+	// Sites that were not or not fully searched: they have not reported, or the hub has no SBOM of a release of theirs.
+	Unknown []string `json:"unknown"`
+}
+
+// PackageMatch is a release with packages that match a search, and the sites that have it.
+type PackageMatch struct {
+	Release  ReleaseRef `json:"release"`            // the release
+	Packages []string   `json:"packages"`           // name and version of each matching package
+	Running  []string   `json:"running,omitempty"`  // sites with a host that runs the release
+	Fallback []string   `json:"fallback,omitempty"` // sites with a host that can roll back to it
+}
+
+// HubReceiver is a receiver of the fleet's alarms.
+type HubReceiver struct {
+	Receiver
+	Select string `json:"select,omitempty"` // selector of the sites whose alarms it gets; the default is all
+}
+
+// HubTicket lets a browser sign in to the hub once.
+type HubTicket struct {
+	Path    string    `json:"path"`    // path to open at the hub
+	Expires time.Time `json:"expires"` // time until which it works
+}

@@ -1,0 +1,87 @@
+package api
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Selector selects sites. All of its terms must match; the empty selector matches every site.
+type Selector []selectorTerm
+
+type selectorTerm struct {
+	key      string
+	patterns []string // empty: the label must exist
+	negated  bool
+}
+
+const maxSelector = 1000 // bytes
+
+var labelWord = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9._-]*[a-zA-Z0-9])?$`)
+
+// ParseSelector parses terms that are separated by commas: KEY=VALUE, KEY!=VALUE, KEY and !KEY. A key is name, group,
+// state, version or a label. A value may have alternatives separated by |, and the wildcards * and ?.
+func ParseSelector(text string) (out Selector, err error) {
+	if len(text) > maxSelector {
+		return nil, Invalid.Errorf("cannot use selector: it is longer than %d bytes", maxSelector)
+	}
+	if strings.TrimSpace(text) == "" {
+		return nil, nil
+	}
+	for part := range strings.SplitSeq(text, ",") {
+		var term selectorTerm
+		key, value, compares := strings.Cut(strings.TrimSpace(part), "=")
+		if compares {
+			term.key, term.negated = strings.CutSuffix(key, "!")
+			term.patterns = strings.Split(value, "|")
+		} else {
+			term.key, term.negated = strings.CutPrefix(key, "!")
+		}
+		invalid := func(p string) bool { return p == "" || strings.ContainsAny(p, `=[]\ `) }
+		if !labelWord.MatchString(term.key) || slices.ContainsFunc(term.patterns, invalid) {
+			return nil, Invalid.Errorf("cannot use %q in a selector: want KEY=VALUE, KEY!=VALUE, KEY or !KEY, "+
+				"separated by commas, such as group=shops,region=north", part)
+		}
+		out = append(out, term)
+	}
+	return out, nil
+}
+
+// Matches reports whether a site matches. values returns the values that the site has for a key.
+func (s Selector) Matches(values func(key string) []string) bool {
+	for _, term := range s {
+		matches := slices.ContainsFunc(values(term.key), func(value string) bool {
+			return term.patterns == nil || slices.ContainsFunc(term.patterns, func(pattern string) bool {
+				ok, _ := path.Match(pattern, value) // ParseSelector admits only valid patterns
+				return ok
+			})
+		})
+		if matches == term.negated {
+			return false
+		}
+	}
+	return true
+}
+
+// Groups returns the groups that the selector is limited to, or nil if it can match any group.
+func (s Selector) Groups() []string {
+	for _, term := range s {
+		if term.key == "group" && !term.negated && !strings.ContainsAny(strings.Join(term.patterns, ""), "*?") {
+			return term.patterns
+		}
+	}
+	return nil
+}
+
+// CheckLabel validates a label of a site.
+func CheckLabel(key, value string) error {
+	if slices.Contains([]string{"name", "group", "state", "version"}, key) {
+		return Invalid.Errorf("cannot use label %s: selectors use this name for a property of the site", key)
+	}
+	if len(key) > 63 || len(value) > 63 || !labelWord.MatchString(key) || !labelWord.MatchString(value) {
+		return Invalid.Errorf("cannot use label %.70q=%.70q: want up to 63 letters, digits and inner . _ - on each side",
+			key, value)
+	}
+	return nil
+}

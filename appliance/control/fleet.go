@@ -1,0 +1,167 @@
+package control
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/egress"
+	"roost/appliance/fault"
+	"roost/appliance/fleet"
+	"roost/appliance/link"
+	"roost/appliance/linux"
+	"roost/appliance/store"
+	"roost/images"
+	"roost/images/durable"
+)
+
+const (
+	membershipKind = "fleet" // kind of the record, and its only ID
+	// uplinkFile names the hub. Each controller has it in the subdirectory membershipKind, for the trial of a release.
+	uplinkFile = "uplink.json"
+)
+
+func memberships() store.Table[fleet.Record] { return store.PerHost[fleet.Record](membershipKind) }
+
+// addFleet connects the site to its hub, if it has or gets a membership. A seed has none.
+func (c *Control) addFleet(registry http.Handler) {
+	if !c.config.ownsDepot {
+		return
+	}
+	calls := link.NewListener(api.HubSource)
+	m := fleet.New(fleet.Config{
+		Site:    images.DigestOf(c.config.Authority.Root().Raw).Hex(),
+		Records: fleetRecords{c}, Updates: fleetUpdates{c}, Releases: fleetReleases{c, registry},
+		Configs: fleetConfigs{c}, Observe: c.observe, Raise: c.raiseFleetAlarms, Backup: c.newestBackup,
+		Certificate: func() (*tls.Certificate, error) { return c.config.Authority.Link(time.Now()) },
+		Connect: func(ctx context.Context, target string) (net.Conn, error) {
+			return connectTarget(ctx, calls, target)
+		},
+		Route:  func() link.Route { return hubRoute(c.config.egress) },
+		Timing: c.config.Fleet, Log: c.config.Log,
+	})
+	c.fleet, c.calls = fleetAPI{m, c}, calls
+	c.RunWhileActive(m.Run)
+	c.local = append(c.local, manager{
+		name: "uplink", reconcile: c.storeUplink, watches: []string{membershipKind}, every: time.Hour,
+	})
+}
+
+func hubRoute(policy *egress.Policy) link.Route { return link.Route{Proxy: policy.ProxyOr(nil)} }
+
+// connectTarget connects a call to a service of this controller. The hub can name no other address.
+func connectTarget(ctx context.Context, calls *link.Listener, target string) (conn net.Conn, err error) {
+	if target == "api" {
+		return calls.Dial(ctx, "", "")
+	}
+	// The proxy to all API servers of Kubernetes comes before this host's own.
+	for _, port := range map[string][]string{"kubernetes": {"6444", "6443"}, "ssh": {"22"}}[target] {
+		if conn, err = new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+port); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, fmt.Errorf("the active controller does not serve %s", target)
+}
+
+// storeUplink writes or removes this controller's uplinkFile.
+func (c *Control) storeUplink(ctx context.Context) error {
+	r, err := fleetRecords{c}.Load(ctx)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(c.config.Dir, membershipKind)
+	if r == nil || r.Offline {
+		return os.RemoveAll(path)
+	}
+	text, err := json.Marshal(api.FleetMembership{
+		Fleet: r.Fleet, Documents: api.FleetDocuments{Charter: r.Documents.Charter},
+	})
+	if err != nil {
+		return err
+	}
+	dir, err := durable.Open(path, 0o600)
+	if err != nil {
+		return err
+	}
+	if have, _ := dir.Read(uplinkFile); bytes.Equal(have, text) { // an unreadable file is replaced
+		return nil
+	}
+	return dir.Write(uplinkFile, text)
+}
+
+// CheckUplink opens a new connection to the hub of the control plane in dir. It reports false if there is no hub.
+func CheckUplink(ctx context.Context, dir string, policy *egress.Policy) (checked bool, err error) {
+	var membership api.FleetMembership
+	found, err := durable.ReadJSON(linux.ReadOnly(filepath.Join(dir, membershipKind)).Read, uplinkFile, &membership)
+	if err != nil || !found {
+		return err != nil, err
+	}
+	return true, fleet.Probe(ctx, &membership, hubRoute(policy))
+}
+
+// observe returns the hosts, controllers first, and the active alarms that no other alarm has caused.
+func (c *Control) observe(ctx context.Context) (out *api.FleetReport, err error) {
+	err = c.store.View(ctx, func(tx *store.Tx) error {
+		out = &api.FleetReport{}
+		var workers []api.FleetHost
+		for _, h := range store.Hosts().Scan(tx) {
+			host := api.FleetHost{
+				Name: h.Name, Controller: h.Personality.RunsControlPlane(), State: string(h.Availability),
+				Running: h.Software.Running.Ref(), Fallback: h.Software.Fallback.Ref(),
+			}
+			if h.Phase == api.InService && host.Controller {
+				out.Hosts = append(out.Hosts, host)
+			} else if h.Phase == api.InService {
+				workers = append(workers, host)
+			}
+		}
+		out.Hosts = slices.Concat(out.Hosts, workers)
+		alarms, _ := fault.List{}.Page(tx, "", 0)
+		for _, a := range alarms {
+			out.Alarms = append(out.Alarms, api.FleetAlarm{
+				ID: a.ID, Kind: a.Kind, Severity: a.Severity, Name: a.Name, Title: a.Title, Text: a.Text,
+				Remedy: a.Remedy, Raised: a.Raised,
+			})
+		}
+		return nil
+	})
+	return out, err
+}
+
+func (c *Control) raiseFleetAlarms(ctx context.Context, problems map[string]string) error {
+	var conditions []api.Condition
+	for kind, text := range problems {
+		conditions = append(conditions, fault.NewCondition(kind, "site", nil, text))
+	}
+	_, err := c.store.Update(ctx, func(tx *store.Tx) error {
+		tx.Reconcile(membershipKind, "site", conditions)
+		return nil
+	})
+	return err
+}
+
+// newestBackup opens the newest backup on this controller.
+func (c *Control) newestBackup(context.Context) (*os.File, func(context.Context) error, error) {
+	copies, err := c.backups.Copies()
+	if len(copies) == 0 {
+		return nil, nil, err
+	}
+	file, err := os.Open(copies[0].Path)
+	if errors.Is(err, fs.ErrNotExist) { // deleted concurrently
+		return nil, nil, nil
+	}
+	return file, func(ctx context.Context) error {
+		return c.backups.RecordDownload(ctx, store.Actor{Name: "manager/fleet", Source: api.HubSource}, copies[0].Time)
+	}, err
+}

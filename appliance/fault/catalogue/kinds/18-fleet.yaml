@@ -1,0 +1,83 @@
+- area: Fleet and hub
+  kinds:
+    - id: hub-unreachable
+      title: Site cannot reach its hub
+      entity: site
+      severity: minor
+      after: 10m
+      means: The active controller cannot connect to the hub of the site's fleet. It keeps trying.
+      effect: The site works. The hub shows old data, and cannot update it or connect users to it.
+      remedy:
+        - do: Show the cause, then check the hub, and the site's uplink, name servers and proxy.
+          run: roost site membership
+
+    - id: hub-request-refused
+      title: Site refused a request of its hub
+      entity: site
+      severity: major
+      means: The hub sent a document, an order or a release that is not valid for this site.
+      effect: Nothing was changed. Unless a user made a mistake, the hub may be compromised.
+      remedy:
+        - do: Find out who started the campaign, or changed the fleet's documents.
+          run: roost fleet audit
+      ends: the hub withdraws the request
+
+    - id: site-silent
+      title: Site is silent
+      entity: site
+      severity: major
+      means: The hub has had no heartbeat from the site for 10 minutes. Only the hub raises this alarm.
+      effect: The site may be down, or only its uplink. The hub shows its last report.
+      remedy:
+        - do: Check the site's power and uplink; its last report may show the cause.
+          run: roost fleet show NAME
+
+    - id: sites-silent
+      title: Many sites are silent
+      entity: site
+      severity: critical
+      means: A fifth of a group's sites, and at least three, became silent within 5 minutes. Only the hub raises this alarm.
+      effect: It replaces the alarms of these sites. They probably share a cause, such as a carrier.
+      remedy:
+        - do: List the sites, and check what they have in common.
+          run: roost fleet sites --select state=silent
+
+    - id: site-doubled
+      title: Site has two active controllers
+      entity: site
+      severity: critical
+      means: Two controllers take turns on the site's link to the hub. Only the hub raises this alarm.
+      effect: A copy of the site may be running, for example after a restore. Its reports are unreliable.
+      remedy:
+        - do: Find the second controller, and power it off.
+          run: roost fleet show NAME
+
+    - id: site-drifted
+      title: Configuration differs from its order
+      entity: site
+      severity: warning
+      means: A setting that the fleet's directory owns was changed at the site. Only the hub raises this alarm.
+      effect: The change stays, and the site gets no new orders.
+      remedy:
+        - do: Show the settings; adopt or discard the change by applying the directory with --overwrite.
+          run: roost fleet show NAME
+
+    - id: site-backup-old
+      title: Site's backups at hub are outdated
+      entity: site
+      severity: minor
+      means: The site is connected, but has uploaded no backup for two days. Only the hub raises this alarm.
+      effect: A restore from the hub would lose more changes.
+      remedy:
+        - do: Check the free space of the hub, and the site's own backups.
+          run: roost fleet backups NAME
+
+    - id: campaign-stopped
+      title: Campaign has stopped
+      entity: site
+      severity: major
+      means: A canary failed, or too many other sites did. Only the hub raises this alarm.
+      effect: No further site begins. Sites that are done stay as they are.
+      remedy:
+        - do: Show the failures, then abort or resume the campaign.
+          run: roost campaign status

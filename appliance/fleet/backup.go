@@ -1,0 +1,113 @@
+package fleet
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"net/http"
+	"os"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/link"
+	"roost/images/sleep"
+)
+
+const (
+	day = 24 * time.Hour
+
+	chunkSize    = 256 << 10       // bytes of a backup in one request
+	chunkTimeout = 2 * time.Minute // enough for the lowest rate
+)
+
+// keepBackups uploads a backup each day. The hub's record decides whether one is due.
+func (m *Manager) keepBackups(ctx context.Context) {
+	for delay := m.config.Timing.Retry; sleep.For(ctx, delay); {
+		err := m.uploadBackup(ctx, lastSlot(m.config.Site, time.Now()))
+		m.warn(ctx, "cannot upload a backup to the hub; retrying", err)
+		if delay = min(2*delay, time.Hour); err == nil {
+			delay = m.config.Timing.Retry
+		}
+	}
+}
+
+// lastSlot returns the last time at which a site's daily backup was due. The sites are spread over the day.
+func lastSlot(site string, now time.Time) time.Time {
+	hash := fnv.New32a()
+	hash.Write([]byte(site))
+	offset := time.Duration(hash.Sum32()%86400) * time.Second
+	return now.Add(-offset).Truncate(day).Add(offset)
+}
+
+// uploadBackup uploads the newest backup, unless the hub has received one after the given time.
+func (m *Manager) uploadBackup(ctx context.Context, after time.Time) error {
+	m.uploading.Lock()
+	defer m.uploading.Unlock()
+	m.mu.Lock()
+	s, recent := m.session, m.backup.After(after)
+	m.mu.Unlock()
+	if s == nil || recent {
+		return nil
+	}
+	r, err := m.load(ctx)
+	if err != nil || !r.Allows(api.AllowBackup) {
+		return err
+	}
+	file, uploaded, err := m.config.Backup(ctx)
+	if file == nil {
+		return err
+	}
+	defer file.Close()
+	bulk := link.NewClient(s.config)
+	defer bulk.Close()
+	rate, _ := r.Rate.Bytes() // validated when it was stored
+	if err := upload(ctx, bulk, file, rate); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	m.backup = time.Now()
+	m.mu.Unlock()
+	return uploaded(ctx)
+}
+
+// upload sends a file in chunks. The first is empty, and its response shows where an earlier attempt has stopped.
+func upload(ctx context.Context, hub *link.Client, file *os.File, rate int64) error {
+	hash := sha256.New()
+	size, err := io.Copy(hash, file)
+	if err != nil {
+		return err
+	}
+	path := fmt.Sprintf("/v1/link/backups/%s?size=%d&offset=", hex.EncodeToString(hash.Sum(nil)), size)
+	offset, err := putChunk(ctx, hub, path+"0", nil)
+	for buffer := make([]byte, chunkSize); err == nil && offset < size; {
+		chunk, from := buffer[:min(chunkSize, size-offset)], offset
+		if _, err := file.ReadAt(chunk, from); err != nil {
+			return err
+		}
+		if offset, err = putChunk(ctx, hub, fmt.Sprint(path, from), chunk); err == nil && offset <= from {
+			return fmt.Errorf("the hub did not store the backup beyond byte %d", offset)
+		}
+		if rate > 0 {
+			sleep.For(ctx, time.Duration(len(chunk))*time.Second/time.Duration(rate))
+		}
+	}
+	return err
+}
+
+func putChunk(ctx context.Context, hub *link.Client, path string, chunk []byte) (received int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, chunkTimeout)
+	defer cancel()
+	response, err := hub.Stream(ctx, http.MethodPut, path, bytes.NewReader(chunk))
+	if err != nil {
+		return 0, err
+	}
+	defer response.Close()
+	var progress api.BackupUpload
+	err = json.NewDecoder(io.LimitReader(response, 1<<10)).Decode(&progress)
+	return max(progress.Received, 0), err
+}

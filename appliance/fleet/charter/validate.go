@@ -1,0 +1,77 @@
+package charter
+
+import (
+	"crypto/ecdsa"
+	"errors"
+	"fmt"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/trust"
+)
+
+const (
+	maxURLs   = 4
+	maxAdmins = 20
+	maxPeople = 500 // each can become an entry of a site's record
+)
+
+// CheckName validates the name of a fleet, a site or a group. Such a name is also safe in paths and host names.
+func CheckName(what, name string) error {
+	if name == "" || spec.CheckName(name) != nil {
+		return fmt.Errorf("cannot use %.70q as the name of a %s: want up to 63 of a-z, 0-9 and inner hyphens", name, what)
+	}
+	return nil
+}
+
+func validateCharter(c *api.Charter) (hubKey *ecdsa.PublicKey, err error) {
+	if len(c.URLs) == 0 || len(c.URLs) > maxURLs || len(c.Admins) == 0 || len(c.Admins) > maxAdmins {
+		return nil, fmt.Errorf("want 1 to %d URLs and 1 to %d admins", maxURLs, maxAdmins)
+	}
+	errs := []error{CheckName("fleet", c.Name), validatePeople(c.Admins)}
+	for _, base := range c.URLs {
+		errs = append(errs, CheckURL(base))
+	}
+	for _, a := range c.Admins {
+		if a.Role != "admin" || len(a.Groups) > 0 {
+			errs = append(errs, fmt.Errorf("%s must be an admin of all groups", a.Name))
+		}
+	}
+	hubKey, err = trust.ReadKey(c.HubKey)
+	return hubKey, errors.Join(append(errs, err)...)
+}
+
+func validatePeople(people []api.Person) error {
+	if len(people) > maxPeople {
+		return fmt.Errorf("it has %d people, and the limit is %d", len(people), maxPeople)
+	}
+	seen := map[string]bool{}
+	for _, p := range people {
+		key, err := trust.ReadKey(p.Key)
+		switch {
+		case !trust.IsOperatorName(p.Name):
+			return fmt.Errorf("cannot use name %.70q: want letters, digits and . _ @ + -, at most 64", p.Name)
+		case err != nil || trust.ShowKey(key) != p.Key:
+			return fmt.Errorf("the key of %s is not one that roost operator key prints", p.Name)
+		case api.RoleRank(p.Role) == 0:
+			return fmt.Errorf("the role of %s is not admin, operator or reader", p.Name)
+		case seen["name "+p.Name] || seen[p.Key]:
+			return fmt.Errorf("the name or the key of %s appears twice", p.Name)
+		}
+		seen["name "+p.Name], seen[p.Key] = true, true
+		for _, group := range p.Groups {
+			if err := CheckName("group", group); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func validateAdmission(a *api.Admission) error {
+	id, err := trust.RootFingerprint(a.Root)
+	if err != nil || id.Hex() != a.Site {
+		return errors.New("its root certificate is not that of its site")
+	}
+	return errors.Join(CheckName("site", a.Name), CheckName("group", a.Group))
+}

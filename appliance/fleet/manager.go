@@ -1,0 +1,181 @@
+// Package fleet is a site's side of its fleet: it dials the hub, reports, and reconciles the site with what the hub
+// wants, as far as the site's membership allows.
+//
+// The hub is not trusted. Documents are verified against the pinned fleet key, releases against the site's own release
+// keys, and calls end at a service that authenticates the caller itself.
+//
+// Promises: a site without a membership does nothing and contacts no one. A task is recorded before it begins, and
+// then finishes without the hub. A change that leaves the site unable to reach the hub is rolled back.
+//
+// The package reaches the site only through [Config], so that thousands of simulated sites can run it in one process.
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/link"
+	"roost/images/sleep"
+)
+
+// Config connects a [Manager] to its site. All fields but Route, Timing and Log are required.
+type Config struct {
+	Site        string // site ID
+	Records     Records
+	Updates     Updates
+	Releases    Releases
+	Configs     Configs
+	Certificate func() (*tls.Certificate, error) // issues the certificate of a link
+	// Observe returns a report with the hosts and alarms of the site.
+	Observe func(context.Context) (*api.FleetReport, error)
+	// Raise receives the complete set of problems, by kind of alarm, whenever it changes.
+	Raise func(ctx context.Context, problems map[string]string) error
+	// Connect connects to one of [api.CallTargets].
+	Connect func(ctx context.Context, target string) (net.Conn, error)
+	// Backup opens the site's newest backup, or returns nil if there is none. uploaded records that the hub has it.
+	Backup func(context.Context) (file *os.File, uploaded func(context.Context) error, err error)
+
+	Route  func() link.Route // returns the present way to the hub; nil: direct
+	Timing Timing
+	Log    *slog.Logger
+}
+
+// Timing holds the intervals of a [Manager]. A zero field has its default.
+type Timing struct {
+	Poll     time.Duration // between observations of the site; 5 s
+	Redial   time.Duration // upper limit of the first delay after a lost link; 10 s
+	Retry    time.Duration // before a failed download or upload, or a refused start, is repeated; 30 s
+	Confirm  time.Duration // for hosts to apply an order, before the link is tested; 2 min
+	Deadline time.Duration // after which an order is rolled back if that test still fails; 10 min
+}
+
+// Kinds of alarm.
+const (
+	unreachable = "hub-unreachable"
+	refused     = "hub-request-refused"
+)
+
+// Manager runs on the active controller.
+type Manager struct {
+	config  Config
+	changed signal // the membership was changed
+	report  signal // the report may have changed
+	update  lane
+	order   lane
+
+	working   sync.Mutex // held while a task begins, and while an order changes the site
+	uploading sync.Mutex // held while a backup is uploaded
+
+	mu      sync.Mutex // guards the fields below, and those of the lanes
+	session *session   // nil while the link is down
+	problem error      // why the link is down
+	refusal error      // why the hub's last documents were refused
+	backup  time.Time  // arrival of the newest backup at the hub
+}
+
+// New returns a manager.
+func New(config Config) *Manager {
+	t := &config.Timing
+	t.Poll, t.Redial, t.Retry = cmp.Or(t.Poll, 5*time.Second), cmp.Or(t.Redial, 10*time.Second),
+		cmp.Or(t.Retry, 30*time.Second)
+	t.Confirm, t.Deadline = cmp.Or(t.Confirm, 2*time.Minute), cmp.Or(t.Deadline, 10*time.Minute)
+	if config.Route == nil {
+		config.Route = func() link.Route { return link.Route{} }
+	}
+	if config.Log == nil {
+		config.Log = slog.New(slog.DiscardHandler)
+	}
+	m := &Manager{config: config, changed: newSignal(), report: newSignal()}
+	m.update.wake, m.order.wake = newSignal(), newSignal()
+	return m
+}
+
+// Run serves the site's membership until ctx ends. It always returns nil: a site does not depend on its hub.
+func (m *Manager) Run(ctx context.Context) error {
+	for served := false; ctx.Err() == nil; {
+		select {
+		case <-m.changed: // the record is read after it
+		default:
+		}
+		r, err := m.config.Records.Load(ctx)
+		if err == nil && served && (r == nil || r.Offline) {
+			err = m.config.Raise(ctx, nil)
+		}
+		switch {
+		case err != nil:
+			m.warn(ctx, "cannot read the membership in a fleet; retrying", err)
+			sleep.For(ctx, m.config.Timing.Poll)
+		case r == nil || r.Offline:
+			served = false
+			select {
+			case <-m.changed:
+			case <-ctx.Done():
+			}
+		default:
+			served = true
+			m.serve(ctx)
+		}
+	}
+	return nil
+}
+
+// serve runs all loops until the membership changes.
+func (m *Manager) serve(ctx context.Context) {
+	// After a restore of the site, its operators may differ from the record.
+	m.warn(ctx, "cannot update the fleet's operators", m.change(ctx, hub(), "", func(*Record) error { return nil }))
+	serving, cancel := context.WithCancel(ctx)
+	var loops sync.WaitGroup
+	loops.Go(func() { m.keepLink(serving) })
+	loops.Go(func() { m.runLane(serving, &m.update, m.reconcileUpdate) })
+	loops.Go(func() { m.runLane(serving, &m.order, m.reconcileOrder) })
+	loops.Go(func() { m.watch(serving) })
+	select {
+	case <-m.changed:
+		sleep.For(ctx, min(m.config.Timing.Poll, 2*time.Second)) // the response may travel through the link
+	case <-ctx.Done():
+	}
+	cancel()
+	loops.Wait()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.problem, m.refusal = nil, nil
+	m.update.forget()
+	m.order.forget()
+}
+
+func (m *Manager) warn(ctx context.Context, message string, err error) {
+	if err != nil && ctx.Err() == nil {
+		m.config.Log.Warn(message, "error", err)
+	}
+}
+
+// signal wakes one loop. Notifications are merged.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) notify() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// wait returns after a notification or the timeout, and reports whether ctx is still active.
+func (s signal) wait(ctx context.Context, timeout time.Duration) bool {
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	select {
+	case <-s:
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,234 @@
+package fleet
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/spec"
+	"roost/appliance/spec/patch"
+)
+
+// Configs is the site's configuration.
+type Configs interface {
+	// Show returns the present revision, without passwords.
+	Show(context.Context) (*spec.SiteConfig, error)
+	// Change validates a configuration and, unless dryRun is set, stores it and returns its revision.
+	Change(ctx context.Context, by Actor, want *spec.SiteConfig, dryRun bool) (revision int64, err error)
+	// Restore makes an earlier revision the present one.
+	Restore(ctx context.Context, by Actor, revision int64) error
+}
+
+const maxDrift = 50 // fields
+
+// patched returns a configuration with the patch of an order applied. It refuses unknown fields.
+func patched(have *spec.SiteConfig, config json.RawMessage) (*spec.SiteConfig, error) {
+	changes, err := patch.Parse(config)
+	if err != nil {
+		return nil, api.Invalid.Errorf("cannot read the order's configuration: %v", err)
+	}
+	text, err := json.Marshal(patch.Merge(objectOf(have), changes))
+	if err != nil {
+		return nil, err
+	}
+	want, decoder := &spec.SiteConfig{}, json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(want); err != nil {
+		return nil, api.Invalid.Errorf("cannot read the order's configuration: %v; the site's release may be too old",
+			err)
+	}
+	want.Schema, want.Revision = have.Schema, have.Revision
+	return want, nil
+}
+
+func objectOf(config *spec.SiteConfig) patch.Object {
+	text, _ := json.Marshal(config) // plain structs always marshal
+	out, _ := patch.Parse(text)
+	for name, value := range out { // an empty section and a missing one are the same setting
+		if section, ok := value.(patch.Object); ok && len(section) == 0 && (name == "updates" || name == "services") {
+			delete(out, name)
+		}
+	}
+	return out
+}
+
+// drift returns the fields that the site's last order would change.
+func (m *Manager) drift(ctx context.Context, r *Record) ([]string, error) {
+	if r.Documents.Order == nil {
+		return nil, nil
+	}
+	have, err := m.config.Configs.Show(ctx)
+	if err != nil {
+		return nil, err
+	}
+	want, err := patched(have, charter.Content[api.SiteOrder](r.Documents.Order).Config)
+	if err != nil {
+		return nil, err
+	}
+	fields := patch.Fields(patch.Diff(objectOf(have), objectOf(want)))
+	return fields[:min(len(fields), maxDrift)], nil
+}
+
+// apply verifies an order and applies it, or with dryRun only validates it. It returns the revisions before and after.
+func (m *Manager) apply(
+	ctx context.Context, r *Record, signed *api.SignedDocument, dryRun bool,
+) (before, after int64, err error) {
+	if !r.Allows(api.AllowConfigure) {
+		return 0, 0, api.Denied.Errorf("cannot accept order: the site's membership does not allow orders")
+	}
+	f, err := r.Open()
+	if err != nil {
+		return 0, 0, err
+	}
+	order, signer, err := f.Order(signed, r.Admission(), r.Documents.Order.Version())
+	if err != nil {
+		return 0, 0, err
+	}
+	if drift, _ := m.drift(ctx, r); dryRun && len(drift) > 0 && !order.Overwrite { // an unreadable order owns nothing
+		return 0, 0, &api.Problem{
+			Kind: api.Conflict, Detail: "cannot accept order: the site has changed " + strings.Join(drift, ", "),
+			Hint: "roost fleet apply --overwrite discards that",
+		}
+	}
+	have, err := m.config.Configs.Show(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	want, err := patched(have, order.Config)
+	if err != nil {
+		return 0, 0, err
+	}
+	if want.Updates == nil && have.Updates != nil { // the site keeps these sections if they are omitted
+		want.Updates = &spec.Updates{}
+	}
+	if want.Services == nil && have.Services != nil {
+		want.Services = map[string]spec.Service{}
+	}
+	by := Actor{Name: "operator/" + api.FleetOperatorPrefix + signer.Name, Source: api.HubSource, Role: signer.Role}
+	after, err = m.config.Configs.Change(ctx, by, want, dryRun)
+	return have.Revision, after, err
+}
+
+// isFinal reports whether an error would recur.
+func isFinal(err error) bool {
+	return api.Invalid.In(err) || api.Denied.In(err) || api.Conflict.In(err)
+}
+
+func (m *Manager) reconcileOrder(ctx context.Context) error {
+	r, err := m.load(ctx)
+	switch {
+	case err != nil:
+		return err
+	case r.Configure.busy():
+		return m.followOrder(ctx, r)
+	}
+	m.order.since = time.Time{}
+	return m.prepare(ctx, &m.order, r.Configure, func(ctx context.Context, task *api.Task) error {
+		r, err := m.load(ctx) // the documents that came with the task
+		if err != nil {
+			return err
+		}
+		before, _, err := m.apply(ctx, r, task.Order, true)
+		if isFinal(err) {
+			return refusalError{err}
+		} else if err != nil {
+			return err
+		}
+		if m.setProgress(&m.order, task, api.TaskStaged, ""); !task.MayBegin {
+			return nil
+		}
+		return m.begin(ctx, &m.order, task.ID, "begin order of hub", func(r *Record, status api.TaskStatus) {
+			r.Configure = &Task{TaskStatus: status, Order: task.Order, Before: before}
+		})
+	})
+}
+
+// followOrder applies an order, and then confirms it or rolls it back. It does not need the hub to roll back.
+func (m *Manager) followOrder(ctx context.Context, r *Record) (err error) {
+	t := *r.Configure
+	if m.order.since.IsZero() {
+		m.order.since = time.Now()
+	}
+	switch waited := time.Since(m.order.since); {
+	case t.Applied == 0:
+		if _, t.Applied, err = m.apply(ctx, r, t.Order, false); isFinal(err) {
+			t.State, t.Reason, err = api.TaskFailed, err.Error(), nil
+		}
+		m.order.since = time.Now()
+	case t.Applied == t.Before: // nothing has changed
+		t.State = api.TaskDone
+	case waited < m.config.Timing.Confirm:
+		return nil
+	default:
+		cut := Probe(ctx, &r.FleetMembership, m.config.Route())
+		if cut != nil && waited < m.config.Timing.Deadline {
+			return nil
+		}
+		if t.State = api.TaskDone; cut != nil {
+			err = m.rollBack(ctx, &t)
+		}
+	}
+	if err = errors.Join(err, ctx.Err()); err != nil {
+		return err
+	}
+	defer m.order.wake.notify()
+	return m.change(ctx, hub(), "", func(r *Record) error {
+		saved := t
+		if saved.Reason = api.Sanitize(t.Reason, maxReason); t.State == api.TaskDone {
+			r.Documents.Order = t.Order
+		}
+		if t.State != api.TaskUpdating {
+			saved.Order = nil
+		}
+		r.Configure = &saved
+		return nil
+	})
+}
+
+// rollBack restores the configuration from before an order, unless an operator has changed it since.
+func (m *Manager) rollBack(ctx context.Context, t *Task) error {
+	have, err := m.config.Configs.Show(ctx)
+	if err != nil {
+		return err
+	}
+	t.State, t.Uplink, t.Reason = api.TaskFailed, true, "the site could not reach the hub with the new configuration"
+	if have.Revision != t.Applied {
+		return nil
+	}
+	if err = m.config.Configs.Restore(ctx, hub(), t.Before); isFinal(err) || api.NotFound.In(err) {
+		t.Reason = fmt.Sprintf("%s, and cannot roll it back: %v", t.Reason, err)
+		return nil
+	}
+	return err
+}
+
+// ApplyOrder accepts documents that a person delivers, and applies the order among them without a trial.
+func (m *Manager) ApplyOrder(ctx context.Context, by Actor, d *api.FleetDocuments) (*api.FleetMembership, error) {
+	m.working.Lock()
+	defer m.working.Unlock()
+	var r *Record
+	err := m.change(ctx, by, "accept documents of fleet", func(stored *Record) error {
+		if r = stored; r.Update.busy() || r.Configure.busy() {
+			return api.Conflict.Errorf("cannot accept order: a task of the hub is in progress")
+		}
+		return r.accept(m.config.Site, d.NewerThan(d.Versions(), r.Documents.Versions()))
+	})
+	for _, dryRun := range []bool{true, false} {
+		if err == nil {
+			_, _, err = m.apply(ctx, r, d.Order, dryRun)
+		}
+	}
+	if err == nil {
+		err = m.change(ctx, by, "apply order", func(r *Record) error { r.Documents.Order = d.Order; return nil })
+	}
+	if err != nil {
+		return nil, err
+	}
+	return m.Membership(ctx)
+}

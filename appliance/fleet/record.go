@@ -1,0 +1,206 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
+)
+
+// Record is the stored membership of a site, with its last tasks.
+type Record struct {
+	Schema int `json:"schema"` // 1
+	api.FleetMembership
+	Update    *Task `json:"update,omitempty"`
+	Configure *Task `json:"configure,omitempty"`
+}
+
+// Task is a task that has begun.
+type Task struct {
+	api.TaskStatus
+	Releases []api.ReleaseRef `json:"releases,omitempty"`
+	After    string           `json:"after,omitempty"`  // ID of the site's last update before the task
+	Revert   bool             `json:"revert,omitempty"` // the task has failed, and its update is still to be undone
+
+	Order   *api.SignedDocument `json:"order,omitempty"`   // order on trial
+	Before  int64               `json:"before,omitempty"`  // revision of the configuration before it
+	Applied int64               `json:"applied,omitempty"` // revision that it created; 0 until then
+}
+
+func (t *Task) busy() bool { return t != nil && (t.State == api.TaskUpdating || t.Revert) }
+
+// Actor is the cause of a change.
+type Actor struct{ Name, Source, Role string }
+
+// hub is the actor of the changes that the hub requests.
+func hub() Actor { return Actor{Name: "manager/fleet", Source: api.HubSource} }
+
+// Records stores the [Record].
+type Records interface {
+	// Load returns a copy of the record, or nil if the site has no membership.
+	Load(context.Context) (*Record, error)
+	// Change atomically replaces the record by the result of change, which may be called more than once. nil means no
+	// record. The site's operators follow [Record.Operators]. An action that is not empty is audited.
+	Change(ctx context.Context, by Actor, action string, change func(*Record) (*Record, error)) error
+}
+
+// Open returns the verified documents of the fleet.
+func (r *Record) Open() (*charter.Fleet, error) { return charter.Open(r.Fleet, r.Documents) }
+
+// Admission returns the site's admission, which was verified when it was stored.
+func (r *Record) Admission() *api.Admission {
+	return new(charter.Content[api.Admission](r.Documents.Admission))
+}
+
+// Operators returns the people of the fleet who are operators of the site. r may be nil.
+func (r *Record) Operators() []api.Person {
+	if r == nil || !r.Allows(api.AllowPeople) {
+		return nil
+	}
+	f, err := r.Open()
+	if err != nil {
+		return nil
+	}
+	group := r.Admission().Group
+	return slices.DeleteFunc(f.Everyone(), func(p api.Person) bool { return !p.Covers(group) })
+}
+
+// Describe returns the membership in one line, for the audit log. r may be nil.
+func (r *Record) Describe() string {
+	if r == nil {
+		return ""
+	}
+	v := r.Documents.Versions()
+	return fmt.Sprintf("group %s, allow %s; charter %d, people %d, order %d", r.Admission().Group,
+		strings.Join(r.Allow, ","), v.Charter.Serial, v.People.Serial, v.Order.Serial)
+}
+
+// accept verifies and takes the charter, the people and the admission in d.
+func (r *Record) accept(site string, d api.FleetDocuments) error {
+	f, err := r.Open()
+	if err == nil {
+		f, err = f.With(d)
+	}
+	if err != nil {
+		return err
+	}
+	r.Documents.Charter, r.Documents.People = f.Documents.Charter, f.Documents.People
+	if d.Admission == nil || charter.Same(d.Admission, r.Documents.Admission) {
+		return nil
+	}
+	admission, err := f.Admission(d.Admission, r.Documents.Admission.Version())
+	if err != nil {
+		return err
+	}
+	if admission.Site != site {
+		return api.Invalid.Errorf("cannot accept admission: it is for another site, %s", admission.Name)
+	}
+	r.Documents.Admission = d.Admission
+	return nil
+}
+
+var errNoMembership = &api.Problem{
+	Kind: api.NotFound, Detail: "cannot find membership: the site is not in a fleet",
+	Hint: "roost site join adds it to one",
+}
+
+func (m *Manager) load(ctx context.Context) (*Record, error) {
+	r, err := m.config.Records.Load(ctx)
+	if err == nil && r == nil {
+		return nil, errNoMembership
+	}
+	return r, err
+}
+
+// change changes an existing record.
+func (m *Manager) change(ctx context.Context, by Actor, action string, change func(*Record) error) error {
+	defer m.report.notify()
+	return m.config.Records.Change(ctx, by, action, func(r *Record) (*Record, error) {
+		if r == nil {
+			return nil, errNoMembership
+		}
+		return r, change(r)
+	})
+}
+
+// Membership returns the membership with the state of the link.
+func (m *Manager) Membership(ctx context.Context) (*api.FleetMembership, error) {
+	r, err := m.load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r.Connected = m.session != nil; m.problem != nil {
+		r.Problem = m.problem.Error()
+	}
+	return &r.FleetMembership, nil
+}
+
+// Join creates the membership, or changes it within the same fleet.
+func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership) (*api.FleetMembership, error) {
+	if err := validate(want); err != nil {
+		return nil, api.Invalid.Errorf("cannot join fleet: %v", err)
+	}
+	var out api.FleetMembership
+	err := m.config.Records.Change(ctx, by, "join fleet", func(r *Record) (*Record, error) {
+		if r == nil {
+			r = &Record{Schema: 1}
+			r.Fleet, r.Documents.Charter = want.Fleet, want.Documents.Charter
+		}
+		if r.Fleet != want.Fleet {
+			return nil, &api.Problem{
+				Kind: api.Conflict, Detail: "cannot join fleet: the site is in another one",
+				Hint: "leave that with roost site leave",
+			}
+		}
+		if want.Offline && (r.Update.busy() || r.Configure.busy()) {
+			return nil, api.Conflict.Errorf("cannot take the site offline: a task of the hub is in progress")
+		}
+		r.Allow, r.HeartbeatSeconds, r.Rate, r.Offline = want.Allow, want.HeartbeatSeconds, want.Rate, want.Offline
+		err := r.accept(m.config.Site, want.Documents)
+		out = r.FleetMembership
+		return r, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	m.changed.notify()
+	return &out, nil
+}
+
+func validate(want *api.FleetMembership) error {
+	for _, permission := range want.Allow {
+		if !slices.Contains(api.HubPermissions(), permission) {
+			return fmt.Errorf("%.30q is not a permission; want %s", permission,
+				strings.Join(api.HubPermissions(), ", "))
+		}
+	}
+	if n := want.HeartbeatSeconds; n != 0 && (n < 10 || n > 600) {
+		return errors.New("want a heartbeat interval between 10 seconds and 10 minutes")
+	}
+	if want.Documents.Admission == nil {
+		return errors.New("the request has no admission")
+	}
+	_, err := want.Rate.Bytes()
+	return err
+}
+
+// Leave deletes the membership and returns it. An update that has begun continues as one of the site's own.
+func (m *Manager) Leave(ctx context.Context, by Actor) (out *api.FleetMembership, err error) {
+	err = m.config.Records.Change(ctx, by, "leave fleet", func(r *Record) (*Record, error) {
+		if r == nil {
+			return nil, errNoMembership
+		}
+		out = &r.FleetMembership
+		return nil, nil
+	})
+	if err == nil {
+		m.changed.notify()
+	}
+	return out, err
+}

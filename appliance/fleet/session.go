@@ -1,0 +1,244 @@
+package fleet
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/link"
+	"roost/images/sleep"
+)
+
+const (
+	maxRedial   = 5 * time.Minute
+	sessionTime = 24 * time.Hour // after which the site dials again, to follow DNS
+	maxDesired  = 4 << 20        // bytes
+)
+
+// session is one link to the hub.
+type session struct {
+	*link.Client
+	config link.Config // for a second connection, which bulk transfers use
+
+	calls    sync.WaitGroup
+	slots    chan struct{} // one element for each open call
+	answered []string      // IDs of the calls in the last desired state
+}
+
+var errRedial = errors.New("the link is being renewed")
+
+// keepLink dials the hub again and again, with exponential backoff and full jitter.
+func (m *Manager) keepLink(ctx context.Context) {
+	instance, limit := rand.Text(), m.config.Timing.Redial
+	for ctx.Err() == nil {
+		began := time.Now()
+		err := m.runSession(ctx, instance)
+		if errors.Is(err, link.ErrUnknownKey) && m.followCharter(ctx) {
+			continue
+		}
+		m.mu.Lock()
+		known := m.problem != nil
+		if m.session = nil; !errors.Is(err, errRedial) {
+			m.problem = err
+		}
+		m.mu.Unlock()
+		if !known && !errors.Is(err, errRedial) {
+			m.warn(ctx, "the link to the hub is down; retrying", err)
+		}
+		if time.Since(began) > 6*m.config.Timing.Redial {
+			limit = m.config.Timing.Redial
+		}
+		sleep.For(ctx, mathrand.N(limit))
+		limit = min(2*limit, maxRedial, 30*m.config.Timing.Redial)
+	}
+}
+
+// followCharter looks for a newer charter at the known URLs, and reports whether it has accepted one.
+func (m *Manager) followCharter(ctx context.Context) bool {
+	r, err := m.load(ctx)
+	if err != nil {
+		return false
+	}
+	for _, base := range charter.Content[api.Charter](r.Documents.Charter).URLs {
+		offered, err := m.config.Route().Charter(ctx, base)
+		if err == nil && !charter.Same(offered, r.Documents.Charter) &&
+			m.acceptDocuments(ctx, api.FleetDocuments{Charter: offered}) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Manager) acceptDocuments(ctx context.Context, d api.FleetDocuments) error {
+	return m.change(ctx, hub(), "accept documents of fleet", func(r *Record) error {
+		return r.accept(m.config.Site, d)
+	})
+}
+
+// runSession serves one link until it fails. instance lets the hub detect two active controllers of one site.
+func (m *Manager) runSession(ctx context.Context, instance string) error {
+	r, err := m.load(ctx)
+	if err != nil {
+		return err
+	}
+	f, err := r.Open()
+	if err != nil {
+		return err
+	}
+	own, err := m.config.Certificate()
+	if err != nil {
+		return err
+	}
+	s := &session{config: f.Link(m.config.Route(), own), slots: make(chan struct{}, api.MaxCalls)}
+	s.Client = link.NewClient(s.config)
+	defer s.calls.Wait()
+	defer s.Close()
+	sent, err := m.sendReport(ctx, s, nil)
+	if api.NotFound.In(err) { // the hub may have been restored from a backup that predates the site
+		if err = s.Do(ctx, http.MethodPut, "/v1/link/documents", r.Documents, nil); err == nil {
+			sent, err = m.sendReport(ctx, s, nil)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	limited, cancel := context.WithTimeout(ctx, sessionTime-mathrand.N(time.Hour))
+	defer cancel()
+	group, running := errgroup.WithContext(limited)
+	group.Go(func() error { return m.keepReporting(running, s, sent, api.HeartbeatInterval(r.HeartbeatSeconds)) })
+	group.Go(func() error { return m.follow(running, s, instance, r.Documents.Charter) })
+	if err = group.Wait(); limited.Err() != nil {
+		return errRedial
+	}
+	return err
+}
+
+// follow processes each desired state that the hub sends. The link depends on the charter that it was dialed with.
+func (m *Manager) follow(ctx context.Context, s *session, instance string, dialed *api.SignedDocument) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	first := time.AfterFunc(link.Timeout, cancel)
+	defer first.Stop()
+	stream, err := s.Stream(ctx, http.MethodGet, "/v1/link/desired?instance="+instance, nil)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	lines := bufio.NewScanner(stream)
+	lines.Buffer(nil, maxDesired)
+	for lines.Scan() {
+		first.Stop()
+		var d api.Desired
+		if err := json.Unmarshal(lines.Bytes(), &d); err != nil {
+			return fmt.Errorf("cannot read the hub's desired state: %w", err)
+		}
+		if err := m.reconcile(ctx, s, &d, dialed); err != nil {
+			return err
+		}
+	}
+	return errors.Join(errors.New("the hub has closed the link"), lines.Err())
+}
+
+// reconcile takes documents before tasks and calls, so that those are checked against the newest list of people.
+func (m *Manager) reconcile(ctx context.Context, s *session, d *api.Desired, dialed *api.SignedDocument) error {
+	var refusal error
+	if d.Documents.Order = nil; d.Documents != (api.FleetDocuments{}) {
+		refusal = m.acceptDocuments(ctx, d.Documents)
+	}
+	if refusal != nil && !api.Invalid.In(refusal) && !api.Conflict.In(refusal) {
+		return refusal
+	}
+	r, err := m.load(ctx)
+	if err != nil {
+		return err
+	}
+	if !charter.Same(r.Documents.Charter, dialed) {
+		return errRedial
+	}
+	if newer := r.Documents.NewerThan(r.Documents.Versions(), d.Versions); newer != (api.FleetDocuments{}) {
+		m.warn(ctx, "cannot send newer documents to the hub",
+			s.Do(ctx, http.MethodPut, "/v1/link/documents", newer, nil))
+	}
+	m.mu.Lock()
+	m.session, m.problem, m.refusal, m.backup = s, nil, refusal, d.Backup
+	m.update.assign(d.Update)
+	m.order.assign(d.Configure)
+	m.mu.Unlock()
+	var ids []string
+	for _, call := range d.Calls[:min(len(d.Calls), api.MaxCalls)] {
+		if ids = append(ids, call.ID); !slices.Contains(s.answered, call.ID) {
+			m.answer(ctx, s, call, r.Allows(api.AllowReach))
+		}
+	}
+	s.answered = ids
+	return nil
+}
+
+// answer connects a call to its target in the background, or sends the hub the reason why it does not.
+func (m *Manager) answer(ctx context.Context, s *session, call api.Call, allowed bool) {
+	path := "/v1/link/calls/" + url.PathEscape(call.ID)
+	decline := func(reason string) {
+		m.warn(ctx, "cannot decline a call", s.Do(ctx, http.MethodPost, path+"?refused="+url.QueryEscape(reason), nil,
+			nil))
+	}
+	if !allowed || !slices.Contains(api.CallTargets(), call.Target) {
+		decline("the site's membership does not allow this call")
+		return
+	}
+	select {
+	case s.slots <- struct{}{}:
+	default:
+		decline("the site has too many open calls")
+		return
+	}
+	s.calls.Go(func() {
+		defer func() { <-s.slots }()
+		setup, cancel := context.WithTimeout(ctx, link.Timeout)
+		defer cancel()
+		local, err := m.config.Connect(setup, call.Target)
+		if err != nil {
+			decline(err.Error())
+			return
+		}
+		remote, err := s.Call(setup, path)
+		if err != nil { // the caller has given up
+			local.Close()
+			return
+		}
+		link.Join(ctx, local, remote)
+	})
+}
+
+// linked returns the present session, or nil.
+func (m *Manager) linked() *session {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.session
+}
+
+// Probe opens a new connection to the hub of a membership, and checks the hub's key. An existing link proves nothing,
+// because it can outlive the name server, route or proxy that it was opened with.
+func Probe(ctx context.Context, membership *api.FleetMembership, route link.Route) error {
+	f, err := charter.Open(membership.Fleet, api.FleetDocuments{Charter: membership.Documents.Charter})
+	if err != nil {
+		return err
+	}
+	client := link.NewClient(f.Link(route, nil))
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, link.Timeout*time.Duration(len(f.Charter.URLs)))
+	defer cancel()
+	return client.Do(ctx, http.MethodGet, "/charter", nil, nil)
+}

@@ -1,0 +1,154 @@
+// Package tree reads the directory that configures the sites of a fleet.
+//
+//	fleet.yaml        every site
+//	groups/NAME.yaml  the sites of a group
+//	sites/NAME.yaml   one site
+//
+// Each file is a part of a site configuration, and is merged over the one before it (RFC 7386). The result owns the
+// fields that it names; null removes a setting from the site.
+//
+// Rejected: templates and variables. What differs between sites is in their own files.
+package tree
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"roost/appliance/spec"
+	"roost/appliance/spec/document"
+	"roost/appliance/spec/patch"
+)
+
+// Tree holds the files of a directory by their paths.
+type Tree map[string]patch.Object
+
+// Read reads a directory, and checks the names and types of all fields.
+func Read(dir fs.FS) (Tree, error) {
+	t := Tree{}
+	var errs []error
+	for _, pattern := range []string{"fleet.y*ml", "groups/*", "sites/*"} {
+		paths, _ := fs.Glob(dir, pattern) // the pattern is valid
+		for _, path := range paths {
+			if strings.HasSuffix(path, ".yml") {
+				errs = append(errs, fmt.Errorf("cannot use %s: want the suffix .yaml", path))
+			} else if strings.HasSuffix(path, ".yaml") {
+				var err error
+				if t[path], err = readFile(dir, path); err != nil {
+					errs = append(errs, fmt.Errorf("cannot use %s: %w", path, err))
+				}
+			}
+		}
+	}
+	if len(t) == 0 && len(errs) == 0 {
+		return nil, errors.New("cannot use the directory: it has none of fleet.yaml, groups/NAME.yaml and sites/NAME.yaml")
+	}
+	return t, errors.Join(errs...)
+}
+
+func readFile(dir fs.FS, path string) (patch.Object, error) {
+	text, err := fs.ReadFile(dir, path)
+	if err != nil {
+		return nil, err
+	}
+	var config spec.SiteConfig
+	if err := document.Read(text, &config); err != nil {
+		return nil, err
+	}
+	var generic map[string]any
+	if err := yaml.Unmarshal(text, &generic); err != nil {
+		return nil, err
+	}
+	named, typed := objectOf(generic), objectOf(config)
+	if secrets := patch.Fields(patch.Diff(objectOf(config.Public()), typed)); len(secrets) > 0 {
+		return nil, fmt.Errorf("%s has a secret, which the hub could read; set it with roost site config, and omit "+
+			"it here", secrets[0])
+	}
+	delete(named, "schema")
+	delete(named, "revision")
+	return withTypes(named, typed), nil
+}
+
+func objectOf(value any) patch.Object {
+	text, _ := json.Marshal(value) // document.Read has marshaled the same values
+	out, _ := patch.Parse(text)
+	return out
+}
+
+// withTypes returns the fields of named with their values in typed, so that a number in a text field is a text.
+func withTypes(named, typed patch.Object) patch.Object {
+	out := patch.Object{}
+	for name, value := range named {
+		section, isSection := value.(patch.Object)
+		below, _ := typed[name].(patch.Object)
+		switch {
+		case isSection:
+			out[name] = withTypes(section, below)
+		case value != nil && typed[name] != nil:
+			out[name] = typed[name]
+		default: // null, or a zero value that the configuration omits
+			out[name] = value
+		}
+	}
+	return out
+}
+
+// For returns the patch of a site's configuration. It is empty if no file applies to the site.
+func (t Tree) For(group, site string) patch.Object {
+	return patch.Layer(patch.Layer(t["fleet.yaml"], t["groups/"+group+".yaml"]), t["sites/"+site+".yaml"])
+}
+
+// Unused returns the files that apply to none of the sites, which are given as names with their groups.
+func (t Tree) Unused(groups map[string]string) []string {
+	unused := maps.Clone(t)
+	delete(unused, "fleet.yaml")
+	for site, group := range groups {
+		delete(unused, "groups/"+group+".yaml")
+		delete(unused, "sites/"+site+".yaml")
+	}
+	return slices.Sorted(maps.Keys(unused))
+}
+
+// Validate checks a patch as if it were the entire configuration of a site.
+func Validate(changes patch.Object) error {
+	text, err := json.Marshal(patch.Merge(nil, changes))
+	config := spec.SiteConfig{Schema: 1}
+	if err == nil {
+		err = json.Unmarshal(text, &config)
+	}
+	if err != nil {
+		return err
+	}
+	_, badWindow := config.UpdateSchedule()
+	return errors.Join(config.Validate(), badWindow)
+}
+
+// Changes describes how a patch differs from the one before, with one line for each field.
+func Changes(before, after patch.Object) (lines []string) {
+	was, is := patch.Flatten(before), patch.Flatten(after)
+	show := func(value any) string {
+		text, _ := json.Marshal(value) // it was decoded from JSON
+		return string(text)
+	}
+	for field, value := range is {
+		if old, owned := was[field]; !owned {
+			lines = append(lines, field+": "+show(value))
+		} else if !reflect.DeepEqual(old, value) {
+			lines = append(lines, field+": "+show(old)+" → "+show(value))
+		}
+	}
+	for field := range was {
+		if _, owned := is[field]; !owned {
+			lines = append(lines, field+": no longer owned; the site keeps its value")
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}

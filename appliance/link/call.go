@@ -1,0 +1,80 @@
+package link
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+)
+
+// Call sends a full-duplex request and returns it as a connection. ctx limits only the setup.
+func (c *Client) Call(ctx context.Context, path string) (net.Conn, error) {
+	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, cancel)
+	body, up := io.Pipe()
+	down, err := c.Stream(lifetime, http.MethodPost, path, body)
+	stop()
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	near, far := net.Pipe() // it has deadlines, which TLS needs
+	go func() {
+		io.Copy(up, far) // ends when either side closes
+		up.Close()       // the hub then ends its response
+	}()
+	go func() {
+		io.Copy(far, down)
+		far.Close()
+		io.Copy(io.Discard, down) // cancelling earlier would drop data that is still being sent
+		cancel()
+		down.Close()
+	}()
+	return near, nil
+}
+
+// Serve is the hub's side of a call. It connects the request to peer until either ends, and closes peer.
+func Serve(w http.ResponseWriter, r *http.Request, peer net.Conn) {
+	out := flushWriter{w, http.NewResponseController(w)}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.WriteHeader(http.StatusOK)
+	out.control.Flush() // a failure ends the copies
+	defer context.AfterFunc(r.Context(), func() { peer.Close() })()
+	var up sync.WaitGroup
+	up.Go(func() {
+		io.Copy(peer, r.Body)
+		peer.Close()
+	})
+	io.Copy(out, peer)
+	peer.Close()
+	r.Body.Close()
+	up.Wait()
+}
+
+type flushWriter struct {
+	io.Writer
+	control *http.ResponseController
+}
+
+func (f flushWriter) Write(p []byte) (int, error) {
+	n, err := f.Writer.Write(p)
+	if err == nil {
+		err = f.control.Flush()
+	}
+	return n, err
+}
+
+// Join copies bytes between two connections until one of them or ctx ends, and closes both.
+func Join(ctx context.Context, a, b net.Conn) {
+	closeBoth := func() { a.Close(); b.Close() }
+	defer context.AfterFunc(ctx, closeBoth)()
+	var other sync.WaitGroup
+	other.Go(func() {
+		io.Copy(a, b)
+		closeBoth()
+	})
+	io.Copy(b, a)
+	closeBoth()
+	other.Wait()
+}

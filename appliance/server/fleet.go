@@ -1,0 +1,89 @@
+package server
+
+import (
+	"context"
+	"net/http"
+	"reflect"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+	"roost/appliance/trust"
+)
+
+// Fleet manages the site's membership in a fleet.
+type Fleet interface {
+	Membership(context.Context) (*api.FleetMembership, error)
+	// SetMembership joins a fleet, or leaves it if want is nil.
+	SetMembership(ctx context.Context, by store.Actor, want *api.FleetMembership) (*api.FleetMembership, error)
+	ApplyOrder(context.Context, store.Actor, *api.FleetDocuments) (*api.FleetMembership, error)
+	SignedReport(context.Context) (*api.SignedReport, error)
+}
+
+const documentsLimit = 2 << 20 // bytes
+
+func (s *Server) fleetRoutes() []route {
+	const path = "/v1/site/membership"
+	f := s.config.Fleet
+	if f == nil {
+		f = noFleet{}
+	}
+	leave := func(c *call, _ *nothing) (*api.FleetMembership, error) { return f.SetMembership(c.ctx, c.by, nil) }
+	return []route{
+		on(http.MethodGet, path, reader, "showMembership", list(f.Membership)).activeOnly(),
+		on(http.MethodPut, path, admin, "joinFleet", submit(f.SetMembership)).
+			audited("join fleet").maxBody(documentsLimit),
+		on(http.MethodDelete, path, admin, "leaveFleet", leave).audited("leave fleet"),
+		on(http.MethodPost, path+"/order", operator, "applyOrder", submit(f.ApplyOrder)).
+			audited("apply order").maxBody(documentsLimit),
+		on(http.MethodGet, path+"/report", reader, "showSignedReport", list(f.SignedReport)).activeOnly(),
+	}
+}
+
+func fleetSchemaNames() map[reflect.Type]string {
+	return map[reflect.Type]string{
+		reflect.TypeFor[api.FleetDocuments]():  "FleetDocuments",
+		reflect.TypeFor[api.FleetMembership](): "FleetMembership",
+		reflect.TypeFor[api.SignedDocument]():  "SignedDocument",
+		reflect.TypeFor[api.SignedReport]():    "SignedReport",
+	}
+}
+
+// isFromFleet reports whether the caller is an operator from the fleet's documents. No CA has signed their
+// certificate: the connection proves that they have the key.
+func isFromFleet(site *api.Site, c *call) bool {
+	name, _, _ := trust.OperatorOf(site, c.caller.Fingerprint)
+	return c.caller.Kind == "enrolling" && strings.HasPrefix(name, api.FleetOperatorPrefix)
+}
+
+// serveCalls serves the connections that arrive through the hub, until the returned function is called.
+func (s *Server) serveCalls(server *http.Server) (stop func()) {
+	if s.config.Calls == nil {
+		return func() {}
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		server.ServeTLS(s.config.Calls, "", "") // fails only when the listener or the server is closed
+	}()
+	return func() {
+		s.config.Calls.Close()
+		<-done
+	}
+}
+
+// noFleet is the Fleet of a seed.
+type noFleet struct{}
+
+var errNoFleet = api.Conflict.Errorf("cannot use a fleet: the site has no controller yet")
+
+func (noFleet) Membership(context.Context) (*api.FleetMembership, error) { return nil, errNoFleet }
+func (noFleet) SignedReport(context.Context) (*api.SignedReport, error)  { return nil, errNoFleet }
+
+func (noFleet) SetMembership(context.Context, store.Actor, *api.FleetMembership) (*api.FleetMembership, error) {
+	return nil, errNoFleet
+}
+
+func (noFleet) ApplyOrder(context.Context, store.Actor, *api.FleetDocuments) (*api.FleetMembership, error) {
+	return nil, errNoFleet
+}

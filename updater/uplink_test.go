@@ -1,0 +1,39 @@
+package updater
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"roost/images"
+)
+
+// TestUplinkGate: the hub is a required gate of a trial only if it was reachable before.
+func TestUplinkGate(t *testing.T) {
+	type answer struct {
+		checked bool
+		err     error
+	}
+	up, down, none := answer{checked: true}, answer{true, errors.New("no route to host")}, answer{}
+	for name, test := range map[string]struct {
+		before, during answer
+		want           Phase
+	}{
+		"reachable": {up, up, Healthy}, "cut": {up, down, RollingBack}, "down before": {down, down, Healthy},
+		"no hub": {none, none, Healthy}, "joined meanwhile": {none, down, Healthy}, "left": {up, none, Healthy},
+	} {
+		now := test.before
+		u := &Updater{Uplink: func(context.Context) (bool, error) { return now.checked, now.err }}
+		s := State{Phase: Verified, Target: &Target{Update: images.Update{GateSeconds: 60}}}
+		s, _, _ = Step(s, Round{Results: u.checkUplink(t.Context(), s)})
+		s.Phase, now = Trial, test.during
+		for i := range requiredStreak {
+			s, _, _ = Step(s, Round{Results: u.checkUplink(t.Context(), s),
+				Uptime: time.Duration(i) * 30 * time.Second})
+		}
+		if s.Phase != test.want || s.Phase == RollingBack && s.Left.Gates[0].Name != "hub:link" {
+			t.Errorf("%s: %s, want %s; %+v", name, s.Phase, test.want, s.Left)
+		}
+	}
+}
