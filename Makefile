@@ -34,18 +34,18 @@ run: host runner
 NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 go run ./test/runner needs
 
 check test: HOST += $(shell $(NEEDS))
-check: lint host runner out/docker-registry out/smartctl out/judges out/samba out/bmc
+check: lint host runner out/docker-registry out/smartctl out/judges out/samba out/bmc out/postgresql
 	$(ROOT) out/runner check $(BASE)
 
-test: host runner out/docker-registry out/smartctl out/judges out/samba out/bmc
+test: host runner out/docker-registry out/smartctl out/judges out/samba out/bmc out/postgresql
 	$(ROOT) out/runner test
 
 ifneq ($(NAME),)
 HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
-soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba out/bmc) \
- $(if $(filter rack,$(NAME)),out/openvswitch) $(if $(filter settings,$(NAME)),out/servers)
+soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba out/bmc out/postgresql) \
+ $(if $(filter rack,$(NAME)),out/openvswitch) $(if $(filter settings hub,$(NAME)),out/servers)
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED) ROOST_HOLD=$(HOLD)) out/runner soak $(NAME)
 
 runner:
@@ -70,7 +70,7 @@ pictures: host
 
 # bench compares Roost with its peers, which it takes from a Debian 13 tree of its own: nothing of theirs is installed here.
 bench: HOST += chromium-headless-shell fonts-dejavu-core
-bench: host
+bench: host out/postgresql
 	$(ROOT) go run ./test/bench $(BENCH)
 
 # The registry that tests push to is Debian's, and not installed: it would run as a service, open to the network.
@@ -111,6 +111,15 @@ out/bmc:
 	 openipmi redfishtool python3-sushy
 	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
 	rm -rf $@.new/*.deb $@.new/usr/share/doc
+	mv $@.new $@
+
+# And with the PostgreSQL server that the hub's tests use.
+out/postgresql:
+	rm -rf $@.new && mkdir -p $@.new
+	server=$$(apt-cache depends postgresql | grep -om1 'postgresql-[0-9][0-9]*$$') && cd $@.new && \
+	 apt-get download -qq $$server $$(apt-cache depends $$server | grep -o 'lib\(pq\|icu\|xslt\|xml\|ldap\|uring\|numa\)[^ >]*$$')
+	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
+	rm -rf $@.new/*.deb $@.new/usr/share/doc $@.new/usr/share/locale $@.new/usr/lib/postgresql/*/lib/bitcode
 	mv $@.new $@
 
 # And with the log server and the proxy of the scenario settings.

@@ -36,6 +36,8 @@ const (
 	scripts     = "it is for scripts and monitoring systems"
 	repeated    = "the client must repeat the request until the host is drained"
 	unsigned    = "it parses unsigned SBOMs and data from the internet, which is left to the operator's computer"
+	atHub       = "it works on a hub, which has its own pages"
+	signs       = "it needs a document that the person's own key has signed"
 	preview     = "the console calls it to show a plan"
 )
 
@@ -54,6 +56,10 @@ var verbsNotInConsole = map[string]string{
 	"console": credentials, "operator renew": credentials, "ceph access": credentials,
 	"kubernetes kubeconfig": credentials, "openstack credentials": credentials,
 
+	"hub": atHub, "fleet": atHub, "campaign": atHub, "site forward": local, "site join": signs, "site order": signs,
+	"site report": files, "site membership": "the hub's page of the site shows it",
+	"site leave": "it would cut off a browser that is connected through the hub",
+
 	"site authority": rootKey, "site certificate": ownTLS, "alarm raise": scripts, "host reinstall": repeated,
 	"site restore": files, "openstack restore": files,
 	"alarm kinds": "it is a reference; the page of an alarm describes its kind",
@@ -67,6 +73,9 @@ var routesNotInConsole = map[string]string{
 	"PUT /v1/site/certificate": ownTLS, "DELETE /v1/site/certificate": ownTLS,
 	"POST /v1/site/restore": files, "POST /v1/site/restore/plan": files,
 	"POST /v1/openstack/restore": files, "POST /v1/openstack/restore/plan": files,
+
+	"PUT /v1/site/membership": signs, "POST /v1/site/membership/order": signs,
+	"DELETE /v1/site/membership": "it would cut off a browser that is connected through the hub",
 
 	"POST /v1/site/config/plan": preview, "POST /v1/site/config/revisions/{}/plan": preview,
 	"POST /v1/hosts/{}/config/plan": preview, "POST /v1/hosts/{}/config/follow/plan": preview,

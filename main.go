@@ -17,6 +17,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command"
+	hubcommand "roost/appliance/hub/command"
 	"roost/appliance/lab"
 	labcommand "roost/appliance/lab/command"
 	buildcommand "roost/builder/command"
@@ -28,6 +29,7 @@ const environment = `Environment variables that roost reads. Flags take preceden
 
     ROOST_SITE          site to connect to: a name or the path of a context
                         file; see --site
+    ROOST_HUB_DATABASE  URL of the hub's PostgreSQL database; see --database
     ROOST_KEYS          directory of the signing key set; see --keys
     ROOST_CACHE         directory of the build cache; see --cache
     ROOST_MIRROR        Package mirrors, separated by spaces; see --mirror
@@ -80,7 +82,7 @@ func commands(stdout io.Writer) *cobra.Command {
 		buildcommand.Build(), buildcommand.Lock(), buildcommand.Recipe(), buildcommand.Image(), buildcommand.Cache(),
 		buildcommand.Keys(),
 		command.PXE(), command.Site(), command.Operator(), command.Session(), command.Host(), command.Release(),
-		command.Service(), command.Workload(),
+		command.Service(), command.Workload(), command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(),
 		command.Update(), command.Alarm(), command.Event(), command.Receiver(), command.Kubernetes(), command.Ceph(),
 		command.OpenStack(), command.Audit(), command.Support(), command.Console(), command.Version(),
 		command.Schema(recipe.Schema), labcommand.Lab(),
@@ -88,7 +90,7 @@ func commands(stdout io.Writer) *cobra.Command {
 		cli.HelpTopic("environment", "Environment variables", environment),
 	)
 	root.PersistentFlags().String("site", "",
-		"site to connect to: a name or the path of a context file (default: $ROOST_SITE, else the only "+
+		"site to connect to: a name, hub:NAME or the path of a context file (default: $ROOST_SITE, else the only "+
 			"configured site)")
 	cli.Offer(root, "site", command.CompleteSite)
 	cli.Conform(root)

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"roost/appliance/fault/catalogue"
+	"roost/appliance/hub"
 	"roost/appliance/server"
 	"roost/appliance/spec/reference"
 	"roost/builder/recipe"
@@ -35,6 +36,7 @@ func TestReference(t *testing.T) {
 		"metrics.md":              metricsReference,
 		"api.md":                  server.Reference,
 		"openapi.json":            server.OpenAPI,
+		"hub-openapi.json":        hub.OpenAPI,
 		"configuration.md":        reference.ConfigurationReference,
 		"site-file.schema.json":   reference.SiteFileSchema,
 		"site-config.schema.json": reference.SiteConfigSchema,
@@ -78,11 +80,12 @@ These are the ports on which hosts listen, by the recipe part that declares them
 network and roostd. Ports marked as loopback are not reachable from the network. Hosts have no firewall.
 
 All hosts and operators connect to TCP port 7443 of the controllers. Controllers and witnesses also connect to each other
-at TCP port 7444. At the site addresses, the active controller also forwards the ports of the Kubernetes API, Ingress, S3,
+at TCP port 7444. At the site addresses, the active controller also forwards the ports of the Kubernetes API, Ingress,
+	S3,
 Ceph's metrics and OpenStack to the controllers that run them. The seed on your computer listens on the ports of a controller's
 boot server, and on 7443.
 
-Outside its network, a site connects to name and time servers, receivers, the backup target, the sources of OpenStack's
+Outside its network, a site connects to its hub, name and time servers, receivers, the backup target, the sources of OpenStack's
 images, and the registries and identity provider of Kubernetes.
 `
 

@@ -165,6 +165,12 @@ var mayImport = map[string][]string{
 		"appliance/fault/catalogue",
 		"appliance/fault/hold",
 		"appliance/fault/mib",
+		"appliance/fleet/charter",
+		"appliance/fleet/tree",
+		"appliance/hub/directory",
+		"appliance/hub/hubclient",
+		"appliance/link",
+		"appliance/spec/patch",
 		"appliance/inventory/topology",
 		"appliance/seed",
 		"appliance/spec",
@@ -215,7 +221,7 @@ var mayImport = map[string][]string{
 	},
 	"appliance/component/volume": {"appliance/guard/workload"},
 	"appliance/config": {
-		"appliance/egress", "images/spelling",
+		"appliance/egress", "images/spelling", "appliance/spec/patch",
 		"appliance/spec/document", // its tests read files
 		"appliance/api", "appliance/client", "appliance/fault/catalogue", "appliance/linux", "appliance/spec",
 		"appliance/store", "images", "images/durable",
@@ -244,9 +250,11 @@ var mayImport = map[string][]string{
 		"appliance/fault",
 		"appliance/fault/message",
 		"appliance/fence",
+		"appliance/fleet",
 		"appliance/group",
 		"appliance/host",
 		"appliance/journal",
+		"appliance/link",
 		"appliance/linux",
 		"appliance/poll",
 		"appliance/quorum",
@@ -415,6 +423,31 @@ var mayImport = map[string][]string{
 		"images/durable",
 	},
 	"appliance/device/plugin": {"appliance/device", "appliance/api", "appliance/spec"}, // the last two for its tests
+
+	"appliance/link":          {"appliance/api"},
+	"appliance/spec/patch":    {},
+	"appliance/fleet/charter": {"appliance/api", "appliance/link", "appliance/spec", "appliance/trust"},
+	"appliance/fleet/tree":    {"appliance/spec/..."},
+	"appliance/fleet": {
+		"appliance/api", "appliance/fleet/charter", "appliance/link", "appliance/spec/...", "images", "images/depot",
+	},
+	"appliance/hub": {
+		"appliance/api", "appliance/backup", "appliance/certificate", "appliance/console", "appliance/fault/catalogue",
+		"appliance/fault/message", "appliance/fleet/...", "appliance/hub/...", "appliance/link", "appliance/server",
+		"appliance/software", "appliance/trust", "images/...",
+		"appliance/spec", // for its simulated sites
+	},
+	"appliance/hub/campaign": {"appliance/api"},
+	"appliance/hub/command": {
+		"appliance/cli", "appliance/hub/...", "appliance/spec/document", "appliance/trust", "images/durable",
+	},
+	"appliance/hub/database":  {},
+	"appliance/hub/directory": {"appliance/api", "appliance/trust", "images/durable"},
+	"appliance/hub/hubclient": {
+		"appliance/api", "appliance/certificate", "appliance/client", "appliance/fleet/charter", "appliance/link",
+		"appliance/trust", "images/durable",
+	},
+	"appliance/hub/pages": {"appliance/api", "appliance/console", "images"},
 
 	"appliance/egress":  {"appliance/spec"},
 	"appliance/volumed": {"appliance/component/volume", "appliance/linux"},

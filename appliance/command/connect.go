@@ -23,7 +23,7 @@ func connectWithContext(c *cobra.Command) (*client.Context, *client.Client, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	own, _, err := client.Load(name)
+	own, err := loadContext(c, name)
 	if err != nil {
 		return nil, nil, err
 	}

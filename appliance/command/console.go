@@ -81,6 +81,10 @@ func Console() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if own.Call != nil {
+			site.Close()
+			return serveConsole(c, own, ticket, *format)
+		}
 		link := consoleLink{URL: address, Expires: ticket.Expires, Certificate: ticket.Certificate, Device: device}
 		if ticket.Name != "" {
 			link.Named = withHost(address, ticket.Name)

@@ -72,7 +72,7 @@ func hostApproveCommand() *cobra.Command {
 		}
 		name, err := c.Flags().GetString("site")
 		if err == nil {
-			_, _, err = client.Load(name)
+			_, err = loadContext(c, name)
 		}
 		if err != nil && approval.Personality == "" { // without a site, the host cannot be a returning one
 			return noPersonality(c)
@@ -141,7 +141,7 @@ func signAuthority(
 	if err != nil {
 		return "", err
 	}
-	own, _, err := client.Load(name)
+	own, err := loadContext(c, name)
 	if err != nil {
 		return "", err
 	}

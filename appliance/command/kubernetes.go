@@ -28,7 +28,7 @@ func Kubernetes() *cobra.Command {
 	config.Flags().StringVar(&file, "file", "",
 		"output file, same as FILE, readable only by you (default: standard output)")
 	config.RunE = func(c *cobra.Command, _ []string) error {
-		api, err := connect(c)
+		own, api, err := connectWithContext(c)
 		if err != nil {
 			return err
 		}
@@ -44,6 +44,11 @@ func Kubernetes() *cobra.Command {
 		credentials, err := api.Access(c.Context(), "kubernetes", request)
 		if err != nil {
 			return err
+		}
+		if own.Call != nil {
+			credentials.Address, credentials.Alternatives = "https://localhost:6443", nil
+			fmt.Fprintf(c.ErrOrStderr(), "The kubeconfig works while this runs: roost site forward kubernetes --site hub:%s\n",
+				own.Site)
 		}
 		text, err := kubernetes.Kubeconfig(site.Name, credentials, key)
 		if err != nil {

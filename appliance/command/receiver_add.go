@@ -16,6 +16,17 @@ import (
 )
 
 func receiverAddCommand() *cobra.Command {
+	return newReceiverAdd(func(c *cobra.Command, r api.Receiver) (*api.Receiver, error) {
+		site, err := connect(c)
+		if err != nil {
+			return nil, err
+		}
+		return site.SetReceiver(c.Context(), r)
+	})
+}
+
+// newReceiverAdd returns the verb that adds a receiver, to a site or to a hub.
+func newReceiverAdd(set func(*cobra.Command, api.Receiver) (*api.Receiver, error)) *cobra.Command {
 	var r api.Receiver
 	var secret, authority, severity string
 	var delays map[string]string
@@ -101,11 +112,7 @@ func receiverAddCommand() *cobra.Command {
 		if err := r.Validate(); err != nil {
 			return cli.Usage(c, err)
 		}
-		site, err := connect(c)
-		if err != nil {
-			return err
-		}
-		stored, err := site.SetReceiver(c.Context(), r)
+		stored, err := set(c, r)
 		// Only the site can check this: it accepts --heartbeat for a receiver that an earlier release stored with it.
 		if api.Invalid.In(err) && r.CheckHeartbeat() != nil {
 			return cli.Usage(c, err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"sync"
 	"time"
@@ -86,9 +87,21 @@ func pushRelease(
 	if err != nil {
 		return nil, err
 	}
+	copied, err = pushTo(c, u.Host, site.Transport(), ref, selector, o)
+	if errors.Is(err, depot.ErrExists) {
+		err = fmt.Errorf("%w; give the new build a new version, or replace the old one with roost release push --replace",
+			err)
+	}
+	return copied, err
+}
+
+// pushTo copies a release from a depot to the registry of a site or a hub.
+func pushTo(
+	c *cobra.Command, host string, transport http.RoundTripper, ref, selector string, o pushOptions,
+) (copied *depot.Release, err error) {
 	err = depotarg.WithRelease(c, ref, selector, func(r *depot.Release) error {
-		to, err := depot.Open(c.Context(), "docker://"+u.Host,
-			depot.Options{Transport: site.Transport(), Rate: func() int64 { return o.rate }})
+		to, err := depot.Open(c.Context(), "docker://"+host,
+			depot.Options{Transport: transport, Rate: func() int64 { return o.rate }})
 		if err != nil {
 			return err
 		}
@@ -105,10 +118,6 @@ func pushRelease(
 		}
 		return err
 	})
-	if errors.Is(err, depot.ErrExists) {
-		err = fmt.Errorf("%w; give the new build a new version, or replace the old one with roost release push --replace",
-			err)
-	}
 	return copied, err
 }
 

@@ -24,5 +24,7 @@ func Site() *cobra.Command {
 		siteBackupCommand(),
 		siteRestoreCommand(),
 		siteForgetCommand(),
+		siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(), siteForwardCommand(), siteOrderCommand(),
+		siteReportCommand(),
 	)
 }

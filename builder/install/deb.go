@@ -67,6 +67,7 @@ func makePackage(ctx context.Context, dir string) (rev revision, err error) {
 		addMetadata(tree, rev.version, rev.date, programs),
 		compressManPages(tree),
 		write(tree, "usr/share/roost/apparmor", []byte(appArmor)),
+		write(tree, "usr/lib/systemd/system/roost-hub.service", []byte(hubUnit)),
 	); err != nil {
 		return rev, err
 	}

@@ -45,7 +45,7 @@ func TestPackage(t *testing.T) {
 		"share/man/man1/roost.1.gz", "share/man/man1/roost-build.1.gz", "share/bash-completion/completions/roost",
 		"share/doc/roost/copyright", "share/doc/roost/README.md", "share/doc/roost/docs/images.md",
 		"share/doc/roost/changelog.gz", "share/roost/apparmor", "share/fish/vendor_completions.d/roost.fish",
-		"share/zsh/vendor-completions/_roost",
+		"share/zsh/vendor-completions/_roost", "lib/systemd/system/roost-hub.service",
 	} {
 		if info, err := os.Stat(filepath.Join(tree, "usr", name)); err != nil || info.Size() < 100 ||
 			info.Mode() != 0o644 {

@@ -28,6 +28,17 @@
    packages: [./test/e2e/cluster], tests: [TestCeph],
    shows: "three hosts make Ceph redundant, and the first loses its power under writes"}
 
+# The hub
+- {name: hub-fleet, tier: soak, limit: 30m,
+   packages: [./appliance/hub], tests: [TestBadReleases],
+   shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
+- {name: hub, tier: soak, limit: 60m,
+   packages: [./test/e2e/site], tests: [TestHub],
+   shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the uplink"}
+- {name: hub-vm, tier: soak, limit: 60m,
+   packages: [./test/e2e/site], tests: [TestHubWithVM],
+   shows: "a site of one VM: a campaign stops at a release that does not boot, and the site returns"}
+
 # Virtual machines
 - {name: media, tier: soak, limit: 30m,
    packages: [./test/e2e/boot], tests: [TestMedia],

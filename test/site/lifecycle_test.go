@@ -29,7 +29,7 @@ func (l *lab) startController(m *machine) {
 	config.Dir, config.Addresses = filepath.Join(m.dir, "control"), []net.IP{net.IPv4(127, 0, 0, 1)}
 	config.Keys, config.Enrol.Limits = []*ecdsa.PublicKey{&l.key.PublicKey}, l.limits
 	config.Heartbeat, config.Now, config.Log, config.Allow = l.beat, l.now, l.log, l.allow
-	config.Offline = l.offline
+	config.Offline, config.Fleet = l.offline, fleetTiming()
 	c, err := control.Open(context.Background(), config)
 	if err != nil {
 		l.t.Fatal(err)

@@ -1,0 +1,218 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/hub/hubclient"
+	"roost/images"
+	"roost/images/sleep"
+)
+
+// Campaign returns the roost campaign command.
+func Campaign() *cobra.Command {
+	return cli.Noun("campaign", "Roll a version out to many sites, in waves",
+		campaignStartCommand(), campaignListCommand(), campaignStatusCommand(),
+		steerCommand("pause", "Let no further site begin"),
+		steerCommand("resume", "Continue a campaign; the failures that stopped it no longer count"),
+		steerCommand("abort", "End a campaign; sites that have begun finish"), campaignSkipCommand(),
+	)
+}
+
+// campaignFlags are the flags of the verbs that start a campaign.
+type campaignFlags struct {
+	api.CampaignOptions
+	soak, lost cli.Duration
+	wait       cli.Wait
+	format     *string
+}
+
+func defineCampaign(c *cobra.Command) *campaignFlags {
+	o, f := &campaignFlags{format: cli.OutputFlag(c)}, c.Flags()
+	f.IntSliceVar(&o.Waves, "waves", nil,
+		"size of each wave between the canaries and the rest, in percent (default 1,10)")
+	f.Var(&o.soak, "soak", "time that a site must run without a new major alarm (default: 1h, for orders 10m)")
+	f.Var(&o.lost, "lost-after", "time after which a site that is silent since it began has failed (default: 30m)")
+	f.IntVar(&o.Parallelism, "parallelism", 0, "number of sites that change at once (default 100)")
+	f.IntVar(&o.MaxFailures, "max-failures", 0, "number of failed sites that stops it (default: 5, or 2 % if more)")
+	o.wait.Define(c, "wait until the campaign is done, and fail if it stops")
+	return o
+}
+
+func (o *campaignFlags) start(c *cobra.Command, hub *hubclient.Client, request api.CampaignRequest) error {
+	seconds := func(d cli.Duration) int { return int((time.Duration(d) + time.Second - 1) / time.Second) }
+	request.CampaignOptions = o.CampaignOptions
+	request.SoakSeconds, request.LostSeconds = seconds(o.soak), seconds(o.lost)
+	ctx, cancel := context.WithTimeout(c.Context(), 10*time.Minute) // for thousands of orders
+	defer cancel()
+	var started api.Campaign
+	if err := hub.Do(ctx, http.MethodPost, "/v1/campaigns", request, &started); err != nil {
+		return err
+	}
+	if request.DryRun {
+		started.ID, started.State = "(dry run)", "planned"
+		return printCampaign(c.OutOrStdout(), *o.format, &started)
+	}
+	return awaitCampaign(c, hub, &started, o.wait, *o.format)
+}
+
+// awaitCampaign prints a campaign, after it has stopped running if wait is set. It outlasts a restart of the hub.
+func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campaign, wait cli.Wait,
+	format string) error {
+	for began := time.Now(); wait.On && campaign.State == api.Running; {
+		if wait.Timeout > 0 && time.Since(began) > wait.Timeout {
+			return fmt.Errorf("campaign %s is still running after %s; see roost campaign status", campaign.ID,
+				wait.Timeout)
+		}
+		if !sleep.For(c.Context(), min(time.Since(began)/10+100*time.Millisecond, 10*time.Second)) {
+			return c.Context().Err()
+		}
+		next, err := hubclient.Get[api.Campaign](c.Context(), hub, campaignPath(campaign.ID))
+		if api.Denied.In(err) || api.NotFound.In(err) {
+			return err
+		} else if err == nil {
+			campaign = &next
+		}
+	}
+	if err := printCampaign(c.OutOrStdout(), format, campaign); err != nil || !wait.On || campaign.State == api.Done {
+		return err
+	}
+	return fmt.Errorf("campaign %s is %s: %s", campaign.ID, campaign.State, campaign.Reason)
+}
+
+func printCampaign(w io.Writer, format string, c *api.Campaign) error {
+	t := cli.Table{Head: []string{"CAMPAIGN", c.ID}, Value: c}
+	t.Rows = [][]string{{"rolls out", c.Title()}, {"state", string(c.State)}}
+	if c.Reason != "" {
+		t.Rows = append(t.Rows, []string{"reason", c.Reason})
+	}
+	for wave, counts := range c.Progress {
+		name := "wave " + strconv.Itoa(wave)
+		if wave == 0 && !c.StageOnly {
+			name = "canaries"
+		}
+		t.Rows = append(t.Rows, []string{name, dash(countsOf(counts, api.TaskStates()...))})
+	}
+	for _, f := range c.Failures {
+		t.Rows = append(t.Rows, []string{fmt.Sprint(f.Count, " failed"), f.Reason + " (" + someNames(f.Sites) + ")"})
+	}
+	return t.Print(w, format)
+}
+
+// campaignPath returns the path of the campaign with an optional ID.
+func campaignPath(id ...string) string {
+	return "/v1/campaigns/" + url.PathEscape(cmp.Or(append(id, "latest")...))
+}
+
+func campaignStartCommand() *cobra.Command {
+	var request api.CampaignRequest
+	c := &cobra.Command{
+		Use:   "start VERSION",
+		Short: "Start a campaign",
+		Long: "Update the selected sites to the releases of a version in the hub's depot. Sites download at once, and " +
+			"update in their own windows: first the canaries, then the waves. The campaign stops by itself after " +
+			"failures. Once its last wave has begun, it also updates sites that were silent or join later.",
+		Example: "  roost campaign start 2.0.0 --select group=shops --dry-run\n  roost campaign start 2.0.0 --soak 4h",
+		Args:    cli.Exact(1),
+	}
+	options, selector := defineCampaign(c), selectFlag(c)
+	c.Flags().BoolVar(&request.DryRun, "dry-run", false, "only show the waves")
+	c.Flags().BoolVar(&options.StageOnly, "stage-only", false, "only copy the releases to the sites")
+	c.Flags().IntVar(&options.StageParallelism, "downloads", 0, "number of sites that download at once (default 50)")
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		request.Version, request.Select = images.Version(args[0]), *selector
+		return options.start(c, hub, request)
+	})
+	return c
+}
+
+func campaignListCommand() *cobra.Command {
+	c := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List campaigns, newest first", Args: cli.Exact(0)}
+	format := cli.WideFlag(c)
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+		campaigns, err := hubclient.List[api.Campaign](c.Context(), hub, "/v1/campaigns", nil)
+		if err != nil {
+			return err
+		}
+		t := cli.Table{
+			Head: []string{"CAMPAIGN", "ROLLS OUT", "STATE", "DONE", "FAILED", "SITES", "BY", "REASON"},
+			Wide: []string{"SITES", "BY", "REASON"}, Value: campaigns,
+		}
+		for _, one := range campaigns {
+			t.Rows = append(t.Rows, []string{
+				one.ID, one.Title(), string(one.State), fmt.Sprint(one.Count(api.TaskDone), "/", one.Count()),
+				strconv.Itoa(one.Count(api.TaskFailed, api.TaskLost)), dash(one.Select), one.By, dash(one.Reason),
+			})
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func campaignStatusCommand() *cobra.Command {
+	var wait cli.Wait
+	c := &cobra.Command{Use: "status [ID]", Short: "Show a campaign, by default the newest", Args: cli.AtMostOne}
+	format, sites := cli.OutputFlag(c), c.Flags().Bool("sites", false, "list its sites, and why each one waits")
+	wait.Define(c, "wait until the campaign is done, and fail if it stops")
+	c.MarkFlagsMutuallyExclusive("sites", "wait")
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		if !*sites {
+			campaign, err := hubclient.Get[api.Campaign](c.Context(), hub, campaignPath(args...))
+			if err != nil {
+				return err
+			}
+			return awaitCampaign(c, hub, &campaign, wait, *format)
+		}
+		list, err := hubclient.List[api.CampaignSite](c.Context(), hub, campaignPath(args...)+"/sites", nil)
+		if err != nil {
+			return err
+		}
+		t := cli.Table{Head: []string{"SITE", "WAVE", "STATE", "FOR", "REASON"}, Value: list}
+		for _, s := range list {
+			t.Rows = append(t.Rows, []string{
+				s.Name, strconv.Itoa(s.Wave), string(s.State), shortDuration(time.Since(s.Since)), dash(s.Reason),
+			})
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func steer(c *cobra.Command, hub *hubclient.Client, path, format string, in any) error {
+	var campaign api.Campaign
+	if err := hub.Do(c.Context(), http.MethodPost, path, in, &campaign); err != nil {
+		return err
+	}
+	return printCampaign(c.OutOrStdout(), format, &campaign)
+}
+
+func steerCommand(verb, short string) *cobra.Command {
+	c := &cobra.Command{Use: verb + " ID", Short: short, Long: short + ". The ID may be latest.", Args: cli.Exact(1)}
+	format := cli.OutputFlag(c)
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		return steer(c, hub, campaignPath(args...)+"/"+verb, *format, nil)
+	})
+	return c
+}
+
+func campaignSkipCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "skip ID NAME...", Short: "Take sites out of a campaign", Args: cli.Between(2, 501),
+		Long: "Take sites out of a campaign, such as a silent canary. If no canary is left, another site becomes one.",
+	}
+	format := cli.OutputFlag(c)
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		return steer(c, hub, campaignPath(args[0])+"/skip", *format, api.SiteNames{Sites: args[1:]})
+	})
+	return c
+}

@@ -1,0 +1,235 @@
+package command
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/hub/hubclient"
+)
+
+// Fleet returns the roost fleet command.
+func Fleet() *cobra.Command {
+	return cli.Noun("fleet", "Show and manage all sites of a fleet through its hub",
+		fleetStatusCommand(), fleetSitesCommand(), fleetShowCommand(), fleetLabelCommand(), fleetRemoveCommand(),
+		fleetAlarmsCommand(), fleetAcknowledgeCommand(), fleetShelveCommand(), fleetFindCommand(), fleetApplyCommand(),
+		fleetImportCommand(), fleetBackupsCommand(), fleetAuditCommand(), fleetPersonCommand(), fleetReleaseCommand(),
+		fleetReceiverCommand(),
+	)
+}
+
+func selectFlag(c *cobra.Command) *string {
+	return c.Flags().String("select", "", "only sites that match, such as group=shops,region=north,name=berlin-*")
+}
+
+func sitePath(name string) string { return "/v1/sites/" + url.PathEscape(name) }
+
+func listWithDocuments(c *cobra.Command, hub *hubclient.Client, selector string) ([]api.FleetSite, error) {
+	return hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites",
+		url.Values{"select": {selector}, "documents": {"true"}})
+}
+
+// countsOf formats numbers by their names, in the given order.
+func countsOf[K ~string](counts map[K]int, order ...K) string {
+	var parts []string
+	for _, name := range order {
+		if counts[name] > 0 {
+			parts = append(parts, fmt.Sprint(counts[name], " ", name))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func severityCounts(counts map[api.Severity]int) string {
+	return countsOf(counts, api.Critical, api.Major, api.Minor, api.Warning)
+}
+
+func fleetStatusCommand() *cobra.Command {
+	c := &cobra.Command{Use: "status", Short: "Count the fleet's sites, alarms and releases", Args: cli.Exact(0)}
+	format, selector := cli.OutputFlag(c), selectFlag(c)
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+		s, err := hubclient.Get[api.FleetStatus](c.Context(), hub, "/v1/status?select="+url.QueryEscape(*selector))
+		if err != nil {
+			return err
+		}
+		sites := countsOf(s.Sites, api.SiteConnected, api.SiteSilent, api.SiteOffline, api.SitePlanned)
+		t := cli.Table{Head: []string{"FLEET", s.Name}, Value: s}
+		t.Rows = [][]string{{"sites", dash(sites)}, {"alarms", dash(severityCounts(s.Active))}}
+		for _, k := range s.Kinds {
+			t.Rows = append(t.Rows, []string{"  " + k.Kind, fmt.Sprint(k.Count, " ", k.Severity)})
+		}
+		for _, r := range s.Releases {
+			t.Rows = append(t.Rows, []string{r.String(), fmt.Sprint("sites: ", r.Sites)})
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func fleetSitesCommand() *cobra.Command {
+	c := &cobra.Command{Use: "sites", Short: "List the fleet's sites", Args: cli.Exact(0)}
+	format, selector := cli.WideFlag(c), selectFlag(c)
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+		sites, err := hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", url.Values{"select": {*selector}})
+		if err != nil {
+			return err
+		}
+		return fleetSitesTable(sites, sites...).Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func fleetSitesTable(value any, sites ...api.FleetSite) cli.Table {
+	t := cli.Table{
+		Head: []string{"NAME", "GROUP", "STATE", "RELEASE", "ALARMS", "LAST SEEN", "HOSTS", "LABELS", "DRIFT"},
+		Wide: []string{"HOSTS", "LABELS", "DRIFT"}, Value: value,
+	}
+	for _, s := range sites {
+		var releases, labels []string
+		for _, r := range s.Releases {
+			releases = append(releases, r.String())
+		}
+		for _, key := range slices.Sorted(maps.Keys(s.Labels)) {
+			labels = append(labels, key+"="+s.Labels[key])
+		}
+		alarms := severityCounts(s.Active)
+		if alarms == "" && s.State != api.SiteConnected {
+			alarms = "unknown"
+		}
+		t.Rows = append(t.Rows, []string{
+			s.Name, s.Group, s.State, dash(strings.Join(releases, ", ")), dash(alarms), ago(s.LastSeen),
+			strconv.Itoa(s.Hosts), dash(strings.Join(labels, ",")), dash(strings.Join(s.Drift, ",")),
+		})
+	}
+	return t
+}
+
+func fleetShowCommand() *cobra.Command {
+	c := &cobra.Command{Use: "show NAME", Short: "Show the last report of a site", Args: cli.Exact(1)}
+	format := cli.OutputFlag(c)
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		s, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(args[0]))
+		if err != nil {
+			return err
+		}
+		summary := fleetSitesTable(s, s)
+		t := cli.Table{Head: []string{"FIELD", "VALUE"}, Value: s}
+		for i, name := range summary.Head {
+			t.Rows = append(t.Rows, []string{strings.ToLower(name), summary.Rows[0][i]})
+		}
+		if r := s.Report; r != nil {
+			t.Rows = append(t.Rows, reportRows(r)...)
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func reportRows(r *api.FleetReport) [][]string {
+	rows := [][]string{{"the hub may", dash(strings.Join(r.Allow, ", "))}}
+	for i, task := range []*api.TaskStatus{r.Update, r.Configure} {
+		if task != nil {
+			rows = append(rows, []string{[]string{"last update", "last order"}[i],
+				string(task.State) + " " + task.Reason})
+		}
+	}
+	for _, h := range r.Hosts {
+		text := h.State
+		if h.Running != nil {
+			text += ", " + h.Running.String()
+		}
+		rows = append(rows, []string{"host " + h.Name, text})
+	}
+	for _, a := range r.Alarms {
+		rows = append(rows, []string{string(a.Severity) + " alarm", a.Kind + ": " + a.Text})
+	}
+	return rows
+}
+
+func fleetLabelCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "label NAME KEY=VALUE...",
+		Short: "Change the labels of a site",
+		Long: "Set each KEY=VALUE, and remove each KEY-. Labels select sites and give no rights. Sites with the " +
+			"label canary go first in a campaign.",
+		Example: "  roost fleet label berlin-1 region=north canary=true\n  roost fleet label berlin-1 canary-",
+		Args:    cli.Between(2, 65),
+	}
+	format := cli.OutputFlag(c)
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		change := api.LabelChange{Set: map[string]string{}}
+		for _, word := range args[1:] {
+			key, value, sets := strings.Cut(word, "=")
+			if name, removes := strings.CutSuffix(word, "-"); removes && !sets {
+				change.Remove = append(change.Remove, name)
+			} else {
+				change.Set[key] = value
+			}
+		}
+		var s api.FleetSite
+		if err := hub.Do(c.Context(), http.MethodPost, sitePath(args[0])+"/labels", change, &s); err != nil {
+			return err
+		}
+		t := fleetSitesTable(s, s)
+		t.Wide = []string{"RELEASE", "ALARMS", "LAST SEEN", "HOSTS", "DRIFT"}
+		return t.Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func fleetRemoveCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "remove NAME",
+		Short: "Remove a site from the hub",
+		Long: "Remove a site from the hub and close its link. Its backups stay in the hub's directory. If the site " +
+			"still exists, run roost site leave first: otherwise the fleet's people remain its operators, and it " +
+			"learns of no further removals.",
+		Args: cli.Exact(1),
+	}
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		if err := confirm(c, *yes, "The hub will no longer reach site "+args[0]+". Remove it?"); err != nil {
+			return err
+		}
+		return hub.Do(c.Context(), http.MethodDelete, sitePath(args[0]), nil, nil)
+	})
+	return c
+}
+
+func fleetAuditCommand() *cobra.Command {
+	c := &cobra.Command{Use: "audit", Short: "List the hub's audit log, newest first", Args: cli.Exact(0)}
+	format, limit := cli.WideFlag(c), c.Flags().Int("limit", 100, "number of records to list")
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+		records := []api.Record{}
+		for after := ""; len(records) < *limit; {
+			page, err := hubclient.Get[api.HubPage[api.Record]](c.Context(), hub,
+				fmt.Sprintf("/v1/audit?limit=%d&after=%s", *limit-len(records), url.QueryEscape(after)))
+			if err != nil {
+				return err
+			}
+			if records, after = append(records, page.Items...), page.Next; after == "" {
+				break
+			}
+		}
+		t := cli.Table{
+			Head: []string{"TIME", "ACTOR", "ACTION", "SUBJECT", "RESULT", "SOURCE", "DETAIL"},
+			Wide: []string{"SOURCE", "DETAIL"}, Value: records,
+		}
+		for _, r := range records {
+			t.Rows = append(t.Rows, []string{
+				r.Time.Local().Format("2006-01-02 15:04"), r.Actor, r.Action, r.Subject, r.Result, dash(r.Source),
+				dash(r.Detail),
+			})
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	})
+	return c
+}

@@ -1,0 +1,137 @@
+package command
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/hub/hubclient"
+)
+
+func fleetAlarmsCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "alarms", Short: "List the active alarms of all sites, and those of the hub", Args: cli.Exact(0),
+	}
+	format, selector := cli.WideFlag(c), selectFlag(c)
+	kind := c.Flags().String("kind", "", "only alarms of this kind")
+	all := c.Flags().Bool("all", false, "include alarms that are shelved at the hub")
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+		alarms, err := hubclient.List[api.FleetAlarm](c.Context(), hub, "/v1/alarms",
+			url.Values{"select": {*selector}, "kind": {*kind}, "all": {strconv.FormatBool(*all)}})
+		if err != nil {
+			return err
+		}
+		return fleetAlarmsTable(alarms, alarms...).Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func fleetAlarmsTable(value any, alarms ...api.FleetAlarm) cli.Table {
+	t := cli.Table{
+		Head: []string{"SITE", "SEVERITY", "KIND", "AGE", "TEXT", "ID"}, Wide: []string{"ID"}, Value: value,
+	}
+	for _, a := range alarms {
+		text := a.Text
+		if a.Stale {
+			text += " (the site is not connected)"
+		}
+		if a.Acknowledged != nil {
+			text += " (acknowledged by " + a.Acknowledged.By + ")"
+		}
+		if a.Shelved != nil {
+			text += " (shelved until " + day(a.Shelved.Until) + ")"
+		}
+		t.Rows = append(t.Rows, []string{
+			cmp.Or(a.Site, a.Name), string(a.Severity), a.Kind, shortDuration(time.Since(a.Raised)), text, a.ID,
+		})
+	}
+	return t
+}
+
+// markCommand returns a verb that annotates an alarm at the hub, until the time that until returns.
+func markCommand(verb, short string, until func() time.Time) *cobra.Command {
+	c := &cobra.Command{
+		Use: verb + " ID", Short: short, Args: cli.Exact(1),
+		Long: short + ". The site and its own receivers are not affected. roost fleet alarms -o wide shows the IDs.",
+	}
+	format, note := cli.WideFlag(c), c.Flags().String("note", "", "note for other users")
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		var a api.FleetAlarm
+		path := "/v1/alarms/" + url.PathEscape(args[0]) + "/" + verb
+		if err := hub.Do(c.Context(), http.MethodPost, path, api.Annotation{Note: *note, Until: until()},
+			&a); err != nil {
+			return err
+		}
+		return fleetAlarmsTable(a, a).Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func fleetAcknowledgeCommand() *cobra.Command {
+	return markCommand("acknowledge", "Acknowledge an alarm at the hub", func() time.Time { return time.Time{} })
+}
+
+func fleetShelveCommand() *cobra.Command {
+	lasts := cli.Duration(24 * time.Hour)
+	c := markCommand("shelve", "Hide an alarm at the hub for a time", func() time.Time {
+		if lasts == 0 {
+			return time.Time{}
+		}
+		return time.Now().Add(time.Duration(lasts))
+	})
+	c.Flags().Var(&lasts, "for", "duration, at most 30d; 0s shows the alarm again")
+	return c
+}
+
+func fleetReceiverCommand() *cobra.Command {
+	var selector *string
+	add := newReceiverAdd(func(c *cobra.Command, r api.Receiver) (*api.Receiver, error) {
+		return hubReceiver(c, http.MethodPut, r.Name, "", &api.HubReceiver{Receiver: r, Select: *selector})
+	})
+	selector = selectFlag(add)
+	add.Long = "Add a receiver for the alarms of many sites and of the hub, or replace the one with the same name. " +
+		"The types and flags are those of roost receiver add. The hub sends no reminders and no daily summary, so " +
+		"it sends warnings only if --delay gives them a duration."
+	add.Example = "  roost fleet receiver add north slack - --select region=north < url"
+	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the hub's receivers", Args: cli.Exact(0)}
+	format := cli.WideFlag(list)
+	list.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+		receivers, err := hubclient.List[api.HubReceiver](c.Context(), hub, "/v1/receivers", nil)
+		if err != nil {
+			return err
+		}
+		t := receiverTable(nil)
+		t.Head, t.Value = append(t.Head, "SITES"), receivers
+		for _, r := range receivers {
+			t.Rows = append(t.Rows, append(receiverTable([]api.Receiver{r.Receiver}).Rows[0], cmp.Or(r.Select, "all")))
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	})
+	verb := func(use, short, method, suffix string) *cobra.Command {
+		c := &cobra.Command{Use: use, Short: short, Args: cli.Exact(1)}
+		format := cli.WideFlag(c)
+		c.RunE = func(c *cobra.Command, args []string) error {
+			return printReceiver(c, *format)(hubReceiver(c, method, args[0], suffix, nil))
+		}
+		return c
+	}
+	return cli.Noun("receiver", "Manage the hub's receivers of alarms", list, add,
+		verb("remove NAME", "Remove a receiver of the hub", http.MethodDelete, ""),
+		verb("test NAME", "Send a test notification from the hub", http.MethodPost, "/test"))
+}
+
+func hubReceiver(c *cobra.Command, method, name, suffix string, in any) (*api.Receiver, error) {
+	hub, err := connectHub(c)
+	if err != nil {
+		return nil, err
+	}
+	defer hub.Close()
+	out := &api.Receiver{}
+	return out, hub.Do(c.Context(), method, "/v1/receivers/"+url.PathEscape(name)+suffix, in, out)
+}

@@ -1,0 +1,172 @@
+package command
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/fleet/tree"
+	"roost/appliance/hub/hubclient"
+	"roost/appliance/spec/patch"
+)
+
+// application is one run of roost fleet apply.
+type application struct {
+	selector, out                      string
+	dryRun, yes, overwrite, skipChecks bool
+
+	orders  []plannedOrder
+	changes map[string][]string // names of sites, by the description of their changes
+}
+
+type plannedOrder struct {
+	api.SiteOrder
+	site api.FleetSite
+}
+
+func fleetApplyCommand() *cobra.Command {
+	var a application
+	c := &cobra.Command{
+		Use:   "apply DIR",
+		Short: "Configure the sites from a directory",
+		Long: "Merge fleet.yaml, groups/GROUP.yaml and sites/NAME.yaml for each site, show how the result differs " +
+			"from the site's last order, sign an order for each site that changes, and start a campaign.\n\n" +
+			"An order owns the fields that it names, and the site keeps the others. A site that has changed an " +
+			"owned field is skipped, unless you use --overwrite.",
+		Example: "  roost fleet apply fleet --dry-run\n  roost fleet apply fleet --select group=shops --wait",
+		Args:    cli.Exact(1),
+	}
+	f, options := c.Flags(), defineCampaign(c)
+	f.StringVar(&a.selector, "select", "", "only sites that match, such as group=shops,region=north")
+	f.BoolVar(&a.dryRun, "dry-run", false, "only show the changes")
+	f.BoolVar(&a.yes, "yes", false, "do not ask for confirmation")
+	f.BoolVar(&a.overwrite, "overwrite", false, "also configure sites that have drifted, and discard their changes")
+	f.BoolVar(&a.skipChecks, "skip-validation", false,
+		"leave validation to the sites, for files that refer to settings which they do not own")
+	f.StringVar(&a.out, "out", "", "write the orders to this directory for roost site order, and start no campaign")
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		if err := a.plan(c, hub, args[0]); err != nil {
+			return err
+		}
+		if a.print(c.OutOrStdout()); a.dryRun || len(a.orders) == 0 {
+			return nil
+		}
+		if err := confirm(c, a.yes, fmt.Sprintf("Sign orders for %d sites?", len(a.orders))); err != nil {
+			return err
+		}
+		request, err := a.sign(hub)
+		if err != nil || a.out != "" {
+			return err
+		}
+		return options.start(c, hub, request)
+	})
+	return c
+}
+
+func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir string) error {
+	files, err := tree.Read(os.DirFS(dir))
+	if err != nil {
+		return err
+	}
+	sites, err := listWithDocuments(c, hub, a.selector)
+	if err != nil {
+		return err
+	}
+	a.changes = map[string][]string{}
+	groups := map[string]string{}
+	for _, s := range sites {
+		admission, err := hub.Admission(&s, s.Name) // otherwise the hub could choose the files
+		if err == nil {
+			groups[s.Name] = admission.Group
+			err = a.planSite(hub, s, admission, files.For(admission.Group, s.Name))
+		}
+		if err != nil {
+			return fmt.Errorf("cannot configure site %s: %w", s.Name, err)
+		}
+	}
+	if unused := files.Unused(groups); a.selector == "" && len(unused) > 0 {
+		fmt.Fprintf(c.ErrOrStderr(), "warning: none of your sites uses %s\n", someNames(unused))
+	}
+	return nil
+}
+
+func (a *application) planSite(hub *hubclient.Client, s api.FleetSite, admission *api.Admission,
+	want patch.Object) error {
+	last := charter.Content[api.SiteOrder](s.Documents.Order)
+	before, _ := patch.Parse(last.Config) // empty without an order
+	lines := tree.Changes(before, want)
+	switch {
+	case len(s.Drift) > 0 && !a.overwrite:
+		lines = []string{"skipped, because it has changed " + strings.Join(s.Drift, ", ") + "; see --overwrite"}
+	case len(s.Drift)+len(lines) == 0:
+		return nil
+	case s.State == api.SiteOffline && a.out == "":
+		lines = []string{"skipped, because it has no link; see --out"}
+	default:
+		if len(s.Drift) > 0 {
+			lines = append(lines, "discards the site's changes of "+strings.Join(s.Drift, ", "))
+		}
+		if err := tree.Validate(want); err != nil && !a.skipChecks {
+			return err
+		}
+		config, err := json.Marshal(want)
+		if err != nil {
+			return err
+		}
+		a.orders = append(a.orders, plannedOrder{api.SiteOrder{
+			DocumentHeader: hub.Fleet.Header(last.Version, time.Now()), Site: admission.Site, Config: config,
+			Overwrite: a.overwrite,
+		}, s})
+	}
+	for i := range lines {
+		lines[i] = cli.Printable(lines[i])
+	}
+	text := strings.Join(lines, "\n  ")
+	a.changes[text] = append(a.changes[text], s.Name)
+	return nil
+}
+
+// print shows sites with equal changes together.
+func (a *application) print(w io.Writer) {
+	for _, text := range slices.Sorted(maps.Keys(a.changes)) {
+		fmt.Fprintf(w, "%s:\n  %s\n", someNames(a.changes[text]), text)
+	}
+	if len(a.orders) == 0 {
+		fmt.Fprintln(w, "No site needs an order.")
+	}
+}
+
+// sign signs the orders, and writes them to files if that was requested.
+func (a *application) sign(hub *hubclient.Client) (request api.CampaignRequest, err error) {
+	for _, o := range a.orders {
+		signed, err := charter.Sign(&o.SiteOrder, hub.Key)
+		if err != nil {
+			return request, err
+		}
+		if request.Orders = append(request.Orders, *signed); a.out == "" {
+			continue
+		}
+		documents := hub.Fleet.Documents
+		documents.Admission, documents.Order = o.site.Documents.Admission, signed
+		text, err := json.Marshal(documents)
+		if err = errors.Join(err, os.MkdirAll(a.out, 0o700)); err == nil {
+			err = os.WriteFile(filepath.Join(a.out, o.site.Name+".order"), text, 0o600)
+		}
+		if err != nil {
+			return request, fmt.Errorf("cannot write order: %w", err)
+		}
+	}
+	return request, nil
+}

@@ -1,0 +1,98 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/hub/hubclient"
+)
+
+func fleetPersonCommand() *cobra.Command {
+	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the fleet's people", Args: cli.Exact(0)}
+	format := cli.WideFlag(list)
+	list.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+		return peopleTable(hub).Print(c.OutOrStdout(), *format)
+	})
+	remove := &cobra.Command{
+		Use:   "remove NAME",
+		Short: "Remove a person from the hub and from all sites",
+		Long: "Remove a person. Connected sites end their access within seconds, and silent ones when they connect. " +
+			"An admin of the charter is removed with roost hub charter.",
+		Args: cli.Exact(1),
+		RunE: withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+			people := withoutPerson(hub.Fleet.People.People, args[0])
+			if len(people) == len(hub.Fleet.People.People) {
+				return fmt.Errorf("cannot remove %s: the list of people has no such name; roost hub charter removes "+
+					"an admin of the charter", args[0])
+			}
+			return publishPeople(c, hub, people)
+		}),
+	}
+	return cli.Noun("person", "Manage who has access to the hub and its sites", list, personAddCommand(), remove)
+}
+
+func personAddCommand() *cobra.Command {
+	var p api.Person
+	c := &cobra.Command{
+		Use:   "add NAME",
+		Short: "Add a person, or change their role or groups",
+		Long: "Give a person a role at the hub, and in each site of their groups that allows people. You sign the " +
+			"new list with your key, so you must be an admin of the charter.",
+		Example: "  roost fleet person add bob --role operator --group shops --key roost-key-…",
+		Args:    cli.Exact(1),
+	}
+	c.Flags().Var(cli.Choice(&p.Role, []string{"admin", "operator", "reader"}), "role", "admin, operator or reader")
+	c.Flags().StringVar(&p.Key, "key", "", "their public key, from roost operator key (default: their present one)")
+	c.Flags().StringSliceVar(&p.Groups, "group", nil, "group of sites; repeat it for several")
+	all := c.Flags().Bool("all-groups", false, "give the role in all groups")
+	c.MarkFlagRequired("role")
+	c.MarkFlagsOneRequired("group", "all-groups")
+	c.MarkFlagsMutuallyExclusive("group", "all-groups")
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		if p.Name = args[0]; len(p.Groups) == 0 && !*all {
+			return fmt.Errorf("cannot add %s: want --group or --all-groups", p.Name)
+		}
+		for _, other := range hub.Fleet.People.People {
+			if other.Name == p.Name {
+				p.Key = cmp.Or(p.Key, other.Key)
+			}
+		}
+		if slices.ContainsFunc(hub.Fleet.Charter.Admins, func(a api.Person) bool {
+			return a.Name == p.Name || a.Key == p.Key
+		}) {
+			return fmt.Errorf("cannot add %s: an admin of the charter has this name or key", p.Name)
+		}
+		return publishPeople(c, hub, append(withoutPerson(hub.Fleet.People.People, p.Name), p))
+	})
+	return c
+}
+
+func withoutPerson(people []api.Person, name string) []api.Person {
+	return slices.DeleteFunc(slices.Clone(people), func(p api.Person) bool { return p.Name == name })
+}
+
+// publishPeople prints the entire list, so that the signer sees what they have signed.
+func publishPeople(c *cobra.Command, hub *hubclient.Client, people []api.Person) error {
+	if err := hub.Publish(c.Context(), hub.Fleet, people); err != nil {
+		return err
+	}
+	return cmp.Or(saveLogin(hub.Fleet), peopleTable(hub).Print(c.OutOrStdout(), "table"))
+}
+
+func peopleTable(hub *hubclient.Client) cli.Table {
+	people := hub.Fleet.Everyone()
+	t := cli.Table{Head: []string{"NAME", "ROLE", "GROUPS", "KEY"}, Wide: []string{"KEY"}, Value: people}
+	for i, p := range people {
+		if i < len(hub.Fleet.Charter.Admins) {
+			p.Role += " (charter)"
+		}
+		t.Rows = append(t.Rows, []string{p.Name, p.Role, cmp.Or(strings.Join(p.Groups, ","), "all"), p.Key})
+	}
+	return t
+}

@@ -1,0 +1,179 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/hubclient"
+	"roost/appliance/spec"
+)
+
+// joining holds the flags of roost site join.
+type joining struct {
+	name, group, rate string
+	allow             []string
+	heartbeat         cli.Duration
+	offline           bool
+}
+
+func siteJoinCommand() *cobra.Command {
+	var j joining
+	c := &cobra.Command{
+		Use:   "join",
+		Short: "Add the site to your fleet, or change its membership",
+		Long: "Sign the site's admission, send it to the hub, and make the site connect. You must be an admin of the " +
+			"site and of the fleet's charter. On a member, it changes only what you name.\n\n" +
+			"The site always sends reports. --allow lists what else the hub may do:\n\n" +
+			"  update     start a newer signed release of the same recipe\n" +
+			"  configure  deliver orders that an operator has signed\n" +
+			"  people     deliver the signed list of people, who become operators\n" +
+			"  reach      connect people to the API, Kubernetes and SSH\n" +
+			"  backup     store encrypted backups",
+		Example: "  roost site join --site berlin-1 --group shops\n  roost site join --site hub:berlin-1 --allow reach,people",
+		Args:    cli.Exact(0),
+	}
+	format, f := cli.OutputFlag(c), c.Flags()
+	f.StringVar(&j.group, "group", "", "group of the site, which determines who has access")
+	f.StringVar(&j.name, "as", "", "name of the site in the fleet (default: its own)")
+	f.StringSliceVar(&j.allow, "allow", nil, "permissions of the hub (default: all)")
+	f.Var(&j.heartbeat, "heartbeat", "interval of heartbeats, from 10s to 10m (default: 1m)")
+	f.StringVar(&j.rate, "limit-rate", "", "bandwidth for releases and backups, such as 2Mbit")
+	f.BoolVar(&j.offline, "offline", false, "never connect; orders and reports travel as files")
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+		own, site, err := connectWithContext(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		m, err := j.join(c, hub, own, site)
+		if err != nil {
+			return err
+		}
+		return membershipTable(m).Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func (j *joining) join(
+	c *cobra.Command, hub *hubclient.Client, own *client.Context, site *client.Client,
+) (*api.FleetMembership, error) {
+	m, err := site.Membership(c.Context())
+	switch {
+	case api.NotFound.In(err) && strings.Contains(err.Error(), "no such route"):
+		return nil, errors.New("cannot join fleet: the site's release is too old; update it first")
+	case api.NotFound.In(err):
+		m = &api.FleetMembership{Fleet: hub.Fleet.Charter.Fleet, Allow: api.HubPermissions()}
+	case err != nil:
+		return nil, err
+	case m.Fleet != hub.Fleet.Charter.Fleet:
+		return nil, errors.New("cannot join fleet: the site is in another one; leave that with roost site leave")
+	}
+	j.change(c, m)
+	have := charter.Content[api.Admission](m.Documents.Admission)
+	name, group := cmp.Or(j.name, have.Name, own.Site), cmp.Or(j.group, have.Group)
+	if err := cmp.Or(charter.CheckName("site", name), charter.CheckName("group", group)); err != nil {
+		return nil, cli.Usage(c, fmt.Errorf("%w; see --group and --as", err))
+	}
+	known := m.Documents
+	m.Documents = hub.Fleet.Documents.NewerThan(hub.Fleet.Documents.Versions(), known.Versions())
+	m.Documents.Admission = known.Admission
+	listed, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(name))
+	if err != nil || listed.ID != have.Site || name != have.Name || group != have.Group {
+		after := have.Version
+		if listed.Documents.Admission.Version().Compare(after) > 0 { // from an earlier attempt or membership
+			after = listed.Documents.Admission.Version()
+		}
+		if m.Documents.Admission, err = hub.Admit(c.Context(), own.Root, name, group, after); err != nil {
+			return nil, err
+		}
+	}
+	if hub.Fleet.People.Fleet == "" { // its signer is no longer an admin
+		m.Documents.People = nil
+	}
+	return site.JoinFleet(c.Context(), m)
+}
+
+// change applies the flags that were given.
+func (j *joining) change(c *cobra.Command, m *api.FleetMembership) {
+	given := c.Flags().Changed
+	if given("allow") {
+		m.Allow = j.allow
+	}
+	if given("heartbeat") {
+		m.HeartbeatSeconds = int(time.Duration(j.heartbeat) / time.Second)
+	}
+	if given("limit-rate") {
+		m.Rate = spec.Rate(j.rate)
+	}
+	if given("offline") {
+		m.Offline = j.offline
+	}
+	m.Connected, m.Problem = false, ""
+}
+
+func membershipTable(m *api.FleetMembership) cli.Table {
+	fleet := charter.Content[api.Charter](m.Documents.Charter)
+	admission := charter.Content[api.Admission](m.Documents.Admission)
+	state := cmp.Or(m.Problem, "connecting")
+	if m.Offline {
+		state = "none"
+	} else if m.Connected {
+		state = "connected"
+	}
+	return cli.Table{Head: []string{"FIELD", "VALUE"}, Value: m, Rows: [][]string{
+		{"fleet", fleet.Name}, {"hub", strings.Join(fleet.URLs, ", ")}, {"name", admission.Name},
+		{"group", admission.Group}, {"the hub may", dash(strings.Join(m.Allow, ", "))},
+		{"heartbeat", api.HeartbeatInterval(m.HeartbeatSeconds).String()}, {"rate limit", dash(string(m.Rate))},
+		{"link", state},
+	}}
+}
+
+func siteMembershipCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "membership", Short: "Show the site's fleet, and the state of its link to the hub", Args: cli.Exact(0),
+	}
+	format := cli.OutputFlag(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		m, err := site.Membership(c.Context())
+		if err != nil {
+			return err
+		}
+		return membershipTable(m).Print(c.OutOrStdout(), *format)
+	}
+	return c
+}
+
+func siteLeaveCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "leave",
+		Short: "Take the site out of its fleet",
+		Long: "Close the site's link to its hub, and remove the operators who came from the fleet. Afterwards only its " +
+			"own operators can reach it, and only directly. The hub lists it as silent until roost fleet remove.",
+		Args: cli.Exact(0),
+	}
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		own, site, err := connectWithContext(c)
+		if err == nil {
+			err = confirm(c, *yes, "Site "+own.Site+" will no longer be reachable through the hub. Leave the fleet?")
+		}
+		if err == nil {
+			_, err = site.LeaveFleet(c.Context())
+		}
+		return err
+	}
+	return c
+}

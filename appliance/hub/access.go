@@ -1,0 +1,157 @@
+package hub
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"roost/appliance/api"
+	"roost/appliance/trust"
+)
+
+// Classes of callers, besides the roles of people.
+const (
+	anyone = "anyone"
+	member = "site" // the controller of an admitted site
+	// a controller of any site; the handler must verify its admission
+	candidate = "any site"
+
+	reader   = "reader"
+	operator = "operator"
+	admin    = "admin"
+)
+
+// peer is the other end of a connection. Its certificates are verified only once.
+type peer struct {
+	conn net.Conn
+
+	once sync.Once
+	site string // site ID, if it has a link certificate
+	key  string // public key otherwise
+}
+
+type peerKey struct{}
+
+func withPeer(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, peerKey{}, &peer{conn: conn})
+}
+
+func peerOf(r *http.Request) *peer {
+	p := r.Context().Value(peerKey{}).(*peer)
+	p.once.Do(func() {
+		if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
+			return
+		}
+		p.site = trust.LinkedSite(r.TLS.PeerCertificates)
+		if key, ok := r.TLS.PeerCertificates[0].PublicKey.(*ecdsa.PublicKey); ok && key.Curve == elliptic.P256() {
+			p.key = trust.ShowKey(key)
+		}
+	})
+	return p
+}
+
+// call is a request with its caller.
+type call struct {
+	ctx     context.Context
+	request *http.Request
+	peer    *peer
+	person  *api.Person // nil unless the caller is a person
+	browser bool        // the person has a session instead of a key
+	site    *site       // the calling site, or the one in the path
+	action  string      // for the audit log
+}
+
+func (c *call) query(name string) string { return c.request.URL.Query().Get(name) }
+
+// authorize identifies the caller, and checks that they may use a route. The caller holds h.mu.
+func (h *Hub) authorize(c *call, r *route) error {
+	switch r.access {
+	case anyone:
+		return nil
+	case member, candidate:
+		if c.peer.site == "" {
+			return api.Denied.Errorf("cannot do this without the link certificate of a site")
+		}
+		if c.site = h.sites[c.peer.site]; c.site == nil && r.access == member {
+			return api.NotFound.Errorf("cannot serve site: the hub has no admission for it")
+		}
+		return nil
+	}
+	if err := h.identify(c); err != nil {
+		return err
+	}
+	if name := c.request.PathValue("site"); name != "" {
+		if c.site = h.find(c.person, name); c.site == nil {
+			return errNoSite(name)
+		}
+	}
+	switch {
+	case api.RoleRank(c.person.Role) < api.RoleRank(r.access):
+		return api.Denied.Errorf("cannot do this as %s: it needs the role %s, but the caller has the role %s",
+			c.person.Name, r.access, c.person.Role)
+	case r.global && len(c.person.Groups) > 0:
+		return api.Denied.Errorf("cannot do this as %s: it needs access to all groups", c.person.Name)
+	case r.keyOnly && c.browser:
+		return api.Denied.Errorf("cannot do this from a browser: it needs a person's key")
+	}
+	return nil
+}
+
+// identify sets the person of a call, from its session or else from its key.
+func (h *Hub) identify(c *call) error {
+	key := c.peer.key
+	if s := sessionOf(c.ctx); s != nil {
+		if c.browser, key = true, s.person.Key; key == "" { // signed in with OIDC
+			c.person = &s.person
+			return nil
+		}
+	}
+	person, known := h.people[key]
+	if !known {
+		return &api.Problem{
+			Kind: api.Denied, Detail: "cannot do this: the caller has no key that the fleet lists",
+			Hint: "send the output of roost operator key to an admin, who runs roost fleet person add",
+		}
+	}
+	c.person = &person
+	return nil
+}
+
+// find returns the site with a name if the person has access to it, and nil otherwise.
+func (h *Hub) find(p *api.Person, name string) *site {
+	i, found := slices.BinarySearchFunc(h.byName, name, func(s *site, name string) int {
+		return strings.Compare(s.name, name)
+	})
+	if !found || p != nil && !p.Covers(h.byName[i].group) {
+		return nil
+	}
+	return h.byName[i]
+}
+
+// errNoSite does not reveal whether another group has the site.
+func errNoSite(name string) error {
+	return &api.Problem{
+		Kind: api.NotFound, Detail: "cannot find site " + api.Sanitize(name, 70) + " in your groups of the fleet",
+		Hint: "roost fleet sites lists them",
+	}
+}
+
+// selected returns the caller's sites that match the parameter select, sorted by name.
+func (h *Hub) selected(c *call) ([]*site, error) {
+	selector, err := api.ParseSelector(c.query("select"))
+	return h.matching(c.person, selector), err
+}
+
+func (h *Hub) matching(p *api.Person, selector api.Selector) (out []*site) {
+	for _, s := range h.byName {
+		if p.Covers(s.group) && selector.Matches(s.values) {
+			out = append(out, s)
+		}
+	}
+	return out
+}

@@ -1,0 +1,242 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/fault/catalogue"
+	"roost/appliance/hub/database"
+)
+
+const (
+	warmUp      = 10 * time.Minute // after the hub's start, in which sites reconnect
+	silentAfter = 10 * time.Minute
+	massWindow  = 5 * time.Minute // in which sites must become silent to share one alarm
+	doubledFor  = 15 * time.Minute
+	backupAge   = 48 * time.Hour
+	maxShelve   = 30 * 24 * time.Hour
+)
+
+// alarm refers to an alarm in a report, or to one of the hub.
+type alarm struct {
+	*api.FleetAlarm
+	site   *site    // nil if it is about several sites or a campaign
+	groups []string // without a site: the groups that it is about; empty: all
+	own    bool     // the hub has raised it
+}
+
+// mark is an acknowledgment or shelving at the hub. It does not affect the site's own receivers.
+type mark struct {
+	Raised       time.Time       `json:"raised"` // of the occurrence that was acknowledged
+	Acknowledged *api.Annotation `json:"acknowledged,omitempty"`
+	Shelved      *api.Annotation `json:"shelved,omitempty"`
+}
+
+func (h *Hub) alarmRoutes() []*route {
+	post, path := http.MethodPost, "/v1/alarms/{alarm}/"
+	return []*route{
+		on(http.MethodGet, "/v1/alarms", reader, "listAlarms", h.listAlarms).
+			reads("select", "kind", "all", "after", "limit"),
+		on(post, path+"acknowledge", operator, "acknowledgeAlarm", h.acknowledge).audited("acknowledge alarm"),
+		on(post, path+"shelve", operator, "shelveAlarm", h.shelve).audited("shelve alarm"),
+	}
+}
+
+func (h *Hub) warmingUp(now time.Time) bool { return now.Sub(h.started) < warmUp }
+
+func newAlarm(kind, scope string, raised time.Time, text string) alarm {
+	k, _ := catalogue.Get(kind)
+	return alarm{own: true, FleetAlarm: &api.FleetAlarm{
+		ID: alarmID(scope, kind, ""), Kind: kind, Severity: api.Severity(k.Severity), Title: k.Title, Text: text,
+		Remedy: k.Remedy[0].Do, Raised: raised.UTC(),
+	}}
+}
+
+// ownAlarms derives the hub's alarms from its records.
+func (h *Hub) ownAlarms(now time.Time) (out []alarm) {
+	silent, sizes := map[string][]*site{}, map[string]int{}
+	for _, s := range h.byName {
+		add := func(kind string, raised time.Time, text string) {
+			a := newAlarm(kind, s.id, raised, text)
+			a.site = s
+			out = append(out, a)
+		}
+		if sizes[s.group]++; s.state() == api.SiteSilent {
+			silent[s.group] = append(silent[s.group], s)
+		}
+		if now.Sub(s.doubled[1]) < doubledFor {
+			add("site-doubled", s.doubled[0], "two controllers take turns on the site's link")
+		}
+		if !s.Drifted.IsZero() {
+			add("site-drifted", s.Drifted, api.Sanitize("the site has changed "+strings.Join(s.Report.Drift, ", "),
+				maxText))
+		}
+		newest := s.Added
+		if len(s.backups) > 0 {
+			newest = s.backups[0].Time
+		}
+		if s.link != nil && s.allows(api.AllowBackup) && now.Sub(newest) > backupAge && !h.warmingUp(now) {
+			add("site-backup-old", newest.Add(backupAge), "the hub has received no backup for two days")
+		}
+	}
+	if !h.warmingUp(now) {
+		for group, sites := range silent {
+			out = append(out, silenceAlarms(group, sites, sizes[group], now)...)
+		}
+	}
+	for _, r := range h.campaigns {
+		if r.State == api.Stopped {
+			a := newAlarm("campaign-stopped", r.ID, r.Changed,
+				api.Sanitize(r.Title()+" has stopped: "+r.Reason, maxText))
+			a.Name, a.groups = "campaign "+r.ID, r.Groups
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// silenceAlarms returns one alarm for each silent site of a group, or one for many that became silent together.
+func silenceAlarms(group string, silent []*site, size int, now time.Time) (out []alarm) {
+	slices.SortFunc(silent, func(a, b *site) int { return a.LastSeen.Compare(b.LastSeen) })
+	for first, end := 0, 0; first < len(silent); first++ {
+		s := silent[first]
+		for end < len(silent) && silent[end].LastSeen.Sub(s.LastSeen) <= massWindow {
+			end++
+		}
+		raised := s.LastSeen.Add(max(silentAfter, missedHeartbeats*api.HeartbeatInterval(s.Report.HeartbeatSeconds)))
+		if now.Before(raised) {
+			continue
+		}
+		if n := end - first; n >= 3 && n*5 >= size {
+			// The scope is coarse, so that the alarm keeps its ID while its first sites return.
+			scope := group + s.LastSeen.UTC().Format(" 2006-01-02T15")
+			a := newAlarm("sites-silent", scope, raised, fmt.Sprintf("%d of %d sites became silent together", n, size))
+			a.Name, a.groups = "group "+group, []string{group}
+			out, first = append(out, a), end-1
+			continue
+		}
+		a := newAlarm("site-silent", s.id, raised,
+			"no heartbeat since "+s.LastSeen.UTC().Format("2006-01-02 15:04 MST"))
+		a.site = s
+		out = append(out, a)
+	}
+	return out
+}
+
+// activeAlarms returns the alarms that a person may see of the sites that a selector matches. An alarm without a site
+// matches by its groups.
+func (h *Hub) activeAlarms(p *api.Person, selector api.Selector) (out []alarm) {
+	for _, s := range h.matching(p, selector) {
+		if s.Report != nil {
+			for i := range s.Report.Alarms {
+				out = append(out, alarm{FleetAlarm: &s.Report.Alarms[i], site: s})
+			}
+		}
+	}
+	limited := selector.Groups()
+	for _, a := range h.alarms {
+		if a.site != nil && h.sites[a.site.id] == a.site && p.Covers(a.site.group) && selector.Matches(a.site.values) ||
+			a.site == nil && p.CoversAll(a.groups) && (limited == nil || len(a.groups) == 0 ||
+				slices.ContainsFunc(a.groups, func(g string) bool { return slices.Contains(limited, g) })) {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+func (h *Hub) isShelved(a alarm, now time.Time) bool {
+	shelved := h.marks[a.ID].Shelved
+	return shelved != nil && now.Before(shelved.Until)
+}
+
+func (h *Hub) showAlarm(a alarm) api.FleetAlarm {
+	out, m := *a.FleetAlarm, h.marks[a.ID]
+	if a.site != nil {
+		out.Site, out.Group, out.Stale = a.site.name, a.site.group, !a.own && a.site.link == nil
+	} else if len(a.groups) == 1 {
+		out.Group = a.groups[0]
+	}
+	if m.Raised.Equal(a.Raised) {
+		out.Acknowledged = m.Acknowledged
+	}
+	if h.isShelved(a, h.config.Now()) {
+		out.Shelved = m.Shelved
+	}
+	return out
+}
+
+// compareUrgency sorts the most severe alarms first, then the newest.
+func compareUrgency(a, b alarm) int {
+	if a.Severity != b.Severity {
+		return b.Severity.Rank() - a.Severity.Rank()
+	}
+	if order := b.Raised.Compare(a.Raised); order != 0 {
+		return order
+	}
+	return strings.Compare(a.ID, b.ID)
+}
+
+func (h *Hub) listAlarms(c *call, _ *nothing) (*api.HubPage[api.FleetAlarm], error) {
+	selector, err := api.ParseSelector(c.query("select"))
+	if err != nil {
+		return nil, err
+	}
+	kind, all, now := c.query("kind"), c.query("all") == "true", h.config.Now()
+	alarms := slices.DeleteFunc(h.activeAlarms(c.person, selector), func(a alarm) bool {
+		return kind != "" && a.Kind != kind || !all && h.isShelved(a, now)
+	})
+	slices.SortFunc(alarms, compareUrgency)
+	return page(c, alarms, h.showAlarm)
+}
+
+func (h *Hub) acknowledge(c *call, in *api.Annotation) (api.FleetAlarm, error) {
+	return h.markAlarm(c, in, func(m *mark, a alarm) { m.Raised, m.Acknowledged, in.Until = a.Raised, in, time.Time{} })
+}
+
+// shelve hides an alarm until a time. Without one, it ends the shelving.
+func (h *Hub) shelve(c *call, in *api.Annotation) (api.FleetAlarm, error) {
+	if in.Until.After(h.config.Now().Add(maxShelve)) {
+		return api.FleetAlarm{}, api.Invalid.Errorf("cannot shelve alarm: want at most 30 days")
+	}
+	return h.markAlarm(c, in, func(m *mark, _ alarm) { m.Shelved = in })
+}
+
+func (h *Hub) markAlarm(c *call, in *api.Annotation, change func(*mark, alarm)) (out api.FleetAlarm, err error) {
+	id, alarms := c.request.PathValue("alarm"), h.activeAlarms(c.person, nil)
+	i := slices.IndexFunc(alarms, func(a alarm) bool { return a.ID == id })
+	if i < 0 {
+		return out, api.NotFound.Errorf("cannot find alarm %.30q; roost fleet alarms -o wide lists the active ones", id)
+	}
+	a, m := alarms[i], h.marks[id]
+	in.By, in.Time, in.Note = c.person.Name, h.config.Now().UTC(), api.Sanitize(in.Note, maxText)
+	change(&m, a)
+	c.site = a.site
+	record := h.audit(c, "alarm/"+id, strings.TrimSpace(a.Kind+" "+cmp.Or(h.showAlarm(a).Site, a.Name)+" "+in.Note))
+	if err := h.db.Write(c.ctx, database.Change{Table: database.Marks, ID: id, Value: m}, record); err != nil {
+		return out, err
+	}
+	h.marks[id] = m
+	return h.showAlarm(a), nil
+}
+
+// trimMarks deletes the marks of alarms that have cleared, once their shelving has ended.
+func (h *Hub) trimMarks(ctx context.Context, now time.Time) error {
+	active := map[string]bool{}
+	for _, a := range h.activeAlarms(&api.Person{}, nil) {
+		active[a.ID] = true
+	}
+	var changes []database.Change
+	for id, m := range h.marks {
+		if !active[id] && (m.Shelved == nil || now.After(m.Shelved.Until)) {
+			delete(h.marks, id)
+			changes = append(changes, database.Change{Table: database.Marks, ID: id})
+		}
+	}
+	return h.db.Write(ctx, changes...)
+}

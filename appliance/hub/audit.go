@@ -1,0 +1,63 @@
+package hub
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net"
+	"strconv"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/hub/database"
+)
+
+const auditRetention = 400 * 24 * time.Hour
+
+func auditID(nanoseconds int64) string { return fmt.Sprintf("%019d", nanoseconds) }
+
+// record returns the change that adds a record to the audit log. The caller holds h.mu.
+func (h *Hub) record(group string, r api.Record) database.Change {
+	now := h.config.Now()
+	h.audited = max(h.audited+1, now.UnixNano())
+	r.Schema, r.ID, r.Time, r.Result = 1, auditID(h.audited), now.UTC(), cmp.Or(r.Result, "ok")
+	r.Subject, r.Detail = api.Sanitize(r.Subject, 250), api.Sanitize(r.Detail, 1000)
+	return database.Change{Table: database.Audit, ID: r.ID, Group: group, Value: r}
+}
+
+// audit returns the audit record of a call's change. People of the group of the call's site can read it.
+func (h *Hub) audit(c *call, subject, detail string) database.Change {
+	return h.auditResult(c, subject, "ok", detail)
+}
+
+func (h *Hub) auditResult(c *call, subject, result, detail string) database.Change {
+	r := api.Record{Actor: "site/" + c.peer.site, Action: c.action, Subject: subject, Result: result, Detail: detail}
+	group := ""
+	if c.site != nil {
+		r.Actor, group = "site/"+c.site.name, c.site.group
+	}
+	if c.person != nil {
+		r.Actor = "person/" + c.person.Name
+	}
+	r.Source, _, _ = net.SplitHostPort(c.request.RemoteAddr)
+	return h.record(group, r)
+}
+
+func (h *Hub) listAudit(c *call, _ *nothing) (*api.HubPage[api.Record], error) {
+	limit, err := strconv.Atoi(cmp.Or(c.query("limit"), "100"))
+	before, badCursor := strconv.ParseInt(cmp.Or(c.query("after"), auditID(math.MaxInt64)), 10, 64)
+	if err != nil || badCursor != nil {
+		return nil, api.Invalid.Errorf("cannot use parameters after and limit: want numbers")
+	}
+	limit = min(max(limit, 1), pageLimit)
+	rows, err := h.db.AuditPage(c.ctx, c.person.Groups, auditID(before), limit)
+	out := &api.HubPage[api.Record]{Items: make([]api.Record, len(rows))}
+	for i, row := range rows {
+		err = cmp.Or(err, json.Unmarshal(row.Body, &out.Items[i]))
+	}
+	if len(rows) == limit {
+		out.Next = rows[limit-1].ID
+	}
+	return out, err
+}

@@ -1,0 +1,335 @@
+package hub
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/campaign"
+	"roost/appliance/hub/database"
+)
+
+const (
+	maxOpenCampaigns = 50
+	ordersLimit      = 64 << 20 // bytes
+	campaignIDFormat = "20060102-150405"
+)
+
+func (h *Hub) campaignRoutes() []*route {
+	get, post, path := http.MethodGet, http.MethodPost, "/v1/campaigns/{campaign}"
+	return []*route{
+		on(get, "/v1/campaigns", reader, "listCampaigns", h.listCampaigns).reads("after", "limit"),
+		on(post, "/v1/campaigns", operator, "startCampaign", h.startCampaign).
+			audited("start campaign").maxBody(ordersLimit).withoutLock(),
+		on(get, path, reader, "showCampaign", h.showCampaign),
+		on(get, path+"/sites", reader, "listSitesOfCampaign", h.listCampaignSites).reads("state", "after", "limit"),
+		on(post, path+"/pause", operator, "pauseCampaign", h.steer(campaign.Pause)).audited("pause campaign"),
+		on(post, path+"/resume", operator, "resumeCampaign", h.resume).audited("resume campaign"),
+		on(post, path+"/abort", operator, "abortCampaign", h.steer(campaign.Abort)).audited("abort campaign"),
+		on(post, path+"/skip", operator, "skipSites", h.skip).audited("skip sites"),
+		on(post, "/v1/link/begin", member, "beginTask", h.begin),
+	}
+}
+
+// visibleCampaigns returns the campaigns that a person may see, newest first.
+func (h *Hub) visibleCampaigns(p *api.Person) (out []*run) {
+	for _, r := range slices.Backward(h.campaigns) {
+		if p.CoversAll(r.Groups) {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+func (h *Hub) findCampaign(c *call) (*run, error) {
+	id := c.request.PathValue("campaign")
+	for _, r := range h.visibleCampaigns(c.person) {
+		if r.ID == id || id == "latest" {
+			return r, nil
+		}
+	}
+	return nil, api.NotFound.Errorf("cannot find campaign %.30q; roost campaign list shows those of your groups", id)
+}
+
+func (r *run) show() api.Campaign { return campaign.Summarize(r.Campaign, r.sites) }
+
+func (h *Hub) listCampaigns(c *call, _ *nothing) (*api.HubPage[api.Campaign], error) {
+	return page(c, h.visibleCampaigns(c.person), (*run).show)
+}
+
+func (h *Hub) showCampaign(c *call, _ *nothing) (api.Campaign, error) {
+	r, err := h.findCampaign(c)
+	if err != nil {
+		return api.Campaign{}, err
+	}
+	return r.show(), nil
+}
+
+// listCampaignSites lists the sites that need attention first.
+func (h *Hub) listCampaignSites(c *call, _ *nothing) (*api.HubPage[api.CampaignSite], error) {
+	r, err := h.findCampaign(c)
+	if err != nil {
+		return nil, err
+	}
+	var sites []api.CampaignSite
+	wanted := api.TaskState(c.query("state"))
+	for _, state := range []api.TaskState{
+		api.TaskFailed, api.TaskLost, api.TaskUpdating, api.TaskSoaking, api.TaskStaging, api.TaskStaged,
+		api.TaskWaiting, api.TaskSkipped, api.TaskDone,
+	} {
+		for i := range r.sites {
+			if r.sites[i].State == state && cmp.Or(wanted, state) == state {
+				sites = append(sites, r.sites[i])
+			}
+		}
+	}
+	return page(c, sites, func(s api.CampaignSite) api.CampaignSite {
+		s.Reason, s.KnownAlarms = h.explain(r, &s), ""
+		return s
+	})
+}
+
+// explain returns why a site is in its state.
+func (h *Hub) explain(r *run, s *api.CampaignSite) string {
+	site := h.observe(r, s.Site)
+	switch {
+	case s.State.Finished() || s.State == api.TaskLost:
+		return s.Reason
+	case !site.Connected:
+		return "it is silent"
+	case s.State == api.TaskSoaking:
+		end := s.Since.Add(time.Duration(r.SoakSeconds) * time.Second)
+		return "the soak ends at " + end.UTC().Format("2006-01-02 15:04 MST")
+	case site.Elsewhere:
+		return "it is in another campaign"
+	case s.State.Pending() && !campaign.Proceeds(&r.Campaign):
+		return "the campaign is " + string(r.State)
+	case site.Task.ID == campaign.TaskID(&r.Campaign, s) && site.Task.Reason != "":
+		return site.Task.Reason
+	case s.State == api.TaskStaged && s.Wave > r.Wave:
+		return "its wave has not begun"
+	case s.State == api.TaskWaiting:
+		return cmp.Or(s.Reason, "other sites are downloading")
+	}
+	return s.Reason
+}
+
+func (h *Hub) startCampaign(c *call, in *api.CampaignRequest) (out api.Campaign, err error) {
+	if in.DryRun {
+		c.action = ""
+	}
+	if (in.Version == "") == (len(in.Orders) == 0) || len(in.Orders) > 0 && (in.Select != "" || in.StageOnly) {
+		return out, api.Invalid.Errorf("cannot start campaign: want either a version with an optional selector, or orders")
+	}
+	r := newRun(api.Campaign{Select: in.Select, CampaignOptions: in.CampaignOptions, By: c.person.Name})
+	if err := h.verifyOrders(c, r, in.Orders); err != nil {
+		return out, err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var sites []*site
+	if len(in.Orders) > 0 {
+		sites = h.includeOrdered(r)
+	} else if sites, err = h.includeBehind(c, r, in); err != nil {
+		return out, err
+	}
+	next, steps, err := h.plan(r, sites)
+	if err != nil || in.DryRun {
+		return campaign.Summarize(next, steps), err
+	}
+	record := h.audit(c, "campaign/"+next.ID, fmt.Sprintf("%s, %d sites %s", next.Title(), len(steps), next.Select))
+	record.Group = groupOf(&next)
+	changes := []database.Change{record}
+	for id, o := range r.orders {
+		changes = append(changes, database.Change{Table: database.Orders, ID: next.ID + "/" + id, Value: o.signed})
+	}
+	if err := h.saveRun(c.ctx, r, next, steps, changes...); err != nil {
+		return out, err
+	}
+	h.campaigns = append(h.campaigns, r)
+	return r.show(), nil
+}
+
+// verifyOrders checks each order as its site will, and adds it to a campaign. It holds the lock only briefly.
+func (h *Hub) verifyOrders(c *call, r *run, orders []api.SignedDocument) error {
+	for i := range orders {
+		signed := &orders[i]
+		id := charter.Content[api.SiteOrder](signed).Site
+		h.mu.Lock()
+		f, s, admission, last := h.fleet, h.sites[id], &api.Admission{Site: id}, api.DocumentVersion{}
+		if s != nil {
+			admission.Name, admission.Group, last = s.name, s.group, s.ordered
+		}
+		h.mu.Unlock()
+		if s == nil || !c.person.Covers(admission.Group) || signed.Key != c.person.Key || r.orders[id].signed != nil {
+			return api.Denied.Errorf("cannot start campaign: want orders that you have signed, one for each site, " +
+				"and only for sites of your groups")
+		}
+		o, _, err := f.Order(signed, admission, last)
+		if err == nil {
+			err = checkSerial(o.Version, h.config.Now())
+		}
+		if err != nil {
+			return api.Invalid.Errorf("cannot start campaign for site %s: %v", admission.Name, err)
+		}
+		r.orders[id] = order{signed, o.Version}
+	}
+	return nil
+}
+
+// includeOrdered completes a campaign of orders, and returns its sites.
+func (h *Hub) includeOrdered(r *run) (sites []*site) {
+	r.Kind = api.CampaignConfigure
+	for _, s := range h.byName {
+		if r.orders[s.id].signed != nil {
+			sites, r.Groups = append(sites, s), append(r.Groups, s.group)
+		}
+	}
+	r.Groups = slices.Compact(slices.Sorted(slices.Values(r.Groups)))
+	return sites
+}
+
+// includeBehind completes a campaign for a version, and returns its sites.
+func (h *Hub) includeBehind(c *call, r *run, in *api.CampaignRequest) ([]*site, error) {
+	selector, err := api.ParseSelector(in.Select)
+	if err != nil {
+		return nil, err
+	}
+	r.Kind, r.Groups = api.CampaignUpdate, c.person.Groups
+	if named := selector.Groups(); named != nil {
+		r.Groups = slices.DeleteFunc(slices.Clone(named), func(group string) bool { return !c.person.Covers(group) })
+	}
+	for _, release := range h.stocked() {
+		if release.Version == in.Version {
+			r.Releases = append(r.Releases, release.ReleaseRef)
+		}
+	}
+	if len(r.Releases) == 0 {
+		return nil, &api.Problem{
+			Kind: api.NotFound, Detail: fmt.Sprintf("cannot start campaign: the hub has no release of version %.70q",
+				in.Version),
+			Hint: "push it with roost fleet release push",
+		}
+	}
+	return slices.DeleteFunc(h.matching(c.person, selector), func(s *site) bool { return !s.needs(r.Releases) }), nil
+}
+
+// plan assigns sites to the waves of a new campaign, unless another one is in their way.
+func (h *Hub) plan(r *run, sites []*site) (api.Campaign, []api.CampaignSite, error) {
+	var candidates []campaign.Candidate
+	for _, s := range sites {
+		if other, _ := h.assignment(s.id, r.Kind); other != nil && other.State != api.Done &&
+			other.State != api.Aborted {
+			return r.Campaign, nil, &api.Problem{
+				Kind: api.Conflict,
+				Detail: fmt.Sprintf("cannot start campaign: site %s is in campaign %s, which is %s", s.name, other.ID,
+					other.State),
+				Hint: "wait for it, or end it with roost campaign abort " + other.ID,
+			}
+		}
+		_, canary := s.Labels["canary"]
+		candidates = append(candidates, campaign.Candidate{ID: s.id, Name: s.name, Canary: canary,
+			Connected: s.link != nil})
+	}
+	if len(sites) == 0 {
+		return r.Campaign, nil, api.Conflict.Errorf("cannot start campaign: none of the selected sites runs an older " +
+			"release of these recipes and allows updates")
+	}
+	if len(slices.DeleteFunc(slices.Clone(h.campaigns), func(r *run) bool { return r.Closed })) >= maxOpenCampaigns {
+		return r.Campaign, nil, api.Conflict.Errorf("cannot start campaign: %d are open; abort old ones",
+			maxOpenCampaigns)
+	}
+	now := h.config.Now()
+	next, at := r.Campaign, now.UTC()
+	if n := len(h.campaigns); n > 0 { // IDs increase even if the clock does not
+		if last, _ := time.Parse(campaignIDFormat, h.campaigns[n-1].ID); at.Before(last.Add(time.Second)) {
+			at = last.Add(time.Second)
+		}
+	}
+	next.ID = at.Format(campaignIDFormat)
+	return campaign.Plan(next, candidates, now)
+}
+
+// alter applies a person's change to the campaign in the path.
+func (h *Hub) alter(
+	c *call, detail string, change func(*run) (api.Campaign, []api.CampaignSite, error),
+) (out api.Campaign, err error) {
+	r, err := h.findCampaign(c)
+	if err != nil {
+		return out, err
+	}
+	next, sites, err := change(r)
+	if err != nil {
+		return out, err
+	}
+	record := h.audit(c, "campaign/"+r.ID, detail)
+	record.Group = groupOf(&next)
+	next, sites = campaign.Step(next, sites, h.world(r, h.config.Now()))
+	err = h.saveRun(c.ctx, r, next, sites, record)
+	return r.show(), err
+}
+
+func (h *Hub) steer(
+	change func(api.Campaign, string, time.Time) (api.Campaign, error),
+) func(*call, *nothing) (api.Campaign, error) {
+	return func(c *call, _ *nothing) (api.Campaign, error) {
+		return h.alter(c, "", func(r *run) (api.Campaign, []api.CampaignSite, error) {
+			next, err := change(r.Campaign, c.person.Name, h.config.Now())
+			return next, r.sites, err
+		})
+	}
+}
+
+func (h *Hub) resume(c *call, _ *nothing) (api.Campaign, error) {
+	return h.alter(c, "", func(r *run) (api.Campaign, []api.CampaignSite, error) {
+		return campaign.Resume(r.Campaign, r.sites, h.config.Now())
+	})
+}
+
+func (h *Hub) skip(c *call, in *api.SiteNames) (api.Campaign, error) {
+	return h.alter(c, strings.Join(in.Sites, ", "), func(r *run) (api.Campaign, []api.CampaignSite, error) {
+		sites := slices.Clone(r.sites)
+		for _, name := range in.Sites {
+			i := slices.IndexFunc(sites, func(s api.CampaignSite) bool { return s.Name == name })
+			if i < 0 || sites[i].State.Finished() {
+				return r.Campaign, nil, api.Conflict.Errorf(
+					"cannot skip site %.70q: it is not in campaign %s, or has finished", name, r.ID)
+			}
+			sites[i] = campaign.Skip(sites[i], "skipped by "+c.person.Name, h.config.Now())
+		}
+		return r.Campaign, sites, nil
+	})
+}
+
+// begin lets a site begin its task. The decision is on disk before the site gets it.
+func (h *Hub) begin(c *call, in *api.TaskRequest) (nothing, error) {
+	var r *run
+	var step *api.CampaignSite
+	for _, kind := range []string{api.CampaignUpdate, api.CampaignConfigure} {
+		switch other, s := h.assignment(c.site.id, kind); {
+		case other == nil:
+		case campaign.TaskID(&other.Campaign, s) == in.ID:
+			r, step = other, s
+		case isUnderway(*s):
+			return nothing{}, api.Busy.Errorf("the site has not finished campaign %s", other.ID)
+		}
+	}
+	if r == nil {
+		return nothing{}, api.Busy.Errorf("the hub has withdrawn the task")
+	}
+	next, err := campaign.Begin(&r.Campaign, r.sites, *step, h.world(r, h.config.Now()))
+	if err != nil {
+		return nothing{}, err
+	}
+	change := database.Change{Table: database.CampaignSites, ID: r.ID + "/" + next.Site, Value: next}
+	if err := h.db.Write(c.ctx, change); err != nil {
+		return nothing{}, err
+	}
+	*step = next
+	return nothing{}, nil
+}

@@ -1,0 +1,147 @@
+package campaign
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+)
+
+const maxSoak = 7 * 24 * 3600 // seconds
+
+// Candidate is a site that a new campaign includes.
+type Candidate struct {
+	ID, Name  string
+	Canary    bool // it has the label canary
+	Connected bool
+}
+
+// Plan validates a new campaign's options, fills in their defaults, and assigns the sites to waves. Their order is that
+// of a hash of their IDs, so the same sites go first each time. Without a labeled canary, the first connected site is
+// one.
+func Plan(c api.Campaign, candidates []Candidate, now time.Time) (api.Campaign, []api.CampaignSite, error) {
+	if err := fillOptions(&c); err != nil {
+		return c, nil, err
+	}
+	order := make(map[string]string, len(candidates))
+	for _, site := range candidates {
+		hash := sha256.Sum256([]byte(site.ID))
+		order[site.ID] = string(hash[:])
+	}
+	candidates = slices.SortedFunc(slices.Values(candidates), func(a, b Candidate) int {
+		return cmp.Compare(order[a.ID], order[b.ID])
+	})
+	if len(candidates) > 0 && !slices.ContainsFunc(candidates, func(s Candidate) bool { return s.Canary }) {
+		candidates[max(0, slices.IndexFunc(candidates, func(s Candidate) bool { return s.Connected }))].Canary = true
+	}
+	var sites []api.CampaignSite
+	wave, room := 0, 0
+	for _, site := range candidates {
+		s := api.CampaignSite{Site: site.ID, Name: site.Name, State: api.TaskWaiting, Since: now}
+		if !site.Canary && !c.StageOnly {
+			if room == 0 {
+				if wave, room = wave+1, len(candidates); wave <= len(c.Waves) {
+					room = (len(candidates)*c.Waves[wave-1] + 99) / 100
+				}
+			}
+			s.Wave, room = wave, room-1
+		}
+		sites = append(sites, s)
+	}
+	slices.SortStableFunc(sites, func(a, b api.CampaignSite) int { return a.Wave - b.Wave })
+	c.State, c.Started, c.Changed, c.Last = api.Running, now, now, max(wave, 1) // wave 0 is only for canaries
+	if c.StageOnly {
+		c.Last = 0
+	}
+	return c, sites, nil
+}
+
+func fillOptions(c *api.Campaign) error {
+	o := &c.CampaignOptions
+	if min(o.SoakSeconds, o.LostSeconds, o.Parallelism, o.StageParallelism, o.MaxFailures) < 0 ||
+		max(o.SoakSeconds, o.LostSeconds) > maxSoak {
+		return api.Invalid.Errorf("cannot start campaign: want no negative option, and times of at most a week")
+	}
+	if len(o.Waves) > 10 || slices.ContainsFunc(o.Waves, func(n int) bool { return n < 1 || n > 100 }) {
+		return api.Invalid.Errorf("cannot start campaign: want at most 10 waves, each between 1 and 100 percent")
+	}
+	if len(o.Waves) == 0 {
+		o.Waves = []int{1, 10}
+	}
+	if c.Kind == api.CampaignConfigure {
+		o.SoakSeconds = cmp.Or(o.SoakSeconds, 600)
+	}
+	o.SoakSeconds, o.LostSeconds = cmp.Or(o.SoakSeconds, 3600), cmp.Or(o.LostSeconds, 1800)
+	o.Parallelism, o.StageParallelism = cmp.Or(o.Parallelism, 100), cmp.Or(o.StageParallelism, 50)
+	return nil
+}
+
+// Pause prevents further sites from staging and beginning.
+func Pause(c api.Campaign, by string, now time.Time) (api.Campaign, error) {
+	if !Proceeds(&c) {
+		return c, refuse("pause", c)
+	}
+	c.State, c.Reason, c.Changed = api.Paused, "paused by "+by, now
+	return c, nil
+}
+
+// Resume continues a campaign. After a stop, the failures so far no longer count.
+func Resume(c api.Campaign, sites []api.CampaignSite, now time.Time) (api.Campaign, []api.CampaignSite, error) {
+	if c.State != api.Paused && c.State != api.Stopped {
+		return c, nil, refuse("resume", c)
+	}
+	sites = slices.Clone(sites)
+	for i := range sites {
+		sites[i].Accepted = sites[i].Accepted || c.State == api.Stopped && isFailure(&sites[i])
+	}
+	c.State, c.Reason, c.Changed = api.Running, "", now
+	return c, sites, nil
+}
+
+// Abort ends a campaign. Sites that have begun finish.
+func Abort(c api.Campaign, by string, now time.Time) (api.Campaign, error) {
+	if c.Closed || c.State == api.Aborted {
+		return c, refuse("abort", c)
+	}
+	c.State, c.Reason, c.Changed = api.Aborted, "aborted by "+by, now
+	return c, nil
+}
+
+// Skip takes a site out of a campaign. If it has begun, it finishes, but the result is ignored.
+func Skip(s api.CampaignSite, reason string, now time.Time) api.CampaignSite {
+	if s.State.Finished() {
+		return s
+	}
+	return enter(s, api.TaskSkipped, reason, now)
+}
+
+func refuse(verb string, c api.Campaign) error {
+	return api.Conflict.Errorf("cannot %s campaign %s: it is %s", verb, c.ID, c.State)
+}
+
+// Summarize returns a campaign with its progress and its failures.
+func Summarize(c api.Campaign, sites []api.CampaignSite) api.Campaign {
+	c.Progress, c.Failures = nil, nil
+	for range c.Last + 1 {
+		c.Progress = append(c.Progress, map[api.TaskState]int{})
+	}
+	causes := map[string]int{} // index in c.Failures
+	for i := range sites {
+		s := &sites[i]
+		if c.Progress[min(s.Wave, c.Last)][s.State]++; s.State != api.TaskFailed && s.State != api.TaskLost {
+			continue
+		}
+		if _, known := causes[s.Reason]; !known {
+			causes[s.Reason], c.Failures = len(c.Failures), append(c.Failures, api.FailureCount{Reason: s.Reason})
+		}
+		f := &c.Failures[causes[s.Reason]]
+		if f.Count++; len(f.Sites) < 10 {
+			f.Sites = append(f.Sites, s.Name)
+		}
+	}
+	slices.SortStableFunc(c.Failures, func(a, b api.FailureCount) int { return b.Count - a.Count })
+	c.Failures = c.Failures[:min(len(c.Failures), 20)]
+	return c
+}

@@ -1,0 +1,183 @@
+// Package command has the verbs that run on the hub's computer. They are apart from package appliance/command, which
+// every image links, because they need the hub's database drivers.
+package command
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/cli"
+	"roost/appliance/hub"
+	"roost/appliance/hub/database"
+	"roost/appliance/spec/document"
+	"roost/appliance/trust"
+	"roost/images/durable"
+)
+
+// Verbs returns the verbs serve, backup and restore of roost hub.
+func Verbs() []*cobra.Command {
+	return []*cobra.Command{serveCommand(), backupCommand(), restoreCommand()}
+}
+
+func databaseFlag(c *cobra.Command) func(dir string) database.Location {
+	url := c.Flags().String("database", "", "URL of a PostgreSQL database; put its password in PGPASSWORD or "+
+		"~/.pgpass (default: $ROOST_HUB_DATABASE, else SQLite in DIR)")
+	return func(dir string) database.Location {
+		return database.Location{Dir: dir, URL: cmp.Or(*url, os.Getenv("ROOST_HUB_DATABASE"))}
+	}
+}
+
+func serveCommand() *cobra.Command {
+	var address, chain, key, oidc string
+	var maxBackup int64
+	c := &cobra.Command{
+		Use:   "serve DIR",
+		Short: "Run the hub",
+		Long: "Run the hub that roost hub init has prepared in DIR, until it is interrupted. Sites, the command line " +
+			"and browsers all use one port. Only browsers need --certificate: the others pin the hub's key.",
+		Example: "  roost hub serve /var/lib/roost-hub\n  roost hub serve hub --database postgres://roost@db/hub",
+		Args:    cli.Exact(1),
+	}
+	location, f := databaseFlag(c), c.Flags()
+	f.StringVar(&address, "listen", ":8443", "address and port to listen on")
+	f.StringVar(&chain, "certificate", "", "PEM certificate chain for browsers; a renewed file is used within a minute")
+	f.StringVar(&key, "key", "", "PEM key of that certificate")
+	f.StringVar(&oidc, "oidc", "", "YAML file that configures sign-in with OpenID Connect")
+	f.Int64Var(&maxBackup, "max-backup", 256, "size limit of one backup of a site, in MiB")
+	c.MarkFlagsRequiredTogether("certificate", "key")
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
+		config := hub.Config{Dir: args[0], Database: location(args[0]).URL, MaxBackup: maxBackup << 20, Log: log}
+		if config.OIDC, err = readOIDC(oidc); err != nil {
+			return err
+		}
+		if config.Certificate, err = reloading(chain, key, log); err != nil {
+			return err
+		}
+		listener, err := (&net.ListenConfig{KeepAlive: -1}).Listen(c.Context(), "tcp", address)
+		if err != nil {
+			return fmt.Errorf("cannot run hub: %w", err)
+		}
+		defer listener.Close()
+		h, err := hub.Open(c.Context(), config)
+		if err != nil {
+			return err
+		}
+		log.Info("the hub is serving", "address", listener.Addr())
+		return h.Run(c.Context(), listener)
+	}
+	return c
+}
+
+func readOIDC(path string) (*hub.OIDC, error) {
+	if path == "" {
+		return nil, nil
+	}
+	config := &hub.OIDC{}
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = document.Read(text, config)
+	}
+	if err == nil {
+		err = config.Validate()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot use %s: %w", path, err)
+	}
+	return config, nil
+}
+
+// reloading returns a function that reads a certificate again once a minute. It returns nil without a file.
+func reloading(chain, key string, log *slog.Logger) (func() (*tls.Certificate, error), error) {
+	if chain == "" {
+		return nil, nil
+	}
+	pair, err := tls.LoadX509KeyPair(chain, key)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use certificate: %w", err)
+	}
+	var mu sync.Mutex
+	current, read := &pair, time.Now()
+	return func() (*tls.Certificate, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(read) >= time.Minute {
+			next, err := tls.LoadX509KeyPair(chain, key)
+			if read = time.Now(); err != nil {
+				log.Warn("cannot read the certificate again; using the previous one", "error", err)
+			} else {
+				current = &next
+			}
+		}
+		return current, nil
+	}, nil
+}
+
+func backupCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "backup DIR FILE",
+		Short: "Back up the hub's key and database",
+		Long: "Write the key and the database of the hub in DIR to FILE, encrypted for the fleet key. The hub may be " +
+			"running. Copy the directories DIR/depot and DIR/backups separately.",
+		Args: cli.Exact(2),
+	}
+	location := databaseFlag(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		file, err := os.CreateTemp(filepath.Dir(args[1]), ".hub-backup")
+		if err != nil {
+			return fmt.Errorf("cannot back up hub: %w", err)
+		}
+		defer os.Remove(file.Name()) // unless it was moved
+		if err := errors.Join(hub.Backup(c.Context(), location(args[0]), file), file.Close()); err != nil {
+			return err
+		}
+		return durable.Move(file.Name(), args[1])
+	}
+	return c
+}
+
+func restoreCommand() *cobra.Command {
+	var keyFile string
+	c := &cobra.Command{
+		Use:   "restore DIR FILE",
+		Short: "Restore a hub from a backup",
+		Long: "Restore the backup in FILE to DIR and an empty database, which may be of the other engine. If DIR has " +
+			"a hub key from roost hub init, that is kept. Open campaigns are paused. When sites connect, they " +
+			"return the documents that are newer than the backup.",
+		Args: cli.Exact(2),
+	}
+	location := databaseFlag(c)
+	c.Flags().StringVar(&keyFile, "fleet-key", "", "file with the private fleet key")
+	c.MarkFlagRequired("fleet-key")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		text, err := os.ReadFile(keyFile)
+		if err != nil {
+			return fmt.Errorf("cannot read the fleet key: %w", err)
+		}
+		key, err := trust.ParseKey(text)
+		if err != nil {
+			return fmt.Errorf("cannot use %s: %w", keyFile, err)
+		}
+		file, err := os.Open(args[1])
+		if err != nil {
+			return fmt.Errorf("cannot restore hub: %w", err)
+		}
+		defer file.Close()
+		if err := hub.Restore(c.Context(), location(args[0]), file, key); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "Restored the hub. Start it with: roost hub serve %s\n", args[0])
+		return err
+	}
+	return c
+}

@@ -1,0 +1,341 @@
+// Package database stores the records of a hub in SQLite or PostgreSQL, with one schema and the same statements.
+//
+// Each table maps an ID to a JSON document. The hub keeps these records in memory and writes them through, because it
+// must hold every site's link and last report there anyway. Only the audit log is queried in SQL.
+//
+// Promises: a write is atomic and on disk when it returns. One process writes at a time: it holds a file lock for
+// SQLite, and an advisory lock for PostgreSQL. All statements use the connection that holds that lock, so a process
+// that has lost it cannot write.
+//
+// Rejected: an ORM, and a column for each field, which would need a migration for each new field of a report.
+package database
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/stdlib"
+	"golang.org/x/sys/unix"
+	_ "modernc.org/sqlite" // the driver "sqlite"
+)
+
+// Table is the name of a table.
+type Table string
+
+// The tables.
+const (
+	Documents     Table = "document"
+	Sites         Table = "site"
+	Reports       Table = "report"
+	Marks         Table = "mark"
+	Releases      Table = "software_release"
+	Campaigns     Table = "campaign"
+	CampaignSites Table = "campaign_site"
+	Orders        Table = "campaign_order"
+	Receivers     Table = "receiver"
+	Audit         Table = "audit" // its IDs sort by time
+)
+
+// Tables returns all tables.
+func Tables() []Table {
+	return []Table{Documents, Sites, Reports, Marks, Releases, Campaigns, CampaignSites, Orders, Receivers, Audit}
+}
+
+const (
+	version = 1
+	lockID  = 0x726f6f7374 // "roost"
+	// timeout limits each operation. A caller's cancellation does not, because it would close the connection.
+	timeout = 5 * time.Minute
+)
+
+// ErrLocked means that another hub uses the database.
+var ErrLocked = errors.New("another hub is using it")
+
+// Location names a database.
+type Location struct {
+	Dir string // directory of the SQLite file
+	URL string // postgres:// URL; empty: SQLite
+}
+
+// DB is an open database. It is safe for concurrent use.
+type DB struct {
+	pool *sql.DB
+	lock *os.File // nil for PostgreSQL and for readers
+
+	mu   sync.Mutex // guards conn
+	conn *sql.Conn
+}
+
+// Open opens a database for writing, and creates its tables if necessary.
+func Open(ctx context.Context, at Location) (*DB, error) { return open(ctx, at, true) }
+
+// OpenReader opens an existing database that a running hub may be using. The caller must not write.
+func OpenReader(ctx context.Context, at Location) (*DB, error) { return open(ctx, at, false) }
+
+func open(ctx context.Context, at Location, writer bool) (*DB, error) {
+	db := &DB{}
+	connect := db.connectSQLite
+	if at.URL != "" {
+		connect = db.connectPostgreSQL
+	}
+	err := connect(ctx, at, writer)
+	if err == nil && writer {
+		err = db.transaction(ctx, nil, createTables)
+	}
+	if err == nil {
+		err = db.transaction(ctx, nil, checkVersion)
+	}
+	if err != nil {
+		db.Close()
+		return nil, fmt.Errorf("cannot open the hub's database: %w", err)
+	}
+	return db, nil
+}
+
+func (db *DB) connectSQLite(ctx context.Context, at Location, writer bool) error {
+	path, err := filepath.Abs(filepath.Join(at.Dir, "hub.db"))
+	if err != nil {
+		return err
+	}
+	if writer {
+		if db.lock, err = os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600); err != nil {
+			return err
+		}
+		if unix.Flock(int(db.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+			return ErrLocked
+		}
+		// SQLite gives its other files the mode of this one. The call fails if the file exists.
+		_ = unix.Mknod(path, unix.S_IFREG|0o600, 0)
+	} else if _, err := os.Stat(path); err != nil {
+		return err
+	}
+	const options = "_pragma=busy_timeout(10000)&_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)"
+	name := &url.URL{Scheme: "file", Path: path, RawQuery: options}
+	if db.pool, err = sql.Open("sqlite", name.String()); err == nil {
+		db.conn, err = db.pool.Conn(ctx)
+	}
+	return err
+}
+
+func (db *DB) connectPostgreSQL(ctx context.Context, at Location, writer bool) error {
+	config, err := pgx.ParseConfig(at.URL)
+	if err != nil || !strings.HasPrefix(at.URL, "postgres") { // the error may contain a password
+		return errors.New("want a URL such as postgres://USER@HOST/DATABASE")
+	}
+	// The server must notice a dead hub, to release its lock.
+	config.RuntimeParams["tcp_keepalives_idle"], config.RuntimeParams["tcp_keepalives_interval"] = "30", "5"
+	db.pool = stdlib.OpenDB(*config)
+	if db.conn, err = db.pool.Conn(ctx); err != nil || !writer {
+		return err
+	}
+	var locked bool
+	if err := db.conn.QueryRowContext(ctx, "SELECT pg_try_advisory_lock($1)", lockID).Scan(&locked); err != nil {
+		return err
+	}
+	if !locked {
+		return ErrLocked
+	}
+	return nil
+}
+
+func createTables(ctx context.Context, tx *sql.Tx) error {
+	statements := []string{
+		"CREATE TABLE IF NOT EXISTS schema_version (version INTEGER NOT NULL)",
+		fmt.Sprintf("INSERT INTO schema_version SELECT %d WHERE NOT EXISTS (SELECT 1 FROM schema_version)", version),
+	}
+	for _, table := range Tables() {
+		statements = append(statements, "CREATE TABLE IF NOT EXISTS "+string(table)+
+			" (id TEXT PRIMARY KEY, site_group TEXT NOT NULL, body TEXT NOT NULL)")
+	}
+	statements = append(statements, "CREATE INDEX IF NOT EXISTS audit_by_group ON audit (site_group, id)")
+	for _, statement := range statements {
+		if _, err := tx.ExecContext(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkVersion(ctx context.Context, tx *sql.Tx) error {
+	var stored int
+	err := tx.QueryRowContext(ctx, "SELECT version FROM schema_version").Scan(&stored)
+	if err == nil && stored > version {
+		return errors.New("a newer release of Roost has written it; use that release or a later one")
+	}
+	return err
+}
+
+// Close closes the database and releases its lock.
+func (db *DB) Close() {
+	if db.conn != nil {
+		if db.lock == nil { // the server would release the lock only after it has noticed the closed connection
+			_, _ = db.conn.ExecContext(context.Background(), "SELECT pg_advisory_unlock_all()")
+		}
+		db.conn.Close()
+	}
+	if db.pool != nil {
+		db.pool.Close()
+	}
+	if db.lock != nil {
+		db.lock.Close()
+	}
+}
+
+func (db *DB) transaction(ctx context.Context, o *sql.TxOptions, f func(context.Context, *sql.Tx) error) error {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+	tx, err := db.conn.BeginTx(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback() // unless it was committed
+	if err := f(ctx, tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+// Ping returns an error if the connection, and with it the lock, is lost.
+func (db *DB) Ping(ctx context.Context) error {
+	if err := db.transaction(ctx, nil, checkVersion); err != nil {
+		return fmt.Errorf("cannot reach the hub's database: %w", err)
+	}
+	return nil
+}
+
+// Change stores or deletes one record.
+type Change struct {
+	Table Table
+	ID    string
+	Group string // group of sites whose people may read an audit record; empty: only people of all groups
+	Value any    // it is stored as JSON; nil deletes the record
+}
+
+// Write applies changes in one transaction.
+func (db *DB) Write(ctx context.Context, changes ...Change) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	err := db.transaction(ctx, nil, func(ctx context.Context, tx *sql.Tx) error {
+		for _, c := range changes {
+			if err := c.apply(ctx, tx); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("cannot write to the hub's database: %w", err)
+	}
+	return nil
+}
+
+func (c Change) apply(ctx context.Context, tx *sql.Tx) error {
+	if c.Value == nil {
+		_, err := tx.ExecContext(ctx, "DELETE FROM "+string(c.Table)+" WHERE id = $1", c.ID)
+		return err
+	}
+	body, err := json.Marshal(c.Value)
+	if err != nil {
+		return err
+	}
+	_, err = tx.ExecContext(ctx, "INSERT INTO "+string(c.Table)+" (id, site_group, body) VALUES ($1, $2, $3) "+
+		"ON CONFLICT (id) DO UPDATE SET site_group = excluded.site_group, body = excluded.body",
+		c.ID, c.Group, string(body))
+	return err
+}
+
+// Row is a stored record.
+type Row struct {
+	Table Table           `json:"table"`
+	ID    string          `json:"id"`
+	Group string          `json:"group,omitempty"`
+	Body  json.RawMessage `json:"body"`
+}
+
+// Scan calls each for all records of the tables, in that order of tables, from one consistent snapshot.
+func (db *DB) Scan(ctx context.Context, tables []Table, each func(Row) error) error {
+	var snapshot *sql.TxOptions // SQLite's transactions are always serializable
+	if _, postgres := db.pool.Driver().(*stdlib.Driver); postgres {
+		snapshot = &sql.TxOptions{Isolation: sql.LevelRepeatableRead}
+	}
+	return db.transaction(ctx, snapshot, func(ctx context.Context, tx *sql.Tx) error {
+		for _, table := range tables {
+			if err := query(ctx, tx, table, "", nil, each); err != nil {
+				return fmt.Errorf("cannot read table %s: %w", table, err)
+			}
+		}
+		return nil
+	})
+}
+
+func query(ctx context.Context, tx *sql.Tx, table Table, clauses string, args []any, each func(Row) error) error {
+	rows, err := tx.QueryContext(ctx, "SELECT id, site_group, body FROM "+string(table)+" "+clauses, args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		row, body := Row{Table: table}, ""
+		if err := rows.Scan(&row.ID, &row.Group, &body); err != nil {
+			return err
+		}
+		row.Body = json.RawMessage(body)
+		if err := each(row); err != nil {
+			return err
+		}
+	}
+	return rows.Err()
+}
+
+// AuditPage returns up to limit audit records with IDs below before, newest first. No groups means all records.
+func (db *DB) AuditPage(ctx context.Context, groups []string, before string, limit int) (out []Row, err error) {
+	clauses, args := "WHERE id < $1", []any{before}
+	if len(groups) > 0 {
+		var places []string
+		for _, group := range groups {
+			args = append(args, group)
+			places = append(places, fmt.Sprint("$", len(args)))
+		}
+		clauses += " AND site_group IN (" + strings.Join(places, ", ") + ")"
+	}
+	err = db.transaction(ctx, nil, func(ctx context.Context, tx *sql.Tx) error {
+		return query(ctx, tx, Audit, fmt.Sprint(clauses, " ORDER BY id DESC LIMIT ", limit), args,
+			func(row Row) error { out = append(out, row); return nil })
+	})
+	return out, err
+}
+
+// TrimAudit deletes the audit records with IDs below before.
+func (db *DB) TrimAudit(ctx context.Context, before string) error {
+	return db.transaction(ctx, nil, func(ctx context.Context, tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, "DELETE FROM audit WHERE id < $1", before)
+		return err
+	})
+}
+
+// Import fills a database that has no sites in one transaction. next returns false after the last record.
+func (db *DB) Import(ctx context.Context, next func() (Change, bool, error)) error {
+	return db.transaction(ctx, nil, func(ctx context.Context, tx *sql.Tx) error {
+		err := query(ctx, tx, Sites, "LIMIT 1", nil, func(Row) error { return errors.New("the database is not empty") })
+		for more := err == nil; more && err == nil; {
+			var c Change
+			if c, more, err = next(); more && err == nil {
+				err = c.apply(ctx, tx)
+			}
+		}
+		return err
+	})
+}

@@ -1,0 +1,102 @@
+// Package databasetest runs tests against each database engine of the hub.
+package databasetest
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"roost/images/sleep"
+)
+
+// Each runs a parallel subtest for each engine. Its URL is empty for SQLite.
+func Each(t *testing.T, test func(t *testing.T, url string)) {
+	t.Run("sqlite", func(t *testing.T) { t.Parallel(); test(t, "") })
+	t.Run("postgresql", func(t *testing.T) { t.Parallel(); test(t, PostgreSQL(t)) })
+}
+
+// PostgreSQL starts a server of its own for a test, and returns the URL of an empty database.
+func PostgreSQL(t testing.TB) string {
+	t.Helper()
+	url, stop, err := Start(func() bool { return sleep.For(t.Context(), 20*time.Millisecond) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(stop)
+	return url
+}
+
+// Start starts Debian's PostgreSQL server, which listens only on a socket in a temporary directory. It calls wait
+// until the server is ready or wait returns false.
+func Start(wait func() bool) (url string, stop func(), err error) {
+	bin, env, err := find()
+	if err != nil {
+		return "", nil, err
+	}
+	dir, err := os.MkdirTemp("/tmp", "roost-pg") // the path of a socket is short, and another user may need it
+	if err != nil {
+		return "", nil, err
+	}
+	command := func(name string, args ...string) *exec.Cmd {
+		c := exec.Command(filepath.Join(bin, name), args...)
+		c.Dir, c.Env, c.SysProcAttr = dir, env, &syscall.SysProcAttr{}
+		if os.Getuid() == 0 { // the server refuses to run as root
+			const unprivileged = 65534
+			c.SysProcAttr.Credential = &syscall.Credential{Uid: unprivileged, Gid: unprivileged}
+			err = os.Chown(dir, unprivileged, unprivileged)
+		}
+		return c
+	}
+	data := filepath.Join(dir, "data")
+	out, failed := command("initdb", "-D", data, "-U", "hub", "-A", "trust", "-E", "UTF8", "-N").CombinedOutput()
+	server := command("postgres", "-D", data, "-k", dir, "-c", "listen_addresses=", "-c", "shared_buffers=32MB")
+	if failed == nil && err == nil {
+		err = server.Start()
+	}
+	if failed != nil || err != nil {
+		os.RemoveAll(dir)
+		return "", nil, fmt.Errorf("cannot start PostgreSQL: %v, %v: %s", failed, err, out)
+	}
+	stop = func() {
+		server.Process.Signal(syscall.SIGQUIT)
+		server.Wait()
+		os.RemoveAll(dir)
+	}
+	url = "postgres://hub@/postgres?host=" + dir
+	for deadline := time.Now().Add(2 * time.Minute); !accepts(url); {
+		if !wait() || time.Now().After(deadline) {
+			stop()
+			return "", nil, fmt.Errorf("PostgreSQL does not accept connections")
+		}
+	}
+	return url, stop, nil
+}
+
+// find returns the directory of the server's programs: those that are installed, or else those that make unpacks.
+func find() (bin string, env []string, err error) {
+	roots := []string{"/"}
+	for dir, _ := os.Getwd(); len(dir) > 1; dir = filepath.Dir(dir) {
+		roots = append(roots, filepath.Join(dir, "out", "postgresql"))
+	}
+	for _, root := range roots {
+		if found, _ := filepath.Glob(filepath.Join(root, "usr/lib/postgresql/*/bin/initdb")); len(found) > 0 {
+			machine := map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
+			libraries := filepath.Join(root, "usr/lib", machine+"-linux-gnu")
+			return filepath.Dir(found[0]), []string{"LD_LIBRARY_PATH=" + libraries, "LC_ALL=C"}, nil
+		}
+	}
+	return "", nil, fmt.Errorf("cannot find PostgreSQL; run make out/postgresql")
+}
+
+func accepts(url string) bool {
+	conn, err := pgx.Connect(context.Background(), url)
+	return err == nil && conn.Close(context.Background()) == nil
+}

@@ -1,0 +1,174 @@
+package hub
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/database"
+	"roost/appliance/trust"
+)
+
+const documentsLimit = 2 << 20 // bytes
+
+func (h *Hub) documentRoutes() []*route {
+	return []*route{
+		on(http.MethodGet, "/charter", anyone, "showCharter", func(*call, *nothing) (*api.SignedDocument, error) {
+			return h.fleet.Documents.Charter, nil
+		}),
+		on(http.MethodGet, "/v1/documents", reader, "showDocuments", func(*call, *nothing) (api.FleetDocuments, error) {
+			return h.fleet.Documents, nil
+		}).withKey(),
+		on(http.MethodPut, "/v1/documents", admin, "replaceDocuments", h.replaceDocuments).
+			audited("replace documents").allGroups().withKey().maxBody(documentsLimit),
+		on(http.MethodPut, "/v1/link/documents", candidate, "returnDocuments", h.returnDocuments).
+			maxBody(documentsLimit),
+	}
+}
+
+func documentsChange(f *charter.Fleet) database.Change {
+	return database.Change{Table: database.Documents, ID: "fleet", Value: f.Documents}
+}
+
+func (h *Hub) setFleet(f *charter.Fleet) {
+	h.fleet, h.people = f, map[string]api.Person{}
+	for _, p := range f.Everyone() {
+		h.people[p.Key] = p
+	}
+	for _, s := range h.sites {
+		s.wake()
+	}
+}
+
+// replaceDocuments takes a charter, a list of people or an admission from a person.
+func (h *Hub) replaceDocuments(c *call, in *api.FleetDocuments) (nothing, error) {
+	base := charter.Content[api.People](in.People).Replaces
+	if in.People != nil && base != h.fleet.People.Version && !charter.Same(in.People, h.fleet.Documents.People) {
+		return nothing{}, api.Conflict.Errorf(
+			"cannot accept list of people: it was changed meanwhile; repeat the command")
+	}
+	if err := h.takeDocuments(c, *in); err != nil || in.Admission == nil {
+		return nothing{}, err
+	}
+	return nothing{}, h.admit(c, in.Admission, "")
+}
+
+// takeDocuments stores a newer charter and list of people.
+func (h *Hub) takeDocuments(c *call, d api.FleetDocuments) error {
+	f, err := h.fleet.With(d)
+	if err != nil || f == h.fleet {
+		return err
+	}
+	if f.Charter.HubKey != trust.ShowKey(&h.key.PublicKey) {
+		return api.Invalid.Errorf("cannot accept charter: it names the key of another hub")
+	}
+	detail := fmt.Sprintf("charter %d, people %d:", f.Charter.Version.Serial, f.People.Version.Serial)
+	for _, p := range f.Everyone() {
+		if before, known := h.people[p.Key]; !known || fmt.Sprint(before) != fmt.Sprint(p) {
+			detail += fmt.Sprintf(" %s is %s %v;", p.Name, p.Role, p.Groups)
+		}
+	}
+	for key, p := range h.people {
+		if f.Person(key) == nil {
+			detail += " " + p.Name + " is removed;"
+		}
+	}
+	record := h.audit(c, "fleet", detail)
+	record.Group = ""
+	if err := h.db.Write(c.ctx, documentsChange(f), record); err != nil {
+		return err
+	}
+	h.setFleet(f)
+	return nil
+}
+
+// returnDocuments takes the documents of a site that are newer than the hub's, as they are after a restore.
+func (h *Hub) returnDocuments(c *call, in *api.FleetDocuments) (nothing, error) {
+	c.action = "return documents"
+	return nothing{}, h.takeFromSite(c, c.peer.site, *in)
+}
+
+func (h *Hub) takeFromSite(c *call, id string, d api.FleetDocuments) error {
+	own := h.fleet.Documents.Versions()
+	if s := h.sites[id]; s != nil {
+		own = h.versions(s)
+	}
+	d = d.NewerThan(d.Versions(), own)
+	if err := h.takeDocuments(c, d); err != nil {
+		return err
+	}
+	if d.Admission != nil {
+		if err := h.admit(c, d.Admission, id); err != nil {
+			return err
+		}
+	}
+	s := h.sites[id]
+	if s == nil || d.Order == nil {
+		return nil
+	}
+	// The order is only shown, and its signer may have been removed since the site applied it.
+	if charter.Content[api.SiteOrder](d.Order).Site != id || len(d.Order.Document) > 2*api.MaxOrderBytes {
+		return api.Invalid.Errorf("cannot accept order: it is too large, or for another site")
+	}
+	next := s.siteRecord
+	next.Order = d.Order
+	return h.saveSite(c, id, next)
+}
+
+// admit adds a site, or changes its name or group. If only is not empty, the admission must be for that site.
+func (h *Hub) admit(c *call, signed *api.SignedDocument, only string) error {
+	id := charter.Content[api.Admission](signed).Site
+	s, next, after := h.sites[id], siteRecord{}, h.removed[id]
+	if s != nil {
+		next, after = s.siteRecord, s.admitted
+	}
+	if charter.Same(signed, next.Admission) {
+		return nil
+	}
+	a, err := h.fleet.Admission(signed, after)
+	switch {
+	case api.Conflict.In(err) && s == nil:
+		return api.Conflict.Errorf("cannot accept admission: the site was removed from the fleet; run roost site join again")
+	case err != nil:
+		return err
+	case only != "" && only != id:
+		return api.Denied.Errorf("cannot accept admission: it is for another site")
+	case h.find(nil, a.Name) != nil && h.find(nil, a.Name) != s:
+		return &api.Problem{
+			Kind: api.Conflict, Detail: "cannot admit site " + a.Name + ": another site has this name",
+			Hint: "choose another with --as, or remove the old site with roost fleet remove",
+		}
+	case s == nil && len(h.sites) >= maxSites:
+		return api.Conflict.Errorf("cannot admit site %s: the hub has %d sites, which is its limit", a.Name, maxSites)
+	}
+	next.Admission = signed
+	record := h.audit(c, "site/"+a.Name, "admitted to group "+a.Group)
+	record.Group = a.Group
+	return h.saveSite(c, id, next, record)
+}
+
+// removeSite deletes a site. Its backups stay on disk, and only a newer admission adds it again.
+func (h *Hub) removeSite(c *call, _ *nothing) (nothing, error) {
+	s := c.site
+	err := h.db.Write(c.ctx, h.audit(c, "site/"+s.name, ""), database.Change{Table: database.Reports, ID: s.id},
+		database.Change{Table: database.Sites, ID: s.id, Value: siteRecord{Removed: s.admitted}})
+	if err != nil {
+		return nothing{}, err
+	}
+	h.removed[s.id] = s.admitted
+	delete(h.sites, s.id)
+	delete(h.unsaved, s)
+	h.sortSites()
+	s.disconnect()
+	return nothing{}, nil
+}
+
+// checkSerial refuses a document whose serial is so far ahead that it would block later ones.
+func checkSerial(v api.DocumentVersion, now time.Time) error {
+	if v.Serial > now.Add(24*time.Hour).Unix() {
+		return api.Invalid.Errorf("cannot accept document: it is dated in the future; check your computer's clock")
+	}
+	return nil
+}

@@ -1,0 +1,305 @@
+// Package hub is the server that all sites of a fleet dial: it keeps their reports and backups, connects users to them,
+// and rolls releases and orders out to them in campaigns.
+//
+// The hub is to sites what a controller is to hosts, but it holds no key that opens a site. Users sign every document
+// that a site acts on (package charter), and their connections through the hub end at the site.
+//
+// The records are in memory behind one mutex. A change is written to the database before it takes effect, except for
+// reports, which sites send again after a restart. Each second, [Hub.Run] advances the campaigns and the hub's alarms.
+//
+// Promises: a site is identified only by its certificate, and its report is bounded and can describe no other site.
+// Every query is limited to the caller's groups. Every change by a person is audited, including refused ones. The hub
+// connects only to its database, its OIDC issuer and its receivers.
+//
+// Only the roost command links this package, so that no image contains SQL drivers or OIDC.
+package hub
+
+import (
+	"cmp"
+	"context"
+	"crypto/ecdsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
+	"roost/appliance/certificate"
+	"roost/appliance/fault/message"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/database"
+	"roost/appliance/hub/directory"
+	"roost/appliance/link"
+	"roost/appliance/trust"
+	"roost/images"
+	"roost/images/sleep"
+)
+
+// Config configures a hub. Only Dir is required.
+type Config struct {
+	Dir      string // has the key, the charter, the depot, the backups of sites and the SQLite database
+	Database string // URL of a PostgreSQL database; empty: SQLite
+	// Certificate returns the certificate for browsers; nil: a self-signed one with the hub's key.
+	Certificate func() (*tls.Certificate, error)
+	OIDC        *OIDC                  // nil: users sign in only with their keys
+	MaxBackup   int64                  // bytes of one backup of a site; 256 MiB if zero
+	Allow       func(netip.Addr) error // checks the addresses of receivers; the default refuses link-local ones
+	Interval    time.Duration          // between rounds of campaigns and alarms; 1 s if zero
+	Now         func() time.Time
+	Log         *slog.Logger
+}
+
+const (
+	maxSites      = 10_000
+	maxHandshakes = 64
+)
+
+// Hub is an open hub.
+type Hub struct {
+	config     Config
+	key        *ecdsa.PrivateKey
+	own        *tls.Certificate
+	db         *database.DB
+	depot      *releaseDepot
+	sender     *message.Sender
+	sessions   sessions
+	links      *link.Listener
+	handshakes chan struct{}
+	started    time.Time
+
+	mu        sync.Mutex // guards the fields below, and all records that they refer to
+	fleet     *charter.Fleet
+	people    map[string]api.Person // by key
+	sites     map[string]*site      // by ID
+	byName    []*site               // sorted
+	removed   map[string]api.DocumentVersion
+	unsaved   map[*site]bool // their report or last heartbeat is newer than the stored one
+	alarms    []alarm        // the hub's own
+	marks     map[string]mark
+	releases  map[images.Digest]*release
+	campaigns []*run // oldest first
+	receivers map[string]*receiver
+	audited   int64 // time of the last audit record, in nanoseconds
+}
+
+// Open opens the hub in a directory, and reads its records.
+func Open(ctx context.Context, config Config) (*Hub, error) {
+	config.MaxBackup, config.Interval = cmp.Or(config.MaxBackup, 256<<20), cmp.Or(config.Interval, time.Second)
+	if config.Now == nil {
+		config.Now = time.Now
+	}
+	if config.Log == nil {
+		config.Log = slog.New(slog.DiscardHandler)
+	}
+	if config.Allow == nil {
+		config.Allow = refuseLinkLocal
+	}
+	id, err := directory.Read(config.Dir)
+	if err != nil {
+		return nil, err
+	}
+	h := &Hub{
+		config: config, key: id.Key, links: link.NewListener("link"), handshakes: make(chan struct{}, maxHandshakes),
+		started: config.Now(), sender: message.NewSender(config.Allow),
+		sites: map[string]*site{}, removed: map[string]api.DocumentVersion{}, unsaved: map[*site]bool{},
+		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
+	}
+	if h.db, err = database.Open(ctx, database.Location{Dir: config.Dir, URL: config.Database}); err != nil {
+		return nil, err
+	}
+	if err = h.load(ctx, id.Charter); err == nil {
+		h.own, err = selfSigned(h.key, h.fleet.Charter.Name)
+	}
+	if err == nil {
+		err = h.openDepot(ctx)
+	}
+	if err != nil {
+		h.db.Close()
+		return nil, fmt.Errorf("cannot open hub: %w", err)
+	}
+	return h, nil
+}
+
+func selfSigned(key *ecdsa.PrivateKey, name string) (*tls.Certificate, error) {
+	cert, err := certificate.Issuer{Key: key}.Sign(&x509.Certificate{
+		DNSNames: []string{name + "." + link.Host}, KeyUsage: x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}, key.Public(), time.Now(), certificate.LeafLifetime)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}, nil
+}
+
+// load reads the database. initial is the charter in the directory, which counts unless the database has a newer one.
+func (h *Hub) load(ctx context.Context, initial *api.SignedDocument) error {
+	var stored api.FleetDocuments
+	loaders := map[database.Table]func(database.Row) error{
+		database.Documents: func(row database.Row) error { return json.Unmarshal(row.Body, &stored) },
+		database.Sites:     h.loadSite, database.Reports: h.loadReport, database.Marks: into(h.marks),
+		database.Releases: into(h.releases), database.Receivers: into(h.receivers),
+		database.Campaigns: h.loadCampaign, database.CampaignSites: h.loadCampaignSite, database.Orders: h.loadOrder,
+	}
+	tables := database.Tables()
+	err := h.db.Scan(ctx, tables[:len(tables)-1], func(row database.Row) error { return loaders[row.Table](row) })
+	if err != nil {
+		return err
+	}
+	if stored.Charter != nil && stored.Charter.Key != initial.Key {
+		return errors.New("its database belongs to another fleet")
+	}
+	if initial.Version().Compare(stored.Charter.Version()) > 0 {
+		stored.Charter = initial
+	}
+	f, err := charter.Open(initial.Key, stored)
+	if err != nil {
+		return err
+	}
+	if f.Charter.HubKey != trust.ShowKey(&h.key.PublicKey) {
+		return errors.New("the fleet's charter names another hub key")
+	}
+	h.setFleet(f)
+	h.sortSites()
+	h.sortCampaigns()
+	return errors.Join(h.loadBackups(), h.db.Write(ctx, documentsChange(f)))
+}
+
+// into returns a loader that decodes each record into a map.
+func into[K ~string, V any](records map[K]V) func(database.Row) error {
+	return func(row database.Row) error {
+		var value V
+		err := json.Unmarshal(row.Body, &value)
+		records[K(row.ID)] = value
+		return err
+	}
+}
+
+// Run serves on listener until ctx ends or the database is lost, and closes the hub. The listener should not send TCP
+// keepalives, which would double the traffic of an idle link.
+func (h *Hub) Run(ctx context.Context, listener net.Listener) error {
+	defer h.db.Close()
+	defer h.depot.Close()
+	group, running := errgroup.WithContext(ctx)
+	outer, inner := h.servers(running)
+	for _, serve := range []func() error{
+		func() error { return outer.ServeTLS(listener, "", "") }, func() error { return inner.Serve(h.links) },
+	} {
+		group.Go(func() error {
+			if err := serve(); !errors.Is(err, http.ErrServerClosed) {
+				return fmt.Errorf("cannot serve: %w", err)
+			}
+			return nil
+		})
+	}
+	group.Go(func() error {
+		<-running.Done()
+		return errors.Join(outer.Close(), inner.Close())
+	})
+	group.Go(func() error { return h.reconcile(running) })
+	group.Go(func() error { h.makeDeltas(running); return nil })
+	group.Go(func() error { h.notify(running); return nil })
+	err := group.Wait()
+	h.mu.Lock()
+	for _, s := range h.sites {
+		if s.link != nil {
+			h.unsaved[s] = true
+		}
+	}
+	h.mu.Unlock()
+	return cmp.Or(err, h.saveReports(ctx))
+}
+
+// servers returns the server of the port, and that of the links inside it.
+func (h *Hub) servers(ctx context.Context) (outer, inner *http.Server) {
+	server := func(handler http.Handler) *http.Server {
+		return &http.Server{
+			Handler: handler, ReadHeaderTimeout: link.Timeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 32 << 10,
+			ErrorLog:    slog.NewLogLogger(h.config.Log.Handler(), slog.LevelDebug),
+			BaseContext: func(net.Listener) context.Context { return ctx }, ConnContext: withPeer,
+		}
+	}
+	handler := h.apiHandler()
+	outer, inner = server(h.portHandler(handler)), server(handler)
+	inner.HTTP2 = link.HTTP2()
+	outer.TLSConfig = &tls.Config{
+		MinVersion: tls.VersionTLS12, ClientAuth: tls.RequestClientCert, // inspecting proxies may not have TLS 1.3
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			if h.config.Certificate == nil {
+				return h.own, nil
+			}
+			return h.config.Certificate()
+		},
+	}
+	return outer, inner
+}
+
+// acceptLink upgrades a request to a link.
+func (h *Hub) acceptLink(w http.ResponseWriter, r *http.Request) {
+	queue, cancel := context.WithTimeout(r.Context(), link.Timeout/2)
+	defer cancel()
+	select {
+	case h.handshakes <- struct{}{}:
+	case <-queue.Done():
+		http.Error(w, "the hub is busy", http.StatusServiceUnavailable)
+		return
+	}
+	// The limit is for CPU time. A peer that is slow, or never completes its handshake, must not keep others waiting.
+	release := sync.OnceFunc(func() { <-h.handshakes })
+	defer time.AfterFunc(100*time.Millisecond, release).Stop()
+	conn, err := link.Accept(w, r, h.own)
+	if release(); err == nil {
+		err = h.links.Offer(context.WithoutCancel(r.Context()), conn)
+	}
+	if err != nil {
+		h.config.Log.Debug("cannot accept link", "source", r.RemoteAddr, "error", err)
+	}
+}
+
+// reconcile runs the periodic work. It returns an error only if the database is lost.
+func (h *Hub) reconcile(ctx context.Context) error {
+	var tidied time.Time
+	for round := 1; sleep.For(ctx, h.config.Interval); round++ {
+		err := errors.Join(h.Ensure(ctx), h.saveReports(ctx))
+		if now := h.config.Now(); now.Sub(tidied) >= time.Hour && !h.warmingUp(now) {
+			tidied, err = now, errors.Join(err, h.tidy(ctx))
+		}
+		if err != nil {
+			h.config.Log.Error("reconcile failed; retrying", "error", err)
+		}
+		if err != nil || round%10 == 0 {
+			if err := h.db.Ping(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Ensure advances the campaigns and the hub's alarms once.
+func (h *Hub) Ensure(ctx context.Context) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	now := h.config.Now()
+	h.dropStaleLinks(now)
+	err := h.advanceCampaigns(ctx, now)
+	h.alarms = h.ownAlarms(now)
+	return err
+}
+
+// tidy deletes expired records.
+func (h *Hub) tidy(ctx context.Context) error {
+	h.mu.Lock()
+	now := h.config.Now()
+	err := errors.Join(h.trimMarks(ctx, now), h.trimCampaigns(ctx))
+	h.mu.Unlock()
+	return errors.Join(err, h.db.TrimAudit(ctx, auditID(now.Add(-auditRetention).UnixNano())), h.depot.sweep())
+}

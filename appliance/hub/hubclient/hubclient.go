@@ -1,0 +1,239 @@
+// Package hubclient is a person's access to a hub, and through it to the sites of a fleet.
+//
+// The hub is not trusted. The login pins the fleet key, and keeps the newest charter and list of people that this
+// computer has seen, so a hub cannot make an admin edit an old list. A site's root certificate is used only if an admin
+// has signed its admission.
+package hubclient
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/certificate"
+	"roost/appliance/client"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/link"
+	"roost/appliance/trust"
+	"roost/images/durable"
+)
+
+// Login is the stored access to a fleet.
+type Login struct {
+	Fleet     string             `json:"fleet"` // public fleet key
+	Documents api.FleetDocuments `json:"documents"`
+}
+
+// ErrNoLogin means that this computer is not logged in to a hub.
+var ErrNoLogin = errors.New("cannot find a hub: log in with roost hub login, or create one with roost hub init")
+
+// loginPath is in a subdirectory, because every JSON file beside the user's key is the context of a site.
+func loginPath() (string, error) {
+	key, err := client.KeyPath()
+	return filepath.Join(filepath.Dir(key), "hub", "login.json"), err
+}
+
+// Load reads the user's login.
+func Load() (*Login, error) {
+	path, err := loginPath()
+	if err != nil {
+		return nil, err
+	}
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, ErrNoLogin
+	}
+	l := &Login{}
+	if err == nil {
+		err = json.Unmarshal(text, l)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", path, err)
+	}
+	return l, nil
+}
+
+// Save replaces the user's login.
+func (l *Login) Save() error {
+	path, err := loginPath()
+	if err != nil {
+		return err
+	}
+	text, _ := json.Marshal(l) // it has only plain values
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return fmt.Errorf("cannot save login: %w", err)
+	}
+	next, err := os.CreateTemp(filepath.Dir(path), "login") // other commands may save concurrently
+	if err != nil {
+		return fmt.Errorf("cannot save login: %w", err)
+	}
+	defer os.Remove(next.Name()) // unless it was moved
+	_, err = next.Write(text)
+	if err = errors.Join(err, next.Close()); err != nil {
+		return fmt.Errorf("cannot save login: %w", err)
+	}
+	return durable.Move(next.Name(), path)
+}
+
+// Route returns the way from a person's computer to a hub.
+func Route() link.Route { return link.Route{Proxy: http.ProxyFromEnvironment} }
+
+// Client is a connection to a hub.
+type Client struct {
+	*link.Client
+	Fleet *charter.Fleet    // the newest documents
+	Key   *ecdsa.PrivateKey // the person's
+	// Stored is the version of the hub's list of people, which is older than that of Fleet after a restore.
+	Stored api.DocumentVersion
+
+	own *tls.Certificate
+}
+
+// Connect connects with a person's key, and takes the hub's documents if they are newer than those of the login. It
+// reports whether it has changed the login.
+func Connect(ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Route) (_ *Client, newer bool,
+	err error) {
+	cert, err := certificate.SelfSign(key, "person", "fleet", time.Now())
+	if err != nil {
+		return nil, false, err
+	}
+	c := &Client{Key: key, own: &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}}
+	if c.Fleet, err = charter.Open(l.Fleet, l.Documents); err != nil {
+		return nil, false, err
+	}
+	known := c.Fleet
+	err = c.refresh(ctx, route)
+	for _, base := range known.Charter.URLs {
+		if !errors.Is(err, link.ErrUnknownKey) {
+			break
+		}
+		offered, _ := route.Charter(ctx, base) // without one, the first error remains
+		if next, refusal := known.With(api.FleetDocuments{Charter: offered}); refusal == nil && next != known {
+			c.Fleet = next
+			err = c.refresh(ctx, route)
+		}
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	l.Documents = c.Fleet.Documents
+	return c, c.Fleet != known, nil
+}
+
+func (c *Client) refresh(ctx context.Context, route link.Route) error {
+	c.Client = link.NewClient(c.Fleet.Link(route, c.own))
+	var offered api.FleetDocuments
+	if err := c.Do(ctx, http.MethodGet, "/v1/documents", nil, &offered); err != nil {
+		c.Close()
+		return err
+	}
+	c.Stored = offered.People.Version()
+	newer := offered.NewerThan(offered.Versions(), c.Fleet.Documents.Versions())
+	// The hub may still have a list of people whose signer is no longer an admin, which grants nothing.
+	for _, d := range []api.FleetDocuments{{Charter: newer.Charter}, {People: newer.People}} {
+		if next, err := c.Fleet.With(d); err == nil {
+			c.Fleet = next
+		}
+	}
+	return nil
+}
+
+// Get returns the response to a GET request.
+func Get[T any](ctx context.Context, c *Client, path string) (out T, err error) {
+	err = c.Do(ctx, http.MethodGet, path, nil, &out)
+	return out, err
+}
+
+// List returns all pages of a list.
+func List[T any](ctx context.Context, c *Client, path string, query url.Values) ([]T, error) {
+	items := []T{}
+	if query == nil {
+		query = url.Values{}
+	}
+	for {
+		page, err := Get[api.HubPage[T]](ctx, c, path+"?"+query.Encode())
+		if items = append(items, page.Items...); err != nil || page.Next == "" || len(page.Items) == 0 {
+			return items, err
+		}
+		query.Set("after", page.Next)
+	}
+}
+
+// Admission verifies that a site which the hub has listed is the one that an admin admitted under this name.
+func (c *Client) Admission(site *api.FleetSite, name string) (*api.Admission, error) {
+	a, err := c.Fleet.Admission(site.Documents.Admission, api.DocumentVersion{})
+	if err == nil && a.Name != name {
+		err = fmt.Errorf("its admission is for site %s", a.Name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot trust the hub's record of site %s: %w", name, err)
+	}
+	return a, nil
+}
+
+// Site returns the context of a site that is reached through the hub. Its TLS connections end at the site.
+func (c *Client) Site(ctx context.Context, name string) (*client.Context, error) {
+	path := "/v1/sites/" + url.PathEscape(name)
+	site, err := Get[api.FleetSite](ctx, c, path)
+	if err != nil {
+		return nil, err
+	}
+	admission, err := c.Admission(&site, name)
+	if err != nil {
+		return nil, err
+	}
+	key, err := trust.EncodeKey(c.Key)
+	return &client.Context{
+		Site: name, URL: "https://" + name + ".fleet.roost.internal", Root: admission.Root,
+		Certificate: certificate.Encode(c.own.Leaf), Key: string(key),
+		Call: func(ctx context.Context, target string) (net.Conn, error) {
+			return c.Call(ctx, path+"/calls?target="+url.QueryEscape(target))
+		},
+	}, err
+}
+
+// Admit signs the admission of a site with a PEM root certificate, and sends it to the hub. after is the version of the
+// admission that it replaces, if any.
+func (c *Client) Admit(
+	ctx context.Context, root, name, group string, after api.DocumentVersion,
+) (*api.SignedDocument, error) {
+	id, err := trust.RootFingerprint(root)
+	if err != nil {
+		return nil, err
+	}
+	signed, err := charter.Sign(&api.Admission{
+		DocumentHeader: c.Fleet.Header(after, time.Now()), Site: id.Hex(), Name: name, Group: group, Root: root,
+	}, c.Key)
+	if err != nil {
+		return nil, err
+	}
+	return signed, c.Do(ctx, http.MethodPut, "/v1/documents", api.FleetDocuments{Admission: signed}, nil)
+}
+
+// Publish signs a list of people, and sends it to the hub together with the charter of next, which may be c.Fleet.
+func (c *Client) Publish(ctx context.Context, next *charter.Fleet, people []api.Person) error {
+	signed, err := charter.Sign(&api.People{
+		DocumentHeader: next.Header(c.Fleet.People.Version, time.Now()), Replaces: c.Stored, People: people,
+	}, c.Key)
+	if err == nil {
+		next, err = next.With(api.FleetDocuments{People: signed})
+	}
+	if err == nil {
+		err = c.Do(ctx, http.MethodPut, "/v1/documents", next.Documents, nil)
+	}
+	if err == nil {
+		c.Fleet, c.Stored = next, next.People.Version
+	}
+	return err
+}

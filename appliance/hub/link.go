@@ -1,0 +1,159 @@
+package hub
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"maps"
+	"net"
+	"net/http"
+	"reflect"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/link"
+)
+
+// missedHeartbeats is the number of intervals without a heartbeat after which the hub closes a link.
+const missedHeartbeats = 3
+
+// connection is the link of a site's active controller.
+type connection struct {
+	conn    net.Conn
+	changed chan struct{} // the desired state may have changed
+}
+
+func (h *Hub) linkRoutes() []*route {
+	return []*route{
+		on(http.MethodPut, "/v1/link/report", member, "report", h.putReport).maxBody(api.MaxReportBytes),
+		on(http.MethodPost, "/v1/link/heartbeat", member, "sendHeartbeat", h.heartbeat),
+		stream(http.MethodGet, "/v1/link/desired", member, "followDesiredState", "application/x-ndjson", h.sendDesired).
+			reads("instance").returns(reflect.TypeFor[api.Desired]()),
+		on(http.MethodPost, "/v1/sites/{site}/report", operator, "importReport", h.importReport).
+			audited("import report").withKey().maxBody(documentsLimit),
+	}
+}
+
+// wake makes the hub send the site's desired state, if that has changed.
+func (s *site) wake() {
+	if s.link != nil {
+		select {
+		case s.link.changed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// disconnect closes the site's link. Closing can wait for a dead peer, so it happens in the background.
+func (s *site) disconnect() {
+	if s.link != nil {
+		go s.link.conn.Close()
+		s.link = nil
+	}
+}
+
+func (h *Hub) heartbeat(c *call, _ *nothing) (nothing, error) {
+	now := h.config.Now()
+	if now.Hour() != c.site.LastSeen.Hour() { // after a crash, the stored time is at most an hour old
+		h.unsaved[c.site] = true
+	}
+	c.site.LastSeen = now
+	return nothing{}, nil
+}
+
+func (h *Hub) dropStaleLinks(now time.Time) {
+	for _, s := range h.byName {
+		if s.link != nil && now.Sub(s.LastSeen) > missedHeartbeats*api.HeartbeatInterval(s.Report.HeartbeatSeconds) {
+			s.disconnect()
+			h.unsaved[s] = true
+		}
+	}
+}
+
+// connect makes a connection the link of a site, instead of any other.
+func (h *Hub) connect(c *call) (*connection, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s, now, instance := c.site, h.config.Now(), api.Sanitize(c.query("instance"), maxName)
+	if s.Report == nil || h.sites[s.id] != s {
+		return nil, api.Conflict.Errorf("cannot serve site: it must send its report first")
+	}
+	if instance != s.instances[0] {
+		if instance == s.instances[1] { // a controller never returns with the same instance after a failover
+			if now.Sub(s.doubled[1]) > doubledFor {
+				s.doubled[0] = now
+			}
+			s.doubled[1] = now
+		}
+		s.instances = [2]string{instance, s.instances[0]}
+	}
+	if s.link != nil && s.link.conn == c.peer.conn {
+		return nil, api.Conflict.Errorf("cannot serve site: this link already has a stream")
+	}
+	s.disconnect()
+	s.link, s.LastSeen = &connection{conn: c.peer.conn, changed: make(chan struct{}, 1)}, now
+	s.wake()
+	return s.link, nil
+}
+
+// sendDesired writes the site's desired state, and again whenever it changes.
+func (h *Hub) sendDesired(c *call, w http.ResponseWriter) error {
+	own, err := h.connect(c)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if c.site.link == own {
+			c.site.link, h.unsaved[c.site] = nil, true
+		}
+	}()
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	control := http.NewResponseController(w)
+	for sent := []byte(nil); ; {
+		select {
+		case <-own.changed:
+		case <-c.ctx.Done():
+			return nil
+		}
+		h.mu.Lock()
+		desired := h.desired(c.site)
+		h.mu.Unlock()
+		text, _ := json.Marshal(desired) // it has only plain values
+		if bytes.Equal(text, sent) {
+			continue
+		}
+		sent = text
+		control.SetWriteDeadline(time.Now().Add(4 * link.Timeout))
+		if _, err := w.Write(append(text, '\n')); cmp.Or(err, control.Flush()) != nil {
+			return nil // the site is gone
+		}
+		control.SetWriteDeadline(time.Time{})
+	}
+}
+
+func (h *Hub) versions(s *site) api.DocumentVersions {
+	return api.DocumentVersions{
+		Charter: h.fleet.Charter.Version, People: h.fleet.People.Version, Admission: s.admitted, Order: s.ordered,
+	}
+}
+
+func (h *Hub) desired(s *site) *api.Desired {
+	d := &api.Desired{Versions: h.versions(s)}
+	all := h.fleet.Documents
+	all.Admission = s.Admission
+	if h.fleet.People.Fleet == "" { // its signer is no longer an admin, so the site would refuse it
+		all.People = nil
+	}
+	d.Documents = all.NewerThan(d.Versions, s.Report.Versions)
+	d.Update, d.Configure = h.task(s, api.CampaignUpdate), h.task(s, api.CampaignConfigure)
+	for _, id := range slices.Sorted(maps.Keys(s.calls)) {
+		d.Calls = append(d.Calls, api.Call{ID: id, Target: s.calls[id].target})
+	}
+	if len(s.backups) > 0 {
+		d.Backup = s.backups[0].Time
+	}
+	return d
+}

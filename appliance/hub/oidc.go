@@ -1,0 +1,182 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/link"
+)
+
+// OIDC configures sign-in to the hub's pages with OpenID Connect. Such a user can open no site and sign nothing, or a
+// stolen hub could, too.
+type OIDC struct {
+	Issuer       string   `json:"issuer"`
+	ClientID     string   `json:"clientID"`
+	ClientSecret string   `json:"clientSecret,omitempty"` // empty for a public client
+	Scopes       []string `json:"scopes,omitempty"`       // requested in addition to openid
+	// Claim of the ID token that Roles match; the default is groups.
+	Claim string     `json:"claim,omitempty"`
+	Roles []OIDCRole `json:"roles"`
+
+	Client *http.Client `json:"-"` // for requests to the issuer; nil: the default
+}
+
+// OIDCRole gives a role to the users whose claim has a value.
+type OIDCRole struct {
+	Value  string   `json:"value"`
+	Role   string   `json:"role"`             // reader or operator
+	Groups []string `json:"groups,omitempty"` // the default is all
+}
+
+// Validate checks the settings without contacting the issuer.
+func (o *OIDC) Validate() error {
+	if !strings.HasPrefix(o.Issuer, "https://") || o.ClientID == "" || len(o.Roles) == 0 {
+		return errors.New("want an issuer with https://, a clientID and at least one of roles")
+	}
+	for _, r := range o.Roles {
+		if r.Value == "" || r.Role != reader && r.Role != operator {
+			return errors.New("each of roles needs a value, and the role reader or operator; an admin needs a key")
+		}
+		for _, group := range r.Groups {
+			if err := charter.CheckName("group", group); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// person returns the user with the given claims, or nil. They get the highest role that matches, in the groups of the
+// entries with that role.
+func (o *OIDC) person(claims map[string]any) *api.Person {
+	value := claims[cmp.Or(o.Claim, "groups")]
+	values, isList := value.([]any)
+	if !isList {
+		values = []any{value}
+	}
+	var out *api.Person
+	for _, r := range o.Roles {
+		switch {
+		case !slices.ContainsFunc(values, func(v any) bool { text, ok := v.(string); return ok && text == r.Value }):
+		case out == nil || api.RoleRank(r.Role) > api.RoleRank(out.Role):
+			out = &api.Person{Role: r.Role, Groups: r.Groups}
+		case r.Role != out.Role:
+		case len(out.Groups) == 0 || len(r.Groups) == 0:
+			out.Groups = nil
+		default:
+			out.Groups = slices.Concat(out.Groups, r.Groups)
+		}
+	}
+	if out != nil {
+		text := func(name string) string { s, _ := claims[name].(string); return s }
+		out.Name = "oidc:" + api.Sanitize(cmp.Or(text("preferred_username"), text("email"), text("sub")), maxName)
+	}
+	return out
+}
+
+const flowCookie = "__Host-roost-hub-flow" // has the state, the nonce and the PKCE verifier of one sign-in
+
+// oidcFlow is the authorization code flow with PKCE.
+type oidcFlow struct {
+	hub  *Hub
+	fail func(http.ResponseWriter, *http.Request, error)
+
+	mu       sync.Mutex     // guards provider
+	provider *oidc.Provider // nil until the first sign-in, so that the hub starts without its issuer
+}
+
+func (f *oidcFlow) register(mux *http.ServeMux) {
+	for path, step := range map[string]func(context.Context, http.ResponseWriter, *http.Request) error{
+		"GET /oidc/login": f.start, "GET /oidc/callback": f.finish,
+	} {
+		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
+			client := cmp.Or(f.hub.config.OIDC.Client, &http.Client{Timeout: link.Timeout})
+			if err := step(oidc.ClientContext(r.Context(), client), w, r); err != nil {
+				if _, shown := errors.AsType[*api.Problem](err); !shown {
+					f.hub.config.Log.Warn("cannot sign in with OIDC", "error", err)
+					err = api.Denied.Errorf("cannot sign in with the identity provider; the hub's log has the cause")
+				}
+				f.fail(w, r, err)
+			}
+		})
+	}
+}
+
+func (f *oidcFlow) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config, error) {
+	o := f.hub.config.OIDC
+	f.hub.mu.Lock()
+	base := f.hub.fleet.Charter.URLs[0]
+	f.hub.mu.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.provider == nil {
+		provider, err := oidc.NewProvider(ctx, o.Issuer)
+		if err != nil {
+			return nil, nil, err
+		}
+		f.provider = provider
+	}
+	return f.provider, &oauth2.Config{
+		ClientID: o.ClientID, ClientSecret: o.ClientSecret, Endpoint: f.provider.Endpoint(),
+		RedirectURL: base + "/oidc/callback", Scopes: append([]string{oidc.ScopeOpenID}, o.Scopes...),
+	}, nil
+}
+
+func (f *oidcFlow) start(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
+	_, config, err := f.discover(ctx)
+	if err != nil {
+		return err
+	}
+	state, nonce, verifier := rand.Text(), rand.Text(), oauth2.GenerateVerifier()
+	setCookie(w, flowCookie, state+"."+nonce+"."+verifier, 10*time.Minute)
+	http.Redirect(w, r, config.AuthCodeURL(state, oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier)),
+		http.StatusFound)
+	return nil
+}
+
+func (f *oidcFlow) finish(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
+	var flow []string
+	if cookie, err := r.Cookie(flowCookie); err == nil {
+		flow = strings.Split(cookie.Value, ".")
+	}
+	setCookie(w, flowCookie, "", -time.Second)
+	if len(flow) != 3 || subtle.ConstantTimeCompare([]byte(flow[0]), []byte(r.FormValue("state"))) != 1 {
+		return api.Denied.Errorf("cannot sign in: this browser did not start the sign-in, or took too long; try again")
+	}
+	provider, config, err := f.discover(ctx)
+	if err != nil {
+		return err
+	}
+	token, err := config.Exchange(ctx, r.FormValue("code"), oauth2.VerifierOption(flow[2]))
+	if err != nil {
+		return fmt.Errorf("%w (the issuer's error: %.100q)", err, r.FormValue("error"))
+	}
+	raw, _ := token.Extra("id_token").(string)
+	id, err := provider.Verifier(&oidc.Config{ClientID: config.ClientID}).Verify(ctx, raw)
+	if err != nil {
+		return err
+	}
+	var claims map[string]any
+	if err := id.Claims(&claims); err != nil || id.Nonce != flow[1] {
+		return errors.Join(errors.New("the ID token is not for this sign-in"), err)
+	}
+	person := f.hub.config.OIDC.person(claims)
+	if person == nil {
+		return api.Denied.Errorf("cannot sign in: your account has no role at this hub; ask its administrator")
+	}
+	return f.hub.signIn(w, r, *person)
+}

@@ -1,0 +1,100 @@
+# The prose of the hub's OpenAPI document. The route table has everything else.
+description: >-
+  The API of a Roost hub. A person authenticates with a TLS client certificate for a key that the fleet lists; it may
+  be self-signed. Every response is limited to the caller's groups. `x-access` is the role that an operation needs, or
+  `site` for the operations of sites. The OCI distribution API is at /v2/.
+
+tags:
+  - {name: Fleet, description: "The fleet's documents, status, audit log and metrics."}
+  - {name: Sites, description: "Sites, their labels and backups, and calls to them."}
+  - {name: Alarms, description: "Alarms of all sites and of the hub, and their receivers."}
+  - {name: Campaigns, description: "Releases, and rollouts of releases and orders."}
+  - {name: Link, description: "The operations of a site's active controller."}
+
+parameters:
+  site: {description: Name of the site.}
+  campaign: {description: "ID of the campaign, or `latest`."}
+  alarm: {description: ID of the alarm.}
+  receiver: {description: Name of the receiver.}
+  release: {description: "NAME:VERSION of the release."}
+  backup: {description: "Name of the backup, or `latest`."}
+  call: {description: ID of the call.}
+  digest: {description: "SHA-256 of the backup, hexadecimal."}
+  select: {description: "Selector of sites, such as `group=shops,region=north`."}
+  after: {description: The field `next` of the previous page.}
+  limit: {type: integer, description: "Maximum number of items, at most 500."}
+  documents: {type: boolean, description: Include the admission and the last order of each site.}
+  kind: {description: Only alarms of this kind.}
+  all: {type: boolean, description: Include shelved alarms.}
+  state: {description: Only sites in this state.}
+  q: {description: "Package or Go module with an optional version, such as `openssl<3.5.4`."}
+  target: {description: Service on the site's active controller., enum: [api, kubernetes, ssh]}
+  refused: {description: Why the site does not accept the call.}
+  instance: {description: Random ID that a controller keeps while it is active.}
+  size: {type: integer, description: Size of the backup in bytes.}
+  offset: {type: integer, description: Position of the request body in the backup.}
+
+operations:
+  describeThisAPI: {tag: Fleet, summary: Describe this API, description: Returns this document.}
+  showCharter: {tag: Fleet, summary: Show the charter, description: A client must verify it against the fleet key.}
+  showDocuments: {tag: Fleet, summary: Show the charter and the list of people, description: Both are signed.}
+  replaceDocuments:
+    tag: Fleet
+    summary: Replace documents, or admit a site
+    description: Takes a newer charter, list of people or admission. Sites get them at once.
+    reads: [charter, people, admission]
+  showStatus: {tag: Fleet, summary: Summarize the fleet, description: "Counts sites, alarms and releases."}
+  listAuditLog: {tag: Fleet, summary: List the audit log, description: "Newest first. Records are kept for 400 days."}
+  showMetrics: {tag: Fleet, summary: Show metrics, description: "Gauges of sites, alarms and campaigns."}
+  issueTicket: {tag: Fleet, summary: Issue a sign-in link, description: "It works once, within 5 minutes."}
+
+  listSites: {tag: Sites, summary: List sites, description: Sorted by name.}
+  showSite: {tag: Sites, summary: Show a site, description: Includes its last report and its backups.}
+  labelSite: {tag: Sites, summary: Change the labels of a site, description: A site has at most 32.}
+  removeSite:
+    tag: Sites
+    summary: Remove a site
+    description: Closes its link. Its backups stay in the hub's directory. Only a newer admission adds it again.
+  importReport: {tag: Sites, summary: Import a signed report, description: It is for a site without a link.}
+  callSite:
+    tag: Sites
+    summary: Connect to a site
+    description: A full-duplex HTTP/2 request whose bodies are the bytes of a connection to the target.
+  downloadBackup: {tag: Sites, summary: Download a backup of a site, description: The site's root key opens it.}
+
+  listAlarms: {tag: Alarms, summary: List active alarms, description: "Most severe first, then newest first."}
+  acknowledgeAlarm:
+    tag: Alarms
+    summary: Acknowledge an alarm
+    description: It applies only at the hub.
+    reads: [note]
+  shelveAlarm:
+    tag: Alarms
+    summary: Shelve an alarm
+    description: Hides it at the hub for at most 30 days. Without `until`, it ends the shelving.
+    reads: [until, note]
+  listReceivers: {tag: Alarms, summary: List receivers, description: URLs and secrets are omitted.}
+  setReceiver: {tag: Alarms, summary: Add or replace a receiver, description: A new one gets the active alarms.}
+  removeReceiver: {tag: Alarms, summary: Remove a receiver, description: Returns it.}
+  testReceiver: {tag: Alarms, summary: Test a receiver, description: Fails unless it accepts a notification.}
+
+  listReleases: {tag: Campaigns, summary: List the releases in the depot, description: "By name, newest first."}
+  removeRelease: {tag: Campaigns, summary: Remove a release, description: Its packages can still be searched.}
+  findPackages: {tag: Campaigns, summary: Find the sites that have a package, description: Searches the SBOMs.}
+  listCampaigns: {tag: Campaigns, summary: List campaigns, description: Newest first.}
+  startCampaign: {tag: Campaigns, summary: Start a campaign, description: It needs either `version` or `orders`.}
+  showCampaign: {tag: Campaigns, summary: Show a campaign, description: Includes its progress and failures.}
+  listSitesOfCampaign: {tag: Campaigns, summary: List the sites of a campaign, description: Failed sites come first.}
+  pauseCampaign: {tag: Campaigns, summary: Pause a campaign, description: Sites that have begun finish.}
+  resumeCampaign: {tag: Campaigns, summary: Resume a campaign, description: The failures that stopped it no longer count.}
+  abortCampaign: {tag: Campaigns, summary: Abort a campaign, description: Sites that have begun finish.}
+  skipSites: {tag: Campaigns, summary: Take sites out of a campaign, description: A skipped site is no success.}
+
+  report: {tag: Link, summary: Replace the site's report, description: Unknown fields are ignored.}
+  sendHeartbeat: {tag: Link, summary: Send a heartbeat, description: The hub closes a link after three missed ones.}
+  followDesiredState: {tag: Link, summary: Follow the desired state, description: The site is connected while it lasts.}
+  returnDocuments: {tag: Link, summary: Send newer documents, description: A restored hub recovers them this way.}
+  answerCall: {tag: Link, summary: Answer a call, description: The other half of the person's request.}
+  requestDelta: {tag: Link, summary: Request a delta, description: Responds with 429 while the hub is making it.}
+  beginTask: {tag: Link, summary: Ask to begin a task, description: Responds with 429 if the site must wait.}
+  uploadBackup: {tag: Link, summary: Upload part of a backup, description: The last part stores it if it is valid.}

@@ -1,0 +1,139 @@
+package hub
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/semver"
+
+	"roost/appliance/api"
+	"roost/images"
+	"roost/images/debversion"
+	"roost/images/sbom"
+)
+
+// item is a Debian package or a Go module in a release.
+type item struct {
+	Name          string `json:"name"`
+	Version       string `json:"version"`
+	Source        string `json:"source,omitempty"` // empty for a Go module
+	SourceVersion string `json:"sourceVersion,omitempty"`
+}
+
+func itemsOf(inventory *sbom.Inventory) (out []item) {
+	for _, p := range inventory.Packages {
+		out = append(out, item{p.Name, string(p.Version), cmp.Or(p.Source, p.Name), string(p.SourceVersion)})
+	}
+	for _, m := range inventory.Modules {
+		out = append(out, item{Name: m.Path, Version: m.Version})
+	}
+	return out
+}
+
+// packageQuery matches a binary package, a source package or a Go module by its name, and optionally by its version.
+type packageQuery struct{ name, operator, version string }
+
+var queryPattern = regexp.MustCompile(`^\s*([\w.+/~-]+)\s*(?:(<=|>=|!=|<|>|=)\s*([\w.+:~-]+))?\s*$`)
+
+func parseQuery(text string) (packageQuery, error) {
+	m := queryPattern.FindStringSubmatch(text)
+	if m == nil || len(text) > maxText {
+		return packageQuery{}, api.Invalid.Errorf("cannot search for %.100q: want a package or Go module, and "+
+			"optionally one of < <= = != >= > and a version, such as openssl<3.5.4", text)
+	}
+	return packageQuery{m[1], m[2], m[3]}, nil
+}
+
+func (q packageQuery) matches(p item) bool {
+	version := p.Version
+	switch {
+	case p.Name == q.name:
+	case p.Source == q.name:
+		version = p.SourceVersion
+	default:
+		return false
+	}
+	if q.operator == "" || version == "" { // a module of unknown version may be affected
+		return true
+	}
+	order := compareDebian(version, q.version)
+	if p.Source == "" {
+		order = semver.Compare(goVersion(version), goVersion(q.version))
+	}
+	if q.operator == "!=" {
+		return order != 0
+	}
+	return strings.Contains(q.operator, []string{"<", "=", ">"}[cmp.Compare(order, 0)+1])
+}
+
+// compareDebian ignores a package's epoch and revision if the wanted version has none, as advisories usually do not.
+func compareDebian(have, want string) int {
+	if _, rest, found := strings.Cut(have, ":"); found && !strings.Contains(want, ":") {
+		have = rest
+	}
+	if i := strings.LastIndex(have, "-"); i > 0 && !strings.Contains(want, "-") {
+		have = have[:i]
+	}
+	return debversion.Version(have).Compare(debversion.Version(want))
+}
+
+func goVersion(text string) string {
+	return "v" + strings.TrimPrefix(strings.TrimPrefix(text, "go"), "v")
+}
+
+func (h *Hub) findPackages(c *call, _ *nothing) (*api.PackageSearch, error) {
+	query, err := parseQuery(c.query("q"))
+	sites, badSelector := h.selected(c)
+	if err = cmp.Or(err, badSelector); err != nil {
+		return nil, err
+	}
+	matches := map[images.Digest]*api.PackageMatch{}
+	for digest, r := range h.releases {
+		m := &api.PackageMatch{Release: r.ReleaseRef}
+		for _, p := range r.Packages {
+			if query.matches(p) {
+				m.Packages, matches[digest] = append(m.Packages, p.Name+" "+p.Version), m
+			}
+		}
+	}
+	out := &api.PackageSearch{Matches: []api.PackageMatch{}, Unknown: []string{}}
+	for _, s := range sites {
+		h.searchSite(s, matches, out)
+	}
+	for digest, m := range matches {
+		if h.releases[digest].inDepot || len(m.Running)+len(m.Fallback) > 0 {
+			out.Matches = append(out.Matches, *m)
+		}
+	}
+	slices.SortFunc(out.Matches, func(a, b api.PackageMatch) int { return compareReleases(a.Release, b.Release) })
+	return out, nil
+}
+
+// searchSite adds a site to the matches that its hosts have, and to the unknown sites if a release has no SBOM here.
+func (h *Hub) searchSite(s *site, matches map[images.Digest]*api.PackageMatch, out *api.PackageSearch) {
+	add := func(names *[]string) {
+		if n := len(*names); n == 0 || (*names)[n-1] != s.name {
+			*names = append(*names, s.name)
+		}
+	}
+	if s.Report == nil || len(s.Report.Hosts) == 0 {
+		add(&out.Unknown)
+		return
+	}
+	for _, host := range s.Report.Hosts {
+		for slot, ref := range []*api.ReleaseRef{host.Running, host.Fallback} {
+			switch {
+			case ref == nil && slot == 1:
+			case ref == nil || h.releases[ref.Digest] == nil || len(h.releases[ref.Digest].Packages) == 0:
+				add(&out.Unknown)
+			case matches[ref.Digest] == nil:
+			case slot == 0:
+				add(&matches[ref.Digest].Running)
+			default:
+				add(&matches[ref.Digest].Fallback)
+			}
+		}
+	}
+}

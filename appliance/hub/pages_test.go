@@ -1,0 +1,174 @@
+package hub_test
+
+import (
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/coreos/go-oidc/v3/oidc/oidctest"
+	"golang.org/x/oauth2"
+
+	"roost/appliance/api"
+	"roost/appliance/hub"
+	"roost/appliance/hub/hubclient"
+	"roost/appliance/hub/hubtest"
+)
+
+// browser keeps cookies, and follows redirects.
+type browser struct {
+	*http.Client
+	f *fixture
+}
+
+func (f *fixture) browser() *browser {
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	f.t.Cleanup(transport.CloseIdleConnections)
+	return &browser{&http.Client{Jar: must(cookiejar.New(nil)), Transport: transport}, f}
+}
+
+// open requests a page, and checks its status and that it has all of want.
+func (b *browser) open(method, path string, status int, want ...string) string {
+	b.f.t.Helper()
+	response := must(b.Do(must(http.NewRequest(method, "https://"+b.f.address+path, nil))))
+	defer response.Body.Close()
+	text := string(must(io.ReadAll(response.Body)))
+	for _, part := range append(want, "") {
+		if response.StatusCode != status || !strings.Contains(text, part) {
+			b.f.t.Fatalf("%s %s: status %d, want %d and %q\n%s", method, path, response.StatusCode, status, part, text)
+		}
+	}
+	return text
+}
+
+func (f *fixture) signIn(as *hubclient.Client) *browser {
+	var ticket api.HubTicket
+	check(f.t, as.Do(f.t.Context(), http.MethodPost, "/v1/tickets", nil, &ticket))
+	b := f.browser()
+	b.open("GET", ticket.Path, 200, "Sign in to this hub?")
+	b.open("POST", ticket.Path, 200, "Needs attention")
+	f.browser().open("POST", ticket.Path, 403, "used or expired")
+	return b
+}
+
+// TestPages loads every page with markup in all that a site reports, and presses the buttons.
+func TestPages(t *testing.T) {
+	t.Parallel()
+	const markup = `<img src=x onerror="alert(1)">`
+	f := startHub(t, "")
+	sites := f.sites("shops", 2)
+	f.canary(sites[0])
+	sites[0].With(func(s *hubtest.State) { s.Closed = true })
+	raise(sites[0], markup, markup)
+	raise(sites[1], "disk-failing", markup)
+	alarm := f.awaitAlarm("disk-failing")
+	f.push("2.0")
+	f.browser().open("GET", "/sites", 403, "roost hub console")
+	b := f.signIn(f.admin)
+	b.open("GET", "/start?version=2.0", 200, "of 2 sites?")
+	b.open("POST", "/start?version=2.0", 200, "Update to 2.0", "Canaries")
+	b.open("POST", "/sites/shops-1/labels?label=region%3Dnorth", 200, "Remove region=north")
+	b.open("POST", "/alarms/"+alarm.ID+"/acknowledge", 200, "Acknowledged by ann")
+	for path, want := range map[string]string{
+		"/": "&lt;img", "/sites?select=region": "shops-1", "/sites/shops-1": "&lt;img", "/alarms": "&lt;img",
+		"/campaigns": "0 of 2", "/campaigns/latest": "Wave 1", "/campaigns/latest/abort": "Abort the update",
+		"/releases?q=openssl": "libssl3 3.5.1-1", "/audit": "start campaign",
+	} {
+		if text := b.open("GET", path, 200, want); strings.Contains(text, "<img") {
+			t.Errorf("%s has markup of a site", path)
+		}
+	}
+	b.open("GET", "/sites?select="+url.QueryEscape(markup), 400, "&lt;img")
+	b.open("GET", "/v1/sites", 403) // the API reads no cookie
+
+	reader := f.signIn(f.person("bob", "reader"))
+	reader.open("POST", "/campaigns/latest/pause", 403, "needs the role operator")
+	check(t, f.admin.Publish(t.Context(), f.admin.Fleet, nil))
+	reader.open("GET", "/", 403, "Sign in")
+	crossSite := must(http.NewRequest("POST", "https://"+f.address+"/campaigns/latest/abort", nil))
+	crossSite.Header.Set("Sec-Fetch-Site", "cross-site")
+	if response := must(b.Do(crossSite)); response.StatusCode != 403 {
+		t.Errorf("a cross-site request: %s", response.Status)
+	}
+	b.open("POST", "/campaigns/latest/skip?site=shops-1", 200, "skipped by ann")
+	b.open("POST", "/campaigns/latest/pause", 200, "Paused by ann")
+	b.open("POST", "/campaigns/latest/abort", 200, "Aborted by ann")
+	b.open("POST", "/leave", 403, "Sign in")
+}
+
+// issuer is an OpenID provider that signs everyone in at once, with the claims of the test.
+type issuer struct {
+	mu     sync.Mutex
+	claims map[string]any
+	last   url.Values // the last authorization request
+}
+
+func (i *issuer) start(t *testing.T) *httptest.Server {
+	key, mux := must(rsa.GenerateKey(rand.Reader, 2048)), http.NewServeMux()
+	discovery := &oidctest.Server{PublicKeys: []oidctest.PublicKey{{PublicKey: key.Public(), KeyID: "k",
+		Algorithm: oidc.RS256}}}
+	server := httptest.NewTLSServer(mux)
+	t.Cleanup(server.Close)
+	discovery.SetIssuer(server.URL)
+	mux.Handle("/", discovery)
+	mux.HandleFunc("/auth", func(w http.ResponseWriter, r *http.Request) {
+		i.mu.Lock()
+		defer i.mu.Unlock()
+		i.last = r.URL.Query()
+		http.Redirect(w, r, i.last.Get("redirect_uri")+"?code=c&state="+i.last.Get("state"), http.StatusFound)
+	})
+	mux.HandleFunc("/token", func(w http.ResponseWriter, r *http.Request) {
+		i.mu.Lock()
+		defer i.mu.Unlock()
+		if oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier")) != i.last.Get("code_challenge") {
+			http.Error(w, "wrong verifier", http.StatusBadRequest)
+			return
+		}
+		claims := map[string]any{
+			"iss": server.URL, "aud": "hub", "sub": "carol", "nonce": i.last.Get("nonce"), "groups": []string{"ops"},
+			"exp": time.Now().Add(time.Hour).Unix(),
+		}
+		for name, value := range i.claims {
+			claims[name] = value
+		}
+		token := oidctest.SignIDToken(key, "k", oidc.RS256, string(must(json.Marshal(claims))))
+		w.Header().Set("Content-Type", "application/json")
+		json.NewEncoder(w).Encode(map[string]string{"access_token": "a", "token_type": "Bearer", "id_token": token})
+	})
+	return server
+}
+
+func TestOIDC(t *testing.T) {
+	t.Parallel()
+	f, provider := newFixture(t, ""), &issuer{}
+	server := provider.start(t)
+	f.config.OIDC = &hub.OIDC{
+		Issuer: server.URL, ClientID: "hub", Client: server.Client(),
+		Roles: []hub.OIDCRole{{Value: "ops", Role: "operator", Groups: []string{"shops"}}},
+	}
+	check(t, f.config.OIDC.Validate())
+	f.start()
+	f.site("shop", "shops")
+	f.site("mill", "mills")
+	b := f.browser()
+	b.open("GET", "/oidc/callback?code=c&state=x", 403, "did not start")
+	b.open("GET", "/oidc/login", 200, "oidc:carol", "Role: operator")
+	b.open("POST", "/sites/shop/labels?label=canary", 200, "canary=true")
+	b.open("GET", "/sites/mill", 404)
+	for name, value := range map[string]any{"nonce": "old", "aud": "other", "exp": 1, "groups": "guests", "iss": "x"} {
+		provider.mu.Lock()
+		provider.claims = map[string]any{name: value}
+		provider.mu.Unlock()
+		f.browser().open("GET", "/oidc/login", 403, "Cannot sign in")
+	}
+}

@@ -1,0 +1,258 @@
+package hub
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/hub/database"
+	"roost/appliance/software"
+	"roost/images"
+	"roost/images/depot"
+	"roost/images/sbom"
+)
+
+// release is the record of a release. It outlives the release in the depot, because hosts may still have that.
+type release struct {
+	api.ReleaseRef
+	Size     int64     `json:"size"`
+	Created  time.Time `json:"created"`
+	Packages []item    `json:"packages,omitempty"` // empty if it has no SBOM
+
+	inDepot bool
+}
+
+// releaseDepot is the hub's depot with its registry.
+type releaseDepot struct {
+	*depot.Depot
+	path     string
+	registry *depot.Registry
+	queue    chan api.DeltaRequest
+	deltas   map[api.DeltaRequest]bool // whether the attempt has ended; guarded by the hub's mutex
+}
+
+func (h *Hub) releaseRoutes() []*route {
+	return []*route{
+		on(http.MethodGet, "/v1/releases", reader, "listReleases", h.listReleases).reads("after", "limit"),
+		on(http.MethodDelete, "/v1/releases/{release}", admin, "removeRelease", h.removeRelease).
+			audited("remove release").allGroups().withKey(),
+		on(http.MethodGet, "/v1/packages", reader, "findPackages", h.findPackages).reads("q", "select"),
+		on(http.MethodPost, "/v1/link/deltas", member, "requestDelta", h.requestDelta),
+	}
+}
+
+func (h *Hub) openDepot(ctx context.Context) (err error) {
+	d := &releaseDepot{
+		path: filepath.Join(h.config.Dir, "depot"), queue: make(chan api.DeltaRequest, 100),
+		deltas: map[api.DeltaRequest]bool{},
+	}
+	if d.Depot, err = depot.Open(ctx, "oci:"+d.path, depot.Options{Create: true}); err != nil {
+		return err
+	}
+	h.depot = d
+	d.registry, err = depot.NewRegistry(d.path, depot.RegistryConfig{
+		Allow:   func(*http.Request, bool, string) error { return nil }, // serveRegistry has authorized it
+		Arrived: func(ctx context.Context, _ images.Digest) error { return h.indexReleases(ctx) },
+		Withdraw: func(context.Context, images.Digest, func() error) error {
+			return errors.New("use roost fleet release remove")
+		},
+		Logger: h.config.Log,
+	})
+	if err != nil {
+		return err
+	}
+	return h.indexReleases(ctx)
+}
+
+// sweep deletes data that belongs to no release.
+func (d *releaseDepot) sweep() error {
+	_, err := depot.Prune(d.path, 24*time.Hour)
+	return err
+}
+
+// serveRegistry lets sites and readers pull, and admins push. Sites verify each release with their own keys.
+func (h *Hub) serveRegistry(w http.ResponseWriter, r *http.Request) {
+	c, need := &call{ctx: r.Context(), request: r, peer: peerOf(r)}, &route{access: reader, keyOnly: true}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		need.access, need.global, c.action = admin, true, "push release"
+	} else if c.peer.site != "" {
+		need.access = member
+	}
+	h.mu.Lock()
+	err := h.authorize(c, need)
+	if err == nil && c.action != "" && strings.Contains(r.URL.Path, "/manifests/") &&
+		!strings.Contains(r.URL.Path, "sha256") {
+		err = h.db.Write(c.ctx, h.audit(c, "registry"+strings.TrimPrefix(r.URL.Path, "/v2"), ""))
+	}
+	h.mu.Unlock()
+	if err != nil {
+		h.refuse(c, w, err)
+		return
+	}
+	h.depot.registry.ServeHTTP(w, r)
+}
+
+// indexReleases records the packages of the depot's new releases, and which releases the depot has.
+func (h *Hub) indexReleases(ctx context.Context) error {
+	entries, err := h.depot.List(ctx)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		h.mu.Lock()
+		known := h.releases[e.Digest]
+		h.mu.Unlock()
+		if e.Err != nil || known != nil && len(known.Packages) > 0 {
+			continue
+		}
+		r, err := h.describe(ctx, e.Digest)
+		if err == nil {
+			err = h.db.Write(ctx, database.Change{Table: database.Releases, ID: string(e.Digest), Value: r})
+		}
+		if err != nil {
+			return err
+		}
+		h.mu.Lock()
+		h.releases[e.Digest] = r
+		h.mu.Unlock()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if entries, err = h.depot.List(ctx); err != nil { // again, because another push may have ended meanwhile
+		return err
+	}
+	for digest, r := range h.releases {
+		r.inDepot = slices.ContainsFunc(entries, func(e depot.Entry) bool { return e.Digest == digest })
+	}
+	return nil
+}
+
+func (h *Hub) describe(ctx context.Context, digest images.Digest) (*release, error) {
+	r, err := h.depot.Get(ctx, string(digest))
+	if err != nil {
+		return nil, err
+	}
+	described := software.Describe(r)
+	out := &release{ReleaseRef: *described.Ref(), Size: described.Size, Created: described.Created}
+	attachments, err := r.Attachments(ctx)
+	if text := attachments[images.MediaTypeSBOM]; len(text) > 0 {
+		var inventory *sbom.Inventory
+		if inventory, err = sbom.Parse(text); err == nil {
+			out.Packages = itemsOf(inventory)
+		}
+	}
+	if err != nil { // searches name the sites that have it
+		h.config.Log.Warn("cannot read the SBOM of a release", "release", out.String(), "error", err)
+	}
+	return out, nil
+}
+
+// stocked returns the releases in the depot, by name and newest first.
+func (h *Hub) stocked() (out []*release) {
+	for _, r := range h.releases {
+		if r.inDepot {
+			out = append(out, r)
+		}
+	}
+	slices.SortFunc(out, func(a, b *release) int { return compareReleases(a.ReleaseRef, b.ReleaseRef) })
+	return out
+}
+
+func (h *Hub) listReleases(c *call, _ *nothing) (*api.HubPage[api.HubRelease], error) {
+	counts := countReleases(h.matching(c.person, nil))
+	return page(c, h.stocked(), func(r *release) api.HubRelease {
+		return api.HubRelease{
+			ReleaseCount: api.ReleaseCount{ReleaseRef: r.ReleaseRef, Sites: counts[r.ReleaseRef]},
+			Size:         r.Size, Created: r.Created, Packages: len(r.Packages),
+		}
+	})
+}
+
+func (h *Hub) removeRelease(c *call, _ *nothing) (nothing, error) {
+	name, stocked := c.request.PathValue("release"), h.stocked()
+	i := slices.IndexFunc(stocked, func(r *release) bool { return name == r.Name+":"+string(r.Version) })
+	if i < 0 {
+		return nothing{}, api.NotFound.Errorf(
+			"cannot find release %.100q; want NAME:VERSION from roost fleet release list", name)
+	}
+	for _, r := range h.campaigns {
+		if !r.Closed && slices.Contains(r.Releases, stocked[i].ReleaseRef) {
+			return nothing{}, api.Conflict.Errorf("cannot remove release %s: campaign %s uses it; abort that first",
+				name, r.ID)
+		}
+	}
+	r, err := h.depot.Get(c.ctx, string(stocked[i].Digest))
+	if err == nil {
+		err = h.db.Write(c.ctx, h.audit(c, "release/"+name, ""))
+	}
+	if err == nil {
+		err = h.depot.Remove(c.ctx, r)
+	}
+	stocked[i].inDepot = err != nil
+	return nothing{}, err
+}
+
+// requestDelta returns an error of kind Busy until the hub has made a delta, or has found that it cannot.
+func (h *Hub) requestDelta(c *call, in *api.DeltaRequest) (nothing, error) {
+	target, base, task := h.releases[in.Release], h.releases[in.Base], h.task(c.site, api.CampaignUpdate)
+	if task == nil || target == nil || !slices.Contains(task.Releases, target.ReleaseRef) ||
+		base == nil || !base.inDepot || base.Name != target.Name || base.Version.Compare(target.Version) >= 0 {
+		return nothing{}, nil
+	}
+	ended, known := h.depot.deltas[*in]
+	if ended {
+		return nothing{}, nil
+	}
+	if !known {
+		select {
+		case h.depot.queue <- *in:
+			h.depot.deltas[*in] = false
+		default:
+		}
+	}
+	return nothing{}, api.Busy.Errorf("the hub is making the delta")
+}
+
+// makeDeltas makes the requested deltas one at a time, because each needs much memory and a CPU.
+func (h *Hub) makeDeltas(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case request := <-h.depot.queue:
+			if err := h.makeDelta(ctx, request); err != nil && ctx.Err() == nil {
+				h.config.Log.Warn("cannot make a delta; sites download the full release", "error", err)
+			}
+			h.mu.Lock()
+			h.depot.deltas[request] = true
+			h.mu.Unlock()
+		}
+	}
+}
+
+func (h *Hub) makeDelta(ctx context.Context, request api.DeltaRequest) error {
+	target, err := h.depot.Get(ctx, string(request.Release))
+	if err != nil {
+		return err
+	}
+	if has, err := target.HasDelta(ctx, request.Base); has || err != nil {
+		return err
+	}
+	base, err := h.depot.Get(ctx, string(request.Base))
+	if err != nil {
+		return err
+	}
+	delta, err := depot.MakeDelta(ctx, base, target)
+	if err != nil {
+		return err
+	}
+	defer delta.Close()
+	h.config.Log.Info("made a delta", "from", base.Document.Version, "to", target.Document.Version, "bytes",
+		delta.Size())
+	return delta.Attach(ctx, target)
+}

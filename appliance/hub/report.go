@@ -1,0 +1,142 @@
+package hub
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/certificate"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/trust"
+	"roost/images"
+)
+
+// Limits of the texts in a report, in bytes.
+const (
+	maxName = 100
+	maxText = 500
+)
+
+// sanitize bounds a report, and removes all that the site may not decide. Texts stay text, whatever they contain.
+func sanitize(site string, r *api.FleetReport) error {
+	if len(r.Hosts) > api.MaxReportHosts || len(r.Alarms) > api.MaxReportAlarms || len(r.Drift) > 100 {
+		return api.Invalid.Errorf("cannot accept report: it has more than %d hosts or %d alarms",
+			api.MaxReportHosts, api.MaxReportAlarms)
+	}
+	for i := range r.Hosts {
+		h := &r.Hosts[i]
+		h.Name, h.State = api.Sanitize(h.Name, maxName), api.Sanitize(h.State, maxName)
+		h.Running, h.Fallback = validRelease(h.Running), validRelease(h.Fallback)
+	}
+	for i, a := range r.Alarms {
+		if a.Severity.Rank() == 0 {
+			a.Severity = api.Major
+		}
+		if a.Raised.Year() < 1970 || a.Raised.Year() > 9000 { // a time that JSON can store again
+			a.Raised = time.Unix(0, 0)
+		}
+		r.Alarms[i] = api.FleetAlarm{
+			ID: alarmID(site, "reported", a.ID), Kind: api.Sanitize(a.Kind, maxName), Severity: a.Severity,
+			Name: api.Sanitize(a.Name, maxName), Title: api.Sanitize(a.Title, maxName),
+			Text: api.Sanitize(a.Text, maxText), Remedy: api.Sanitize(a.Remedy, maxText), Raised: a.Raised.UTC(),
+		}
+	}
+	for severity, n := range r.Active {
+		if severity.Rank() == 0 || n <= 0 || n > 100_000 {
+			delete(r.Active, severity)
+		}
+	}
+	for i, field := range r.Drift {
+		r.Drift[i] = api.Sanitize(field, maxName)
+	}
+	r.Allow = slices.DeleteFunc(api.HubPermissions(), func(p string) bool { return !slices.Contains(r.Allow, p) })
+	for _, t := range []*api.TaskStatus{r.Update, r.Configure} {
+		if t != nil {
+			t.ID, t.Reason = api.Sanitize(t.ID, maxName), api.Sanitize(t.Reason, maxText)
+			t.State = api.TaskState(api.Sanitize(string(t.State), maxName))
+		}
+	}
+	return nil
+}
+
+// validRelease returns nil for a release that no builder could have made.
+func validRelease(r *api.ReleaseRef) *api.ReleaseRef {
+	if r == nil {
+		return nil
+	}
+	_, badName := images.ParseName(r.Name)
+	_, badVersion := images.ParseVersion(string(r.Version))
+	if badName != nil || badVersion != nil {
+		return nil
+	}
+	if _, err := images.ParseDigest(string(r.Digest)); err != nil {
+		r.Digest = "" // a host may have no record of it
+	}
+	return r
+}
+
+// alarmID derives an ID that no other site can produce.
+func alarmID(scope, kind, id string) string {
+	sum := sha256.Sum256([]byte(scope + "\x00" + kind + "\x00" + id))
+	return hex.EncodeToString(sum[:10])
+}
+
+// takeReport replaces the report of a site.
+func (h *Hub) takeReport(s *site, r *api.FleetReport, at time.Time) error {
+	if err := sanitize(s.id, r); err != nil {
+		return err
+	}
+	if s.LastSeen = at; reflect.DeepEqual(r, s.Report) {
+		return nil
+	}
+	if len(r.Drift) == 0 {
+		s.Drifted = time.Time{}
+	} else if s.Drifted.IsZero() {
+		s.Drifted = at
+	}
+	s.Report, h.unsaved[s] = r, true
+	s.wake()
+	return nil
+}
+
+func (h *Hub) putReport(c *call, in *api.FleetReport) (nothing, error) {
+	in.Offline = false
+	return nothing{}, h.takeReport(c.site, in, h.config.Now())
+}
+
+// importReport takes a report that a person has carried from a site.
+func (h *Hub) importReport(c *call, in *api.SignedReport) (out api.FleetSite, err error) {
+	s, now := c.site, h.config.Now()
+	signature := trust.Signature{Signature: in.Signature, Chain: in.Chain}
+	if err := signature.Verify(api.ReportSignature, in.Statement(), s.root()); err != nil {
+		return out, api.Invalid.Errorf("cannot accept report of site %s: %v", s.name, err)
+	}
+	var report api.FleetReport
+	switch {
+	case len(in.Report) > api.MaxReportBytes || json.Unmarshal(in.Report, &report) != nil:
+		return out, api.Invalid.Errorf("cannot accept report of site %s: it is malformed or too large", s.name)
+	case s.link != nil || !in.Time.After(s.LastSeen):
+		return out, api.Conflict.Errorf("cannot accept report of site %s: the hub has a newer one", s.name)
+	case in.Time.After(now.Add(time.Hour)):
+		return out, api.Invalid.Errorf("cannot accept report of site %s: it is dated in the future", s.name)
+	}
+	if err := h.takeFromSite(c, s.id, in.Documents); err != nil {
+		return out, err
+	}
+	if err := h.takeReport(s, &report, in.Time); err != nil {
+		return out, err
+	}
+	h.unsaved[s] = true
+	return s.show(), h.db.Write(c.ctx, h.audit(c, "site/"+s.name, "report of "+in.Time.UTC().Format(time.RFC3339)))
+}
+
+// root returns the site's root certificate, which was validated with its admission.
+func (s *site) root() *x509.Certificate {
+	chain, _ := certificate.ParseChain([]byte(charter.Content[api.Admission](s.Admission).Root))
+	return chain[0]
+}

@@ -1,0 +1,300 @@
+package hub
+
+import (
+	"context"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/hub/campaign"
+	"roost/appliance/hub/database"
+)
+
+const keptCampaigns = 20 // closed ones
+
+// run is a campaign with its sites.
+type run struct {
+	api.Campaign
+	sites  []api.CampaignSite
+	index  map[string]int   // by site ID
+	orders map[string]order // by site ID; empty for an update
+}
+
+// order is a signed order with the version that it states.
+type order struct {
+	signed  *api.SignedDocument
+	version api.DocumentVersion
+}
+
+func newRun(c api.Campaign) *run {
+	return &run{Campaign: c, index: map[string]int{}, orders: map[string]order{}}
+}
+
+func (h *Hub) loadCampaign(row database.Row) error {
+	var c api.Campaign
+	err := json.Unmarshal(row.Body, &c)
+	h.campaigns = append(h.campaigns, newRun(c))
+	return err
+}
+
+// runOf returns the campaign and the site of a record whose ID is CAMPAIGN/SITE.
+func (h *Hub) runOf(row database.Row) (*run, string) {
+	id, site, _ := strings.Cut(row.ID, "/")
+	if i := slices.IndexFunc(h.campaigns, func(r *run) bool { return r.ID == id }); i >= 0 {
+		return h.campaigns[i], site
+	}
+	return newRun(api.Campaign{}), site
+}
+
+func (h *Hub) loadCampaignSite(row database.Row) error {
+	r, _ := h.runOf(row)
+	r.sites = append(r.sites, api.CampaignSite{})
+	return json.Unmarshal(row.Body, &r.sites[len(r.sites)-1])
+}
+
+func (h *Hub) loadOrder(row database.Row) error {
+	r, site := h.runOf(row)
+	signed := &api.SignedDocument{}
+	err := json.Unmarshal(row.Body, signed)
+	r.orders[site] = order{signed, signed.Version()}
+	return err
+}
+
+func (h *Hub) sortCampaigns() {
+	slices.SortFunc(h.campaigns, func(a, b *run) int { return strings.Compare(a.ID, b.ID) })
+	for _, r := range h.campaigns {
+		slices.SortStableFunc(r.sites, func(a, b api.CampaignSite) int { return a.Wave - b.Wave })
+		for i, s := range r.sites {
+			r.index[s.Site] = i
+		}
+	}
+}
+
+// saveRun stores the next state of a campaign, whose sites may only have been changed or appended to.
+func (h *Hub) saveRun(
+	ctx context.Context, r *run, next api.Campaign, sites []api.CampaignSite, more ...database.Change,
+) error {
+	all := !reflect.DeepEqual(next, r.Campaign)
+	if all {
+		more = append(more, database.Change{Table: database.Campaigns, ID: next.ID, Value: next})
+	}
+	changed := func(i int) bool { return i >= len(r.sites) || sites[i] != r.sites[i] }
+	for i := range sites {
+		if changed(i) {
+			more = append(more, database.Change{
+				Table: database.CampaignSites, ID: next.ID + "/" + sites[i].Site, Value: sites[i],
+			})
+		}
+	}
+	if len(more) == 0 {
+		return nil
+	}
+	if err := h.db.Write(ctx, more...); err != nil {
+		return err
+	}
+	for i := range sites {
+		if s := h.sites[sites[i].Site]; s != nil && (all || changed(i)) {
+			s.wake()
+		}
+		if i >= len(r.sites) {
+			r.index[sites[i].Site] = i
+		}
+	}
+	r.Campaign, r.sites = next, sites
+	return nil
+}
+
+// assignment returns the campaign of a kind that decides a site's task: the one in which it has begun, or else the
+// newest in which it waits. So a site that has missed several campaigns takes only the last.
+func (h *Hub) assignment(id, kind string) (found *run, step *api.CampaignSite) {
+	for _, r := range slices.Backward(h.campaigns) {
+		if r.Closed || r.Kind != kind {
+			continue
+		}
+		i, included := r.index[id]
+		switch {
+		case !included || r.sites[i].State.Finished():
+		case !r.sites[i].State.Pending():
+			return r, &r.sites[i]
+		case found == nil && r.State != api.Aborted:
+			found, step = r, &r.sites[i]
+		}
+	}
+	return found, step
+}
+
+// refusedBy returns a stopped campaign whose task a site has refused. The site keeps that task, and with it its own
+// alarm, until a person ends the stop.
+func (h *Hub) refusedBy(id, kind string) (*run, *api.CampaignSite) {
+	for _, r := range slices.Backward(h.campaigns) {
+		i, included := r.index[id]
+		if included && r.Kind == kind && r.State == api.Stopped && r.sites[i].State == api.TaskFailed &&
+			r.sites[i].Begun.IsZero() {
+			return r, &r.sites[i]
+		}
+	}
+	return nil, nil
+}
+
+// task returns the task of a kind that a site should work on, or nil.
+func (h *Hub) task(s *site, kind string) *api.Task {
+	r, step := h.assignment(s.id, kind)
+	if r == nil {
+		r, step = h.refusedBy(s.id, kind)
+	}
+	if r == nil || step.State == api.TaskWaiting || step.State == api.TaskStaging && !campaign.Proceeds(&r.Campaign) {
+		return nil
+	}
+	return &api.Task{
+		ID: campaign.TaskID(&r.Campaign, step), Releases: r.Releases, Order: r.orders[s.id].signed,
+		MayBegin: campaign.MayBegin(&r.Campaign, step), Retry: step.Attempt > 0,
+	}
+}
+
+// observe returns what a campaign needs to know about a site.
+func (h *Hub) observe(r *run, id string) campaign.Site {
+	s := h.sites[id]
+	if s == nil {
+		return campaign.Site{Excluded: "it was removed from the fleet"}
+	}
+	assigned, _ := h.assignment(id, r.Kind)
+	out := campaign.Site{Connected: s.link != nil, LastSeen: s.LastSeen, Elsewhere: assigned != r}
+	if s.Report == nil {
+		return out
+	}
+	task := s.Report.Update
+	out.Alarms, out.Current = s.Report.Alarms, len(s.Report.Behind(r.Releases)) == 0
+	if r.Kind == api.CampaignConfigure {
+		task, out.Current = s.Report.Configure, s.Report.Versions.Order.Compare(r.orders[id].version) >= 0
+	} else if len(s.Report.Releases()) == 0 { // a site that has just started may not have recorded any
+		out.Current = false
+	}
+	if task != nil {
+		out.Task = *task
+	}
+	switch {
+	case !s.allows(r.Kind):
+		out.Excluded = "its membership does not have the permission " + r.Kind
+	case len(r.Groups) > 0 && !slices.Contains(r.Groups, s.group):
+		out.Excluded = "it was moved to another group"
+	}
+	return out
+}
+
+func (h *Hub) world(r *run, now time.Time) campaign.World {
+	return campaign.World{Now: now, HubStart: h.started,
+		Site: func(id string) campaign.Site { return h.observe(r, id) }}
+}
+
+func (h *Hub) advanceCampaigns(ctx context.Context, now time.Time) error {
+	for i, r := range h.campaigns {
+		if r.Closed {
+			continue
+		}
+		sites, superseded := r.sites, isSuperseded(r, h.campaigns[i+1:])
+		if superseded != nil {
+			sites = skipPending(sites, "campaign "+superseded.ID+" has replaced this one", now)
+		} else {
+			sites = append(slices.Clip(sites), h.latecomers(r, now)...)
+		}
+		next, sites := campaign.Step(r.Campaign, sites, h.world(r, now))
+		next.Closed = next.Closed || superseded != nil && !slices.ContainsFunc(sites, isUnderway)
+		var records []database.Change
+		if next.State != r.State {
+			records = append(records, h.record(groupOf(&next), api.Record{
+				Actor: "manager/campaign", Action: "campaign is " + string(next.State), Subject: "campaign/" + r.ID,
+				Detail: next.Reason,
+			}))
+		}
+		if err := h.saveRun(ctx, r, next, sites, records...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isUnderway(s api.CampaignSite) bool {
+	return s.State == api.TaskUpdating || s.State == api.TaskSoaking
+}
+
+func skipPending(sites []api.CampaignSite, reason string, now time.Time) []api.CampaignSite {
+	sites = slices.Clone(sites)
+	for i, s := range sites {
+		if s.State.Pending() {
+			sites[i] = campaign.Skip(s, reason, now)
+		}
+	}
+	return sites
+}
+
+// isSuperseded returns the later campaign that has become the target of all sites of a finished update, or nil.
+func isSuperseded(r *run, later []*run) *run {
+	for _, other := range later {
+		covers := (other.Select == "" || other.Select == r.Select) &&
+			(&api.Person{Groups: other.Groups}).CoversAll(r.Groups)
+		if r.State == api.Done && r.Kind == api.CampaignUpdate && other.isTarget() && covers &&
+			!slices.ContainsFunc(r.Releases, func(old api.ReleaseRef) bool {
+				return !slices.ContainsFunc(other.Releases, func(newer api.ReleaseRef) bool {
+					return newer.Name == old.Name && newer.Version.Compare(old.Version) >= 0
+				})
+			}) {
+			return other
+		}
+	}
+	return nil
+}
+
+// isTarget reports whether an update has begun its last wave, and so also applies to sites that match it later.
+func (r *run) isTarget() bool {
+	return r.Kind == api.CampaignUpdate && !r.StageOnly && r.Wave == r.Last && campaign.Proceeds(&r.Campaign)
+}
+
+// latecomers returns the sites that a target does not include yet.
+func (h *Hub) latecomers(r *run, now time.Time) (out []api.CampaignSite) {
+	if !r.isTarget() {
+		return nil
+	}
+	selector, _ := api.ParseSelector(r.Select) // validated at the start
+	scope := &api.Person{Groups: r.Groups}
+	for _, s := range h.byName {
+		if _, included := r.index[s.id]; !included && s.needs(r.Releases) && scope.Covers(s.group) &&
+			selector.Matches(s.values) {
+			out = append(out, api.CampaignSite{Site: s.id, Name: s.name, Wave: r.Last, State: api.TaskWaiting,
+				Since: now})
+		}
+	}
+	return out
+}
+
+// needs reports whether a site takes updates from the hub, and runs an older version of one of the releases.
+func (s *site) needs(releases []api.ReleaseRef) bool {
+	return s.allows(api.AllowUpdate) && !s.Report.Offline && len(s.Report.Behind(releases)) > 0
+}
+
+// groupOf returns the group whose people may read a campaign's audit records.
+func groupOf(c *api.Campaign) string {
+	if len(c.Groups) == 1 {
+		return c.Groups[0]
+	}
+	return ""
+}
+
+// trimCampaigns deletes the oldest closed campaigns.
+func (h *Hub) trimCampaigns(ctx context.Context) error {
+	closed := slices.DeleteFunc(slices.Clone(h.campaigns), func(r *run) bool { return !r.Closed })
+	for _, r := range closed[:max(0, len(closed)-keptCampaigns)] {
+		changes := []database.Change{{Table: database.Campaigns, ID: r.ID}}
+		for _, s := range r.sites {
+			changes = append(changes, database.Change{Table: database.CampaignSites, ID: r.ID + "/" + s.Site},
+				database.Change{Table: database.Orders, ID: r.ID + "/" + s.Site})
+		}
+		if err := h.db.Write(ctx, changes...); err != nil {
+			return err
+		}
+		h.campaigns = slices.DeleteFunc(h.campaigns, func(other *run) bool { return other == r })
+	}
+	return nil
+}

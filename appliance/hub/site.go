@@ -1,0 +1,234 @@
+package hub
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/database"
+)
+
+const maxLabels = 32
+
+// siteRecord is the stored part of a site. Its labels are replaced, never changed.
+type siteRecord struct {
+	Admission *api.SignedDocument `json:"admission,omitempty"`
+	Order     *api.SignedDocument `json:"order,omitempty"` // the last one that the site has applied
+	Labels    map[string]string   `json:"labels,omitempty"`
+	Added     time.Time           `json:"added,omitzero"`
+	Removed   api.DocumentVersion `json:"removed,omitzero"` // last admission of a removed site
+}
+
+// reportRecord is the last report of a site. The report is replaced, never changed.
+type reportRecord struct {
+	Report   *api.FleetReport `json:"report"` // nil: the site has not reported
+	LastSeen time.Time        `json:"lastSeen"`
+	Drifted  time.Time        `json:"drifted,omitzero"` // since when the report has drift
+}
+
+// site is the state of an admitted site.
+type site struct {
+	siteRecord
+	reportRecord
+	id, name, group   string
+	admitted, ordered api.DocumentVersion
+
+	link      *connection // nil while it is not connected
+	instances [2]string   // of the controller that linked last, and of the one before
+	doubled   [2]time.Time
+	calls     map[string]*pendingCall // by ID
+	openCalls int
+	backups   []api.FleetBackup // newest first
+
+	uploading sync.Mutex // held while a chunk of a backup is stored; not guarded by the hub's mutex
+}
+
+func (h *Hub) siteRoutes() []*route {
+	return []*route{
+		on(http.MethodGet, "/v1/sites", reader, "listSites", h.listSites).
+			reads("select", "documents", "after", "limit"),
+		on(http.MethodGet, "/v1/sites/{site}", reader, "showSite", h.showSite),
+		on(http.MethodPost, "/v1/sites/{site}/labels", operator, "labelSite", h.labelSite).audited("label site"),
+		on(http.MethodDelete, "/v1/sites/{site}", admin, "removeSite", h.removeSite).audited("remove site").withKey(),
+	}
+}
+
+func (h *Hub) loadSite(row database.Row) error {
+	var r siteRecord
+	err := json.Unmarshal(row.Body, &r)
+	if r.Admission == nil {
+		h.removed[row.ID] = r.Removed
+	} else {
+		h.setSite(row.ID, r)
+	}
+	return err
+}
+
+func (h *Hub) loadReport(row database.Row) error {
+	if s := h.sites[row.ID]; s != nil { // unless it was removed while its report was being written
+		return json.Unmarshal(row.Body, &s.reportRecord)
+	}
+	return nil
+}
+
+func (h *Hub) setSite(id string, r siteRecord) *site {
+	s := h.sites[id]
+	if s == nil {
+		s = &site{id: id}
+		h.sites[id] = s
+	}
+	a := charter.Content[api.Admission](r.Admission)
+	s.siteRecord, s.name, s.group, s.admitted, s.ordered = r, a.Name, a.Group, a.Version, r.Order.Version()
+	delete(h.removed, id)
+	return s
+}
+
+// saveSite stores the record of a site, together with other changes.
+func (h *Hub) saveSite(c *call, id string, r siteRecord, more ...database.Change) error {
+	if r.Added.IsZero() {
+		r.Added = h.config.Now()
+	}
+	if err := h.db.Write(c.ctx, append(more, database.Change{Table: database.Sites, ID: id, Value: r})...); err != nil {
+		return err
+	}
+	s := h.sites[id]
+	if s != nil {
+		h.byName = slices.DeleteFunc(h.byName, func(other *site) bool { return other == s })
+	}
+	s = h.setSite(id, r)
+	i, _ := slices.BinarySearchFunc(h.byName, s, compareNames)
+	h.byName = slices.Insert(h.byName, i, s)
+	s.wake()
+	return nil
+}
+
+func compareNames(a, b *site) int { return strings.Compare(a.name, b.name) }
+
+func (h *Hub) sortSites() { h.byName = slices.SortedFunc(maps.Values(h.sites), compareNames) }
+
+// saveReports writes the reports that have changed, in batches that do not delay other writes for long.
+func (h *Hub) saveReports(ctx context.Context) error {
+	h.mu.Lock()
+	var changes []database.Change
+	sites := h.unsaved
+	for s := range sites {
+		changes = append(changes, database.Change{Table: database.Reports, ID: s.id, Value: s.reportRecord})
+	}
+	h.unsaved = map[*site]bool{}
+	h.mu.Unlock()
+	for batch := range slices.Chunk(changes, 200) {
+		if err := h.db.Write(ctx, batch...); err != nil {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			maps.Copy(h.unsaved, sites)
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *site) state() string {
+	switch {
+	case s.Report == nil:
+		return api.SitePlanned
+	case s.link != nil:
+		return api.SiteConnected
+	case s.Report.Offline:
+		return api.SiteOffline
+	}
+	return api.SiteSilent
+}
+
+func (s *site) allows(permission string) bool {
+	return s.Report != nil && slices.Contains(s.Report.Allow, permission)
+}
+
+// values returns what a selector compares with a key.
+func (s *site) values(key string) (out []string) {
+	switch key {
+	case "name":
+		return []string{s.name}
+	case "group":
+		return []string{s.group}
+	case "state":
+		return []string{s.state()}
+	case "version":
+		if s.Report != nil {
+			for _, r := range s.Report.Releases() {
+				out = append(out, string(r.Version))
+			}
+		}
+	default:
+		if value, ok := s.Labels[key]; ok {
+			return []string{value}
+		}
+	}
+	return out
+}
+
+func (s *site) show() api.FleetSite {
+	out := api.FleetSite{
+		ID: s.id, Name: s.name, Group: s.group, Labels: s.Labels, State: s.state(), LastSeen: s.LastSeen,
+	}
+	if r := s.Report; r != nil {
+		out.Hosts, out.Releases, out.Active, out.Drift = len(r.Hosts), r.Releases(), r.Active, r.Drift
+	}
+	return out
+}
+
+func (s *site) documents() api.FleetDocuments {
+	return api.FleetDocuments{Admission: s.Admission, Order: s.Order}
+}
+
+func (h *Hub) listSites(c *call, _ *nothing) (*api.HubPage[api.FleetSite], error) {
+	sites, err := h.selected(c)
+	if err != nil {
+		return nil, err
+	}
+	documents := c.query("documents") == "true" && !c.browser
+	return page(c, sites, func(s *site) api.FleetSite {
+		out := s.show()
+		if documents {
+			out.Documents = s.documents()
+		}
+		return out
+	})
+}
+
+func (h *Hub) showSite(c *call, _ *nothing) (api.FleetSite, error) {
+	out := c.site.show()
+	if out.Report, out.Backups = c.site.Report, c.site.backups; !c.browser {
+		out.Documents = c.site.documents()
+	}
+	return out, nil
+}
+
+func (h *Hub) labelSite(c *call, in *api.LabelChange) (out api.FleetSite, err error) {
+	next := c.site.siteRecord
+	next.Labels = map[string]string{}
+	maps.Copy(next.Labels, c.site.Labels)
+	for _, key := range in.Remove {
+		delete(next.Labels, key)
+	}
+	for key, value := range in.Set {
+		if err := api.CheckLabel(key, value); err != nil {
+			return out, err
+		}
+		next.Labels[key] = value
+	}
+	if len(next.Labels) > maxLabels {
+		return out, api.Invalid.Errorf("cannot label site %s: it would have more than %d labels", c.site.name,
+			maxLabels)
+	}
+	detail := strings.TrimPrefix(fmt.Sprint(next.Labels), "map")
+	err = h.saveSite(c, c.site.id, next, h.audit(c, "site/"+c.site.name, detail))
+	return c.site.show(), err
+}

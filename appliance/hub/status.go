@@ -1,0 +1,113 @@
+package hub
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+)
+
+func (h *Hub) statusRoutes() []*route {
+	get := http.MethodGet
+	return []*route{
+		on(get, "/v1/status", reader, "showStatus", h.status).reads("select"),
+		on(get, "/v1/audit", reader, "listAuditLog", h.listAudit).reads("after", "limit").withoutLock(),
+		stream(get, "/metrics", reader, "showMetrics", "text/plain; version=0.0.4", h.metrics),
+		on(http.MethodPost, "/v1/tickets", reader, "issueTicket", h.issueTicket).audited("issue sign-in link").
+			withKey(),
+	}
+}
+
+func (h *Hub) status(c *call, _ *nothing) (*api.FleetStatus, error) {
+	selector, err := api.ParseSelector(c.query("select"))
+	if err != nil {
+		return nil, err
+	}
+	out := &api.FleetStatus{
+		Name: h.fleet.Charter.Name, Caller: *c.person, Sites: map[string]int{}, Active: map[api.Severity]int{},
+		Kinds: []api.AlarmCount{}, Releases: []api.ReleaseCount{},
+	}
+	sites, kinds, now := h.matching(c.person, selector), map[string]*api.AlarmCount{}, h.config.Now()
+	for _, s := range sites {
+		out.Sites[s.state()]++
+	}
+	for _, a := range h.activeAlarms(c.person, selector) {
+		if h.isShelved(a, now) {
+			continue
+		}
+		k := kinds[a.Kind]
+		if k == nil {
+			k = &api.AlarmCount{Kind: a.Kind, Title: a.Title}
+			kinds[a.Kind] = k
+		}
+		if k.Count++; a.Severity.Rank() > k.Severity.Rank() {
+			k.Severity = a.Severity
+		}
+		out.Active[a.Severity]++
+	}
+	for _, k := range kinds {
+		out.Kinds = append(out.Kinds, *k)
+	}
+	slices.SortFunc(out.Kinds, func(a, b api.AlarmCount) int {
+		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), b.Count-a.Count, strings.Compare(a.Kind, b.Kind))
+	})
+	for ref, n := range countReleases(sites) {
+		out.Releases = append(out.Releases, api.ReleaseCount{ReleaseRef: ref, Sites: n})
+	}
+	slices.SortFunc(out.Releases, func(a, b api.ReleaseCount) int {
+		return compareReleases(a.ReleaseRef, b.ReleaseRef)
+	})
+	out.Kinds = out.Kinds[:min(len(out.Kinds), pageLimit)]
+	out.Releases = out.Releases[:min(len(out.Releases), pageLimit)]
+	return out, nil
+}
+
+func countReleases(sites []*site) map[api.ReleaseRef]int {
+	out := map[api.ReleaseRef]int{}
+	for _, s := range sites {
+		if s.Report != nil {
+			for _, ref := range s.Report.Releases() {
+				out[ref]++
+			}
+		}
+	}
+	return out
+}
+
+// compareReleases sorts by name, and the newest version first.
+func compareReleases(a, b api.ReleaseRef) int {
+	return cmp.Or(strings.Compare(a.Name, b.Name), b.Version.Compare(a.Version), cmp.Compare(a.Digest, b.Digest))
+}
+
+// metrics writes gauges in the Prometheus text format. No label has a value that a site chooses.
+func (h *Hub) metrics(c *call, w http.ResponseWriter) error {
+	sites, alarms, campaigns := map[string]int{}, map[string]int{}, map[string]int{}
+	h.mu.Lock()
+	for _, s := range h.matching(c.person, nil) {
+		sites[fmt.Sprintf("group=%q,state=%q", s.group, s.state())]++
+	}
+	for _, a := range h.activeAlarms(c.person, nil) {
+		alarms[fmt.Sprintf("severity=%q", a.Severity)]++
+	}
+	for _, r := range h.campaigns {
+		if !r.Closed && c.person.CoversAll(r.Groups) {
+			campaigns[fmt.Sprintf("state=%q", r.State)]++
+		}
+	}
+	h.mu.Unlock()
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4")
+	gauge := func(name, help string, values map[string]int) {
+		fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s gauge\n", name, help)
+		for _, labels := range slices.Sorted(maps.Keys(values)) {
+			fmt.Fprintf(w, "%s{%s} %d\n", name, labels, values[labels])
+		}
+	}
+	gauge("roost_hub_sites", "Number of sites.", sites)
+	gauge("roost_hub_alarms", "Number of active alarms, including shelved ones.", alarms)
+	gauge("roost_hub_campaigns", "Number of open campaigns.", campaigns)
+	return nil
+}

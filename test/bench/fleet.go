@@ -1,0 +1,222 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"roost/appliance/api"
+	"roost/appliance/hub/database/databasetest"
+	"roost/appliance/hub/hubclient"
+	"roost/appliance/hub/hubtest"
+	"roost/images"
+	"roost/images/sleep"
+)
+
+// fleet measures a hub in a process of its own, with 10,000 simulated sites in this one.
+func (b *bench) fleet(ctx context.Context) (rows []Row, err error) {
+	if _, err := output(ctx, "go", "build", "-o", b.path("roost"), b.source); err != nil {
+		return nil, err
+	}
+	postgres, stop, err := databasetest.Start(func() bool { return sleep.For(ctx, 100*time.Millisecond) })
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+	for _, engine := range [][2]string{{"SQLite", ""}, {"PostgreSQL", postgres}} {
+		b.say("a hub on %s", engine[0])
+		f := &fleetBench{program: b.path("roost"), dir: b.path("hub"), engine: engine[0], database: engine[1]}
+		err := f.run(ctx)
+		if rows = append(rows, f.rows...); err != nil {
+			return rows, err
+		}
+	}
+	return rows, nil
+}
+
+// fleetBench is the measurement of one database engine.
+type fleetBench struct {
+	program, dir, engine, database, address string
+
+	*hubtest.Fleet
+	hub     *service
+	admin   *hubclient.Client
+	sites   []*hubtest.Site
+	traffic atomic.Int64 // bytes of TCP payload, and an estimate of the headers
+	rows    []Row
+}
+
+func (f *fleetBench) add(what string, unit Unit, limit, value float64) {
+	f.rows = append(f.rows, Row{
+		What: "hub on " + f.engine + ": " + what, Unit: unit, Target: Target{Limit: limit, Zero: limit == 0},
+		Results: []Result{{Who: ours, Value: value}},
+	})
+}
+
+func (f *fleetBench) run(ctx context.Context) (err error) {
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	f.address = free.Addr().String()
+	if err := errors.Join(free.Close(), os.RemoveAll(f.dir)); err != nil {
+		return err
+	}
+	if f.Fleet, err = hubtest.New(f.dir, "https://"+f.address); err != nil {
+		return err
+	}
+	defer func() {
+		var stopping sync.WaitGroup
+		for _, s := range f.sites {
+			stopping.Go(s.Stop)
+		}
+		if stopping.Wait(); f.hub != nil {
+			f.hub.stop()
+		}
+	}()
+	for _, step := range []func(context.Context) error{f.start, f.queries, f.idle, f.alarm, f.outage} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *fleetBench) start(ctx context.Context) (err error) {
+	f.hub, err = start(ctx, nil, "env", "GOMAXPROCS=2", f.program, "hub", "serve", f.dir, "--listen", f.address,
+		"--database="+f.database)
+	if err != nil {
+		return err
+	}
+	return f.hub.await(ctx, time.Minute, func() bool { f.admin, err = f.Connect(ctx, f.Admin); return err == nil })
+}
+
+// grow adds sites with five alarms each, and waits until n are connected.
+func (f *fleetBench) grow(ctx context.Context, n int) error {
+	release := api.ReleaseRef{Digest: images.DigestOf(nil), Name: "edge", Version: "1.0.0"}
+	for i := len(f.sites); i < n; i++ {
+		s, err := f.NewSite(ctx, fmt.Sprint("site-", i), fmt.Sprint("group-", i%20), release)
+		if err == nil {
+			err = f.admin.Do(ctx, http.MethodPut, "/v1/documents", api.FleetDocuments{Admission: s.Admission}, nil)
+		}
+		if err != nil {
+			return err
+		}
+		for kind := range 5 {
+			raiseAt(s, fmt.Sprint("kind-", kind))
+		}
+		s.Route.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, network, address)
+			return countedConn{conn, &f.traffic}, err
+		}
+		s.Start()
+		f.sites = append(f.sites, s)
+	}
+	return f.await(ctx, "/v1/sites?select=state%3Dconnected", n)
+}
+
+func raiseAt(s *hubtest.Site, kind string) {
+	s.With(func(state *hubtest.State) {
+		state.Alarms = append(state.Alarms, api.FleetAlarm{
+			ID: kind, Kind: kind, Severity: api.Minor, Title: "Disk is failing", Raised: time.Now(),
+			Text: "controller-0: the disk reports 24 reallocated sectors", Remedy: "Replace the disk.",
+		})
+	})
+}
+
+// await waits until a list has n items.
+func (f *fleetBench) await(ctx context.Context, list string, n int) error {
+	return f.hub.await(ctx, 10*time.Minute, func() bool {
+		page, err := hubclient.Get[api.HubPage[struct{}]](ctx, f.admin, list+"&limit=1")
+		return err == nil && page.Found == n || !sleep.For(ctx, 500*time.Millisecond)
+	})
+}
+
+func (f *fleetBench) queries(ctx context.Context) error {
+	paths := []string{"/v1/sites", "/v1/alarms", "/v1/status", "/v1/packages?q=openssl%3C3.5.4"}
+	before := map[string]float64{}
+	for _, n := range []int{1000, 10_000} {
+		if err := f.grow(ctx, n); err != nil {
+			return err
+		}
+		for _, path := range paths {
+			const repeats = 10
+			began := time.Now()
+			for range repeats {
+				if _, err := hubclient.Get[struct{}](ctx, f.admin, path); err != nil {
+					return err
+				}
+			}
+			took := time.Since(began).Seconds() / repeats
+			if n == 10_000 {
+				f.add(path+" at 10,000 sites", Seconds, 0.2, took)
+				f.add("  growth from 1,000 sites", Count, 10, took/before[path])
+			}
+			before[path] = took
+		}
+	}
+	return nil
+}
+
+func (f *fleetBench) idle(ctx context.Context) error {
+	const period = 5 * time.Minute
+	process, err := procfs.NewProc(f.hub.cmd.Process.Pid)
+	if err != nil {
+		return err
+	}
+	first, err := process.Stat()
+	f.traffic.Store(0)
+	sleep.For(ctx, period)
+	last, other := process.Stat()
+	f.add("memory with 10,000 idle sites", Megabytes, 1500, float64(last.ResidentMemory())/1e6)
+	f.add("share of a CPU core", Percent, 10, 100*(last.CPUTime()-first.CPUTime())/period.Seconds())
+	f.add("traffic of a site in a day", Megabytes, 1,
+		float64(f.traffic.Load())/float64(len(f.sites))*float64(24*time.Hour/period)/1e6)
+	return errors.Join(err, other, ctx.Err())
+}
+
+func (f *fleetBench) alarm(ctx context.Context) error {
+	began := time.Now()
+	raiseAt(f.sites[0], "new")
+	err := f.await(ctx, "/v1/alarms?kind=new", 1)
+	f.add("from a site's alarm to the hub", Seconds, 15, time.Since(began).Seconds())
+	return err
+}
+
+func (f *fleetBench) outage(ctx context.Context) error {
+	f.hub.stop()
+	sleep.For(ctx, 10*time.Second)
+	began := time.Now()
+	if err := f.start(ctx); err != nil {
+		return err
+	}
+	if err := f.await(ctx, "/v1/sites?select=state%3Dconnected", len(f.sites)); err != nil {
+		return err
+	}
+	f.add("all sites back after 10 s without it", Seconds, 120, time.Since(began).Seconds())
+	alarms, err := hubclient.Get[api.HubPage[struct{}]](ctx, f.admin, "/v1/alarms?limit=1")
+	f.add("  alarms that this has raised", Count, 0, float64(alarms.Found-5*len(f.sites)-1))
+	return err
+}
+
+// countedConn counts the bytes of each read and write, with the IPv4 and TCP headers of a segment and its ACK.
+type countedConn struct {
+	net.Conn
+	bytes *atomic.Int64
+}
+
+func (c countedConn) count(n int, err error) (int, error) {
+	c.bytes.Add(int64(n + 2*52))
+	return n, err
+}
+
+func (c countedConn) Read(p []byte) (int, error)  { return c.count(c.Conn.Read(p)) }
+func (c countedConn) Write(p []byte) (int, error) { return c.count(c.Conn.Write(p)) }

@@ -1,0 +1,113 @@
+package site
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/lab"
+	"roost/test/e2e"
+)
+
+// TestHub has a site of two containers whose only way to its hub is an HTTP proxy.
+func TestHub(t *testing.T) {
+	s := start(t, "hub")
+	s.BuildEdge("2", "3")
+	s.Build("uplink", "edge-uplink")
+	s.MakeSite(e2e.Containers("1")[:2])
+	s.InstallPair()
+	s.Step("the site gets a proxy", func(ctx context.Context) error {
+		var config map[string]any
+		if err := errors.Join((&servers{site: s}).start(ctx), s.Query(ctx, &config, "site", "config")); err != nil {
+			return err
+		}
+		config["proxy"] = map[string]string{
+			"url": "http://" + lab.Gateway + ":3128", "username": "roost", "password": proxyPassword,
+		}
+		return s.configureFrom(ctx, config)
+	})
+	s.Step("the site joins a hub", func(ctx context.Context) error { return s.joinHub(ctx, outsideAddress) })
+	s.Step("a campaign updates it", s.goodCampaign)
+	s.Step("release 3 fails its health gate", s.badCampaign("3", "3.0.0", "ssh", "worker-0", "controller-0"))
+	s.Step("the next release cuts the uplink", s.badCampaign("uplink", "3.5.0", "hub", "worker-0", "controller-0"))
+}
+
+// TestHubWithVM has a site of one virtual machine, and a release that dies before it can report anything.
+func TestHubWithVM(t *testing.T) {
+	s := start(t, "hub-vm")
+	s.Virtual = true
+	s.BuildEdge("2", "5")
+	s.MakeSingle(lab.Spec{})
+	s.Step("install the controller", s.InstallController)
+	s.Step("the site joins a hub", func(ctx context.Context) error { return s.joinHub(ctx, lab.Gateway) })
+	s.Step("a campaign updates it", s.goodCampaign)
+	s.Step("release 5 does not boot", s.badCampaign("5", "5.0.0", "canary", "controller-0"))
+}
+
+func (s *site) configureFrom(ctx context.Context, config any) error {
+	text, err := json.Marshal(config)
+	file := s.Path("hub-site.json")
+	if err := errors.Join(err, os.WriteFile(file, text, 0o600)); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "site", "config", "--file", file)
+}
+
+// joinHub starts a hub at an address of the lab's computer, and waits until a verb works through it.
+func (s *site) joinHub(ctx context.Context, address string) error {
+	dir := s.Path("hub")
+	err := s.Roost(ctx, "hub", "init", dir, "--name", "lab", "--url", "https://"+address+":8443",
+		"--fleet-key", s.Path("fleet.key"))
+	hub := s.Command(context.Background(), "hub", "serve", dir)
+	if err == nil {
+		err = s.Lab.Start(hub)
+	}
+	if err != nil {
+		return err
+	}
+	s.T.Cleanup(func() { hub.Process.Signal(syscall.SIGTERM); hub.Wait() })
+	for _, verb := range []string{"fleet status", "site join --group lab", "host list --site hub:" + e2e.SiteName} {
+		if err := s.Eventually(ctx, func() error { return s.Roost(ctx, strings.Fields(verb)...) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *site) pushToHub(ctx context.Context, n string) error {
+	return s.Roost(ctx, "fleet", "release", "push", s.Depot(n), "--release", s.Digest(n))
+}
+
+func (s *site) goodCampaign(ctx context.Context) error {
+	if err := errors.Join(s.pushToHub(ctx, "1"), s.pushToHub(ctx, "2")); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "campaign", "start", "2.0.0", "--soak", "1m", "--wait")
+}
+
+// badCampaign returns the step in which a campaign stops by itself, and the hosts return to release 2.
+func (s *site) badCampaign(n, version, cause string, hosts ...string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := s.pushToHub(ctx, n); err != nil {
+			return err
+		}
+		var c api.Campaign
+		ended := s.Roost(ctx, "campaign", "start", version, "--wait")
+		if err := s.Query(ctx, &c, "campaign", "status"); err != nil || c.State != api.Stopped ||
+			!strings.Contains(c.Reason, cause) {
+			return errors.Join(fmt.Errorf("the campaign is %s: %s", c.State, c.Reason), ended, err)
+		}
+		for _, host := range hosts {
+			if _, err := s.AwaitHost(ctx, host, s.Runs("2")); err != nil {
+				return err
+			}
+		}
+		return s.Roost(ctx, "campaign", "abort", c.ID)
+	}
+}
