@@ -336,7 +336,7 @@ operations:
     description: Returns the hub's permissions, the site's signed documents, and the state of the link.
   joinFleet:
     tag: Site
-    summary: Join a fleet, or change the hub's permissions
+    summary: Join a fleet or change the hub's permissions
     description: >-
       The documents must include the charter and this site's admission. The site pins the fleet key. It must leave
       a fleet before it joins another.
