@@ -49,6 +49,7 @@ type streams struct {
 }
 
 type stream struct {
+	caller *call // a copy, because authorization changes the original concurrently
 	need   access
 	cancel func()
 }
@@ -56,7 +57,8 @@ type stream struct {
 // add registers a request. It must be called before authorization, so that no request races with the removal of its
 // operator. The caller calls remove when the request ends.
 func (p *streams) add(c *call, w http.ResponseWriter, need access) (remove func()) {
-	if c.caller.Kind != "operator" {
+	mayBeFromFleet := c.caller.Kind == "enrolling" && rank(need) >= 0 // only authorization can tell
+	if c.caller.Kind != "operator" && !mayBeFromFleet {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
@@ -67,7 +69,7 @@ func (p *streams) add(c *call, w http.ResponseWriter, need access) (remove func(
 	if p.calls == nil {
 		p.calls = map[*call]stream{}
 	}
-	p.calls[c] = stream{need, func() {
+	p.calls[c] = stream{&call{caller: c.caller, maxRole: c.maxRole}, need, func() {
 		cancel()
 		// Reading a body ignores the context. A writer without deadlines has no body in transit.
 		now := time.Now()
@@ -111,8 +113,8 @@ func (s *Server) refresh(ctx context.Context) {
 	s.headers.Store(&headers)
 	s.streams.mu.Lock()
 	defer s.streams.mu.Unlock()
-	for c, stream := range s.streams.calls {
-		if _, _, err := checkRole(site, c, stream.need); err != nil {
+	for _, stream := range s.streams.calls {
+		if _, _, err := checkRole(site, stream.caller, stream.need); err != nil {
 			stream.cancel()
 		}
 	}
