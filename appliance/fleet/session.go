@@ -26,6 +26,7 @@ const (
 	maxRedial   = 5 * time.Minute
 	sessionTime = 24 * time.Hour // after which the site dials again, to follow DNS
 	maxDesired  = 4 << 20        // bytes
+	maxTask     = 64 << 10       // bytes of a task, without its order
 )
 
 // session is one link to the hub.
@@ -82,10 +83,21 @@ func (m *Manager) followCharter(ctx context.Context) bool {
 	return false
 }
 
+// acceptDocuments stores the documents that are new. It writes nothing otherwise, so that a hub cannot fill the audit
+// log by repeating them.
 func (m *Manager) acceptDocuments(ctx context.Context, d api.FleetDocuments) error {
-	return m.change(ctx, hub(), "accept documents of fleet", func(r *Record) error {
-		return r.accept(m.config.Site, d)
+	unchanged := errors.New("the site has these documents")
+	err := m.change(ctx, hub(), "accept documents of fleet", func(r *Record) error {
+		before := r.Documents
+		if err := r.accept(m.config.Site, d); err != nil || r.Documents != before {
+			return err
+		}
+		return unchanged
 	})
+	if errors.Is(err, unchanged) {
+		return nil
+	}
+	return err
 }
 
 // runSession serves one link until it fails. instance lets the hub detect two active controllers of one site.
@@ -145,11 +157,23 @@ func (m *Manager) follow(ctx context.Context, s *session, instance string, diale
 		if err := json.Unmarshal(lines.Bytes(), &d); err != nil {
 			return fmt.Errorf("cannot read the hub's desired state: %w", err)
 		}
+		if isOversized(d.Update) || isOversized(d.Configure) {
+			return fmt.Errorf("cannot read the hub's desired state: a task is larger than %d bytes", maxTask)
+		}
 		if err := m.reconcile(ctx, s, &d, dialed); err != nil {
 			return err
 		}
 	}
 	return errors.Join(errors.New("the hub has closed the link"), lines.Err())
+}
+
+// isOversized reports whether the unsigned parts of a task, which the site stores, are too large. task may be nil.
+func isOversized(task *api.Task) bool {
+	if task == nil {
+		return false
+	}
+	text, _ := json.Marshal(api.Task{ID: task.ID, Releases: task.Releases}) // plain values always marshal
+	return len(text) > maxTask
 }
 
 // reconcile takes documents before tasks and calls, so that those are checked against the newest list of people.
