@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -37,12 +38,13 @@ func PostgreSQL(t testing.TB) string {
 // Start starts Debian's PostgreSQL server, which listens only on a socket in a temporary directory. It calls wait
 // until the server is ready or wait returns false.
 func Start(wait func() bool) (url string, stop func(), err error) {
-	bin, env, err := find()
+	dir, err := os.MkdirTemp("/tmp", "roost-pg") // the path of a socket is short, and another user may need it
 	if err != nil {
 		return "", nil, err
 	}
-	dir, err := os.MkdirTemp("/tmp", "roost-pg") // the path of a socket is short, and another user may need it
+	bin, env, err := find(dir)
 	if err != nil {
+		os.RemoveAll(dir)
 		return "", nil, err
 	}
 	command := func(name string, args ...string) *exec.Cmd {
@@ -81,19 +83,34 @@ func Start(wait func() bool) (url string, stop func(), err error) {
 }
 
 // find returns the directory of the server's programs: those that are installed, or else those that make unpacks.
-func find() (bin string, env []string, err error) {
+// It copies them to scratch if the server's user cannot reach them, as in a checkout below /root.
+func find(scratch string) (bin string, env []string, err error) {
 	roots := []string{"/"}
 	for dir, _ := os.Getwd(); len(dir) > 1; dir = filepath.Dir(dir) {
 		roots = append(roots, filepath.Join(dir, "out", "postgresql"))
 	}
 	for _, root := range roots {
 		if found, _ := filepath.Glob(filepath.Join(root, "usr/lib/postgresql/*/bin/initdb")); len(found) > 0 {
+			bin = strings.TrimPrefix(filepath.Dir(found[0]), root)
+			if os.Getuid() == 0 && !isPublic(root) {
+				out, err := exec.Command("cp", "-a", filepath.Join(root, "usr"), scratch).CombinedOutput()
+				if err != nil {
+					return "", nil, fmt.Errorf("cannot copy PostgreSQL: %w: %s", err, out)
+				}
+				root = scratch
+			}
 			machine := map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
 			libraries := filepath.Join(root, "usr/lib", machine+"-linux-gnu")
-			return filepath.Dir(found[0]), []string{"LD_LIBRARY_PATH=" + libraries, "LC_ALL=C"}, nil
+			return filepath.Join(root, bin), []string{"LD_LIBRARY_PATH=" + libraries, "LC_ALL=C"}, nil
 		}
 	}
 	return "", nil, fmt.Errorf("cannot find PostgreSQL; run make out/postgresql")
+}
+
+// isPublic reports whether every user may enter a directory with an absolute path.
+func isPublic(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && info.Mode()&0o001 != 0 && (dir == "/" || isPublic(filepath.Dir(dir)))
 }
 
 func accepts(url string) bool {
