@@ -114,6 +114,8 @@ func (a *application) planSite(hub *hubclient.Client, s api.FleetSite, admission
 		return nil
 	case s.State == api.SiteOffline && a.out == "":
 		lines = []string{"skipped, because it has no link; see --out"}
+	case last.Version.Serial > time.Now().Add(48*time.Hour).Unix(): // its successor would block all later orders
+		return errors.New("the hub dates its last order in the future; check the clocks of this computer and the hub")
 	default:
 		if len(s.Drift) > 0 {
 			lines = append(lines, "discards the site's changes of "+strings.Join(s.Drift, ", "))

@@ -112,6 +112,11 @@ func (h *Hub) takeFromSite(c *call, id string, d api.FleetDocuments) error {
 	if charter.Content[api.SiteOrder](d.Order).Site != id || len(d.Order.Document) > 2*api.MaxOrderBytes {
 		return api.Invalid.Errorf("cannot accept order: it is too large, or for another site")
 	}
+	// Later orders must exceed its version, so a forged one could block them all.
+	v := d.Order.Version()
+	if v.Charter > h.fleet.Charter.Version.Charter || checkSerial(v, h.config.Now()) != nil {
+		return api.Invalid.Errorf("cannot accept order: it is dated in the future, or follows an unknown charter")
+	}
 	next := s.siteRecord
 	next.Order = d.Order
 	return h.saveSite(c, id, next)
