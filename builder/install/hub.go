@@ -1,8 +1,7 @@
 package main
 
-// hubUnit runs a hub. The package does not enable it. With DynamicUser, systemd makes the directory and everything in
-// it
-// belong to the unit's user at each start.
+// hubUnit runs a hub. The package does not enable it. With DynamicUser, systemd gives a copied directory and all that
+// it contains to the unit's user.
 const hubUnit = `[Unit]
 Description=Roost hub
 Documentation=man:roost(1)
