@@ -169,7 +169,8 @@ func TestStageByDelta(t *testing.T) {
 			go stage.Run(t.Context())
 			synctest.Wait()
 			root, err := os.ReadFile(filepath.Join(dir, d.two.Document.Root.Digest.Hex()))
-			if s := stage.Status(); !s.Complete || s.Stored != s.Size || !bytes.Equal(root, d.two.Parts[images.KindRoot]) {
+			s := stage.Status()
+			if !s.Complete || s.Stored != s.Size || !bytes.Equal(root, d.two.Parts[images.KindRoot]) {
 				t.Errorf("status %+v, root: %v", s, err)
 			}
 			if left, _ := os.ReadDir(dir + ".delta"); len(left) > 0 || (len(d.full) > 0) != damaged {

@@ -221,7 +221,9 @@ func blockerTable(u *api.Update) cli.Table {
 
 // releaseFor resolves ref to a release in the site's depot. If ref names another depot, it first copies the release,
 // unless this is a dry run.
-func releaseFor(c *cobra.Command, site *client.Client, ref, selector string, o pushOptions) (out api.Release, err error) {
+func releaseFor(
+	c *cobra.Command, site *client.Client, ref, selector string, o pushOptions,
+) (out api.Release, err error) {
 	name, version, named := strings.Cut(ref, ":")
 	switch {
 	case isDepot(ref):

@@ -57,7 +57,7 @@ type stream struct {
 // add registers a request. It must be called before authorization, so that no request races with the removal of its
 // operator. The caller calls remove when the request ends.
 func (p *streams) add(c *call, w http.ResponseWriter, need access) (remove func()) {
-	mayBeFromFleet := c.caller.Kind == "enrolling" && rank(need) >= 0 // only authorization can tell
+	mayBeFromFleet := c.caller.Kind == "enrolling" && rank(need) >= 0 // authorization decides that
 	if c.caller.Kind != "operator" && !mayBeFromFleet {
 		return func() {}
 	}

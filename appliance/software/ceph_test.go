@@ -149,14 +149,3 @@ func TestUpdateWhileCephIsOff(t *testing.T) {
 		t.Errorf("got %+v, %v", u, err)
 	}
 }
-
-func TestPlacementTakesStoredSeriesOfCeph(t *testing.T) {
-	m, s, _ := cephSite(t)
-	write(t, s, func(tx *store.Tx) {
-		seriesRecords().PutAs(tx, "site", &dataSeries{Schema: 1, Series: map[string]images.Version{images.Ceph: "19"}})
-	})
-	if err := m.recordSeries(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	write(t, s, func(tx *store.Tx) { wantText(t, store.Placement(tx).CephSeries(), "19") })
-}

@@ -64,13 +64,6 @@ func (m *Manager) recordSeries(ctx context.Context) error {
 		if due = len(now) > 0 && (stored == nil || !maps.Equal(stored.Series, now)); due {
 			seriesRecords().PutAs(tx, "site", &dataSeries{Schema: 1, Series: now})
 		}
-		// A cluster that is older than the placement's record of its series may have a later one than the default.
-		if p, series := store.Placement(tx), now[images.Ceph]; p.Revision != 0 && p.Founder == "" &&
-			p.Ceph.Series == "" && series != "" && series.Compare(api.FirstCephSeries) > 0 {
-			p = p.Clone()
-			p.Ceph.Series, due = series, true
-			store.Placements().Put(tx, p)
-		}
 		return nil
 	}
 	if err := m.config.Store.View(ctx, record); err != nil || !due {

@@ -19,8 +19,8 @@ import (
 	"roost/images/depot"
 )
 
-// delta compares deltas of edge with xdelta3 and RAUC. The target has all current updates, and the base is the last point
-// release of Debian, once with its own kernel and once with the target's.
+// delta compares deltas of edge with xdelta3 and RAUC. The target has all current updates, and the base is the last
+// point release of Debian, once with its own kernel and once with the target's.
 func (b *bench) delta(ctx context.Context) (rows []Row, err error) {
 	e, err := b.built(ctx)
 	if err != nil {

@@ -54,7 +54,7 @@ func (h *Host) recordSeries() component.Step {
 	}
 }
 
-// CheckRelease returns why a release cannot open the data that this host has converted, whatever the placement says.
+// CheckRelease returns why a release cannot open the data that this host has converted. It ignores the placement.
 func (h *Host) CheckRelease(d *images.Declaration) error {
 	if series := h.opened(); series != api.FirstCephSeries {
 		return d.CheckData(images.Ceph, series)
