@@ -10,7 +10,7 @@ import (
 //go:embed isolation.go kubernetes.go link.go member.go overview.go placement.go problem.go receiver.go
 //go:embed release.go restart.go restore.go service.go shutdown.go site.go software.go ticket.go undo.go
 //go:embed bmc.go ceph_full.go cloud.go cloud_databases.go fence.go group.go guard.go poll.go usage.go workload.go
-//go:embed rollout.go staging.go
+//go:embed ceph_upgrade.go rollout.go staging.go
 //go:embed campaign.go fleet.go fleet_link.go hub.go
 var sources embed.FS
 
