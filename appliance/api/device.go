@@ -59,6 +59,10 @@ func (i *Inventory) CheckDevice(c *spec.Config, d spec.Device, systemDisk string
 	switch card := i.Function(d.PCI); {
 	case card.Parent != "":
 		return fmt.Errorf("it is a virtual function; use %s with functions", card.Parent)
+	case slices.Contains([]string{"i6300ESB timer", "hpwdt", "pcwd_pci", "wdt_pci"}, card.Driver):
+		return errors.New("it is the host's watchdog; choose another device")
+	case d.Functions > 0 && card.MaxFunctions == 0:
+		return errors.New("it has no SR-IOV; remove functions, or enable SR-IOV in the firmware")
 	case d.Functions > card.MaxFunctions:
 		return fmt.Errorf("it has at most %d virtual functions, not %d", card.MaxFunctions, d.Functions)
 	case d.VFIO() && card.Group == "":
@@ -151,10 +155,10 @@ func (i *Inventory) CheckGroups(all spec.Devices, d spec.Device) error {
 			case !d.VFIO() || other.Group != f.Group || other.Address == f.Address:
 			case given && (entry.For != d.For || !entry.VFIO() || d.For == spec.ForPods):
 				return fmt.Errorf("IOMMU group %s would have two owners: it also has %s of device %s; "+
-					"move the card to another slot", f.Group, other.Address, entry.Name)
+					"if it is a card, move it to another slot", f.Group, other.Address, entry.Name)
 			case !given && other.Driver != "":
 				return fmt.Errorf("IOMMU group %s would have two owners: it also has %s, which the host uses; "+
-					"move the card to another slot", f.Group, other.Address)
+					"if it is a card, move it to another slot", f.Group, other.Address)
 			}
 		}
 	}

@@ -27,6 +27,8 @@ func TestCheckDevice(t *testing.T) {
 		{"<nil>", func(setup) {}},
 		{"<nil>", func(s setup) { s.d.Functions = 7 }},
 		{"at most 7", func(s setup) { s.d.Functions = 8 }},
+		{"no SR-IOV", func(s setup) { s.d.PCI, s.d.Functions = port, 1 }},
+		{"watchdog", func(s setup) { s.PCI[0].Driver = "i6300ESB timer" }},
 		{"no device", func(s setup) { s.d.PCI = "0000:09:00.0" }},
 		{"set id to 8086:10c9", func(s setup) { s.d.ID = "8086:1521" }},
 		{"needs an IOMMU", func(s setup) { s.PCI[0].Group = "" }},

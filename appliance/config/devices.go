@@ -47,10 +47,16 @@ func checkDevices(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 			return api.Invalid.Errorf("cannot use device %q of host %s: a container has no devices", d.Name, h.Name)
 		case !usable:
 			return api.Invalid.Errorf("cannot use device %q of host %s: the host does not run a release that "+
-				"supports devices; install or update it first", d.Name, h.Name)
+				"supports devices; install or update it first, and wait until it is in service", d.Name, h.Name)
 		}
 		if err := machine.CheckDevice(next, d, h.Disk); err != nil {
 			return api.Invalid.Errorf("cannot use device %q (%s) of host %s: %v", d.Name, d.PCI, h.Name, err)
+		}
+		// Shortly after a boot, the inventory does not have the DHCP lease yet.
+		isBootNIC := func(nic api.NIC) bool { return nic.Bus == d.PCI && nic.MAC != "" && nic.MAC == h.BootMAC }
+		if !stored && len(next.AllLinks()) == 0 && slices.ContainsFunc(machine.NICs, isBootNIC) {
+			return api.Invalid.Errorf("cannot use device %q (%s) of host %s: the host booted through this NIC; "+
+				"choose another, or first configure the host's interfaces", d.Name, d.PCI, h.Name)
 		}
 	}
 	return nil

@@ -21,6 +21,7 @@ func TestDevices(t *testing.T) {
 					{Address: nic, Vendor: "8086", Device: id, Driver: "igb", Group: "1", MaxFunctions: 7},
 					{Address: controller, Vendor: "8086", Device: "0953", Driver: "nvme", Group: "2"},
 				},
+				NICs:  []api.NIC{{Name: "eth0", MAC: "52:54:00:00:00:77", Bus: nic}},
 				Disks: []api.Disk{{Path: "/dev/nvme0n1", Controllers: []string{controller}}},
 			})
 		})
@@ -43,6 +44,9 @@ func TestDevices(t *testing.T) {
 	}
 	plug("10c9")
 	change("old", "update it first", fast(2))
+	o.observe("c", func(h *api.Host) { h.BootMAC = "52:54:00:00:00:77" })
+	change("c", "booted through this NIC", fast(2))
+	o.observe("c", func(h *api.Host) { h.BootMAC = "" })
 	change("c", "at most 7", fast(8))
 	change("c", "id:8086:10c9", fast(2))
 	change("c", "changes when the host is locked", fast(4))

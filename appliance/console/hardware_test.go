@@ -152,7 +152,7 @@ func TestConfigureHostRefused(t *testing.T) {
 	contains(t, submit("network", "7", "text", "ntp: [a]"), "Cannot read the networks", "ntp: [a]</textarea>")
 	contains(t, submit("processors", "6", "platform", "0"), "changed since you began", `name="revision" value="7"`)
 	contains(t, submit("", "6", "text", "dns: []"), "open this form again", `name="revision" value="6"`)
-	contains(t, submit("devices", "7", "functions", "many"), "want a number", `value="many"`)
+	contains(t, submit("devices", "7", "functions", "many"), "for virtual functions: want a number", `value="many"`)
 	contains(t, submit("devices&remove=gone", "7", "", ""), "has no device")
 	contains(t, submit("none", "7", "text", ""), "Cannot find this setting")
 	h.begun = before(13 * time.Hour)

@@ -107,6 +107,10 @@ func (p *page) deviceInputs(c *spec.Config, d spec.Device) ([]input, error) {
 		}
 	}
 	number := func(n int) string { return strings.TrimPrefix(strconv.Itoa(n), "0") }
+	functionsHint := "If empty, the owner gets the device itself."
+	if d.Name != "" {
+		functionsHint += " A change waits until the host is locked."
+	}
 	return []input{
 		{Name: "name", Label: "Name", Example: "fast", Value: d.Name, Hint: "Pods request roost.local/NAME."},
 		{
@@ -119,7 +123,7 @@ func (p *page) deviceInputs(c *spec.Config, d spec.Device) ([]input, error) {
 		},
 		{
 			Name: "functions", Label: "Virtual functions", Example: "4", Value: number(d.Functions),
-			Hint: "If empty, the owner gets the device itself. A change waits until the host is locked.",
+			Hint: functionsHint,
 		},
 		{
 			Name: "driver", Label: "Driver", Value: d.Driver, Hint: "vfio needs an IOMMU.",
@@ -140,16 +144,16 @@ func (p *page) deviceInputs(c *spec.Config, d spec.Device) ([]input, error) {
 func parseDevice(values []string) (spec.Device, error) {
 	var errs []error
 	text := func(n int) string { return strings.TrimSpace(values[n]) }
-	number := func(n int) int {
+	number := func(n int, field string) int {
 		value, err := strconv.Atoi(cmp.Or(text(n), "0"))
 		if err != nil {
-			errs = append(errs, fmt.Errorf("cannot use %q: want a number", values[n]))
+			errs = append(errs, fmt.Errorf("cannot use %q for %s: want a number", values[n], field))
 		}
 		return value
 	}
 	d := spec.Device{
-		Name: text(0), PCI: text(1), For: spec.Owner(text(2)), Functions: number(3), Driver: text(4), Physical: text(5),
-		Shares: number(6),
+		Name: text(0), PCI: text(1), For: spec.Owner(text(2)), Functions: number(3, "virtual functions"),
+		Driver: text(4), Physical: text(5), Shares: number(6, "shares"),
 	}
 	return d, errors.Join(errs...)
 }

@@ -70,7 +70,8 @@ func printable(text string, limit int) (shown string, omitted int) {
 // journalQuery returns the query in the page's URL.
 func (p *page) journalQuery() (q api.JournalQuery, err error) {
 	q = api.JournalQuery{
-		Units: strings.Fields(p.Query("unit")), Component: p.Query("component"), Priority: p.Query("priority"),
+		Units:     strings.Fields(strings.ReplaceAll(p.Query("unit"), ",", " ")),
+		Component: p.Query("component"), Priority: p.Query("priority"),
 	}
 	lines := cmp.Or(p.Query("lines"), strconv.Itoa(defaultLogLines))
 	if q.Lines, err = strconv.Atoi(lines); err != nil || q.Lines < 1 || q.Lines > maxLogLines {
@@ -147,7 +148,8 @@ func (p *page) loadLogs() error {
 		if next := l.Time.Truncate(time.Second); !q.Since.IsZero() { // the journal is searched by seconds
 			if !next.After(q.Since) {
 				next = q.Since.Add(time.Second)
-				out.Problem = api.Invalid.Errorf("this second has more than %d lines; ask for more lines", limit)
+				out.Problem = api.Invalid.Errorf("this second has more than %s; ask for more lines",
+					plural(limit, "line"))
 			}
 			out.Later = p.urlWith("since", next.Local().Format(localTime))
 		}

@@ -109,7 +109,8 @@ func (m *Manager) permit(
 		}
 		switch {
 		case h.Phase != api.InService:
-			return api.Conflict.Errorf("cannot read the journal of host %s: it is %s", h.Name, h.Phase)
+			return api.Conflict.Errorf("cannot read the journal of host %s: it has not booted from its disk yet "+
+				"(phase %s); wait until roost host list shows it in service", h.Name, h.Phase)
 		case h.Availability == api.Offline && !stale: // a stale record may be out of date
 			return api.Conflict.Errorf("cannot read the journal of host %s: it is offline, %s", h.Name, h.Reason)
 		}

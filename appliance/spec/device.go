@@ -111,6 +111,8 @@ func (d Device) validateIdentity() error {
 	switch {
 	case d.Name == "" || len(d.Name) > 32 || CheckName(d.Name) != nil:
 		return errors.New("want a name of up to 32 of a-z, 0-9 and inner hyphens")
+	case pciAddress.MatchString("0000:" + d.PCI):
+		return fmt.Errorf("want a PCI address with its domain, such as 0000:%s, not %[1]q", d.PCI)
 	case !pciAddress.MatchString(d.PCI):
 		return fmt.Errorf("want a PCI address in lower case, such as 0000:03:00.0, not %q", d.PCI)
 	case d.ID != "" && !pciID.MatchString(d.ID):
@@ -121,6 +123,8 @@ func (d Device) validateIdentity() error {
 
 func (d Device) validateUse() error {
 	switch {
+	case d.For == "":
+		return errors.New("it has no owner; set for to pods, vms or switch")
 	case !slices.Contains([]Owner{ForPods, ForVMs, ForSwitch}, d.For):
 		return fmt.Errorf("want for: pods, vms or switch, not %q", d.For)
 	case !slices.Contains([]string{"", DriverVFIO, DriverKernel}, d.Driver):

@@ -1,6 +1,7 @@
 package document
 
 import (
+	"errors"
 	"reflect"
 	"strings"
 	"testing"
@@ -71,6 +72,7 @@ func TestMistakes(t *testing.T) {
 		"flavors: {big: {cpu: 4}}\n":                                 `line 1: unknown field "cpu"; did you mean cpus?`,
 		"hostname: [w1]\n":                                           "line 1: hostname is a list; want a string",
 		"hostname: w1\nschema: \"1\"\n":                              `line 2: schema is "1"; want a number, without quotes`,
+		"hostname: w1\nschema: 2.5\n":                                `line 2: schema is 2.5; want an integer`,
 		"hostname: w1\nschema: 9k\n":                                 `line 2: schema is "9k"; want a number, without a unit`,
 		"interfaces:\n  - dhcp: \"true\"\n":                          `line 2: dhcp is "true"; want true or false, without quotes`,
 		"dns: 10.0.0.1\n":                                            `line 1: dns is "10.0.0.1"; want a list`,
@@ -83,6 +85,14 @@ func TestMistakes(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
+	}
+}
+
+func TestLocateDevice(t *testing.T) {
+	text := "flavors: {a: {devices: {edu: 1}}}\ndevices:\n  - name: edu\n"
+	err := Locate([]byte(text), errors.New(`cannot use device "edu" (devices): it has no owner`))
+	if !strings.HasPrefix(err.Error(), "line 3: ") {
+		t.Error(err)
 	}
 }
 

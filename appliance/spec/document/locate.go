@@ -25,7 +25,7 @@ func Locate(text []byte, err error) error {
 			}
 		}
 	}
-	if line = cmp.Or(findQuoted(scope, message), line); line == 0 {
+	if line = cmp.Or(findDevice(scope, message), findQuoted(scope, message), line); line == 0 {
 		return err
 	}
 	return fmt.Errorf("line %d: %w", line, err)
@@ -47,6 +47,21 @@ func findField(n *yaml.Node, path string) (key, value *yaml.Node) {
 		}
 	}
 	return key, value
+}
+
+var aboutDevice = regexp.MustCompile(`cannot use device "|" \(devices\) twice`)
+
+// findDevice is [findQuoted] for an error about a device. It searches only lists of devices, because flavors have the
+// same names.
+func findDevice(n *yaml.Node, message string) (line int) {
+	for i, child := range n.Content {
+		isList := i > 0 && n.Content[i-1].Value == "devices" && child.Kind == yaml.SequenceNode
+		if isList && aboutDevice.MatchString(message) {
+			line = cmp.Or(line, findQuoted(child, message))
+		}
+		line = cmp.Or(line, findDevice(child, message))
+	}
+	return line
 }
 
 // findQuoted returns the line of the first scalar that a message quotes, or 0.

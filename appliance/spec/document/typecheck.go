@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"reflect"
 	"regexp"
 	"slices"
@@ -113,6 +114,9 @@ func (c *checker) checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 		if octal.MatchString(n.Value) && n.Tag == "!!int" {
 			c.warnings = append(c.warnings, fmt.Sprintf("line %d: %s is %s, which YAML reads as an octal number; "+
 				"remove the leading zero", n.Line, name, n.Value))
+		}
+		if f, err := strconv.ParseFloat(n.Value, 64); err == nil && f != math.Trunc(f) && !reflect.Zero(t).CanFloat() {
+			return fmt.Errorf("line %d: %s is %s; want an integer", n.Line, name, n.Value)
 		}
 		if number {
 			return nil
