@@ -43,12 +43,17 @@ func runProtected(cmd *exec.Cmd) error {
 // protectProc makes the parts of a process's /proc read-only through which root could change the host's kernel. It
 // must be called on a locked thread that nothing else will use.
 func protectProc(pid int) error {
-	namespace, err1 := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", pid))
+	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", pid))
+	if err != nil {
+		return err
+	}
 	defer namespace.Close()
-	root, err2 := os.Open(fmt.Sprintf("/proc/%d/root", pid))
+	root, err := os.Open(fmt.Sprintf("/proc/%d/root", pid))
+	if err != nil {
+		return err
+	}
 	defer root.Close()
-	err := errors.Join(err1, err2, unix.Unshare(unix.CLONE_FS))
-	if err == nil {
+	if err = unix.Unshare(unix.CLONE_FS); err == nil {
 		err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNS)
 	}
 	if err == nil {

@@ -438,8 +438,10 @@ func TestDeltaOnDemand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !s.hasDelta(t, limited) || !s.hasDelta(t, limited) || !s.hasDelta(t, unlimited) || demands != 1 {
-		t.Errorf("a host has no delta after %d requests", demands)
+	for i, r := range []*depot.Release{limited, limited, unlimited} {
+		if !s.hasDelta(t, r) || demands != 1 {
+			t.Errorf("host %d has no delta, or the site had %d requests", i, demands)
+		}
 	}
 	if d, err := limited.FetchDelta(t.Context(), images.DigestOf(nil), t.TempDir(), nil); d != nil || err != nil {
 		t.Errorf("a base that the site does not have: %v, %v", d, err)
