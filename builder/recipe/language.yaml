@@ -353,7 +353,7 @@ keys:
       - {name: optional, type: boolean, doc: "Set to `true` to skip the edit if the file does not have the text, as in another suite."}
     example: |
       edits:
-        - {path: /etc/pam.d/sshd, old: "pam_motd.so", new: "pam_motd.so noupdate"}
+        - {path: /etc/pam.d/sshd, old: "pam_motd.so", new: "pam_motd.so noupdate", optional: true}
 
   - name: files
     type: object
