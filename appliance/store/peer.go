@@ -247,12 +247,7 @@ func (s *Store) monitorPeers(ctx context.Context, disk diskState) {
 		if err := disk.recordPeers(s.others(false), s.others(true)); err != nil {
 			s.log.Warn("cannot record the other members of the store", "error", err)
 		}
-		if err := s.defragIfNeeded(); err != nil {
-			s.log.Warn("cannot defragment the store", "error", err)
-		}
-		if err := s.clean(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot purge plaintext records from the store", "error", err)
-		}
+		s.maintainDatabase(ctx)
 		select {
 		case <-ctx.Done():
 			return
@@ -287,6 +282,30 @@ func (s *Store) wakeLearners(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	_ = s.proposeNoop(ctx) // without quorum, no member can join anyway
+}
+
+// maintainDatabase defragments and cleans the database, unless etcd is stopping. etcd stops by itself on a removed
+// member, and closes its database only after attached functions return. A read of a closed database panics.
+func (s *Store) maintainDatabase(ctx context.Context) {
+	attached, done := make(chan struct{}), make(chan struct{})
+	defer close(done)
+	s.etcd.Server.GoAttach(func() {
+		close(attached)
+		<-done
+	})
+	select {
+	case <-attached:
+	case <-s.etcd.Server.StoppingNotify():
+		return
+	}
+	if err := s.defragIfNeeded(); err != nil {
+		s.log.Warn("cannot defragment the store", "error", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute) // a write does not end while etcd waits for this function
+	defer cancel()
+	if err := s.clean(ctx); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		s.log.Warn("cannot purge plaintext records from the store", "error", err)
+	}
 }
 
 // defragIfNeeded defragments the database if it is near the quota and mostly free pages. The cluster rejects writes
