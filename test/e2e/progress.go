@@ -110,6 +110,11 @@ func withoutNumbers(line string) string {
 // Eventually calls check until it succeeds. An error that differs from the earlier ones in more than numbers counts as
 // progress.
 func (s *Site) Eventually(ctx context.Context, check func() error) error {
+	return s.Poll(ctx, 500*time.Millisecond, check)
+}
+
+// Poll is [Site.Eventually] with another interval, for a check that would take too much CPU time from an emulator.
+func (s *Site) Poll(ctx context.Context, interval time.Duration, check func() error) error {
 	var last error
 	for {
 		err := check()
@@ -120,7 +125,7 @@ func (s *Site) Eventually(ctx context.Context, check func() error) error {
 			last = err
 			s.Progress(withoutNumbers(err.Error()))
 		}
-		if !sleep.For(ctx, 500*time.Millisecond) {
+		if !sleep.For(ctx, interval) {
 			return last
 		}
 	}

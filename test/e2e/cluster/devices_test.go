@@ -31,6 +31,9 @@ const (
 	pageCount   = 700 // for the switch and one guest
 )
 
+// clientInterval is the pause between polls with OpenStack's client, which takes seconds of CPU time to start.
+const clientInterval = 20 * time.Second
+
 // TestCloudDevices gives an accelerator and an SR-IOV port to a VM. Only its hypervisor is emulated.
 func TestCloudDevices(t *testing.T) {
 	s := start(t, "cloud-devices")
@@ -38,7 +41,7 @@ func TestCloudDevices(t *testing.T) {
 		"guest": {"cpus": 1, "memory": 320, "disk": 1, "devices": {"edu": 1}, "dedicated": true}}`)
 	s.Step("it gives edu, two virtual functions and a CPU to VMs", func(ctx context.Context) error {
 		return s.configureVirtual(ctx, func(c *spec.Config, cards map[string]string) {
-			c.CPU, c.OpenStack.DedicatedCPUs = spec.CPUAllocation{Platform: "0", Machines: "1"}, "1"
+			c.CPU, c.OpenStack.DedicatedCPUs = spec.CPUAllocation{Platform: "0-1", Machines: "2-3"}, "3"
 			c.Devices = spec.Devices{
 				{Name: "edu", PCI: cards[eduID], For: spec.ForVMs},
 				{Name: "ports", PCI: cards[igbID], Functions: 2, For: spec.ForVMs, Physical: "plant"},
@@ -157,7 +160,7 @@ func (s *site) installVirtualHypervisor(settings string) {
 	s.Build("1", "cloud")
 	s.Build("compute", "compute-dpdk")
 	s.installLocalCloud(settings,
-		e2e.VM(lab.Spec{Name: "m2", CPUs: 2, Memory: 6 << 30, Slots: []string{"edu", "igb"}, IOMMU: true}))
+		e2e.VM(lab.Spec{Name: "m2", CPUs: 4, Memory: 6 << 30, Slots: []string{"edu", "igb"}, IOMMU: true}))
 	s.machines[worker], s.workers = s.Worker, []string{worker}
 	s.Step("a VM boots from the network, and becomes a hypervisor", func(ctx context.Context) error {
 		mac := s.Worker.MAC()
@@ -188,20 +191,13 @@ func (s *site) configureVirtual(ctx context.Context, change func(*spec.Config, m
 	})
 }
 
-// startWithDevices first waits for the SR-IOV agent, which starts with the nova-compute that has the functions.
+// startWithDevices first waits until the services that have the functions have sent a heartbeat.
 func (s *site) startWithDevices(ctx context.Context) error {
-	if err := s.await(ctx, func() error {
-		var agents []struct{ Binary string }
-		err := s.openstack(ctx, &agents, "network agent list --agent-type nic --host "+worker)
-		if err == nil && len(agents) == 0 {
-			err = errors.New("the SR-IOV agent has not reported")
-		}
-		return err
-	}); err != nil {
+	s.AllowIdle(30 * time.Minute)
+	if err := s.await(ctx, func() error { return s.checkFunctions(ctx) }); err != nil {
 		return err
 	}
-	if err := errors.Join(s.awaitHost(ctx, worker, e2e.Ready(time.Time{}, "openstack-compute")),
-		s.await(ctx, func() error { return s.checkFunctions(ctx) }),
+	if err := errors.Join(s.Poll(ctx, clientInterval, func() error { return s.checkHeartbeats(ctx) }),
 		s.openstack(ctx, nil, "port create direct --network outside --vnic-type direct")); err != nil {
 		return err
 	}
@@ -213,7 +209,7 @@ func (s *site) startWithDevices(ctx context.Context) error {
 		Status string
 		Fault  any
 	}
-	if err := s.await(ctx, func() error {
+	if err := s.Poll(ctx, clientInterval, func() error {
 		err := s.openstack(ctx, &server, "server show nested")
 		if err == nil && server.Status == "BUILD" {
 			err = errors.New("the VM is being built")
@@ -224,6 +220,18 @@ func (s *site) startWithDevices(ctx context.Context) error {
 	}
 	return errors.Join(fmt.Errorf("the VM is %+v", server),
 		s.Roost(ctx, "host", "logs", worker, "--component", "openstack", "--priority", "warning"))
+}
+
+// checkHeartbeats demands that the worker's SR-IOV agent and nova-compute count as alive.
+func (s *site) checkHeartbeats(ctx context.Context) error {
+	var agents []struct{ Alive bool }
+	var services []struct{ State string }
+	err := errors.Join(s.openstack(ctx, &agents, "network agent list --agent-type nic --host "+worker),
+		s.openstack(ctx, &services, "compute service list --service nova-compute --host "+worker))
+	if err == nil && (len(agents) != 1 || !agents[0].Alive || len(services) != 1 || services[0].State != "up") {
+		err = fmt.Errorf("the SR-IOV agent is %+v, and nova-compute is %+v", agents, services)
+	}
+	return err
 }
 
 // checkFunctions demands that nova's scheduler has the worker's three functions.
@@ -237,7 +245,7 @@ func (s *site) checkFunctions(ctx context.Context) error {
 }
 
 func (s *site) awaitGuestDevices(ctx context.Context) error {
-	return s.await(ctx, func() error {
+	return s.Poll(ctx, clientInterval, func() error {
 		log, err := s.stock(ctx, "", "sh", "-ec",
 			". cloud/openrc; OS_CACERT=cloud/ca.crt exec timeout 300 openstack console log show nested")
 		_, line, _ := strings.Cut(log, "guest: PCI devices [")

@@ -16,20 +16,19 @@ import (
 	"roost/test/e2e"
 )
 
-// devices is a site of one VM with QEMU's edu and two igb NICs on its second NUMA node.
+// devices is a site with a VM that has QEMU's edu and two igb NICs on its second NUMA node.
 type devices struct {
 	*site
+	host             string // of the VM
 	edu, fast, spare spec.Device
 	macs             string // of the virtual functions in the first boot
 }
-
-const theHost = "controller-0"
 
 func slots() []string { return []string{"edu", "igb", "igb"} }
 
 // TestHostDevices binds and releases devices on a host without Kubernetes.
 func TestHostDevices(t *testing.T) {
-	s := &devices{site: start(t, "devices-host")}
+	s := &devices{site: start(t, "devices-host"), host: "controller-0"}
 	s.Virtual = true
 	s.Build("1", "edge-dpdk")
 	s.MakeSite([]e2e.Machine{e2e.VM(lab.Spec{Name: "c1", Slots: slots(), IOMMU: true})})
@@ -49,14 +48,17 @@ func TestHostDevices(t *testing.T) {
 	s.Step("vfio without an IOMMU is refused", s.removeIOMMU)
 }
 
-// TestDevices gives virtual functions and an accelerator to a pod.
+// TestDevices gives virtual functions and an accelerator to a pod. Only its host is emulated: a slow computer cannot
+// emulate the API server too.
 func TestDevices(t *testing.T) {
-	s := &devices{site: start(t, "devices")}
+	s := &devices{site: start(t, "devices"), host: "worker-0"}
 	s.Virtual = true
 	s.Build("1", "kubernetes-dpdk")
-	s.MakeSingle(lab.Spec{CPUs: 4, Memory: 5 << 30, Slots: slots(), IOMMU: true},
-		"--kubernetes", "--platform-cpus", "0-1", "--huge-pages", "2Mi=128") // one emulated CPU is too slow
-	s.BringUp("kubernetes")
+	s.MakeSite([]e2e.Machine{
+		e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", CPUs: 4, Memory: 5 << 30, Slots: slots(), IOMMU: true}),
+	}, "--kubernetes")
+	s.Step("install the first controller", s.InstallController)
+	s.Step("a VM boots from the network, and becomes a worker", s.joinWorker)
 	s.Step("bad entries are refused", s.refuse)
 	s.Step("the host binds the devices", func(ctx context.Context) error {
 		return s.give(ctx, "vfio-pci, igb vfio-pci vfio-pci, igb", s.edu, s.fast)
@@ -65,24 +67,35 @@ func TestDevices(t *testing.T) {
 	s.Step("the pod reads a register of edu", s.readEdu)
 	s.Step("testpmd forwards between two virtual functions", s.forward)
 	s.Step("a further pod waits", s.furtherPod)
-	s.Step("the host restarts", func(ctx context.Context) error {
-		if err := s.Controller.PowerOff(); err != nil {
+	s.Step("the host loses its power, and the pod returns", func(ctx context.Context) error {
+		if err := s.rebuild(ctx, func(*lab.Spec) {}); err != nil {
 			return err
 		}
-		_, err := s.PowerOnComponents(ctx, "kubernetes")
-		return errors.Join(err, s.awaitForwarder(ctx))
+		return s.awaitForwarder(ctx)
 	})
 	s.Step("testpmd forwards again, with the same addresses", s.forward)
 }
 
+func (s *devices) joinWorker(ctx context.Context) error {
+	if err := s.DiscoverWorker(ctx); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "approve", s.Worker.MAC(), "--personality", "worker", "--as", s.host,
+		"--platform-cpus", "0-1", "--huge-pages", "2Mi=128"); err != nil {
+		return err
+	}
+	_, err := s.AwaitHost(ctx, s.host, e2e.Ready(time.Time{}, "kubernetes"))
+	return err
+}
+
 func (s *devices) inventory(ctx context.Context) (*api.Inventory, error) {
 	details := struct{ Inventory *api.Inventory }{&api.Inventory{}}
-	err := s.Query(ctx, &details, "host", "show", theHost)
+	err := s.Query(ctx, &details, "host", "show", s.host)
 	return details.Inventory, err
 }
 
 func (s *devices) configure(ctx context.Context, list ...spec.Device) error {
-	return s.ChangeHost(ctx, theHost, func(c *spec.Config) { c.Devices = list })
+	return s.ChangeHost(ctx, s.host, func(c *spec.Config) { c.Devices = list })
 }
 
 func (s *devices) refused(ctx context.Context, reason string, list ...spec.Device) error {
@@ -99,7 +112,7 @@ func (s *devices) refuse(ctx context.Context) error {
 		return err
 	}
 	cards := slices.DeleteFunc(slices.Clone(machine.PCI), func(d api.Device) bool { return d.NUMA != 1 })
-	management := machine.Select(spec.Match{MAC: s.Controller.MAC()})
+	management := machine.Select(spec.Match{MAC: s.MachineOf(s.host).MAC()})
 	if len(cards) != 3 || len(management) != 1 || len(machine.Disks) != 1 || len(machine.Disks[0].Controllers) != 1 {
 		return fmt.Errorf("the hardware is not that of the lab: %+v", machine)
 	}
@@ -128,7 +141,7 @@ func (s *devices) give(ctx context.Context, drivers string, list ...spec.Device)
 
 // awaitDrivers waits until the three cards have these drivers, each followed by those of its virtual functions.
 func (s *devices) awaitDrivers(ctx context.Context, want string) error {
-	if err := s.Eventually(ctx, func() error {
+	if err := s.Poll(ctx, 5*time.Second, func() error {
 		machine, err := s.inventory(ctx)
 		if err != nil {
 			return err
@@ -148,7 +161,7 @@ func (s *devices) awaitDrivers(ctx context.Context, want string) error {
 	}); err != nil {
 		return errors.Join(err, s.Roost(context.WithoutCancel(ctx), "alarm", "list"))
 	}
-	return s.Roost(ctx, "host", "devices", theHost)
+	return s.Roost(ctx, "host", "devices", s.host)
 }
 
 func (s *devices) awaitAlarm(ctx context.Context, kind, text string) error {
@@ -171,26 +184,27 @@ func (s *devices) recount(ctx context.Context) error {
 	if err := s.awaitDrivers(ctx, "vfio-pci, igb vfio-pci vfio-pci, vfio-pci"); err != nil {
 		return err
 	}
-	if err := s.Roost(ctx, "host", "lock", theHost, "--force", "--wait"); err != nil {
+	if err := s.Roost(ctx, "host", "lock", s.host, "--force", "--wait"); err != nil {
 		return err
 	}
 	if err := s.awaitDrivers(ctx, "vfio-pci, igb vfio-pci vfio-pci vfio-pci, vfio-pci"); err != nil {
 		return err
 	}
-	return s.Roost(ctx, "host", "unlock", theHost)
+	return s.Roost(ctx, "host", "unlock", s.host)
 }
 
 // rebuild cuts the power, changes the hardware, and waits for a report from the next boot.
 func (s *devices) rebuild(ctx context.Context, change func(*lab.Spec)) error {
-	if err := s.Controller.PowerOff(); err != nil {
+	vm := s.MachineOf(s.host)
+	if err := vm.PowerOff(); err != nil {
 		return err
 	}
-	change(&s.Controller.Spec)
+	change(&vm.Spec)
 	start := time.Now()
-	if err := s.Controller.PowerOn(ctx); err != nil {
+	if err := vm.PowerOn(ctx); err != nil {
 		return err
 	}
-	return s.AwaitReport(ctx, theHost, start)
+	return s.AwaitReport(ctx, s.host, start)
 }
 
 func (s *devices) swapCard(ctx context.Context) error {
@@ -228,7 +242,7 @@ func (s *devices) inPod(ctx context.Context, script string) (string, error) {
 }
 
 func (s *devices) awaitForwarder(ctx context.Context) error {
-	return s.Eventually(ctx, func() error {
+	return s.Poll(ctx, 5*time.Second, func() error {
 		_, err := s.inPod(ctx, "true")
 		return err
 	})
@@ -236,8 +250,8 @@ func (s *devices) awaitForwarder(ctx context.Context) error {
 
 // startForwarder first waits for the kubelet with the topology policy. CPU 2 is free too, but on the other node.
 func (s *devices) startForwarder(ctx context.Context) error {
-	if err := s.Eventually(ctx, func() error {
-		out, err := s.Kubectl(ctx, "", "get", "--raw", "/api/v1/nodes/"+theHost+"/proxy/configz")
+	if err := s.Poll(ctx, 5*time.Second, func() error {
+		out, err := s.Kubectl(ctx, "", "get", "--raw", "/api/v1/nodes/"+s.host+"/proxy/configz")
 		if err == nil && !strings.Contains(out, `"topologyManagerPolicy":"restricted"`) {
 			err = errors.New("the kubelet has no topology policy")
 		}
@@ -304,7 +318,7 @@ func (s *devices) furtherPod(ctx context.Context) error {
 	if _, err := s.Kubectl(ctx, "---\n"+strings.ReplaceAll(pod, "\t", " "), "apply", "-f", "-"); err != nil {
 		return err
 	}
-	if err := s.Eventually(ctx, func() error {
+	if err := s.Poll(ctx, 5*time.Second, func() error {
 		out, err := s.Kubectl(ctx, "", "get", "pod", "further", "--output=jsonpath={.status.conditions[*].message}")
 		if err == nil && !strings.Contains(out, "Insufficient roost.local/fast") {
 			err = fmt.Errorf("the scheduler reports %q", out)
