@@ -23,6 +23,8 @@ type JournalQuery struct {
 	// Number of most recent entries, at most 10000; the default is all.
 	Lines  int  `json:"lines,omitempty"`
 	Follow bool `json:"follow,omitempty"` // keep streaming new entries
+	// Text that the message must contain, in any case; at most 256 bytes. Hosts of earlier releases ignore it.
+	Text string `json:"text,omitempty"`
 }
 
 // Validate checks the query independently of the host.
@@ -36,6 +38,8 @@ func (q *JournalQuery) Validate() error {
 		return Invalid.Errorf("cannot read journal: %d lines are not between 0 and %d", q.Lines, maxLines)
 	case q.Component != "" && len(q.Units) > 0:
 		return Invalid.Errorf("cannot read journal: want units or a component, not both")
+	case len(q.Text) > 256:
+		return Invalid.Errorf("cannot read journal: want 256 bytes of text at most")
 	case len(q.Units) > 32:
 		return Invalid.Errorf("cannot read journal: want 32 units at most")
 	}

@@ -23,8 +23,8 @@ func hostLogsCommand() *cobra.Command {
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	c.Long = "Show the journal of a host, optionally filtered by unit or component. This requires the operator role, " +
-		"because journals can contain passwords and tokens. Every access is recorded in the audit log.\n\n" +
+	c.Long = "Show the journal of a host, optionally filtered by unit, component or text. This requires the operator " +
+		"role, because journals can contain passwords and tokens. Every access is recorded in the audit log.\n\n" +
 		"If a program logs plain text without a priority, the priority is derived from the text of the line."
 	c.Example = "  roost host logs worker-0 --component ceph --since 1h\n" +
 		"  roost host logs controller-0 --unit openstack-nova-compute.service --priority err\n" +
@@ -37,6 +37,7 @@ func hostLogsCommand() *cobra.Command {
 		"show only this component: kubernetes, ceph, openstack, roost or kernel")
 	f.StringVarP(&query.Priority, "priority", "p", "",
 		"minimum priority: "+strings.Join(api.Priorities(), ", "))
+	f.StringVarP(&query.Text, "grep", "g", "", "show only lines that contain this text, in any case")
 	f.StringVar(&since, "since", "",
 		"show lines since a duration ago (2d, 1h30m) or a date and time (2026-12-20 10:00)")
 	f.IntVarP(&query.Lines, "lines", "n", 100,

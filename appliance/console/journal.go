@@ -71,7 +71,7 @@ func printable(text string, limit int) (shown string, omitted int) {
 func (p *page) journalQuery() (q api.JournalQuery, err error) {
 	q = api.JournalQuery{
 		Units:     strings.Fields(strings.ReplaceAll(p.Query("unit"), ",", " ")),
-		Component: p.Query("component"), Priority: p.Query("priority"),
+		Component: p.Query("component"), Priority: p.Query("priority"), Text: p.Query("text"),
 	}
 	lines := cmp.Or(p.Query("lines"), strconv.Itoa(defaultLogLines))
 	if q.Lines, err = strconv.Atoi(lines); err != nil || q.Lines < 1 || q.Lines > maxLogLines {
@@ -106,6 +106,7 @@ func journalFlags(q api.JournalQuery) (flags string) {
 	}
 	add("component", q.Component)
 	add("priority", q.Priority)
+	add("grep", q.Text)
 	if !q.Since.IsZero() {
 		add("since", q.Since.Format(time.DateTime))
 	} else if q.Lines != defaultLogLines {

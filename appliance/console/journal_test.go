@@ -92,10 +92,11 @@ func contains(t *testing.T, page string, texts ...string) {
 // TestLogsFilter: the form becomes the API's query, and the equivalent command.
 func TestLogsFilter(t *testing.T) {
 	h := healthy()
-	page := ask(h, "/hosts/worker-0/logs?unit=ceph-osd@*+chrony&priority=err&lines=50&component=").Body.String()
+	page := ask(h, "/hosts/worker-0/logs?unit=ceph-osd@*+chrony&priority=err&lines=50&text=a+b&component=").Body.String()
 	contains(t, page, "bad crc32c",
-		"roost host logs worker-0 --unit &#39;ceph-osd@*&#39; --unit chrony --priority err --lines 50")
-	want := journalCall + ` {"units":["ceph-osd@*","chrony"],"priority":"err","lines":50}`
+		"roost host logs worker-0 --unit &#39;ceph-osd@*&#39; --unit chrony --priority err "+
+			"--grep &#39;a b&#39; --lines 50")
+	want := journalCall + ` {"units":["ceph-osd@*","chrony"],"priority":"err","lines":50,"text":"a b"}`
 	if len(h.calls) != 1 || h.calls[0] != want {
 		t.Errorf("the calls are %q", h.calls)
 	}

@@ -94,7 +94,7 @@ func (a *Agent) serve(ctx context.Context, request *api.JournalRequest) error {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		w := &writer{out: out, minPriority: request.Query.Priority}
+		w := &writer{out: out}
 		if err := a.read(ctx, &request.Query, w); err != nil && ctx.Err() == nil && !errors.Is(err, io.ErrClosedPipe) {
 			_ = w.write(&api.JournalLine{Truncated: err.Error()}) // SendJournal reports a missing reader
 		}
@@ -107,11 +107,10 @@ func (a *Agent) serve(ctx context.Context, request *api.JournalRequest) error {
 	return err
 }
 
-// writer writes journal lines, and holds the minimum priority and the cursor of the newest entry.
+// writer writes journal lines, and holds the cursor of the newest entry.
 type writer struct {
-	out         io.Writer
-	minPriority string
-	cursor      string
+	out    io.Writer
+	cursor string
 }
 
 func (w *writer) write(line *api.JournalLine) error {
@@ -140,11 +139,11 @@ func (a *Agent) read(ctx context.Context, q *api.JournalQuery, w *writer) error 
 	}
 	begin := time.Now()
 	if q.Lines > 0 {
-		err = a.last(ctx, q.Lines, filter, w)
+		err = a.last(ctx, q, filter, w)
 	} else {
 		err = a.each(ctx, filter, func(line *api.JournalLine, cursor string) error {
 			w.cursor = cmp.Or(cursor, w.cursor)
-			if !meetsPriority(line, w.minPriority) {
+			if !matches(line, q) {
 				return nil
 			}
 			return w.write(line)
@@ -159,7 +158,7 @@ func (a *Agent) read(ctx context.Context, q *api.JournalQuery, w *writer) error 
 		from = "--since=@" + strconv.FormatInt(begin.Unix(), 10)
 	}
 	return a.each(ctx, append(filter, "--follow", "--no-tail", from), func(line *api.JournalLine, _ string) error {
-		if !meetsPriority(line, w.minPriority) {
+		if !matches(line, q) {
 			return nil
 		}
 		return w.write(line)
@@ -168,19 +167,19 @@ func (a *Agent) read(ctx context.Context, q *api.JournalQuery, w *writer) error 
 
 var errEnough = errors.New("enough")
 
-// last writes the last n lines. It reads backward, because a journal may be gigabytes long.
-func (a *Agent) last(ctx context.Context, n int, filter []string, w *writer) error {
+// last writes the last lines of a query. It reads backward, because a journal may be gigabytes long.
+func (a *Agent) last(ctx context.Context, q *api.JournalQuery, filter []string, w *writer) error {
 	var found []*api.JournalLine
 	size := 0
 	err := a.each(ctx, append(slices.Clone(filter), "--reverse"), func(line *api.JournalLine, cursor string) error {
 		if w.cursor == "" {
 			w.cursor = cursor
 		}
-		if !meetsPriority(line, w.minPriority) {
+		if !matches(line, q) {
 			return nil
 		}
 		found = append(found, line)
-		if size += len(line.Message); len(found) == n || size > maxBuffered {
+		if size += len(line.Message); len(found) == q.Lines || size > maxBuffered {
 			return errEnough
 		}
 		return nil
@@ -266,8 +265,7 @@ func journalctl(ctx context.Context, args ...string) (io.ReadCloser, error) {
 	command := exec.CommandContext(ctx, "journalctl", args...)
 	out, in := io.Pipe()
 	errs := &bytes.Buffer{}
-	command.Stdout, command.Stderr = in, errs
-	command.WaitDelay = time.Second
+	command.Stdout, command.Stderr = in, errs // no WaitDelay: it would cut off a slow reader
 	if err := command.Start(); err != nil {
 		return nil, fmt.Errorf("cannot read the journal: %w", err)
 	}

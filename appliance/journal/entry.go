@@ -65,8 +65,13 @@ func field(raw json.RawMessage) string {
 	return ""
 }
 
-// meetsPriority reports whether a line has at least the given priority.
-func meetsPriority(line *api.JournalLine, minPriority string) bool {
+// matches reports whether a line has the query's text, and at least its priority. A line without a priority is a
+// placeholder, and matches every query.
+func matches(line *api.JournalLine, q *api.JournalQuery) bool {
 	names := api.Priorities()
-	return minPriority == "" || slices.Index(names, line.Priority) <= slices.Index(names, minPriority)
+	if q.Priority != "" && slices.Index(names, line.Priority) > slices.Index(names, q.Priority) {
+		return false
+	}
+	return q.Text == "" || line.Priority == "" ||
+		strings.Contains(strings.ToLower(line.Message), strings.ToLower(q.Text))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -62,6 +63,23 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("priority %q", line.Priority)
 		}
 	})
+}
+
+// TestSlowReader: the output remains readable after journalctl has exited.
+func TestSlowReader(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/journalctl", []byte("#!/bin/sh\necho last\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	out, err := journalctl(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(1200 * time.Millisecond) // the pause of a pager
+	if text, err := io.ReadAll(out); err != nil || string(text) != "last\n" {
+		t.Errorf("read %q, %v", text, err)
+	}
 }
 
 // machine is a host whose journal has an entry a minute, and a new one every second.
@@ -182,6 +200,10 @@ func TestRead(t *testing.T) {
 		!strings.HasSuffix(text, "entry 990\"}\n") {
 		t.Errorf("the last 3 errors: %v\n%s", err, text)
 	}
+	if text, err = read(api.JournalQuery{Lines: 5, Text: "error ENTRY 50"}, 0); err != nil ||
+		strings.Count(text, "\n") != 2 || !strings.HasSuffix(text, "entry 500\"}\n") {
+		t.Errorf("a search for entries 50 and 500: %v\n%s", err, text)
+	}
 	if text, err = read(api.JournalQuery{Lines: 1, Follow: true, Component: "ceph"}, 3); err != nil ||
 		!strings.Contains(text, "entry 1001") {
 		t.Errorf("followed: %v\n%s", err, text)
@@ -208,7 +230,7 @@ func TestRead(t *testing.T) {
 			lines = append(lines, *r)
 		}
 		return nil
-	}); err != nil || len(lines) != 4 || lines[1].Actor != "operator/ann" || lines[1].Detail != "name worker-0, ceph" {
+	}); err != nil || len(lines) != 5 || lines[2].Actor != "operator/ann" || lines[2].Detail != "name worker-0, ceph" {
 		t.Errorf("the audit record has %+v, %v", lines, err)
 	}
 }
