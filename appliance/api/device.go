@@ -53,14 +53,12 @@ func (i *Inventory) CheckDevice(c *spec.Config, d spec.Device, systemDisk string
 	if err := i.CheckCard(d); err != nil {
 		return err
 	}
-	if err := cmp.Or(i.checkDisks(c, d, systemDisk), i.checkNICs(c, d)); err != nil {
+	if err := i.CheckUnused(c, d, systemDisk); err != nil {
 		return err
 	}
 	switch card := i.Function(d.PCI); {
 	case card.Parent != "":
 		return fmt.Errorf("it is a virtual function; use %s with functions", card.Parent)
-	case slices.Contains([]string{"i6300ESB timer", "hpwdt", "pcwd_pci", "wdt_pci"}, card.Driver):
-		return errors.New("it is the host's watchdog; choose another device")
 	case d.Functions > 0 && card.MaxFunctions == 0:
 		return errors.New("it has no SR-IOV; remove functions, or enable SR-IOV in the firmware")
 	case d.Functions > card.MaxFunctions:
@@ -72,6 +70,14 @@ func (i *Inventory) CheckDevice(c *spec.Config, d spec.Device, systemDisk string
 		return errors.New("the release has no driver for it; add a part such as gpu or qat to the recipe")
 	}
 	return i.CheckGroups(c.Devices, d)
+}
+
+// CheckUnused returns an error if the host itself needs a device, which must be in the inventory.
+func (i *Inventory) CheckUnused(c *spec.Config, d spec.Device, systemDisk string) error {
+	if slices.Contains([]string{"i6300ESB timer", "hpwdt", "pcwd_pci", "wdt_pci"}, i.Function(d.PCI).Driver) {
+		return errors.New("it is the host's watchdog; choose another device")
+	}
+	return cmp.Or(i.checkDisks(c, d, systemDisk), i.checkNICs(c, d))
 }
 
 func (i *Inventory) checkDisks(c *spec.Config, d spec.Device, systemDisk string) error {

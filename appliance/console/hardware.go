@@ -17,6 +17,8 @@ type hardwareView struct {
 	Nodes     []nodeView // the NUMA nodes, then the devices without one
 	Stacked   []api.Link // bonds, VLANs and bridges
 	Assigned  []assignedDevice
+
+	systemDisk string
 }
 
 // nodeView is a NUMA node with the devices that are attached to it.
@@ -36,17 +38,20 @@ func (p *page) arrangeHardware() (*hardwareView, error) {
 		return nil, err
 	}
 	t := topology.Of(r)
-	out := &hardwareView{Topology: t, Inventory: r.Inventory, Assigned: assignedDevices(r, t)}
+	out := &hardwareView{Topology: t, Inventory: r.Inventory, Assigned: assignedDevices(r, t), systemDisk: r.Host.Disk}
 	out.Stacked = only(r.Inventory.Links, func(l api.Link) bool { return len(l.Lower) > 0 })
 	for i, n := range append(slices.Clone(t.Nodes), topology.Node{ID: topology.NoNode}) {
 		if slices.ContainsFunc(out.Nodes, func(other nodeView) bool { return other.ID == n.ID }) {
 			continue // a machine could otherwise multiply the size of the page
 		}
 		v := nodeView{
-			Node:         n,
-			Interfaces:   only(t.Interfaces, func(i topology.Interface) bool { return i.NUMA == n.ID }),
-			Disks:        only(t.Disks, func(d topology.Disk) bool { return d.NUMA == n.ID }),
-			Accelerators: only(t.Devices, func(d topology.Device) bool { return d.NUMA == n.ID && d.IsAccelerator() }),
+			Node:       n,
+			Interfaces: only(t.Interfaces, func(i topology.Interface) bool { return i.NUMA == n.ID }),
+			Disks:      only(t.Disks, func(d topology.Disk) bool { return d.NUMA == n.ID }),
+			Accelerators: only(t.Devices, func(d topology.Device) bool {
+				assigned := d.Owner != "" && d.Parent == "" && len(d.UsedBy) == 0 // not shown as a NIC or disk
+				return d.NUMA == n.ID && (d.IsAccelerator() || assigned)
+			}),
 		}
 		if i < len(t.Nodes) || len(v.Interfaces)+len(v.Disks)+len(v.Accelerators) > 0 {
 			out.Nodes = append(out.Nodes, v)

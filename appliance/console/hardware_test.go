@@ -84,6 +84,16 @@ func TestHardware(t *testing.T) {
 	contains(t, rest, "1 of 1 bound", "vms: l4", "device=l4", "remove=l4", "Add a device")
 }
 
+// TestAssignedDevice: the picture includes a device of any class once a workload has it.
+func TestAssignedDevice(t *testing.T) {
+	h := healthy()
+	inventory := h.answers["GET /v1/hosts/worker-0/inventory"].(*api.Inventory)
+	inventory.Function("0000:ca:00.0").Class = "00ff00"
+	picture, _, _ := strings.Cut(ask(h, "/hosts/worker-0/hardware").Body.String(), "<h2>Sensors")
+	contains(t, picture, "<b>0000:ca:00.0</b>")
+	contains(t, ask(h, hostEdit+"devices").Body.String(), "0000:00:14.0, Intel")
+}
+
 // TestHardwareUnknown: the page claims no health that nothing monitors, and offers no change that cannot be made.
 func TestHardwareUnknown(t *testing.T) {
 	h := broken()
@@ -114,7 +124,7 @@ func TestConfigureHost(t *testing.T) {
 			[]string{`"hugePages":[{"size":"1Gi","count":2,"node":0}]`, `"processors"`}},
 		"network": {"netplan", url.Values{"text": {"network:\r\n  ethernets: {eno1: {dhcp4: true}}"}},
 			[]string{`"ethernets":{"eno1":{"dhcp4":true}}`, `"ntp"`}},
-		"devices": {"0000:98:00.0, Intel",
+		"devices": {"0000:98:00.0 (in use by the host), Intel",
 			url.Values{"name": {"fast"}, "pci": {"0000:98:00.0"}, "for": {"pods"}, "functions": {" 4"}},
 			[]string{`"vms"},{"name":"fast","pci":"0000:98:00.0","id":"8086:159b","functions":4,"for":"pods"}]`, `"ntp"`}},
 		"devices&device=l4": {`value="vms" selected`,

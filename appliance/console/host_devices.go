@@ -103,6 +103,9 @@ func (p *page) deviceInputs(c *spec.Config, d spec.Device) ([]input, error) {
 	for _, f := range cmp.Or(hardware, &hardwareView{Topology: &topology.Topology{}}).Devices {
 		if f.Parent == "" && (f.Address == d.PCI || c.Devices.At(f.Address) == nil) {
 			label := append([]string{f.Address, f.Name()}, f.UsedBy...)
+			if hardware.Inventory.CheckUnused(c, spec.Device{PCI: f.Address}, hardware.systemDisk) != nil {
+				label[0] += " (in use by the host)"
+			}
 			cards = append(cards, option{f.Address, strings.Join(label, ", ")})
 		}
 	}
