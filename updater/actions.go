@@ -1,6 +1,7 @@
 package updater
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -226,17 +227,18 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 	if err := errors.Join(records.Put(*s.From, inSlot), records.Put(s.Target.Installed, inSlot)); err != nil {
 		return err
 	}
+	uki, missing := u.fetchUKI(ctx, source) // an error does not matter if the UKI is armed already
+	if missing == nil {
+		defer uki.Close()
+	}
 	return u.Boot.Use(ctx, func(esp boot.ESP) error {
 		err := freeESP(esp, s)
 		if err == nil {
 			err = carryAddons(ctx, esp, s, source.Release.Addons)
 		}
 		if err == nil {
-			err = esp.Arm(ctx, ukiOf(s.Target.Installed), tries, func(ctx context.Context) (io.ReadCloser, error) {
-				if uki, err := deltaDir(u.Deltas).openUKI(source); err == nil {
-					return uki, nil
-				}
-				return source.Open(ctx, images.KindUKI)
+			err = esp.Arm(ctx, ukiOf(s.Target.Installed), tries, func(context.Context) (io.ReadCloser, error) {
+				return io.NopCloser(uki), missing
 			})
 		}
 		if err == nil && demote {
@@ -248,6 +250,32 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 		}
 		return err
 	})
+}
+
+// fetchUKI returns the target's UKI, which needs no network to read. A download must not hold the EFI system
+// partition, because requests wait for that, and the host's reports wait for them. It goes to memory, so that it works
+// with a full state partition, and ends early if the update is aborted.
+func (u *Updater) fetchUKI(ctx context.Context, source *Source) (io.ReadCloser, error) {
+	if uki, err := deltaDir(u.Deltas).openUKI(source); err == nil {
+		return uki, nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	content, err := source.Open(ctx, images.KindUKI)
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	uki := bytes.NewBuffer(make([]byte, 0, source.Release.UKI.Size+bytes.MinRead)) // it fits the partition
+	_, err = uki.ReadFrom(newPartReader(ctx, content, source.Release.UKI, func(int) {
+		if u.Status().Phase != Armed {
+			cancel()
+		}
+	}))
+	if err != nil {
+		return nil, fmt.Errorf("cannot download the UKI: %w", err)
+	}
+	return io.NopCloser(uki), nil
 }
 
 func candidate(i slot.Installed) boot.Candidate {

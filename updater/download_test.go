@@ -1,0 +1,74 @@
+package updater_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"testing"
+
+	"roost/images"
+	"roost/updater"
+	"roost/updater/boot"
+)
+
+// thinLink delivers a machine's UKI in single bytes, and calls between before each. Its EFI system partition fails
+// where the real one would wait.
+type thinLink struct {
+	*machine
+	between func()
+	uki     io.Reader
+	busy    sync.Mutex
+}
+
+func (l *thinLink) Use(ctx context.Context, f func(boot.ESP) error) error {
+	if !l.busy.TryLock() {
+		return errors.New("the EFI system partition is in use")
+	}
+	defer l.busy.Unlock()
+	return l.esp.Use(ctx, f)
+}
+
+func (l *thinLink) Open(ctx context.Context, reference string) (*updater.Source, error) {
+	source, err := l.machine.Open(ctx, reference)
+	if err != nil {
+		return nil, err
+	}
+	open := source.Open
+	source.Open = func(ctx context.Context, kind images.Kind) (_ io.ReadCloser, err error) {
+		l.uki, err = open(ctx, kind)
+		return io.NopCloser(l), err
+	}
+	return source, nil
+}
+
+func (l *thinLink) Read(p []byte) (int, error) {
+	l.between()
+	return l.uki.Read(p[:1])
+}
+
+// TestRequestsDuringDownloadOfUKI repeats the request for an update, and then aborts it, which ends the download.
+func TestRequestsDuringDownloadOfUKI(t *testing.T) {
+	m, reads := start(t), 0
+	link := &thinLink{machine: m, between: func() {
+		var err error
+		switch reads++; reads {
+		case 1:
+			err = m.updater.Update(t.Context(), "2", false)
+		case 2:
+			err = m.updater.Rollback(t.Context())
+		}
+		if err != nil {
+			t.Fatalf("request %d: %v", reads, err)
+		}
+	}}
+	m.updater.Fetcher, m.updater.Boot = link, link
+	if err := m.updater.Update(t.Context(), "2", false); err != nil {
+		t.Fatal(err)
+	}
+	m.work(t)
+	if s := m.updater.Status(); reads != 2 || s.Phase != updater.RolledBack || len(s.Refused) > 0 {
+		t.Errorf("after %d reads: %s", reads, m.describe())
+	}
+	want(t, m, "boot 1 runs 1", "esp: [edge_1.efi]")
+}
