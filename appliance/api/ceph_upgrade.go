@@ -8,7 +8,7 @@ import (
 	"roost/images"
 )
 
-// FirstCephSeries is the series of a cluster whose placement records none.
+// FirstCephSeries is the series of a cluster whose placement records none, unless a host reports a later one.
 const FirstCephSeries images.Version = "18"
 
 // CephVersion is the major version of the site's Ceph cluster, and the progress of the upgrade to it.

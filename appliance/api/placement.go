@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"roost/images"
 )
 
 // Placement records which hosts run the control planes of the site's components. The service manager changes it one
@@ -215,6 +217,8 @@ type ServiceStatus struct {
 	Bound map[string]string `json:"bound,omitempty"`
 	// Last stage of an upgrade of Ceph that the host has completed; absent unless one is in progress.
 	CephStage State `json:"cephStage,omitempty" enum:"monitors,managers,osds,mds,gateways,completing"`
+	// Major version of Ceph that wrote the host's data under an earlier Roost; absent once the placement has one.
+	CephInherited images.Version `json:"cephInherited,omitempty"`
 }
 
 // Operation is a long-running change of a component, which resumes after any interruption.

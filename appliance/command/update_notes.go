@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/url"
 
@@ -42,23 +43,38 @@ func spreadNote(ctx context.Context, site *client.Client, release api.Release) s
 }
 
 // declarationIn reads the declaration of a release from the site's registry. It returns nil if that fails.
-func declarationIn(ctx context.Context, site *client.Client, release api.Release) *images.Declaration {
+func declarationIn(ctx context.Context, site *client.Client, release api.Release) (d *images.Declaration) {
+	inRegistry(ctx, site, release, func(r *depot.Release) { d = r.Document.Declaration })
+	return d
+}
+
+// cephIn reads the series of Ceph from the contents of a release in the site's registry. It returns "" if that fails.
+func cephIn(ctx context.Context, site *client.Client, release api.Release) images.Version {
+	var contents images.Contents
+	inRegistry(ctx, site, release, func(r *depot.Release) {
+		attached, _ := r.Attachments(ctx)
+		_ = json.Unmarshal(attached[images.MediaTypeContents], &contents)
+	})
+	return (&api.Release{Declaration: images.Declare(contents.Components)}).SeriesOf(images.Ceph)
+}
+
+// inRegistry calls read with a release, if it can be opened in the site's registry.
+func inRegistry(ctx context.Context, site *client.Client, release api.Release, read func(*depot.Release)) {
 	active, err := site.Active(ctx)
 	if err != nil {
-		return nil
+		return
 	}
 	u, err := url.Parse(active)
 	if err != nil {
-		return nil
+		return
 	}
 	registry, err := depot.Open(ctx, "docker://"+u.Host, depot.Options{Transport: site.Transport()})
 	if err != nil {
-		return nil
+		return
 	}
 	defer registry.Close()
 	r, err := registry.Get(ctx, cmp.Or(string(release.Digest), release.Name+":"+string(release.Version)))
-	if err != nil {
-		return nil
+	if err == nil {
+		read(r)
 	}
-	return r.Document.Declaration
 }

@@ -184,15 +184,25 @@ func checkCephUpgrade(ctx context.Context, site *client.Client, release api.Rele
 			release.Declaration = declarationIn(ctx, site, release)
 		}
 		return release.SeriesOf(images.Ceph)
-	}))
+	}), func(running api.Release) images.Version { return cephIn(ctx, site, running) })
 }
 
 // refuseCephUpgrade returns an error if a host without support for upgrades has an earlier Ceph than the series to.
-func refuseCephUpgrade(hosts []api.Host, to func() images.Version) error {
+// installed returns the series in a release that declares none, or "".
+func refuseCephUpgrade(hosts []api.Host, to func() images.Version, installed func(api.Release) images.Version) error {
+	undeclared := map[images.Digest]images.Version{}
 	for _, h := range hosts {
 		r, from := h.Software.Running, cmp.Or(h.CephSeries(), api.FirstCephSeries)
-		earlier := h.StoresData() && (r == nil || !r.Declaration.Has(images.FeatureCephUpgrade))
-		if earlier && to() != "" && to().Compare(from) > 0 {
+		if !h.StoresData() || r != nil && r.Declaration.Has(images.FeatureCephUpgrade) || to() == "" {
+			continue
+		}
+		if r != nil && h.CephSeries() == "" && to().Compare(from) > 0 {
+			if undeclared[r.Digest] == "" {
+				undeclared[r.Digest] = cmp.Or(installed(*r), from)
+			}
+			from = undeclared[r.Digest]
+		}
+		if to().Compare(from) > 0 {
 			return &api.Problem{
 				Kind:   api.Conflict,
 				Detail: "cannot start update: the release on host " + h.Name + " cannot upgrade Ceph",

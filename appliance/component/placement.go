@@ -83,11 +83,11 @@ func viewOf(p *api.Placement, host string) *api.Placement {
 }
 
 // rolesDiffer reports whether a host gains or loses a role, or one of its roles moves, or gains or loses its only
-// peer, or OpenStack spreads or is restored, or an upgrade of Ceph advances.
+// peer, or OpenStack spreads or is restored, or Ceph's version or the stage of its upgrade changes.
 func rolesDiffer(before, after *api.Placement, host string) bool {
 	if (before.Cloud == nil) != (after.Cloud == nil) || before.Cloud.HasVolume() != after.Cloud.HasVolume() ||
 		before.Databases.Restore != after.Databases.Restore || before.Databases.Restored != after.Databases.Restored ||
-		before.Ceph.Stage != after.Ceph.Stage {
+		before.Ceph.Series != after.Ceph.Series || before.Ceph.Stage != after.Ceph.Stage {
 		return true
 	}
 	next := after.Roles()

@@ -120,6 +120,18 @@ func stepCephSeries(p *api.Placement, f *facts) string {
 	return "a new Ceph cluster has version " + string(p.Ceph.Series)
 }
 
+// stepInheritedCeph records the series of a cluster that an earlier release of Roost ran. It is no upgrade: the data
+// has that series already.
+func stepInheritedCeph(p *api.Placement, f *facts) string {
+	for _, h := range f.hosts {
+		if p.Ceph.Series == "" && h.CephInherited != "" {
+			p.Ceph.Series = h.CephInherited
+			return fmt.Sprintf("host %s already has data of Ceph %s", h.Name, p.Ceph.Series)
+		}
+	}
+	return ""
+}
+
 // stepConvertedCeph resumes an upgrade that only the hosts know of, because an earlier backup has been restored. It
 // begins at the OSDs: no earlier monitor ran at the confirmation, and that stage lets the remaining hosts be updated.
 func stepConvertedCeph(p *api.Placement, f *facts) string {

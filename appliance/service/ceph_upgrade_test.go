@@ -156,3 +156,20 @@ func TestRestoredSiteLearnsOfConversion(t *testing.T) {
 		t.Errorf("with converted data: %+v", s.p.Ceph)
 	}
 }
+
+func TestSiteInheritsCeph(t *testing.T) {
+	for running, pending := range map[string]int{"19": 0, "20": 1} {
+		s := newCephSite(t, "a")
+		a := s.f.host("a")
+		a.Software.Running, a.CephInherited = withCeph(running), "19"
+		for range 10 { // each makes one change
+			step(s.p, s.f)
+		}
+		if s.p.Ceph != (api.CephVersion{Series: "19"}) || len(upgrades(s.p, s.f)) != pending {
+			t.Errorf("with Ceph %s: %+v, %+v", running, s.p.Ceph, upgrades(s.p, s.f))
+		}
+		if s.p.Ceph.Series = "20"; stepInheritedCeph(s.p, s.f) != "" {
+			t.Errorf("an outdated report gives %+v", s.p.Ceph)
+		}
+	}
+}

@@ -27,8 +27,8 @@ func step(p *api.Placement, f *facts) (change string) {
 	}
 	steps := []func(*api.Placement, *facts) string{
 		stepActive, stepFounder, stepIsolations, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses,
-		stepSubnets, stepServers, stepCephSeries, stepConvertedCeph, stepCephUpgrade, stepCeph, stepFullRatio,
-		stepCloud, stepDatabases,
+		stepSubnets, stepServers, stepCephSeries, stepInheritedCeph, stepConvertedCeph, stepCephUpgrade, stepCeph,
+		stepFullRatio, stepCloud, stepDatabases,
 	}
 	for _, next := range steps {
 		if change = next(p, f); change != "" {

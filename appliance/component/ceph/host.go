@@ -104,7 +104,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	if h.holds(p.placement) {
 		return append(steps, component.Step{Name: "programs", Check: b.programsStart})
 	}
-	if h.Series != "" {
+	if h.Series != "" && h.inherited(p.placement) == "" { // with the record, the site would resume an upgrade
 		steps = append(steps, h.recordSeries())
 	}
 	switch {

@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,7 +26,7 @@ func (h *Host) holds(p *api.Placement) bool {
 	if h.Series == "" {
 		return false
 	}
-	return h.Series.Compare(p.CephSeries()) > 0 ||
+	return h.Series.Compare(p.CephSeries()) > 0 && h.Series != h.inherited(p) ||
 		h.upgrades(p) && h.OnTrial != nil && h.OnTrial() && h.opened() != h.Series
 }
 
@@ -38,6 +41,29 @@ func (h *Host) opened() images.Version {
 		return api.FirstCephSeries
 	}
 	return images.Version(text)
+}
+
+// inherited returns the series after [api.FirstCephSeries] that the data has from a release of Roost that recorded
+// none, or "". It reads Ceph's own markers: the name of the monitor's last version (src/mon/MonmapMonitor.cc), and the
+// number of the oldest that may open an OSD (src/osd/OSD.cc). Either proves that an earlier version cannot return.
+func (h *Host) inherited(p *api.Placement) images.Version {
+	if p.Ceph.Series != "" || h.Series.Compare(api.FirstCephSeries) <= 0 || h.opened() != api.FirstCephSeries {
+		return ""
+	}
+	root, markers := filepath.Join("/", h.Root), map[string]bool{}
+	paths, _ := filepath.Glob(filepath.Join(root, dataDir, "osd/ceph-*/require_osd_release")) // a valid pattern
+	for _, path := range append(paths, filepath.Join(root, monitorDir(h.Node), "min_mon_release")) {
+		text, _ := os.ReadFile(path) // without a marker, the host holds its daemons
+		markers[strings.TrimSpace(string(text))] = true
+	}
+	delete(markers, "")
+	for major, _ := strconv.Atoi(string(h.Series)); major > 0; major-- {
+		series := images.Version(strconv.Itoa(major))
+		if series.Compare(api.FirstCephSeries) > 0 && (markers[string(series)] || markers[images.CephName(series)]) {
+			return series
+		}
+	}
+	return ""
 }
 
 // recordSeries returns the step that precedes all programs that open the data.
@@ -141,7 +167,8 @@ func (b *reconciler) completes(stage api.State) component.Step {
 // reportUpgrade adds the last stage that this host has completed. A host with converted data also reports a stage if
 // the placement has lost the upgrade, from which the site learns of it.
 func (h *Host) reportUpgrade(status *api.ServiceStatus) {
-	if p := h.Placement(); h.upgrades(p) {
+	p := h.Placement()
+	if status.CephInherited = h.inherited(p); h.upgrades(p) {
 		h.update(func() { status.CephStage = h.stage })
 	} else if h.holds(p) && h.opened() == h.Series && h.Series != api.FirstCephSeries {
 		status.CephStage = api.CephMonitors

@@ -3,6 +3,8 @@ package ceph
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -146,4 +148,43 @@ func TestConvertedHost(t *testing.T) {
 			t.Errorf("after a restore: %v, stage %q", err, stageOf(h))
 		}
 	})
+}
+
+// TestInheritedData boots Ceph 19 or 20 on data of a release of Roost that recorded no version.
+func TestInheritedData(t *testing.T) {
+	for _, c := range []struct {
+		marker, text     string
+		series, reported images.Version
+	}{
+		{monitorDir("one") + "/min_mon_release", "squid\n", "19", "19"},
+		{dataDir + "/osd/ceph-0/require_osd_release", "19\n", "19", "19"},
+		{monitorDir("one") + "/min_mon_release", "squid\n", "20", "19"},
+		{monitorDir("one") + "/min_mon_release", "reef\n", "19", ""},
+		{dataDir + "/osd/ceph-0/require_osd_release", "18\n", "20", ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, version := worldWithData(t), api.CephVersion{}
+			path := filepath.Join(w.root, c.marker)
+			err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(c.text), 0o600))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var h *Host
+			for boot := range 2 { // the site may not record it before the next boot
+				h, w.acts = w.upgraded(&version), nil
+				h.Series, h.OnTrial = c.series, func() bool { return true }
+				err, status := w.ensure(h, all()), api.ServiceStatus{}
+				h.Report(all(), &status)
+				if err != nil || status.CephInherited != c.reported || status.CephStage != "" ||
+					(len(w.acts) > 0) != (c.series == c.reported) {
+					t.Fatalf("%+v, boot %d: %v, %q, %+v", c, boot, err, w.acts, status)
+				}
+			}
+			if version.Series, w.acts = c.reported, nil; c.series == c.reported {
+				if err := w.ensure(h, all()); err != nil || len(w.acts) > 0 || h.opened() != c.series {
+					t.Errorf("%+v, once the site has it: %v, %q, version %s", c, err, w.acts, h.opened())
+				}
+			}
+		})
+	}
 }
