@@ -87,6 +87,12 @@ units:
     - smartmontools.service
   # No volume manager: disks are used directly (ceph-volume raw). The monitor is never named after the host. The
   # gateway's legacy init script finds nothing to start at every boot.
-  mask: [blk-availability.service, ceph-mon.service, lvm2-lvmpolld.socket, lvm2-monitor.service, radosgw.service]
+  mask:
+    - blk-availability.service
+    - ceph-mon.service
+    - lvm2-lvmpolld.socket
+    - lvm2-monitor.service
+    - radosgw.service
+    - xfs_healer_start.service    # of Debian 14; it runs with CAP_SYS_ADMIN, and OSDs do not use XFS
 gates:
   - {name: ceph, kind: component}
