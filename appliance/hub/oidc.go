@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -83,7 +84,9 @@ func (o *OIDC) person(claims map[string]any) *api.Person {
 	}
 	if out != nil {
 		text := func(name string) string { s, _ := claims[name].(string); return s }
-		out.Name = "oidc:" + api.Sanitize(cmp.Or(text("preferred_username"), text("email"), text("sub")), maxName)
+		// Only the subject is unique and stable (OpenID Connect Core 1.0, section 5.7). It follows the last slash.
+		name := api.Sanitize(cmp.Or(text("preferred_username"), text("email")), maxName)
+		out.Name = "oidc:" + strings.TrimPrefix(name+"/"+url.PathEscape(text("sub")), "/")
 	}
 	return out
 }
@@ -173,6 +176,9 @@ func (f *oidcFlow) finish(ctx context.Context, w http.ResponseWriter, r *http.Re
 	var claims map[string]any
 	if err := id.Claims(&claims); err != nil || id.Nonce != flow[1] {
 		return errors.Join(errors.New("the ID token is not for this sign-in"), err)
+	}
+	if subject, _ := claims["sub"].(string); subject == "" || len(subject) > 255 {
+		return errors.New("the ID token has no subject, or one of more than 255 bytes")
 	}
 	person := f.hub.config.OIDC.person(claims)
 	if person == nil {

@@ -165,10 +165,21 @@ func TestOIDC(t *testing.T) {
 	b.open("GET", "/oidc/login", 200, "oidc:carol", "Role: operator")
 	b.open("POST", "/sites/shop/labels?label=canary", 200, "canary=true")
 	b.open("GET", "/sites/mill", 404)
-	for name, value := range map[string]any{"nonce": "old", "aud": "other", "exp": 1, "groups": "guests", "iss": "x"} {
+	signIn := func(claims map[string]any, status int, want string) {
 		provider.mu.Lock()
-		provider.claims = map[string]any{name: value}
+		provider.claims = claims
 		provider.mu.Unlock()
-		f.browser().open("GET", "/oidc/login", 403, "Cannot sign in")
+		f.browser().open("GET", "/oidc/login", status, want)
+	}
+	for name, value := range map[string]any{
+		"nonce": "old", "aud": "other", "exp": 1, "groups": "guests", "iss": "x", "sub": "",
+	} {
+		signIn(map[string]any{name: value}, 403, "Cannot sign in")
+	}
+	for subject, want := range map[string]string{"1": "person/oidc:carol/1", "a/1": "person/oidc:carol/a%2F1"} {
+		signIn(map[string]any{"sub": subject, "preferred_username": "carol"}, 200, "oidc:carol")
+		if got := get[api.HubPage[api.Record]](f, "/v1/audit?limit=1").Items[0].Actor; got != want {
+			t.Errorf("subject %s is audited as %s, want %s", subject, got, want)
+		}
 	}
 }
