@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
@@ -30,11 +31,25 @@ func Verbs() []*cobra.Command {
 }
 
 func databaseFlag(c *cobra.Command) func(dir string) database.Location {
-	url := c.Flags().String("database", "", "URL of a PostgreSQL database; put its password in PGPASSWORD or "+
-		"~/.pgpass (default: $ROOST_HUB_DATABASE, else SQLite in DIR)")
+	flag := c.Flags().String("database", "", "URL of a PostgreSQL database, without a password; use PGPASSFILE or "+
+		"PGPASSWORD (default: $ROOST_HUB_DATABASE, else SQLite in DIR)")
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return cli.Usage(c, checkNoPassword(*flag)) }
 	return func(dir string) database.Location {
-		return database.Location{Dir: dir, URL: cmp.Or(*url, os.Getenv("ROOST_HUB_DATABASE"))}
+		return database.Location{Dir: dir, URL: cmp.Or(*flag, os.Getenv("ROOST_HUB_DATABASE"))}
 	}
+}
+
+// checkNoPassword refuses a URL that may contain a password. Its errors do not quote the URL.
+func checkNoPassword(text string) error {
+	u, err := url.Parse(text)
+	if err != nil || text != "" && u.Scheme != "postgres" && u.Scheme != "postgresql" {
+		return errors.New("cannot use --database: want a URL such as postgres://USER@HOST/DATABASE")
+	}
+	if _, set := u.User.Password(); set || u.Query().Has("password") || u.Query().Has("sslpassword") {
+		return errors.New("cannot use a password in --database: other users of this computer can read it; put it in " +
+			"a password file and set PGPASSFILE, or put the URL in ROOST_HUB_DATABASE")
+	}
+	return nil
 }
 
 func serveCommand() *cobra.Command {
