@@ -113,11 +113,15 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 		sites: map[string]*site{}, removed: map[string]api.DocumentVersion{}, unsaved: map[*site]bool{},
 		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
 	}
-	if h.db, err = database.Open(ctx, database.Location{Dir: config.Dir, URL: config.Database}); err != nil {
+	at := database.Location{Dir: config.Dir, URL: config.Database}
+	if h.db, err = database.Open(ctx, at); err != nil {
 		return nil, err
 	}
 	if err = h.load(ctx, id.Charter); err == nil {
 		h.own, err = selfSigned(h.key, h.fleet.Charter.Name)
+	}
+	if err == nil {
+		err = directory.SetEngine(config.Dir, at.Engine())
 	}
 	if err == nil {
 		err = h.openDepot(ctx)

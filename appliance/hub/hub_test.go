@@ -136,6 +136,24 @@ func TestRestore(t *testing.T) {
 	}
 }
 
+// TestBackupAfterMove moves a hub to PostgreSQL and back. Each move leaves a stale database behind.
+func TestBackupAfterMove(t *testing.T) {
+	t.Parallel()
+	postgres := databasetest.PostgreSQL(t) // it must outlast the hub
+	f := newFixture(t, "")
+	for _, used := range []string{"", postgres, ""} {
+		f.config.Database = used
+		f.start()
+		for _, named := range []string{"", postgres} {
+			err := hub.Backup(t.Context(), database.Location{Dir: f.config.Dir, URL: named}, io.Discard)
+			if (err == nil) != (named == used) || err != nil && !strings.Contains(err.Error(), "--database") {
+				t.Errorf("the hub uses %q, and the backup %q: %v", used, named, err)
+			}
+		}
+		f.stop()
+	}
+}
+
 // TestBadReports sends what no site of ours would.
 func TestBadReports(t *testing.T) {
 	t.Parallel()

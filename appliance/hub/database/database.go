@@ -67,6 +67,14 @@ type Location struct {
 	URL string // postgres:// URL; empty: SQLite
 }
 
+// Engine returns the name of the database's engine.
+func (at Location) Engine() string {
+	if at.URL == "" {
+		return "SQLite"
+	}
+	return "PostgreSQL"
+}
+
 // DB is an open database. It is safe for concurrent use.
 type DB struct {
 	pool *sql.DB

@@ -1,4 +1,5 @@
-// Package directory reads and creates the files with which a hub starts: its key and the fleet's charter.
+// Package directory reads and creates the files with which a hub starts: its key and the fleet's charter. It also
+// records which database engine the hub uses.
 //
 // It is separate from package hub so that a computer can prepare a hub without linking a database driver.
 package directory
@@ -20,6 +21,7 @@ import (
 const (
 	keyFile     = "hub.key"
 	charterFile = "charter.json"
+	engineFile  = "engine"
 )
 
 // Identity is the key of a hub, and a charter that names it. The hub's database may have a newer charter.
@@ -75,4 +77,22 @@ func Read(path string) (id Identity, err error) {
 		return id, fmt.Errorf("cannot open hub in %s: %w", path, err)
 	}
 	return id, nil
+}
+
+// SetEngine records the database engine with which the hub has started.
+func SetEngine(path, engine string) error {
+	dir, err := durable.Open(path, 0o600)
+	if err != nil {
+		return err
+	}
+	return dir.Write(engineFile, []byte(engine))
+}
+
+// Engine returns the database engine with which the hub last started, or "" if it never has.
+func Engine(path string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(path, engineFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return string(text), err
 }
