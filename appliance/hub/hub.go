@@ -61,6 +61,7 @@ type Config struct {
 const (
 	maxSites      = 10_000
 	maxHandshakes = 64
+	maxCandidates = 8 // concurrent requests of sites without an admission
 )
 
 // Hub is an open hub.
@@ -74,6 +75,7 @@ type Hub struct {
 	sessions   sessions
 	links      *link.Listener
 	handshakes chan struct{}
+	candidates chan struct{}
 	started    time.Time
 
 	mu        sync.Mutex // guards the fields below, and all records that they refer to
@@ -109,7 +111,7 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 	}
 	h := &Hub{
 		config: config, key: id.Key, links: link.NewListener("link"), handshakes: make(chan struct{}, maxHandshakes),
-		started: config.Now(), sender: message.NewSender(config.Allow),
+		started: config.Now(), sender: message.NewSender(config.Allow), candidates: make(chan struct{}, maxCandidates),
 		sites: map[string]*site{}, removed: map[string]api.DocumentVersion{}, unsaved: map[*site]bool{},
 		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
 	}

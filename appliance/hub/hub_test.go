@@ -208,6 +208,36 @@ func TestBadReports(t *testing.T) {
 	}
 }
 
+// TestStalledDocuments starts nine uploads that never end, as a site without an admission. The hub reads only eight.
+func TestStalledDocuments(t *testing.T) {
+	t.Parallel()
+	const path = "/v1/link/documents"
+	f := startHub(t, "")
+	unknown := must(f.NewSite(t.Context(), "unknown", "shops", f.first))
+	c, results := f.asSite(unknown), make(chan error, 9)
+	var uploads []io.Closer
+	for range cap(results) {
+		body, upload := io.Pipe()
+		uploads = append(uploads, upload)
+		go func() {
+			_, err := c.Stream(t.Context(), http.MethodPut, path, body)
+			results <- err
+		}()
+	}
+	await(t, "refusal", func() (int, bool) { return len(results), len(results) > 0 })
+	if err := <-results; !api.Busy.In(err) {
+		t.Errorf("one upload too many: %v", err)
+	}
+	check(t, f.asSite(f.site("known", "shops")).Do(t.Context(), http.MethodPut, path, api.FleetDocuments{}, nil))
+	for _, upload := range uploads {
+		upload.Close()
+	}
+	for range cap(results) - 1 {
+		<-results
+	}
+	check(t, c.Do(t.Context(), http.MethodPut, path, api.FleetDocuments{Admission: unknown.Admission}, nil))
+}
+
 // removed returns a site that was removed, and checks that it cannot add itself again.
 func (f *fixture) removed() *hubtest.Site {
 	s := f.site("removed", "shops")

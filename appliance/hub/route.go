@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/link"
 	"roost/appliance/server"
 )
 
@@ -144,11 +145,21 @@ func (h *Hub) serve(r *route, w http.ResponseWriter, request *http.Request) {
 }
 
 func (h *Hub) invoke(c *call, r *route, w http.ResponseWriter) (any, error) {
+	timeout := bodyTimeout
+	if r.access == candidate && c.site == nil { // anyone can create a root, and the admission is in the body
+		select {
+		case h.candidates <- struct{}{}:
+			defer func() { <-h.candidates }()
+		default:
+			return nil, api.Busy.Errorf("cannot serve site: too many others without an admission are sending documents")
+		}
+		timeout = link.Timeout
+	}
 	var in any
 	if r.In != nil {
 		limit := max(r.limit, bodyLimit)
 		// A page's call has no connection.
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(timeout))
 		body, err := io.ReadAll(http.MaxBytesReader(w, c.request.Body, limit))
 		if err != nil {
 			return nil, api.Invalid.Errorf("cannot read request: its body is truncated or larger than %d bytes", limit)
