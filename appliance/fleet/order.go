@@ -90,6 +90,12 @@ func (m *Manager) apply(
 	if err != nil {
 		return 0, 0, err
 	}
+	if order.Version.Compare(r.Failed) <= 0 { // a stolen hub could otherwise cut the uplink again and again
+		return 0, 0, &api.Problem{
+			Kind: api.Conflict, Detail: "cannot accept order: it is not newer than one that failed its trial",
+			Hint: "roost fleet apply signs a new one",
+		}
+	}
 	if drift, _ := m.drift(ctx, r); dryRun && len(drift) > 0 && !order.Overwrite { // an unreadable order owns nothing
 		return 0, 0, &api.Problem{
 			Kind: api.Conflict, Detail: "cannot accept order: the site has changed " + strings.Join(drift, ", "),
@@ -183,6 +189,9 @@ func (m *Manager) followOrder(ctx context.Context, r *Record) (err error) {
 		if saved.Reason = api.Sanitize(t.Reason, maxReason); t.State == api.TaskDone {
 			r.Documents.Order = t.Order
 		}
+		if t.State == api.TaskFailed && t.Applied != 0 {
+			r.Failed = t.Order.Version()
+		}
 		if t.State != api.TaskUpdating {
 			saved.Order = nil
 		}
@@ -197,7 +206,8 @@ func (m *Manager) rollBack(ctx context.Context, t *Task) error {
 	if err != nil {
 		return err
 	}
-	t.State, t.Uplink, t.Reason = api.TaskFailed, true, "the site could not reach the hub with the new configuration"
+	// Uplink stays unset: after an outage, it would make the hub repeat an order that the site now refuses.
+	t.State, t.Reason = api.TaskFailed, "the site could not reach the hub with the new configuration"
 	if have.Revision != t.Applied {
 		return nil
 	}

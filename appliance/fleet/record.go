@@ -17,6 +17,8 @@ type Record struct {
 	api.FleetMembership
 	Update    *Task `json:"update,omitempty"`
 	Configure *Task `json:"configure,omitempty"`
+	// Failed is the version of the last order that failed its trial. The site accepts only newer ones.
+	Failed api.DocumentVersion `json:"failed,omitzero"`
 }
 
 // Task is a task that has begun.

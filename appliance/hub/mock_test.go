@@ -18,6 +18,7 @@ import (
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubtest"
 	"roost/appliance/link"
+	"roost/appliance/spec"
 	"roost/appliance/trust"
 )
 
@@ -120,6 +121,40 @@ func TestStolenHub(t *testing.T) {
 	after := string(must(json.Marshal(must(site.Manager.Membership(t.Context())).Documents)))
 	if state := site.State(); after != before || len(state.Configs) != 2 || len(state.Updates)+len(state.Depot) > 0 {
 		t.Errorf("the site has changed: %+v", state)
+	}
+}
+
+// TestRepeatedOrder delivers an order again after the site has rolled it back.
+func TestRepeatedOrder(t *testing.T) {
+	t.Parallel()
+	f, desired := mockHub(t)
+	f.Timing.Deadline = time.Millisecond
+	site := must(f.NewSite(t.Context(), "shop", "shops", api.ReleaseRef{Name: "edge", Version: "1.0"}))
+	site.With(func(s *hubtest.State) { s.Blocked = func(c *spec.SiteConfig) bool { return len(c.DNS) > 0 } })
+	site.Start()
+	t.Cleanup(site.Stop)
+	bad := f.order(f.Admin, site, 10, `{"dns":["192.0.2.1"]}`)
+	for i, step := range []struct {
+		order     api.SignedDocument
+		reason    string
+		revisions int
+	}{
+		{bad, "could not reach the hub", 3},
+		{bad, "failed its trial", 3},
+		{f.order(f.Admin, site, 9, `{"ntp":["old.example"]}`), "failed its trial", 3},
+		{f.order(f.Admin, site, 11, `{"ntp":["new.example"]}`), "", 4},
+	} {
+		id := fmt.Sprint(i)
+		desired <- api.Desired{Configure: &api.Task{ID: id, Order: &step.order, MayBegin: true}}
+		task := await(t, "end of task "+id, func() (*api.TaskStatus, bool) {
+			var report api.FleetReport
+			check(t, json.Unmarshal(must(site.Manager.Report(t.Context())), &report))
+			s := report.Configure
+			return s, s != nil && s.ID == id && s.State.Finished()
+		})
+		if n := len(site.State().Configs); n != step.revisions || !strings.Contains(task.Reason, step.reason) {
+			t.Fatalf("got %+v and %d revisions, want %q and %d", task, n, step.reason, step.revisions)
+		}
 	}
 }
 
