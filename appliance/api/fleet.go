@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/spec"
@@ -175,6 +176,24 @@ func HeartbeatInterval(seconds int) time.Duration {
 // FleetOperatorPrefix starts the name of each operator of a site who comes from the fleet's documents. The name of a
 // site's own operator cannot contain the colon.
 const FleetOperatorPrefix = "fleet:"
+
+// OperatorEntry returns a value of [Site.Operators]. The role of an operator from the fleet has the prefix, too. A
+// release without the hub cannot follow their removal, and denies everything to a role that it does not know.
+func OperatorEntry(name, role string) string {
+	if strings.HasPrefix(name, FleetOperatorPrefix) {
+		role = FleetOperatorPrefix + role
+	}
+	return name + " " + role
+}
+
+// ParseOperatorEntry is the inverse of [OperatorEntry].
+func ParseOperatorEntry(entry string) (name, role string, ok bool) {
+	i := strings.LastIndex(entry, " ") // a name may contain spaces
+	if i < 0 {
+		return "", "", false
+	}
+	return entry[:i], strings.TrimPrefix(entry[i+1:], FleetOperatorPrefix), true
+}
 
 // HubSource is the source address of requests that arrive through the hub, and the actor of the hub's changes.
 const HubSource = "hub"

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -19,7 +18,7 @@ func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Shared) error {
 	}
 	role := by.Role
 	for _, entry := range site.Operators {
-		if name, own, _ := strings.Cut(entry, " "); by.Name == "operator/"+name && own != "admin" {
+		if name, own, _ := api.ParseOperatorEntry(entry); by.Name == "operator/"+name && own != "admin" {
 			role = own
 		}
 	}

@@ -196,7 +196,7 @@ func (f *collector) site() {
 	}
 	admins := map[string]bool{} // an operator may have several keys
 	for _, operator := range site.Operators {
-		if name, role, _ := strings.Cut(operator, " "); role == "admin" {
+		if name, role, _ := api.ParseOperatorEntry(operator); role == "admin" {
 			admins[name] = true
 		}
 	}

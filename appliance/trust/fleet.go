@@ -74,7 +74,7 @@ func (m *Manager) SetFleetOperators(tx *store.Tx, by store.Actor, people []api.P
 	maps.DeleteFunc(next, func(_ images.Digest, entry string) bool { return isFromFleet(entry) })
 	for _, p := range people {
 		if key, err := ReadKey(p.Key); err == nil && next[Fingerprint(key)] == "" {
-			next[Fingerprint(key)] = api.FleetOperatorPrefix + p.Name + " " + p.Role
+			next[Fingerprint(key)] = api.OperatorEntry(api.FleetOperatorPrefix+p.Name, p.Role)
 		}
 	}
 	if maps.Equal(next, site.Operators) {

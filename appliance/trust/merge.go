@@ -76,7 +76,7 @@ func mergeOperators(backup, now *api.Site, by store.Actor) (out map[images.Diges
 		default:
 			note(name, api.RestoreKeeps, "role "+role+"; the backup has "+former)
 		}
-		out[key] = name + " " + role
+		out[key] = api.OperatorEntry(name, role)
 	}
 	return out, changes
 }

@@ -54,12 +54,7 @@ func OperatorOf(site *api.Site, key images.Digest) (name, role string, ok bool) 
 	if site == nil {
 		return "", "", false
 	}
-	text := site.Operators[key]
-	i := strings.LastIndex(text, " ") // a name may contain spaces
-	if i < 0 {
-		return "", "", false
-	}
-	return text[:i], text[i+1:], true
+	return api.ParseOperatorEntry(site.Operators[key])
 }
 
 // Operators lists the operators, sorted by name.
@@ -124,7 +119,7 @@ func (m *Manager) SetOperator(
 		if site.Operators == nil {
 			site.Operators = map[images.Digest]string{}
 		}
-		site.Operators[key] = want.Name + " " + want.Role
+		site.Operators[key] = api.OperatorEntry(want.Name, want.Role)
 		if err := hasAdmin(site); err != nil {
 			return api.Conflict.Errorf("cannot make operator %s %s: %v", want.Name, want.Role, err)
 		}
