@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/spec"
+	"roost/images"
 )
 
 // SignedDocument is a document of a fleet with its signature. It is stored and forwarded byte for byte.
@@ -81,6 +82,8 @@ type Admission struct {
 	Name  string `json:"name"`  // name of the site, unique in the fleet
 	Group string `json:"group"` // group, which determines who has access
 	Root  string `json:"root"`  // root certificate, PEM
+	// Fingerprints of the site's retired controller CAs at the time of signing.
+	Retired []images.Digest `json:"retired,omitempty"`
 }
 
 // SiteOrder is the configuration that one site is to have. An operator of the site's group signs it.

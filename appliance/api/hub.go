@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"roost/images"
+)
 
 // States of a site at the hub.
 const (
@@ -28,6 +32,8 @@ type FleetSite struct {
 	Report    *FleetReport   `json:"report,omitempty"`   // last report; omitted in lists
 	Backups   []FleetBackup  `json:"backups,omitempty"`  // backups at the hub, newest first; omitted in lists
 	Documents FleetDocuments `json:"documents,omitzero"` // admission and last order; in lists only on request
+	// Fingerprints of the controller CAs that the hub refuses; omitted in lists.
+	Retired []images.Digest `json:"retired,omitempty"`
 }
 
 // FleetBackup is a backup of a site at the hub.

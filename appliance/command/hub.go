@@ -349,7 +349,7 @@ func replaceCharter(c *cobra.Command, hub *hubclient.Client, next api.Charter, k
 		a, invalid := hub.Admission(&sites[i], sites[i].Name)
 		if invalid == nil && !isAdmin(sites[i].Documents.Admission.Key) {
 			fmt.Fprintf(c.ErrOrStderr(), "Signing the admission of site %s to group %s again.\n", a.Name, a.Group)
-			_, err = hub.Admit(c.Context(), a.Root, a.Name, a.Group, a.Version)
+			_, err = hub.Admit(c.Context(), *a, a.Version)
 		}
 	}
 	if err == nil {

@@ -2,8 +2,10 @@ package command
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/spec"
+	"roost/images"
 )
 
 // joining holds the flags of roost site join.
@@ -83,16 +86,22 @@ func (j *joining) join(
 	if err := cmp.Or(charter.CheckName("site", name), charter.CheckName("group", group)); err != nil {
 		return nil, cli.Usage(c, fmt.Errorf("%w; see --group and --as", err))
 	}
-	known := m.Documents
+	known, want := m.Documents, api.Admission{Root: own.Root, Name: name, Group: group}
+	if known.Admission != nil { // only a member has a report
+		if want.Retired, err = retiredAuthorities(c, site); err != nil {
+			return nil, err
+		}
+	}
 	m.Documents = hub.Fleet.Documents.NewerThan(hub.Fleet.Documents.Versions(), known.Versions())
 	m.Documents.Admission = known.Admission
 	listed, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(name))
-	if err != nil || listed.ID != have.Site || name != have.Name || group != have.Group {
+	if err != nil || listed.ID != have.Site || name != have.Name || group != have.Group ||
+		!slices.Equal(want.Retired, charter.Content[api.Admission](listed.Documents.Admission).Retired) {
 		after := have.Version
 		if listed.Documents.Admission.Version().Compare(after) > 0 { // from an earlier attempt or membership
 			after = listed.Documents.Admission.Version()
 		}
-		if m.Documents.Admission, err = hub.Admit(c.Context(), own.Root, name, group, after); err != nil {
+		if m.Documents.Admission, err = hub.Admit(c.Context(), want, after); err != nil {
 			return nil, err
 		}
 	}
@@ -100,6 +109,19 @@ func (j *joining) join(
 		m.Documents.People = nil
 	}
 	return site.JoinFleet(c.Context(), m)
+}
+
+// retiredAuthorities asks the site for its retired controller CAs. The hub's list may be false.
+func retiredAuthorities(c *cobra.Command, site *client.Client) ([]images.Digest, error) {
+	signed, err := site.SignedReport(c.Context())
+	if err != nil {
+		return nil, err
+	}
+	var report api.FleetReport
+	if err := json.Unmarshal(signed.Report, &report); err != nil {
+		return nil, fmt.Errorf("cannot read the site's report: %w", err)
+	}
+	return report.Retired, nil
 }
 
 // change applies the flags that were given.

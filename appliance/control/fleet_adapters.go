@@ -12,6 +12,7 @@ import (
 	"roost/appliance/software"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/depot"
 )
@@ -46,6 +47,11 @@ func (c fleetRecords) Change(
 		return nil
 	})
 	return err
+}
+
+func (c fleetRecords) Retired(ctx context.Context) (out []images.Digest, err error) {
+	err = c.store.View(ctx, func(tx *store.Tx) error { out = trust.Retired(tx); return nil })
+	return out, err
 }
 
 type fleetUpdates struct{ *Control }

@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
+	"roost/images"
 )
 
 // Record is the stored membership of a site, with its last tasks.
@@ -41,13 +42,15 @@ type Actor struct{ Name, Source, Role string }
 // hub is the actor of the changes that the hub requests.
 func hub() Actor { return Actor{Name: "manager/fleet", Source: api.HubSource} }
 
-// Records stores the [Record].
+// Records is the site's store.
 type Records interface {
 	// Load returns a copy of the record, or nil if the site has no membership.
 	Load(context.Context) (*Record, error)
 	// Change atomically replaces the record by the result of change, which may be called more than once. nil means no
 	// record. The site's operators follow [Record.Operators]. An action that is not empty is audited.
 	Change(ctx context.Context, by Actor, action string, change func(*Record) (*Record, error)) error
+	// Retired returns the fingerprints of the site's retired controller CAs.
+	Retired(context.Context) ([]images.Digest, error)
 }
 
 // Open returns the verified documents of the fleet.

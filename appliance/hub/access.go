@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
+	"crypto/x509"
 	"net"
 	"net/http"
 	"slices"
@@ -30,9 +31,10 @@ const (
 type peer struct {
 	conn net.Conn
 
-	once sync.Once
-	site string // site ID, if it has a link certificate
-	key  string // public key otherwise
+	once  sync.Once
+	site  string              // site ID, if it has a link certificate
+	chain []*x509.Certificate // of that certificate
+	key   string              // public key otherwise
 }
 
 type peerKey struct{}
@@ -47,7 +49,7 @@ func peerOf(r *http.Request) *peer {
 		if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 			return
 		}
-		p.site = trust.LinkedSite(r.TLS.PeerCertificates)
+		p.site, p.chain = trust.LinkedSite(r.TLS.PeerCertificates), r.TLS.PeerCertificates
 		if key, ok := r.TLS.PeerCertificates[0].PublicKey.(*ecdsa.PublicKey); ok && key.Curve == elliptic.P256() {
 			p.key = trust.ShowKey(key)
 		}
@@ -80,7 +82,7 @@ func (h *Hub) authorize(c *call, r *route) error {
 		if c.site = h.sites[c.peer.site]; c.site == nil && r.access == member {
 			return api.NotFound.Errorf("cannot serve site: the hub has no admission for it")
 		}
-		return nil
+		return c.site.checkRetired(c.peer.chain)
 	}
 	if err := h.identify(c); err != nil {
 		return err

@@ -3,6 +3,7 @@ package hub
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -147,6 +148,9 @@ func (h *Hub) admit(c *call, signed *api.SignedDocument, only string) error {
 		}
 	case s == nil && len(h.sites) >= maxSites:
 		return api.Conflict.Errorf("cannot admit site %s: the hub has %d sites, which is its limit", a.Name, maxSites)
+	}
+	if len(a.Retired) > 0 && !slices.Equal(a.Retired, charter.Content[api.Admission](next.Admission).Retired) {
+		next.Retired = a.Retired
 	}
 	next.Admission = signed
 	record := h.audit(c, "site/"+a.Name, "admitted to group "+a.Group)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"net"
 	"net/http"
 	"reflect"
 	"slices"
@@ -20,7 +19,7 @@ const missedHeartbeats = 3
 
 // connection is the link of a site's active controller.
 type connection struct {
-	conn    net.Conn
+	*peer
 	changed chan struct{} // the desired state may have changed
 }
 
@@ -79,6 +78,9 @@ func (h *Hub) connect(c *call) (*connection, error) {
 	if s.Report == nil || h.sites[s.id] != s {
 		return nil, api.Conflict.Errorf("cannot serve site: it must send its report first")
 	}
+	if err := s.checkRetired(c.peer.chain); err != nil { // since the request was authorized
+		return nil, err
+	}
 	if instance != s.instances[0] {
 		if instance == s.instances[1] { // a controller never returns with the same instance after a failover
 			if now.Sub(s.doubled[1]) > doubledFor {
@@ -92,7 +94,7 @@ func (h *Hub) connect(c *call) (*connection, error) {
 		return nil, api.Conflict.Errorf("cannot serve site: this link already has a stream")
 	}
 	s.disconnect()
-	s.link, s.LastSeen = &connection{conn: c.peer.conn, changed: make(chan struct{}, 1)}, now
+	s.link, s.LastSeen = &connection{peer: c.peer, changed: make(chan struct{}, 1)}, now
 	s.wake()
 	return s.link, nil
 }

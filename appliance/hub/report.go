@@ -28,6 +28,11 @@ func sanitize(site string, r *api.FleetReport) error {
 		return api.Invalid.Errorf("cannot accept report: it has more than %d hosts or %d alarms",
 			api.MaxReportHosts, api.MaxReportAlarms)
 	}
+	for _, authority := range r.Retired {
+		if _, err := images.ParseDigest(string(authority)); err != nil {
+			return api.Invalid.Errorf("cannot accept report: %.80q is not the fingerprint of a CA", authority)
+		}
+	}
 	for i := range r.Hosts {
 		h := &r.Hosts[i]
 		h.Name, h.State = api.Sanitize(h.Name, maxName), api.Sanitize(h.State, maxName)
@@ -86,9 +91,13 @@ func alarmID(scope, kind, id string) string {
 	return hex.EncodeToString(sum[:10])
 }
 
-// takeReport replaces the report of a site.
-func (h *Hub) takeReport(s *site, r *api.FleetReport, at time.Time) error {
+// takeReport replaces the report of a call's site.
+func (h *Hub) takeReport(c *call, r *api.FleetReport, at time.Time) error {
+	s := c.site
 	if err := sanitize(s.id, r); err != nil {
+		return err
+	}
+	if err := h.retire(c, r.Retired); err != nil {
 		return err
 	}
 	if s.LastSeen = at; reflect.DeepEqual(r, s.Report) {
@@ -106,7 +115,7 @@ func (h *Hub) takeReport(s *site, r *api.FleetReport, at time.Time) error {
 
 func (h *Hub) putReport(c *call, in *api.FleetReport) (nothing, error) {
 	in.Offline = false
-	return nothing{}, h.takeReport(c.site, in, h.config.Now())
+	return nothing{}, h.takeReport(c, in, h.config.Now())
 }
 
 // importReport takes a report that a person has carried from a site.
@@ -115,6 +124,10 @@ func (h *Hub) importReport(c *call, in *api.SignedReport) (out api.FleetSite, er
 	signature := trust.Signature{Signature: in.Signature, Chain: in.Chain}
 	if err := signature.Verify(api.ReportSignature, in.Statement(), s.root()); err != nil {
 		return out, api.Invalid.Errorf("cannot accept report of site %s: %v", s.name, err)
+	}
+	chain, _ := certificate.ParseChain([]byte(in.Chain)) // it was verified
+	if err := s.checkRetired(chain); err != nil {
+		return out, err
 	}
 	var report api.FleetReport
 	switch {
@@ -128,7 +141,7 @@ func (h *Hub) importReport(c *call, in *api.SignedReport) (out api.FleetSite, er
 	if err := h.takeFromSite(c, s.id, in.Documents); err != nil {
 		return out, err
 	}
-	if err := h.takeReport(s, &report, in.Time); err != nil {
+	if err := h.takeReport(c, &report, in.Time); err != nil {
 		return out, err
 	}
 	h.unsaved[s] = true

@@ -14,6 +14,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/database"
+	"roost/images"
 )
 
 const maxLabels = 32
@@ -24,7 +25,8 @@ type siteRecord struct {
 	Order     *api.SignedDocument `json:"order,omitempty"` // the last one that the site has applied
 	Labels    map[string]string   `json:"labels,omitempty"`
 	Added     time.Time           `json:"added,omitzero"`
-	Removed   api.DocumentVersion `json:"removed,omitzero"` // last admission of a removed site
+	Removed   api.DocumentVersion `json:"removed,omitzero"`  // last admission of a removed site
+	Retired   []images.Digest     `json:"retired,omitempty"` // controller CAs; replaced, never changed
 }
 
 // reportRecord is the last report of a site. The report is replaced, never changed.
@@ -106,6 +108,9 @@ func (h *Hub) saveSite(c *call, id string, r siteRecord, more ...database.Change
 	s = h.setSite(id, r)
 	i, _ := slices.BinarySearchFunc(h.byName, s, compareNames)
 	h.byName = slices.Insert(h.byName, i, s)
+	if s.link != nil && s.checkRetired(s.link.chain) != nil {
+		s.disconnect()
+	}
 	s.wake()
 	return nil
 }
@@ -206,7 +211,7 @@ func (h *Hub) listSites(c *call, _ *nothing) (*api.HubPage[api.FleetSite], error
 func (h *Hub) showSite(c *call, _ *nothing) (api.FleetSite, error) {
 	out := c.site.show()
 	if out.Report, out.Backups = c.site.Report, c.site.backups; !c.browser {
-		out.Documents = c.site.documents()
+		out.Documents, out.Retired = c.site.documents(), c.site.Retired
 	}
 	return out, nil
 }

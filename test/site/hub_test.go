@@ -184,6 +184,29 @@ func TestHub(t *testing.T) {
 	}
 }
 
+// TestHubRetiredController joins a site whose controller was installed again. The hub learns of the former CA from the
+// site's report, and the next join signs it into the admission.
+func TestHubRetiredController(t *testing.T) {
+	m := &member{refusing: &refusing{lab: newLab(t), ctx: t.Context()}, hubAddress: linuxtest.Port(t)}
+	m.hubDir = filepath.Join(m.dir, "hub")
+	former := m.machine(0)
+	m.found(m.ctx, former)
+	m.startController(m.reinstalled(former))
+	m.saveContext()
+	m.as("ann")
+	m.run("hub init $/hub --name acme --admin ann --fleet-key $/fleet.key --url https://" + m.hubAddress)
+	m.startHub()
+	retired := trust.Fingerprint(former.identity.Authority.Public())
+	m.run("site join --group shops")
+	m.until("fleet show lab -o json", string(retired))
+	var membership api.FleetMembership
+	err := json.Unmarshal([]byte(m.run("site join -o json")), &membership)
+	if err != nil || !bytes.Contains(membership.Documents.Admission.Document, []byte(retired)) {
+		t.Errorf("the admission does not name the retired CA: %v", err)
+	}
+	m.until("host list --site hub:lab", "controller-0")
+}
+
 // reach adds a person who has no context of the site, and removes them.
 func (m *member) reach(fleetKey string) {
 	m.as("bob")

@@ -18,6 +18,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -197,24 +198,22 @@ func (c *Client) Site(ctx context.Context, name string) (*client.Context, error)
 	return &client.Context{
 		Site: name, URL: "https://" + name + ".fleet.roost.internal", Root: admission.Root,
 		Certificate: certificate.Encode(c.own.Leaf), Key: string(key),
+		Retired: slices.Concat(admission.Retired, site.Retired), // a false entry of the hub can only deny access
 		Call: func(ctx context.Context, target string) (net.Conn, error) {
 			return c.Call(ctx, path+"/calls?target="+url.QueryEscape(target))
 		},
 	}, err
 }
 
-// Admit signs the admission of a site with a PEM root certificate, and sends it to the hub. after is the version of the
+// Admit sets the header and the site ID of an admission, signs it, and sends it to the hub. after is the version of the
 // admission that it replaces, if any.
-func (c *Client) Admit(
-	ctx context.Context, root, name, group string, after api.DocumentVersion,
-) (*api.SignedDocument, error) {
-	id, err := trust.RootFingerprint(root)
+func (c *Client) Admit(ctx context.Context, a api.Admission, after api.DocumentVersion) (*api.SignedDocument, error) {
+	id, err := trust.RootFingerprint(a.Root)
 	if err != nil {
 		return nil, err
 	}
-	signed, err := charter.Sign(&api.Admission{
-		DocumentHeader: c.Fleet.Header(after, time.Now()), Site: id.Hex(), Name: name, Group: group, Root: root,
-	}, c.Key)
+	a.DocumentHeader, a.Site = c.Fleet.Header(after, time.Now()), id.Hex()
+	signed, err := charter.Sign(&a, c.Key)
 	if err != nil {
 		return nil, err
 	}

@@ -46,6 +46,7 @@ type State struct {
 	Updates  []api.Update      // all that were started
 	Problems map[string]string // by kind of alarm
 	Depot    []api.Release
+	Retired  []images.Digest // controller CAs
 }
 
 // Site is a simulated site. Each of its call targets echoes.
@@ -154,6 +155,8 @@ func (s records) Change(_ context.Context, _ fleet.Actor, _ string,
 	}
 	return err
 }
+
+func (s records) Retired(context.Context) ([]images.Digest, error) { return s.State().Retired, nil }
 
 type updates struct{ *Site }
 

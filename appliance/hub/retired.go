@@ -1,0 +1,51 @@
+package hub
+
+import (
+	"crypto/x509"
+	"fmt"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/trust"
+	"roost/images"
+)
+
+// The disk of a retired controller still has a CA that the site's root has signed. The hub learns of such CAs from the
+// site's reports, which can only add to its list. A stolen controller can report the other ones as retired first, so an
+// admission with a new list replaces the hub's.
+
+const maxRetired = 1000 // of one site
+
+// checkRetired returns an error if a chain contains a retired CA of the site. s may be nil.
+func (s *site) checkRetired(chain []*x509.Certificate) error {
+	if s == nil || len(s.Retired) == 0 {
+		return nil
+	}
+	for _, cert := range chain {
+		if slices.Contains(s.Retired, trust.Fingerprint(cert.PublicKey)) {
+			return &api.Problem{
+				Kind: api.Denied, Detail: "cannot trust this controller: it was retired from site " + s.name,
+				Hint: "if it was not, forget the stolen controller and run roost site join directly at the site",
+			}
+		}
+	}
+	return nil
+}
+
+// retire adds the CAs that a site has reported to its list.
+func (h *Hub) retire(c *call, reported []images.Digest) error {
+	s, next := c.site, c.site.siteRecord
+	next.Retired = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Retired, reported))))
+	added := slices.DeleteFunc(slices.Clone(next.Retired), func(a images.Digest) bool {
+		return slices.Contains(s.Retired, a)
+	})
+	if len(added) == 0 {
+		return nil
+	}
+	if len(next.Retired) > maxRetired {
+		return api.Invalid.Errorf("cannot accept report: the site has more than %d retired controllers", maxRetired)
+	}
+	by := *c
+	by.action = "retire authority"
+	return h.saveSite(c, s.id, next, h.audit(&by, "site/"+s.name, fmt.Sprint(added)))
+}
