@@ -172,8 +172,10 @@ func (u *Updater) check(ctx context.Context, s State) (Event, error) {
 		gates = u.baselineGates(s)
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
-	results := append(u.Gates.Check(limited, gates), u.checkUplink(limited, s)...)
+	results := u.Gates.Check(limited, gates)
 	cancel()
+	// Not limited: a hanging gate would fail this check too, which in the baseline would exempt the trial from it.
+	results = append(results, u.checkUplink(ctx, s)...)
 	if facts, err = u.Host.Facts(ctx); err != nil {
 		return nil, err
 	}

@@ -97,7 +97,7 @@ type Updater struct {
 	Log       *slog.Logger
 	Now       func() time.Time
 	// Uplink checks that the host reaches its site's hub. It reports false if there is none, and may be nil.
-	// If the check passes before the trial, it is a required gate of the trial.
+	// If the check passes before the trial, it is a required gate of the trial. It must limit its own duration.
 	Uplink func(context.Context) (checked bool, err error)
 	// Deltas is a directory that the updater owns, for downloaded deltas. If it is empty, full images are used.
 	Deltas string

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"roost/images"
@@ -36,4 +37,27 @@ func TestUplinkGate(t *testing.T) {
 			t.Errorf("%s: %s, want %s; %+v", name, s.Phase, test.want, s.Left)
 		}
 	}
+}
+
+// hangingHost is a host whose gates end only when they time out.
+type hangingHost struct{ Host }
+
+func (hangingHost) Facts(context.Context) (Facts, error) { return Facts{}, nil }
+
+func (hangingHost) Check(ctx context.Context, _ []images.Gate) []Result {
+	<-ctx.Done()
+	return nil
+}
+
+// TestUplinkAfterHangingGate: a gate that uses up the time of a round does not fail the uplink check.
+func TestUplinkAfterHangingGate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := &Updater{Host: hangingHost{}, Gates: hangingHost{}}
+		u.Uplink = func(ctx context.Context) (bool, error) { return true, ctx.Err() }
+		s := State{Phase: Verified, Target: &Target{Update: images.Update{GateSeconds: 60}}}
+		round, err := u.check(t.Context(), s)
+		if s, _, _ = Step(s, round); err != nil || !s.requiresUplink() {
+			t.Errorf("the trial does not require the uplink: %+v, %v", s.Before, err)
+		}
+	})
 }
