@@ -26,7 +26,10 @@ type CampaignOptions struct {
 	// orders.
 	SoakSeconds int `json:"soakSeconds,omitempty"`
 	// Time after which a site that is silent since it began counts as failed; the default is 30 minutes.
-	LostSeconds      int `json:"lostSeconds,omitempty"`
+	LostSeconds int `json:"lostSeconds,omitempty"`
+	// Time after which a connected site that finishes no host counts as failed, and a canary that has not begun stops
+	// the campaign; the default is 6 hours. Waiting for the update window does not count.
+	StallSeconds     int `json:"stallSeconds,omitempty"`
 	Parallelism      int `json:"parallelism,omitempty"`      // number of sites that update at once; the default is 100
 	StageParallelism int `json:"stageParallelism,omitempty"` // number of sites that download at once; the default is 50
 	// Number of failed sites that stops the campaign; the default is 5, or 2 % of the sites that have begun if that is
@@ -111,6 +114,10 @@ type CampaignSite struct {
 	Since   time.Time `json:"since"`             // last change of state
 	Begun   time.Time `json:"begun,omitzero"`    // time at which the hub let it begin
 	Attempt int       `json:"attempt,omitempty"` // number of retries after an outage of the hub
+	// Number of hosts that the site's present update has finished.
+	Hosts int `json:"hosts,omitempty"`
+	// Time of its last progress; absent while the campaign expects none.
+	Progressed time.Time `json:"progressed,omitzero"`
 	// A person resumed the campaign after this site had failed, so the failure no longer counts.
 	Accepted bool `json:"accepted,omitempty"`
 	// IDs of the major and critical alarms that the site had when it began, separated by spaces.

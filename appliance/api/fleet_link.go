@@ -125,6 +125,8 @@ type TaskStatus struct {
 	ID     string    `json:"id"`               // ID of the task
 	State  TaskState `json:"state"`            // progress
 	Reason string    `json:"reason,omitempty"` // why the site waits, or why the task failed
+	Window bool      `json:"window,omitempty"` // the site waits only for its update window
+	Hosts  int       `json:"hosts,omitempty"`  // number of hosts that the site's present update has finished
 	// The change was rolled back because the site could not reach the hub with it.
 	Uplink bool `json:"uplink,omitempty"`
 	// The hub was unreachable after that rollback, too, so the change may be sound.

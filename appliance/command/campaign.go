@@ -32,9 +32,9 @@ func Campaign() *cobra.Command {
 // campaignFlags are the flags of the verbs that start a campaign.
 type campaignFlags struct {
 	api.CampaignOptions
-	soak, lost cli.Duration
-	wait       cli.Wait
-	format     *string
+	soak, lost, stall cli.Duration
+	wait              cli.Wait
+	format            *string
 }
 
 func defineCampaign(c *cobra.Command) *campaignFlags {
@@ -43,6 +43,7 @@ func defineCampaign(c *cobra.Command) *campaignFlags {
 		"size of each wave between the canaries and the rest, in percent (default 1,10)")
 	f.Var(&o.soak, "soak", "time that a site must run without a new major alarm (default: 1h, for orders 10m)")
 	f.Var(&o.lost, "lost-after", "time after which a site that is silent since it began has failed (default: 30m)")
+	f.Var(&o.stall, "stalled-after", "time after which a connected site without progress has failed (default: 6h)")
 	f.IntVar(&o.Parallelism, "parallelism", 0, "number of sites that change at once (default 100)")
 	f.IntVar(&o.MaxFailures, "max-failures", 0, "number of failed sites that stops it (default: 5, or 2 % if more)")
 	o.wait.Define(c, "wait until the campaign is done, and fail if it stops")
@@ -52,7 +53,7 @@ func defineCampaign(c *cobra.Command) *campaignFlags {
 func (o *campaignFlags) start(c *cobra.Command, hub *hubclient.Client, request api.CampaignRequest) error {
 	seconds := func(d cli.Duration) int { return int((time.Duration(d) + time.Second - 1) / time.Second) }
 	request.CampaignOptions = o.CampaignOptions
-	request.SoakSeconds, request.LostSeconds = seconds(o.soak), seconds(o.lost)
+	request.SoakSeconds, request.LostSeconds, request.StallSeconds = seconds(o.soak), seconds(o.lost), seconds(o.stall)
 	ctx, cancel := context.WithTimeout(c.Context(), 10*time.Minute) // for thousands of orders
 	defer cancel()
 	var started api.Campaign

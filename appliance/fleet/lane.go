@@ -102,10 +102,14 @@ const maxReason = 500 // bytes
 
 // setProgress reports the state of a task that has not begun.
 func (m *Manager) setProgress(l *lane, task *api.Task, state api.TaskState, reason string) {
+	m.setStatus(l, api.TaskStatus{ID: task.ID, State: state, Reason: reason})
+}
+
+func (m *Manager) setStatus(l *lane, status api.TaskStatus) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	status := api.TaskStatus{ID: task.ID, State: state, Reason: api.Sanitize(reason, maxReason)}
-	if l.task != nil && l.task.ID == task.ID && (l.progress == nil || *l.progress != status) {
+	status.Reason = api.Sanitize(status.Reason, maxReason)
+	if l.task != nil && l.task.ID == status.ID && (l.progress == nil || *l.progress != status) {
 		l.progress = &status
 		m.report.notify()
 	}

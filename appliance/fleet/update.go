@@ -80,8 +80,9 @@ func (m *Manager) prepareUpdate(ctx context.Context, r *Record, task *api.Task) 
 			}
 		}
 	}
-	blocker := m.blocker(ctx, releases[0])
-	if m.setProgress(&m.update, task, api.TaskStaged, blocker); blocker != "" {
+	status := api.TaskStatus{ID: task.ID, State: api.TaskStaged}
+	status.Reason, status.Window = m.blocker(ctx, releases[0])
+	if m.setStatus(&m.update, status); status.Reason != "" {
 		return nil
 	}
 	m.warn(ctx, "cannot upload a backup before the update", m.uploadBackup(ctx, time.Now().Add(-time.Hour)))
@@ -94,12 +95,12 @@ func (m *Manager) prepareUpdate(ctx context.Context, r *Record, task *api.Task) 
 	})
 }
 
-// blocker returns why an update to a release would not start now, or "".
-func (m *Manager) blocker(ctx context.Context, release api.ReleaseRef) string {
+// blocker returns why an update to a release would not start now, or "", and whether that is only the window.
+func (m *Manager) blocker(ctx context.Context, release api.ReleaseRef) (reason string, window bool) {
 	want := &api.Update{Release: api.Release{Digest: release.Digest}, DryRun: true}
 	plan, err := m.config.Updates.Start(ctx, hub(), want)
 	if err != nil {
-		return err.Error()
+		return err.Error(), false
 	}
 	var start time.Time
 	note := ""
@@ -112,12 +113,14 @@ func (m *Manager) blocker(ctx context.Context, release api.ReleaseRef) string {
 		}
 	}
 	switch {
+	case note != "": // the update would wait, or put an unhealthy host on trial without a person
+		return note, false
 	case start.After(plan.Started):
-		return "the update window opens at " + start.UTC().Format("2006-01-02 15:04 MST")
+		return "the update window opens at " + start.UTC().Format("2006-01-02 15:04 MST"), true
 	case start.IsZero():
-		return cmp.Or(note, "the update is blocked")
+		return "the update is blocked", false
 	}
-	return note // the update would wait, or put an unhealthy host on trial without a person
+	return "", false
 }
 
 // stage copies a release to the site's depot, unless it is there.
@@ -181,6 +184,7 @@ func (m *Manager) awaitDelta(ctx context.Context, s *session, want api.ReleaseRe
 // followUpdate advances a task that has begun: one update for each recipe. It does not need the hub.
 func (m *Manager) followUpdate(ctx context.Context, r *Record) error {
 	t := *r.Update
+	t.Window, t.Hosts = false, 0
 	latest, err := m.config.Updates.Latest(ctx)
 	if err != nil {
 		return err
@@ -200,7 +204,7 @@ func (m *Manager) followUpdate(ctx context.Context, r *Record) error {
 			t.Outage = Probe(ctx, &r.FleetMembership, m.config.Route()) != nil
 		}
 	case latest != nil && latest.State != api.Done:
-		t.Reason = latest.Reason
+		t.Reason, t.Window, t.Hosts = latest.Reason, latest.WaitsFor == api.WaitsForWindow, finishedHosts(latest)
 	default:
 		if err := m.continueUpdate(ctx, &t, latest); err != nil {
 			return err
@@ -235,6 +239,15 @@ func (m *Manager) continueUpdate(ctx context.Context, t *Task, latest *api.Updat
 		return nil
 	}
 	return err
+}
+
+func finishedHosts(u *api.Update) (n int) {
+	for _, h := range u.Hosts {
+		if !h.Finished.IsZero() {
+			n++
+		}
+	}
+	return n
 }
 
 // failureOf returns why an update has paused. It omits the host's name if it can, so that the hub can group causes.

@@ -98,6 +98,8 @@ func (h *Hub) listCampaignSites(c *call, _ *nothing) (*api.HubPage[api.CampaignS
 func (h *Hub) explain(r *run, s *api.CampaignSite) string {
 	site := h.observe(r, s.Site)
 	switch {
+	case s.State == api.TaskLost && site.Connected && site.Task.Reason != "":
+		return s.Reason + ": " + site.Task.Reason
 	case s.State.Finished() || s.State == api.TaskLost:
 		return s.Reason
 	case !site.Connected:
@@ -107,10 +109,10 @@ func (h *Hub) explain(r *run, s *api.CampaignSite) string {
 		return "the soak ends at " + end.UTC().Format("2006-01-02 15:04 MST")
 	case site.Elsewhere:
 		return "it is in another campaign"
-	case s.State.Pending() && !campaign.Proceeds(&r.Campaign):
-		return "the campaign is " + string(r.State)
 	case site.Task.ID == campaign.TaskID(&r.Campaign, s) && site.Task.Reason != "":
 		return site.Task.Reason
+	case s.State.Pending() && !campaign.Proceeds(&r.Campaign):
+		return "the campaign is " + string(r.State)
 	case s.State == api.TaskStaged && s.Wave > r.Wave:
 		return "its wave has not begun"
 	case s.State == api.TaskWaiting:

@@ -70,6 +70,31 @@ func TestBadReleases(t *testing.T) {
 	}
 }
 
+// TestHungCanary: a canary that stays connected stops its campaign, unless it waits for its window.
+func TestHungCanary(t *testing.T) {
+	t.Parallel()
+	f := startHub(t, "")
+	site := f.sites("shops", 1)[0]
+	site.With(func(s *hubtest.State) {
+		s.Closed, s.Faults = true, map[images.Version]hubtest.Fault{"2.0": hubtest.Hangs}
+	})
+	f.push("2.0")
+	f.update("2.0")
+	await(t, "canary of which no progress is expected", func() (api.CampaignSite, bool) {
+		s := get[api.HubPage[api.CampaignSite]](f, "/v1/campaigns/latest/sites").Items[0]
+		return s, s.State == api.TaskStaged && s.Progressed.IsZero()
+	})
+	site.With(func(s *hubtest.State) { s.Closed = false })
+	await(t, "hung update", func() (int, bool) { n := len(site.State().Updates); return n, n == 1 })
+	f.ahead.Add(int64(6 * time.Hour))
+	if a := f.awaitAlarm("campaign-stopped"); !strings.Contains(a.Text, "canary shops-0") {
+		t.Errorf("got %+v", a)
+	}
+	f.awaitCampaign("stalled", func(c *api.Campaign) bool {
+		return len(c.Failures) == 1 && strings.Contains(c.Failures[0].Reason, "no progress")
+	})
+}
+
 // TestRollout has a closed window, a restart of the hub, a site that misses two campaigns, and a new site.
 func TestRollout(t *testing.T) {
 	t.Parallel()

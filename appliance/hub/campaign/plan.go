@@ -60,8 +60,8 @@ func Plan(c api.Campaign, candidates []Candidate, now time.Time) (api.Campaign, 
 
 func fillOptions(c *api.Campaign) error {
 	o := &c.CampaignOptions
-	if min(o.SoakSeconds, o.LostSeconds, o.Parallelism, o.StageParallelism, o.MaxFailures) < 0 ||
-		max(o.SoakSeconds, o.LostSeconds) > maxSoak {
+	if min(o.SoakSeconds, o.LostSeconds, o.StallSeconds, o.Parallelism, o.StageParallelism, o.MaxFailures) < 0 ||
+		max(o.SoakSeconds, o.LostSeconds, o.StallSeconds) > maxSoak {
 		return api.Invalid.Errorf("cannot start campaign: want no negative option, and times of at most a week")
 	}
 	if len(o.Waves) > 10 || slices.ContainsFunc(o.Waves, func(n int) bool { return n < 1 || n > 100 }) {
@@ -74,6 +74,7 @@ func fillOptions(c *api.Campaign) error {
 		o.SoakSeconds = cmp.Or(o.SoakSeconds, 600)
 	}
 	o.SoakSeconds, o.LostSeconds = cmp.Or(o.SoakSeconds, 3600), cmp.Or(o.LostSeconds, 1800)
+	o.StallSeconds = cmp.Or(o.StallSeconds, 6*3600)
 	o.Parallelism, o.StageParallelism = cmp.Or(o.Parallelism, 100), cmp.Or(o.StageParallelism, 50)
 	return nil
 }

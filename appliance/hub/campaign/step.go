@@ -5,8 +5,8 @@
 //	          updating | soaking → failed | lost;  lost → updating | soaking | failed;  any → skipped
 //
 // Promises: no wave begins before a site has succeeded. A silent site neither blocks a later wave nor counts as a
-// success, unless it is a canary, which blocks. A site that is silent since it began counts as failed. Time during
-// which the hub was not running counts neither as soak nor as silence.
+// success, unless it is a canary, which blocks. A site that is silent or makes no progress since it began counts as
+// failed. Time during which the hub was not running counts toward no limit and no soak.
 package campaign
 
 import (
@@ -48,6 +48,9 @@ type World struct {
 	Site          func(id string) Site
 }
 
+// since returns the time since t, or since the hub's start if that was later.
+func (w World) since(t time.Time) time.Duration { return min(w.Now.Sub(t), w.Now.Sub(w.HubStart)) }
+
 // TaskID returns the ID of a site's present attempt.
 func TaskID(c *api.Campaign, s *api.CampaignSite) string { return fmt.Sprint(c.ID, ".", s.Attempt) }
 
@@ -85,7 +88,7 @@ func begun(s api.CampaignSite, site Site, now time.Time) api.CampaignSite {
 			known = append(known, a.ID)
 		}
 	}
-	s.Begun, s.KnownAlarms = now, strings.Join(known, " ")
+	s.Begun, s.Progressed, s.KnownAlarms = now, now, strings.Join(known, " ")
 	return enter(s, api.TaskUpdating, "", now)
 }
 
@@ -112,7 +115,7 @@ func Step(c api.Campaign, sites []api.CampaignSite, w World) (api.Campaign, []ap
 	}
 	before := c.State
 	if Proceeds(&c) {
-		if c.Reason = stopReason(&c, next); c.Reason != "" {
+		if c.Reason = stopReason(&c, next, w); c.Reason != "" {
 			c.State = api.Stopped
 		}
 	}
@@ -134,9 +137,11 @@ func stepSite(c *api.Campaign, s api.CampaignSite, site Site, w World) api.Campa
 	if task.ID != TaskID(c, &s) {
 		task = api.TaskStatus{}
 	}
-	switch {
-	case !s.State.Pending():
+	if !s.State.Pending() {
 		return follow(c, s, site, task, w)
+	}
+	s = track(s, task, s.Wave == 0 && MayBegin(c, &s) && site.Connected && !site.Elsewhere, w.Now)
+	switch {
 	case task.State == api.TaskUpdating || task.State == api.TaskDone: // the hub was restored, or took the begin back
 		return begun(s, site, w.Now)
 	case c.State == api.Aborted:
@@ -157,7 +162,6 @@ func stepSite(c *api.Campaign, s api.CampaignSite, site Site, w World) api.Campa
 
 // follow returns the next state of a site that has begun.
 func follow(c *api.Campaign, s api.CampaignSite, site Site, task api.TaskStatus, w World) api.CampaignSite {
-	since := func(t time.Time) time.Duration { return min(w.Now.Sub(t), w.Now.Sub(w.HubStart)) }
 	switch {
 	case task.State == api.TaskFailed:
 		if task.Uplink && (task.Outage || w.HubStart.After(s.Begun)) && s.Attempt < maxRetries {
@@ -166,16 +170,16 @@ func follow(c *api.Campaign, s api.CampaignSite, site Site, task api.TaskStatus,
 		}
 		return enter(s, api.TaskFailed, task.Reason, w.Now)
 	case !site.Connected:
-		if min(since(site.LastSeen), since(s.Begun)) >= time.Duration(c.LostSeconds)*time.Second {
+		if min(w.since(site.LastSeen), w.since(s.Begun)) >= time.Duration(c.LostSeconds)*time.Second {
 			return enter(s, api.TaskLost, "it is silent since its update", w.Now)
 		}
 		return s
 	case task.State == api.TaskUpdating:
-		return enter(s, api.TaskUpdating, "", w.Now)
+		return watchUpdate(c, s, task, w)
 	case task.State == api.TaskDone:
 		s = enter(s, api.TaskSoaking, "", w.Now)
-		return soak(c, s, site, since(s.Since), w.Now)
-	case since(s.Begun) < beginGrace:
+		return soak(c, s, site, w.since(s.Since), w.Now)
+	case w.since(s.Begun) < beginGrace:
 		return s
 	case s.State == api.TaskSoaking:
 		return enter(s, api.TaskFailed, "it has no record of the update any more", w.Now)
@@ -211,12 +215,15 @@ func anyDone(sites []api.CampaignSite) bool {
 }
 
 // stopReason returns why a campaign must stop, or "".
-func stopReason(c *api.Campaign, sites []api.CampaignSite) string {
+func stopReason(c *api.Campaign, sites []api.CampaignSite, w World) string {
 	failures, begun, last := 0, 0, ""
 	for i := range sites {
 		s := &sites[i]
 		if !s.Begun.IsZero() {
 			begun++
+		}
+		if s.State.Pending() && isStalled(c, s, w) {
+			return "canary " + s.Name + " does not begin; roost campaign status --sites shows why"
 		}
 		if !isFailure(s) {
 			continue

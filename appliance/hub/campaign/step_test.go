@@ -170,3 +170,41 @@ func TestResumeAfterCanary(t *testing.T) {
 		t.Errorf("%+v, %+v", c, steps)
 	}
 }
+
+// TestStall has a connected canary whose report changes in different ways, each 5 hours.
+func TestStall(t *testing.T) {
+	for name, test := range map[string]struct {
+		report func(round int) api.TaskStatus
+		want   api.State
+	}{
+		"hangs":   {func(int) api.TaskStatus { return api.TaskStatus{State: api.TaskUpdating} }, api.Stopped},
+		"blocked": {func(int) api.TaskStatus { return api.TaskStatus{State: api.TaskStaged} }, api.Stopped},
+		"slow":    {func(n int) api.TaskStatus { return api.TaskStatus{State: api.TaskUpdating, Hosts: n} }, api.Running},
+		"before its window": {
+			func(int) api.TaskStatus { return api.TaskStatus{State: api.TaskStaged, Window: true} }, api.Running,
+		},
+		"between windows": {
+			func(n int) api.TaskStatus { return api.TaskStatus{State: api.TaskUpdating, Window: n < 4} }, api.Running,
+		},
+	} {
+		site := Site{Connected: true}
+		w := World{Now: time.Unix(1e9, 0), Site: func(string) Site { return site }}
+		c, steps, _ := Plan(api.Campaign{}, []Candidate{{ID: "a"}}, w.Now)
+		for round := range 6 {
+			site.Task, w.Now = test.report(round), w.Now.Add(5*time.Hour)
+			site.Task.ID = TaskID(&c, &steps[0])
+			c, steps = Step(c, steps, w)
+		}
+		if c.State != test.want {
+			t.Errorf("%s: %s, want %s: %+v", name, c.State, test.want, steps)
+		}
+		if c.State == api.Stopped {
+			w.HubStart = w.Now
+			c, steps = Step(c, steps, w)
+			c, steps, _ = Resume(c, steps, w.Now)
+			if c, steps = Step(c, steps, w); c.State == api.Stopped || steps[0].State == api.TaskUpdating {
+				t.Errorf("%s, after a restart of the hub and a resume: %s, %+v", name, c.State, steps)
+			}
+		}
+	}
+}

@@ -76,7 +76,7 @@
       title: Campaign has stopped
       entity: site
       severity: major
-      means: A canary failed, or too many other sites did. Only the hub raises this alarm.
+      means: A canary failed or made no progress, or too many other sites failed. Only the hub raises this alarm.
       effect: No further site begins. Sites that are done stay as they are.
       remedy:
         - do: Show the failures, then abort or resume the campaign.

@@ -1,0 +1,36 @@
+package campaign
+
+import (
+	"time"
+
+	"roost/appliance/api"
+)
+
+const stalledReason = "its update makes no progress"
+
+// track records when a site last made progress. None is expected of a site that waits for its window.
+func track(s api.CampaignSite, task api.TaskStatus, expected bool, now time.Time) api.CampaignSite {
+	switch {
+	case !expected || task.Window:
+		s.Progressed = time.Time{}
+	case s.Progressed.IsZero() || task.Hosts != s.Hosts:
+		s.Progressed, s.Hosts = now, task.Hosts
+	}
+	return s
+}
+
+func isStalled(c *api.Campaign, s *api.CampaignSite, w World) bool {
+	return !s.Progressed.IsZero() && w.since(s.Progressed) >= time.Duration(c.StallSeconds)*time.Second
+}
+
+// watchUpdate returns the next state of a connected site that is updating. If it has stalled, it remains lost until it
+// makes progress, also after a restart of the hub.
+func watchUpdate(c *api.Campaign, s api.CampaignSite, task api.TaskStatus, w World) api.CampaignSite {
+	next := track(s, task, true, w.Now)
+	if isStalled(c, &next, w) || s.Reason == stalledReason && next.Progressed.Equal(s.Progressed) {
+		next = enter(next, api.TaskLost, stalledReason, w.Now)
+		next.Reason = stalledReason // it may have been lost for its silence
+		return next
+	}
+	return enter(next, api.TaskUpdating, "", w.Now)
+}
