@@ -58,10 +58,11 @@ type Campaign struct {
 	CampaignOptions
 
 	// State of the campaign.
-	State  State  `json:"state" enum:"running,paused,stopped,done,aborted"`
-	Reason string `json:"reason,omitempty"` // why it has stopped, or who paused or aborted it
-	Wave   int    `json:"wave"`             // newest wave that has begun; the canaries are wave 0
-	Last   int    `json:"last"`             // number of the last wave
+	State State `json:"state" enum:"running,paused,stopped,done,aborted"`
+	// Why it has stopped, or who paused or aborted it. If it is done: the failures that no person has accepted.
+	Reason string `json:"reason,omitempty"`
+	Wave   int    `json:"wave"` // newest wave that has begun; the canaries are wave 0
+	Last   int    `json:"last"` // number of the last wave
 	// No site will change any more. Until then, a campaign that is done still updates new and returning sites.
 	Closed bool `json:"closed,omitempty"`
 
@@ -83,6 +84,9 @@ func (c *Campaign) Title() string {
 	}
 	return "update to " + string(c.Releases[0].Version)
 }
+
+// Incomplete reports whether the campaign is done, but has failures that no person has accepted.
+func (c *Campaign) Incomplete() bool { return c.State == Done && c.Reason != "" }
 
 // Count returns the number of sites in the given states, or in all states.
 func (c *Campaign) Count(states ...TaskState) (n int) {

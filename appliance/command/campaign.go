@@ -24,7 +24,7 @@ func Campaign() *cobra.Command {
 	return cli.Noun("campaign", "Roll a version out to many sites, in waves",
 		campaignStartCommand(), campaignListCommand(), campaignStatusCommand(),
 		steerCommand("pause", "Let no further site begin"),
-		steerCommand("resume", "Continue a campaign; the failures that stopped it no longer count"),
+		steerCommand("resume", "Continue a campaign; if it has stopped or is done, accept its failures"),
 		steerCommand("abort", "End a campaign; sites that have begun finish"), campaignSkipCommand(),
 	)
 }
@@ -46,7 +46,7 @@ func defineCampaign(c *cobra.Command) *campaignFlags {
 	f.Var(&o.stall, "stalled-after", "time after which a connected site without progress has failed (default: 6h)")
 	f.IntVar(&o.Parallelism, "parallelism", 0, "number of sites that change at once (default 100)")
 	f.IntVar(&o.MaxFailures, "max-failures", 0, "number of failed sites that stops it (default: 5, or 2 % if more)")
-	o.wait.Define(c, "wait until the campaign is done, and fail if it stops")
+	o.wait.Define(c, "wait until the campaign is done, and fail if it stops or a site has failed")
 	return o
 }
 
@@ -85,8 +85,11 @@ func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campai
 			campaign = &next
 		}
 	}
-	if err := printCampaign(c.OutOrStdout(), format, campaign); err != nil || !wait.On || campaign.State == api.Done {
+	if err := printCampaign(c.OutOrStdout(), format, campaign); err != nil || !wait.On {
 		return err
+	}
+	if campaign.State == api.Done && !campaign.Incomplete() {
+		return nil
 	}
 	return fmt.Errorf("campaign %s is %s: %s", campaign.ID, campaign.State, campaign.Reason)
 }
@@ -164,7 +167,7 @@ func campaignStatusCommand() *cobra.Command {
 	var wait cli.Wait
 	c := &cobra.Command{Use: "status [ID]", Short: "Show a campaign, by default the newest", Args: cli.AtMostOne}
 	format, sites := cli.OutputFlag(c), c.Flags().Bool("sites", false, "list its sites, and why each one waits")
-	wait.Define(c, "wait until the campaign is done, and fail if it stops")
+	wait.Define(c, "wait until the campaign is done, and fail if it stops or a site has failed")
 	c.MarkFlagsMutuallyExclusive("sites", "wait")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
 		if !*sites {

@@ -91,12 +91,15 @@ func (h *Hub) ownAlarms(now time.Time) (out []alarm) {
 		}
 	}
 	for _, r := range h.campaigns {
-		if r.State == api.Stopped {
-			a := newAlarm("campaign-stopped", r.ID, r.Changed,
-				api.Sanitize(r.Title()+" has stopped: "+r.Reason, maxText))
-			a.Name, a.groups = "campaign "+r.ID, r.Groups
-			out = append(out, a)
+		kind, text := "campaign-stopped", " has stopped: "
+		if r.Incomplete() {
+			kind, text = "campaign-incomplete", " is done, but "
+		} else if r.State != api.Stopped {
+			continue
 		}
+		a := newAlarm(kind, r.ID, r.Changed, api.Sanitize(r.Title()+text+r.Reason, maxText))
+		a.Name, a.groups = "campaign "+r.ID, r.Groups
+		out = append(out, a)
 	}
 	return out
 }

@@ -95,6 +95,25 @@ func TestHungCanary(t *testing.T) {
 	})
 }
 
+// TestFailureInLastWave: a failure that does not stop a campaign raises an alarm, until a person accepts it.
+func TestFailureInLastWave(t *testing.T) {
+	t.Parallel()
+	f := startHub(t, "")
+	sites := f.sites("shops", 2)
+	f.canary(sites[0])
+	sites[1].With(func(s *hubtest.State) { s.Faults = map[images.Version]hubtest.Fault{"2.0": hubtest.FailsGate} })
+	f.push("2.0")
+	f.update("2.0")
+	if a := f.awaitAlarm("campaign-incomplete"); !strings.Contains(a.Text, "shops-1: health gate web failed") {
+		t.Errorf("got %+v", a)
+	}
+	f.post("/v1/campaigns/latest/resume", nil)
+	await(t, "end of the alarm", func() (int, bool) { n := len(f.alarms("campaign-incomplete")); return n, n == 0 })
+	if c := get[api.Campaign](f, "/v1/campaigns/latest"); c.State != api.Done || c.Closed {
+		t.Errorf("it is no longer the target: %+v", c)
+	}
+}
+
 // TestRollout has a closed window, a restart of the hub, a site that misses two campaigns, and a new site.
 func TestRollout(t *testing.T) {
 	t.Parallel()

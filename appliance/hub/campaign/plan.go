@@ -88,16 +88,18 @@ func Pause(c api.Campaign, by string, now time.Time) (api.Campaign, error) {
 	return c, nil
 }
 
-// Resume continues a campaign. After a stop, the failures so far no longer count.
+// Resume continues a campaign. If it has stopped or is done, the failures so far no longer count.
 func Resume(c api.Campaign, sites []api.CampaignSite, now time.Time) (api.Campaign, []api.CampaignSite, error) {
-	if c.State != api.Paused && c.State != api.Stopped {
+	if c.State != api.Paused && c.State != api.Stopped && !c.Incomplete() {
 		return c, nil, refuse("resume", c)
 	}
 	sites = slices.Clone(sites)
 	for i := range sites {
-		sites[i].Accepted = sites[i].Accepted || c.State == api.Stopped && isFailure(&sites[i])
+		sites[i].Accepted = sites[i].Accepted || c.State != api.Paused && isFailure(&sites[i])
 	}
-	c.State, c.Reason, c.Changed = api.Running, "", now
+	if c.Reason, c.Changed = "", now; c.State != api.Done {
+		c.State = api.Running
+	}
 	return c, sites, nil
 }
 

@@ -125,6 +125,9 @@ func Step(c api.Campaign, sites []api.CampaignSite, w World) (api.Campaign, []ap
 	if Proceeds(&c) {
 		stage(&c, next, observed, w.Now)
 	}
+	if c.State == api.Done {
+		c.Reason = describeFailures(next)
+	}
 	if c.State != before {
 		c.Changed = w.Now
 	}
@@ -216,7 +219,7 @@ func anyDone(sites []api.CampaignSite) bool {
 
 // stopReason returns why a campaign must stop, or "".
 func stopReason(c *api.Campaign, sites []api.CampaignSite, w World) string {
-	failures, begun, last := 0, 0, ""
+	failures, begun := 0, 0
 	for i := range sites {
 		s := &sites[i]
 		if !s.Begun.IsZero() {
@@ -228,14 +231,31 @@ func stopReason(c *api.Campaign, sites []api.CampaignSite, w World) string {
 		if !isFailure(s) {
 			continue
 		}
-		if failures, last = failures+1, s.Name+": "+s.Reason; s.Wave == 0 && !c.StageOnly {
-			return "canary " + last
+		if failures++; s.Wave == 0 && !c.StageOnly {
+			return "canary " + s.Name + ": " + s.Reason
 		}
 	}
 	if failures >= cmp.Or(c.MaxFailures, max(5, begun*2/100)) {
-		return fmt.Sprintf("%d sites have failed, such as %s", failures, last)
+		return describeFailures(sites)
 	}
 	return ""
+}
+
+// describeFailures describes the failures that no person has accepted, or returns "".
+func describeFailures(sites []api.CampaignSite) string {
+	failures, last := 0, ""
+	for i := range sites {
+		if s := &sites[i]; isFailure(s) {
+			failures, last = failures+1, s.Name+": "+s.Reason
+		}
+	}
+	switch failures {
+	case 0:
+		return ""
+	case 1:
+		return "1 site has failed, " + last
+	}
+	return fmt.Sprintf("%d sites have failed, such as %s", failures, last)
 }
 
 // tally counts the sites of a campaign's waves that have begun.

@@ -81,3 +81,14 @@
       remedy:
         - do: Show the failures, then abort or resume the campaign.
           run: roost campaign status
+
+    - id: campaign-incomplete
+      title: Campaign has ended with failures
+      entity: site
+      severity: major
+      means: The campaign is done, but some sites failed, too few to stop it. Only the hub raises this alarm.
+      effect: These sites may lack the release or the configuration. The campaign does not try them again.
+      remedy:
+        - do: Show the failures and repair the sites, then accept the failures with roost campaign resume.
+          run: roost campaign status
+      ends: you accept the failures
