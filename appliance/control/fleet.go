@@ -21,6 +21,7 @@ import (
 	"roost/appliance/fleet"
 	"roost/appliance/link"
 	"roost/appliance/linux"
+	"roost/appliance/software"
 	"roost/appliance/store"
 	"roost/images"
 	"roost/images/durable"
@@ -54,7 +55,8 @@ func (c *Control) addFleet(registry http.Handler) {
 	c.fleet, c.calls = fleetAPI{m, c}, calls
 	c.RunWhileActive(m.Run)
 	c.local = append(c.local, manager{
-		name: "uplink", reconcile: c.storeUplink, watches: []string{membershipKind}, every: time.Hour,
+		name: "uplink", reconcile: c.storeUplink, watches: []string{membershipKind, "update"},
+		pause: 100 * time.Millisecond, every: time.Minute,
 	})
 }
 
@@ -74,14 +76,19 @@ func connectTarget(ctx context.Context, calls *link.Listener, target string) (co
 	return nil, fmt.Errorf("the active controller does not serve %s", target)
 }
 
-// storeUplink writes or removes this controller's uplinkFile.
+// storeUplink writes or removes this controller's uplinkFile. Without it, a trial does not depend on the hub.
 func (c *Control) storeUplink(ctx context.Context) error {
-	r, err := fleetRecords{c}.Load(ctx)
+	var r *fleet.Record
+	var ignored bool
+	err := c.store.View(ctx, func(tx *store.Tx) error {
+		r, ignored = memberships().Get(tx, membershipKind), software.IgnoresHub(tx)
+		return nil
+	})
 	if err != nil {
 		return err
 	}
 	path := filepath.Join(c.config.Dir, membershipKind)
-	if r == nil || r.Offline {
+	if r == nil || r.Offline || ignored {
 		return os.RemoveAll(path)
 	}
 	text, err := json.Marshal(api.FleetMembership{

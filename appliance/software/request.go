@@ -154,6 +154,15 @@ func validate(want *api.Update) error {
 	return checkDespite(want.Despite)
 }
 
+// hubKind is the alarm kind that overrides the controllers' check of the hub during their trial.
+const hubKind = "hub-unreachable"
+
+// IgnoresHub reports whether an operator lets the update in progress commit without a connection to the hub.
+func IgnoresHub(tx *store.Tx) bool {
+	u := current(tx)
+	return u != nil && slices.Contains(u.Despite, hubKind)
+}
+
 // checkDespite rejects alarm kinds that never block an update, so that a misspelled kind is not silently accepted.
 func checkDespite(kinds []string) error {
 	for _, id := range kinds {
@@ -161,7 +170,7 @@ func checkDespite(kinds []string) error {
 		if !known {
 			return api.Invalid.Errorf("cannot update despite an alarm: %v", catalogue.Unknown(id))
 		}
-		if kind.Holds == "" {
+		if kind.Holds == "" && id != hubKind {
 			return api.Invalid.Errorf("cannot update despite alarm %s: it holds back no update", id)
 		}
 	}

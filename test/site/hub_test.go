@@ -274,11 +274,32 @@ func (m *member) update() {
 		m.t.Errorf("the worker got no delta: %v", err)
 	}
 	m.run("campaign abort latest")
+	m.updateDespiteHub()
 	push("4.0", false)
 	m.run("! campaign start 4.0 --wait", "not signed")
 	m.awaitSiteAlarm("hub-request-refused")
 	m.run("campaign abort latest")
 	m.run("fleet release list", "4.0")
+}
+
+// updateDespiteHub turns the uplink check off for one update. Its release fails, so it lasts until it is aborted.
+func (m *member) updateDespiteHub() {
+	awaitCheck := func(want bool) {
+		for deadline := time.Now().Add(stepLimit); ; {
+			if checked, _ := m.checkUplink(); checked == want {
+				return
+			}
+			if time.Now().After(deadline) || !sleep.For(m.ctx, 50*time.Millisecond) {
+				m.t.Fatalf("the controller checks its uplink: %v, want %v", !want, want)
+			}
+		}
+	}
+	m.run("update status --wait")
+	m.run("host clear controller-0")
+	m.run("! update start edge:3.0 --only controller-0 --despite hub-unreachable --wait", "3.0 failed on host")
+	awaitCheck(false)
+	m.run("update abort")
+	awaitCheck(true)
 }
 
 // configure applies a directory, and then overwrites a change that was made at the site.

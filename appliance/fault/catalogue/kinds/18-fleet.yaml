@@ -10,6 +10,7 @@
       remedy:
         - do: Show the cause, then check the hub, and the site's uplink, name servers and proxy.
           run: roost site membership
+        - do: If the gate hub:link prevents an update, start it with --despite hub-unreachable.
 
     - id: hub-request-refused
       title: Site refused a request of its hub
