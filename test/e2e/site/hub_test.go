@@ -2,16 +2,16 @@ package site
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
+	"roost/appliance/spec"
 	"roost/test/e2e"
 )
 
@@ -23,19 +23,18 @@ func TestHub(t *testing.T) {
 	s.MakeSite(e2e.Containers("1")[:2])
 	s.InstallPair()
 	s.Step("the site gets a proxy", func(ctx context.Context) error {
-		var config map[string]any
-		if err := errors.Join((&servers{site: s}).start(ctx), s.Query(ctx, &config, "site", "config")); err != nil {
+		if err := (&servers{site: s}).start(ctx); err != nil {
 			return err
 		}
-		config["proxy"] = map[string]string{
-			"url": "http://" + lab.Gateway + ":3128", "username": "roost", "password": proxyPassword,
-		}
-		return s.configureFrom(ctx, config)
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+			c.Proxy = &spec.Proxy{URL: "http://" + lab.Gateway + ":3128", Username: "roost", Password: proxyPassword}
+		})
 	})
 	s.Step("the site joins a hub", func(ctx context.Context) error { return s.joinHub(ctx, outsideAddress) })
 	s.Step("a campaign updates it", s.goodCampaign)
 	s.Step("release 3 fails its health gate", s.badCampaign("3", "3.0.0", "ssh", "worker-0", "controller-0"))
-	s.Step("the next release cuts the uplink", s.badCampaign("uplink", "3.5.0", "hub", "worker-0", "controller-0"))
+	s.Step("the next release cuts the uplink",
+		s.badCampaign("uplink", "3.5.0", "hub:link", "worker-0", "controller-0"))
 }
 
 // TestHubWithVM has a site of one virtual machine, and a release that dies before it can report anything.
@@ -50,21 +49,13 @@ func TestHubWithVM(t *testing.T) {
 	s.Step("release 5 does not boot", s.badCampaign("5", "5.0.0", "canary", "controller-0"))
 }
 
-func (s *site) configureFrom(ctx context.Context, config any) error {
-	text, err := json.Marshal(config)
-	file := s.Path("hub-site.json")
-	if err := errors.Join(err, os.WriteFile(file, text, 0o600)); err != nil {
-		return err
-	}
-	return s.Roost(ctx, "site", "config", "--file", file)
-}
-
 // joinHub starts a hub at an address of the lab's computer, and waits until a verb works through it.
 func (s *site) joinHub(ctx context.Context, address string) error {
 	dir := s.Path("hub")
 	err := s.Roost(ctx, "hub", "init", dir, "--name", "lab", "--url", "https://"+address+":8443",
 		"--fleet-key", s.Path("fleet.key"))
 	hub := s.Command(context.Background(), "hub", "serve", dir)
+	hub.Stdout, hub.Stderr = s.Out, s.Out
 	if err == nil {
 		err = s.Lab.Start(hub)
 	}
@@ -81,6 +72,7 @@ func (s *site) joinHub(ctx context.Context, address string) error {
 }
 
 func (s *site) pushToHub(ctx context.Context, n string) error {
+	s.AllowIdle(10 * time.Minute) // no host changes while the hub makes a delta and the site applies it
 	return s.Roost(ctx, "fleet", "release", "push", s.Depot(n), "--release", s.Digest(n))
 }
 
@@ -88,7 +80,8 @@ func (s *site) goodCampaign(ctx context.Context) error {
 	if err := errors.Join(s.pushToHub(ctx, "1"), s.pushToHub(ctx, "2")); err != nil {
 		return err
 	}
-	return s.Roost(ctx, "campaign", "start", "2.0.0", "--soak", "1m", "--wait")
+	// An alarm from a restart remains for a minute after its cause, and must have cleared when the soak ends.
+	return s.Roost(ctx, "campaign", "start", "2.0.0", "--soak", "2m", "--wait")
 }
 
 // badCampaign returns the step in which a campaign stops by itself, and the hosts return to release 2.
