@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/fleet"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/database/databasetest"
 	"roost/appliance/hub/hubtest"
@@ -37,7 +38,7 @@ func TestBadReleases(t *testing.T) {
 	t.Parallel()
 	f, n := startHub(t, ""), 4
 	if scenario.Is("hub-fleet") {
-		n = 1000
+		n, f.Timing = 1000, fleet.Timing{Poll: 2 * time.Second} // the fixture's intervals would need several cores
 	}
 	sites := f.sites("shops", n)
 	f.canary(sites[0])
