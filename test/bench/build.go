@@ -67,9 +67,7 @@ func (b *bench) prepare(ctx context.Context, e *edge) error {
 	if err := errors.Join(os.MkdirAll(b.path("recipes"), 0o755), os.MkdirAll(b.path("ours"), 0o755)); err != nil {
 		return err
 	}
-	cmd := command(ctx, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", b.path("roost"), ".")
-	cmd.Dir = b.source
-	if err := finish(cmd, "go build"); err != nil {
+	if err := b.compile(ctx); err != nil {
 		return err
 	}
 	if _, err := b.roost(ctx, nil, "keys", "init", b.path("keys"), "--name", "Bench"); err != nil {
@@ -291,4 +289,11 @@ func (b *bench) build(ctx context.Context) ([]Row, error) {
 		}
 	}
 	return []Row{cold, change, none, root, uki}, nil
+}
+
+// compile builds the roost command as it is shipped.
+func (b *bench) compile(ctx context.Context) error {
+	cmd := command(ctx, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", b.path("roost"), ".")
+	cmd.Dir = b.source
+	return finish(cmd, "go build")
 }

@@ -23,7 +23,7 @@ import (
 
 // fleet measures a hub in a process of its own, with 10,000 simulated sites in this one.
 func (b *bench) fleet(ctx context.Context) (rows []Row, err error) {
-	if _, err := output(ctx, "go", "build", "-o", b.path("roost"), b.source); err != nil {
+	if err := b.compile(ctx); err != nil {
 		return nil, err
 	}
 	postgres, stop, err := databasetest.Start(func() bool { return sleep.For(ctx, 100*time.Millisecond) })
@@ -96,7 +96,8 @@ func (f *fleetBench) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return f.hub.await(ctx, time.Minute, func() bool { f.admin, err = f.Connect(ctx, f.Admin); return err == nil })
+	// After the outage, this connection competes with those of all sites.
+	return f.hub.await(ctx, 10*time.Minute, func() bool { f.admin, err = f.Connect(ctx, f.Admin); return err == nil })
 }
 
 // grow adds sites with five alarms each, and waits until n are connected.
