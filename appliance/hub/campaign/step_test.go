@@ -179,7 +179,9 @@ func TestStall(t *testing.T) {
 	}{
 		"hangs":   {func(int) api.TaskStatus { return api.TaskStatus{State: api.TaskUpdating} }, api.Stopped},
 		"blocked": {func(int) api.TaskStatus { return api.TaskStatus{State: api.TaskStaged} }, api.Stopped},
-		"slow":    {func(n int) api.TaskStatus { return api.TaskStatus{State: api.TaskUpdating, Hosts: n} }, api.Running},
+		"slow": {
+			func(n int) api.TaskStatus { return api.TaskStatus{State: api.TaskUpdating, Hosts: n} }, api.Running,
+		},
 		"before its window": {
 			func(int) api.TaskStatus { return api.TaskStatus{State: api.TaskStaged, Window: true} }, api.Running,
 		},
