@@ -150,6 +150,9 @@ func TestDeltaFallsBack(t *testing.T) {
 			d.machine.on(t, 0)
 			d.machine.work(t)
 			want(t, d.machine, "runs 2", "phase committed")
+			if saved := d.machine.updater.Status().Saved; saved != s.Saved {
+				t.Errorf("saved %d bytes before the restart, and %d after it", s.Saved, saved)
+			}
 		})
 	}
 }

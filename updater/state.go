@@ -80,8 +80,8 @@ type State struct {
 
 	// bytes of the target that this process has downloaded and unpacked; only in Updater.Status
 	Written int64 `json:"-"`
-	// bytes that this process does not download because it uses a delta; only in Updater.Status
-	Saved int64 `json:"-"`
+	// bytes of the target that a delta saves; Step does not maintain it
+	Saved int64 `json:"saved,omitempty"`
 }
 
 // GatesOf returns the health gates of the target or the fallback release, whichever has this root hash. It returns nil

@@ -147,6 +147,7 @@ func (u *Updater) Start(ctx context.Context) error {
 	u.mu.Lock()
 	u.state, u.wake = state, make(chan struct{}, 1)
 	u.mu.Unlock()
+	u.saved.Store(state.Saved)
 	started, err := u.started(ctx, state)
 	if err != nil {
 		return err
@@ -305,6 +306,9 @@ func (u *Updater) handleLocked(e Event) error {
 		return nil
 	}
 	next = u.stamp(next)
+	if next.Saved = 0; next.Target == u.state.Target {
+		next.Saved = u.saved.Load()
+	}
 	data, err := json.MarshalIndent(next, "", "  ")
 	if err != nil {
 		return fmt.Errorf("cannot write the update journal: %w", err)

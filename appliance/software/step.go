@@ -116,7 +116,7 @@ func observe(
 	if attempted && (h.Software.Written > hu.Written || h.Software.Progress > hu.Progress) {
 		hu.Written, hu.Progressed = max(hu.Written, h.Software.Written), now
 	}
-	if attempted && h.Software.Written > 0 { // the host reports neither after its restart
+	if attempted && (h.Software.Written > 0 || runs(h, u) && h.Software.Saved > 0) { // else it is of an earlier update
 		hu.Saved = h.Software.Saved
 	}
 	// Waiting for Ceph has no time limit. The interval avoids a write for each step.
