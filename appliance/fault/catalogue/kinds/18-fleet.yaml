@@ -88,7 +88,7 @@
       entity: site
       severity: major
       means: The campaign is done, but some sites failed, too few to stop it. Only the hub raises this alarm.
-      effect: These sites may lack the release or the configuration. The campaign does not try them again.
+      effect: These sites may be missing the release or the configuration. The campaign does not try them again.
       remedy:
         - do: Show the failures and repair the sites, then accept the failures with roost campaign resume.
           run: roost campaign status
