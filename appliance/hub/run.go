@@ -282,9 +282,9 @@ func groupOf(c *api.Campaign) string {
 	return ""
 }
 
-// trimCampaigns deletes the oldest closed campaigns.
+// trimCampaigns deletes the oldest closed campaigns, except those with failures that no person has accepted.
 func (h *Hub) trimCampaigns(ctx context.Context) error {
-	closed := slices.DeleteFunc(slices.Clone(h.campaigns), func(r *run) bool { return !r.Closed })
+	closed := slices.DeleteFunc(slices.Clone(h.campaigns), func(r *run) bool { return !r.Closed || r.Incomplete() })
 	for _, r := range closed[:max(0, len(closed)-keptCampaigns)] {
 		changes := []database.Change{{Table: database.Campaigns, ID: r.ID}}
 		for _, s := range r.sites {

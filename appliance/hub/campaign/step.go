@@ -141,7 +141,10 @@ func stepSite(c *api.Campaign, s api.CampaignSite, site Site, w World) api.Campa
 		task = api.TaskStatus{}
 	}
 	if !s.State.Pending() {
-		return follow(c, s, site, task, w)
+		if s = follow(c, s, site, task, w); s.State.Pending() { // it tries again
+			s.Progressed = time.Time{}
+		}
+		return s
 	}
 	s = track(s, task, s.Wave == 0 && MayBegin(c, &s) && site.Connected && !site.Elsewhere, w.Now)
 	switch {

@@ -210,3 +210,21 @@ func TestStall(t *testing.T) {
 		}
 	}
 }
+
+// TestRetryIsNoStall has a site that reports its rollback after a long outage.
+func TestRetryIsNoStall(t *testing.T) {
+	site := Site{Connected: true}
+	w := World{Now: time.Unix(1e9, 0), Site: func(string) Site { return site }}
+	c, steps, _ := Plan(api.Campaign{}, []Candidate{{ID: "a"}}, w.Now)
+	updating := api.TaskStatus{State: api.TaskUpdating}
+	for _, task := range []api.TaskStatus{updating, updating, {State: api.TaskFailed, Uplink: true, Outage: true}} {
+		site.Task, w.Now = task, w.Now.Add(time.Minute)
+		if site.Task.ID = TaskID(&c, &steps[0]); task.Outage {
+			w.Now = w.Now.Add(7 * time.Hour)
+		}
+		c, steps = Step(c, steps, w)
+	}
+	if c.State != api.Running || steps[0].Attempt != 1 {
+		t.Errorf("%s (%s): %+v", c.State, c.Reason, steps)
+	}
+}
