@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -163,11 +164,11 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 	s := stages{cache: in.Cache, log: in.Log}
 	a := &Artifacts{}
 	var root rootImage
+	checked := sync.OnceValues(func() (checksums, error) { return checksumsOf(ctx, s, in) })
 	group, gctx := errgroup.WithContext(ctx)
-	group.Go(func() (err error) { root, err = makeRoot(gctx, s, in); return err })
+	group.Go(func() (err error) { root, err = makeRoot(gctx, s, in, checked); return err })
 	group.Go(func() (err error) { a.Initrd, err = makeInitrd(gctx, s, in); return err })
 	group.Go(func() (err error) { a.Loader, err = signLoader(gctx, s, in); return err })
-	group.Go(func() (err error) { a.SBOM, err = makeSBOM(gctx, s, in); return err })
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
@@ -178,6 +179,7 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 	}
 
 	group, gctx = errgroup.WithContext(ctx)
+	group.Go(func() (err error) { a.SBOM, err = makeSBOM(gctx, s, in, checked); return err })
 	group.Go(func() (err error) {
 		a.UnsignedUKI, a.UKI, err = makeUKI(gctx, s, in, a.Initrd, root.hash)
 		return err

@@ -414,6 +414,29 @@ func TestCache(t *testing.T) {
 	}
 }
 
+// TestRebuild checks that a build that reuses the work of an earlier one detects a file that was damaged since, and
+// gives the same bytes as a build with an empty cache.
+func TestRebuild(t *testing.T) {
+	w, changed := newPacker(t), files()
+	w.pack(w.input(changed))
+	changed["/etc/motd"] = "changed\n"
+	in := w.input(changed)
+	tool := changed["/usr/bin/tool"]
+	if err := os.WriteFile(w.store.Path(w.blob(tool)), []byte("T"+tool[1:]), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := pack.Image(t.Context(), in); err == nil || !strings.Contains(err.Error(), "damaged") {
+		t.Fatalf("with a damaged file: %v", err)
+	}
+	warm := w.pack(w.input(changed))
+	w.emptyCache("other")
+	cold := w.pack(w.input(changed))
+	if !bytes.Equal(warm.Document, cold.Document) || warm.RootZstd.Digest != cold.RootZstd.Digest ||
+		warm.SBOM.Digest != cold.SBOM.Digest {
+		t.Error("the earlier build changes the release")
+	}
+}
+
 func TestImageRefuses(t *testing.T) {
 	w := newPacker(t)
 	dir := filepath.Join(t.TempDir(), "other")

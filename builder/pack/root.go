@@ -14,16 +14,20 @@ import (
 )
 
 // makeRoot writes the root image, and computes its hash tree and transport copy in the same pass.
-func makeRoot(ctx context.Context, s stages, in Input) (rootImage, error) {
+func makeRoot(ctx context.Context, s stages, in Input, checked func() (checksums, error)) (rootImage, error) {
 	seed := keyOf("root image 1", in.Name, string(in.Tree.Digest()), fmt.Sprint(in.Created.Unix()))
 	key := keyOf("root image and transport copy 3", frame.Fingerprint, seed)
 	last := keyOf("last root image 1", frame.Fingerprint, in.Name, in.Architecture)
 	files, hash, err := s.run(ctx, "root image", key, func(put put) (string, error) {
+		sums, err := checked()
+		if err != nil {
+			return "", err
+		}
 		known := s.openFrameCache(last)
 		defer known.Close()
 		var made []frameInfo
 		hasher := rootfs.NewHasher(derive(seed, "salt"), uuid(seed, "verity"))
-		entries := entriesOf(in)
+		entries := entriesOf(in, sums)
 		write := func(w io.Writer) error {
 			_, err := rootfs.Write(w, entries, rootfs.Options{Label: rootLabel(in.Name), UUID: uuid(seed, "erofs"),
 				Time: in.Created})
@@ -61,7 +65,7 @@ func makeRoot(ctx context.Context, s stages, in Input) (rootImage, error) {
 }
 
 // entriesOf converts the tree to the input of the image writer.
-func entriesOf(in Input) []rootfs.Entry {
+func entriesOf(in Input, sums checksums) []rootfs.Entry {
 	types := map[tree.Type]uint32{
 		tree.File: rootfs.TypeRegular, tree.Directory: rootfs.TypeDirectory, tree.Symlink: rootfs.TypeSymlink,
 		tree.CharDevice: rootfs.TypeChar, tree.BlockDevice: rootfs.TypeBlock, tree.FIFO: rootfs.TypeFIFO,
@@ -77,7 +81,7 @@ func entriesOf(in Input) []rootfs.Entry {
 			out.Path = "."
 		}
 		if e.Type == tree.File {
-			out.Open = func() (io.ReadCloser, error) { return in.Store.Open(e.Blob) }
+			out.Open = func() (io.ReadCloser, error) { return sums.open(in.Store, e.Blob) }
 		}
 		for _, x := range e.Xattrs {
 			if out.Xattrs == nil {

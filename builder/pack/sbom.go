@@ -9,12 +9,9 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
-
-	"golang.org/x/sync/errgroup"
 
 	"roost/builder/tree"
 )
@@ -87,7 +84,7 @@ const (
 
 // makeSBOM writes the list of an image's packages, files and Go modules. Every file belongs to a package or to the
 // recipe.
-func makeSBOM(ctx context.Context, s stages, in Input) (File, error) {
+func makeSBOM(ctx context.Context, s stages, in Input, checked func() (checksums, error)) (File, error) {
 	packages, err := json.Marshal(in.Packages)
 	if err != nil {
 		return File{}, err
@@ -99,7 +96,7 @@ func makeSBOM(ctx context.Context, s stages, in Input) (File, error) {
 	key := keyOf("sbom 2", fmt.Sprint(initrd), in.Name, string(in.Version), in.Architecture,
 		fmt.Sprint(in.Created.Unix()), string(in.Tree.Digest()), string(packages))
 	return s.one(ctx, "SBOM", key, func(w io.Writer) error {
-		sums, err := fileSums(ctx, in)
+		sums, err := checked()
 		if err != nil {
 			return err
 		}
@@ -114,56 +111,8 @@ func makeSBOM(ctx context.Context, s stages, in Input) (File, error) {
 	})
 }
 
-// fileSums returns the SHA-1 of every blob, which SPDX requires in addition to SHA-256.
-func fileSums(ctx context.Context, in Input) (map[string]string, error) {
-	var digests []string
-	entries := map[string]tree.Entry{}
-	for _, e := range in.Tree.Entries() {
-		if _, known := entries[string(e.Blob)]; e.Type == tree.File && !known {
-			entries[string(e.Blob)] = e
-			digests = append(digests, string(e.Blob))
-		}
-	}
-	sums := make([]string, len(digests))
-	group, ctx := errgroup.WithContext(ctx)
-	workers := runtime.GOMAXPROCS(0)
-	for worker := range workers {
-		group.Go(func() error {
-			h := sha1.New()
-			for i := worker; i < len(digests); i += workers {
-				if err := ctx.Err(); err != nil {
-					return err
-				}
-				r, err := in.Store.Open(entries[digests[i]].Blob)
-				if err != nil {
-					return err
-				}
-				h.Reset()
-				_, err = io.Copy(h, r)
-				if err := r.Close(); err != nil {
-					return err
-				}
-				if err != nil {
-					return err
-				}
-				sums[i] = hex.EncodeToString(h.Sum(nil))
-			}
-			return nil
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return nil, err
-	}
-	byDigest := make(map[string]string, len(digests))
-	for i, d := range digests {
-		byDigest[d] = sums[i]
-	}
-	return byDigest, nil
-}
-
-// sbomOf builds the document. sums has the SHA-1 of each blob by digest, and programs the build information of Go
-// programs.
-func sbomOf(in Input, key string, sums map[string]string, programs map[string]*debug.BuildInfo) *spdx {
+// sbomOf builds the document. programs has the build information of Go programs.
+func sbomOf(in Input, key string, sums checksums, programs map[string]*debug.BuildInfo) *spdx {
 	doc := &spdx{
 		Version: "SPDX-2.3", License: "CC0-1.0", ID: documentID, Name: fmt.Sprintf("%s-%s", in.Name, in.Version),
 		Namespace: fmt.Sprintf("https://roost.local/spdx/%s/%s/%s", in.Name, url.PathEscape(string(in.Version)),
@@ -191,7 +140,7 @@ func sbomOf(in Input, key string, sums map[string]string, programs map[string]*d
 		if !ok {
 			i = len(in.Packages)
 		}
-		id, sum := fmt.Sprintf("SPDXRef-File-%d", len(doc.Files)), sums[string(e.Blob)]
+		id, sum := fmt.Sprintf("SPDXRef-File-%d", len(doc.Files)), sums[e.Blob].SHA1
 		doc.Files = append(doc.Files,
 			spdxFile{id, "." + e.Path, []spdxChecksum{{"SHA1", sum}, {"SHA256", e.Blob.Hex()}}})
 		owned[i], codes[i] = append(owned[i], id), append(codes[i], sum)
