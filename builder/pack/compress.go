@@ -2,8 +2,8 @@ package pack
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
+	"hash/crc32"
 	"io"
 	"os"
 	"runtime"
@@ -45,7 +45,7 @@ type frameWriter struct {
 
 // job is a frame that is being compressed.
 type job struct {
-	plain  [sha256.Size]byte
+	plain  uint32 // CRC of the content
 	packed []byte
 	done   chan struct{}
 }
@@ -63,7 +63,8 @@ func newFrameWriter(w io.Writer, known *frameCache) (*frameWriter, error) {
 			<-x.done
 			if err == nil {
 				_, err = w.Write(x.packed)
-				f.made = append(f.made, frameInfo{Plain: x.plain[:], Packed: sum(x.packed), Size: int64(len(x.packed))})
+				f.made = append(f.made, frameInfo{Plain: x.plain, Packed: crc32.ChecksumIEEE(x.packed),
+					Size: int64(len(x.packed))})
 			}
 		}
 		f.written <- err
@@ -113,11 +114,13 @@ func (f *frameWriter) dispatch() {
 	f.pending = nil
 	f.frames <- x
 	go func() {
-		x.plain = sha256.Sum256(plain)
-		if x.packed = f.cache.get(x.plain); x.packed == nil {
+		x.plain = crc32.ChecksumIEEE(plain)
+		scratch := f.buffer()
+		if x.packed = f.cache.get(plain, x.plain, scratch); x.packed == nil {
 			x.packed = f.encoder.EncodeAll(plain, make([]byte, 0, len(plain)/2))
 		}
 		f.free.Put(&plain)
+		f.free.Put(&scratch)
 		close(x.done)
 	}()
 }

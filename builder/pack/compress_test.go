@@ -2,6 +2,7 @@ package pack
 
 import (
 	"bytes"
+	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -70,7 +71,7 @@ func TestFramesMove(t *testing.T) {
 	shelf := stored(t, oldPacked, oldFrames)
 	found := 0
 	for _, f := range frames {
-		if shelf.get([32]byte(f.Plain)) != nil {
+		if _, ok := shelf.at[f.Plain]; ok {
 			found++
 		}
 	}
@@ -96,6 +97,19 @@ func TestFramesMove(t *testing.T) {
 	var plain bytes.Buffer
 	if _, err := decoder.WriteTo(&plain); err != nil || !bytes.Equal(plain.Bytes(), next) {
 		t.Errorf("the copy holds %d bytes that are not the image's %d: %v", plain.Len(), len(next), err)
+	}
+}
+
+// TestFrameCacheCompares checks that a frame is reused for its content, and not for other content with the same CRC.
+func TestFrameCacheCompares(t *testing.T) {
+	plain := content(1, frame.Block)
+	want, frames := packed(t, plain, nil)
+	cache, crc := stored(t, want, frames), crc32.ChecksumIEEE(plain)
+	if !bytes.Equal(cache.get(plain, crc, nil), want) {
+		t.Error("the frame is not reused")
+	}
+	if cache.get(content(2, frame.Block), crc, nil) != nil {
+		t.Error("the frame is reused for other content")
 	}
 }
 

@@ -2,27 +2,30 @@ package pack
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/json"
+	"hash/crc32"
 	"io"
 	"os"
+
+	"github.com/klauspost/compress/zstd"
 
 	"roost/images/frame"
 )
 
 // frameInfo describes one frame of a transport copy.
 type frameInfo struct {
-	Plain  []byte `json:"plain"`  // SHA-256 of its content
-	Packed []byte `json:"packed"` // SHA-256 of the frame
-	Size   int64  `json:"size"`   // bytes of the frame
+	Plain  uint32 `json:"plainCRC"`  // CRC of its content
+	Packed uint32 `json:"packedCRC"` // CRC of the frame
+	Size   int64  `json:"size"`      // bytes of the frame
 }
 
 // frameCache is the previous transport copy of an image with the same name. The next build reuses its frames where the
 // content is unchanged. That saves most of the work after a small change and does not affect the output, because a
 // frame depends only on its content. A nil frameCache is empty.
 type frameCache struct {
-	file *os.File
-	at   map[[sha256.Size]byte]frameLocation
+	file    *os.File
+	decoder *zstd.Decoder
+	at      map[uint32]frameLocation // by the CRC of the content
 }
 
 type frameLocation struct {
@@ -64,11 +67,16 @@ func (s stages) openFrameCache(name string) *frameCache {
 
 // newFrameCache indexes the concatenated frames in file.
 func newFrameCache(file *os.File, frames []frameInfo) *frameCache {
-	out := &frameCache{file: file, at: make(map[[sha256.Size]byte]frameLocation, len(frames))}
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0))
+	if err != nil {
+		file.Close()
+		return nil
+	}
+	out := &frameCache{file: file, decoder: decoder, at: make(map[uint32]frameLocation, len(frames))}
 	offset := int64(0)
 	for _, f := range frames {
-		if len(f.Plain) == sha256.Size && f.Size > 0 && f.Size <= 2*frame.Max {
-			out.at[[sha256.Size]byte(f.Plain)] = frameLocation{offset, f}
+		if f.Size > 0 && f.Size <= 2*frame.Max {
+			out.at[f.Plain] = frameLocation{offset, f}
 		}
 		offset += f.Size
 	}
@@ -80,17 +88,21 @@ func (s stages) saveFrameCache(name, key string) error {
 	return s.cache.PutEntry(Section, name, func(w io.Writer) error { _, err := io.WriteString(w, key); return err })
 }
 
-// get returns the frame for a content hash, or nil if it is missing or damaged.
-func (s *frameCache) get(plain [sha256.Size]byte) []byte {
+// get returns the frame for content with that CRC, or nil if it is missing or damaged. It decompresses the frame into
+// scratch to compare it, which is exact and, on CPUs without SHA instructions, faster than hashing the content.
+func (s *frameCache) get(plain []byte, crc uint32, scratch []byte) []byte {
 	if s == nil {
 		return nil
 	}
-	p, ok := s.at[plain]
+	p, ok := s.at[crc]
 	if !ok {
 		return nil
 	}
 	packed := make([]byte, p.frame.Size)
-	if _, err := s.file.ReadAt(packed, p.offset); err != nil || !bytes.Equal(sum(packed), p.frame.Packed) {
+	if _, err := s.file.ReadAt(packed, p.offset); err != nil || crc32.ChecksumIEEE(packed) != p.frame.Packed {
+		return nil
+	}
+	if content, err := s.decoder.DecodeAll(packed, scratch); err != nil || !bytes.Equal(content, plain) {
 		return nil
 	}
 	return packed
@@ -100,10 +112,6 @@ func (s *frameCache) Close() error {
 	if s == nil {
 		return nil
 	}
+	s.decoder.Close()
 	return s.file.Close()
-}
-
-func sum(b []byte) []byte {
-	d := sha256.Sum256(b)
-	return d[:]
 }

@@ -16,8 +16,8 @@ import (
 // makeRoot writes the root image, and computes its hash tree and transport copy in the same pass.
 func makeRoot(ctx context.Context, s stages, in Input, checked func() (checksums, error)) (rootImage, error) {
 	seed := keyOf("root image 1", in.Name, string(in.Tree.Digest()), fmt.Sprint(in.Created.Unix()))
-	key := keyOf("root image and transport copy 3", frame.Fingerprint, seed)
-	last := keyOf("last root image 1", frame.Fingerprint, in.Name, in.Architecture)
+	key := keyOf("root image and transport copy 4", frame.Fingerprint, seed)
+	last := keyOf("last root image 2", frame.Fingerprint, in.Name, in.Architecture)
 	files, hash, err := s.run(ctx, "root image", key, func(put put) (string, error) {
 		sums, err := checked()
 		if err != nil {
