@@ -104,12 +104,13 @@ type Artifacts struct {
 	Release  *images.Release
 	Document []byte // the release document, encoded
 
-	UKI, Loader  File // signed
-	Root, Verity File // as written to a slot
-	RootZstd     File // transport copies
-	VerityZstd   File
-	SBOM         File // SPDX 2.3 JSON
-	Provenance   File // in-toto statement with SLSA v1 provenance
+	UKI, Loader File // signed
+	Root        File // as written to a slot; it has no Path, because only its transport copy is stored
+	Verity      File // as written to a slot
+	RootZstd    File // transport copies
+	VerityZstd  File
+	SBOM        File // SPDX 2.3 JSON
+	Provenance  File // in-toto statement with SLSA v1 provenance
 
 	Initrd      File // as in the UKI
 	UnsignedUKI File // for comparing two builds

@@ -13,12 +13,13 @@ import (
 	"roost/images/rootfs"
 )
 
-// makeRoot writes the root image, and computes its hash tree and transport copy in the same pass.
+// makeRoot computes the digest, hash tree and transport copy of the root image in one pass. The uncompressed image is
+// not stored.
 func makeRoot(ctx context.Context, s stages, in Input, checked func() (checksums, error)) (rootImage, error) {
 	seed := keyOf("root image 1", in.Name, string(in.Tree.Digest()), fmt.Sprint(in.Created.Unix()))
 	key := keyOf("root image and transport copy 4", frame.Fingerprint, seed)
 	last := keyOf("last root image 2", frame.Fingerprint, in.Name, in.Architecture)
-	files, hash, err := s.run(ctx, "root image", key, func(put put) (string, error) {
+	files, note, err := s.run(ctx, "root image", key, func(put put) (string, error) {
 		sums, err := checked()
 		if err != nil {
 			return "", err
@@ -27,25 +28,24 @@ func makeRoot(ctx context.Context, s stages, in Input, checked func() (checksums
 		defer known.Close()
 		var made []frameInfo
 		hasher := rootfs.NewHasher(derive(seed, "salt"), uuid(seed, "verity"))
+		plain := newCounter()
 		entries := entriesOf(in, sums)
 		write := func(w io.Writer) error {
 			_, err := rootfs.Write(w, entries, rootfs.Options{Label: rootLabel(in.Name), UUID: uuid(seed, "erofs"),
 				Time: in.Created})
 			return err
 		}
-		if err := put("erofs", func(plain io.Writer) error {
-			return put("zst", func(packed io.Writer) error {
-				frames, err := newFrameWriter(packed, known)
-				if err != nil {
-					return err
-				}
-				err = write(io.MultiWriter(plain, hasher, frames, contextWriter{ctx}))
-				if closed := frames.Close(); err == nil { // report a full disk only once
-					err = closed
-				}
-				made = frames.made
+		if err := put("zst", func(packed io.Writer) error {
+			frames, err := newFrameWriter(packed, known)
+			if err != nil {
 				return err
-			})
+			}
+			err = write(io.MultiWriter(plain, hasher, frames, contextWriter{ctx}))
+			if closed := frames.Close(); err == nil {
+				err = closed
+			}
+			made = frames.made
+			return err
 		}); err != nil {
 			return "", err
 		}
@@ -59,9 +59,18 @@ func makeRoot(ctx context.Context, s stages, in Input, checked func() (checksums
 		if err != nil {
 			return "", err
 		}
-		return t.RootHash(), put("verity", func(w io.Writer) error { _, err := t.WriteTo(w); return err })
+		data := plain.part()
+		return fmt.Sprintf("%s %s %d", t.RootHash(), data.Digest, data.Size),
+			put("verity", func(w io.Writer) error { _, err := t.WriteTo(w); return err })
 	})
-	return rootImage{data: files["erofs"], packed: files["zst"], verity: files["verity"], hash: hash}, err
+	if err != nil {
+		return rootImage{}, err
+	}
+	root := rootImage{packed: files["zst"], verity: files["verity"]}
+	if _, err := fmt.Sscan(note, &root.hash, &root.data.Digest, &root.data.Size); err != nil {
+		return rootImage{}, fmt.Errorf("cannot read the cache's record of the root image: %w", err)
+	}
+	return root, nil
 }
 
 // entriesOf converts the tree to the input of the image writer.
