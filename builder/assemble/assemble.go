@@ -86,6 +86,7 @@ type Installed struct {
 type assembly struct {
 	Config
 	programs []Program
+	digests  map[string]images.Digest // of the programs by path; set by finishKey
 	memory   deb.DecoderPool
 	copies   *copies                // shared between jobs; may be nil
 	trash    *errgroup.Group        // removes job directories in the background; may be nil
@@ -248,11 +249,13 @@ func (a *assembly) finishKey() (images.Digest, error) {
 		return "", err
 	}
 	parts = append(parts, string(files))
+	a.digests = map[string]images.Digest{}
 	for _, p := range a.programs {
 		d, err := digestFile(p.Path)
 		if err != nil {
 			return "", err
 		}
+		a.digests[p.Path] = images.Digest("sha256:" + d)
 		parts = append(parts, p.Target, d)
 		parts = append(parts, p.Links...)
 	}

@@ -87,9 +87,15 @@ func (a *assembly) addProgram(d *tree.Draft, p Program) error {
 		return err
 	}
 	defer f.Close()
-	blob, size, err := a.Store.Put(f)
+	info, err := f.Stat()
 	if err != nil {
 		return err
+	}
+	blob, size := a.digests[p.Path], info.Size()
+	if blob == "" || !a.Store.Has(blob, size) {
+		if blob, size, err = a.Store.Put(f); err != nil {
+			return err
+		}
 	}
 	if err := d.Put(tree.Entry{Path: p.Target, Type: tree.File, Mode: cmp.Or(p.Mode, 0o755), Blob: blob,
 		Size: size}); err != nil {
