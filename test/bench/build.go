@@ -271,7 +271,7 @@ func (b *bench) build(ctx context.Context) ([]Row, error) {
 		"peers get programs and initrd ready-made and do none of that; " + first.note
 	cold := Row{What: "build of edge, cold, packages cached", Unit: Seconds, Target: Target{Limit: 90, Times: 2},
 		Results: []Result{first.result(ours)}}
-	change := Row{What: "build after one leaf package more", Unit: Seconds, Target: Target{Limit: 15},
+	change := Row{What: "build after one leaf package more", Unit: Seconds, Target: Target{Limit: 15, Times: 4},
 		Results: []Result{leaf.result(ours)}}
 	none := Row{What: "build with nothing changed", Unit: Seconds, Target: Target{Limit: 1},
 		Results: []Result{same.result(ours)}}
