@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"roost/appliance/spec"
 )
@@ -50,8 +51,10 @@ type Endpoint struct {
 // APIServerUnit is the unit of a Kubernetes API server.
 const APIServerUnit = "kube-apiserver.service"
 
-// Descriptors returns the descriptors of all components.
-func Descriptors() []Descriptor {
+// Descriptors returns the descriptors of all components. They are shared, and must not be modified.
+func Descriptors() []Descriptor { return descriptors() }
+
+var descriptors = sync.OnceValue(func() []Descriptor {
 	return []Descriptor{{
 		Name: Kubernetes, Family: Kubernetes, Title: "Kubernetes", Alarm: "kubernetes-not-ready",
 		Units: []string{"kube*.service", "containerd.service", "volume*.service"},
@@ -69,7 +72,7 @@ func Descriptors() []Descriptor {
 		Units: []string{"openstack*.service"},
 		Local: "VMs", Workloads: true,
 	}}
-}
+})
 
 func kubernetesRoles() []Role {
 	enabled := func(c *spec.Config) bool { return c.Kubernetes != nil }
