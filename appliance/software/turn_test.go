@@ -125,9 +125,13 @@ func stepSimulation(u *api.Update, site siteState, attempt string) *api.Update {
 
 func violation(hosts []*simulatedHost) string {
 	away := func(h *simulatedHost) bool { return h.StoresData() && (h.stage == "down" || h.stage == "starting") }
-	for _, a := range hosts {
-		for _, b := range hosts {
-			newer := a.Series("kubernetes").Compare(b.Series("kubernetes")) > 0
+	series := make([]images.Version, len(hosts))
+	for i, h := range hosts {
+		series[i] = h.Series("kubernetes")
+	}
+	for i, a := range hosts {
+		for j, b := range hosts {
+			newer := series[i].Compare(series[j]) > 0
 			switch {
 			case a != b && away(a) && away(b):
 				return fmt.Sprintf("%s is %s while %s is %s", a.Name, a.stage, b.Name, b.stage)
