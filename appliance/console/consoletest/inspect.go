@@ -39,7 +39,9 @@ func (b *Tab) Inspect(path string) {
 const unreachable = `[...document.querySelectorAll('a, button, summary, select, textarea, input:not([type=hidden])')]
 	.filter(e => e.tabIndex < 0 || e.matches('a:not([href])')).map(e => e.outerHTML)`
 
-const violations = `axe.run({runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice']})
+// With resultTypes, axe still runs every rule on every element, but does not describe all elements that pass.
+const violations = `axe.run({resultTypes: ['violations'],
+	runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice']})
 	.then(r => r.violations.flatMap(v => v.nodes.map(n => v.id + ': ' + n.html + ' ' + n.failureSummary)))`
 
 // Photograph saves screenshots of the page at three widths, light and dark.
