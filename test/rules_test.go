@@ -14,6 +14,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"unicode/utf8"
 )
@@ -60,8 +61,22 @@ type source struct {
 	set  *token.FileSet
 }
 
+// sources returns all files. Tests share them, and must not modify them.
 func sources(t *testing.T) []source {
 	t.Helper()
+	all, err := parsedTree()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(all) == 0 {
+		t.Fatal("found no source")
+	}
+	return all
+}
+
+var parsedTree = sync.OnceValues(parseTree)
+
+func parseTree() ([]source, error) {
 	var all []source
 	root := ".."
 	walk := func(p string, d fs.DirEntry, err error) error {
@@ -89,13 +104,8 @@ func sources(t *testing.T) []source {
 		all = append(all, source{path: rel, pkg: pkg, test: strings.HasSuffix(name, "_test.go"), file: f, set: set})
 		return nil
 	}
-	if err := filepath.WalkDir(root, walk); err != nil {
-		t.Fatal(err)
-	}
-	if len(all) == 0 {
-		t.Fatal("found no source")
-	}
-	return all
+	err := filepath.WalkDir(root, walk)
+	return all, err
 }
 
 // isModule reports whether a directory below the root is a Go module of its own (tools and stubs).
