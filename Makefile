@@ -51,6 +51,10 @@ soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/s
 runner:
 	@go build -o out/runner ./test/runner
 
+# With empty caches, lint compiles and analyzes every dependency. Less garbage collection trades memory for CPU time,
+# and is not part of the keys of Go's cache.
+lint: export GOGC := 400
+lint: export GOMEMLIMIT := 4GiB
 lint:
 	@unformatted=$$(gofmt -l $$(git ls-files --cached --others --exclude-standard '*.go' | xargs ls -d 2>/dev/null)); \
 	 test -z "$$unformatted" || { echo "Run gofmt -w on:" $$unformatted; exit 1; }
