@@ -106,7 +106,7 @@ func TestThousandMachines(t *testing.T) {
 func startProcess(t *testing.T) (r *running, finish func() (memory int64, leases int)) {
 	t.Helper()
 	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-	child.Env = append(os.Environ(), "PXE_TEST_SERVER=1")
+	child.Env = append(os.Environ(), "PXE_TEST_SERVER=1", "GOGC=100") // the default, which make test changes
 	child.Stderr = os.Stderr
 	in, err := child.StdinPipe()
 	if err != nil {

@@ -44,6 +44,9 @@ func (r *run) test(ctx context.Context, s Scenario, prefix string) error {
 	if s.Race {
 		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
 	}
+	if s.Name == packagesName { // trade memory for CPU time in the compiler, the linker and the tests
+		cmd.Env = append(cmd.Env, "GOGC=400", "GOMEMLIMIT=3GiB")
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { // at either signal, end-to-end scenarios take their labs down
 		if errors.Is(context.Cause(ctx), errLimit) {

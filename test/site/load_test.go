@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,6 +27,8 @@ import (
 // It is not parallel, because it measures the memory of this process.
 func TestManyMachines(t *testing.T) {
 	const machines = 1000
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the default, which make test changes
+	debug.FreeOSMemory()                              // of earlier tests
 	l := newLab(t)
 	rootKey, err := trust.ParseKey(l.secrets.RootKey)
 	if err != nil {
