@@ -20,7 +20,7 @@
    shows: "those tests have seen each kind of alarm raised"}
 - {name: netboot, tier: test, limit: 40m,
    packages: [./test/e2e/boot], tests: [TestNetworkBoot],
-   shows: "a VM boots from the network with Secure Boot, becomes a controller and is updated"}
+   shows: "a VM boots from the network with Secure Boot, is installed as a worker and updated"}
 - {name: site, tier: test, limit: 40m, needs: &browser [chromium-headless-shell, fonts-dejavu-core, libnss3-tools],
    packages: [./test/e2e/site], tests: [TestSite],
    shows: "containers: console, update, rollback, health gate, failover, restore"}
@@ -52,6 +52,9 @@
 - {name: ipv6, tier: soak, limit: 30m,
    packages: [./test/e2e/boot], tests: [TestIPv6],
    shows: "a network without IPv4: three controllers, a failover, and a VM that boots and joins"}
+- {name: vm-learner, tier: soak, limit: 60m,
+   packages: [./test/e2e/boot], tests: [TestVirtualLearner],
+   shows: "a VM boots from the network with Secure Boot, becomes a controller and is updated"}
 - {name: vm-controllers, tier: soak, limit: 60m,
    packages: [./test/e2e/boot], tests: [TestVirtualControllers],
    shows: "two VMs join as controllers, take over after a power cut, and are updated in turn"}

@@ -28,34 +28,27 @@ func TestDemo(t *testing.T) {
 	s.Step("roll the worker back to release 1", s.RollBack)
 }
 
-// TestNetworkBoot makes a controller of a blank virtual machine. Its control plane runs on the release's own kernel.
+// TestNetworkBoot installs and updates a blank virtual machine. It is a worker, because an idle control plane alone
+// saturates an emulated CPU on a slow computer.
 func TestNetworkBoot(t *testing.T) {
-	const name = "controller-1"
 	s := start(t, "netboot")
+	s.BuildEdge("2")
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
+	s.InstallPair()
+	s.Step("update it to release 2", s.updateVM("worker-0", 60))
+}
+
+// TestVirtualLearner makes a controller of a blank virtual machine. Its control plane runs on the release's own kernel.
+func TestVirtualLearner(t *testing.T) {
+	const name = "controller-1"
+	s := start(t, "vm-learner")
 	s.BuildEdge("2")
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.Container("c2", "1"), e2e.VM(lab.Spec{Name: "m3"})})
 	s.Step("install the first controller, a container", s.InstallController)
 	s.Step("boot a virtual machine from the network with Secure Boot, and install it as a controller",
 		func(ctx context.Context) error { return s.JoinController(ctx, name) })
 	s.Step("its store has a copy of the site", s.awaitMember(name))
-	s.Step("update it to release 2", func(ctx context.Context) error {
-		s.AllowIdle(10 * time.Minute) // the push may wait silently until the VM has replicated both releases
-		if err := s.Publish(ctx, "2"); err != nil {
-			return err
-		}
-		if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--only", name, "--wait"); err != nil {
-			return err
-		}
-		h, err := s.AwaitHost(ctx, name, s.Runs("2"))
-		if err != nil {
-			return err
-		}
-		s.ReportVitals(h, 150)
-		if h.Origin != "disk" || h.SecureBoot != "enabled" {
-			return fmt.Errorf("it booted from %s with Secure Boot %s", h.Origin, h.SecureBoot)
-		}
-		return nil
-	})
+	s.Step("update it to release 2", s.updateVM(name, 150))
 	s.Step("its store is back", s.awaitMember(name))
 }
 
@@ -105,6 +98,28 @@ func TestBadReleases(t *testing.T) {
 func (s *site) verify(ctx context.Context) error {
 	return s.Roost(ctx, "image", "verify", s.Depot("1"), "--release", s.Digest("1"), "--key",
 		filepath.Join(s.Fixture.Keys, "release.pub"))
+}
+
+// updateVM returns the step that updates one host to release 2. megabytes is the target for the memory of its roostd.
+func (s *site) updateVM(name string, megabytes int) func(context.Context) error {
+	return func(ctx context.Context) error {
+		s.AllowIdle(10 * time.Minute) // the push may wait silently until a controller has replicated both releases
+		if err := s.Publish(ctx, "2"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--only", name, "--wait"); err != nil {
+			return err
+		}
+		h, err := s.AwaitHost(ctx, name, s.Runs("2"))
+		if err != nil {
+			return err
+		}
+		s.ReportVitals(h, megabytes)
+		if h.Origin != "disk" || h.SecureBoot != "enabled" {
+			return fmt.Errorf("it booted from %s with Secure Boot %s", h.Origin, h.SecureBoot)
+		}
+		return nil
+	}
 }
 
 // awaitMember returns the step that waits until the store of a controller answers the active one.
