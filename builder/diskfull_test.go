@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -65,6 +66,14 @@ func (d *fullDisk) fill(t *testing.T) {
 // comes out in the end is what comes out on a large disk, and nothing half made ever bears its final name.
 func TestFullDisk(t *testing.T) {
 	w := newWorld(t)
+	// With data that does not compress, packing needs more space than the temporary files of the assembly.
+	noise := make([]byte, 4<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
+	recipe := worldRecipe + "files: [{path: /usr/lib/noise, source: noise}]\n"
+	if err := errors.Join(os.WriteFile(filepath.Join(w.dir, "noise"), noise, 0o644),
+		os.WriteFile(w.recipe(), []byte(recipe), 0o644)); err != nil {
+		t.Fatal(err)
+	}
 	large := w.shop(t, filepath.Join(w.dir, "cache"))
 	if _, err := large.Lock(t.Context(), w.recipe(), false); err != nil {
 		t.Fatal(err)

@@ -292,6 +292,9 @@ func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Art
 			return nil, fmt.Errorf("cannot build a boot image for %s: it has no %s; add the package systemd-boot-efi",
 				r.Name, path)
 		}
+		if _, err := b.store.ReadFile(e.Blob); err != nil { // it is signed, so verify it
+			return nil, err
+		}
 		*to = b.store.Path(e.Blob)
 	}
 	in.Packages = installed(r, l, image.Packages)

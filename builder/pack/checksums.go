@@ -113,6 +113,16 @@ func (all checksums) open(store *tree.Store, d images.Digest) (io.ReadCloser, er
 	return &crcReader{ReadCloser: f, store: store, blob: d, want: all[d].CRC}, nil
 }
 
+// verify checks the CRC of a blob.
+func (all checksums) verify(store *tree.Store, d images.Digest) error {
+	r, err := all.open(store, d)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, r)
+	return errors.Join(err, r.Close())
+}
+
 // crcReader verifies the CRC of a blob at EOF.
 type crcReader struct {
 	io.ReadCloser

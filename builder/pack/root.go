@@ -68,7 +68,8 @@ func makeRoot(ctx context.Context, s stages, in Input, checked func() (checksums
 	}
 	root := rootImage{packed: files["zst"], verity: files["verity"]}
 	if _, err := fmt.Sscan(note, &root.hash, &root.data.Digest, &root.data.Size); err != nil {
-		return rootImage{}, fmt.Errorf("cannot read the cache's record of the root image: %w", err)
+		return rootImage{}, fmt.Errorf("cannot read the record of the root image: %w; remove %s/%s.json from the cache",
+			err, Section, key)
 	}
 	return root, nil
 }

@@ -100,7 +100,7 @@ func makeSBOM(ctx context.Context, s stages, in Input, checked func() (checksums
 		if err != nil {
 			return err
 		}
-		programs, err := goPrograms(in)
+		programs, err := goPrograms(in, sums)
 		if err != nil {
 			return err
 		}
