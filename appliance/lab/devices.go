@@ -129,6 +129,19 @@ func (g *guest) mountCgroup() error {
 	return g.mountAll([]mount{{"cgroup2", "sys/fs/cgroup", "cgroup2", secure, ""}})
 }
 
+// ignoreKernelLog keeps journald from reading /dev/kmsg. That of systemd 262 exits if it cannot poll the device.
+func (g *guest) ignoreKernelLog() error {
+	dir := g.in("run/systemd/journald.conf.d")
+	err := os.MkdirAll(dir, 0o755)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "lab.conf"), []byte("[Journal]\nReadKMsg=no\n"), 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot adapt journald to the container: %v", err)
+	}
+	return nil
+}
+
 // makeDevices populates a private /dev. It has no /dev/kvm, so guests are emulated. /dev/kmsg is the null device,
 // because the kernel log belongs to the host.
 func (g *guest) makeDevices() error {

@@ -39,7 +39,7 @@ func (g *guest) join() error {
 	if err != nil {
 		return fmt.Errorf("cannot write the boot record: %v", err)
 	}
-	if err := g.letKubeletRestart(); err != nil {
+	if err := errors.Join(g.letKubeletRestart(), g.ignoreKernelLog()); err != nil {
 		return err
 	}
 	if err := g.maskUnits(); err != nil {
