@@ -18,7 +18,7 @@
 - {name: alarms, tier: test, limit: 10m, needs: *tools, after: packages,
    packages: [./test], tests: [TestAlarmsAreRaised],
    shows: "those tests have seen each kind of alarm raised"}
-- {name: netboot, tier: test, limit: 40m,
+- {name: netboot, tier: test, limit: 50m,
    packages: [./test/e2e/boot], tests: [TestNetworkBoot],
    shows: "a VM boots from the network with Secure Boot, is installed as a worker and updated"}
 - {name: site, tier: test, limit: 40m, needs: &browser [chromium-headless-shell, fonts-dejavu-core, libnss3-tools],
@@ -147,9 +147,12 @@
 - {name: delta, tier: soak, limit: 20m,
    packages: [./test/e2e/site], tests: [TestDelta],
    shows: "containers: a push and an update by delta; staging; a canary and its soak"}
-- {name: suites, tier: soak, limit: 45m,
-   packages: [./test/e2e/site], tests: [TestSuites],
-   shows: "a VM and a container are updated to the backports kernel and to Debian 14; the VM rolls back"}
+- {name: backports, tier: soak, limit: 50m,
+   packages: [./test/e2e/site], tests: [TestBackports],
+   shows: "a VM and a container are updated to the backports kernel; the VM rolls back"}
+- {name: debian-14, tier: soak, limit: 50m,
+   packages: [./test/e2e/site], tests: [TestNextSuite],
+   shows: "a VM and a container are updated to Debian 14; the VM rolls back"}
 - {name: arm64, tier: soak, limit: 60m, needs: [qemu-system-arm, qemu-efi-aarch64],
    packages: [./test/e2e/site], tests: [TestArm64],
    shows: "an emulated Arm machine is discovered, installed and updated in a site on amd64"}

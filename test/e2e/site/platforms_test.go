@@ -11,24 +11,27 @@ import (
 	"roost/test/e2e"
 )
 
-// TestSuites updates a virtual machine from Debian 13 to its backports kernel and on to Debian 14, and rolls it back.
-func TestSuites(t *testing.T) {
-	s := start(t, "suites")
+// TestBackports updates a site from Debian 13 to its backports kernel.
+func TestBackports(t *testing.T) { changeSuite(t, "backports") }
+
+// TestNextSuite updates a site from Debian 13 to Debian 14.
+func TestNextSuite(t *testing.T) { changeSuite(t, "debian-14") }
+
+// changeSuite updates a virtual machine and a container to a variant of edge, and rolls the former back.
+func changeSuite(t *testing.T, variant string) {
+	s := start(t, variant)
 	s.BuildEdge()
-	s.Build("backports", "edge-backports")
-	s.Build("debian-14", "edge-debian-14")
+	s.Build(variant, "edge-"+variant)
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
 	s.InstallPair()
-	for _, n := range []string{"backports", "debian-14"} {
-		s.Step("update the site to "+n, func(ctx context.Context) error {
-			return errors.Join(s.UpdateAll(n, "worker-0", "controller-0")(ctx), s.checkWorker(ctx, n))
-		})
-	}
-	s.Step("the worker rolls back to Debian 13", func(ctx context.Context) error {
+	s.Step("update the site to "+variant, func(ctx context.Context) error {
+		return errors.Join(s.UpdateAll(variant, "worker-0", "controller-0")(ctx), s.checkWorker(ctx, variant))
+	})
+	s.Step("the worker rolls back", func(ctx context.Context) error {
 		if err := s.Roost(ctx, "host", "rollback", "worker-0", "--wait", "30m"); err != nil {
 			return err
 		}
-		return s.checkWorker(ctx, "backports")
+		return s.checkWorker(ctx, "1")
 	})
 }
 
