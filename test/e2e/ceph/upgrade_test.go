@@ -44,6 +44,7 @@ func TestUpgrade(t *testing.T) {
 	s.Step("Ceph 18 is refused", func(ctx context.Context) error {
 		why := []string{"ceph 18 cannot go back from 20"}
 		return errors.Join(s.Refused(ctx, why, "host", "rollback", "controller-0", "--force"),
+			s.Publish(ctx, "1"), // the site has removed it, because no host can run it
 			s.Refused(ctx, why, "update", "start", s.Digest("1"), "--force"))
 	})
 }
