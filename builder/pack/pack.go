@@ -122,8 +122,9 @@ func (a *Artifacts) Blobs() map[images.Kind]File {
 		images.KindLoader: a.Loader}
 }
 
-// maxUKI limits the size of a UKI, which is fetched by TFTP and stored three times on an ESP.
-const maxUKI = 40 << 20
+// maxUKI limits the size of a UKI, which is fetched by TFTP and stored three times on an ESP. Debian's kernel for
+// arm64 is not compressed, so the UKI of edge has 49 MB there.
+const maxUKI = 64 << 20
 
 // Image packs a release.
 func Image(ctx context.Context, in Input) (*Artifacts, error) {
