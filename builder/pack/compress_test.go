@@ -43,7 +43,7 @@ func packed(t *testing.T, b []byte, known *frameCache) ([]byte, []frameInfo) {
 	return out.Bytes(), w.made
 }
 
-// stored puts a transport copy on a shelf.
+// stored puts a transport copy into a frame cache.
 func stored(t *testing.T, b []byte, frames []frameInfo) *frameCache {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "zst")
@@ -59,8 +59,8 @@ func stored(t *testing.T, b []byte, frames []frameInfo) *frameCache {
 	return s
 }
 
-// TestFramesMove puts some blocks before and into an image: all but the frames around them are found on the shelf, and
-// the copy is the one that is made without a shelf. A damaged shelf changes nothing.
+// TestFramesMove puts some blocks before and into an image: all but the frames around them are found in the cache, and
+// the copy is the one that is made without a cache. A damaged cache changes nothing.
 func TestFramesMove(t *testing.T) {
 	old := content(1, 80<<20)
 	oldPacked, oldFrames := packed(t, old, nil)
@@ -68,18 +68,18 @@ func TestFramesMove(t *testing.T) {
 	next := bytes.Join([][]byte{added, old[:40<<20], added, old[40<<20:]}, nil)
 	want, frames := packed(t, next, nil)
 
-	shelf := stored(t, oldPacked, oldFrames)
+	cache := stored(t, oldPacked, oldFrames)
 	found := 0
 	for _, f := range frames {
-		if _, ok := shelf.at[f.Plain]; ok {
+		if _, ok := cache.at[f.Plain]; ok {
 			found++
 		}
 	}
 	if found < len(frames)-6 || len(frames) < 10 {
-		t.Errorf("%d of %d frames are on the shelf", found, len(frames))
+		t.Errorf("%d of %d frames are in the cache", found, len(frames))
 	}
-	if got, _ := packed(t, next, shelf); !bytes.Equal(got, want) {
-		t.Error("the shelf changes the copy")
+	if got, _ := packed(t, next, cache); !bytes.Equal(got, want) {
+		t.Error("the cache changes the copy")
 	}
 	for at := range oldPacked {
 		if at%1000 == 0 {
@@ -87,7 +87,7 @@ func TestFramesMove(t *testing.T) {
 		}
 	}
 	if got, _ := packed(t, next, stored(t, oldPacked, oldFrames)); !bytes.Equal(got, want) {
-		t.Error("a damaged shelf changes the copy")
+		t.Error("a damaged cache changes the copy")
 	}
 	decoder, err := zstd.NewReader(bytes.NewReader(want))
 	if err != nil {
