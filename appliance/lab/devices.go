@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -71,13 +70,10 @@ func bootID() []byte {
 
 // maskSysctl bind-mounts a regular file over a sysctl.
 func (g *guest) maskSysctl(name string, value []byte) error {
-	file := g.in("run/roost/sysctl/" + name)
-	err := os.MkdirAll(filepath.Dir(file), 0o755)
+	file := "run/roost/sysctl/" + name
+	err := g.writeFile(file, string(value))
 	if err == nil {
-		err = os.WriteFile(file, value, 0o644)
-	}
-	if err == nil {
-		err = unix.Mount(file, g.in("proc/sys/"+name), "", unix.MS_BIND, "")
+		err = unix.Mount(g.in(file), g.in("proc/sys/"+name), "", unix.MS_BIND, "")
 	}
 	if err != nil {
 		return fmt.Errorf("cannot mask /proc/sys/%s: %v", name, err)
@@ -131,12 +127,7 @@ func (g *guest) mountCgroup() error {
 
 // ignoreKernelLog keeps journald from reading /dev/kmsg. That of systemd 262 exits if it cannot poll the device.
 func (g *guest) ignoreKernelLog() error {
-	dir := g.in("run/systemd/journald.conf.d")
-	err := os.MkdirAll(dir, 0o755)
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "lab.conf"), []byte("[Journal]\nReadKMsg=no\n"), 0o644)
-	}
-	if err != nil {
+	if err := g.writeFile("run/systemd/journald.conf.d/lab.conf", "[Journal]\nReadKMsg=no\n"); err != nil {
 		return fmt.Errorf("cannot adapt journald to the container: %v", err)
 	}
 	return nil

@@ -167,6 +167,14 @@ func (g *guest) mountEtc() error {
 	return nil
 }
 
+// writeFile writes a file in the container, and creates its directory.
+func (g *guest) writeFile(path, content string) error {
+	if err := os.MkdirAll(filepath.Dir(g.in(path)), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(g.in(path), []byte(content), 0o644)
+}
+
 // mount is one entry of a table of mounts.
 type mount struct {
 	source, target, kind string

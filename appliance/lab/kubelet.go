@@ -3,7 +3,6 @@ package lab
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -29,12 +28,8 @@ func (g *guest) letKubeletRestart() error {
 	if have := strings.Fields(string(text)); slices.Contains(have, "memory") && slices.Contains(have, "cpu") {
 		return nil
 	}
-	dir := g.in("run/systemd/system/kubelet.service.d")
 	if err == nil {
-		err = os.MkdirAll(dir, 0o755)
-	}
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "lab.conf"), []byte(kubeletDropIn()), 0o644)
+		err = g.writeFile("run/systemd/system/kubelet.service.d/lab.conf", kubeletDropIn())
 	}
 	if err != nil {
 		return fmt.Errorf("cannot adapt the kubelet to the container: %v", err)
