@@ -307,7 +307,7 @@ func (c *Control) listManagers() {
 		{name: "releases", reconcile: c.software.Tidy, every: time.Minute},
 	}
 	c.local = []manager{{ // kept current on standby controllers too, for a fast failover
-		name: "boot server", reconcile: c.roster.Ensure, watches: []string{"host", "site", "config"},
+		name: "boot server", reconcile: c.roster.Ensure, watches: []string{"host", "site", "config", "release"},
 		pause: 100 * time.Millisecond, every: time.Minute,
 	}}
 	if c.config.ownsDepot {
