@@ -69,7 +69,7 @@ func (r *clientTable) observe(now time.Time, step dhcp.Step, c Client) {
 	}
 }
 
-// merge fills in fields that the newer packet omits: the initrd does not send the UUID or architecture.
+// merge fills in fields that the newer packet omits: the initrd sends no UUID, and on amd64 no architecture.
 func merge(old, c Client) Client {
 	if c.UUID == "" {
 		c.UUID = old.UUID

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
+	"github.com/insomniacslk/dhcp/iana"
 	"github.com/vishvananda/netlink"
 
 	"roost/pxe/client6"
@@ -173,13 +175,17 @@ type exchange struct {
 
 func (x *exchange) options() []dhcpv4.Modifier {
 	id := append([]byte{1}, x.link.HardwareAddr...) // as systemd-networkd with ClientIdentifier=mac
-	return []dhcpv4.Modifier{
+	options := []dhcpv4.Modifier{
 		dhcpv4.WithBroadcast(true),
 		dhcpv4.WithOption(dhcpv4.OptClassIdentifier(vendorClass)),
 		dhcpv4.WithOption(dhcpv4.OptClientIdentifier(id)),
 		dhcpv4.WithRequestedOptions(dhcpv4.OptionSubnetMask, dhcpv4.OptionRouter, dhcpv4.OptionBootfileName,
 			dhcpv4.OptionClassIdentifier),
 	}
+	if runtime.GOARCH == "arm64" { // the server assumes amd64 unless it has seen the firmware on this NIC
+		options = append(options, dhcpv4.WithOption(dhcpv4.OptClientArch(iana.EFI_ARM64)))
+	}
+	return options
 }
 
 // discover sends one DISCOVER and collects offers. It returns immediately if an offer has both an address and a boot

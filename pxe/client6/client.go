@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -75,6 +76,9 @@ func attempt(conn net.PacketConn, mac net.HardwareAddr, wait time.Duration) (*Le
 		dhcpv6.WithClientID(&dhcpv6.DUIDLL{HWType: iana.HWTypeEthernet, LinkLayerAddr: mac}),
 		dhcpv6.WithUserClass([]byte(class)),
 		dhcpv6.WithRequestedOptions(dhcpv6.OptionBootfileURL),
+	}
+	if runtime.GOARCH == "arm64" { // the server assumes amd64 unless it has seen the firmware on this NIC
+		options = append(options, dhcpv6.WithArchType(iana.EFI_ARM64))
 	}
 	m, err := dhcpv6.NewSolicit(mac, options...)
 	if err == nil {
