@@ -9,10 +9,13 @@ kernel:
     - keep: sdhci_iproc
     - keep: genet
     - keep: hisi_sas_v3_hw
+    - keep: hns3
     - keep: hclge
     - keep: nicvf
     - keep: nicpf
+    - keep: mdio_thunder
     - keep: fsl_dpaa2_eth
+    - keep: xgmac_mdio
 units:
   mask: [serial-getty@ttyAMA0.service]
 remove:
