@@ -38,7 +38,7 @@ func (d directory) Release(ctx context.Context, digest images.Digest) (*api.Rele
 	if err != nil {
 		return nil, nil, err
 	}
-	return &api.Release{Digest: digest, Name: r.Document.Name, Version: r.Document.Version}, &r.Document.Needs, nil
+	return Describe(r), &r.Document.Needs, nil
 }
 
 func (d directory) Releases(ctx context.Context) (out []api.Release, err error) {
@@ -341,5 +341,28 @@ func TestStockOfOneController(t *testing.T) {
 	}
 	if got := recorded(); len(got) != 0 {
 		t.Errorf("records %v of an empty depot", got)
+	}
+}
+
+func TestRecordWithoutArchitectureIsCompleted(t *testing.T) {
+	p := newPair(t)
+	arm := imagestest.Release("edge-arm64", "1")
+	arm.Architecture = "arm64"
+	current, want := p.place(t, "1", p.key), depottest.Publish(t, "oci:"+p.first.dir, arm, p.key).Manifest.Digest
+	_, err := p.records.Update(t.Context(), func(tx *store.Tx) error {
+		site := store.Sites().Get(tx, "site")
+		site.Current = current
+		store.Sites().Put(tx, site)
+		store.Releases().Put(tx, &store.Release{Digest: want, Name: arm.Name, Version: arm.Version})
+		return nil
+	})
+	err = errors.Join(err, p.manager.Tidy(t.Context()), p.records.View(t.Context(), func(tx *store.Tx) error {
+		if got := tx.ReleaseFor("arm64"); got != want {
+			t.Errorf("an Arm machine gets %s, want %s", got, want)
+		}
+		return nil
+	}))
+	if err != nil {
+		t.Fatal(err)
 	}
 }

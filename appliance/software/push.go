@@ -3,6 +3,7 @@ package software
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -45,10 +46,6 @@ func (m *Manager) Pushed(ctx context.Context, digest images.Digest) error {
 // register stores the record of a release, replacing any other with the same name and version.
 func (m *Manager) register(tx *store.Tx, r *api.Release, by store.Actor) *store.Release {
 	if known := store.Releases().Get(tx, string(r.Digest)); known != nil {
-		if known.Architecture == "" && r.Architecture == "arm64" { // an earlier version of Roost recorded it
-			known.Architecture = r.Architecture
-			store.Releases().Put(tx, known)
-		}
 		return known
 	}
 	for _, other := range store.Releases().Scan(tx) {
@@ -169,6 +166,34 @@ func (m *Manager) syncRecords(ctx context.Context) error {
 		}
 		return nil
 	})
+	return err
+}
+
+// recordArchitectures completes the records that an earlier version of Roost has written or rewritten. They have no
+// architecture, and would count as amd64.
+func (m *Manager) recordArchitectures(ctx context.Context) error {
+	var known []*store.Release
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		known = store.Releases().Scan(tx)
+		return nil
+	})
+	for _, k := range known {
+		if k.Architecture != "" {
+			continue
+		}
+		release, _, missing := m.config.Depot.Release(ctx, k.Digest)
+		if missing != nil || release.Architecture != "arm64" {
+			continue // a missing release is still being replicated
+		}
+		_, failed := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+			if r := store.Releases().Get(tx, string(k.Digest)); r != nil {
+				r.Architecture = release.Architecture
+				store.Releases().Put(tx, r)
+			}
+			return nil
+		})
+		err = errors.Join(err, failed)
+	}
 	return err
 }
 
