@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 
 	"roost/builder"
+	"roost/images"
 	"roost/images/depot"
 	"roost/images/depot/depottest"
 )
@@ -83,6 +84,27 @@ func TestDamagedCache(t *testing.T) {
 	second, err := shop.Build(t.Context(), other)
 	if err != nil || second.Digest != first.Digest {
 		t.Errorf("built again: %v, %v, want %s", err, second, first.Digest)
+	}
+}
+
+// TestDamagedLoaderIsNotSigned covers a build that finds the root image in the cache, and so does not read its files.
+func TestDamagedLoaderIsNotSigned(t *testing.T) {
+	w, cache := newWorld(t), t.TempDir()
+	b, request := w.shop(t, cache), w.order(filepath.Join(w.dir, "depot"))
+	if _, err := b.Lock(t.Context(), w.recipe(), false); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.Build(t.Context(), request); err != nil {
+		t.Fatal(err)
+	}
+	loader := []byte(fromHost(t, "/usr/lib/systemd/boot/efi/systemd-bootx64.efi", 0).Body)
+	digits := images.DigestOf(loader).Hex()
+	loader[len(loader)/2] ^= 1
+	if err := os.WriteFile(filepath.Join(cache, "trees", "blobs", digits[:2], digits[2:]), loader, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.Build(t.Context(), request); err == nil || !strings.Contains(err.Error(), "was damaged") {
+		t.Errorf("with a damaged loader: %v", err)
 	}
 }
 
