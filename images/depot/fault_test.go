@@ -363,6 +363,44 @@ func TestBrokenPush(t *testing.T) {
 	}
 }
 
+// TestRepeatedPushResumes ends a push in the middle of a part. The next one has no session, and sends only the rest.
+// If the first one has sent wrong bytes, it sends the part again.
+func TestRepeatedPushResumes(t *testing.T) {
+	for _, damaged := range []bool{false, true} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		r, key := imagestest.Release("edge", "2"), releasetest.Key(t)
+		var sent atomic.Int64
+		ref, _ := badServer(t, func(w http.ResponseWriter, q *http.Request, next http.Handler) {
+			if q.Method == http.MethodPatch && q.Header.Get("Roost-Blob") == string(r.UKI.Digest) {
+				if ctx.Err() == nil {
+					head := io.LimitReader(q.Body, 5000)
+					if damaged {
+						head = bytes.NewReader(make([]byte, 5000))
+					}
+					q.Body = io.NopCloser(io.MultiReader(head, errorReader{}))
+					next.ServeHTTP(httptest.NewRecorder(), q)
+					interrupt()
+					panic(http.ErrAbortHandler)
+				}
+				sent.Add(q.ContentLength)
+			}
+			next.ServeHTTP(w, q)
+		})
+		if _, err := depottest.Open(t, ref).Publish(ctx, depottest.Publication(t, r, key)); err == nil {
+			t.Fatal("the push was not interrupted")
+		}
+		checkParts(t, depottest.Publish(t, ref, r, key))
+		want := r.UKI.Size - 5000
+		if damaged {
+			want += r.UKI.Size
+		}
+		if sent.Load() != want {
+			t.Errorf("damaged %v: sent %d bytes of the UKI, want %d", damaged, sent.Load(), want)
+		}
+	}
+}
+
 // TestStalledPush meets a registry that takes nothing and says nothing.
 func TestStalledPush(t *testing.T) {
 	over := make(chan struct{})

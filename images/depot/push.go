@@ -137,7 +137,7 @@ func (u *upload) send(ctx context.Context, watch *sendWatchdog) error {
 		defer source.Close()
 		left := u.blob.Size - u.offset
 		body := &revocableReader{r: watch.reader(throttle(reading, io.LimitReader(source, left), u.rate))}
-		header := http.Header{"Content-Type": {"application/octet-stream"}}
+		header := http.Header{"Content-Type": {"application/octet-stream"}, headerBlob: {string(u.blob.Digest)}}
 		if u.offset > 0 { // registries treat a request with a range as a chunk, and some limit chunk size
 			header.Set("Content-Range", fmt.Sprintf("%d-%d", u.offset, u.blob.Size-1))
 		}
@@ -159,11 +159,12 @@ func (u *upload) send(ctx context.Context, watch *sendWatchdog) error {
 	return u.finish(ctx)
 }
 
-// begin opens a session.
+// begin opens a session. In a registry of Roost, it continues an interrupted upload of the same blob.
 func (u *upload) begin(ctx context.Context) error {
 	u.offset, u.resumed = 0, false
 	err := u.session(ctx, request{
 		method: http.MethodPost, path: u.repository + "/blobs/uploads/", want: []int{http.StatusAccepted},
+		header: http.Header{headerBlob: {string(u.blob.Digest)}},
 	})
 	if errors.Is(err, ErrNotFound) {
 		return fmt.Errorf("the registry does not create repository %s on push; create it there and try again "+
@@ -233,6 +234,9 @@ func (u *upload) session(ctx context.Context, q request) error {
 	}
 	if err == nil {
 		u.location = location.String()
+	}
+	if n, err := strconv.ParseInt(resp.Header.Get(headerResumed), 10, 64); err == nil && n > 0 {
+		u.offset, u.resumed = min(n, u.blob.Size), true
 	}
 	return resp.Body.Close()
 }

@@ -23,6 +23,13 @@ import (
 	"roost/images/release"
 )
 
+// Headers with which a push continues the upload of an earlier process, whose session URL it does not know. Other
+// clients and registries ignore them.
+const (
+	headerBlob    = "Roost-Blob"    // request: the digest of the blob that is being uploaded
+	headerResumed = "Roost-Resumed" // response: the bytes that a new session already has
+)
+
 // uploadDirectory holds two files per upload: ID with the data, and ID.json with the number of acknowledged bytes.
 const uploadDirectory = "uploads"
 
@@ -51,6 +58,8 @@ type runningHash struct {
 // uploadState is the content of ID.json.
 type uploadState struct {
 	Size int64 `json:"size"` // bytes that are synced and acknowledged
+	// The blob that the client named, if its last request was interrupted. A later upload of it takes this one over.
+	Interrupted string `json:"interrupted,omitempty"`
 }
 
 func openUploads(l *layout, c RegistryConfig) (*uploads, error) {
@@ -126,57 +135,76 @@ func (u *uploads) release(id string) {
 	delete(u.busy, id)
 }
 
-// begin makes an empty upload.
-func (u *uploads) begin() (string, error) {
+// begin makes an upload and returns its size. It is empty unless an earlier upload of blob was interrupted.
+func (u *uploads) begin(blob string) (id string, size int64, err error) {
 	if err := u.sweep(time.Now()); err != nil {
-		return "", err
+		return "", 0, err
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	names, err := u.state.List()
 	if err != nil {
-		return "", err
-	}
-	if len(names) >= 2*u.limit {
-		return "", httpErrorf(http.StatusTooManyRequests, "TOOMANYREQUESTS", "%d uploads are in progress", u.limit)
+		return "", 0, err
 	}
 	var random [16]byte
 	_, _ = rand.Read(random[:]) // never fails
-	id := hex.EncodeToString(random[:])
+	id = hex.EncodeToString(random[:])
+	for _, old := range names {
+		if s, err := u.load(old); err == nil && blob != "" && s.Interrupted == blob && !u.busy[old] {
+			return id, s.Size, u.move(old, id, s)
+		}
+	}
+	if len(names) >= 2*u.limit {
+		return "", 0, httpErrorf(http.StatusTooManyRequests, "TOOMANYREQUESTS", "%d uploads are in progress", u.limit)
+	}
 	if err := u.state.Create(id, nil); err != nil {
-		return "", err
+		return "", 0, err
 	}
 	u.sums[id] = &runningHash{Hash: sha256.New()}
-	return id, u.save(id, 0)
+	return id, 0, u.save(id, uploadState{})
 }
 
-func (u *uploads) save(id string, size int64) error {
-	data, err := json.Marshal(uploadState{size})
+// move gives an upload a new ID, so that its earlier client cannot write to it. The caller holds u.mu.
+func (u *uploads) move(from, to string, s uploadState) error {
+	if err := os.Rename(u.file(from), u.file(to)); err != nil {
+		return err
+	}
+	u.sums[to] = u.sums[from]
+	delete(u.sums, from)
+	return errors.Join(u.save(to, s), u.state.Remove(from+".json"))
+}
+
+func (u *uploads) save(id string, s uploadState) error {
+	data, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
 	return u.state.Write(id+".json", data)
 }
 
-// size returns how many bytes of an upload were acknowledged.
-func (u *uploads) size(id string) (int64, error) {
+func (u *uploads) load(id string) (s uploadState, err error) {
 	data, err := u.state.Read(id + ".json")
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, httpErrorf(http.StatusNotFound, "BLOB_UPLOAD_UNKNOWN", "no upload %s", id)
+		return s, httpErrorf(http.StatusNotFound, "BLOB_UPLOAD_UNKNOWN", "no upload %s", id)
 	}
 	if err != nil {
-		return 0, err
+		return s, err
 	}
-	var s uploadState
 	if err := json.Unmarshal(data, &s); err != nil {
-		return 0, fmt.Errorf("cannot parse state of upload %s: %w", id, err)
+		return s, fmt.Errorf("cannot parse state of upload %s: %w", id, err)
 	}
-	return s.Size, nil
+	return s, nil
+}
+
+// size returns how many bytes of an upload were acknowledged.
+func (u *uploads) size(id string) (int64, error) {
+	s, err := u.load(id)
+	return s.Size, err
 }
 
 // add appends body to an upload and returns its new size. Data received before an error is kept so that the client can
 // resume. If the disk is full, however, the upload is reset to its previous size.
-func (u *uploads) add(id string, body io.Reader) (int64, error) {
+func (u *uploads) add(id, blob string, body io.Reader) (int64, error) {
 	size, err := u.size(id)
 	if err != nil {
 		return 0, err
@@ -214,7 +242,11 @@ func (u *uploads) add(id string, body io.Reader) (int64, error) {
 		u.forget(id)
 		return size, noSpace(errors.Join(err, f.Truncate(size)))
 	}
-	if err := u.save(id, size+n); err != nil {
+	state := uploadState{Size: size + n}
+	if copyErr != nil {
+		state.Interrupted = blob
+	}
+	if err := u.save(id, state); err != nil {
 		return size, noSpace(err)
 	}
 	return size + n, copyErr
@@ -262,15 +294,26 @@ func (g *Registry) beginUpload(w http.ResponseWriter, r *http.Request, q route) 
 	if digest != "" && !validDigest(digest) {
 		return httpErrorf(http.StatusBadRequest, "DIGEST_INVALID", "digest %q: only SHA-256 is supported", digest)
 	}
-	id, err := g.uploads.begin()
+	id, size, err := g.uploads.begin(blobOf(r))
 	if err != nil {
 		return err
 	}
 	if digest != "" {
 		return g.complete(w, r, q, id, images.Digest(digest))
 	}
-	accepted(w, q, id, 0)
+	if size > 0 {
+		w.Header().Set(headerResumed, fmt.Sprint(size))
+	}
+	accepted(w, q, id, size)
 	return nil
+}
+
+// blobOf returns the digest in headerBlob, or "".
+func blobOf(r *http.Request) string {
+	if blob := r.Header.Get(headerBlob); validDigest(blob) {
+		return blob
+	}
+	return ""
 }
 
 func (g *Registry) uploadStatus(w http.ResponseWriter, _ *http.Request, q route) error {
@@ -291,7 +334,7 @@ func (g *Registry) patchUpload(w http.ResponseWriter, r *http.Request, q route) 
 	if err := g.checkRange(w, r, q); err != nil {
 		return err
 	}
-	size, err := g.uploads.add(q.argument, g.timedBody(w, r))
+	size, err := g.uploads.add(q.argument, blobOf(r), g.timedBody(w, r))
 	if err != nil {
 		return clientGone(err)
 	}
@@ -336,7 +379,7 @@ func (g *Registry) complete(w http.ResponseWriter, r *http.Request, q route, id 
 	if err := g.checkRange(w, r, q); err != nil {
 		return err
 	}
-	if _, err := g.uploads.add(id, g.timedBody(w, r)); err != nil {
+	if _, err := g.uploads.add(id, "", g.timedBody(w, r)); err != nil {
 		return clientGone(err)
 	}
 	if err := g.uploads.finish(id, digest); err != nil {
