@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -19,9 +20,12 @@ import (
 	"roost/images/depot"
 )
 
+// pointRelease pins all packages to the last point release of Debian.
+const pointRelease = `{package: "*", suite: trixie}`
+
 // delta compares deltas of edge with xdelta3 and RAUC. The target has all current updates, and the base is the last
 // point release of Debian, once with its own kernel and once with the target's.
-func (b *bench) delta(ctx context.Context) (rows []Row, err error) {
+func (b *bench) delta(ctx context.Context) ([]Row, error) {
 	e, err := b.built(ctx)
 	if err != nil {
 		return nil, err
@@ -32,38 +36,64 @@ func (b *bench) delta(ctx context.Context) (rows []Row, err error) {
 			pins = append(pins, fmt.Sprintf("{package: %q, suite: trixie}", p.Name))
 		}
 	}
-	for _, c := range []struct {
-		what, version, pins string
-		limit               float64
-	}{
-		{"with a new kernel", "0.1.0", `{package: "*", suite: trixie}`, 25},
-		{"without a new kernel", "0.2.0", strings.Join(pins, ", "), 10},
-	} {
-		b.say("delta of edge %s", c.what)
-		recipe := fmt.Sprintf("include: [\"roost:edge.yaml\"]\nname: edge\nversion: %s\npins: [%s]\n",
-			c.version, c.pins)
-		name := "base-" + c.version + ".yaml"
-		if _, err := b.makeLock(ctx, name, recipe); err != nil {
-			return rows, err
-		}
-		build := []string{"build", b.path("recipes", name), "--source", b.source, "--keys", b.path("keys"),
-			"--depot", b.path("depot")}
-		if b.mirror != "" {
-			build = append(build, "--mirror", b.mirror)
-		}
-		if _, err := b.roost(ctx, io.Discard, build...); err != nil {
-			return rows, err
-		}
-		own, err := measureDelta(ctx, b.path("depot"), c.version, "1.0.0", b.path("delta"))
-		if err != nil {
-			return rows, err
-		}
-		if own.adaptive, err = adaptiveDownload(b.path("delta")); err != nil {
-			return rows, err
-		}
-		rows = append(rows, own.rows(c.what, c.limit, b.xdelta(ctx, own))...)
+	with, err := b.compareDeltas(ctx, deltaCase{"edge", "with a new kernel", "0.1.0", pointRelease, 25, 30})
+	if err != nil {
+		return with, err
 	}
-	return rows, os.RemoveAll(b.path("delta"))
+	without, err := b.compareDeltas(ctx,
+		deltaCase{"edge", "without a new kernel", "0.2.0", strings.Join(pins, ", "), 10, 30})
+	return append(with, without...), err
+}
+
+// largeDelta is the first comparison of delta for kubernetes-ceph. It compiles Kubernetes unless the cache has it.
+func (b *bench) largeDelta(ctx context.Context) ([]Row, error) {
+	const recipe = "kubernetes-ceph"
+	if _, err := b.built(ctx); err != nil { // makes the command and the keys
+		return nil, err
+	}
+	if err := b.buildPinned(ctx, recipe, "1.0.0", ""); err != nil {
+		return nil, err
+	}
+	return b.compareDeltas(ctx, deltaCase{recipe, "with a new kernel", "0.1.0", pointRelease, 15, 0})
+}
+
+// deltaCase is an update to version 1.0.0 of a shipped recipe.
+type deltaCase struct {
+	recipe, what   string
+	version, pins  string  // of the base
+	share, seconds float64 // targets for the size and the time to make it; 0: none
+}
+
+func (b *bench) compareDeltas(ctx context.Context, c deltaCase) (rows []Row, err error) {
+	b.say("delta of %s %s", c.recipe, c.what)
+	if err := b.buildPinned(ctx, c.recipe, c.version, c.pins); err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(b.path("delta"))) }()
+	own, err := measureDelta(ctx, b.path("depot"), c.recipe+":"+c.version, c.recipe+":1.0.0", b.path("delta"))
+	if err != nil {
+		return nil, err
+	}
+	if own.adaptive, err = adaptiveDownload(b.path("delta")); err != nil {
+		return nil, err
+	}
+	return own.rows(c, b.xdelta(ctx, own)), nil
+}
+
+// buildPinned locks and builds a shipped recipe with the user's cache.
+func (b *bench) buildPinned(ctx context.Context, recipe, version, pins string) error {
+	name := recipe + "-" + version + ".yaml"
+	text := fmt.Sprintf("include: [\"roost:%s.yaml\"]\nname: %[1]s\nversion: %s\npins: [%s]\n", recipe, version, pins)
+	if _, err := b.makeLock(ctx, name, text); err != nil {
+		return err
+	}
+	build := []string{"build", b.path("recipes", name), "--source", b.source, "--keys", b.path("keys"),
+		"--depot", b.path("depot")}
+	if b.mirror != "" {
+		build = append(build, "--mirror", b.mirror)
+	}
+	_, err := b.roost(ctx, io.Discard, build...)
+	return err
 }
 
 // deltaFigures describes the root image, hash tree and UKI of one update.
@@ -76,20 +106,23 @@ type deltaFigures struct {
 	allocated   uint64 // bytes, while applying
 }
 
-func (own deltaFigures) rows(what string, limit float64, peer deltaFigures) []Row {
+func (own deltaFigures) rows(c deltaCase, peer deltaFigures) []Row {
 	const who = "xdelta3"
 	share := func(f deltaFigures) float64 { return 100 * float64(f.size) / float64(own.full) }
 	peerShare := peer.make.result(who)
 	peerShare.Value, peerShare.Note = share(peer), "xdelta3 -3 of root image and UKI, plus the compressed hash tree"
+	note := fmt.Sprintf("%.1f of %.1f MB; both releases have the same roostd", float64(own.size)/1e6,
+		float64(own.full)/1e6)
 	for _, m := range []*measured{&own.apply, &peer.apply} {
 		m.took = time.Duration(float64(m.took) * 1e9 / float64(own.root))
 	}
 	return []Row{
-		{What: "delta of edge " + what + ", share of the download", Unit: Percent, Target: Target{Limit: limit},
-			Results: []Result{{Who: ours, Value: share(own), Note: "both releases have the same roostd"}, peerShare,
+		{What: "delta of " + c.recipe + " " + c.what + ", share of the download", Unit: Percent,
+			Target: Target{Limit: c.share},
+			Results: []Result{{Who: ours, Value: share(own), Note: note}, peerShare,
 				{Who: "RAUC", Value: share(deltaFigures{size: own.adaptive}),
 					Note: "a lower bound, computed with the method of RAUC's adaptive updates; RAUC is not run"}}},
-		{What: "  time to make it", Unit: Seconds, Target: Target{Limit: 30},
+		{What: "  time to make it", Unit: Seconds, Target: Target{Limit: c.seconds},
 			Results: []Result{own.make.result(ours), peer.make.result(who)}},
 		{What: "  time to apply it, for each GB", Unit: Seconds, Target: Target{Limit: 30},
 			Results: []Result{own.apply.result(ours), peer.apply.result(who)}},
@@ -98,16 +131,16 @@ func (own deltaFigures) rows(what string, limit float64, peer deltaFigures) []Ro
 	}
 }
 
-// measureDelta makes a delta between two versions of edge, and applies it as a host does. It leaves the parts of both
+// measureDelta makes a delta between two releases, and applies it as a host does. It leaves the parts of both
 // in dir/base and dir/target.
-func measureDelta(ctx context.Context, from, baseVersion, targetVersion, dir string) (f deltaFigures, err error) {
+func measureDelta(ctx context.Context, from, baseName, targetName, dir string) (f deltaFigures, err error) {
 	d, err := depot.Open(ctx, from, depot.Options{})
 	if err != nil {
 		return f, err
 	}
 	defer d.Close()
-	base, err1 := d.Get(ctx, "edge:"+baseVersion)
-	target, err2 := d.Get(ctx, "edge:"+targetVersion)
+	base, err1 := d.Get(ctx, baseName)
+	target, err2 := d.Get(ctx, targetName)
 	if err := errors.Join(err1, err2); err != nil {
 		return f, err
 	}
@@ -187,7 +220,8 @@ func (b *bench) xdelta(ctx context.Context, own deltaFigures) (f deltaFigures) {
 	if err != nil {
 		return deltaFigures{make: measured{err: err}, apply: measured{err: err}}
 	}
-	const each = "cd /bench/delta; for f in root.erofs uki.efi; do xdelta3 -f -B 536870912 -s base/$f "
+	each := fmt.Sprintf("cd /bench/delta; for f in root.erofs uki.efi; do xdelta3 -f -B %d -s base/$f ",
+		min(1<<bits.Len64(uint64(own.root)), 1<<31))
 	f.make = b.timed(ctx, k, "delta: xdelta3", each+"-e -3 target/$f $f.vcdiff; done")
 	f.apply = b.timed(ctx, k, "applying the delta: xdelta3", each+"-d -c $f.vcdiff >/dev/null; done")
 	f.size = own.verity + size(b.path("delta", "root.erofs.vcdiff")) + size(b.path("delta", "uki.efi.vcdiff"))

@@ -53,7 +53,7 @@ func (b *bench) parts() []part {
 		{"dhcp", b.dhcp}, {"memory", b.memory}, {"takeover", b.takeover}, {"hosts", b.hosts},
 		{"alarms", b.alarms}, {"console", b.pages}, {"programs", b.programs}, {"limits", b.limits},
 		{"services", b.services}, {"heartbeats", b.heartbeats}, {"graphs", b.graphs}, {"delta", b.delta},
-		{"steady", b.steady}, {"fleet", b.fleet},
+		{"large-delta", b.largeDelta}, {"steady", b.steady}, {"fleet", b.fleet},
 	}
 }
 
