@@ -42,6 +42,33 @@ func TestSuites(t *testing.T) {
 	}
 }
 
+// TestPlatformOrder includes the parts for platforms where a later file would undo them.
+func TestPlatformOrder(t *testing.T) {
+	const reorder = ": move it to the end of the include list"
+	for _, test := range []struct{ includes, own, want string }{
+		{"roost:parts/debian-14.yaml, roost:edge.yaml", "", "mine.yaml:1:11: roost:parts/debian-14.yaml selects " +
+			"forky, but roost:parts/base.yaml is read after it and adds trixie" + reorder},
+		{"roost:parts/ubuntu-24.04.yaml, roost:edge.yaml", "", "adds trixie" + reorder},
+		{"roost:parts/arm64.yaml, roost:edge.yaml", "", "roost:edge.yaml is read after it and selects amd64" + reorder},
+		{"roost:edge.yaml, roost:parts/arm64.yaml", "architecture: amd64", "delete the key architecture from mine.yaml"},
+		{"roost:edge.yaml, roost:parts/debian-14.yaml, roost:parts/backports-kernel.yaml", "", "only one of them"},
+		{"roost:edge.yaml, roost:parts/debian-14.yaml, roost:parts/gpu.yaml", "", "adds trixie" + reorder},
+		{"roost:edge.yaml, roost:parts/arm64.yaml, roost:parts/debian-14.yaml", "architecture: arm64", "<nil>"},
+		{"roost:edge.yaml, roost:parts/debian-14.yaml, firmware.yaml", "", "<nil>"},
+		{"arm.yaml, firmware.yaml, roost:edge.yaml", "", "<nil>"}, // as in earlier releases
+	} {
+		files := fstest.MapFS{
+			"mine.yaml":     {Data: fmt.Appendf(nil, "include: [%s]\n%s\n", test.includes, test.own)},
+			"arm.yaml":      {Data: []byte("architecture: arm64\n")},
+			"firmware.yaml": {Data: []byte("base: {suites: [{name: forky, components: [main, non-free-firmware]}]}\n")},
+		}
+		_, err := recipe.Loader{FS: files, Shipped: recipes.FS()}.Load("mine.yaml")
+		if got := fmt.Sprint(err); !strings.HasSuffix(got, test.want) || strings.Contains(got, "\n") {
+			t.Errorf("%s: got %s\nwant %s", test.includes, got, test.want)
+		}
+	}
+}
+
 func TestEachDistributionHasKeys(t *testing.T) {
 	for _, name := range distribution.Names() {
 		files, err := fs.Glob(recipes.FS(), "keys/"+name+"-*")

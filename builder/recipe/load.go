@@ -68,6 +68,8 @@ type walk struct {
 	recipe   Recipe
 	bytes    int64 // total size of source files
 	count    int
+
+	suites, architecture *platformPart // the files that selected them; may be nil
 }
 
 // file merges the files that name includes, then name itself. from is the include entry, and chain lists the including
@@ -123,6 +125,7 @@ func (w *walk) file(name string, from Position, chain []string) {
 	if p.Update.RollbackFloor != "" {
 		w.updateAt = p.updateAt
 	}
+	w.checkPlatform(d, &p, platformPart{name, from, chain})
 	w.recipe.merge(&p, w.relative(name))
 }
 

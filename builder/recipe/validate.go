@@ -5,7 +5,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"roost/builder/distribution"
 )
@@ -46,7 +45,7 @@ func (r *Recipe) validate(d *decoder, top Position, updateAt Position) {
 func (r *Recipe) validateDistribution(d *decoder) {
 	own := r.Distribution()
 	for _, s := range r.Base.Suites {
-		codename, _, _ := strings.Cut(s.Name, "-")
+		codename := s.codename()
 		for _, name := range distribution.Names() {
 			if other := distribution.Named(name); name != own.Name && slices.Contains(other.Codenames, codename) {
 				d.reportAt(s.At, fmt.Sprintf("%s is a suite of %s in a recipe for %s", s.Name, other.Title, own.Title),
