@@ -32,13 +32,19 @@ func releaseDiffCommand() *cobra.Command {
 	data.define(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		var r diffReport
-		if r.From, err = readDocuments(c, args[0], *key); err != nil {
+		if r.From, err = readDocuments(c, args[0], *key, nil); err != nil {
 			return err
 		}
-		if r.To, err = readDocuments(c, args[1], *key); err != nil {
+		if r.To, err = readDocuments(c, args[1], *key, r.From.sbom); err != nil {
 			return err
 		}
 		r.Diff = diff.Compare(r.From.release, r.To.release)
+		for _, d := range []*documents{r.From, r.To} {
+			if d.onlyDelta && d.sbom == nil {
+				r.NotCompared = append(r.NotCompared, fmt.Sprintf("the SBOM of %s: its archive contains only a "+
+					"delta; name the delta's base as FROM, and the archive as TO", d.release))
+			}
+		}
 		if err := r.addVulnerabilities(c, &data); err != nil {
 			return err
 		}

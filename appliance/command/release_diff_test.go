@@ -16,6 +16,8 @@ import (
 
 	"roost/appliance/cli"
 	"roost/images"
+	"roost/images/delta"
+	"roost/images/delta/deltatest"
 	"roost/images/depot/depottest"
 	"roost/images/imagestest"
 	"roost/images/release/releasetest"
@@ -108,6 +110,27 @@ func TestReleaseDiff(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &got); err != nil || got.To.Version != "2" || len(got.Packages) != 3 ||
 		got.Packages[0].Change != "upgraded" || len(got.Vulnerabilities.Fixed) != 3 {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestReleaseDeltaArchive(t *testing.T) {
+	reviewed(t)
+	key := releasetest.Key(t)
+	for _, version := range []images.Version{"1", "2"} {
+		r := deltatest.New(t, version, 1)
+		r.Parts[delta.KindSBOM] = sbomtest.Document(t, "deb/debian base-files 13."+string(version))
+		r.Publish(t, depottest.Open(t, "./both"), key)
+	}
+	wantRelease(t, "delta both --from 1 archive:delta.roost", 0)
+	wantRelease(t, "diff ./both:edge:1 archive:delta.roost", 0, "upgraded base-files 13.1 → 13.2")
+	wantRelease(t, "diff ./depot:edge:1 archive:delta.roost", 0, "contains only a delta; name the delta's base")
+	for _, line := range []string{
+		"vulnerabilities delta.roost --data tracker.json", "copy delta.roost out/x", "copy delta.roost archive:x",
+	} {
+		out := wantRelease(t, line, 1, "only a delta from edge 1", "use the depot that it was made from")
+		if strings.Contains(out, "damaged") || strings.Contains(out, "use roost release copy") {
+			t.Errorf("%s: %s", line, out)
+		}
 	}
 }
 

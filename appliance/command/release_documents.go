@@ -35,8 +35,10 @@ type documents struct {
 	// "verified", "unsigned", "untrusted" if another key signed it, or "unchecked" if there is no key
 	Signature string `json:"signature"`
 
-	release diff.Release
-	noSBOM  error // why release.Inventory is nil
+	release   diff.Release
+	sbom      []byte
+	noSBOM    error // why release.Inventory is nil
+	onlyDelta bool  // a delta replaces the SBOM
 }
 
 func (d *documents) title() string {
@@ -48,14 +50,23 @@ func releaseKeyFlag(c *cobra.Command) *string {
 		"check with release.pub of your key set, and warn if that did not sign)")
 }
 
-// readDocuments reads the documents of a release in the site's depot or in another. It downloads no image.
-func readDocuments(c *cobra.Command, ref, keyFile string) (d *documents, err error) {
+// readDocuments reads the documents of a release in the site's depot or in another. It downloads no image. If an
+// archive has only a delta, the SBOM is rebuilt from baseSBOM, which may be nil.
+func readDocuments(c *cobra.Command, ref, keyFile string, baseSBOM []byte) (d *documents, err error) {
 	var bundle release.Bundle
 	var attached map[string][]byte
 	err = withAnyRelease(c, ref, func(r *depot.Release) (err error) {
 		d = &documents{Name: r.Document.Name, Version: r.Document.Version, Digest: r.Manifest.Digest}
 		d.release.Document, bundle = r.Document, r.Bundle
-		attached, err = r.Attachments(c.Context())
+		if attached, err = r.Attachments(c.Context()); err != nil {
+			return err
+		}
+		d.sbom = attached[images.MediaTypeSBOM]
+		d.noSBOM = errors.New("it has no SBOM, which other tools do not copy: use roost release copy")
+		if delta := r.OnlyDelta(c.Context()); delta != nil && d.sbom == nil {
+			d.noSBOM, d.onlyDelta = delta.MissingImage(), true
+			d.sbom, err = delta.SBOM(c.Context(), baseSBOM)
+		}
 		return err
 	})
 	if err != nil {
@@ -70,9 +81,8 @@ func readDocuments(c *cobra.Command, ref, keyFile string) (d *documents, err err
 	if contents := new(images.Contents); json.Unmarshal(attached[images.MediaTypeContents], contents) == nil {
 		d.release.Contents = contents
 	}
-	d.noSBOM = errors.New("it has no SBOM, which other tools do not copy: use roost release copy")
-	if text := attached[images.MediaTypeSBOM]; text != nil {
-		if d.release.Inventory, d.noSBOM = sbom.Parse(text); d.noSBOM != nil {
+	if d.sbom != nil {
+		if d.release.Inventory, d.noSBOM = sbom.Parse(d.sbom); d.noSBOM != nil {
 			d.noSBOM = fmt.Errorf("%w; build the release again, or use another copy", d.noSBOM)
 		}
 	}

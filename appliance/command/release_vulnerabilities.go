@@ -32,7 +32,7 @@ func releaseVulnerabilitiesCommand() *cobra.Command {
 	c.Flags().StringVar(&failOn, "fail-on", "", "issues that cause exit status 4: fixable or any")
 	cli.Restrict(c, "fail-on", "fixable", "any")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		d, err := readDocuments(c, args[0], *key)
+		d, err := readDocuments(c, args[0], *key, nil)
 		if err != nil {
 			return err
 		}

@@ -160,6 +160,9 @@ func verifyRelease(c *cobra.Command, r *depot.Release, keyFile, certFile string)
 			return err
 		}
 	}
+	if delta := r.OnlyDelta(c.Context()); delta != nil && cert == nil { // a certificate needs the image
+		return verifyDelta(c, r, delta, trust)
+	}
 	var v *release.Verified
 	err = withProgress(c.ErrOrStderr(), "verify", r.Document.Name+" "+string(r.Document.Version), func() (err error) {
 		v, err = builder.Verify(c.Context(), r, trust, cert)
@@ -184,4 +187,21 @@ func verifyRelease(c *cobra.Command, r *depot.Release, keyFile, certFile string)
 		v.Release.RootHash,
 	)
 	return nil
+}
+
+// verifyDelta verifies an archive in which a delta replaces the image.
+func verifyDelta(c *cobra.Command, r *depot.Release, delta *depot.Delta, trust release.Policy) error {
+	if _, err := release.Verify(r.Bundle, trust); err != nil {
+		return err
+	}
+	if err := delta.Verify(c.Context()); err != nil {
+		return err
+	}
+	if _, err := r.Attachments(c.Context()); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s is signed, and the archive is intact. It contains only a delta, so "+
+		"the image was not verified.\nThe site's depot must have %[1]s %[3]s: %[4]s\n",
+		r.Document.Name, r.Document.Version, delta.BaseVersion, delta.Base)
+	return err
 }

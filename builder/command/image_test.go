@@ -22,8 +22,11 @@ import (
 	"roost/builder/pack"
 	"roost/builder/tree"
 	"roost/images"
+	"roost/images/delta/deltatest"
 	"roost/images/depot"
+	"roost/images/depot/depottest"
 	"roost/images/keys"
+	"roost/images/release/releasetest"
 )
 
 // smallRelease packs a small tree, signs it and publishes it: all parts of a release, made as real ones are. It returns
@@ -191,6 +194,48 @@ func TestDamagedRelease(t *testing.T) {
 		}
 		if err := os.WriteFile(file, content, 0o644); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// TestDeltaArchive runs the roost image commands on an archive that has only a delta.
+func TestDeltaArchive(t *testing.T) {
+	t.Chdir(t.TempDir())
+	key, source := releasetest.Key(t), depottest.Open(t, "./depot")
+	base := deltatest.New(t, "1", 1).Publish(t, source, key)
+	d, err := depot.MakeDelta(t.Context(), base, deltatest.New(t, "2", 1).Publish(t, source, key))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	err = d.Export(t.Context(), "intact")
+	data, readErr := os.ReadFile("intact")
+	if err := errors.Join(err, readErr); err != nil {
+		t.Fatal(err)
+	}
+	data[bytes.Index(data, []byte("blobs/sha256/"+d.Patches[images.KindRoot][0].Digest.Hex()))+4096] ^= 1
+	if err := errors.Join(os.WriteFile("flipped", data, 0o644),
+		os.WriteFile("own.pub", releasetest.PEM(t, &key.PublicKey), 0o644),
+		os.WriteFile("other.pub", releasetest.PEM(t, &releasetest.Key(t).PublicKey), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		line   string
+		status int
+		want   string
+	}{
+		{"verify intact --key own.pub", 0, "the image was not verified.\nThe site's depot must have edge 1"},
+		{"verify intact --key other.pub", 1, "not trusted"},
+		{"verify flipped --key own.pub", 1, "the archive is damaged"},
+		{"inspect intact", 0, "rootHash"},
+		{"iso intact made", 1, "only a delta from edge 1"},
+		{"disk intact made", 1, "only a delta from edge 1"},
+	} {
+		var out bytes.Buffer
+		status := run(context.WithoutCancel(t.Context()), strings.Fields("image "+test.line), &out, &out)
+		if got := out.String(); status != test.status || !strings.Contains(got, test.want) ||
+			strings.Contains(got, "depot is damaged") {
+			t.Errorf("%s: exit status %d: %s", test.line, status, got)
 		}
 	}
 }

@@ -36,6 +36,7 @@ func openArchive(name string) (*archive, error) {
 	}
 	a := &archive{f: f, blobs: map[images.Digest]section{}}
 	if err := a.scan(); err != nil {
+		err = fmt.Errorf("%w; the file is truncated, damaged or not an archive: copy it again from its source", err)
 		return nil, errors.Join(err, f.Close())
 	}
 	return a, nil
@@ -55,7 +56,7 @@ func (a *archive) scan() error {
 			break
 		}
 		if err != nil {
-			return fmt.Errorf("cannot read archive after %d members (is it truncated?): %w", n, err)
+			return fmt.Errorf("cannot read archive after %d members: %w", n, err)
 		}
 		if n >= maxArchiveFiles {
 			return fmt.Errorf("cannot read archive: more than %d members", maxArchiveFiles)
@@ -206,7 +207,7 @@ func (w *archiveWriter) write(ctx context.Context, o CopyOptions, releases []cop
 	for _, c := range releases {
 		c.w, c.repository = w, c.from.Document.Name
 		if err := c.run(ctx, o); err != nil {
-			return err
+			return c.from.explainThin(ctx, err, nil)
 		}
 	}
 	index, err := w.index.Encode()

@@ -80,10 +80,10 @@ func copyTo(ctx context.Context, r *Release, to *Depot, o CopyOptions) (*Release
 		o.notify(fmt.Sprintf("Sending the full image: %v.", reason))
 	}
 	if err := c.run(ctx, o); err != nil {
-		if errors.Is(err, ErrIncomplete) && !r.depot.hasParts(r) {
-			err = cmp.Or(r.explainThin(ctx, reason), err)
+		if o.SendDelta && c.delta == nil {
+			reason = cmp.Or(reason, errNoBase) // the destination has no release of this name
 		}
-		return nil, err
+		return nil, r.explainThin(ctx, err, reason)
 	}
 	copied := &Release{Bundle: r.Bundle, Manifest: r.Manifest, Document: r.Document, depot: to, repository: repository}
 	copied.Bundle.Signatures, err = to.signatures(ctx, copied)

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"slices"
 
-	"roost/images"
 	"roost/images/frame"
 )
 
@@ -79,7 +78,10 @@ func (c *copier) bases(ctx context.Context) ([]Entry, error) {
 	}), err
 }
 
-var errEncoder = errors.New("the site's release compresses images differently")
+var (
+	errEncoder = errors.New("the site's release compresses images differently")
+	errNoBase  = errors.New("has none of the site's releases, and no delta from one")
+)
 
 // chooseDelta returns the delta for the first base for which the source has one, or can make one.
 func (c *copier) chooseDelta(ctx context.Context, bases []Entry, encoder string, o CopyOptions) (*Delta, error) {
@@ -109,7 +111,7 @@ func (c *copier) chooseDelta(ctx context.Context, bases []Entry, encoder string,
 		o.notify(fmt.Sprintf("Making a delta from %s %s.", e.Name, e.Version))
 		return MakeDelta(ctx, base, c.from)
 	}
-	return nil, fmt.Errorf("%s has none of the site's releases, and no delta from one", c.from.depot)
+	return nil, fmt.Errorf("%s %w", c.from.depot, errNoBase)
 }
 
 // checkDelta returns an error if the destination cannot use a delta, or if it saves too little. Blobs that an earlier
@@ -134,26 +136,6 @@ func (c *copier) checkDelta(ctx context.Context, d *Delta, encoder string) error
 		return fmt.Errorf("a delta would save less than %d %%", 100-maxShare)
 	}
 	return nil
-}
-
-// hasParts reports whether the depot has the root image of r. An archive from Delta.Export does not.
-func (d *Depot) hasParts(r *Release) bool {
-	a, ok := d.storage.(*archive)
-	return !ok || a.blobs[r.Manifest.Parts[images.KindRoot].Digest] != section{}
-}
-
-// explainThin returns the error for a failed copy from an archive that has only a delta. reason may be nil.
-func (r *Release) explainThin(ctx context.Context, reason error) error {
-	deltas, _ := r.deltas(ctx)
-	if len(deltas) == 0 {
-		return nil
-	}
-	text := fmt.Sprintf("the archive contains only a delta for a site that has %s %s (%s)", r.Document.Name,
-		deltas[0].BaseVersion, deltas[0].Base)
-	if reason != nil {
-		text += ": " + reason.Error() // not wrapped, because the archive is not damaged
-	}
-	return errors.New(text + "; to transport the full image, use roost release copy")
 }
 
 // rebuild asks the destination to rebuild the parts, and waits for the result.

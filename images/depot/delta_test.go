@@ -359,13 +359,41 @@ func TestDeltaArchive(t *testing.T) {
 	}
 	host, _ := newRegistry(t)
 	_, err = depot.Copy(t.Context(), r, depottest.Open(t, "docker://"+host), depot.CopyOptions{SendDelta: true})
-	if err == nil || !strings.Contains(err.Error(), "only a delta for a site that has edge 1") {
+	if err == nil || !strings.Contains(err.Error(), "not in the site's depot; push it first") {
 		t.Errorf("a site without the base: %v", err)
 	}
+	withEncoder("other")(t, s)
+	if err := s.push(t, r); err == nil || !strings.Contains(err.Error(), "differently; use a full archive") {
+		t.Errorf("a site with another encoder: %v", err)
+	}
+	s.intercept = nil
 	if err := s.push(t, r); err != nil {
 		t.Fatal(err)
 	}
 	s.check(t, "rebuilding")
+}
+
+func TestDamagedDeltaArchive(t *testing.T) {
+	s := newDeltaSite(t, 1)
+	file := filepath.Join(t.TempDir(), "delta.roost")
+	d := s.makeDelta(t)
+	if err := d.Export(t.Context(), file); err != nil {
+		t.Fatal(err)
+	}
+	data := mustRead(t, file)
+	header := bytes.Index(data, []byte("blobs/sha256/"+d.Patches[images.KindRoot][0].Digest.Hex()))
+	data[header+4096] ^= 1
+	if err := os.WriteFile(file, data, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	r, err := depottest.Open(t, file).Get(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.push(t, r); err == nil || !strings.Contains(err.Error(), "the archive is damaged") ||
+		strings.Contains(err.Error(), "only a delta") {
+		t.Errorf("got %v", err)
+	}
 }
 
 // TestFetchDelta interrupts a host's download in the middle of a layer, and then resumes and applies it.

@@ -338,6 +338,8 @@ func TestTruncatedArchive(t *testing.T) {
 		if d, err := depot.Open(context.Background(), "archive:"+cut, depot.Options{}); err == nil {
 			_ = d.Close()
 			t.Errorf("archive of %d of %d bytes was opened", n, len(data))
+		} else if !strings.Contains(err.Error(), "copy it again") {
+			t.Errorf("archive of %d bytes: no next step in %v", n, err)
 		}
 	}
 }

@@ -111,6 +111,9 @@ func (r *Release) Part(ctx context.Context, kind images.Kind) (io.ReadCloser, re
 	if !ok {
 		return nil, x, r.missingPart(kind)
 	}
+	if d := r.OnlyDelta(ctx); d != nil {
+		return nil, x, d.MissingImage()
+	}
 	return r.depot.stream(ctx, r.repository, x), x, nil
 }
 
@@ -125,6 +128,9 @@ func (r *Release) Content(ctx context.Context, kind images.Kind) (io.ReadCloser,
 	x, ok := r.Manifest.Parts[kind]
 	if !ok {
 		return nil, part, r.missingPart(kind)
+	}
+	if d := r.OnlyDelta(ctx); d != nil {
+		return nil, part, d.MissingImage()
 	}
 	body := r.depot.stream(ctx, r.repository, x)
 	if !kind.Compressed() {
@@ -158,10 +164,10 @@ func (d *decompressor) Read(p []byte) (int, error) {
 }
 
 // Attachments returns the SBOM, the provenance and any other attached documents, keyed by media type. Each may have at
-// most 64 MiB.
+// most 64 MiB. It omits an SBOM that [Release.OnlyDelta] replaces.
 func (r *Release) Attachments(ctx context.Context) (map[string][]byte, error) {
 	const limit = 64 << 20
-	documents := map[string][]byte{}
+	documents, thin := map[string][]byte{}, r.OnlyDelta(ctx)
 	attachments, err := r.depot.referrers(ctx, r.repository, r.Manifest.Digest)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list attachments of release %s: %w", r.Document.Version, err)
@@ -174,6 +180,9 @@ func (r *Release) Attachments(ctx context.Context) (map[string][]byte, error) {
 		subject, document, err := release.ParseReferrer(data)
 		if err != nil || subject.Digest != r.Manifest.Digest {
 			continue // another tool's attachment, or a wrong index entry
+		}
+		if thin != nil && document.Digest == thin.config.SBOM.Digest {
+			continue
 		}
 		if documents[document.MediaType], err = r.depot.readSmall(ctx, r.repository, document, limit); err != nil {
 			return nil, fmt.Errorf("cannot read attachment %s: %w", document.MediaType, err)
