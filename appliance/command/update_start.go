@@ -249,7 +249,7 @@ func releaseFor(
 						out.Components = append(out.Components, gate.Name)
 					}
 				}
-				return nil
+				return checkDeltaArchive(c.Context(), site, r, o.full)
 			})
 			return out, err
 		}
@@ -263,6 +263,27 @@ func releaseFor(
 		return api.Release{Name: name, Version: images.Version(version)}, nil
 	}
 	return api.Release{Digest: images.Digest(ref)}, nil
+}
+
+// checkDeltaArchive returns the error that a push would end with, if r is in an archive that has only a delta.
+func checkDeltaArchive(ctx context.Context, site *client.Client, r *depot.Release, full bool) error {
+	delta := r.OnlyDelta(ctx)
+	if delta == nil {
+		return nil
+	}
+	releases, err := site.Releases(ctx)
+	has := func(digest images.Digest) bool {
+		return slices.ContainsFunc(releases, func(x api.Release) bool { return x.Digest == digest })
+	}
+	switch {
+	case err != nil || has(r.Manifest.Digest):
+		return err
+	case full:
+		return delta.MissingImage()
+	case !has(delta.Base):
+		return delta.MissingBase()
+	}
+	return delta.Verify(ctx)
 }
 
 // isDepot reports whether ref names a depot, and not a release in the site's depot. NAME:VERSION and digests take

@@ -79,7 +79,15 @@ func TestUpdateByDelta(t *testing.T) {
 	four, file := similar("4.0"), "archive:"+filepath.Join(s.dir, "stick")
 	s.expects([]string{"--from must name another release"}, "release", "delta", source, "--from", "4.0")
 	s.expects(nil, "release", "delta", source, "--from", "3.0", file)
-	s.expects([]string{"only a delta for a site that has edge 3.0"}, "release", "copy", file, filepath.Join(s.dir, "x"))
+	s.expects([]string{"only a delta from edge 3.0"}, "release", "copy", file, filepath.Join(s.dir, "x"))
+	s.expects(nil, "update", "start", file, "--dry-run")
+	s.expects([]string{"without --full"}, "update", "start", file, "--dry-run", "--full")
+	similar("4.1")
+	later := "archive:" + filepath.Join(s.dir, "later")
+	s.expects(nil, "release", "delta", source, "--from", "4.0", later)
+	noBase := []string{"only a delta from edge 4.0", "not in the site's depot"}
+	s.expects(noBase, "update", "start", later, "--dry-run")
+	s.expects(noBase, "release", "push", later)
 	s.expects(nil, "release", "push", file)
 	if update(four) {
 		t.Error("the host downloaded a full part")
