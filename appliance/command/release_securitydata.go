@@ -38,9 +38,15 @@ func (s *securityData) define(c *cobra.Command) {
 }
 
 func (s *securityData) title() string {
-	return fmt.Sprintf("%s, of %s (%s old)", s.Source, s.Modified.Format(time.DateOnly),
-		shortDuration(time.Since(s.Modified)))
+	age := shortDuration(time.Since(s.Modified)) + " old"
+	if s.inFuture() {
+		age = "in the future"
+	}
+	return fmt.Sprintf("%s, of %s (%s)", s.Source, s.Modified.Format(time.DateOnly), age)
 }
+
+// inFuture allows for a day, because the FAT file system of a USB stick stores times without a zone.
+func (s *securityData) inFuture() bool { return time.Until(s.Modified) > 24*time.Hour }
 
 // image prepares a release for assess.
 func (s *securityData) image(d *documents) (image *vulnerability.Image, err error) {
@@ -83,6 +89,10 @@ func (s *securityData) assess(c *cobra.Command, list ...*vulnerability.Image) (_
 	if s.Stale = age > time.Duration(s.maxAge); s.Stale {
 		printWarning(c, fmt.Sprintf("the security data is %s old, so recent issues are missing; %s",
 			shortDuration(age), downloadHint))
+	}
+	if s.inFuture() {
+		printWarning(c, "the date of the security data is in the future, so its age is unknown; check this "+
+			"computer's clock, or "+downloadHint)
 	}
 	for _, text := range reports[len(reports)-1].Warnings {
 		printWarning(c, text)
