@@ -76,6 +76,9 @@ func parseBase(s string) (*url.URL, error) {
 	if err != nil {
 		return nil, errors.New("it is not a URL") // the cause could expose a password
 	}
+	if u.Scheme == "" && u.Host == "" && strings.HasPrefix(u.Path, "/") {
+		return nil, fmt.Errorf("%s is not a URL; for a directory, write file://%[1]s", u.Path)
+	}
 	if (u.Scheme != "http" && u.Scheme != "https" || u.Host == "") && (u.Scheme != "file" || u.Path == "") {
 		return nil, fmt.Errorf("%s is not an http, https or file URL", u.Redacted())
 	}

@@ -73,6 +73,7 @@ func TestFindMirror(t *testing.T) {
 			"main http://flag.test/debian; security http://flag.test/debian-security"},
 		{"environment", "", "http://env.test/debian", sources("sources.list", "deb http://apt.test/debian trixie main"),
 			"main http://env.test/debian; security http://env.test/debian-security"},
+		{"directory", "/srv/debian", "", nil, "write file:///srv/debian"},
 		{"bad environment", "", "nonsense", nil, "ROOST_MIRROR: cannot use mirror"},
 		{"one-line", "", "", sources("sources.list", "# comment\ndeb-src http://src.test/debian trixie main\n"+
 			"deb [arch=amd64 signed-by=/x.gpg] http://apt.test/debian bookworm main # why\ndeb http://apt.test/debian bookworm-updates main\n"+
