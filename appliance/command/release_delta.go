@@ -2,9 +2,11 @@ package command
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"roost/appliance/cli"
 	"roost/appliance/command/depotarg"
@@ -50,6 +52,13 @@ func prepareDelta(c *cobra.Command, base, target *depot.Release, depots []string
 	if err != nil {
 		return err
 	}
+	if dir := filepath.Dir(to.Path); to.Kind == depot.KindArchive {
+		if err := unix.Access(dir, unix.W_OK); err != nil {
+			return fmt.Errorf("cannot write to directory %s: %w; create it, or name another one", dir, err)
+		}
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "Making a delta from %s %s to %s. This can take minutes.\n", base.Document.Name,
+		base.Document.Version, target.Document.Version)
 	d, err := depot.MakeDelta(c.Context(), base, target)
 	if err != nil {
 		return err

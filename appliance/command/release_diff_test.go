@@ -100,6 +100,7 @@ func TestReleaseDiff(t *testing.T) {
 	wantRelease(t, "diff ./depot:edge:0 depot --data tracker.json", 0, "files: edge 0 has no readable SBOM",
 		"vulnerabilities: cannot assess edge 0: it has no SBOM")
 	wantRelease(t, "diff ./depot:edge:9 depot", 1, "roost release list")
+	wantRelease(t, "diff ./depot:egde:1 depot", 1, "cannot read release egde 1", "depot lists the releases")
 
 	var got struct {
 		To              struct{ Version string }
@@ -121,7 +122,8 @@ func TestReleaseDeltaArchive(t *testing.T) {
 		r.Parts[delta.KindSBOM] = sbomtest.Document(t, "deb/debian base-files 13."+string(version))
 		r.Publish(t, depottest.Open(t, "./both"), key)
 	}
-	wantRelease(t, "delta both --from 1 archive:delta.roost", 0)
+	wantRelease(t, "delta both --from 1 archive:delta.roost", 0, "Making a delta from edge 1 to 2")
+	wantRelease(t, "delta both --from 1 archive:missing/delta.roost", 1, "cannot write to directory missing")
 	wantRelease(t, "diff ./both:edge:1 archive:delta.roost", 0, "upgraded base-files 13.1 → 13.2")
 	wantRelease(t, "diff ./depot:edge:1 archive:delta.roost", 0, "contains only a delta; name the delta's base")
 	for _, line := range []string{
@@ -185,6 +187,10 @@ func TestReleaseVulnerabilities(t *testing.T) {
 		wantRelease(t, fixed+file+" --fail-on fixable", 1, "too old")
 		wantRelease(t, fixed+file+" --fail-on fixable --max-age 31d", 0)
 	}
+	if err := os.Chtimes("tracker.json", month, time.Now().AddDate(0, 0, 400)); err != nil {
+		t.Fatal(err)
+	}
+	wantRelease(t, fixed+"tracker.json", 0, "warning: the date of the security data", "(in the future)")
 }
 
 func TestReleaseVulnerabilitiesDownload(t *testing.T) {

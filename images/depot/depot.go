@@ -211,7 +211,7 @@ func (d *Depot) Get(ctx context.Context, reference string) (*Release, error) {
 	}
 	data, err := d.storage.manifest(ctx, p.repository, p.tag)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read release %s in %s: %w", p.tag, d, err)
+		return nil, fmt.Errorf("cannot read release %s in %s: %w", strings.TrimSpace(p.repository+" "+p.tag), d, err)
 	}
 	r, err := d.load(ctx, p.repository, data)
 	if err != nil {

@@ -21,7 +21,9 @@ func WithRelease(c *cobra.Command, ref, selector string, do func(r *depot.Releas
 	defer d.Close()
 	r, err := d.Get(c.Context(), selector)
 	if errors.Is(err, depot.ErrNotFound) && !errors.Is(err, depot.ErrIncomplete) {
-		return fmt.Errorf("%w; roost release list %s lists the releases", err, d)
+		all := d.Reference()
+		all.Name, all.Version, all.Digest = "", "", ""
+		return fmt.Errorf("%w; roost release list %s lists the releases", err, all)
 	}
 	if err == nil {
 		if err = do(r); err != nil && len(r.Bundle.Signatures) == 0 {
