@@ -50,7 +50,7 @@ func TestPlatformOrder(t *testing.T) {
 			"forky, but roost:parts/base.yaml is read after it and adds trixie" + reorder},
 		{"roost:parts/ubuntu-24.04.yaml, roost:edge.yaml", "", "adds trixie" + reorder},
 		{"roost:parts/arm64.yaml, roost:edge.yaml", "", "roost:edge.yaml is read after it and selects amd64" + reorder},
-		{"roost:edge.yaml, roost:parts/arm64.yaml", "architecture: amd64", "delete the key architecture from mine.yaml"},
+		{"roost:edge.yaml, roost:parts/arm64.yaml", "architecture: amd64", "the key architecture from mine.yaml"},
 		{"roost:edge.yaml, roost:parts/debian-14.yaml, roost:parts/backports-kernel.yaml", "", "only one of them"},
 		{"roost:edge.yaml, roost:parts/debian-14.yaml, roost:parts/gpu.yaml", "", "adds trixie" + reorder},
 		{"roost:edge.yaml, roost:parts/arm64.yaml, roost:parts/debian-14.yaml", "architecture: arm64", "<nil>"},

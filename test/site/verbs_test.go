@@ -126,7 +126,10 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 			[]string{"cannot roll back host worker-0: its other slot has no bootable release"},
 		},
 		{[]string{"release", "push", depot, "--release", "3.0"}, nil},
-		{[]string{"update", "start", depot + ":edge:9.9"}, []string{"cannot read release edge 9.9 in", "not in the depot"}},
+		{
+			[]string{"update", "start", depot + ":edge:9.9"},
+			[]string{"cannot read release edge 9.9 in", "not in the depot"},
+		},
 		{
 			[]string{"update", "start", "oci:" + depot + "x"},
 			[]string{"cannot open depot", "is not an OCI layout directory"},
