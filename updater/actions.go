@@ -229,7 +229,7 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 	if err := errors.Join(records.Put(*s.From, inSlot), records.Put(s.Target.Installed, inSlot)); err != nil {
 		return err
 	}
-	uki, missing := u.fetchUKI(ctx, source) // an error does not matter if the UKI is armed already
+	uki, missing := u.fetchUKI(ctx, source, ukiOf(s.Target.Installed)) // an error does not matter if it is armed
 	if missing == nil {
 		defer uki.Close()
 	}
@@ -256,11 +256,20 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 
 // fetchUKI returns the target's UKI, which needs no network to read. A download must not hold the EFI system
 // partition, because requests wait for that, and the host's reports wait for them. It goes to memory, so that it works
-// with a full state partition, and ends early if the update is aborted.
-func (u *Updater) fetchUKI(ctx context.Context, source *Source) (io.ReadCloser, error) {
+// with a full state partition, and ends early if the update is aborted. After a rollback, the partition usually still
+// has the UKI, marked bad.
+func (u *Updater) fetchUKI(ctx context.Context, source *Source, target boot.UKI) (io.ReadCloser, error) {
 	if uki, err := deltaDir(u.Deltas).openUKI(source); err == nil {
 		return uki, nil
 	}
+	uki := bytes.NewBuffer(make([]byte, 0, target.Size+bytes.MinRead)) // it fits the partition
+	if u.Boot.Use(ctx, func(esp boot.ESP) error { return esp.Copy(uki, target) }) == nil {
+		return io.NopCloser(uki), nil
+	}
+	uki.Reset()
+	u.Log.Info("fetching the UKI", "bytes", target.Size)
+	u.downloading.Store(true)
+	defer u.downloading.Store(false)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	content, err := source.Open(ctx, images.KindUKI)
@@ -268,7 +277,6 @@ func (u *Updater) fetchUKI(ctx context.Context, source *Source) (io.ReadCloser, 
 		return nil, err
 	}
 	defer content.Close()
-	uki := bytes.NewBuffer(make([]byte, 0, source.Release.UKI.Size+bytes.MinRead)) // it fits the partition
 	_, err = uki.ReadFrom(newPartReader(ctx, content, source.Release.UKI, func(int) {
 		if u.Status().Phase != Armed {
 			cancel()

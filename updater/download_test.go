@@ -72,3 +72,40 @@ func TestRequestsDuringDownloadOfUKI(t *testing.T) {
 	}
 	want(t, m, "boot 1 runs 1", "esp: [edge_1.efi]")
 }
+
+// TestRetryReusesUKI repeats an update after its rollback. Only a UKI that is damaged is downloaded again, and the
+// status shows each download.
+func TestRetryReusesUKI(t *testing.T) {
+	for _, damaged := range []bool{false, true} {
+		m := start(t)
+		update := func() (downloaded bool) {
+			link := &thinLink{machine: m, between: func() {
+				if downloaded = true; !m.updater.Status().Downloading {
+					t.Fatal("the status does not show the download")
+				}
+			}}
+			u := m.updater
+			u.Fetcher = link
+			if err := errors.Join(u.Clear(manifest("2")), u.Update(t.Context(), "2", false)); err != nil {
+				t.Fatal(err)
+			}
+			if m.work(t); u.Status().Downloading {
+				t.Error("the status shows a download that has ended")
+			}
+			want(t, m, "runs 2", "phase committed")
+			return downloaded
+		}
+		first := update()
+		if err := m.updater.Rollback(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		m.work(t)
+		want(t, m, "runs 1", "edge_2+0-1.efi")
+		if damaged {
+			m.esp.Put("edge_2+0-1.efi", []byte("damaged"))
+		}
+		if second := update(); !first || second != damaged {
+			t.Errorf("damaged %t: the first attempt downloaded %t, the second %t", damaged, first, second)
+		}
+	}
+}

@@ -80,6 +80,8 @@ type State struct {
 
 	// bytes of the target that this process has downloaded and unpacked; only in Updater.Status
 	Written int64 `json:"-"`
+	// the phase is Armed, but the UKI is still being downloaded; only in Updater.Status
+	Downloading bool `json:"-"`
 	// bytes of the target that a delta saves; Step does not maintain it
 	Saved int64 `json:"saved,omitempty"`
 }

@@ -116,8 +116,9 @@ type Updater struct {
 	Expect func(within time.Duration)
 	Pause  time.Duration // between rounds of gates, and before a retry; 0 means 2 s
 
-	written atomic.Int64 // see State.Written
-	saved   atomic.Int64 // see State.Saved
+	written     atomic.Int64 // see State.Written
+	saved       atomic.Int64 // see State.Saved
+	downloading atomic.Bool  // see State.Downloading
 
 	mu    sync.Mutex
 	state State
@@ -133,6 +134,7 @@ func (u *Updater) Status() State {
 	state := u.state
 	if state.Phase.Busy() {
 		state.Written, state.Saved = u.written.Load(), u.saved.Load()
+		state.Downloading = state.Phase == Armed && u.downloading.Load()
 	}
 	return state
 }

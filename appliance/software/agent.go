@@ -241,6 +241,9 @@ func (a *Agent) status() (api.Software, error) {
 		Written: state.Written >> 20 << 20, Error: state.Reason, Failures: a.failures(&state),
 		Target: api.Target{Rollback: a.journal.Rollback}, Retired: state.Retired, Saved: state.Saved,
 	}
+	if state.Downloading { // armed would mean that the host is about to restart
+		out.Phase = api.UpdateFetched
+	}
 	out.Running, out.Fallback = a.installed(&state, records)
 	if a.Kept != nil {
 		if r, err := a.Kept(); err != nil {
