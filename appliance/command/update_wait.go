@@ -31,6 +31,9 @@ func showUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, u *api.Updat
 	if w.On && !allHostsDone(u) {
 		return unfinishedError(u)
 	}
+	if u.State == api.Paused && u.PausedBy == "" {
+		fmt.Fprintln(c.ErrOrStderr(), cli.Printable(unfinishedError(u).Error()))
+	}
 	return nil
 }
 

@@ -71,3 +71,23 @@ func TestUpdateStep(t *testing.T) {
 		}
 	}
 }
+
+// shownUpdate returns the output of roost update status.
+func shownUpdate(t *testing.T, u *api.Update) string {
+	t.Helper()
+	var out strings.Builder
+	c := &cobra.Command{}
+	c.SetOut(&out)
+	c.SetErr(&out)
+	if err := showUpdate(c, &cli.Wait{}, nil, u, "table"); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+func TestStatusExplainsPause(t *testing.T) {
+	u := &api.Update{ID: "7", State: api.Paused, Canary: 1, Reason: "canary w0 has restarted"}
+	if got := shownUpdate(t, u); !strings.Contains(got, u.Reason) || !strings.Contains(got, "roost update undo") {
+		t.Errorf("the reason or the next command is missing:\n%s", got)
+	}
+}
