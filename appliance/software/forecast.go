@@ -2,6 +2,7 @@ package software
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -57,6 +58,23 @@ func expected(u *api.Update, hu *api.HostUpdate) time.Duration {
 		}
 	}
 	return cmp.Or(median(others), defaultDuration)
+}
+
+// rateNotes warns that the estimates ignore the download limit, unless all hosts have staged the release. They cannot
+// include it: a delta may not exist before a host asks for it, and the full image might never fit into the window.
+func rateNotes(u *api.Update, hosts []*api.Host, rate int64) []string {
+	staged := api.StagingOf(hosts).Hosts
+	downloads := func(h *api.Host) bool {
+		return !runs(h, u) && !slices.ContainsFunc(staged, func(s api.HostStaging) bool {
+			return s.Host == h.ID && s.Order.Release == u.Release.Digest && s.State == api.StageComplete
+		})
+	}
+	if rate == 0 || !slices.ContainsFunc(hosts, downloads) {
+		return nil
+	}
+	takes := (100e6 * time.Second / time.Duration(rate)).Round(time.Second)
+	return []string{fmt.Sprintf("the expected durations do not account for updates.rate, at which 100 MB take %s; "+
+		"roost update stage downloads the release ahead", takes)}
 }
 
 // Show is like [Find], and adds when each host is expected to start and how long it takes.

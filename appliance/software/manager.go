@@ -189,6 +189,7 @@ func readSite(tx *store.Tx, u *api.Update) siteState {
 	}
 	if last := store.SiteRevisions().Last(tx); last != nil {
 		site.window, site.windowError = last.Config.UpdateSchedule()
+		site.rate, _ = last.Config.UpdateRate() // an invalid rate limits nothing
 	}
 	return site
 }

@@ -212,7 +212,9 @@ func propose(
 		why.Detail = fmt.Sprintf("cannot start update to %s %s: %s", release.Name, release.Version, why.Detail)
 		return nil, why
 	}
-	update.Notes = append(notes(tx, update, hosts), scheduleNotes(update, hosts, readSite(tx, update))...)
+	site := readSite(tx, update)
+	update.Notes = slices.Concat(notes(tx, update, hosts), scheduleNotes(update, hosts, site),
+		rateNotes(update, hosts, site.rate))
 	for _, h := range hosts {
 		update.Hosts = append(update.Hosts, api.HostUpdate{Host: h.ID, Name: h.Name, State: waiting})
 	}

@@ -38,6 +38,7 @@ type siteState struct {
 	stopsCeph   bool           // see [stopsCeph]
 	window      *spec.Schedule // nil if the site has none
 	windowError error
+	rate        int64 // download limit of each host in bytes per second; 0 is unlimited
 	now         time.Time
 }
 

@@ -215,3 +215,20 @@ func TestEstimates(t *testing.T) {
 		t.Errorf("got %s and %s", own, other)
 	}
 }
+
+func TestRateNote(t *testing.T) {
+	s := newTimedSite(t, "w0")
+	h := s.hosts["w0"]
+	note := func(rate int64) string { return strings.Join(rateNotes(s.u, []*api.Host{h}, rate), "") }
+	if note(0) != "" || !strings.Contains(note(8000), "100 MB take 3h28m20s; roost update stage") {
+		t.Errorf("without a limit: %q; with 64kbit: %q", note(0), note(8000))
+	}
+	h.Supports = []string{api.Stages}
+	h.Software.Stage = &api.StageOrder{ID: "a", Release: s.u.Release.Digest}
+	for _, progress := range []int{99, 100} {
+		h.Software.Staged = &api.StageStatus{ID: "a", Progress: progress}
+		if (note(8000) == "") != (progress == 100) {
+			t.Errorf("with %d %% staged: %q", progress, note(8000))
+		}
+	}
+}
