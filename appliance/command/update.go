@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -73,7 +74,8 @@ func updateTable(u *api.Update) cli.Table {
 		Wide:  []string{"UPDATE"},
 		Value: u,
 	}
-	if !u.DryRun && u.WaitsFor == "" && u.Canary == 0 { // no schedule to show
+	planned := slices.ContainsFunc(u.Hosts, func(h api.HostUpdate) bool { return !h.ExpectedStart.IsZero() })
+	if !planned && u.WaitsFor == "" && u.Canary == 0 { // no schedule to show
 		t.Wide = append(t.Wide, "START", "DURATION")
 	}
 	release := u.Title()

@@ -91,3 +91,12 @@ func TestStatusExplainsPause(t *testing.T) {
 		t.Errorf("the reason or the next command is missing:\n%s", got)
 	}
 }
+
+// TestStatusShowsLaterStart has a host that waits for the next window while another is still being updated.
+func TestStatusShowsLaterStart(t *testing.T) {
+	later := api.HostUpdate{State: "waiting", ExpectedStart: time.Date(2027, 1, 9, 22, 0, 0, 0, time.UTC)}
+	u := &api.Update{State: api.Running, Hosts: []api.HostUpdate{{State: "running"}, later}}
+	if got := shownUpdate(t, u); !strings.Contains(got, startOf(later)) {
+		t.Errorf("the start is missing:\n%s", got)
+	}
+}

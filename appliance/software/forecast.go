@@ -110,6 +110,12 @@ func forecast(u *api.Update, site siteState) {
 	slices.SortStableFunc(sim.Hosts, func(a, b api.HostUpdate) int {
 		return rank(u, site.hosts[a.Host], site) - rank(u, site.hosts[b.Host], site)
 	})
+	first := slices.IndexFunc(sim.Hosts, func(hu api.HostUpdate) bool { return hu.State == waiting })
+	if first >= 0 && u.Reason == "" && !u.DryRun && count(u, running) == 0 { // the next step will store this reason
+		if d := scheduled(&sim, &sim.Hosts[first], site); d != nil {
+			u.WaitsFor, u.Reason = d.waitsFor, d.reason
+		}
+	}
 	for range 3*len(sim.Hosts) + 3 { // each host waits for a window, starts and ends
 		if site.now = simulate(&sim, site); site.now.IsZero() {
 			break

@@ -232,3 +232,16 @@ func TestRateNote(t *testing.T) {
 		}
 	}
 }
+
+func TestForecastHasReasonBeforeFirstStep(t *testing.T) {
+	for from, waitsFor := range map[string]string{"11:00": "", "22:00": api.WaitsForWindow} {
+		s := newTimedSite(t, "w0")
+		s.setWindow(from, "23:00", "")
+		plan := *s.u
+		plan.Hosts = slices.Clone(plan.Hosts)
+		forecast(&plan, s.siteState)
+		if s.pass(0); plan.WaitsFor != waitsFor || plan.Reason != s.u.Reason {
+			t.Errorf("from %s: waits for %q, because %q; want %q", from, plan.WaitsFor, plan.Reason, s.u.Reason)
+		}
+	}
+}

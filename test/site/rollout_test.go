@@ -79,7 +79,7 @@ func TestUpdateWindow(t *testing.T) {
 		opens.Add(15*time.Minute).Local().Format(format))
 
 	before := s.worker.state()
-	s.succeeds("update start edge:2.0 --only worker-0")
+	s.succeeds("update start edge:2.0 --only worker-0", "waiting for the update window", "resume --now")
 	s.after(0)
 	s.after(time.Hour)
 	s.succeeds("update status", "waiting for the update window that opens "+opens.Format(format))
