@@ -114,6 +114,16 @@ func siteChanges(have, next *spec.SiteConfig) (changes []api.FieldChange) {
 	return changes
 }
 
+// windowWarnings reports that the update window follows a change of the site's time zone.
+func windowWarnings(have, next *spec.SiteConfig) []string {
+	was, is := have.WindowZone(), next.WindowZone()
+	if was == "" || is == "" || was == is || next.Updates.Window.TimeZone != "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("The update window moves from time zone %s to %s; to keep it, set "+
+		"updates.window.timeZone.", was, is)}
+}
+
 // addressWarnings lists the risks of a change of the site addresses.
 func addressWarnings(tx *store.Tx, hosts []member, have, next *spec.SiteConfig) (warnings []string) {
 	for _, text := range have.Addresses {

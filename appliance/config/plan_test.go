@@ -250,3 +250,21 @@ func TestPlanWarnsWithoutAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestWindowWarnings(t *testing.T) {
+	for name, c := range map[string]struct {
+		updates *spec.Updates
+		want    string
+	}{
+		"no window":   {},
+		"own zone":    {updates: &spec.Updates{Window: &spec.Window{TimeZone: "Asia/Tokyo"}}},
+		"site's zone": {&spec.Updates{Window: &spec.Window{}}, "moves from time zone Europe/Berlin to UTC"},
+	} {
+		have, next := &spec.SiteConfig{Updates: c.updates}, &spec.SiteConfig{Updates: c.updates}
+		have.TimeZone = "Europe/Berlin"
+		got := strings.Join(windowWarnings(have, next), "")
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

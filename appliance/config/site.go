@@ -236,7 +236,8 @@ func (m *Manager) propose(
 	inventory := func(host string) *api.Inventory { return store.Inventories().Peek(tx, host) }
 	plan.Warnings = slices.Concat(addressWarnings(tx, hosts, have.Config, &next),
 		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems(),
-		serviceWarnings(have.Config, &next), placementWarnings(tx, hosts, have.Config, &next))
+		serviceWarnings(have.Config, &next), placementWarnings(tx, hosts, have.Config, &next),
+		windowWarnings(have.Config, &next))
 	return have, &next, plan, err
 }
 

@@ -63,12 +63,20 @@ func (s *SiteConfig) UpdateSchedule() (*Schedule, error) {
 	for i, name := range names {
 		out.days[i] = len(w.Days) == 0 || slices.Contains(w.Days, name)
 	}
-	zone := cmp.Or(w.TimeZone, s.TimeZone, "UTC")
+	zone := s.WindowZone()
 	var err error
 	if out.zone, err = time.LoadLocation(zone); err != nil || zone == "Local" {
 		return nil, fmt.Errorf("cannot use time zone %q (updates.window): want a name such as Europe/Berlin", zone)
 	}
 	return out, nil
+}
+
+// WindowZone returns the name of the update window's time zone, or "" if the site has no window.
+func (s *SiteConfig) WindowZone() string {
+	if s.Updates == nil || s.Updates.Window == nil {
+		return ""
+	}
+	return cmp.Or(s.Updates.Window.TimeZone, s.TimeZone, "UTC")
 }
 
 // Next returns the earliest time, not before now, at which work of the given duration can start and end before the

@@ -68,7 +68,8 @@ func TestUpdateWindow(t *testing.T) {
 	}
 	s.expects([]string{"between 00:00 and 23:59"},
 		strings.Fields(s.configure("updates: {window: {from: noon, to: '13:00'}}"))...)
-	s.succeeds(s.configure("updates: {rate: 64kbit}"))
+	s.succeeds(s.configure("timeZone: Europe/Berlin\nupdates: {rate: 64kbit, window: {from: '1:00', to: '2:00'}}"))
+	s.succeeds(s.configure("dns: [10.0.0.53]")+" --dry-run", "window moves from time zone Europe/Berlin to UTC")
 	s.succeeds("update start edge:2.0 --dry-run", "do not account for updates.rate")
 	s.succeeds(window(10*time.Minute), "updates")
 	s.succeeds("update start edge:2.0 --dry-run", "the update window is too short")
