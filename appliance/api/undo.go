@@ -25,7 +25,7 @@ type UndoPlan struct {
 func (p *UndoPlan) Summary() string {
 	switch {
 	case !p.Loses:
-		return "no data is lost, because OpenStack's databases do not go back"
+		return "no data is lost"
 	case p.Unavailable != "":
 		return "all changes in OpenStack since the update are lost, and their list is unavailable: " + p.Unavailable
 	case len(p.Changes) == 0:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -85,15 +86,23 @@ func updateTable(u *api.Update) cli.Table {
 			failure = h.Failure.Reason
 		}
 		t.Rows = append(t.Rows, []string{
-			u.ID, release, string(u.State), h.Name, h.State, phaseOf(h), failure, startOf(h), durationOf(h),
+			u.ID, release, updateState(u), h.Name, h.State, phaseOf(h), failure, startOf(h), durationOf(h),
 		})
 	}
 	for _, h := range u.LeftOut {
 		t.Rows = append(t.Rows, []string{
-			u.ID, release, string(u.State), h.Name, "excluded", "-", "runs " + h.Recipe, "-", "-",
+			u.ID, release, updateState(u), h.Name, "excluded", "-", "runs " + h.Recipe, "-", "-",
 		})
 	}
 	return t
+}
+
+// updateState returns the state of an update for a table. In the API, an aborted update is done.
+func updateState(u *api.Update) string {
+	if u.State == api.Done && strings.HasPrefix(u.Reason, "aborted by ") {
+		return string(api.Aborted)
+	}
+	return string(u.State)
 }
 
 // phaseOf returns the update phase of a host, with the downloaded size once it is fetched.

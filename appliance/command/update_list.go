@@ -62,7 +62,7 @@ func updatesTable(updates []api.Update) cli.Table {
 			[]string{
 				u.ID,
 				u.Title(),
-				string(u.State),
+				updateState(&u),
 				fmt.Sprintf("%d/%d", done, len(u.Hosts)),
 				u.Started.Local().Format("2006-01-02 15:04"),
 				dash(u.By),

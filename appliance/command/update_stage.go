@@ -89,7 +89,7 @@ func showStaging(c *cobra.Command, w *cli.Wait, site *client.Client, s *api.Stag
 			return err
 		}
 	}
-	t := cli.Table{Head: []string{"HOST", "RELEASE", "STATE", "SIZE", "REASON"}, Value: s}
+	t := cli.Table{Head: []string{"HOST", "RELEASE", "STATE", "DISK SPACE", "REASON"}, Value: s}
 	var missing []string
 	for _, h := range s.Hosts {
 		size := "-"

@@ -69,7 +69,8 @@ func updateStartCommand() *cobra.Command {
 		"accept a new major version of Ceph: an outage, and no rollback after roost update finish")
 	f.BoolVar(&want.Now, "now", false, "ignore the site's update window")
 	f.IntVar(&want.Canary, "canary", 0, "number of hosts to update first and watch (default with --soak: 1)")
-	f.DurationVar(&soak, "soak", 0, "time for which the canaries must run without a fault (default with --canary: 1h)")
+	f.Var((*cli.Duration)(&soak), "soak",
+		"time for which the canaries must run without a fault (default with --canary: 1h)")
 	f.BoolVarP(&want.DryRun, "dry-run", "n", false, "only show the blockers and the expected times of each host")
 	despiteFlag(c, &want.Despite)
 	push.define(c)

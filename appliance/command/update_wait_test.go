@@ -100,3 +100,10 @@ func TestStatusShowsLaterStart(t *testing.T) {
 		t.Errorf("the start is missing:\n%s", got)
 	}
 }
+
+func TestStatusShowsAbort(t *testing.T) {
+	u := &api.Update{State: api.Done, Reason: "aborted by ann: 1 skipped", Hosts: []api.HostUpdate{{State: "skipped"}}}
+	if got := shownUpdate(t, u); !strings.Contains(got, " aborted ") || strings.Contains(got, "done") {
+		t.Errorf("the state is wrong:\n%s", got)
+	}
+}

@@ -47,8 +47,8 @@ func (s *SiteConfig) UpdateSchedule() (*Schedule, error) {
 	from, errFrom := time.Parse("15:04", w.From)
 	to, errTo := time.Parse("15:04", w.To)
 	if errFrom != nil || errTo != nil {
-		return nil, fmt.Errorf("cannot use %q to %q (updates.window): want from and to between 00:00 and 23:59",
-			w.From, w.To)
+		return nil, fmt.Errorf("cannot use %q to %q (updates.window): want from and to as HH:MM between 00:00 and "+
+			"23:59; midnight is 00:00", w.From, w.To)
 	}
 	out.from = time.Duration(from.Hour()*60+from.Minute()) * time.Minute
 	if out.to = out.from + to.Sub(from); out.to <= out.from {

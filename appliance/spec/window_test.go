@@ -50,11 +50,12 @@ func TestWindow(t *testing.T) {
 
 func TestInvalidWindow(t *testing.T) {
 	for want, w := range map[string]Window{
-		"between 00:00 and 23:59": {From: "22:00", To: "24:00"},
-		`"" to ""`:                {},
-		`day "Monday"`:            {From: "1:00", To: "2:00", Days: []string{"Monday"}},
-		`zone "Europe/Berlim"`:    {From: "1:00", To: "2:00", TimeZone: "Europe/Berlim"},
-		`zone "Local"`:            {From: "1:00", To: "2:00", TimeZone: "Local"},
+		"23:59; midnight is 00:00": {From: "22:00", To: "24:00"},
+		"as HH:MM":                 {From: "22", To: "04:00"},
+		`"" to ""`:                 {},
+		`day "Monday"`:             {From: "1:00", To: "2:00", Days: []string{"Monday"}},
+		`zone "Europe/Berlim"`:     {From: "1:00", To: "2:00", TimeZone: "Europe/Berlim"},
+		`zone "Local"`:             {From: "1:00", To: "2:00", TimeZone: "Local"},
 	} {
 		if got := siteWith(w).Problems(); len(got) != 1 || !strings.Contains(got[0], want) {
 			t.Errorf("%+v has the problems %q, want %s", w, got, want)

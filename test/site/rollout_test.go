@@ -112,7 +112,7 @@ func TestCanary(t *testing.T) {
 	t.Parallel()
 	s, _ := newRollout(t)
 	s.expects([]string{"no host would follow"}, "update", "start", "edge:2.0", "--canary", "2")
-	s.expects([]string{"between 1s and 168h"}, "update", "start", "edge:2.0", "--soak", "200h")
+	s.expects([]string{"between 1s and 168h"}, "update", "start", "edge:2.0", "--soak", "8d")
 	s.succeeds("update start edge:2.0 --soak 2h", "(canary)")
 	s.await("worker-0", func(h *api.Host) bool {
 		return h.Software.Running.Version == "2.0" && h.Software.Attempt == "" && h.Software.KeepState
