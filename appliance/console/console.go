@@ -24,6 +24,7 @@ import (
 	"embed"
 	"errors"
 	"html/template"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -127,8 +128,9 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // Frame returns the handler of /static/ and the template functions, for other pages in the console's style.
-func Frame(now func() time.Time) (static http.Handler, funcs template.FuncMap) {
-	files := readFiles()
+// It also serves the directory static of own.
+func Frame(now func() time.Time, own fs.FS) (static http.Handler, funcs template.FuncMap) {
+	files := readFiles(own)
 	return files, templateFuncs(files.build, now)
 }
 

@@ -22,10 +22,11 @@ type files struct {
 	gzipped map[string][]byte
 }
 
-func readFiles() *files {
+// readFiles reads the directory static of the console, and of further trees.
+func readFiles(more ...fs.FS) *files {
 	f := &files{plain: map[string][]byte{}, gzipped: map[string][]byte{}}
 	sum := sha256.New()
-	for _, tree := range []fs.FS{static, pages} {
+	for _, tree := range append([]fs.FS{static, pages}, more...) {
 		err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() {
 				return err

@@ -29,7 +29,7 @@ func templateFuncs(build string, now func() time.Time) template.FuncMap {
 		"linkBadge": linkBadge, "sensorBadge": sensorBadge, "severe": severe,
 		"first":    func(n int, alarms []alarmView) []alarmView { return alarms[:min(n, len(alarms))] },
 		"list":     func(parts ...any) []any { return parts },
-		"duration": hostDuration, "stagingBadge": stagingBadge,
+		"duration": hostDuration, "span": span, "stagingBadge": stagingBadge,
 		"join": join, "entity": entityName, "sentence": sentence, "capital": capital, "plural": plural,
 	}
 }

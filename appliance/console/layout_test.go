@@ -1,13 +1,9 @@
 package console
 
 import (
-	"bytes"
 	"cmp"
 	"flag"
 	"fmt"
-	"image"
-	"image/color"
-	"image/png"
 	"maps"
 	"os"
 	"path/filepath"
@@ -123,58 +119,11 @@ func TestPictures(t *testing.T) {
 	for name, address := range mainPages() {
 		b.Do(chromedp.Navigate(site.URL + address))
 		b.Within(time.Minute, `document.querySelector('.live.on') !== null`)
-		shot, err := chromedp.Run(b.Context, chromedp.FullScreenshot(100))
-		if err != nil {
-			t.Fatal(err)
-		}
-		whole, err := png.Decode(bytes.NewReader(shot))
-		if err != nil {
-			t.Fatal(err)
-		}
-		var small bytes.Buffer
-		encoder := png.Encoder{CompressionLevel: png.BestCompression}
-		if err := encoder.Encode(&small, reduce(whole, 860)); err != nil {
-			t.Fatal(err)
-		}
-		sum += small.Len()
-		if err := os.WriteFile(filepath.Join(dir, name+".png"), small.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		sum += b.Picture(filepath.Join(dir, name+".png"), 860)
 	}
 	if most := 400 << 10; sum > most {
 		t.Errorf("the pictures have %d bytes, at most %d", sum, most)
 	}
-}
-
-// reduce returns the upper part of a picture in its 256 most frequent colours. Pages have few more.
-func reduce(whole image.Image, height int) image.Image {
-	bounds := whole.Bounds()
-	bounds.Max.Y = min(bounds.Max.Y, bounds.Min.Y+height)
-	at := func(x, y int) color.RGBA { return color.RGBAModel.Convert(whole.At(x, y)).(color.RGBA) }
-	count := map[color.RGBA]int{}
-	for y := bounds.Min.Y; y < bounds.Max.Y; y++ {
-		for x := bounds.Min.X; x < bounds.Max.X; x++ {
-			count[at(x, y)]++
-		}
-	}
-	colours := slices.SortedFunc(maps.Keys(count), func(a, b color.RGBA) int {
-		return cmp.Or(count[b]-count[a], int(a.R)-int(b.R), int(a.G)-int(b.G), int(a.B)-int(b.B))
-	})
-	var palette color.Palette
-	for _, c := range colours[:min(256, len(colours))] {
-		palette = append(palette, c)
-	}
-	index := map[color.RGBA]uint8{}
-	for _, c := range colours {
-		index[c] = uint8(palette.Index(c))
-	}
-	out := image.NewPaletted(bounds, palette)
-	for y := bounds.Min.Y; y < bounds.Max.Y; y++ {
-		for x := bounds.Min.X; x < bounds.Max.X; x++ {
-			out.SetColorIndex(x, y, index[at(x, y)])
-		}
-	}
-	return out
 }
 
 // TestKeys goes through the console by keys of one letter, and switches them off.

@@ -3,10 +3,6 @@ package consoletest
 import (
 	_ "embed"
 	"fmt"
-	"os"
-	"path/filepath"
-
-	"github.com/chromedp/chromedp"
 )
 
 //go:embed axe.min.js
@@ -43,20 +39,3 @@ const unreachable = `[...document.querySelectorAll('a, button, summary, select, 
 const violations = `axe.run({resultTypes: ['violations'],
 	runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice']})
 	.then(r => r.violations.flatMap(v => v.nodes.map(n => v.id + ': ' + n.html + ' ' + n.failureSummary)))`
-
-// Photograph saves screenshots of the page at three widths, light and dark.
-func (b *Tab) Photograph(dir, name string) {
-	for _, width := range []int64{360, 800, 1280} {
-		for _, scheme := range []string{"light", "dark"} {
-			b.Size(width, scheme)
-			picture, err := chromedp.Run(b.Context, chromedp.FullScreenshot(100))
-			if err != nil {
-				b.t.Fatal(err)
-			}
-			file := filepath.Join(dir, fmt.Sprintf("%s-%d-%s.png", name, width, scheme))
-			if err := os.WriteFile(file, picture, 0o644); err != nil {
-				b.t.Fatal(err)
-			}
-		}
-	}
-}

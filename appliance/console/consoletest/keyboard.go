@@ -26,7 +26,7 @@ func (b *Tab) Focus(label string) {
 }
 
 const focused = `(e => e === document.body ? {} : {
-	Label: (e.labels?.[0] ?? e).textContent.trim(), Outline: getComputedStyle(e).outlineStyle,
+	Label: (e.labels?.[0] ?? e).textContent.trim() || e.ariaLabel, Outline: getComputedStyle(e).outlineStyle,
 })(document.activeElement)`
 
 // Press follows links and presses buttons using only the keyboard, and waits for each resulting page.

@@ -1,5 +1,4 @@
-// Live behavior of pages: watch the site for changes, show the connection state, update relative times, and copy
-// commands.
+// Live behavior of pages: watch the site for changes, show the connection state, and update relative times.
 'use strict';
 
 const quiet = 25_000; // milliseconds without a keepalive until the page shows a warning
@@ -110,39 +109,11 @@ function pollWorkloads() {
   setTimeout(pollWorkloads, document.getElementById('migrations') ? 2000 : 5000);
 }
 
-function offerCopy(root) {
-  if (!navigator.clipboard) return;
-  for (const code of root.querySelectorAll('footer code, .cards code, .note code, .notice pre code')) {
-    if (code.nextElementSibling?.matches('.copy')) continue;
-    const button = document.createElement('button');
-    button.className = 'copy';
-    button.type = 'button';
-    button.textContent = 'Copy';
-    button.setAttribute('aria-label', 'Copy ' + code.textContent);
-    button.addEventListener('click', async () => {
-      await navigator.clipboard.writeText(code.textContent);
-      button.textContent = 'Copied';
-      setTimeout(() => { button.textContent = 'Copy'; }, 2000);
-    });
-    code.after(button);
-  }
-}
-
 const skew = Date.parse(document.querySelector('meta[name=now]').content) - Date.now();
-offerCopy(document);
-document.addEventListener('htmx:after:swap', () => offerCopy(document));
 document.addEventListener('htmx:response:error', e => {
   if (e.detail.ctx.response.status !== 401 || stream.readyState === EventSource.CLOSED) return;
   stream.close(); // the next stream reports whether the session has ended or the browser has changed networks
   setTimeout(follow, wait);
-});
-document.addEventListener('click', e => {
-  for (const menu of document.querySelectorAll('.menu[open]')) {
-    if (!menu.contains(e.target)) menu.open = false;
-  }
-});
-document.addEventListener('keydown', e => {
-  if (e.key === 'Escape') document.querySelectorAll('.menu[open]').forEach(menu => { menu.open = false; });
 });
 addEventListener('pagehide', () => stream?.close());
 addEventListener('pageshow', e => { if (e.persisted) location.reload(); });
