@@ -100,9 +100,10 @@ func entityName(name string) string {
 	return parts[0] + ", " + strings.Join(parts[1:], " ")
 }
 
-// capital capitalizes a text, unless it begins with a name such as worker-0.
+// capital capitalizes a text, unless it begins with a command, or a name such as worker-0.
 func capital(text string) string {
-	if word, _, _ := strings.Cut(text, " "); text == "" || strings.ContainsAny(word, "0123456789-_./") {
+	word, _, _ := strings.Cut(text, " ")
+	if text == "" || word == "roost" || strings.ContainsAny(word, "0123456789-_./") {
 		return text
 	}
 	return strings.ToUpper(text[:1]) + text[1:] // non-ASCII letters are unchanged
