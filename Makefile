@@ -67,10 +67,11 @@ lint:
 docs:
 	go test . -run 'TestReference$$' -count 1 -update
 
-# pictures regenerates the screenshots of the console in docs/pictures.
+# pictures regenerates the screenshots of the console and the hub in docs/pictures.
 pictures: HOST += chromium-headless-shell fonts-dejavu-core
 pictures: host
 	go test ./appliance/console -run 'TestPictures$$' -count 1 -pictures $(CURDIR)/docs/pictures
+	go test ./appliance/hub -run 'TestBrowser$$' -count 1 -pictures $(CURDIR)/docs/pictures
 
 # bench compares Roost with its peers, which it takes from a Debian 13 tree of its own: nothing of theirs is installed here.
 bench: HOST += chromium-headless-shell fonts-dejavu-core

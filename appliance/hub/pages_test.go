@@ -52,12 +52,10 @@ func (b *browser) open(method, path string, status int, want ...string) string {
 }
 
 func (f *fixture) signIn(as *hubclient.Client) *browser {
-	var ticket api.HubTicket
-	check(f.t, as.Do(f.t.Context(), http.MethodPost, "/v1/tickets", nil, &ticket))
-	b := f.browser()
-	b.open("GET", ticket.Path, 200, "Sign in to this hub?")
-	b.open("POST", ticket.Path, 200, "Needs attention")
-	f.browser().open("POST", ticket.Path, 403, "used or expired")
+	ticket, b := f.ticket(as), f.browser()
+	b.open("GET", ticket, 200, "Sign in to this hub?")
+	b.open("POST", ticket, 200, "roost fleet status")
+	f.browser().open("POST", ticket, 403, "used or expired")
 	return b
 }
 
@@ -75,9 +73,9 @@ func TestPages(t *testing.T) {
 	f.push("2.0")
 	f.browser().open("GET", "/sites", 403, "roost hub console")
 	b := f.signIn(f.admin)
-	b.open("GET", "/start?version=2.0", 200, "of 2 sites?")
+	b.open("GET", "/start?version=2.0", 200, "Update 2 sites to 2.0?")
 	b.open("POST", "/start?version=2.0", 200, "Update to 2.0", "Canaries")
-	b.open("POST", "/sites/shops-1/labels?label=region%3Dnorth", 200, "Remove region=north")
+	b.open("POST", "/sites/shops-1/labels?label=region%3Dnorth", 200, "<code>region=north")
 	b.open("POST", "/alarms/"+alarm.ID+"/acknowledge", 200, "Acknowledged by ann")
 	for path, want := range map[string]string{
 		"/": "&lt;img", "/sites?select=region": "shops-1", "/sites/shops-1": "&lt;img", "/alarms": "&lt;img",
@@ -100,7 +98,7 @@ func TestPages(t *testing.T) {
 	if response := must(b.Do(crossSite)); response.StatusCode != 403 {
 		t.Errorf("a cross-site request: %s", response.Status)
 	}
-	b.open("POST", "/campaigns/latest/skip?site=shops-1", 200, "skipped by ann")
+	b.open("POST", "/campaigns/latest/skip?site=shops-1", 200, "Skipped by ann")
 	b.open("POST", "/campaigns/latest/pause", 200, "Paused by ann")
 	b.open("POST", "/campaigns/latest/abort", 200, "Aborted by ann")
 	b.open("POST", "/leave", 403, "Sign in")

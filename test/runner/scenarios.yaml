@@ -32,6 +32,9 @@
 - {name: hub-fleet, tier: soak, limit: 30m,
    packages: [./appliance/hub], tests: [TestBadReleases],
    shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
+- {name: hub-pages, tier: soak, limit: 20m, needs: *browser,
+   packages: [./appliance/hub], tests: [TestBrowser],
+   shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and with none"}
 - {name: hub, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestHub],
    shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the uplink"}

@@ -3,7 +3,8 @@
 // Like the console, it has no privileges of its own: each page and button calls the hub's API as the signed-in user.
 //
 // Promises: every page works without scripts, loads nothing from other origins, and escapes all that sites report. With
-// scripts, the panels of a page reload every few seconds. Data of a site that is not connected is shown with its age.
+// scripts, a page reloads its content every few seconds, and warns if it cannot. Data of a site that is not connected
+// is shown with its age.
 package pages
 
 import (
@@ -15,6 +16,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,8 +24,8 @@ import (
 	"roost/appliance/console"
 )
 
-//go:embed *.html
-var templates embed.FS
+//go:embed *.html static
+var files embed.FS
 
 // API is the hub's API, called in process for the session of a request.
 type API interface {
@@ -64,6 +66,8 @@ func routes() []route {
 		{"/campaigns", "Campaigns", "Campaigns", "campaigns", "roost campaign list", loadCampaigns},
 		{"/campaigns/{name}", "Campaigns", "", "campaign", "roost campaign status {name}", loadCampaign},
 		{"/campaigns/{name}/abort", "Campaigns", "Abort", "abort", "roost campaign abort {name}", loadCampaign},
+		{"/campaigns/{name}/resume", "Campaigns", "Resume", "resume", "roost campaign resume {name}", loadCampaign},
+		{"/campaigns/{name}/skip", "Campaigns", "Skip", "skip", "roost campaign skip {name} SITE", loadCampaign},
 		{"/start", "Campaigns", "Start a campaign", "start", "roost campaign start VERSION", loadPlan},
 		{"/releases", "Releases", "Releases", "releases", "roost fleet release list", loadReleases},
 		{"/audit", "Audit", "Audit log", "audit", "roost fleet audit", loadAudit},
@@ -72,17 +76,12 @@ func routes() []route {
 
 // New returns the pages.
 func New(config Config) *Pages {
-	static, funcs := console.Frame(config.Now)
+	static, funcs := console.Frame(config.Now, files)
 	mux := http.NewServeMux()
 	p := &Pages{Handler: mux, config: config}
-	p.templates = template.Must(template.New("").Funcs(funcs).Funcs(ownFuncs()).ParseFS(templates, "*.html"))
+	p.templates = template.Must(template.New("").Funcs(funcs).Funcs(ownFuncs()).ParseFS(files, "*.html"))
 	for _, at := range routes() {
-		mux.HandleFunc("GET "+at.path, p.signedIn(at, func(w http.ResponseWriter, shown *page) (err error) {
-			if shown.Data, err = at.load(shown); err == nil {
-				p.write(w, http.StatusOK, shown, at.template)
-			}
-			return err
-		}))
+		mux.HandleFunc("GET "+at.path, p.signedIn(at, p.show(at)))
 	}
 	for path, act := range actions() {
 		mux.HandleFunc("POST "+path, p.signedIn(route{}, func(w http.ResponseWriter, shown *page) error {
@@ -102,6 +101,27 @@ func New(config Config) *Pages {
 		p.Fail(w, r, api.NotFound.Errorf("cannot find this page"))
 	})
 	return p
+}
+
+// show serves a page. A page whose search is invalid keeps its form, so that the user can correct it.
+func (p *Pages) show(at route) func(http.ResponseWriter, *page) error {
+	return func(w http.ResponseWriter, shown *page) (err error) {
+		if shown.Status, err = get[*api.FleetStatus](shown, "/v1/status"); err != nil {
+			return err
+		}
+		shown.Data, err = at.load(shown)
+		if problem, ok := errors.AsType[*api.Problem](err); ok && problem.Kind == api.Invalid && shown.Search() != nil {
+			shown.Data = problem
+			p.write(w, http.StatusBadRequest, shown, "invalid")
+			return nil
+		}
+		if err == nil {
+			still := []string{"abort", "resume", "skip", "start", "releases", "audit"}
+			shown.Live = !slices.Contains(still, at.template)
+			p.write(w, http.StatusOK, shown, at.template)
+		}
+		return err
+	}
 }
 
 func (p *Pages) signedIn(at route, serve func(http.ResponseWriter, *page) error) http.HandlerFunc {
@@ -152,6 +172,8 @@ type page struct {
 	Title, Section, Verb string
 	OIDC                 bool
 	Now                  time.Time
+	Status               *api.FleetStatus // nil on error pages
+	Live                 bool             // the page reloads its status and its element with the ID content
 	Data                 any
 }
 
@@ -177,6 +199,20 @@ func (p *page) With(name, value string) string {
 		query.Set(name, value)
 	}
 	return (&url.URL{Path: p.request.URL.Path, RawQuery: query.Encode()}).String()
+}
+
+// search is the search field of a page.
+type search struct{ Name, Label, Example, Button string }
+
+// Search returns the page's search field, or nil.
+func (p *page) Search() *search {
+	switch p.request.URL.Path {
+	case "/sites", "/alarms":
+		return &search{"select", "Selector", "name=berlin-*,group=shops,state=silent", "Filter"}
+	case "/releases":
+		return &search{"q", "Package", "openssl<3.5.4", "Find package"}
+	}
+	return nil
 }
 
 // MayOperate reports whether the user may change anything.

@@ -30,7 +30,9 @@ func stateBadge(state any) badge {
 		return badge{"good", "circle-check", word}
 	case "running", "staging", "updating", "soaking":
 		return badge{"busy", "circle-play", word}
-	case "silent", "stopped", "failed", "lost", "degraded":
+	case "silent":
+		return badge{"major", "circle-question-mark", word}
+	case "stopped", "failed", "lost", "degraded":
 		return badge{"major", "triangle-alert", word}
 	case "paused":
 		return badge{"quiet", "circle-pause", word}
@@ -43,27 +45,84 @@ func ownFuncs() template.FuncMap {
 		"state":      stateBadge,
 		"severities": func() []api.Severity { return []api.Severity{api.Critical, api.Major, api.Minor, api.Warning} },
 		"word":       func(s api.Severity) string { return string(s) },
-		"states":     api.TaskStates,
-		"some":       func(names []string) []string { return names[:min(len(names), 20)] },
+		"states":     taskStates,
+		"some":       func(names []string) []string { return names[:min(len(names), 10)] },
 		"done":       func(c api.Campaign) int { return c.Count(api.TaskDone) },
 		"total":      func(c api.Campaign) int { return c.Count() - c.Count(api.TaskSkipped) },
 		"title":      func(c api.Campaign) string { return c.Title() },
 		"doneIn":     func(wave map[api.TaskState]int) int { return wave[api.TaskDone] },
+		"count":      func(c api.Campaign, state api.TaskState) int { return c.Count(state) },
+		"failed":     func(c api.Campaign) int { return c.Count(api.TaskFailed, api.TaskLost) },
+		"bar":        newBar,
+		"overall":    func(c api.Campaign) bar { return newBar(c.Progress...) },
+		"person":     func(actor string) string { return strings.TrimPrefix(actor, "person/") },
 		"seconds":    func(n int) time.Duration { return time.Duration(n) * time.Second },
-		"sum": func(wave map[api.TaskState]int) (n int) {
-			for _, count := range wave {
-				n += count
-			}
-			return n
+		"sum":        sum[api.TaskState],
+		"sites":      sum[string],
+		"verdict":    verdict,
+		"siteStates": func() []string {
+			return []string{api.SiteConnected, api.SiteSilent, api.SiteOffline, api.SitePlanned}
 		},
 	}
 }
 
+func sum[K comparable](counts map[K]int) (n int) {
+	for _, count := range counts {
+		n += count
+	}
+	return n
+}
+
+// verdict returns the headline of the fleet. It is good only if no site is silent and no alarm is active.
+func verdict(s *api.FleetStatus) badge {
+	switch {
+	case s.Active[api.Critical] > 0:
+		return badge{"critical", "octagon-alert", "The fleet needs attention now"}
+	case s.Active[api.Major] > 0:
+		return badge{"major", "triangle-alert", "The fleet needs attention"}
+	case s.Sites[api.SiteSilent] > 0:
+		return badge{"minor", "circle-question-mark", "The state of silent sites is not known"}
+	case len(s.Kinds) > 0:
+		return badge{"pending", "info", "No alarm is urgent"}
+	case len(s.Sites) == 0:
+		return badge{"pending", "circle-dashed", "No site has joined yet"}
+	}
+	return badge{"good", "circle-check", "No alarm is active"}
+}
+
+// taskStates returns the states of sites in the order of a bar.
+func taskStates() []api.TaskState {
+	return []api.TaskState{
+		api.TaskDone, api.TaskSoaking, api.TaskUpdating, api.TaskFailed, api.TaskLost, api.TaskSkipped, api.TaskStaged,
+		api.TaskStaging, api.TaskWaiting,
+	}
+}
+
+// bar is a progress bar in units of sites. Those that have not begun are its remainder.
+type bar struct {
+	Total    int
+	Segments []segment
+}
+
+type segment struct {
+	State       api.TaskState
+	From, Width int
+}
+
+func newBar(waves ...map[api.TaskState]int) (b bar) {
+	c, from := api.Campaign{Progress: waves}, 0
+	for _, state := range taskStates() {
+		if n := c.Count(state); n > 0 && !state.Pending() {
+			b.Segments, from = append(b.Segments, segment{state, from, n}), from+n
+		}
+	}
+	b.Total = c.Count()
+	return b
+}
+
 func loadFleet(p *page) (any, error) {
-	status, err := get[api.FleetStatus](p, "/v1/status")
-	campaigns, other := get[api.HubPage[api.Campaign]](p, "/v1/campaigns")
-	open := slices.DeleteFunc(campaigns.Items, func(c api.Campaign) bool { return c.Closed })
-	return map[string]any{"Status": status, "Campaigns": open}, cmp.Or(err, other)
+	campaigns, err := get[api.HubPage[api.Campaign]](p, "/v1/campaigns", "limit=100")
+	return slices.DeleteFunc(campaigns.Items, func(c api.Campaign) bool { return c.Closed }), err
 }
 
 func loadSites(p *page) (any, error) {
@@ -96,7 +155,9 @@ func loadCampaign(p *page) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Title = "Campaign " + c.ID
+	if p.Title == p.request.PathValue("name") {
+		p.Title = "Campaign " + c.ID
+	}
 	sites, err := get[api.HubPage[api.CampaignSite]](p, "/v1/campaigns/"+c.ID+"/sites", "state", "after")
 	return map[string]any{"Campaign": c, "Sites": sites.Items, "Next": sites.Next, "Found": sites.Found}, err
 }
@@ -136,7 +197,13 @@ func actions() map[string]func(*page) (string, error) {
 		return func(p *page) (string, error) {
 			var alarm api.FleetAlarm
 			err := p.post("/v1/alarms/"+p.name()+"/"+verb, api.Annotation{Until: p.Now.Add(lasts)}, &alarm)
-			return "/alarms?kind=" + url.QueryEscape(alarm.Kind), err
+			if from, bad := url.Parse(p.Query("from")); bad == nil && from.Path == "/alarms" {
+				return "/alarms?" + from.Query().Encode(), err
+			}
+			if alarm.Site == "" {
+				return "/alarms", err
+			}
+			return "/sites/" + url.PathEscape(alarm.Site), err
 		}
 	}
 	return map[string]func(*page) (string, error){
