@@ -45,7 +45,8 @@ HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
 soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba out/bmc out/postgresql) \
- $(if $(filter rack,$(NAME)),out/openvswitch) $(if $(filter settings hub,$(NAME)),out/servers)
+ $(if $(filter rack,$(NAME)),out/openvswitch) $(if $(filter settings hub,$(NAME)),out/servers) \
+ $(if $(filter hub-oidc,$(NAME)),out/glewlwyd)
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED) ROOST_HOLD=$(HOLD)) out/runner soak $(NAME)
 
 runner:
@@ -134,6 +135,15 @@ out/servers:
 	 rsyslog rsyslog-openssl tinyproxy-bin
 	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
 	rm -rf $@.new/*.deb $@.new/usr/share
+	mv $@.new $@
+
+# And with the OpenID provider of the scenario hub-oidc. Its pages link to the files of the libjs and font packages.
+out/glewlwyd:
+	rm -rf $@.new && mkdir -p $@.new
+	$(ROOT) apt-get install -qq --reinstall --download-only --no-install-recommends -o Dir::Cache::archives=$(CURDIR)/$@.new \
+	 glewlwyd glewlwyd-common libjs-jquery libjs-bootstrap4 libjs-popper.js fonts-fork-awesome dbconfig-no-thanks
+	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
+	rm -rf $@.new/*.deb $@.new/usr/share/doc
 	mv $@.new $@
 
 # host installs what this computer lacks, from Debian, and gives it a faster emulator where its own is old.

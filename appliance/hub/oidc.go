@@ -83,12 +83,17 @@ func (o *OIDC) person(claims map[string]any) *api.Person {
 		}
 	}
 	if out != nil {
-		text := func(name string) string { s, _ := claims[name].(string); return s }
-		// Only the subject is unique and stable (OpenID Connect Core 1.0, section 5.7). It follows the last slash.
-		name := api.Sanitize(cmp.Or(text("preferred_username"), text("email")), maxName)
-		out.Name = "oidc:" + strings.TrimPrefix(name+"/"+url.PathEscape(text("sub")), "/")
+		out.Name = oidcName(claims)
 	}
 	return out
+}
+
+// oidcName returns a user's name. Only the subject is unique and stable (OpenID Connect Core 1.0, section 5.7). It
+// follows the last slash.
+func oidcName(claims map[string]any) string {
+	text := func(name string) string { s, _ := claims[name].(string); return s }
+	name := api.Sanitize(cmp.Or(text("preferred_username"), text("email")), maxName)
+	return "oidc:" + strings.TrimPrefix(name+"/"+url.PathEscape(text("sub")), "/")
 }
 
 const flowCookie = "__Host-roost-hub-flow" // has the state, the nonce and the PKCE verifier of one sign-in
@@ -144,6 +149,12 @@ func (f *oidcFlow) start(ctx context.Context, w http.ResponseWriter, r *http.Req
 	if err != nil {
 		return err
 	}
+	// The cookie must be for the host of the callback. The parameter ends a loop behind a proxy that rewrites Host.
+	if base := strings.TrimSuffix(config.RedirectURL, "/callback"); !r.URL.Query().Has("moved") &&
+		base != "https://"+r.Host+"/oidc" {
+		http.Redirect(w, r, base+"/login?moved", http.StatusFound)
+		return nil
+	}
 	state, nonce, verifier := rand.Text(), rand.Text(), oauth2.GenerateVerifier()
 	setCookie(w, flowCookie, state+"."+nonce+"."+verifier, 10*time.Minute)
 	http.Redirect(w, r, config.AuthCodeURL(state, oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier)),
@@ -160,13 +171,17 @@ func (f *oidcFlow) finish(ctx context.Context, w http.ResponseWriter, r *http.Re
 	if len(flow) != 3 || subtle.ConstantTimeCompare([]byte(flow[0]), []byte(r.FormValue("state"))) != 1 {
 		return api.Denied.Errorf("cannot sign in: this browser did not start the sign-in, or took too long; try again")
 	}
+	if code := r.FormValue("error"); code != "" {
+		return api.Denied.Errorf("cannot sign in: the identity provider has refused: %s",
+			api.Sanitize(strings.TrimSpace(code+" "+r.FormValue("error_description")), maxText))
+	}
 	provider, config, err := f.discover(ctx)
 	if err != nil {
 		return err
 	}
 	token, err := config.Exchange(ctx, r.FormValue("code"), oauth2.VerifierOption(flow[2]))
 	if err != nil {
-		return fmt.Errorf("%w (the issuer's error: %.100q)", err, r.FormValue("error"))
+		return err
 	}
 	raw, _ := token.Extra("id_token").(string)
 	id, err := provider.Verifier(&oidc.Config{ClientID: config.ClientID}).Verify(ctx, raw)
@@ -182,7 +197,25 @@ func (f *oidcFlow) finish(ctx context.Context, w http.ResponseWriter, r *http.Re
 	}
 	person := f.hub.config.OIDC.person(claims)
 	if person == nil {
-		return api.Denied.Errorf("cannot sign in: your account has no role at this hub; ask its administrator")
+		return f.refuse(r, claims)
 	}
 	return f.hub.signIn(w, r, *person)
+}
+
+// refuse audits the sign-in of a user without a role, with the claim that an admin needs to correct the roles.
+func (f *oidcFlow) refuse(r *http.Request, claims map[string]any) error {
+	h, person := f.hub, &api.Person{Name: oidcName(claims)}
+	claim := cmp.Or(h.config.OIDC.Claim, "groups")
+	detail := "the ID token has no claim " + claim
+	if value, ok := claims[claim]; ok {
+		detail = fmt.Sprintf("no role matches the claim %s: %q", claim, value)
+	}
+	h.mu.Lock()
+	c := &call{request: r, peer: peerOf(r), person: person, action: "sign in"}
+	record := h.auditResult(c, "person/"+person.Name, string(api.Denied), detail)
+	h.mu.Unlock()
+	return cmp.Or[error](h.db.Write(r.Context(), record), &api.Problem{
+		Kind: api.Denied, Detail: "cannot sign in: your account has no role at this hub",
+		Hint: "ask the hub's administrator, who finds the cause in the audit log under " + person.Name,
+	})
 }

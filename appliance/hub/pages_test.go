@@ -123,7 +123,11 @@ func (i *issuer) start(t *testing.T) *httptest.Server {
 		i.mu.Lock()
 		defer i.mu.Unlock()
 		i.last = r.URL.Query()
-		http.Redirect(w, r, i.last.Get("redirect_uri")+"?code=c&state="+i.last.Get("state"), http.StatusFound)
+		result := "?code=c"
+		if code, refused := i.claims["error"].(string); refused {
+			result = "?error=" + code
+		}
+		http.Redirect(w, r, i.last.Get("redirect_uri")+result+"&state="+i.last.Get("state"), http.StatusFound)
 	})
 	mux.HandleFunc("/token", func(w http.ResponseWriter, r *http.Request) {
 		i.mu.Lock()
@@ -163,6 +167,9 @@ func TestOIDC(t *testing.T) {
 	b.open("GET", "/oidc/login", 200, "oidc:carol", "Role: operator")
 	b.open("POST", "/sites/shop/labels?label=canary", 200, "canary=true")
 	b.open("GET", "/sites/mill", 404)
+	other := f.browser()
+	other.f = &fixture{t: t, address: strings.Replace(f.address, "127.0.0.1", "localhost", 1)}
+	other.open("GET", "/oidc/login", 200, "oidc:carol") // begun under another name of the hub
 	signIn := func(claims map[string]any, status int, want string) {
 		provider.mu.Lock()
 		provider.claims = claims
@@ -174,6 +181,11 @@ func TestOIDC(t *testing.T) {
 	} {
 		signIn(map[string]any{name: value}, 403, "Cannot sign in")
 	}
+	if r := get[api.HubPage[api.Record]](f, "/v1/audit?limit=1").Items[0]; r.Result != "denied" ||
+		!strings.Contains(r.Detail, "guests") {
+		t.Errorf("a user without a role is audited as %+v", r)
+	}
+	signIn(map[string]any{"error": "access_denied"}, 403, "has refused: access_denied")
 	for subject, want := range map[string]string{"1": "person/oidc:carol/1", "a/1": "person/oidc:carol/a%2F1"} {
 		signIn(map[string]any{"sub": subject, "preferred_username": "carol"}, 200, "oidc:carol")
 		if got := get[api.HubPage[api.Record]](f, "/v1/audit?limit=1").Items[0].Actor; got != want {

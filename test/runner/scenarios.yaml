@@ -35,6 +35,9 @@
 - {name: hub-pages, tier: soak, limit: 20m, needs: *browser,
    packages: [./appliance/hub], tests: [TestBrowser],
    shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and with none"}
+- {name: hub-oidc, tier: soak, limit: 10m, needs: *browser,
+   packages: [./appliance/hub], tests: [TestRealIssuer],
+   shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
 - {name: hub, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestHub],
    shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the uplink"}

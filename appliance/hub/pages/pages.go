@@ -215,6 +215,12 @@ func (p *page) Search() *search {
 	return nil
 }
 
+// ShortName returns the user's name without the prefix and the subject of an OIDC user.
+func (p *page) ShortName() string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(p.Person.Name, "oidc:"), "/")
+	return name
+}
+
 // MayOperate reports whether the user may change anything.
 func (p *page) MayOperate() bool { return api.RoleRank(p.Person.Role) >= api.RoleRank("operator") }
 
