@@ -57,8 +57,8 @@ var verbsNotInConsole = map[string]string{
 	"kubernetes kubeconfig": credentials, "openstack credentials": credentials,
 
 	"hub": atHub, "fleet": atHub, "campaign": atHub, "site forward": local, "site join": signs, "site order": signs,
-	"site report": files, "site membership": "the hub's page of the site shows it",
-	"site leave": "it would cut off a browser that is connected through the hub",
+	"site report": files,
+	"site leave":  "it would cut off a browser that is connected through the hub",
 
 	"site authority": rootKey, "site certificate": ownTLS, "alarm raise": scripts, "host reinstall": repeated,
 	"site restore": files, "openstack restore": files,

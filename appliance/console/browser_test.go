@@ -84,6 +84,7 @@ func addresses() map[string]string {
 
 		"controllers": "/controllers", "handover": "/controllers/controller-1/handover", "backups": "/backups",
 		"receivers": "/receivers", "receiver": "/receivers/add", "role": "/operators/" + keyOf("bert") + "/role",
+		"hub": "/hub",
 	}
 }
 
@@ -98,6 +99,7 @@ func TestPages(t *testing.T) {
 		}
 		h := make()
 		h.role = "admin"
+		h.joinFleet(condition == "broken")
 		site := serve(t, h)
 		for name, address := range addresses() {
 			lists := []string{"site", "hosts", "alarms", "events", "updates", "services", "service", "start"}

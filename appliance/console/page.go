@@ -68,6 +68,7 @@ func routes() []route {
 		{"/backups", "Site", "Backups", "backups", "roost site status", "/v1/site/status", ""},
 		{"/receivers", "Site", "Receivers", "receivers", "roost receiver list", "/v1/receivers", ""},
 		{"/access", "Site", "Access", "access", "roost operator list", "/v1/site/operators", ""},
+		{"/hub", "Site", "Hub", "hub", "roost site membership", membershipCall, ""},
 	}
 }
 
@@ -210,6 +211,9 @@ func panels() map[string]string {
 		"controllers/list": "host alarm audit",
 		"backups/state":    "alarm audit",
 		"receivers/list":   "alarm audit",
+		"hub/link":         "alarm audit usage", // the link's state is not a record, so it is polled with the usage
+		"hub/order":        "audit usage",
+		"hub/permissions":  "audit",
 
 		"group/state":         "service audit",
 		"services/groups":     "service audit",
@@ -297,6 +301,10 @@ func (p *page) loadSubject() error {
 		return err
 	case "backups":
 		if _, err := p.SiteStatus(); api.Misdirected.In(err) {
+			return err
+		}
+	case "hub":
+		if _, err := p.membership(); api.Misdirected.In(err) || api.NotFound.In(err) {
 			return err
 		}
 	case "receivers":

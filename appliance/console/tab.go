@@ -6,14 +6,16 @@ import "roost/appliance/api"
 func siteTabs() []section {
 	return []section{
 		{"Overview", "/"}, {"Controllers", "/controllers"}, {"Backups", "/backups"}, {"Receivers", "/receivers"},
-		{"Access", "/access"},
+		{"Access", "/access"}, {"Hub", "/hub"},
 	}
 }
 
 // Tabs returns the pages of the site or of the page's host that the user may open.
 func (p *page) Tabs() []section {
 	if p.Section() == "Site" {
-		return only(siteTabs(), func(tab section) bool { return tab.Path != "/receivers" || p.May("operator") })
+		_, err := p.membership()
+		hidden := map[string]bool{"/receivers": !p.May("operator"), "/hub": err != nil}
+		return only(siteTabs(), func(tab section) bool { return !hidden[tab.Path] })
 	}
 	h, err := get[api.Host](p, p.pathFor("/v1/hosts/%s", "host"))
 	if err != nil {

@@ -3,8 +3,12 @@ package site
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
+	"io"
 	"net"
+	"net/http"
+	"net/http/cookiejar"
 	"os"
 	"path/filepath"
 	"strings"
@@ -52,7 +56,7 @@ func (m *member) as(person string) { m.t.Setenv("XDG_CONFIG_HOME", filepath.Join
 func (m *member) try(line string) (string, error) {
 	root := &cobra.Command{Use: "roost", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(), command.Site(),
-		command.Host(), command.Operator(), command.Update(), command.Audit())
+		command.Host(), command.Operator(), command.Update(), command.Audit(), command.Console())
 	root.PersistentFlags().String("site", filepath.Join(m.dir, "context.json"), "")
 	var b bytes.Buffer
 	root.SetOut(&b)
@@ -175,6 +179,7 @@ func TestHub(t *testing.T) {
 		t.Error("the uplink works without a hub")
 	}
 	m.awaitSiteAlarm("hub-unreachable")
+	m.showsHub("link to the hub is down", m.hubAddress, "no drift")
 	m.run("host list", "worker-0")
 	m.startHub()
 	m.withoutLink()
@@ -323,10 +328,39 @@ func (m *member) configure() {
 		m.t.Fatal(err)
 	}
 	m.until("fleet apply $/fleet --dry-run", "skipped, because it has changed ntp")
+	m.showsHub("is connected", "acme", "lab in shops", "drifted from it: ntp")
 	m.write("fleet/sites/lab.yaml", "updates: null\n")
 	m.run("fleet apply $/fleet --yes --overwrite --soak 1s --wait", "discards the site's changes of ntp", "1 done")
 	if out := m.run("site config", "b.example", "192.0.2.1"); strings.Contains(out, "2Mbit") {
 		m.t.Error("null has not removed the section")
+	}
+}
+
+// showsHub checks the page Hub of the site's console.
+func (m *member) showsHub(want ...string) {
+	m.t.Helper()
+	var link struct{ URL string }
+	if err := json.Unmarshal([]byte(m.run("console -o json")), &link); err != nil {
+		m.t.Fatal(err)
+	}
+	jar, _ := cookiejar.New(nil) // it cannot fail without options
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	browser := &http.Client{Jar: jar, Transport: transport}
+	defer browser.CloseIdleConnections()
+	response, err := browser.PostForm(link.URL, nil)
+	if site, _, _ := strings.Cut(link.URL, "/enter/"); err == nil {
+		response.Body.Close()
+		response, err = browser.Get(site + "/hub")
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	for _, part := range want {
+		if err != nil || !bytes.Contains(page, []byte(part)) {
+			m.t.Errorf("the console does not show %q: %v, %s", part, err, page)
+		}
 	}
 }
 
