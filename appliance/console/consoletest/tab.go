@@ -86,7 +86,10 @@ func (b *Tab) listen(event any) {
 	message := ""
 	switch e := event.(type) {
 	case *runtime.EventConsoleAPICalled:
-		message = fmt.Sprintf("console.%s: %+v", e.Type, e.Args)
+		message = fmt.Sprintf("console.%s:", e.Type)
+		for _, arg := range e.Args {
+			message += fmt.Sprintf(" %s%s", arg.Value, arg.Description)
+		}
 	case *runtime.EventExceptionThrown:
 		message = fmt.Sprintf("exception: %+v", e.ExceptionDetails)
 	case *log.EventEntryAdded:
