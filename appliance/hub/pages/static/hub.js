@@ -3,13 +3,18 @@
 
 {
   const status = document.getElementById('status'), live = document.getElementById('live');
+  let updated;
   const mark = current => {
+    if (current) updated = Date.now();
     const clock = status.dataset.clock;
     live.className = current ? 'live on' : 'live off';
     live.textContent = current ? 'live ' + clock
       : `No update since ${clock}. This page may be outdated. Retrying; reload if this persists.`;
   };
-  const refresh = () => document.hidden || htmx.trigger(status, 'refresh');
+  const refresh = () => {
+    if (Date.now() - updated > 25_000) mark(false); // a request hangs, or the tab was hidden
+    if (!document.hidden) htmx.trigger(status, 'refresh');
+  };
 
   if (status?.hasAttribute('hx-get')) {
     mark(true);
