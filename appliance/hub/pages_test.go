@@ -52,12 +52,10 @@ func (b *browser) open(method, path string, status int, want ...string) string {
 }
 
 func (f *fixture) signIn(as *hubclient.Client) *browser {
-	var ticket api.HubTicket
-	check(f.t, as.Do(f.t.Context(), http.MethodPost, "/v1/tickets", nil, &ticket))
-	b := f.browser()
-	b.open("GET", ticket.Path, 200, "Sign in to this hub?")
-	b.open("POST", ticket.Path, 200, "Needs attention")
-	f.browser().open("POST", ticket.Path, 403, "used or expired")
+	ticket, b := f.ticket(as), f.browser()
+	b.open("GET", ticket, 200, "Sign in to this hub?")
+	b.open("POST", ticket, 200, "roost fleet status")
+	f.browser().open("POST", ticket, 403, "used or expired")
 	return b
 }
 
@@ -75,9 +73,9 @@ func TestPages(t *testing.T) {
 	f.push("2.0")
 	f.browser().open("GET", "/sites", 403, "roost hub console")
 	b := f.signIn(f.admin)
-	b.open("GET", "/start?version=2.0", 200, "of 2 sites?")
+	b.open("GET", "/start?version=2.0", 200, "Update 2 sites to 2.0?")
 	b.open("POST", "/start?version=2.0", 200, "Update to 2.0", "Canaries")
-	b.open("POST", "/sites/shops-1/labels?label=region%3Dnorth", 200, "Remove region=north")
+	b.open("POST", "/sites/shops-1/labels?label=region%3Dnorth", 200, "<code>region=north")
 	b.open("POST", "/alarms/"+alarm.ID+"/acknowledge", 200, "Acknowledged by ann")
 	for path, want := range map[string]string{
 		"/": "&lt;img", "/sites?select=region": "shops-1", "/sites/shops-1": "&lt;img", "/alarms": "&lt;img",
@@ -100,7 +98,7 @@ func TestPages(t *testing.T) {
 	if response := must(b.Do(crossSite)); response.StatusCode != 403 {
 		t.Errorf("a cross-site request: %s", response.Status)
 	}
-	b.open("POST", "/campaigns/latest/skip?site=shops-1", 200, "skipped by ann")
+	b.open("POST", "/campaigns/latest/skip?site=shops-1", 200, "Skipped by ann")
 	b.open("POST", "/campaigns/latest/pause", 200, "Paused by ann")
 	b.open("POST", "/campaigns/latest/abort", 200, "Aborted by ann")
 	b.open("POST", "/leave", 403, "Sign in")
@@ -125,7 +123,11 @@ func (i *issuer) start(t *testing.T) *httptest.Server {
 		i.mu.Lock()
 		defer i.mu.Unlock()
 		i.last = r.URL.Query()
-		http.Redirect(w, r, i.last.Get("redirect_uri")+"?code=c&state="+i.last.Get("state"), http.StatusFound)
+		result := "?code=c"
+		if code, refused := i.claims["error"].(string); refused {
+			result = "?error=" + code
+		}
+		http.Redirect(w, r, i.last.Get("redirect_uri")+result+"&state="+i.last.Get("state"), http.StatusFound)
 	})
 	mux.HandleFunc("/token", func(w http.ResponseWriter, r *http.Request) {
 		i.mu.Lock()
@@ -165,6 +167,9 @@ func TestOIDC(t *testing.T) {
 	b.open("GET", "/oidc/login", 200, "oidc:carol", "Role: operator")
 	b.open("POST", "/sites/shop/labels?label=canary", 200, "canary=true")
 	b.open("GET", "/sites/mill", 404)
+	other := f.browser()
+	other.f = &fixture{t: t, address: strings.Replace(f.address, "127.0.0.1", "localhost", 1)}
+	other.open("GET", "/oidc/login", 200, "oidc:carol") // begun under another name of the hub
 	signIn := func(claims map[string]any, status int, want string) {
 		provider.mu.Lock()
 		provider.claims = claims
@@ -176,6 +181,11 @@ func TestOIDC(t *testing.T) {
 	} {
 		signIn(map[string]any{name: value}, 403, "Cannot sign in")
 	}
+	if r := get[api.HubPage[api.Record]](f, "/v1/audit?limit=1").Items[0]; r.Result != "denied" ||
+		!strings.Contains(r.Detail, "guests") {
+		t.Errorf("a user without a role is audited as %+v", r)
+	}
+	signIn(map[string]any{"error": "access_denied"}, 403, "has refused: access_denied")
 	for subject, want := range map[string]string{"1": "person/oidc:carol/1", "a/1": "person/oidc:carol/a%2F1"} {
 		signIn(map[string]any{"sub": subject, "preferred_username": "carol"}, 200, "oidc:carol")
 		if got := get[api.HubPage[api.Record]](f, "/v1/audit?limit=1").Items[0].Actor; got != want {
