@@ -334,12 +334,16 @@ var mayImport = map[string][]string{
 	"appliance/journal": {
 		"appliance/api", "appliance/egress", "appliance/spec", "appliance/store", "images/durable",
 	},
-	"appliance/lab": {"images/...", "appliance/api", "appliance/lab/redfish", "pxe/client6", "updater/labdisk"},
+	"appliance/lab": {
+		"images/...", "appliance/api", "appliance/lab/redfish", "appliance/lab/uplink", "pxe/client6",
+		"updater/labdisk",
+	},
 	"appliance/lab/command": {
 		"appliance/cli", "appliance/command/depotarg", "appliance/lab", "appliance/lab/emulator", "builder",
-		"builder/command", "images/depot", "images/keys", "appliance/lab/redfish",
+		"builder/command", "images/depot", "images/keys", "appliance/lab/redfish", "appliance/lab/uplink",
 	},
 	"appliance/lab/redfish":  {},
+	"appliance/lab/uplink":   {"appliance/certificate", "appliance/link"},
 	"appliance/lab/emulator": {"appliance/lab", "builder", "builder/recipe"},
 	"appliance/linux":        {"appliance/api", "images", "images/durable", "images/release"},
 	"appliance/quorum": {

@@ -159,6 +159,9 @@ func configure(c Config) (*Lab, error) {
 // Name returns the lab's name.
 func (l *Lab) Name() string { return l.name }
 
+// Path returns a path in the lab's directory.
+func (l *Lab) Path(elem ...string) string { return filepath.Join(l.dir, filepath.Join(elem...)) }
+
 // Namespace returns the name of the lab's network namespace, for ip-netns(8).
 func (l *Lab) Namespace() string { return l.network.name }
 
@@ -233,10 +236,15 @@ func (l *Lab) Machines() ([]*Machine, error) {
 	return machines, nil
 }
 
-// Down powers every machine off and removes the network and all state, disks included.
+// Down powers every machine off and removes the network and all state, disks and sites included.
 func (l *Lab) Down() error {
+	for _, site := range l.Sites() {
+		if err := site.Down(); err != nil {
+			return err
+		}
+	}
 	machines, err := l.Machines()
-	if err != nil {
+	if err := errors.Join(err, l.stopDaemons()); err != nil {
 		return err
 	}
 	for _, m := range machines {

@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -192,22 +191,7 @@ func (m *Machine) Running() bool {
 	return pid > 0 && syscall.Kill(pid, 0) == nil
 }
 
-func (m *Machine) pid() int {
-	b, err := os.ReadFile(m.pidPath())
-	if err != nil {
-		return 0
-	}
-	pid, err := strconv.Atoi(strings.TrimSpace(string(b)))
-	if err != nil {
-		return 0
-	}
-	// The PID may have been reused.
-	name, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	if err != nil || !strings.Contains(string(name), m.dir) {
-		return 0
-	}
-	return pid
-}
+func (m *Machine) pid() int { return readPID(m.pidPath(), m.dir) }
 
 // PowerOff cuts the power without a shutdown, and waits until the machine's process has exited.
 func (m *Machine) PowerOff() error {

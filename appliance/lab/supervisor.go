@@ -44,6 +44,8 @@ func Helper(args []string) (status int, done bool) {
 		err = runInit(args[1], os.NewFile(3, "inventory"), os.NewFile(4, "failure"))
 	case bmcName:
 		err = serveBMC(args[1], os.NewFile(3, "listener"))
+	case uplinkName:
+		err = serveUplink(args[1], os.NewFile(3, "near"), os.NewFile(4, "far"))
 	case execName:
 		status, err = execIn(args[1], args[2:])
 	default:

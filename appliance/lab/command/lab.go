@@ -53,6 +53,7 @@ func Lab() *cobra.Command {
 		up(&name), status(open), console(open), power(open), cable(open), execCommand(open), emulatorCommand(), down)
 	c.AddCommand(switchCommand(open))
 	c.AddCommand(bmc(open))
+	c.AddCommand(hubCommand(&name))
 	c.PersistentFlags().StringVar(&name, "name", defaultName, "name of the lab")
 	return c
 }
@@ -183,6 +184,7 @@ func execCommand(open opener) *cobra.Command {
 				}
 			}
 			cmd := exec.CommandContext(c.Context(), program, args[1:]...)
+			cmd.Env = l.Environ()
 			if in != "" {
 				m, err := l.Machine(in)
 				if err != nil {
@@ -355,11 +357,7 @@ func (w *upOptions) spec(ctx context.Context, l *lab.Lab, r *depot.Release) (spe
 
 // Next returns the commands, one on each line, that make a machine the first controller of a site after roost lab up.
 func Next(name, machine, mac, depot string) string {
-	in := "roost lab"
-	if name != defaultName {
-		in += " --name " + name
-	}
-	from := ""
+	in, from := labCommand(name), ""
 	if depot != depotPath {
 		from = " --depot " + depot
 	}
@@ -369,6 +367,14 @@ func Next(name, machine, mac, depot string) string {
 		"  " + in + " exec -- roost pxe serve --seed out/mysite/site.yaml" + from,
 		"  " + in + " exec -- roost host list", "",
 	}, "\n")
+}
+
+// labCommand returns the command whose verbs apply to the lab with a name.
+func labCommand(name string) string {
+	if name == defaultName {
+		return "roost lab"
+	}
+	return "roost lab --name " + name
 }
 
 // firmwareKeys reads the signature lists of a key set.
