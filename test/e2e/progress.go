@@ -70,7 +70,7 @@ func (s *Site) watchProgress(ctx context.Context) error {
 	offsets := map[string]int64{}
 	for sleep.For(ctx, time.Second) {
 		if l := s.watched.Load(); l != nil {
-			machines, _ := l.Machines() // one may be half made or half removed: it is read a second later
+			machines, _ := allMachines(l) // one may be half made or half removed: it is read a second later
 			for _, m := range machines {
 				for line := range strings.Lines(readMore(m.ConsoleLog(), offsets)) {
 					s.Progress(m.Name + ": " + withoutNumbers(line))

@@ -192,7 +192,7 @@ func (s *Site) saveLogs() {
 			s.T.Error(err)
 		}
 	}
-	machines, err := s.Lab.Machines()
+	machines, err := allMachines(s.Lab)
 	if err := errors.Join(err, os.MkdirAll(s.logs, 0o755)); err != nil {
 		s.T.Error(err)
 	}
