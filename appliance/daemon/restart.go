@@ -14,6 +14,9 @@ import (
 	"roost/updater/slot"
 )
 
+// announceLimit is how long an armed host waits for an unreachable site before it restarts: three heartbeats.
+const announceLimit = 15 * time.Second
+
 // planned reports whether the update engine's restart can be delayed. A rollback after a failed health gate cannot.
 func planned(s updater.State) bool {
 	return s.Phase == updater.Armed ||
@@ -71,6 +74,12 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 		state := p.engine.Status()
 		if !planned(state) {
 			return nil
+		}
+		// A restart that the site does not expect raises host-offline, and may get the host fenced.
+		for end := time.Now().Add(announceLimit); state.Phase == updater.Armed && !p.updates.Announced(); {
+			if time.Now().After(end) || !sleep.For(ctx, 100*time.Millisecond) {
+				break
+			}
 		}
 		err := r.Await(ctx, state.Since, func() bool {
 			updates(linux.UpdateLimit)

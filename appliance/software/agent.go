@@ -60,7 +60,9 @@ type Agent struct {
 	Stage       *updater.Stage                   // holds a release ahead of its update; may be nil
 	Log         *slog.Logger
 
-	rate atomic.Int64 // see Rate
+	rate      atomic.Int64 // see Rate
+	armed     atomic.Bool  // the last report had that phase
+	announced atomic.Bool  // see Announced
 
 	mu           sync.Mutex // guards the fields below
 	journal      journal
@@ -105,9 +107,13 @@ func (a *Agent) save() error {
 func (a *Agent) Report(_ context.Context, r *api.Report) (err error) {
 	r.Supports = append(r.Supports, api.RecipeChanges, api.EncryptedKubernetes, api.Rollouts)
 	r.Software, err = a.status()
+	a.armed.Store(r.Software.Phase == api.UpdateArmed)
 	a.reportStage(r)
 	return err
 }
+
+// Announced reports whether the site has answered a report of the phase armed, and so expects the host to restart.
+func (a *Agent) Announced() bool { return a.announced.Load() }
 
 // KeepUntil returns the time before which the state snapshot must not be deleted. A canary keeps it until an hour
 // after the site's last request, so that an aborted update can still be undone.
@@ -126,6 +132,7 @@ func (a *Agent) KeepUntil() time.Time {
 // Apply starts the update or rollback in the orders. It returns as soon as the engine has accepted or refused it.
 func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	a.rate.Store(orders.UpdateRate)
+	a.announced.Store(a.armed.Load())
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lastError = ""

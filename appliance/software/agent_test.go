@@ -286,3 +286,17 @@ func TestDownloadIsNotReportedAsArmed(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartIsAnnouncedByAnAnswer(t *testing.T) {
+	e := &engine{}
+	a := newAgent(t, e, &memory{files: map[string][]byte{}})
+	for _, downloading := range []bool{true, false} {
+		e.state = updater.State{Phase: updater.Armed, Downloading: downloading}
+		if err := a.Report(t.Context(), &api.Report{}); err != nil || a.Announced() {
+			t.Errorf("downloading %t: announced before the site's answer; %v", downloading, err)
+		}
+		if err := a.Apply(t.Context(), &api.Orders{}); err != nil || a.Announced() == downloading {
+			t.Errorf("downloading %t: announced %t, %v", downloading, a.Announced(), err)
+		}
+	}
+}
