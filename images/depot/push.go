@@ -148,6 +148,9 @@ func (u *upload) send(ctx context.Context, watch *sendWatchdog) error {
 		if err != nil {
 			stop() // otherwise a slow source delays the error
 		}
+		if u.resumed && errors.Is(err, ErrNotFound) { // another push has taken the session over
+			u.location = ""
+		}
 		if body.revoke(); err == nil {
 			err = expectEOF(source)
 		}
