@@ -76,7 +76,7 @@ func updateTable(u *api.Update) cli.Table {
 		Value: u,
 	}
 	planned := slices.ContainsFunc(u.Hosts, func(h api.HostUpdate) bool { return !h.ExpectedStart.IsZero() })
-	if !planned && u.WaitsFor == "" && u.Canary == 0 { // no schedule to show
+	if !u.DryRun && !planned && u.WaitsFor == "" && u.Canary == 0 { // no schedule to show
 		t.Wide = append(t.Wide, "START", "DURATION")
 	}
 	release := u.Title()
