@@ -21,7 +21,7 @@ type memoryDepot struct {
 }
 
 func (s *memoryDepot) Release(context.Context, images.Digest) (*api.Release, *images.Needs, error) {
-	return nil, nil, nil
+	return nil, nil, api.NotFound.Errorf("no release document")
 }
 func (s *memoryDepot) Releases(context.Context) ([]api.Release, error) { return s.releases, nil }
 func (s *memoryDepot) Arrived(_ context.Context, d images.Digest) (time.Time, error) {
