@@ -117,6 +117,7 @@ func (f foreign) serve(t *testing.T) *mock {
 	m := &mock{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m.note(r)
+		r.Header.Del("Roost-Blob") // only Roost's own registry knows it
 		handler.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
