@@ -17,13 +17,14 @@ import (
 	"roost/appliance/hub/database/databasetest"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
-	"roost/images"
+	"roost/appliance/link"
+	"roost/images/depot"
 	"roost/images/sleep"
 )
 
 // fleet measures a hub in a process of its own, with 10,000 simulated sites in this one.
 func (b *bench) fleet(ctx context.Context) (rows []Row, err error) {
-	if err := b.compile(ctx); err != nil {
+	if _, err := b.built(ctx); err != nil {
 		return nil, err
 	}
 	postgres, stop, err := databasetest.Start(func() bool { return sleep.For(ctx, 100*time.Millisecond) })
@@ -33,7 +34,7 @@ func (b *bench) fleet(ctx context.Context) (rows []Row, err error) {
 	defer stop()
 	for _, engine := range [][2]string{{"SQLite", ""}, {"PostgreSQL", postgres}} {
 		b.say("a hub on %s", engine[0])
-		f := &fleetBench{program: b.path("roost"), dir: b.path("hub"), engine: engine[0], database: engine[1]}
+		f := &fleetBench{bench: b, engine: engine[0], database: engine[1]}
 		err := f.run(ctx)
 		if rows = append(rows, f.rows...); err != nil {
 			return rows, err
@@ -44,11 +45,13 @@ func (b *bench) fleet(ctx context.Context) (rows []Row, err error) {
 
 // fleetBench is the measurement of one database engine.
 type fleetBench struct {
-	program, dir, engine, database, address string
+	bench                     *bench
+	engine, database, address string
 
 	*hubtest.Fleet
 	hub     *service
 	admin   *hubclient.Client
+	release api.ReleaseRef // which all sites run
 	sites   []*hubtest.Site
 	traffic atomic.Int64 // bytes of TCP payload, and an estimate of the headers
 	rows    []Row
@@ -67,10 +70,10 @@ func (f *fleetBench) run(ctx context.Context) (err error) {
 		return err
 	}
 	f.address = free.Addr().String()
-	if err := errors.Join(free.Close(), os.RemoveAll(f.dir)); err != nil {
+	if err := errors.Join(free.Close(), os.RemoveAll(f.bench.path("hub"))); err != nil {
 		return err
 	}
-	if f.Fleet, err = hubtest.New(f.dir, "https://"+f.address); err != nil {
+	if f.Fleet, err = hubtest.New(f.bench.path("hub"), "https://"+f.address); err != nil {
 		return err
 	}
 	defer func() {
@@ -82,7 +85,7 @@ func (f *fleetBench) run(ctx context.Context) (err error) {
 			f.hub.stop()
 		}
 	}()
-	for _, step := range []func(context.Context) error{f.start, f.queries, f.idle, f.alarm, f.outage} {
+	for _, step := range []func(context.Context) error{f.start, f.push, f.queries, f.idle, f.alarm, f.outage} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -91,8 +94,8 @@ func (f *fleetBench) run(ctx context.Context) (err error) {
 }
 
 func (f *fleetBench) start(ctx context.Context) (err error) {
-	f.hub, err = start(ctx, nil, "env", "GOMAXPROCS=2", f.program, "hub", "serve", f.dir, "--listen", f.address,
-		"--database="+f.database)
+	f.hub, err = start(ctx, nil, "env", "GOMAXPROCS=2", f.bench.path("roost"), "hub", "serve", f.bench.path("hub"),
+		"--listen", f.address, "--database="+f.database)
 	if err != nil {
 		return err
 	}
@@ -100,11 +103,31 @@ func (f *fleetBench) start(ctx context.Context) (err error) {
 	return f.hub.await(ctx, 10*time.Minute, func() bool { f.admin, err = f.Connect(ctx, f.Admin); return err == nil })
 }
 
+// push copies the built release with its SBOM to the hub.
+func (f *fleetBench) push(ctx context.Context) error {
+	from, err := depot.Open(ctx, "oci:"+f.bench.path("depot"), depot.Options{})
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	to, err := depot.Open(ctx, "docker://"+link.Host, depot.Options{Transport: f.admin.Transport()})
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	r, err := from.Get(ctx, "edge:1.0.0")
+	if err != nil {
+		return err
+	}
+	f.release = api.ReleaseRef{Digest: r.Manifest.Digest, Name: r.Document.Name, Version: r.Document.Version}
+	_, err = depot.Copy(ctx, r, to, depot.CopyOptions{})
+	return err
+}
+
 // grow adds sites with five alarms each, and waits until n are connected.
 func (f *fleetBench) grow(ctx context.Context, n int) error {
-	release := api.ReleaseRef{Digest: images.DigestOf(nil), Name: "edge", Version: "1.0.0"}
 	for i := len(f.sites); i < n; i++ {
-		s, err := f.NewSite(ctx, fmt.Sprint("site-", i), fmt.Sprint("group-", i%20), release)
+		s, err := f.NewSite(ctx, fmt.Sprint("site-", i), fmt.Sprint("group-", i%20), f.release)
 		if err == nil {
 			err = f.admin.Do(ctx, http.MethodPut, "/v1/documents", api.FleetDocuments{Admission: s.Admission}, nil)
 		}
@@ -142,11 +165,16 @@ func (f *fleetBench) await(ctx context.Context, list string, n int) error {
 }
 
 func (f *fleetBench) queries(ctx context.Context) error {
-	paths := []string{"/v1/sites", "/v1/alarms", "/v1/status", "/v1/packages?q=openssl%3C3.5.4"}
+	const search = "/v1/packages?q=openssl%3C9" // matches all sites, which is the worst case
+	paths := []string{"/v1/sites", "/v1/alarms", "/v1/status", search}
 	before := map[string]float64{}
 	for _, n := range []int{1000, 10_000} {
 		if err := f.grow(ctx, n); err != nil {
 			return err
+		}
+		found, err := hubclient.Get[api.PackageSearch](ctx, f.admin, search)
+		if err != nil || len(found.Matches) != 1 || len(found.Matches[0].Running) != n {
+			return errors.Join(fmt.Errorf("the package search does not find all %d sites", n), err)
 		}
 		for _, path := range paths {
 			const repeats = 10
