@@ -206,6 +206,9 @@ func (c *Client) Active(ctx context.Context) (url string, err error) {
 // to the one that responded last.
 func (c *Client) Transport() http.RoundTripper { return c.plain }
 
+// MultiplexedTransport is [Client.Transport] over HTTP/2, which needs only one connection.
+func (c *Client) MultiplexedTransport() http.RoundTripper { return c.http.Transport }
+
 // Close closes idle connections and lets running requests finish. Later requests open new connections.
 func (c *Client) Close() {
 	c.http.CloseIdleConnections()

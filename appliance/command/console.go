@@ -83,7 +83,7 @@ func Console() *cobra.Command {
 		}
 		if own.Call != nil {
 			site.Close()
-			return serveConsole(c, own, ticket, *format)
+			return proxyConsole(c, own, ticket, *format)
 		}
 		link := consoleLink{URL: address, Expires: ticket.Expires, Certificate: ticket.Certificate, Device: device}
 		if ticket.Name != "" {

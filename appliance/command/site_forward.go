@@ -113,19 +113,3 @@ func forward(c *cobra.Command, own *client.Context, target string, port int, rea
 		})
 	}
 }
-
-// serveConsole forwards a local port to a site's console. Each site has its own host name, because cookies ignore
-// ports.
-func serveConsole(c *cobra.Command, own *client.Context, ticket *api.Ticket, format string) error {
-	return forward(c, own, "api", 0, func(port string) error {
-		shown := consoleLink{
-			URL:     "https://" + own.Site + ".localhost:" + port + "/enter/" + ticket.Ticket,
-			Expires: ticket.Expires, Certificate: ticket.Certificate,
-		}
-		defer fmt.Fprintln(c.ErrOrStderr(), "The console works while this command runs; Ctrl-C ends it.")
-		if format != "table" {
-			return cli.Table{Value: shown}.Print(c.OutOrStdout(), format)
-		}
-		return shown.print(c.OutOrStdout(), false)
-	})
-}

@@ -43,7 +43,7 @@
    shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the uplink"}
 - {name: hub-sites, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestFleet],
-   shows: "three container sites behind NAT and proxies, on a bad link, beside 1,000 simulated: good and bad releases"}
+   shows: "three container sites behind NAT and proxies, on a bad link, beside 2,000 simulated: good and bad releases"}
 - {name: hub-vm, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestHubWithVM],
    shows: "a site of one VM: a campaign stops at a release that does not boot, and the site returns"}

@@ -2,8 +2,6 @@ package site
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,7 +18,6 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/client"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
 	"roost/appliance/link"
@@ -29,7 +26,7 @@ import (
 	"roost/test/e2e"
 )
 
-const simulatedSites = 1000
+const simulatedSites = 2000
 
 // realSites are those of roost lab hub.
 var realSites = []string{"direct", "proxied", "inspected"}
@@ -90,10 +87,9 @@ func (f *fleet) reach(ctx context.Context) error {
 	})
 }
 
-// openConsole signs in, and loads the list of hosts. The site's root certificate proves where TLS ends.
+// openConsole signs in, and loads the list of hosts.
 func (f *fleet) openConsole(ctx context.Context, name string) error {
-	root := f.Path(name + ".crt")
-	cmd := f.Command(ctx, "console", "--site", "hub:"+name, "--root-certificate", root, "-o", "json")
+	cmd := f.Command(ctx, "console", "--site", "hub:"+name, "-o", "json")
 	cmd.Stderr = f.Out
 	out, err := cmd.StdoutPipe()
 	if err == nil {
@@ -108,15 +104,11 @@ func (f *fleet) openConsole(ctx context.Context, name string) error {
 		return fmt.Errorf("cannot read the link to the console: %w", err)
 	}
 	address, err := url.Parse(printed.URL)
-	pem, failed := os.ReadFile(root)
-	if err := errors.Join(err, failed); err != nil {
+	if err != nil {
 		return err
 	}
-	trusted := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: client.ServerName}
-	trusted.RootCAs.AppendCertsFromPEM(pem)
 	jar, _ := cookiejar.New(nil) // it never fails
 	browser := &http.Client{Jar: jar, Timeout: 2 * time.Minute, Transport: &http.Transport{
-		TLSClientConfig: trusted,
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return f.Dial(ctx, network, "127.0.0.1:"+address.Port())
 		},
@@ -125,7 +117,7 @@ func (f *fleet) openConsole(ctx context.Context, name string) error {
 	response, err := browser.PostForm(printed.URL, nil)
 	if err == nil {
 		response.Body.Close()
-		response, err = browser.Get("https://" + address.Host + "/hosts")
+		response, err = browser.Get("http://" + address.Host + "/hosts")
 	}
 	if err != nil {
 		return err
@@ -228,7 +220,7 @@ func (f *fleet) update(ctx context.Context) error {
 		return err
 	}
 	err := f.complete(ctx, simulatedSites+len(realSites), "2.0.0", "--waves", "100", "--soak", "30s",
-		"--parallelism", "1000")
+		"--parallelism", "2000")
 	if err != nil {
 		return err
 	}
