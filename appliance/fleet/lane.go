@@ -86,7 +86,7 @@ func (m *Manager) prepare(ctx context.Context, l *lane, last *Task, f func(conte
 	defer m.mu.Unlock()
 	defer m.report.notify()
 	status := api.TaskStatus{ID: task.ID, State: api.TaskStaging, Reason: api.Sanitize(err.Error(), maxReason)}
-	if l.progress != nil {
+	if status.Queued = api.Busy.In(err); l.progress != nil {
 		status.State = l.progress.State
 	}
 	if l.task == nil || l.task.ID != task.ID {

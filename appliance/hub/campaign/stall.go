@@ -8,10 +8,11 @@ import (
 
 const stalledReason = "its update makes no progress"
 
-// track records when a site last made progress. None is expected of a site that waits for its window.
+// track records when a site last made progress. None is expected of a site that waits for its window or
+// its turn.
 func track(s api.CampaignSite, task api.TaskStatus, expected bool, now time.Time) api.CampaignSite {
 	switch {
-	case !expected || task.Window:
+	case !expected || task.Window || task.Queued:
 		s.Progressed = time.Time{}
 	case s.Progressed.IsZero() || task.Hosts != s.Hosts:
 		s.Progressed, s.Hosts = now, task.Hosts

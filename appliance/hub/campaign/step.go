@@ -68,7 +68,8 @@ func MayBegin(c *api.Campaign, s *api.CampaignSite) bool {
 func Begin(c *api.Campaign, sites []api.CampaignSite, s api.CampaignSite, w World) (api.CampaignSite, error) {
 	updating := 0
 	for i := range sites {
-		if sites[i].State == api.TaskUpdating && sites[i].Site != s.Site {
+		// A site between two windows has no time of progress. It could hold its place for a week.
+		if other := &sites[i]; other.State == api.TaskUpdating && other.Site != s.Site && !other.Progressed.IsZero() {
 			updating++
 		}
 	}
@@ -146,7 +147,8 @@ func stepSite(c *api.Campaign, s api.CampaignSite, site Site, w World) api.Campa
 		}
 		return s
 	}
-	s = track(s, task, s.Wave == 0 && MayBegin(c, &s) && site.Connected && !site.Elsewhere, w.Now)
+	due := MayBegin(c, &s) && (s.Wave == 0 || s.State != api.TaskWaiting)
+	s = track(s, task, due && site.Connected && !site.Elsewhere, w.Now)
 	switch {
 	case task.State == api.TaskUpdating || task.State == api.TaskDone: // the hub was restored, or took the begin back
 		return begun(s, site, w.Now)
@@ -158,6 +160,8 @@ func stepSite(c *api.Campaign, s api.CampaignSite, site Site, w World) api.Campa
 		return enter(s, api.TaskSkipped, "it is already up to date", w.Now)
 	case task.State == api.TaskFailed:
 		return enter(s, api.TaskFailed, task.Reason, w.Now)
+	case s.Wave > 0 && isStalled(c, &s, w): // it would hold its wave for ever; a canary stops the campaign instead
+		return enter(s, api.TaskFailed, "it does not begin: "+cmp.Or(task.Reason, "its download is too slow"), w.Now)
 	case task.State == api.TaskStaged && c.StageOnly:
 		return enter(s, api.TaskDone, "", w.Now)
 	case task.State == api.TaskStaged:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,7 +52,8 @@ func (s *simulation) act(step *api.CampaignSite) {
 	case step.State == api.TaskStaging:
 		site.Task.State = api.TaskStaged
 	case step.State == api.TaskStaged:
-		if next, err := Begin(&s.c, s.steps, *step, s.World); err == nil {
+		next, err := Begin(&s.c, s.steps, *step, s.World)
+		if site.Task.Queued = err != nil; err == nil {
 			*step, site.Task.State = next, api.TaskUpdating
 			s.begun[step.Site]++
 		}
@@ -226,5 +228,39 @@ func TestRetryIsNoStall(t *testing.T) {
 	}
 	if c.State != api.Running || steps[0].Attempt != 1 {
 		t.Errorf("%s (%s): %+v", c.State, c.Reason, steps)
+	}
+}
+
+// TestBlockedSite has a site of the first wave that does not begin. It fails, unless it only waits for its turn.
+func TestBlockedSite(t *testing.T) {
+	for want, task := range map[api.State]api.TaskStatus{
+		api.Done:    {State: api.TaskStaged, Reason: "worker-0: it is degraded"},
+		api.Running: {State: api.TaskStaged, Reason: "100 other sites are updating", Queued: true},
+	} {
+		w := World{Now: time.Unix(1e9, 0), Site: func(string) Site { return Site{Connected: true, Task: task} }}
+		c, steps, _ := Plan(api.Campaign{}, []Candidate{{ID: "a"}, {ID: "b"}}, w.Now)
+		steps[0].State, task.ID = api.TaskDone, TaskID(&c, &steps[1])
+		for range 6 {
+			w.Now = w.Now.Add(5 * time.Hour)
+			c, steps = Step(c, steps, w)
+		}
+		if c.State != want || want == api.Done && !strings.HasSuffix(c.Reason, "does not begin: "+task.Reason) {
+			t.Errorf("%s (%s), want %s", c.State, c.Reason, want)
+		}
+	}
+}
+
+// TestBetweenWindows: a site that waits for its next window leaves its place to another.
+func TestBetweenWindows(t *testing.T) {
+	for _, window := range []bool{false, true} {
+		task := api.TaskStatus{State: api.TaskUpdating, Window: window}
+		w := World{Now: time.Unix(1e9, 0), Site: func(string) Site { return Site{Connected: true, Task: task} }}
+		c, steps, _ := Plan(api.Campaign{CampaignOptions: api.CampaignOptions{Parallelism: 1}},
+			[]Candidate{{ID: "a", Canary: true}, {ID: "b", Canary: true}}, w.Now)
+		task.ID = TaskID(&c, &steps[0])
+		steps[0] = follow(&c, begun(steps[0], Site{}, w.Now), w.Site("a"), task, w)
+		if _, err := Begin(&c, steps, steps[1], w); (err == nil) != window {
+			t.Errorf("between windows: %v; the next site begins: %v", window, err)
+		}
 	}
 }
