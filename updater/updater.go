@@ -98,7 +98,7 @@ type Updater struct {
 	Now       func() time.Time
 	// Uplink checks that the host reaches its site's hub. It reports false if there is none, and may be nil.
 	// If the check passes before the trial, it is a required gate of the trial. It must limit its own duration.
-	Uplink func(context.Context) (checked bool, err error)
+	Uplink func(ctx context.Context, trial bool) (checked bool, err error)
 	// Deltas is a directory that the updater owns, for downloaded deltas. If it is empty, full images are used.
 	Deltas string
 	// FirstGates are the health gates of the release that the host was installed with; nil if they are unknown.

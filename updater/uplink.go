@@ -14,7 +14,7 @@ func (u *Updater) checkUplink(ctx context.Context, s State) []Result {
 	if u.Uplink == nil || s.Phase == Trial && !s.requiresUplink() {
 		return nil
 	}
-	checked, err := u.Uplink(ctx)
+	checked, err := u.Uplink(ctx, s.Phase == Trial)
 	switch {
 	case !checked:
 		return nil

@@ -24,11 +24,15 @@ func TestUplinkGate(t *testing.T) {
 		"reachable": {up, up, Healthy}, "cut": {up, down, RollingBack}, "down before": {down, down, Healthy},
 		"no hub": {none, none, Healthy}, "joined meanwhile": {none, down, Healthy}, "left": {up, none, Healthy},
 	} {
-		now := test.before
-		u := &Updater{Uplink: func(context.Context) (bool, error) { return now.checked, now.err }}
+		u := &Updater{Uplink: func(_ context.Context, trial bool) (bool, error) {
+			if trial {
+				return test.during.checked, test.during.err
+			}
+			return test.before.checked, test.before.err
+		}}
 		s := State{Phase: Verified, Target: &Target{Update: images.Update{GateSeconds: 60}}}
 		s, _, _ = Step(s, Round{Results: u.checkUplink(t.Context(), s)})
-		s.Phase, now = Trial, test.during
+		s.Phase = Trial
 		for i := range requiredStreak {
 			s, _, _ = Step(s, Round{Results: u.checkUplink(t.Context(), s),
 				Uptime: time.Duration(i) * 30 * time.Second})
@@ -53,7 +57,7 @@ func (hangingHost) Check(ctx context.Context, _ []images.Gate) []Result {
 func TestUplinkAfterHangingGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := &Updater{Host: hangingHost{}, Gates: hangingHost{}}
-		u.Uplink = func(ctx context.Context) (bool, error) { return true, ctx.Err() }
+		u.Uplink = func(ctx context.Context, _ bool) (bool, error) { return true, ctx.Err() }
 		s := State{Phase: Verified, Target: &Target{Update: images.Update{GateSeconds: 60}}}
 		round, err := u.check(t.Context(), s)
 		if s, _, _ = Step(s, round); err != nil || !s.requiresUplink() {

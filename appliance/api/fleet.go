@@ -90,6 +90,8 @@ type Admission struct {
 type SiteOrder struct {
 	DocumentHeader
 	Site      string          `json:"site"`                // site ID
+	Name      string          `json:"name"`                // name of the site, which has selected the files
+	Group     string          `json:"group"`               // group of the site, likewise
 	Config    json.RawMessage `json:"config"`              // merge patch (RFC 7386) of the site configuration
 	Overwrite bool            `json:"overwrite,omitempty"` // apply it even if the site has drifted from its last order
 }

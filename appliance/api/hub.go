@@ -29,9 +29,10 @@ type FleetSite struct {
 	Active   map[Severity]int `json:"active,omitempty"`   // number of the site's active alarms by severity
 	Drift    []string         `json:"drift,omitempty"`    // fields that differ from the last order
 
-	Report    *FleetReport   `json:"report,omitempty"`   // last report; omitted in lists
-	Backups   []FleetBackup  `json:"backups,omitempty"`  // backups at the hub, newest first; omitted in lists
-	Documents FleetDocuments `json:"documents,omitzero"` // admission and last order; in lists only on request
+	Report  *FleetReport  `json:"report,omitempty"`  // last report; omitted in lists
+	Backups []FleetBackup `json:"backups,omitempty"` // backups at the hub, newest first; omitted in lists
+	// Admission and last order. Lists have them only on request, and prefer an order that is still to be applied.
+	Documents FleetDocuments `json:"documents,omitzero"`
 	// Fingerprints of the controller CAs that the hub refuses; omitted in lists.
 	Retired []images.Digest `json:"retired,omitempty"`
 }

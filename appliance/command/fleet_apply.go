@@ -104,7 +104,10 @@ func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir string) 
 
 func (a *application) planSite(hub *hubclient.Client, s api.FleetSite, admission *api.Admission,
 	want patch.Object) error {
-	last := charter.Content[api.SiteOrder](s.Documents.Order)
+	last, _, err := hub.Fleet.Order(s.Documents.Order, admission, api.DocumentVersion{})
+	if err != nil { // a forged one could hide changes, or choose the next serial
+		last = &api.SiteOrder{}
+	}
 	before, _ := patch.Parse(last.Config) // empty without an order
 	lines := tree.Changes(before, want)
 	switch {
@@ -114,8 +117,6 @@ func (a *application) planSite(hub *hubclient.Client, s api.FleetSite, admission
 		return nil
 	case s.State == api.SiteOffline && a.out == "":
 		lines = []string{"skipped, because it has no link; see --out"}
-	case last.Version.Serial > time.Now().Add(48*time.Hour).Unix(): // its successor would block all later orders
-		return errors.New("the hub dates its last order in the future; check the clocks of this computer and the hub")
 	default:
 		if len(s.Drift) > 0 {
 			lines = append(lines, "discards the site's changes of "+strings.Join(s.Drift, ", "))
@@ -129,7 +130,7 @@ func (a *application) planSite(hub *hubclient.Client, s api.FleetSite, admission
 		}
 		a.orders = append(a.orders, plannedOrder{api.SiteOrder{
 			DocumentHeader: hub.Fleet.Header(last.Version, time.Now()), Site: admission.Site, Config: config,
-			Overwrite: a.overwrite,
+			Name: admission.Name, Group: admission.Group, Overwrite: a.overwrite,
 		}, s})
 	}
 	for i := range lines {

@@ -76,6 +76,13 @@ func connectTarget(ctx context.Context, calls *link.Listener, target string) (co
 	return nil, fmt.Errorf("the active controller does not serve %s", target)
 }
 
+// uplink is the content of uplinkFile.
+type uplink struct {
+	api.FleetMembership
+	Campaign bool `json:"campaign,omitempty"` // the hub has let the site begin the present update
+	Linked   bool `json:"linked,omitempty"`   // see [fleet.Record]
+}
+
 // storeUplink writes or removes this controller's uplinkFile. Without it, a trial does not depend on the hub.
 func (c *Control) storeUplink(ctx context.Context) error {
 	var r *fleet.Record
@@ -91,9 +98,9 @@ func (c *Control) storeUplink(ctx context.Context) error {
 	if r == nil || r.Offline || ignored {
 		return os.RemoveAll(path)
 	}
-	text, err := json.Marshal(api.FleetMembership{
-		Fleet: r.Fleet, Documents: api.FleetDocuments{Charter: r.Documents.Charter},
-	})
+	own := uplink{Campaign: r.Update != nil && r.Update.State == api.TaskUpdating, Linked: r.Linked}
+	own.Fleet, own.Documents.Charter = r.Fleet, r.Documents.Charter
+	text, err := json.Marshal(own)
 	if err != nil {
 		return err
 	}
@@ -107,14 +114,22 @@ func (c *Control) storeUplink(ctx context.Context) error {
 	return dir.Write(uplinkFile, text)
 }
 
-// CheckUplink opens a new connection to the hub of the control plane in dir. It reports false if there is no hub.
-func CheckUplink(ctx context.Context, dir string, policy *egress.Policy) (checked bool, err error) {
-	var membership api.FleetMembership
-	found, err := durable.ReadJSON(linux.ReadOnly(filepath.Join(dir, membershipKind)).Read, uplinkFile, &membership)
+// CheckUplink opens a new connection to the hub of the control plane in dir, and checks that the site has its link. It
+// reports false if there is no hub. Before the trial of a campaign it always passes: the site reached the hub when it
+// began, and a single lost connection must not exempt the release.
+func CheckUplink(ctx context.Context, dir string, policy *egress.Policy, trial bool) (checked bool, err error) {
+	var own uplink
+	found, err := durable.ReadJSON(linux.ReadOnly(filepath.Join(dir, membershipKind)).Read, uplinkFile, &own)
 	if err != nil || !found {
 		return err != nil, err
 	}
-	return true, fleet.Probe(ctx, &membership, hubRoute(policy))
+	if own.Campaign && !trial {
+		return true, nil
+	}
+	if err := fleet.Probe(ctx, &own.FleetMembership, hubRoute(policy)); err != nil || own.Linked {
+		return true, err
+	}
+	return true, errors.New("the hub responds, but the site has no link to it; roost site membership shows why")
 }
 
 // observe returns the hosts, controllers first, and the active alarms that no other alarm has caused.

@@ -66,7 +66,15 @@ func (c fleetUpdates) Latest(ctx context.Context) (u *api.Update, err error) {
 }
 
 func (c fleetUpdates) Revert(ctx context.Context, by fleet.Actor, id string) error {
-	_, err := c.software.Undo(ctx, store.Actor(by), id, &api.UndoRequest{})
+	err := c.store.View(ctx, func(tx *store.Tx) error {
+		if u := store.Updates().Get(tx, id); u != nil && software.ChangingHost(tx, u) != "" {
+			return api.Busy.Errorf("a host is still changing its release")
+		}
+		return nil
+	})
+	if err == nil {
+		_, err = c.software.Undo(ctx, store.Actor(by), id, &api.UndoRequest{})
+	}
 	// No host has it, or an undo needs a person.
 	if api.Conflict.In(err) || api.NotFound.In(err) || api.Invalid.In(err) {
 		_, err = c.software.Abort(ctx, store.Actor(by), id)

@@ -71,12 +71,11 @@ func openEngine(
 }
 
 // checkUplink connects to the hub, if this host is a controller of a site that has one.
-func (d *daemon) checkUplink(ctx context.Context) (checked bool, err error) {
-	policy := &egress.Policy{Root: d.root, Config: func() (*spec.Config,
-		error) {
+func (d *daemon) checkUplink(ctx context.Context, trial bool) (checked bool, err error) {
+	policy := &egress.Policy{Root: d.root, Config: func() (*spec.Config, error) {
 		return config.Committed(d.state.Read)
 	}}
-	return control.CheckUplink(ctx, filepath.Join("/", d.root, linux.ControlDir), policy)
+	return control.CheckUplink(ctx, filepath.Join("/", d.root, linux.ControlDir), policy, trial)
 }
 
 // restrictReleases makes the update engine refuse and retire releases that cannot run with the site's placement or the

@@ -129,7 +129,7 @@ func (m *Manager) Run(ctx context.Context) error {
 // serve runs all loops until the membership changes.
 func (m *Manager) serve(ctx context.Context) {
 	// After a restore of the site, its operators may differ from the record.
-	m.warn(ctx, "cannot update the fleet's operators", m.change(ctx, hub(), "", func(*Record) error { return nil }))
+	m.warn(ctx, "cannot update the fleet's operators", m.recordLink(ctx, false))
 	serving, cancel := context.WithCancel(ctx)
 	var loops sync.WaitGroup
 	loops.Go(func() { m.keepLink(serving) })

@@ -58,16 +58,16 @@ func objectOf(config *spec.SiteConfig) patch.Object {
 	return out
 }
 
-// drift returns the fields that the site's last order would change.
-func (m *Manager) drift(ctx context.Context, r *Record) ([]string, error) {
-	if r.Documents.Order == nil {
+// drift returns the fields that an order would change. The order may be nil.
+func (m *Manager) drift(ctx context.Context, order *api.SignedDocument) ([]string, error) {
+	if order == nil {
 		return nil, nil
 	}
 	have, err := m.config.Configs.Show(ctx)
 	if err != nil {
 		return nil, err
 	}
-	want, err := patched(have, charter.Content[api.SiteOrder](r.Documents.Order).Config)
+	want, err := patched(have, charter.Content[api.SiteOrder](order).Config)
 	if err != nil {
 		return nil, err
 	}
@@ -92,11 +92,13 @@ func (m *Manager) apply(
 	}
 	if order.Version.Compare(r.Failed) <= 0 { // a stolen hub could otherwise cut the uplink again and again
 		return 0, 0, &api.Problem{
-			Kind: api.Conflict, Detail: "cannot accept order: it is not newer than one that failed its trial",
-			Hint: "roost fleet apply signs a new one",
+			Kind:   api.Conflict,
+			Detail: "cannot accept order: it is older than the site's membership, or not newer than one that failed",
+			Hint:   "roost fleet apply signs a new one",
 		}
 	}
-	if drift, _ := m.drift(ctx, r); dryRun && len(drift) > 0 && !order.Overwrite { // an unreadable order owns nothing
+	drift, _ := m.drift(ctx, r.Documents.Order) // an unreadable order owns nothing
+	if dryRun && len(drift) > 0 && !order.Overwrite {
 		return 0, 0, &api.Problem{
 			Kind: api.Conflict, Detail: "cannot accept order: the site has changed " + strings.Join(drift, ", "),
 			Hint: "roost fleet apply --overwrite discards that",
@@ -176,8 +178,10 @@ func (m *Manager) followOrder(ctx context.Context, r *Record) (err error) {
 		if cut != nil && waited < m.config.Timing.Deadline {
 			return nil
 		}
-		if t.State = api.TaskDone; cut != nil {
+		if cut != nil {
 			err = m.rollBack(ctx, &t)
+		} else {
+			err = m.confirm(ctx, &t)
 		}
 	}
 	if err = errors.Join(err, ctx.Err()); err != nil {
@@ -198,6 +202,20 @@ func (m *Manager) followOrder(ctx context.Context, r *Record) (err error) {
 		r.Configure = &saved
 		return nil
 	})
+}
+
+// confirm ends the trial of an order after a connection to the hub. That proves nothing if an operator, or a rollback
+// that was interrupted, has taken the order back meanwhile.
+func (m *Manager) confirm(ctx context.Context, t *Task) error {
+	have, err := m.config.Configs.Show(ctx)
+	if t.State = api.TaskDone; err != nil || have.Revision == t.Applied {
+		return err
+	}
+	drift, err := m.drift(ctx, t.Order)
+	if len(drift) > 0 {
+		t.State, t.Reason = api.TaskFailed, "the site has changed "+strings.Join(drift, ", ")+" during the trial"
+	}
+	return err
 }
 
 // rollBack restores the configuration from before an order, unless an operator has changed it since.

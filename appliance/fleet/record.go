@@ -18,8 +18,11 @@ type Record struct {
 	api.FleetMembership
 	Update    *Task `json:"update,omitempty"`
 	Configure *Task `json:"configure,omitempty"`
-	// Failed is the version of the last order that failed its trial. The site accepts only newer ones.
+	// Failed is the version of the last order that failed its trial, or else precedes the site's first admission. The
+	// site accepts only newer orders.
 	Failed api.DocumentVersion `json:"failed,omitzero"`
+	// Linked is set while the hub sends the active controller its desired state. The trial of a release requires it.
+	Linked bool `json:"linked,omitempty"`
 }
 
 // Task is a task that has begun.
@@ -156,6 +159,8 @@ func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership)
 		if r == nil {
 			r = &Record{Schema: 1}
 			r.Fleet, r.Documents.Charter = want.Fleet, want.Documents.Charter
+			r.Failed = want.Documents.Admission.Version() // the hub may still have orders of an earlier membership
+			r.Failed.Serial--
 		}
 		if r.Fleet != want.Fleet {
 			return nil, &api.Problem{

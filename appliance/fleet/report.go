@@ -36,7 +36,7 @@ func (m *Manager) Report(ctx context.Context) ([]byte, error) {
 	report.Allow, report.HeartbeatSeconds, report.Offline = r.Allow, r.HeartbeatSeconds, r.Offline
 	report.Versions = r.Documents.Versions()
 	if !r.Configure.busy() {
-		report.Drift, err = m.drift(ctx, r)
+		report.Drift, err = m.drift(ctx, r.Documents.Order)
 		m.warn(ctx, "cannot compare the configuration with its order", err)
 	}
 	m.mu.Lock()
@@ -78,7 +78,7 @@ func (m *Manager) keepReporting(ctx context.Context, s *session, sent []byte, in
 	return nil
 }
 
-// watch keeps the site's alarms about its hub current, and its backups at the hub.
+// watch keeps the site's record of its link and its alarms about the hub current, and its backups at the hub.
 func (m *Manager) watch(ctx context.Context) {
 	done := make(chan struct{})
 	go func() {
@@ -88,6 +88,9 @@ func (m *Manager) watch(ctx context.Context) {
 	defer func() { <-done }()
 	var raised map[string]string // nil: not known
 	for tick := newSignal(); tick.wait(ctx, m.config.Timing.Poll); {
+		if r, err := m.load(ctx); err == nil && r.Linked != (m.linked() != nil) {
+			m.warn(ctx, "cannot record the state of the link", m.recordLink(ctx, !r.Linked))
+		}
 		if problems := m.problems(); raised == nil || !maps.Equal(problems, raised) {
 			if err := m.config.Raise(ctx, problems); err != nil {
 				m.warn(ctx, "cannot record alarms about the hub", err)
@@ -96,6 +99,10 @@ func (m *Manager) watch(ctx context.Context) {
 			raised = problems
 		}
 	}
+}
+
+func (m *Manager) recordLink(ctx context.Context, up bool) error {
+	return m.change(ctx, hub(), "", func(r *Record) error { r.Linked = up; return nil })
 }
 
 func (m *Manager) problems() map[string]string {

@@ -24,7 +24,8 @@ type Updates interface {
 	Start(ctx context.Context, by Actor, want *api.Update) (*api.Update, error)
 	// Latest returns the newest update, or nil.
 	Latest(context.Context) (*api.Update, error)
-	// Revert ends a paused update, and rolls back the hosts that it has updated if that loses nothing.
+	// Revert ends a paused update, and rolls back the hosts that it has updated if that loses nothing. It returns
+	// an error of kind Busy while a host is still changing its release.
 	Revert(ctx context.Context, by Actor, id string) error
 	// Clear lets the hosts try a release again.
 	Clear(ctx context.Context, by Actor, release images.Digest) error
@@ -81,7 +82,11 @@ func (m *Manager) prepareUpdate(ctx context.Context, r *Record, task *api.Task) 
 		}
 	}
 	status := api.TaskStatus{ID: task.ID, State: api.TaskStaged}
-	status.Reason, status.Window = m.blocker(ctx, releases[0])
+	for _, release := range releases {
+		if status.Reason == "" {
+			status.Reason, status.Window = m.blocker(ctx, release)
+		}
+	}
 	if m.setStatus(&m.update, status); status.Reason != "" {
 		return nil
 	}

@@ -289,6 +289,10 @@ func (h *Hub) steer(
 
 func (h *Hub) resume(c *call, _ *nothing) (api.Campaign, error) {
 	return h.alter(c, "", func(r *run) (api.Campaign, []api.CampaignSite, error) {
+		if r.Kind == api.CampaignConfigure && c.person.Key == "" {
+			return r.Campaign, nil, api.Denied.Errorf("cannot resume campaign %s: it changes the configuration of "+
+				"sites, which needs a listed key; use roost campaign resume", r.ID)
+		}
 		return campaign.Resume(r.Campaign, r.sites, h.config.Now())
 	})
 }

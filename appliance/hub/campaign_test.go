@@ -179,11 +179,12 @@ func TestOutageDuringTrial(t *testing.T) {
 	}
 }
 
-// order signs an order that is newer than all before it.
+// order signs an order whose serial follows that of the site's admission by the given number.
 func (f *fixture) order(key *ecdsa.PrivateKey, s *hubtest.Site, serial int64, config string) api.SignedDocument {
+	a := charter.Content[api.Admission](s.Admission)
 	o := &api.SiteOrder{
-		DocumentHeader: f.Charter.Header(api.DocumentVersion{}, time.Unix(serial, 0)), Site: s.ID,
-		Config: json.RawMessage(config),
+		DocumentHeader: f.Charter.Header(api.DocumentVersion{}, time.Unix(a.Version.Serial+serial, 0)), Site: s.ID,
+		Name: a.Name, Group: a.Group, Config: json.RawMessage(config),
 	}
 	return *must(charter.Sign(o, key))
 }
@@ -212,7 +213,7 @@ func TestOrders(t *testing.T) {
 	quick := f.Timing
 	f.Timing.Deadline = time.Millisecond
 	cut := f.sites("cut", 1)[0]
-	cut.With(func(s *hubtest.State) { s.Blocked = func(c *spec.SiteConfig) bool { return len(c.DNS) > 0 } })
+	cut.With(func(s *hubtest.State) { s.Blocked = hasDNS })
 	c := f.configure(f.order(f.Admin, cut, 1, `{"dns":["192.0.2.1"]}`))
 	if c.State != api.Stopped || len(cut.State().Configs) != 3 || present(cut).DNS != nil {
 		t.Errorf("%+v, with the configurations %+v", c, cut.State().Configs)

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -109,14 +110,11 @@ func (h *Hub) takeFromSite(c *call, id string, d api.FleetDocuments) error {
 	if s == nil || d.Order == nil {
 		return nil
 	}
-	// The order is only shown, and its signer may have been removed since the site applied it.
-	if charter.Content[api.SiteOrder](d.Order).Site != id || len(d.Order.Document) > 2*api.MaxOrderBytes {
-		return api.Invalid.Errorf("cannot accept order: it is too large, or for another site")
-	}
-	// Later orders must exceed its version, so a forged one could block them all.
-	v := d.Order.Version()
-	if v.Charter > h.fleet.Charter.Version.Charter || checkSerial(v, h.config.Now()) != nil {
-		return api.Invalid.Errorf("cannot accept order: it is dated in the future, or follows an unknown charter")
+	// Later orders must exceed its version, so a forged one could block them. Its signer may have been removed since
+	// the site applied it; roost fleet apply then signs another.
+	_, _, err := h.fleet.Order(d.Order, &api.Admission{Site: id, Name: s.name, Group: s.group}, s.ordered)
+	if cmp.Or(err, checkSerial(d.Order.Version(), h.config.Now())) != nil {
+		return nil // the site's other documents and its report still count
 	}
 	next := s.siteRecord
 	next.Order = d.Order

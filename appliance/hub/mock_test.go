@@ -18,7 +18,6 @@ import (
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubtest"
 	"roost/appliance/link"
-	"roost/appliance/spec"
 	"roost/appliance/trust"
 )
 
@@ -56,6 +55,7 @@ func TestStolenHub(t *testing.T) {
 	running := api.ReleaseRef{Name: "edge", Version: "2.0"}
 	site := must(f.NewSite(t.Context(), "shop", "shops", running))
 	other := must(f.NewSite(t.Context(), "mill", "mills", running))
+	moved := &hubtest.Site{ID: site.ID, Admission: other.Admission}
 	foreign := &fixture{Fleet: must(hubtest.New(filepath.Join(t.TempDir(), "foreign"), "https://hub.example"))}
 	people := func(serial int64, list ...api.Person) *api.People {
 		return &api.People{DocumentHeader: f.Charter.Header(api.DocumentVersion{}, time.Unix(serial, 0)), People: list}
@@ -88,6 +88,7 @@ func TestStolenHub(t *testing.T) {
 		{"order: its signer is not an operator", order(f.order(f.HubKey, site, 20, evil))},
 		{"order: its signer is not an operator of group shops", order(f.order(foreign.Key, site, 20, evil))},
 		{"order: it is not newer", order(f.order(f.Admin, site, 9, evil))},
+		{"order: it was made for another name or group", order(f.order(f.Admin, moved, 20, evil))},
 		{"order: it is for another site", order(f.order(f.Admin, other, 20, evil))},
 		{"order: it belongs to another fleet", order(foreign.order(f.Admin, site, 20, evil))},
 		{"order: its signature is missing or wrong", order(*site.Admission)},
@@ -130,7 +131,7 @@ func TestRepeatedOrder(t *testing.T) {
 	f, desired := mockHub(t)
 	f.Timing.Deadline = time.Millisecond
 	site := must(f.NewSite(t.Context(), "shop", "shops", api.ReleaseRef{Name: "edge", Version: "1.0"}))
-	site.With(func(s *hubtest.State) { s.Blocked = func(c *spec.SiteConfig) bool { return len(c.DNS) > 0 } })
+	site.With(func(s *hubtest.State) { s.Blocked = hasDNS })
 	site.Start()
 	t.Cleanup(site.Stop)
 	bad := f.order(f.Admin, site, 10, `{"dns":["192.0.2.1"]}`)
@@ -139,9 +140,10 @@ func TestRepeatedOrder(t *testing.T) {
 		reason    string
 		revisions int
 	}{
+		{f.order(f.Admin, site, -1, `{"ntp":["former.example"]}`), "older than the site's membership", 1},
 		{bad, "could not reach the hub", 3},
-		{bad, "failed its trial", 3},
-		{f.order(f.Admin, site, 9, `{"ntp":["old.example"]}`), "failed its trial", 3},
+		{bad, "one that failed", 3},
+		{f.order(f.Admin, site, 9, `{"ntp":["old.example"]}`), "one that failed", 3},
 		{f.order(f.Admin, site, 11, `{"ntp":["new.example"]}`), "", 4},
 	} {
 		id := fmt.Sprint(i)

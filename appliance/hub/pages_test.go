@@ -160,13 +160,16 @@ func TestOIDC(t *testing.T) {
 	}
 	check(t, f.config.OIDC.Validate())
 	f.start()
-	f.site("shop", "shops")
+	shop := f.site("shop", "shops")
 	f.site("mill", "mills")
+	f.post("/v1/campaigns", api.CampaignRequest{Orders: []api.SignedDocument{f.order(f.Admin, shop, 1, `{}`)}})
 	b := f.browser()
 	b.open("GET", "/oidc/callback?code=c&state=x", 403, "did not start")
 	b.open("GET", "/oidc/login", 200, "oidc:carol", "Role: operator")
 	b.open("POST", "/sites/shop/labels?label=canary", 200, "canary=true")
 	b.open("GET", "/sites/mill", 404)
+	b.open("POST", "/campaigns/latest/pause", 200, "paused")
+	b.open("POST", "/campaigns/latest/resume", 403, "needs a listed key")
 	other := f.browser()
 	other.f = &fixture{t: t, address: strings.Replace(f.address, "127.0.0.1", "localhost", 1)}
 	other.open("GET", "/oidc/login", 200, "oidc:carol") // begun under another name of the hub

@@ -180,8 +180,16 @@ func (h *Hub) observe(r *run, id string) campaign.Site {
 		out.Excluded = "its membership does not have the permission " + r.Kind
 	case len(r.Groups) > 0 && !slices.Contains(r.Groups, s.group):
 		out.Excluded = "it was moved to another group"
+	case r.Kind == api.CampaignConfigure && h.hasLaterOrder(r, id):
+		out.Excluded = "a later campaign has another order for it"
 	}
 	return out
+}
+
+func (h *Hub) hasLaterOrder(r *run, id string) bool {
+	return slices.ContainsFunc(h.campaigns, func(other *run) bool {
+		return other.ID > r.ID && other.orders[id].signed != nil
+	})
 }
 
 func (h *Hub) world(r *run, now time.Time) campaign.World {

@@ -203,6 +203,9 @@ func (h *Hub) listSites(c *call, _ *nothing) (*api.HubPage[api.FleetSite], error
 		out := s.show()
 		if documents {
 			out.Documents = s.documents()
+			if r, _ := h.assignment(s.id, api.CampaignConfigure); r != nil { // a plan must replace this one
+				out.Documents.Order = r.orders[s.id].signed
+			}
 		}
 		return out
 	})

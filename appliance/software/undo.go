@@ -178,14 +178,8 @@ func checkUndo(tx *store.Tx, undone *api.Update, hosts []*api.Host) *api.Problem
 	if why := cmp.Or(checkRestore(tx), checkLater(tx, undone, hosts[0].Software.Fallback)); why != nil {
 		return why
 	}
-	for _, hu := range undone.Hosts {
-		h := store.Hosts().Peek(tx, hu.Host)
-		if h == nil {
-			continue
-		}
-		if s := h.Software; s.Updating() || s.Rollback != "" || s.Wanted != nil && !runs(h, undone) {
-			return conflict("host "+h.Name+" is changing its release", "wait until it has finished")
-		}
+	if name := ChangingHost(tx, undone); name != "" {
+		return conflict("host "+name+" is changing its release", "wait until it has finished")
 	}
 	others := without(tx, hosts)
 	for _, h := range hosts {
@@ -194,6 +188,20 @@ func checkUndo(tx *store.Tx, undone *api.Update, hosts []*api.Host) *api.Problem
 		}
 	}
 	return nil
+}
+
+// ChangingHost returns the name of a host of an update that is changing its release, or "". It delays an undo.
+func ChangingHost(tx *store.Tx, u *api.Update) string {
+	for _, hu := range u.Hosts {
+		h := store.Hosts().Peek(tx, hu.Host)
+		if h == nil {
+			continue
+		}
+		if s := h.Software; s.Updating() || s.Rollback != "" || s.Wanted != nil && !runs(h, u) {
+			return h.Name
+		}
+	}
+	return ""
 }
 
 // checkLater rejects an undo if a later update has replaced the previous release of one of its hosts. A host that

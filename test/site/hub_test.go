@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -128,7 +129,20 @@ func (m *member) startHub() {
 }
 
 func (m *member) checkUplink() (bool, error) {
-	return control.CheckUplink(m.ctx, filepath.Join(m.controller.dir, "control"), nil)
+	return control.CheckUplink(m.ctx, filepath.Join(m.controller.dir, "control"), nil, false)
+}
+
+// awaitUplink waits until the uplink check fails with a text, or passes if that is empty.
+func (m *member) awaitUplink(failure string) {
+	for deadline := time.Now().Add(stepLimit); ; {
+		checked, err := m.checkUplink()
+		if checked && (err == nil) == (failure == "") && strings.Contains(fmt.Sprint(err), failure) {
+			return
+		}
+		if time.Now().After(deadline) || !sleep.For(m.ctx, 50*time.Millisecond) {
+			m.t.Fatalf("the uplink: checked %v, %v; want %q", checked, err, failure)
+		}
+	}
 }
 
 // awaitSiteAlarm waits until the site has an alarm. It may be pending, because its delay ignores the lab's clock.
@@ -171,9 +185,11 @@ func TestHub(t *testing.T) {
 	m.run("hub backup $/hub $/hub.backup")
 	m.run("hub restore $/restored $/hub.backup --fleet-key $/fleet.key")
 
-	if checked, err := m.checkUplink(); !checked || err != nil {
-		t.Errorf("the uplink: checked %v, %v", checked, err)
-	}
+	m.awaitUplink("")
+	m.run("fleet remove lab --yes") // the hub still responds
+	m.awaitUplink("has no link")
+	m.run("site join")
+	m.awaitUplink("")
 	m.stopHub()
 	if _, err := m.checkUplink(); err == nil {
 		t.Error("the uplink works without a hub")
@@ -262,8 +278,9 @@ func (m *member) update() {
 		m.shelve(p)
 		m.run("fleet release push $/operator --release " + string(version))
 	}
+	duringCampaign := sync.OnceFunc(m.awaitRequiredUplink)
 	m.controller.engine.mu.Lock()
-	m.controller.engine.bad = func(v images.Version) bool { return v == "3.0" }
+	m.controller.engine.bad = func(v images.Version) bool { duringCampaign(); return v == "3.0" }
 	m.controller.engine.mu.Unlock()
 	push("2.0", true)
 	m.run("campaign start 2.0 --soak 1s --wait", "1 done")
@@ -285,6 +302,20 @@ func (m *member) update() {
 	m.awaitSiteAlarm("hub-request-refused")
 	m.run("campaign abort latest")
 	m.run("fleet release list", "4.0")
+}
+
+// awaitRequiredUplink waits until a failed connection no longer exempts the trial from the uplink check.
+func (m *member) awaitRequiredUplink() {
+	lost, cancel := context.WithCancel(m.ctx)
+	cancel()
+	dir := filepath.Join(m.controller.dir, "control")
+	for deadline := time.Now().Add(stepLimit); time.Now().Before(deadline) && sleep.For(m.ctx, 50*time.Millisecond); {
+		checked, before := control.CheckUplink(lost, dir, nil, false)
+		if _, trial := control.CheckUplink(lost, dir, nil, true); checked && before == nil && trial != nil {
+			return
+		}
+	}
+	m.t.Error("the trial of a campaign does not require the uplink")
 }
 
 // updateDespiteHub turns the uplink check off for one update. Its release fails, so it lasts until it is aborted.

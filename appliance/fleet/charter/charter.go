@@ -154,6 +154,8 @@ func (f *Fleet) Order(
 		return nil, nil, refusal(o, fmt.Errorf("its signer is not an operator of group %s", site.Group))
 	case o.Site != site.Site:
 		return nil, nil, refusal(o, errors.New("it is for another site"))
+	case o.Name != site.Name || o.Group != site.Group:
+		return nil, nil, refusal(o, errors.New("it was made for another name or group of the site"))
 	case len(o.Config) > api.MaxOrderBytes:
 		return nil, nil, refusal(o, fmt.Errorf("it is larger than %d bytes", api.MaxOrderBytes))
 	}
