@@ -46,6 +46,7 @@ units:
     - roost-guard.path
     - roost-alone.socket
     - roost-state.service
+    - roost-trial.timer
     - roost-render.service
     - roost-kernel.service
     - roost-grow.service
@@ -243,6 +244,31 @@ units:
       SystemCallArchitectures=native
       [Install]
       WantedBy=sysinit.target
+    # Reboots a trial that never gets as far as the daemon, because a unit blocks or the boot ends in emergency mode.
+    # The hardware watchdog does not help then: systemd still feeds it.
+    roost-trial.timer: |
+      [Unit]
+      Description=Time limit for the start of roostd in a trial boot
+      DefaultDependencies=no
+      IgnoreOnIsolate=yes
+      ConditionPathExists=/run/systemd/system/roostd.service.d/trial.conf
+      After=roost-state.service
+      Conflicts=shutdown.target
+      Before=shutdown.target
+      [Timer]
+      OnActiveSec=10min
+      AccuracySec=1s
+      [Install]
+      WantedBy=sysinit.target
+    roost-trial.service: |
+      [Unit]
+      Description=Reboot unless roostd has started in this trial boot
+      DefaultDependencies=no
+      ConditionPathExists=/run/systemd/system/roostd.service.d/trial.conf
+      FailureAction=reboot-force
+      [Service]
+      Type=oneshot
+      ExecStart=/usr/bin/systemctl is-active roostd.service
     roost-render.service: |
       [Unit]
       Description=Write /etc from the committed configuration

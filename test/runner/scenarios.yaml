@@ -46,7 +46,7 @@
    shows: "three container sites behind NAT and proxies, on a bad link, beside 2,000 simulated: good and bad releases"}
 - {name: hub-vm, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestHubWithVM],
-   shows: "a site of one VM: a campaign stops at a release that does not boot, and the site returns"}
+   shows: "a site of one VM: a campaign stops at a release that hangs in three ways, and the site returns"}
 
 # Virtual machines
 - {name: media, tier: soak, limit: 30m,

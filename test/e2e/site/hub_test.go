@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -37,16 +39,23 @@ func TestHub(t *testing.T) {
 		s.badCampaign("uplink", "3.5.0", "hub:link", "worker-0", "controller-0"))
 }
 
-// TestHubWithVM has a site of one virtual machine, and a release that dies before it can report anything.
+// TestHubWithVM has a site of one virtual machine, and a release that hangs before it can report anything.
 func TestHubWithVM(t *testing.T) {
 	s := start(t, "hub-vm")
 	s.Virtual = true
-	s.BuildEdge("2", "5")
+	s.BuildEdge("2", "hang")
 	s.MakeSingle(lab.Spec{})
 	s.Step("install the controller", s.InstallController)
 	s.Step("the site joins a hub", func(ctx context.Context) error { return s.joinHub(ctx, lab.Gateway) })
 	s.Step("a campaign updates it", s.goodCampaign)
-	s.Step("release 5 does not boot", s.badCampaign("5", "5.0.0", "canary", "controller-0"))
+	s.Step("the next release hangs", s.badCampaign("hang", "5.0.0", "canary", "controller-0"))
+	s.Step("it has hung in each way", func(context.Context) error {
+		log, err := os.ReadFile(s.Controller.ConsoleLog())
+		if !regexp.MustCompile(`(?s)blocked boot.*emergency mode.*end Kernel panic`).Match(log) {
+			return errors.Join(errors.New("the console does not show all three hangs"), err)
+		}
+		return nil
+	})
 }
 
 // joinHub starts a hub at an address of the lab's computer, and waits until a verb works through it.
@@ -72,7 +81,7 @@ func (s *site) joinHub(ctx context.Context, address string) error {
 }
 
 func (s *site) pushToHub(ctx context.Context, n string) error {
-	s.AllowIdle(10 * time.Minute) // no host changes while the hub makes a delta and the site applies it
+	s.AllowIdle(20 * time.Minute) // no host changes while a delta is made and applied, or a release hangs
 	return s.Roost(ctx, "fleet", "release", "push", s.Depot(n), "--release", s.Digest(n))
 }
 
