@@ -17,6 +17,7 @@ import (
 	"io/fs"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -30,22 +31,38 @@ import (
 // Tree holds the files of a directory by their paths.
 type Tree map[string]patch.Object
 
-// Read reads a directory, and checks the names and types of all fields.
+var (
+	used = regexp.MustCompile(`^(fleet|(groups|sites)/[^/]+)\.yaml$`)
+	// Other YAML files, names without a suffix, and links to directories, which are not followed.
+	misplaced = regexp.MustCompile(`(?i:\.ya?ml)$|^(groups|sites)(/[a-z0-9-]+)?$`)
+)
+
+// Read reads a directory, and checks the names and types of all fields. It refuses a file that seems to be meant for
+// it but would have no effect, and ignores hidden ones.
 func Read(dir fs.FS) (Tree, error) {
 	t := Tree{}
 	var errs []error
-	for _, pattern := range []string{"fleet.y*ml", "groups/*", "sites/*"} {
-		paths, _ := fs.Glob(dir, pattern) // the pattern is valid
-		for _, path := range paths {
-			if strings.HasSuffix(path, ".yml") {
-				errs = append(errs, fmt.Errorf("cannot use %s: want the suffix .yaml", path))
-			} else if strings.HasSuffix(path, ".yaml") {
-				var err error
-				if t[path], err = readFile(dir, path); err != nil {
-					errs = append(errs, fmt.Errorf("cannot use %s: %w", path, err))
-				}
+	err := fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case name != "." && strings.HasPrefix(entry.Name(), "."):
+			if entry.IsDir() {
+				return fs.SkipDir
 			}
+		case entry.IsDir():
+		case used.MatchString(name):
+			t[name], err = readFile(dir, name)
+		case misplaced.MatchString(name):
+			err = errors.New("want fleet.yaml, groups/NAME.yaml or sites/NAME.yaml")
 		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("cannot use %s: %w", name, err))
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the directory: %w", err)
 	}
 	if len(t) == 0 && len(errs) == 0 {
 		return nil, errors.New("cannot use the directory: it has none of fleet.yaml, groups/NAME.yaml and sites/NAME.yaml")
@@ -59,7 +76,7 @@ func readFile(dir fs.FS, path string) (patch.Object, error) {
 		return nil, err
 	}
 	var config spec.SiteConfig
-	if err := document.Read(text, &config); err != nil {
+	if err := document.ReadStrict(text, &config); err != nil {
 		return nil, err
 	}
 	var generic map[string]any

@@ -26,6 +26,7 @@ var (
 // checker compares YAML nodes with their target types.
 type checker struct {
 	warnings []string // values that decode, but probably not as intended
+	exact    bool     // the case of field names matters
 }
 
 // check returns the first mismatch between a node and its target type. It also tags scalars for string fields as
@@ -73,8 +74,12 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 		case t.Kind() == reflect.Map:
 			valueType = t.Elem()
 		default:
-			if valueType = known[strings.ToLower(key.Value)].Type; valueType == nil {
+			f := known[strings.ToLower(key.Value)]
+			if valueType = f.Type; valueType == nil {
 				return unknownFieldError(key, known)
+			}
+			if c.exact && f.Name != key.Value {
+				return fmt.Errorf("line %d: unknown field %q; did you mean %s?", key.Line, key.Value, f.Name)
 			}
 			if first := lines[strings.ToLower(key.Value)]; first > 0 {
 				c.warnings = append(c.warnings, fmt.Sprintf("line %d: %s repeats the field on line %d, and may "+

@@ -1,0 +1,32 @@
+package tree
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// TestRead adds one file to a directory. It is used, refused or harmless, but never lost in silence.
+func TestRead(t *testing.T) {
+	const dns = "dns: [192.0.2.1]\n"
+	for _, test := range []struct{ name, text, refusal string }{
+		{"sites/a.yaml", dns, ""},
+		{"sites/a.yaml", dns + "---\nntp: [b.example]\n", "are ignored"},
+		{"sites/a.yaml", "SearchDomains: [b.example]\n", "did you mean searchDomains?"},
+		{"sites/a.yml", dns, "want fleet.yaml"}, {"sites/a.YAML", dns, "want fleet.yaml"},
+		{"sites/a", dns, "want fleet.yaml"}, {"site/a.yaml", dns, "want fleet.yaml"},
+		{"sites/shops/a.yaml", dns, "want fleet.yaml"}, {"a.yaml", dns, "want fleet.yaml"},
+		{"sites/README", "?", ""}, {"sites/a.yaml~", "?", ""}, {".ci/run.yml", "?", ""}, {".ci.yml", "?", ""},
+	} {
+		files, err := Read(fstest.MapFS{
+			"fleet.yaml": {Data: []byte("ntp: [a.example]\n")}, test.name: {Data: []byte(test.text)},
+		})
+		if (err == nil) != (test.refusal == "") || !strings.Contains(fmt.Sprint(err), test.refusal) {
+			t.Errorf("%s with %q: got %v, want %q", test.name, test.text, err, test.refusal)
+		}
+		if got := files.For("shops", "a"); err == nil && (got["dns"] != nil) != (test.text == dns) {
+			t.Errorf("%s: the site gets %v", test.name, got)
+		}
+	}
+}
