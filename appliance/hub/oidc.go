@@ -38,9 +38,10 @@ type OIDC struct {
 
 // OIDCRole gives a role to the users whose claim has a value.
 type OIDCRole struct {
-	Value  string   `json:"value"`
-	Role   string   `json:"role"`             // reader or operator
-	Groups []string `json:"groups,omitempty"` // the default is all
+	Value     string   `json:"value"`
+	Role      string   `json:"role"` // reader or operator
+	Groups    []string `json:"groups,omitempty"`
+	AllGroups bool     `json:"allGroups,omitempty"`
 }
 
 // Validate checks the settings without contacting the issuer.
@@ -51,6 +52,9 @@ func (o *OIDC) Validate() error {
 	for _, r := range o.Roles {
 		if r.Value == "" || r.Role != reader && r.Role != operator {
 			return errors.New("each of roles needs a value, and the role reader or operator; an admin needs a key")
+		}
+		if r.AllGroups == (len(r.Groups) > 0) {
+			return fmt.Errorf("the role for %q needs either groups or allGroups: true", r.Value)
 		}
 		for _, group := range r.Groups {
 			if err := charter.CheckName("group", group); err != nil {

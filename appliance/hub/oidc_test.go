@@ -46,7 +46,8 @@ func TestRealIssuer(t *testing.T) {
 		Issuer: g.issuer(), ClientID: "roost-hub", ClientSecret: g.secret,
 		Scopes: []string{"groups"}, Client: g.Client(),
 		Roles: []hub.OIDCRole{
-			{Value: "noc", Role: "reader"}, {Value: "shop-operations", Role: "operator", Groups: []string{"shops"}},
+			{Value: "noc", Role: "reader", AllGroups: true},
+			{Value: "shop-operations", Role: "operator", Groups: []string{"shops"}},
 		},
 	}
 	check(t, f.config.OIDC.Validate())

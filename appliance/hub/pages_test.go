@@ -159,6 +159,10 @@ func TestOIDC(t *testing.T) {
 		Roles: []hub.OIDCRole{{Value: "ops", Role: "operator", Groups: []string{"shops"}}},
 	}
 	check(t, f.config.OIDC.Validate())
+	unlimited := *f.config.OIDC
+	if unlimited.Roles = []hub.OIDCRole{{Value: "ops", Role: "operator"}}; unlimited.Validate() == nil {
+		t.Error("a role without groups is accepted")
+	}
 	f.start()
 	shop := f.site("shop", "shops")
 	f.site("mill", "mills")
