@@ -43,6 +43,10 @@ func ParseSelector(text string) (out Selector, err error) {
 			return nil, Invalid.Errorf("cannot use %q in a selector: want KEY=VALUE, KEY!=VALUE, KEY or !KEY, "+
 				"separated by commas, such as group=shops,region=north", part)
 		}
+		states := []string{SitePlanned, SiteConnected, SiteSilent, SiteOffline}
+		if unknown := term.unmatched(states); term.key == "state" && unknown != "" {
+			return nil, Invalid.Errorf("cannot select the state %q: want %s", unknown, strings.Join(states, ", "))
+		}
 		out = append(out, term)
 	}
 	return out, nil
@@ -62,6 +66,32 @@ func (s Selector) Matches(values func(key string) []string) bool {
 		}
 	}
 	return true
+}
+
+// unmatched returns a pattern of the term that matches none of the values, or "".
+func (t selectorTerm) unmatched(values []string) string {
+	for _, pattern := range t.patterns {
+		if !slices.ContainsFunc(values, func(value string) bool { ok, _ := path.Match(pattern, value); return ok }) {
+			return pattern
+		}
+	}
+	return ""
+}
+
+// CheckSpelling refuses a selector that compares with a name, a group or a label that no site has, because a typo
+// after != would select the sites that were to be spared. values returns the values of all sites for a key.
+func (s Selector) CheckSpelling(values func(key string) []string) error {
+	for _, term := range s {
+		switch all := values(term.key); {
+		case term.key == "name" || term.key == "group":
+			if unknown := term.unmatched(all); unknown != "" {
+				return Invalid.Errorf("cannot use selector: none of your sites has the %s %q", term.key, unknown)
+			}
+		case term.key != "version" && term.patterns != nil && len(all) == 0:
+			return Invalid.Errorf("cannot use selector: none of your sites has the label %s", term.key)
+		}
+	}
+	return nil
 }
 
 // Groups returns the groups that the selector is limited to, or nil if it can match any group.

@@ -70,7 +70,15 @@ func (o *campaignFlags) start(c *cobra.Command, hub *hubclient.Client, request a
 // awaitCampaign prints a campaign, after it has stopped running if wait is set. It outlasts a restart of the hub.
 func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campaign, wait cli.Wait,
 	format string) error {
+	shown := ""
 	for began := time.Now(); wait.On && campaign.State == api.Running; {
+		if shown == "" {
+			fmt.Fprintf(c.ErrOrStderr(), "Waiting for campaign %s; it continues after Ctrl-C.\n", campaign.ID)
+		}
+		if now := describeWave(campaign); now != shown {
+			shown = now
+			fmt.Fprintf(c.ErrOrStderr(), "%6s  %s\n", shortDuration(time.Since(began)), now)
+		}
 		if wait.Timeout > 0 && time.Since(began) > wait.Timeout {
 			return fmt.Errorf("campaign %s is still running after %s; see roost campaign status", campaign.ID,
 				wait.Timeout)
@@ -94,6 +102,21 @@ func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campai
 	return fmt.Errorf("campaign %s is %s: %s", campaign.ID, campaign.State, campaign.Reason)
 }
 
+func waveName(c *api.Campaign, wave int) string {
+	if wave == 0 && !c.StageOnly {
+		return "canaries"
+	}
+	return "wave " + strconv.Itoa(wave)
+}
+
+// describeWave returns the progress of the newest wave in one line.
+func describeWave(c *api.Campaign) string {
+	if c.Wave < 0 || c.Wave >= len(c.Progress) {
+		return "no progress"
+	}
+	return waveName(c, c.Wave) + ": " + dash(countsOf(c.Progress[c.Wave], api.TaskStates()...))
+}
+
 func printCampaign(w io.Writer, format string, c *api.Campaign) error {
 	t := cli.Table{Head: []string{"CAMPAIGN", c.ID}, Value: c}
 	t.Rows = [][]string{{"rolls out", c.Title()}, {"state", string(c.State)}}
@@ -101,11 +124,7 @@ func printCampaign(w io.Writer, format string, c *api.Campaign) error {
 		t.Rows = append(t.Rows, []string{"reason", c.Reason})
 	}
 	for wave, counts := range c.Progress {
-		name := "wave " + strconv.Itoa(wave)
-		if wave == 0 && !c.StageOnly {
-			name = "canaries"
-		}
-		t.Rows = append(t.Rows, []string{name, dash(countsOf(counts, api.TaskStates()...))})
+		t.Rows = append(t.Rows, []string{waveName(c, wave), dash(countsOf(counts, api.TaskStates()...))})
 	}
 	for _, f := range c.Failures {
 		t.Rows = append(t.Rows, []string{fmt.Sprint(f.Count, " failed"), f.Reason + " (" + someNames(f.Sites) + ")"})
@@ -134,7 +153,11 @@ func campaignStartCommand() *cobra.Command {
 	c.Flags().BoolVar(&options.StageOnly, "stage-only", false, "only copy the releases to the sites")
 	c.Flags().IntVar(&options.StageParallelism, "downloads", 0, "number of sites that download at once (default 50)")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		request.Version, request.Select = images.Version(args[0]), *selector
+		version, err := images.ParseVersion(args[0])
+		if err != nil {
+			return cli.Usage(c, fmt.Errorf("%w; a campaign has all recipes of a version", err))
+		}
+		request.Version, request.Select = version, *selector
 		return options.start(c, hub, request)
 	})
 	return c

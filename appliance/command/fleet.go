@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -26,8 +27,20 @@ func Fleet() *cobra.Command {
 	)
 }
 
+// selectFlag defines --select. If it is repeated, all selectors must match.
 func selectFlag(c *cobra.Command) *string {
-	return c.Flags().String("select", "", "only sites that match, such as group=shops,region=north,name=berlin-*")
+	var all []string
+	selector := new(string)
+	c.Flags().Func("select", "only sites that match a `selector`, such as group=shops,region=north,name=berlin-*",
+		func(text string) error {
+			if strings.TrimSpace(text) == "" { // an unset variable of a script must not select all sites
+				return errors.New("want a selector")
+			}
+			all = append(all, text)
+			*selector = strings.Join(all, ",")
+			return nil
+		})
+	return selector
 }
 
 func sitePath(name string) string { return "/v1/sites/" + url.PathEscape(name) }

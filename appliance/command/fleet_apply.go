@@ -24,11 +24,12 @@ import (
 
 // application is one run of roost fleet apply.
 type application struct {
-	selector, out                      string
+	out                                string
 	dryRun, yes, overwrite, skipChecks bool
 
-	orders  []plannedOrder
-	changes map[string][]string // names of sites, by the description of their changes
+	orders   []plannedOrder
+	withheld []string            // sites whose drift prevents a change
+	changes  map[string][]string // names of sites, by the description of their changes
 }
 
 type plannedOrder struct {
@@ -44,12 +45,11 @@ func fleetApplyCommand() *cobra.Command {
 		Long: "Merge fleet.yaml, groups/GROUP.yaml and sites/NAME.yaml for each site, show how the result differs " +
 			"from the site's last order, sign an order for each site that changes, and start a campaign.\n\n" +
 			"An order owns the fields that it names, and the site keeps the others. A site that has changed an " +
-			"owned field is skipped, unless you use --overwrite.",
+			"owned field is skipped, unless you use --overwrite; the command fails if that withholds a change.",
 		Example: "  roost fleet apply fleet --dry-run\n  roost fleet apply fleet --select group=shops --wait",
 		Args:    cli.Exact(1),
 	}
-	f, options := c.Flags(), defineCampaign(c)
-	f.StringVar(&a.selector, "select", "", "only sites that match, such as group=shops,region=north")
+	f, options, selector := c.Flags(), defineCampaign(c), selectFlag(c)
 	f.BoolVar(&a.dryRun, "dry-run", false, "only show the changes")
 	f.BoolVar(&a.yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&a.overwrite, "overwrite", false, "also configure sites that have drifted, and discard their changes")
@@ -57,46 +57,68 @@ func fleetApplyCommand() *cobra.Command {
 		"leave validation to the sites, for files that refer to settings which they do not own")
 	f.StringVar(&a.out, "out", "", "write the orders to this directory for roost site order, and start no campaign")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		if err := a.plan(c, hub, args[0]); err != nil {
+		if err := a.plan(c, hub, args[0], *selector); err != nil {
 			return err
 		}
-		if a.print(c.OutOrStdout()); a.dryRun || len(a.orders) == 0 {
-			return nil
+		if a.dryRun {
+			return a.print(c.OutOrStdout(), *options.format)
 		}
-		if err := confirm(c, a.yes, fmt.Sprintf("Sign orders for %d sites?", len(a.orders))); err != nil {
+		if err := a.run(c, hub, options); err != nil || len(a.withheld) == 0 {
 			return err
 		}
-		request, err := a.sign(hub)
-		if err != nil || a.out != "" {
-			return err
-		}
-		return options.start(c, hub, request)
+		return fmt.Errorf("cannot configure %s, because of drift; undo it, or use --overwrite", someNames(a.withheld))
 	})
 	return c
 }
 
-func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir string) error {
+func (a *application) run(c *cobra.Command, hub *hubclient.Client, options *campaignFlags) error {
+	w := c.OutOrStdout()
+	if *options.format != "table" { // the output is the campaign
+		w = c.ErrOrStderr()
+	}
+	if err := a.print(w, "table"); err != nil || len(a.orders) == 0 {
+		return err
+	}
+	if err := confirm(c, a.yes, fmt.Sprintf("Sign orders for %d sites?", len(a.orders))); err != nil {
+		return err
+	}
+	request, err := a.sign(hub)
+	if err != nil || a.out != "" {
+		return err
+	}
+	return options.start(c, hub, request)
+}
+
+func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selector string) error {
 	files, err := tree.Read(os.DirFS(dir))
 	if err != nil {
 		return err
 	}
-	sites, err := listWithDocuments(c, hub, a.selector)
+	sites, err := listWithDocuments(c, hub, selector)
 	if err != nil {
 		return err
 	}
+	if len(sites) == 0 {
+		return errors.New("cannot configure sites: none is selected; see roost fleet sites")
+	}
 	a.changes = map[string][]string{}
-	groups := map[string]string{}
 	for _, s := range sites {
 		admission, err := hub.Admission(&s, s.Name) // otherwise the hub could choose the files
 		if err == nil {
-			groups[s.Name] = admission.Group
 			err = a.planSite(hub, s, admission, files.For(admission.Group, s.Name))
 		}
 		if err != nil {
 			return fmt.Errorf("cannot configure site %s: %w", s.Name, err)
 		}
 	}
-	if unused := files.Unused(groups); a.selector == "" && len(unused) > 0 {
+	if sites, err = hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", nil); err != nil {
+		return err
+	}
+	groups := map[string]string{}
+	for _, s := range sites {
+		groups[s.Name] = s.Group
+	}
+	if unused := files.Unused(groups); len(unused) > 0 {
 		fmt.Fprintf(c.ErrOrStderr(), "warning: none of your sites uses %s\n", someNames(unused))
 	}
 	return nil
@@ -112,6 +134,9 @@ func (a *application) planSite(hub *hubclient.Client, s api.FleetSite, admission
 	lines := tree.Changes(before, want)
 	switch {
 	case len(s.Drift) > 0 && !a.overwrite:
+		if len(lines) > 0 {
+			a.withheld = append(a.withheld, s.Name)
+		}
 		lines = []string{"skipped, because it has changed " + strings.Join(s.Drift, ", ") + "; see --overwrite"}
 	case len(s.Drift)+len(lines) == 0:
 		return nil
@@ -136,19 +161,31 @@ func (a *application) planSite(hub *hubclient.Client, s api.FleetSite, admission
 	for i := range lines {
 		lines[i] = cli.Printable(lines[i])
 	}
-	text := strings.Join(lines, "\n  ")
+	text := strings.Join(lines, "\n")
 	a.changes[text] = append(a.changes[text], s.Name)
 	return nil
 }
 
 // print shows sites with equal changes together.
-func (a *application) print(w io.Writer) {
-	for _, text := range slices.Sorted(maps.Keys(a.changes)) {
-		fmt.Fprintf(w, "%s:\n  %s\n", someNames(a.changes[text]), text)
+func (a *application) print(w io.Writer, format string) error {
+	type entry struct {
+		Sites   []string `json:"sites"`
+		Changes []string `json:"changes"`
 	}
-	if len(a.orders) == 0 {
+	plan := []entry{}
+	for _, text := range slices.Sorted(maps.Keys(a.changes)) {
+		plan = append(plan, entry{a.changes[text], strings.Split(text, "\n")})
+	}
+	if format != "table" {
+		return cli.Table{Value: plan}.Print(w, format)
+	}
+	for _, e := range plan {
+		fmt.Fprintf(w, "%s:\n  %s\n", someNames(e.Sites), strings.Join(e.Changes, "\n  "))
+	}
+	if len(plan) == 0 {
 		fmt.Fprintln(w, "No site needs an order.")
 	}
+	return nil
 }
 
 // sign signs the orders, and writes them to files if that was requested.

@@ -149,6 +149,20 @@ func (h *Hub) selected(c *call) ([]*site, error) {
 	return h.matching(c.person, selector), err
 }
 
+// selectorForChange parses a selector that decides which sites change, and checks it for typos.
+func (h *Hub) selectorForChange(p *api.Person, text string) (api.Selector, error) {
+	selector, err := api.ParseSelector(text)
+	if err != nil {
+		return nil, err
+	}
+	return selector, selector.CheckSpelling(func(key string) (all []string) {
+		for _, s := range h.matching(p, nil) {
+			all = append(all, s.values(key)...)
+		}
+		return all
+	})
+}
+
 func (h *Hub) matching(p *api.Person, selector api.Selector) (out []*site) {
 	for _, s := range h.byName {
 		if p.Covers(s.group) && selector.Matches(s.values) {

@@ -115,7 +115,7 @@ func (h *Hub) explain(r *run, s *api.CampaignSite) string {
 		return "the campaign is " + string(r.State)
 	case s.State == api.TaskStaged && s.Wave > r.Wave:
 		return "its wave has not begun"
-	case s.State == api.TaskWaiting:
+	case s.State == api.TaskWaiting && r.Kind == api.CampaignUpdate:
 		return cmp.Or(s.Reason, "other sites are downloading")
 	}
 	return s.Reason
@@ -198,7 +198,7 @@ func (h *Hub) includeOrdered(r *run) (sites []*site) {
 
 // includeBehind completes a campaign for a version, and returns its sites.
 func (h *Hub) includeBehind(c *call, r *run, in *api.CampaignRequest) ([]*site, error) {
-	selector, err := api.ParseSelector(in.Select)
+	selector, err := h.selectorForChange(c.person, in.Select)
 	if err != nil {
 		return nil, err
 	}
@@ -234,7 +234,7 @@ func (h *Hub) plan(r *run, sites []*site) (api.Campaign, []api.CampaignSite, err
 				Hint: "wait for it, or end it with roost campaign abort " + other.ID,
 			}
 		}
-		_, canary := s.Labels["canary"]
+		canary := !slices.Contains([]string{"", "false", "no"}, s.Labels["canary"])
 		candidates = append(candidates, campaign.Candidate{ID: s.id, Name: s.name, Canary: canary,
 			Connected: s.link != nil})
 	}

@@ -193,19 +193,33 @@ func (s *site) documents() api.FleetDocuments {
 	return api.FleetDocuments{Admission: s.Admission, Order: s.Order}
 }
 
+// lastOrder returns the order that a plan must compare with: one that waits for the site, or else the one that it has.
+// It has none if it has left and joined again, and an unknown one if it was restored from a backup.
+func (h *Hub) lastOrder(s *site) *api.SignedDocument {
+	if r, _ := h.assignment(s.id, api.CampaignConfigure); r != nil {
+		return r.orders[s.id].signed
+	}
+	if s.Report != nil && s.Report.Versions.Order.Compare(s.ordered) < 0 {
+		return nil
+	}
+	return s.Order
+}
+
 func (h *Hub) listSites(c *call, _ *nothing) (*api.HubPage[api.FleetSite], error) {
 	sites, err := h.selected(c)
 	if err != nil {
 		return nil, err
 	}
 	documents := c.query("documents") == "true" && !c.browser
+	if documents { // orders are about to be signed
+		if _, err := h.selectorForChange(c.person, c.query("select")); err != nil {
+			return nil, err
+		}
+	}
 	return page(c, sites, func(s *site) api.FleetSite {
 		out := s.show()
 		if documents {
-			out.Documents = s.documents()
-			if r, _ := h.assignment(s.id, api.CampaignConfigure); r != nil { // a plan must replace this one
-				out.Documents.Order = r.orders[s.id].signed
-			}
+			out.Documents = api.FleetDocuments{Admission: s.Admission, Order: h.lastOrder(s)}
 		}
 		return out
 	})

@@ -203,6 +203,8 @@ func TestHub(t *testing.T) {
 	if out := m.run("operator list"); strings.Contains(out, "fleet:") {
 		t.Error("the fleet's people remain operators")
 	}
+	m.run("site join --group shops") // it no longer has its order
+	m.until("fleet apply $/fleet --dry-run", `ntp: ["stick.example"]`)
 }
 
 // TestHubRetiredController joins a site whose controller was installed again. The hub learns of the former CA from the
@@ -283,7 +285,10 @@ func (m *member) update() {
 	m.controller.engine.bad = func(v images.Version) bool { duringCampaign(); return v == "3.0" }
 	m.controller.engine.mu.Unlock()
 	push("2.0", true)
-	m.run("campaign start 2.0 --soak 1s --wait", "1 done")
+	m.run("! campaign start 2.0 --select gruop!=shops", "none of your sites has the label gruop")
+	m.run("! campaign start 2.0 --select state!=silnet", "want planned, connected")
+	m.run("! campaign start 2.0 --site hub:lab", "use --select")
+	m.run("campaign start 2.0 --soak 1s --wait", "continues after Ctrl-C", "1 done")
 	push("3.0", true)
 	m.run("! campaign start 3.0 --soak 1s --wait", "is stopped: canary lab")
 	m.until("update list -o wide", "undo")
@@ -361,6 +366,10 @@ func (m *member) configure() {
 	m.until("fleet apply $/fleet --dry-run", "skipped, because it has changed ntp")
 	m.showsHub("is connected", "acme", "lab in shops", "drifted from it: ntp")
 	m.write("fleet/sites/lab.yaml", "updates: null\n")
+	m.run("! fleet apply $/fleet --yes", "cannot configure lab, because of drift")
+	m.run("fleet apply $/fleet --dry-run -o json", `"sites": [`)
+	m.run("! fleet apply $/fleet --select name!=lba", `none of your sites has the name "lba"`)
+	m.run("! fleet apply $/fleet --select state=silent --select name=lab", "none is selected")
 	m.run("fleet apply $/fleet --yes --overwrite --soak 1s --wait", "discards the site's changes of ntp", "1 done")
 	if out := m.run("site config", "b.example", "192.0.2.1"); strings.Contains(out, "2Mbit") {
 		m.t.Error("null has not removed the section")

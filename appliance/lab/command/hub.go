@@ -84,6 +84,7 @@ func hubCommand(name *string) *cobra.Command {
 }
 
 func (f *fleet) create(ctx context.Context, r *depot.Release) (err error) {
+	fmt.Fprintln(f.out, "Starting a hub and three sites; this takes a few minutes.")
 	names, proxies := []string{"direct", "proxied", "inspected"}, []uplink.Proxy{"", uplink.Tunnel, uplink.Inspect}
 	for i, proxy := range proxies { // first, because the uplinks have the hub's address
 		if _, err := f.hub.AddSite(ctx, i+1, lab.Uplink{Line: f.line, Proxy: proxy}); err != nil {
