@@ -73,7 +73,12 @@ type People struct {
 	DocumentHeader
 	Replaces DocumentVersion `json:"replaces"` // version that the signer edited
 	People   []Person        `json:"people"`   // users
+	// The last change of each key, including the keys that were removed.
+	Changes KeyChanges `json:"changes,omitempty"`
 }
+
+// KeyChanges maps public keys to the version of the list of people that last added, changed or removed them.
+type KeyChanges map[string]DocumentVersion
 
 // Admission binds the root certificate of a site to a name and a group. An admin of the charter signs it.
 type Admission struct {

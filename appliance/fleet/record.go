@@ -23,6 +23,8 @@ type Record struct {
 	Failed api.DocumentVersion `json:"failed,omitzero"`
 	// Linked is set while the hub sends the active controller its desired state. The trial of a release requires it.
 	Linked bool `json:"linked,omitempty"`
+	// Changes has the changes of all lists of people that the site has accepted.
+	Changes api.KeyChanges `json:"changes,omitempty"`
 }
 
 // Task is a task that has begun.
@@ -57,7 +59,13 @@ type Records interface {
 }
 
 // Open returns the verified documents of the fleet.
-func (r *Record) Open() (*charter.Fleet, error) { return charter.Open(r.Fleet, r.Documents) }
+func (r *Record) Open() (*charter.Fleet, error) {
+	f, err := charter.Open(r.Fleet, r.Documents)
+	if err != nil {
+		return nil, err
+	}
+	return f.Remember(r.Changes), nil
+}
 
 // Admission returns the site's admission, which was verified when it was stored.
 func (r *Record) Admission() *api.Admission {
@@ -96,7 +104,7 @@ func (r *Record) accept(site string, d api.FleetDocuments) error {
 	if err != nil {
 		return err
 	}
-	r.Documents.Charter, r.Documents.People = f.Documents.Charter, f.Documents.People
+	r.Documents.Charter, r.Documents.People, r.Changes = f.Documents.Charter, f.Documents.People, f.Changes
 	if d.Admission == nil || charter.Same(d.Admission, r.Documents.Admission) {
 		return nil
 	}

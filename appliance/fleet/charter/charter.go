@@ -5,7 +5,8 @@
 // checks against the same pinned key.
 //
 // Promises: a document is accepted only for its own kind and fleet, only from a signer with the right to sign it, and
-// never below a version that was accepted before. Dates are not used.
+// never below a version that was accepted before. Dates are not used. A list of people does not undo a removal or a
+// change that was accepted before, unless its signer has named that person again.
 package charter
 
 import (
@@ -30,6 +31,10 @@ type Fleet struct {
 	People  api.People // its list is empty if its signer is no longer an admin
 	// Documents has the signed charter and list of people.
 	Documents api.FleetDocuments
+	// Changes has the changes of all lists that were accepted. Store it with Documents, for [Fleet.Remember].
+	Changes api.KeyChanges
+	// Outdated has the entries of the signed list that predate one of Changes. They are omitted from People.
+	Outdated []api.Person
 
 	hubKey *ecdsa.PublicKey
 }
@@ -51,7 +56,7 @@ func Open(fleetKey string, d api.FleetDocuments) (*Fleet, error) {
 	if people, err := f.people(d.People); err == nil {
 		f.People = *people
 	}
-	f.People.Version = d.People.Version()
+	f.People.Version, f.Changes = d.People.Version(), f.People.Changes
 	return f, nil
 }
 
@@ -66,6 +71,7 @@ func (f *Fleet) With(d api.FleetDocuments) (next *Fleet, err error) {
 		if err := newer(&next.Charter, next.Charter.Version, f.Charter.Version); err != nil {
 			return nil, err
 		}
+		next = next.Remember(f.Changes)
 	}
 	if d.People == nil || Same(d.People, f.Documents.People) {
 		return next, nil
@@ -78,8 +84,8 @@ func (f *Fleet) With(d api.FleetDocuments) (next *Fleet, err error) {
 		return nil, err
 	}
 	changed := *next
-	changed.People, changed.Documents.People = *people, d.People
-	return &changed, nil
+	changed.People, changed.Documents.People, changed.Outdated = *people, d.People, nil
+	return changed.Remember(people.Changes), nil
 }
 
 // Same reports whether two documents have the same content.
@@ -167,7 +173,7 @@ func (f *Fleet) people(d *api.SignedDocument) (*api.People, error) {
 	if err := f.readFromAdmin(d, p, &p.DocumentHeader); err != nil {
 		return nil, err
 	}
-	return p, refusal(p, validatePeople(p.People))
+	return p, refusal(p, errors.Join(validatePeople(p.People), validateChanges(p)))
 }
 
 func (f *Fleet) readFromAdmin(d *api.SignedDocument, into any, header *api.DocumentHeader) error {

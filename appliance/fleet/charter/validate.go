@@ -14,6 +14,9 @@ const (
 	maxURLs   = 4
 	maxAdmins = 20
 	maxPeople = 500 // each can become an entry of a site's record
+
+	maxChanges  = 1000 // keys whose last change is remembered
+	maxKeyBytes = 64
 )
 
 // CheckName validates the name of a fleet, a site or a group. Such a name is also safe in paths and host names.
@@ -63,6 +66,18 @@ func validatePeople(people []api.Person) error {
 			if err := CheckName("group", group); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+func validateChanges(p *api.People) error {
+	if len(p.Changes) > maxChanges {
+		return fmt.Errorf("it has changes of %d keys, and the limit is %d", len(p.Changes), maxChanges)
+	}
+	for key, version := range p.Changes {
+		if len(key) > maxKeyBytes || version.Compare(p.Version) > 0 { // no later list could supersede it
+			return fmt.Errorf("the change of %.70q has an invalid key, or is newer than the list", key)
 		}
 	}
 	return nil

@@ -1,8 +1,8 @@
 // Package hubclient is a person's access to a hub, and through it to the sites of a fleet.
 //
 // The hub is not trusted. The login pins the fleet key, and keeps the newest charter and list of people that this
-// computer has seen, so a hub cannot make an admin edit an old list. A site's root certificate is used only if an admin
-// has signed its admission.
+// computer has seen, with the changes of the earlier lists. A site's root certificate is used only if an admin has
+// signed its admission.
 package hubclient
 
 import (
@@ -34,6 +34,21 @@ import (
 type Login struct {
 	Fleet     string             `json:"fleet"` // public fleet key
 	Documents api.FleetDocuments `json:"documents"`
+	Changes   api.KeyChanges     `json:"changes,omitempty"` // of all lists of people that this computer has seen
+}
+
+// LoginOf returns the login that stores a fleet.
+func LoginOf(f *charter.Fleet) *Login {
+	return &Login{Fleet: f.Charter.Fleet, Documents: f.Documents, Changes: f.Changes}
+}
+
+// Open returns the verified documents of the login.
+func (l *Login) Open() (*charter.Fleet, error) {
+	f, err := charter.Open(l.Fleet, l.Documents)
+	if err != nil {
+		return nil, err
+	}
+	return f.Remember(l.Changes), nil
 }
 
 // ErrNoLogin means that this computer is not logged in to a hub.
@@ -110,7 +125,7 @@ func Connect(ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Ro
 		return nil, false, err
 	}
 	c := &Client{Key: key, own: &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}}
-	if c.Fleet, err = charter.Open(l.Fleet, l.Documents); err != nil {
+	if c.Fleet, err = l.Open(); err != nil {
 		return nil, false, err
 	}
 	known := c.Fleet
@@ -128,7 +143,7 @@ func Connect(ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Ro
 	if err != nil {
 		return nil, false, err
 	}
-	l.Documents = c.Fleet.Documents
+	*l = *LoginOf(c.Fleet)
 	return c, c.Fleet != known, nil
 }
 
@@ -221,10 +236,11 @@ func (c *Client) Admit(ctx context.Context, a api.Admission, after api.DocumentV
 }
 
 // Publish signs a list of people, and sends it to the hub together with the charter of next, which may be c.Fleet.
-func (c *Client) Publish(ctx context.Context, next *charter.Fleet, people []api.Person) error {
-	signed, err := charter.Sign(&api.People{
-		DocumentHeader: next.Header(c.Fleet.People.Version, time.Now()), Replaces: c.Stored, People: people,
-	}, c.Key)
+// The keys in renew count as changed even if their entries are the same.
+func (c *Client) Publish(ctx context.Context, next *charter.Fleet, people []api.Person, renew ...string) error {
+	list := c.Fleet.NextPeople(next.Header(c.Fleet.People.Version, time.Now()), people, renew...)
+	list.Replaces = c.Stored
+	signed, err := charter.Sign(list, c.Key)
 	if err == nil {
 		next, err = next.With(api.FleetDocuments{People: signed})
 	}

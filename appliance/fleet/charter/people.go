@@ -1,0 +1,62 @@
+package charter
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"roost/appliance/api"
+)
+
+// A stolen or restored hub can give an admin an old list of people to edit, and the result has the newest version. To
+// refuse that list would also block the removals in all of its successors. It is therefore accepted, except for the
+// entries that predate a change which the reader has already seen.
+
+// Remember returns the fleet with more changes, and without the people whose entries predate them.
+func (f *Fleet) Remember(changes api.KeyChanges) *Fleet {
+	next := *f
+	next.Changes, next.People.People, next.Outdated = merge(f.Changes, changes), nil, slices.Clone(f.Outdated)
+	for _, p := range f.People.People {
+		if f.People.Changes[p.Key].Compare(next.Changes[p.Key]) < 0 {
+			next.Outdated = append(next.Outdated, p)
+		} else {
+			next.People.People = append(next.People.People, p)
+		}
+	}
+	return &next
+}
+
+// NextPeople returns the successor of the fleet's list of people. It records a change for each key whose entry differs,
+// and for the keys in renew.
+func (f *Fleet) NextPeople(header api.DocumentHeader, people []api.Person, renew ...string) *api.People {
+	changes := api.KeyChanges{}
+	for _, p := range slices.Concat(f.People.People, people) {
+		same := func(q api.Person) bool {
+			return p.Key == q.Key && p.Name == q.Name && p.Role == q.Role && slices.Equal(p.Groups, q.Groups)
+		}
+		if slices.Contains(renew, p.Key) || !slices.ContainsFunc(f.People.People, same) ||
+			!slices.ContainsFunc(people, same) {
+			changes[p.Key] = header.Version
+		}
+	}
+	return &api.People{DocumentHeader: header, People: people, Changes: merge(f.Changes, changes)}
+}
+
+// merge returns the newer change of each key. Above the limit it drops the oldest, so that a removal never fails. All
+// readers drop in the same order, so none keeps a change that its list has dropped.
+func merge(a, b api.KeyChanges) api.KeyChanges {
+	out := api.KeyChanges{}
+	maps.Copy(out, a)
+	for key, version := range b {
+		if version.Compare(out[key]) > 0 {
+			out[key] = version
+		}
+	}
+	if excess := len(out) - maxChanges; excess > 0 {
+		oldestFirst := func(x, y string) int { return cmp.Or(out[x].Compare(out[y]), cmp.Compare(x, y)) }
+		for _, key := range slices.SortedFunc(maps.Keys(out), oldestFirst)[:excess] {
+			delete(out, key)
+		}
+	}
+	return out
+}
