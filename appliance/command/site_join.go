@@ -95,11 +95,12 @@ func (j *joining) join(
 	m.Documents = hub.Fleet.Documents.NewerThan(hub.Fleet.Documents.Versions(), known.Versions())
 	m.Documents.Admission = known.Admission
 	listed, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(name))
-	if err != nil || listed.ID != have.Site || name != have.Name || group != have.Group ||
-		!slices.Equal(want.Retired, charter.Content[api.Admission](listed.Documents.Admission).Retired) {
+	last, invalid := hub.Admission(&listed, name)
+	if err != nil || invalid != nil || last.Site != have.Site || name != have.Name || group != have.Group ||
+		!slices.Equal(want.Retired, last.Retired) {
 		after := have.Version
-		if listed.Documents.Admission.Version().Compare(after) > 0 { // from an earlier attempt or membership
-			after = listed.Documents.Admission.Version()
+		if invalid == nil && last.Version.Compare(after) > 0 { // from an earlier attempt or membership
+			after = last.Version
 		}
 		if m.Documents.Admission, err = hub.Admit(c.Context(), want, after); err != nil {
 			return nil, err
