@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 )
 
@@ -17,7 +18,7 @@ func fleetPersonCommand() *cobra.Command {
 	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the fleet's people", Args: cli.Exact(0)}
 	format := cli.WideFlag(list)
 	list.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
-		return peopleTable(hub).Print(c.OutOrStdout(), *format)
+		return peopleTable(hub.Fleet).Print(c.OutOrStdout(), *format)
 	})
 	remove := &cobra.Command{
 		Use:   "remove NAME",
@@ -26,12 +27,12 @@ func fleetPersonCommand() *cobra.Command {
 			"An admin of the charter is removed with roost hub charter.",
 		Args: cli.Exact(1),
 		RunE: withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-			people := withoutPerson(hub.Fleet.People.People, args[0])
-			if len(people) == len(hub.Fleet.People.People) {
+			signed := slices.Concat(hub.Fleet.People.People, hub.Fleet.Outdated)
+			if len(withoutPerson(signed, args[0])) == len(signed) {
 				return fmt.Errorf("cannot remove %s: the list of people has no such name; roost hub charter removes "+
 					"an admin of the charter", args[0])
 			}
-			return publishPeople(c, hub, people)
+			return publishPeople(c, hub, withoutPerson(hub.Fleet.People.People, args[0]))
 		}),
 	}
 	return cli.Noun("person", "Manage who has access to the hub and its sites", list, personAddCommand(), remove)
@@ -63,14 +64,17 @@ func personAddCommand() *cobra.Command {
 				p.Key = cmp.Or(p.Key, other.Key)
 			}
 		}
-		if slices.ContainsFunc(hub.Fleet.Charter.Admins, func(a api.Person) bool {
-			return a.Name == p.Name || a.Key == p.Key
-		}) {
+		if clashes(p, hub.Fleet.Charter.Admins) {
 			return fmt.Errorf("cannot add %s: an admin of the charter has this name or key", p.Name)
 		}
-		return publishPeople(c, hub, append(withoutPerson(hub.Fleet.People.People, p.Name), p))
+		return publishPeople(c, hub, append(withoutPerson(hub.Fleet.People.People, p.Name), p), p.Key)
 	})
 	return c
+}
+
+// clashes reports whether one of others has the name or the key of a person.
+func clashes(p api.Person, others []api.Person) bool {
+	return slices.ContainsFunc(others, func(o api.Person) bool { return o.Name == p.Name || o.Key == p.Key })
 }
 
 func withoutPerson(people []api.Person, name string) []api.Person {
@@ -78,18 +82,26 @@ func withoutPerson(people []api.Person, name string) []api.Person {
 }
 
 // publishPeople prints the entire list, so that the signer sees what they have signed.
-func publishPeople(c *cobra.Command, hub *hubclient.Client, people []api.Person) error {
-	if err := hub.Publish(c.Context(), hub.Fleet, people); err != nil {
+func publishPeople(c *cobra.Command, hub *hubclient.Client, people []api.Person, renew ...string) error {
+	if err := hub.Publish(c.Context(), hub.Fleet, people, renew...); err != nil {
 		return err
 	}
-	return cmp.Or(saveLogin(hub.Fleet), peopleTable(hub).Print(c.OutOrStdout(), "table"))
+	return cmp.Or(saveLogin(hub.Fleet), peopleTable(hub.Fleet).Print(c.OutOrStdout(), "table"))
 }
 
-func peopleTable(hub *hubclient.Client) cli.Table {
-	people := hub.Fleet.Everyone()
+// warnOutdated reports the entries that the hub's list of people has brought back.
+func warnOutdated(c *cobra.Command, f *charter.Fleet) {
+	for _, p := range f.Outdated {
+		fmt.Fprintf(c.ErrOrStderr(), "Warning: the list of people undoes a removal or change of %s, which sites may "+
+			"have missed. An admin must repeat it with roost fleet person remove or add.\n", p.Name)
+	}
+}
+
+func peopleTable(f *charter.Fleet) cli.Table {
+	people := f.Everyone()
 	t := cli.Table{Head: []string{"NAME", "ROLE", "GROUPS", "KEY"}, Wide: []string{"KEY"}, Value: people}
 	for i, p := range people {
-		if i < len(hub.Fleet.Charter.Admins) {
+		if i < len(f.Charter.Admins) {
 			p.Role += " (charter)"
 		}
 		t.Rows = append(t.Rows, []string{p.Name, p.Role, cmp.Or(strings.Join(p.Groups, ","), "all"), p.Key})
