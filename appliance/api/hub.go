@@ -113,6 +113,8 @@ type PackageSearch struct {
 	Matches []PackageMatch `json:"matches"` // releases that contain a matching package
 	// Sites that were not or not fully searched: they have not reported, or the hub has no SBOM of a release of theirs.
 	Unknown []string `json:"unknown"`
+	// No release has a package of that name, in any version. The name may be wrong.
+	UnknownName bool `json:"unknownName,omitempty"`
 }
 
 // PackageMatch is a release with packages that match a search, and the sites that have it.

@@ -70,7 +70,8 @@ func fleetFindCommand() *cobra.Command {
 		Short: "Find the sites that have a package",
 		Long: "Find the sites that run a Debian package or a Go module, or have it in their fallback slot. The name " +
 			"may be that of a source package, and may be followed by <, <=, =, !=, >= or > and a version. If that " +
-			"version has no epoch or no Debian revision, those of the packages are ignored.",
+			"version has no epoch or no Debian revision, those of the packages are ignored. A package of " +
+			"version 2.12+really2.9 counts as 2.9.",
 		Example: "  roost fleet find 'openssl<3.5.4'\n  roost fleet find 'golang.org/x/net<0.38.0' -o wide",
 		Args:    cli.Exact(1),
 	}
@@ -86,6 +87,10 @@ func fleetFindCommand() *cobra.Command {
 				return dash(strings.Join(sites, ", "))
 			}
 			return dash(someNames(sites))
+		}
+		if found.UnknownName {
+			fmt.Fprintln(c.ErrOrStderr(), "warning: no release has a package of this name, in any version; "+
+				"it must be the name of a Debian package, its source, or a Go module")
 		}
 		if len(found.Unknown) > 0 {
 			fmt.Fprintf(c.ErrOrStderr(), "warning: not fully searched, because the hub has no SBOM or no report: %s\n",

@@ -24,7 +24,8 @@ type item struct {
 
 func itemsOf(inventory *sbom.Inventory) (out []item) {
 	for _, p := range inventory.Packages {
-		out = append(out, item{p.Name, string(p.Version), cmp.Or(p.Source, p.Name), string(p.SourceVersion)})
+		source, version := p.Origin()
+		out = append(out, item{p.Name, string(p.Version), cmp.Or(source, p.Name), string(version)})
 	}
 	for _, m := range inventory.Modules {
 		out = append(out, item{Name: m.Path, Version: m.Version})
@@ -46,14 +47,15 @@ func parseQuery(text string) (packageQuery, error) {
 	return packageQuery{m[1], m[2], m[3]}, nil
 }
 
+func (q packageQuery) names(p item) bool { return p.Name == q.name || p.Source == q.name }
+
 func (q packageQuery) matches(p item) bool {
-	version := p.Version
-	switch {
-	case p.Name == q.name:
-	case p.Source == q.name:
-		version = p.SourceVersion
-	default:
+	if !q.names(p) {
 		return false
+	}
+	version := p.Version
+	if p.Name != q.name {
+		version = p.SourceVersion
 	}
 	if q.operator == "" || version == "" { // a module of unknown version may be affected
 		return true
@@ -68,8 +70,21 @@ func (q packageQuery) matches(p item) bool {
 	return strings.Contains(q.operator, []string{"<", "=", ">"}[cmp.Compare(order, 0)+1])
 }
 
-// compareDebian ignores a package's epoch and revision if the wanted version has none, as advisories usually do not.
+var (
+	// reallyPrefix matches the epoch and the false version before "really" (Debian Policy, section 5.6.12.1).
+	reallyPrefix = regexp.MustCompile(`^(\d+:)?.*really\.?`)
+	repackSuffix = regexp.MustCompile(`[+~.](dfsg|ds|repack).*`)
+)
+
+// compareDebian ignores each of Debian's additions to an upstream version that the wanted version does not have, as
+// advisories usually do not.
 func compareDebian(have, want string) int {
+	if !reallyPrefix.MatchString(want) {
+		have = reallyPrefix.ReplaceAllString(have, "$1")
+	}
+	if !strings.Contains(want, "-") && !repackSuffix.MatchString(want) && !reallyPrefix.MatchString(want) {
+		have = repackSuffix.ReplaceAllString(have, "")
+	}
 	if _, rest, found := strings.Cut(have, ":"); found && !strings.Contains(want, ":") {
 		have = rest
 	}
@@ -90,15 +105,16 @@ func (h *Hub) findPackages(c *call, _ *nothing) (*api.PackageSearch, error) {
 		return nil, err
 	}
 	matches := map[images.Digest]*api.PackageMatch{}
+	out := &api.PackageSearch{Matches: []api.PackageMatch{}, Unknown: []string{}, UnknownName: true}
 	for digest, r := range h.releases {
 		m := &api.PackageMatch{Release: r.ReleaseRef}
 		for _, p := range r.Packages {
+			out.UnknownName = out.UnknownName && !query.names(p)
 			if query.matches(p) {
 				m.Packages, matches[digest] = append(m.Packages, p.Name+" "+p.Version), m
 			}
 		}
 	}
-	out := &api.PackageSearch{Matches: []api.PackageMatch{}, Unknown: []string{}}
 	for _, s := range sites {
 		h.searchSite(s, matches, out)
 	}

@@ -34,6 +34,19 @@ type Package struct {
 	SHA256        string             // of the .deb, hexadecimal
 }
 
+// Origin returns the source package under which Debian files the package's issues, and its version. The source of a
+// signed package has only signatures. Its issues belong to the source in its Built-Using, whose version is that of the
+// binary package for the kernel and for systemd-boot.
+func (p Package) Origin() (string, debversion.Version) {
+	switch {
+	case strings.HasPrefix(p.Source, "linux-signed-"):
+		return "linux", p.Version
+	case strings.HasPrefix(p.Source, "systemd-boot-efi-") && strings.HasSuffix(p.Source, "-signed"):
+		return "systemd", p.Version
+	}
+	return p.Source, p.SourceVersion
+}
+
 // Module is a Go module. The standard library has the path "stdlib".
 type Module struct {
 	Path    string
