@@ -45,11 +45,8 @@ func Backup(ctx context.Context, at database.Location, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if engine, err := directory.Engine(at.Dir); err != nil {
+	if err := checkEngine(at); err != nil {
 		return fmt.Errorf("cannot back up hub: %w", err)
-	} else if engine != "" && engine != at.Engine() { // a database from before a move would be stale
-		return fmt.Errorf("cannot back up hub from %s: it last ran with %s; use the same --database or "+
-			"ROOST_HUB_DATABASE as roost hub serve, whose unit reads /etc/default/roost-hub", at.Engine(), engine)
 	}
 	db, err := database.OpenReader(ctx, at)
 	if err != nil {
@@ -126,6 +123,9 @@ func Restore(ctx context.Context, at database.Location, r io.Reader, fleetKey *e
 		}
 		return change, true, nil
 	})
+	if err == nil {
+		err = directory.SetEngine(at.Dir, at.Engine())
+	}
 	if err != nil {
 		return fmt.Errorf("cannot restore hub: %w", err)
 	}

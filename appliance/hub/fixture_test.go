@@ -19,6 +19,7 @@ import (
 	"roost/appliance/certificate"
 	"roost/appliance/fleet"
 	"roost/appliance/hub"
+	"roost/appliance/hub/database/databasetest"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
 	"roost/appliance/link"
@@ -60,8 +61,12 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// newFixture creates a fleet whose hub is not running yet.
+// newFixture creates a fleet whose hub is not running yet. Without the URL of a database, the hub uses SQLite, except in
+// the scenario that runs all tests on PostgreSQL.
 func newFixture(t *testing.T, database string) *fixture {
+	if database == "" && scenario.Is("hub-postgresql") {
+		database = databasetest.PostgreSQL(t)
+	}
 	f := &fixture{t: t, address: linuxtest.Port(t), stop: func() {}}
 	f.config = hub.Config{
 		Dir: filepath.Join(t.TempDir(), "hub"), Database: database, Interval: 30 * time.Millisecond,

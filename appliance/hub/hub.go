@@ -116,6 +116,10 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
 	}
 	at := database.Location{Dir: config.Dir, URL: config.Database}
+	if err := checkEngine(at); err != nil {
+		return nil, fmt.Errorf("cannot open hub: %w; to change the engine, use roost hub backup and roost hub restore",
+			err)
+	}
 	if h.db, err = database.Open(ctx, at); err != nil {
 		return nil, err
 	}
@@ -133,6 +137,20 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 		return nil, fmt.Errorf("cannot open hub: %w", err)
 	}
 	return h, nil
+}
+
+// checkEngine refuses another database engine than the hub's, whose database would be empty or stale.
+func checkEngine(at database.Location) error {
+	engine, err := directory.Engine(at.Dir)
+	if err != nil || engine == "" || engine == at.Engine() {
+		return err
+	}
+	remedy := "set --database or ROOST_HUB_DATABASE"
+	if at.URL != "" {
+		remedy = "omit --database and ROOST_HUB_DATABASE"
+	}
+	return fmt.Errorf("its data is in %s, not in %s: %s (only the unit reads /etc/default/roost-hub)",
+		engine, at.Engine(), remedy)
 }
 
 func selfSigned(key *ecdsa.PrivateKey, name string) (*tls.Certificate, error) {

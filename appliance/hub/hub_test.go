@@ -93,15 +93,22 @@ func TestSee(t *testing.T) {
 // TestRestore moves an old backup to the other engine and a new hub key, as after a theft.
 func TestRestore(t *testing.T) {
 	t.Parallel()
-	postgres := databasetest.PostgreSQL(t) // it must outlast the hub
-	f := startHub(t, "")
+	databasetest.Each(t, testRestore)
+}
+
+func testRestore(t *testing.T, url string) {
+	f, other := startHub(t, url), ""
+	if f.config.Database == "" {
+		other = databasetest.PostgreSQL(t)
+		defer func() { f.stop() }() // before that server stops
+	}
 	sites := f.sites("shops", 1)
 	sites[0].With(func(s *hubtest.State) { s.Closed = true })
 	bob := f.person("bob", "admin")
 	f.push("2.0")
 	f.update("2.0")
 	var backup bytes.Buffer
-	check(t, hub.Backup(t.Context(), database.Location{Dir: f.config.Dir}, &backup))
+	check(t, hub.Backup(t.Context(), database.Location{Dir: f.config.Dir, URL: f.config.Database}, &backup))
 	check(t, f.admin.Publish(t.Context(), f.admin.Fleet, nil))
 	people := f.admin.Fleet.People.Version
 	await(t, "removal at the site", func() (api.DocumentVersion, bool) {
@@ -111,7 +118,7 @@ func TestRestore(t *testing.T) {
 	f.sites("later", 1)
 	f.stop()
 
-	f.config.Dir, f.config.Database = filepath.Join(t.TempDir(), "new"), postgres
+	f.config.Dir, f.config.Database = filepath.Join(t.TempDir(), "new"), other
 	check(t, f.NewHub(f.config.Dir, "https://"+f.address))
 	at, text := database.Location{Dir: f.config.Dir, URL: f.config.Database}, backup.Bytes()
 	if hub.Restore(t.Context(), at, bytes.NewReader(text), f.Admin) == nil ||
@@ -133,24 +140,6 @@ func TestRestore(t *testing.T) {
 	}
 	if c := get[api.Campaign](f, "/v1/campaigns/latest"); c.State != api.Paused || len(sites[0].State().Updates) > 0 {
 		t.Errorf("the campaign is %s, and the site has %v", c.State, sites[0].State().Updates)
-	}
-}
-
-// TestBackupAfterMove moves a hub to PostgreSQL and back. Each move leaves a stale database behind.
-func TestBackupAfterMove(t *testing.T) {
-	t.Parallel()
-	postgres := databasetest.PostgreSQL(t) // it must outlast the hub
-	f := newFixture(t, "")
-	for _, used := range []string{"", postgres, ""} {
-		f.config.Database = used
-		f.start()
-		for _, named := range []string{"", postgres} {
-			err := hub.Backup(t.Context(), database.Location{Dir: f.config.Dir, URL: named}, io.Discard)
-			if (err == nil) != (named == used) || err != nil && !strings.Contains(err.Error(), "--database") {
-				t.Errorf("the hub uses %q, and the backup %q: %v", used, named, err)
-			}
-		}
-		f.stop()
 	}
 }
 

@@ -32,6 +32,9 @@
 - {name: hub-fleet, tier: soak, limit: 30m,
    packages: [./appliance/hub], tests: [TestBadReleases],
    shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
+- {name: hub-postgresql, tier: soak, limit: 60m, needs: *browser,
+   packages: [./appliance/hub],
+   shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
 - {name: hub-pages, tier: soak, limit: 20m, needs: *browser,
    packages: [./appliance/hub], tests: [TestBrowser],
    shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and with none"}

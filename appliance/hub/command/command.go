@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -188,10 +189,18 @@ func restoreCommand() *cobra.Command {
 			return fmt.Errorf("cannot restore hub: %w", err)
 		}
 		defer file.Close()
-		if err := hub.Restore(c.Context(), location(args[0]), file, key); err != nil {
+		at := location(args[0])
+		if err := hub.Restore(c.Context(), at, file, key); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(c.OutOrStdout(), "Restored the hub. Start it with: roost hub serve %s\n", args[0])
+		how, flag := "with", ""
+		if given, _ := c.Flags().GetString("database"); given != "" {
+			flag = " --database '" + strings.ReplaceAll(given, "'", "%27") + "'"
+		} else if at.URL != "" { // it may have a password
+			how = "with the same ROOST_HUB_DATABASE and"
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "Restored the hub to %s. Start it %s: roost hub serve %s%s\n",
+			at.Engine(), how, args[0], flag)
 		return err
 	}
 	return c

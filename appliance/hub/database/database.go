@@ -337,7 +337,9 @@ func (db *DB) TrimAudit(ctx context.Context, before string) error {
 // Import fills a database that has no sites in one transaction. next returns false after the last record.
 func (db *DB) Import(ctx context.Context, next func() (Change, bool, error)) error {
 	return db.transaction(ctx, nil, func(ctx context.Context, tx *sql.Tx) error {
-		err := query(ctx, tx, Sites, "LIMIT 1", nil, func(Row) error { return errors.New("the database is not empty") })
+		err := query(ctx, tx, Sites, "LIMIT 1", nil, func(Row) error {
+			return errors.New("the database is not empty; use a new directory for SQLite, or a new PostgreSQL database")
+		})
 		for more := err == nil; more && err == nil; {
 			var c Change
 			if c, more, err = next(); more && err == nil {

@@ -79,7 +79,7 @@ func Read(path string) (id Identity, err error) {
 	return id, nil
 }
 
-// SetEngine records the database engine with which the hub has started.
+// SetEngine records the database engine that has the hub's data.
 func SetEngine(path, engine string) error {
 	dir, err := durable.Open(path, 0o600)
 	if err != nil {
@@ -88,7 +88,7 @@ func SetEngine(path, engine string) error {
 	return dir.Write(engineFile, []byte(engine))
 }
 
-// Engine returns the database engine with which the hub last started, or "" if it never has.
+// Engine returns the database engine that has the hub's data, or "" before its first start or restore.
 func Engine(path string) (string, error) {
 	text, err := os.ReadFile(filepath.Join(path, engineFile))
 	if errors.Is(err, fs.ErrNotExist) {
