@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"time"
@@ -25,8 +26,29 @@ const (
 	chunkTimeout = 2 * time.Minute // enough for the lowest rate
 )
 
+// outgoingBackup is a backup whose upload has begun. It stays open, because the hub can resume only the same file, and
+// the site makes a new one each hour.
+type outgoingBackup struct {
+	file     *os.File
+	uploaded func(context.Context) error
+	opened   time.Time
+}
+
+// closeOutgoing gives up the upload that has begun, if any. The caller holds m.uploading.
+func (m *Manager) closeOutgoing() {
+	if m.outgoing != nil {
+		m.outgoing.file.Close()
+		m.outgoing = nil
+	}
+}
+
 // keepBackups uploads a backup each day. The hub's record decides whether one is due.
 func (m *Manager) keepBackups(ctx context.Context) {
+	defer func() {
+		m.uploading.Lock()
+		defer m.uploading.Unlock()
+		m.closeOutgoing()
+	}()
 	for delay := m.config.Timing.Retry; sleep.For(ctx, delay); {
 		err := m.uploadBackup(ctx, lastSlot(m.config.Site, time.Now()))
 		m.warn(ctx, "cannot upload a backup to the hub; retrying", err)
@@ -44,13 +66,17 @@ func lastSlot(site string, now time.Time) time.Time {
 	return now.Add(-offset).Truncate(day).Add(offset)
 }
 
-// uploadBackup uploads the newest backup, unless the hub has received one after the given time.
+// uploadBackup uploads the newest backup, unless the hub has received one after the given time. It resumes an
+// upload that began after that time.
 func (m *Manager) uploadBackup(ctx context.Context, after time.Time) error {
 	m.uploading.Lock()
 	defer m.uploading.Unlock()
 	m.mu.Lock()
 	s, recent := m.session, m.backup.After(after)
 	m.mu.Unlock()
+	if m.outgoing != nil && m.outgoing.opened.Before(after) {
+		m.closeOutgoing()
+	}
 	if s == nil || recent {
 		return nil
 	}
@@ -58,27 +84,33 @@ func (m *Manager) uploadBackup(ctx context.Context, after time.Time) error {
 	if err != nil || !r.Allows(api.AllowBackup) {
 		return err
 	}
-	file, uploaded, err := m.config.Backup(ctx)
-	if file == nil {
-		return err
+	if m.outgoing == nil {
+		file, uploaded, err := m.config.Backup(ctx)
+		if file == nil {
+			return err
+		}
+		m.outgoing = &outgoingBackup{file, uploaded, time.Now()}
 	}
-	defer file.Close()
 	bulk := link.NewClient(s.config)
 	defer bulk.Close()
 	rate, _ := r.Rate.Bytes() // validated when it was stored
-	if err := upload(ctx, bulk, file, rate); err != nil {
+	if err := upload(ctx, bulk, m.outgoing.file, rate); err != nil {
+		if api.Invalid.In(err) { // the hub will never accept this file
+			m.closeOutgoing()
+		}
 		return err
 	}
+	defer m.closeOutgoing()
 	m.mu.Lock()
 	m.backup = time.Now()
 	m.mu.Unlock()
-	return uploaded(ctx)
+	return m.outgoing.uploaded(ctx)
 }
 
 // upload sends a file in chunks. The first is empty, and its response shows where an earlier attempt has stopped.
 func upload(ctx context.Context, hub *link.Client, file *os.File, rate int64) error {
 	hash := sha256.New()
-	size, err := io.Copy(hash, file)
+	size, err := io.Copy(hash, io.NewSectionReader(file, 0, math.MaxInt64))
 	if err != nil {
 		return err
 	}

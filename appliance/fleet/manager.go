@@ -70,8 +70,9 @@ type Manager struct {
 	update  lane
 	order   lane
 
-	working   sync.Mutex // held while a task begins, and while an order changes the site
-	uploading sync.Mutex // held while a backup is uploaded
+	working   sync.Mutex      // held while a task begins, and while an order changes the site
+	uploading sync.Mutex      // held while a backup is uploaded
+	outgoing  *outgoingBackup // guarded by uploading; nil unless an upload has failed
 
 	mu      sync.Mutex // guards the fields below, and those of the lanes
 	session *session   // nil while the link is down

@@ -82,7 +82,7 @@ func (h *Hub) ownAlarms(now time.Time) (out []alarm) {
 			newest = s.backups[0].Time
 		}
 		if s.link != nil && s.allows(api.AllowBackup) && now.Sub(newest) > backupAge && !h.warmingUp(now) {
-			add("site-backup-old", newest.Add(backupAge), "the hub has received no backup for two days")
+			add("site-backup-old", newest.Add(backupAge), "the hub has received no new backup for two days")
 		}
 	}
 	if !h.warmingUp(now) {

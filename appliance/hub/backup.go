@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	backupFormat = "20060102T150405.000Z.backup" // a file is named for its arrival
+	backupFormat = "20060102T150405.000Z"
 	dailyKept    = 7
 	weeklyKept   = 4
 	maxChunk     = 4 << 20 // bytes
@@ -39,6 +39,11 @@ func (h *Hub) backupRoutes() []*route {
 }
 
 func (h *Hub) backupDir(site string) string { return filepath.Join(h.config.Dir, "backups", site) }
+
+// backupName names a backup for its arrival and its digest.
+func backupName(arrived time.Time, digest images.Digest) string {
+	return arrived.UTC().Format(backupFormat) + "-" + digest.Hex()[:12] + ".backup"
+}
 
 func (h *Hub) loadBackups() (err error) {
 	for _, s := range h.sites {
@@ -56,7 +61,8 @@ func listBackups(dir string) (out []api.FleetBackup, err error) {
 		return nil, nil
 	}
 	for _, e := range slices.Backward(entries) {
-		at, other := time.Parse(backupFormat, e.Name())
+		stamp, _, _ := strings.Cut(e.Name(), "-")
+		at, other := time.Parse(backupFormat, stamp)
 		if info, gone := e.Info(); other == nil && gone == nil {
 			out = append(out, api.FleetBackup{Name: e.Name(), Time: at, Size: info.Size()})
 		}
@@ -64,17 +70,20 @@ func listBackups(dir string) (out []api.FleetBackup, err error) {
 	return out, err
 }
 
-// expiredBackups returns all but the newest backup of each of 7 days and of 4 earlier weeks. It uses times of arrival,
-// so a site can replace only the backup of the present day, whatever it uploads.
+// expiredBackups returns all but the 7 newest backups that are the first or the last of their day, and the newest of
+// the others in each of 4 weeks. The first precedes that day's updates. It uses times of arrival, so a site can add
+// only two a day, whatever it uploads.
 func expiredBackups(backups []api.FleetBackup) (out []api.FleetBackup) {
-	days, weeks := map[string]bool{}, map[[2]int]bool{}
-	for _, b := range backups {
-		day := b.Time.Format(time.DateOnly)
+	day := func(i int) string { return backups[i].Time.Format(time.DateOnly) }
+	daily, weeks := 0, map[[2]int]bool{}
+	for i, b := range backups {
 		year, week := b.Time.ISOWeek()
 		switch {
-		case !days[day] && len(days) < dailyKept:
-			days[day] = true
-		case !days[day] && !weeks[[2]int{year, week}] && len(weeks) < weeklyKept:
+		case i > 0 && i < len(backups)-1 && day(i-1) == day(i+1):
+			out = append(out, b)
+		case daily < dailyKept:
+			daily++
+		case !weeks[[2]int{year, week}] && len(weeks) < weeklyKept:
 			weeks[[2]int{year, week}] = true
 		default:
 			out = append(out, b)
@@ -97,25 +106,44 @@ func (h *Hub) receiveBackup(c *call, w http.ResponseWriter) error {
 	}
 	defer c.site.uploading.Unlock()
 	http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
-	file, received, err := openPartial(h.backupDir(c.site.id), digest.Hex())
+	received, err := h.storeChunk(c, digest, size, offset)
 	if err != nil {
 		return err
+	}
+	w.Header().Set("Content-Type", "application/json")
+	json.NewEncoder(w).Encode(api.BackupUpload{Received: received}) // the site is gone if this fails
+	return nil
+}
+
+// storeChunk returns how much of a backup the hub has. A site that makes no new backups offers the same one again,
+// which is not stored twice: the copies would replace the older backups, and hide that the newest is old.
+func (h *Hub) storeChunk(c *call, digest images.Digest, size, offset int64) (int64, error) {
+	dir := h.backupDir(c.site.id)
+	backups, err := listBackups(dir)
+	if err != nil {
+		return 0, err
+	}
+	if slices.ContainsFunc(backups, func(b api.FleetBackup) bool { return b.Name == backupName(b.Time, digest) }) {
+		h.setBackups(c.site, backups)
+		return size, nil
+	}
+	file, received, err := openPartial(dir, digest.Hex())
+	if err != nil {
+		return 0, err
 	}
 	defer file.Close()
 	if offset == received {
 		n, err := io.Copy(file, io.LimitReader(c.request.Body, min(maxChunk, size-received)))
 		if received += n; err != nil {
-			return err
+			return 0, err
 		}
 	}
 	if received >= size {
 		if err := h.keepBackup(c.site, file, digest); err != nil {
-			return errors.Join(err, os.Remove(file.Name()))
+			return 0, errors.Join(err, os.Remove(file.Name()))
 		}
 	}
-	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(api.BackupUpload{Received: received}) // the site is gone if this fails
-	return nil
+	return received, nil
 }
 
 // openPartial opens the partial backup with a digest for appending, and deletes any other.
@@ -155,7 +183,7 @@ func (h *Hub) keepBackup(s *site, file *os.File, digest images.Digest) error {
 		return api.Invalid.Wrap(err)
 	}
 	dir := h.backupDir(s.id)
-	if err := durable.Move(file.Name(), filepath.Join(dir, h.config.Now().UTC().Format(backupFormat))); err != nil {
+	if err := durable.Move(file.Name(), filepath.Join(dir, backupName(h.config.Now(), digest))); err != nil {
 		return err
 	}
 	backups, err := listBackups(dir)
@@ -166,11 +194,16 @@ func (h *Hub) keepBackup(s *site, file *os.File, digest images.Digest) error {
 	if err != nil {
 		h.config.Log.Warn("cannot delete old backups", "directory", dir, "error", err)
 	}
+	h.setBackups(s, slices.DeleteFunc(backups, func(b api.FleetBackup) bool { return slices.Contains(expired, b) }))
+	return nil
+}
+
+// setBackups records that the hub has the newest backup of a site.
+func (h *Hub) setBackups(s *site, backups []api.FleetBackup) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s.backups = slices.DeleteFunc(backups, func(b api.FleetBackup) bool { return slices.Contains(expired, b) })
+	s.backups, s.backedUp = backups, h.config.Now().UTC()
 	s.wake()
-	return nil
 }
 
 func (h *Hub) sendBackup(c *call, w http.ResponseWriter) error {

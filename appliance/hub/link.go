@@ -154,7 +154,7 @@ func (h *Hub) desired(s *site) *api.Desired {
 	for _, id := range slices.Sorted(maps.Keys(s.calls)) {
 		d.Calls = append(d.Calls, api.Call{ID: id, Target: s.calls[id].target})
 	}
-	if len(s.backups) > 0 {
+	if d.Backup = s.backedUp; d.Backup.IsZero() && len(s.backups) > 0 {
 		d.Backup = s.backups[0].Time
 	}
 	return d

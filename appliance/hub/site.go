@@ -49,6 +49,7 @@ type site struct {
 	calls     map[string]*pendingCall // by ID
 	openCalls int
 	backups   []api.FleetBackup // newest first
+	backedUp  time.Time         // last upload, or offer of a stored backup; zero if there was none since the hub's start
 
 	uploading sync.Mutex // held while a chunk of a backup is stored; not guarded by the hub's mutex
 }

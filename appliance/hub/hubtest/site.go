@@ -47,6 +47,8 @@ type State struct {
 	Problems map[string]string // by kind of alarm
 	Depot    []api.Release
 	Retired  []images.Digest // controller CAs
+	// Backup opens the newest backup; nil: there is none.
+	Backup func() (*os.File, error)
 }
 
 // Site is a simulated site. Each of its call targets echoes.
@@ -78,8 +80,15 @@ func (s *Site) init(timing fleet.Timing) {
 			go io.Copy(far, far)
 			return near, nil
 		},
-		Backup: func(context.Context) (*os.File, func(context.Context) error, error) { return nil, nil, nil },
+		Backup: s.backup,
 	})
+}
+
+func (s *Site) backup(context.Context) (file *os.File, uploaded func(context.Context) error, err error) {
+	if open := s.State().Backup; open != nil {
+		file, err = open()
+	}
+	return file, func(context.Context) error { return nil }, err
 }
 
 // With calls f with the site's state, which it may change.

@@ -67,7 +67,7 @@
       title: Site's backups at hub are outdated
       entity: site
       severity: minor
-      means: The site is connected, but has uploaded no backup for two days. Only the hub raises this alarm.
+      means: The site is connected, but has uploaded no new backup for two days. Only the hub raises this alarm.
       effect: A restore from the hub would lose more changes.
       remedy:
         - do: Check the free space of the hub, and the site's own backups.
