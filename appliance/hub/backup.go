@@ -127,6 +127,9 @@ func (h *Hub) storeChunk(c *call, digest images.Digest, size, offset int64) (int
 		h.setBackups(c.site, backups)
 		return size, nil
 	}
+	if err := h.checkSpace(size); err != nil {
+		return 0, err
+	}
 	file, received, err := openPartial(dir, digest.Hex())
 	if err != nil {
 		return 0, err

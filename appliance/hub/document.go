@@ -156,7 +156,7 @@ func (h *Hub) admit(c *call, signed *api.SignedDocument, only string) error {
 	return h.saveSite(c, id, next, record)
 }
 
-// removeSite deletes a site. Its backups stay on disk, and only a newer admission adds it again.
+// removeSite deletes a site. Its backups stay on disk for 30 days, and only a newer admission adds it again.
 func (h *Hub) removeSite(c *call, _ *nothing) (nothing, error) {
 	s := c.site
 	err := h.db.Write(c.ctx, h.audit(c, "site/"+s.name, ""), database.Change{Table: database.Reports, ID: s.id},
@@ -165,6 +165,7 @@ func (h *Hub) removeSite(c *call, _ *nothing) (nothing, error) {
 		return nothing{}, err
 	}
 	h.removed[s.id] = s.admitted
+	h.retireBackups(s)
 	delete(h.sites, s.id)
 	delete(h.unsaved, s)
 	h.sortSites()

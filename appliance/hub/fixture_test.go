@@ -133,10 +133,13 @@ func (f *fixture) push(version images.Version, packages ...string) api.ReleaseRe
 	if len(packages) > 0 {
 		p.Attachments[images.MediaTypeSBOM] = sbomtest.Document(f.t, packages...)
 	}
-	to := must(depot.Open(f.t.Context(), "docker://"+link.Host, depot.Options{Transport: f.admin.Transport()}))
-	r, err := to.Publish(f.t.Context(), p)
+	r, err := f.depot().Publish(f.t.Context(), p)
 	check(f.t, err)
 	return api.ReleaseRef{Digest: r.Manifest.Digest, Name: "edge", Version: version}
+}
+
+func (f *fixture) depot() *depot.Depot {
+	return must(depot.Open(f.t.Context(), "docker://"+link.Host, depot.Options{Transport: f.admin.Transport()}))
 }
 
 // site admits a site that is not running.

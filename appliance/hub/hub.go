@@ -52,6 +52,7 @@ type Config struct {
 	Certificate func() (*tls.Certificate, error)
 	OIDC        *OIDC                  // nil: users sign in only with their keys
 	MaxBackup   int64                  // bytes of one backup of a site; 256 MiB if zero
+	Reserve     int64                  // bytes in Dir that backups, pushes and deltas leave free; 1 GiB if zero
 	Allow       func(netip.Addr) error // checks the addresses of receivers; the default refuses link-local ones
 	Interval    time.Duration          // between rounds of campaigns and alarms; 1 s if zero
 	Now         func() time.Time
@@ -86,6 +87,7 @@ type Hub struct {
 	removed   map[string]api.DocumentVersion
 	unsaved   map[*site]bool // their report or last heartbeat is newer than the stored one
 	alarms    []alarm        // the hub's own
+	diskLow   time.Time      // since when; zero if it is not
 	marks     map[string]mark
 	releases  map[images.Digest]*release
 	campaigns []*run // oldest first
@@ -96,6 +98,7 @@ type Hub struct {
 // Open opens the hub in a directory, and reads its records.
 func Open(ctx context.Context, config Config) (*Hub, error) {
 	config.MaxBackup, config.Interval = cmp.Or(config.MaxBackup, 256<<20), cmp.Or(config.Interval, time.Second)
+	config.Reserve = cmp.Or(config.Reserve, 1<<30)
 	if config.Now == nil {
 		config.Now = time.Now
 	}
@@ -315,7 +318,7 @@ func (h *Hub) Ensure(ctx context.Context) error {
 	now := h.config.Now()
 	h.dropStaleLinks(now)
 	err := h.advanceCampaigns(ctx, now)
-	h.alarms = h.ownAlarms(now)
+	h.alarms = append(h.ownAlarms(now), h.diskAlarms(now)...)
 	return err
 }
 
@@ -323,7 +326,7 @@ func (h *Hub) Ensure(ctx context.Context) error {
 func (h *Hub) tidy(ctx context.Context) error {
 	h.mu.Lock()
 	now := h.config.Now()
-	err := errors.Join(h.trimMarks(ctx, now), h.trimCampaigns(ctx))
+	err := errors.Join(h.trimMarks(ctx, now), h.trimCampaigns(ctx), h.trimBackups(now))
 	h.mu.Unlock()
 	return errors.Join(err, h.db.TrimAudit(ctx, auditID(now.Add(-auditRetention).UnixNano())), h.depot.sweep())
 }

@@ -54,7 +54,7 @@ operations:
   removeSite:
     tag: Sites
     summary: Remove a site
-    description: Closes its link. Its backups stay in the hub's directory. Only a newer admission adds it again.
+    description: Closes its link. Its backups stay on disk for 30 days. Only a newer admission adds it again.
   importReport: {tag: Sites, summary: Import a signed report, description: It is for a site without a link.}
   callSite:
     tag: Sites

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -33,8 +34,12 @@ type releaseDepot struct {
 	path     string
 	registry *depot.Registry
 	queue    chan api.DeltaRequest
-	deltas   map[api.DeltaRequest]bool // whether the attempt has ended; guarded by the hub's mutex
+	scratch  string                         // directory for the delta that is being made
+	deltas   map[api.DeltaRequest]time.Time // end of the last attempt, or zero during it; guarded by the hub's mutex
 }
+
+// deltaPause is the time between attempts to make a delta. After a failure, sites download the full release meanwhile.
+const deltaPause = 10 * time.Minute
 
 func (h *Hub) releaseRoutes() []*route {
 	return []*route{
@@ -49,7 +54,10 @@ func (h *Hub) releaseRoutes() []*route {
 func (h *Hub) openDepot(ctx context.Context) (err error) {
 	d := &releaseDepot{
 		path: filepath.Join(h.config.Dir, "depot"), queue: make(chan api.DeltaRequest, 100),
-		deltas: map[api.DeltaRequest]bool{},
+		scratch: filepath.Join(h.config.Dir, "delta.tmp"), deltas: map[api.DeltaRequest]time.Time{},
+	}
+	if err := os.RemoveAll(d.scratch); err != nil { // a crash leaves files
+		return err
 	}
 	if d.Depot, err = depot.Open(ctx, "oci:"+d.path, depot.Options{Create: true}); err != nil {
 		return err
@@ -85,6 +93,9 @@ func (h *Hub) serveRegistry(w http.ResponseWriter, r *http.Request) {
 	}
 	h.mu.Lock()
 	err := h.authorize(c, need)
+	if err == nil && c.action != "" && r.Method != http.MethodDelete {
+		err = h.checkSpace(max(r.ContentLength, 0))
+	}
 	if err == nil && c.action != "" && strings.Contains(r.URL.Path, "/manifests/") &&
 		!strings.Contains(r.URL.Path, "sha256") {
 		err = h.db.Write(c.ctx, h.audit(c, "registry"+strings.TrimPrefix(r.URL.Path, "/v2"), ""))
@@ -205,13 +216,13 @@ func (h *Hub) requestDelta(c *call, in *api.DeltaRequest) (nothing, error) {
 		return nothing{}, nil
 	}
 	ended, known := h.depot.deltas[*in]
-	if ended {
+	if !ended.IsZero() && h.config.Now().Sub(ended) < deltaPause {
 		return nothing{}, nil
 	}
-	if !known {
+	if !known || !ended.IsZero() {
 		select {
 		case h.depot.queue <- *in:
-			h.depot.deltas[*in] = false
+			h.depot.deltas[*in] = time.Time{}
 		default:
 		}
 	}
@@ -229,7 +240,7 @@ func (h *Hub) makeDeltas(ctx context.Context) {
 				h.config.Log.Warn("cannot make a delta; sites download the full release", "error", err)
 			}
 			h.mu.Lock()
-			h.depot.deltas[request] = true
+			h.depot.deltas[request] = h.config.Now()
 			h.mu.Unlock()
 		}
 	}
@@ -247,7 +258,10 @@ func (h *Hub) makeDelta(ctx context.Context, request api.DeltaRequest) error {
 	if err != nil {
 		return err
 	}
-	delta, err := depot.MakeDelta(ctx, base, target)
+	if err := errors.Join(h.checkSpace(base.Document.Root.Size), os.MkdirAll(h.depot.scratch, 0o700)); err != nil {
+		return err
+	}
+	delta, err := depot.MakeDeltaIn(ctx, h.depot.scratch, base, target)
 	if err != nil {
 		return err
 	}

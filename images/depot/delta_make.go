@@ -20,7 +20,12 @@ import (
 // MakeDelta makes the delta from base to target. It needs space for the base's root image and for the delta in the
 // directory for temporary files. The caller closes the result.
 func MakeDelta(ctx context.Context, base, target *Release) (*Delta, error) {
-	return makeDeltaIn(ctx, os.TempDir(), delta.Encode, base, target)
+	return MakeDeltaIn(ctx, os.TempDir(), base, target)
+}
+
+// MakeDeltaIn is [MakeDelta] with another directory for temporary files.
+func MakeDeltaIn(ctx context.Context, dir string, base, target *Release) (*Delta, error) {
+	return makeDeltaIn(ctx, dir, delta.Encode, base, target)
 }
 
 type patchEncoder func(ctx context.Context, w io.Writer, base []byte, target io.Reader) error

@@ -73,6 +73,16 @@
         - do: Check the free space of the hub, and the site's own backups.
           run: roost fleet backups NAME
 
+    - id: hub-disk-low
+      title: Hub's disk is nearly full
+      entity: site
+      severity: major
+      means: Less than 2 GiB are free in the hub's directory. Only the hub raises this alarm.
+      effect: The hub refuses backups and releases, and makes no deltas, if they would leave less than 1 GiB.
+      remedy:
+        - do: Enlarge the disk, or remove releases that no site runs with roost fleet release remove.
+          run: roost fleet release list
+
     - id: campaign-stopped
       title: Campaign has stopped
       entity: site
