@@ -12,10 +12,18 @@ import (
 	"roost/appliance/link"
 )
 
-// pendingCall is a call that the site has not answered.
-type pendingCall struct {
-	target string
-	answer chan callAnswer // buffered; the site's handler sends once
+// Shares of a site's [api.MaxCalls], so that no one locks the others out. A browser uses up to 6 connections.
+const (
+	maxPersonCalls   = 7
+	maxNonAdminCalls = 9
+)
+
+// siteCall is a call to a site. It is pending until the site answers.
+type siteCall struct {
+	target   string
+	caller   *api.Person
+	response *http.ResponseController // of the caller's request; valid while the call is in the site's openCalls
+	answer   chan callAnswer          // buffered; the site's handler sends once
 }
 
 type callAnswer struct {
@@ -34,14 +42,17 @@ func (h *Hub) callRoutes() []*route {
 
 // placeCall asks a site to connect, and copies bytes that the hub cannot read.
 func (h *Hub) placeCall(c *call, w http.ResponseWriter) error {
-	id, pending := rand.Text(), &pendingCall{target: c.query("target"), answer: make(chan callAnswer, 1)}
+	id, pending := rand.Text(), &siteCall{
+		target: c.query("target"), caller: c.person, response: http.NewResponseController(w),
+		answer: make(chan callAnswer, 1),
+	}
 	if err := h.offerCall(c, id, pending); err != nil {
 		return err
 	}
 	defer func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		c.site.openCalls--
+		c.site.openCalls = slices.DeleteFunc(c.site.openCalls, func(other *siteCall) bool { return other == pending })
 		delete(c.site.calls, id)
 		c.site.wake()
 		if len(pending.answer) > 0 { // it arrived too late
@@ -67,7 +78,7 @@ func (h *Hub) placeCall(c *call, w http.ResponseWriter) error {
 	}
 }
 
-func (h *Hub) offerCall(c *call, id string, pending *pendingCall) error {
+func (h *Hub) offerCall(c *call, id string, pending *siteCall) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := c.site
@@ -80,19 +91,54 @@ func (h *Hub) offerCall(c *call, id string, pending *pendingCall) error {
 			Kind: api.Conflict, Detail: "cannot call site " + s.name + ": it is " + s.state(),
 			Hint: "roost fleet show " + s.name + " shows its last report",
 		}
-	case s.openCalls >= api.MaxCalls:
-		return api.Busy.Errorf("cannot call site %s: it has %d open calls, which is the limit", s.name, s.openCalls)
+	}
+	if err := s.checkCalls(c.person); err != nil {
+		return err
 	}
 	if err := h.db.Write(c.ctx, h.audit(c, "site/"+s.name, pending.target)); err != nil {
 		return err
 	}
 	if s.calls == nil {
-		s.calls = map[string]*pendingCall{}
+		s.calls = map[string]*siteCall{}
 	}
 	s.calls[id] = pending
-	s.openCalls++
+	s.openCalls = append(s.openCalls, pending)
 	s.wake()
 	return nil
+}
+
+// checkCalls returns an error if a person may not open another call.
+func (s *site) checkCalls(p *api.Person) error {
+	own, nonAdmin := 0, 0
+	for _, open := range s.openCalls {
+		if open.caller.Key == p.Key {
+			own++
+		}
+		if open.caller.Role != admin {
+			nonAdmin++
+		}
+	}
+	switch {
+	case own >= maxPersonCalls:
+		return api.Busy.Errorf("cannot call site %s: you have %d open calls to it, which is the limit", s.name, own)
+	case len(s.openCalls) >= api.MaxCalls:
+		return api.Busy.Errorf("cannot call site %s: it has %d open calls, which is the limit", s.name, api.MaxCalls)
+	case p.Role != admin && nonAdmin >= maxNonAdminCalls:
+		return api.Busy.Errorf("cannot call site %s: its remaining calls are reserved for admins", s.name)
+	}
+	return nil
+}
+
+// endRevokedCalls ends the calls of people who have lost their access to a site, or now have a lower role.
+func (h *Hub) endRevokedCalls() {
+	for _, s := range h.byName {
+		for _, open := range s.openCalls {
+			p, listed := h.people[open.caller.Key]
+			if !listed || !p.Covers(s.group) || api.RoleRank(p.Role) < api.RoleRank(open.caller.Role) {
+				open.response.SetWriteDeadline(time.Unix(1, 0)) // resets the stream, even if the caller does not read
+			}
+		}
+	}
 }
 
 func (h *Hub) answerCall(c *call, w http.ResponseWriter) error {

@@ -63,6 +63,7 @@ const (
 	maxSites      = 10_000
 	maxHandshakes = 64
 	maxCandidates = 8 // concurrent requests of sites without an admission
+	maxBodies     = 8 // concurrent requests with a JSON body of one admitted site, on all its links
 )
 
 // Hub is an open hub.
@@ -317,6 +318,7 @@ func (h *Hub) Ensure(ctx context.Context) error {
 	defer h.mu.Unlock()
 	now := h.config.Now()
 	h.dropStaleLinks(now)
+	h.endRevokedCalls()
 	err := h.advanceCampaigns(ctx, now)
 	h.alarms = append(h.ownAlarms(now), h.diskAlarms(now)...)
 	return err

@@ -339,8 +339,9 @@ func TestCalls(t *testing.T) {
 	if got := must(io.ReadAll(io.LimitReader(conn, int64(len(sent))))); !bytes.Equal(got, sent) {
 		t.Errorf("%d of %d bytes came back", len(got), len(sent))
 	}
-	for range api.MaxCalls - 1 {
-		stalled := must(call(f.admin, "api"))
+	admins := []*hubclient.Client{f.admin, f.person("bob", "admin")}
+	for i := range api.MaxCalls - 1 {
+		stalled := must(call(admins[i%2], "api"))
 		defer stalled.Close()
 		go stalled.Write(sent)
 	}

@@ -157,6 +157,12 @@ func (h *Hub) invoke(c *call, r *route, w http.ResponseWriter) (any, error) {
 	}
 	var in any
 	if r.In != nil {
+		if s := c.site; s != nil && c.person == nil {
+			defer s.bodies.Add(-1)
+			if s.bodies.Add(1) > maxBodies {
+				return nil, api.Busy.Errorf("cannot serve site: it is already sending %d requests", maxBodies)
+			}
+		}
 		limit := max(r.limit, bodyLimit)
 		// A page's call has no connection.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(timeout))

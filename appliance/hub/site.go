@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -46,12 +47,13 @@ type site struct {
 	link      *connection // nil while it is not connected
 	instances [2]string   // of the controller that linked last, and of the one before
 	doubled   [2]time.Time
-	calls     map[string]*pendingCall // by ID
-	openCalls int
+	calls     map[string]*siteCall // pending ones, by ID
+	openCalls []*siteCall
 	backups   []api.FleetBackup // newest first
 	backedUp  time.Time         // last upload, or offer of a stored backup; zero if there was none since the hub's start
 
-	uploading sync.Mutex // held while a chunk of a backup is stored; not guarded by the hub's mutex
+	uploading sync.Mutex   // held while a chunk of a backup is stored; not guarded by the hub's mutex
+	bodies    atomic.Int32 // number of its requests whose body is in memory
 }
 
 func (h *Hub) siteRoutes() []*route {
