@@ -202,7 +202,7 @@ func fleetRemoveCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a site from the hub",
-		Long: "Remove a site from the hub and close its link. Its backups stay in the hub's directory. If the site " +
+		Long: "Remove a site from the hub and close its link. Its backups are deleted after 30 days. If the site " +
 			"still exists, run roost site leave first: otherwise the fleet's people remain its operators, and it " +
 			"learns of no further removals.",
 		Args: cli.Exact(1),
