@@ -1,7 +1,7 @@
 package main
 
-// hubUnit runs a hub. The package does not enable it. With DynamicUser, systemd gives a copied directory and all that
-// it contains to the unit's user.
+// hubUnit runs a hub. The package does not enable it. With DynamicUser, systemd moves a copied directory to
+// /var/lib/private, and gives it to the unit's user.
 const hubUnit = `[Unit]
 Description=Roost hub
 Documentation=man:roost(1)
@@ -11,16 +11,16 @@ StartLimitIntervalSec=0
 
 [Service]
 # The file may set ROOST_HUB_OPTIONS, ROOST_HUB_DATABASE and PGPASSWORD.
+Environment=ROOST_HUB_OPTIONS=
 EnvironmentFile=-/etc/default/roost-hub
+# systemd does not change the owner of files that root has added since the first start.
+ExecStartPre=+/bin/chown -R --reference=/var/lib/private/roost-hub /var/lib/private/roost-hub
 ExecStart=/usr/bin/roost hub serve /var/lib/roost-hub $ROOST_HUB_OPTIONS
 Restart=always
 RestartSec=5
 DynamicUser=yes
 StateDirectory=roost-hub
 StateDirectoryMode=0700
-# A delta needs space for a root image, and /tmp may be in memory.
-CacheDirectory=roost-hub
-Environment=TMPDIR=/var/cache/roost-hub
 UMask=0077
 LimitNOFILE=65536
 AmbientCapabilities=CAP_NET_BIND_SERVICE
