@@ -48,8 +48,8 @@ func (f *fixture) backups(s *hubtest.Site) []api.FleetBackup {
 	return get[api.FleetSite](f, "/v1/sites/"+s.Name).Backups
 }
 
-// TestBackupRetention uploads three backups on one day, and then one a day.
-func TestBackupRetention(t *testing.T) {
+// TestFirstBackupOfDay uploads three backups on one day, and then one a day.
+func TestFirstBackupOfDay(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
 	f := startHub(t, "")

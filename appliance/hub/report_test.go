@@ -58,7 +58,7 @@ func TestPackageQuery(t *testing.T) {
 	}
 }
 
-// TestBackupRetention: a site that uploads all day replaces no backup of an earlier day.
+// TestBackupRetention: a site that uploads all day takes the places of two backups, and replaces no more.
 func TestBackupRetention(t *testing.T) {
 	var kept []api.FleetBackup
 	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -71,6 +71,7 @@ func TestBackupRetention(t *testing.T) {
 	for range 100 {
 		upload(24 * time.Hour)
 	}
+	upload(time.Minute)
 	before := slices.Clone(kept[1:])
 	for range 100 {
 		upload(time.Minute)
