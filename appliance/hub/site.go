@@ -50,7 +50,7 @@ type site struct {
 	calls     map[string]*siteCall // pending ones, by ID
 	openCalls []*siteCall
 	backups   []api.FleetBackup // newest first
-	backedUp  time.Time         // last upload, or offer of a stored backup; zero if there was none since the hub's start
+	backedUp  time.Time         // last upload or offer of a stored backup, since the hub's start
 
 	uploading sync.Mutex   // held while a chunk of a backup is stored; not guarded by the hub's mutex
 	bodies    atomic.Int32 // number of its requests whose body is in memory
