@@ -30,8 +30,14 @@ func (h *Hub) documentRoutes() []*route {
 	}
 }
 
+// fleetRecord is the stored form of a [charter.Fleet].
+type fleetRecord struct {
+	api.FleetDocuments
+	Changes api.KeyChanges `json:"changes,omitempty"`
+}
+
 func documentsChange(f *charter.Fleet) database.Change {
-	return database.Change{Table: database.Documents, ID: "fleet", Value: f.Documents}
+	return database.Change{Table: database.Documents, ID: "fleet", Value: fleetRecord{f.Documents, f.Changes}}
 }
 
 func (h *Hub) setFleet(f *charter.Fleet) {
@@ -153,7 +159,11 @@ func (h *Hub) admit(c *call, signed *api.SignedDocument, only string) error {
 	next.Admission = signed
 	record := h.audit(c, "site/"+a.Name, "admitted to group "+a.Group)
 	record.Group = a.Group
-	return h.saveSite(c, id, next, record)
+	if err := h.saveSite(c, id, next, record); err != nil || s != nil {
+		return err
+	}
+	h.sites[id].backups, err = listBackups(h.backupDir(id)) // of an earlier membership
+	return err
 }
 
 // removeSite deletes a site. Its backups stay on disk for 30 days, and only a newer admission adds it again.

@@ -170,7 +170,7 @@ func selfSigned(key *ecdsa.PrivateKey, name string) (*tls.Certificate, error) {
 
 // load reads the database. initial is the charter in the directory, which counts unless the database has a newer one.
 func (h *Hub) load(ctx context.Context, initial *api.SignedDocument) error {
-	var stored api.FleetDocuments
+	var stored fleetRecord
 	loaders := map[database.Table]func(database.Row) error{
 		database.Documents: func(row database.Row) error { return json.Unmarshal(row.Body, &stored) },
 		database.Sites:     h.loadSite, database.Reports: h.loadReport, database.Marks: into(h.marks),
@@ -188,11 +188,11 @@ func (h *Hub) load(ctx context.Context, initial *api.SignedDocument) error {
 	if initial.Version().Compare(stored.Charter.Version()) > 0 {
 		stored.Charter = initial
 	}
-	f, err := charter.Open(initial.Key, stored)
+	f, err := charter.Open(initial.Key, stored.FleetDocuments)
 	if err != nil {
 		return err
 	}
-	if f.Charter.HubKey != trust.ShowKey(&h.key.PublicKey) {
+	if f = f.Remember(stored.Changes); f.Charter.HubKey != trust.ShowKey(&h.key.PublicKey) {
 		return errors.New("the fleet's charter names another hub key")
 	}
 	h.setFleet(f)

@@ -182,6 +182,7 @@ func TestHub(t *testing.T) {
 	m.reach(words[len(words)-1])
 	m.update()
 	m.configure()
+	m.run("! hub backup $/hub $/fleet.key", "exists")
 	m.run("hub backup $/hub $/hub.backup")
 	m.run("hub restore $/restored $/hub.backup --fleet-key $/fleet.key")
 
@@ -189,6 +190,7 @@ func TestHub(t *testing.T) {
 	m.run("fleet remove lab --yes") // the hub still responds
 	m.awaitUplink("has no link")
 	m.run("site join")
+	m.run("fleet backups lab", ".backup")
 	m.awaitUplink("")
 	m.stopHub()
 	if _, err := m.checkUplink(); err == nil {

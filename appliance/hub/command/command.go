@@ -149,6 +149,9 @@ func backupCommand() *cobra.Command {
 	}
 	location := databaseFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if _, err := os.Lstat(args[1]); err == nil { // it could be a key
+			return fmt.Errorf("cannot back up hub: %s exists; choose another name", args[1])
+		}
 		file, err := os.CreateTemp(filepath.Dir(args[1]), ".hub-backup")
 		if err != nil {
 			return fmt.Errorf("cannot back up hub: %w", err)
