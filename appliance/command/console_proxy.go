@@ -3,6 +3,8 @@ package command
 import (
 	"context"
 	"fmt"
+	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -59,8 +61,9 @@ func consoleProxy(site *client.Client, host string) http.Handler {
 	target, _ := url.Parse(site.URL()) // the client has validated it
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }, Transport: site.MultiplexedTransport(),
+		ErrorLog: log.New(io.Discard, "", 0), // a page reports that its live updates have ended
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			http.Error(w, "cannot reach the site through the hub: "+err.Error(), http.StatusBadGateway)
+			http.Error(w, "cannot reach the site: "+err.Error(), http.StatusBadGateway)
 		},
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
+	"syscall"
 
 	"roost/appliance/lab"
 )
@@ -21,6 +23,39 @@ func (s *Site) MakeHub(ctx context.Context, flags ...string) error {
 		err = os.Symlink(l.Path(lab.ConfigDir), s.Path("config"))
 	}
 	return errors.Join(created, err)
+}
+
+// JoinHub starts a hub at an address of the lab's computer, and waits until a verb works through it.
+func (s *Site) JoinHub(ctx context.Context, address string) error {
+	if err := s.Roost(ctx, "hub", "init", s.Path("hub"), "--name", "lab", "--url", "https://"+address+":8443",
+		"--fleet-key", s.Path("fleet.key")); err != nil {
+		return err
+	}
+	if err := s.StartHub(); err != nil {
+		return err
+	}
+	for _, verb := range []string{"fleet status", "site join --group lab", "host list --site hub:" + SiteName} {
+		if err := s.Eventually(ctx, func() error { return s.Roost(ctx, strings.Fields(verb)...) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// StartHub starts the hub of [Site.JoinHub], which runs until [Site.StopHub] or the end of the test.
+func (s *Site) StartHub() error {
+	s.hub = s.Command(context.Background(), "hub", "serve", s.Path("hub"))
+	s.hub.Stdout, s.hub.Stderr = s.Out, s.Out
+	if err := s.Lab.Start(s.hub); err != nil {
+		return err
+	}
+	s.T.Cleanup(func() { s.StopHub() }) // fails if the hub has been stopped
+	return nil
+}
+
+// StopHub stops the hub as systemd does, and waits until it has exited.
+func (s *Site) StopHub() error {
+	return errors.Join(s.hub.Process.Signal(syscall.SIGTERM), s.hub.Wait())
 }
 
 // allMachines returns the machines of a lab and of its sites.

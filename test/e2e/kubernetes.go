@@ -50,17 +50,23 @@ func (s *Site) Kubectl(ctx context.Context, input string, args ...string) (strin
 	return strings.TrimSpace(string(out)), nil
 }
 
+// KubectlPath returns the path of the release's kubectl on this computer.
+func (s *Site) KubectlPath(ctx context.Context) (string, error) {
+	tree, err := s.releaseTree(ctx)
+	return filepath.Join(tree, "usr/bin/kubectl"), err
+}
+
 // remoteKubectl runs kubectl of the release on this computer, inside the lab's network.
 func (s *Site) remoteKubectl(ctx context.Context, input string, args ...string) (string, error) {
 	config, err := s.kubeconfig(ctx)
 	if err != nil {
 		return "", err
 	}
-	tree, err := s.releaseTree(ctx)
+	program, err := s.KubectlPath(ctx)
 	if err != nil {
 		return "", err
 	}
-	cmd := exec.CommandContext(ctx, filepath.Join(tree, "usr/bin/kubectl"),
+	cmd := exec.CommandContext(ctx, program,
 		append([]string{"--kubeconfig", config, "--request-timeout=60s"}, args...)...)
 	cmd.Stdin = strings.NewReader(input)
 	var out strings.Builder

@@ -54,6 +54,7 @@ type Site struct {
 	watched  atomic.Pointer[lab.Lab] // whose consoles show progress
 	releases map[string]Release      // by the number that the scenario gives them
 	seed     *exec.Cmd
+	hub      *exec.Cmd
 	tree     string // where the release's root is mounted, for its programs
 	steps    int
 }

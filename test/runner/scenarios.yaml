@@ -176,6 +176,10 @@
 - {name: kubernetes, tier: soak, limit: 30m, after: kubernetes-build,
    packages: [./test/e2e/kubernetes], tests: [TestKubernetes],
    shows: "a container: service, network policy, metrics, power cut"}
+- {name: hub-reach, tier: soak, limit: 30m, after: kubernetes-build,
+   needs: [chromium-headless-shell, fonts-dejavu-core, openssh-client],
+   packages: [./test/e2e/kubernetes], tests: [TestThroughHub],
+   shows: "kubectl, OpenSSH and Chromium reach a container site through the hub, and only while it runs"}
 - {name: kubernetes-busy, tier: soak, limit: 60m, after: kubernetes-build,
    packages: [./test/e2e/kubernetes], tests: [TestBusy],
    shows: "three controllers with a busy Kubernetes and 200 simulated hosts"}

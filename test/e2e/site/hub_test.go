@@ -7,7 +7,6 @@ import (
 	"os"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -32,7 +31,7 @@ func TestHub(t *testing.T) {
 			c.Proxy = &spec.Proxy{URL: "http://" + lab.Gateway + ":3128", Username: "roost", Password: proxyPassword}
 		})
 	})
-	s.Step("the site joins a hub", func(ctx context.Context) error { return s.joinHub(ctx, outsideAddress) })
+	s.Step("the site joins a hub", func(ctx context.Context) error { return s.JoinHub(ctx, outsideAddress) })
 	s.Step("a campaign updates it", s.goodCampaign)
 	s.Step("release 3 fails its health gate", s.badCampaign("3", "3.0.0", "ssh", "worker-0", "controller-0"))
 	s.Step("the next release cuts the uplink",
@@ -46,7 +45,7 @@ func TestHubWithVM(t *testing.T) {
 	s.BuildEdge("2", "hang")
 	s.MakeSingle(lab.Spec{})
 	s.Step("install the controller", s.InstallController)
-	s.Step("the site joins a hub", func(ctx context.Context) error { return s.joinHub(ctx, lab.Gateway) })
+	s.Step("the site joins a hub", func(ctx context.Context) error { return s.JoinHub(ctx, lab.Gateway) })
 	s.Step("a campaign updates it", s.goodCampaign)
 	s.Step("the next release hangs", s.badCampaign("hang", "5.0.0", "canary", "controller-0"))
 	s.Step("it has hung in each way", func(context.Context) error {
@@ -56,28 +55,6 @@ func TestHubWithVM(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-// joinHub starts a hub at an address of the lab's computer, and waits until a verb works through it.
-func (s *site) joinHub(ctx context.Context, address string) error {
-	dir := s.Path("hub")
-	err := s.Roost(ctx, "hub", "init", dir, "--name", "lab", "--url", "https://"+address+":8443",
-		"--fleet-key", s.Path("fleet.key"))
-	hub := s.Command(context.Background(), "hub", "serve", dir)
-	hub.Stdout, hub.Stderr = s.Out, s.Out
-	if err == nil {
-		err = s.Lab.Start(hub)
-	}
-	if err != nil {
-		return err
-	}
-	s.T.Cleanup(func() { hub.Process.Signal(syscall.SIGTERM); hub.Wait() })
-	for _, verb := range []string{"fleet status", "site join --group lab", "host list --site hub:" + e2e.SiteName} {
-		if err := s.Eventually(ctx, func() error { return s.Roost(ctx, strings.Fields(verb)...) }); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (s *site) pushToHub(ctx context.Context, n string) error {
