@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -68,6 +69,10 @@ func Console() *cobra.Command {
 		own, site, err := connectWithContext(c)
 		if err != nil {
 			return err
+		}
+		if own.Call != nil && (code || device) {
+			return errors.New("cannot sign in a phone through the hub: that link works only on this computer; omit " +
+				"--qr and --device")
 		}
 		if root != "" {
 			if err := os.WriteFile(root, []byte(own.Root), 0o644); err != nil {
