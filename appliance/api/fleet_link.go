@@ -125,7 +125,7 @@ type TaskStatus struct {
 	ID     string    `json:"id"`               // ID of the task
 	State  TaskState `json:"state"`            // progress
 	Reason string    `json:"reason,omitempty"` // why the site waits, or why the task failed
-	Window bool      `json:"window,omitempty"` // the site waits only for its update window
+	Window bool      `json:"window,omitempty"` // the site waits for its update window
 	Queued bool      `json:"queued,omitempty"` // the site waits only for the hub, other sites or another task
 	Hosts  int       `json:"hosts,omitempty"`  // number of hosts that the site's present update has finished
 	// The change was rolled back because the site could not reach the hub with it.

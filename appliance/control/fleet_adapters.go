@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -65,9 +66,14 @@ func (c fleetUpdates) Latest(ctx context.Context) (u *api.Update, err error) {
 	return u, err
 }
 
+// undoTimeout is how long after its failure a host may delay an undo. It may never return.
+const undoTimeout = time.Hour
+
 func (c fleetUpdates) Revert(ctx context.Context, by fleet.Actor, id string) error {
 	err := c.store.View(ctx, func(tx *store.Tx) error {
-		if u := store.Updates().Get(tx, id); u != nil && software.ChangingHost(tx, u) != "" {
+		recent := func(h api.HostUpdate) bool { return c.config.Now().Sub(h.Finished) < undoTimeout }
+		u := store.Updates().Get(tx, id)
+		if u != nil && software.ChangingHost(tx, u) != "" && slices.ContainsFunc(u.Hosts, recent) {
 			return api.Busy.Errorf("a host is still changing its release")
 		}
 		return nil

@@ -59,12 +59,17 @@ func (m *Manager) keepLink(ctx context.Context) {
 		if !known && !errors.Is(err, errRedial) {
 			m.warn(ctx, "the link to the hub is down; retrying", err)
 		}
-		if time.Since(began) > 6*m.config.Timing.Redial {
+		if time.Since(began) > 6*m.config.Timing.Redial || m.isUpdating(ctx) { // a trial may be waiting for the link
 			limit = m.config.Timing.Redial
 		}
 		sleep.For(ctx, mathrand.N(limit))
 		limit = min(2*limit, maxRedial, 30*m.config.Timing.Redial)
 	}
+}
+
+func (m *Manager) isUpdating(ctx context.Context) bool {
+	latest, err := m.config.Updates.Latest(ctx)
+	return err == nil && latest != nil && latest.State == api.Running
 }
 
 // followCharter looks for a newer charter at the known URLs, and reports whether it has accepted one.

@@ -25,7 +25,7 @@ type Updates interface {
 	// Latest returns the newest update, or nil.
 	Latest(context.Context) (*api.Update, error)
 	// Revert ends a paused update, and rolls back the hosts that it has updated if that loses nothing. It returns
-	// an error of kind Busy while a host is still changing its release.
+	// an error of kind Busy, for a limited time, while a host is still changing its release.
 	Revert(ctx context.Context, by Actor, id string) error
 	// Clear lets the hosts try a release again.
 	Clear(ctx context.Context, by Actor, release images.Digest) error
@@ -100,7 +100,7 @@ func (m *Manager) prepareUpdate(ctx context.Context, r *Record, task *api.Task) 
 	})
 }
 
-// blocker returns why an update to a release would not start now, or "", and whether that is only the window.
+// blocker returns why an update to a release would not start now, or "", and whether its window is closed.
 func (m *Manager) blocker(ctx context.Context, release api.ReleaseRef) (reason string, window bool) {
 	want := &api.Update{Release: api.Release{Digest: release.Digest}, DryRun: true}
 	plan, err := m.config.Updates.Start(ctx, hub(), want)
@@ -119,7 +119,7 @@ func (m *Manager) blocker(ctx context.Context, release api.ReleaseRef) (reason s
 	}
 	switch {
 	case note != "": // the update would wait, or put an unhealthy host on trial without a person
-		return note, false
+		return note, start.After(plan.Started)
 	case start.After(plan.Started):
 		return "the update window opens at " + start.UTC().Format("2006-01-02 15:04 MST"), true
 	case start.IsZero():

@@ -51,8 +51,10 @@ func TestOrderOfSilentSite(t *testing.T) {
 	waiting := f.order(f.Admin, silent, 1, `{"ntp":["bad.example"]}`)
 	start(f.order(f.Admin, canary, 1, `{"ntp":["bad.example"]}`), waiting)
 	first := f.awaitCampaign("done", func(c *api.Campaign) bool { return c.State == api.Done })
-	listed := get[api.HubPage[api.FleetSite]](f, "/v1/sites?documents=true&select=name%3Dsilent")
-	if !charter.Same(listed.Items[0].Documents.Order, &waiting) {
+	planned := func() *api.SignedDocument {
+		return get[api.HubPage[api.FleetSite]](f, "/v1/sites?documents=true&select=name%3Dsilent").Items[0].Documents.Order
+	}
+	if !charter.Same(planned(), &waiting) {
 		t.Error("the list does not have the order that waits")
 	}
 	start(f.order(f.Admin, silent, 2, `{}`))
@@ -60,6 +62,9 @@ func TestOrderOfSilentSite(t *testing.T) {
 		c := get[api.Campaign](f, "/v1/campaigns/"+first.ID)
 		return c, c.Closed
 	})
+	if planned() != nil {
+		t.Error("the order of a running campaign counts as delivered")
+	}
 }
 
 // TestForgedOrderOfSite: a stolen controller cannot plant an order, on which the next plan would be based.

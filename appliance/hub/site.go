@@ -196,10 +196,11 @@ func (s *site) documents() api.FleetDocuments {
 	return api.FleetDocuments{Admission: s.Admission, Order: s.Order}
 }
 
-// lastOrder returns the order that a plan must compare with: one that waits for the site, or else the one that it has.
-// It has none if it has left and joined again, and an unknown one if it was restored from a backup.
+// lastOrder returns the order that a plan must compare with: one that a finished campaign will still deliver, or else
+// the one that the site has. It has none if it has joined again, and an unknown one if it was restored from a backup.
 func (h *Hub) lastOrder(s *site) *api.SignedDocument {
-	if r, _ := h.assignment(s.id, api.CampaignConfigure); r != nil {
+	r, _ := h.assignment(s.id, api.CampaignConfigure)
+	if r != nil && r.State == api.Done && s.state() != api.SiteOffline { // any other may yet be aborted
 		return r.orders[s.id].signed
 	}
 	if s.Report != nil && s.Report.Versions.Order.Compare(s.ordered) < 0 {
