@@ -49,7 +49,7 @@ func connectHub(c *cobra.Command) (*hubclient.Client, error) {
 // withHub returns the function of a verb that uses the hub.
 func withHub(run func(*cobra.Command, *hubclient.Client, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		if c.Flags().Changed("site") && c.Parent().Name() != "site" { // ignoring it could change the whole fleet
+		if c.Flags().Changed("site") && c.Parent().Name() != "site" { // ignoring it could change the entire fleet
 			return cli.Usage(c, errors.New("cannot use --site with a verb of the hub; use --select name=NAME"))
 		}
 		hub, err := connectHub(c)

@@ -71,7 +71,7 @@ const undoTimeout = time.Hour
 
 func (c fleetUpdates) Revert(ctx context.Context, by fleet.Actor, id string) error {
 	err := c.store.View(ctx, func(tx *store.Tx) error {
-		recent := func(h api.HostUpdate) bool { return c.config.Now().Sub(h.Finished) < undoTimeout }
+		recent := func(h api.HostUpdate) bool { return tx.Now().Sub(h.Finished) < undoTimeout }
 		u := store.Updates().Get(tx, id)
 		if u != nil && software.ChangingHost(tx, u) != "" && slices.ContainsFunc(u.Hosts, recent) {
 			return api.Busy.Errorf("a host is still changing its release")

@@ -45,14 +45,15 @@ func TestOrderOfSilentSite(t *testing.T) {
 	silent.Stop()
 	f.awaitSites("state=connected", 1)
 	start := func(orders ...api.SignedDocument) {
-		f.post("/v1/campaigns",
-			api.CampaignRequest{Orders: orders, CampaignOptions: api.CampaignOptions{SoakSeconds: 1, Waves: []int{100}}})
+		options := api.CampaignOptions{SoakSeconds: 1, Waves: []int{100}}
+		f.post("/v1/campaigns", api.CampaignRequest{Orders: orders, CampaignOptions: options})
 	}
 	waiting := f.order(f.Admin, silent, 1, `{"ntp":["bad.example"]}`)
 	start(f.order(f.Admin, canary, 1, `{"ntp":["bad.example"]}`), waiting)
 	first := f.awaitCampaign("done", func(c *api.Campaign) bool { return c.State == api.Done })
 	planned := func() *api.SignedDocument {
-		return get[api.HubPage[api.FleetSite]](f, "/v1/sites?documents=true&select=name%3Dsilent").Items[0].Documents.Order
+		listed := get[api.HubPage[api.FleetSite]](f, "/v1/sites?documents=true&select=name%3Dsilent")
+		return listed.Items[0].Documents.Order
 	}
 	if !charter.Same(planned(), &waiting) {
 		t.Error("the list does not have the order that waits")
