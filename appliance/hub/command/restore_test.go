@@ -38,9 +38,9 @@ func TestMove(t *testing.T) {
 		{"backup hub file", ""},
 		{restore + flag, "roost hub serve hub --database '" + postgres + "'"},
 		{serve, "its data is in PostgreSQL, not in SQLite: set --database"},
-		{"backup hub file", "set --database"},
+		{"backup hub second", "set --database"},
 		{serve + flag, "is serving"},
-		{"backup hub file" + flag, ""},
+		{"backup hub second" + flag, ""},
 	} {
 		ctx, interrupt := context.WithCancel(t.Context())
 		root, out := &cobra.Command{Use: "hub", SilenceUsage: true}, &interrupter{interrupt: interrupt}
