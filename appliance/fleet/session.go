@@ -230,7 +230,7 @@ func (m *Manager) answer(ctx context.Context, s *session, call api.Call, allowed
 	select {
 	case s.slots <- struct{}{}:
 	default:
-		decline("the site has too many open calls")
+		decline(link.TooManyCalls)
 		return
 	}
 	s.calls.Go(func() {

@@ -66,7 +66,9 @@ func (h *Hub) placeCall(c *call, w http.ResponseWriter) error {
 	name := c.request.PathValue("site")
 	select {
 	case answer := <-pending.answer:
-		if answer.conn == nil {
+		if answer.refusal == link.TooManyCalls { // a call ends at the hub before it ends at the site
+			return api.Busy.Errorf("cannot call site %s: %s", name, answer.refusal)
+		} else if answer.conn == nil {
 			return api.Conflict.Errorf("cannot call site %s: %s", name, answer.refusal)
 		}
 		link.Serve(w, c.request, answer.conn)
