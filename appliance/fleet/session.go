@@ -41,9 +41,10 @@ type session struct {
 
 var errRedial = errors.New("the link is being renewed")
 
-// keepLink dials the hub again and again, with exponential backoff and full jitter.
+// keepLink dials the hub again and again, with full jitter. The backoff grows with the outage and not with the number
+// of attempts: when all sites return at once, an overloaded hub turns some away several times.
 func (m *Manager) keepLink(ctx context.Context) {
-	instance, limit := rand.Text(), m.config.Timing.Redial
+	instance, down, least := rand.Text(), time.Now(), m.config.Timing.Redial
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := m.runSession(ctx, instance)
@@ -59,11 +60,10 @@ func (m *Manager) keepLink(ctx context.Context) {
 		if !known && !errors.Is(err, errRedial) {
 			m.warn(ctx, "the link to the hub is down; retrying", err)
 		}
-		if time.Since(began) > 6*m.config.Timing.Redial || m.isUpdating(ctx) { // a trial may be waiting for the link
-			limit = m.config.Timing.Redial
+		if time.Since(began) > 6*least || m.isUpdating(ctx) { // a trial may be waiting for the link
+			down = time.Now()
 		}
-		sleep.For(ctx, mathrand.N(limit))
-		limit = min(2*limit, maxRedial, 30*m.config.Timing.Redial)
+		sleep.For(ctx, mathrand.N(min(max(time.Since(down)/2, least), 30*least, maxRedial)))
 	}
 }
 

@@ -134,8 +134,15 @@ func silenceAlarms(group string, silent []*site, size int, now time.Time) (out [
 
 // activeAlarms returns the alarms that a person may see of the sites that a selector matches. An alarm without a site
 // matches by its groups.
-func (h *Hub) activeAlarms(p *api.Person, selector api.Selector) (out []alarm) {
-	for _, s := range h.matching(p, selector) {
+func (h *Hub) activeAlarms(p *api.Person, selector api.Selector) []alarm {
+	sites, n := h.matching(p, selector), len(h.alarms)
+	for _, s := range sites {
+		if s.Report != nil {
+			n += len(s.Report.Alarms)
+		}
+	}
+	out := make([]alarm, 0, n)
+	for _, s := range sites {
 		if s.Report != nil {
 			for i := range s.Report.Alarms {
 				out = append(out, alarm{FleetAlarm: &s.Report.Alarms[i], site: s})
@@ -174,15 +181,26 @@ func (h *Hub) showAlarm(a alarm) api.FleetAlarm {
 	return out
 }
 
-// compareUrgency sorts the most severe alarms first, then the newest.
-func compareUrgency(a, b alarm) int {
-	if a.Severity != b.Severity {
-		return b.Severity.Rank() - a.Severity.Rank()
+// urgency has the sort keys of an alarm. The reports are spread over the heap, so comparing them would miss the cache.
+type urgency struct {
+	rank   int
+	raised int64 // microseconds
+	alarm  *alarm
+}
+
+// byUrgency sorts the most severe alarms first, then the newest.
+func byUrgency(alarms []alarm) []urgency {
+	out := make([]urgency, len(alarms))
+	for i := range alarms {
+		out[i] = urgency{alarms[i].Severity.Rank(), alarms[i].Raised.UnixMicro(), &alarms[i]}
 	}
-	if order := b.Raised.Compare(a.Raised); order != 0 {
-		return order
-	}
-	return strings.Compare(a.ID, b.ID)
+	slices.SortFunc(out, func(a, b urgency) int {
+		if order := cmp.Or(b.rank-a.rank, cmp.Compare(b.raised, a.raised)); order != 0 {
+			return order
+		}
+		return strings.Compare(a.alarm.ID, b.alarm.ID)
+	})
+	return out
 }
 
 func (h *Hub) listAlarms(c *call, _ *nothing) (*api.HubPage[api.FleetAlarm], error) {
@@ -194,8 +212,7 @@ func (h *Hub) listAlarms(c *call, _ *nothing) (*api.HubPage[api.FleetAlarm], err
 	alarms := slices.DeleteFunc(h.activeAlarms(c.person, selector), func(a alarm) bool {
 		return kind != "" && a.Kind != kind || !all && h.isShelved(a, now)
 	})
-	slices.SortFunc(alarms, compareUrgency)
-	return page(c, alarms, h.showAlarm)
+	return page(c, byUrgency(alarms), func(u urgency) api.FleetAlarm { return h.showAlarm(*u.alarm) })
 }
 
 func (h *Hub) acknowledge(c *call, in *api.Annotation) (api.FleetAlarm, error) {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -177,16 +178,19 @@ func (f *fleetBench) queries(ctx context.Context) error {
 			return errors.Join(fmt.Errorf("the package search does not find all %d sites", n), err)
 		}
 		for _, path := range paths {
-			const repeats = 10
-			began := time.Now()
-			for range repeats {
+			var times []float64
+			for range 21 {
+				began := time.Now()
 				if _, err := hubclient.Get[struct{}](ctx, f.admin, path); err != nil {
 					return err
 				}
+				times = append(times, time.Since(began).Seconds())
 			}
-			took := time.Since(began).Seconds() / repeats
+			slices.Sort(times)
+			took := times[len(times)/2]
 			if n == 10_000 {
-				f.add(path+" at 10,000 sites", Seconds, 0.2, took)
+				f.add(path+" at 10,000 sites, median of 21", Seconds, 0.2, took)
+				f.add("  worst", Seconds, 0.2, times[len(times)-1])
 				f.add("  growth from 1,000 sites", Count, 10, took/before[path])
 			}
 			before[path] = took
@@ -196,7 +200,7 @@ func (f *fleetBench) queries(ctx context.Context) error {
 }
 
 func (f *fleetBench) idle(ctx context.Context) error {
-	const period = 5 * time.Minute
+	const period = 3 * time.Minute
 	process, err := procfs.NewProc(f.hub.cmd.Process.Pid)
 	if err != nil {
 		return err

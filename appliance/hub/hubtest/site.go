@@ -63,6 +63,7 @@ type Site struct {
 	mu     sync.Mutex // guards the fields below
 	state  State
 	record []byte
+	loaded *fleet.Record // record, decoded; thousands of sites load it every few seconds
 }
 
 func (s *Site) init(timing fleet.Timing) {
@@ -138,10 +139,13 @@ func (s *Site) observe(context.Context) (*api.FleetReport, error) {
 
 type records struct{ *Site }
 
-func (s records) Load(context.Context) (r *fleet.Record, err error) {
+func (s records) Load(context.Context) (*fleet.Record, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.decode()
+	if s.loaded == nil {
+		return nil, nil
+	}
+	return new(*s.loaded), nil
 }
 
 func (s records) decode() (r *fleet.Record, err error) {
@@ -161,6 +165,9 @@ func (s records) Change(_ context.Context, _ fleet.Actor, _ string,
 	}
 	if err == nil {
 		s.record, err = json.Marshal(r)
+	}
+	if err == nil {
+		s.loaded, err = s.decode()
 	}
 	return err
 }
