@@ -138,7 +138,7 @@ func observe(
 		hu.Failure = &failure
 		fault = fmt.Sprintf("%[2]s failed on host %[1]s: %[3]s%[4]s",
 			h.Name, u.Release.Version, failure.Reason, stillRuns(h))
-	case runs(h, u) && !h.Software.Trial && (h.Availability == api.Available || hu.WasUnhealthy && isUnhealthy(h)):
+	case hasCommitted(h, u) && (h.Availability == api.Available || hu.WasUnhealthy && isUnhealthy(h)):
 		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, api.UpdateCommitted, 100
 		return []target{{hu.Host, false}}, ""
 	case attempted && (h.Software.Phase == api.UpdateRefused || h.Software.Phase == api.UpdateFailed):
@@ -230,7 +230,7 @@ func startHealthy(
 		case h == nil:
 			hu.State, hu.Finished = skipped, site.now
 			continue
-		case runs(h, u) && !h.Software.Trial:
+		case hasCommitted(h, u):
 			hu.State, hu.Started, hu.Finished = done, site.now, site.now
 			if hu.Phase, hu.Progress = api.UpdateCommitted, 100; u.Undoes != "" {
 				hu.Phase = api.UpdateRolledBack
@@ -351,6 +351,12 @@ func waitsForGroup(u *api.Update, h *api.Host, hosts map[string]*api.Host) bool 
 		other := hosts[hu.Host]
 		return other != nil && goesFirst(u, other) && (hu.State == waiting || hu.State == running)
 	})
+}
+
+// hasCommitted reports whether a host runs the release of an update and keeps it. After a failed trial, it still runs
+// that release until it restarts, and may be available.
+func hasCommitted(h *api.Host, u *api.Update) bool {
+	return runs(h, u) && !h.Software.Trial && !h.Software.Phase.RollingBack()
 }
 
 // runs reports whether a host runs the release of an update. For an undo, that is any but the undone one, because the

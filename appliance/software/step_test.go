@@ -271,4 +271,8 @@ func TestNoteOfUnhealthyHost(t *testing.T) {
 	if observe(hu, h, u, time.Time{}, inTime); hu.Note != "" {
 		t.Errorf("a host that is rolling back has the note %q", hu.Note)
 	}
+	h.Availability = api.Available // the uplink check is no health gate of the release
+	if observe(hu, h, u, time.Time{}, inTime); hu.State != running {
+		t.Errorf("an available host that is rolling back is %s", hu.State)
+	}
 }
