@@ -356,7 +356,7 @@ func waitsForGroup(u *api.Update, h *api.Host, hosts map[string]*api.Host) bool 
 // hasCommitted reports whether a host runs the release of an update and keeps it. After a failed trial, it still runs
 // that release until it restarts, and may be available.
 func hasCommitted(h *api.Host, u *api.Update) bool {
-	return runs(h, u) && !h.Software.Trial && !h.Software.Phase.RollingBack()
+	return runs(h, u) && !h.Software.Trial && h.Software.Phase != api.UpdateRollingBack
 }
 
 // runs reports whether a host runs the release of an update. For an undo, that is any but the undone one, because the
