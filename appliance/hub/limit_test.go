@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/hub/hubclient"
@@ -33,7 +34,10 @@ func TestCallShares(t *testing.T) {
 	if len(bobs) != 7 || len(eves) != 2 || len(own) != 2 {
 		t.Fatalf("the readers have %d and %d calls, and the admin has %d", len(bobs), len(eves), len(own))
 	}
-	go bobs[0].Write(make([]byte, 8<<20)) // nothing reads the echo
+	bobs[0].SetWriteDeadline(time.Now().Add(time.Second))
+	if _, err := bobs[0].Write(make([]byte, 64<<20)); err == nil { // nothing reads the echo
+		t.Fatal("the call has not stalled")
+	}
 	people := slices.DeleteFunc(slices.Clone(f.admin.Fleet.People.People), func(p api.Person) bool {
 		return p.Name == "bob"
 	})

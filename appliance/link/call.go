@@ -24,8 +24,9 @@ func (c *Client) Call(ctx context.Context, path string) (net.Conn, error) {
 	}
 	near, far := net.Pipe() // it has deadlines, which TLS needs
 	go func() {
-		io.Copy(up, far) // ends when either side closes
-		up.Close()       // the hub then ends its response
+		io.Copy(up, far)         // ends when either side closes
+		up.Close()               // the hub then ends its response
+		io.Copy(io.Discard, far) // see Serve
 	}()
 	go func() {
 		io.Copy(far, down)
@@ -48,6 +49,7 @@ func Serve(w http.ResponseWriter, r *http.Request, peer net.Conn) {
 	up.Go(func() {
 		io.Copy(peer, r.Body)
 		peer.Close()
+		io.Copy(io.Discard, r.Body) // a sender that is blocked may never read the rest of the response
 	})
 	io.Copy(out, peer)
 	peer.Close()
