@@ -125,7 +125,7 @@ func TestHubForgedSerial(t *testing.T) {
 	m.run("site join --group mills", "mills")
 }
 
-// TestHubCharter removes an admin who has signed the list of people and an admission, and promotes a person.
+// TestHubCharter removes the admin that signed the list of people and an admission, and makes a user an admin.
 func TestHubCharter(t *testing.T) {
 	m, _ := newFleet(t)
 	m.startSite()

@@ -233,7 +233,7 @@ func (u *user) checkLive(ctx context.Context, text string) error {
 	return nil
 }
 
-// addReader adds Bob, who has no context of the site. He has a forward of his own, on another port.
+// addReader adds the reader Bob, without a context for the site. His port forward uses another port.
 func (u *user) addReader(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
