@@ -10,8 +10,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"roost/appliance/api/catalogue"
 	"roost/appliance/console"
-	"roost/appliance/fault/catalogue"
 	labcommand "roost/appliance/lab/command"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"roost/appliance/fault/catalogue"
+	"roost/appliance/api/catalogue"
+	"roost/appliance/command/reference"
 	"roost/appliance/hub"
 	"roost/appliance/server"
-	"roost/appliance/spec/reference"
 	"roost/builder/recipe"
 	"roost/recipes"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"roost/appliance/seed"
+	"roost/appliance/control/seed"
 	"roost/appliance/trust"
 )
 

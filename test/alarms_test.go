@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"roost/appliance/fault/catalogue"
+	"roost/appliance/api/catalogue"
 	"roost/test/scenario"
 )
 
@@ -45,7 +45,7 @@ func TestAlarmsAreRaised(t *testing.T) {
 func TestAlarmsAreInTheCode(t *testing.T) {
 	named := map[string]bool{}
 	for _, s := range sources(t) {
-		if s.test || !strings.HasPrefix(s.pkg, "appliance") || s.pkg == "appliance/fault/catalogue" {
+		if s.test || !strings.HasPrefix(s.pkg, "appliance") || s.pkg == "appliance/api/catalogue" {
 			continue
 		}
 		for n := range ast.Preorder(s.file) {

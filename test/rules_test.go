@@ -22,29 +22,29 @@ import (
 // mayWrite says which package writes what in the site's store. A record that holds fields of several managers has a
 // function in package store for each of them; its table is its first writer's.
 var mayWrite = map[string]string{
-	"Hosts":         "appliance/enrol", // a machine until it is a host, and its removal
-	"Forget":        "appliance/enrol",
-	"FirstConfig":   "appliance/enrol",
-	"Inventories":   "appliance/enrol",
-	"Observe":       "appliance/host", // from the first report on
-	"SetLastSeen":   "appliance/host",
-	"SetTarget":     "appliance/software",
-	"SetCurrent":    "appliance/software",
-	"Updates":       "appliance/software",
-	"Releases":      "appliance/software",
+	"Hosts":         "appliance/manager/host/enrol", // a machine until it is a host, and its removal
+	"Forget":        "appliance/manager/host/enrol",
+	"FirstConfig":   "appliance/manager/host/enrol",
+	"Inventories":   "appliance/manager/host/enrol",
+	"Observe":       "appliance/manager/host", // from the first report on
+	"SetLastSeen":   "appliance/manager/host",
+	"SetTarget":     "appliance/manager/software",
+	"SetCurrent":    "appliance/manager/software",
+	"Updates":       "appliance/manager/software",
+	"Releases":      "appliance/manager/software",
 	"Sites":         "appliance/control",
 	"SetOperators":  "appliance/trust",
 	"SetURLs":       "appliance/trust",
 	"Operators":     "appliance/trust",
-	"Alarms":        "appliance/fault", // other managers report their conditions through Tx.Reconcile
-	"Configs":       "appliance/config",
-	"Differences":   "appliance/config",
-	"SiteRevisions": "appliance/config",
-	"Fences":        "appliance/fence",
-	"Guards":        "appliance/fence",
-	"ServiceGroups": "appliance/group",
-	"Votes":         "appliance/quorum",
-	"Placements":    "appliance/service",
+	"Alarms":        "appliance/manager/fault", // other managers report their conditions through Tx.Reconcile
+	"Configs":       "appliance/manager/config",
+	"Differences":   "appliance/manager/config",
+	"SiteRevisions": "appliance/manager/config",
+	"Fences":        "appliance/manager/service/fence",
+	"Guards":        "appliance/manager/service/fence",
+	"ServiceGroups": "appliance/manager/service/group",
+	"Votes":         "appliance/manager/service/quorum",
+	"Placements":    "appliance/manager/service",
 }
 
 const module = "roost"
@@ -153,7 +153,7 @@ func TestImports(t *testing.T) {
 // testMay allows a test the fakes and corpora of other packages (xxxtest beside xxx), and what makes releases and
 // certificates.
 func testMay(pkg, target string) bool {
-	return target == "appliance/certificate" || strings.HasPrefix(target, "images/") ||
+	return target == "appliance/api/certificate" || strings.HasPrefix(target, "images/") ||
 		strings.HasSuffix(target, "test") || strings.HasPrefix(target, pkg+"/") || target == "test/scenario"
 }
 
@@ -254,7 +254,7 @@ func TestImportRule(t *testing.T) {
 		{"images", "builder", false},
 		{"images/disk", "updater/slot", false},
 		{"updater/slot", "images/disk", true},
-		{"appliance/host", "appliance/software", false},
+		{"appliance/manager/host", "appliance/manager/software", false},
 		{"appliance/initrd", "appliance/store", false},
 		{"pxe/dhcp", "pxe/lease", true},
 		{"pxe", "appliance/api", false},

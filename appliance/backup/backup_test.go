@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/trust"
 )
 

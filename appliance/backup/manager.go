@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
-	"roost/appliance/egress"
+	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"

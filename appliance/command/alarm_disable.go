@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/api/catalogue"
 	"roost/appliance/cli"
-	"roost/appliance/fault/catalogue"
 	"roost/appliance/spec"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/api/catalogue"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/appliance/fault/catalogue"
 	"roost/appliance/spec"
 )
 

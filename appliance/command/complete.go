@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/api/catalogue"
 	"roost/appliance/client"
-	"roost/appliance/fault/catalogue"
 )
 
 // completionTimeout is how long a shell waits for a site that does not respond.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/client"
 	"roost/appliance/trust"
 )

@@ -12,8 +12,8 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/reference"
 	"roost/appliance/spec"
-	"roost/appliance/spec/reference"
 )
 
 // hostConfigCommand shows and replaces a host's configuration.

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/api/topology"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/appliance/inventory/topology"
 )
 
 func hostCPUsCommand() *cobra.Command {

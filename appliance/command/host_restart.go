@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/api/hold"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/appliance/fault/hold"
 )
 
 const forceQuorumHelp = "proceed even if the site loses quorum or data becomes unavailable"

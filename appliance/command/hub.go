@@ -11,8 +11,8 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
-	"roost/appliance/link"
 	"roost/appliance/trust"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/cli"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/directory"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/trust"

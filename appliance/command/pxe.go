@@ -13,7 +13,7 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/command/depotarg"
-	"roost/appliance/seed"
+	"roost/appliance/control/seed"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images/depot"

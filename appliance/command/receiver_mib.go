@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
-	"roost/appliance/fault/mib"
+	"roost/appliance/manager/fault/mib"
 )
 
 func receiverMIBCommand() *cobra.Command {

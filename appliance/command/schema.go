@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
-	"roost/appliance/spec/reference"
+	"roost/appliance/command/reference"
 )
 
 // Schema returns the roost schema command. recipe returns the builder's schema, which this package may not import.

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/api/certificate"
 	"roost/appliance/backup"
-	"roost/appliance/certificate"
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/images/durable"

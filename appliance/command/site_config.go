@@ -8,8 +8,8 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/reference"
 	"roost/appliance/spec"
-	"roost/appliance/spec/reference"
 )
 
 // siteConfigCommand shows and replaces the configuration that all hosts of a site share.

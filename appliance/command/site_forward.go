@@ -18,8 +18,8 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
-	"roost/appliance/link"
 )
 
 // siteName returns the value of --site, or else of ROOST_SITE.

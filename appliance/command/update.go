@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/api/catalogue"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/appliance/fault/catalogue"
 )
 
 // Update returns the roost update command.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault/catalogue"
+	"roost/appliance/api/catalogue"
 	"roost/appliance/spec"
 	"roost/images/sleep"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 )
 
 // expiryUrgent is the remaining validity below which a certificate must be renewed the same day.

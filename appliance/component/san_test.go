@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/component"
 	"roost/appliance/component/componenttest"
 	"roost/appliance/spec"

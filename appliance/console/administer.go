@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
-	"roost/appliance/fault/hold"
+	"roost/appliance/api/hold"
 )
 
 // forced returns a request that overrides blockers.

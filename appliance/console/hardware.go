@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
-	"roost/appliance/inventory/topology"
+	"roost/appliance/api/topology"
 )
 
 // hardwareView is a host's hardware, arranged for the picture.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
-	"roost/appliance/inventory/topology"
+	"roost/appliance/api/topology"
 	"roost/appliance/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"roost/appliance/component/ceph"
 	"roost/appliance/component/kubernetes"
 	"roost/appliance/component/openstack"
-	"roost/appliance/quorum"
+	"roost/appliance/manager/service/quorum"
 	"roost/appliance/trust"
 )
 

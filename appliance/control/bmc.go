@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"roost/appliance/bmc"
-	"roost/appliance/fault/message"
-	"roost/appliance/host"
+	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/host"
+	"roost/appliance/manager/host/bmc"
 )
 
 func (c *Control) newBMCs() *bmc.Manager {
@@ -15,7 +15,7 @@ func (c *Control) newBMCs() *bmc.Manager {
 		Event: c.faults.AppendMessage, Log: c.config.Log,
 	}
 	if config.Allow == nil {
-		config.Allow = message.RequireRemote
+		config.Allow = notify.RequireRemote
 	}
 	return bmc.New(config)
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
 )
 
 // conditionOf returns the condition for an error on this host, or none if err is nil.

@@ -13,8 +13,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/control/member/membertest"
-	"roost/appliance/service/proxy"
-	"roost/appliance/service/vip"
+	"roost/appliance/linux/proxy"
+	"roost/appliance/linux/vip"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"

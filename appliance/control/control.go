@@ -33,30 +33,30 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
-	"roost/appliance/bmc"
+	"roost/appliance/backup/dump"
 	"roost/appliance/component"
-	"roost/appliance/config"
+	"roost/appliance/component/workload"
 	"roost/appliance/control/member"
-	"roost/appliance/dump"
-	"roost/appliance/egress"
-	"roost/appliance/enrol"
-	"roost/appliance/fault"
-	"roost/appliance/fault/message"
-	"roost/appliance/fence"
 	"roost/appliance/fleet"
-	"roost/appliance/group"
-	"roost/appliance/host"
-	"roost/appliance/journal"
 	"roost/appliance/linux"
-	"roost/appliance/quorum"
+	"roost/appliance/linux/egress"
+	"roost/appliance/manager/config"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/fault/journal"
+	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/fault/usage"
+	"roost/appliance/manager/host"
+	"roost/appliance/manager/host/bmc"
+	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/service"
+	"roost/appliance/manager/service/fence"
+	"roost/appliance/manager/service/group"
+	"roost/appliance/manager/service/quorum"
+	"roost/appliance/manager/software"
 	"roost/appliance/server"
-	"roost/appliance/service"
-	"roost/appliance/software"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
-	"roost/appliance/usage"
-	"roost/appliance/workload"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/durable"
@@ -80,7 +80,7 @@ type Config struct {
 	SeedBackup func(w io.Writer, to crypto.PublicKey) error
 	Heartbeat  time.Duration
 	Offline    time.Duration          // time without a heartbeat after which a host is offline; 6 heartbeats if zero
-	Allow      func(netip.Addr) error // checks the addresses of alarm receivers and BMCs; see [message.Config]
+	Allow      func(netip.Addr) error // checks the addresses of alarm receivers and BMCs; see [notify.Config]
 	Fleet      fleet.Timing           // intervals of the link to the hub; the zero value has the defaults
 	Now        func() time.Time
 	Log        *slog.Logger
@@ -123,7 +123,7 @@ type Control struct {
 	usage       *usage.Manager
 	services    *service.Manager // nil on a seed
 	faults      *fault.Manager
-	messages    *message.Manager
+	messages    *notify.Manager
 	fences      *fence.Manager
 	bmcs        *bmc.Manager
 	server      *server.Server
@@ -277,7 +277,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	)
 	c.faults = c.newFaults()
 	c.bmcs = c.newBMCs()
-	c.messages = message.New(message.Config{
+	c.messages = notify.New(notify.Config{
 		Store: c.store, Allow: config.Allow, Egress: config.egress, Log: config.Log,
 	})
 	c.listManagers()

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"roost/appliance/api"
-	"roost/appliance/software"
+	"roost/appliance/manager/software"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/release"

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"roost/appliance/backup"
-	"roost/appliance/dump"
-	"roost/appliance/service"
+	"roost/appliance/backup/dump"
+	"roost/appliance/manager/service"
 )
 
 func (c *Config) dumpDir() string { return filepath.Join(c.Dir, "openstack") }

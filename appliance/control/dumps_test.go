@@ -9,8 +9,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
-	"roost/appliance/dump"
-	"roost/appliance/dump/dumptest"
+	"roost/appliance/backup/dump"
+	"roost/appliance/backup/dump/dumptest"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
-	"roost/appliance/software"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/software"
 	"roost/pxe"
 )
 

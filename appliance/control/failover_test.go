@@ -9,7 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/control/member/membertest"
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
 	"roost/appliance/store"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
-	"roost/appliance/fault/message"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/fault/notify"
 	"roost/appliance/store"
 	"roost/images/durable"
 )
@@ -47,7 +47,7 @@ func (c *Control) watchFaults() []manager {
 // watchQuorum returns the loop that notifies receivers while this controller has no quorum. starting means that it has
 // not had quorum since it started.
 func (c *Control) watchQuorum(starting bool) manager {
-	var files message.Files
+	var files notify.Files
 	if dir, err := durable.Open(filepath.Join(c.config.Dir, "notifications"), 0o600); err == nil {
 		files = dir
 	} else {

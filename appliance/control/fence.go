@@ -2,10 +2,10 @@ package control
 
 import (
 	"roost/appliance/api"
-	"roost/appliance/fence"
-	"roost/appliance/group"
 	"roost/appliance/linux"
-	"roost/appliance/service"
+	"roost/appliance/manager/service"
+	"roost/appliance/manager/service/fence"
+	"roost/appliance/manager/service/group"
 	"roost/appliance/store"
 )
 

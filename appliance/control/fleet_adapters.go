@@ -9,8 +9,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet"
-	"roost/appliance/link"
-	"roost/appliance/software"
+	"roost/appliance/fleet/link"
+	"roost/appliance/manager/software"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"

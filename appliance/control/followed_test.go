@@ -19,10 +19,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/control/member"
 	"roost/appliance/control/member/membertest"
-	"roost/appliance/host"
+	"roost/appliance/manager/host"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"

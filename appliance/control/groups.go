@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"roost/appliance/api"
-	"roost/appliance/group"
+	"roost/appliance/manager/service/group"
 	"roost/appliance/store"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/control/member"
 )
 

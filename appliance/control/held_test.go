@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
-	"roost/appliance/software"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/software"
 	"roost/appliance/store"
 	"roost/images"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
-	"roost/appliance/service"
+	"roost/appliance/manager/service"
 	"roost/appliance/store"
 	"roost/images/durable"
 )

@@ -19,7 +19,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/command/support"
-	"roost/appliance/journal"
+	"roost/appliance/manager/fault/journal"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/client"
 	"roost/appliance/control/member"
 	"roost/appliance/control/member/membertest"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
 	"roost/appliance/store"
 )
 

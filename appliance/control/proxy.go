@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"roost/appliance/component/kubernetes"
-	"roost/appliance/service/proxy"
+	"roost/appliance/linux/proxy"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/images"

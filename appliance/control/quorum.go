@@ -5,8 +5,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
-	"roost/appliance/quorum"
-	"roost/appliance/software"
+	"roost/appliance/manager/service/quorum"
+	"roost/appliance/manager/software"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"roost/appliance/api"
-	"roost/appliance/poll"
-	"roost/appliance/reroute"
+	"roost/appliance/api/poll"
+	"roost/appliance/manager/service/reroute"
 	"roost/appliance/store"
 )
 

@@ -8,13 +8,13 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
-	"roost/appliance/config"
-	"roost/appliance/enrol"
-	"roost/appliance/fault"
-	"roost/appliance/fault/message"
-	"roost/appliance/quorum"
-	"roost/appliance/service"
-	"roost/appliance/software"
+	"roost/appliance/manager/config"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/service"
+	"roost/appliance/manager/service/quorum"
+	"roost/appliance/manager/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 )
@@ -51,7 +51,7 @@ func (c *Config) merge(
 				tx.RaiseEpoch(active.Epoch)
 			}
 			component.Merge(tx, now, quorum.Name)
-			changes = slices.Concat(hosts, releases, trust.Merge(tx, now, by), message.Merge(tx, now))
+			changes = slices.Concat(hosts, releases, trust.Merge(tx, now, by), notify.Merge(tx, now))
 			service.Merge(tx, now)
 			first = cmp.Or(api.OldestController(store.Hosts().Scan(tx)), c.Self).ID
 			return nil

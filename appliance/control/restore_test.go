@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
-	"roost/appliance/fault"
+	"roost/appliance/api/certificate"
+	"roost/appliance/manager/fault"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"

@@ -12,7 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/control/member/membertest"
-	"roost/appliance/software"
+	"roost/appliance/manager/software"
 	"roost/appliance/store"
 	"roost/images"
 	"roost/images/sleep"

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"roost/appliance/enrol"
+	"roost/appliance/manager/host/enrol"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 )

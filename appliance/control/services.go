@@ -5,8 +5,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
-	"roost/appliance/enrol"
-	"roost/appliance/service"
+	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/service"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )

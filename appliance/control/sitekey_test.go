@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
 	"roost/appliance/store"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/test/scenario"

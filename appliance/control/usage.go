@@ -3,7 +3,7 @@ package control
 import (
 	"path/filepath"
 
-	"roost/appliance/usage"
+	"roost/appliance/manager/fault/usage"
 )
 
 // addUsage creates the manager of the graphs. A seed keeps no history.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"roost/appliance/service/vip"
+	"roost/appliance/linux/vip"
 	"roost/appliance/store"
 )
 

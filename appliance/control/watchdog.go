@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
 )
 
 const (

@@ -1,6 +1,6 @@
 package control
 
-import "roost/appliance/workload"
+import "roost/appliance/component/workload"
 
 // addWorkloads creates the inventory of VMs and pods.
 func (c *Control) addWorkloads() {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 	"roost/images/sleep"
 )
 

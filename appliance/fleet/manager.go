@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 	"roost/images/sleep"
 )
 

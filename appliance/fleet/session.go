@@ -18,7 +18,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 	"roost/images/sleep"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 	"roost/images"
 	"roost/images/depot"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault/catalogue"
+	"roost/appliance/api/catalogue"
 	"roost/appliance/hub/database"
 )
 

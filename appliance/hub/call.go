@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 )
 
 // Shares of a site's [api.MaxCalls], so that no one locks the others out. A browser uses up to 6 connections.

@@ -21,7 +21,7 @@ import (
 	"strings"
 	"testing"
 
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/linux/linuxtest"
 )
 

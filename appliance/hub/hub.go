@@ -33,12 +33,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
-	"roost/appliance/fault/message"
+	"roost/appliance/api/certificate"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub/database"
 	"roost/appliance/hub/directory"
-	"roost/appliance/link"
+	"roost/appliance/manager/fault/notify"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/sleep"
@@ -73,7 +73,7 @@ type Hub struct {
 	own        *tls.Certificate
 	db         *database.DB
 	depot      *releaseDepot
-	sender     *message.Sender
+	sender     *notify.Sender
 	sessions   sessions
 	links      *link.Listener
 	handshakes chan struct{}
@@ -115,7 +115,7 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 	}
 	h := &Hub{
 		config: config, key: id.Key, links: link.NewListener("link"), handshakes: make(chan struct{}, maxHandshakes),
-		started: config.Now(), sender: message.NewSender(config.Allow), candidates: make(chan struct{}, maxCandidates),
+		started: config.Now(), sender: notify.NewSender(config.Allow), candidates: make(chan struct{}, maxCandidates),
 		sites: map[string]*site{}, removed: map[string]api.DocumentVersion{}, unsaved: map[*site]bool{},
 		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
 	}

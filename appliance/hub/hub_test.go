@@ -18,13 +18,13 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub"
 	"roost/appliance/hub/database"
 	"roost/appliance/hub/database/databasetest"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
-	"roost/appliance/link"
 )
 
 func raise(s *hubtest.Site, kind, text string) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
-	"roost/appliance/link"
 )
 
 // TestCallShares lets two readers open all the calls that they can, and then removes one and moves the other.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 )
 
 // missedHeartbeats is the number of intervals without a heartbeat after which the hub closes a link.

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/fleet"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubtest"
-	"roost/appliance/link"
 	"roost/appliance/trust"
 )
 

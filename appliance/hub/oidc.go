@@ -19,7 +19,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 )
 
 // OIDC configures sign-in to the hub's pages with OpenID Connect. Such a user can open no site and sign nothing, or a

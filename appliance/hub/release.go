@@ -12,7 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/hub/database"
-	"roost/appliance/software"
+	"roost/appliance/manager/software"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/sbom"

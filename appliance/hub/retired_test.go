@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubtest"
 	"roost/appliance/trust"

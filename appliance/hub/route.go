@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 	"roost/appliance/server"
 )
 

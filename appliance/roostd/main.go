@@ -32,8 +32,8 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/command"
 	"roost/appliance/control"
-	"roost/appliance/daemon"
 	"roost/appliance/linux"
+	"roost/appliance/roostd/daemon"
 )
 
 const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | front FILE | proxy FILE | relay FILE"

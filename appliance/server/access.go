@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"roost/appliance/api"
-	"roost/appliance/software"
+	"roost/appliance/manager/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"

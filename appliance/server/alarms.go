@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
-	"roost/appliance/fault/catalogue"
+	"roost/appliance/api/catalogue"
+	"roost/appliance/manager/fault"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )

@@ -6,8 +6,8 @@ import (
 	"reflect"
 
 	"roost/appliance/api"
-	"roost/appliance/bmc"
-	"roost/appliance/host"
+	"roost/appliance/manager/host"
+	"roost/appliance/manager/host/bmc"
 	"roost/appliance/store"
 )
 

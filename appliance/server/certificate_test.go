@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	certs "roost/appliance/certificate"
+	certs "roost/appliance/api/certificate"
 )
 
 // TestConsoleCertificate installs one on a running server: browsers that ask for its name see it, and nobody else does.

@@ -13,7 +13,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/console"
-	"roost/appliance/journal"
+	"roost/appliance/manager/fault/journal"
 	"roost/appliance/store"
 	"roost/images"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"roost/appliance/api"
-	"roost/appliance/dump"
+	"roost/appliance/backup/dump"
 )
 
 const mediaGzip = "application/gzip"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	certs "roost/appliance/certificate"
-	"roost/appliance/enrol"
+	certs "roost/appliance/api/certificate"
+	"roost/appliance/manager/host/enrol"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"roost/appliance/api"
-	"roost/appliance/group"
+	"roost/appliance/manager/service/group"
 	"roost/appliance/store"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
-	"roost/appliance/host"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/host"
 	"roost/appliance/store"
 )
 

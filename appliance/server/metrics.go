@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
 	"roost/appliance/store"
 )
 

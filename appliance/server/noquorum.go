@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
 	"roost/appliance/store"
 )
 

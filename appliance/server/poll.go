@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"roost/appliance/api"
-	"roost/appliance/workload"
+	"roost/appliance/component/workload"
 )
 
 // Limits of a status in bytes. The list of workloads has about 250 for each.

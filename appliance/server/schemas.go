@@ -8,7 +8,7 @@ import (
 	"reflect"
 
 	"roost/appliance/api"
-	"roost/appliance/fault/catalogue"
+	"roost/appliance/api/catalogue"
 	"roost/appliance/spec"
 	"roost/images"
 	"roost/images/schema"

@@ -40,24 +40,24 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
-	"roost/appliance/bmc"
+	"roost/appliance/backup/dump"
 	"roost/appliance/component"
-	"roost/appliance/config"
+	"roost/appliance/component/workload"
 	"roost/appliance/console"
-	"roost/appliance/dump"
-	"roost/appliance/enrol"
-	"roost/appliance/fault"
-	"roost/appliance/fault/message"
-	"roost/appliance/fence"
-	"roost/appliance/group"
-	"roost/appliance/host"
-	"roost/appliance/journal"
-	"roost/appliance/quorum"
-	"roost/appliance/software"
+	"roost/appliance/manager/config"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/fault/journal"
+	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/fault/usage"
+	"roost/appliance/manager/host"
+	"roost/appliance/manager/host/bmc"
+	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/service/fence"
+	"roost/appliance/manager/service/group"
+	"roost/appliance/manager/service/quorum"
+	"roost/appliance/manager/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
-	"roost/appliance/usage"
-	"roost/appliance/workload"
 )
 
 const (
@@ -82,7 +82,7 @@ type Config struct {
 	Workloads  *workload.Manager
 	Usage      *usage.Manager
 	Faults     *fault.Manager
-	Messages   *message.Manager
+	Messages   *notify.Manager
 	Depot      software.Depot
 	Backups    *backup.Manager  // nil on a seed
 	Dumps      *dump.Manager    // nil on a seed

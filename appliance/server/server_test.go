@@ -16,21 +16,21 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/bmc"
-	certs "roost/appliance/certificate"
-	"roost/appliance/config"
-	"roost/appliance/enrol"
-	"roost/appliance/fault"
-	"roost/appliance/fault/message"
-	"roost/appliance/fence"
-	"roost/appliance/host"
-	"roost/appliance/journal"
-	"roost/appliance/software"
+	certs "roost/appliance/api/certificate"
+	"roost/appliance/component/workload"
+	"roost/appliance/manager/config"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/fault/journal"
+	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/fault/usage"
+	"roost/appliance/manager/host"
+	"roost/appliance/manager/host/bmc"
+	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/service/fence"
+	"roost/appliance/manager/software"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
-	"roost/appliance/usage"
-	"roost/appliance/workload"
 	"roost/images"
 )
 
@@ -116,7 +116,7 @@ func newOffice(t *testing.T) *office {
 		Host:     host.New(host.Config{Store: s}),
 		Software: software.New(software.Config{Store: s, Depot: emptyDepot{}}),
 		Faults:   fault.New(fault.Config{Store: s}),
-		Messages: message.New(message.Config{Store: s}),
+		Messages: notify.New(notify.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 
 		Workloads: workload.New(s),

@@ -2,7 +2,7 @@ package server
 
 import (
 	"roost/appliance/api"
-	"roost/appliance/service/redundancy"
+	"roost/appliance/api/redundancy"
 	"roost/appliance/store"
 )
 

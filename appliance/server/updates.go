@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"roost/appliance/api"
-	"roost/appliance/software"
+	"roost/appliance/manager/software"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )

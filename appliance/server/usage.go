@@ -5,8 +5,8 @@ import (
 	"reflect"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/fault/usage"
 	"roost/appliance/store"
-	"roost/appliance/usage"
 )
 
 func (s *Server) usageRoutes() []route {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/fault/usage"
 	"roost/appliance/store"
-	"roost/appliance/usage"
 )
 
 // reportUsage sends the report of a host that has every gauge and coordinates a full Ceph cluster, and records it.

@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"roost/appliance/api"
-	"roost/appliance/workload"
+	"roost/appliance/component/workload"
 )
 
 func (s *Server) workloadRoute() route {

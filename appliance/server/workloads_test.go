@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/workload"
 	"roost/appliance/spec"
 	"roost/appliance/store"
-	"roost/appliance/workload"
 )
 
 // podHost is a controller with the maximum number of pods, which polls through the API.

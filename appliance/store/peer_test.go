@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 )
 
 // votes is an authority for members, and what tests need to make some on the loopback.

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"strings"
 
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/images"
 )
 

@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/store"
 	"roost/images"
 )

@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/images"
 )
 

@@ -23,7 +23,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/images"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/store"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"

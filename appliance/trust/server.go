@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 )
 
 // fileServer contains both the certificate and the key of an API server, so that they always match.

@@ -9,7 +9,7 @@ import (
 	"errors"
 	"fmt"
 
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 )
 
 // Signature is the signature of a site's CA on a document.

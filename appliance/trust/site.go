@@ -17,7 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/spec"
 	"roost/appliance/spec/document"
 	"roost/images"

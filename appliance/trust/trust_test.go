@@ -7,7 +7,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"io/fs"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"strings"
 	"testing"
 	"time"

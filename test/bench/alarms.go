@@ -11,8 +11,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/control"
-	"roost/appliance/enrol"
-	"roost/appliance/fault"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/host/enrol"
 	"roost/appliance/store"
 )
 

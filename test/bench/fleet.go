@@ -15,10 +15,10 @@ import (
 	"github.com/prometheus/procfs"
 
 	"roost/appliance/api"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub/database/databasetest"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
-	"roost/appliance/link"
 	"roost/images/depot"
 	"roost/images/sleep"
 )

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/fault/usage"
 	"roost/appliance/store"
-	"roost/appliance/usage"
 	"roost/images/sleep"
 )
 

@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
-	"roost/appliance/guard"
-	"roost/appliance/guard/workload"
+	"roost/appliance/linux/guarded"
+	"roost/appliance/manager/service/guard"
 	"roost/images/sleep"
 )
 
@@ -140,7 +140,7 @@ func (r *guarding) simulate(ctx context.Context, c guard.Config, stdout io.Write
 	due, ready := time.Now(), false
 	boot := due
 	g := &guard.Guard{
-		Workloads: workload.Registry{Root: r.Root}, Watchdog: noWatchdog{},
+		Workloads: guarded.Registry{Root: r.Root}, Watchdog: noWatchdog{},
 		Now: func() time.Duration { return time.Since(boot) },
 		Send: func(to netip.Addr, b []byte) {
 			_, _ = conn.WriteToUDPAddrPort(b, netip.AddrPortFrom(to, guard.Port)) // the path then goes down

@@ -15,7 +15,7 @@ func (b *bench) limits(ctx context.Context) (rows []Row, failure error) {
 		unit            Unit
 		limit           float64
 	}{
-		{"./appliance/inventory", "TestReadHere", "reading this computer's inventory", Seconds, 1},
+		{"./appliance/linux/inventory", "TestReadHere", "reading this computer's inventory", Seconds, 1},
 		{"./pxe", "TestInterfaceComesAndGoes", "interface returns: DHCP answers again", Seconds, 2},
 		{"./pxe/tftp", "TestLossCostsLittle", "TFTP time with 1 % loss, of that without", Percent, 250},
 	} {

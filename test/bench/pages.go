@@ -18,21 +18,21 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"roost/appliance/api"
-	"roost/appliance/bmc"
-	certs "roost/appliance/certificate"
-	"roost/appliance/config"
+	certs "roost/appliance/api/certificate"
 	"roost/appliance/control"
-	"roost/appliance/enrol"
-	"roost/appliance/fault/message"
-	"roost/appliance/fence"
-	"roost/appliance/group"
-	"roost/appliance/host"
-	"roost/appliance/journal"
+	"roost/appliance/manager/config"
+	"roost/appliance/manager/fault/journal"
+	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/fault/usage"
+	"roost/appliance/manager/host"
+	"roost/appliance/manager/host/bmc"
+	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/service/fence"
+	"roost/appliance/manager/service/group"
+	"roost/appliance/manager/software"
 	"roost/appliance/server"
-	"roost/appliance/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
-	"roost/appliance/usage"
 	"roost/images"
 )
 
@@ -81,7 +81,7 @@ func (b *bench) openConsole(ctx context.Context, alarms int, graphs string) (*co
 		Fences:   fence.New(fence.Config{Store: s, BMCs: bmcs}),
 		BMCs:     bmcs,
 		Groups:   group.New(group.Config{Store: s}),
-		Messages: message.New(message.Config{Store: s}),
+		Messages: notify.New(notify.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{}),
 		Usage:    usage.New(usage.Config{Store: s, Dir: graphs}),
 	})

@@ -19,7 +19,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/control"
 	"roost/appliance/linux"
-	"roost/appliance/service/vip"
+	"roost/appliance/linux/vip"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"

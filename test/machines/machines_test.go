@@ -5,15 +5,15 @@ package machines
 import (
 	"context"
 	"fmt"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/enrol"
-	"roost/appliance/inventory"
+	"roost/appliance/linux/inventory"
+	"roost/appliance/manager/host/enrol"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/builder/recipe"

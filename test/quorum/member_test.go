@@ -18,11 +18,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
+	"roost/appliance/api/poll"
 	"roost/appliance/component"
-	"roost/appliance/poll"
-	"roost/appliance/quorum"
-	"roost/appliance/reroute"
+	"roost/appliance/manager/service/quorum"
+	"roost/appliance/manager/service/reroute"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )

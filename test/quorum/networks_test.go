@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
-	"roost/appliance/poll"
-	"roost/appliance/reroute"
+	"roost/appliance/api/poll"
+	"roost/appliance/manager/service/reroute"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/images/durable"

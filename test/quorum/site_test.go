@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/store"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/appliance/config"
 	"roost/appliance/control"
-	"roost/appliance/host"
-	"roost/appliance/software"
+	"roost/appliance/manager/config"
+	"roost/appliance/manager/host"
+	"roost/appliance/manager/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
-	"roost/appliance/config"
+	"roost/appliance/api/certificate"
 	"roost/appliance/linux"
+	"roost/appliance/manager/config"
 	"roost/appliance/spec"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"roost/appliance/fault/catalogue"
+	"roost/appliance/api/catalogue"
 	"roost/appliance/server"
 	"roost/images/schema"
 )
@@ -120,14 +120,14 @@ func (n names) addLiterals(t *testing.T) {
 			return err // api/audit.go only translates actions for display
 		}
 		var kinds []string
-		switch area, _, _ := strings.Cut(name, "/"); area {
+		switch area, _, _ := strings.Cut(strings.TrimPrefix(name, "manager/"), "/"); area {
 		case "api":
 			kinds = []string{"value"}
 		case "server":
 			kinds = []string{"refusal"}
 		case "fault":
 			kinds = []string{"event", "audit"}
-		case "backup", "component", "config", "control", "enrol", "host", "journal", "software", "trust":
+		case "backup", "component", "config", "control", "host", "software", "trust":
 			kinds = []string{"audit"}
 		default:
 			return nil

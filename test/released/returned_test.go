@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"roost/appliance/config"
+	"roost/appliance/manager/config"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )

@@ -24,11 +24,11 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup"
 	"roost/appliance/client"
-	"roost/appliance/config"
 	"roost/appliance/control"
-	"roost/appliance/fault/local"
-	"roost/appliance/host"
 	"roost/appliance/linux"
+	"roost/appliance/manager/config"
+	"roost/appliance/manager/fault/local"
+	"roost/appliance/manager/host"
 	"roost/appliance/trust"
 )
 

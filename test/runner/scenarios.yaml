@@ -311,7 +311,7 @@
 
 # Long tests of packages
 - {name: race, tier: soak, limit: 60m, needs: [gcc, libc6-dev], race: true,
-   packages: [./appliance/store, ./appliance/control, ./appliance/quorum, ./test/quorum, ./appliance/fault/..., ./pxe/...],
+   packages: [./appliance/store, ./appliance/control, ./appliance/manager/service/quorum, ./test/quorum, ./appliance/manager/fault/..., ./pxe/...],
    shows: "store, control, quorum, fault and pxe with the race detector"}
 - {name: firmware, tier: soak, limit: 30m,
    packages: [./pxe, ./appliance/lab, ./test/powercut],
@@ -331,7 +331,7 @@
    packages: [./test/quorum], tests: [TestNemesisWithWitness],
    shows: "the same for two controllers and a witness"}
 - {name: alarm-model, tier: soak, limit: 45m,
-   packages: [./appliance/fault], tests: [TestModel],
+   packages: [./appliance/manager/fault], tests: [TestModel],
    shows: "2000 rounds of the model of alarms"}
 - {name: console-pages, tier: soak, limit: 20m, needs: *browser,
    packages: [./appliance/console], tests: [TestPages],

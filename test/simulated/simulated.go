@@ -21,9 +21,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/appliance/fault"
-	"roost/appliance/host"
-	"roost/appliance/journal"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/fault/journal"
+	"roost/appliance/manager/host"
 	"roost/appliance/trust"
 	"roost/images/sleep"
 )

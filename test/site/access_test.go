@@ -7,7 +7,7 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
 	"roost/appliance/component/componenttest"
-	"roost/appliance/config"
+	"roost/appliance/manager/config"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/host"
+	"roost/appliance/manager/host"
 	"roost/appliance/spec"
 	"roost/images/durable"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/client"
 	"roost/appliance/command"
 	"roost/appliance/trust"

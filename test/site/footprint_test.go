@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/control"
-	"roost/appliance/host"
+	"roost/appliance/manager/host"
 	"roost/appliance/trust"
 	"roost/images/durable"
 )

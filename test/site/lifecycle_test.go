@@ -11,8 +11,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/control"
+	"roost/appliance/control/seed"
 	"roost/appliance/linux/linuxtest"
-	"roost/appliance/seed"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/depot"

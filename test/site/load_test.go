@@ -17,7 +17,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/appliance/seed"
+	"roost/appliance/control/seed"
 	"roost/appliance/trust"
 )
 

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/backup/dump"
+	"roost/appliance/backup/dump/dumptest"
 	"roost/appliance/client"
-	"roost/appliance/dump"
-	"roost/appliance/dump/dumptest"
-	"roost/appliance/host"
+	"roost/appliance/manager/host"
 	"roost/appliance/spec"
 	"roost/images/durable"
 	"roost/images/sleep"

@@ -13,8 +13,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/command"
-	"roost/appliance/fault"
-	"roost/appliance/fault/local"
+	"roost/appliance/manager/fault"
+	"roost/appliance/manager/fault/local"
 	"roost/builder/recipe"
 	"roost/images/durable"
 	"roost/recipes"

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/client"
-	"roost/appliance/host"
+	"roost/appliance/manager/host"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/durable"

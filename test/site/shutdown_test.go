@@ -12,7 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/command"
-	"roost/appliance/host"
+	"roost/appliance/manager/host"
 	"roost/images/durable"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"roost/appliance/host"
+	"roost/appliance/manager/host"
 )
 
 // TestSiteConfigOnTheCommandLine changes the configuration of a site with the real verbs, as its operator does.

@@ -21,7 +21,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/appliance/enrol"
+	"roost/appliance/manager/host/enrol"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/durable"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 )
 
 // Signer is a certificate authority for tests.

@@ -19,7 +19,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
-	"roost/appliance/service/proxy"
+	"roost/appliance/linux/proxy"
 	"roost/images/sleep"
 )
 

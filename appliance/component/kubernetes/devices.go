@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"roost/appliance/component"
-	"roost/appliance/device"
+	"roost/appliance/linux/device"
 	"roost/appliance/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 )
 
 // certificates maps the names of this host's certificates to their CAs.

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 )
 
 // Certificate lifetimes that differ from the site's default.

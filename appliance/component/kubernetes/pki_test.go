@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/component"
 	"roost/appliance/spec"
 )

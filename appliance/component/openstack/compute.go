@@ -14,7 +14,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
-	"roost/appliance/guard/workload"
+	"roost/appliance/linux/guarded"
 	"roost/appliance/spec"
 )
 
@@ -118,7 +118,7 @@ func (b *computeReconciler) serviceLanes(p *hypervisor, running bool) [][]compon
 	}
 	if b.cloud.HasCeph() && (b.cloud.FailsOver() || b.owner != "") {
 		libvirt = append(libvirt, component.Step{Name: "guard", Check: func(context.Context) error {
-			return workload.Registry{Root: b.Root}.Register("vms", "/"+guestSlice)
+			return guarded.Registry{Root: b.Root}.Register("vms", "/"+guestSlice)
 		}})
 	}
 	if !running {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/component"
-	"roost/appliance/guard/workload"
+	"roost/appliance/linux/guarded"
 	"roost/appliance/spec"
 )
 
@@ -47,8 +47,8 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 	h.mu.Lock()
 	h.evacuator.config = c
 	h.mu.Unlock()
-	if h.usesVolume() && (workload.Registry{Root: h.Root}).Frozen() { // systemd hangs on a job in a frozen slice
-		return []component.Step{component.Impossible("lease", workload.ErrFrozen)}
+	if h.usesVolume() && (guarded.Registry{Root: h.Root}).Frozen() { // systemd hangs on a job in a frozen slice
+		return []component.Step{component.Impossible("lease", guarded.ErrFrozen)}
 	}
 	if !h.Wanted(c) {
 		h.setMarks(marks{})

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"roost/appliance/guard/workload"
+	"roost/appliance/linux/guarded"
 )
 
 // Name is the name of the driver in Kubernetes.
@@ -32,7 +32,7 @@ type Driver struct {
 	Version string // release version; "0" when empty
 	Cluster *Cluster
 	Log     *slog.Logger
-	Guard   workload.Registry // receives the pods that have a volume
+	Guard   guarded.Registry // receives the pods that have a volume
 	// LockTimeout is how long a call waits for a volume that another host has; one minute when zero.
 	LockTimeout time.Duration
 

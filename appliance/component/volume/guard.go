@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"roost/appliance/guard/workload"
+	"roost/appliance/linux/guarded"
 	"roost/images/sleep"
 )
 
@@ -72,8 +72,8 @@ func (d *Driver) guard(ctx context.Context, target string) error {
 	if cgroup == "" {
 		return status.Errorf(codes.Unavailable, "cannot guard pod %s: the kubelet has not created its cgroup yet", uid)
 	}
-	err := d.Guard.Register(workload.Pod+uid, cgroup)
-	if errors.Is(err, workload.ErrFrozen) {
+	err := d.Guard.Register(guarded.Pod+uid, cgroup)
+	if errors.Is(err, guarded.ErrFrozen) {
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	if err != nil {
@@ -90,10 +90,10 @@ func (d *Driver) unguard(target string, remaining []mount) {
 		return
 	}
 	last := !slices.ContainsFunc(remaining, func(m mount) bool { return podOf(m.point) == uid })
-	entries, _ := filepath.Glob(filepath.Join(d.Guard.Root, workload.Dir, workload.Pod+"*")) // the pattern is valid
+	entries, _ := filepath.Glob(filepath.Join(d.Guard.Root, guarded.Dir, guarded.Pod+"*")) // the pattern is valid
 	for _, entry := range entries {
 		name := filepath.Base(entry)
-		if _, err := os.Stat(entry); errors.Is(err, fs.ErrNotExist) || last && name == workload.Pod+uid {
+		if _, err := os.Stat(entry); errors.Is(err, fs.ErrNotExist) || last && name == guarded.Pod+uid {
 			_ = d.Guard.Unregister(name) // an entry counts only as long as its cgroup exists
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"roost/appliance/guard/workload"
+	"roost/appliance/linux/guarded"
 )
 
 const (
@@ -25,7 +25,7 @@ func TestGuard(t *testing.T) {
 		"kubepods-besteffort.slice/kubepods-besteffort-pod0a_1b.slice",
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			d := &Driver{Guard: workload.Registry{Root: t.TempDir()}}
+			d := &Driver{Guard: guarded.Registry{Root: t.TempDir()}}
 			create := func(name string) {
 				dir := filepath.Join(d.Guard.Root, "sys/fs/cgroup/kubepods.slice", name)
 				err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/cgroup.freeze", nil, 0o600))

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
-	"roost/appliance/host"
+	"roost/appliance/api/certificate"
 	"roost/appliance/linux"
+	"roost/appliance/manager/host"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images/sleep"

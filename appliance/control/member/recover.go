@@ -8,8 +8,8 @@ import (
 	"io"
 	"strings"
 
-	"roost/appliance/host"
-	"roost/appliance/quorum"
+	"roost/appliance/manager/host"
+	"roost/appliance/manager/service/quorum"
 	"roost/appliance/store"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"roost/appliance/config"
 	"roost/appliance/linux"
+	"roost/appliance/manager/config"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/trust"
 )

@@ -22,10 +22,10 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/client"
 	"roost/appliance/fleet/charter"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 	"roost/appliance/trust"
 	"roost/images/durable"
 )

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/certificate"
+	"roost/appliance/api/certificate"
 	"roost/appliance/fleet"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub/directory"
 	"roost/appliance/hub/hubclient"
-	"roost/appliance/link"
 	"roost/appliance/trust"
 	"roost/images"
 )

@@ -15,7 +15,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet"
-	"roost/appliance/link"
+	"roost/appliance/fleet/link"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"

@@ -9,8 +9,8 @@ import (
 	"net/http/httputil"
 	"time"
 
-	"roost/appliance/certificate"
-	"roost/appliance/link"
+	"roost/appliance/api/certificate"
+	"roost/appliance/fleet/link"
 )
 
 // Proxy is a kind of HTTP proxy. The empty one means none.

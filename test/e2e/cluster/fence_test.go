@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"roost/appliance/guard/workload"
+	"roost/appliance/linux/guarded"
 	"roost/appliance/spec"
 )
 
@@ -45,7 +45,7 @@ func TestFence(t *testing.T) {
 	})
 }
 
-const podFreezer = workload.Dir + "/" + workload.Pod + "*/cgroup.freeze"
+const podFreezer = guarded.Dir + "/" + guarded.Pod + "*/cgroup.freeze"
 
 // recordLeaders records the leaders, whose loss delays a takeover.
 func (s *site) recordLeaders(ctx context.Context) error {

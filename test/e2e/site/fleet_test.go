@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
-	"roost/appliance/link"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/test/e2e"

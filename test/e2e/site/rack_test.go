@@ -75,7 +75,7 @@ func (s *site) makeRack(ctx context.Context) error {
 		s.Fleet = append(s.Fleet, added)
 	}
 	s.Controller, s.Worker, s.Fleet = s.Fleet[0], s.Fleet[1], s.Fleet[2:]
-	file, err := filepath.Abs("../../../appliance/config/testdata/networks/10-rack.yaml")
+	file, err := filepath.Abs("../../../appliance/manager/config/testdata/networks/10-rack.yaml")
 	return errors.Join(err, s.Roost(ctx, "site", "init", s.Path("site"), "--name", e2e.SiteName,
 		"--address", "10.77.10.2/24", "--mac", s.Controller.MAC(), "--network", file))
 }

@@ -1,0 +1,105 @@
+// Package seed is the boot server on an operator's computer.
+//
+// [BootServer] offers a release to machines that boot from the network. With a [Config], it also bootstraps the first
+// controller of a site: it runs a control plane that holds the site's root key and approves the one machine that the
+// site file selects, and it exits when that controller responds. The root key never leaves the operator's computer.
+package seed
+
+import (
+	"context"
+	"crypto"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/control"
+	"roost/appliance/manager/host/enrol"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+	"roost/appliance/trust"
+	"roost/images"
+)
+
+// Config configures the seed of a site.
+type Config struct {
+	Site    *trust.SiteFile
+	RootKey crypto.Signer // the site's root key; never transmitted
+	Dir     string        // state directory, which records the approved machine across restarts
+	Depot   string        // OCI layout directory with the release
+	Release images.Digest // release for the first controller
+	Address string        // HOST:PORT at which machines reach this server
+	Restore string        // path of a backup to restore; empty for a new site
+	Limits  enrol.Limits
+	Now     func() time.Time
+	Log     *slog.Logger
+}
+
+// Open opens the control plane that bootstraps a site's first controller. It enrolls any machine and approves the one
+// that the site file selects. Operators can query it like a controller.
+func Open(ctx context.Context, config Config) (*control.Control, error) {
+	root, err := trust.OpenAuthority([]byte(config.Site.Root), config.RootKey)
+	if err != nil {
+		return nil, err
+	}
+	address, _, err := net.SplitHostPort(config.Address)
+	if err != nil {
+		return nil, fmt.Errorf("cannot seed site %s: address %q is not HOST:PORT", config.Site.Name, config.Address)
+	}
+	site := siteRecord(config.Site)
+	site.Current = config.Release
+	var handover func(io.Writer, crypto.PublicKey) error
+	if config.Restore != "" {
+		if handover, config.Dir, err = openBackup(ctx, config, root); err != nil {
+			return nil, err
+		}
+	}
+	return control.Open(ctx, control.Config{
+		Dir: config.Dir, Depot: config.Depot, Authority: root, Site: site, Registry: "https://" + config.Address,
+		Addresses: []net.IP{net.ParseIP(address)}, Now: config.Now, Log: config.Log,
+		SeedBackup: handover,
+		Enrol: enrol.Config{
+			Limits: config.Limits, Restore: handover != nil, Auto: autoApprove(&config.Site.First),
+			Configure: func(*store.Tx, string) *spec.Config {
+				first := config.Site.Config
+				return &first
+			},
+		},
+	})
+}
+
+func siteRecord(file *trust.SiteFile) api.Site {
+	site := api.Site{
+		Schema: 1, Name: file.Name, Root: file.Root, Controllers: []string{file.Controller},
+		Operators: map[images.Digest]string{},
+	}
+	if fingerprint, err := trust.RootFingerprint(file.Root); err == nil {
+		site.ID = fingerprint.Hex()
+	}
+	for _, o := range file.Operators {
+		site.Operators[o.Key] = o.Name + " " + o.Role
+	}
+	return site
+}
+
+// autoApprove approves the machine that the selector matches. A host name can be used only once, so a second match
+// keeps waiting.
+func autoApprove(s *trust.Selector) enrol.Auto {
+	return func(h *api.Host, _ *api.Inventory) *api.Approval {
+		if !s.Matches(h) {
+			return nil
+		}
+		a := &api.Approval{
+			Personality: "controller", Name: "controller-0", Fingerprint: h.Fingerprint, Disk: s.Disk, Wipe: s.Wipe,
+		}
+		if s.Personality != "" {
+			a.Personality = api.Personality(s.Personality)
+		}
+		if s.Name != "" {
+			a.Name = s.Name
+		}
+		return a
+	}
+}

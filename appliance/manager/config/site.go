@@ -1,0 +1,295 @@
+package config
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/api/catalogue"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// keptRevisions is the length of the site configuration's history: enough to roll back, and few enough for one read.
+const keptRevisions = 50
+
+const deriveTimeout = time.Minute
+
+var errNoSite = api.NotFound.Errorf("cannot find configuration of the site: it has no controller yet")
+
+// ShowSite returns a revision of the site configuration, without passwords. Revision 0 means the current one.
+func (m *Manager) ShowSite(ctx context.Context, revision int64) (*spec.SiteConfig, error) {
+	var out *spec.SiteConfig
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		found, err := m.revision(tx, revision)
+		if err == nil {
+			out = found.Config.Public()
+			out.Revision = found.Revision
+		}
+		return err
+	})
+	return out, err
+}
+
+// History returns the retained revisions of the site configuration, the newest first.
+func (m *Manager) History(ctx context.Context) (*api.List[spec.SiteRevision], error) {
+	out := &api.List[spec.SiteRevision]{Items: []spec.SiteRevision{}}
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		list := store.SiteRevisions().List(tx)
+		if site := m.site(tx); len(list) == 0 && site != nil {
+			list = append(list, site)
+		}
+		for _, r := range slices.Backward(list) {
+			r := *r
+			r.Config = nil
+			out.Items = append(out.Items, r)
+		}
+		out.Revision = tx.Revision()
+		return nil
+	})
+	return out, err
+}
+
+// PlanSite returns the effects of [Manager.ChangeSite], or the error that it would return.
+func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.ConfigPlan, error) {
+	return m.plan(ctx, replacingSite(want))
+}
+
+// PlanRestore returns the effects of restoring an earlier revision of the site configuration.
+func (m *Manager) PlanRestore(ctx context.Context, revision int64) (*api.ConfigPlan, error) {
+	return m.plan(ctx, m.restoringSite(revision))
+}
+
+// ChangeSite replaces the site configuration. As for a host, a configuration based on an outdated revision is refused,
+// unless it has no revision or changes nothing.
+func (m *Manager) ChangeSite(ctx context.Context, by store.Actor, want *spec.SiteConfig) (*spec.SiteConfig, error) {
+	return m.changeSite(ctx, by, "", replacingSite(want))
+}
+
+// Restore makes an earlier revision of the site configuration the current one.
+func (m *Manager) Restore(ctx context.Context, by store.Actor, revision int64) (*spec.SiteConfig, error) {
+	return m.changeSite(ctx, by, fmt.Sprintf("restores revision %d", revision), m.restoringSite(revision))
+}
+
+// siteSource returns the desired site configuration, with passwords.
+type siteSource func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error)
+
+func replacingSite(want *spec.SiteConfig) siteSource {
+	return func(_ *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
+		wanted := *want
+		wanted.Network = keptNetwork(want.Network, have.Config.Network)
+		wanted.Services = keptServices(want.Services, have.Config.Services)
+		wanted.Fencing = cmp.Or(want.Fencing, have.Config.Fencing) // earlier clients drop it
+		if wanted.Updates = cmp.Or(want.Updates, have.Config.Updates); wanted.Updates != nil &&
+			*wanted.Updates == (spec.Updates{}) {
+			wanted.Updates = nil
+		}
+		wanted.AddServicePool()
+		kept, err := wanted.KeepPasswords(have.Config)
+		if err == nil && same(kept, have.Config) {
+			return have.Config, nil
+		}
+		if want.Revision != 0 && want.Revision != have.Revision {
+			return nil, api.Conflict.Errorf(
+				"cannot configure site: its configuration was changed meanwhile; fetch it again and repeat the change")
+		}
+		if err == nil {
+			err = cmp.Or(kept.Host().Validate(), kept.ValidateNetwork())
+		}
+		if err != nil {
+			return nil, api.Invalid.Wrap(err)
+		}
+		return kept, refuseAdded(kept.Problems(), have.Config.Problems())
+	}
+}
+
+func (m *Manager) restoringSite(revision int64) siteSource {
+	return func(tx *store.Tx, _ *spec.SiteRevision) (*spec.SiteConfig, error) {
+		found, err := m.revision(tx, revision)
+		if err != nil {
+			return nil, err
+		}
+		return found.Config, nil
+	}
+}
+
+func (m *Manager) revision(tx *store.Tx, revision int64) (*spec.SiteRevision, error) {
+	site := m.site(tx)
+	switch {
+	case site == nil:
+		return nil, errNoSite
+	case revision == 0 || revision == site.Revision:
+		return site, nil
+	}
+	if found := store.SiteRevisions().Get(tx, spec.RevisionID(revision)); found != nil {
+		return found, nil
+	}
+	return nil, api.NotFound.Errorf(
+		"cannot find revision %d of the site's configuration; roost site config history lists the retained ones", revision)
+}
+
+func (m *Manager) plan(ctx context.Context, want siteSource) (out *api.ConfigPlan, err error) {
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		_, _, out, err = m.propose(tx, want)
+		return err
+	})
+	return out, err
+}
+
+func (m *Manager) changeSite(
+	ctx context.Context, by store.Actor, note string, want siteSource,
+) (*spec.SiteConfig, error) {
+	if err := m.write(ctx, by, note, want); err != nil {
+		return nil, err
+	}
+	// The change is committed: hosts get it whether or not the client still waits.
+	deriving, cancel := context.WithTimeout(context.WithoutCancel(ctx), deriveTimeout)
+	defer cancel()
+	if err := m.Ensure(deriving); err != nil { // the control plane retries
+		m.config.Log.Error("cannot derive configurations of hosts", "error", err)
+	}
+	return m.ShowSite(ctx, 0)
+}
+
+// write stores a new revision of the site configuration, without updating the hosts.
+func (m *Manager) write(ctx context.Context, by store.Actor, note string, want siteSource) error {
+	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		have, next, _, err := m.propose(tx, want)
+		if err != nil || same(next, have.Config) {
+			return err
+		}
+		if err := requireAdmin(tx, by, have.Config.Shared, next.Shared); err != nil {
+			return err
+		}
+		if have.Config.Kubernetes != nil && next.Kubernetes == nil { // this also removes the hosts' overrides
+			for _, c := range store.Configs().List(tx) {
+				if err := requireAdmin(tx, by, spec.Shared{Components: c.Components}, spec.Shared{}); err != nil {
+					return err
+				}
+			}
+		}
+		kept := store.SiteRevisions().IDs(tx)
+		if len(kept) == 0 {
+			store.SiteRevisions().Put(tx, have) // keep the initial configuration in the history
+		}
+		for len(kept) >= keptRevisions {
+			store.SiteRevisions().Delete(tx, kept[0])
+			kept = kept[1:]
+		}
+		revision := tx.Revision() + 1 // the revision of this transaction, since transactions are serialized
+		store.SiteRevisions().Put(tx, &spec.SiteRevision{
+			Schema: 1, Revision: revision, Time: tx.Now(), By: by.Name, Note: note, Config: next,
+		})
+		tx.Audit(by, "configure site", "site/config", strings.TrimSpace(fmt.Sprintf("revision %d %s", revision, note)))
+		return nil
+	})
+	return err
+}
+
+// propose validates a desired site configuration, and fails if the result would be invalid for any host.
+func (m *Manager) propose(
+	tx *store.Tx, want siteSource,
+) (*spec.SiteRevision, *spec.SiteConfig, *api.ConfigPlan, error) {
+	have := m.site(tx)
+	if have == nil {
+		return nil, nil, nil, errNoSite
+	}
+	wanted, err := want(tx, have)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	next := *wanted
+	next.Schema, next.Revision = 1, 0
+	plan := &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{}}
+	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil {
+		return nil, nil, nil, api.Invalid.Wrap(err)
+	}
+	hosts, addresses := members(tx), &pool{tx: tx}
+	for _, h := range hosts {
+		if h.config == nil {
+			continue
+		}
+		host, err := m.proposeHost(addresses, h.Host, h.config, &next)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		plan.Hosts = append(plan.Hosts, *host)
+	}
+	if !same(&next, have.Config) {
+		if err := next.Validate(); err != nil {
+			return nil, nil, nil, api.Invalid.Wrap(err)
+		}
+		if err := checkKubernetesChange(have.Config.Kubernetes, next.Kubernetes); err != nil {
+			return nil, nil, nil, err
+		}
+		if err := checkSiteAddressesFree(hosts, have.Config, &next); err != nil {
+			return nil, nil, nil, err
+		}
+		err = checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts))
+	}
+	plan.Changes = append(siteChanges(have.Config, &next), serviceChanges(have.Config, &next)...)
+	inventory := func(host string) *api.Inventory { return store.Inventories().Peek(tx, host) }
+	plan.Warnings = slices.Concat(addressWarnings(tx, hosts, have.Config, &next),
+		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems(),
+		serviceWarnings(have.Config, &next), placementWarnings(tx, hosts, have.Config, &next),
+		windowWarnings(have.Config, &next))
+	return have, &next, plan, err
+}
+
+func (m *Manager) proposeHost(
+	addresses *pool, h *api.Host, have *spec.Config, site *spec.SiteConfig,
+) (*api.HostConfigPlan, error) {
+	tx := addresses.tx
+	patch, next, err := m.deriveHost(addresses, h, have, site)
+	if err == nil && !same(next, have) {
+		err = m.checkChange(tx, h, have, next, site)
+	}
+	if err != nil {
+		return nil, api.Invalid.Errorf("cannot configure site: invalid for host %s: %v", h.Name, err)
+	}
+	if err := next.CheckVirtualIPsUnused(site); err != nil {
+		return nil, api.Invalid.Wrap(err)
+	}
+	plan := m.planHost(tx, h, have, next, patch, sharedSettings(site))
+	for name := range site.Network.AllSubnets() {
+		if _, has := cmp.Or(next.Network, &spec.Network{}).Subnets[name]; !has {
+			plan.Warnings = append(plan.Warnings, "The host is not in subnet "+name+"; roost host config can add it.")
+		}
+	}
+	if risksVote(have, next) && store.Votes().Peek(tx, h.ID) != nil {
+		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" {
+			plan.Warnings = append(plan.Warnings, "If its trial fails, then for a minute "+risk+".")
+		}
+	}
+	return &plan, nil
+}
+
+// checkWipe refuses an entry that would wipe a disk on every host of the site, since it may be meant for one host.
+func checkWipe(have, want *spec.Ceph, hosts int) error {
+	if want == nil || hosts < 2 {
+		return nil
+	}
+	for _, d := range want.Disks {
+		if d.Wipe && d.Host == "" && (have == nil || !slices.Contains(have.Disks, d)) {
+			return api.Invalid.Errorf(
+				"cannot use disk %s for Ceph: it would be wiped on each host that has one; name the host of each disk", d.Path)
+		}
+	}
+	return nil
+}
+
+// sharedFields returns the top-level field names of the site configuration.
+func sharedFields() (names []string) {
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[spec.SiteConfig]()) {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if name != "" && name != "schema" && name != "revision" {
+			names = append(names, name)
+		}
+	}
+	return names
+}

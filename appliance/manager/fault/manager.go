@@ -1,0 +1,324 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/api/catalogue"
+	"roost/appliance/store"
+)
+
+// Config configures a [Manager]. Only Store is required.
+type Config struct {
+	Store *store.Store
+	// Votes returns the status of the store's members, and Backups that of the backups. If nil, the status is unknown.
+	Votes   func(context.Context) (*api.StoreStatus, error)
+	Backups func(context.Context) (*api.SiteStatus, error)
+	// Collect adds the controller's in-memory state to the facts. It may be nil.
+	Collect func(context.Context, *Facts)
+	// Operations returns the changes of components that are in progress. It may be nil.
+	Operations func(*store.Tx) []api.Operation
+	// Delivered returns the ID of the last event that all receivers have received. It is nil if there are no
+	// receivers.
+	Delivered func(*store.Tx) string
+	// Monotonic is the clock that measures delays; it must not jump. The default is time.Now.
+	Monotonic func() time.Time
+	Log       *slog.Logger
+}
+
+// Manager maintains the site's alarms and event log.
+type Manager struct {
+	config     Config
+	sequencers sequencers
+	buffer     buffer
+
+	mu            sync.Mutex // guards the fields below
+	ages          ages
+	alarms        []*api.Alarm // as of the last review
+	reviewedKinds *Kinds       // used in the last review
+	due           time.Time    // next time-based transition, on the monotonic clock
+	dueWall       time.Time    // the same moment on the wall clock
+	trimmed       time.Time    // when old events were last dropped
+
+	untrimmed atomic.Int64          // events logged since trimmed
+	kinds     atomic.Pointer[Kinds] // latest overrides
+}
+
+// New returns a manager.
+func New(config Config) *Manager {
+	if config.Monotonic == nil {
+		config.Monotonic = time.Now
+	}
+	if config.Log == nil {
+		config.Log = slog.New(slog.DiscardHandler)
+	}
+	return &Manager{config: config, ages: ages{}}
+}
+
+// TakeOver resets the delay timers to the stored times. It is called when this controller becomes active.
+func (m *Manager) TakeOver() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	clear(m.ages)
+	m.alarms, m.due = nil, time.Time{}
+}
+
+// Ensure reconciles the stored alarms with the conditions that follow from the site's records.
+func (m *Manager) Ensure(ctx context.Context) error {
+	facts := m.gatherFacts(ctx)
+	var byScope map[Scope][]api.Condition
+	var orphans []string
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		alarms := store.Alarms().Scan(tx)
+		facts.read(tx, alarms)
+		if m.config.Operations != nil {
+			facts.Operations, facts.Departures = m.config.Operations(tx), store.Placement(tx).Departures
+		}
+		orphans = orphansAmong(alarms, facts.Hosts)
+		byScope = facts.Conditions()
+		known := addStaleScopes(byScope, alarms, facts)
+		maps.DeleteFunc(byScope, func(at Scope, conditions []api.Condition) bool {
+			return !known[at] && len(conditions) == 0
+		})
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	m.SetKinds(facts.kinds)
+	if err := m.reconcile(ctx, byScope); err != nil {
+		return err
+	}
+	return m.config.Store.Each(ctx, orphans, func(tx *store.Tx, id string) error {
+		a := store.Alarms().Get(tx, id)
+		if a != nil && a.State == api.Active && store.Hosts().Get(tx, hostOf(a.Entity)) == nil {
+			clearNow(tx, a, nil)
+		}
+		return nil
+	})
+}
+
+// orphansAmong returns the IDs of the active alarms of removed hosts. They clear without delay, because the fault
+// cannot recur and another host may reuse the name.
+func orphansAmong(alarms []*api.Alarm, hosts []*api.Host) (ids []string) {
+	known := map[string]bool{noHost: true}
+	for _, h := range hosts {
+		known[h.ID] = true
+	}
+	for _, a := range alarms {
+		if a.State == api.Active && !known[hostOf(a.Entity)] {
+			ids = append(ids, a.ID)
+		}
+	}
+	return ids
+}
+
+// reconcile reconciles each scope. A scope that exceeds one transaction takes several rounds.
+func (m *Manager) reconcile(ctx context.Context, byScope map[Scope][]api.Condition) error {
+	for range 16 {
+		var changed []string
+		err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+			changed = nil
+			for at, conditions := range byScope {
+				if tx.Reconcile(at.Source, at.Root, conditions) {
+					changed = append(changed, at.String())
+				}
+			}
+			return nil
+		})
+		if err != nil || len(changed) == 0 {
+			return err
+		}
+		slices.Sort(changed)
+		more := map[Scope][]api.Condition{}
+		err = m.config.Store.Each(ctx, changed, func(tx *store.Tx, name string) error {
+			at := scopeOf(name)
+			if tx.Reconcile(at.Source, at.Root, byScope[at]) {
+				more[at] = byScope[at]
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		byScope = more
+	}
+	return nil
+}
+
+func (s Scope) String() string { return s.Source + " " + s.Root }
+
+func scopeOf(name string) Scope {
+	source, root, _ := strings.Cut(name, " ")
+	return Scope{source, root}
+}
+
+// gatherFacts collects the facts that are not in the store. Unavailable facts stay unknown and clear no alarms.
+func (m *Manager) gatherFacts(ctx context.Context) *Facts {
+	facts := &Facts{Buffered: m.activeBuffered()}
+	if m.config.Votes != nil {
+		if status, err := m.config.Votes(ctx); err == nil {
+			facts.Store = status
+		} else if ctx.Err() == nil {
+			m.config.Log.Warn("cannot read the status of the store's members", "error", err)
+		}
+	}
+	if m.config.Backups != nil {
+		if status, err := m.config.Backups(ctx); err == nil {
+			facts.Backup = &status.Backup
+		} else if ctx.Err() == nil {
+			m.config.Log.Warn("cannot read the backup status", "error", err)
+		}
+	}
+	if m.config.Collect != nil {
+		m.config.Collect(ctx, facts)
+	}
+	return facts
+}
+
+// read adds the facts from the store.
+func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
+	f.Time, f.Site, f.kinds = tx.Now(), store.Sites().Get(tx, "site"), ReadKinds(tx)
+	f.Hosts, f.Operators, f.Update = store.Hosts().Scan(tx), store.Operators().Scan(tx), store.Updates().Last(tx)
+	f.Groups = store.ServiceGroups().Scan(tx)
+	f.Configs, f.problems = revisions(tx), configProblems(tx)
+	f.site, f.model = store.Topology(tx), nil
+	f.Current = map[string]api.Severity{}
+	for _, a := range alarms {
+		// hosts apply thresholds to their own alarms
+		own := len(a.OtherSources) > 0 || !strings.HasPrefix(a.Source, "host/")
+		if own && a.State != api.Cleared && a.QuietSince.IsZero() {
+			f.Current[a.Kind+" "+a.Entity] = a.Severity
+		}
+	}
+}
+
+// addStaleScopes adds empty scopes for alarms whose entity no longer exists (a removed host or operator, or an earlier
+// update), for hosts that no longer report alarms, and for the cluster-wide alarms of a lost coordinator. It returns
+// the scopes that have alarms.
+func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) map[Scope]bool {
+	hosts, unsupported, known := map[string]bool{}, map[string]bool{}, map[Scope]bool{}
+	byID := map[string]*api.Host{}
+	for _, h := range facts.Hosts {
+		hosts["host/"+h.ID], byID[h.ID] = true, h
+		// The host was rolled back to a release without alarm support.
+		unsupported["host/"+h.ID] = len(h.Supports) > 0 && !slices.Contains(h.Supports, api.Alarms)
+	}
+	var last Scope
+	for _, a := range alarms {
+		root := a.Root()
+		// alarms with the same root are adjacent
+		if last.Source == a.Source && last.Root == root && len(a.OtherSources) == 0 {
+			continue
+		}
+		last = Scope{a.Source, root}
+		for _, source := range a.Sources() {
+			at := Scope{source, root}
+			if known[at] {
+				continue
+			}
+			known[at] = true
+			by := api.Condition{Entity: source}
+			stale := isForgotten(root, hosts) || isForgotten(source, hosts) || unsupported[by.Root()] ||
+				facts.succeeded(byID[hostOf(source)], root)
+			if _, covered := byScope[at]; !covered && (source == fromRecords || stale) {
+				byScope[at] = nil
+			}
+		}
+	}
+	return known
+}
+
+// Advance applies the time-based transitions that are due: it raises and clears alarms, logs these changes, and drops
+// expired events.
+func (m *Manager) Advance(ctx context.Context) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	monotonic, kinds := m.config.Monotonic(), m.kinds.Load()
+	var due map[string]aged
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		if kinds == nil { // this controller has just started
+			kinds = ReadKinds(tx)
+			m.SetKinds(kinds)
+		}
+		due = m.review(store.Alarms().Scan(tx), kinds, monotonic, tx.Now())
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	err = m.config.Store.Each(ctx, slices.Sorted(maps.Keys(due)), func(tx *store.Tx, id string) error {
+		a := store.Alarms().Get(tx, id)
+		if a == nil || a.Revision != due[id].revision { // changed since the review, which triggers another round
+			return nil
+		}
+		step(tx, a, kinds.Of(a.Kind, a.Entity), due[id].age)
+		return nil
+	})
+	m.untrimmed.Add(int64(len(due)))
+	return errors.Join(err, m.trim(ctx, monotonic))
+}
+
+// step writes the next time-based transition of an alarm. The write triggers another round for further transitions.
+func step(tx *store.Tx, a *api.Alarm, kind catalogue.Kind, age time.Duration) {
+	next, change := advance(a, kind, age, tx.Now())
+	switch {
+	case next == nil:
+		store.Alarms().Delete(tx, a.ID)
+		return
+	case next != a:
+	case isFuture(a, tx.Now()):
+		rewind(next, tx.Now())
+	case shelvedFor(a, tx.Now()) <= 0:
+		if next.Shelved = nil; a.State == api.Active {
+			change = unshelved
+		}
+	default:
+		return
+	}
+	store.Alarms().Put(tx, next)
+	if change != "" {
+		logChange(tx, next, change, nil)
+	}
+}
+
+// aged is the age of one revision of an alarm.
+type aged struct {
+	revision int64
+	age      time.Duration
+}
+
+// review returns the alarms that have a transition due, by ID. It skips the scan if the alarms are unchanged, nothing
+// is due, and the wall clock has not been set.
+func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, monotonic, now time.Time) map[string]aged {
+	idle := monotonic.Before(m.due) && (m.due.Sub(monotonic)-m.dueWall.Sub(now)).Abs() < skew
+	if len(alarms) == 0 && len(m.ages) == 0 || same(alarms, m.alarms) && kinds == m.reviewedKinds && idle {
+		return nil
+	}
+	m.ages.prune(alarms)
+	due, wait := map[string]aged{}, time.Hour
+	for _, a := range alarms {
+		age := m.ages.of(a, monotonic, now)
+		left := min(transitionAge(a, kinds.Of(a.Kind, a.Entity))-age, shelvedFor(a, now))
+		if isFuture(a, now) {
+			left = 0
+		}
+		if left <= 0 {
+			due[a.ID] = aged{a.Revision, age}
+		}
+		wait = min(wait, left)
+	}
+	m.alarms, m.reviewedKinds, m.due, m.dueWall = alarms, kinds, monotonic.Add(wait), now.Add(wait)
+	return due
+}
+
+// same reports whether two results of [store.Table.Scan] are the same cached slice, and so unchanged.
+func same(a, b []*api.Alarm) bool { return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0] }

@@ -1,0 +1,211 @@
+package fence
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"reflect"
+	"strings"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/api/poll"
+	"roost/appliance/store"
+	"roost/images/sleep"
+)
+
+// Config configures a [Manager]. All fields are required.
+type Config struct {
+	Store     *store.Store
+	Host, URL string // of this controller
+	Power     Power
+	BMCs      BMCs
+	Unlinked  func(netip.Addr) bool // reports whether an address of this controller has lost its link
+	// Services returns the exclusive services that could move to another host, by host ID.
+	Services func(*store.Tx) map[string][]string
+	// Applied reports whether Ceph has blocklisted a fenced host, and Undone whether all consequences have ended.
+	Applied, Undone func(*store.Tx, *api.Fence) bool
+	Lock            func(context.Context, store.Actor, string, *api.AdminRequest) (*api.AdminResult, error)
+	Log             *slog.Logger
+}
+
+// Manager writes the guard records and the fences of a site.
+type Manager struct {
+	Hub     *poll.Hub[api.GuardStatus, api.GuardOrders]
+	config  Config
+	actions sync.WaitGroup
+
+	mu      sync.Mutex // guards tracker, and serializes the writes of records
+	tracker tracker
+}
+
+// Times between rounds.
+const (
+	busyInterval = 100 * time.Millisecond
+	idleInterval = 2 * time.Second
+)
+
+const actor = "manager/fence"
+
+// New returns a manager.
+func New(config Config) *Manager {
+	return &Manager{
+		Hub: poll.NewHub[api.GuardStatus, api.GuardOrders](), config: config,
+		tracker: tracker{hosts: map[string]*memory{}},
+	}
+}
+
+// Run reconciles until ctx ends, which it must when this controller is no longer active.
+func (m *Manager) Run(ctx context.Context) error {
+	epoch, err := m.config.Store.Epoch(ctx)
+	for ; err != nil; epoch, err = m.config.Store.Epoch(ctx) {
+		if !sleep.For(ctx, time.Second) {
+			return nil
+		}
+	}
+	m.mu.Lock()
+	clear(m.tracker.hosts)
+	m.mu.Unlock()
+	m.Hub.Reset(epoch)
+	defer m.Hub.Reset(0)
+	defer m.actions.Wait()
+	for sleep.For(ctx, busyInterval) {
+		busy, err := m.ensure(ctx)
+		if err != nil && ctx.Err() == nil {
+			m.config.Log.Warn("reconcile failed; retrying", "manager", "fence", "error", err)
+		}
+		if !busy || err != nil {
+			select {
+			case <-m.Hub.Changed():
+			case <-time.After(sleep.AlignToSecond(time.Now(), idleInterval) - busyInterval):
+			case <-ctx.Done():
+			}
+		}
+	}
+	return nil
+}
+
+// ensure runs one round, and reports whether a decision is imminent.
+func (m *Manager) ensure(ctx context.Context) (busy bool, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var s *site
+	if err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error { s = m.read(tx); return nil }); err != nil {
+		return false, err
+	}
+	if len(s.hosts) == 2 && len(s.voters) == 1 {
+		s.unlinked = m.config.Unlinked(s.hosts[s.voters[0]].peer)
+	}
+	m.tracker.observe(s)
+	for _, h := range s.hosts {
+		if h.needsProbe() {
+			m.Hub.Probe(h.ID)
+		}
+	}
+	if err := m.commit(ctx, s); err != nil {
+		return false, err
+	}
+	m.switchPower(ctx, s)
+	for _, h := range s.hosts {
+		if h.guard != nil {
+			err = errors.Join(err, m.Hub.Publish(h.ID, s.orders(h)))
+		}
+		recent := func(t time.Time) bool { return s.now.Sub(t) < heldAfter }
+		busy = busy || recent(h.missed) || recent(h.changing) || h.fence != nil && h.fence.State == api.FenceProven
+	}
+	return busy, err
+}
+
+// change is the next state of a host's records.
+type change struct {
+	guard  *api.Guard
+	fence  *api.Fence
+	alarms []api.Condition
+}
+
+// commit stores the next records of all hosts, and updates s with them.
+func (m *Manager) commit(ctx context.Context, s *site) error {
+	var ids []string
+	changes := map[string]change{}
+	for _, id := range s.ids {
+		h := s.hosts[id]
+		g, f := s.step(h)
+		if next := (change{g, f, conditions(h, g, f)}); !reflect.DeepEqual(next, change{h.guard, h.fence, h.alarms}) {
+			ids, changes[id] = append(ids, id), next
+		}
+	}
+	err := m.config.Store.Each(ctx, ids, func(tx *store.Tx, id string) error {
+		return m.write(tx, s.hosts[id], changes[id])
+	})
+	if err != nil {
+		return err
+	}
+	for id, next := range changes {
+		h := s.hosts[id]
+		m.recoverHost(ctx, h, next)
+		h.guard, h.fence, h.alarms = next.guard, next.fence, next.alarms
+	}
+	return nil
+}
+
+func (m *Manager) write(tx *store.Tx, h *host, next change) error {
+	if !reflect.DeepEqual(store.Guards().Get(tx, h.ID), h.guard) ||
+		!reflect.DeepEqual(store.Fences().Get(tx, h.ID), h.fence) { // by a write whose confirmation was lost
+		return errors.New("cannot decide on host " + h.Name + ": its records have changed")
+	}
+	switch {
+	case reflect.DeepEqual(next.guard, h.guard):
+	case next.guard == nil:
+		store.Guards().Delete(tx, h.ID)
+	default:
+		store.Guards().Put(tx, next.guard)
+	}
+	switch {
+	case reflect.DeepEqual(next.fence, h.fence):
+	case next.fence == nil:
+		store.Fences().Delete(tx, h.ID)
+	default:
+		store.Fences().Put(tx, next.fence)
+	}
+	tx.Reconcile("fence", "host/"+h.ID, next.alarms)
+	audit := func(action string, details ...string) {
+		tx.Audit(store.Actor{Name: actor}, action, "host/"+h.ID, strings.Join(details, "; "))
+	}
+	switch name := "name " + h.Name; {
+	case next.fence.IsProven() && !h.fence.IsProven():
+		audit("fence host", append([]string{name, next.fence.Reason}, m.config.BMCs.LastEvents(tx, h.ID)...)...)
+	case next.fence == nil && h.fence.IsProven():
+		audit("end fence of host", "name "+h.fence.Name)
+	case next.fence != nil && next.fence.PowerOff && (h.fence == nil || !h.fence.PowerOff):
+		audit("power off silent host", name)
+	case next.resets(h):
+		audit("reset silent host", name)
+	}
+	return nil
+}
+
+func (c change) resets(h *host) bool {
+	return c.guard != nil && c.guard.Reset && h.guard != nil && !h.guard.Reset
+}
+
+// recoverHost resets an idle host that remains silent, and locks one that keeps failing. It tries each once.
+func (m *Manager) recoverHost(ctx context.Context, h *host, next change) {
+	try := func(act func() error) {
+		m.actions.Go(func() {
+			if err := act(); err != nil {
+				m.config.Log.Warn("cannot recover a host", "host", h.Name, "error", err)
+			}
+		})
+	}
+	if next.resets(h) {
+		try(func() error { return m.config.Power.Reset(ctx, h.ID) })
+	}
+	if next.fence.IsCleared() && !h.fence.IsCleared() && next.guard != nil && len(next.guard.Fenced) >= maxFences {
+		try(func() error {
+			_, err := m.config.Lock(ctx, store.Actor{Name: actor}, h.ID, &api.AdminRequest{Force: true})
+			return err
+		})
+	}
+}

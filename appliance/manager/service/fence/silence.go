@@ -1,0 +1,114 @@
+package fence
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/manager/service/guard"
+)
+
+const (
+	probeTimeout = 400 * time.Millisecond // for the first request of a host whose heartbeats are missing
+	pollTimeout  = 3 * time.Second        // for each later one
+	brakeDelay   = time.Minute            // after the storm brake releases, before silence counts again
+)
+
+// memory is what the active controller remembers about a host. A new one starts without it.
+type memory struct {
+	missed   time.Time // since when most voters miss its heartbeats; zero if they do not
+	probed   time.Time // time of the oldest probe that it has not answered
+	silent   time.Time // since when it is silent; zero if it is not
+	changing time.Time // since when the site waits for a sign of life to disarm or excuse it
+	power    powerState
+	alarms   []api.Condition // as last reconciled; nil before that
+
+	revision int64          // of the configuration
+	prefixes []netip.Prefix // its static addresses there
+}
+
+// tracker follows the silence of hosts.
+type tracker struct {
+	hosts  map[string]*memory
+	braked time.Time // when the storm brake was last engaged
+}
+
+func (t *tracker) of(id string) *memory {
+	if t.hosts[id] == nil {
+		t.hosts[id] = &memory{}
+	}
+	return t.hosts[id]
+}
+
+// votes counts the voters that receive a host's heartbeats, that miss them, and among those, that report a failure.
+func (s *site) votes(h *host) (receive, miss, failed int) {
+	for _, id := range s.voters {
+		if voter := s.hosts[id]; s.isFresh(voter) && voter.last.Status.Voter != nil {
+			switch seen := voter.last.Status.Voter; {
+			case slices.Contains(seen.Silent, h.ID):
+				miss, failed = miss+1, failed+1
+			case slices.Contains(seen.Awaited, h.ID):
+				miss++
+			default:
+				receive++
+			}
+		}
+	}
+	return receive, miss, failed
+}
+
+// observe updates the silence of all hosts and the storm brake. Without evidence either way, as after a failover, a
+// host remains as it is recorded.
+func (t *tracker) observe(s *site) {
+	maps.DeleteFunc(t.hosts, func(id string, _ *memory) bool { return s.hosts[id] == nil })
+	silent, all := 0, 0
+	for _, h := range s.hosts {
+		if h.guard == nil || h.guard.BootID != h.BootID {
+			h.missed, h.silent = time.Time{}, time.Time{}
+			continue
+		}
+		s.observe(h)
+		if !h.poweredOff && !h.guard.Expected {
+			if all++; !h.silent.IsZero() {
+				silent++
+			}
+		}
+	}
+	if s.braked = silent > 1 && 2*silent >= all || silent > 0 && s.unlinked; s.braked {
+		t.braked = s.now
+	}
+	s.countFrom = t.braked.Add(brakeDelay)
+}
+
+// observe makes a host silent if most voters miss its heartbeats, and it does not answer a probe either.
+func (s *site) observe(h *host) {
+	receive, miss, failed := s.votes(h)
+	if miss <= len(s.voters)/2 || failed == 0 {
+		h.missed = time.Time{}
+	} else if h.missed.IsZero() {
+		h.missed, h.probed = s.now, s.now
+	}
+	timeout := probeTimeout
+	if h.last.At.After(h.missed) {
+		timeout = pollTimeout
+	}
+	switch {
+	case receive > len(s.voters)/2 || h.last.At.After(h.probed):
+		h.silent, h.probed = time.Time{}, s.now
+	case !h.silent.IsZero():
+	case h.guard.Silent && h.last.At.IsZero(), !h.missed.IsZero() && s.now.Sub(h.probed) >= timeout:
+		h.silent = s.now
+	}
+}
+
+// silence returns for how long a silent host has sent nothing, as far as that counts.
+func (s *site) silence(h *host) time.Duration {
+	return min(s.now.Sub(h.silent)+guard.PathTimeout+probeTimeout, s.now.Sub(s.countFrom))
+}
+
+// needsProbe reports whether a decision waits for the host's next request.
+func (h *host) needsProbe() bool {
+	return h.silent.IsZero() && (!h.missed.IsZero() || !h.changing.IsZero())
+}

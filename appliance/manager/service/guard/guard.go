@@ -1,0 +1,211 @@
+package guard
+
+import (
+	"errors"
+	"hash"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/linux/guarded"
+)
+
+// Workloads are the guarded workloads of a host; [guarded.Registry] implements it.
+type Workloads interface {
+	List() ([]string, error)
+	Freeze() error
+	Thaw() error
+	Kill() error
+}
+
+// Watchdog resets the host unless it is fed in time.
+type Watchdog interface {
+	// Feed starts or restarts the timer, and returns its timeout.
+	Feed() (time.Duration, error)
+	// Stop stops the timer, if the guard has started it in this boot.
+	Stop() error
+}
+
+// Config is the input of a guard.
+type Config struct {
+	Host   string          `json:"host"`
+	Secret []byte          `json:"secret"`
+	Orders api.GuardOrders `json:"orders"`
+}
+
+// Guard is the state machine of a host's guard. It is not safe for concurrent use.
+type Guard struct {
+	Workloads Workloads
+	Watchdog  Watchdog
+	Send      func(to netip.Addr, packet []byte) // to a voter; it must not block
+	Now       func() time.Duration
+	// Status is the result of the last step. A guard that restarts begins with that of its predecessor.
+	Status api.GuardStatus
+
+	config     Config
+	host, boot id
+	peers      []*peer
+	voter      voter
+	due        time.Duration // time of the next heartbeat
+	thawed     bool          // nothing is frozen, not even by a predecessor
+}
+
+// peer is a host's state of one voter.
+type peer struct {
+	api.GuardPeer
+	id       id
+	mac      hash.Hash
+	nonce    nonce
+	answered time.Duration                // send time of the heartbeat that got the nonce
+	upUntil  map[netip.Addr]time.Duration // by path
+	leaseEnd time.Duration
+}
+
+// Configure replaces the orders. The next step enforces them.
+func (g *Guard) Configure(c Config) {
+	known := g.peers
+	g.config, g.host, g.boot, g.peers, g.due = c, idOf(c.Host), idOf(c.Orders.BootID), nil, 0
+	for _, want := range c.Orders.Peers {
+		p := &peer{id: idOf(want.Host), upUntil: map[netip.Addr]time.Duration{}}
+		if i := slices.IndexFunc(known, func(k *peer) bool { return k.id == p.id }); i >= 0 {
+			p = known[i]
+		}
+		if p.GuardPeer, p.mac = want, newMAC(want.Key); len(want.Key) > 0 {
+			g.peers = append(g.peers, p)
+		}
+	}
+	if g.voter.process == 0 {
+		g.voter.process = rand.Uint64() | 1
+	}
+	g.voter.configure(g.Now(), c.Secret, c.Orders.Voter)
+}
+
+// Receive handles a packet, and returns the answer to its sender, or nil.
+func (g *Guard) Receive(b []byte) []byte {
+	in, ok := parse(b)
+	if !ok {
+		return nil
+	}
+	if in.kind == heartbeat {
+		return g.voter.answer(g.Now(), in, b)
+	}
+	i := slices.IndexFunc(g.peers, func(p *peer) bool { return p.id == in.voter })
+	if i < 0 || in.boot != g.boot || !authentic(g.peers[i].mac, b) {
+		return nil
+	}
+	p, path := g.peers[i], netip.AddrFrom16(in.path).Unmap()
+	if in.sent > p.answered {
+		p.nonce, p.answered = in.nonce, in.sent
+	}
+	if in.kind != challenge {
+		p.upUntil[path] = max(p.upUntil[path], in.sent+PathTimeout)
+	}
+	if in.kind == granted {
+		p.leaseEnd = max(p.leaseEnd, in.sent+LeaseTime)
+	}
+	return nil
+}
+
+// Step sends the heartbeats that are due, enforces the lease, and updates the status. It must be called at least once
+// per [Interval].
+func (g *Guard) Step() error {
+	now := g.Now()
+	if now >= g.due {
+		g.due = now + Interval - Interval/10 // the caller's timer may be early
+		g.sendHeartbeats(now)
+	}
+	g.observePaths(now)
+	isolated := len(g.Status.Answering) <= len(g.config.Orders.Peers)/2
+	g.Status.Voter = g.voter.observe(now, isolated)
+	if names, err := g.Workloads.List(); err == nil { // Freeze reports the same error
+		g.Status.Pods = slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(n, guarded.Pod) })
+	}
+	return g.enforce()
+}
+
+func (g *Guard) sendHeartbeats(now time.Duration) {
+	for _, p := range g.peers {
+		out := packet{kind: heartbeat, host: g.host, boot: g.boot, voter: p.id, sent: now, nonce: p.nonce}
+		if p.id == g.host {
+			g.Receive(g.Receive(out.seal(p.mac)))
+		}
+		for _, address := range slices.SortedFunc(maps.Keys(p.Addresses), netip.Addr.Compare) {
+			out.path = address.As16()
+			g.Send(address, out.seal(p.mac))
+		}
+	}
+}
+
+func (g *Guard) observePaths(now time.Duration) {
+	up := map[string]bool{}
+	g.Status.Paths, g.Status.Answering = nil, nil
+	for _, p := range g.peers {
+		maps.DeleteFunc(p.upUntil, func(_ netip.Addr, until time.Duration) bool { return now >= until })
+		if len(p.upUntil) > 0 {
+			g.Status.Answering = append(g.Status.Answering, p.Host)
+		}
+		for address, network := range p.Addresses {
+			up[network] = up[network] || p.upUntil[address] > 0
+		}
+	}
+	for _, network := range slices.Sorted(maps.Keys(up)) {
+		g.Status.Paths = append(g.Status.Paths, api.Path{Network: network, Up: up[network]})
+	}
+}
+
+// holds reports whether a majority of a lease's voters have renewed it in time.
+func (g *Guard) holds(lease *api.Lease) bool {
+	grants, now := 0, g.Now()
+	for _, p := range g.peers {
+		if now < p.leaseEnd && slices.Contains(lease.Voters, p.Host) {
+			grants++
+		}
+	}
+	return grants > len(lease.Voters)/2
+}
+
+func (g *Guard) enforce() (err error) {
+	orders := &g.config.Orders
+	freeze := orders.Fenced || orders.Lease != nil && !g.holds(orders.Lease)
+	if freeze && !g.Status.Frozen {
+		g.Status.Freezes++
+	}
+	if g.Status.Frozen = freeze; freeze {
+		g.thawed = false
+		if err := g.Workloads.Freeze(); err != nil {
+			return err
+		}
+	} else if !g.thawed {
+		err = g.Workloads.Thaw()
+		g.thawed = err == nil
+	}
+	if orders.Fenced {
+		err = g.Workloads.Kill()
+	}
+	if orders.Lease == nil {
+		g.Status.Lease, g.Status.Watchdog = nil, ""
+		return errors.Join(err, g.Watchdog.Stop())
+	}
+	timeout, failed := g.Watchdog.Feed()
+	if failed != nil {
+		g.Status.Lease, g.Status.Watchdog = nil, failed.Error()
+		return errors.Join(err, failed)
+	}
+	g.Status.Lease = &api.Lease{ID: orders.Lease.ID, WatchdogSeconds: int(timeout / time.Second)}
+	g.Status.Watchdog = ""
+	return err
+}
+
+// Close freezes the workloads of an armed host, and then stops the watchdog, which would turn a shutdown into a reset.
+func (g *Guard) Close() error {
+	if g.config.Orders.Lease != nil {
+		if err := g.Workloads.Freeze(); err != nil {
+			return err
+		}
+	}
+	return g.Watchdog.Stop()
+}

@@ -1,0 +1,125 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"roost/appliance/backup/dump"
+	"roost/appliance/component"
+	"roost/appliance/component/ceph"
+	"roost/appliance/component/openstack"
+	"roost/appliance/linux"
+	"roost/appliance/linux/device"
+	"roost/appliance/linux/vip"
+	"roost/appliance/spec"
+	"roost/images"
+	"roost/updater"
+)
+
+var _ dump.Source = (*openstack.Controller)(nil)
+
+func newOpenStack(env *componentEnv) (component.Component, func(context.Context) error, error) {
+	keys, err := env.keys(openstack.Name)
+	if err != nil {
+		return nil, nil, err
+	}
+	c := &openstack.Controller{
+		Host: openstackHost(env, keys), Placed: env.hasOpenStack,
+		HasGroup: func() bool { return env.groups.Active(spec.CloudGroup) },
+		BootID:   env.bootID, Fetch: env.site.DownloadDump,
+	}
+	if !slices.ContainsFunc(env.image, func(part images.Component) bool { return part.Name == c.Name() }) {
+		return c, nil, nil
+	}
+	return c, func(ctx context.Context) error { return c.Run(ctx, env.log) }, nil
+}
+
+// componentGate returns the health gate of the components, which includes the trial of OpenStack's control plane.
+func (d *daemon) componentGate(agent *component.Agent, host string, engine *updater.Updater) func(string) error {
+	onTrial := func() bool {
+		s := engine.Status()
+		uncommitted := []updater.Phase{updater.Armed, updater.Trial, updater.Healthy, updater.RollingBack}
+		return s.Target != nil && s.Target.RootHash == d.boot.RootHash && slices.Contains(uncommitted, s.Phase)
+	}
+	var cloud *openstack.Controller
+	for _, c := range agent.Components {
+		switch c := c.(type) {
+		case *openstack.Controller:
+			cloud, c.OnTrial = c, onTrial
+		case *ceph.Host:
+			c.OnTrial = onTrial
+		}
+	}
+	return func(name string) error {
+		if name != cloud.Name() || !cloud.OnTrial() {
+			return agent.Ready(name)
+		}
+		// A standby inherits the faults of the cloud, such as a resource that cannot be created.
+		if err := cloud.Trial(host); err != nil || d.services.Placement().Cloud.FailsOver() && agent.Serves(name) {
+			return err
+		}
+		return agent.Ready(name)
+	}
+}
+
+func newCompute(env *componentEnv) (component.Component, func(context.Context) error, error) {
+	keys, err := env.keys("openstack-compute")
+	if err != nil {
+		return nil, nil, err
+	}
+	var abort func(context.Context) error // OpenStack's services call each other at the site's address
+	if images.Declare(env.image).Of(images.OpenStack) != nil {
+		abort = func(ctx context.Context) error { return vip.AbortConnections(ctx, env.log) }
+	}
+	return &openstack.Compute{
+		Host:          openstackHost(env, keys),
+		Placed:        env.hasOpenStack,
+		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
+		Locked:        env.locks.Locked,
+		Cordoned:      env.locks.Cordoned,
+		Functions:     env.cloudFunctions,
+	}, abort, nil
+}
+
+func (env *componentEnv) cloudFunctions(c *spec.Config, owner spec.Owner) (list []openstack.Function, err error) {
+	bound, err := device.Bound(env.root, c, owner)
+	for _, f := range bound {
+		list = append(list, openstack.Function{Device: f.Entry, Address: f.Address, Group: f.Group, Netdev: f.Netdev})
+	}
+	return list, err
+}
+
+func (env *componentEnv) hasOpenStack() bool {
+	return env.services.Placement().OpenStack.Has(env.assignment.Host)
+}
+
+func openstackHost(env *componentEnv, keys component.Files) openstack.Host {
+	return openstack.Host{Root: env.root, Machine: env.machine, Keys: keys, Join: env.join(openstack.Name),
+		Ceph: env.join("ceph"), Image: env.image, Monitors: func() string { return env.services.Placement().MonHost() },
+		Node: env.assignment.Name, Controllers: env.assignment.Controllers, Storage: env.storage, Now: time.Now,
+		Placement: env.services.Placement, RunsCeph: func(c *spec.Config) bool {
+			p, a := env.services.Placement(), env.assignment
+			return p.Monitors.Has(a.Host) || p.Managers.Has(a.Host) || len(c.Ceph.On(a.Name)) > 0
+		}}
+}
+
+// Front terminates TLS for OpenStack until ctx ends. path is the file with its routes.
+func Front(ctx context.Context, path string, log *slog.Logger) error {
+	front, err := openstack.OpenFront(path, log)
+	if err != nil {
+		return err
+	}
+	front.Ready = func() error { return linux.Machine{}.Notify(true, "serving OpenStack") }
+	return front.Run(ctx)
+}
+
+// Relay connects OpenStack's hosts until ctx ends. path is the file with its routes.
+func Relay(ctx context.Context, path string, log *slog.Logger) error {
+	relay, err := openstack.OpenRelay(path, log)
+	if err != nil {
+		return err
+	}
+	return relay.Run(ctx)
+}
