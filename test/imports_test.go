@@ -91,7 +91,7 @@ var mayImport = map[string][]string{
 		"appliance/linux/device/plugin",
 		"appliance/backup/dump",
 		"appliance/linux/egress",
-		"appliance/manager/host/enrol",
+		"appliance/manager/host/enroll",
 		"appliance/manager/fault",
 		"appliance/manager/fault/local",
 		"appliance/manager/fault/probe",
@@ -246,7 +246,7 @@ var mayImport = map[string][]string{
 		"appliance/control/member",
 		"appliance/backup/dump",
 		"appliance/linux/egress",
-		"appliance/manager/host/enrol",
+		"appliance/manager/host/enroll",
 		"appliance/manager/fault",
 		"appliance/manager/fault/notify",
 		"appliance/manager/service/fence",
@@ -290,7 +290,7 @@ var mayImport = map[string][]string{
 		"appliance/api", "appliance/api/certificate", "appliance/manager/config", "appliance/manager/host", "appliance/linux",
 		"appliance/manager/service/quorum", "appliance/spec", "appliance/store", "appliance/trust", "images/durable",
 	},
-	"appliance/manager/host/enrol": {
+	"appliance/manager/host/enroll": {
 		"appliance/api",
 		"appliance/api/certificate",
 		"appliance/client",
@@ -354,7 +354,7 @@ var mayImport = map[string][]string{
 	},
 	"appliance/control/seed": {
 		"appliance/api", "appliance/backup", "appliance/api/certificate", "appliance/client", "appliance/control",
-		"appliance/manager/host/enrol", "appliance/spec", "appliance/store", "appliance/trust", "images", "images/depot", "pxe",
+		"appliance/manager/host/enroll", "appliance/spec", "appliance/store", "appliance/trust", "images", "images/depot", "pxe",
 	},
 	"appliance/server": {
 		"appliance/api",
@@ -365,7 +365,7 @@ var mayImport = map[string][]string{
 		"appliance/manager/config",
 		"appliance/console",
 		"appliance/backup/dump",
-		"appliance/manager/host/enrol",
+		"appliance/manager/host/enroll",
 		"appliance/manager/fault",
 		"appliance/api/catalogue",
 		"appliance/manager/fault/notify",

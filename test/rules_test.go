@@ -22,10 +22,10 @@ import (
 // mayWrite says which package writes what in the site's store. A record that holds fields of several managers has a
 // function in package store for each of them; its table is its first writer's.
 var mayWrite = map[string]string{
-	"Hosts":         "appliance/manager/host/enrol", // a machine until it is a host, and its removal
-	"Forget":        "appliance/manager/host/enrol",
-	"FirstConfig":   "appliance/manager/host/enrol",
-	"Inventories":   "appliance/manager/host/enrol",
+	"Hosts":         "appliance/manager/host/enroll", // a machine until it is a host, and its removal
+	"Forget":        "appliance/manager/host/enroll",
+	"FirstConfig":   "appliance/manager/host/enroll",
+	"Inventories":   "appliance/manager/host/enroll",
 	"Observe":       "appliance/manager/host", // from the first report on
 	"SetLastSeen":   "appliance/manager/host",
 	"SetTarget":     "appliance/manager/software",
@@ -282,7 +282,7 @@ const (
 	maxColumns       = 120
 	longString       = 80 // bytes
 	maxExported      = 50
-	maxChain         = 10 // main, command, seed, control, server, enrol, trust, store, api, spec
+	maxChain         = 10 // main, command, seed, control, server, enroll, trust, store, api, spec
 )
 
 // vocabulary packages hold types, their parsing and validation, and nothing that acts. Their exported names are

@@ -7,7 +7,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup"
 	"roost/appliance/manager/config"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/quorum"
 	"roost/appliance/manager/software"
@@ -66,7 +66,7 @@ func (c *Config) adopt(ctx context.Context, restored, current *store.Store, dump
 		if current == nil {
 			services.Restore(tx, c.Self, c.placement, dump)
 		}
-		if enrol.ReplaceControllers(tx, c.Self, c.Config, func(h *api.Host) { services.Depart(tx, h, true) }) {
+		if enroll.ReplaceControllers(tx, c.Self, c.Config, func(h *api.Host) { services.Depart(tx, h, true) }) {
 			trust.SetOnlyController(tx, c.Registry)
 		}
 		trust.RegisterAuthority(tx, c.Self.ID, c.Authority.Fingerprint(), c.retired)

@@ -47,7 +47,7 @@ import (
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
@@ -74,8 +74,8 @@ type Config struct {
 	Registry  string       // base URL that machines pull from
 	// A release must be signed by one of Keys to be pushed, rolled out or installed. If nil, only hosts verify it.
 	Keys      []*ecdsa.PublicKey
-	Addresses []net.IP     // for the server's certificate
-	Enrol     enrol.Config // supplies Configure (on a seed), Auto, Restore and Limits
+	Addresses []net.IP      // for the server's certificate
+	Enroll    enroll.Config // supplies Configure (on a seed), Auto, Restore and Limits
 	// SeedBackup writes the backup that a seed's controller starts with, encrypted for a public key. It may be nil.
 	SeedBackup func(w io.Writer, to crypto.PublicKey) error
 	Heartbeat  time.Duration
@@ -113,7 +113,7 @@ type Control struct {
 	releases    *Depot
 	configs     *config.Manager
 	trust       *trust.Manager
-	enrol       *enrol.Manager
+	enroll      *enroll.Manager
 	host        *host.Manager
 	predecessor predecessor
 	software    *software.Manager
@@ -227,7 +227,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		})
 		siteDepot = c.mirror
 	}
-	e := config.Enrol
+	e := config.Enroll
 	if e.Configure == nil && config.Self != nil {
 		e.Configure = c.configs.Admit
 	}
@@ -239,7 +239,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		c.services = config.services(c.store, c.configs.Components, c.removable)
 		e.Departures = c.services
 	}
-	c.enrol = enrol.New(e)
+	c.enroll = enroll.New(e)
 	c.host = host.New(host.Config{
 		Active: config.hostID(),
 		Store:  c.store, Interval: config.Heartbeat, Offline: config.Offline, Now: config.Now, Log: config.Log,
@@ -297,7 +297,7 @@ func (c *Control) listManagers() {
 			name: "configuration", reconcile: c.configs.Ensure, watches: []string{"siteconfig", "config"},
 			pause: time.Second, every: time.Hour,
 		},
-		{name: "enrolment", reconcile: c.enrol.Ensure, every: time.Minute, takeOver: c.enrol.TakeOver},
+		{name: "enrolment", reconcile: c.enroll.Ensure, every: time.Minute, takeOver: c.enroll.TakeOver},
 		{name: "hosts", reconcile: c.host.Ensure, every: time.Second, takeOver: c.host.TakeOver},
 		{
 			name: "updates", reconcile: c.software.Ensure, watches: []string{"host", "update", "alarm"},
@@ -368,7 +368,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		rebuild, raise, upgrade = c.services.RebuildCeph, c.services.RaiseFullRatio, c.services.UpgradeCeph
 	}
 	return server.New(server.Config{
-		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
+		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enroll: c.enroll, Host: c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}),
 		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage,

@@ -17,7 +17,7 @@ func (c *Control) addFencing() {
 		Unlinked: linux.Unlinked, Log: c.config.Log,
 	})
 	if c.config.ownsDepot {
-		c.topics[api.GuardTopic] = c.fences.Hub
+		c.topics[api.GuardTopic] = c.fences.Polls
 		c.RunWhileActive(c.fences.Run)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/notify"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
 	"roost/appliance/manager/service/quorum"
 	"roost/appliance/manager/software"
@@ -37,7 +37,7 @@ func (c *Config) merge(
 		if err := restored.Replace(ctx, now, present...); err != nil {
 			return err
 		}
-		hosts, err := enrol.Merge(ctx, restored, now)
+		hosts, err := enroll.Merge(ctx, restored, now)
 		if err != nil {
 			return err
 		}

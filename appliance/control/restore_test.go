@@ -118,7 +118,7 @@ func (r *restoreRig) addController(c Config) {
 
 func (r *restoreRig) forget(name string, want api.ForgetRequest) {
 	r.t.Helper()
-	_, err := r.enrol.Forget(r.t.Context(), r.ann, name, &want)
+	_, err := r.enroll.Forget(r.t.Context(), r.ann, name, &want)
 	r.check(err)
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 )
@@ -52,7 +52,7 @@ func (c *Control) bootstrap(ctx context.Context) error {
 		self := c.config.Self
 		// unless it was removed from the site
 		if self != nil && (site == nil || store.Hosts().Get(tx, self.ID) != nil) {
-			enrol.Bootstrap(tx, self, c.config.Config)
+			enroll.Bootstrap(tx, self, c.config.Config)
 			trust.RegisterAuthority(tx, self.ID, c.config.Authority.Fingerprint(), c.config.retired)
 		}
 		return nil

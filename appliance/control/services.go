@@ -5,7 +5,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -18,7 +18,7 @@ func (c *Config) services(
 	return service.New(service.Config{
 		Store: s, Host: c.Self.ID, URL: c.Registry, Site: site,
 		HasCephKeys: func(tx *store.Tx) bool { return component.HasSecrets(tx, "ceph") },
-		Addresses:   component.OwnAddresses, Removable: removable, Remove: enrol.Remove,
+		Addresses:   component.OwnAddresses, Removable: removable, Remove: enroll.Remove,
 	})
 }
 

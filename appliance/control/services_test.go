@@ -69,7 +69,7 @@ func newCephRig(t *testing.T) (r *restoreRig, beforeCeph []byte) {
 func (r *restoreRig) drain(name string) {
 	r.t.Helper()
 	blockers := func(tx *store.Tx, h *api.Host) []api.Blocker {
-		return r.enrol.Blockers(tx, h, &api.ForgetRequest{Drain: true})
+		return r.enroll.Blockers(tx, h, &api.ForgetRequest{Drain: true})
 	}
 	_, err := r.host.Drain(r.t.Context(), r.ann, name, &api.AdminRequest{}, blockers)
 	r.check(err)
@@ -131,7 +131,7 @@ func TestKeptDisks(t *testing.T) {
 	if d := r.placement().Departure("w"); d.State != api.Removed || !d.KeepDisks {
 		t.Fatalf("departure %+v", d)
 	}
-	if _, err := r.enrol.Forget(t.Context(), r.ann, "w", &api.ForgetRequest{}); !api.Conflict.In(err) {
+	if _, err := r.enroll.Forget(t.Context(), r.ann, "w", &api.ForgetRequest{}); !api.Conflict.In(err) {
 		t.Errorf("a repeated command purges the disks: %v", err)
 	}
 	r.forget("w", api.ForgetRequest{Force: true})

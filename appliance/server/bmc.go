@@ -66,7 +66,7 @@ func (s *Server) reinstall(c *call, in *api.ReinstallRequest) (*api.AdminResult,
 		return nil, err
 	}
 	err = s.config.BMCs.BootFromNetwork(c.ctx, bmc.NetworkBoot{
-		Host: h.ID, By: c.by, Off: func() { s.config.Enrol.MarkOff(h.ID) },
+		Host: h.ID, By: c.by, Off: func() { s.config.Enroll.MarkOff(h.ID) },
 		Commit: func(tx *store.Tx, h *api.Host) ([]api.Blocker, error) {
 			out.Blockers = s.reinstallBlockers(tx, h)
 			if err := api.Refusal("reinstall", h.Name, out.Blockers, in.Force); err != nil {
@@ -92,14 +92,14 @@ func (s *Server) precheckReinstall(c *call) (*api.AdminResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.config.Enrol.CheckReinstall(c.ctx, out.Host); err != nil {
+	if err := s.config.Enroll.CheckReinstall(c.ctx, out.Host); err != nil {
 		out.Blockers = append(out.Blockers, api.Blocker{Reason: err.Error(), Final: true})
 	}
 	return out, nil
 }
 
 func (s *Server) reinstallBlockers(tx *store.Tx, h *api.Host) []api.Blocker {
-	return append(s.config.Enrol.ReinstallBlockers(tx, h), s.config.BMCs.Blockers(tx, h, api.PowerReset)...)
+	return append(s.config.Enroll.ReinstallBlockers(tx, h), s.config.BMCs.Blockers(tx, h, api.PowerReset)...)
 }
 
 // collectBMCs adds the metrics of BMCs and sensors.

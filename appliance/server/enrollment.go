@@ -7,7 +7,7 @@ import (
 
 	"roost/appliance/api"
 	certs "roost/appliance/api/certificate"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 func (s *Server) enrollmentRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return []route{
-		on(post, "/v1/enrolment", enrolling, "reportAnUnknownMachine", s.enrol).
+		on(post, "/v1/enrolment", enrolling, "reportAnUnknownMachine", s.enroll).
 			audited("report an unknown machine").maxBody(inventoryLimit).leniently(),
 		on(get, "/v1/enrolment", enrolling, "waitForTheGrant", s.await).activeOnly().
 			reads("wait").orPending("The machine is not approved yet."),
@@ -34,12 +34,12 @@ func (s *Server) enrollmentRoutes() []route {
 	}
 }
 
-func (s *Server) enrol(c *call, in *api.Enrollment) (*api.Host, error) {
-	return s.config.Enrol.Enroll(c.ctx, c.caller.Fingerprint, c.by.Source, in)
+func (s *Server) enroll(c *call, in *api.Enrollment) (*api.Host, error) {
+	return s.config.Enroll.Enroll(c.ctx, c.caller.Fingerprint, c.by.Source, in)
 }
 
 func (s *Server) await(c *call, _ *nothing) (*api.Grant, error) {
-	return s.config.Enrol.Await(c.ctx, c.caller.Fingerprint, c.wait())
+	return s.config.Enroll.Await(c.ctx, c.caller.Fingerprint, c.wait())
 }
 
 // wait returns the timeout of a long poll.
@@ -53,7 +53,7 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.config.Enrol.MarkSeen(c.caller.ID)
+	s.config.Enroll.MarkSeen(c.caller.ID)
 	orders, err := s.config.Host.Report(c.ctx, c.caller.ID, in)
 	if err != nil {
 		return nil, err
@@ -76,11 +76,11 @@ func (s *Server) adopt(c *call, in *api.Adoption) (*api.Host, error) {
 	if restored == nil { // never restored, so an operator removed the host
 		return nil, gone
 	}
-	host := enrol.Former{ID: c.caller.ID, Key: c.caller.Fingerprint}
+	host := enroll.Former{ID: c.caller.ID, Key: c.caller.Fingerprint}
 	if host.Retired, err = s.usesRetiredCA(c); err != nil {
 		return nil, err
 	}
-	return s.config.Enrol.Adopt(c.ctx, c.by, host, in)
+	return s.config.Enroll.Adopt(c.ctx, c.by, host, in)
 }
 
 func (s *Server) renew(c *call, in *certificateRequest) (certificate, error) {

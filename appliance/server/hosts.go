@@ -24,10 +24,10 @@ func (s *Server) hostRoutes() []route {
 			audited("configure host").reads("force").maxBody(siteConfigLimit),
 		on(post, "/v1/hosts/{host}/config/follow", operator, "letHostFollowItsSite", s.followSite).
 			audited("let host follow its site"),
-		on(post, "/v1/hosts/{host}/approve", operator, "approveHost", change("host", s.config.Enrol.Approve)).
+		on(post, "/v1/hosts/{host}/approve", operator, "approveHost", change("host", s.config.Enroll.Approve)).
 			audited("approve host").optionalBody(),
 		on(get, "/v1/hosts/{host}/authority", admin, "showTheAuthorityThatAMachineAsksForAsAController",
-			show("host", s.config.Enrol.AuthorityRequest)),
+			show("host", s.config.Enroll.AuthorityRequest)),
 		on(post, "/v1/hosts/{host}/rollback", operator, "rollBackHost", s.rollBackHost).
 			audited("roll back host").reads("force"),
 		on(post, "/v1/hosts/{host}/restart", operator, "restartHost", s.restartHost).
@@ -128,10 +128,10 @@ func (s *Server) forget(c *call, _ *nothing) (nothing, error) {
 func (s *Server) drainOrForget(c *call, in *api.ForgetRequest) (*api.AdminResult, error) {
 	switch {
 	case !in.Drain:
-		return s.config.Enrol.Forget(c.ctx, c.by, c.path("host"), in)
+		return s.config.Enroll.Forget(c.ctx, c.by, c.path("host"), in)
 	case in.KeepDisks:
 		return nil, api.Invalid.Errorf("cannot both drain a host and keep its disks: a drain empties them")
 	}
 	return s.config.Host.Drain(c.ctx, c.by, c.path("host"), &api.AdminRequest{Force: in.Force, DryRun: in.DryRun},
-		func(tx *store.Tx, h *api.Host) []api.Blocker { return s.config.Enrol.Blockers(tx, h, in) })
+		func(tx *store.Tx, h *api.Host) []api.Blocker { return s.config.Enroll.Blockers(tx, h, in) })
 }

@@ -51,7 +51,7 @@ import (
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/service/quorum"
@@ -71,7 +71,7 @@ type Config struct {
 	Authority  *trust.Authority
 	Configs    *config.Manager
 	Trust      *trust.Manager
-	Enrol      *enrol.Manager
+	Enroll     *enroll.Manager
 	Host       *host.Manager
 	Software   *software.Manager
 	Components *component.Manager

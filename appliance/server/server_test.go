@@ -25,7 +25,7 @@ import (
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/software"
 	"roost/appliance/spec"
@@ -112,7 +112,7 @@ func newOffice(t *testing.T) *office {
 		BMCs:     bmc.New(bmc.Config{Store: s}),
 		Fences:   fence.New(fence.Config{Store: s}),
 		Trust:    trust.New(s, root),
-		Enrol:    enrol.New(enrol.Config{Store: s, Authority: root, Depot: emptyDepot{}}),
+		Enroll:   enroll.New(enroll.Config{Store: s, Authority: root, Depot: emptyDepot{}}),
 		Host:     host.New(host.Config{Store: s}),
 		Software: software.New(software.Config{Store: s, Depot: emptyDepot{}}),
 		Faults:   fault.New(fault.Config{Store: s}),

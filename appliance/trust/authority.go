@@ -9,7 +9,7 @@
 // the fingerprint on its console, and the operator approves that fingerprint. The response is signed by a CA under the
 // root, whose fingerprint the machine also shows, and binds node key, nonce, host ID, disk, release and time
 // ([Authority.Grant], [Open]). An image can pin the root's fingerprint, which removes first use on the machine's side.
-// Package enrol decides which machines get a grant.
+// Package enroll decides which machines get a grant.
 //
 // Rejected: join tokens in kernel arguments (they travel in clear text, and ours are signed with the image); a secret
 // derived from MAC addresses (guessable); one key for both node and CA (every worker has a node key).

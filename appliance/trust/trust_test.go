@@ -66,11 +66,11 @@ func TestIdentify(t *testing.T) {
 		}
 		return chain
 	}
-	enrol, err := trust.NewKey(epoch)
+	enroll, err := trust.NewKey(epoch)
 	if err != nil {
 		t.Fatal(err)
 	}
-	self, _ := enrol.Certificate()
+	self, _ := enroll.Certificate()
 	selfPEM := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: self.Certificate[0]}))
 	server, err := controller.Server(nil, epoch)
 	if err != nil {

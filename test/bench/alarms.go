@@ -12,7 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/control"
 	"roost/appliance/manager/fault"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/store"
 )
 
@@ -75,7 +75,7 @@ func (b *bench) storm(ctx context.Context, alarms int, site *control.Config) (*s
 	for n := range standing / perHost {
 		if err == nil {
 			_, err = s.Update(ctx, func(tx *store.Tx) error {
-				enrol.Bootstrap(tx,
+				enroll.Bootstrap(tx,
 					&api.Host{
 						ID: hostID(n), Name: hostID(n), Phase: api.InService,
 						HostStatus: api.HostStatus{Availability: api.Available},

@@ -26,7 +26,7 @@ import (
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/software"
@@ -74,7 +74,7 @@ func (b *bench) openConsole(ctx context.Context, alarms int, graphs string) (*co
 	bmcs := bmc.New(bmc.Config{Store: s})
 	site := server.New(server.Config{
 		Store: s, Authority: root, Depot: noReleases{}, Configs: config.New(config.Config{Store: s}), Trust: people,
-		Enrol:    enrol.New(enrol.Config{Store: s, Authority: root, Depot: noReleases{}}),
+		Enroll:   enroll.New(enroll.Config{Store: s, Authority: root, Depot: noReleases{}}),
 		Host:     host.New(host.Config{Store: s}),
 		Software: software.New(software.Config{Store: s, Depot: noReleases{}}),
 		Faults:   faults,

@@ -13,7 +13,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/linux/inventory"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/builder/recipe"
@@ -42,7 +42,7 @@ func (depot) Release(_ context.Context, digest images.Digest) (*api.Release, *im
 }
 
 // newSite makes a site that admits machines.
-func newSite(t *testing.T) *enrol.Manager {
+func newSite(t *testing.T) *enroll.Manager {
 	t.Helper()
 	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c"})
 	if err != nil {
@@ -64,7 +64,7 @@ func newSite(t *testing.T) *enrol.Manager {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return enrol.New(enrol.Config{Store: s, Authority: root, Depot: depot{}, Registry: "https://c:7443"})
+	return enroll.New(enroll.Config{Store: s, Authority: root, Depot: depot{}, Registry: "https://c:7443"})
 }
 
 // TestFleet admits two units of each kind to one site: each is known for itself, without a person who compares
@@ -84,7 +84,7 @@ func TestFleet(t *testing.T) {
 	}
 }
 
-func (m *machine) admit(t *testing.T, site *enrol.Manager, unit int, source string) {
+func (m *machine) admit(t *testing.T, site *enroll.Manager, unit int, source string) {
 	found := inventory.Read(m.plant(t, unit))
 	found.CPU.Architecture = "amd64"
 	key, err := trust.NewKey(time.Now())

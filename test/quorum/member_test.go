@@ -126,7 +126,7 @@ type member struct {
 	errand
 	store *store.Store
 	votes *quorum.Manager
-	hub   *poll.Hub[reroute.Status, reroute.Orders]
+	hub   *poll.Server[reroute.Status, reroute.Orders]
 	clock atomic.Int64
 	disk  atomic.Int64 // for how long each flush of the disk waits, in nanoseconds
 

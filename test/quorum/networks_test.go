@@ -189,7 +189,7 @@ func (m *member) startAgent(log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	m.hub = poll.NewHub[reroute.Status, reroute.Orders]()
+	m.hub = poll.NewServer[reroute.Status, reroute.Orders]()
 	go (&reroute.Agent{
 		Site: m, State: state, Log: log,
 		Config: func() *spec.Config { return m.Networks[m.Name] }, OnTrial: func() bool { return false },
@@ -199,7 +199,7 @@ func (m *member) startAgent(log *slog.Logger) error {
 
 func (m *member) runManager(ctx context.Context, _ store.Active) {
 	(&reroute.Manager{
-		Hub: m.hub, Store: m.store, Host: m.Name, Handover: m.store.Handover, Log: slog.Default(),
+		Polls: m.hub, Store: m.store, Host: m.Name, Handover: m.store.Handover, Log: slog.Default(),
 	}).Run(ctx)
 }
 

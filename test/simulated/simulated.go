@@ -1,4 +1,4 @@
-// Package simulated plays machines that enrol in a real site and report to it, hundreds in one process.
+// Package simulated plays machines that enroll in a real site and report to it, hundreds in one process.
 //
 // They speak through the same clients and agents as real hosts, each with a key and connections of its own. They have
 // no disk and no components, find nothing wrong, and take no updates.
@@ -159,7 +159,7 @@ func (s *Site) Serving(ctx context.Context, names ...string) error {
 	}
 }
 
-// Admit enrols a machine and approves it.
+// Admit enrolls a machine and approves it.
 func (s *Site) Admit(ctx context.Context, m Machine) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
@@ -227,7 +227,7 @@ func (s *Site) approve(ctx context.Context, id string, approval api.Approval) er
 }
 
 // persist calls f until the site answers: on a busy computer connections are given up for lost, and
-// the site slows down machines that enrol from one address.
+// the site slows down machines that enroll from one address.
 func persist(ctx context.Context, f func() error) error {
 	for {
 		err := f()

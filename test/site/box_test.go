@@ -25,7 +25,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/linux/inventory"
 	"roost/appliance/manager/host"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/software"
 	"roost/appliance/roostd/daemon"
 	"roost/appliance/trust"
@@ -160,7 +160,7 @@ func (l *lab) box(n int) *box {
 }
 
 // installer returns the daemon's installer for a machine that booted from the network and has its files below root.
-func (m *machine) installer(root string) *enrol.Installer {
+func (m *machine) installer(root string) *enroll.Installer {
 	started := &linux.Boot{Origin: "network"}
 	return daemon.NewInstaller(root, started, func() (*api.Inventory, error) {
 		hardware := inventory.Read(root)

@@ -27,7 +27,7 @@ func (l *lab) startController(m *machine) {
 		l.t.Fatal(err)
 	}
 	config.Dir, config.Addresses = filepath.Join(m.dir, "control"), []net.IP{net.IPv4(127, 0, 0, 1)}
-	config.Keys, config.Enrol.Limits = []*ecdsa.PublicKey{&l.key.PublicKey}, l.limits
+	config.Keys, config.Enroll.Limits = []*ecdsa.PublicKey{&l.key.PublicKey}, l.limits
 	config.Heartbeat, config.Now, config.Log, config.Allow = l.beat, l.now, l.log, l.allow
 	config.Offline, config.Fleet = l.offline, fleetTiming()
 	c, err := control.Open(context.Background(), config)

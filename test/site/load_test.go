@@ -103,7 +103,7 @@ func TestManyMachines(t *testing.T) {
 	}
 }
 
-// reportAs enrols one machine from an address of its own.
+// reportAs enrolls one machine from an address of its own.
 func reportAs(ctx context.Context, m *machine, address string) (*client.Client, error) {
 	key, err := trust.NewKey(time.Now())
 	if err != nil {

@@ -25,7 +25,7 @@ import (
 	"roost/appliance/linux/linuxtest"
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/host"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/software"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -50,7 +50,7 @@ type lab struct {
 	key     *ecdsa.PrivateKey // signs releases
 	log     *slog.Logger
 
-	limits  enrol.Limits
+	limits  enroll.Limits
 	beat    time.Duration          // between heartbeats
 	offline time.Duration          // silence after which a host is offline
 	ahead   atomic.Int64           // nanoseconds that the controller's clock is ahead
@@ -139,7 +139,7 @@ type machine struct {
 	mu       sync.Mutex // guards console
 	identity *trust.Identity
 	disk     api.Disk
-	writes   enrol.Install // installs the machine; nil: install
+	writes   enroll.Install // installs the machine; nil: install
 	// adds parts to the agent of each boot, which off ends; nil: none
 	more func(boot context.Context, node *host.Agent, state *durable.Dir, bootID string, off func())
 }
@@ -162,7 +162,7 @@ func (m *machine) inventory() (*api.Inventory, error) {
 }
 
 // discover boots the machine from the network and runs until it is installed.
-func (m *machine) discover(ctx context.Context, enrolAt string) error {
+func (m *machine) discover(ctx context.Context, enrollAt string) error {
 	pin, err := trust.RootFingerprint(m.lab.file.Root)
 	if err != nil {
 		return err
@@ -173,14 +173,14 @@ func (m *machine) discover(ctx context.Context, enrolAt string) error {
 		Name          string        `json:"name"`
 		Controller    string        `json:"controller"`
 		CAFingerprint images.Digest `json:"caFingerprint"`
-	}{"lab", "https://" + enrolAt, pin}
+	}{"lab", "https://" + enrollAt, pin}
 	ctx, off := context.WithCancel(ctx)
 	defer off()
 	installed, write := false, m.writes
 	if write == nil {
 		write = m.install
 	}
-	d := &enrol.Agent{
+	d := &enroll.Agent{
 		Boot: boot, BootID: fmt.Sprintf("boot-%d-%d", m.n, m.boots), Inventory: m.inventory, Now: time.Now,
 		Log: m.lab.log, Timeout: time.Second, Pause: 20 * time.Millisecond, Install: write, Console: m.say,
 		Reboot: func(context.Context) error { installed = true; off(); return nil },

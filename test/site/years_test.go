@@ -21,7 +21,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/durable"
@@ -45,7 +45,7 @@ func TestThreeYears(t *testing.T) {
 	l := newLab(t)
 	l.dir = cmp.Or(memory, l.dir)
 	l.beat = 50 * time.Millisecond // each step of each update waits for one
-	l.limits = enrol.Limits{Records: 100, Others: 20}
+	l.limits = enroll.Limits{Records: 100, Others: 20}
 	controller, workers := l.machine(0), []*machine{l.machine(1), l.machine(2)}
 	ctx, off := context.WithCancel(context.Background())
 	var running sync.WaitGroup

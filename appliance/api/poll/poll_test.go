@@ -10,7 +10,7 @@ import (
 	"roost/appliance/api"
 )
 
-type direct struct{ *Hub[int64, int64] }
+type direct struct{ *Server[int64, int64] }
 
 func (d direct) Poll(ctx context.Context, _ string, in *api.Poll) (*api.PollResponse, error) {
 	return d.Serve(ctx, "h", in)
@@ -19,25 +19,25 @@ func (d direct) Poll(ctx context.Context, _ string, in *api.Poll) (*api.PollResp
 func TestChangesArriveAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var status, orders atomic.Int64
-		hub := NewHub[int64, int64]()
-		loop := &Loop[int64, int64]{Site: direct{hub}, Status: status.Load, Apply: orders.Store}
+		server := NewServer[int64, int64]()
+		loop := &Loop[int64, int64]{Site: direct{server}, Status: status.Load, Apply: orders.Store}
 		go loop.Run(t.Context())
 		expect := func(wantStatus, wantOrders int64) {
 			t.Helper()
-			if synctest.Wait(); hub.Statuses()["h"].Status != wantStatus || orders.Load() != wantOrders {
-				t.Fatalf("status %+v, orders %d; want %d, %d", hub.Statuses(), orders.Load(), wantStatus, wantOrders)
+			if synctest.Wait(); server.Statuses()["h"].Status != wantStatus || orders.Load() != wantOrders {
+				t.Fatalf("status %+v, orders %d; want %d, %d", server.Statuses(), orders.Load(), wantStatus, wantOrders)
 			}
 		}
 		expect(0, 0)
 		status.Store(1)
 		loop.Wake()
 		expect(1, 0)
-		hub.Publish("h", 7)
+		server.Publish("h", 7)
 		expect(1, 7)
-		hub.Reset(2) // the host keeps its orders, and sends its status again
+		server.Reset(2) // the host keeps its orders, and sends its status again
 		expect(1, 7)
 		status.Store(2)
-		hub.Probe("h")
+		server.Probe("h")
 		expect(2, 7)
 		status.Store(3)
 		<-time.After(Interval)
@@ -46,11 +46,11 @@ func TestChangesArriveAtOnce(t *testing.T) {
 }
 
 func TestOvertakenStatusIsIgnored(t *testing.T) {
-	hub := NewHub[int, int]()
-	hub.Publish("h", 1)
+	server := NewServer[int, int]()
+	server.Publish("h", 1)
 	for _, in := range []api.Poll{{Sequence: 2, Status: []byte("2")}, {Sequence: 1, Status: []byte("1")}} {
-		if _, err := hub.Serve(t.Context(), "h", &in); err != nil || hub.Statuses()["h"].Status != 2 {
-			t.Errorf("after request %d: %+v, %v", in.Sequence, hub.Statuses(), err)
+		if _, err := server.Serve(t.Context(), "h", &in); err != nil || server.Statuses()["h"].Status != 2 {
+			t.Errorf("after request %d: %+v, %v", in.Sequence, server.Statuses(), err)
 		}
 	}
 }

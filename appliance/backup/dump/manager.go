@@ -37,7 +37,7 @@ type Config struct {
 // Manager keeps the latest dump, and the one that is being restored, on this controller.
 type Manager struct {
 	config Config
-	hub    *poll.Hub[failure, order]
+	polls  *poll.Server[failure, order]
 
 	receiving sync.Mutex // held during an upload
 	restoring sync.Mutex // held from the staging of a dump until its restore is ordered
@@ -68,7 +68,9 @@ func (r *request) open() bool {
 }
 
 // New returns a manager.
-func New(config Config) *Manager { return &Manager{config: config, hub: poll.NewHub[failure, order]()} }
+func New(config Config) *Manager {
+	return &Manager{config: config, polls: poll.NewServer[failure, order]()}
+}
 
 // Run runs while this controller is active.
 func (m *Manager) Run(ctx context.Context) error {
@@ -76,32 +78,32 @@ func (m *Manager) Run(ctx context.Context) error {
 	if err != nil {
 		return nil // another controller is active already
 	}
-	m.hub.Reset(epoch)
+	m.polls.Reset(epoch)
 	<-ctx.Done()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.finish(m.last, errors.New("this controller is no longer active"))
-	m.hub.Reset(0)
+	m.polls.Reset(0)
 	return nil
 }
 
 // Serve serves a request of [Topic].
 func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error) {
 	var status failure
-	if json.Unmarshal(in.Status, &status) == nil && status.Error != "" { // the hub refuses a malformed one
+	if json.Unmarshal(in.Status, &status) == nil && status.Error != "" { // the poll server refuses a malformed one
 		m.mu.Lock()
 		if r := m.last; r.open() && r.id == status.ID && r.host.Host == host {
 			m.finish(r, errors.New(r.host.Name+": "+api.Sanitize(status.Error, maxError)))
 		}
 		m.mu.Unlock()
 	}
-	return m.hub.Serve(ctx, host, in)
+	return m.polls.Serve(ctx, host, in)
 }
 
 // finish ends a request unless it has ended, and withdraws its order.
 func (m *Manager) finish(r *request, err error) {
 	if r.open() {
-		r.err = errors.Join(err, m.hub.Publish(r.host.Host, order{}))
+		r.err = errors.Join(err, m.polls.Publish(r.host.Host, order{}))
 		close(r.done)
 	}
 }
@@ -152,7 +154,7 @@ func (m *Manager) owner(tx *store.Tx) (host api.Instance, err error) {
 		return host, errors.New("no host runs OpenStack's control plane")
 	case p.Databases.Restore.Pending():
 		return host, errors.New("a restore of OpenStack is in progress; see roost site status")
-	case time.Since(m.hub.Statuses()[p.OpenStack[0].Host].At) > poll.Interval+2*time.Second:
+	case time.Since(m.polls.Statuses()[p.OpenStack[0].Host].At) > poll.Interval+2*time.Second:
 		return host, errors.New(p.OpenStack[0].Name + " does not respond, or its release has no dumps of OpenStack; " +
 			"see roost host list")
 	default:
@@ -169,7 +171,7 @@ func (m *Manager) begin(host api.Instance) (*request, error) {
 	}
 	m.finish(m.last, errors.New("the dump has timed out, or the control plane has moved"))
 	m.last = &request{id: rand.Text(), host: host, start: time.Now(), done: make(chan struct{})}
-	return m.last, m.hub.Publish(host.Host, order{m.last.id})
+	return m.last, m.polls.Publish(host.Host, order{m.last.id})
 }
 
 // Receive stores the dump that a host uploads for a request. The host reports a failure in its status.

@@ -75,7 +75,7 @@ func (s *site) connect() *site {
 	var running sync.WaitGroup
 	running.Go(func() { a.Run(s.t.Context()) })
 	s.t.Cleanup(running.Wait)
-	<-s.hub.Changed()
+	<-s.polls.Changed()
 	return s
 }
 

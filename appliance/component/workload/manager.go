@@ -21,7 +21,7 @@ const maxAge = time.Second
 type Manager struct {
 	queried sync.Map // IDs of hosts
 	store   *store.Store
-	hub     *poll.Hub[response, query]
+	polls   *poll.Server[response, query]
 	active  atomic.Bool
 
 	lock  chan struct{}     // held during a query, unlike a mutex with a cancelable wait; guards cache
@@ -44,7 +44,7 @@ type source struct {
 // New returns a manager.
 func New(s *store.Store) *Manager {
 	return &Manager{
-		store: s, hub: poll.NewHub[response, query](), lock: make(chan struct{}, 1), cache: map[string]cached{},
+		store: s, polls: poll.NewServer[response, query](), lock: make(chan struct{}, 1), cache: map[string]cached{},
 	}
 }
 
@@ -53,7 +53,7 @@ func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.Po
 	if _, queried := m.queried.Load(host); !queried {
 		in.Status = json.RawMessage("{}")
 	}
-	return m.hub.Serve(ctx, host, in)
+	return m.polls.Serve(ctx, host, in)
 }
 
 // Run runs while this controller is active.
@@ -62,11 +62,11 @@ func (m *Manager) Run(ctx context.Context) error {
 	if err != nil {
 		return nil // another controller is active already
 	}
-	m.hub.Reset(epoch)
+	m.polls.Reset(epoch)
 	m.active.Store(true)
 	<-ctx.Done()
 	m.active.Store(false)
-	m.hub.Reset(0)
+	m.polls.Reset(0)
 	return nil
 }
 
@@ -148,26 +148,26 @@ func (m *Manager) current(ctx context.Context, sources []source) (lists []cached
 func (m *Manager) query(ctx context.Context, sources []source) (map[string]response, error) {
 	id, components := rand.Text(), map[string][]string{}
 	for _, s := range sources {
-		if time.Since(m.hub.Statuses()[s.host.Host].At) < poll.Interval+2*time.Second {
+		if time.Since(m.polls.Statuses()[s.host.Host].At) < poll.Interval+2*time.Second {
 			components[s.host.Host] = append(components[s.host.Host], s.component)
 		}
 	}
 	for host := range components {
 		m.queried.Store(host, true)
-		if err := m.hub.Publish(host, query{id, components[host]}); err != nil {
+		if err := m.polls.Publish(host, query{id, components[host]}); err != nil {
 			return nil, err
 		}
 	}
 	responses, timeout := map[string]response{}, time.After(queryTimeout)
 	for len(responses) < len(components) {
 		select {
-		case <-m.hub.Changed():
+		case <-m.polls.Changed():
 		case <-timeout:
 			return responses, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		for host, received := range m.hub.Statuses() {
+		for host, received := range m.polls.Statuses() {
 			if components[host] != nil && received.Status.ID == id {
 				responses[host] = received.Status
 			}

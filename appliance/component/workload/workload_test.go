@@ -55,7 +55,7 @@ func (c connection) Poll(ctx context.Context, _ string, in *api.Poll) (*api.Poll
 
 func activeManager() *Manager {
 	m := New(nil)
-	m.hub.Reset(1)
+	m.polls.Reset(1)
 	m.active.Store(true)
 	return m
 }
@@ -106,7 +106,7 @@ func TestIdleSiteReadsAndSendsNothing(t *testing.T) {
 		}
 		clients.Wait()
 		time.Sleep(2 * poll.Interval)
-		if status := m.hub.Statuses()["a"].Status; nova.reads != 1 || status.Lists != nil {
+		if status := m.polls.Statuses()["a"].Status; nova.reads != 1 || status.Lists != nil {
 			t.Errorf("%d reads, want 1; the idle host sends %+v", nova.reads, status)
 		}
 	})

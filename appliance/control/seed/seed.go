@@ -16,7 +16,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/control"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -32,7 +32,7 @@ type Config struct {
 	Release images.Digest // release for the first controller
 	Address string        // HOST:PORT at which machines reach this server
 	Restore string        // path of a backup to restore; empty for a new site
-	Limits  enrol.Limits
+	Limits  enroll.Limits
 	Now     func() time.Time
 	Log     *slog.Logger
 }
@@ -60,7 +60,7 @@ func Open(ctx context.Context, config Config) (*control.Control, error) {
 		Dir: config.Dir, Depot: config.Depot, Authority: root, Site: site, Registry: "https://" + config.Address,
 		Addresses: []net.IP{net.ParseIP(address)}, Now: config.Now, Log: config.Log,
 		SeedBackup: handover,
-		Enrol: enrol.Config{
+		Enroll: enroll.Config{
 			Limits: config.Limits, Restore: handover != nil, Auto: autoApprove(&config.Site.First),
 			Configure: func(*store.Tx, string) *spec.Config {
 				first := config.Site.Config
@@ -86,7 +86,7 @@ func siteRecord(file *trust.SiteFile) api.Site {
 
 // autoApprove approves the machine that the selector matches. A host name can be used only once, so a second match
 // keeps waiting.
-func autoApprove(s *trust.Selector) enrol.Auto {
+func autoApprove(s *trust.Selector) enroll.Auto {
 	return func(h *api.Host, _ *api.Inventory) *api.Approval {
 		if !s.Matches(h) {
 			return nil

@@ -4,7 +4,7 @@
 // A host reports its status every few seconds, and the response holds its desired state. The host opens the
 // connection, so the site never has to reach a host behind a firewall. The states are those of ITU-T X.731. The
 // manager owns a host's operational and availability states from the first report with the host's own certificate;
-// before that, package enrol owns them.
+// before that, package enroll owns them.
 //
 // The response also schedules the next report, aligned to a second of the controller's clock so that many hosts cause
 // one wakeup.

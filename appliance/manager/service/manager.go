@@ -45,14 +45,16 @@ type Config struct {
 // Manager reconciles the placement.
 type Manager struct {
 	config Config
-	hub    *poll.Hub[progress, push]
+	polls  *poll.Server[progress, push]
 
 	mu     sync.Mutex        // guards needed
 	needed map[string]string // see facts.needed; replaced, never modified
 }
 
 // New returns a manager.
-func New(config Config) *Manager { return &Manager{config: config, hub: poll.NewHub[progress, push]()} }
+func New(config Config) *Manager {
+	return &Manager{config: config, polls: poll.NewServer[progress, push]()}
+}
 
 func actor() store.Actor { return store.Actor{Name: "manager/service"} }
 
@@ -134,7 +136,7 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 	f := &facts{
 		now: tx.Now(), active: m.config.Host, url: m.config.URL, config: m.config.Site(tx),
 		hosts: store.Hosts().Scan(tx), votes: store.Votes().Scan(tx), configs: map[string]*spec.Config{},
-		fences: store.Fences().Scan(tx), completed: m.hub.Statuses(),
+		fences: store.Fences().Scan(tx), completed: m.polls.Statuses(),
 	}
 	for _, v := range f.votes {
 		f.configs[v.Host] = store.Configs().Peek(tx, v.Host)

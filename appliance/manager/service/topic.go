@@ -30,7 +30,7 @@ type push struct {
 
 // Serve serves a request of [Topic].
 func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error) {
-	return m.hub.Serve(ctx, host, in)
+	return m.polls.Serve(ctx, host, in)
 }
 
 // RunTopic publishes placements, and reconciles when a stage is complete. It runs on the active controller.
@@ -40,7 +40,7 @@ func (m *Manager) RunTopic(ctx context.Context, log *slog.Logger) error {
 			log.Warn("cannot exchange the isolations of fenced hosts; retrying", "error", err)
 		}
 	}
-	defer m.hub.Reset(0)
+	defer m.polls.Reset(0)
 	var publisher sync.WaitGroup
 	defer publisher.Wait()
 	publisher.Go(func() {
@@ -49,7 +49,7 @@ func (m *Manager) RunTopic(ctx context.Context, log *slog.Logger) error {
 			epoch, err := m.config.Store.Epoch(ctx)
 			if err == nil {
 				if epoch != last {
-					m.hub.Reset(epoch)
+					m.polls.Reset(epoch)
 				}
 				last, err = epoch, m.publish(ctx, epoch)
 			}
@@ -60,7 +60,7 @@ func (m *Manager) RunTopic(ctx context.Context, log *slog.Logger) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-m.hub.Changed():
+		case <-m.polls.Changed():
 			check(m.change(ctx, func(tx *store.Tx) bool {
 				return stepIsolations(store.Placement(tx).Clone(), m.facts(tx)) != "" && m.reconcile(tx)
 			}))
@@ -75,7 +75,7 @@ func (m *Manager) publish(ctx context.Context, epoch int64) error {
 			orders = push{epoch, p}
 		}
 		for _, in := range slices.Concat(p.Managers, p.Servers) {
-			err = errors.Join(err, m.hub.Publish(in.Host, orders))
+			err = errors.Join(err, m.polls.Publish(in.Host, orders))
 		}
 		return err
 	})

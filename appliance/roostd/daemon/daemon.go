@@ -29,7 +29,7 @@ import (
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
 	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/software"
@@ -175,7 +175,7 @@ func (d *daemon) discover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	agent := &enrol.Agent{
+	agent := &enroll.Agent{
 		Boot: d.boot, BootID: d.bootID, Pins: pins, Inventory: d.inventoryWithLinks, Vitals: d.vitals.read,
 		Install: NewInstaller(d.root, d.boot, d.inventory, d.log).Install, Reboot: d.machine.Reboot,
 		Console: d.machine.Console, Expect: d.watchdog.Part("discovery"), Now: time.Now, Log: d.log,

@@ -2,7 +2,7 @@
 //
 // [Run] selects one of three roles from the machine's boot record and identity:
 //
-//   - An unknown machine, booted from the network or a disc: an [enrol.Agent] reports it to the site, and installs the
+//   - An unknown machine, booted from the network or a disc: an [enroll.Agent] reports it to the site, and installs the
 //     release that the site grants.
 //   - An installed host: a [host.Agent] sends heartbeats. Its parts, one for each manager of the site, act on the
 //     responses.

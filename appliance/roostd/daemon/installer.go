@@ -11,7 +11,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/client"
 	"roost/appliance/linux"
-	"roost/appliance/manager/host/enrol"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/software"
 	"roost/updater"
 )
@@ -20,8 +20,8 @@ import (
 // next boot.
 func NewInstaller(
 	root string, boot *linux.Boot, inventory func() (*api.Inventory, error), log *slog.Logger,
-) *enrol.Installer {
-	return &enrol.Installer{
+) *enroll.Installer {
+	return &enroll.Installer{
 		Root:      root,
 		Boot:      boot,
 		Inventory: inventory,

@@ -294,10 +294,10 @@ func TestISO(t *testing.T) {
 	}
 }
 
-// TestEnrollment looks at the image that systemd-boot enrols keys from.
+// TestEnrollment looks at the image that systemd-boot enrolls keys from.
 func TestEnrollment(t *testing.T) {
 	c := newContent(t)
-	f := create(t, "enrol.iso")
+	f := create(t, "enroll.iso")
 	e := media.Enrollment{Name: "Test keys", Created: c.parts().Created, Loader: c.loader,
 		Updates: map[string][]byte{"PK": []byte("pk"), "KEK": []byte("kek"), "db": []byte("db")}}
 	if err := media.WriteEnrollment(f, e); err != nil {

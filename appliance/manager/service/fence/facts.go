@@ -91,7 +91,7 @@ func (m *Manager) read(tx *store.Tx) *site {
 		add(v.Host).peer, _ = netip.ParseAddr(v.Address())
 	}
 	s.ids, s.config = slices.Sorted(maps.Keys(s.hosts)), settings(tx)
-	statuses, services := m.Hub.Statuses(), m.config.Services(tx)
+	statuses, services := m.Polls.Statuses(), m.config.Services(tx)
 	for id, h := range s.hosts {
 		if last := statuses[id]; last.BootID == h.BootID && !h.forgotten {
 			h.last = last

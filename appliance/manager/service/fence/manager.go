@@ -33,7 +33,7 @@ type Config struct {
 
 // Manager writes the guard records and the fences of a site.
 type Manager struct {
-	Hub     *poll.Hub[api.GuardStatus, api.GuardOrders]
+	Polls   *poll.Server[api.GuardStatus, api.GuardOrders]
 	config  Config
 	actions sync.WaitGroup
 
@@ -52,7 +52,7 @@ const actor = "manager/fence"
 // New returns a manager.
 func New(config Config) *Manager {
 	return &Manager{
-		Hub: poll.NewHub[api.GuardStatus, api.GuardOrders](), config: config,
+		Polls: poll.NewServer[api.GuardStatus, api.GuardOrders](), config: config,
 		tracker: tracker{hosts: map[string]*memory{}},
 	}
 }
@@ -68,8 +68,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	m.mu.Lock()
 	clear(m.tracker.hosts)
 	m.mu.Unlock()
-	m.Hub.Reset(epoch)
-	defer m.Hub.Reset(0)
+	m.Polls.Reset(epoch)
+	defer m.Polls.Reset(0)
 	defer m.actions.Wait()
 	for sleep.For(ctx, busyInterval) {
 		busy, err := m.ensure(ctx)
@@ -78,7 +78,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		}
 		if !busy || err != nil {
 			select {
-			case <-m.Hub.Changed():
+			case <-m.Polls.Changed():
 			case <-time.After(sleep.AlignToSecond(time.Now(), idleInterval) - busyInterval):
 			case <-ctx.Done():
 			}
@@ -101,7 +101,7 @@ func (m *Manager) ensure(ctx context.Context) (busy bool, err error) {
 	m.tracker.observe(s)
 	for _, h := range s.hosts {
 		if h.needsProbe() {
-			m.Hub.Probe(h.ID)
+			m.Polls.Probe(h.ID)
 		}
 	}
 	if err := m.commit(ctx, s); err != nil {
@@ -110,7 +110,7 @@ func (m *Manager) ensure(ctx context.Context) (busy bool, err error) {
 	m.switchPower(ctx, s)
 	for _, h := range s.hosts {
 		if h.guard != nil {
-			err = errors.Join(err, m.Hub.Publish(h.ID, s.orders(h)))
+			err = errors.Join(err, m.Polls.Publish(h.ID, s.orders(h)))
 		}
 		recent := func(t time.Time) bool { return s.now.Sub(t) < heldAfter }
 		busy = busy || recent(h.missed) || recent(h.changing) || h.fence != nil && h.fence.State == api.FenceProven

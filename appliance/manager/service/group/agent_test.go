@@ -31,9 +31,9 @@ func (f siteFunc) Poll(ctx context.Context, _ string, in *api.Poll) (*api.PollRe
 // bench is the host a with a fake systemd.
 type bench struct {
 	*testing.T
-	root string
-	hub  *poll.Hub[hostStatus, hostOrders]
-	exit func()
+	root  string
+	polls *poll.Server[hostStatus, hostOrders]
+	exit  func()
 
 	mu      sync.Mutex // guards the fields below
 	active  map[string]bool
@@ -85,7 +85,7 @@ func (b *bench) cgroupFile(name, text string) {
 }
 
 func newBench(t *testing.T) *bench {
-	b := &bench{T: t, root: t.TempDir(), hub: poll.NewHub[hostStatus, hostOrders](), active: map[string]bool{}}
+	b := &bench{T: t, root: t.TempDir(), polls: poll.NewServer[hostStatus, hostOrders](), active: map[string]bool{}}
 	b.cgroupFile("cgroup.freeze", "0")
 	return b
 }
@@ -121,7 +121,7 @@ func (b *bench) background(run func(context.Context) error) (exit func()) {
 }
 
 func (b *bench) order(o order) {
-	b.must(b.hub.Publish("a", hostOrders{"boot", map[string]order{"db": o}}))
+	b.must(b.polls.Publish("a", hostOrders{"boot", map[string]order{"db": o}}))
 }
 
 // expect checks the jobs of the next minutes, unless they are *, and the state that the site then has.
@@ -131,7 +131,7 @@ func (b *bench) expect(state api.State, jobs string) status {
 	synctest.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s, got := b.hub.Statuses()["a"].Status.Groups["db"], strings.Join(b.jobs, " ")
+	s, got := b.polls.Statuses()["a"].Status.Groups["db"], strings.Join(b.jobs, " ")
 	if b.jobs = nil; s.State != state || got != jobs && jobs != "*" {
 		b.Fatalf("%+v after %q, want %s after %q", s, got, state, jobs)
 	}
@@ -151,8 +151,8 @@ func instance(epoch int64) assignment {
 func withInstance(t *testing.T, test func(*bench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
-		b.run(b.hub.Serve)
-		b.must(b.hub.Publish("a", hostOrders{"earlier", map[string]order{"db": {Instance: instance(4)}}}))
+		b.run(b.polls.Serve)
+		b.must(b.polls.Publish("a", hostOrders{"earlier", map[string]order{"db": {Instance: instance(4)}}}))
 		b.expect("", "")
 		b.order(order{Standby: true})
 		b.expect("", "+warm")
@@ -170,7 +170,7 @@ func TestLifeOfAnInstance(t *testing.T) {
 			b.Errorf("the environment is %s", text)
 		}
 		b.exit()
-		b.run(b.hub.Serve)
+		b.run(b.polls.Serve)
 		b.expect(api.InstanceActive, "")
 		b.order(order{Instance: instance(5), Stop: true})
 		b.expect(api.InstanceStopped, stopJobs)

@@ -37,7 +37,7 @@ type Config struct {
 // Manager places the instances of the site's service groups.
 type Manager struct {
 	config  Config
-	hub     *poll.Hub[hostStatus, hostOrders]
+	polls   *poll.Server[hostStatus, hostOrders]
 	changed chan struct{}
 	term    atomic.Pointer[term] // nil unless this controller is active
 }
@@ -50,12 +50,12 @@ type term struct {
 
 // New returns a manager.
 func New(config Config) *Manager {
-	return &Manager{config: config, hub: poll.NewHub[hostStatus, hostOrders](), changed: make(chan struct{}, 1)}
+	return &Manager{config: config, polls: poll.NewServer[hostStatus, hostOrders](), changed: make(chan struct{}, 1)}
 }
 
 // Serve serves a host's request for [Topic].
 func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error) {
-	return m.hub.Serve(ctx, host, in)
+	return m.polls.Serve(ctx, host, in)
 }
 
 // Guarded returns, by host ID, the groups with an exclusive instance there that another host could take over.
@@ -75,7 +75,7 @@ func Guarded(tx *store.Tx) map[string][]string {
 func (m *Manager) Run(ctx context.Context) error {
 	var watches sync.WaitGroup
 	defer watches.Wait()
-	defer m.hub.Reset(0)
+	defer m.polls.Reset(0)
 	defer m.term.Store(nil)
 	watch := func(every time.Duration, kinds ...string) {
 		watches.Go(func() {
@@ -89,7 +89,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-m.changed:
-		case <-m.hub.Changed():
+		case <-m.polls.Changed():
 		case <-retry:
 		}
 		used, err := m.reconcile(ctx)
@@ -111,7 +111,7 @@ func (m *Manager) reconcile(ctx context.Context) (used bool, err error) {
 			return false, err
 		}
 		epoch := cmp.Or(active, &store.Active{}).Epoch
-		m.hub.Reset(epoch)
+		m.polls.Reset(epoch)
 		m.term.Store(&term{epoch, time.Now()})
 	}
 	var f *facts
@@ -125,7 +125,7 @@ func (m *Manager) reconcile(ctx context.Context) (used bool, err error) {
 		return false, err
 	}
 	for _, n := range f.nodes {
-		err = errors.Join(err, m.hub.Publish(n.ID, ordersOf(n.Host, groups)))
+		err = errors.Join(err, m.polls.Publish(n.ID, ordersOf(n.Host, groups)))
 	}
 	return len(groups) > 0, errors.Join(err, m.restartStuck(ctx, f, groups))
 }
@@ -134,7 +134,7 @@ func (m *Manager) reconcile(ctx context.Context) (used bool, err error) {
 func (m *Manager) read(tx *store.Tx, t *term) *facts {
 	f := &facts{now: tx.Now(), epoch: t.epoch, early: time.Since(t.since) < statusLifetime, load: map[string]int{}}
 	f.shutdown = tx.Shutdown() != nil
-	statuses, byID := m.hub.Statuses(), map[string]*node{}
+	statuses, byID := m.polls.Statuses(), map[string]*node{}
 	for _, h := range store.Hosts().Scan(tx) {
 		n := &node{Host: h}
 		if s, ok := statuses[h.ID]; ok && s.BootID == h.BootID && time.Since(s.At) < statusLifetime {

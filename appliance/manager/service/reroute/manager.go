@@ -19,7 +19,7 @@ const switchoverDelay = 5 * time.Second
 
 // Manager is the site's half.
 type Manager struct {
-	Hub      *poll.Hub[Status, Orders]
+	Polls    *poll.Server[Status, Orders]
 	Store    *store.Store
 	Host     string                                       // host ID of this controller
 	Handover func(ctx context.Context, host string) error // makes another controller the active one
@@ -32,8 +32,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	if err != nil {
 		return nil // another controller is active already
 	}
-	m.Hub.Reset(epoch)
-	defer m.Hub.Reset(0)
+	m.Polls.Reset(epoch)
+	defer m.Polls.Reset(0)
 	var wait sync.WaitGroup
 	defer wait.Wait()
 	wait.Go(func() { m.followFirstNetwork(ctx) })
@@ -68,7 +68,7 @@ func (m *Manager) publish(ctx context.Context) error {
 				orders.Peers = append(orders.Peers, hosts[other])
 			}
 		}
-		err = errors.Join(err, m.Hub.Publish(id, orders))
+		err = errors.Join(err, m.Polls.Publish(id, orders))
 	}
 	return err
 }
@@ -77,18 +77,18 @@ func (m *Manager) publish(ctx context.Context) error {
 // machines need the active one there.
 func (m *Manager) followFirstNetwork(ctx context.Context) {
 	for ctx.Err() == nil {
-		before := betterConnected(m.Host, m.Hub.Statuses(), time.Now())
+		before := betterConnected(m.Host, m.Polls.Statuses(), time.Now())
 		if len(before) == 0 {
 			select {
 			case <-ctx.Done():
-			case <-m.Hub.Changed():
+			case <-m.Polls.Changed():
 			}
 			continue
 		}
 		if !sleep.For(ctx, switchoverDelay) {
 			return
 		}
-		after := betterConnected(m.Host, m.Hub.Statuses(), time.Now())
+		after := betterConnected(m.Host, m.Polls.Statuses(), time.Now())
 		for _, member := range m.Store.Members(ctx) {
 			if !slices.Contains(before, member.Name) || !slices.Contains(after, member.Name) {
 				continue

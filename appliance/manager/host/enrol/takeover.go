@@ -1,9 +1,0 @@
-package enrol
-
-// TakeOver resets the last-seen times after a failover or switchover, because machines were contacting another
-// controller.
-func (m *Manager) TakeOver() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	clear(m.lastSeen)
-}

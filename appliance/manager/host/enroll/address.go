@@ -1,0 +1,62 @@
+package enroll
+
+import (
+	"fmt"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// checkAddresses refuses a static address of a new host that the site or another host already uses.
+func checkAddresses(tx *store.Tx, config *spec.Config, others []*api.Host) error {
+	for _, address := range config.UniqueAddresses() {
+		owner := ""
+		for _, other := range others {
+			if c := store.Configs().Get(tx, other.ID); c != nil && c.Has(address.String()) {
+				owner = "host " + other.Name
+			}
+		}
+		if site := store.SiteRevisions().Last(tx); site != nil {
+			virtual := &spec.Config{Interfaces: []spec.Interface{{Addresses: site.Config.VirtualIPs()}}}
+			if virtual.Has(address.String()) {
+				owner = "the site"
+			}
+		}
+		if owner != "" {
+			return &api.Problem{
+				Kind:   api.Conflict,
+				Detail: fmt.Sprintf("cannot approve host %s: %s has its address %s", config.Hostname, owner, address),
+				Hint:   "restart the machine so that it gets another address, or change the other one",
+			}
+		}
+	}
+	return nil
+}
+
+// connect completes the network of a host that is being approved.
+func (m *Manager) connect(tx *store.Tx, h *api.Host, config *spec.Config, release *api.Release) error {
+	if m.config.Connect == nil {
+		return nil
+	}
+	if err := m.config.Connect(tx, h, config, h.Approval.Network); err != nil {
+		return &api.Problem{
+			Kind: api.Invalid, Detail: fmt.Sprintf("cannot approve host %s: %v", h.Name, err),
+			Hint: "--network FILE gives a machine links or addresses of its own",
+		}
+	}
+	if why := (api.SiteData{Network: config.Network != nil}).Check(release, nil); why != nil {
+		why.Detail = fmt.Sprintf("cannot approve host %s with %s %s: %s",
+			h.Name, release.Name, release.Version, why.Detail)
+		return why
+	}
+	return nil
+}
+
+// provisioningURL returns this controller's URL in a separate provisioning subnet, or "" if there is none.
+func (m *Manager) provisioningURL(tx *store.Tx) string {
+	if host := m.config.Authority.Host(); host != "" {
+		return api.ProvisioningURL(store.Configs().Peek(tx, host))
+	}
+	return ""
+}

@@ -1,0 +1,38 @@
+package enroll
+
+import (
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// A new controller does not keep an address that is configured elsewhere.
+func TestApprovalChecksAddresses(t *testing.T) {
+	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "one"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	with := func(address string) *spec.Config {
+		return &spec.Config{Interfaces: []spec.Interface{{Addresses: []string{address}}}}
+	}
+	_, err = s.Update(t.Context(), func(tx *store.Tx) error {
+		store.Configs().PutAs(tx, "w", with("10.0.0.12/24"))
+		store.SiteRevisions().Put(tx, &spec.SiteRevision{Config: &spec.SiteConfig{Addresses: []string{"10.0.0.13/24"}}})
+		for address, want := range map[string]string{
+			"10.0.0.12/24": "host worker-0 has", "10.0.0.13/24": "the site has", "10.0.0.14/24": "",
+		} {
+			err := checkAddresses(tx, with(address), []*api.Host{{ID: "w", Name: "worker-0"}})
+			if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v, want %q", address, err, want)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
