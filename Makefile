@@ -30,7 +30,7 @@ deb:
 run: host runner
 	$(ROOT) out/runner run
 
-# The scenarios and what they need are in test/runner/scenarios.yaml; docs/testing.md describes the targets.
+# The scenarios and what they need are in test/runner/scenarios.yaml; docs/design/testing.md describes the targets.
 NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 go run ./test/runner needs
 
 check test: HOST += $(shell $(NEEDS))

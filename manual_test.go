@@ -28,22 +28,24 @@ import (
 	"roost/builder/recipe"
 )
 
-// TestManual checks that every roost command in README and docs parses, that every YAML block decodes strictly, and
-// that every link resolves.
+// TestManual checks that every roost command in README and docs parses, that every YAML block decodes strictly, that
+// every link resolves, and that the index lists every page.
 func TestManual(t *testing.T) {
+	const indexName = "docs/README.md"
 	root := os.DirFS(".")
-	pages, _ := fs.Glob(root, "docs/*.md")
-	generated, _ := fs.Glob(root, "docs/reference/*.md")
-	readme, err := fs.ReadFile(root, "README.md")
-	if err != nil || len(readme) > 5000 || len(pages) == 0 {
-		t.Errorf("README.md has %d bytes, at most 5000; %d pages; %v", len(readme), len(pages), err)
+	top, _ := fs.Glob(root, "docs/*.md")
+	pages, _ := fs.Glob(root, "docs/*/*.md")
+	index, err := fs.ReadFile(root, indexName)
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("found %d pages: %v", len(pages), err)
 	}
-	for _, name := range slices.Concat([]string{"README.md"}, pages, generated) {
+	for _, name := range slices.Concat([]string{"README.md"}, top, pages) {
 		for _, err := range checkPage(root, name) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if name != "README.md" && !bytes.Contains(readme, []byte("("+name+")")) {
-			t.Errorf("README.md does not link to %s", name)
+		if link, ok := strings.CutPrefix(name, "docs/"); ok && name != indexName &&
+			!bytes.Contains(index, []byte("("+link+")")) {
+			t.Errorf("%s does not link to %s", indexName, name)
 		}
 	}
 }

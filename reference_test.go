@@ -71,7 +71,7 @@ func TestReference(t *testing.T) {
 
 func metricsReference() ([]byte, error) {
 	return append([]byte("# Metrics\n\nEvery controller serves these gauges at `/metrics`; see "+
-		"[Monitoring](../monitoring.md#scrape-metrics).\n\n"), server.MetricsReference()...), nil
+		"[Monitoring](../operate/monitoring.md#scrape-metrics).\n\n"), server.MetricsReference()...), nil
 }
 
 const portsIntroduction = `# Ports

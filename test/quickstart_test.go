@@ -11,7 +11,7 @@ import (
 // TestQuickStart checks that the scenario first-hour types exactly the commands of the quick start's first lab. The
 // scenario cluster-quickstart reads those of the second from the page.
 func TestQuickStart(t *testing.T) {
-	page, err := os.ReadFile("../docs/quickstart.md")
+	page, err := os.ReadFile("../docs/start/quickstart.md")
 	if err != nil {
 		t.Fatal(err)
 	}

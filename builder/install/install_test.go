@@ -43,7 +43,7 @@ func TestPackage(t *testing.T) {
 	said("dpkg-deb", "--extract", packages[0], tree)
 	for _, name := range []string{
 		"share/man/man1/roost.1.gz", "share/man/man1/roost-build.1.gz", "share/bash-completion/completions/roost",
-		"share/doc/roost/copyright", "share/doc/roost/README.md", "share/doc/roost/docs/images.md",
+		"share/doc/roost/copyright", "share/doc/roost/README.md", "share/doc/roost/docs/build/images.md",
 		"share/doc/roost/changelog.gz", "share/roost/apparmor", "share/fish/vendor_completions.d/roost.fish",
 		"share/zsh/vendor-completions/_roost", "lib/systemd/system/roost-hub.service",
 	} {

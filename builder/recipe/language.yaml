@@ -4,7 +4,7 @@ introduction: |
   # Recipes
 
   A recipe is a YAML file that defines the contents of an image. This page lists every key.
-  [Build your own image](../images.md) explains the tasks.
+  [Build your own image](../build/images.md) explains the tasks.
 
   ```yaml
   # recipe
@@ -537,7 +537,7 @@ keys:
       Declares that everything in this file belongs to one named component. `roost image inspect` and `roostd` refer to
       it by that name. A plain string is short for `name`. From the versions of `kubernetes`, `ceph`,
       `openstack-controller` and `openstack-compute`, the release derives
-      [which versions it can follow](../updates.md#versions-of-components).
+      [which versions it can follow](../operate/updates.md#versions-of-components).
     keys:
       - {name: name, type: string, pattern: name, required: true, doc: The component name.}
       - {name: of, type: string, doc: The program or package whose version is the component's version.}
@@ -617,7 +617,7 @@ keys:
     type: object
     list: true
     doc: >-
-      [Service groups](../services.md): units that the site starts, monitors and moves together. The site configuration
+      [Service groups](../workloads/services.md): units that the site starts, monitors and moves together. The site configuration
       sets where they run. Each unit must be a service of the image that is not enabled, and is in no other group.
     keys:
       - {name: name, type: string, pattern: name, required: true, doc: The name in the site configuration.}

@@ -21,7 +21,7 @@ install apparmor # which Debian has; Debian 12's cannot read the package's profi
 find / -xdev | sort >/tmp/before
 
 install /packages/old.deb
-ls /usr/share/doc/roost/docs/quickstart.md
+ls /usr/share/doc/roost/docs/start/quickstart.md
 typed build
 ann 'roost image inspect out/depot && roost image disk out/depot out/edge.raw && roost image iso out/depot out/edge.iso'
 typed lab

@@ -79,9 +79,9 @@ func (d *database) refuseIntruder(ctx context.Context, hosts ...string) error {
 
 func TestManualHasThePostgresRecipe(t *testing.T) {
 	recipe, err := os.ReadFile("../testdata/postgres.yaml")
-	manual, _ := os.ReadFile("../../../docs/services.md")
+	manual, _ := os.ReadFile("../../../docs/workloads/services.md")
 	if err != nil || !strings.Contains(string(manual), string(recipe)) {
-		t.Errorf("docs/services.md differs from postgres.yaml: %v", err)
+		t.Errorf("docs/workloads/services.md differs from postgres.yaml: %v", err)
 	}
 }
 

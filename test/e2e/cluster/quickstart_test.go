@@ -21,7 +21,7 @@ import (
 // lab, so no other lab of that name may be up.
 func TestQuickStart(t *testing.T) {
 	s := start(t, "cluster-quickstart")
-	page, err := os.ReadFile(filepath.Join(s.Fixture.Source, "docs", "quickstart.md"))
+	page, err := os.ReadFile(filepath.Join(s.Fixture.Source, "docs", "start", "quickstart.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 
 // TestWebhookInManual compares the manual's example with the message that a webhook receives for the same alarms.
 func TestWebhookInManual(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/notifications.md")
+	page, err := os.ReadFile("../../../../docs/operate/notifications.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,6 +52,6 @@ func TestWebhookInManual(t *testing.T) {
 		got.ID = documented.ID // it depends on the number of transactions
 	}
 	if got, err := json.MarshalIndent(messages[0], "", "  "); err != nil || string(got) != example {
-		t.Errorf("the example in docs/notifications.md should be (%v):\n%s", err, got)
+		t.Errorf("the example in docs/operate/notifications.md should be (%v):\n%s", err, got)
 	}
 }
