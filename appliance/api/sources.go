@@ -5,15 +5,12 @@ import (
 	"io/fs"
 )
 
-//go:embed administration.go alarm.go authority.go backup.go ceph_data.go ceph_monitor.go certificate.go
-//go:embed component.go config.go controllers.go enrollment.go health.go host.go inventory.go journal.go
-//go:embed isolation.go kubernetes.go link.go member.go overview.go placement.go problem.go receiver.go
-//go:embed release.go restart.go restore.go service.go shutdown.go site.go software.go ticket.go undo.go
-//go:embed bmc.go ceph_full.go cloud.go cloud_databases.go fence.go group.go guard.go poll.go usage.go workload.go
-//go:embed ceph_upgrade.go rollout.go staging.go
-//go:embed campaign.go fleet.go fleet_link.go hub.go
+// Tests must not be embedded, because programs are cached by their other sources. go:embed cannot exclude files, so
+// each pattern matches the names that differ from *_test.go in one position.
+//
+//go:embed *[^_]????.go *[^t]???.go *[^e]??.go *[^s]?.go *[^t].go
 var sources embed.FS
 
-// Sources returns the files that declare the package's JSON types. Their comments are the descriptions in the OpenAPI
-// document.
+// Sources returns the package's Go files, except tests. Their comments are the descriptions in the OpenAPI document
+// and other schemas.
 func Sources() fs.FS { return sources }

@@ -5,12 +5,12 @@ import (
 	"io/fs"
 )
 
-//go:embed alarms.go backup.go ceph.go component.go config.go kubernetes.go openstack.go registry.go
-//go:embed device.go network.go
-//go:embed resources.go service.go shared.go site.go
-//go:embed system.go system_proxy.go
-//go:embed fencing.go window.go
+// Tests must not be embedded, because programs are cached by their other sources. go:embed cannot exclude files, so
+// each pattern matches the names that differ from *_test.go in one position.
+//
+//go:embed *[^_]????.go *[^t]???.go *[^e]??.go *[^s]?.go *[^t].go
 var sources embed.FS
 
-// Sources returns the files that declare the package's JSON types. Package schema reads their comments.
+// Sources returns the package's Go files, except tests. Their comments are the descriptions in the OpenAPI document
+// and other schemas.
 func Sources() fs.FS { return sources }
