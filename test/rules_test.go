@@ -25,6 +25,7 @@ var mayWrite = map[string]string{
 	"Hosts":         "appliance/manager/host/enroll", // a machine until it is a host, and its removal
 	"Forget":        "appliance/manager/host/enroll",
 	"FirstConfig":   "appliance/manager/host/enroll",
+	"SetOverrides":  "appliance/manager/host/enroll",
 	"Inventories":   "appliance/manager/host/enroll",
 	"Observe":       "appliance/manager/host", // from the first report on
 	"SetLastSeen":   "appliance/manager/host",

@@ -72,4 +72,6 @@ type StoreStatus struct {
 }
 
 // PeerName is the DNS name in all members' certificates. They contain no addresses, because those may change.
+//
+// Deprecated: It is a detail of the store, and remains only because release 0.3 exported it.
 const PeerName = "store.roost.internal"

@@ -20,4 +20,6 @@ const (
 )
 
 // EpochLeap is how far a restore raises the epoch: far more than a site claims between two backups.
+//
+// Deprecated: It is a detail of the store, and remains only because release 0.3 exported it.
 const EpochLeap = 1_000_000

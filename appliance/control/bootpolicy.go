@@ -55,7 +55,9 @@ func (r *bootPolicy) Assign(_ context.Context, c pxe.Client) pxe.Verdict {
 // Ensure reloads the records.
 func (r *bootPolicy) Ensure(ctx context.Context) error {
 	return r.store.View(ctx, func(tx *store.Tx) error {
-		current := map[string]images.Digest{"amd64": tx.ReleaseFor("amd64"), "arm64": tx.ReleaseFor("arm64")}
+		current := map[string]images.Digest{
+			"amd64": store.ReleaseFor(tx, "amd64"), "arm64": store.ReleaseFor(tx, "arm64"),
+		}
 		hosts := slices.DeleteFunc(store.Hosts().Scan(tx), func(h *api.Host) bool { return h.Reinstalling(tx.Now()) })
 		blocked, configs := blocklist(hosts), store.Configs().List(tx)
 		fixed, fixed6 := fixedAddresses(configs, netip.Addr.Is4), fixedAddresses(configs, isGlobal6)

@@ -35,7 +35,7 @@ func TestOnlySeedRestoresOpenStack(t *testing.T) {
 			r.update(func(tx *store.Tx) {
 				config, p := store.Configs().Get(tx, "first"), store.Placement(tx).Clone()
 				config.OpenStack = &spec.OpenStack{}
-				store.FirstConfig(tx, "first", config, nil)
+				store.FirstConfig(tx, "first", config)
 				p.Cloud, p.Databases.Series, p.Databases.Restore.ID = c.cloud, "2025.1", "old"
 				store.Placements().Put(tx, p)
 			})

@@ -102,7 +102,7 @@ func (r *restoreRig) addWorkers(names ...string) {
 				Schema: 1, ID: name, Name: name, Personality: "worker", Phase: api.InService,
 				HostAdmission: api.HostAdmission{Fingerprint: "sha256:1"},
 			})
-			store.FirstConfig(tx, name, &spec.Config{Schema: 1, Hostname: name}, nil)
+			store.FirstConfig(tx, name, &spec.Config{Schema: 1, Hostname: name})
 		}
 	})
 }
@@ -110,7 +110,7 @@ func (r *restoreRig) addWorkers(names ...string) {
 func (r *restoreRig) addController(c Config) {
 	r.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, c.Self)
-		store.FirstConfig(tx, c.Self.ID, c.Config, nil)
+		store.FirstConfig(tx, c.Self.ID, c.Config)
 		trust.RegisterAuthority(tx, c.Self.ID, c.Authority.Fingerprint(), nil)
 		trust.AddController(tx, c.Self.ID, "https://"+c.Self.ID+".invalid")
 	})
@@ -329,7 +329,7 @@ func TestRestoreOfSettings(t *testing.T) {
 				store.FirstConfig(tx, "first", &spec.Config{
 					Schema: 1, Hostname: "first",
 					Shared: spec.Shared{DNS: []string{dns}, AuthorizedKeys: []string{key + owner}},
-				}, nil)
+				})
 			}
 		})
 		r.check(r.configs.Ensure(ctx))
@@ -373,7 +373,7 @@ func TestRestoreAtReplacedController(t *testing.T) {
 		store.FirstConfig(tx, "first", &spec.Config{
 			Schema: 1, Hostname: "first",
 			Shared: spec.Shared{NTP: []string{"192.0.2.1"}},
-		}, nil)
+		})
 	})
 	r.addWorkers("w")
 	content := r.backUp()

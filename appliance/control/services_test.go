@@ -59,7 +59,7 @@ func newCephRig(t *testing.T) (r *restoreRig, beforeCeph []byte) {
 	r.update(func(tx *store.Tx) {
 		c := store.Configs().Get(tx, "first")
 		c.Ceph = &spec.Ceph{Copies: 1, Disks: []spec.CephDisk{{Path: "/dev/b"}}}
-		store.FirstConfig(tx, "first", c, nil)
+		store.FirstConfig(tx, "first", c)
 	})
 	_, err := r.components.Secrets(t.Context(), "ceph")
 	r.check(err)

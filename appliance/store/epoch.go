@@ -4,9 +4,13 @@ import (
 	"encoding/json"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"roost/appliance/api"
 )
+
+// epochLeap is how far a restore raises the epoch: far more than a site claims between two backups.
+const epochLeap = 1_000_000
+
+// RestoredBetween reports whether the store was restored from a backup between two epochs.
+func RestoredBetween(earlier, later int64) bool { return later-earlier >= epochLeap }
 
 // RaiseEpoch sets the epoch of a restored store far above an epoch that the site is known to have reached.
 func (tx *Tx) RaiseEpoch(reached int64) {
@@ -15,8 +19,8 @@ func (tx *Tx) RaiseEpoch(reached int64) {
 	if err == nil && len(response.Kvs) > 0 {
 		err = json.Unmarshal(response.Kvs[0].Value, &active)
 	}
-	if err == nil && active.Epoch < reached+api.EpochLeap {
-		active.Epoch, active.Raised = reached+api.EpochLeap, true
+	if err == nil && active.Epoch < reached+epochLeap {
+		active.Epoch, active.Raised = reached+epochLeap, true
 		tx.writes[activeKey], err = json.Marshal(active)
 	}
 	tx.fail(err)

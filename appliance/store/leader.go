@@ -243,7 +243,7 @@ func (s *Store) Supersede(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	reached := s.now().UnixMicro() - api.EpochLeap
+	reached := s.now().UnixMicro() - epochLeap
 	if active != nil {
 		reached = max(reached, active.Epoch)
 	}

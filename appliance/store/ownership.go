@@ -32,12 +32,11 @@ func Observe(tx *Tx, h *api.Host, hardware *api.Inventory) {
 	}
 }
 
-// FirstConfig writes the initial configuration of an approved host, and the overrides of one that it replaces, if any.
-func FirstConfig(tx *Tx, host string, c *spec.Config, overrides *spec.Difference) {
-	if Configs().PutAs(tx, host, c); overrides != nil {
-		Differences().PutAs(tx, host, overrides)
-	}
-}
+// FirstConfig writes the initial configuration of an approved host.
+func FirstConfig(tx *Tx, host string, c *spec.Config) { Configs().PutAs(tx, host, c) }
+
+// SetOverrides gives an approved host the overrides of the host that it replaces.
+func SetOverrides(tx *Tx, host string, d *spec.Difference) { Differences().PutAs(tx, host, d) }
 
 // Forget removes a host with its hardware and its configuration.
 func Forget(tx *Tx, host string) {

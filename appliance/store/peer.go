@@ -21,9 +21,10 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
-
-	"roost/appliance/api"
 )
+
+// PeerName is the DNS name in all members' certificates. They contain no addresses, because those may change.
+const PeerName = "store.roost.internal"
 
 // The files in Peer.Dir. A member publishes its key when it starts, so it is restarted after they change.
 const (
@@ -53,7 +54,7 @@ func (p *Peer) tls() transport.TLSInfo {
 		KeyFile:       filepath.Join(p.Dir, PeerKey),
 		TrustedCAFile: filepath.Join(p.Dir, PeerAuthority),
 
-		ClientCertAuth: true, ServerName: api.PeerName, SkipClientSANVerify: true, MinVersion: tls.VersionTLS13,
+		ClientCertAuth: true, ServerName: PeerName, SkipClientSANVerify: true, MinVersion: tls.VersionTLS13,
 	}
 }
 

@@ -61,7 +61,7 @@ func (v *votes) files(t *testing.T, by certificate.Issuer, endorse func(crypto.P
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{DNSNames: []string{api.PeerName}}
+	template := &x509.Certificate{DNSNames: []string{PeerName}}
 	if endorse != nil {
 		if template.URIs, err = endorse(public); err != nil {
 			t.Fatal(err)
@@ -439,7 +439,7 @@ func TestStrangersAreRefused(t *testing.T) {
 		"a host with a certificate under the site's root": {v.files(t, newAuthority(t), nil), false},
 		"a stranger": {"", false},
 	} {
-		c := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: api.PeerName}
+		c := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: PeerName}
 		c.RootCAs.AddCert(v.issuer.Certificate)
 		if test.dir != "" {
 			pair, err := tls.LoadX509KeyPair(filepath.Join(test.dir, PeerCertificate), filepath.Join(test.dir, PeerKey))

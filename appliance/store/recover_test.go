@@ -37,7 +37,7 @@ func alone(t *testing.T, config Config, records int, epoch int64) *Store {
 		t.Errorf("%d hosts, want %d and the settled one", n, records)
 	}
 	put(t, s, "alone")
-	if now, err := s.Epoch(t.Context()); err != nil || now < epoch+api.EpochLeap {
+	if now, err := s.Epoch(t.Context()); err != nil || !RestoredBetween(epoch, now) {
 		t.Errorf("epoch %d after %d, %v", now, epoch, err)
 	}
 	if members := s.Members(t.Context()); len(members) != 1 || members[0].Learner || !members[0].IsLeader {

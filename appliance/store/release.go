@@ -34,7 +34,7 @@ func Releases() Table[Release] {
 // ReleaseFor returns the release that a new machine of an architecture installs, or "". That is the site's current
 // release, unless it is for another architecture. Then it is the matching release that most hosts run, or else the one
 // that arrived last.
-func (tx *Tx) ReleaseFor(architecture string) images.Digest {
+func ReleaseFor(tx *Tx, architecture string) images.Digest {
 	site := Sites().Get(tx, "site")
 	if site == nil || site.Current == "" {
 		return ""

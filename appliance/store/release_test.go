@@ -14,7 +14,7 @@ func TestReleaseFor(t *testing.T) {
 	defer s.Close()
 	update(t, s, func(tx *store.Tx) {
 		expect := func(when, architecture string, want images.Digest) {
-			if got := tx.ReleaseFor(architecture); got != want {
+			if got := store.ReleaseFor(tx, architecture); got != want {
 				t.Errorf("%s, a machine with %s gets %q, want %q", when, architecture, got, want)
 			}
 		}

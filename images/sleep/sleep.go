@@ -1,5 +1,4 @@
-// Package sleep provides a sleep that a context can interrupt. It imports only the standard library, so every package
-// may use it.
+// Package sleep provides a sleep that a context can interrupt, and aligns periodic wakeups.
 package sleep
 
 import (

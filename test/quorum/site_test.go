@@ -139,7 +139,7 @@ func newVotes(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf, err := issuer.Sign(&x509.Certificate{DNSNames: []string{api.PeerName}}, public, time.Now(),
+	leaf, err := issuer.Sign(&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(),
 		certificate.LeafLifetime)
 	if err != nil {
 		t.Fatal(err)

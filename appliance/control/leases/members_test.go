@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/store"
 	"roost/pxe/lease"
@@ -36,7 +35,7 @@ func members(t *testing.T) (all []*store.Store) {
 	public, err := certificate.RequestedKey(request)
 	must(err)
 	leaf, err := certificate.Issuer{Certificate: authority, Key: root}.Sign(
-		&x509.Certificate{DNSNames: []string{api.PeerName}}, public, time.Now(), certificate.LeafLifetime,
+		&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(), certificate.LeafLifetime,
 	)
 	must(err)
 	dir := t.TempDir()

@@ -357,7 +357,7 @@ func TestRecordWithoutArchitectureIsCompleted(t *testing.T) {
 		return nil
 	})
 	err = errors.Join(err, p.manager.Tidy(t.Context()), p.records.View(t.Context(), func(tx *store.Tx) error {
-		if got := tx.ReleaseFor("arm64"); got != want {
+		if got := store.ReleaseFor(tx, "arm64"); got != want {
 			t.Errorf("an Arm machine gets %s, want %s", got, want)
 		}
 		return nil

@@ -47,7 +47,7 @@ func Members(t *testing.T, dirs ...string) (out []store.Config) {
 			t.Fatal(err)
 		}
 		cert, err := certificate.Issuer{Certificate: ca, Key: authority}.Sign(
-			&x509.Certificate{DNSNames: []string{api.PeerName}}, public, time.Now(), certificate.LeafLifetime,
+			&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(), certificate.LeafLifetime,
 		)
 		if err != nil {
 			t.Fatal(err)

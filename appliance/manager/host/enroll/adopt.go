@@ -235,7 +235,7 @@ func (m *Manager) readmit(
 		if err := config.Validate(); err != nil {
 			return api.Invalid.Wrap(err)
 		}
-		store.FirstConfig(tx, host.ID, &config, nil)
+		store.FirstConfig(tx, host.ID, &config)
 		adoptions().Delete(tx, host.ID)
 		found.save(tx, by)
 		tx.Audit(by, "take host back", "host/"+host.ID, fmt.Sprintf("name %s, personality %s, key %s",

@@ -209,7 +209,7 @@ func (m *Manager) chooseRelease(
 				return err
 			}
 			inventory := cmp.Or(store.Inventories().Get(tx, h.ID), &api.Inventory{})
-			digest = tx.ReleaseFor(inventory.CPU.Architecture)
+			digest = store.ReleaseFor(tx, inventory.CPU.Architecture)
 			return nil
 		})
 		if err != nil {
@@ -301,7 +301,10 @@ func (m *Manager) assign(
 			Hint:   "override its resources with --platform-cpus and --huge-pages; an empty --platform-cpus reserves none",
 		}
 	}
-	store.FirstConfig(tx, h.ID, config, c.overrides)
+	store.FirstConfig(tx, h.ID, config)
+	if c.overrides != nil {
+		store.SetOverrides(tx, h.ID, c.overrides)
+	}
 	grant, err := m.grant(tx, h, enrollment, site, release, config)
 	if err != nil {
 		return err

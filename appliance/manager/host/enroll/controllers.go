@@ -123,7 +123,7 @@ func Bootstrap(tx *store.Tx, controller *api.Host, config *spec.Config) {
 	record.FirstSeen, record.LastSeen = tx.Now(), tx.Now()
 	store.Hosts().Put(tx, &record)
 	if config != nil {
-		store.FirstConfig(tx, controller.ID, config, nil)
+		store.FirstConfig(tx, controller.ID, config)
 	}
 	tx.Audit(store.Actor{Name: "manager/site"}, "found controller", "host/"+controller.ID, "name "+controller.Name)
 }

@@ -74,7 +74,7 @@ func (m *merger) merge(tx *store.Tx, id string) api.RestoreChange {
 		out.Action, out.Detail = api.RestoreRemoves, "approved after the backup; it asks to be approved again"
 		return out
 	case added && now == api.FirstController(m.admitted) && m.first != nil:
-		store.FirstConfig(tx, id, inherit(m.first, store.Configs().Get(m.current, id)), nil)
+		store.FirstConfig(tx, id, inherit(m.first, store.Configs().Get(m.current, id)))
 		out.Action, out.Detail = api.RestoreKeeps, "replaces the first controller of the backup"
 	case added || old.Fingerprint != now.Fingerprint || old.Name != now.Name:
 		store.Configs().Copy(tx, m.current, id)

@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
+	"roost/appliance/store"
 )
 
 const (
@@ -58,7 +59,7 @@ func (p *placer) each(owned bool, visit func(*api.ServiceInstance)) {
 
 // confirm updates the hosts that may run an unrecorded instance. After a restore, any host may.
 func (p *placer) confirm() {
-	restored := p.SiteEpoch != 0 && p.epoch-p.SiteEpoch >= api.EpochLeap
+	restored := p.SiteEpoch != 0 && store.RestoredBetween(p.SiteEpoch, p.epoch)
 	var list []string
 	for _, n := range p.nodes {
 		doubt := restored || slices.Contains(p.Unconfirmed, n.ID)

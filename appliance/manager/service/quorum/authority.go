@@ -13,6 +13,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/component"
+	"roost/appliance/store"
 )
 
 // Name is the name under which the peer authority's secrets are stored among those of the site's components.
@@ -94,7 +95,7 @@ func issuePeerCertificate(
 		return "", "", err
 	}
 	leaf, err := sign(certificate.Issuer{Certificate: root, Key: signer}, &x509.Certificate{
-		DNSNames: []string{api.PeerName}, URIs: endorsements, KeyUsage: x509.KeyUsageDigitalSignature,
+		DNSNames: []string{store.PeerName}, URIs: endorsements, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, public)
 	if err != nil {

@@ -356,7 +356,7 @@ func TestCertificatesOutliveClocks(t *testing.T) {
 		roots := x509.NewCertPool()
 		roots.AddCert(certs[1])
 		for _, used := range []time.Time{time.Unix(60, 0), now.AddDate(-20, 0, 0), now, now.AddDate(50, 0, 0)} {
-			options := x509.VerifyOptions{Roots: roots, CurrentTime: used, DNSName: api.PeerName}
+			options := x509.VerifyOptions{Roots: roots, CurrentTime: used, DNSName: store.PeerName}
 			if _, err := certs[0].Verify(options); err != nil {
 				t.Errorf("signed in %d, used in %d: %v", signed.Year(), used.Year(), err)
 			}
