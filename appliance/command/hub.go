@@ -40,7 +40,8 @@ func connectHub(c *cobra.Command) (*hubclient.Client, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if warnOutdated(c, hub.Fleet); newer {
+	warnOutdated(c, hub.Fleet)
+	if newer {
 		err = login.Save()
 	}
 	return hub, err

@@ -43,7 +43,8 @@ func updateFinishCommand() *cobra.Command {
 			return err
 		}
 		if version.Stage == "" {
-			if printNotes(c, version.Warning()); dry {
+			printNotes(c, version.Warning())
+			if dry {
 				return nil
 			}
 			if err := confirm(c, yes, "Upgrade to Ceph "+cli.Printable(string(version.Series))+"?"); err != nil {

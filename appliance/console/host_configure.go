@@ -138,7 +138,8 @@ func (p *page) submitHostDraft(d *hostDraft) (applied bool, err error) {
 	}
 	d.preview = previewOf(&plan)
 	d.Overrides, d.Undo = nil, "Values that differ from the site's settings stay as overrides until you remove them."
-	if d.setDigest(d.Revision); d.Digest != p.Entered("seal") {
+	d.setDigest(d.Revision)
+	if d.Digest != p.Entered("seal") {
 		return false, nil
 	}
 	err = p.console.config.API.Call(p.ctx, p.session, p.route.method, p.fill(p.route.call, escape), &want, nil)

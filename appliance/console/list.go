@@ -38,7 +38,8 @@ func (p *page) urlWith(values ...string) string {
 	query := p.request.URL.Query()
 	query.Del("panel")
 	for i := 0; i < len(values); i += 2 {
-		if query.Del(values[i]); values[i+1] != "" {
+		query.Del(values[i])
+		if values[i+1] != "" {
 			query.Set(values[i], values[i+1])
 		}
 	}

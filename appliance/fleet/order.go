@@ -148,7 +148,8 @@ func (m *Manager) reconcileOrder(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if m.setProgress(&m.order, task, api.TaskStaged, ""); !task.MayBegin {
+		m.setProgress(&m.order, task, api.TaskStaged, "")
+		if !task.MayBegin {
 			return nil
 		}
 		return m.begin(ctx, &m.order, task.ID, "begin order of hub", func(r *Record, status api.TaskStatus) {

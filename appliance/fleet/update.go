@@ -87,7 +87,8 @@ func (m *Manager) prepareUpdate(ctx context.Context, r *Record, task *api.Task) 
 			status.Reason, status.Window = m.blocker(ctx, release)
 		}
 	}
-	if m.setStatus(&m.update, status); status.Reason != "" {
+	m.setStatus(&m.update, status)
+	if status.Reason != "" {
 		return nil
 	}
 	m.warn(ctx, "cannot upload a backup before the update", m.uploadBackup(ctx, time.Now().Add(-time.Hour)))

@@ -152,7 +152,8 @@ func (h *Hub) answerCall(c *call, w http.ResponseWriter) error {
 	id := c.request.PathValue("call")
 	h.mu.Lock()
 	pending := c.site.calls[id]
-	if delete(c.site.calls, id); pending != nil {
+	delete(c.site.calls, id)
+	if pending != nil {
 		pending.answer <- answer
 		c.site.wake()
 	}

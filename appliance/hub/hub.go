@@ -284,7 +284,8 @@ func (h *Hub) acceptLink(w http.ResponseWriter, r *http.Request) {
 	release := sync.OnceFunc(func() { <-h.handshakes })
 	defer time.AfterFunc(100*time.Millisecond, release).Stop()
 	conn, err := link.Accept(w, r, h.own)
-	if release(); err == nil {
+	release()
+	if err == nil {
 		err = h.links.Offer(context.WithoutCancel(r.Context()), conn)
 	}
 	if err != nil {

@@ -206,7 +206,8 @@ func (a pageAPI) Call(from *http.Request, method, path string, in, out any) erro
 	}
 	r.RemoteAddr = from.RemoteAddr
 	response := &responseBuffer{header: http.Header{}}
-	if a.handler.ServeHTTP(response, r); response.status >= http.StatusMultipleChoices {
+	a.handler.ServeHTTP(response, r)
+	if response.status >= http.StatusMultipleChoices {
 		problem := &api.Problem{Status: response.status, Detail: "cannot find this page"}
 		_ = json.NewDecoder(response).Decode(problem) // a redirect has no problem
 		return problem

@@ -57,7 +57,8 @@ func (a consoleAPI) Stream(
 	}
 	r.RemoteAddr = net.JoinHostPort(session.Source, "0")
 	response := &problemFilter{ResponseWriter: w}
-	if a.mux.ServeHTTP(response, r); response.problem == nil {
+	a.mux.ServeHTTP(response, r)
+	if response.problem == nil {
 		return nil
 	}
 	problem := &api.Problem{}

@@ -25,7 +25,8 @@ func (d *denials) add(address string, now time.Time) {
 	defer d.mu.Unlock()
 	times, known := d.by[address]
 	if !known && len(d.by) >= maxDeniedAddresses {
-		if d.trim(now); len(d.by) >= maxDeniedAddresses {
+		d.trim(now)
+		if len(d.by) >= maxDeniedAddresses {
 			return
 		}
 	}

@@ -103,7 +103,8 @@ func writeFields(out *bytes.Buffer, fields []schema.Field) {
 			}
 		}
 	}
-	if slices.Sort(links); len(links) > 0 {
+	slices.Sort(links)
+	if len(links) > 0 {
 		fmt.Fprintf(out, "\nSee %s.\n", strings.Join(slices.Compact(links), ", "))
 	}
 }

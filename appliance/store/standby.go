@@ -21,7 +21,8 @@ func (s *Store) awaitQuorum(ctx context.Context, disk diskState, config Config) 
 	})
 	err := s.ready(ctx)
 	cancel()
-	if group.Wait(); left != nil {
+	group.Wait()
+	if left != nil {
 		return left
 	}
 	return err

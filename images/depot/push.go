@@ -151,7 +151,8 @@ func (u *upload) send(ctx context.Context, watch *sendWatchdog) error {
 		if u.resumed && errors.Is(err, ErrNotFound) { // another push has taken the session over
 			u.location = ""
 		}
-		if body.revoke(); err == nil {
+		body.revoke()
+		if err == nil {
 			err = expectEOF(source)
 		}
 		if err != nil {

@@ -82,7 +82,8 @@ func (f *fleetBench) run(ctx context.Context) (err error) {
 		for _, s := range f.sites {
 			stopping.Go(s.Stop)
 		}
-		if stopping.Wait(); f.hub != nil {
+		stopping.Wait()
+		if f.hub != nil {
 			f.hub.stop()
 		}
 	}()

@@ -152,7 +152,8 @@ func visit(handler http.Handler, path, secret string) (int, error) {
 	r.Header.Set("Accept-Encoding", "gzip")
 	r.AddCookie(&http.Cookie{Name: consoleCookie, Value: secret})
 	w := httptest.NewRecorder()
-	if handler.ServeHTTP(w, r); w.Code != http.StatusOK {
+	handler.ServeHTTP(w, r)
+	if w.Code != http.StatusOK {
 		return 0, fmt.Errorf("%s is answered with %d", path, w.Code)
 	}
 	return w.Body.Len(), nil

@@ -36,7 +36,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	loop := &poll.Loop[*failure, order]{Site: a.Site, Topic: Topic, Status: status.Load}
 	loop.Apply = func(o order) {
 		cancel()
-		if status.Store(nil); o.ID == "" {
+		status.Store(nil)
+		if o.ID == "" {
 			return
 		}
 		ctx, stop := context.WithTimeout(ctx, dumpTimeout)

@@ -241,7 +241,8 @@ func (b *reconciler) start(u component.Unit, name string, limit time.Duration) c
 	apply := step.Apply
 	step.Name, step.Limit = name, limit
 	step.Apply = func(ctx context.Context) error {
-		if b.invalidate(); b.runs(ctx, u) == nil {
+		b.invalidate()
+		if b.runs(ctx, u) == nil {
 			return nil // an interrupted run had started it
 		}
 		return apply(ctx)

@@ -165,7 +165,8 @@ func (b *reconciler) passRetiring(ctx context.Context) error {
 
 func (b *reconciler) passDepartures(ctx context.Context) error {
 	var last departures
-	if b.update(func() { last = b.departures }); last.done && last.placement == b.plan.placement &&
+	b.update(func() { last = b.departures })
+	if last.done && last.placement == b.plan.placement &&
 		len(b.unlisted(b.cachedStatus()))+len(b.unlifted(b.cachedStatus())) == 0 {
 		return nil
 	}

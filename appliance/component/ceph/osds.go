@@ -86,7 +86,8 @@ func (b *reconciler) ensureOSDs(ctx context.Context) error {
 		}
 	}
 	group.Wait()
-	if b.invalidate(); created { // the last known OSD map must have the new OSDs
+	b.invalidate()
+	if created { // the last known OSD map must have the new OSDs
 		_, err = b.clusterStatus(ctx)
 	}
 	return oneLine(append(failed, err))

@@ -142,7 +142,8 @@ func (h *Host) recentStatus(ctx context.Context, maxAge time.Duration) (*cluster
 	c, err := h.readStatus(ctx, last.cluster)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if close(done); h.last.reading == done {
+	close(done)
+	if h.last.reading == done {
 		h.last.reading = nil
 	}
 	if err != nil {

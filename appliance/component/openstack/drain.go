@@ -211,7 +211,8 @@ func (h *Compute) migrate(ctx context.Context, c *spec.Config, reason string) (l
 	h.rounds.Lock()
 	defer h.rounds.Unlock()
 	var last drain
-	if h.update(func(d *drain) { last = *d }); h.Now().Sub(last.polled).Abs() < pollPause {
+	h.update(func(d *drain) { last = *d })
+	if h.Now().Sub(last.polled).Abs() < pollPause {
 		return last.left
 	}
 	left, err := h.round(ctx, c, reason)

@@ -200,7 +200,8 @@ func attachLoop(path string, readOnly bool) (*os.File, error) {
 		if err = unix.IoctlLoopConfigure(int(device.Fd()), config); err == nil {
 			return device, nil
 		}
-		if device.Close(); !errors.Is(err, unix.EBUSY) {
+		device.Close()
+		if !errors.Is(err, unix.EBUSY) {
 			return nil, err
 		}
 	}

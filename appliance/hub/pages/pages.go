@@ -195,7 +195,8 @@ func (p *page) URI() string { return p.request.URL.RequestURI() }
 func (p *page) With(name, value string) string {
 	query := p.request.URL.Query()
 	query.Del("after")
-	if query.Del(name); value != "" {
+	query.Del(name)
+	if value != "" {
 		query.Set(name, value)
 	}
 	return (&url.URL{Path: p.request.URL.Path, RawQuery: query.Encode()}).String()

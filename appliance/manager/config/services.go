@@ -65,7 +65,8 @@ func placementWarnings(tx *store.Tx, hosts []member, have, next *spec.SiteConfig
 		able := slices.DeleteFunc(slices.Clone(hosts), func(h member) bool {
 			return h.config == nil || !slices.Contains(h.Supports, api.GroupFeature+name)
 		})
-		if warn(len(able) == 0, "no host has a release with this group; check its name."); len(able) == 0 {
+		warn(len(able) == 0, "no host has a release with this group; check its name.")
+		if len(able) == 0 {
 			continue
 		}
 		for _, host := range s.Hosts {

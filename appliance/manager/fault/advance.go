@@ -51,7 +51,8 @@ func advance(a *api.Alarm, kind catalogue.Kind, age time.Duration, now time.Time
 	case a.State == api.Pending && kind.Off == "" && age >= time.Duration(kind.After):
 		next.State, next.Cleared = api.Active, time.Time{}
 		change = raised
-		if countOccurrence(next, now); next.Occurrences >= flapThreshold {
+		countOccurrence(next, now)
+		if next.Occurrences >= flapThreshold {
 			next.Unstable, change = true, unstable
 		}
 	case a.State == api.Active && !a.QuietSince.IsZero() && !kind.Manual && age >= clearDelay(a, kind):

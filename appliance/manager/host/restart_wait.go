@@ -49,7 +49,8 @@ func (r *Restarts) Await(ctx context.Context, since time.Time, wanted func() boo
 			r.setWaitReason("")
 			pause(ctx, pollInterval, changed)
 		case !may:
-			if r.setWaitReason(why); moved {
+			r.setWaitReason(why)
+			if moved {
 				r.Move(ctx) // the blocker may be a workload that is still moving
 			}
 			pause(ctx, pollInterval, changed)

@@ -18,7 +18,8 @@ const witnessInterval = 5 * time.Second // between checks of the configuration
 func (d *daemon) witness(ctx context.Context, personality api.Personality) error {
 	for !d.isController {
 		c, _ := config.Committed(d.state.Read) // the configuration agent reports the error
-		if d.isWitness.Store(personality.IsWitness(c)); d.isWitness.Load() {
+		d.isWitness.Store(personality.IsWitness(c))
+		if d.isWitness.Load() {
 			if err := d.startWitness(ctx); err != nil && ctx.Err() == nil {
 				d.log.Warn("cannot start the store of this witness", "error", err)
 			}

@@ -97,7 +97,8 @@ func (p *Plugin) session(ctx context.Context, name string) error {
 	if err != nil {
 		return errNoKubelet
 	}
-	if probe.Close(); len(functions) == 0 {
+	probe.Close()
+	if len(functions) == 0 {
 		return nil
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {

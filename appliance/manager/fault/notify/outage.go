@@ -81,7 +81,8 @@ func (o *Outage) Ensure(ctx context.Context, lost *api.Alarm) error {
 	}
 	var sends []func()
 	err := o.manager.config.Store.LocalView(ctx, func(tx *store.Tx) error {
-		if o.observe(tx, lost); o.state.Alarm != nil {
+		o.observe(tx, lost)
+		if o.state.Alarm != nil {
 			sends = o.plan(ctx, tx)
 		}
 		return nil
@@ -175,13 +176,15 @@ func (o *Outage) plan(ctx context.Context, tx *store.Tx) (sends []func()) {
 
 func (o *Outage) deliver(ctx context.Context, r *api.Receiver, d *delivery, a *attempt) {
 	err := o.manager.sendOrRedact(ctx, r, d.Message, a.rejections)
-	if o.record(r, a, err); accepted(err) {
+	o.record(r, a, err)
+	if accepted(err) {
 		d.Message = nil
 	}
 }
 
 func (o *Outage) record(r *api.Receiver, a *attempt, err error) {
-	if a.record(err, o.manager.config.Now()); err != nil {
+	a.record(err, o.manager.config.Now())
+	if err != nil {
 		o.manager.config.Log.Warn("cannot notify a receiver about quorum", "receiver", r.Name, "error", err)
 	}
 }
@@ -205,7 +208,8 @@ func (o *Outage) planAlerts(ctx context.Context, tx *store.Tx, r *api.Receiver, 
 	}
 	return []func(){func() {
 		err := m.alert(ctx, r, []alert{alertOf(alarm, site, now)}, now)
-		if o.record(r, a, err); err != nil {
+		o.record(r, a, err)
+		if err != nil {
 			return
 		}
 		if a.nextHeartbeat = m.config.Now().Add(alertInterval); ended {

@@ -42,7 +42,8 @@ func (b *bucket) fill(now time.Time, limits Limits) {
 // dropFull removes full buckets, which are equivalent to new ones.
 func (m *Manager) dropFull(now time.Time) {
 	for source, b := range m.buckets {
-		if b.fill(now, m.config.Limits); b.tokens >= float64(m.config.Limits.Burst) {
+		b.fill(now, m.config.Limits)
+		if b.tokens >= float64(m.config.Limits.Burst) {
 			delete(m.buckets, source)
 		}
 	}

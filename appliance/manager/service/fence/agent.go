@@ -132,7 +132,8 @@ func (a *Agent) Run(ctx context.Context) error {
 			a.config.Log.Warn("cannot direct the guard; retrying", "error", err)
 			retry = 2 * time.Second
 		}
-		if startPolling(); a.applied.Fenced {
+		startPolling()
+		if a.applied.Fenced {
 			restart()
 		}
 		select {

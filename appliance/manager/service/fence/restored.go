@@ -18,7 +18,8 @@ func Restored(ctx context.Context, s *store.Store, merged bool) error {
 		return err
 	}
 	return s.Each(ctx, ids, func(tx *store.Tx, id string) error {
-		if store.Guards().Delete(tx, id); !merged {
+		store.Guards().Delete(tx, id)
+		if !merged {
 			store.Fences().Delete(tx, id)
 		}
 		return nil

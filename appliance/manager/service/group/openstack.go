@@ -22,7 +22,8 @@ func cloudSpec(tx *store.Tx, f *facts) *spec.Service {
 	if p.Cloud.FailsOver() {
 		s.Hosts = cloudHosts(p, f.nodes)
 	}
-	if slices.Sort(s.Hosts); len(s.Hosts) == 0 {
+	slices.Sort(s.Hosts)
+	if len(s.Hosts) == 0 {
 		s.Hosts = []string{p.OpenStack[0].Name}
 	}
 	return s

@@ -76,7 +76,8 @@ func siteGroup(tx *store.Tx, active *store.Active) *api.ServiceGroup {
 			}
 		}
 	}
-	if slices.Sort(g.Standby); others >= 2 {
+	slices.Sort(g.Standby)
+	if others >= 2 {
 		in.Successor = strings.Join(g.Standby, " or ")
 	}
 	g.State, g.Reason, g.Epoch, g.SiteEpoch, g.Instances = api.Up, "", in.Epoch, in.Epoch, []api.ServiceInstance{in}

@@ -120,7 +120,8 @@ func (r *runner) update(change func(*local)) error {
 	defer r.mu.Unlock()
 	next := r.state
 	next.Faults = maps.Clone(next.Faults)
-	if change(&next); reflect.DeepEqual(next, r.state) {
+	change(&next)
+	if reflect.DeepEqual(next, r.state) {
 		return nil
 	}
 	if err := r.save(next); err != nil {

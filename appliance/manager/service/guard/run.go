@@ -56,7 +56,8 @@ func Run(ctx context.Context, root string, log *slog.Logger) error {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for n := 0; ctx.Err() == nil; n++ {
-		if s.drain(p.Receive); n%2 == 0 {
+		s.drain(p.Receive)
+		if n%2 == 0 {
 			if err := errors.Join(p.reload(), p.Step(), p.publish()); err != nil && len(failures) == 0 {
 				failures <- err
 			}
