@@ -1,462 +1,204 @@
 package test
 
-// mayImport says which of our packages a package may import. A key ending in /... stands for every package below it
-// that has no entry of its own; in a value it stands for the package itself and everything below it. "main" is the
-// roost command. Test files of a package follow the same rule, but may also import fakes that stand beside what they
-// fake.
-var mayImport = map[string][]string{
-	"main": {"..."},
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
 
-	"images":            {},
-	"images/imagestest": {"images"},
-	"images/durable":    {},
-	"images/stall":      {},
-	"images/schema":     {},
-	"images/spelling":   {},
-	"images/yamlerror":  {},
-	"images/release":    {"images"},
-	"images/delta":      {"images", "images/rootfs"},
-	"images/depot": {
-		"images", "images/certificates", "images/delta", "images/durable", "images/frame", "images/release",
-		"images/stall",
+// layers orders the directories, from the bottom. A package may import its own directory's tree and lower layers. The
+// directories of one layer may not import each other. Test files and fakes are exempt.
+var layers = [][]string{
+	{"images"},
+	{"pxe", "updater", "recipes", "appliance/spec", "appliance/cli"},
+	{"appliance/api", "appliance/initrd"},
+	{"appliance/store", "appliance/linux", "appliance/client", "appliance/console"},
+	{"appliance/trust", "appliance/component"},
+	{
+		"appliance/manager/config", "appliance/manager/fault", "appliance/manager/host", "appliance/manager/service",
+		"appliance/manager/software", "appliance/backup", "appliance/fleet", "appliance/volumed",
 	},
-	"images/depot/...":  {"images", "images/release", "images/depot/..."},
-	"images/disk/...":   {"images", "images/disk/..."},
-	"images/rootfs/...": {},
-	"images/uki":        {},
-	"images/uki/...":    {"images", "images/uki"},
-	"images/keys":       {},
-	"images/...":        {"images"},
+	{"appliance/server"},
+	{"appliance/control", "appliance/hub"},
+	{"appliance/command"},
+	{"appliance/roostd", "builder"},
+	{"appliance/lab"},
+	{"main"},
+	{"test"},
+}
 
-	"images/debversion":    {},
-	"images/sbom":          {"images/debversion"},
-	"images/diff":          {"images", "images/debversion", "images/sbom"},
-	"images/vulnerability": {"images/debversion", "images/sbom"},
-
-	"recipes": {"builder/recipe", "builder/lock", "builder/deb", "builder/distribution"}, // for its tests
-
-	"builder":              {"images/...", "builder/..."},
-	"builder/distribution": {},
-	"builder/recipe":       {"builder/distribution", "images", "images/spelling", "images/yamlerror"},
-	"builder/deb":          {"images", "images/debversion", "builder/deb/xz"},
-	"builder/deb/xz":       {},
-	"builder/archive":      {"images", "images/durable", "builder/deb", "builder/distribution"},
-	"builder/lock":         {"images", "builder/recipe", "builder/deb"},
-	"builder/program": {
-		"builder/archive",
-		"builder/cores",
-		"builder/lock",
-		"builder/recipe",
-		"builder/toolchain",
-		"images",
+// forbidden lists the dependencies, direct or not, that the layers would allow. A pattern that ends in /... also
+// matches the packages below it.
+var forbidden = []struct {
+	from   string
+	to     []string
+	reason string
+}{
+	{
+		"appliance/roostd",
+		[]string{"appliance/command", "appliance/control/seed"},
+		"images do not contain the operator's commands",
 	},
-	"builder/toolchain": {"images/stall", "builder/archive"},
-	"builder/container": {
-		"images", "images/certificates", "images/stall", "builder/archive", "builder/recipe", "builder/lock",
+	{
+		"appliance/roostd",
+		[]string{"appliance/hub/...", "modernc.org/...", "github.com/jackc/...", "github.com/coreos/go-oidc/..."},
+		"images do not contain the hub",
 	},
-	"builder/install": {"builder", "builder/archive", "builder/program", "recipes"},
-	"builder/command": {"appliance/cli", "appliance/command/depotarg", "builder/...", "images/...", "recipes"},
-	"builder/tree":    {"images"},
-	"builder/cores":   {},
-	"builder/assemble": {
-		"images", "images/spelling", "builder/recipe", "builder/lock", "builder/deb", "builder/tree", "builder/cores",
+	{
+		"appliance/initrd",
+		[]string{"appliance/spec", "images/depot", "pxe", "updater"},
+		"the initrd is part of the UKI, which firmware loads over TFTP",
 	},
-	"builder/pack": {"images/...", "builder/archive", "builder/recipe", "builder/tree", "builder/cores"},
-
-	"pxe/...": {"images/...", "pxe/..."},
-
-	"updater":          {"images/...", "updater/..."},
-	"updater/slot":     {"images/..."},
-	"updater/boot":     {"images/..."},
-	"updater/snapshot": {"images/..."},
-	"updater/install":  {"images/...", "updater/slot", "updater/boot"},
-	"updater/labdisk":  {"images/...", "updater/slot", "updater/boot"},
-
-	"appliance": {},
-	"appliance/roostd/daemon": {
-		"appliance/api",
-		"appliance/backup",
-		"appliance/manager/host/bmc",
-		"appliance/api/certificate",
+	{
 		"appliance/client",
-		"appliance/component",
-		"appliance/component/ceph",
-		"appliance/component/chrony",
-		"appliance/component/kubernetes",
-		"appliance/component/openstack",
-		"appliance/manager/config",
-		"appliance/control",
-		"appliance/control/member",
-		"appliance/linux/device",
-		"appliance/linux/device/plugin",
-		"appliance/backup/dump",
-		"appliance/linux/egress",
-		"appliance/manager/host/enroll",
-		"appliance/manager/fault",
-		"appliance/manager/fault/local",
-		"appliance/manager/fault/probe",
-		"appliance/manager/service/fence",
-		"appliance/manager/service/group",
+		[]string{"images/depot", "pxe/...", "updater/...", "go.etcd.io/..."},
+		"other people's programs import the client, with api and spec",
+	},
+	{
 		"appliance/manager/service/guard",
-		"appliance/manager/host",
-		"appliance/linux/inventory",
-		"appliance/manager/fault/journal",
-		"appliance/linux",
-		"appliance/manager/service/reroute",
-		"appliance/manager/service",
-		"appliance/linux/vip",
-		"appliance/manager/config/settings",
-		"appliance/manager/software",
-		"appliance/spec",
-		"appliance/trust",
-		"appliance/manager/fault/usage",
-		"appliance/component/workload",
-		"images",
-		"images/disk",
-		"images/durable",
-		"updater",
-		"updater/boot",
-		"updater/install",
-		"updater/labdisk",
-		"updater/slot",
-		"updater/snapshot",
+		[]string{"appliance/store", "appliance/client"},
+		"a lease must not depend on the control plane",
 	},
-	"appliance/api": {"appliance/spec", "images"},
-	"appliance/manager/host/bmc": {
-		"appliance/api", "appliance/api/catalogue", "appliance/store", "images",
-		"appliance/lab/redfish", // for its tests
+	{
+		"builder/...",
+		[]string{"appliance/spec", "pxe/...", "updater/..."},
+		"the builder and a site share only the format of a release",
 	},
-	"appliance/backup": {
-		"appliance/api",
-		"appliance/linux/egress",
-		"appliance/spec",
-		"appliance/store",
-		"appliance/trust",
-		"images",
-		"images/durable",
-	},
-	"appliance/manager/service/guard": {"appliance/api", "appliance/linux/guarded"},
-	"appliance/manager/service/fence": {
-		"appliance/api", "appliance/api/catalogue", "appliance/manager/service/guard/...", "appliance/api/poll", "appliance/spec",
-		"appliance/store", "images/durable",
-	},
-	"appliance/api/poll":        {"appliance/api", "images"},
-	"appliance/linux/guarded":   {},
-	"appliance/api/certificate": {},
-	"appliance/cli":             {},
-	"appliance/client": {
-		"appliance/api",
-		"appliance/api/certificate",
-		"appliance/spec",
-		"images",
-		"images/durable",
-	},
-	"appliance/command": {
-		"appliance/api",
-		"appliance/backup",
-		"appliance/api/certificate",
-		"appliance/cli",
-		"appliance/client",
-		"appliance/command/depotarg",
-		"appliance/command/support",
-		"appliance/component/ceph",
-		"appliance/component/kubernetes",
-		"appliance/component/openstack",
-		"appliance/api/catalogue",
-		"appliance/api/hold",
-		"appliance/manager/fault/mib",
-		"appliance/fleet/charter",
-		"appliance/fleet/tree",
-		"appliance/hub/directory",
-		"appliance/hub/hubclient",
-		"appliance/fleet/link",
-		"appliance/spec/patch",
-		"appliance/api/topology",
-		"appliance/control/seed",
-		"appliance/spec",
-		"appliance/spec/document",
-		"appliance/command/reference",
-		"appliance/trust",
-		"images",
-		"images/depot",
-		"images/diff",
-		"images/durable",
-		"images/keys",
-		"images/release",
-		"images/sbom",
-		"images/stall",
-		"images/vulnerability",
-		"pxe",
-	},
-	"appliance/command/depotarg": {"images/depot"},
-	"appliance/component": {
-		"appliance/api",
-		"appliance/api/certificate",
-		"appliance/api/catalogue",
-		"appliance/linux",
-		"appliance/spec",
-		"appliance/store",
-	},
-	"appliance/component/ceph": {
-		"appliance/api", "appliance/api/certificate", "appliance/component", "appliance/spec", "images", "images/durable",
-	},
-	"appliance/component/chrony": {"appliance/api", "appliance/component", "appliance/linux", "appliance/spec"},
-	"appliance/component/kubernetes": {
-		"appliance/api",
-		"appliance/api/certificate",
-		"appliance/component",
-		"appliance/linux/device",
-		"appliance/linux/proxy",
-		"appliance/spec",
-		"images",
-	},
-	"appliance/component/openstack": {
-		"appliance/api",
-		"appliance/api/certificate",
-		"appliance/component",
-		"appliance/linux/guarded",
-		"appliance/spec",
-		"images",
-		"images/stall",
-	},
-	"appliance/component/volume": {"appliance/linux/guarded"},
-	"appliance/manager/config": {
-		"appliance/linux/egress", "images/spelling", "appliance/spec/patch",
-		"appliance/spec/document", // its tests read files
-		"appliance/api", "appliance/client", "appliance/api/catalogue", "appliance/linux", "appliance/spec",
-		"appliance/store", "images", "images/durable",
-	},
-	"appliance/console": {
-		"appliance/api", "appliance/api/hold", "appliance/spec", "appliance/spec/document", "images", "images/schema",
-		"appliance/api/topology",
-	},
-	"appliance/api/topology": {"appliance/api", "appliance/spec"},
-	"appliance/control": {
-		"appliance/api",
-		"appliance/backup",
-		"appliance/manager/host/bmc",
-		"appliance/api/certificate",
-		"appliance/client",
-		"appliance/component",
-		"appliance/component/ceph",
-		"appliance/component/kubernetes",
-		"appliance/component/openstack",
-		"appliance/manager/config",
-		"appliance/control/leases",
-		"appliance/control/member",
-		"appliance/backup/dump",
-		"appliance/linux/egress",
-		"appliance/manager/host/enroll",
-		"appliance/manager/fault",
-		"appliance/manager/fault/notify",
-		"appliance/manager/service/fence",
-		"appliance/fleet",
-		"appliance/manager/service/group",
-		"appliance/manager/host",
-		"appliance/manager/fault/journal",
-		"appliance/fleet/link",
-		"appliance/linux",
-		"appliance/api/poll",
-		"appliance/manager/service/quorum",
-		"appliance/manager/service/reroute",
-		"appliance/server",
-		"appliance/manager/service",
-		"appliance/linux/proxy",
-		"appliance/linux/vip",
-		"appliance/manager/software",
-		"appliance/spec",
-		"appliance/store",
-		"appliance/command/support", // for the test of a controller without quorum
-		"appliance/trust",
-		"appliance/manager/fault/usage",
-		"appliance/component/workload",
-		"images",
-		"images/depot",
-		"images/durable",
-		"images/release",
-		"pxe",
-	},
-	"appliance/manager/service/reroute": {"appliance/api/poll", "appliance/spec", "appliance/store", "images/durable"},
-	"appliance/spec/document":           {"images/spelling", "images/yamlerror"},
-	"appliance/command/reference": {
-		"appliance/api/catalogue", // for the test of the examples
-		"appliance/spec",
-		"appliance/spec/document",
-		"appliance/trust",
-		"images/schema",
-	},
-	"appliance/control/leases": {"appliance/api", "appliance/store", "pxe/lease"},
-	"appliance/control/member": {
-		"appliance/api", "appliance/api/certificate", "appliance/manager/config", "appliance/manager/host", "appliance/linux",
-		"appliance/manager/service/quorum", "appliance/spec", "appliance/store", "appliance/trust", "images/durable",
-	},
-	"appliance/manager/host/enroll": {
-		"appliance/api",
-		"appliance/api/certificate",
-		"appliance/client",
-		"appliance/linux",
-		"appliance/spec",
-		"appliance/store",
-		"appliance/trust",
-		"images",
-		"images/durable",
-		"updater",
-		"updater/boot",
-		"updater/install",
-		"updater/labdisk",
-		"updater/slot",
-	},
-	// its tests are a program
-	"appliance/manager/fault/local": {"appliance/api", "appliance/client", "appliance/api/catalogue"},
-	"appliance/manager/fault/notify": {"appliance/api", "appliance/manager/fault", "appliance/api/catalogue", "appliance/spec",
-		"appliance/store", "appliance/linux/egress"},
-	"appliance/manager/fault": {
-		"appliance/api", "appliance/api/catalogue", "appliance/spec", "appliance/store", "images",
-		"appliance/api/redundancy",
-	},
-	"appliance/api/catalogue":     {"appliance/spec", "images/spelling"},
-	"appliance/api/hold":          {"appliance/api", "appliance/api/catalogue"},
-	"appliance/manager/fault/mib": {},
-	"appliance/manager/fault/probe": {
-		"appliance/api", "appliance/api/catalogue", "appliance/linux/inventory", "appliance/linux", "appliance/spec",
-		"images/durable",
-	},
-	"appliance/manager/service/group": {
-		"appliance/api", "appliance/linux/guarded", "appliance/linux", "appliance/api/poll", "appliance/spec",
-		"appliance/store", "images", "images/durable",
-	},
-	"appliance/manager/host": {
-		"appliance/api", "appliance/client", "appliance/api/hold", "appliance/linux", "appliance/spec",
-		"appliance/store", "appliance/trust", "images", "images/durable", "appliance/api/redundancy",
-	},
-	"appliance/initrd":          {"images/disk", "images/rootfs", "pxe/client6", "updater/boot"},
-	"appliance/linux/inventory": {"appliance/api", "appliance/spec"},
-	"appliance/manager/fault/journal": {
-		"appliance/api", "appliance/linux/egress", "appliance/spec", "appliance/store", "images/durable",
-	},
-	"appliance/lab": {
-		"images/...", "appliance/api", "appliance/lab/redfish", "appliance/lab/uplink", "pxe/client6",
-		"updater/labdisk",
-	},
-	"appliance/lab/command": {
-		"appliance/cli", "appliance/command/depotarg", "appliance/lab", "appliance/lab/emulator", "builder",
-		"builder/command", "images/depot", "images/keys", "appliance/lab/redfish", "appliance/lab/uplink",
-	},
-	"appliance/lab/redfish":  {},
-	"appliance/lab/uplink":   {"appliance/api/certificate", "appliance/fleet/link"},
-	"appliance/lab/emulator": {"appliance/lab", "builder", "builder/recipe"},
-	"appliance/linux":        {"appliance/api", "images", "images/durable", "images/release"},
-	"appliance/manager/service/quorum": {
-		"appliance/api", "appliance/api/certificate", "appliance/component", "appliance/spec", "appliance/store",
-	},
-	"appliance/roostd": {
-		"appliance/cli", "appliance/command", "appliance/control", "appliance/roostd/daemon", "appliance/linux",
-	},
-	"appliance/control/seed": {
-		"appliance/api", "appliance/backup", "appliance/api/certificate", "appliance/client", "appliance/control",
-		"appliance/manager/host/enroll", "appliance/spec", "appliance/store", "appliance/trust", "images", "images/depot", "pxe",
-	},
-	"appliance/server": {
-		"appliance/api",
-		"appliance/backup",
-		"appliance/manager/host/bmc",
-		"appliance/api/certificate",
-		"appliance/component",
-		"appliance/manager/config",
-		"appliance/console",
-		"appliance/backup/dump",
-		"appliance/manager/host/enroll",
-		"appliance/manager/fault",
-		"appliance/api/catalogue",
-		"appliance/manager/fault/notify",
-		"appliance/manager/service/fence",
-		"appliance/manager/service/group",
-		"appliance/manager/host",
-		"appliance/manager/fault/journal",
-		"appliance/manager/service/quorum",
-		"appliance/api/redundancy",
-		"appliance/manager/software",
-		"appliance/spec",
-		"appliance/store",
-		"appliance/trust",
-		"appliance/manager/fault/usage",
-		"appliance/component/workload",
-		"images",
-		"images/schema",
-		"images/spelling",
-	},
-	"appliance/manager/service": {
-		"appliance/api", "appliance/api/poll", "appliance/spec", "appliance/store", "images", "images/durable",
-	},
-	"appliance/linux/proxy": {"appliance/api", "appliance/spec", "images"},
-	"appliance/linux/vip":   {"appliance/spec"},
+}
 
-	"appliance/manager/fault/usage": {"appliance/api", "appliance/linux", "appliance/store", "images/durable"},
-	"appliance/component/workload":  {"appliance/api", "appliance/api/poll", "appliance/spec", "appliance/store"},
+// TestImports checks the tree against layers and forbidden, and that each of their entries still exists.
+func TestImports(t *testing.T) {
+	g := importGraph{}
+	var all []string
+	for _, s := range sources(t) {
+		if s.test {
+			continue
+		}
+		all = append(all, s.pkg)
+		for _, spec := range s.file.Imports {
+			name := strings.Trim(spec.Path.Value, `"`)
+			g[s.pkg] = append(g[s.pkg], name)
+			all = append(all, strings.TrimPrefix(name, module))
+		}
+	}
+	for _, violation := range g.violations() {
+		t.Error(violation)
+	}
+	var patterns []string
+	for _, dir := range slices.Concat(layers...) {
+		patterns = append(patterns, dir+"/...")
+	}
+	for _, rule := range forbidden {
+		patterns = append(append(patterns, rule.from), rule.to...)
+	}
+	for _, pattern := range patterns {
+		if !slices.ContainsFunc(all, func(pkg string) bool { return matches(pattern, pkg) }) {
+			t.Errorf("%s matches no package; correct the rule", pattern)
+		}
+	}
+}
 
-	"appliance/backup/dump/dumptest": {},
-	"appliance/backup/dump": {
-		"appliance/api", "appliance/api/poll", "appliance/spec", "appliance/store", "images", "images/durable",
-	},
+func TestImportViolations(t *testing.T) {
+	for chain, want := range map[string]string{
+		"updater/slot images/disk":                                  "",
+		"appliance/manager/host/bmc appliance/manager/host":         "",
+		"images/depot/depottest builder":                            "",
+		"appliance/roostd appliance/command/onhost":                 "",
+		"images/disk updater/slot":                                  "lower layer",
+		"appliance/manager/host/bmc appliance/manager/fault":        "lower layer",
+		"appliance/manager/new images":                              "no layer",
+		"pxe appliance/new":                                         "no layer",
+		"updater updater/boot/boottest":                             "only for tests",
+		"appliance/roostd appliance/control appliance/control/seed": "operator's commands",
+		"builder/pack appliance/api appliance/spec":                 "builder/pack → appliance/api → appliance/spec",
+	} {
+		g, packages := importGraph{}, strings.Fields(chain)
+		for i, pkg := range packages[1:] {
+			g[packages[i]] = []string{module + pkg}
+		}
+		if got := strings.Join(g.violations(), "\n"); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", chain, got, want)
+		}
+	}
+}
 
-	"appliance/api/redundancy": {"appliance/api", "appliance/spec"},
-	"appliance/manager/software": {
-		"appliance/spec",
-		"appliance/api", "appliance/api/catalogue", "appliance/api/hold", "appliance/linux", "appliance/store",
-		"images", "images/delta",
-		"images/depot", "images/durable", "images/release", "updater", "updater/boot", "updater/slot",
-		"updater/snapshot", "appliance/spec",
-	},
-	"appliance/spec":            {},
-	"appliance/store":           {"appliance/api", "appliance/spec", "images", "images/durable", "images/spelling"},
-	"appliance/command/support": {"appliance/api", "appliance/client", "appliance/spec"},
-	"appliance/trust": {
-		"appliance/api",
-		"appliance/api/certificate",
-		"appliance/spec",
-		"appliance/spec/document",
-		"appliance/store",
-		"images",
-	},
-	"appliance/manager/config/settings": {
-		"appliance/api", "appliance/component", "appliance/linux/egress", "appliance/api/catalogue", "appliance/linux",
-		"appliance/spec", "images/durable",
-	},
-	"appliance/linux/device": {
-		"appliance/api", "appliance/api/catalogue", "appliance/linux/inventory", "appliance/linux", "appliance/spec",
-		"images/durable",
-	},
-	"appliance/linux/device/plugin": {"appliance/linux/device", "appliance/api", "appliance/spec"}, // the last two for its tests
+// module begins the import paths of our packages.
+const module = "roost/"
 
-	"appliance/fleet/link":    {"appliance/api"},
-	"appliance/spec/patch":    {},
-	"appliance/fleet/charter": {"appliance/api", "appliance/fleet/link", "appliance/spec", "appliance/trust"},
-	"appliance/fleet/tree":    {"appliance/spec/..."},
-	"appliance/fleet": {
-		"appliance/api", "appliance/fleet/charter", "appliance/fleet/link", "appliance/spec/...", "images", "images/depot",
-	},
-	"appliance/hub": {
-		"appliance/api", "appliance/backup", "appliance/api/certificate", "appliance/console", "appliance/api/catalogue",
-		"appliance/manager/fault/notify", "appliance/fleet/...", "appliance/hub/...", "appliance/fleet/link", "appliance/server",
-		"appliance/manager/software", "appliance/trust", "images/...",
-		"appliance/spec", // for its simulated sites
-	},
-	"appliance/hub/campaign": {"appliance/api"},
-	"appliance/hub/command": {
-		"appliance/cli", "appliance/hub/...", "appliance/spec/document", "appliance/trust", "images/durable",
-	},
-	"appliance/hub/database":  {},
-	"appliance/hub/directory": {"appliance/api", "appliance/trust", "images/durable"},
-	"appliance/hub/hubclient": {
-		"appliance/api", "appliance/api/certificate", "appliance/client", "appliance/fleet/charter", "appliance/fleet/link",
-		"appliance/trust", "images/durable",
-	},
-	"appliance/hub/pages": {"appliance/api", "appliance/console", "images"},
+// importGraph maps the directory of each of our packages to the paths that it imports.
+type importGraph map[string][]string
 
-	"appliance/linux/egress": {"appliance/spec"},
-	"appliance/volumed":      {"appliance/component/volume", "appliance/linux"},
+func (g importGraph) violations() (found []string) {
+	for _, pkg := range slices.Sorted(maps.Keys(g)) {
+		if isFake(pkg) {
+			continue
+		}
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(g[pkg]))) {
+			if target, ours := strings.CutPrefix(name, module); ours {
+				if reason := checkLayers(pkg, target); reason != "" {
+					found = append(found, fmt.Sprintf("%s may not import %s: %s", pkg, target, reason))
+				}
+			}
+		}
+		for _, rule := range forbidden {
+			if !matches(rule.from, pkg) {
+				continue
+			}
+			if chain := g.path(pkg, rule.to, map[string]bool{}); chain != "" {
+				found = append(found, fmt.Sprintf("%s is forbidden: %s", chain, rule.reason))
+			}
+		}
+	}
+	return found
+}
 
-	"test/scenario": {},
-	"test/...":      {"..."},
-	"test":          {"..."},
+// checkLayers returns the reason why a package may not import another, if there is one.
+func checkLayers(pkg, target string) string {
+	from, fromDir := layerOf(pkg)
+	to, toDir := layerOf(target)
+	switch {
+	case from < 0 || to < 0:
+		return "one of them is in no layer; move it, or add its directory to layers"
+	case isFake(target) && fromDir != "test":
+		return "it is only for tests"
+	case to >= from && toDir != fromDir:
+		return "it is not in a lower layer"
+	}
+	return ""
+}
+
+func layerOf(pkg string) (index int, dir string) {
+	for i, layer := range layers {
+		for _, dir := range layer {
+			if matches(dir+"/...", pkg) {
+				return i, dir
+			}
+		}
+	}
+	return -1, ""
+}
+
+// path returns a chain of imports from pkg to a package that matches one of the patterns, if there is one.
+func (g importGraph) path(pkg string, patterns []string, seen map[string]bool) string {
+	if slices.ContainsFunc(patterns, func(pattern string) bool { return matches(pattern, pkg) }) {
+		return pkg
+	}
+	seen[pkg] = true
+	for _, name := range g[pkg] {
+		if name = strings.TrimPrefix(name, module); !seen[name] {
+			if rest := g.path(name, patterns, seen); rest != "" {
+				return pkg + " → " + rest
+			}
+		}
+	}
+	return ""
+}
+
+func isFake(pkg string) bool { return strings.HasSuffix(pkg, "test") }
+
+func matches(pattern, pkg string) bool {
+	prefix, tree := strings.CutSuffix(pattern, "...")
+	return pattern == pkg || tree && strings.HasPrefix(pkg+"/", prefix)
 }

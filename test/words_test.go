@@ -46,15 +46,15 @@ func TestDialectCheck(t *testing.T) {
 		want       int
 	}{
 		{"a/forsaken.go", "", 1},
-		{"a/b.go", "func (m *Manager) Hear()", 1},
+		{"a/b.go", "func (m *Manager) Obey()", 1},
 		{"a/b.go", "var APIRivals, max_patience int", 2},
-		{"a/b.go", "// It tells the caller.\n// It says so.", 2},
+		{"a/b.go", "// It sends a pulse.\n// It says that it is put aside.", 2},
 		{"a/b.go", "// It recommends a heartbeat.", 0},
 		{"a/b.go", "Conflicts []string `json:\"rivals\"`", 0},
-		{"a/b.go", `const Active = "standing" // frozen: JSON value`, 0},
-		{"a/b_test.go", "// It tells the caller.", 0},
+		{"a/b.go", `const Removed = "forsaken" // frozen: JSON value`, 0},
+		{"a/b_test.go", "// It sends a pulse.", 0},
 		{"a/b_test.go", "func TestJourney()", 1},
-		{"docs/a.md", "The JSON value is `standing`.", 0},
+		{"docs/a.md", "The JSON value is `forsaken`.", 0},
 	} {
 		if got := d.check(test.name, test.text); len(got) != test.want {
 			t.Errorf("%s: %q: got %q, want %d findings", test.name, test.text, got, test.want)

@@ -14,7 +14,8 @@ const rerouteActor = "manager/network"
 
 func (c *Control) addReroute() {
 	m := &reroute.Manager{
-		Polls: poll.NewServer[reroute.Status, reroute.Orders](), Store: c.store, Host: c.config.hostID(), Log: c.config.Log,
+		Polls: poll.NewServer[reroute.Status, reroute.Orders](), Store: c.store, Host: c.config.hostID(),
+		Log: c.config.Log,
 		Handover: func(ctx context.Context, host string) error {
 			_, err := c.handover(ctx, store.Actor{Name: rerouteActor}, &api.Handover{Host: host})
 			return err

@@ -291,8 +291,10 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	if d.groups, err = d.serviceGroups(id, p.site, components); err != nil {
 		return err
 	}
-	d.locks.Workloads, d.services.Changed = hostWorkloads{components, d.groups}, components.Place
-	p.gates.Component, p.gates.Serves = d.componentGate(components, id.Assignment.Host, p.engine), components.Serves
+	d.locks.Workloads = hostWorkloads{components, d.groups}
+	d.services.Changed = components.Place
+	p.gates.Component = d.componentGate(components, id.Assignment.Host, p.engine)
+	p.gates.Serves = components.Serves
 	if err := d.restrictReleases(p, components); err != nil {
 		return err
 	}
@@ -360,30 +362,36 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			p.updates,
 		},
 	}
-	group, ctx := errgroup.WithContext(ctx)
-	for _, run := range append(loops,
+	agents := []func(context.Context) error{
 		configuration.Run,
 		fencing.Run,
 		func(ctx context.Context) error { return d.reroute(ctx, id, p.site, configuration) },
-		restarts.Run, d.shutdowns.Run, d.locks.Run,
+		restarts.Run,
+		d.shutdowns.Run,
+		d.locks.Run,
 		d.faults.Run,
 		d.programs(id, p.site).Run,
 		probes.Run,
 		gauges.Run,
 		(&bmc.Agent{Site: p.site, Hardware: d.inventory}).Run,
-		settings.Run, logs.Run,
-		devices.Run, devicePlugin.Run,
+		settings.Run,
+		logs.Run,
+		devices.Run,
+		devicePlugin.Run,
 		d.chrony(id.Assignment.Host).Run,
 		d.relay,
 		func(ctx context.Context) error { return d.witness(ctx, id.Assignment.Personality) },
 		agent.Run,
-		p.engine.Run, p.updates.Stage.Run,
+		p.engine.Run,
+		p.updates.Stage.Run,
 		components.Run,
 		d.groups.Run,
 		journals.Run,
 		addons.Run,
 		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine, addons) },
-	) {
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	for _, run := range append(loops, agents...) {
 		group.Go(func() error { return run(ctx) })
 	}
 	status := fmt.Sprintf("%s of site %s", id.Assignment.Name, id.Assignment.Site)

@@ -57,7 +57,9 @@ func (d *desk) lines() (lines []*api.Record) {
 
 // TestManyLeave boots racks from the network and switches them off again.
 func TestManyLeave(t *testing.T) {
-	d := newDesk(t, func(c *enroll.Config) { c.Limits = enroll.Limits{Burst: 1000, Share: 1000, Records: 5, Others: 5} })
+	d := newDesk(t, func(c *enroll.Config) {
+		c.Limits = enroll.Limits{Burst: 1000, Share: 1000, Records: 5, Others: 5}
+	})
 	for n := range 300 {
 		if _, _, err := d.from("10.0.0.1", n); err != nil {
 			t.Fatal(err)
