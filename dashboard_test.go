@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"roost/appliance/server"
+	"roost/test/scenario"
 )
 
 // TestDashboard checks that the Grafana dashboard names only metrics that exist, and that promtool parses its queries.
@@ -29,12 +30,10 @@ func TestDashboard(t *testing.T) {
 	for _, query := range regexp.MustCompile(`"expr": ("(\\.|[^"\\])*")`).FindAllStringSubmatch(out.String(), -1) {
 		rules += "  - {record: query, expr: " + query[1] + "}\n"
 	}
-	file, promtool := filepath.Join(t.TempDir(), "rules.yml"), "out/judges/usr/bin/promtool"
+	file := filepath.Join(t.TempDir(), "rules.yml")
+	promtool := scenario.Programs(t, "monitoring") + "/usr/bin/promtool"
 	if err := os.WriteFile(file, []byte(rules), 0o600); err != nil || !strings.Contains(rules, "roost_") {
 		t.Fatalf("%v: %s", err, rules)
-	}
-	if _, err := os.Stat(promtool); err != nil {
-		t.Skip("needs ", promtool, ", which make out/judges makes")
 	}
 	check := exec.CommandContext(t.Context(), promtool, "check", "rules", "--lint=none", file)
 	if text, err := check.CombinedOutput(); err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"roost/appliance/spec"
+	"roost/test/scenario"
 )
 
 // The password of the account roost, and its NT hash.
@@ -48,13 +49,10 @@ path = DIR/share
 // samba serves a directory with Debian's smbd, one process for each connection as under inetd.
 func samba(t *testing.T) (share spec.SMBShare, root string) {
 	t.Helper()
-	usr, err := filepath.Abs("../../out/samba/usr")
-	me, unknown := user.Current()
-	if err != nil || unknown != nil {
-		t.Fatal(err, unknown)
-	}
-	if _, err := os.Stat(usr); err != nil {
-		t.Skip("needs ", usr, ", which make out/samba makes")
+	usr := scenario.Programs(t, "samba") + "/usr"
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
 	}
 	dir := mounted(t) // the paths of sockets must be short
 	for name, text := range map[string]string{

@@ -23,6 +23,7 @@ import (
 
 	"roost/appliance/api/certificate"
 	"roost/appliance/linux/linuxtest"
+	"roost/test/scenario"
 )
 
 // glewlwyd is Debian's OpenID provider of that name, behind a web server as in Debian's setup. Its address is not the
@@ -52,11 +53,9 @@ database={type="sqlite3"; path=%[4]q;}
 `
 
 func startGlewlwyd(t *testing.T, callback string) *glewlwyd {
-	root, dir, address := must(filepath.Abs("../../out/glewlwyd")), t.TempDir(), linuxtest.Port(t)
+	root, dir, address := scenario.Programs(t, "glewlwyd"), t.TempDir(), linuxtest.Port(t)
 	schema, err := os.ReadFile(filepath.Join(root, "usr/share/dbconfig-common/data/glewlwyd/install/sqlite3"))
-	if err != nil {
-		t.Fatalf("cannot find Glewlwyd; run make out/glewlwyd: %v", err)
-	}
+	check(t, err)
 	db := must(sql.Open("sqlite", filepath.Join(dir, "db")))
 	must(db.Exec("PRAGMA synchronous=OFF;" + string(schema)))
 	check(t, db.Close())

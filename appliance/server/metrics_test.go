@@ -2,13 +2,13 @@ package server
 
 import (
 	"net/http"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/test/scenario"
 )
 
 // TestMetrics has Debian's promtool judge what Prometheus reads.
@@ -39,10 +39,7 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("there is no %s in\n%s", want, text)
 		}
 	}
-	promtool := "../../out/judges/usr/bin/promtool"
-	if _, err := os.Stat(promtool); err != nil {
-		t.Skip("needs ", promtool, ", which make out/judges makes")
-	}
+	promtool := scenario.Programs(t, "monitoring") + "/usr/bin/promtool"
 	c := exec.CommandContext(t.Context(), promtool, "check", "metrics")
 	c.Stdin = strings.NewReader(text)
 	if out, err := c.CombinedOutput(); err != nil || len(out) > 0 {

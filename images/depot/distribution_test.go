@@ -31,6 +31,7 @@ import (
 	"roost/images/depot/depottest"
 	"roost/images/imagestest"
 	"roost/images/release/releasetest"
+	"roost/test/scenario"
 )
 
 // TestDistribution runs the contract against the registry that Docker's, Harbor's and GitLab's are made of, as Debian
@@ -132,10 +133,7 @@ var listening = regexp.MustCompile(`listening on (127\.0\.0\.1:\d+)`)
 // first of its section http.
 func startDistribution(t *testing.T, more string) (address string) {
 	t.Helper()
-	program, err := exec.LookPath("docker-registry")
-	if err != nil {
-		t.Skip("needs docker-registry, which make test gets from Debian")
-	}
+	program := scenario.Programs(t, "registry") + "/usr/bin/docker-registry"
 	dir := tempDir(t)
 	write(t, filepath.Join(dir, "config.yml"), fmt.Appendf(nil,
 		"version: 0.1\nstorage: {filesystem: {rootdirectory: %s/data}, delete: {enabled: true}}\nhttp:\n  addr: 127.0.0.1:0%s\n", dir, more))

@@ -24,6 +24,8 @@ type run struct {
 	seed   uint64
 	stderr io.Writer // of the go command; nil: none
 
+	aptUpdated bool
+
 	mu      sync.Mutex // guards the fields below
 	out     io.Writer
 	results []result

@@ -1,10 +1,12 @@
 // Command runner runs Roost's tests for the Makefile.
 //
-//	runner check [BASE]    the tests of the packages that changed
-//	runner test            the tests of all packages, then the scenarios of that tier
-//	runner run             the scenario that shows the main job
-//	runner soak [NAME]     one scenario, with a record; without a name, the list
-//	runner needs [NAME]    the Debian packages that make test or a scenario needs beyond those of make host
+//	runner check [BASE]       the tests of the packages that changed
+//	runner test               the tests of all packages, then the scenarios of that tier
+//	runner run                the scenario that shows the main job
+//	runner soak [NAME]        one scenario, with a record; without a name, the list
+//	runner fuzz REGEXP TIME   the fuzz targets that match, each for that time
+//	runner install PACKAGE…   install the Debian packages that are missing
+//	runner programs [NAME…]   unpack sets of programs.yaml; without a name, provide what make test needs
 //
 // Promises: no result comes from Go's test cache, which cannot see what a test compiles or boots. A run fails if a test
 // that the table names does not run, or if a test is skipped without being on the list. It imports nothing of the
@@ -35,8 +37,7 @@ func main() {
 	// Labs outlive a process that is killed, so also a closed pipe ends the tests in order.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP,
 		syscall.SIGPIPE)
-	args := append(os.Args[1:], "", "")
-	err := dispatch(ctx, args[0], args[1])
+	err := dispatch(ctx, os.Args[1:])
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "FAIL:", err)
@@ -44,7 +45,9 @@ func main() {
 	}
 }
 
-func dispatch(ctx context.Context, verb, arg string) error {
+func dispatch(ctx context.Context, args []string) error {
+	padded := append(args, "", "", "")
+	verb, arg := padded[0], padded[1]
 	table, err := readTable()
 	if err != nil {
 		return err
@@ -54,26 +57,30 @@ func dispatch(ctx context.Context, verb, arg string) error {
 	case verb == "check":
 		return r.check(ctx, arg)
 	case verb == "test":
-		return r.do(func() error { return r.testAll(ctx) })
+		return r.do(ctx, table.ofTier(tierTest), func() error { return r.testAll(ctx) })
 	case verb == "run":
-		return r.do(func() error { return r.sideBySide(ctx, table.ofTier(tierRun)) })
+		return r.do(ctx, table.ofTier(tierRun), func() error { return r.sideBySide(ctx, table.ofTier(tierRun)) })
 	case verb == "soak" && arg == "":
 		return table.list(os.Stdout, ".")
 	case verb == "soak":
 		return r.soak(ctx, arg)
-	case verb == "needs" && arg == "":
-		fmt.Println(strings.Join(table.ofTier(tierTest).needs(), " "))
-		return nil
-	case verb == "needs":
-		s, err := table.find(arg)
-		fmt.Println(strings.Join(s.Needs, " "))
-		return err
+	case verb == "fuzz":
+		return r.fuzz(ctx, arg, padded[2])
+	case verb == "install":
+		return r.install(ctx, args[1:])
+	case verb == "programs" && arg == "":
+		return r.provide(ctx, table.ofTier(tierTest)...)
+	case verb == "programs":
+		return r.provide(ctx, Scenario{Programs: args[1:]})
 	}
-	return errors.New("want check, test, run, soak or needs")
+	return fmt.Errorf("unknown verb %q; see make help", verb)
 }
 
-// do gives tests a shared directory, and prints their summary.
-func (r *run) do(tests func() error) (err error) {
+// do provides what the scenarios need, gives their tests a shared directory, and prints the summary.
+func (r *run) do(ctx context.Context, list Table, tests func() error) (err error) {
+	if err := r.provide(ctx, list...); err != nil {
+		return err
+	}
 	if r.dir, err = os.MkdirTemp("", "roost-run-"); err != nil {
 		return err
 	}
@@ -96,7 +103,7 @@ func (r *run) check(ctx context.Context, base string) error {
 		return nil
 	}
 	fmt.Fprintln(r.out, "Changed:", strings.Join(s.Packages, " "))
-	return r.do(func() error { return r.test(ctx, s, "") })
+	return r.do(ctx, Table{s}, func() error { return r.test(ctx, s, "") })
 }
 
 // testAll runs the packages first: they fail sooner, and their timers do not share the CPUs with an emulator.
@@ -136,7 +143,7 @@ func (r *run) soak(ctx context.Context, name string) error {
 		return err
 	}
 	fmt.Fprintf(r.out, "%s: %s\nTo repeat this run: make soak NAME=%[1]s SEED=%[3]d\n\n", name, s.Shows, r.seed)
-	return r.do(func() (err error) {
+	return r.do(ctx, Table{s}, func() (err error) {
 		if s.After != "" {
 			first, _ := r.table.find(s.After) // TestTable has checked the name
 			err = r.test(ctx, first, "")

@@ -2,7 +2,8 @@
 #
 #   tier      the target of the Makefile that runs it: run, test or soak. make soak NAME=... runs any.
 #   limit     on two idle CPUs without KVM; at most an hour. On a busy computer the time counts less.
-#   needs     Debian packages, beyond those of make host
+#   needs     Debian packages to install, beyond those of make host
+#   programs  sets of programs.yaml to unpack
 #   after     a scenario that must pass first, in the same run; its time does not count
 #   tests     each must pass; without any, all tests of the packages run
 
@@ -13,6 +14,7 @@
 
 # make test: the packages, with the slowest first; then the others side by side
 - {name: packages, tier: test, limit: 40m, needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, python3],
+   programs: [bmc, monitoring, postgresql, registry, samba, smartmontools],
    packages: [./test/site, ./test/quorum, ./...],
    shows: "the tests of all packages, and the power-cut model"}
 - {name: alarms, tier: test, limit: 10m, needs: *tools, after: packages,
@@ -32,16 +34,16 @@
 - {name: hub-fleet, tier: soak, limit: 30m,
    packages: [./appliance/hub], tests: [TestBadReleases],
    shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
-- {name: hub-postgresql, tier: soak, limit: 60m, needs: *browser,
+- {name: hub-postgresql, tier: soak, limit: 60m, needs: *browser, programs: [postgresql],
    packages: [./appliance/hub],
    shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
 - {name: hub-pages, tier: soak, limit: 20m, needs: *browser,
    packages: [./appliance/hub], tests: [TestBrowser],
    shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and with none"}
-- {name: hub-oidc, tier: soak, limit: 10m, needs: *browser,
+- {name: hub-oidc, tier: soak, limit: 10m, needs: *browser, programs: [glewlwyd],
    packages: [./appliance/hub], tests: [TestRealIssuer],
    shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
-- {name: hub, tier: soak, limit: 60m,
+- {name: hub, tier: soak, limit: 60m, programs: [servers],
    packages: [./test/e2e/site], tests: [TestHub],
    shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the uplink"}
 - {name: hub-sites, tier: soak, limit: 60m,
@@ -105,7 +107,7 @@
 - {name: faults, tier: soak, limit: 40m,
    packages: [./test/e2e/site], tests: [TestFaults],
    shows: "faults in containers raise their alarms, which end with them"}
-- {name: settings, tier: soak, limit: 30m,
+- {name: settings, tier: soak, limit: 30m, programs: [servers],
    packages: [./test/e2e/site], tests: [TestSettings],
    shows: "proxy, CAs, time zone, sysctl, PTP and syslog are applied and undone"}
 - {name: services, tier: soak, limit: 30m,
@@ -120,7 +122,7 @@
 - {name: subnets, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestSubnets],
    shows: "a running site adopts subnets; a mistake stops at one host; a new host with a wrong network is repaired"}
-- {name: rack, tier: soak, limit: 60m,
+- {name: rack, tier: soak, limit: 60m, programs: [openvswitch],
    packages: [./test/e2e/site], tests: [TestRack],
    shows: "VMs with two bonds and four VLANs behind Open vSwitch: installation, pulled cables, a wrong VLAN"}
 - {name: fencing, tier: soak, limit: 30m,
@@ -310,7 +312,7 @@
    shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}
 
 # Long tests of packages
-- {name: race, tier: soak, limit: 60m, needs: [gcc, libc6-dev], race: true,
+- {name: race, tier: soak, limit: 60m, needs: [gcc, libc6-dev], race: true, programs: [monitoring, smartmontools],
    packages: [./appliance/store, ./appliance/control, ./appliance/manager/service/quorum, ./test/quorum, ./appliance/manager/fault/..., ./pxe/...],
    shows: "store, control, quorum, fault and pxe with the race detector"}
 - {name: firmware, tier: soak, limit: 30m,

@@ -29,7 +29,8 @@ const packagesName = "packages"
 type Scenario struct {
 	Name, Tier, After, Shows string
 	Limit                    time.Duration
-	Needs, Packages, Tests   []string
+	Needs, Programs          []string
+	Packages, Tests          []string
 	Race                     bool
 }
 
@@ -37,12 +38,17 @@ type Scenario struct {
 type Table []Scenario
 
 func readTable() (t Table, err error) {
-	decoder := yaml.NewDecoder(bytes.NewReader(tableText))
-	decoder.KnownFields(true)
-	if err := decoder.Decode(&t); err != nil {
+	if err := decode(tableText, &t); err != nil {
 		return nil, fmt.Errorf("cannot read scenarios.yaml: %w", err)
 	}
 	return t, nil
+}
+
+// decode reads YAML, and refuses unknown fields.
+func decode(text []byte, into any) error {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder.KnownFields(true)
+	return decoder.Decode(into)
 }
 
 func (t Table) find(name string) (Scenario, error) {
@@ -55,15 +61,6 @@ func (t Table) find(name string) (Scenario, error) {
 
 func (t Table) ofTier(tier string) Table {
 	return slices.DeleteFunc(slices.Clone(t), func(s Scenario) bool { return s.Tier != tier })
-}
-
-// needs returns the Debian packages that the scenarios need.
-func (t Table) needs() (packages []string) {
-	for _, s := range t {
-		packages = append(packages, s.Needs...)
-	}
-	slices.Sort(packages)
-	return slices.Compact(packages)
 }
 
 // runs reports whether the scenario runs a test of the package with this import path.

@@ -67,6 +67,11 @@ func TestTable(t *testing.T) {
 		if s.Limit < time.Minute && s.Tier != tierRun || s.Limit > time.Hour {
 			t.Errorf("%s has a limit of %s; split what takes over an hour", s.Name, s.Limit)
 		}
+		for _, name := range s.Programs {
+			if _, err := findPrograms(name); err != nil {
+				t.Errorf("%s: %v", s.Name, err)
+			}
+		}
 		for _, test := range s.Tests {
 			found := false
 			for _, dir := range s.Packages {

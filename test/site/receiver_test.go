@@ -22,6 +22,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command"
+	"roost/test/scenario"
 )
 
 // expects runs a command, and checks that it fails only if it is to, and says all of want and nothing of not.
@@ -151,10 +152,7 @@ func TestScrapeConfig(t *testing.T) {
 		t.Errorf("%v: Prometheus gets %s\n%s", err, answer.Status, text)
 	}
 
-	promtool := "../../out/judges/usr/bin/promtool"
-	if _, err := os.Stat(promtool); err != nil {
-		t.Skip("needs ", promtool, ", which make out/judges makes")
-	}
+	promtool := scenario.Programs(t, "monitoring") + "/usr/bin/promtool"
 	out, err := exec.CommandContext(t.Context(), promtool, "check", "config", in("prometheus.yml")).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "SUCCESS") {
 		t.Errorf("promtool: %v\n%s", err, out)

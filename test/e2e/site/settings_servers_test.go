@@ -15,6 +15,7 @@ import (
 
 	"roost/appliance/lab"
 	"roost/test/e2e"
+	"roost/test/scenario"
 )
 
 const (
@@ -87,9 +88,9 @@ action(type="omfile" file="DIR/syslog" template="fields")
 	return err
 }
 
-// daemon starts a program of out/servers, with the file of its configuration as the last argument.
+// daemon starts an unpacked program, with the file of its configuration as the last argument.
 func (s *servers) daemon(config, program string, args ...string) (stop func(), err error) {
-	file, root := s.Path(filepath.Base(program)+".conf"), filepath.Join(s.Fixture.Source, "out/servers")
+	file, root := s.Path(filepath.Base(program)+".conf"), scenario.Programs(s.T, "servers")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		return nil, err
 	}

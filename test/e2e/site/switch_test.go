@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 
 	"github.com/vishvananda/netlink"
 
 	"roost/appliance/lab"
+	"roost/test/scenario"
 )
 
 // managementBridge has the containers' second NICs. It is an access port of the management VLAN.
@@ -53,7 +53,7 @@ done`
 
 // onSwitch runs a script in the lab's network, with the programs of Open vSwitch.
 func (s *site) onSwitch(ctx context.Context, script string) error {
-	tree, err := filepath.Abs("../../../out/openvswitch")
+	tree, err := scenario.FindPrograms("openvswitch")
 	if err = errors.Join(err, os.MkdirAll(s.Path("ovs"), 0o700)); err != nil {
 		return err
 	}

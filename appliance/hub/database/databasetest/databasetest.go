@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"roost/images/sleep"
+	"roost/test/scenario"
 )
 
 // Each runs a parallel subtest for each engine. Its URL is empty for SQLite.
@@ -86,8 +87,8 @@ func Start(wait func() bool) (url string, stop func(), err error) {
 // It copies them to scratch if the server's user cannot reach them, as in a checkout below /root.
 func find(scratch string) (bin string, env []string, err error) {
 	roots := []string{"/"}
-	for dir, _ := os.Getwd(); len(dir) > 1; dir = filepath.Dir(dir) {
-		roots = append(roots, filepath.Join(dir, "out", "postgresql"))
+	if unpacked, err := scenario.FindPrograms("postgresql"); err == nil {
+		roots = append(roots, unpacked)
 	}
 	for _, root := range roots {
 		if found, _ := filepath.Glob(filepath.Join(root, "usr/lib/postgresql/*/bin/initdb")); len(found) > 0 {
@@ -104,7 +105,7 @@ func find(scratch string) (bin string, env []string, err error) {
 			return filepath.Join(root, bin), []string{"LD_LIBRARY_PATH=" + libraries, "LC_ALL=C"}, nil
 		}
 	}
-	return "", nil, fmt.Errorf("cannot find PostgreSQL; run make out/postgresql")
+	return "", nil, fmt.Errorf("cannot find PostgreSQL; run make programs NAME=postgresql")
 }
 
 // isPublic reports whether every user may enter a directory with an absolute path.

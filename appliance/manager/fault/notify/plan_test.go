@@ -19,19 +19,14 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/linux/linuxtest"
 	"roost/appliance/store"
+	"roost/test/scenario"
 )
 
 // judge returns a command of a Debian package that make test unpacks, and that ends with the test.
 func judge(t *testing.T, program string, args ...string) *exec.Cmd {
 	t.Helper()
-	root, err := filepath.Abs("../../../../out/judges/usr")
-	if err != nil {
-		t.Fatal(err)
-	}
+	root := scenario.Programs(t, "monitoring") + "/usr"
 	path := filepath.Join(root, program)
-	if _, err := os.Stat(path); err != nil {
-		t.Skip("needs ", path, ", which make out/judges makes")
-	}
 	libraries, err := filepath.Glob(filepath.Join(root, "lib", "*-linux-gnu"))
 	if err != nil {
 		t.Fatal(err)

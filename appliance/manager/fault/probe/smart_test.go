@@ -4,12 +4,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"roost/appliance/api"
+	"roost/test/scenario"
 )
 
 // ataDisk describes a SATA disk whose responses the real smartctl replays.
@@ -91,10 +91,7 @@ func (h *host) installSmartctl(script string) {
 
 // TestSMARTAttributes runs the real smartctl, with its drive database, on the responses of SATA disks.
 func TestSMARTAttributes(t *testing.T) {
-	smartctl, err := exec.LookPath("smartctl")
-	if err != nil {
-		t.Skip("needs smartctl, which make out/smartctl provides")
-	}
+	smartctl := scenario.Programs(t, "smartmontools") + "/usr/sbin/smartctl"
 	const (
 		hardDisk = "ST4000NM0033-9ZM170"
 		failing  = "major disk-failing disk/S1: worker-0: disk sda (S1) reports that "

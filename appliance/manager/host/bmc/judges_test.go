@@ -16,15 +16,12 @@ import (
 	"github.com/bougou/go-ipmi/pkg/types"
 
 	"roost/appliance/api"
+	"roost/test/scenario"
 )
 
-// judge prepares a program from Debian's packages in out/bmc. USR in an argument is their directory.
+// judge prepares a program from Debian's unpacked packages. USR in an argument is their directory.
 func (r *rack) judge(args ...string) *exec.Cmd {
-	usr, err := filepath.Abs("../../../../out/bmc/usr")
-	r.must(err)
-	if _, err := os.Stat(usr); err != nil {
-		r.t.Skip("needs ", usr, ", which make out/bmc makes")
-	}
+	usr := scenario.Programs(r.t, "bmc") + "/usr"
 	for i := range args {
 		args[i] = strings.Replace(args[i], "USR", usr, 1)
 	}
