@@ -4,6 +4,7 @@ NAME :=
 SEED :=
 HOLD :=
 BASE :=
+BUDGET :=
 FUZZTIME := 5s
 PREFIX := /usr/local
 # The program, the programs of images, tests and lint are compiled with these flags, so they share one cache.
@@ -14,7 +15,7 @@ ROOT := test/sudo
 export PATH := $(CURDIR)/out:$(PATH)
 HOST := qemu-system-x86 qemu-utils ovmf systemd systemd-boot-efi erofs-utils cryptsetup-bin sbsigntool gdisk dosfstools mtools efitools e2fsprogs iproute2 nftables dnsmasq-base xorriso xz-utils zstd gpgv dbus openssl uidmap ipxe mmdebstrap
 
-.PHONY: build help install deb run check test soak lint fuzz vulncheck bench docs pictures host programs clean runner
+.PHONY: build help install deb run check test soak qualify lint fuzz vulncheck bench docs pictures host programs clean runner
 
 build: ## compile out/roost
 	@echo "Compiling roost: some minutes the first time, and silent; then seconds."
@@ -40,6 +41,9 @@ test: host ## test all packages, a network boot and two container sites
 
 soak: runner $(if $(NAME),host) ## list the scenarios, or run and record one [NAME=scenario]
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED) ROOST_HOLD=$(HOLD)) out/runner soak $(NAME)
+
+qualify: runner $(if $(filter 0,$(BUDGET)),,host) ## run what a release needs and has not passed [BUDGET=2h, or 0 to list]
+	@$(if $(filter 0,$(BUDGET)),,$(ROOT)) out/runner qualify $(BUDGET)
 
 # With empty caches, lint compiles and analyzes every dependency. Less garbage collection trades memory for CPU time,
 # and is not part of the keys of Go's cache.
@@ -67,7 +71,8 @@ bench: host ## measure Roost beside its peers [BENCH=flags]
 	$(ROOT) out/runner programs postgresql
 	$(ROOT) go run ./test/bench $(BENCH)
 
-docs: ## regenerate docs/reference
+docs: runner ## regenerate docs/reference and the test-status page
+	out/runner status
 	go test . -run 'TestReference$$' -count 1 -update
 
 pictures: host ## regenerate the screenshots in docs/pictures

@@ -23,7 +23,7 @@ func git(root string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// changedFiles returns the files that differ from a commit, new ones included. Records do not count.
+// changedFiles returns the files that differ from a commit, new ones included. Test results do not count.
 func changedFiles(root, base string) ([]string, error) {
 	changed, err := git(root, "diff", "--name-only", "--no-renames", "-z", base, "--")
 	if err != nil {
@@ -31,7 +31,7 @@ func changedFiles(root, base string) ([]string, error) {
 	}
 	added, err := git(root, "ls-files", "--others", "--exclude-standard", "-z")
 	return slices.DeleteFunc(strings.Split(changed+added, "\x00"), func(file string) bool {
-		return file == "" || path.Dir(file) == recordsDir
+		return file == "" || path.Dir(file) == recordsDir || file == statusPath
 	}), err
 }
 

@@ -4,6 +4,8 @@
 //	runner test               the tests of all packages, then the scenarios of that tier
 //	runner run                the scenario that shows the main job
 //	runner soak [NAME]        one scenario, with a record; without a name, the list
+//	runner qualify [BUDGET]   the scenarios that a release needs and that have not passed on these sources
+//	runner status             regenerate the test-status page
 //	runner fuzz REGEXP TIME   the fuzz targets that match, each for that time
 //	runner install PACKAGE…   install the Debian packages that are missing
 //	runner programs [NAME…]   unpack sets of programs.yaml; without a name, provide what make test needs
@@ -64,6 +66,10 @@ func dispatch(ctx context.Context, args []string) error {
 		return table.list(os.Stdout, ".")
 	case verb == "soak":
 		return r.soak(ctx, arg)
+	case verb == "qualify":
+		return r.qualify(ctx, arg)
+	case verb == "status":
+		return table.writeStatus(".")
 	case verb == "fuzz":
 		return r.fuzz(ctx, arg, padded[2])
 	case verb == "install":
@@ -84,6 +90,7 @@ func (r *run) do(ctx context.Context, list Table, tests func() error) (err error
 	if r.dir, err = os.MkdirTemp("", "roost-run-"); err != nil {
 		return err
 	}
+	r.results = nil
 	start := time.Now()
 	err = tests()
 	r.summarize(time.Since(start))
@@ -128,7 +135,7 @@ func (r *run) sideBySide(ctx context.Context, list Table) error {
 	return group.Wait()
 }
 
-// soak runs one scenario and replaces its record, unless it is interrupted.
+// soak runs and records one scenario, after the one that it depends on.
 func (r *run) soak(ctx context.Context, name string) error {
 	s, err := r.table.find(name)
 	if err != nil {
@@ -138,29 +145,47 @@ func (r *run) soak(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("cannot use the seed %q: want a whole number", os.Getenv(scenario.SeedVariable))
 	}
-	record, err := newRecord(".", name, r.seed)
+	list := Table{s}
+	if first, err := r.table.find(s.After); err == nil {
+		list = Table{first, s}
+	}
+	fmt.Fprintf(r.out, "%s: %s\nTo repeat this run: make soak NAME=%[1]s SEED=%[3]d\n\n", name, s.Shows, r.seed)
+	return r.do(ctx, list, func() error {
+		var err error
+		switch first := list[0]; {
+		case s.After == "":
+		case first.Tier == tierSoak: // it fills a cache, and its record keeps the time that this takes
+			err = r.test(ctx, first, "")
+		default:
+			err = r.record(ctx, first)
+		}
+		if err != nil {
+			return err
+		}
+		return r.record(ctx, s)
+	})
+}
+
+// record runs a scenario and replaces its record, unless it is interrupted.
+func (r *run) record(ctx context.Context, s Scenario) error {
+	record, err := newRecord(".", s.Name, r.seed)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.out, "%s: %s\nTo repeat this run: make soak NAME=%[1]s SEED=%[3]d\n\n", name, s.Shows, r.seed)
-	return r.do(ctx, Table{s}, func() (err error) {
-		if s.After != "" {
-			first, _ := r.table.find(s.After) // TestTable has checked the name
-			err = r.test(ctx, first, "")
-		}
-		start := time.Now()
-		if err == nil {
-			r.figures = nil
-			err = r.test(ctx, s, "")
-		}
-		if ctx.Err() != nil {
-			return errors.New("interrupted; the record is unchanged")
-		}
-		record.finish(err, time.Since(start), r.figures)
-		if lost := record.write("."); lost != nil {
-			return errors.Join(err, lost)
-		}
-		fmt.Fprintf(r.out, "\nWrote %s; commit it.\n", recordPath(".", name))
-		return err
-	})
+	r.figures = nil
+	start := time.Now()
+	result := r.test(ctx, s, "")
+	if ctx.Err() != nil {
+		return errors.New("interrupted; the record is unchanged")
+	}
+	record.finish(result, time.Since(start), r.figures)
+	if now, _ := sourcesDigest("."); now != record.Sources { // scenarios compile at any step
+		fmt.Fprintln(r.out, "\nThe sources changed during this run, so it does not count for make qualify.")
+		record.Modified, record.Sources = true, ""
+	}
+	if err := errors.Join(record.write("."), r.table.writeStatus(".")); err != nil {
+		return errors.Join(result, err)
+	}
+	fmt.Fprintf(r.out, "\nWrote %s and %s; commit them.\n", recordPath(".", s.Name), statusPath)
+	return result
 }

@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ func checkout(t *testing.T, files map[string]string) {
 	t.Setenv("GOTMPDIR", t.TempDir()) // a go command that is stopped leaves its files
 	t.Chdir(t.TempDir())
 	write(t, "go.mod", "module roost\n\ngo 1.26\n")
+	write(t, statusPath, "")
 	for name, text := range files {
 		write(t, name, text)
 	}
@@ -104,6 +106,9 @@ func TestSoak(t *testing.T) {
 	soak(passed, false)
 	write(t, "p/broken", "")
 	soak(failed, true)
+	if page, _ := os.ReadFile(statusPath); !regexp.MustCompile(`long.*failed.*modified.*\n.*no record`).Match(page) {
+		t.Errorf("the status page is\n%s", page)
+	}
 
 	commit(t)
 	var out strings.Builder

@@ -30,6 +30,7 @@ type Record struct {
 	Scenario string    `json:"scenario"`
 	Commit   string    `json:"commit"`
 	Modified bool      `json:"modified,omitempty"` // the checkout had uncommitted changes
+	Sources  string    `json:"sources,omitempty"`  // see sourcesDigest; empty if they changed during the run
 	Date     time.Time `json:"date"`               // of the start
 	Machine  string    `json:"machine"`
 	Seed     uint64    `json:"seed"`
@@ -50,8 +51,12 @@ func newRecord(root, name string, seed uint64) (*Record, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot find the commit for the record; run in a clone: %w", err)
 	}
+	sources, err := sourcesDigest(root)
+	if err != nil {
+		return nil, err
+	}
 	changed, err := changedFiles(root, "HEAD")
-	return &Record{Scenario: name, Commit: commit, Modified: len(changed) > 0,
+	return &Record{Scenario: name, Commit: commit, Modified: len(changed) > 0, Sources: sources,
 		Date: time.Now().UTC().Truncate(time.Second), Machine: machine(), Seed: seed}, err
 }
 

@@ -1,408 +1,448 @@
-# The table of scenarios. A test belongs to one by scenario.Require or e2e.New.
+# The scenarios, by feature. A test belongs to one by scenario.Require or e2e.New.
 #
-#   tier      the target of the Makefile that runs it: run, test or soak. make soak NAME=... runs any.
+#   tier      the target of the Makefile that runs it. make soak NAME=... runs any.
+#               run      has no limit: it ends when there is no progress
+#               test     packages first, then the others side by side
+#               qualify  a release needs it, and also those of run and test
+#               soak     runs on request
+#   where     process, containers, VM or upstream; see docs/design/test-status.md, which make docs generates
 #   limit     on two idle CPUs without KVM; at most an hour. On a busy computer the time counts less.
 #   needs     Debian packages to install, beyond those of make host
 #   programs  sets of programs.yaml to unpack
 #   after     a scenario that must pass first, in the same run; its time does not count
 #   tests     each must pass; without any, all tests of the packages run
 
-# make run, which has no limit: it ends when there is no progress
-- {name: demo, tier: run,
-   packages: [./test/e2e/boot], tests: [TestDemo],
-   shows: "the main job: network boot with Secure Boot, discovery, installation, update, rollback"}
+- feature: All packages, and a basic site
+  scenarios:
+  - {name: packages, tier: test, where: process, limit: 40m,
+     needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, python3],
+     programs: [bmc, monitoring, postgresql, registry, samba, smartmontools],
+     packages: [./test/site, ./test/quorum, ./...], # the slowest first
+     shows: "the tests of all packages, and the power-cut model"}
+  - {name: alarms, tier: test, where: process, limit: 10m, needs: *tools, after: packages,
+     packages: [./test], tests: [TestAlarmsAreRaised],
+     shows: "those tests have seen each kind of alarm raised"}
+  - {name: site, tier: test, where: containers, limit: 40m,
+     needs: &browser [chromium-headless-shell, fonts-dejavu-core, libnss3-tools],
+     packages: [./test/e2e/site], tests: [TestSite],
+     shows: "containers: console, update, rollback, health gate, failover, restore"}
+  - {name: race, tier: qualify, where: process, limit: 60m,
+     needs: [gcc, libc6-dev], race: true, programs: [monitoring, smartmontools],
+     packages: [./appliance/store, ./appliance/control, ./appliance/manager/service/quorum, ./test/quorum,
+                ./appliance/manager/fault/..., ./pxe/...],
+     shows: "store, control, quorum, fault and pxe with the race detector"}
 
-# make test: the packages, with the slowest first; then the others side by side
-- {name: packages, tier: test, limit: 40m, needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, python3],
-   programs: [bmc, monitoring, postgresql, registry, samba, smartmontools],
-   packages: [./test/site, ./test/quorum, ./...],
-   shows: "the tests of all packages, and the power-cut model"}
-- {name: alarms, tier: test, limit: 10m, needs: *tools, after: packages,
-   packages: [./test], tests: [TestAlarmsAreRaised],
-   shows: "those tests have seen each kind of alarm raised"}
-- {name: netboot, tier: test, limit: 50m,
-   packages: [./test/e2e/boot], tests: [TestNetworkBoot],
-   shows: "a VM boots from the network with Secure Boot, is installed as a worker and updated"}
-- {name: site, tier: test, limit: 40m, needs: &browser [chromium-headless-shell, fonts-dejavu-core, libnss3-tools],
-   packages: [./test/e2e/site], tests: [TestSite],
-   shows: "containers: console, update, rollback, health gate, failover, restore"}
-- {name: ceph-cluster, tier: test, limit: 30m, needs: [s3cmd],
-   packages: [./test/e2e/cluster], tests: [TestCeph],
-   shows: "three hosts make Ceph redundant, and the first loses its power under writes"}
+- feature: Network boot and installation
+  scenarios:
+  - {name: demo, tier: run, where: VM,
+     packages: [./test/e2e/boot], tests: [TestDemo],
+     shows: "the main job: network boot with Secure Boot, discovery, installation, update, rollback"}
+  - {name: netboot, tier: test, where: VM, limit: 50m,
+     packages: [./test/e2e/boot], tests: [TestNetworkBoot],
+     shows: "a VM boots from the network with Secure Boot, is installed as a worker and updated"}
+  - {name: vm-site, tier: qualify, where: VM, limit: 60m,
+     packages: [./test/e2e/boot], tests: [TestVirtualSite],
+     shows: "two VMs: seed, update, bad releases on the controller"}
+  - {name: vm-fleet, tier: soak, where: VM, limit: 60m,
+     packages: [./test/e2e/boot], tests: [TestManyMachines],
+     shows: "up to eight VMs are discovered at once, and one with BIOS"}
+  - {name: media, tier: soak, where: VM, limit: 30m,
+     packages: [./test/e2e/boot], tests: [TestMedia],
+     shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image"}
+  - {name: firmware, tier: soak, where: VM, limit: 30m,
+     packages: [./pxe, ./appliance/lab, ./test/powercut],
+     tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader, TestCutLoader,
+             TestFirmwareIPv6],
+     shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
 
-# The hub
-- {name: hub-fleet, tier: soak, limit: 30m,
-   packages: [./appliance/hub], tests: [TestBadReleases],
-   shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
-- {name: hub-postgresql, tier: soak, limit: 60m, needs: *browser, programs: [postgresql],
-   packages: [./appliance/hub],
-   shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
-- {name: hub-pages, tier: soak, limit: 20m, needs: *browser,
-   packages: [./appliance/hub], tests: [TestBrowser],
-   shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and with none"}
-- {name: hub-oidc, tier: soak, limit: 10m, needs: *browser, programs: [glewlwyd],
-   packages: [./appliance/hub], tests: [TestRealIssuer],
-   shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
-- {name: hub, tier: soak, limit: 60m, programs: [servers],
-   packages: [./test/e2e/site], tests: [TestHub],
-   shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the uplink"}
-- {name: hub-sites, tier: soak, limit: 60m,
-   packages: [./test/e2e/site], tests: [TestFleet],
-   shows: "three container sites behind NAT and proxies, on a bad link, beside 2,000 simulated: good and bad releases"}
-- {name: hub-vm, tier: soak, limit: 60m,
-   packages: [./test/e2e/site], tests: [TestHubWithVM],
-   shows: "a site of one VM: a campaign stops at a release that hangs in three ways, and the site returns"}
+- feature: Updates and rollback
+  scenarios:
+  - {name: vm-rollback, tier: qualify, where: VM, limit: 60m,
+     packages: [./test/e2e/boot], tests: [TestBadReleases],
+     shows: "a VM refuses bad releases, and returns after a gate or a panic"}
+  - {name: verity, tier: qualify, where: VM, limit: 30m,
+     packages: [./test/e2e/site], tests: [TestVerity],
+     shows: "a damaged block of a VM's running slot is refused, and is an alarm"}
+  - {name: power-cuts, tier: soak, where: VM, limit: 60m,
+     packages: [./test/e2e/boot], tests: [TestPowerCuts],
+     shows: "power cuts during a recorded update; 40 of the disks are booted"}
+  - {name: power-cut-model, tier: soak, where: process, limit: 45m,
+     packages: [./test/powercut], tests: [TestUpdatePowerCut],
+     shows: "200 torn states of the disk for each flush of an update"}
+  - {name: updater-crashes, tier: soak, where: process, limit: 60m,
+     packages: [./updater], tests: [TestPowerCutAnywhere],
+     shows: "a power cut at every pair of durable operations of the updater"}
+  - {name: delta, tier: qualify, where: containers, limit: 20m,
+     packages: [./test/e2e/site], tests: [TestDelta],
+     shows: "containers: a push and an update by delta; staging; a canary and its soak"}
+  - {name: recipes, tier: soak, where: VM, limit: 40m,
+     packages: [./test/e2e/site], tests: [TestRecipes],
+     shows: "a VM changes its recipe, is left out of an update, and rolls back"}
+  - {name: mixed-releases, tier: qualify, where: containers, limit: 40m,
+     packages: [./test/e2e/site], tests: [TestMixedReleases],
+     shows: "three controllers of the previous release are updated one by one, and roll back"}
+  - {name: upgrade, tier: soak, where: VM, limit: 60m,
+     packages: [./test/e2e/site], tests: [TestUpgrade],
+     shows: "a VM of the first release is updated, and gets two more controllers"}
 
-# Virtual machines
-- {name: media, tier: soak, limit: 30m,
-   packages: [./test/e2e/boot], tests: [TestMedia],
-   shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image"}
-- {name: addons, tier: soak, limit: 30m,
-   packages: [./test/e2e/boot], tests: [TestAddons],
-   shows: "kernel add-ons: a VM with Secure Boot loads signed ones only, and survives a fatal one; a site selects them"}
-- {name: vm-site, tier: soak, limit: 60m,
-   packages: [./test/e2e/boot], tests: [TestVirtualSite],
-   shows: "two VMs: seed, update, bad releases on the controller"}
-- {name: ipv6, tier: soak, limit: 30m,
-   packages: [./test/e2e/boot], tests: [TestIPv6],
-   shows: "a network without IPv4: three controllers, a failover, and a VM that boots and joins"}
-- {name: vm-learner, tier: soak, limit: 60m,
-   packages: [./test/e2e/boot], tests: [TestVirtualLearner],
-   shows: "a VM boots from the network with Secure Boot, becomes a controller and is updated"}
-- {name: vm-controllers, tier: soak, limit: 60m,
-   packages: [./test/e2e/boot], tests: [TestVirtualControllers],
-   shows: "two VMs join as controllers, take over after a power cut, and are updated in turn"}
-- {name: vm-rollback, tier: soak, limit: 60m,
-   packages: [./test/e2e/boot], tests: [TestBadReleases],
-   shows: "a VM refuses bad releases, and returns after a gate or a panic"}
-- {name: vm-fleet, tier: soak, limit: 60m,
-   packages: [./test/e2e/boot], tests: [TestManyMachines],
-   shows: "up to eight VMs are discovered at once, and one with BIOS"}
-- {name: power-cuts, tier: soak, limit: 60m,
-   packages: [./test/e2e/boot], tests: [TestPowerCuts],
-   shows: "power cuts during a recorded update; 40 of the disks are booted"}
-- {name: realtime, tier: soak, limit: 40m,
-   packages: [./test/e2e/boot], tests: [TestRealtime],
-   shows: "a VM with the real-time kernel divides its CPUs and memory"}
+- feature: Kernels and platforms
+  scenarios:
+  - {name: addons, tier: soak, where: VM, limit: 30m,
+     packages: [./test/e2e/boot], tests: [TestAddons],
+     shows: "kernel add-ons: a VM with Secure Boot loads signed ones only, and survives a fatal one; a site selects them"}
+  - {name: realtime, tier: soak, where: VM, limit: 40m,
+     packages: [./test/e2e/boot], tests: [TestRealtime],
+     shows: "a VM with the real-time kernel divides its CPUs and memory"}
+  - {name: backports, tier: soak, where: VM, limit: 50m,
+     packages: [./test/e2e/site], tests: [TestBackports],
+     shows: "a VM and a container are updated to the backports kernel; the VM rolls back"}
+  - {name: debian-14, tier: soak, where: VM, limit: 50m,
+     packages: [./test/e2e/site], tests: [TestNextSuite],
+     shows: "a VM and a container are updated to Debian 14; the VM rolls back"}
+  - {name: arm64, tier: soak, where: VM, limit: 60m, needs: [qemu-system-arm, qemu-efi-aarch64],
+     packages: [./test/e2e/site], tests: [TestArm64],
+     shows: "an emulated Arm machine is discovered, installed and updated in a site on amd64"}
 
-# Roost's control plane
-- {name: hosts, tier: soak, limit: 30m,
-   packages: [./test/e2e/site], tests: [TestHosts],
-   shows: "containers: power cut, ordered restart, lost store, crashing daemon"}
-- {name: bmc, tier: soak, limit: 20m,
-   packages: [./test/e2e/site], tests: [TestBMC],
-   shows: "containers with Redfish BMCs: identity, sensors, power, reinstallation, fencing of one of two hosts"}
-- {name: controllers, tier: soak, limit: 40m,
-   packages: [./test/e2e/site], tests: [TestControllers],
-   shows: "three controllers: quorum loss, handover, update, replacement"}
-- {name: witness, tier: soak, limit: 40m,
-   packages: [./test/e2e/site], tests: [TestWitness],
-   shows: "two controllers and a witness, also in a storm of alarms"}
-- {name: recovery, tier: soak, limit: 40m,
-   packages: [./test/e2e/site], tests: [TestRecovery],
-   shows: "recovery from one controller, and from a backup on blank machines"}
-- {name: console, tier: soak, limit: 40m, needs: *browser,
-   packages: [./test/e2e/site], tests: [TestConsole],
-   shows: "a site is run from a browser, by keys alone"}
-- {name: faults, tier: soak, limit: 40m,
-   packages: [./test/e2e/site], tests: [TestFaults],
-   shows: "faults in containers raise their alarms, which end with them"}
-- {name: settings, tier: soak, limit: 30m, programs: [servers],
-   packages: [./test/e2e/site], tests: [TestSettings],
-   shows: "proxy, CAs, time zone, sysctl, PTP and syslog are applied and undone"}
-- {name: services, tier: soak, limit: 30m,
-   packages: [./test/e2e/site], tests: [TestServices],
-   shows: "service groups move on request, for a lock or a restart, and when a check or a host fails"}
-- {name: kernel-faults, tier: soak, limit: 60m,
-   packages: [./test/e2e/site], tests: [TestKernelFaults],
-   shows: "the same for disks, memory, links and a panic of a VM"}
-- {name: verity, tier: soak, limit: 30m,
-   packages: [./test/e2e/site], tests: [TestVerity],
-   shows: "a damaged block of a VM's running slot is refused, and is an alarm"}
-- {name: subnets, tier: soak, limit: 30m,
-   packages: [./test/e2e/site], tests: [TestSubnets],
-   shows: "a running site adopts subnets; a mistake stops at one host; a new host with a wrong network is repaired"}
-- {name: rack, tier: soak, limit: 60m, programs: [openvswitch],
-   packages: [./test/e2e/site], tests: [TestRack],
-   shows: "VMs with two bonds and four VLANs behind Open vSwitch: installation, pulled cables, a wrong VLAN"}
-- {name: fencing, tier: soak, limit: 30m,
-   packages: [./test/e2e/site], tests: [TestFencing],
-   shows: "an exclusive service moves after each proof, and never runs twice; a switch failure restarts nothing"}
-- {name: fencing-nemesis, tier: soak, limit: 30m,
-   packages: [./test/e2e/site], tests: [TestFencingNemesis],
-   shows: "seeded faults of two networks: no fence while one works, and never two owners"}
-- {name: fencing-vm, tier: soak, limit: 40m,
-   packages: [./test/e2e/site], tests: [TestWatchdog],
-   shows: "the watchdog of an armed VM passes between systemd and the guard, and resets it when the guard hangs"}
-- {name: fencing-load, tier: soak, limit: 40m,
-   packages: [./test/e2e/site], tests: [TestLeasesUnderLoad],
-   shows: "no host loses its lease with four busy processes for each CPU"}
-- {name: cut-off, tier: soak, limit: 30m,
-   packages: [./test/e2e/site], tests: [TestCutOff],
-   shows: "a host returns from an address that cuts it off from its site"}
-- {name: addresses, tier: soak, limit: 30m,
-   packages: [./test/e2e/site], tests: [TestAddresses],
-   shows: "one controller, then three and a worker move to another subnet and back; a controller changes its address"}
-- {name: two-networks, tier: soak, limit: 20m,
-   packages: [./test/e2e/site], tests: [TestTwoNetworks],
-   shows: "the first NIC of a worker, of the leader, then the first switch fails: no host goes offline"}
-- {name: quiet, tier: soak, limit: 50m,
-   packages: [./test/e2e/site], tests: [TestQuiet],
-   shows: "an idle site: no restart, no failover, no alarm, an hourly backup"}
-- {name: upgrade, tier: soak, limit: 60m,
-   packages: [./test/e2e/site], tests: [TestUpgrade],
-   shows: "a VM of the first release is updated, and gets two more controllers"}
-- {name: mixed-releases, tier: soak, limit: 40m,
-   packages: [./test/e2e/site], tests: [TestMixedReleases],
-   shows: "three controllers of the previous release are updated one by one, and roll back"}
-- {name: recipes, tier: soak, limit: 40m,
-   packages: [./test/e2e/site], tests: [TestRecipes],
-   shows: "a VM changes its recipe, is left out of an update, and rolls back"}
-- {name: delta, tier: soak, limit: 20m,
-   packages: [./test/e2e/site], tests: [TestDelta],
-   shows: "containers: a push and an update by delta; staging; a canary and its soak"}
-- {name: backports, tier: soak, limit: 50m,
-   packages: [./test/e2e/site], tests: [TestBackports],
-   shows: "a VM and a container are updated to the backports kernel; the VM rolls back"}
-- {name: debian-14, tier: soak, limit: 50m,
-   packages: [./test/e2e/site], tests: [TestNextSuite],
-   shows: "a VM and a container are updated to Debian 14; the VM rolls back"}
-- {name: arm64, tier: soak, limit: 60m, needs: [qemu-system-arm, qemu-efi-aarch64],
-   packages: [./test/e2e/site], tests: [TestArm64],
-   shows: "an emulated Arm machine is discovered, installed and updated in a site on amd64"}
+- feature: Hosts and BMCs
+  scenarios:
+  - {name: hosts, tier: qualify, where: containers, limit: 30m,
+     packages: [./test/e2e/site], tests: [TestHosts],
+     shows: "containers: power cut, ordered restart, lost store, crashing daemon"}
+  - {name: bmc, tier: qualify, where: containers, limit: 20m,
+     packages: [./test/e2e/site], tests: [TestBMC],
+     shows: "containers with Redfish BMCs: identity, sensors, power, reinstallation, fencing of one of two hosts"}
+  - {name: settings, tier: soak, where: containers, limit: 30m, programs: [servers],
+     packages: [./test/e2e/site], tests: [TestSettings],
+     shows: "proxy, CAs, time zone, sysctl, PTP and syslog are applied and undone"}
 
-# Kubernetes and its volumes
-- {name: kubernetes-build, tier: soak, limit: 60m,
-   packages: [./test/e2e/kubernetes], tests: [TestBuild],
-   shows: "the recipe kubernetes builds; the first run compiles Kubernetes"}
-- {name: kubernetes, tier: soak, limit: 30m, after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestKubernetes],
-   shows: "a container: service, network policy, metrics, power cut"}
-- {name: hub-reach, tier: soak, limit: 30m, after: kubernetes-build,
-   needs: [chromium-headless-shell, fonts-dejavu-core, openssh-client],
-   packages: [./test/e2e/kubernetes], tests: [TestThroughHub],
-   shows: "kubectl, OpenSSH and Chromium reach a container site through the hub, and only while it runs"}
-- {name: kubernetes-busy, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestBusy],
-   shows: "three controllers with a busy Kubernetes and 200 simulated hosts"}
-- {name: kubernetes-upgrade, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
-   shows: "a cluster of the first release is updated, and gets two more controllers"}
-- {name: kubernetes-kernels, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestKernels],
-   shows: "a VM with Kubernetes is updated to another kernel, and back"}
-- {name: kubernetes-realtime, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestRealtimePods],
-   shows: "a pod in a VM has a CPU and huge pages of its own"}
-- {name: devices-host, tier: soak, limit: 30m,
-   packages: [./test/e2e/kubernetes], tests: [TestHostDevices],
-   shows: "a VM without Kubernetes creates virtual functions, binds and releases drivers, and refuses bad devices"}
-- {name: devices, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestDevices],
-   shows: "testpmd in a pod forwards between two virtual functions, also after a power cut; an accelerator reaches it"}
-- {name: claims, tier: soak, limit: 50m, needs: [ceph-fuse, curl, s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestClaims],
-   shows: "a container: claims in Ceph, a shared volume, ordered restarts"}
-- {name: volumes, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestVolumes],
-   shows: "a pod in a VM keeps its encrypted volume through a power cut"}
-- {name: volumes-update, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestVolumeUpdate],
-   shows: "the same through an update to another kernel, and back"}
-- {name: volumes-shared, tier: soak, limit: 60m, needs: [ceph-fuse, curl, s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/kubernetes], tests: [TestSharedVolume],
-   shows: "two pods in a VM share a volume"}
+- feature: Controllers, failover and recovery
+  scenarios:
+  - {name: controllers, tier: qualify, where: containers, limit: 40m,
+     packages: [./test/e2e/site], tests: [TestControllers],
+     shows: "three controllers: quorum loss, handover, update, replacement"}
+  - {name: witness, tier: qualify, where: containers, limit: 40m,
+     packages: [./test/e2e/site], tests: [TestWitness],
+     shows: "two controllers and a witness, also in a storm of alarms"}
+  - {name: recovery, tier: qualify, where: containers, limit: 40m,
+     packages: [./test/e2e/site], tests: [TestRecovery],
+     shows: "recovery from one controller, and from a backup on blank machines"}
+  - {name: vm-learner, tier: soak, where: VM, limit: 60m,
+     packages: [./test/e2e/boot], tests: [TestVirtualLearner],
+     shows: "a VM boots from the network with Secure Boot, becomes a controller and is updated"}
+  - {name: vm-controllers, tier: soak, where: VM, limit: 60m,
+     packages: [./test/e2e/boot], tests: [TestVirtualControllers],
+     shows: "two VMs join as controllers, take over after a power cut, and are updated in turn"}
+  - {name: quiet, tier: soak, where: containers, limit: 50m,
+     packages: [./test/e2e/site], tests: [TestQuiet],
+     shows: "an idle site: no restart, no failover, no alarm, an hourly backup"}
+  - {name: nemesis, tier: soak, where: process, limit: 40m,
+     packages: [./test/quorum], tests: [TestNemesis],
+     shows: "three controllers under 25 minutes of faults lose no acknowledged write"}
+  - {name: nemesis-witness, tier: soak, where: process, limit: 40m,
+     packages: [./test/quorum], tests: [TestNemesisWithWitness],
+     shows: "the same for two controllers and a witness"}
 
-# Ceph and OpenStack
-- {name: ceph, tier: soak, limit: 40m, needs: [ceph-fuse, curl, s3cmd],
-   packages: [./test/e2e/ceph], tests: [TestCeph],
-   shows: "a container: block devices, file system, S3, power cut, disk changes"}
-- {name: ceph-upgrade, tier: soak, limit: 60m, needs: [ceph-fuse, curl, s3cmd],
-   packages: [./test/e2e/ceph], tests: [TestUpgrade],
-   shows: "a container with data goes from Ceph 18 to 20: a failed gate, an undo, a power cut, no rollback afterwards"}
-- {name: openstack, tier: soak, limit: 50m, needs: [chromium, libnss3-tools],
-   packages: [./test/e2e/openstack], tests: [TestOpenStack],
-   shows: "a container: the control plane and its dashboard"}
-- {name: openstack-ceph, tier: soak, limit: 50m,
-   packages: [./test/e2e/openstack], tests: [TestStorage],
-   shows: "a container: images and volumes in Ceph"}
-- {name: openstack-compute, tier: soak, limit: 60m, needs: [curl],
-   packages: [./test/e2e/openstack], tests: [TestCompute],
-   shows: "a container runs a VM, which is reached from outside"}
-- {name: openstack-volumes, tier: soak, limit: 60m,
-   packages: [./test/e2e/openstack], tests: [TestComputeVolumes],
-   shows: "a container runs a VM from a volume in Ceph"}
-- {name: all-in-one, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./test/e2e/openstack], tests: [TestAllInOne],
-   shows: "a container with all components: power cut, update, rollback"}
+- feature: Networks
+  scenarios:
+  - {name: subnets, tier: soak, where: containers, limit: 30m,
+     packages: [./test/e2e/site], tests: [TestSubnets],
+     shows: "a running site adopts subnets; a mistake stops at one host; a new host with a wrong network is repaired"}
+  - {name: rack, tier: qualify, where: VM, limit: 60m, programs: [openvswitch],
+     packages: [./test/e2e/site], tests: [TestRack],
+     shows: "VMs with two bonds and four VLANs behind Open vSwitch: installation, pulled cables, a wrong VLAN"}
+  - {name: cut-off, tier: soak, where: containers, limit: 30m,
+     packages: [./test/e2e/site], tests: [TestCutOff],
+     shows: "a host returns from an address that cuts it off from its site"}
+  - {name: addresses, tier: soak, where: containers, limit: 30m,
+     packages: [./test/e2e/site], tests: [TestAddresses],
+     shows: "one controller, then three and a worker move to another subnet and back; a controller changes its address"}
+  - {name: two-networks, tier: qualify, where: containers, limit: 20m,
+     packages: [./test/e2e/site], tests: [TestTwoNetworks],
+     shows: "the first NIC of a worker, of the leader, then the first switch fails: no host goes offline"}
+  - {name: ipv6, tier: soak, where: VM, limit: 30m,
+     packages: [./test/e2e/boot], tests: [TestIPv6],
+     shows: "a network without IPv4: three controllers, a failover, and a VM that boots and joins"}
 
-# OpenStack on three hosts
-- {name: cloud, tier: soak, limit: 60m,
-   packages: [./test/e2e/cluster], tests: [TestCloud],
-   shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated; the control plane fails over"}
-- {name: cloud-update, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestCloudUpdate],
-   shows: "three hosts with all components are updated while a VM keeps a TCP stream and pods write to volumes"}
-- {name: cloud-faults, tier: soak, limit: 60m, needs: [chromium, libnss3-tools],
-   packages: [./test/e2e/cluster], tests: [TestCloudFaults],
-   shows: "a cloud of the previous release grows through power cuts; migrations that stall or lose a host; a full Ceph"}
-- {name: cloud-undo, tier: soak, limit: 60m,
-   packages: [./test/e2e/cluster], tests: [TestCloudUndo],
-   shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series is undone"}
-- {name: cloud-restore, tier: soak, limit: 60m,
-   packages: [./test/e2e/cluster], tests: [TestCloudRestore],
-   shows: "backups restore OpenStack's databases on one host and on three, and after the loss of their volume"}
+- feature: Alarms and the web console
+  scenarios:
+  - {name: faults, tier: soak, where: containers, limit: 40m,
+     packages: [./test/e2e/site], tests: [TestFaults],
+     shows: "faults in containers raise their alarms, which end with them"}
+  - {name: kernel-faults, tier: soak, where: VM, limit: 60m,
+     packages: [./test/e2e/site], tests: [TestKernelFaults],
+     shows: "the same for disks, memory, links and a panic of a VM"}
+  - {name: alarm-model, tier: soak, where: process, limit: 45m,
+     packages: [./appliance/manager/fault], tests: [TestModel],
+     shows: "2000 rounds of the model of alarms"}
+  - {name: console, tier: soak, where: containers, limit: 40m, needs: *browser,
+     packages: [./test/e2e/site], tests: [TestConsole],
+     shows: "a site is run from a browser, by keys alone"}
+  - {name: console-pages, tier: soak, where: process, limit: 20m, needs: *browser,
+     packages: [./appliance/console], tests: [TestPages],
+     shows: "accessibility and layout of every page of the console, for five sites"}
 
-# Devices of OpenStack
-- {name: cloud-devices, tier: soak, limit: 60m,
-   packages: [./test/e2e/cluster], tests: [TestCloudDevices],
-   shows: "a hypervisor in a VM gives an accelerator, an SR-IOV port and a CPU to a nested guest, which sees both devices"}
-- {name: cloud-dpdk, tier: soak, limit: 30m, needs: [iputils-ping],
-   packages: [./test/e2e/cluster], tests: [TestCloudDPDK],
-   shows: "a container runs Open vSwitch on DPDK: a VM with huge pages responds to a ping through vhost-user"}
-- {name: cloud-dpdk-uplink, tier: soak, limit: 60m,
-   packages: [./test/e2e/cluster], tests: [TestCloudDPDKUplink],
-   shows: "the switch of a hypervisor in a VM takes a NIC through vfio, and has a link"}
+- feature: Service groups and fencing
+  scenarios:
+  - {name: services, tier: qualify, where: containers, limit: 30m,
+     packages: [./test/e2e/site], tests: [TestServices],
+     shows: "service groups move on request, for a lock or a restart, and when a check or a host fails"}
+  - {name: services-postgres, tier: soak, where: containers, limit: 45m,
+     packages: [./test/e2e/cluster], tests: [TestPostgres],
+     shows: "PostgreSQL on a volume loses no row in a move, a power cut, a cut cable and a hang"}
+  - {name: fencing, tier: qualify, where: containers, limit: 30m,
+     packages: [./test/e2e/site], tests: [TestFencing],
+     shows: "an exclusive service moves after each proof, and never runs twice; a switch failure restarts nothing"}
+  - {name: fencing-nemesis, tier: soak, where: containers, limit: 30m,
+     packages: [./test/e2e/site], tests: [TestFencingNemesis],
+     shows: "seeded faults of two networks: no fence while one works, and never two owners"}
+  - {name: fencing-vm, tier: soak, where: VM, limit: 40m,
+     packages: [./test/e2e/site], tests: [TestWatchdog],
+     shows: "the watchdog of an armed VM passes between systemd and the guard, and resets it when the guard hangs"}
+  - {name: fencing-load, tier: soak, where: containers, limit: 40m,
+     packages: [./test/e2e/site], tests: [TestLeasesUnderLoad],
+     shows: "no host loses its lease with four busy processes for each CPU"}
 
-# Kubernetes and Ceph on three hosts
-- {name: cluster, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestPower],
-   shows: "power cuts of each host and of all, under writes to volumes, S3 and Kubernetes"}
-- {name: services-postgres, tier: soak, limit: 45m,
-   packages: [./test/e2e/cluster], tests: [TestPostgres],
-   shows: "PostgreSQL on a volume loses no row in a move, a power cut, a cut cable and a hang"}
-- {name: cluster-cables, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestCables],
-   shows: "the same with cables"}
-- {name: cluster-move, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestMove],
-   shows: "Kubernetes and Ceph on three hosts move to other subnets while clients write"}
-- {name: ceph-move, tier: soak, limit: 30m, needs: [s3cmd],
-   packages: [./test/e2e/cluster], tests: [TestMoveAlone],
-   shows: "the only monitor of Ceph moves to another subnet"}
-- {name: cluster-volumes, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestVolumes],
-   shows: "a volume moves by Ceph's lock and after host forget; the old writer is fenced"}
-- {name: cluster-fence, tier: soak, limit: 30m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestFence],
-   shows: "a host without a cable is fenced, its pod moves with its volume, and the host returns by itself"}
-- {name: cluster-shutdown, tier: soak, limit: 45m,
-   packages: [./test/e2e/cluster], tests: [TestShutdown],
-   shows: "three hosts with Ceph and PostgreSQL shut down in order, also with a failover, and return unattended"}
-- {name: cluster-shutdown-pods, tier: soak, limit: 45m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestShutdownOfPods],
-   shows: "the same pods return after a shutdown of the site, with all records of their volumes"}
-- {name: cluster-update, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestUpdate],
-   shows: "a rolling update of three hosts fails no request to a service"}
-- {name: cluster-grow, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestGrow],
-   shows: "one host of the previous release grows to three, and is forgotten"}
-- {name: cluster-vm, tier: soak, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestVirtualHost],
-   shows: "a VM beside three containers: the kernel's Ceph clients, unflushed writes, a wrong clock"}
-- {name: cluster-quickstart, tier: soak, limit: 40m, after: kubernetes-build,
-   packages: [./test/e2e/cluster], tests: [TestQuickStart],
-   shows: "the quick start's cloud of three hosts, typed as the page shows it"}
-- {name: ceph-replace, tier: soak, limit: 60m, needs: [s3cmd],
-   packages: [./test/e2e/cluster], tests: [TestReplace],
-   shows: "a disk and every host are replaced, with a power cut in each operation"}
-- {name: ceph-faults, tier: soak, limit: 60m, needs: [s3cmd],
-   packages: [./test/e2e/cluster], tests: [TestFaults],
-   shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}
+- feature: Kubernetes
+  scenarios:
+  - {name: kubernetes-build, tier: soak, where: process, limit: 60m,
+     packages: [./test/e2e/kubernetes], tests: [TestBuild],
+     shows: "the recipe kubernetes builds; the first run compiles Kubernetes"}
+  - {name: kubernetes, tier: soak, where: containers, limit: 30m, after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestKubernetes],
+     shows: "a container: service, network policy, metrics, power cut"}
+  - {name: kubernetes-busy, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestBusy],
+     shows: "three controllers with a busy Kubernetes and 200 simulated hosts"}
+  - {name: kubernetes-upgrade, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
+     shows: "a cluster of the first release is updated, and gets two more controllers"}
+  - {name: kubernetes-kernels, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestKernels],
+     shows: "a VM with Kubernetes is updated to another kernel, and back"}
+  - {name: kubernetes-realtime, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestRealtimePods],
+     shows: "a pod in a VM has a CPU and huge pages of its own"}
 
-# Long tests of packages
-- {name: race, tier: soak, limit: 60m, needs: [gcc, libc6-dev], race: true, programs: [monitoring, smartmontools],
-   packages: [./appliance/store, ./appliance/control, ./appliance/manager/service/quorum, ./test/quorum, ./appliance/manager/fault/..., ./pxe/...],
-   shows: "store, control, quorum, fault and pxe with the race detector"}
-- {name: firmware, tier: soak, limit: 30m,
-   packages: [./pxe, ./appliance/lab, ./test/powercut],
-   tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader, TestCutLoader,
-           TestFirmwareIPv6],
-   shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
-- {name: power-cut-model, tier: soak, limit: 45m,
-   packages: [./test/powercut], tests: [TestUpdatePowerCut],
-   shows: "200 torn states of the disk for each flush of an update"}
-- {name: updater-crashes, tier: soak, limit: 60m,
-   packages: [./updater], tests: [TestPowerCutAnywhere],
-   shows: "a power cut at every pair of durable operations of the updater"}
-- {name: nemesis, tier: soak, limit: 40m,
-   packages: [./test/quorum], tests: [TestNemesis],
-   shows: "three controllers under 25 minutes of faults lose no acknowledged write"}
-- {name: nemesis-witness, tier: soak, limit: 40m,
-   packages: [./test/quorum], tests: [TestNemesisWithWitness],
-   shows: "the same for two controllers and a witness"}
-- {name: alarm-model, tier: soak, limit: 45m,
-   packages: [./appliance/manager/fault], tests: [TestModel],
-   shows: "2000 rounds of the model of alarms"}
-- {name: console-pages, tier: soak, limit: 20m, needs: *browser,
-   packages: [./appliance/console], tests: [TestPages],
-   shows: "accessibility and layout of every page of the console, for five sites"}
-- {name: csi-sanity, tier: soak, limit: 20m,
-   packages: [./appliance/component/volume], tests: [TestSanity],
-   shows: "the conformance suite of CSI against the volume driver"}
-- {name: cosign, tier: soak, limit: 30m,
-   packages: [./images/depot], tests: [TestCosignVerifies],
-   shows: "cosign verifies a release"}
+- feature: Volumes of pods
+  scenarios:
+  - {name: claims, tier: soak, where: containers, limit: 50m, needs: [ceph-fuse, curl, s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestClaims],
+     shows: "a container: claims in Ceph, a shared volume, ordered restarts"}
+  - {name: volumes, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestVolumes],
+     shows: "a pod in a VM keeps its encrypted volume through a power cut"}
+  - {name: volumes-update, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestVolumeUpdate],
+     shows: "the same through an update to another kernel, and back"}
+  - {name: volumes-shared, tier: soak, where: VM, limit: 60m, needs: [ceph-fuse, curl, s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestSharedVolume],
+     shows: "two pods in a VM share a volume"}
+  - {name: csi-sanity, tier: soak, where: upstream, limit: 20m,
+     packages: [./appliance/component/volume], tests: [TestSanity],
+     shows: "the conformance suite of CSI against the volume driver"}
 
-# The builder
-- {name: first-hour, tier: soak, limit: 60m,
-   packages: [./test/bare], tests: [TestFirstHour],
-   shows: "the quick start with the Debian package, on a bare Debian 12 and 13"}
-- {name: relock, tier: soak, limit: 20m,
-   packages: [./test/e2e], tests: [TestRelock],
-   shows: "the fixture locks a copy again when the mirror has dropped a package"}
-- {name: apt, tier: soak, limit: 60m,
-   packages: [./builder/lock], tests: [TestApt],
-   shows: "the resolver against apt-get, on 437 sets of packages"}
-- {name: toolchain, tier: soak, limit: 20m,
-   packages: [./builder/toolchain, ./builder/program], tests: [TestRealProxy, TestRealToolchain],
-   shows: "a downloaded Go toolchain compiles the same bytes"}
-- {name: reproducible-edge, tier: soak, limit: 45m,
-   packages: [./builder], tests: [TestReproducible],
-   shows: "edge is built twice, once with empty caches, to the same bytes"}
-- {name: reproducible-kube, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./builder], tests: [TestProgramsReproducible],
-   shows: "Kubernetes is compiled with an empty Go cache to the same bytes"}
-- {name: reproducible-programs, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./builder], tests: [TestProgramsReproducible],
-   shows: "the same for the other programs of the recipes"}
-- {name: reproducible-1, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./builder], tests: [TestRecipesReproducible],
-   shows: "the other recipes are built twice to the same bytes, part 1 of 5"}
-- {name: reproducible-2, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./builder], tests: [TestRecipesReproducible],
-   shows: "the other recipes are built twice to the same bytes, part 2 of 5"}
-- {name: reproducible-3, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./builder], tests: [TestRecipesReproducible],
-   shows: "the other recipes are built twice to the same bytes, part 3 of 5"}
-- {name: reproducible-4, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./builder], tests: [TestRecipesReproducible],
-   shows: "the other recipes are built twice to the same bytes, part 4 of 5"}
-- {name: reproducible-5, tier: soak, limit: 60m, after: kubernetes-build,
-   packages: [./builder], tests: [TestRecipesReproducible],
-   shows: "the other recipes are built twice to the same bytes, part 5 of 5"}
-- {name: popular-1, tier: soak, limit: 60m,
-   packages: [./builder], tests: [TestPopularPackages],
-   shows: "an image builds with each of the popular packages, part 1 of 8"}
-- {name: popular-2, tier: soak, limit: 60m,
-   packages: [./builder], tests: [TestPopularPackages],
-   shows: "an image builds with each of the popular packages, part 2 of 8"}
-- {name: popular-3, tier: soak, limit: 60m,
-   packages: [./builder], tests: [TestPopularPackages],
-   shows: "an image builds with each of the popular packages, part 3 of 8"}
-- {name: popular-4, tier: soak, limit: 60m,
-   packages: [./builder], tests: [TestPopularPackages],
-   shows: "an image builds with each of the popular packages, part 4 of 8"}
-- {name: popular-5, tier: soak, limit: 60m,
-   packages: [./builder], tests: [TestPopularPackages],
-   shows: "an image builds with each of the popular packages, part 5 of 8"}
-- {name: popular-6, tier: soak, limit: 60m,
-   packages: [./builder], tests: [TestPopularPackages],
-   shows: "an image builds with each of the popular packages, part 6 of 8"}
-- {name: popular-7, tier: soak, limit: 60m,
-   packages: [./builder], tests: [TestPopularPackages],
-   shows: "an image builds with each of the popular packages, part 7 of 8"}
-- {name: popular-8, tier: soak, limit: 60m,
-   packages: [./builder], tests: [TestPopularPackages],
-   shows: "an image builds with each of the popular packages, part 8 of 8"}
+- feature: Ceph
+  scenarios:
+  - {name: ceph, tier: soak, where: containers, limit: 40m, needs: [ceph-fuse, curl, s3cmd],
+     packages: [./test/e2e/ceph], tests: [TestCeph],
+     shows: "a container: block devices, file system, S3, power cut, disk changes"}
+  - {name: ceph-cluster, tier: test, where: containers, limit: 30m, needs: [s3cmd],
+     packages: [./test/e2e/cluster], tests: [TestCeph],
+     shows: "three hosts make Ceph redundant, and the first loses its power under writes"}
+  - {name: ceph-upgrade, tier: soak, where: containers, limit: 60m, needs: [ceph-fuse, curl, s3cmd],
+     packages: [./test/e2e/ceph], tests: [TestUpgrade],
+     shows: "a container with data goes from Ceph 18 to 20: a failed gate, an undo, a power cut, no rollback afterwards"}
+  - {name: ceph-move, tier: soak, where: containers, limit: 30m, needs: [s3cmd],
+     packages: [./test/e2e/cluster], tests: [TestMoveAlone],
+     shows: "the only monitor of Ceph moves to another subnet"}
+  - {name: ceph-replace, tier: qualify, where: containers, limit: 60m, needs: [s3cmd],
+     packages: [./test/e2e/cluster], tests: [TestReplace],
+     shows: "a disk and every host are replaced, with a power cut in each operation"}
+  - {name: ceph-faults, tier: soak, where: containers, limit: 60m, needs: [s3cmd],
+     packages: [./test/e2e/cluster], tests: [TestFaults],
+     shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}
+
+- feature: Kubernetes and Ceph on three hosts
+  scenarios:
+  - {name: cluster, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestPower],
+     shows: "power cuts of each host and of all, under writes to volumes, S3 and Kubernetes"}
+  - {name: cluster-cables, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestCables],
+     shows: "the same with cables"}
+  - {name: cluster-move, tier: soak, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestMove],
+     shows: "Kubernetes and Ceph on three hosts move to other subnets while clients write"}
+  - {name: cluster-volumes, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestVolumes],
+     shows: "a volume moves by Ceph's lock and after host forget; the old writer is fenced"}
+  - {name: cluster-fence, tier: qualify, where: containers, limit: 30m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestFence],
+     shows: "a host without a cable is fenced, its pod moves with its volume, and the host returns by itself"}
+  - {name: cluster-shutdown, tier: soak, where: containers, limit: 45m,
+     packages: [./test/e2e/cluster], tests: [TestShutdown],
+     shows: "three hosts with Ceph and PostgreSQL shut down in order, also with a failover, and return unattended"}
+  - {name: cluster-shutdown-pods, tier: qualify, where: containers, limit: 45m,
+     needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestShutdownOfPods],
+     shows: "the same pods return after a shutdown of the site, with all records of their volumes"}
+  - {name: cluster-update, tier: soak, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestUpdate],
+     shows: "a rolling update of three hosts fails no request to a service"}
+  - {name: cluster-grow, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestGrow],
+     shows: "one host of the previous release grows to three, and is forgotten"}
+  - {name: cluster-vm, tier: qualify, where: VM, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestVirtualHost],
+     shows: "a VM beside three containers: the kernel's Ceph clients, unflushed writes, a wrong clock"}
+  - {name: cluster-quickstart, tier: soak, where: containers, limit: 40m, after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestQuickStart],
+     shows: "the quick start's cloud of three hosts, typed as the page shows it"}
+
+- feature: OpenStack on one host
+  scenarios:
+  - {name: openstack, tier: soak, where: containers, limit: 50m, needs: [chromium, libnss3-tools],
+     packages: [./test/e2e/openstack], tests: [TestOpenStack],
+     shows: "a container: the control plane and its dashboard"}
+  - {name: openstack-ceph, tier: soak, where: containers, limit: 50m,
+     packages: [./test/e2e/openstack], tests: [TestStorage],
+     shows: "a container: images and volumes in Ceph"}
+  - {name: openstack-compute, tier: soak, where: containers, limit: 60m, needs: [curl],
+     packages: [./test/e2e/openstack], tests: [TestCompute],
+     shows: "a container runs a VM, which is reached from outside"}
+  - {name: openstack-volumes, tier: soak, where: containers, limit: 60m,
+     packages: [./test/e2e/openstack], tests: [TestComputeVolumes],
+     shows: "a container runs a VM from a volume in Ceph"}
+  - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
+     packages: [./test/e2e/openstack], tests: [TestAllInOne],
+     shows: "a container with all components: power cut, update, rollback"}
+
+- feature: OpenStack on three hosts
+  scenarios:
+  - {name: cloud, tier: qualify, where: containers, limit: 60m,
+     packages: [./test/e2e/cluster], tests: [TestCloud],
+     shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated; the control plane fails over"}
+  - {name: cloud-update, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestCloudUpdate],
+     shows: "three hosts with all components are updated while a VM keeps a TCP stream and pods write to volumes"}
+  - {name: cloud-faults, tier: soak, where: containers, limit: 60m, needs: [chromium, libnss3-tools],
+     packages: [./test/e2e/cluster], tests: [TestCloudFaults],
+     shows: "a cloud of the previous release grows through power cuts; migrations that stall or lose a host; a full Ceph"}
+  - {name: cloud-undo, tier: soak, where: containers, limit: 60m,
+     packages: [./test/e2e/cluster], tests: [TestCloudUndo],
+     shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series is undone"}
+  - {name: cloud-restore, tier: qualify, where: containers, limit: 60m,
+     packages: [./test/e2e/cluster], tests: [TestCloudRestore],
+     shows: "backups restore OpenStack's databases on one host and on three, and after the loss of their volume"}
+
+- feature: Devices for pods and VMs
+  scenarios:
+  - {name: devices-host, tier: soak, where: VM, limit: 30m,
+     packages: [./test/e2e/kubernetes], tests: [TestHostDevices],
+     shows: "a VM without Kubernetes creates virtual functions, binds and releases drivers, and refuses bad devices"}
+  - {name: devices, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestDevices],
+     shows: "testpmd in a pod forwards between two virtual functions, also after a power cut; an accelerator reaches it"}
+  - {name: cloud-devices, tier: soak, where: VM, limit: 60m,
+     packages: [./test/e2e/cluster], tests: [TestCloudDevices],
+     shows: "a hypervisor in a VM gives an accelerator, an SR-IOV port and a CPU to a nested guest, which sees both devices"}
+  - {name: cloud-dpdk, tier: soak, where: containers, limit: 30m, needs: [iputils-ping],
+     packages: [./test/e2e/cluster], tests: [TestCloudDPDK],
+     shows: "a container runs Open vSwitch on DPDK: a VM with huge pages responds to a ping through vhost-user"}
+  - {name: cloud-dpdk-uplink, tier: soak, where: VM, limit: 60m,
+     packages: [./test/e2e/cluster], tests: [TestCloudDPDKUplink],
+     shows: "the switch of a hypervisor in a VM takes a NIC through vfio, and has a link"}
+
+- feature: The hub
+  scenarios:
+  - {name: hub-fleet, tier: qualify, where: process, limit: 30m,
+     packages: [./appliance/hub], tests: [TestBadReleases],
+     shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
+  - {name: hub-postgresql, tier: qualify, where: process, limit: 60m, needs: *browser, programs: [postgresql],
+     packages: [./appliance/hub],
+     shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
+  - {name: hub-pages, tier: soak, where: process, limit: 20m, needs: *browser,
+     packages: [./appliance/hub], tests: [TestBrowser],
+     shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and with none"}
+  - {name: hub-oidc, tier: qualify, where: process, limit: 10m, needs: *browser, programs: [glewlwyd],
+     packages: [./appliance/hub], tests: [TestRealIssuer],
+     shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
+  - {name: hub, tier: soak, where: containers, limit: 60m, programs: [servers],
+     packages: [./test/e2e/site], tests: [TestHub],
+     shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the uplink"}
+  - {name: hub-sites, tier: qualify, where: containers, limit: 60m,
+     packages: [./test/e2e/site], tests: [TestFleet],
+     shows: "three container sites behind NAT and proxies, on a bad link, beside 2,000 simulated: good and bad releases"}
+  - {name: hub-vm, tier: soak, where: VM, limit: 60m,
+     packages: [./test/e2e/site], tests: [TestHubWithVM],
+     shows: "a site of one VM: a campaign stops at a release that hangs in three ways, and the site returns"}
+  - {name: hub-reach, tier: qualify, where: containers, limit: 30m, after: kubernetes-build,
+     needs: [chromium-headless-shell, fonts-dejavu-core, openssh-client],
+     packages: [./test/e2e/kubernetes], tests: [TestThroughHub],
+     shows: "kubectl, OpenSSH and Chromium reach a container site through the hub, and only while it runs"}
+
+- feature: Building images
+  scenarios:
+  - {name: first-hour, tier: qualify, where: containers, limit: 60m,
+     packages: [./test/bare], tests: [TestFirstHour],
+     shows: "the quick start with the Debian package, on a bare Debian 12 and 13"}
+  - {name: relock, tier: soak, where: process, limit: 20m,
+     packages: [./test/e2e], tests: [TestRelock],
+     shows: "the fixture locks a copy again when the mirror has dropped a package"}
+  - {name: apt, tier: soak, where: upstream, limit: 60m,
+     packages: [./builder/lock], tests: [TestApt],
+     shows: "the resolver against apt-get, on 437 sets of packages"}
+  - {name: cosign, tier: soak, where: upstream, limit: 30m,
+     packages: [./images/depot], tests: [TestCosignVerifies],
+     shows: "cosign verifies a release"}
+  - {name: toolchain, tier: soak, where: process, limit: 20m,
+     packages: [./builder/toolchain, ./builder/program], tests: [TestRealProxy, TestRealToolchain],
+     shows: "a downloaded Go toolchain compiles the same bytes"}
+  - {name: reproducible-edge, tier: qualify, where: process, limit: 45m,
+     packages: [./builder], tests: [TestReproducible],
+     shows: "edge is built twice, once with empty caches, to the same bytes"}
+  - {name: reproducible-kube, tier: soak, where: process, limit: 60m, after: kubernetes-build,
+     packages: [./builder], tests: [TestProgramsReproducible],
+     shows: "Kubernetes is compiled with an empty Go cache to the same bytes"}
+  - {name: reproducible-programs, tier: soak, where: process, limit: 60m, after: kubernetes-build,
+     packages: [./builder], tests: [TestProgramsReproducible],
+     shows: "the same for the other programs of the recipes"}
+  - {name: reproducible-1, tier: soak, where: process, limit: 60m, after: kubernetes-build,
+     packages: [./builder], tests: [TestRecipesReproducible],
+     shows: "the other recipes are built twice to the same bytes, part 1 of 5"}
+  - {name: reproducible-2, tier: soak, where: process, limit: 60m, after: kubernetes-build,
+     packages: [./builder], tests: [TestRecipesReproducible],
+     shows: "the other recipes are built twice to the same bytes, part 2 of 5"}
+  - {name: reproducible-3, tier: soak, where: process, limit: 60m, after: kubernetes-build,
+     packages: [./builder], tests: [TestRecipesReproducible],
+     shows: "the other recipes are built twice to the same bytes, part 3 of 5"}
+  - {name: reproducible-4, tier: soak, where: process, limit: 60m, after: kubernetes-build,
+     packages: [./builder], tests: [TestRecipesReproducible],
+     shows: "the other recipes are built twice to the same bytes, part 4 of 5"}
+  - {name: reproducible-5, tier: soak, where: process, limit: 60m, after: kubernetes-build,
+     packages: [./builder], tests: [TestRecipesReproducible],
+     shows: "the other recipes are built twice to the same bytes, part 5 of 5"}
+  - {name: popular-1, tier: soak, where: process, limit: 60m,
+     packages: [./builder], tests: [TestPopularPackages],
+     shows: "an image builds with each of the popular packages, part 1 of 8"}
+  - {name: popular-2, tier: soak, where: process, limit: 60m,
+     packages: [./builder], tests: [TestPopularPackages],
+     shows: "an image builds with each of the popular packages, part 2 of 8"}
+  - {name: popular-3, tier: soak, where: process, limit: 60m,
+     packages: [./builder], tests: [TestPopularPackages],
+     shows: "an image builds with each of the popular packages, part 3 of 8"}
+  - {name: popular-4, tier: soak, where: process, limit: 60m,
+     packages: [./builder], tests: [TestPopularPackages],
+     shows: "an image builds with each of the popular packages, part 4 of 8"}
+  - {name: popular-5, tier: soak, where: process, limit: 60m,
+     packages: [./builder], tests: [TestPopularPackages],
+     shows: "an image builds with each of the popular packages, part 5 of 8"}
+  - {name: popular-6, tier: soak, where: process, limit: 60m,
+     packages: [./builder], tests: [TestPopularPackages],
+     shows: "an image builds with each of the popular packages, part 6 of 8"}
+  - {name: popular-7, tier: soak, where: process, limit: 60m,
+     packages: [./builder], tests: [TestPopularPackages],
+     shows: "an image builds with each of the popular packages, part 7 of 8"}
+  - {name: popular-8, tier: soak, where: process, limit: 60m,
+     packages: [./builder], tests: [TestPopularPackages],
+     shows: "an image builds with each of the popular packages, part 8 of 8"}

@@ -17,9 +17,10 @@ var tableText []byte
 
 // Tiers say which target of the Makefile runs a scenario.
 const (
-	tierRun  = "run"
-	tierTest = "test"
-	tierSoak = "soak"
+	tierRun     = "run"
+	tierTest    = "test"
+	tierQualify = "qualify"
+	tierSoak    = "soak"
 )
 
 // packagesName is the scenario of all tests that belong to no other.
@@ -27,19 +28,31 @@ const packagesName = "packages"
 
 // Scenario is a row of scenarios.yaml, which explains the fields.
 type Scenario struct {
-	Name, Tier, After, Shows string
-	Limit                    time.Duration
-	Needs, Programs          []string
-	Packages, Tests          []string
-	Race                     bool
+	Feature           string `yaml:"-"`
+	Name, Tier, Where string
+	After, Shows      string
+	Limit             time.Duration
+	Needs, Programs   []string
+	Packages, Tests   []string
+	Race              bool
 }
 
 // Table is all scenarios.
 type Table []Scenario
 
 func readTable() (t Table, err error) {
-	if err := decode(tableText, &t); err != nil {
+	var features []struct {
+		Feature   string
+		Scenarios Table
+	}
+	if err := decode(tableText, &features); err != nil {
 		return nil, fmt.Errorf("cannot read scenarios.yaml: %w", err)
+	}
+	for _, f := range features {
+		for _, s := range f.Scenarios {
+			s.Feature = f.Feature
+			t = append(t, s)
+		}
 	}
 	return t, nil
 }

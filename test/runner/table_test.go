@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,11 +62,15 @@ func TestTable(t *testing.T) {
 			t.Errorf("%s comes after %s, which is not above it", s.Name, s.After)
 		}
 		names[s.Name] = true
-		if s.Tier != tierRun && s.Tier != tierTest && s.Tier != tierSoak || s.Shows == "" || len(s.Packages) == 0 {
+		if !slices.Contains([]string{tierRun, tierTest, tierQualify, tierSoak}, s.Tier) || s.Shows == "" ||
+			len(s.Packages) == 0 {
 			t.Errorf("%s needs a tier, packages and a description", s.Name)
 		}
 		if s.Limit < time.Minute && s.Tier != tierRun || s.Limit > time.Hour {
 			t.Errorf("%s has a limit of %s; split what takes over an hour", s.Name, s.Limit)
+		}
+		if !slices.ContainsFunc(environments, func(e environment) bool { return e.name == s.Where }) {
+			t.Errorf("%s: where is %q; %s lists the values", s.Name, s.Where, statusPath)
 		}
 		for _, name := range s.Programs {
 			if _, err := findPrograms(name); err != nil {
@@ -81,6 +86,13 @@ func TestTable(t *testing.T) {
 				t.Errorf("%s names %s, which is not in %v", s.Name, test, s.Packages)
 			}
 		}
+	}
+}
+
+func TestStatusPage(t *testing.T) {
+	want, err := table(t).statusPage(root)
+	if have, _ := os.ReadFile(filepath.Join(root, statusPath)); err != nil || string(have) != string(want) {
+		t.Errorf("%s is out of date (%v); run make docs", statusPath, err)
 	}
 }
 

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+)
+
+var (
+	productPaths = strings.Fields("appliance builder images pxe recipes updater main.go go.mod go.sum")
+	notProduct   = regexp.MustCompile(`_test\.go$|\.md$|/testdata/|test/[^/]*$`) // the last are fakes
+)
+
+// sourcesDigest identifies the product's sources and recipes in the work tree. Unlike a commit, it is not affected by
+// tests, documents, records or a rebase.
+func sourcesDigest(root string) (string, error) {
+	args := []string{"ls-files", "-z", "--cached", "--others", "--exclude-standard", "--"}
+	list, err := git(root, append(args, productPaths...)...)
+	if err != nil {
+		return "", err
+	}
+	h := sha256.New()
+	for _, name := range slices.Sorted(strings.SplitSeq(list, "\x00")) {
+		if name == "" || notProduct.MatchString(name) {
+			continue
+		}
+		content, err := os.ReadFile(filepath.Join(root, name))
+		if errors.Is(err, fs.ErrNotExist) { // its removal is not committed yet
+			continue
+		}
+		if err != nil {
+			return "", err
+		}
+		fmt.Fprintf(h, "%x %s\n", sha256.Sum256(content), name)
+	}
+	return fmt.Sprintf("sha256:%x", h.Sum(nil)), nil
+}
+
+// Reasons why a scenario is pending, in the order in which make qualify runs them. A failure comes last, so that it
+// does not use up the budget of each call.
+const (
+	neverRun = "never run"
+	outdated = "ran on other sources"
+)
+
+var pendingOrder = []string{neverRun, outdated, failed}
+
+// pending is a scenario that a release needs, and that has not passed on these sources.
+type pending struct {
+	Scenario
+	reason   string
+	estimate time.Duration // with that of the scenario that it comes after
+}
+
+// pending returns what remains to qualify the work tree.
+func (t Table) pending(root string) ([]pending, error) {
+	sources, err := sourcesDigest(root)
+	if err != nil {
+		return nil, err
+	}
+	var list []pending
+	estimates := map[string]time.Duration{}
+	for _, s := range t {
+		r, err := readRecord(root, s.Name)
+		if err != nil {
+			return nil, err
+		}
+		estimates[s.Name] = s.estimate(r)
+		p := pending{Scenario: s, estimate: estimates[s.Name] + estimates[s.After]}
+		switch {
+		case s.Tier == tierSoak:
+		case r == nil:
+			p.reason = neverRun
+		case r.Sources != sources:
+			p.reason = outdated
+		case r.Result != passed:
+			p.reason = failed
+		}
+		if p.reason != "" { // running it also records the scenario that it comes after
+			list = append(slices.DeleteFunc(list, func(first pending) bool { return first.Name == s.After }), p)
+			delete(estimates, s.After) // a build is cached for the others
+		}
+	}
+	slices.SortStableFunc(list, func(a, b pending) int {
+		return slices.Index(pendingOrder, a.reason) - slices.Index(pendingOrder, b.reason)
+	})
+	return list, nil
+}
+
+// estimate returns the duration of the last run if that passed, and otherwise the limit.
+func (s Scenario) estimate(r *Record) time.Duration {
+	if r != nil && r.Result == passed {
+		if took, err := time.ParseDuration(r.Duration); err == nil {
+			return took
+		}
+	}
+	return cmp.Or(s.Limit, time.Hour)
+}
+
+// qualify runs and records the pending scenarios that fit into the budget, and prints those that remain. It never stops
+// a scenario for the budget's sake, because that would waste the time already spent.
+func (r *run) qualify(ctx context.Context, budgetText string) (err error) {
+	start, budget := time.Now(), time.Duration(math.MaxInt64)
+	if budgetText != "" {
+		if budget, err = time.ParseDuration(budgetText); err != nil || budget < 0 {
+			return fmt.Errorf("cannot use the budget %q: want a duration such as BUDGET=2h, or 0 to list", budgetText)
+		}
+	}
+	list, err := r.table.pending(".")
+	if err != nil {
+		return err
+	}
+	for _, p := range list {
+		if ctx.Err() == nil && p.estimate < budget-time.Since(start) {
+			if err := r.soak(ctx, p.Name); err != nil {
+				fmt.Fprintln(r.out, "FAIL:", err)
+			}
+			fmt.Fprintln(r.out)
+		}
+	}
+	if list, err = r.table.pending("."); err != nil {
+		return err
+	}
+	if len(list) == 0 {
+		fmt.Fprintln(r.out, "Each scenario that a release needs has passed on these sources.")
+		return nil
+	}
+	var total time.Duration
+	table := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "MISSING\tREASON\tESTIMATE")
+	for _, p := range list {
+		total += p.estimate
+		fmt.Fprintf(table, "%s\t%s\t%.0fm\n", p.Name, p.reason, math.Ceil(p.estimate.Minutes()))
+	}
+	return errors.Join(table.Flush(), fmt.Errorf(
+		"not qualified: the missing scenarios take about %.1f h; commit any new records, and run make qualify again",
+		total.Hours()))
+}

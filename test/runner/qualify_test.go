@@ -1,0 +1,76 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSourcesDigest(t *testing.T) {
+	checkout(t, map[string]string{"pxe/a.go": "a", "pxe/z.go": "z"})
+	digest := func() string {
+		d, err := sourcesDigest(".")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return d
+	}
+	for name, want := range map[string]bool{
+		"pxe/a.go": true, "pxe/new.go": true, "recipes/edge.lock": true, "appliance/console/a.html": true,
+		"go.sum":        true,
+		"pxe/a_test.go": false, "pxe/testdata/a/b": false, "pxe/pxetest/a.go": false, "test/e2e/site.go": false,
+		"docs/a.md": false, recordsDir + "/a.json": false,
+	} {
+		before := digest()
+		write(t, name, "changed")
+		if got := digest() != before; got != want {
+			t.Errorf("%s changes the digest: %v, want %v", name, got, want)
+		}
+	}
+	if err := os.Remove("pxe/z.go"); err != nil {
+		t.Fatal(err)
+	}
+	before := digest()
+	commit(t)
+	if digest() != before {
+		t.Error("a commit changes the digest")
+	}
+}
+
+// TestQualify resumes after an exhausted budget and after a failure, and starts again when the product changes.
+func TestQualify(t *testing.T) {
+	const body = `if exec.Command("sh", "-c", "test ! -e $ROOST_SCENARIO || . ./$ROOST_SCENARIO").Run() != nil { t.Fail() }`
+	checkout(t, map[string]string{"test/a_test.go": testFile(body), "test/short": "false", "pxe/a": "1"})
+	packages := []string{"./test"}
+	table := Table{
+		{Name: "short", Tier: tierTest, Limit: 10 * time.Minute, Packages: packages},
+		{Name: "build", Tier: tierQualify, Limit: time.Hour, Packages: packages},
+		{Name: "long", Tier: tierQualify, Limit: time.Hour, Packages: packages, After: "build"},
+		{Name: "optional", Tier: tierSoak, Limit: time.Minute, Packages: packages},
+	}
+	qualify := func(budget string, runs int, want string) {
+		t.Helper()
+		var out strings.Builder
+		err := (&run{table: table, out: &out}).qualify(t.Context(), budget)
+		_, missing, _ := strings.Cut(strings.Join(strings.Fields(out.String()), " "), "ESTIMATE ")
+		if (err == nil) != (want == "") || !strings.HasPrefix(missing, want) ||
+			strings.Count(out.String(), "To repeat this run") != runs {
+			t.Fatalf("budget %q: want %d runs and %q missing; got %v and\n%s", budget, runs, want, err, &out)
+		}
+	}
+	qualify("0", 0, "short never run 10m long never run 120m")
+	qualify("90m", 1, "long never run 120m short failed 10m")
+	write(t, "test/short", "true")
+	qualify("", 2, "")
+	commit(t)
+	qualify("", 0, "")
+
+	// A run does not count if the sources change meanwhile, even if the change is reverted.
+	write(t, "pxe/a", "2")
+	write(t, "test/short", "echo 3 > ../pxe/a")
+	table = table[:1]
+	qualify("", 1, "short ran on other sources")
+	write(t, "pxe/a", "2")
+	qualify("0", 0, "short ran on other sources")
+}

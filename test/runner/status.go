@@ -1,0 +1,73 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+const statusPath = "docs/design/test-status.md"
+
+const statusIntroduction = `# Test status
+
+This page shows how each feature is tested, and the last recorded result. It is generated from the table of scenarios
+and their records; [Testing](testing.md) explains both. A result applies to its commit, not to later ones. Without a
+record, a row describes only what the scenario is written to check.
+
+No test runs on physical servers. BMCs, watchdogs, NICs and accelerators are emulated or simulated.
+
+| Where | Meaning |
+|---|---|
+`
+
+// environment is a value of a scenario's field where.
+type environment struct{ name, meaning string }
+
+var environments = []environment{
+	{"process", "Roost's code runs in processes on the test computer, without a booted host."},
+	{"containers", "Hosts boot the real image with systemd, on the test computer's kernel. They reach Ceph through " +
+		"FUSE, switch packets in user space, emulate their guests, and enforce no memory limit."},
+	{"VM", "At least one machine boots real firmware and its own kernel in QEMU. The other hosts may be containers."},
+	{"upstream", "Another project's test suite or program judges the result."},
+}
+
+// statusPage returns the page of the manual that lists the scenarios by feature.
+func (t Table) statusPage(root string) ([]byte, error) {
+	page := bytes.NewBufferString(statusIntroduction)
+	for _, e := range environments {
+		fmt.Fprintf(page, "| %s | %s |\n", e.name, e.meaning)
+	}
+	for i, s := range t {
+		if i == 0 || s.Feature != t[i-1].Feature {
+			fmt.Fprintf(page, "\n## %s\n\n| Scenario | Checks | Where | Run by | Last result | Commit |\n", s.Feature)
+			fmt.Fprintln(page, "|---|---|---|---|---|---|")
+		}
+		r, err := readRecord(root, s.Name)
+		if err != nil {
+			return nil, err
+		}
+		result, commit := "**no record**", ""
+		if r != nil {
+			result, commit = r.Result+", "+r.Date.Format(time.DateOnly), r.Commit[:8]
+			if r.Result != passed {
+				result = "**" + result + "**"
+			}
+			if r.Modified {
+				commit += ", modified"
+			}
+		}
+		fmt.Fprintf(page, "| `%s` | %s | %s | `make %s` | %s | %s |\n",
+			s.Name, s.Shows, s.Where, s.Tier, result, commit)
+	}
+	return page.Bytes(), nil
+}
+
+func (t Table) writeStatus(root string) error {
+	page, err := t.statusPage(root)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(root, statusPath), page, 0o644)
+}
