@@ -1,7 +1,7 @@
 // Command roost builds, serves, installs and updates an immutable operating system for the distributed edge.
 //
-// This package only assembles the command tree. The commands are in builder/command, appliance/command and
-// appliance/lab/command.
+// This package only assembles the command tree. The commands are in builder/command, appliance/command,
+// appliance/hub/command and appliance/lab/command.
 package main
 
 import (

@@ -24,6 +24,19 @@ func ParseDuration(text string) (time.Duration, error) {
 	return total + more, err
 }
 
+// ShortDuration formats a duration in a single unit, such as 3d.
+func ShortDuration(d time.Duration) string {
+	for _, unit := range []struct {
+		name string
+		size time.Duration
+	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"m", time.Minute}} {
+		if d >= 2*unit.size {
+			return strconv.Itoa(int(d/unit.size)) + unit.name
+		}
+	}
+	return strconv.Itoa(max(0, int(d/time.Second))) + "s"
+}
+
 // Duration is a duration flag that also accepts days.
 type Duration time.Duration
 

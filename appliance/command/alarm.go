@@ -12,16 +12,18 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/onhost"
 )
 
 // Alarm returns the roost alarm command.
 func Alarm() *cobra.Command {
-	return cli.Noun(
+	c := cli.Noun(
 		"alarm", "List, explain and manage the alarms of a site",
 		alarmListCommand(), alarmExplainCommand(), alarmAcknowledgeCommand(), alarmShelveCommand(),
-		alarmUnshelveCommand(), alarmRaiseCommand(), alarmClearCommand(), alarmLogCommand(),
-		alarmKindsCommand(), alarmDisableCommand(), alarmEnableCommand(),
+		alarmUnshelveCommand(), alarmKindsCommand(), alarmDisableCommand(), alarmEnableCommand(),
 	)
+	c.AddCommand(onhost.Verbs(onhost.Remote{Connect: connect, Table: alarmTable})...)
+	return c
 }
 
 // alarmVerb returns a command that applies an action to one alarm and prints the alarm.
@@ -63,7 +65,7 @@ func alarmTable(alarms []api.Alarm, now time.Time) cli.Table {
 			t.Wide = []string{"ENTITY", "ID"}
 		}
 		t.Rows = append(t.Rows, []string{
-			string(a.Severity), a.Label(), a.Name, state, shortDuration(now.Sub(a.Began())), a.ID,
+			string(a.Severity), a.Label(), a.Name, state, cli.ShortDuration(now.Sub(a.Began())), a.ID,
 			cli.Printable(alarmProblem(a)),
 			cli.Printable(cmp.Or(a.Next, a.CustomRemedy, "roost alarm explain "+a.Kind)),
 		})

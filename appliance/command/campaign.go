@@ -77,7 +77,7 @@ func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campai
 		}
 		if now := describeWave(campaign); now != shown {
 			shown = now
-			fmt.Fprintf(c.ErrOrStderr(), "%6s  %s\n", shortDuration(time.Since(began)), now)
+			fmt.Fprintf(c.ErrOrStderr(), "%6s  %s\n", cli.ShortDuration(time.Since(began)), now)
 		}
 		if wait.Timeout > 0 && time.Since(began) > wait.Timeout {
 			return fmt.Errorf("campaign %s is still running after %s; see roost campaign status", campaign.ID,
@@ -207,7 +207,7 @@ func campaignStatusCommand() *cobra.Command {
 		t := cli.Table{Head: []string{"SITE", "WAVE", "STATE", "FOR", "REASON"}, Value: list}
 		for _, s := range list {
 			t.Rows = append(t.Rows, []string{
-				s.Name, strconv.Itoa(s.Wave), string(s.State), shortDuration(time.Since(s.Since)), dash(s.Reason),
+				s.Name, strconv.Itoa(s.Wave), string(s.State), cli.ShortDuration(time.Since(s.Since)), dash(s.Reason),
 			})
 		}
 		return t.Print(c.OutOrStdout(), *format)

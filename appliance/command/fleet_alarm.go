@@ -48,7 +48,7 @@ func fleetAlarmsTable(value any, alarms ...api.FleetAlarm) cli.Table {
 			text += " (shelved until " + day(a.Shelved.Until) + ")"
 		}
 		t.Rows = append(t.Rows, []string{
-			cmp.Or(a.Site, a.Name), string(a.Severity), a.Kind, shortDuration(time.Since(a.Raised)), text, a.ID,
+			cmp.Or(a.Site, a.Name), string(a.Severity), a.Kind, cli.ShortDuration(time.Since(a.Raised)), text, a.ID,
 		})
 	}
 	return t

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"strconv"
 	"time"
 
 	"roost/appliance/api"
@@ -30,19 +29,6 @@ func ago(t time.Time) string {
 		return "never"
 	}
 	return time.Since(t).Round(time.Second).String() + " ago"
-}
-
-// shortDuration formats a duration in a single unit, such as 3d.
-func shortDuration(d time.Duration) string {
-	for _, unit := range []struct {
-		name string
-		size time.Duration
-	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"m", time.Minute}} {
-		if d >= 2*unit.size {
-			return strconv.Itoa(int(d/unit.size)) + unit.name
-		}
-	}
-	return strconv.Itoa(max(0, int(d/time.Second))) + "s"
 }
 
 func releaseName(r *api.Release) string {

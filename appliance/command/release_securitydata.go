@@ -38,7 +38,7 @@ func (s *securityData) define(c *cobra.Command) {
 }
 
 func (s *securityData) title() string {
-	age := shortDuration(time.Since(s.Modified)) + " old"
+	age := cli.ShortDuration(time.Since(s.Modified)) + " old"
 	if s.inFuture() {
 		age = "in the future"
 	}
@@ -88,7 +88,7 @@ func (s *securityData) assess(c *cobra.Command, list ...*vulnerability.Image) (_
 	age := time.Since(s.Modified)
 	if s.Stale = age > time.Duration(s.maxAge); s.Stale {
 		printWarning(c, fmt.Sprintf("the security data is %s old, so recent issues are missing; %s",
-			shortDuration(age), downloadHint))
+			cli.ShortDuration(age), downloadHint))
 	}
 	if s.inFuture() {
 		printWarning(c, "the date of the security data is in the future, so its age is unknown; check this "+

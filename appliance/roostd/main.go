@@ -30,7 +30,7 @@ import (
 	"syscall"
 
 	"roost/appliance/cli"
-	"roost/appliance/command"
+	"roost/appliance/command/onhost"
 	"roost/appliance/control"
 	"roost/appliance/linux"
 	"roost/appliance/roostd/daemon"
@@ -49,7 +49,7 @@ func main() {
 func report(args []string, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c := command.OnHost()
+	c := onhost.Command()
 	c.SetArgs(args)
 	err := c.ExecuteContext(ctx)
 	if err == nil {

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
-	"roost/appliance/command"
+	"roost/appliance/command/onhost"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/local"
 	"roost/builder/recipe"
@@ -57,7 +57,7 @@ func TestVerbsOnHost(t *testing.T) {
 	t.Setenv("ROOST_SOCKET", filepath.Join(root, api.NoticeSocket))
 	roost := func(args ...string) string {
 		var out bytes.Buffer
-		c := command.OnHost()
+		c := onhost.Command()
 		c.SetArgs(args)
 		c.SetOut(&out)
 		if err := c.ExecuteContext(ctx); err != nil {
@@ -78,6 +78,7 @@ func TestVerbsOnHost(t *testing.T) {
 		{[]string{"alarm", "list"}, "disk x says so", "nothing"},
 		{[]string{"alarm", "raise", "a b", "x"}, `cannot use alarm name "a b"`, ""},
 		{[]string{"alarm", "raise", "a"}, "usage: roost alarm raise NAME TEXT", ""},
+		{[]string{"alarm", "raise", "a", "x", "--host", "b"}, "cannot use --host or --entity on a host", ""},
 		{[]string{"alarm", "clear", "backup-failed", "--program", "backup"}, "", "cannot"},
 		{[]string{"alarm", "list", "-o", "json"}, `"disk-failing"`, "backup"},
 	} {

@@ -1,5 +1,5 @@
-// Package command has the verbs that run on the hub's computer. They are apart from package appliance/command, which
-// every image links, because they need the hub's database drivers.
+// Package command has the verbs that run on the hub's computer and open its database. The verbs that are clients of a
+// hub are in package appliance/command.
 package command
 
 import (

@@ -1,4 +1,4 @@
-package command
+package onhost
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 type notice struct {
 	api.Notice
 	host, entity string
+	remote       Remote
 }
 
 // defineOwnerFlags defines the flags that all three commands have.
@@ -42,10 +43,10 @@ func (n *notice) defineTextFlags(c *cobra.Command) {
 
 // isLocal reports whether the command runs on a host and addresses that host's daemon.
 func (n *notice) isLocal(c *cobra.Command) bool {
-	if site := c.Flags().Lookup("site"); n.host != "" || n.entity != "" || site != nil && site.Changed {
+	if n.host != "" || n.entity != "" || c.Flags().Changed("site") {
 		return false
 	}
-	return client.Local{}.Available() || c.Flags().Lookup("site") == nil
+	return n.remote.Connect == nil || client.Local{}.Available()
 }
 
 func (n *notice) remark() api.ManualReport {
@@ -53,8 +54,8 @@ func (n *notice) remark() api.ManualReport {
 		Remedy: n.Remedy, Entity: n.entity}
 }
 
-// send sends the notice to the local daemon, or calls remote to send it to the site.
-func (n *notice) send(c *cobra.Command, remote func(ctx context.Context, site *client.Client) error) error {
+// send sends the notice to the local daemon, or calls toSite to send it to the site.
+func (n *notice) send(c *cobra.Command, toSite func(ctx context.Context, site *client.Client) error) error {
 	check := n.Notice // validate a copy, so that the notice is sent unchanged
 	if err := check.Validate(); err != nil {
 		return cli.Usage(c, err)
@@ -69,9 +70,12 @@ func (n *notice) send(c *cobra.Command, remote func(ctx context.Context, site *c
 	if n.Program != "" || n.Expires != 0 {
 		return cli.Usage(c, errors.New("cannot use --program or --expires: they are only available on a host"))
 	}
-	site, err := connect(c)
+	if n.remote.Connect == nil {
+		return errors.New("cannot use --host or --entity on a host: omit the flag, or run roost on your own computer")
+	}
+	site, err := n.remote.Connect(c)
 	if err != nil {
 		return err
 	}
-	return remote(c.Context(), site)
+	return toSite(c.Context(), site)
 }

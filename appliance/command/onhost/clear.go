@@ -1,4 +1,4 @@
-package command
+package onhost
 
 import (
 	"cmp"
@@ -14,8 +14,8 @@ import (
 
 var alarmID = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-func alarmClearCommand() *cobra.Command {
-	n := &notice{Notice: api.Notice{Verb: api.Clear}}
+func clearCommand(remote Remote) *cobra.Command {
+	n := &notice{Notice: api.Notice{Verb: api.Clear}, remote: remote}
 	c := &cobra.Command{
 		Use:   "clear ALARM",
 		Short: "Clear a custom alarm, or an alarm that reports a past event",

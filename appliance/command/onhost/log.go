@@ -1,4 +1,4 @@
-package command
+package onhost
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"roost/appliance/client"
 )
 
-func alarmLogCommand() *cobra.Command {
-	n := &notice{Notice: api.Notice{Verb: api.Log}}
+func logCommand(remote Remote) *cobra.Command {
+	n := &notice{Notice: api.Notice{Verb: api.Log}, remote: remote}
 	c := &cobra.Command{
 		Use:   "log TEXT",
 		Short: "Write a message to the site's event log",

@@ -1,4 +1,4 @@
-package command
+package onhost
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"roost/appliance/client"
 )
 
-func alarmRaiseCommand() *cobra.Command {
-	n := &notice{Notice: api.Notice{Verb: api.Raise}}
+func raiseCommand(remote Remote) *cobra.Command {
+	n := &notice{Notice: api.Notice{Verb: api.Raise}, remote: remote}
 	c := &cobra.Command{
 		Use:   "raise NAME TEXT",
 		Short: "Raise or update a custom alarm",
@@ -29,7 +29,7 @@ func alarmRaiseCommand() *cobra.Command {
 			return n.send(c, func(ctx context.Context, site *client.Client) error {
 				a, err := site.RaiseAlarm(ctx, n.remark())
 				if err == nil {
-					err = alarmTable([]api.Alarm{*a}, time.Now()).Print(c.OutOrStdout(), "table")
+					err = remote.Table([]api.Alarm{*a}, time.Now()).Print(c.OutOrStdout(), "table")
 				}
 				return err
 			})
