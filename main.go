@@ -24,6 +24,19 @@ import (
 	"roost/builder/recipe"
 )
 
+// introduction begins roost --help and the manual page.
+const introduction = `Roost is an immutable operating system and cloud for edge sites. This command
+builds signed releases, installs them over the network, and manages the sites.
+
+To start, create your signing keys and build a release:
+
+  roost keys init
+  roost build edge --version 1.0.0
+
+Then follow start/quickstart.md to create a site on this computer, or
+start/install.md for real machines. The manual is in /usr/share/doc/roost/docs,
+or in /usr/local/share/doc/roost/docs after make install.`
+
 // environment is the text of roost help environment.
 const environment = `Environment variables that roost reads. Flags take precedence.
 
@@ -32,7 +45,7 @@ const environment = `Environment variables that roost reads. Flags take preceden
     ROOST_HUB_DATABASE  URL of the hub's PostgreSQL database; see --database
     ROOST_KEYS          directory of the signing key set; see --keys
     ROOST_CACHE         directory of the build cache; see --cache
-    ROOST_MIRROR        Package mirrors, separated by spaces; see --mirror
+    ROOST_MIRROR        package mirrors, separated by spaces; see --mirror
     ROOST_IMAGE_MIRROR  container registry mirrors; see --image-mirror
     ROOST_SOCKET        on a host, the socket that roost alarm sends to
     VISUAL, EDITOR      editor for --edit (default: vi)
@@ -66,6 +79,7 @@ func commands(stdout io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "roost",
 		Short:         "Build, serve, install and update the immutable operating system of an edge site",
+		Long:          introduction,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
@@ -78,14 +92,19 @@ func commands(stdout io.Writer) *cobra.Command {
 		return c.Help()
 	}
 	root.SetOut(stdout)
+	cli.Group(root, "Build", buildcommand.Keys(), buildcommand.Recipe(), buildcommand.Lock(), buildcommand.Build(),
+		buildcommand.Image(), buildcommand.Cache())
+	cli.Group(root, "Site", command.Site(), command.PXE(), command.Host(), command.Release(), command.Update())
+	cli.Group(root, "Monitor", command.Console(), command.Alarm(), command.Event(), command.Receiver(),
+		command.Support())
+	cli.Group(root, "Workloads", command.Workload(), command.Kubernetes(), command.OpenStack(), command.Ceph(),
+		command.Service())
+	cli.Group(root, "Access", command.Operator(), command.Session(), command.Audit())
+	cli.Group(root, "Fleet", command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign())
+	cli.Group(root, "Lab", labcommand.Lab())
+	cli.Group(root, "Other", command.Schema(recipe.Schema), command.Version())
+	root.SetCompletionCommandGroupID("Other")
 	root.AddCommand(
-		buildcommand.Build(), buildcommand.Lock(), buildcommand.Recipe(), buildcommand.Image(), buildcommand.Cache(),
-		buildcommand.Keys(),
-		command.PXE(), command.Site(), command.Operator(), command.Session(), command.Host(), command.Release(),
-		command.Service(), command.Workload(), command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(),
-		command.Update(), command.Alarm(), command.Event(), command.Receiver(), command.Kubernetes(), command.Ceph(),
-		command.OpenStack(), command.Audit(), command.Support(), command.Console(), command.Version(),
-		command.Schema(recipe.Schema), labcommand.Lab(),
 		cli.Manual(), cli.HelpTopic("exit-codes", "Exit codes", cli.ExitCodes),
 		cli.HelpTopic("environment", "Environment variables", environment),
 	)

@@ -4,6 +4,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
 // TestUsageErrors: a value that no site can accept is exit status 2, and a valid command line gets as far as the site.
@@ -26,6 +28,10 @@ func TestUsageErrors(t *testing.T) {
 		"host config h --follow nonsense":               2,
 		"alarm shelve a --for 31d":                      2,
 		"alarm shelve a --for soon":                     2,
+		"fleet alarm shelve":                            2,
+		"fleet alarm list a":                            2,
+		"fleet alarm list --all":                        1,
+		"fleet alarms":                                  1,
 		"alarm shelve a --for 2d":                       1,
 		"host config h --follow all":                    1,
 		"host config h --follow dns,kubernetes.kubelet": 1,
@@ -39,4 +45,26 @@ func TestUsageErrors(t *testing.T) {
 			t.Errorf("roost %s: status %d, want %d: %s", line, got, want, &stderr)
 		}
 	}
+}
+
+// TestCommandTree checks that a command with groups has no subcommand outside them, and that no alias hides another
+// command.
+func TestCommandTree(t *testing.T) {
+	var visit func(parent *cobra.Command)
+	visit = func(parent *cobra.Command) {
+		taken := map[string]bool{}
+		for _, c := range parent.Commands() {
+			if len(parent.Groups()) > 0 && c.IsAvailableCommand() && !parent.ContainsGroup(c.GroupID) {
+				t.Errorf("%s is in no group; add it with cli.Group", c.CommandPath())
+			}
+			for _, name := range append([]string{c.Name()}, c.Aliases...) {
+				if taken[name] {
+					t.Errorf("%s %s names two commands", parent.CommandPath(), name)
+				}
+				taken[name] = true
+			}
+			visit(c)
+		}
+	}
+	visit(commands(io.Discard))
 }

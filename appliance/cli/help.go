@@ -70,8 +70,10 @@ func writeUsage(w io.Writer, c *cobra.Command) error {
 		section("Aliases", "  "+c.NameAndAliases())
 	}
 	section("Examples", c.Example)
-	section("Commands", listCommands(c, (*cobra.Command).IsAvailableCommand))
-	section("Help topics", listCommands(c, (*cobra.Command).IsAdditionalHelpTopicCommand))
+	for _, g := range groups(c) {
+		section(cmp.Or(g.title, "Commands"), listCommands(g.commands))
+	}
+	section("Help topics", listCommands(helpTopics(c)))
 	section("Flags", c.LocalFlags().FlagUsagesWrapped(columns))
 	section("Global flags", c.InheritedFlags().FlagUsagesWrapped(columns))
 	if c.HasAvailableSubCommands() {
@@ -81,14 +83,22 @@ func writeUsage(w io.Writer, c *cobra.Command) error {
 	return err
 }
 
-// listCommands lists the subcommands of c that match, each with its summary.
-func listCommands(c *cobra.Command, match func(*cobra.Command) bool) string {
-	var b strings.Builder
+// helpTopics returns the help topics below c.
+func helpTopics(c *cobra.Command) (topics []*cobra.Command) {
 	for _, sub := range c.Commands() {
-		if match(sub) {
-			name := fmt.Sprintf("  %-*s ", sub.NamePadding(), sub.Name())
-			fmt.Fprintf(&b, "%s%s\n", name, wrap(sub.Short, len(name)))
+		if sub.IsAdditionalHelpTopicCommand() {
+			topics = append(topics, sub)
 		}
+	}
+	return topics
+}
+
+// listCommands lists commands, each with its summary.
+func listCommands(commands []*cobra.Command) string {
+	var b strings.Builder
+	for _, c := range commands {
+		name := fmt.Sprintf("  %-*s ", c.NamePadding(), c.Name())
+		fmt.Fprintf(&b, "%s%s\n", name, wrap(c.Short, len(name)))
 	}
 	return b.String()
 }

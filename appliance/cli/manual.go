@@ -58,9 +58,9 @@ func subcommands(c *cobra.Command) (visible []*cobra.Command) {
 	return visible
 }
 
-// isGroup reports whether a command only groups subcommands. A command with both subcommands and flags of its own, such
-// as roost site config, is not a group.
-func isGroup(c *cobra.Command) bool {
+// isNoun reports whether a command only groups subcommands. A command with both subcommands and flags of its own, such
+// as roost site config, is not a noun.
+func isNoun(c *cobra.Command) bool {
 	hasFlags := false
 	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { hasFlags = hasFlags || isDocumented(f) })
 	return c.HasSubCommands() && !hasFlags
@@ -68,9 +68,9 @@ func isGroup(c *cobra.Command) bool {
 
 func isDocumented(f *pflag.Flag) bool { return !f.Hidden && f.Name != "help" }
 
-// leaves returns the commands in the tree of c that are not groups.
+// leaves returns the commands in the tree of c that are not nouns.
 func leaves(c *cobra.Command) (all []*cobra.Command) {
-	if !isGroup(c) {
+	if !isNoun(c) {
 		all = append(all, c)
 	}
 	for _, sub := range subcommands(c) {
@@ -79,7 +79,7 @@ func leaves(c *cobra.Command) (all []*cobra.Command) {
 	return all
 }
 
-// ownFlags returns the flags that a command accepts, including those of its group, but not the global ones.
+// ownFlags returns the flags that a command accepts, including those of its noun, but not the global ones.
 func ownFlags(c *cobra.Command) *pflag.FlagSet {
 	flags := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
 	flags.AddFlagSet(c.LocalFlags())
@@ -111,18 +111,7 @@ func writePage(dir string, c *cobra.Command, verbs []*cobra.Command) error {
 		name,
 		roff(c.Short),
 	)
-	b.WriteString(".SH SYNOPSIS\n")
-	if len(verbs) == 0 {
-		fmt.Fprintf(&b, ".B %s\n.I COMMAND\n.SH COMMANDS\n", name)
-		for _, sub := range c.Commands() {
-			if sub.IsAvailableCommand() {
-				fmt.Fprintf(&b, ".TP\n.BR %s-%s (1)\n%s\n", name, sub.Name(), roff(sub.Short))
-			}
-		}
-	}
-	for _, v := range verbs {
-		fmt.Fprintf(&b, ".B %s\n.br\n", roff(v.UseLine()))
-	}
+	writeSynopsis(&b, c)
 	for _, v := range verbs {
 		title := ".SH DESCRIPTION\n"
 		if len(verbs) > 1 {
@@ -138,15 +127,12 @@ func writePage(dir string, c *cobra.Command, verbs []*cobra.Command) error {
 			fmt.Fprintf(&b, ".PP\n.nf\n%s\n.fi\n", roff(v.Example))
 		}
 	}
-	for _, topic := range c.Commands() {
-		if len(verbs) == 0 && topic.IsAdditionalHelpTopicCommand() {
-			fmt.Fprintf(
-				&b,
-				".SH \"%s\"\n.nf\n%s\n.fi\n",
-				strings.ToUpper(strings.ReplaceAll(topic.Name(), "-", " ")),
-				roff(topic.Long),
-			)
-		}
+	if text := aliases(c); text != "" && c.HasParent() {
+		b.WriteString(".SH ALIASES\n" + text)
+	}
+	for _, topic := range helpTopics(c) {
+		title := strings.ToUpper(strings.ReplaceAll(topic.Name(), "-", " "))
+		fmt.Fprintf(&b, ".SH \"%s\"\n.nf\n%s\n.fi\n", title, roff(topic.Long))
 	}
 	if c.HasAvailableInheritedFlags() || len(verbs) == 0 {
 		b.WriteString(".SH \"GLOBAL OPTIONS\"\n")
@@ -159,6 +145,42 @@ func writePage(dir string, c *cobra.Command, verbs []*cobra.Command) error {
 		return fmt.Errorf("cannot write manual page: %w", err)
 	}
 	return nil
+}
+
+// writeSynopsis lists the commands of a page by group: the other pages for the root, and usage lines otherwise.
+func writeSynopsis(w io.Writer, c *cobra.Command) {
+	fmt.Fprintln(w, ".SH SYNOPSIS")
+	if !c.HasParent() {
+		fmt.Fprintf(w, ".B %s\n.I COMMAND\n.SH DESCRIPTION\n%s.SH COMMANDS\n", c.Name(), paragraphs(c.Long))
+	} else if !isNoun(c) {
+		fmt.Fprintf(w, ".B %s\n.br\n", roff(c.UseLine()))
+	}
+	for _, g := range groups(c) {
+		if g.title != "" {
+			fmt.Fprintf(w, ".SS \"%s\"\n", roff(g.title))
+		}
+		for _, sub := range g.commands {
+			if !c.HasParent() {
+				fmt.Fprintf(w, ".TP\n.BR %s-%s (1)\n%s\n", c.Name(), sub.Name(), roff(sub.Short))
+				continue
+			}
+			for _, v := range leaves(sub) {
+				fmt.Fprintf(w, ".B %s\n.br\n", roff(v.UseLine()))
+			}
+		}
+	}
+}
+
+// aliases formats the aliases of c and of the commands below it.
+func aliases(c *cobra.Command) (text string) {
+	for _, alias := range c.Aliases {
+		path := c.Parent().CommandPath() + " " + alias
+		text += fmt.Sprintf(".TP\n.B %s\nSame as %s.\n", roff(path), roff(c.CommandPath()))
+	}
+	for _, sub := range subcommands(c) {
+		text += aliases(sub)
+	}
+	return text
 }
 
 func writeFlags(w io.Writer, flags *pflag.FlagSet) {

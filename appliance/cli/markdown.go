@@ -19,12 +19,7 @@ func writeMarkdown(w io.Writer, root *cobra.Command) error {
 	fmt.Fprintf(p, "# Command-line reference\n\n%s.\n\n", root.Short)
 	fmt.Fprintf(p, "This page is generated from the help texts. `%s COMMAND --help` prints the same information.\n\n",
 		root.Name())
-	var topics []*cobra.Command
-	for _, sub := range root.Commands() {
-		if sub.IsAdditionalHelpTopicCommand() {
-			topics = append(topics, sub)
-		}
-	}
+	topics := helpTopics(root)
 	p.index(root)
 	p.WriteString("See also: [Global flags](#global-flags)")
 	for _, topic := range topics {
@@ -62,14 +57,14 @@ func newPage(root *cobra.Command) *page {
 // command writes the section of a command, followed by the sections of its subcommands.
 func (p *page) command(c *cobra.Command, heading string) {
 	fmt.Fprintf(p, "%s %s\n\n", heading, c.CommandPath())
-	if !isGroup(c) {
+	if !isNoun(c) {
 		fmt.Fprintf(p, "```text\n%s\n```\n\n", strings.TrimSuffix(c.UseLine(), " [flags]"))
 	}
 	p.text(cmp.Or(c.Long, c.Short+"."))
 	if len(c.Aliases) > 0 {
 		fmt.Fprintf(p, "Alias: `%s`.\n\n", strings.Join(c.Aliases, "`, `"))
 	}
-	if !isGroup(c) {
+	if !isNoun(c) {
 		p.flags(ownFlags(c))
 	}
 	if c.Example != "" {
@@ -81,15 +76,18 @@ func (p *page) command(c *cobra.Command, heading string) {
 	}
 }
 
-// index writes a table that links to the subcommands of c, if it has any.
+// index writes links to the subcommands of c, in one table for each group.
 func (p *page) index(c *cobra.Command) {
-	var rows []string
-	for _, sub := range subcommands(c) {
-		path := sub.CommandPath()
-		rows = append(rows, fmt.Sprintf("| [%s](#%s) | %s |\n", path, anchor(path), p.inline(sub.Short)))
-	}
-	if len(rows) > 0 {
-		fmt.Fprintf(p, "| Command | Description |\n|---|---|\n%s\n", strings.Join(rows, ""))
+	for _, g := range groups(c) {
+		if g.title != "" {
+			fmt.Fprintf(p, "**%s**\n\n", g.title)
+		}
+		p.WriteString("| Command | Description |\n|---|---|\n")
+		for _, sub := range g.commands {
+			path := sub.CommandPath()
+			fmt.Fprintf(p, "| [%s](#%s) | %s |\n", path, anchor(path), p.inline(sub.Short))
+		}
+		p.WriteString("\n")
 	}
 }
 

@@ -42,9 +42,8 @@ func NoArgs(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	c.SuggestionsMinimumDistance = 2
 	var suggestions []string
-	for _, verb := range c.SuggestionsFor(args[0]) {
+	for _, verb := range suggest(c, args[0]) {
 		suggestions = append(suggestions, strconv.Quote(c.CommandPath()+" "+verb))
 	}
 	text := fmt.Sprintf("unknown command %q", c.CommandPath()+" "+args[0])
@@ -52,6 +51,24 @@ func NoArgs(c *cobra.Command, args []string) error {
 		text += "; did you mean " + strings.Join(suggestions, " or ")
 	}
 	return &UsageError{c, errors.New(text)}
+}
+
+// suggest returns the subcommands of c whose names are similar to word or, if there are none, the similar aliases.
+func suggest(c *cobra.Command, word string) []string {
+	const distance = 2
+	c.SuggestionsMinimumDistance = distance
+	if names := c.SuggestionsFor(word); len(names) > 0 {
+		return names
+	}
+	byAlias := &cobra.Command{SuggestionsMinimumDistance: distance} // cobra compares only names
+	for _, sub := range subcommands(c) {
+		for _, alias := range sub.Aliases {
+			if len(alias) > distance { // ls is similar to every short word
+				byAlias.AddCommand(Noun(alias, ""))
+			}
+		}
+	}
+	return byAlias.SuggestionsFor(word)
 }
 
 // HelpTopic returns a help topic; roost help USE prints it.

@@ -17,8 +17,9 @@ import (
 func Ceph() *cobra.Command {
 	var dir string
 	access := &cobra.Command{
-		Use:   "access [DIR]",
-		Short: "Get credentials for ceph, rados, rbd and S3 clients",
+		Use:     "access [DIR]",
+		Aliases: []string{"credentials"},
+		Short:   "Get credentials for ceph, rados, rbd and S3 clients",
 		Long: "Write ceph.conf and the keyrings of the Ceph users that your role may use:\n\n" +
 			"  admin     client.admin, with full access\n" +
 			"  operator  client.volumes for block device pools, client.files for CephFS\n" +

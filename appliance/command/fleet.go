@@ -19,12 +19,14 @@ import (
 
 // Fleet returns the roost fleet command.
 func Fleet() *cobra.Command {
-	return cli.Noun("fleet", "Show and manage all sites of a fleet through its hub",
-		fleetStatusCommand(), fleetSitesCommand(), fleetShowCommand(), fleetLabelCommand(), fleetRemoveCommand(),
-		fleetAlarmsCommand(), fleetAcknowledgeCommand(), fleetShelveCommand(), fleetFindCommand(), fleetApplyCommand(),
-		fleetImportCommand(), fleetBackupsCommand(), fleetAuditCommand(), fleetPersonCommand(), fleetReleaseCommand(),
-		fleetReceiverCommand(),
-	)
+	c := cli.Noun("fleet", "Show and manage all sites of a fleet through its hub")
+	cli.Group(c, "Monitor", fleetStatusCommand(), fleetSitesCommand(), fleetShowCommand(), fleetFindCommand())
+	cli.Group(c, "Alarms", fleetAlarmsCommand(), fleetAcknowledgeCommand(), fleetShelveCommand(),
+		fleetReceiverCommand())
+	cli.Group(c, "Manage sites", fleetApplyCommand(), fleetLabelCommand(), fleetReleaseCommand(),
+		fleetBackupsCommand(), fleetImportCommand(), fleetRemoveCommand())
+	cli.Group(c, "Access", fleetPersonCommand(), fleetAuditCommand())
+	return c
 }
 
 // selectFlag defines --select. If it is repeated, all selectors must match.

@@ -16,7 +16,17 @@ import (
 
 func fleetAlarmsCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "alarms", Short: "List the active alarms of all sites, and those of the hub", Args: cli.Exact(0),
+		Use:       "alarms [list]",
+		Aliases:   []string{"alarm"},
+		Short:     "List the active alarms of all sites, and those of the hub",
+		Example:   "  roost fleet alarms\n  roost fleet alarm list --select group=shops",
+		ValidArgs: []string{"list"},
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 0 && (args[0] == "list" || args[0] == "ls") { // as in roost alarm list
+				args = args[1:]
+			}
+			return cli.Exact(0)(c, args)
+		},
 	}
 	format, selector := cli.WideFlag(c), selectFlag(c)
 	kind := c.Flags().String("kind", "", "only alarms of this kind")

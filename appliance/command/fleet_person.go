@@ -21,8 +21,9 @@ func fleetPersonCommand() *cobra.Command {
 		return peopleTable(hub.Fleet).Print(c.OutOrStdout(), *format)
 	})
 	remove := &cobra.Command{
-		Use:   "remove NAME",
-		Short: "Remove a person from the hub and from all sites",
+		Use:     "remove NAME",
+		Aliases: []string{"rm"},
+		Short:   "Remove a person from the hub and from all sites",
 		Long: "Remove a person. Connected sites end their access within seconds, and silent ones when they connect. " +
 			"An admin of the charter is removed with roost hub charter.",
 		Args: cli.Exact(1),
@@ -35,7 +36,9 @@ func fleetPersonCommand() *cobra.Command {
 			return publishPeople(c, hub, withoutPerson(hub.Fleet.People.People, args[0]))
 		}),
 	}
-	return cli.Noun("person", "Manage who has access to the hub and its sites", list, personAddCommand(), remove)
+	c := cli.Noun("person", "Manage who has access to the hub and its sites", list, personAddCommand(), remove)
+	c.Aliases = []string{"operator"}
+	return c
 }
 
 func personAddCommand() *cobra.Command {

@@ -16,26 +16,17 @@ import (
 
 // Host returns the roost host command.
 func Host() *cobra.Command {
-	return cli.Noun(
-		"host",
-		"Approve, monitor and manage the hosts of a site",
-		hostListCommand(),
-		hostShowCommand(), hostLinksCommand(),
-		hostCPUsCommand(), hostMemoryCommand(), hostDisksCommand(), hostInterfacesCommand(), hostDevicesCommand(),
-		hostFenceCommand(),
-		hostHealthCommand(), hostTopCommand(),
-		hostSensorsCommand(), hostBMCCommand(), hostPowerCommand(), hostReinstallCommand(),
-		hostConfigCommand(),
-		hostApproveCommand(),
-		hostLogsCommand(),
-		hostLockCommand(),
-		hostUnlockCommand(),
-		hostRestartCommand(),
-		hostShutdownCommand(),
-		hostRollbackCommand(),
-		hostClearCommand(),
-		hostForgetCommand(),
-	)
+	c := cli.Noun("host", "Approve, monitor and manage the hosts of a site")
+	cli.Group(c, "Monitor", hostListCommand(), hostShowCommand(), hostHealthCommand(), hostTopCommand(),
+		hostLogsCommand())
+	cli.Group(c, "Set up and remove", hostApproveCommand(), hostConfigCommand(), hostReinstallCommand(),
+		hostForgetCommand())
+	cli.Group(c, "Maintain", hostLockCommand(), hostUnlockCommand(), hostRestartCommand(), hostShutdownCommand(),
+		hostRollbackCommand(), hostClearCommand())
+	cli.Group(c, "Power and fencing", hostBMCCommand(), hostPowerCommand(), hostFenceCommand())
+	cli.Group(c, "Hardware", hostCPUsCommand(), hostMemoryCommand(), hostDisksCommand(), hostInterfacesCommand(),
+		hostLinksCommand(), hostDevicesCommand(), hostSensorsCommand())
+	return c
 }
 
 // hostAction acts on one host and returns the host to print, or nil to print nothing.

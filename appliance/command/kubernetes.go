@@ -14,8 +14,9 @@ import (
 func Kubernetes() *cobra.Command {
 	var file string
 	config := &cobra.Command{
-		Use:   "kubeconfig [FILE]",
-		Short: "Get a kubeconfig for the site's Kubernetes cluster",
+		Use:     "kubeconfig [FILE]",
+		Aliases: []string{"credentials"},
+		Short:   "Get a kubeconfig for the site's Kubernetes cluster",
 		Long: "Write a kubeconfig with a new key and a certificate that is valid for one day. The private key does " +
 			"not leave this computer. The kubeconfig uses the site address if there is one, and otherwise " +
 			"has a context for each controller. Its permissions depend on your role:\n\n" +

@@ -12,7 +12,7 @@ import (
 
 // Operator returns the roost operator command.
 func Operator() *cobra.Command {
-	return cli.Noun(
+	c := cli.Noun(
 		"operator",
 		"Manage the users of a site: admins, operators and readers",
 		operatorListCommand(),
@@ -22,6 +22,8 @@ func Operator() *cobra.Command {
 		operatorKeyCommand(),
 		operatorExportCommand(),
 	)
+	c.Aliases = []string{"person"}
+	return c
 }
 
 // printCredentials lists the credentials that an operator can still use after their access was revoked or reduced.

@@ -8,23 +8,12 @@ import (
 
 // Site returns the roost site command.
 func Site() *cobra.Command {
-	return cli.Noun(
-		"site",
-		"Create, configure, show and list sites",
-		siteInitCommand(),
-		siteListCommand(),
-		siteShowCommand(),
-		siteStatusCommand(),
-		siteMetricsCommand(),
-		siteConfigCommand(),
-		siteCertificateCommand(),
-		siteAuthorityCommand(),
-		siteHandoverCommand(),
-		siteShutdownCommand(),
-		siteBackupCommand(),
-		siteRestoreCommand(),
-		siteForgetCommand(),
-		siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(), siteForwardCommand(), siteOrderCommand(),
-		siteReportCommand(),
-	)
+	c := cli.Noun("site", "Create, configure, monitor and back up sites")
+	cli.Group(c, "Set up", siteInitCommand(), siteConfigCommand(), siteCertificateCommand(), siteForgetCommand())
+	cli.Group(c, "Monitor", siteListCommand(), siteShowCommand(), siteStatusCommand(), siteMetricsCommand())
+	cli.Group(c, "Maintain", siteBackupCommand(), siteRestoreCommand(), siteHandoverCommand(),
+		siteShutdownCommand(), siteAuthorityCommand())
+	cli.Group(c, "Fleet", siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(), siteForwardCommand(),
+		siteReportCommand(), siteOrderCommand())
+	return c
 }
