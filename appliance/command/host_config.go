@@ -28,7 +28,7 @@ func hostConfigCommand() *cobra.Command {
 			"which fields change and which services restart. The host applies a new configuration within " +
 			"seconds.\n\n" +
 			"The file replaces the entire configuration: omitted fields are removed from the host, except for " +
-			"hostname, network and devices. " +
+			"passwords, hostname, network, devices, siteAddresses and subnetAddresses. " +
 			"If the file has a revision and the configuration has changed since, the file is rejected. " +
 			"A file without a revision, such as one kept in version control, skips this check. A change of " +
 			"interfaces is applied on trial: unless full-size packets reach the site over a new connection, the " +
@@ -121,14 +121,14 @@ func (h *hostChange) follow(fields []string) error {
 	return h.print(h.site.FollowSite(ctx, h.host, fields))
 }
 
-// show prints a plan, to stdout for a dry run and to stderr otherwise. A controller of an earlier release cannot plan
+// show prints a plan, to stdout for a dry run and to stderr otherwise. A controller before Roost 0.3 cannot plan
 // host changes, which does not prevent the change itself.
 func (h *hostChange) show(plan *api.ConfigPlan, err error) error {
 	if api.NotFound.In(err) {
 		if _, err := h.site.Config(h.command.Context(), h.host); err != nil || !h.dry {
 			return err
 		}
-		return fmt.Errorf("%w; --dry-run needs a newer release on the controllers", err)
+		return fmt.Errorf("%w; --dry-run needs Roost 0.3 or later on the controllers", err)
 	}
 	switch {
 	case err != nil:

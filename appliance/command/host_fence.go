@@ -17,7 +17,8 @@ func hostFenceCommand() *cobra.Command {
 		Use:   "fence HOST",
 		Short: "Show how a host would be fenced, or confirm that it is off",
 		Long: "Show a host's heartbeat paths, its fence, and the proofs that its failure would get.\n\nWith --is-off, " +
-			"confirm that a silent host is powered off, so that its exclusive workloads start elsewhere. If it is " +
+			"confirm that a silent host is powered off, so that its guarded workloads start elsewhere: VMs, " +
+			"pods with a Ceph volume, and exclusive services. If it is " +
 			"still running, they may run twice.",
 		Example:           "  roost host fence worker-0\n  roost host fence worker-0 --is-off",
 		Args:              cli.Exact(1),

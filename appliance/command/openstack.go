@@ -22,7 +22,8 @@ func OpenStack() *cobra.Command {
 			"project and to the projects in the site configuration, and depend on your role:\n\n" +
 			"  admin     full access\n" +
 			"  operator  member\n" +
-			"  reader    reader",
+			"  reader    reader\n\n" +
+			"The credentials do not expire, and all operators of a role share them.",
 		Example: "  roost openstack credentials ~/edge\n  cd ~/edge && OS_CLOUD=edge openstack server list",
 		Args:    cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {

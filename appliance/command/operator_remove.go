@@ -17,8 +17,10 @@ func operatorRemoveCommand() *cobra.Command {
 		Aliases: []string{"rm"},
 		Short:   "Revoke an operator's access and close their connections",
 		Long: "Revoke an operator's access and close their connections. OPERATOR is a name, or the first digits of " +
-			"a key fingerprint. Component credentials that were issued to them remain valid until they expire; " +
-			"the command lists them. The last admin cannot be removed.",
+			"a key fingerprint. The last admin cannot be removed.\n\n" +
+			"Component credentials that were issued to them remain valid, and the command lists them. A kubeconfig " +
+			"expires after one day. Credentials for Ceph and OpenStack do not expire, and all operators of a role " +
+			"share them.",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeOperators),
 	}

@@ -74,7 +74,7 @@ func warnOfDump(w io.Writer, m *backup.Manifest, status *api.SiteStatus) {
 	}
 	if status.Backup.OpenStack == nil &&
 		slices.ContainsFunc(status.Services, func(s api.Service) bool { return s.Component == api.OpenStack }) {
-		reason = "the site's release is too old; update it with roost update start"
+		reason = "the site needs Roost 0.3 or later; update it with roost update start"
 	}
 	if reason != "" {
 		fmt.Fprintf(w, "warning: the backup %s: %s\n", describeDump(m.OpenStack), reason)

@@ -23,6 +23,8 @@ func siteConfigCommand() *cobra.Command {
 			"The command first shows the changes for each host. Hosts apply a new configuration within seconds, " +
 			"and new hosts start with it. Overrides set with roost host config persist; roost host config HOST " +
 			"--follow resets them.\n\n" +
+			"The file replaces the entire configuration: omitted fields are removed, except for passwords, network, " +
+			"services, fencing and updates.\n\n" +
 			"If any host cannot apply a change, the entire change is rejected. If the file has a revision and the " +
 			"configuration has changed since, the file is rejected. A file without a revision skips this check. " +
 			"Until the first change, the site configuration is that of the site's controller.\n\n" +

@@ -72,7 +72,7 @@ func (j *joining) join(
 	m, err := site.Membership(c.Context())
 	switch {
 	case api.NotFound.In(err) && strings.Contains(err.Error(), "no such route"):
-		return nil, errors.New("cannot join fleet: the site's release is too old; update it first")
+		return nil, errors.New("cannot join fleet: the site needs Roost 0.3 or later; update it first")
 	case api.NotFound.In(err):
 		m = &api.FleetMembership{Fleet: hub.Fleet.Charter.Fleet, Allow: api.HubPermissions()}
 	case err != nil:
