@@ -361,11 +361,9 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 	} else {
 		c.config.Log.Warn("cannot store the server certificate; browsers will warn again after a restart", "error", err)
 	}
-	var rebuild func(context.Context, store.Actor, api.RebuildRequest) (*api.Rebuild, error)
-	var raise func(context.Context, store.Actor) (*api.RaisedFullRatio, error)
-	var upgrade func(context.Context, store.Actor, api.CephUpgradeRequest) (*api.CephVersion, error)
+	var ceph server.Ceph // a nil *service.Manager would not be a nil interface
 	if c.services != nil {
-		rebuild, raise, upgrade = c.services.RebuildCeph, c.services.RaiseFullRatio, c.services.UpgradeCeph
+		ceph = c.services
 	}
 	return server.New(server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enroll: c.enroll, Host: c.host,
@@ -374,7 +372,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
-		Topics: c.topics, RebuildCeph: rebuild, RaiseFullRatio: raise, UpgradeCeph: upgrade, Dumps: c.dumps,
+		Topics: c.topics, Ceph: ceph, Dumps: c.dumps,
 		Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
 	})
 }

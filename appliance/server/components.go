@@ -1,13 +1,25 @@
 package server
 
 import (
+	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"net/http"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/store"
 )
+
+// Ceph performs operations on the site's Ceph cluster.
+type Ceph interface {
+	// RebuildCeph starts the restoration of Ceph's monitors.
+	RebuildCeph(context.Context, store.Actor, api.RebuildRequest) (*api.Rebuild, error)
+	// UpgradeCeph confirms a new major version of Ceph.
+	UpgradeCeph(context.Context, store.Actor, api.CephUpgradeRequest) (*api.CephVersion, error)
+	// RaiseFullRatio raises Ceph's full ratio temporarily.
+	RaiseFullRatio(context.Context, store.Actor) (*api.RaisedFullRatio, error)
+}
 
 func (s *Server) componentRoutes() []route {
 	return []route{
@@ -25,24 +37,24 @@ func (s *Server) componentRoutes() []route {
 }
 
 func (s *Server) rebuildCeph(c *call, in *api.RebuildRequest) (*api.Rebuild, error) {
-	if s.config.RebuildCeph == nil {
+	if s.config.Ceph == nil {
 		return nil, api.Conflict.Errorf("cannot rebuild Ceph's monitors: the site has no controller yet")
 	}
-	return s.config.RebuildCeph(c.ctx, c.by, *in)
+	return s.config.Ceph.RebuildCeph(c.ctx, c.by, *in)
 }
 
 func (s *Server) raiseFullRatio(c *call, _ *nothing) (*api.RaisedFullRatio, error) {
-	if s.config.RaiseFullRatio == nil {
+	if s.config.Ceph == nil {
 		return nil, api.Conflict.Errorf("cannot raise Ceph's full ratio: the site has no controller yet")
 	}
-	return s.config.RaiseFullRatio(c.ctx, c.by)
+	return s.config.Ceph.RaiseFullRatio(c.ctx, c.by)
 }
 
 func (s *Server) upgradeCeph(c *call, in *api.CephUpgradeRequest) (*api.CephVersion, error) {
-	if s.config.UpgradeCeph == nil {
+	if s.config.Ceph == nil {
 		return nil, api.Conflict.Errorf("cannot upgrade Ceph: the site has no controller yet")
 	}
-	return s.config.UpgradeCeph(c.ctx, c.by, *in)
+	return s.config.Ceph.UpgradeCeph(c.ctx, c.by, *in)
 }
 
 // accessComponent issues an operator's credentials for a component, and records their expiry.

@@ -88,19 +88,14 @@ type Config struct {
 	Dumps      *dump.Manager    // nil on a seed
 	Quorum     *quorum.Manager  // nil on a seed
 	Topics     map[string]Topic // by name
+	Ceph       Ceph             // nil on a seed
 	Fleet      Fleet            // nil on a seed
 	Calls      net.Listener     // connections that arrive through the hub; may be nil
 	// Operations returns the changes of components that are in progress. It is nil on a seed.
 	Operations func(*store.Tx) []api.Operation
 	// Activate switches over to another controller.
 	Activate func(context.Context, store.Actor, *api.Handover) (*api.Handover, error)
-	// RebuildCeph starts the restoration of Ceph's monitors. It is nil on a seed.
-	RebuildCeph func(context.Context, store.Actor, api.RebuildRequest) (*api.Rebuild, error)
-	// UpgradeCeph confirms a new major version of Ceph. It is nil on a seed.
-	UpgradeCeph func(context.Context, store.Actor, api.CephUpgradeRequest) (*api.CephVersion, error)
-	// RaiseFullRatio raises Ceph's full ratio temporarily. It is nil on a seed.
-	RaiseFullRatio func(context.Context, store.Actor) (*api.RaisedFullRatio, error)
-	Restored       func() // called when a restored store is ready
+	Restored func() // called when a restored store is ready
 	// SeedBackup writes the backup from which a seed's new controller starts, encrypted for a key; nil: none.
 	SeedBackup func(w io.Writer, to crypto.PublicKey) error
 	Registry   http.Handler // OCI distribution API at /v2/; nil: none
