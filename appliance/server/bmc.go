@@ -1,9 +1,7 @@
 package server
 
 import (
-	"maps"
 	"net/http"
-	"reflect"
 
 	"roost/appliance/api"
 	"roost/appliance/manager/host"
@@ -27,23 +25,6 @@ func (s *Server) bmcRoutes() []route {
 		on(post, "/v1/node/bmc", node, "reportBMC", s.reportBMC).
 			audited("report BMC").reads("wait").maxBody(inventoryLimit).leniently(),
 	}
-}
-
-// withBMCSchemas adds the names of the schemas of those routes.
-func withBMCSchemas(names map[reflect.Type]string) map[reflect.Type]string {
-	maps.Copy(names, map[reflect.Type]string{
-		reflect.TypeFor[api.BMC]():              "BMC",
-		reflect.TypeFor[api.BMCAccess]():        "BMCAccess",
-		reflect.TypeFor[api.BMCEvent]():         "BMCEvent",
-		reflect.TypeFor[api.BMCOrders]():        "BMCOrders",
-		reflect.TypeFor[api.BMCReport]():        "BMCReport",
-		reflect.TypeFor[api.PowerRequest]():     "PowerRequest",
-		reflect.TypeFor[api.PowerResult]():      "PowerResult",
-		reflect.TypeFor[api.ReinstallRequest](): "ReinstallRequest",
-		reflect.TypeFor[api.Sensor]():           "Sensor",
-		reflect.TypeFor[api.Sensors]():          "Sensors",
-	})
-	return names
 }
 
 func (s *Server) reportBMC(c *call, in *api.BMCReport) (*api.BMCOrders, error) {

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"net/http"
-	"reflect"
 	"strings"
 
 	"roost/appliance/api"
@@ -37,15 +36,6 @@ func (s *Server) fleetRoutes() []route {
 		on(http.MethodPost, path+"/order", operator, "applyOrder", submit(f.ApplyOrder)).
 			audited("apply order").maxBody(documentsLimit),
 		on(http.MethodGet, path+"/report", reader, "showSignedReport", list(f.SignedReport)).activeOnly(),
-	}
-}
-
-func fleetSchemaNames() map[reflect.Type]string {
-	return map[reflect.Type]string{
-		reflect.TypeFor[api.FleetDocuments]():  "FleetDocuments",
-		reflect.TypeFor[api.FleetMembership](): "FleetMembership",
-		reflect.TypeFor[api.SignedDocument]():  "SignedDocument",
-		reflect.TypeFor[api.SignedReport]():    "SignedReport",
 	}
 }
 

@@ -2,7 +2,6 @@ package server
 
 import (
 	"net/http"
-	"reflect"
 
 	"roost/appliance/api"
 	"roost/appliance/manager/service/group"
@@ -26,17 +25,6 @@ func (s *Server) groupRoutes() []route {
 		routes = append(routes, r.audited(verb+" service").optionalBody())
 	}
 	return routes
-}
-
-func groupSchemaNames() map[reflect.Type]string {
-	return map[reflect.Type]string{
-		reflect.TypeFor[api.InstanceFailure]():         "InstanceFailure",
-		reflect.TypeFor[api.UnitFault]():               "UnitFault",
-		reflect.TypeFor[api.ServiceGroup]():            "ServiceGroup",
-		reflect.TypeFor[api.ServiceInstance]():         "ServiceInstance",
-		reflect.TypeFor[api.ServiceRequest]():          "ServiceRequest",
-		reflect.TypeFor[api.List[*api.ServiceGroup]](): "ServiceGroupList",
-	}
 }
 
 func collectGroups(g gauges, tx *store.Tx) {

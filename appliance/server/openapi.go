@@ -149,17 +149,16 @@ func (s *Server) openAPI(*call, any) (any, error) {
 }
 
 func newAPIModel() (*apiModel, error) {
-	return buildAPIModel(operationsYAML, New(Config{}).routes, newSchemaGenerator)
+	return buildAPIModel(operationsYAML, New(Config{}).routes, siteSchemaName)
 }
 
-func buildAPIModel(docs []byte, routes []route, schemas func(fail func(error)) *schema.Generator) (*apiModel, error) {
-	m := &apiModel{}
+func buildAPIModel(docs []byte, routes []route, schemaName func(reflect.Type) string) (*apiModel, error) {
+	m := &apiModel{schemas: newSchemaGenerator(schemaName)}
 	decoder := yaml.NewDecoder(bytes.NewReader(docs))
 	decoder.KnownFields(true)
 	if err := decoder.Decode(&m.docs); err != nil {
 		return nil, fmt.Errorf("cannot read operations.yaml: %w", err)
 	}
-	m.schemas = schemas(func(err error) { m.errs = append(m.errs, err) })
 	m.problem = m.schemas.For(reflect.TypeFor[api.Problem]())
 	for _, r := range routes {
 		m.operations = append(m.operations, m.operation(r))

@@ -1,14 +1,8 @@
 package server
 
 import (
-	"io/fs"
 	"net/http"
 	"reflect"
-	"strings"
-
-	"roost/appliance/api"
-	"roost/images"
-	"roost/images/schema"
 )
 
 // This file lets the hub's API share the conventions of a site's: problems, request bodies and the OpenAPI document.
@@ -37,7 +31,7 @@ type Operation struct {
 	Consumes, Produces string
 }
 
-// Describe returns the OpenAPI document of another API. docs has the format of operations.yaml.
+// Describe returns the OpenAPI document of the hub's API. docs has the format of operations.yaml.
 func Describe(title string, docs []byte, operations []Operation) ([]byte, error) {
 	var routes []route
 	for _, o := range operations {
@@ -46,17 +40,7 @@ func Describe(title string, docs []byte, operations []Operation) ([]byte, error)
 			consumes: o.Consumes, produces: o.Produces,
 		})
 	}
-	m, err := buildAPIModel(docs, routes, func(func(error)) *schema.Generator {
-		return schema.New(schema.Options{
-			Sources: []fs.FS{api.Sources(), images.Sources()}, RefPrefix: schemaPrefix,
-			Name: func(t reflect.Type) string {
-				if strings.Contains(t.Name(), "[") { // an instance of a generic type is inlined
-					return ""
-				}
-				return t.Name()
-			},
-		})
-	})
+	m, err := buildAPIModel(docs, routes, hubSchemaName)
 	if err != nil {
 		return nil, err
 	}

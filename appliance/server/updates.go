@@ -2,11 +2,9 @@ package server
 
 import (
 	"net/http"
-	"reflect"
 
 	"roost/appliance/api"
 	"roost/appliance/manager/software"
-	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
@@ -33,22 +31,6 @@ func (s *Server) updateRoutes() []route {
 		on(get, "/v1/staging", reader, "showStaging", s.staging),
 		on(post, "/v1/staging", operator, "stageRelease", submit(s.config.Software.Stage)).audited("stage release"),
 		on(http.MethodDelete, "/v1/staging", operator, "discardStaging", s.unstage).audited("discard staged releases"),
-	}
-}
-
-func updateSchemaNames() map[reflect.Type]string {
-	return map[reflect.Type]string{
-		reflect.TypeFor[api.CephUpgradeRequest](): "CephUpgradeRequest",
-		reflect.TypeFor[api.CephVersion]():        "CephVersion",
-
-		reflect.TypeFor[api.HostStaging]():  "HostStaging",
-		reflect.TypeFor[api.SkipRequest]():  "SkipRequest",
-		reflect.TypeFor[api.StageOrder]():   "StageOrder",
-		reflect.TypeFor[api.StageRequest](): "StageRequest",
-		reflect.TypeFor[api.StageStatus]():  "StageStatus",
-		reflect.TypeFor[api.Staging]():      "Staging",
-		reflect.TypeFor[spec.Updates]():     "Updates",
-		reflect.TypeFor[spec.Window]():      "Window",
 	}
 }
 

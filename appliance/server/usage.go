@@ -2,7 +2,6 @@ package server
 
 import (
 	"net/http"
-	"reflect"
 
 	"roost/appliance/api"
 	"roost/appliance/manager/fault/usage"
@@ -84,15 +83,4 @@ func (s *Server) collectUsage(c *call, g gauges) error {
 		g.add("roost_ceph_full_timestamp_seconds", float64(current.CephFull.Unix()))
 	}
 	return nil
-}
-
-func usageSchemaNames() map[reflect.Type]string {
-	return map[reflect.Type]string{
-		reflect.TypeFor[api.Gauge]():      "Gauge",
-		reflect.TypeFor[api.GraphMark]():  "GraphMark",
-		reflect.TypeFor[api.GraphPoint](): "GraphPoint",
-		reflect.TypeFor[api.Graphs]():     "Graphs",
-		reflect.TypeFor[api.HostUsage]():  "HostUsage",
-		reflect.TypeFor[api.SiteUsage]():  "SiteUsage",
-	}
 }

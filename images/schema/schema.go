@@ -45,6 +45,7 @@ type Options struct {
 	// If it is empty, structs are inlined and must not be recursive.
 	RefPrefix string
 	// Name returns the name of a struct's definition, or "" to inline it. The default is the name of the type.
+	// It is an error if two types have the same name.
 	Name func(reflect.Type) string
 	// Types overrides the schemas of types with a custom encoding.
 	Types map[reflect.Type]*Schema
@@ -55,6 +56,7 @@ type Generator struct {
 	options     Options
 	comments    comments
 	definitions map[string]*Schema
+	types       map[string]reflect.Type // by the name of their definition
 	err         error
 }
 
@@ -63,7 +65,7 @@ func New(options Options) *Generator {
 	if options.Name == nil {
 		options.Name = reflect.Type.Name
 	}
-	g := &Generator{options: options, definitions: map[string]*Schema{}}
+	g := &Generator{options: options, definitions: map[string]*Schema{}, types: map[string]reflect.Type{}}
 	g.comments, g.err = parseComments(options.Sources)
 	return g
 }
@@ -110,9 +112,11 @@ func (g *Generator) reference(t reflect.Type) *Schema {
 	if g.options.RefPrefix == "" || name == "" {
 		return g.Object(t)
 	}
-	if _, ok := g.definitions[name]; !ok {
-		g.definitions[name] = nil // ends the recursion of a type that refers to itself
+	if other, ok := g.types[name]; !ok {
+		g.types[name] = t // ends the recursion of a type that refers to itself
 		g.definitions[name] = g.Object(t)
+	} else if other != t {
+		g.err = errors.Join(g.err, fmt.Errorf("cannot describe %v: %v already has the schema name %s", t, other, name))
 	}
 	return &Schema{Ref: g.options.RefPrefix + name}
 }

@@ -103,6 +103,17 @@ func TestReferences(t *testing.T) {
 	}
 }
 
+func TestNameCollision(t *testing.T) {
+	type Location struct {
+		Zone time.Location `json:"zone"`
+	}
+	g := New(Options{RefPrefix: "#/$defs/"})
+	g.For(reflect.TypeFor[Location]())
+	if err := g.Err(); err == nil || !strings.Contains(err.Error(), "time.Location: schema.Location") {
+		t.Errorf("error %v does not name both types", err)
+	}
+}
+
 func TestInvalidTag(t *testing.T) {
 	type invalid struct {
 		Count int `json:"count" minimum:"one"`
