@@ -190,7 +190,7 @@ func (c *Console) confirm(a action) http.Handler {
 func (a action) route() route {
 	section := "Site"
 	for _, s := range sections() {
-		if a.back == s.Path || strings.HasPrefix(a.back, s.Path+"/") {
+		if a.back == s.Path() || strings.HasPrefix(a.back, s.Path()+"/") {
 			section = s.Name
 		}
 	}

@@ -22,8 +22,8 @@ type hostDraft struct {
 // hostEditRoute is the route of the form, and of the page that shows its plan.
 func hostEditRoute() route {
 	return route{
-		"/hosts/{host}/configuration/edit", "Hosts", "", "hostedit", "roost host config {host} --edit",
-		"/v1/hosts/{host}/config", http.MethodPut,
+		path: "/hosts/{host}/configuration/edit", section: "Hosts", template: "hostedit",
+		verb: "roost host config {host} --edit", call: "/v1/hosts/{host}/config", method: http.MethodPut,
 	}
 }
 

@@ -73,6 +73,8 @@ func TestPages(t *testing.T) {
 	f.push("2.0")
 	f.browser().open("GET", "/sites", 403, "roost hub console")
 	b := f.signIn(f.admin)
+	b.open("GET", "/sites/shops-1", 200,
+		`<a href="/">Fleet</a><a href="/sites" aria-current="page">Sites</a><a href="/alarms">`)
 	b.open("GET", "/start?version=2.0", 200, "Update 2 sites to 2.0?")
 	b.open("POST", "/start?version=2.0", 200, "Update to 2.0", "Canaries")
 	b.open("POST", "/sites/shops-1/labels?label=region%3Dnorth", 200, "<code>region=north")

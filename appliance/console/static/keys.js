@@ -2,10 +2,8 @@
 'use strict';
 
 {
-  const pages = {
-    s: '/', h: '/hosts', w: '/workloads', v: '/services', a: '/alarms', e: '/events', u: '/updates',
-    c: '/configuration',
-  };
+  const links = [...document.querySelectorAll('nav a[data-key]')];
+  const pages = Object.fromEntries(links.map(a => [a.dataset.key, a.href]));
   const typing = 'input:not([type=checkbox]), textarea, select';
   let prefixAt = 0; // time when g was pressed
 

@@ -185,6 +185,18 @@ func (p *Pages) page(r *http.Request, at route) *page {
 	return out
 }
 
+type section struct{ Name, Path string }
+
+// Sections returns the navigation, which links to the first route of each section.
+func (p *page) Sections() (all []section) {
+	for _, r := range routes() {
+		if !slices.ContainsFunc(all, func(s section) bool { return s.Name == r.section }) {
+			all = append(all, section{r.section, strings.TrimSuffix(r.path, "{$}")})
+		}
+	}
+	return all
+}
+
 // Query returns a parameter of the request.
 func (p *page) Query(name string) string { return p.request.FormValue(name) }
 

@@ -1,0 +1,138 @@
+package console
+
+import (
+	"net/http"
+	"strings"
+)
+
+// route is a page with its own URL.
+type route struct {
+	path     string // pattern of [http.ServeMux]
+	section  string // section of the navigation; [routes] sets it
+	title    string // empty: the name in the URL
+	tab      string // label among the tabs of the section; empty: no tab
+	template string
+	verb     string // equivalent roost command, with placeholders such as {host}
+	call     string // equivalent API path, with the same placeholders
+	method   string // API method; empty: GET
+}
+
+// link returns the path without the pattern's end marker. It may contain placeholders.
+func (r route) link() string { return strings.TrimSuffix(r.path, "{$}") }
+
+// section is an entry of the navigation.
+type section struct {
+	Name   string
+	Key    string // opens the section when pressed after g
+	routes []route
+}
+
+// Path returns the path of the section's first page.
+func (s section) Path() string { return s.routes[0].link() }
+
+// sections returns the route table. The navigation, tabs, keyboard shortcuts and their help derive from it.
+func sections() []section {
+	return []section{
+		{Name: "Site", Key: "s", routes: []route{
+			{
+				path: "/{$}", title: "Site", tab: "Overview", template: "site",
+				verb: "roost alarm list", call: "/v1/alarms",
+			},
+			{
+				path: "/controllers", title: "Controllers", tab: "Controllers", template: "controllers",
+				verb: "roost site status", call: "/v1/site/status",
+			},
+			{
+				path: "/backups", title: "Backups", tab: "Backups", template: "backups",
+				verb: "roost site status", call: "/v1/site/status",
+			},
+			{
+				path: "/receivers", title: "Receivers", tab: "Receivers", template: "receivers",
+				verb: "roost receiver list", call: "/v1/receivers",
+			},
+			{
+				path: "/access", title: "Access", tab: "Access", template: "access",
+				verb: "roost operator list", call: "/v1/site/operators",
+			},
+			{
+				path: "/hub", title: "Hub", tab: "Hub", template: "hub",
+				verb: "roost site membership", call: membershipCall,
+			},
+		}},
+		{Name: "Hosts", Key: "h", routes: []route{
+			{path: "/hosts", title: "Hosts", template: "hosts", verb: "roost host list", call: "/v1/hosts"},
+			{
+				path: "/hosts/{host}", tab: "Overview", template: "host",
+				verb: "roost host show {host}", call: "/v1/hosts/{host}",
+			},
+			{
+				path: "/hosts/{host}/hardware", title: "Hardware", tab: "Hardware", template: "hardware",
+				verb: "roost host devices {host}", call: "/v1/hosts/{host}/inventory",
+			},
+			{
+				path: "/hosts/{host}/logs", title: "Logs", tab: "Logs", template: "logs",
+				verb: "roost host logs {host}", call: "/v1/hosts/{host}/journal", method: http.MethodPost,
+			},
+			{
+				path: "/hosts/{host}/configuration", title: "Configuration", tab: "Configuration",
+				template: "hostconfig", verb: "roost host config {host}", call: "/v1/hosts/{host}/config",
+			},
+			hostEditRoute(),
+		}},
+		{Name: "Workloads", Key: "w", routes: []route{
+			{
+				path: "/workloads", title: "Workloads", template: "workloads",
+				verb: "roost workload list", call: "/v1/workloads",
+			},
+		}},
+		{Name: "Services", Key: "v", routes: []route{
+			{
+				path: "/services", title: "Services", template: "services",
+				verb: "roost site status", call: "/v1/site/services",
+			},
+			{path: "/services/{service}", template: "service", verb: "roost site status", call: "/v1/site/services"},
+			{
+				path: "/services/groups/{service}", template: "group",
+				verb: "roost service show {service}", call: "/v1/services/{service}",
+			},
+		}},
+		{Name: "Alarms", Key: "a", routes: []route{
+			{
+				path: "/alarms", title: "Alarms", template: "alarms",
+				verb: "roost alarm list --all", call: "/v1/alarms?all=true",
+			},
+			{path: "/alarms/{alarm}", template: "alarm", verb: "roost alarm list --all", call: "/v1/alarms/{alarm}"},
+		}},
+		{Name: "Events", Key: "e", routes: []route{
+			{path: "/events", title: "Events", template: "events", verb: "roost event list", call: "/v1/events"},
+		}},
+		{Name: "Updates", Key: "u", routes: []route{
+			{
+				path: "/updates", title: "Updates", template: "updates",
+				verb: "roost update status", call: "/v1/updates/latest",
+			},
+		}},
+		{Name: "Configuration", Key: "c", routes: []route{
+			{
+				path: "/configuration", title: "Configuration", template: "configuration",
+				verb: "roost site config", call: "/v1/site/config",
+			},
+			{
+				path: "/configuration/edit", title: "Change the configuration", template: "edit",
+				verb: "roost site config --edit", call: "/v1/site/config",
+			},
+		}},
+	}
+}
+
+// routes returns all pages.
+func routes() []route {
+	var all []route
+	for _, s := range sections() {
+		for _, r := range s.routes {
+			r.section = s.Name
+			all = append(all, r)
+		}
+	}
+	return append(all, route{path: "/help", title: "Help", template: "help"})
+}
