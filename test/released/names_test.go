@@ -2,48 +2,156 @@ package released
 
 import (
 	"encoding/json"
-	"go/scanner"
-	"go/token"
-	"io/fs"
+	"flag"
+	"fmt"
+	"maps"
 	"os"
 	"path"
 	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 	"testing"
 
 	"roost/appliance/api/catalogue"
+	"roost/appliance/command/reference"
+	"roost/appliance/hub"
 	"roost/appliance/server"
+	"roost/builder/recipe"
 	"roost/images/schema"
 )
 
-// TestNames fails when a public name of the second release disappears from the product.
+const namesFile = "testdata/names.txt"
+
+var freeze = flag.String("freeze", "", "append the new public names to "+namesFile+" as those of this `release`")
+
+// TestNames fails when a public name of a release disappears from the product. To add the names of a new release, run
+// this at its commit:
+//
+//	go test ./test/released -run TestNames -freeze 0.4
 func TestNames(t *testing.T) {
-	have := names{}
-	have.addOpenAPI(t)
-	have.addLiterals(t)
-	for line := range strings.Lines(string(server.MetricsReference())) {
-		columns := strings.Split(line, "|") // metric, labels, description
-		have.add("metric", regexp.MustCompile(`\w+`).FindAllString(columns[1]+columns[2], -1)...)
-	}
-	for _, kind := range catalogue.All() {
-		have.add("alarm", kind.ID)
-	}
-	for line := range strings.Lines(string(readFile(t, "testdata/names.txt"))) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' && !have[line] {
+	have, text := currentNames(t), readFile(t, namesFile)
+	added := maps.Clone(have)
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if _, found := have[line]; !found && line != "" && line[0] != '#' {
 			t.Errorf("a released name is missing: %s", line)
 		}
+		delete(added, line)
+	}
+	maps.DeleteFunc(added, func(_ string, public bool) bool { return !public })
+	if *freeze == "" || t.Failed() || len(added) == 0 {
+		return
+	}
+	text = fmt.Appendf(text, "\n# Release %s\n\n%s\n", *freeze, strings.Join(slices.Sorted(maps.Keys(added)), "\n"))
+	if err := os.WriteFile(namesFile, text, 0o644); err != nil {
+		t.Fatal(err)
 	}
 }
 
-// names is a set of lines in the format of testdata/names.txt.
+// names holds lines in the format of namesFile. The value is true for a name that is known to be public. The others
+// are string literals: they can match a released name, but -freeze does not add them.
 type names map[string]bool
 
 func (n names) add(kind string, words ...string) {
 	n[kind+" "+strings.TrimSpace(strings.Join(words, " "))] = true
 }
 
-func (n names) addOpenAPI(t *testing.T) {
+func currentNames(t *testing.T) names {
+	n := names{}
+	n.addOpenAPI(t, "", server.OpenAPI)
+	n.addOpenAPI(t, "hub-", hub.OpenAPI)
+	n.addFileFormat(t, "recipe", recipe.Schema)
+	n.addFileFormat(t, "site-file", reference.SiteFileSchema)
+	n.addFileFormat(t, "site-config", reference.SiteConfigSchema) // also the format of the files of roost fleet apply
+	n.addFileFormat(t, "host-config", reference.HostConfigSchema)
+	n.addCommands(t)
+	n.addSources(t)
+	for line := range strings.Lines(string(server.MetricsReference())) {
+		if columns := strings.Split(line, "|"); strings.Contains(columns[1], "roost_") { // metric, labels, description
+			n.add("metric", regexp.MustCompile(`\w+`).FindAllString(columns[1]+columns[2], -1)...)
+		}
+	}
+	for _, kind := range catalogue.All() {
+		n.add("alarm", kind.ID)
+	}
+	return n
+}
+
+// addCommands reads the command-line reference, because the command tree is in package main. TestReference of that
+// package checks that the reference is current.
+func (n names) addCommands(t *testing.T) {
+	var (
+		heading  = regexp.MustCompile(`^#{2,} (.+)`)
+		aliases  = regexp.MustCompile("^Alias(?:es)?: `(.+)`")
+		flagRow  = regexp.MustCompile("^\\| `(?:(-\\w), )?(--[\\w-]+)")
+		formats  = regexp.MustCompile(`\| output format: ([\w, -]+)`)
+		indented = regexp.MustCompile(`^ *(\d+|[A-Z_]+(?:, [A-Z_]+)*)  `)
+	)
+	var section string
+	for line := range strings.Lines(string(readFile(t, "../../docs/reference/cli.md"))) {
+		if m := heading.FindStringSubmatch(line); m != nil {
+			if section = strings.Replace(m[1], "Global flags", "roost", 1); strings.HasPrefix(section, "roost ") {
+				n.add("verb", section)
+			}
+		}
+		if m := aliases.FindStringSubmatch(line); m != nil {
+			for alias := range strings.SplitSeq(m[1], "`, `") {
+				n.add("alias", section, alias)
+			}
+		}
+		if m := flagRow.FindStringSubmatch(line); m != nil {
+			n.add("flag", section, m[2])
+			n.add("flag", section, m[2], m[1])
+		}
+		if m := formats.FindStringSubmatch(line); m != nil {
+			for format := range strings.SplitSeq(strings.Replace(m[1], " or ", ", ", 1), ", ") {
+				n.add("format", section, format)
+			}
+		}
+		kind := map[string]string{"Exit codes": "exit", "Environment variables": "environment"}[section]
+		if m := indented.FindStringSubmatch(line); m != nil && kind != "" {
+			for name := range strings.SplitSeq(m[1], ", ") {
+				n.add(kind, name)
+			}
+		}
+	}
+}
+
+func decodeGenerated(t *testing.T, generate func() ([]byte, error), into any) {
+	t.Helper()
+	text, err := generate()
+	if err == nil {
+		err = json.Unmarshal(text, into)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// addFileFormat adds the fields of a JSON Schema without their types, because a field may come to accept more forms.
+func (n names) addFileFormat(t *testing.T, kind string, generate func() ([]byte, error)) {
+	var s schema.Schema
+	decodeGenerated(t, generate, &s)
+	for _, f := range schema.Fields(&s) {
+		n.add(kind, f.Path)
+		n.addEnum(kind, f.Path, f.Schema)
+	}
+}
+
+// addEnum adds the values that a field or its elements can have.
+func (n names) addEnum(kind, field string, s *schema.Schema) {
+	if s == nil {
+		return
+	}
+	for _, value := range s.Enum {
+		n.add(kind, field, fmt.Sprint(value))
+	}
+	for _, inner := range slices.Concat(s.OneOf, s.AnyOf, []*schema.Schema{s.Items, s.AdditionalProperties}) {
+		n.addEnum(kind, field, inner)
+	}
+}
+
+func (n names) addOpenAPI(t *testing.T, prefix string, generate func() ([]byte, error)) {
 	type body struct {
 		Content map[string]struct{ Schema *schema.Schema }
 	}
@@ -57,39 +165,30 @@ func (n names) addOpenAPI(t *testing.T) {
 		}
 		Components struct{ Schemas map[string]*schema.Schema }
 	}
-	text, err := server.OpenAPI()
-	if err == nil {
-		err = json.Unmarshal(text, &document)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	decodeGenerated(t, generate, &document)
 	for route, operations := range document.Paths {
 		for method, o := range operations {
-			n.add("operation", o.OperationID, strings.ToUpper(method), route, o.Access)
+			n.add(prefix+"operation", o.OperationID, strings.ToUpper(method), route, o.Access)
 			for _, p := range o.Parameters {
-				n.add("parameter", o.OperationID, p.Name)
+				n.add(prefix+"parameter", o.OperationID, p.Name)
 			}
 			if request := o.RequestBody.Content["application/json"].Schema; request != nil {
 				for _, f := range schema.Fields(request) {
-					n.add("request", o.OperationID+"."+f.Path)
+					n.add(prefix+"request", o.OperationID+"."+f.Path)
 				}
 			}
 			for status, response := range o.Responses {
-				n.add("response", o.OperationID, status)
+				n.add(prefix+"response", o.OperationID, status)
 				for _, content := range response.Content {
-					n.add("response", o.OperationID, status, shape(content.Schema))
+					n.add(prefix+"response", o.OperationID, status, shape(content.Schema))
 				}
 			}
 		}
 	}
 	for name, s := range document.Components.Schemas {
 		for _, f := range schema.Fields(s) {
-			n.add("property", name+"."+f.Path, shape(f.Schema))
-			for _, value := range f.Enum {
-				text, _ := value.(string)
-				n.add("enum", name+"."+f.Path, text)
-			}
+			n.add(prefix+"property", name+"."+f.Path, shape(f.Schema))
+			n.addEnum(prefix+"enum", name+"."+f.Path, f.Schema)
 		}
 	}
 }
@@ -109,42 +208,4 @@ func shape(s *schema.Schema) string {
 		return "any"
 	}
 	return s.Type
-}
-
-// addLiterals adds the string literals of the product, for names that no table lists: JSON values, kinds of event, and
-// the audit actions of changes and of refused requests.
-func (n names) addLiterals(t *testing.T) {
-	sources := os.DirFS("../../appliance")
-	err := fs.WalkDir(sources, ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || name == "api/audit.go" {
-			return err // api/audit.go only translates actions for display
-		}
-		var kinds []string
-		switch area, _, _ := strings.Cut(strings.TrimPrefix(name, "manager/"), "/"); area {
-		case "api":
-			kinds = []string{"value"}
-		case "server":
-			kinds = []string{"refusal"}
-		case "fault":
-			kinds = []string{"event", "audit"}
-		case "backup", "component", "config", "control", "host", "software", "trust":
-			kinds = []string{"audit"}
-		default:
-			return nil
-		}
-		text, err := fs.ReadFile(sources, name)
-		var s scanner.Scanner
-		s.Init(token.NewFileSet().AddFile(name, -1, len(text)), text, nil, 0)
-		for _, next, literal := s.Scan(); next != token.EOF; _, next, literal = s.Scan() {
-			if value, err := strconv.Unquote(literal); next == token.STRING && err == nil {
-				for _, kind := range kinds {
-					n.add(kind, value)
-				}
-			}
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }
