@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -93,8 +94,7 @@ func TestGolden(t *testing.T) {
 	}
 	for name, v := range values {
 		t.Run(name, func(t *testing.T) {
-			n := 0
-			fill(reflect.ValueOf(v).Elem(), &n)
+			fill(reflect.ValueOf(v).Elem(), name)
 			got, err := json.MarshalIndent(v, "", "  ")
 			if err != nil {
 				t.Fatal(err)
@@ -154,23 +154,26 @@ func TestRecordsWithoutSections(t *testing.T) {
 	}
 }
 
-// fill gives every field a distinct value, so that a field left out of the JSON, or two under one name, show.
-func fill(v reflect.Value, n *int) {
-	*n++
+// fill gives every field a nonzero value that depends only on its path of Go names. A field that is missing from the
+// JSON, or has the JSON name of another, changes the output, and a new field does not change the values of the others.
+func fill(v reflect.Value, path string) {
+	n := int64(crc32.ChecksumIEEE([]byte(path))%65535 + 1)
 	switch v.Kind() {
 	case reflect.String:
-		v.SetString(fmt.Sprintf("s%d", *n))
+		v.SetString(fmt.Sprintf("s%d", n))
 	case reflect.Int, reflect.Int64:
-		v.SetInt(int64(*n))
-	case reflect.Uint8, reflect.Uint16, reflect.Uint32:
-		v.SetUint(uint64(*n%255 + 1))
+		v.SetInt(n)
+	case reflect.Uint8:
+		v.SetUint(uint64(n%255 + 1))
+	case reflect.Uint16, reflect.Uint32:
+		v.SetUint(uint64(n))
 	case reflect.Float64:
-		v.SetFloat(float64(*n) + 0.5)
+		v.SetFloat(float64(n) + 0.5)
 	case reflect.Bool:
 		v.SetBool(true)
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem(), n)
+		fill(v.Elem(), path)
 	case reflect.Slice:
 		if v.Type() == reflect.TypeFor[json.RawMessage]() {
 			v.SetBytes([]byte(`"raw"`))
@@ -181,23 +184,23 @@ func fill(v reflect.Value, n *int) {
 			return
 		}
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		fill(v.Index(0), n)
+		fill(v.Index(0), path)
 	case reflect.Interface:
-		v.Set(reflect.ValueOf(fmt.Sprintf("s%d", *n)))
+		v.Set(reflect.ValueOf(fmt.Sprintf("s%d", n)))
 	case reflect.Map:
 		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-		fill(key, n)
-		fill(value, n)
+		fill(key, path+".key")
+		fill(value, path)
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(key, value)
 	case reflect.Struct:
 		if v.Type() == reflect.TypeFor[time.Time]() {
-			v.Set(reflect.ValueOf(time.Unix(int64(1700000000+*n), 0).UTC()))
+			v.Set(reflect.ValueOf(time.Unix(1700000000+n, 0).UTC()))
 			return
 		}
 		for i := range v.NumField() {
-			if v.Type().Field(i).Tag.Get("json") != "-" {
-				fill(v.Field(i), n)
+			if field := v.Type().Field(i); field.Tag.Get("json") != "-" {
+				fill(v.Field(i), path+"."+field.Name)
 			}
 		}
 	default:
