@@ -15,15 +15,15 @@ import (
 	"roost/test/e2e"
 )
 
-// TestCloudFaults grows a cloud of the previous release through power cuts, and then disturbs its migrations and Ceph.
+// TestCloudFaults grows a cloud of release 0.2 through power cuts, and then disturbs its migrations and Ceph.
 func TestCloudFaults(t *testing.T) {
 	s := start(t, "cloud-faults")
-	s.WithReleased(e2e.PreviousRelease, func() {
+	s.WithReleased(e2e.Release02, func() {
 		s.Step("lock its recipe of a cloud", s.lockReleased)
 		s.Build("1", "cloud-released")
 	})
 	s.Build("2", "cloud-ceph")
-	s.WithReleased(e2e.PreviousRelease, func() { s.installOpenStack(containers("2")) })
+	s.WithReleased(e2e.Release02, func() { s.installOpenStack(containers("2")) })
 	var g *guest
 	s.Step("a VM with a local disk starts", func(ctx context.Context) (err error) {
 		if err = s.prepareGuests(ctx); err == nil {
