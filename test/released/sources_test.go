@@ -71,11 +71,12 @@ type sources map[string]*ast.File
 func parse(t *testing.T, pattern string) sources {
 	t.Helper()
 	files, root, wanted := sources{}, os.DirFS("../.."), regexp.MustCompile(`^(`+pattern+`)$`)
+	positions := token.NewFileSet()
 	for _, top := range []string{"appliance", "builder", "images"} {
 		err := fs.WalkDir(root, top, func(name string, _ fs.DirEntry, err error) error {
 			product := path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go")
 			if err == nil && product && (wanted.MatchString(name) || wanted.MatchString(path.Dir(name))) {
-				files[name], err = parser.ParseFile(token.NewFileSet(), "../../"+name, nil, parser.SkipObjectResolution)
+				files[name], err = parser.ParseFile(positions, "../../"+name, nil, parser.SkipObjectResolution)
 			}
 			return err
 		})
@@ -121,7 +122,7 @@ func (n names) addLiterals(kind string, files sources) {
 }
 
 // addActions adds audit actions: the strings in calls of the audit functions, and the phrases that are given to a
-// parameter, variable or field named action. An action that is built in another way must be added to namesFile by hand.
+// parameter, variable or field named action. Any other action must be added to namesFile by hand.
 func (n names) addActions(kind string, files sources) {
 	n.addLiterals(kind, files)
 	phrase := regexp.MustCompile(`^[a-z]+( [\w'-]+)+$`)
@@ -227,7 +228,7 @@ func (n names) addType(name string, of ast.Expr, json string) {
 	})
 }
 
-// addValues adds constants or variables. It includes the value of a one-word string, which is a name and not a message.
+// addValues adds constants or variables. It includes the value of a one-word string, which is not a message.
 func (n names) addValues(prefix string, keyword token.Token, s *ast.ValueSpec) {
 	for i, id := range s.Names {
 		words := []string{prefix + id.Name, keyword.String()}
