@@ -13,6 +13,10 @@ import (
 
 var fuzzFunction = regexp.MustCompile(`(?m)^(.+):func (Fuzz\w*)\(`)
 
+// fuzzTimeExpired matches a false failure: before Go 1.27, go test sometimes reports the end of -fuzztime as an error.
+// See https://go.dev/issue/75804.
+var fuzzTimeExpired = regexp.MustCompile(`(?m)^--- FAIL: .*\n +context deadline exceeded\nFAIL$`)
+
 // fuzz runs each fuzz target whose "PACKAGE/NAME" matches pattern for a limited time, one after the other, because
 // go test fuzzes only one at a time. It continues after a failure.
 func (r *run) fuzz(ctx context.Context, pattern, each string) error {
@@ -47,7 +51,7 @@ func (r *run) fuzz(ctx context.Context, pattern, each string) error {
 		if ctx.Err() != nil {
 			return errors.Join(append(failures, errors.New("interrupted"))...)
 		}
-		if err != nil {
+		if err != nil && !fuzzTimeExpired.Match(out) {
 			r.print("", string(out))
 			failures = append(failures, fmt.Errorf("%s failed", target))
 		}

@@ -21,3 +21,16 @@ func TestFuzz(t *testing.T) {
 		}
 	}
 }
+
+func TestFuzzTimeExpired(t *testing.T) {
+	for message, want := range map[string]bool{
+		"context deadline exceeded":                                               true,
+		"a_test.go:9: context deadline exceeded":                                  false,
+		"context deadline exceeded\n    Failing input written to testdata/fuzz/a": false,
+	} {
+		out := "--- FAIL: FuzzA (5.01s)\n    " + message + "\nFAIL\nexit status 1\n"
+		if got := fuzzTimeExpired.MatchString(out); got != want {
+			t.Errorf("%q: got %t, want %t", out, got, want)
+		}
+	}
+}
