@@ -64,7 +64,7 @@ func (r *run) install(ctx context.Context, packages []string) error {
 }
 
 // unpack extracts a set of programs, unless that was done with the same declaration.
-func (r *run) unpack(ctx context.Context, name string) error {
+func (r *run) unpack(ctx context.Context, name string) (err error) {
 	set, err := findPrograms(name)
 	if err != nil {
 		return err
@@ -81,6 +81,11 @@ func (r *run) unpack(ctx context.Context, name string) error {
 	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(archives, 0o755)); err != nil {
 		return err
 	}
+	defer func() {
+		if err != nil { // tests assume that a set is complete if its directory exists
+			err = errors.Join(err, os.RemoveAll(dir))
+		}
+	}()
 	download := []string{"--reinstall", "--download-only", "-o", "Dir::Cache::archives=" + archives}
 	if err := r.aptInstall(ctx, append(download, set.Packages...)...); err != nil {
 		return err
