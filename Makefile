@@ -43,7 +43,7 @@ soak: runner $(if $(NAME),host) ## list the scenarios, or run and record one [NA
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED) ROOST_HOLD=$(HOLD)) out/runner soak $(NAME)
 
 qualify: runner $(if $(filter 0,$(BUDGET)),,host) ## run what a release needs and has not passed [BUDGET=2h, or 0 to list]
-	@$(if $(filter 0,$(BUDGET)),,$(ROOT)) out/runner qualify $(BUDGET)
+	@$(if $(filter 0,$(BUDGET)),,$(ROOT)) out/runner qualify '$(BUDGET)'
 
 # With empty caches, lint compiles and analyzes every dependency. Less garbage collection trades memory for CPU time,
 # and is not part of the keys of Go's cache.
