@@ -66,6 +66,11 @@ var forbidden = []struct {
 		[]string{"appliance/spec", "pxe/...", "updater/..."},
 		"the builder and a site share only the format of a release",
 	},
+	{
+		"test/runner",
+		[]string{"appliance/...", "builder/...", "images/...", "pxe/...", "recipes", "updater/..."},
+		"the runner must start even when the product does not compile",
+	},
 }
 
 // TestImports checks the tree against layers and forbidden, and that each of their entries still exists.
