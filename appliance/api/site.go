@@ -60,8 +60,8 @@ type Operator struct {
 	Certificate string `json:"certificate,omitempty"`
 }
 
-// Credential records that an operator was issued credentials for a component. They stay valid until they expire, even
-// if the operator is removed.
+// Credential records that an operator was issued credentials for a component. They stay valid if the operator is
+// removed. Those of Kubernetes expire; those of Ceph and OpenStack do not.
 type Credential struct {
 	Component string    `json:"component"`        // name of the component
 	Issued    time.Time `json:"issued"`           // time of issue

@@ -590,8 +590,8 @@ operations:
     tag: Access
     summary: Remove an operator
     description: >-
-      Revokes the key at once, and ends its sessions and open streams. Credentials for components stay valid until they
-      expire; the response lists them.
+      Revokes the key at once, and ends its sessions and open streams. Credentials for components stay valid, and the
+      response lists them. Those of Kubernetes expire; those of Ceph and OpenStack do not.
   renewOwnCertificate:
     tag: Access
     summary: Renew the caller's certificate

@@ -83,7 +83,7 @@
      shows: "three controllers of the previous release are updated one by one, and roll back"}
   - {name: upgrade, tier: soak, where: VM, limit: 60m,
      packages: [./test/e2e/site], tests: [TestUpgrade],
-     shows: "a VM of the first release is updated, and gets two more controllers"}
+     shows: "a VM of release 0.1 is updated, and gets two more controllers"}
 
 - feature: Kernels and platforms
   scenarios:
@@ -215,7 +215,7 @@
      shows: "three controllers with a busy Kubernetes and 200 simulated hosts"}
   - {name: kubernetes-upgrade, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
-     shows: "a cluster of the first release is updated, and gets two more controllers"}
+     shows: "a cluster of release 0.1 is updated, and gets two more controllers"}
   - {name: kubernetes-kernels, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/kubernetes], tests: [TestKernels],
      shows: "a VM with Kubernetes is updated to another kernel, and back"}
@@ -291,7 +291,7 @@
      shows: "a rolling update of three hosts fails no request to a service"}
   - {name: cluster-grow, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestGrow],
-     shows: "one host of the previous release grows to three, and is forgotten"}
+     shows: "one host of release 0.2 grows to three, and is forgotten"}
   - {name: cluster-vm, tier: qualify, where: VM, limit: 60m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestVirtualHost],
      shows: "a VM beside three containers: the kernel's Ceph clients, unflushed writes, a wrong clock"}
@@ -327,7 +327,7 @@
      shows: "three hosts with all components are updated while a VM keeps a TCP stream and pods write to volumes"}
   - {name: cloud-faults, tier: soak, where: containers, limit: 60m, needs: [chromium, libnss3-tools],
      packages: [./test/e2e/cluster], tests: [TestCloudFaults],
-     shows: "a cloud of the previous release grows through power cuts; migrations that stall or lose a host; a full Ceph"}
+     shows: "a cloud of release 0.2 grows through power cuts; migrations that stall or lose a host; a full Ceph"}
   - {name: cloud-undo, tier: soak, where: containers, limit: 60m,
      packages: [./test/e2e/cluster], tests: [TestCloudUndo],
      shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series is undone"}
