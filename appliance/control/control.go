@@ -366,7 +366,8 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		ceph = c.services
 	}
 	return server.New(server.Config{
-		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enroll: c.enroll, Host: c.host,
+		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enroll: c.enroll,
+		Host:     c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}),
 		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage,
