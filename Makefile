@@ -39,7 +39,8 @@ check: lint host ## lint, and test the packages that have changed [BASE=commit]
 test: host ## test all packages, a network boot and two container sites
 	$(ROOT) out/runner test
 
-soak: runner $(if $(NAME),host) ## list the scenarios, or run and record one [NAME=scenario]
+soak: runner ## list the scenarios, or run and record one [NAME=scenario]
+	@$(if $(NAME),out/runner find '$(NAME)' && $(MAKE) --no-print-directory host)
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED) ROOST_HOLD=$(HOLD)) out/runner soak $(NAME)
 
 qualify: runner $(if $(filter 0,$(BUDGET)),,host) ## run what a release needs and has not passed [BUDGET=2h, or 0 to list]

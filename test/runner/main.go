@@ -4,6 +4,7 @@
 //	runner test               the tests of all packages, then the scenarios of that tier
 //	runner run                the scenario that shows the main job
 //	runner soak [NAME]        one scenario, with a record; without a name, the list
+//	runner find NAME          fail unless that scenario exists
 //	runner qualify [BUDGET]   the scenarios that a release needs and that have not passed on these sources
 //	runner status             regenerate the test-status page
 //	runner fuzz REGEXP TIME   the fuzz targets that match, each for that time
@@ -66,6 +67,9 @@ func dispatch(ctx context.Context, args []string) error {
 		return table.list(os.Stdout, ".")
 	case verb == "soak":
 		return r.soak(ctx, arg)
+	case verb == "find":
+		_, err := table.find(arg)
+		return err
 	case verb == "qualify":
 		return r.qualify(ctx, arg)
 	case verb == "status":

@@ -122,7 +122,7 @@ func (r *run) qualify(ctx context.Context, budgetText string) (err error) {
 		return err
 	}
 	for _, p := range list {
-		if ctx.Err() == nil && p.estimate < budget-time.Since(start) {
+		if ctx.Err() == nil && budget > 0 && p.estimate <= budget-time.Since(start).Truncate(time.Minute) {
 			if err := r.soak(ctx, p.Name); err != nil {
 				fmt.Fprintln(r.out, "FAIL:", err)
 			}
