@@ -141,7 +141,7 @@ func (s *Server) Run(ctx context.Context) error {
 
 // Polling intervals for an interface. They ensure that serving resumes within two seconds of a change.
 const (
-	watchEvery = 400 * time.Millisecond
+	watchEvery = time.Second
 	retryAfter = 200 * time.Millisecond
 )
 
@@ -263,18 +263,12 @@ func (s *Server) serve(ctx context.Context, iface Interface, at binding, first i
 
 // watch returns errMoved when the binding changes.
 func (a *service) watch() error {
-	tick := time.NewTicker(watchEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-a.ctx.Done():
-			return nil
-		case <-tick.C:
-			if now, err := locate(a.iface); err != nil || now != a.binding {
-				return errMoved
-			}
+	for sleep.Aligned(a.ctx, watchEvery) {
+		if now, err := locate(a.iface); err != nil || now != a.binding {
+			return errMoved
 		}
 	}
+	return nil
 }
 
 func (a *service) openDHCP(group *errgroup.Group, first int) error {

@@ -100,7 +100,7 @@ func (f *Faults) addError(kind string, err error) {
 func (a *Agent) runCheck(ctx context.Context, c Component, check Check) {
 	var previous []api.Condition
 	succeeded := true
-	for wait := checkInterval; sleep.For(ctx, wait); {
+	for wait := checkInterval; sleep.Aligned(ctx, wait); {
 		config, _ := a.current()
 		switch {
 		case config == nil:

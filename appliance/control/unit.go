@@ -298,7 +298,7 @@ func (u *Unit) follow(ctx context.Context, control *Control, f *services) error 
 		if err := address.Check(ctx); err != nil {
 			return err
 		}
-		if !sleep.For(ctx, member.CheckInterval) {
+		if !sleep.Aligned(ctx, member.CheckInterval) {
 			return nil
 		}
 	}

@@ -21,8 +21,8 @@ type confirmation struct {
 }
 
 // LeaseView is like [Store.View], but uses a lease-based read. It is for requests that every host makes every few
-// seconds. View confirms leadership with a quorum on every call. LeaseView reuses the last confirmation if it is
-// within the lease and nothing was committed since.
+// seconds, and for loops that run every second. View confirms leadership with a quorum on every call. LeaseView reuses
+// the last confirmation if it is within the lease and nothing was committed since.
 //
 // It sees every update that this controller has acknowledged. Unlike View it relies on the rate of clocks, so a
 // decision of f must be harmless if it is half a second stale.

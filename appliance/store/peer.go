@@ -21,6 +21,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
+
+	"roost/images/sleep"
 )
 
 // PeerName is the DNS name in all members' certificates. They contain no addresses, because those may change.
@@ -261,6 +263,7 @@ func (s *Store) monitorPeers(ctx context.Context, disk diskState) {
 			}
 			return
 		case <-tick.C:
+			tick.Reset(sleep.AlignToSecond(time.Now(), monitorInterval))
 		}
 		if err := s.checkPeers(ctx, disk, peerTimeout); err != nil {
 			s.peers.fail(err)

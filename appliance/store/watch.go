@@ -94,14 +94,19 @@ func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Du
 	for {
 		due := time.After(sleep.AlignToSecond(time.Now(), every))
 		each(ctx)
-		if !sleep.For(ctx, pause) {
-			return
-		}
+		ended := time.Now()
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
 		case <-due:
+		}
+		if !sleep.For(ctx, pause-time.Since(ended)) { // only now, so that an idle loop wakes once for each call
+			return
+		}
+		select {
+		case <-changed: // the call covers it
+		default:
 		}
 	}
 }

@@ -1,6 +1,14 @@
 package sleep
 
-import "time"
+import (
+	"context"
+	"time"
+)
+
+// Aligned is like [For], but ends on a full second; see [AlignToSecond]. Loops that run on an idle host use it.
+func Aligned(ctx context.Context, d time.Duration) bool {
+	return For(ctx, AlignToSecond(time.Now(), d))
+}
 
 // AlignToSecond adjusts a delay d so that it ends on a full second. Heartbeats, long polls and reconcile loops then
 // wake the process together. Waking an idle process costs several times as much as a small request, and most of a

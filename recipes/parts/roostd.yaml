@@ -66,6 +66,8 @@ units:
       TimeoutStartSec=5min
       OOMScoreAdjust=-900
       MemoryMax=1G
+      # Go's runtime wakes twice for most timers, and polls every 20 us after each. The slack merges these wakeups.
+      TimerSlackNSec=1ms
       # The daemon writes disks, mounts the EFI system partition, sets firmware variables and reboots the host, so a
       # compromised daemon could too. Everything else is denied: it can write only its own state and the files that it
       # renders, and cannot create modules, namespaces or set-id files or change kernel settings. It reads and removes
@@ -126,6 +128,7 @@ units:
       TimeoutStartSec=5min
       OOMScoreAdjust=-800
       MemoryMax=1G
+      TimerSlackNSec=1ms
       # It writes only its own directory, and serves DHCP, TFTP and the API.
       StateDirectory=roost/control
       StateDirectoryMode=0700

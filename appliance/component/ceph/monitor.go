@@ -65,7 +65,7 @@ type observations struct {
 
 // WatchMonitor keeps the observations of [Host.Report] current until ctx is canceled.
 func (h *Host) WatchMonitor(ctx context.Context) error {
-	for sleep.For(ctx, watchInterval) {
+	for sleep.Aligned(ctx, watchInterval) {
 		h.Observe(ctx)
 	}
 	return nil

@@ -50,7 +50,7 @@ func (h *Host) Run(ctx context.Context) error {
 		return nil
 	}
 	h.atStart = h.Placement()
-	for last := ""; ctx.Err() == nil; sleep.For(ctx, interval) {
+	for last := ""; ctx.Err() == nil; sleep.Aligned(ctx, interval) {
 		if err := h.reconcile(ctx); err == nil {
 			last = ""
 		} else if err.Error() != last && ctx.Err() == nil {

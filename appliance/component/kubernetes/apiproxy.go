@@ -96,7 +96,7 @@ func RunProxy(ctx context.Context, path, keys string, log *slog.Logger) error {
 	var following sync.WaitGroup
 	defer following.Wait()
 	following.Go(func() {
-		for failed := false; ctx.Err() == nil; sleep.For(ctx, proxyInterval) {
+		for failed := false; ctx.Err() == nil; sleep.Aligned(ctx, proxyInterval) {
 			routes, err := readRoutes(path, check)
 			if err == nil {
 				forwarder.Configure(routes)

@@ -40,7 +40,7 @@ type stranded struct {
 
 // Run evacuates lost hypervisors while this host runs the control plane, until ctx ends.
 func (h *Controller) Run(ctx context.Context, log *slog.Logger) error {
-	for logged := ""; sleep.For(ctx, evacuationInterval); {
+	for logged := ""; sleep.Aligned(ctx, evacuationInterval); {
 		within, cancel := context.WithTimeout(ctx, 2*time.Minute)
 		err := h.evacuateAll(within)
 		cancel()

@@ -42,7 +42,7 @@ func (n *Node) WatchRemoval(ctx context.Context, s *store.Store) error {
 }
 
 func (n *Node) watchRemoval(ctx context.Context, hasLeader func(context.Context) bool) error {
-	for sleep.For(ctx, n.RemovalInterval) {
+	for sleep.Aligned(ctx, n.RemovalInterval) {
 		if hasLeader(ctx) {
 			continue
 		}

@@ -36,6 +36,7 @@ type Agent struct {
 	// Hardware returns the hardware. Unless fresh is set, it may be a minute old.
 	Hardware  func(fresh bool) *api.Inventory
 	Reconcile func(source string, conditions []api.Condition)
+	Changed   chan<- struct{} // receives a value, unless it is full, after each run of the binder
 	Log       *slog.Logger
 
 	status atomic.Pointer[status]
@@ -70,7 +71,7 @@ func (a *Agent) Functions(owner spec.Owner) []Function {
 
 // Run reconciles until ctx ends.
 func (a *Agent) Run(ctx context.Context) error {
-	for ; ctx.Err() == nil; sleep.For(ctx, interval) {
+	for ; ctx.Err() == nil; sleep.Aligned(ctx, interval) {
 		if c := a.Config(); c != nil {
 			a.reconcile(ctx, c)
 		}
@@ -92,6 +93,10 @@ func (a *Agent) reconcile(ctx context.Context, c *spec.Config) {
 			a.retryAt = time.Now().Add(retryInterval)
 		}
 		a.status.Store(s)
+		select {
+		case a.Changed <- struct{}{}:
+		default:
+		}
 	}
 	var conditions []api.Condition
 	for _, p := range a.status.Load().Problems {

@@ -78,7 +78,7 @@ func (a *Agent) reviewTrial(ctx context.Context, t *trial) {
 
 // Run enforces the timeouts of trials until ctx ends. A heartbeat over a broken network takes too long for that.
 func (a *Agent) Run(ctx context.Context) error {
-	for sleep.For(ctx, 2*time.Second) {
+	for sleep.Aligned(ctx, 2*time.Second) {
 		a.mu.Lock()
 		a.expire(ctx)
 		a.mu.Unlock()

@@ -244,7 +244,7 @@ func (m *Manager) Advance(ctx context.Context) error {
 	defer m.mu.Unlock()
 	monotonic, kinds := m.config.Monotonic(), m.kinds.Load()
 	var due map[string]aged
-	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
 		if kinds == nil { // this controller has just started
 			kinds = ReadKinds(tx)
 			m.SetKinds(kinds)

@@ -98,7 +98,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	var changed []string
 	var silent []silence
 	known, installed := map[string]bool{}, 0
-	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
 		for _, h := range store.Hosts().Scan(tx) {
 			known[h.ID] = true
 			if h.Phase == api.InService {

@@ -68,7 +68,7 @@ func refuseShutdown(blockers []api.Blocker, force bool) error {
 // advanceShutdown moves a shutdown of the site to its next stage, or ends it.
 func (m *Manager) advanceShutdown(ctx context.Context) error {
 	busy := false
-	err := m.config.Store.View(ctx, func(tx *store.Tx) error { busy = tx.Shutdown() != nil; return nil })
+	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error { busy = tx.Shutdown() != nil; return nil })
 	if err != nil || !busy {
 		return err
 	}

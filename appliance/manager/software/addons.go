@@ -64,7 +64,7 @@ func (a *AddonAgent) Run(ctx context.Context) error {
 			a.Log.Error("cannot apply the kernel add-ons, retrying", "error", err)
 			pause = time.Minute
 		}
-		if !sleep.For(ctx, pause) {
+		if !sleep.Aligned(ctx, pause) {
 			return nil
 		}
 	}

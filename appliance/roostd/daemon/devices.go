@@ -15,9 +15,10 @@ import (
 
 // devices returns the loops that bind this host's devices, and offer them to the kubelet.
 func (d *daemon) devices(host string) (*device.Agent, *plugin.Plugin) {
+	changed := make(chan struct{}, 1)
 	agent := &device.Agent{
 		Root: d.root, Units: d.machine, Host: host, Disk: d.boot.Disk, Config: d.inUse.Load, Drained: d.locks.Drained,
-		Uptime: d.machine.Uptime, Reconcile: d.faults.Reconcile, Log: d.log,
+		Uptime: d.machine.Uptime, Reconcile: d.faults.Reconcile, Changed: changed, Log: d.log,
 		Hardware: func(fresh bool) *api.Inventory {
 			if fresh { // the site then gets the new functions with the next report
 				d.mu.Lock()
@@ -29,7 +30,7 @@ func (d *daemon) devices(host string) (*device.Agent, *plugin.Plugin) {
 		},
 	}
 	return agent, &plugin.Plugin{
-		Dir: filepath.Join("/", d.root, plugin.Dir), Log: d.log,
+		Dir: filepath.Join("/", d.root, plugin.Dir), Changed: changed, Log: d.log,
 		Functions: func() []device.Function { return agent.Functions(spec.ForPods) },
 	}
 }

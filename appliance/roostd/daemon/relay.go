@@ -13,7 +13,7 @@ const relayInterval = 2 * time.Second // each poll reads one small file
 
 // relay forwards the conditions that the local control plane has reported, even after it has exited.
 func (d *daemon) relay(ctx context.Context) error {
-	for d.isController && sleep.For(ctx, relayInterval) {
+	for d.isController && sleep.Aligned(ctx, relayInterval) {
 		if conditions, err := control.Conditions(d.root); err == nil {
 			d.faults.Reconcile("control", conditions)
 		}

@@ -24,7 +24,7 @@ func (d *daemon) witness(ctx context.Context, personality api.Personality) error
 				d.log.Warn("cannot start the store of this witness", "error", err)
 			}
 		}
-		if !sleep.For(ctx, witnessInterval) {
+		if !sleep.Aligned(ctx, witnessInterval) {
 			break
 		}
 	}

@@ -39,13 +39,14 @@ const Dir = "var/lib/kubelet/device-plugins"
 type Plugin struct {
 	Dir       string                   // the path of [Dir]
 	Functions func() []device.Function // the functions that pods have now
+	Changed   <-chan struct{}          // signals new functions, which pods need before the kubelet admits them
 	Log       *slog.Logger
 }
 
 const (
 	kubeletSocket = "kubelet.sock"
 	pollInterval  = 200 * time.Millisecond
-	idleInterval  = 2 * time.Second // after an error
+	idleInterval  = 2 * time.Second // without a change, or after an error
 	callTimeout   = 10 * time.Second
 )
 
@@ -54,7 +55,7 @@ func (p *Plugin) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
 	var served sync.Map // by name
-	for ; ctx.Err() == nil; sleep.For(ctx, pollInterval) {
+	for ctx.Err() == nil {
 		for _, f := range p.Functions() {
 			if _, runs := served.LoadOrStore(f.Entry.Name, true); !runs {
 				group.Go(func() {
@@ -62,6 +63,11 @@ func (p *Plugin) Run(ctx context.Context) error {
 					p.serve(ctx, f.Entry.Name)
 				})
 			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-p.Changed:
+		case <-time.After(sleep.AlignToSecond(time.Now(), idleInterval)): // a resource returned while it was leaving
 		}
 	}
 	return nil

@@ -81,7 +81,7 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 
 // Run reconciles until ctx ends.
 func (a *Agent) Run(ctx context.Context) error {
-	for ; ctx.Err() == nil; sleep.For(ctx, interval) {
+	for ; ctx.Err() == nil; sleep.Aligned(ctx, interval) {
 		if c := a.Config(); c != nil {
 			a.reconcile(ctx, c)
 		}

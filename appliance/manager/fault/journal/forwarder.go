@@ -63,7 +63,7 @@ func (f *Forwarder) Run(ctx context.Context) error {
 	f.Interval = cmp.Or(f.Interval, retryInterval)
 	cursor, _ := f.State.Read(cursorFile) // missing at first
 	f.delivered, f.saved = string(cursor), string(cursor)
-	for ; ctx.Err() == nil; sleep.For(ctx, f.Interval) {
+	for ; ctx.Err() == nil; sleep.Aligned(ctx, f.Interval) {
 		switch c := f.Config(); {
 		case c == nil:
 		case c.Syslog == nil:
@@ -164,7 +164,7 @@ func (f *Forwarder) send(ctx context.Context, to io.Writer, hostname string, sen
 // confirm advances the cursor of delivered entries, until the settings differ from those in c.
 func (f *Forwarder) confirm(ctx context.Context, conn *net.TCPConn, c *spec.Config, sent *atomic.Value) error {
 	candidate, end := f.delivered, uint64(0) // a cursor, and a position in the stream that is not before its entry
-	for sleep.For(ctx, f.Interval) {
+	for sleep.Aligned(ctx, f.Interval) {
 		latest := sent.Load().(string)
 		acked, queued, err := progress(conn)
 		if err != nil {

@@ -126,7 +126,7 @@ type outgoing struct {
 func (m *Manager) round(ctx context.Context) error {
 	var waiting, heartbeats []outgoing
 	var decided []decision
-	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
 		waiting, heartbeats, decided = m.scan(tx)
 		return nil
 	})

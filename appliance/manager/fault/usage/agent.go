@@ -26,7 +26,7 @@ type measurement struct {
 // Run measures until ctx ends.
 func (a *Agent) Run(ctx context.Context) error {
 	before := a.read()
-	for sleep.For(ctx, sleep.AlignToSecond(time.Now(), sampleInterval)) {
+	for sleep.Aligned(ctx, sampleInterval) {
 		now := a.read()
 		a.last.Store(&measurement{now.since(before), now.at})
 		before = now

@@ -87,7 +87,7 @@ func (m *Manager) current() map[string]sample {
 
 // Run runs while this controller is active, and records the usage at an interval.
 func (m *Manager) Run(ctx context.Context) error {
-	for sleep.For(ctx, sleep.AlignToSecond(time.Now(), sampleInterval)) {
+	for sleep.Aligned(ctx, sampleInterval) {
 		if err := m.Record(ctx); err != nil && ctx.Err() == nil {
 			m.config.Log.Debug("cannot record the usage", "error", err)
 		}

@@ -57,7 +57,7 @@ func (m *Manager) Replicate(ctx context.Context) error {
 		if time.Since(saved) > saveInterval-pullInterval/2 {
 			save()
 		}
-		if !sleep.For(ctx, sleep.AlignToSecond(time.Now(), pullInterval)) {
+		if !sleep.Aligned(ctx, pullInterval) {
 			return nil
 		}
 	}

@@ -54,7 +54,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		} else if !a.clean {
 			a.step()
 		}
-		if !sleep.For(ctx, idleCheck) {
+		if !sleep.Aligned(ctx, idleCheck) {
 			return nil
 		}
 	}
