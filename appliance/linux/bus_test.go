@@ -49,6 +49,12 @@ func TestBus(t *testing.T) {
 	if query(false) != first {
 		t.Error("the connection was not kept")
 	}
+	held, _ := b.get(t.Context())
+	second := query(false)
+	b.put(t.Context(), held)
+	if second == first || !first.Connected() || !second.Connected() {
+		t.Error("parallel queries did not keep a connection each")
+	}
 	first.Close()
 	if query(true).Connected() {
 		t.Error("the connection of a cancelled query was kept")

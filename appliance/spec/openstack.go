@@ -11,6 +11,12 @@ import (
 	"strings"
 )
 
+var (
+	cloudResourceName   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+	physicalNetworkName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,10}$`) // part of the name of a bridge
+	uplinkName          = regexp.MustCompile(`^[a-z][a-z0-9._-]{0,14}$`)
+)
+
 // OpenStack configures the cloud of a site. Controllers run its control plane, and hosts for workloads run VMs. The
 // listed resources are created and reconciled; those created through the OpenStack APIs are left alone.
 type OpenStack struct {
@@ -144,7 +150,6 @@ func (o OpenStack) Defaults() OpenStack {
 // Validate checks the settings for a host with the given interfaces, without contacting the cloud.
 func (o OpenStack) Validate(interfaces []Interface) error {
 	o = o.Defaults()
-	plain := regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 	names := []string{o.Region, cmp.Or(o.CPUModel, o.Region)}
 	for name, quotas := range o.Projects {
 		names = append(names, name)
@@ -188,7 +193,7 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 		}
 	}
 	for _, name := range names {
-		if !plain.MatchString(name) {
+		if !cloudResourceName.MatchString(name) {
 			return fmt.Errorf("cannot use name %q in OpenStack: want letters, digits, and inner . _ -, at most 63", name)
 		}
 	}
@@ -215,16 +220,15 @@ func (o OpenStack) validateTunnel() error {
 // validatePhysical checks the NICs of physical networks. A network that refers to an undefined physical network is
 // reported only at startup, because stored configurations must stay valid.
 func (o OpenStack) validatePhysical(interfaces []Interface) error {
-	plain := regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,10}$`) // part of the name of a network interface
-	interfaceName, taken := regexp.MustCompile(`^[a-z][a-z0-9._-]{0,14}$`), map[string]string{}
+	taken := map[string]string{}
 	for name, mac := range o.Physical {
-		if !plain.MatchString(name) {
+		if !physicalNetworkName.MatchString(name) {
 			return fmt.Errorf("cannot use name %q for a physical network: want letters, digits, and inner _ -, at most 11", name)
 		}
 		if mac == "" {
 			continue
 		}
-		if _, err := net.ParseMAC(mac); err != nil && !interfaceName.MatchString(mac) {
+		if _, err := net.ParseMAC(mac); err != nil && !uplinkName.MatchString(mac) {
 			return fmt.Errorf("cannot attach physical network %s to interface %q: not a MAC address or a name",
 				name, mac)
 		}

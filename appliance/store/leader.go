@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"roost/appliance/api"
+	"roost/images/sleep"
 )
 
 // activeKey holds the site's [Active] record. It is outside the object prefix, so earlier releases ignore it.
@@ -129,7 +130,8 @@ const noLeaderTimeout = 5 * time.Second
 // cancelWithoutLeader cancels ctx when this member has had no leader for noLeaderTimeout.
 func (s *Store) cancelWithoutLeader(ctx context.Context, end context.CancelCauseFunc) {
 	for {
-		changed, wait := s.etcd.Server.LeaderChangedNotify(), time.Second
+		changed := s.etcd.Server.LeaderChangedNotify()
+		wait := sleep.AlignToSecond(time.Now(), time.Second) // Kubernetes has dozens of watches
 		leaderless := s.leader() == 0
 		if leaderless {
 			wait = noLeaderTimeout

@@ -62,13 +62,35 @@ func (b *reconciler) connect(server, cert string) (*apiClient, error) {
 	return newAPIClient(server, b.read(clusterCA+".crt"), b.read(cert+".crt"), b.read(cert+".key"), b.Dial)
 }
 
+// sharedClient lets consecutive steps use one connection, because a TLS handshake costs more than their requests.
+type sharedClient struct {
+	*apiClient
+	certificates string
+}
+
+// sharedIdleTimeout is short, so that the proxy selects a healthy API server for each pass through the steps.
+const sharedIdleTimeout = time.Second
+
+// withClient calls f with a client that has a certificate of this host. After an error, the next call reconnects.
 func (b *reconciler) withClient(cert string, f func(*apiClient) error) error {
-	r, err := b.api(cert)
-	if err != nil {
-		return err
+	certificates := string(b.read(clusterCA+".crt")) + string(b.read(cert+".crt"))
+	value, _ := b.clients.Load(cert)
+	c, ok := value.(*sharedClient)
+	if !ok || c.certificates != certificates {
+		r, err := b.api(cert)
+		if err != nil {
+			return err
+		}
+		r.http.Transport.(*http.Transport).IdleConnTimeout = sharedIdleTimeout
+		c = &sharedClient{r, certificates}
+		b.clients.Store(cert, c)
 	}
-	defer r.close()
-	return f(r)
+	err := f(c.apiClient)
+	if err != nil {
+		b.clients.CompareAndDelete(cert, c)
+		c.close()
+	}
+	return err
 }
 
 func (r *apiClient) close() { r.http.CloseIdleConnections() }

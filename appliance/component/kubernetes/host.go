@@ -60,6 +60,8 @@ type Host struct {
 	binding    component.Binding
 	turn       string // UID of the Lease that this server holds; only the steps use it
 	move       move
+	throttle   component.Throttle
+	clients    sync.Map // *sharedClient, by the name of its certificate
 
 	mu      sync.Mutex // guards the fields below
 	blocked blockedEvictions

@@ -25,6 +25,14 @@ func (h *Host) container(name string) (string, error) {
 
 // hasImages returns nil if the container runtime has all images of the release.
 func (b *reconciler) hasImages(ctx context.Context) error {
+	started, err := b.Machine.UnitStarted(ctx, "containerd.service")
+	if err != nil {
+		return err
+	}
+	return b.throttle.Check("images", started.String(), b.Now, func() error { return b.findImages(ctx) })
+}
+
+func (b *reconciler) findImages(ctx context.Context) error {
 	have, err := b.Machine.Containers(ctx)
 	if err != nil {
 		return err

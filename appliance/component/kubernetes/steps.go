@@ -147,8 +147,9 @@ func (b *reconciler) servesWithoutKubelet(ctx context.Context) bool {
 
 // start returns the step that starts a unit. An activating unit is sufficient: later steps wait until it responds.
 func (b *reconciler) start(name string) component.Step {
-	i := slices.IndexFunc(b.units(), func(u component.Unit) bool { return u.Name == name })
-	step := component.Start(b.Machine, b.Root, b.units()[i], "active", "activating", "reloading")
+	units := b.units()
+	i := slices.IndexFunc(units, func(u component.Unit) bool { return u.Name == name })
+	step := component.Start(b.Machine, b.Root, units[i], "active", "activating", "reloading")
 	step.Limit = 2 * time.Minute // systemd gives the old process 90 s to stop
 	return step
 }

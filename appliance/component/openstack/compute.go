@@ -64,7 +64,7 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 	if err != nil {
 		return []component.Step{component.Impossible("allocation", err)}
 	}
-	b.deployment = p
+	b.deploy(p)
 	restoring := b.restoring() && h.wasUp.Load() // its VMs keep running
 	steps := append([]component.Step{b.shutdownStep(), {Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}},
 		b.peerSteps(hypervisorCertificates())...)
@@ -372,11 +372,18 @@ func (h *Host) virsh(ctx context.Context, input string, args ...string) (string,
 // hasVolumeKey returns nil if libvirt has the key with which VMs access their Ceph volumes. libvirt holds it in
 // memory, under the UUID that cinder references.
 func (b *computeReconciler) hasVolumeKey(ctx context.Context) error {
-	key, err := b.virsh(ctx, "", "secret-get-value", b.ceph.FSID)
-	if err == nil && key != b.ceph.Keys["cinder"] {
-		err = errors.New("libvirt has an outdated key for volumes")
+	started, err := b.Machine.UnitStarted(ctx, unitLibvirt) // a restart may lose the key
+	if err != nil {
+		return err
 	}
-	return err
+	want := b.ceph.Keys["cinder"]
+	return b.throttle.Check("volume key", fmt.Sprint(started, b.ceph.FSID, want), b.Now, func() error {
+		key, err := b.virsh(ctx, "", "secret-get-value", b.ceph.FSID)
+		if err == nil && key != want {
+			err = errors.New("libvirt has an outdated key for volumes")
+		}
+		return err
+	})
 }
 
 func (b *computeReconciler) setVolumeKey(ctx context.Context) error {

@@ -138,7 +138,7 @@ func (h *Controller) newReconciler(c *spec.Config) (*controlReconciler, error) {
 		reconciler: reconciler{Host: &h.Host, plan: p, user: "admin", project: "admin"},
 		controller: h,
 	}
-	b.deployment = &b.plan
+	b.deploy(&b.plan)
 	return b, err
 }
 

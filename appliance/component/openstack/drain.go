@@ -180,7 +180,7 @@ func (h *Compute) Uncordon(context.Context, *spec.Config) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.drain = nil
-	delete(h.succeeded, stepScheduling)
+	h.throttle.Forget(stepScheduling)
 	return nil
 }
 

@@ -331,7 +331,8 @@ func TestCredentials(t *testing.T) {
 func TestStart(t *testing.T) {
 	p := someHypervisor()
 	m := &machine{running: map[string]time.Time{}, slow: true}
-	b := &reconciler{Host: &Host{Root: t.TempDir(), Machine: m, Keys: keep{}}, deployment: p}
+	b := &reconciler{Host: &Host{Root: t.TempDir(), Machine: m, Keys: keep{}}}
+	b.deploy(p)
 	if err := component.Settings(b.Root, b.all).Apply(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -56,9 +56,9 @@ type Host struct {
 	// Dial connects to the services; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	mu        sync.Mutex             // guards the fields below
-	succeeded map[string]lastSuccess // last successes of throttled steps, by name
-	session   *cloud
+	mu       sync.Mutex // guards the fields below
+	throttle component.Throttle
+	session  *cloud
 
 	responded map[string]time.Time // time of the last response of each API
 	owned     map[string]time.Time // see setOwned
@@ -139,13 +139,18 @@ type reconciler struct {
 	*Host
 	plan
 	deployment    layout
-	user, project string // its identity in keystone
+	deployed      func() []service // its units, rendered once
+	user, project string           // its identity in keystone
 }
 
 // layout lists the services and files of a part.
 type layout interface {
 	units() []service
 	files() []component.File
+}
+
+func (b *reconciler) deploy(l layout) {
+	b.deployment, b.deployed = l, sync.OnceValue(l.units)
 }
 
 func (b *reconciler) at(name string) string { return filepath.Join("/", b.Root, name) }
@@ -214,8 +219,8 @@ func (b *reconciler) all() ([]component.File, error) {
 
 // start returns the step that starts a service. A unit that waits for an automatic restart does not count as started.
 func (b *reconciler) start(name string) component.Step {
-	i := slices.IndexFunc(b.deployment.units(), func(u service) bool { return u.name == name })
-	step := component.Start(b.Machine, b.Root, b.deployment.units()[i].unit(), "active")
+	i := slices.IndexFunc(b.deployed(), func(u service) bool { return u.name == name })
+	step := component.Start(b.Machine, b.Root, b.deployed()[i].unit(), "active")
 	step.Name, step.Limit = strings.Replace(step.Name, "openstack-", "", 1), 3*time.Minute
 	return step
 }
@@ -293,17 +298,12 @@ func (b *reconciler) transport() (*http.Transport, error) {
 	}, nil
 }
 
-// lastSuccess records when a step last succeeded, and for which plan.
-type lastSuccess struct {
-	plan string
-	at   time.Time
-}
-
 // forgetResponses discards the cached responses of the services, because their data has changed.
 func (h *Host) forgetResponses() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.succeeded, h.session, h.owned = nil, nil, nil
+	h.session, h.owned = nil, nil
+	h.throttle.Reset()
 }
 
 // throttled wraps a step whose check is expensive for the services: after a success, the check is skipped for a
@@ -315,27 +315,11 @@ func (b *reconciler) throttled(step component.Step) component.Step {
 	}
 	key, check := b.address+" "+b.endpoint()+" "+string(desired), step.Check
 	step.Check = func(ctx context.Context) error {
-		b.mu.Lock()
-		last := b.succeeded[step.Name]
-		recent := last.plan == key && b.Now().Before(last.at.Add(time.Minute))
-		b.mu.Unlock()
-		if recent {
-			return nil
-		}
-		ctx, cancel := context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-		err := check(ctx)
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		if err == nil {
-			if b.succeeded == nil {
-				b.succeeded = map[string]lastSuccess{}
-			}
-			b.succeeded[step.Name] = lastSuccess{key, b.Now()}
-		} else {
-			delete(b.succeeded, step.Name)
-		}
-		return err
+		return b.throttle.Check(step.Name, key, b.Now, func() error {
+			ctx, cancel := context.WithTimeout(ctx, time.Minute)
+			defer cancel()
+			return check(ctx)
+		})
 	}
 	return step
 }
