@@ -38,6 +38,8 @@ func TestMixedReleases(t *testing.T) {
 	s.WithReleased(e2e.PreviousRelease, func() { s.BuildEdge() })
 	s.Build("2", "edge-2")
 	s.WithReleased(e2e.PreviousRelease, s.installThree)
+	controllers := []string{"controller-0", "controller-1", "controller-2"}
+	s.Step("the previous release idles", s.MeasureIdle("previous release", controllers...))
 	s.Step("update one controller", func(ctx context.Context) error {
 		if err := s.Publish(ctx, "2"); err != nil {
 			return err
@@ -50,6 +52,7 @@ func TestMixedReleases(t *testing.T) {
 	s.WithReleased(e2e.PreviousRelease, func() {
 		s.Step("the command of the previous release still works", s.activate("controller-0", "10.77.0.54"))
 	})
+	s.Step("these sources idle", s.MeasureIdle("these sources", controllers...))
 	for _, name := range []string{"worker-0", "controller-2", "controller-1", "controller-0"} {
 		s.Step("roll "+name+" back", func(ctx context.Context) error {
 			if err := s.Roost(ctx, "host", "rollback", name); err != nil {
