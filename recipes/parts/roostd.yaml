@@ -67,6 +67,7 @@ units:
       OOMScoreAdjust=-900
       MemoryMax=1G
       # Go's runtime wakes twice for most timers, and polls every 20 us after each. The slack merges these wakeups.
+      # The control plane has none, because it can also delay Go's scheduler, and so the store's commits.
       TimerSlackNSec=1ms
       # The daemon writes disks, mounts the EFI system partition, sets firmware variables and reboots the host, so a
       # compromised daemon could too. Everything else is denied: it can write only its own state and the files that it
@@ -128,7 +129,6 @@ units:
       TimeoutStartSec=5min
       OOMScoreAdjust=-800
       MemoryMax=1G
-      TimerSlackNSec=1ms
       # It writes only its own directory, and serves DHCP, TFTP and the API.
       StateDirectory=roost/control
       StateDirectoryMode=0700
