@@ -51,13 +51,16 @@ type Spec struct {
 	Disks []int64 `json:"disks,omitempty"`
 	// number of extra, unconfigured NICs: eth1 and up on the same network for a container, unconnected for a VM
 	ExtraNICs int `json:"cards,omitempty"`
-	// ExtraBridge is [SecondBridge] or an existing bridge, for the extra NICs instead. All NICs of a VM then suit a
-	// switch in user space: they report a speed, which LACP needs, and offload nothing.
+	// ExtraBridge is [SecondBridge] or an existing bridge, for the extra NICs instead. With the latter, all NICs of a
+	// VM suit a switch in user space: they report a speed, which LACP needs, and offload nothing.
 	ExtraBridge string `json:"extraBridge,omitempty"`
 	// Slots are QEMU devices, such as igb or edu, each behind its own PCIe root port. They are on a second NUMA node,
 	// which has half of the memory and, if there are several, the last CPU. NICs among them are unconnected.
 	Slots []string `json:"slots,omitempty"`
 	IOMMU bool     `json:"iommu,omitempty"` // the VM has an Intel IOMMU, for vfio
+	// TimeFactor slows all clocks of an emulated VM by this factor, so that its timeouts suit its speed. Its time of day
+	// falls behind until it is powered off, so it must be the only host of its site. KVM ignores the factor.
+	TimeFactor int `json:"timeFactor,omitempty"`
 }
 
 // defaultCPUs is 1 because OVMF sometimes hangs at ExitBootServices with a second CPU, more often on a busy host: it

@@ -93,11 +93,18 @@ func (m vm) createDisk() error {
 	return nil
 }
 
-func (m vm) start(ctx context.Context) error {
+func (m vm) start(ctx context.Context) error { return m.launch(ctx) }
+
+// launch starts QEMU with additional arguments.
+func (m vm) launch(ctx context.Context, more ...string) error {
 	if err := m.lab.prepare(ctx); err != nil {
 		return err
 	}
 	p, err := m.platform()
+	if err != nil {
+		return err
+	}
+	clock, err := m.slowClock()
 	if err != nil {
 		return err
 	}
@@ -107,7 +114,8 @@ func (m vm) start(ctx context.Context) error {
 	}
 	defer log.Close()
 	err = m.lab.network.do(func() error {
-		cmd := exec.CommandContext(ctx, p.emulator, m.arguments(p)...)
+		cmd := exec.CommandContext(ctx, p.emulator, append(m.arguments(p), more...)...)
+		cmd.Env = append(os.Environ(), clock...)
 		cmd.Stdout, cmd.Stderr = log, log
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		return cmd.Run() // with -daemonize, returns when the sockets exist
@@ -195,7 +203,7 @@ func (m vm) slotArguments() (a []string) {
 // connected returns the arguments for a NIC on a tap device.
 func (m vm) connected(nic, port string) []string {
 	tap := "tap,id=" + port + ",ifname=" + port + ",script=no,downscript=no"
-	if m.ExtraBridge != "" {
+	if m.ExtraBridge != "" && m.ExtraBridge != SecondBridge {
 		tap, nic = tap+",vnet_hdr=off", nic+",speed=1000,duplex=full"
 	}
 	return []string{"-netdev", tap, "-device", nic + ",netdev=" + port}
