@@ -101,15 +101,14 @@ func (s *Site) Refused(ctx context.Context, says []string, args ...string) error
 	return nil
 }
 
-// Exec runs a shell command in a container and returns what it printed.
+// Exec runs a shell script as root in a machine, and returns its output. A VM needs [Site.AllowLogin].
 func (s *Site) Exec(ctx context.Context, m *lab.Machine, script string) (string, error) {
-	cmd, err := m.Command(ctx, "sh", "-ec", script)
-	if err != nil {
-		return "", err
+	run := s.execInVM
+	if m.Kind == lab.Container {
+		run = execInContainer
 	}
 	var errs bytes.Buffer
-	cmd.Stderr = &errs
-	out, err := cmd.Output()
+	out, err := run(ctx, m, script, &errs)
 	s.Progress(script)
 	if err != nil {
 		return "", fmt.Errorf("in %s: %s: %w: %s", m.Name, script, err, strings.TrimSpace(errs.String()))
@@ -117,13 +116,22 @@ func (s *Site) Exec(ctx context.Context, m *lab.Machine, script string) (string,
 	return strings.TrimSpace(string(out)), nil
 }
 
-// Script runs a shell command in a container, whose output nobody needs.
+func execInContainer(ctx context.Context, m *lab.Machine, script string, stderr io.Writer) ([]byte, error) {
+	cmd, err := m.Command(ctx, "sh", "-ec", script)
+	if err != nil {
+		return nil, err
+	}
+	cmd.Stderr = stderr
+	return cmd.Output()
+}
+
+// Script is [Site.Exec] without the output.
 func (s *Site) Script(ctx context.Context, m *lab.Machine, script string) error {
 	_, err := s.Exec(ctx, m, script)
 	return err
 }
 
-// Number runs a shell command in the one host, a container, and reads the number that it prints.
+// Number runs a shell command in the one host, and reads the number that it prints.
 func (s *Site) Number(ctx context.Context, script string) (int, error) {
 	out, err := s.Exec(ctx, s.Controller, script)
 	if err != nil {

@@ -12,13 +12,10 @@ import (
 func (s *Site) BringUp(components ...string) {
 	s.T.Helper()
 	s.Step("discover and install the controller", func(ctx context.Context) error {
-		if err := s.startSeed(ctx); err != nil {
+		return s.WithSeed(ctx, func() error {
+			_, err := s.PowerOnComponents(ctx, components...)
 			return err
-		}
-		if _, err := s.PowerOnComponents(ctx, components...); err != nil {
-			return err
-		}
-		return s.endSeed()
+		})
 	})
 }
 

@@ -47,6 +47,17 @@ func (s *Site) stopSeed() {
 	s.seed = nil
 }
 
+// WithSeed serves the first release while install runs, which must wait until the first controller responds.
+func (s *Site) WithSeed(ctx context.Context, install func() error) error {
+	if err := s.startSeed(ctx); err != nil {
+		return err
+	}
+	if err := install(); err != nil {
+		return err
+	}
+	return s.endSeed()
+}
+
 // InstallController boots a blank machine from the network and waits until it runs the site.
 func (s *Site) InstallController(ctx context.Context) error { return s.SeedController(ctx) }
 

@@ -57,6 +57,7 @@ type Site struct {
 	hub      *exec.Cmd
 	tree     string // where the release's root is mounted, for its programs
 	steps    int
+	logins   logins
 }
 
 // Main is the TestMain of a package of scenarios.
@@ -75,6 +76,12 @@ func New(t *testing.T, name string) *Site {
 	if run == "" {
 		run = t.TempDir()
 	}
+	return newSite(t, name, run)
+}
+
+// newSite starts a scenario that keeps its files and its fixture in the directory run.
+func newSite(t *testing.T, name, run string) *Site {
+	t.Helper()
 	s := &Site{
 		T:        t,
 		Name:     fmt.Sprintf("t%07x", crc32.ChecksumIEEE([]byte(run+name))>>4),
@@ -169,6 +176,7 @@ func (s *Site) close() {
 	if s.T.Failed() {
 		s.saveLogs()
 	}
+	s.logins.close()
 	if s.tree != "" {
 		if err := Tool(context.Background(), "umount", s.tree); err != nil {
 			s.T.Error(err)
@@ -201,7 +209,7 @@ func (s *Site) saveLogs() {
 		if console, err := os.ReadFile(m.ConsoleLog()); err == nil { // a machine that was never on has none
 			save(m.Name+".console", string(console))
 		}
-		if journal, err := s.Exec(ctx, m, "journalctl -q -n 20000"); err == nil { // of containers that run
+		if journal, err := s.Exec(ctx, m, "journalctl -q -n 20000"); err == nil { // if it has a shell
 			save(m.Name+".journal", journal)
 		}
 	}
