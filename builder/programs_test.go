@@ -16,9 +16,9 @@ import (
 )
 
 // TestProgramsReproducible compiles the programs of the shipped recipes with empty caches, and compares them
-// with those of this computer's build cache. Kubernetes takes most of an hour, so it has a scenario of its own.
+// with those of this computer's build cache. Kubernetes takes most of an hour, so it has a part of its own.
 func TestProgramsReproducible(t *testing.T) {
-	scenario.Require(t, "reproducible-kube", "reproducible-programs")
+	scenario.Require(t, "reproducible/kube", "reproducible/programs")
 	common, err := archive.DefaultDir(os.Getenv)
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func TestProgramsReproducible(t *testing.T) {
 		r, l := loadLocked(t, file)
 		for _, p := range r.Programs {
 			pin, _ := l.Program(p.Name) // Roost's own programs have none
-			if compared[fmt.Sprint(p.Name, pin)] || (p.Name == "kube") != scenario.Is("reproducible-kube") {
+			if compared[fmt.Sprint(p.Name, pin)] || (p.Name == "kube") != scenario.Is("reproducible/kube") {
 				continue
 			}
 			compared[fmt.Sprint(p.Name, pin)] = true

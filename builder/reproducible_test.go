@@ -179,7 +179,7 @@ func sumSparse(t *testing.T, path string) string {
 // processors, no network, and later. Then the image is looked at by its own programs, and built again with nothing
 // changed.
 func TestReproducible(t *testing.T) {
-	scenario.Require(t, "reproducible-edge")
+	scenario.Require(t, "reproducible/edge")
 	first := buildTwice(t, "edge", archive.SectionBlobs)
 	started := time.Now()
 	first.run(t, "build", "recipes/edge.yaml", "--keys", first.keys, "--depot", filepath.Join(first.dir, "depot"))

@@ -7,13 +7,13 @@ import (
 	"roost/test/scenario"
 )
 
-// shard deals the items in turn to the scenarios NAME-1 to NAME-count, so that each item belongs to exactly one, and
-// returns those of the selected scenario. It skips the test if none of them is selected.
+// shard deals the items in turn to the parts NAME/1 to NAME/count, so that each item belongs to exactly one, and
+// returns those of the selected part. It skips the test if none of them is selected.
 func shard(t *testing.T, name string, count int, items []string) (selected []string) {
 	t.Helper()
 	var names []string
 	for n := range count {
-		names = append(names, fmt.Sprintf("%s-%d", name, n+1))
+		names = append(names, fmt.Sprintf("%s/%d", name, n+1))
 	}
 	scenario.Require(t, names...)
 	for i, item := range items {

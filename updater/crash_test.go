@@ -92,7 +92,7 @@ func cut(err error) bool {
 // The machine must always come up, end on the right version with the right memory, and then take another update.
 func TestPowerCutAnywhere(t *testing.T) {
 	stride, seeds := 53, uint64(3)
-	if scenario.Is("updater-crashes") {
+	if scenario.Is("power-cut-model/updater") {
 		stride, seeds = 1, 12
 	}
 	for name, b := range scenarios() {

@@ -94,7 +94,7 @@ func addresses() map[string]string {
 func TestPages(t *testing.T) {
 	parent := browser(t)
 	for condition, make := range sites() {
-		if condition != "broken" && *shots == "" && !scenario.Is("console-pages") {
+		if condition != "broken" && *shots == "" && !scenario.Is("pages/console") {
 			continue
 		}
 		h := make()

@@ -59,7 +59,7 @@ func inspect(b *consoletest.Tab, paths map[string]string) {
 // hub-pages, it inspects only the main pages of a small fleet.
 func TestBrowser(t *testing.T) {
 	t.Parallel()
-	n, all := 12, scenario.Is("hub-pages") || *shots != ""
+	n, all := 12, scenario.Is("pages/hub") || *shots != ""
 	if all || *pictures != "" {
 		n = 300
 	}

@@ -37,7 +37,7 @@ func countUpdates(sites []*hubtest.Site) (n int) {
 func TestBadReleases(t *testing.T) {
 	t.Parallel()
 	f, n := startHub(t, ""), 4
-	if scenario.Is("hub-fleet") {
+	if scenario.Is("hub-server/fleet") {
 		n, f.Timing = 1000, fleet.Timing{Poll: 2 * time.Second} // the fixture's intervals would need several cores
 	}
 	sites := f.sites("shops", n)

@@ -64,7 +64,7 @@ func check(t *testing.T, err error) {
 // newFixture creates a fleet whose hub is not running yet. Without the URL of a database, the hub uses SQLite, except
 // in the scenario that runs all tests on PostgreSQL.
 func newFixture(t *testing.T, database string) *fixture {
-	if database == "" && scenario.Is("hub-postgresql") {
+	if database == "" && scenario.Is("hub-server/postgresql") {
 		database = databasetest.PostgreSQL(t)
 	}
 	f := &fixture{t: t, address: linuxtest.Port(t), stop: func() {}}

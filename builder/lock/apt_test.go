@@ -181,7 +181,7 @@ func names(l *Lock) []string {
 // TestApt compares Resolve with apt-get on real sets (OpenStack, Ceph, Kubernetes' neighbours, servers, desktops), on
 // single packages and on random sets, each on an empty machine with Debian's base asked for.
 func TestApt(t *testing.T) {
-	scenario.Require(t, "apt")
+	scenario.Require(t, "build-tools/apt")
 	a := newAptRoot(t)
 	u, err := newUniverse(recipeFor("required", nil), a.index, nil)
 	if err != nil {

@@ -226,7 +226,7 @@ func TestWithoutGo(t *testing.T) {
 // TestRealToolchain pins and builds a program with the toolchain that a real proxy has, whose sum lies beside the
 // shipped locks. It is the program that the same version makes where it is installed.
 func TestRealToolchain(t *testing.T) {
-	scenario.Require(t, "toolchain")
+	scenario.Require(t, "build-tools/toolchain")
 	sums, err := os.ReadFile("../../recipes/toolchains.sum")
 	if err != nil {
 		t.Fatal(err)

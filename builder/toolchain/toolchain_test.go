@@ -226,7 +226,7 @@ func TestNewest(t *testing.T) {
 
 // TestRealProxy fetches a toolchain whose sum roost does not carry: the checksum database states it.
 func TestRealProxy(t *testing.T) {
-	scenario.Require(t, "toolchain")
+	scenario.Require(t, "build-tools/toolchain")
 	proxies, err := exec.Command("go", "env", "GOPROXY").Output()
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 
 // TestCosignVerifies has the cosign program itself verify a release in our registry, with a key and no service.
 func TestCosignVerifies(t *testing.T) {
-	scenario.Require(t, "cosign")
+	scenario.Require(t, "build-tools/cosign")
 	cosign := buildCosign(t)
 	host, _ := newRegistry(t)
 	key, other := releasetest.Key(t), releasetest.Key(t)

@@ -33,7 +33,7 @@ func TestLocks(t *testing.T) {
 
 // TestRelock builds in a copy of the checkout whose locks name a package that the mirror does not have.
 func TestRelock(t *testing.T) {
-	scenario.Require(t, "relock")
+	scenario.Require(t, "build-tools/relock")
 	f := &Fixture{Source: t.TempDir(), Dir: t.TempDir(), Keys: filepath.Join(t.TempDir(), "keys")}
 	const script = `git -c safe.directory='*' -C ../.. ls-files -z | tar -c -C ../.. --null -T - | tar -x -C "$1"`
 	if err := Tool(t.Context(), "sh", "-ec", script, "sh", f.Source); err != nil {

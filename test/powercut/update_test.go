@@ -171,7 +171,7 @@ func readPretended(content []byte) (sortKey, version string, ok bool) {
 // straddle sectors in different ways.
 func TestUpdatePowerCut(t *testing.T) {
 	seeds := 16
-	if scenario.Is("power-cut-model") {
+	if scenario.Is("power-cut-model/disk") {
 		seeds = 200
 	}
 	for _, padding := range []int{0, 9, 10, 11, 12, 13} {

@@ -27,7 +27,7 @@ import (
 // The seed repeats the faults of a run, though not their exact moments.
 func TestNemesis(t *testing.T) {
 	length := 30 * time.Second
-	if scenario.Is("nemesis") {
+	if scenario.Is("nemesis/controllers") {
 		length = longRun
 	}
 	injectFaults(t, false, length)
@@ -35,7 +35,7 @@ func TestNemesis(t *testing.T) {
 
 // TestNemesisWithWitness is the same for a site of two controllers and a witness.
 func TestNemesisWithWitness(t *testing.T) {
-	scenario.Require(t, "nemesis-witness", "race")
+	scenario.Require(t, "nemesis/witness", "race")
 	length := longRun
 	if scenario.Is("race") {
 		length = 30 * time.Second

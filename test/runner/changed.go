@@ -31,7 +31,7 @@ func changedFiles(root, base string) ([]string, error) {
 	}
 	added, err := git(root, "ls-files", "--others", "--exclude-standard", "-z")
 	return slices.DeleteFunc(strings.Split(changed+added, "\x00"), func(file string) bool {
-		return file == "" || path.Dir(file) == recordsDir || file == statusPath
+		return file == "" || strings.HasPrefix(file, recordsDir+"/") || file == statusPath
 	}), err
 }
 

@@ -87,7 +87,7 @@ func (s Scenario) arguments() []string {
 	if len(s.Tests) == 0 { // no package takes a tenth of this; one that hangs must not use up the scenario's limit
 		args = append(args, "-timeout="+scenario.Stretch(20*time.Minute).String())
 	} else {
-		args = append(args, "-timeout=0", "-run=^("+strings.Join(s.Tests, "|")+")$")
+		args = append(args, "-timeout=0", "-run=^"+strings.ReplaceAll(strings.Join(s.Tests, "$|^"), "/", "$/^")+"$")
 	}
 	return append(args, s.Packages...)
 }

@@ -3,7 +3,7 @@
 //	runner check [BASE]       the tests of the packages that changed
 //	runner test               the tests of all packages, then the scenarios of that tier
 //	runner run                the scenario that shows the main job
-//	runner soak [NAME]        one scenario, with a record; without a name, the list
+//	runner soak [NAME]        a scenario or SCENARIO/PART, with records; without a name, the list
 //	runner find NAME          fail unless that scenario exists
 //	runner qualify [BUDGET]   the scenarios that a release needs and that have not passed on these sources
 //	runner status             regenerate the test-status page
@@ -26,6 +26,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -139,9 +140,9 @@ func (r *run) sideBySide(ctx context.Context, list Table) error {
 	return group.Wait()
 }
 
-// soak runs and records one scenario, after the one that it depends on.
+// soak runs and records a row or one of its parts. The parts share a fixture, and a failure does not stop the others.
 func (r *run) soak(ctx context.Context, name string) error {
-	s, err := r.table.find(name)
+	parts, err := r.table.match(name)
 	if err != nil {
 		return err
 	}
@@ -149,30 +150,32 @@ func (r *run) soak(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("cannot use the seed %q: want a whole number", os.Getenv(scenario.SeedVariable))
 	}
-	list := Table{s}
-	if first, err := r.table.find(s.After); err == nil {
-		list = Table{first, s}
-	}
-	fmt.Fprintf(r.out, "%s: %s\nTo repeat this run: make soak NAME=%[1]s SEED=%[3]d\n\n", name, s.Shows, r.seed)
-	return r.do(ctx, list, func() error {
-		var err error
-		switch first := list[0]; {
-		case s.After == "":
-		case first.Tier == tierSoak: // it fills a cache, and its record keeps the time that this takes
-			err = r.test(ctx, first, "")
-		default:
-			err = r.record(ctx, first)
+	list := slices.DeleteFunc(slices.Clone(r.table), func(s Scenario) bool {
+		return !slices.ContainsFunc(parts, func(p Scenario) bool { return p.Name == s.Name || p.After == s.Name })
+	})
+	return r.do(ctx, list, func() (all error) {
+		results := map[string]error{}
+		for _, s := range list {
+			switch _, err := parts.find(s.Name); {
+			case ctx.Err() != nil:
+				return cmp.Or(all, ctx.Err())
+			case results[s.After] != nil:
+				results[s.Name] = fmt.Errorf("%s did not run, because it needs %s", s.Name, s.After)
+			case err != nil && s.Tier == tierSoak: // it fills a cache, and its record keeps the time that this takes
+				results[s.Name] = r.test(ctx, s, "")
+			default:
+				results[s.Name] = r.record(ctx, s)
+			}
+			all = errors.Join(all, results[s.Name])
 		}
-		if err != nil {
-			return err
-		}
-		return r.record(ctx, s)
+		return all
 	})
 }
 
 // record runs a scenario and replaces its record, unless it is interrupted.
 func (r *run) record(ctx context.Context, s Scenario) error {
-	record, err := newRecord(".", s.Name, r.seed)
+	fmt.Fprintf(r.out, "%s: %s\nTo repeat this run: make soak NAME=%[1]s SEED=%[3]d\n\n", s.Name, s.Shows, r.seed)
+	record, err := newRecord(".", s, r.seed)
 	if err != nil {
 		return err
 	}

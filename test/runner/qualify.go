@@ -51,10 +51,11 @@ func sourcesDigest(root string) (string, error) {
 // does not use up the budget of each call.
 const (
 	neverRun = "never run"
+	extended = "extended since its run"
 	outdated = "ran on other sources"
 )
 
-var pendingOrder = []string{neverRun, outdated, failed}
+var pendingOrder = []string{neverRun, extended, outdated, failed}
 
 // pending is a scenario that a release needs, and that has not passed on these sources.
 type pending struct {
@@ -82,6 +83,8 @@ func (t Table) pending(root string) ([]pending, error) {
 		case s.Tier == tierSoak:
 		case r == nil:
 			p.reason = neverRun
+		case r.Shows != s.Shows:
+			p.reason = extended
 		case r.Sources != sources:
 			p.reason = outdated
 		case r.Result != passed:
@@ -98,9 +101,14 @@ func (t Table) pending(root string) ([]pending, error) {
 	return list, nil
 }
 
+// passedIn reports whether a record, which may be nil, shows that all of today's checks have passed.
+func (s Scenario) passedIn(r *Record) bool {
+	return r != nil && r.Result == passed && r.Shows == s.Shows
+}
+
 // estimate returns the duration of the last run if that passed, and otherwise the limit.
 func (s Scenario) estimate(r *Record) time.Duration {
-	if r != nil && r.Result == passed {
+	if s.passedIn(r) {
 		if took, err := time.ParseDuration(r.Duration); err == nil {
 			return took
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -62,7 +63,7 @@ func TestQualify(t *testing.T) {
 	qualify("0", 0, "short never run 10m long never run 120m")
 	qualify("90m", 1, "long never run 120m short failed 10m")
 	write(t, "test/short", "true")
-	qualify("", 2, "")
+	qualify("", 3, "")
 	commit(t)
 	qualify("", 0, "")
 
@@ -73,4 +74,33 @@ func TestQualify(t *testing.T) {
 	qualify("", 1, "short ran on other sources")
 	write(t, "pxe/a", "2")
 	qualify("0", 0, "short ran on other sources")
+}
+
+// TestParts runs a row whose first part fails, resumes with that part alone, and then extends the other.
+func TestParts(t *testing.T) {
+	const body = `t.Run("a", func(t *testing.T) { if _, err := os.Stat("fixed"); err != nil { t.Fail() } })
+		t.Run("ab", func(t *testing.T) { if os.Getenv("ROOST_SCENARIO") != "row/two" { t.Fail() } })`
+	checkout(t, map[string]string{"test/a_test.go": testFile(body)})
+	table, err := parseTable([]byte(`[{scenarios: [{name: row, tier: qualify, limit: 80m, packages: [./test],
+  shows: little, parts: [{name: one, limit: 10m, tests: [TestA/a]}, {name: two, tests: [TestA/ab]}]}]}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	r := &run{table: table, out: &out}
+	check := func(err error, ok bool, runs int, want string) {
+		t.Helper()
+		page, _ := table.statusPage(".")
+		if (err == nil) != ok || strings.Count(out.String(), "To repeat this run") != runs ||
+			!regexp.MustCompile(want).Match(page) {
+			t.Fatalf("want %d runs and %q; got %v and\n%s\n%s", runs, want, err, &out, page)
+		}
+		out.Reset()
+	}
+	check(r.soak(t.Context(), "row"), false, 2, `1 of 2 parts.*\n.*one.*failed.*\n.*two.*passed.* \w{8} \|\n`)
+	write(t, "test/fixed", "")
+	check(r.qualify(t.Context(), "20m"), true, 1, "all parts passed")
+	table[1].Shows = "more"
+	check(r.qualify(t.Context(), "20m"), false, 0, `1 of 2 parts.*\n.*\n.*more.*since it was extended.*"little"`)
+	check(r.soak(t.Context(), "row/two"), true, 1, "all parts passed")
 }

@@ -25,9 +25,10 @@ const (
 	failed = "failed"
 )
 
-// Record is the last run of a scenario. It is committed, so it holds no log: logs have paths and addresses.
+// Record is the last run of a scenario or part. It is committed, so it has no log: logs have paths and addresses.
 type Record struct {
 	Scenario string    `json:"scenario"`
+	Shows    string    `json:"shows"` // what it checked at that time
 	Commit   string    `json:"commit"`
 	Modified bool      `json:"modified,omitempty"` // the checkout had uncommitted changes
 	Sources  string    `json:"sources,omitempty"`  // see sourcesDigest; empty if they changed during the run
@@ -46,7 +47,7 @@ type Figure struct {
 }
 
 // newRecord describes a run that starts now.
-func newRecord(root, name string, seed uint64) (*Record, error) {
+func newRecord(root string, s Scenario, seed uint64) (*Record, error) {
 	commit, err := git(root, "rev-parse", "HEAD")
 	if err != nil {
 		return nil, fmt.Errorf("cannot find the commit for the record; run in a clone: %w", err)
@@ -56,7 +57,7 @@ func newRecord(root, name string, seed uint64) (*Record, error) {
 		return nil, err
 	}
 	changed, err := changedFiles(root, "HEAD")
-	return &Record{Scenario: name, Commit: commit, Modified: len(changed) > 0, Sources: sources,
+	return &Record{Scenario: s.Name, Shows: s.Shows, Commit: commit, Modified: len(changed) > 0, Sources: sources,
 		Date: time.Now().UTC().Truncate(time.Second), Machine: machine(), Seed: seed}, err
 }
 
@@ -128,6 +129,9 @@ func (t Table) list(out io.Writer, root string) error {
 			result, problems = "unreadable", append(problems, err)
 		} else if r != nil {
 			result, took, age = r.Result, r.Duration, "unknown"
+			if r.Shows != s.Shows {
+				result += ", then extended"
+			}
 			if n, err := git(root, "rev-list", "--count", "--end-of-options", r.Commit+"..HEAD"); err == nil {
 				age = n + " commits"
 				if n == "1" {
@@ -138,6 +142,6 @@ func (t Table) list(out io.Writer, root string) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
 			s.Name, s.Tier, limit, result, took, age, s.Shows)
 	}
-	fmt.Fprintln(table, "\nRun one with make soak NAME=<name>.")
+	fmt.Fprintln(table, "\nRun one with make soak NAME=<name>. Without /<part>, all parts run.")
 	return errors.Join(append(problems, table.Flush())...)
 }

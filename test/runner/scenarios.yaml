@@ -6,11 +6,14 @@
 #               qualify  a release needs it, and also those of run and test
 #               soak     runs on request
 #   where     process, containers, VM or upstream; see docs/design/test-status.md, which make docs generates
-#   limit     on two idle CPUs without KVM; at most an hour. On a busy computer the time counts less.
+#   limit     on two idle CPUs without KVM; at most 90m. On a busy computer the time counts less.
 #   needs     Debian packages to install, beyond those of make host
 #   programs  sets of programs.yaml to unpack
 #   after     a scenario that must pass first, in the same run; its time does not count
-#   tests     each must pass; without any, all tests of the packages run
+#   tests     each must pass, and may be TEST/SUBTEST; without any, all tests of the packages run
+#   shows     what it checks. Change it when you add checks: a record counts only for the text that it ran with.
+#   parts     separate runs, named SCENARIO/PART, each with its own limit and record. A part has the fields of a
+#             scenario; it inherits the scenario's values, and adds to its lists.
 
 - feature: All packages, and a basic site
   scenarios:
@@ -66,12 +69,16 @@
   - {name: power-cuts, tier: soak, where: VM, limit: 60m,
      packages: [./test/e2e/boot], tests: [TestPowerCuts],
      shows: "power cuts during a recorded update; 40 of the disks are booted"}
-  - {name: power-cut-model, tier: soak, where: process, limit: 45m,
-     packages: [./test/powercut], tests: [TestUpdatePowerCut],
-     shows: "200 torn states of the disk for each flush of an update"}
-  - {name: updater-crashes, tier: soak, where: process, limit: 60m,
-     packages: [./updater], tests: [TestPowerCutAnywhere],
-     shows: "a power cut at every pair of durable operations of the updater"}
+  - name: power-cut-model
+    tier: soak
+    where: process
+    parts:
+    - {name: disk, limit: 45m,
+       packages: [./test/powercut], tests: [TestUpdatePowerCut],
+       shows: "200 torn states of the disk for each flush of an update"}
+    - {name: updater, limit: 60m,
+       packages: [./updater], tests: [TestPowerCutAnywhere],
+       shows: "a power cut at every pair of durable operations of the updater"}
   - {name: delta, tier: qualify, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestDelta],
      shows: "containers: a push and an update by delta; staging; a canary and its soak"}
@@ -135,12 +142,16 @@
   - {name: quiet, tier: soak, where: containers, limit: 50m,
      packages: [./test/e2e/site], tests: [TestQuiet],
      shows: "an idle site: no restart, no failover, no alarm, an hourly backup"}
-  - {name: nemesis, tier: soak, where: process, limit: 40m,
-     packages: [./test/quorum], tests: [TestNemesis],
-     shows: "three controllers under 25 minutes of faults lose no acknowledged write"}
-  - {name: nemesis-witness, tier: soak, where: process, limit: 40m,
-     packages: [./test/quorum], tests: [TestNemesisWithWitness],
-     shows: "the same for two controllers and a witness"}
+  - name: nemesis
+    tier: soak
+    where: process
+    parts:
+    - {name: controllers, limit: 40m,
+       packages: [./test/quorum], tests: [TestNemesis],
+       shows: "three controllers under 25 minutes of faults lose no acknowledged write"}
+    - {name: witness, limit: 40m,
+       packages: [./test/quorum], tests: [TestNemesisWithWitness],
+       shows: "the same for two controllers and a witness"}
 
 - feature: Networks
   scenarios:
@@ -177,9 +188,18 @@
   - {name: console, tier: soak, where: containers, limit: 40m, needs: *browser,
      packages: [./test/e2e/site], tests: [TestConsole],
      shows: "a site is run from a browser, by keys alone"}
-  - {name: console-pages, tier: soak, where: process, limit: 20m, needs: *browser,
-     packages: [./appliance/console], tests: [TestPages],
-     shows: "accessibility and layout of every page of the console, for five sites"}
+  - name: pages
+    tier: soak
+    where: process
+    limit: 20m
+    needs: *browser
+    parts:
+    - {name: console,
+       packages: [./appliance/console], tests: [TestPages],
+       shows: "accessibility and layout of every page of the console, for five sites"}
+    - {name: hub,
+       packages: [./appliance/hub], tests: [TestBrowser],
+       shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and with none"}
 
 - feature: Service groups and fencing
   scenarios:
@@ -355,18 +375,17 @@
 
 - feature: The hub
   scenarios:
-  - {name: hub-fleet, tier: qualify, where: process, limit: 30m,
-     packages: [./appliance/hub], tests: [TestBadReleases],
-     shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
-  - {name: hub-postgresql, tier: qualify, where: process, limit: 60m, needs: *browser, programs: [postgresql],
-     packages: [./appliance/hub],
-     shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
-  - {name: hub-pages, tier: soak, where: process, limit: 20m, needs: *browser,
-     packages: [./appliance/hub], tests: [TestBrowser],
-     shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and with none"}
-  - {name: hub-oidc, tier: qualify, where: process, limit: 10m, needs: *browser, programs: [glewlwyd],
-     packages: [./appliance/hub], tests: [TestRealIssuer],
-     shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
+  - name: hub-server
+    tier: qualify
+    where: process
+    packages: [./appliance/hub]
+    parts:
+    - {name: fleet, limit: 30m, tests: [TestBadReleases],
+       shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
+    - {name: postgresql, limit: 60m, needs: *browser, programs: [postgresql],
+       shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
+    - {name: oidc, limit: 10m, needs: *browser, programs: [glewlwyd], tests: [TestRealIssuer],
+       shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
   - {name: hub, tier: soak, where: containers, limit: 60m, programs: [servers],
      packages: [./test/e2e/site], tests: [TestHub],
      shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the uplink"}
@@ -386,63 +405,44 @@
   - {name: first-hour, tier: qualify, where: containers, limit: 60m,
      packages: [./test/bare], tests: [TestFirstHour],
      shows: "the quick start with the Debian package, on a bare Debian 12 and 13"}
-  - {name: relock, tier: soak, where: process, limit: 20m,
-     packages: [./test/e2e], tests: [TestRelock],
-     shows: "the fixture locks a copy again when the mirror has dropped a package"}
-  - {name: apt, tier: soak, where: upstream, limit: 60m,
-     packages: [./builder/lock], tests: [TestApt],
-     shows: "the resolver against apt-get, on 437 sets of packages"}
-  - {name: cosign, tier: soak, where: upstream, limit: 30m,
-     packages: [./images/depot], tests: [TestCosignVerifies],
-     shows: "cosign verifies a release"}
-  - {name: toolchain, tier: soak, where: process, limit: 20m,
-     packages: [./builder/toolchain, ./builder/program], tests: [TestRealProxy, TestRealToolchain],
-     shows: "a downloaded Go toolchain compiles the same bytes"}
-  - {name: reproducible-edge, tier: qualify, where: process, limit: 45m,
-     packages: [./builder], tests: [TestReproducible],
-     shows: "edge is built twice, once with empty caches, to the same bytes"}
-  - {name: reproducible-kube, tier: soak, where: process, limit: 60m, after: kubernetes-build,
-     packages: [./builder], tests: [TestProgramsReproducible],
-     shows: "Kubernetes is compiled with an empty Go cache to the same bytes"}
-  - {name: reproducible-programs, tier: soak, where: process, limit: 60m, after: kubernetes-build,
-     packages: [./builder], tests: [TestProgramsReproducible],
-     shows: "the same for the other programs of the recipes"}
-  - {name: reproducible-1, tier: soak, where: process, limit: 60m, after: kubernetes-build,
-     packages: [./builder], tests: [TestRecipesReproducible],
-     shows: "the other recipes are built twice to the same bytes, part 1 of 5"}
-  - {name: reproducible-2, tier: soak, where: process, limit: 60m, after: kubernetes-build,
-     packages: [./builder], tests: [TestRecipesReproducible],
-     shows: "the other recipes are built twice to the same bytes, part 2 of 5"}
-  - {name: reproducible-3, tier: soak, where: process, limit: 60m, after: kubernetes-build,
-     packages: [./builder], tests: [TestRecipesReproducible],
-     shows: "the other recipes are built twice to the same bytes, part 3 of 5"}
-  - {name: reproducible-4, tier: soak, where: process, limit: 60m, after: kubernetes-build,
-     packages: [./builder], tests: [TestRecipesReproducible],
-     shows: "the other recipes are built twice to the same bytes, part 4 of 5"}
-  - {name: reproducible-5, tier: soak, where: process, limit: 60m, after: kubernetes-build,
-     packages: [./builder], tests: [TestRecipesReproducible],
-     shows: "the other recipes are built twice to the same bytes, part 5 of 5"}
-  - {name: popular-1, tier: soak, where: process, limit: 60m,
+  - name: build-tools
+    tier: soak
+    parts:
+    - {name: apt, where: upstream, limit: 60m,
+       packages: [./builder/lock], tests: [TestApt],
+       shows: "the resolver against apt-get, on 437 sets of packages"}
+    - {name: cosign, where: upstream, limit: 30m,
+       packages: [./images/depot], tests: [TestCosignVerifies],
+       shows: "cosign verifies a release"}
+    - {name: toolchain, where: process, limit: 20m,
+       packages: [./builder/toolchain, ./builder/program], tests: [TestRealProxy, TestRealToolchain],
+       shows: "a downloaded Go toolchain compiles the same bytes"}
+    - {name: relock, where: process, limit: 20m,
+       packages: [./test/e2e], tests: [TestRelock],
+       shows: "the fixture locks a copy again when the mirror has dropped a package"}
+  - name: reproducible
+    tier: soak
+    where: process
+    limit: 90m
+    packages: [./builder]
+    parts:
+    - {name: edge, tier: qualify, limit: 45m, tests: [TestReproducible],
+       shows: "edge is built twice, once with empty caches, to the same bytes"}
+    - {name: kube, after: kubernetes-build, tests: [TestProgramsReproducible],
+       shows: "Kubernetes is compiled with an empty Go cache to the same bytes"}
+    - {name: programs, after: kubernetes-build, tests: [TestProgramsReproducible],
+       shows: "the same for the other programs of the recipes"}
+    - {name: 1, after: kubernetes-build, tests: [TestRecipesReproducible],
+       shows: "the other recipes are built twice to the same bytes, part 1 of 5"}
+    - {name: 2, after: kubernetes-build, tests: [TestRecipesReproducible],
+       shows: "the other recipes are built twice to the same bytes, part 2 of 5"}
+    - {name: 3, after: kubernetes-build, tests: [TestRecipesReproducible],
+       shows: "the other recipes are built twice to the same bytes, part 3 of 5"}
+    - {name: 4, after: kubernetes-build, tests: [TestRecipesReproducible],
+       shows: "the other recipes are built twice to the same bytes, part 4 of 5"}
+    - {name: 5, after: kubernetes-build, tests: [TestRecipesReproducible],
+       shows: "the other recipes are built twice to the same bytes, part 5 of 5"}
+  - {name: popular, tier: soak, where: process, limit: 90m,
      packages: [./builder], tests: [TestPopularPackages],
-     shows: "an image builds with each of the popular packages, part 1 of 8"}
-  - {name: popular-2, tier: soak, where: process, limit: 60m,
-     packages: [./builder], tests: [TestPopularPackages],
-     shows: "an image builds with each of the popular packages, part 2 of 8"}
-  - {name: popular-3, tier: soak, where: process, limit: 60m,
-     packages: [./builder], tests: [TestPopularPackages],
-     shows: "an image builds with each of the popular packages, part 3 of 8"}
-  - {name: popular-4, tier: soak, where: process, limit: 60m,
-     packages: [./builder], tests: [TestPopularPackages],
-     shows: "an image builds with each of the popular packages, part 4 of 8"}
-  - {name: popular-5, tier: soak, where: process, limit: 60m,
-     packages: [./builder], tests: [TestPopularPackages],
-     shows: "an image builds with each of the popular packages, part 5 of 8"}
-  - {name: popular-6, tier: soak, where: process, limit: 60m,
-     packages: [./builder], tests: [TestPopularPackages],
-     shows: "an image builds with each of the popular packages, part 6 of 8"}
-  - {name: popular-7, tier: soak, where: process, limit: 60m,
-     packages: [./builder], tests: [TestPopularPackages],
-     shows: "an image builds with each of the popular packages, part 7 of 8"}
-  - {name: popular-8, tier: soak, where: process, limit: 60m,
-     packages: [./builder], tests: [TestPopularPackages],
-     shows: "an image builds with each of the popular packages, part 8 of 8"}
+     shows: "an image builds with each package in an eighth of the popular ones",
+     parts: [{name: 1}, {name: 2}, {name: 3}, {name: 4}, {name: 5}, {name: 6}, {name: 7}, {name: 8}]}

@@ -25,7 +25,8 @@ func (t Table) maySkip(running Scenario, pkg, test, output string) bool {
 	_, names, _ := strings.Cut(output, scenario.SkipPrefix)
 	names, _, _ = strings.Cut(names, "\n")
 	return !slices.ContainsFunc(strings.Split(names, ", "), func(name string) bool {
-		s, err := t.find(name)
-		return err != nil || name == running.Name || !s.runs(pkg, top)
+		parts, err := t.match(name)
+		return err != nil || name == running.Name || name == running.row() ||
+			!slices.ContainsFunc(parts, func(s Scenario) bool { return s.runs(pkg, top) })
 	})
 }

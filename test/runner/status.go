@@ -44,24 +44,63 @@ func (t Table) statusPage(root string) ([]byte, error) {
 			fmt.Fprintf(page, "\n## %s\n\n| Scenario | Checks | Where | Run by | Last result | Commit |\n", s.Feature)
 			fmt.Fprintln(page, "|---|---|---|---|---|---|")
 		}
-		r, err := readRecord(root, s.Name)
+		if i > 0 && s.row() == t[i-1].row() {
+			continue
+		}
+		lines, err := t.statusLines(root, s.row())
 		if err != nil {
 			return nil, err
 		}
-		result, commit := "**no record**", ""
-		if r != nil {
-			result, commit = r.Result+", "+r.Date.Format(time.DateOnly), r.Commit[:8]
-			if r.Result != passed {
-				result = "**" + result + "**"
-			}
-			if r.Modified {
-				commit += ", modified"
-			}
-		}
-		fmt.Fprintf(page, "| `%s` | %s | %s | `make %s` | %s | %s |\n",
-			s.Name, s.Shows, s.Where, s.Tier, result, commit)
+		page.WriteString(lines)
 	}
 	return page.Bytes(), nil
+}
+
+// statusLines returns a line for each part of a row, below a summary if there are several.
+func (t Table) statusLines(root, row string) (lines string, err error) {
+	parts, err := t.match(row)
+	if err != nil {
+		return "", err
+	}
+	count := 0
+	for _, s := range parts {
+		r, err := readRecord(root, s.Name)
+		if err != nil {
+			return "", err
+		}
+		result, commit := s.status(r)
+		if s.passedIn(r) {
+			count++
+		}
+		lines += fmt.Sprintf("| `%s` | %s | %s | `make %s` | %s | %s |\n",
+			s.Name, s.Shows, s.Where, s.Tier, result, commit)
+	}
+	if len(parts) == 1 {
+		return lines, nil
+	}
+	summary := "all parts passed"
+	if count < len(parts) {
+		summary = fmt.Sprintf("**%d of %d parts passed**", count, len(parts))
+	}
+	return fmt.Sprintf("| `%s` | | | | %s | |\n%s", row, summary, lines), nil
+}
+
+// status describes a record, which may be nil.
+func (s Scenario) status(r *Record) (result, commit string) {
+	if r == nil {
+		return "**no record**", ""
+	}
+	result, commit = r.Result+", "+r.Date.Format(time.DateOnly), r.Commit[:8]
+	if r.Modified {
+		commit += ", modified"
+	}
+	switch {
+	case r.Result != passed:
+		result = "**" + result + "**"
+	case r.Shows != s.Shows:
+		result = fmt.Sprintf("**not run since it was extended**; %s, as %q", result, r.Shows)
+	}
+	return result, commit
 }
 
 func (t Table) writeStatus(root string) error {

@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -26,7 +28,8 @@ const (
 // packagesName is the scenario of all tests that belong to no other.
 const packagesName = "packages"
 
-// Scenario is a row of scenarios.yaml, which explains the fields.
+// Scenario is one run of go test, with one record: a row of scenarios.yaml, or a part of one, named ROW/PART. That file
+// explains the fields.
 type Scenario struct {
 	Feature           string `yaml:"-"`
 	Name, Tier, Where string
@@ -35,26 +38,51 @@ type Scenario struct {
 	Needs, Programs   []string
 	Packages, Tests   []string
 	Race              bool
+	Parts             Table // only while the table is parsed
 }
 
-// Table is all scenarios.
+// Table is a list of scenarios, in which the parts of a row are adjacent.
 type Table []Scenario
 
-func readTable() (t Table, err error) {
+func readTable() (Table, error) { return parseTable(tableText) }
+
+func parseTable(text []byte) (t Table, err error) {
 	var features []struct {
 		Feature   string
 		Scenarios Table
 	}
-	if err := decode(tableText, &features); err != nil {
+	if err := decode(text, &features); err != nil {
 		return nil, fmt.Errorf("cannot read scenarios.yaml: %w", err)
 	}
 	for _, f := range features {
 		for _, s := range f.Scenarios {
 			s.Feature = f.Feature
-			t = append(t, s)
+			t = append(t, s.expand()...)
 		}
 	}
 	return t, nil
+}
+
+// expand returns the parts of a row, with the row's fields as their defaults, or the row itself if it has none.
+func (s Scenario) expand() (parts Table) {
+	if len(s.Parts) == 0 {
+		return Table{s}
+	}
+	for _, p := range s.Parts {
+		p.Feature, p.Name = s.Feature, s.Name+"/"+p.Name
+		p.Tier, p.Where, p.Limit = cmp.Or(p.Tier, s.Tier), cmp.Or(p.Where, s.Where), cmp.Or(p.Limit, s.Limit)
+		p.After, p.Shows, p.Race = cmp.Or(p.After, s.After), cmp.Or(p.Shows, s.Shows), p.Race || s.Race
+		p.Needs, p.Programs = slices.Concat(s.Needs, p.Needs), slices.Concat(s.Programs, p.Programs)
+		p.Packages, p.Tests = slices.Concat(s.Packages, p.Packages), slices.Concat(s.Tests, p.Tests)
+		parts = append(parts, p)
+	}
+	return parts
+}
+
+// row returns the name without that of the part.
+func (s Scenario) row() string {
+	row, _, _ := strings.Cut(s.Name, "/")
+	return row
 }
 
 // decode reads YAML, and refuses unknown fields.
@@ -64,12 +92,22 @@ func decode(text []byte, into any) error {
 	return decoder.Decode(into)
 }
 
-func (t Table) find(name string) (Scenario, error) {
-	i := slices.IndexFunc(t, func(s Scenario) bool { return s.Name == name })
-	if i < 0 {
-		return Scenario{}, fmt.Errorf("there is no scenario %q in %s; make soak lists them", name, tablePath)
+// match returns all parts of the named row, or the named part.
+func (t Table) match(name string) (Table, error) {
+	list := slices.DeleteFunc(slices.Clone(t), func(s Scenario) bool { return s.Name != name && s.row() != name })
+	if len(list) == 0 {
+		return nil, fmt.Errorf("there is no scenario %q in %s; make soak lists them", name, tablePath)
 	}
-	return t[i], nil
+	return list, nil
+}
+
+// find returns the first match.
+func (t Table) find(name string) (Scenario, error) {
+	list, err := t.match(name)
+	if err != nil {
+		return Scenario{}, err
+	}
+	return list[0], nil
 }
 
 func (t Table) ofTier(tier string) Table {
@@ -78,6 +116,7 @@ func (t Table) ofTier(tier string) Table {
 
 // runs reports whether the scenario runs a test of the package with this import path.
 func (s Scenario) runs(pkg, test string) bool {
-	return (len(s.Tests) == 0 || slices.Contains(s.Tests, test)) &&
+	selects := func(name string) bool { return strings.HasPrefix(name+"/", test+"/") }
+	return (len(s.Tests) == 0 || slices.ContainsFunc(s.Tests, selects)) &&
 		slices.ContainsFunc(s.Packages, func(dir string) bool { return importPath(dir) == pkg })
 }

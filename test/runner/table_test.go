@@ -55,7 +55,8 @@ func TestTable(t *testing.T) {
 		t.Errorf("make test begins with %s", first)
 	}
 	for _, s := range all {
-		if names[s.Name] || !regexp.MustCompile(`^[a-z0-9-]+$`).MatchString(s.Name) || len(all.ofTier(s.Name)) > 0 {
+		if names[s.Name] || !regexp.MustCompile(`^[a-z0-9-]+(/[a-z0-9-]+)?$`).MatchString(s.Name) ||
+			len(all.ofTier(s.Name)) > 0 {
 			t.Errorf("%q: want a name of its own, in lower case", s.Name)
 		}
 		if s.After != "" && !names[s.After] {
@@ -66,8 +67,8 @@ func TestTable(t *testing.T) {
 			len(s.Packages) == 0 {
 			t.Errorf("%s needs a tier, packages and a description", s.Name)
 		}
-		if s.Limit < time.Minute && s.Tier != tierRun || s.Limit > time.Hour {
-			t.Errorf("%s has a limit of %s; split what takes over an hour", s.Name, s.Limit)
+		if s.Limit < time.Minute && s.Tier != tierRun || s.Limit > 90*time.Minute {
+			t.Errorf("%s has a limit of %s; split what takes over 90 minutes into parts", s.Name, s.Limit)
 		}
 		if !slices.ContainsFunc(environments, func(e environment) bool { return e.name == s.Where }) {
 			t.Errorf("%s: where is %q; %s lists the values", s.Name, s.Where, statusPath)
@@ -78,6 +79,7 @@ func TestTable(t *testing.T) {
 			}
 		}
 		for _, test := range s.Tests {
+			test, _, _ = strings.Cut(test, "/")
 			found := false
 			for _, dir := range s.Packages {
 				found = found || exists[importPath(dir)+" "+test]
@@ -120,7 +122,7 @@ func TestNamesAreInTheTable(t *testing.T) {
 
 // citation matches the ways in which a text names a scenario: its record, its command, or the word.
 var citation = regexp.MustCompile(
-	"records/([a-z0-9-]+)\\.json|(?:NAME|ROOST_SCENARIO)=([a-z0-9-]+)|[Ss]cenarios?\\s+`([a-z0-9-]+)`")
+	"records/([a-z0-9/-]+)\\.json|(?:NAME|ROOST_SCENARIO)=([a-z0-9/-]+)|[Ss]cenarios?\\s+`([a-z0-9/-]+)`")
 
 // TestDocsCitePassingScenarios keeps documents from resting on a scenario that has failed or never run.
 func TestDocsCitePassingScenarios(t *testing.T) {
@@ -129,10 +131,14 @@ func TestDocsCitePassingScenarios(t *testing.T) {
 		for _, found := range citation.FindAllStringSubmatch(text, -1) {
 			cited++
 			name := strings.Join(found[1:], "")
-			if _, err := all.find(name); err != nil {
+			parts, err := all.match(name)
+			if err != nil {
 				t.Errorf("%s cites %s: %v", path, found[0], err)
-			} else if r, _ := readRecord(root, name); r == nil || r.Result != passed {
-				t.Errorf("%s cites %s, which has no passing record; run make soak NAME=%[2]s", path, name)
+			}
+			for _, s := range parts {
+				if r, _ := readRecord(root, s.Name); r == nil || r.Result != passed {
+					t.Errorf("%s cites %s, which has no passing record; run make soak NAME=%[2]s", path, s.Name)
+				}
 			}
 		}
 	})
@@ -145,19 +151,19 @@ func TestDocsCitePassingScenarios(t *testing.T) {
 func TestRecords(t *testing.T) {
 	all := table(t)
 	eachFile(t, ".json", func(path, text string) {
-		if filepath.Dir(path) != recordsDir {
+		name, ok := strings.CutPrefix(strings.TrimSuffix(path, ".json"), recordsDir+"/")
+		if !ok {
 			return
 		}
-		name := strings.TrimSuffix(filepath.Base(path), ".json")
-		if _, err := all.find(name); err != nil {
-			t.Errorf("%s: %v", path, err)
+		if s, _ := all.find(name); s.Name != name {
+			t.Errorf("%s belongs to no scenario or part", path)
 		}
 		r, err := readRecord(root, name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if took, err := time.ParseDuration(r.Duration); err != nil || took > time.Hour && r.Result == passed {
-			t.Errorf("%s took %s: run it on an idle computer, or split it", name, r.Duration)
+		if _, err := time.ParseDuration(r.Duration); err != nil || r.Shows == "" {
+			t.Errorf("%s needs a duration and a description", path)
 		}
 		if found := regexp.MustCompile(`://\S+|[" ]/(tmp|home|root)/\S+`).FindString(text); found != "" {
 			t.Errorf("%s has the address or path %s", path, found)

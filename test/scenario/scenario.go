@@ -33,8 +33,13 @@ const SkipPrefix = "runs in scenario "
 // FigureKey is the key of the test attributes that [Figure] emits.
 const FigureKey = "figure"
 
-// Is reports whether one of the named scenarios is selected. Tests use it to choose their long variant.
-func Is(names ...string) bool { return slices.Contains(names, os.Getenv(NameVariable)) }
+// Is reports whether one of the named scenarios is selected. A name is SCENARIO/PART, or SCENARIO for any of its parts.
+// Tests use it to choose their long variant.
+func Is(names ...string) bool {
+	selected := os.Getenv(NameVariable)
+	row, _, _ := strings.Cut(selected, "/")
+	return slices.Contains(names, selected) || slices.Contains(names, row)
+}
 
 // Require skips the test unless one of the named scenarios is selected.
 func Require(t testing.TB, names ...string) {
