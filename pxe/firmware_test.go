@@ -147,7 +147,7 @@ func (c course) boot(t *testing.T, image string) {
 
 // TestFirmware boots OVMF through the server in each mode.
 func TestFirmware(t *testing.T) {
-	scenario.Require(t, "firmware")
+	scenario.Require(t, "firmware/loaders")
 	image := bigUKI(t)
 	for _, c := range []course{
 		{"proxy", errand{Interfaces: proxy()}, true, false, pxe.Offered},
@@ -162,7 +162,7 @@ func TestFirmware(t *testing.T) {
 // card's driver do the work, and goes on from there. The driver is that of another iPXE, which is told to load the
 // file.
 func TestUNDI(t *testing.T) {
-	scenario.Require(t, "firmware")
+	scenario.Require(t, "firmware/loaders")
 	script := filepath.Join(t.TempDir(), "script")
 	if err := os.WriteFile(script, []byte("#!ipxe\ndhcp && chain tftp://10.77.0.1/undionly.kpxe\n"),
 		0o644); err != nil {
@@ -182,7 +182,7 @@ func TestUNDI(t *testing.T) {
 
 // TestIPXE boots QEMU's iPXE on a BIOS machine into the script and the kernel it names.
 func TestIPXE(t *testing.T) {
-	scenario.Require(t, "firmware")
+	scenario.Require(t, "firmware/loaders")
 	w := newHub(t)
 	p := w.serve(errand{Interfaces: own(nil), UKI: bigUKI(t)})
 	machine := w.power(false, true, false)
@@ -199,7 +199,7 @@ func TestIPXE(t *testing.T) {
 // default, which some firmware puts behind its own PXE, and with iPXE started for certain. systemd's stub then has the
 // kernel take what iPXE says as its command line: it must be the UKI's own.
 func TestIPXEOnUEFI(t *testing.T) {
-	scenario.Require(t, "firmware")
+	scenario.Require(t, "firmware/loaders")
 	image := makeUKI(t, tellingKernel())
 	line := "roothash=" + strings.Repeat("ab", 32)
 	t.Run("ROM", func(t *testing.T) {

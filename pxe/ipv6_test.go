@@ -150,7 +150,7 @@ func TestForeignServerIsReportedIPv6(t *testing.T) {
 
 // TestFirmwareIPv6 boots OVMF on a network without IPv4 and without a router.
 func TestFirmwareIPv6(t *testing.T) {
-	scenario.Require(t, "firmware")
+	scenario.Require(t, "firmware/loaders")
 	image := makeUKI(t, random(1, 1<<20))
 	for pxe6, done := range map[string]pxe.EventKind{"y": pxe.TFTPDone, "n": pxe.HTTPDone} {
 		t.Run(string(done), func(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 // raisedInScenario lists the kinds that no package test can raise, each with the scenario that has to.
 var raisedInScenario = map[string]string{
-	"slot-damaged": "verity", // needs dm-verity
+	"slot-damaged": "kernel-faults", // needs dm-verity
 }
 
 // TestAlarmsAreRaised runs after the tests of all packages. They must have seen the product raise every kind of the

@@ -14,7 +14,7 @@ import (
 
 // TestFirmwareBoots powers on a blank machine with our keys enrolled and waits until its firmware asks the network.
 func TestFirmwareBoots(t *testing.T) {
-	scenario.Require(t, "firmware")
+	scenario.Require(t, "firmware/loaders")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	dir := t.TempDir()

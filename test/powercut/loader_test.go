@@ -43,7 +43,7 @@ const (
 // what the model says: which programs are started, in which order, through resets and refusals, and how the files are
 // then named. The boot options are those that the installer writes.
 func TestModelIsTheLoader(t *testing.T) {
-	scenario.Require(t, "firmware")
+	scenario.Require(t, "firmware/loaders")
 	loader, err := os.ReadFile(loaderPath())
 	if err != nil {
 		t.Fatalf("%v: install systemd-boot-efi or set ROOST_LOADER", err)

@@ -23,7 +23,7 @@ import (
 // TestCutLoader records a machine of the lab while its loader counts a version down that crashes, and cuts the power at
 // every moment of it. The version that works must come up from what is left, and the whole record must give the disk.
 func TestCutLoader(t *testing.T) {
-	scenario.Require(t, "firmware")
+	scenario.Require(t, "firmware/loaders")
 	loader, err := os.ReadFile(loaderPath())
 	if err != nil {
 		t.Fatalf("%v: install systemd-boot-efi or set ROOST_LOADER", err)

@@ -51,11 +51,11 @@ func sourcesDigest(root string) (string, error) {
 // does not use up the budget of each call.
 const (
 	neverRun = "never run"
-	extended = "extended since its run"
+	revised  = "ran with other checks"
 	outdated = "ran on other sources"
 )
 
-var pendingOrder = []string{neverRun, extended, outdated, failed}
+var pendingOrder = []string{neverRun, revised, outdated, failed}
 
 // pending is a scenario that a release needs, and that has not passed on these sources.
 type pending struct {
@@ -84,7 +84,7 @@ func (t Table) pending(root string) ([]pending, error) {
 		case r == nil:
 			p.reason = neverRun
 		case r.Shows != s.Shows:
-			p.reason = extended
+			p.reason = revised
 		case r.Sources != sources:
 			p.reason = outdated
 		case r.Result != passed:

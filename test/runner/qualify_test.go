@@ -101,6 +101,6 @@ func TestParts(t *testing.T) {
 	write(t, "test/fixed", "")
 	check(r.qualify(t.Context(), "20m"), true, 1, "all parts passed")
 	table[1].Shows = "more"
-	check(r.qualify(t.Context(), "20m"), false, 0, `1 of 2 parts.*\n.*\n.*more.*since it was extended.*"little"`)
+	check(r.qualify(t.Context(), "20m"), false, 0, `1 of 2 parts.*\n.*\n.*more.*since its checks changed.*"little"`)
 	check(r.soak(t.Context(), "row/two"), true, 1, "all parts passed")
 }

@@ -130,7 +130,7 @@ func (t Table) list(out io.Writer, root string) error {
 		} else if r != nil {
 			result, took, age = r.Result, r.Duration, "unknown"
 			if r.Shows != s.Shows {
-				result += ", then extended"
+				result += ", then changed"
 			}
 			if n, err := git(root, "rev-list", "--count", "--end-of-options", r.Commit+"..HEAD"); err == nil {
 				age = n + " commits"

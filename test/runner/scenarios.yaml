@@ -34,39 +34,41 @@
      packages: [./appliance/store, ./appliance/control, ./appliance/manager/service/quorum, ./test/quorum,
                 ./appliance/manager/fault/..., ./pxe/...],
      shows: "store, control, quorum, fault and pxe with the race detector"}
+  - {name: kubernetes-build, tier: soak, where: process, limit: 60m,
+     packages: [./test/e2e/kubernetes], tests: [TestBuild],
+     shows: "the recipe kubernetes builds; the first run compiles Kubernetes"}
 
 - feature: Network boot and installation
   scenarios:
   - {name: demo, tier: run, where: VM,
      packages: [./test/e2e/boot], tests: [TestDemo],
      shows: "the main job: network boot with Secure Boot, discovery, installation, update, rollback"}
-  - {name: netboot, tier: test, where: VM, limit: 50m,
+  - {name: netboot, tier: test, where: VM, limit: 30m,
      packages: [./test/e2e/boot], tests: [TestNetworkBoot],
-     shows: "a VM boots from the network with Secure Boot, is installed as a worker and updated"}
-  - {name: vm-site, tier: qualify, where: VM, limit: 60m,
+     shows: "a VM boots from the network with Secure Boot, is installed as a worker, and boots from its disk"}
+  - {name: vm-site, tier: qualify, where: VM, limit: 90m,
      packages: [./test/e2e/boot], tests: [TestVirtualSite],
-     shows: "two VMs: seed, update, bad releases on the controller"}
-  - {name: vm-fleet, tier: soak, where: VM, limit: 60m,
-     packages: [./test/e2e/boot], tests: [TestManyMachines],
-     shows: "up to eight VMs are discovered at once, and one with BIOS"}
-  - {name: media, tier: soak, where: VM, limit: 30m,
-     packages: [./test/e2e/boot], tests: [TestMedia],
-     shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image"}
-  - {name: firmware, tier: soak, where: VM, limit: 30m,
-     packages: [./pxe, ./appliance/lab, ./test/powercut],
-     tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader, TestCutLoader,
-             TestFirmwareIPv6],
-     shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
+     shows: "a controller in a VM: seed, update, a full ESP, refused releases, rollback after a failed gate and
+             two panics"}
+  - name: firmware
+    tier: soak
+    where: VM
+    parts:
+    - {name: loaders, limit: 30m,
+       packages: [./pxe, ./appliance/lab, ./test/powercut],
+       tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader,
+               TestCutLoader, TestFirmwareIPv6],
+       shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
+    - {name: media, limit: 30m,
+       packages: [./test/e2e/boot], tests: [TestMedia],
+       shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image"}
+    - {name: fleet, limit: 60m,
+       packages: [./test/e2e/boot], tests: [TestManyMachines],
+       shows: "up to eight VMs are discovered at once, and one with BIOS"}
 
 - feature: Updates and rollback
   scenarios:
-  - {name: vm-rollback, tier: qualify, where: VM, limit: 60m,
-     packages: [./test/e2e/boot], tests: [TestBadReleases],
-     shows: "a VM refuses bad releases, and returns after a gate or a panic"}
-  - {name: verity, tier: qualify, where: VM, limit: 30m,
-     packages: [./test/e2e/site], tests: [TestVerity],
-     shows: "a damaged block of a VM's running slot is refused, and is an alarm"}
-  - {name: power-cuts, tier: soak, where: VM, limit: 60m,
+  - {name: power-cuts, tier: soak, where: VM, limit: 90m,
      packages: [./test/e2e/boot], tests: [TestPowerCuts],
      shows: "power cuts during a recorded update; 40 of the disks are booted"}
   - name: power-cut-model
@@ -82,15 +84,18 @@
   - {name: delta, tier: qualify, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestDelta],
      shows: "containers: a push and an update by delta; staging; a canary and its soak"}
-  - {name: recipes, tier: soak, where: VM, limit: 40m,
-     packages: [./test/e2e/site], tests: [TestRecipes],
-     shows: "a VM changes its recipe, is left out of an update, and rolls back"}
   - {name: mixed-releases, tier: qualify, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestMixedReleases],
      shows: "three controllers of the previous release are updated one by one, and roll back"}
-  - {name: upgrade, tier: soak, where: VM, limit: 60m,
-     packages: [./test/e2e/site], tests: [TestUpgrade],
-     shows: "a VM of release 0.1 is updated, and gets two more controllers"}
+  - name: upgrade
+    tier: soak
+    parts:
+    - {name: edge, where: VM, limit: 75m,
+       packages: [./test/e2e/site], tests: [TestUpgrade],
+       shows: "a VM of release 0.1 is updated, and gets two more controllers"}
+    - {name: kubernetes, where: containers, limit: 60m, after: kubernetes-build,
+       packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
+       shows: "a cluster of release 0.1 is updated, and gets two more controllers"}
 
 - feature: Kernels and platforms
   scenarios:
@@ -100,15 +105,17 @@
   - {name: realtime, tier: soak, where: VM, limit: 40m,
      packages: [./test/e2e/boot], tests: [TestRealtime],
      shows: "a VM with the real-time kernel divides its CPUs and memory"}
-  - {name: backports, tier: soak, where: VM, limit: 50m,
-     packages: [./test/e2e/site], tests: [TestBackports],
-     shows: "a VM and a container are updated to the backports kernel; the VM rolls back"}
-  - {name: debian-14, tier: soak, where: VM, limit: 50m,
-     packages: [./test/e2e/site], tests: [TestNextSuite],
-     shows: "a VM and a container are updated to Debian 14; the VM rolls back"}
-  - {name: arm64, tier: soak, where: VM, limit: 60m, needs: [qemu-system-arm, qemu-efi-aarch64],
-     packages: [./test/e2e/site], tests: [TestArm64],
-     shows: "an emulated Arm machine is discovered, installed and updated in a site on amd64"}
+  - name: platforms
+    tier: soak
+    where: VM
+    packages: [./test/e2e/site]
+    parts:
+    - {name: variants, limit: 75m,
+       tests: [TestVariants],
+       shows: "a VM changes its recipe, then takes the backports kernel and Debian 14, and rolls back each time"}
+    - {name: arm64, limit: 60m, needs: [qemu-system-arm, qemu-efi-aarch64],
+       tests: [TestArm64],
+       shows: "an emulated Arm machine is discovered, installed and updated in a site on amd64"}
 
 - feature: Hosts and BMCs
   scenarios:
@@ -133,12 +140,10 @@
   - {name: recovery, tier: qualify, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestRecovery],
      shows: "recovery from one controller, and from a backup on blank machines"}
-  - {name: vm-learner, tier: soak, where: VM, limit: 60m,
-     packages: [./test/e2e/boot], tests: [TestVirtualLearner],
-     shows: "a VM boots from the network with Secure Boot, becomes a controller and is updated"}
-  - {name: vm-controllers, tier: soak, where: VM, limit: 60m,
+  - {name: vm-controllers, tier: soak, where: VM, limit: 90m,
      packages: [./test/e2e/boot], tests: [TestVirtualControllers],
-     shows: "two VMs join as controllers, take over after a power cut, and are updated in turn"}
+     shows: "two VMs join as controllers, take over after a power cut, and are updated as a learner and as a
+             voter"}
   - {name: quiet, tier: soak, where: containers, limit: 50m,
      packages: [./test/e2e/site], tests: [TestQuiet],
      shows: "an idle site: no restart, no failover, no alarm, an hourly backup"}
@@ -179,9 +184,10 @@
   - {name: faults, tier: soak, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestFaults],
      shows: "faults in containers raise their alarms, which end with them"}
-  - {name: kernel-faults, tier: soak, where: VM, limit: 60m,
+  - {name: kernel-faults, tier: qualify, where: VM, limit: 75m,
      packages: [./test/e2e/site], tests: [TestKernelFaults],
-     shows: "the same for disks, memory, links and a panic of a VM"}
+     shows: "a VM: the watchdog resets it when its guard hangs; alarms for disks, memory, links, a panic and a
+             damaged slot"}
   - {name: alarm-model, tier: soak, where: process, limit: 45m,
      packages: [./appliance/manager/fault], tests: [TestModel],
      shows: "2000 rounds of the model of alarms"}
@@ -215,27 +221,18 @@
   - {name: fencing-nemesis, tier: soak, where: containers, limit: 30m,
      packages: [./test/e2e/site], tests: [TestFencingNemesis],
      shows: "seeded faults of two networks: no fence while one works, and never two owners"}
-  - {name: fencing-vm, tier: soak, where: VM, limit: 40m,
-     packages: [./test/e2e/site], tests: [TestWatchdog],
-     shows: "the watchdog of an armed VM passes between systemd and the guard, and resets it when the guard hangs"}
   - {name: fencing-load, tier: soak, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestLeasesUnderLoad],
      shows: "no host loses its lease with four busy processes for each CPU"}
 
 - feature: Kubernetes
   scenarios:
-  - {name: kubernetes-build, tier: soak, where: process, limit: 60m,
-     packages: [./test/e2e/kubernetes], tests: [TestBuild],
-     shows: "the recipe kubernetes builds; the first run compiles Kubernetes"}
   - {name: kubernetes, tier: soak, where: containers, limit: 30m, after: kubernetes-build,
      packages: [./test/e2e/kubernetes], tests: [TestKubernetes],
      shows: "a container: service, network policy, metrics, power cut"}
   - {name: kubernetes-busy, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/kubernetes], tests: [TestBusy],
      shows: "three controllers with a busy Kubernetes and 200 simulated hosts"}
-  - {name: kubernetes-upgrade, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
-     shows: "a cluster of release 0.1 is updated, and gets two more controllers"}
   - {name: kubernetes-kernels, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/kubernetes], tests: [TestKernels],
      shows: "a VM with Kubernetes is updated to another kernel, and back"}

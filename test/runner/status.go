@@ -98,7 +98,7 @@ func (s Scenario) status(r *Record) (result, commit string) {
 	case r.Result != passed:
 		result = "**" + result + "**"
 	case r.Shows != s.Shows:
-		result = fmt.Sprintf("**not run since it was extended**; %s, as %q", result, r.Shows)
+		result = fmt.Sprintf("**not run since its checks changed**; %s, as %q", result, r.Shows)
 	}
 	return result, commit
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
@@ -28,71 +27,68 @@ func TestDemo(t *testing.T) {
 	s.Step("roll the worker back to release 1", s.RollBack)
 }
 
-// TestNetworkBoot installs and updates a blank virtual machine. It is a worker, because an idle control plane alone
-// saturates an emulated CPU on a slow computer.
+// TestNetworkBoot installs a blank virtual machine. It is a worker, which starts faster than a controller.
 func TestNetworkBoot(t *testing.T) {
 	s := start(t, "netboot")
-	s.BuildEdge("2")
+	s.BuildEdge()
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
 	s.InstallPair()
-	s.Step("update it to release 2", s.updateVM("worker-0", 60))
+	s.Step("it has booted from its disk with Secure Boot", s.checkBoot("worker-0", "1", 60))
 }
 
-// TestVirtualLearner makes a controller of a blank virtual machine. Its control plane runs on the release's own kernel.
-func TestVirtualLearner(t *testing.T) {
-	const name = "controller-1"
-	s := start(t, "vm-learner")
-	s.BuildEdge("2")
-	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.Container("c2", "1"), e2e.VM(lab.Spec{Name: "m3"})})
-	s.Step("install the first controller, a container", s.InstallController)
-	s.Step("boot a virtual machine from the network with Secure Boot, and install it as a controller",
-		func(ctx context.Context) error { return s.JoinController(ctx, name) })
-	s.Step("its store has a copy of the site", s.awaitMember(name))
-	s.Step("update it to release 2", s.updateVM(name, 150))
-	s.Step("its store is back", s.awaitMember(name))
-}
-
-// TestVirtualSite has only virtual machines: the seed installs the controller, from which the worker boots.
+// TestVirtualSite updates a site whose only controller is a virtual machine, and then offers it bad releases. No other
+// host can help the controller to roll back.
 func TestVirtualSite(t *testing.T) {
+	const host = "controller-0"
 	s := start(t, "vm-site")
-	s.BuildEdge("2", "3", "4")
-	// The controller's disk is like a server's, the worker's like that of a virtual machine in a cloud.
-	s.MakeSite([]e2e.Machine{e2e.VM(lab.Spec{Name: "m1", DiskKind: "nvme"}), e2e.VM(lab.Spec{Name: "m2"})})
+	s.Virtual = true
+	s.BuildEdge("2", "3", "4", "5")
+	s.MakeSite([]e2e.Machine{
+		e2e.VM(lab.Spec{Name: "m1", CPUs: 2, DiskKind: "nvme"}), e2e.Container("c2", "1"), e2e.Container("c3", "1"),
+	})
 	s.InstallPair()
+	s.Step("a machine that is offline cannot be approved", s.approveAbsent)
+	s.Step("release 2 is refused while the EFI system partition is full", s.fillPartition)
 	s.Step("update both hosts to release 2, the controller last", s.Update)
-	s.Step("release 3 fails its health gate on the controller: roll back", s.FailGate("controller-0"))
-	s.Step("release 4 panics on the controller: roll back", s.panicLate("controller-0"))
+	s.Step("the controller has booted from its disk with Secure Boot", s.checkBoot(host, "2", 150))
+	s.Step("bad requests and a corrupt release are refused", s.refuseRequests)
+	s.Step("release 3 fails its health gate: roll back", s.FailGate(host))
+	s.Step("release 4 panics while it starts: roll back", s.panicLate(host))
+	s.Step("release 5 panics before it can save a log: roll back", s.panicEarly(host))
 	s.Step("measure the daemons", s.ReportMemory)
 }
 
 // TestVirtualControllers adds two virtual machines as controllers to a container, so that one of them must take over.
 func TestVirtualControllers(t *testing.T) {
+	const learner = "controller-1"
 	s := start(t, "vm-controllers")
+	s.Virtual = true
 	s.BuildEdge("2")
 	s.MakeSite([]e2e.Machine{
 		e2e.Container("c1", "1"), e2e.Container("c2", "1"), e2e.VM(lab.Spec{Name: "m3"}), e2e.VM(lab.Spec{Name: "m4"}),
 	})
 	s.Step("install the first controller, a container", s.InstallController)
-	s.Step("approve two more controllers", s.GrowToThree)
+	s.Step("a VM boots from the network with Secure Boot, and becomes a controller",
+		func(ctx context.Context) error { return s.JoinController(ctx, learner) })
+	s.Step("its store is a learner", s.awaitLearner(learner))
+	s.Step("update it to release 2", func(ctx context.Context) error {
+		if err := s.Publish(ctx, "2"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "update", "start", s.Digest("2"), "--only", learner, "--wait")
+	})
+	s.Step("it has booted from its disk with Secure Boot", s.checkBoot(learner, "2", 150))
+	s.Step("its store is a learner again", s.awaitLearner(learner))
+	s.Step("with a second VM, the site has three voters", func(ctx context.Context) error {
+		if err := s.JoinController(ctx, "controller-2"); err != nil {
+			return err
+		}
+		return s.AwaitVoters(ctx, 3)
+	})
 	s.Step("the active controller loses its power: another takes over", s.FailOver)
-	s.Step("so does that one", s.FailOver)
-	s.Step("update one controller at a time", s.UpdateAll("2", "controller-0", "controller-1", "controller-2"))
-	s.Step("all three vote again", func(ctx context.Context) error { return s.AwaitVoters(ctx, 3) })
-}
-
-// TestBadReleases offers a virtual machine all that it must refuse or return from.
-func TestBadReleases(t *testing.T) {
-	s := start(t, "vm-rollback")
-	s.BuildEdge("2", "3", "4", "5")
-	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
-	s.InstallPair()
-	s.Step("refuse release 2 while the worker's EFI system partition is full", s.fillPartition)
-	s.Step("update both hosts to release 2, the controller last", s.Update)
-	s.Step("refuse bad requests", s.refuseRequests)
-	s.Step("release 3 fails its health gate: roll back", s.FailGate("worker-0"))
-	s.Step("release 4 panics while it starts: roll back", s.panicLate("worker-0"))
-	s.Step("release 5 panics before any record can be kept: roll back", s.panicEarly("worker-0"))
-	s.Step("refuse to approve a machine that left", s.approveAbsent)
+	s.Step("the next active controller loses its power, too", s.FailOver)
+	s.Step("update the others, one at a time", s.UpdateAll("2", "controller-0", "controller-1", "controller-2"))
+	s.Step("all three are voters again", func(ctx context.Context) error { return s.AwaitVoters(ctx, 3) })
 }
 
 func (s *site) verify(ctx context.Context) error {
@@ -100,17 +96,10 @@ func (s *site) verify(ctx context.Context) error {
 		filepath.Join(s.Fixture.Keys, "release.pub"))
 }
 
-// updateVM returns the step that updates one host to release 2. megabytes is the target for the memory of its roostd.
-func (s *site) updateVM(name string, megabytes int) func(context.Context) error {
+// checkBoot returns the step that checks how a host has booted release n. megabytes is the memory target of its roostd.
+func (s *site) checkBoot(name, n string, megabytes int) func(context.Context) error {
 	return func(ctx context.Context) error {
-		s.AllowIdle(10 * time.Minute) // the push may wait silently until a controller has replicated both releases
-		if err := s.Publish(ctx, "2"); err != nil {
-			return err
-		}
-		if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--only", name, "--wait"); err != nil {
-			return err
-		}
-		h, err := s.AwaitHost(ctx, name, s.Runs("2"))
+		h, err := s.AwaitHost(ctx, name, s.Runs(n))
 		if err != nil {
 			return err
 		}
@@ -122,8 +111,8 @@ func (s *site) updateVM(name string, megabytes int) func(context.Context) error 
 	}
 }
 
-// awaitMember returns the step that waits until the store of a controller answers the active one.
-func (s *site) awaitMember(name string) func(context.Context) error {
+// awaitLearner returns the step that waits until a controller is a reachable learner of the store.
+func (s *site) awaitLearner(name string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		return s.Eventually(ctx, func() error {
 			status, err := s.SiteStatus(ctx)

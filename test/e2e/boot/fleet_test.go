@@ -19,26 +19,26 @@ import (
 	"roost/test/e2e"
 )
 
-// What a machine of a fleet costs this computer, and what the computer keeps for itself, in bytes.
+// Memory of each machine, and the reserve of this computer, in bytes.
 const (
-	fleetMemory = 2 << 30   // what a discovery boot must live in
-	fleetShell  = 256 << 20 // QEMU around it: firmware, emulation, devices
-	fleetSpare  = 4 << 30
+	fleetMemory   = 2 << 30   // the limit for a discovery boot
+	fleetOverhead = 256 << 20 // QEMU's overhead
+	fleetSpare    = 4 << 30
 )
 
-// fleetMost is how many emulated machines are discovered within half an hour on two CPUs.
-const fleetMost = 8
+// fleetMax is how many emulated machines are discovered within half an hour on two CPUs.
+const fleetMax = 8
 
 // TestManyMachines boots as many blank machines at once as fit in memory. Their only boot server is the site's
 // controller, a container, so that they have the computer to themselves.
 func TestManyMachines(t *testing.T) {
-	s := start(t, "vm-fleet")
+	s := start(t, "firmware/fleet")
 	count, err := fleetThatFits()
 	if err != nil || count < 2 {
 		t.Fatalf("cannot boot %d machines at once here: want memory for two: %v", count, err)
 	}
 	machines := []e2e.Machine{e2e.Container("c1", "1"), e2e.Container("c2", "1")}
-	for n := range min(count, fleetMost) {
+	for n := range min(count, fleetMax) {
 		machines = append(machines, e2e.VM(lab.Spec{Name: fmt.Sprintf("m%d", n+1), Memory: fleetMemory}))
 	}
 	s.BuildEdge()
@@ -60,12 +60,12 @@ func fleetThatFits() (int, error) {
 			continue
 		}
 		kilobytes, err := strconv.ParseInt(fields[1], 10, 64)
-		return int((kilobytes<<10 - fleetSpare) / (fleetMemory + fleetShell)), err
+		return int((kilobytes<<10 - fleetSpare) / (fleetMemory + fleetOverhead)), err
 	}
 	return 0, errors.New("cannot find MemAvailable in /proc/meminfo")
 }
 
-// discoverFleet powers all machines on and waits until the site knows each, as itself.
+// discoverFleet powers all machines on, and waits until the site has discovered each.
 func (s *site) discoverFleet(ctx context.Context) error {
 	before, err := s.received()
 	if err != nil {
@@ -88,12 +88,12 @@ func (s *site) discoverFleet(ctx context.Context) error {
 		for _, h := range hosts {
 			if _, known := seen[h.BootMAC]; !known && h.Phase == api.Discovered {
 				seen[h.BootMAC] = time.Since(start)
-				fmt.Fprintf(s.Out, "      %s %s is known after %s, as machine %d\n", h.Name, h.BootMAC,
+				fmt.Fprintf(s.Out, "      %s %s is discovered after %s, as machine %d\n", h.Name, h.BootMAC,
 					e2e.Since(start), len(seen))
 			}
 		}
 		if len(seen) < len(s.Fleet) {
-			return fmt.Errorf("the site knows %d of %d machines: %v", len(seen), len(s.Fleet), seen)
+			return fmt.Errorf("the site lists %d of %d machines: %v", len(seen), len(s.Fleet), seen)
 		}
 		return nil
 	}); err != nil {
@@ -103,11 +103,11 @@ func (s *site) discoverFleet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.noteFleet(seen, after-before)
+	s.recordFleet(seen, after-before)
 	return s.checkFleet(ctx)
 }
 
-// discoverBIOS boots a machine with the firmware of old, in the place of one of the fleet.
+// discoverBIOS replaces one machine with one that has BIOS firmware.
 func (s *site) discoverBIOS(ctx context.Context) error {
 	if err := s.Fleet[0].PowerOff(); err != nil {
 		return err
@@ -133,20 +133,21 @@ func (s *site) discoverBIOS(ctx context.Context) error {
 	return nil
 }
 
-func (s *site) noteFleet(seen map[string]time.Duration, bytes int64) {
+func (s *site) recordFleet(seen map[string]time.Duration, bytes int64) {
 	var took []time.Duration
 	for _, d := range seen {
 		took = append(took, d)
 	}
 	slices.Sort(took)
 	round := func(d time.Duration) string { return d.Round(time.Second).String() }
-	s.Figure(fmt.Sprintf("power-on to check-in of %d machines at once: first, half of them, last", len(took)),
+	s.Figure(fmt.Sprintf("power-on to check-in of %d machines at once: first, median, last", len(took)),
 		round(took[0])+", "+round(took[(len(took)-1)/2])+", "+round(took[len(took)-1]))
-	s.Figure("sent to them by the one boot server, and for each", fmt.Sprintf("%s, %s", e2e.Megabytes(bytes),
+	s.Figure("sent by the boot server: in total, per machine", fmt.Sprintf("%s, %s", e2e.Megabytes(bytes),
 		e2e.Megabytes(bytes/int64(len(took)))))
 }
 
-// checkFleet demands that each machine is in the list once, under its own addresses, and booted as it should.
+// checkFleet checks that each machine is listed once, has a unique identity, and has booted from the network with
+// Secure Boot.
 func (s *site) checkFleet(ctx context.Context) error {
 	if err := s.Roost(ctx, "host", "list"); err != nil {
 		return err
@@ -156,20 +157,20 @@ func (s *site) checkFleet(ctx context.Context) error {
 		return err
 	}
 	if len(hosts) != len(s.Fleet)+1 {
-		return fmt.Errorf("the site knows %d hosts, want %d", len(hosts), len(s.Fleet)+1)
+		return fmt.Errorf("the site lists %d hosts, want %d", len(hosts), len(s.Fleet)+1)
 	}
 	distinct := map[string]bool{}
 	peak := int64(0)
 	for _, m := range s.Fleet {
 		i := slices.IndexFunc(hosts, func(h api.Host) bool { return h.BootMAC == m.MAC() })
 		if i < 0 {
-			return fmt.Errorf("%s with address %s is not known", m.Name, m.MAC())
+			return fmt.Errorf("%s with address %s is not listed", m.Name, m.MAC())
 		}
 		h := &hosts[i]
 		if h.UUID != m.UUID() || !slices.Equal(h.MACs, []string{m.MAC()}) || len(h.Conflicts) > 0 ||
 			h.Origin != "network" || h.SecureBoot != "enabled" {
 			text, _ := json.Marshal(h)
-			return fmt.Errorf("%s, whose UUID is %s, is known as %s", m.Name, m.UUID(), text)
+			return fmt.Errorf("%s, whose UUID is %s, is listed as %s", m.Name, m.UUID(), text)
 		}
 		for _, fact := range append([]string{h.ID, h.Name, string(h.Fingerprint), h.UUID, h.BootID}, h.Addresses...) {
 			if fact == "" || distinct[fact] {
@@ -181,11 +182,11 @@ func (s *site) checkFleet(ctx context.Context) error {
 			peak = max(peak, h.Vitals.Peak)
 		}
 	}
-	s.Figure("memory in use in discovery, the most of any (each has 2048 MiB)", e2e.Megabytes(peak))
+	s.Figure("highest memory use in discovery (each has 2048 MiB)", e2e.Megabytes(peak))
 	return nil
 }
 
-// received is how much the controller has sent: what came in on its port of the lab's bridge, in bytes.
+// received returns the bytes that the lab's bridge has received from the controller.
 func (s *site) received() (bytes int64, err error) {
 	err = s.Lab.Do(func() error {
 		text, err := os.ReadFile("/proc/thread-self/net/dev")
@@ -200,7 +201,7 @@ func (s *site) received() (bytes int64, err error) {
 				return err
 			}
 		}
-		return fmt.Errorf("no port of %s is known", s.Controller.Name)
+		return fmt.Errorf("cannot find the port of %s", s.Controller.Name)
 	})
 	return bytes, err
 }

@@ -18,7 +18,7 @@ import (
 
 // TestMedia boots the disk image and the ISO image of a release.
 func TestMedia(t *testing.T) {
-	s := start(t, "media")
+	s := start(t, "firmware/media")
 	s.BuildEdge()
 	for _, kind := range []string{"disk", "iso"} {
 		s.Step("write its "+kind+" image", func(ctx context.Context) error {
@@ -26,12 +26,12 @@ func TestMedia(t *testing.T) {
 		})
 	}
 	s.Step("make the lab", s.MakeLab)
-	s.Step("boot from SATA, USB, a card and a disc", s.bootMedia)
+	s.Step("boot from SATA, USB, an SD card and a CD", s.bootMedia)
 }
 
-// bootMedia boots the disk image, from SATA, from USB and from a card, and the ISO image on machines without a
-// network. None belongs to a site, and each says what it needs next. The firmware has no driver for cards, and the
-// emulator no eMMC: so the disc gives that machine its image, which finds the card as it would find eMMC.
+// bootMedia boots both images on machines without a network, which must print why they cannot join a site. The SD card
+// represents eMMC, which QEMU does not emulate. The firmware cannot read it, so that machine loads its UKI from the
+// CD.
 func (s *site) bootMedia(ctx context.Context) error {
 	partition, err := systemPartition(s.Path("edge.disk"))
 	if err != nil {
@@ -40,7 +40,7 @@ func (s *site) bootMedia(ctx context.Context) error {
 	image, disc := s.Path("edge.disk"), s.Path("edge.iso")
 	unknown := regexp.MustCompile(`roost: this disk holds no identity`)
 	group, ctx := errgroup.WithContext(ctx)
-	for spec, says := range map[*lab.Spec]*regexp.Regexp{
+	for spec, want := range map[*lab.Spec]*regexp.Regexp{
 		{Name: "sata", Image: image, DiskKind: "sata"}:                                 unknown,
 		{Name: "usb", Image: image, DiskKind: "usb"}:                                   unknown,
 		{Name: "card", Image: image, DiskKind: "sd", CDROM: disc, ReadFrom: partition}: unknown,
@@ -56,7 +56,7 @@ func (s *site) bootMedia(ctx context.Context) error {
 			if err := errors.Join(m.SetCable(false), m.PowerOn(ctx)); err != nil {
 				return err
 			}
-			if _, err := awaitConsole(ctx, m, says); err != nil {
+			if _, err := awaitConsole(ctx, m, want); err != nil {
 				return fmt.Errorf("from %s: %w", spec.Name, err)
 			}
 			fmt.Fprintf(s.Out, "      up from %s after %s\n", spec.Name, e2e.Since(start))

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	cutBoots    = 40  // disks that are booted: about 20 minutes under emulation
+	cutBoots    = 40  // disks that are booted
 	cutMachines = 2   // booted at a time
-	cutSeeds    = 200 // states of each kind that are judged between two flushes
+	cutSeeds    = 200 // states of each kind that are checked between two flushes
 )
 
-// TestPowerCuts records what an update, a rollback and another update write to a disk. It judges the disks that a
-// power cut could have left, and boots a sample of them.
+// TestPowerCuts records the disk writes of an update, a rollback and another update. It checks the states that a power
+// cut could have left, and boots a sample of them.
 func TestPowerCuts(t *testing.T) {
 	s := start(t, "power-cuts")
 	s.BuildEdge("2")
@@ -41,7 +41,7 @@ func (s *site) recording() lab.Recording {
 	return lab.Recording{Dir: s.Path("recording")}
 }
 
-// record records the worker's disk, from before its update on.
+// record starts to record the writes to the worker's disk.
 func (s *site) record(ctx context.Context) error {
 	if err := os.MkdirAll(s.recording().Dir, 0o700); err != nil {
 		return err
@@ -49,17 +49,17 @@ func (s *site) record(ctx context.Context) error {
 	return s.Worker.Record(ctx, s.recording())
 }
 
-// stopRecording comes when the worker runs release 2 for good.
+// stopRecording also checks that the recording reproduces the disk.
 func (s *site) stopRecording(ctx context.Context) error {
 	return s.Worker.StopRecording(ctx, func() error {
 		return powercut.Record{Base: s.recording().Base(), Log: s.recording().Log()}.Matches(s.Worker.DiskPath())
 	})
 }
 
-// powerCuts judges the disks that a power cut could have left at any moment of the recording, and boots a sample of
-// them: each must come up, on the version that the model foretells.
+// powerCuts checks the disk states of the entire recording, and boots a sample. Each must boot the version that the
+// model predicts.
 func (s *site) powerCuts(ctx context.Context) error {
-	s.AllowIdle(20 * time.Minute) // the judge is silent
+	s.AllowIdle(20 * time.Minute) // the model prints nothing
 	for _, m := range []*lab.Machine{s.Worker, s.Controller} {
 		if err := m.PowerOff(); err != nil { // they are not needed any more
 			return err
@@ -79,9 +79,9 @@ func (s *site) powerCuts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Figure("disks judged, each as a power cut could have left it", fmt.Sprintf("%d at %d flushes, in %s",
+	s.Figure("disk states checked", fmt.Sprintf("%d at %d flushes, in %s",
 		proof.States, proof.Flushes, e2e.Since(start)))
-	fmt.Fprintf(s.Out, "      all of %d states of the disk (%d writes and %d flushes) come up: %v\n", proof.States,
+	fmt.Fprintf(s.Out, "      all %d disk states (%d writes and %d flushes) are bootable: %v\n", proof.States,
 		proof.Entries-proof.Flushes, proof.Flushes, proof.Up)
 	if len(proof.Sample) < cutBoots || len(proof.Up) != len(record.Versions) {
 		return fmt.Errorf("the recording is too short: %d states to boot, versions %v", len(proof.Sample), proof.Up)
@@ -97,7 +97,7 @@ func (s *site) powerCuts(ctx context.Context) error {
 	return nil
 }
 
-// checkStates checks the state partition of each sample, and shows how far the update was by its journal.
+// checkStates checks the state partition of each sample, and counts the phases in their update journals.
 func (s *site) checkStates(ctx context.Context, record powercut.Record, samples []powercut.Sample) error {
 	start, phases := time.Now(), map[updater.Phase]int{}
 	for _, sample := range samples {
@@ -107,12 +107,12 @@ func (s *site) checkStates(ctx context.Context, record powercut.Record, samples 
 		}
 		phases[phase]++
 	}
-	fmt.Fprintf(s.Out, "      the state partition is good in all of %d, in %s; the update journal says %v\n",
+	fmt.Fprintf(s.Out, "      the state partition is intact in all %d, checked in %s; update phases: %v\n",
 		len(samples), e2e.Since(start), phases)
 	return os.Remove(s.Path("state.raw"))
 }
 
-// version is what the judge must know of release n.
+// version describes release n for the model.
 func (s *site) version(ctx context.Context, n string) (powercut.Version, error) {
 	r, err := s.Open(ctx, n)
 	if err != nil {
@@ -122,8 +122,7 @@ func (s *site) version(ctx context.Context, n string) (powercut.Version, error) 
 		RootHash: r.Document.RootHash}, nil
 }
 
-// bootSample boots a machine for each sample, some at a time. One that fails does not keep the others from being
-// booted.
+// bootSample boots a machine for each sample, and continues after a failure.
 func (s *site) bootSample(ctx context.Context, record powercut.Record, samples []powercut.Sample) error {
 	var group errgroup.Group
 	group.SetLimit(cutMachines)
@@ -132,7 +131,7 @@ func (s *site) bootSample(ctx context.Context, record powercut.Record, samples [
 			start := time.Now()
 			up, err := s.bootState(ctx, fmt.Sprintf("cut%d", n), record, sample.State)
 			if err == nil && up != sample.Version {
-				err = fmt.Errorf("%s came up, where the model says %s", up, sample.Version)
+				err = fmt.Errorf("%s booted, but the model predicts %s", up, sample.Version)
 			}
 			if err != nil {
 				err = fmt.Errorf("power cut at %+v with %q on the ESP: %w", sample.State, sample.Offered, err)
@@ -147,8 +146,8 @@ func (s *site) bootSample(ctx context.Context, record powercut.Record, samples [
 	return group.Wait()
 }
 
-// bootState boots a machine with the disk of a state until its daemon says which version runs. The machine has no
-// network: it would be taken for the worker.
+// bootState boots a disk state, and returns the version that roostd prints. The machine has no network, because it has
+// the worker's identity.
 func (s *site) bootState(
 	ctx context.Context, name string, record powercut.Record, state powercut.State,
 ) (version string, err error) {
@@ -173,5 +172,5 @@ func (s *site) bootState(
 	return up[1], nil
 }
 
-// runsLine is what the daemon says on the console when it is up.
+// runsLine matches the line that roostd prints on the console when it has started.
 var runsLine = regexp.MustCompile(`roost: worker-0 of site ` + e2e.SiteName + ` runs edge (\S+)`)

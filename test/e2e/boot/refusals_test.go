@@ -16,7 +16,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"roost/appliance/api"
-	"roost/appliance/lab"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/disk"
@@ -24,14 +23,16 @@ import (
 	"roost/test/e2e"
 )
 
-// refuseRequests asks the running site, on release 2, for what it must refuse: each time with the reason and the next
-// command where there is one, and both machines stay in service on what they run.
+// refuseRequests sends invalid requests to a site on release 2. Each error must name the reason and any next command,
+// and both hosts must stay in service.
 func (s *site) refuseRequests(ctx context.Context) error {
 	bad, err := s.forgeAll(ctx)
 	if err != nil {
 		return err
 	}
-	push := func(name string) []string { return []string{"release", "push", s.Path("bad"), "--release", bad[name]} }
+	push := func(name string) []string { // a delta would use another forged release as its base
+		return []string{"release", "push", s.Path("bad"), "--release", bad[name], "--full"}
+	}
 	start := func(release string, more ...string) []string {
 		return append([]string{"update", "start", release}, more...)
 	}
@@ -42,7 +43,7 @@ func (s *site) refuseRequests(ctx context.Context) error {
 	}
 	for _, r := range []struct {
 		command []string
-		says    []string
+		want    []string
 	}{
 		{start(s.Digest("2")), []string{"all hosts already run edge 2.0.0"}},
 		{start(s.Digest("1")), []string{"1.0.0 is older than 2.0.0", "--force"}},
@@ -51,17 +52,17 @@ func (s *site) refuseRequests(ctx context.Context) error {
 		{start(bad["for arm64"], "--only", "worker-0"), []string{"is for arm64, host worker-0 is amd64"}},
 		{push("unsigned"), []string{"cannot copy release edge 2.2.0", "not signed"}},
 		{
-			push("signed by a stranger"),
+			push("untrusted"),
 			[]string{"cannot copy release edge 2.3.0", "signed by a key that is not trusted"},
 		},
-		{push("built anew"), []string{"another release has this version"}},
+		{push("rebuilt"), []string{"another release has this version"}},
 		{[]string{"host", "approve", "worker-0", "--personality", "worker"}, []string{"it is in service"}},
 		{
 			[]string{"host", "approve", "nobody", "--personality", "worker"},
 			[]string{`cannot find host "nobody"`, "roost host list"},
 		},
 	} {
-		if err := s.Refused(ctx, r.says, r.command...); err != nil {
+		if err := s.Refused(ctx, r.want, r.command...); err != nil {
 			return err
 		}
 	}
@@ -76,9 +77,9 @@ func (s *site) refuseRequests(ctx context.Context) error {
 	return nil
 }
 
-// refuseDamaged rolls a release out whose root image has one wrong bit, and asks for another update meanwhile.
+// refuseDamaged starts an update to a release with a corrupt root image, and requests another update meanwhile.
 func (s *site) refuseDamaged(ctx context.Context, digest string) error {
-	if err := s.Roost(ctx, "update", "start", digest, "--only", "worker-0"); err != nil {
+	if err := s.Roost(ctx, "update", "start", digest, "--only", "controller-0"); err != nil {
 		return err
 	}
 	if err := s.Refused(ctx, []string{"cannot start update: update", "roost update abort"}, "update", "start",
@@ -96,7 +97,7 @@ func (s *site) awaitPause(ctx context.Context, texts ...string) error {
 		if err := s.Query(ctx, &u, "update", "status"); err != nil || u.State == api.Paused || u.State == api.Done {
 			return err
 		}
-		return fmt.Errorf("the update does not pause: it is %s %s", u.State, u.Reason)
+		return fmt.Errorf("the update has not paused: it is %s %s", u.State, u.Reason)
 	}); err != nil {
 		return err
 	}
@@ -109,14 +110,13 @@ func (s *site) awaitPause(ctx context.Context, texts ...string) error {
 	return s.Roost(ctx, "update", "abort")
 }
 
-// forgeAll makes releases that nobody should take, of the parts of release 2, in a depot of their own. It returns their
-// digests by what is wrong with them.
+// forgeAll derives invalid releases from release 2, in a separate depot. It returns their digests by defect.
 func (s *site) forgeAll(ctx context.Context) (map[string]string, error) {
 	set, err := keys.Open(s.Fixture.Keys)
 	if err != nil {
 		return nil, err
 	}
-	stranger, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	untrusted, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
@@ -144,11 +144,11 @@ func (s *site) forgeAll(ctx context.Context) (map[string]string, error) {
 			return s.flipRoot(p)
 		}},
 		{"unsigned", nil, func(p *depot.Publication) error { p.Document.Version = "2.2.0"; return nil }},
-		{"signed by a stranger", stranger, func(p *depot.Publication) error {
+		{"untrusted", untrusted, func(p *depot.Publication) error {
 			p.Document.Version = "2.3.0"
 			return nil
 		}},
-		{"built anew", set.Release(), func(p *depot.Publication) error {
+		{"rebuilt", set.Release(), func(p *depot.Publication) error {
 			p.Document.Created = p.Document.Created.Add(time.Second)
 			return nil
 		}},
@@ -170,8 +170,7 @@ func (s *site) forgeAll(ctx context.Context) (map[string]string, error) {
 	return made, nil
 }
 
-// flipRoot gives a release another root image, a small one that a machine has soon read, of which one bit is not as the
-// signed document says.
+// flipRoot replaces the root image with a small one that differs from its signed digest by one bit.
 func (s *site) flipRoot(p *depot.Publication) error {
 	content := make([]byte, 8<<20)
 	if _, err := rand.Read(content); err != nil {
@@ -190,20 +189,16 @@ func (s *site) flipRoot(p *depot.Publication) error {
 	return errors.Join(os.WriteFile(p.Parts[images.KindRoot], encoder.EncodeAll(content, nil), 0o644), encoder.Close())
 }
 
-// approveAbsent lets a third machine be discovered, takes its power away, and approves it when the site knows that it
-// left.
+// approveAbsent powers a discovered machine off, and tries to approve it once it is offline.
 func (s *site) approveAbsent(ctx context.Context) error {
-	m, err := s.Lab.Add(lab.Spec{Name: "m3"})
-	if err != nil {
-		return err
-	}
+	m := s.Fleet[0]
 	if err := m.PowerOn(ctx); err != nil {
 		return err
 	}
 	if _, err := s.AwaitHost(ctx, m.MAC(), e2e.Discovered); err != nil {
 		return err
 	}
-	if err := m.Remove(); err != nil {
+	if err := m.PowerOff(); err != nil {
 		return err
 	}
 	h, err := s.AwaitHost(ctx, m.MAC(), func(h *api.Host) error {
@@ -219,23 +214,23 @@ func (s *site) approveAbsent(ctx context.Context) error {
 		"host", "approve", h.Name, "--personality", "worker", "--as", "worker-1")
 }
 
-// fillPartition fills the worker's EFI system partition, a real FAT, while the worker is off: release 2 is refused
-// before anything is fetched. With room again, the update that follows works.
+// fillPartition checks that the controller refuses release 2 while its EFI system partition is full, and then frees
+// the space.
 func (s *site) fillPartition(ctx context.Context) error {
 	if err := s.Publish(ctx, "2"); err != nil {
 		return err
 	}
-	if err := s.withPartition(ctx, s.leaveRoom); err != nil {
+	if err := s.withPartition(ctx, s.writeFiller); err != nil {
 		return err
 	}
-	if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--only", "worker-0"); err != nil {
+	if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--only", "controller-0"); err != nil {
 		return err
 	}
 	if err := s.awaitPause(ctx, "cannot install 2.0.0", "on the EFI system partition", "does not fit",
 		"it runs 1.0.0"); err != nil {
 		return err
 	}
-	if _, err := s.AwaitHost(ctx, "worker-0", s.Runs("1")); err != nil {
+	if _, err := s.AwaitHost(ctx, "controller-0", s.Runs("1")); err != nil {
 		return err
 	}
 	return s.withPartition(ctx, func(ctx context.Context, at string) error {
@@ -243,42 +238,37 @@ func (s *site) fillPartition(ctx context.Context) error {
 	})
 }
 
-// withPartition changes the worker's EFI system partition, in the way of mtools, while the worker is off.
+// withPartition changes the controller's EFI system partition while it is off. at is the partition in the syntax of
+// mtools.
 func (s *site) withPartition(ctx context.Context, change func(ctx context.Context, at string) error) error {
-	if err := s.Worker.PowerOff(); err != nil {
+	if err := s.Controller.PowerOff(); err != nil {
 		return err
 	}
-	f, err := os.Open(s.Worker.DiskPath())
+	f, err := os.Open(s.Controller.DiskPath())
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	table, err := disk.Read(f, s.Worker.Disk)
+	table, err := disk.Read(f, s.Controller.Disk)
 	if err != nil {
 		return err
 	}
 	p, ok := table.Find(disk.ESPA)
 	if !ok {
-		return fmt.Errorf("the worker's disk has no %s", disk.ESPA)
+		return fmt.Errorf("the controller's disk has no %s", disk.ESPA)
 	}
 	off := time.Now()
 	if err := change(ctx, fmt.Sprintf("%s@@%d", f.Name(), p.Offset)); err != nil {
 		return err
 	}
-	if err := s.Worker.PowerOn(ctx); err != nil {
+	if err := s.Controller.PowerOn(ctx); err != nil {
 		return err
 	}
-	_, err = s.AwaitHost(ctx, "worker-0", func(h *api.Host) error {
-		if h.LastSeen.Before(off) {
-			return fmt.Errorf("it was last seen at %s", h.LastSeen)
-		}
-		return s.Runs("1")(h)
-	})
-	return err
+	return errors.Join(s.AwaitReport(ctx, "controller-0", off), s.AwaitReport(ctx, "worker-0", off))
 }
 
-// leaveRoom fills the partition with a file until the UKI of release 2 fits once, not twice.
-func (s *site) leaveRoom(ctx context.Context, at string) error {
+// writeFiller fills the partition with a file until the UKI of release 2 fits once, not twice.
+func (s *site) writeFiller(ctx context.Context, at string) error {
 	size := disk.DefaultESP
 	for n, parts := range map[string]int64{"1": 2, "2": 3} { // halves
 		r, err := s.Open(ctx, n)

@@ -14,7 +14,7 @@ import (
 // TestUpgrade makes a site of containers with Kubernetes with release 0.1 of Roost. It is updated to these
 // sources and grows to three controllers. All is checked through the kubeconfig of the first day.
 func TestUpgrade(t *testing.T) {
-	s := start(t, "kubernetes-upgrade")
+	s := start(t, "upgrade/kubernetes")
 	all := []string{"controller-0", "controller-1", "controller-2", "worker-0"}
 	s.WithReleased(e2e.Release01, func() { s.Build("1", "kubernetes") })
 	s.Build("2", "kubernetes-2")

@@ -12,55 +12,53 @@ import (
 	"roost/test/e2e"
 )
 
-// TestKernelFaults puts faults into a worker that has a kernel and devices of its own. Its controller is a container.
+// TestKernelFaults injects faults into a worker that has its own kernel and devices. Its controllers are containers; a
+// lease needs three. The last steps leave the worker with a wrong clock and a damaged slot.
 func TestKernelFaults(t *testing.T) {
-	s := start(t, "kernel-faults")
-	s.Build("1", "edge-root")
-	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{
+	s, machines := start(t, "kernel-faults"), e2e.Containers("1")[:4]
+	s.Virtual = true
+	machines[1] = e2e.VM(lab.Spec{
 		Name: "m2", Memory: 3 << 30, DiskKind: "nvme", Disks: []int64{64 << 20, 64 << 20}, ExtraNICs: 1,
-	})})
+	})
+	s.Build("1", "edge-root")
+	s.MakeSite(machines)
 	s.Step("discover and install the first controller", s.InstallController)
 	s.Step("give the site an SSH key", s.allowLogin)
 	s.AddWorker()
+	s.Step("two controllers join", s.GrowToThree)
+	s.watchdogSteps()
 	s.Step("the site reports faults of disks, memory and links", s.nameKernelFaults)
 	s.Step("the site reports a panic", s.namePanic)
+	s.Step("a damaged block of the running slot raises an alarm", s.damageSlot)
 }
 
-// TestVerity overwrites a block of the running slot. The kernel must refuse to read it, and the site must report that.
-func TestVerity(t *testing.T) {
-	s := start(t, "verity")
-	s.Build("1", "edge-root")
-	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
-	s.Step("discover and install the first controller", s.InstallController)
-	s.Step("give the site an SSH key", s.allowLogin)
-	s.AddWorker()
-	s.Step("a damaged block of the running slot is an alarm", func(ctx context.Context) error {
-		const damage = `last=$(($(blockdev --getsize64 /dev/dm-0) / 4096 - 1))
+// damageSlot overwrites a block of the running slot. The kernel must refuse to read it, and the site must report that.
+func (s *site) damageSlot(ctx context.Context) error {
+	const damage = `last=$(($(blockdev --getsize64 /dev/dm-0) / 4096 - 1))
 dd if=/dev/urandom of=/dev/disk/by-partlabel/root-a bs=4096 seek=$last count=1 oflag=direct
 ! dd if=/dev/dm-0 of=/dev/null bs=4096 skip=$last count=1 iflag=direct`
-		root, err := s.logIn(ctx, "root", "worker-0")
-		if err != nil {
-			return err
-		}
-		defer root.Close()
-		if err := root.run(ctx, damage); err != nil {
-			return err
-		}
-		return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "slot-damaged") })
-	})
+	root, err := s.logIn(ctx, "root", "worker-0")
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if err := root.run(ctx, damage); err != nil {
+		return err
+	}
+	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "slot-damaged") })
 }
 
-// useDevices puts file systems on the further disks, and an address on the card whose MAC address is in $mac.
+// useDevices puts file systems on the further disks, and an address on the NIC whose MAC address is in $mac.
 const useDevices = `
 for n in 1 2; do
 	mkdir /var/disk$n
 	mkfs.ext4 -q -N 256 /dev/disk/by-id/virtio-m2-disk$n
 	mount -o errors=remount-ro /dev/disk/by-id/virtio-m2-disk$n /var/disk$n
 done
-card=$(grep -l $mac /sys/class/net/*/address | cut -d/ -f5)
+nic=$(grep -l $mac /sys/class/net/*/address | cut -d/ -f5)
 printf '[Match]\nName=spare\n[Network]\nAddress=192.0.2.9/24\n' >/run/systemd/network/10-spare.network
 networkctl reload
-ip link set $card down; ip link set $card name spare up
+ip link set $nic down; ip link set $nic name spare up
 ethtool -s spare speed 1000 duplex full
 until ip route | grep -q 192.0.2.9; do sleep 1; done`
 
@@ -78,7 +76,7 @@ func (s *site) nameKernelFaults(ctx context.Context) error {
 
 func (s *site) kernelFaults(root shell) []siteFault {
 	in := root.step
-	warn := func(bits uint8) func(context.Context) error { // the daemon asks disks at its start, then rarely
+	warn := func(bits uint8) func(context.Context) error { // roostd polls disks at its start, then rarely
 		return func(ctx context.Context) error {
 			return errors.Join(s.Worker.SetDiskWarning(ctx, bits), root.run(ctx, "systemctl restart roostd.service"))
 		}
@@ -91,7 +89,7 @@ func (s *site) kernelFaults(root shell) []siteFault {
 		{
 			// The site compares clocks once a new host has sent eight reports, and then every ten seconds.
 			kind: "clock-apart", on: "worker-0", says: "its clock is 36", looks: 50 * time.Second,
-			put: in("date -s '3650 seconds'"), lasts: time.Hour, // nothing here sets it right to half a second
+			put: in("date -s '3650 seconds'"), lasts: time.Hour, // the lab has no time server to correct it
 		},
 		{
 			kind: "disk-failing", on: "worker-0/disk/" + s.Name + "-m2", says: "no longer reliable",
@@ -134,7 +132,7 @@ func (s *site) systemFaults(root shell) []siteFault {
 	return []siteFault{
 		{
 			kind: "memory-pages-missing", on: "worker-0", says: "0 of 4 huge pages", looks: 80 * time.Second,
-			put: func(ctx context.Context) error { // a host sets them aside only when it starts
+			put: func(ctx context.Context) error { // a host allocates them only at boot
 				want := []spec.HugePages{{Size: "2Mi", Count: 4}}
 				return s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.HugePages = want })
 			},
@@ -153,7 +151,7 @@ func (s *site) systemFaults(root shell) []siteFault {
 			put: in("resolvectl dns " + uplink + " 10.77.0.53"), repair: in("resolvectl revert " + uplink),
 		},
 		{
-			// a whole minute counts
+			// the probe averages over a minute
 			kind: "cpu-busy", on: "worker-0", says: "of their CPUs", looks: 2 * time.Minute,
 			put:    in("systemd-run --unit=busy -p CPUWeight=1 sh -c 'while :; do :; done'"),
 			repair: in("systemctl stop busy"),
@@ -161,7 +159,7 @@ func (s *site) systemFaults(root shell) []siteFault {
 	}
 }
 
-// namePanic keeps the machine from the site until that has missed it.
+// namePanic crashes the worker's kernel, and disconnects it until the site reports it as offline.
 func (s *site) namePanic(ctx context.Context) error {
 	root, err := s.logIn(ctx, "root", "worker-0")
 	if err != nil {

@@ -11,33 +11,42 @@ import (
 	"roost/test/e2e"
 )
 
-// TestBackports updates a site from Debian 13 to its backports kernel.
-func TestBackports(t *testing.T) { changeSuite(t, "backports") }
-
-// TestNextSuite updates a site from Debian 13 to Debian 14.
-func TestNextSuite(t *testing.T) { changeSuite(t, "debian-14") }
-
-// changeSuite updates a virtual machine and a container to a variant of edge, and rolls the former back.
-func changeSuite(t *testing.T, variant string) {
-	s := start(t, variant)
+// TestVariants moves a virtual machine to another recipe, to the backports kernel and to Debian 14, and rolls it back
+// each time. Its controller is a container, which takes the last two.
+func TestVariants(t *testing.T) {
+	s := start(t, "platforms/variants")
 	s.BuildEdge()
-	s.Build(variant, "edge-"+variant)
+	s.Build("gateway", "gateway")
+	variants := []string{"backports", "debian-14"}
+	for _, variant := range variants {
+		s.Build(variant, "edge-"+variant)
+	}
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
 	s.InstallPair()
-	s.Step("update the site to "+variant, func(ctx context.Context) error {
-		return errors.Join(s.UpdateAll(variant, "worker-0", "controller-0")(ctx), s.checkWorker(ctx, variant))
-	})
-	s.Step("the worker rolls back", func(ctx context.Context) error {
-		if err := s.Roost(ctx, "host", "rollback", "worker-0", "--wait", "30m"); err != nil {
-			return err
-		}
-		return s.checkWorker(ctx, "1")
-	})
+	s.Step("the worker changes its recipe, but only with --change-recipe", s.changeRecipe)
+	s.Step("an update of edge leaves it out", s.updateOneRecipe)
+	s.Step("it rolls back to its former recipe", s.rollBackWorker)
+	for _, variant := range variants {
+		s.Step("update the site to "+variant, func(ctx context.Context) error {
+			if err := s.UpdateAll(variant, "worker-0", "controller-0")(ctx); err != nil {
+				return err
+			}
+			return s.checkWorker(ctx, variant)
+		})
+		s.Step("the worker rolls back", s.rollBackWorker)
+	}
+}
+
+func (s *site) rollBackWorker(ctx context.Context) error {
+	if err := s.Roost(ctx, "host", "rollback", s.Worker.MAC(), "--wait", "30m"); err != nil {
+		return err
+	}
+	return s.checkWorker(ctx, "1")
 }
 
 // TestArm64 adds an emulated Arm machine to a site on amd64, and updates each architecture on its own.
 func TestArm64(t *testing.T) {
-	s := start(t, "arm64")
+	s := start(t, "platforms/arm64")
 	s.BuildEdge("2")
 	s.Build("arm", "edge-arm64")
 	s.Build("arm-2", "edge-arm64-2")

@@ -14,7 +14,8 @@ import (
 // TestUpgrade installs a virtual machine with release 0.1 of Roost, updates it to these sources, and adds two
 // more controllers, which are containers.
 func TestUpgrade(t *testing.T) {
-	s := start(t, "upgrade")
+	s := start(t, "upgrade/edge")
+	s.Virtual = true
 	s.WithReleased(e2e.Release01, func() { s.BuildEdge() })
 	s.Build("2", "edge-2")
 	s.Build("next", "edge-next")
@@ -28,7 +29,7 @@ func TestUpgrade(t *testing.T) {
 	s.Step("approve two more controllers", s.GrowToThree)
 	s.Step("the active controller loses its power: another takes over", s.FailOver)
 	s.Step("update one controller at a time", s.UpdateAll("next", "controller-0", "controller-1", "controller-2"))
-	s.Step("all three vote again", func(ctx context.Context) error { return s.AwaitVoters(ctx, 3) })
+	s.Step("all three are voters again", func(ctx context.Context) error { return s.AwaitVoters(ctx, 3) })
 }
 
 // TestMixedReleases takes a site of the previous release of Roost to these sources and back, one host at a time. With

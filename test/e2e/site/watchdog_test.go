@@ -10,22 +10,14 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/images/sleep"
 	"roost/test/e2e"
 )
 
-// TestWatchdog arms a VM, which has the kernel's watchdog device, and stops its guard.
-func TestWatchdog(t *testing.T) {
-	s, machines := start(t, "fencing-vm"), e2e.Containers("1")[:4]
-	machines[1] = e2e.VM(lab.Spec{Name: "m2"})
-	s.Build("1", "edge-services")
-	s.MakeSite(machines)
-	s.Step("install the first controller", s.InstallController)
-	s.Step("two controllers join", s.GrowToThree)
-	s.Step("allow logins", s.allowLogin)
-	s.AddWorker()
+// watchdogSteps arm the worker, a VM with the kernel's watchdog device, and stop its guard.
+func (s *site) watchdogSteps() {
+	s.T.Helper()
 	s.Step("the guard takes the watchdog from systemd, and returns it", func(ctx context.Context) error {
 		service := spec.Service{Exclusive: true, Hosts: []string{"worker-0", "controller-0"}}
 		return errors.Join(s.ConfigureService(ctx, "writer", service), s.awaitWatchdog(ctx, "armed", "10"),
@@ -40,7 +32,10 @@ func TestWatchdog(t *testing.T) {
 		}
 		return errors.Join(s.Roost(ctx, "service", "stop", "hang"), s.awaitTakeover(ctx, "worker-0", api.ProofLease))
 	})
-	s.Step("it returns", func(ctx context.Context) error { return s.AwaitFencing(ctx, "worker-0", "unarmed") })
+	s.Step("it returns, and the service is stopped", func(ctx context.Context) error {
+		return errors.Join(s.AwaitFencing(ctx, "worker-0", "unarmed"),
+			s.Roost(ctx, "service", "stop", "writer", "--wait"))
+	})
 }
 
 // awaitWatchdog waits until the worker is in a state, and its watchdog runs with a timeout.

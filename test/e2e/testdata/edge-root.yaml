@@ -1,4 +1,4 @@
-# The shipped edge, with a login for root.
-include: ["roost:edge.yaml", root-login.yaml]
+# The edge with service groups, and a login for root.
+include: [edge-services.yaml, root-login.yaml]
 name: edge
 version: 1.0.0
