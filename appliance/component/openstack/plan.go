@@ -17,6 +17,7 @@ type plan struct {
 	spec    spec.OpenStack // with defaults
 	node    string         // name of this host
 	address string         // advertised address of this host
+	dns     []string       // name servers in its configuration
 	secrets map[string]string
 	ceph    *cephAccess // nil: images are files, and there are no volumes
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -184,7 +185,7 @@ func (p plan) neutron() (general, ml2 section) {
 // ovn returns the settings of neutron's OVN driver.
 func (p plan) ovn() section {
 	s := section{"ovn", []string{"ovn_nb_connection", "unix:/" + ovnSocket("nb"), "ovn_sb_connection", "unix:/" +
-		ovnSocket("sb"), "ovn_metadata_enabled", "true",
+		ovnSocket("sb"), "ovn_metadata_enabled", "true", "dns_servers", strings.Join(p.guestDNS(), ","),
 		// At the end of a live migration, a distributed address is not active on the target yet. The gateway would
 		// send the VM's packets from the router's address, and the peers would reset their connections.
 		"enable_distributed_floating_ip", strconv.FormatBool(p.cloud == nil)}}
@@ -192,6 +193,21 @@ func (p plan) ovn() section {
 		s.values = append(s.values, "vhost_sock_dir", vhostDir)
 	}
 	return s
+}
+
+// guestDNS returns the name servers for subnets that have none. Without one for IPv4, neutron would announce the host's
+// stub resolver, 127.0.0.53; with 0.0.0.0 it announces none.
+func (p plan) guestDNS() (servers []string) {
+	hasIPv4 := false
+	for _, server := range p.dns {
+		if a, err := netip.ParseAddr(server); err == nil && a.IsGlobalUnicast() && a.Zone() == "" {
+			servers, hasIPv4 = append(servers, server), hasIPv4 || a.Is4()
+		}
+	}
+	if !hasIPv4 {
+		servers = append(servers, "0.0.0.0")
+	}
+	return servers
 }
 
 // consoleProxy returns the settings of nova-novncproxy.
