@@ -90,6 +90,22 @@ func TestFacts(t *testing.T) {
 	}
 }
 
+// TestHypervisorLimits checks the limits whose defaults are too low for a host with many ports, or a VM with volumes.
+func TestHypervisorLimits(t *testing.T) {
+	files := map[string]string{}
+	for _, f := range someHypervisor().files() {
+		files[filepath.Base(f.Path)] = f.Text
+	}
+	for name, want := range map[string]string{
+		unitSwitch:          "LimitNOFILE=65536\n",
+		"nova-compute.conf": "[libvirt]\nvirt_type = qemu\nnum_pcie_ports = 14\n",
+	} {
+		if !strings.Contains(files[name], want) {
+			t.Errorf("%q is missing in %s", want, name)
+		}
+	}
+}
+
 // TestShares divides a host of 16 GiB and four processors.
 func TestShares(t *testing.T) {
 	root := t.TempDir()

@@ -90,8 +90,7 @@ func (d *dpdk) cpus() spec.CPUs {
 // apply makes the unit of the switch use DPDK.
 func (d *dpdk) apply(u service) service {
 	u.exec = append([]string{"@/" + dpdkProgram}, u.exec...) // ovs-appctl finds it by its usual name
-	u.lines = append(slices.Clone(u.lines), "DeviceAllow=/dev/vfio/vfio rw", "DeviceAllow=char-vfio rw",
-		"LimitNOFILE=65536") // one for each huge page
+	u.lines = append(slices.Clone(u.lines), "DeviceAllow=/dev/vfio/vfio rw", "DeviceAllow=char-vfio rw")
 	if d.CPUs != "" { // system.slice has only the platform's CPUs; the polling threads move to their own
 		u.lines = append(u.lines, "Slice=dpdk.slice", "CPUAffinity="+string(d.Platform))
 	}

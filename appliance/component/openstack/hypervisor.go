@@ -122,6 +122,7 @@ func (p hypervisor) network() []service {
 			exec: []string{"/usr/sbin/ovs-vswitchd", "unix:/" + switchSocket, "--pidfile", "-vsyslog:off"},
 			lines: append(append(home, capabilities(true, "CAP_NET_ADMIN", "CAP_NET_RAW", "CAP_NET_BROADCAST",
 				"CAP_SYS_NICE", "CAP_IPC_LOCK")...), "MemoryDenyWriteExecute=yes",
+				"LimitNOFILE=65536", // it needs descriptors for each CPU, port and huge page
 				"PrivateDevices=no", "DeviceAllow=/dev/net/tun rw", "RestrictAddressFamilies=AF_PACKET")},
 		{name: unitChassis, description: "OVN, flows of this host", user: switchUser, groups: []string{"neutron"},
 			wants: []string{unitSwitch},

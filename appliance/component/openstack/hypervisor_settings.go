@@ -58,7 +58,8 @@ func (p hypervisor) libvirtFiles() (list []component.File) {
 
 // driver returns the settings of nova's libvirt driver.
 func (p hypervisor) driver() section {
-	s := section{"libvirt", []string{"virt_type", "qemu"}}
+	// Each disk or NIC of a q35 VM needs a PCIe port. libvirt would leave only one free for hot-plugging.
+	s := section{"libvirt", []string{"virt_type", "qemu", "num_pcie_ports", "14"}}
 	if p.kvm {
 		s.values[1] = "kvm"
 	}
