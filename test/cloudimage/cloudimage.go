@@ -1,0 +1,88 @@
+// Package cloudimage builds the disk of an ordinary Debian 13 guest for OpenStack: GPT, UEFI, GRUB, the cloud kernel
+// with an initramfs, cloud-init, the QEMU guest agent and sshd.
+//
+// The image has no password and no key, so a login proves that the metadata service works. Its timeouts suit a guest
+// that is nested in an emulated hypervisor, where it is up to 40 times slower.
+//
+// Rejected: Debian's own cloud images (tests need only a package mirror), and grub-install on a loop device (the
+// computer's kernel may not support FAT).
+package cloudimage
+
+import (
+	"context"
+	"crypto/sha256"
+	_ "embed" // of the script
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"roost/builder/archive"
+	"roost/builder/distribution"
+	"roost/recipes"
+)
+
+// User receives the VM's key pair, and may use sudo.
+const User = "debian"
+
+//go:embed build.sh
+var script string
+
+// Build returns the path of the raw image, which the caller must not modify. The image stays in the user's cache, and
+// only a change of build.sh builds it again; newer packages do not. A build needs root, and logs to out.
+func Build(ctx context.Context, out io.Writer) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	image := filepath.Join(cache, "roost-cloudimage", fmt.Sprintf("%.8x.raw", sha256.Sum256([]byte(script))))
+	if _, err := os.Stat(image); err == nil {
+		return image, nil
+	}
+	if err := build(ctx, image, out); err != nil {
+		return "", fmt.Errorf("cannot build the cloud image: %w", err)
+	}
+	return image, nil
+}
+
+func build(ctx context.Context, image string, out io.Writer) error {
+	dir, err := os.MkdirTemp("", "cloudimage")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	partial := image + "." + filepath.Base(dir)
+	defer os.Remove(partial)
+	// apt reads the directory as an unprivileged user.
+	if err := errors.Join(os.Chmod(dir, 0o755), writeSources(dir),
+		os.MkdirAll(filepath.Dir(image), 0o755)); err != nil {
+		return err
+	}
+	// With these namespaces, an interrupted mmdebstrap leaves no processes and no mounts.
+	cmd := exec.CommandContext(ctx, "unshare", "--pid", "--kill-child", "--mount-proc",
+		"sh", "-c", script, "build.sh", partial)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, out, out
+	if err := cmd.Run(); err != nil {
+		return err
+	}
+	return os.Rename(partial, image)
+}
+
+// writeSources writes a sources.list with the mirror and the archive key that roost build uses.
+func writeSources(dir string) error {
+	mirror, err := archive.FindMirror(distribution.Named("debian"), "", os.Getenv, os.DirFS("/"))
+	if err != nil {
+		return err
+	}
+	key, err := fs.ReadFile(recipes.FS(), "keys/debian-trixie.asc")
+	if err != nil {
+		return err
+	}
+	keyFile := filepath.Join(dir, "debian.asc")
+	sources := fmt.Appendf(nil, "deb [signed-by=%s] %s trixie main\n", keyFile, mirror.Main[0])
+	return errors.Join(os.WriteFile(keyFile, key, 0o644),
+		os.WriteFile(filepath.Join(dir, "sources.list"), sources, 0o644))
+}
