@@ -44,8 +44,8 @@ type accelerator struct {
 var (
 	kvm = accelerator{name: "kvm", cpu: "host", args: []string{"-accel", "kvm"}}
 	// With erms and fsrm the guest clears and copies memory by string instructions of single bytes, which QEMU
-	// emulates one at a time.
-	tcg = accelerator{name: "tcg", cpu: "max,la57=off,erms=off,fsrm=off",
+	// emulates one at a time. With smap, writes to files take about twice as long.
+	tcg = accelerator{name: "tcg", cpu: "max,la57=off,erms=off,fsrm=off,smap=off",
 		args: []string{"-accel", "tcg,thread=multi,tb-size=512"}}
 )
 
