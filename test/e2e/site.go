@@ -57,6 +57,7 @@ type Site struct {
 	hub      *exec.Cmd
 	tree     string // where the release's root is mounted, for its programs
 	steps    int
+	endStep  atomic.Pointer[context.CancelCauseFunc] // of the running step
 	logins   logins
 }
 
@@ -101,7 +102,16 @@ func newSite(t *testing.T, name, run string) *Site {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.ctx = ctx
 	var background sync.WaitGroup
-	background.Go(func() { cancel(s.watchProgress(ctx)) })
+	background.Go(func() {
+		for ctx.Err() == nil {
+			err, end := s.watchProgress(ctx), cancel
+			if step := s.endStep.Swap(nil); step != nil && os.Getenv("ROOST_HOLD") != "" {
+				end = *step // the lab stays up
+				s.watchdog.reset(IdleLimit)
+			}
+			end(err)
+		}
+	})
 	t.Cleanup(func() {
 		defer stop()
 		background.Wait()
@@ -126,8 +136,11 @@ func (s *Site) Step(name string, run func(context.Context) error) {
 	} else {
 		s.watchdog.reset(IdleLimit)
 	}
-	err := run(s.ctx)
-	if err := errors.Join(context.Cause(s.ctx), err); err != nil {
+	ctx, cancel := context.WithCancelCause(s.ctx) // it outlives the step, as do the programs that the step starts
+	s.endStep.Store(&cancel)
+	err := run(ctx)
+	s.endStep.Store(nil)
+	if err := errors.Join(context.Cause(ctx), err); err != nil {
 		s.T.Errorf("step %d (%s) failed after %s: %v", s.steps, name, Since(start), err)
 		s.hold()
 		return
