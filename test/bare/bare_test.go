@@ -16,7 +16,7 @@ import (
 
 // TestFirstHour lives it on Debian 13 and on Debian 12.
 func TestFirstHour(t *testing.T) {
-	scenario.Require(t, "first-hour")
+	scenario.Require(t, "quickstart/package")
 	packages := makePackages(t)
 	for _, suite := range []string{"trixie", "bookworm"} {
 		t.Run(suite, func(t *testing.T) {

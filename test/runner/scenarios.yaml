@@ -101,10 +101,12 @@
   scenarios:
   - {name: addons, tier: soak, where: VM, limit: 30m,
      packages: [./test/e2e/boot], tests: [TestAddons],
-     shows: "kernel add-ons: a VM with Secure Boot loads signed ones only, and survives a fatal one; a site selects them"}
-  - {name: realtime, tier: soak, where: VM, limit: 40m,
-     packages: [./test/e2e/boot], tests: [TestRealtime],
-     shows: "a VM with the real-time kernel divides its CPUs and memory"}
+     shows: "kernel add-ons: a VM with Secure Boot loads signed ones only, and survives a fatal one; a site
+             selects them"}
+  - {name: realtime, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
+     packages: [./test/e2e/kubernetes], tests: [TestRealtime],
+     shows: "a VM with the real-time kernel divides its CPUs and memory; a pod has a CPU and huge pages of its
+             own"}
   - name: platforms
     tier: soak
     where: VM
@@ -119,15 +121,13 @@
 
 - feature: Hosts and BMCs
   scenarios:
-  - {name: hosts, tier: qualify, where: containers, limit: 30m,
+  - {name: hosts, tier: qualify, where: containers, limit: 45m, programs: [servers],
      packages: [./test/e2e/site], tests: [TestHosts],
-     shows: "containers: power cut, ordered restart, lost store, crashing daemon"}
+     shows: "proxy, CAs, time zone, sysctl, PTP and syslog; power cut, ordered restart, lost store, crashing
+             daemon; rollback of a wrong address and MTU"}
   - {name: bmc, tier: qualify, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestBMC],
      shows: "containers with Redfish BMCs: identity, sensors, power, reinstallation, fencing of one of two hosts"}
-  - {name: settings, tier: soak, where: containers, limit: 30m, programs: [servers],
-     packages: [./test/e2e/site], tests: [TestSettings],
-     shows: "proxy, CAs, time zone, sysctl, PTP and syslog are applied and undone"}
 
 - feature: Controllers, failover and recovery
   scenarios:
@@ -144,9 +144,17 @@
      packages: [./test/e2e/boot], tests: [TestVirtualControllers],
      shows: "two VMs join as controllers, take over after a power cut, and are updated as a learner and as a
              voter"}
-  - {name: quiet, tier: soak, where: containers, limit: 50m,
-     packages: [./test/e2e/site], tests: [TestQuiet],
-     shows: "an idle site: no restart, no failover, no alarm, an hourly backup"}
+  - name: endurance
+    tier: soak
+    where: containers
+    parts:
+    - {name: edge, limit: 75m,
+       packages: [./test/e2e/site], tests: [TestEndurance],
+       shows: "an idle site has no restart, failover or alarm, and an hourly backup; with four busy processes for
+               each CPU, no host loses its lease"}
+    - {name: kubernetes, limit: 60m, after: kubernetes-build,
+       packages: [./test/e2e/kubernetes], tests: [TestBusy],
+       shows: "three controllers with a busy Kubernetes and 200 simulated hosts"}
   - name: nemesis
     tier: soak
     where: process
@@ -166,15 +174,24 @@
   - {name: rack, tier: qualify, where: VM, limit: 60m, programs: [openvswitch],
      packages: [./test/e2e/site], tests: [TestRack],
      shows: "VMs with two bonds and four VLANs behind Open vSwitch: installation, pulled cables, a wrong VLAN"}
-  - {name: cut-off, tier: soak, where: containers, limit: 30m,
-     packages: [./test/e2e/site], tests: [TestCutOff],
-     shows: "a host returns from an address that cuts it off from its site"}
-  - {name: addresses, tier: soak, where: containers, limit: 30m,
-     packages: [./test/e2e/site], tests: [TestAddresses],
-     shows: "one controller, then three and a worker move to another subnet and back; a controller changes its address"}
-  - {name: two-networks, tier: qualify, where: containers, limit: 20m,
+  - name: addresses
+    tier: soak
+    where: containers
+    parts:
+    - {name: edge, limit: 30m,
+       packages: [./test/e2e/site], tests: [TestAddresses],
+       shows: "one controller, then three and a worker move to another subnet and back; a controller changes its
+               address"}
+    - {name: ceph, limit: 30m, needs: [s3cmd],
+       packages: [./test/e2e/cluster], tests: [TestMoveAlone],
+       shows: "the only monitor of Ceph moves to another subnet"}
+    - {name: cluster, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+       packages: [./test/e2e/cluster], tests: [TestMove],
+       shows: "Kubernetes and Ceph on three hosts move to other subnets while clients write"}
+  - {name: two-networks, tier: qualify, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestTwoNetworks],
-     shows: "the first NIC of a worker, of the leader, then the first switch fails: no host goes offline"}
+     shows: "NICs and a switch of one network fail: no host goes offline or is fenced; under seeded faults of
+             both, a service never has two owners"}
   - {name: ipv6, tier: soak, where: VM, limit: 30m,
      packages: [./test/e2e/boot], tests: [TestIPv6],
      shows: "a network without IPv4: three controllers, a failover, and a VM that boots and joins"}
@@ -205,170 +222,150 @@
        shows: "accessibility and layout of every page of the console, for five sites"}
     - {name: hub,
        packages: [./appliance/hub], tests: [TestBrowser],
-       shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and with none"}
+       shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and
+               with none"}
 
 - feature: Service groups and fencing
   scenarios:
   - {name: services, tier: qualify, where: containers, limit: 30m,
      packages: [./test/e2e/site], tests: [TestServices],
      shows: "service groups move on request, for a lock or a restart, and when a check or a host fails"}
-  - {name: services-postgres, tier: soak, where: containers, limit: 45m,
+  - {name: services-postgres, tier: soak, where: containers, limit: 60m,
      packages: [./test/e2e/cluster], tests: [TestPostgres],
-     shows: "PostgreSQL on a volume loses no row in a move, a power cut, a cut cable and a hang"}
+     shows: "PostgreSQL on a volume loses no row in two shutdowns of the site, a move, a power cut, a cut cable
+             and a hang"}
   - {name: fencing, tier: qualify, where: containers, limit: 30m,
      packages: [./test/e2e/site], tests: [TestFencing],
      shows: "an exclusive service moves after each proof, and never runs twice; a switch failure restarts nothing"}
-  - {name: fencing-nemesis, tier: soak, where: containers, limit: 30m,
-     packages: [./test/e2e/site], tests: [TestFencingNemesis],
-     shows: "seeded faults of two networks: no fence while one works, and never two owners"}
-  - {name: fencing-load, tier: soak, where: containers, limit: 40m,
-     packages: [./test/e2e/site], tests: [TestLeasesUnderLoad],
-     shows: "no host loses its lease with four busy processes for each CPU"}
 
-- feature: Kubernetes
+- feature: Kubernetes and its volumes
   scenarios:
-  - {name: kubernetes, tier: soak, where: containers, limit: 30m, after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestKubernetes],
-     shows: "a container: service, network policy, metrics, power cut"}
-  - {name: kubernetes-busy, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestBusy],
-     shows: "three controllers with a busy Kubernetes and 200 simulated hosts"}
-  - {name: kubernetes-kernels, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestKernels],
-     shows: "a VM with Kubernetes is updated to another kernel, and back"}
-  - {name: kubernetes-realtime, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestRealtimePods],
-     shows: "a pod in a VM has a CPU and huge pages of its own"}
-
-- feature: Volumes of pods
-  scenarios:
-  - {name: claims, tier: soak, where: containers, limit: 50m, needs: [ceph-fuse, curl, s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestClaims],
-     shows: "a container: claims in Ceph, a shared volume, ordered restarts"}
-  - {name: volumes, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestVolumes],
-     shows: "a pod in a VM keeps its encrypted volume through a power cut"}
-  - {name: volumes-update, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestVolumeUpdate],
-     shows: "the same through an update to another kernel, and back"}
-  - {name: volumes-shared, tier: soak, where: VM, limit: 60m, needs: [ceph-fuse, curl, s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestSharedVolume],
-     shows: "two pods in a VM share a volume"}
+  - name: kubernetes
+    tier: soak
+    where: containers
+    after: kubernetes-build
+    packages: [./test/e2e/kubernetes]
+    parts:
+    - {name: single, limit: 30m,
+       tests: [TestKubernetes],
+       shows: "a container: service, network policy, metrics, power cut"}
+    - {name: claims, limit: 50m, needs: [ceph-fuse, curl, s3cmd],
+       tests: [TestClaims],
+       shows: "a container: claims in Ceph, a shared volume, ordered restarts, a refused version jump, state that a
+               rollback restores"}
   - {name: csi-sanity, tier: soak, where: upstream, limit: 20m,
      packages: [./appliance/component/volume], tests: [TestSanity],
      shows: "the conformance suite of CSI against the volume driver"}
 
 - feature: Ceph
   scenarios:
-  - {name: ceph, tier: soak, where: containers, limit: 40m, needs: [ceph-fuse, curl, s3cmd],
-     packages: [./test/e2e/ceph], tests: [TestCeph],
-     shows: "a container: block devices, file system, S3, power cut, disk changes"}
+  - name: ceph
+    tier: soak
+    where: containers
+    needs: [ceph-fuse, curl, s3cmd]
+    packages: [./test/e2e/ceph]
+    parts:
+    - {name: single, limit: 40m,
+       tests: [TestCeph],
+       shows: "a container: block devices, file system, S3, power cut, disk changes"}
+    - {name: upgrade, limit: 60m,
+       tests: [TestUpgrade],
+       shows: "a container with data goes from Ceph 18 to 20: a failed gate, an undo, a power cut, no rollback
+               afterwards"}
   - {name: ceph-cluster, tier: test, where: containers, limit: 30m, needs: [s3cmd],
      packages: [./test/e2e/cluster], tests: [TestCeph],
      shows: "three hosts make Ceph redundant, and the first loses its power under writes"}
-  - {name: ceph-upgrade, tier: soak, where: containers, limit: 60m, needs: [ceph-fuse, curl, s3cmd],
-     packages: [./test/e2e/ceph], tests: [TestUpgrade],
-     shows: "a container with data goes from Ceph 18 to 20: a failed gate, an undo, a power cut, no rollback afterwards"}
-  - {name: ceph-move, tier: soak, where: containers, limit: 30m, needs: [s3cmd],
-     packages: [./test/e2e/cluster], tests: [TestMoveAlone],
-     shows: "the only monitor of Ceph moves to another subnet"}
-  - {name: ceph-replace, tier: qualify, where: containers, limit: 60m, needs: [s3cmd],
-     packages: [./test/e2e/cluster], tests: [TestReplace],
-     shows: "a disk and every host are replaced, with a power cut in each operation"}
-  - {name: ceph-faults, tier: soak, where: containers, limit: 60m, needs: [s3cmd],
-     packages: [./test/e2e/cluster], tests: [TestFaults],
-     shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}
+  - name: ceph-repair
+    where: containers
+    limit: 90m
+    packages: [./test/e2e/cluster]
+    needs: [s3cmd]
+    parts:
+    - {name: replace, tier: qualify,
+       tests: [TestReplace],
+       shows: "a disk and every host are replaced, with a power cut in each operation"}
+    - {name: faults, tier: soak,
+       tests: [TestFaults],
+       shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}
 
 - feature: Kubernetes and Ceph on three hosts
   scenarios:
-  - {name: cluster, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/cluster], tests: [TestPower],
-     shows: "power cuts of each host and of all, under writes to volumes, S3 and Kubernetes"}
-  - {name: cluster-cables, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/cluster], tests: [TestCables],
-     shows: "the same with cables"}
-  - {name: cluster-move, tier: soak, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/cluster], tests: [TestMove],
-     shows: "Kubernetes and Ceph on three hosts move to other subnets while clients write"}
-  - {name: cluster-volumes, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/cluster], tests: [TestVolumes],
-     shows: "a volume moves by Ceph's lock and after host forget; the old writer is fenced"}
-  - {name: cluster-fence, tier: qualify, where: containers, limit: 30m, needs: [s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/cluster], tests: [TestFence],
-     shows: "a host without a cable is fenced, its pod moves with its volume, and the host returns by itself"}
-  - {name: cluster-shutdown, tier: soak, where: containers, limit: 45m,
-     packages: [./test/e2e/cluster], tests: [TestShutdown],
-     shows: "three hosts with Ceph and PostgreSQL shut down in order, also with a failover, and return unattended"}
-  - {name: cluster-shutdown-pods, tier: qualify, where: containers, limit: 45m,
-     needs: [s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/cluster], tests: [TestShutdownOfPods],
-     shows: "the same pods return after a shutdown of the site, with all records of their volumes"}
-  - {name: cluster-update, tier: soak, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/cluster], tests: [TestUpdate],
-     shows: "a rolling update of three hosts fails no request to a service"}
+  - {name: cluster, tier: qualify, where: containers, limit: 90m, needs: [s3cmd], after: kubernetes-build,
+     packages: [./test/e2e/cluster], tests: [TestCluster],
+     shows: "a shutdown, power cuts and pulled cables under writes to volumes, S3 and Kubernetes; a volume moves
+             after a fence, by Ceph's lock and after host forget"}
   - {name: cluster-grow, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestGrow],
      shows: "one host of release 0.2 grows to three, and is forgotten"}
   - {name: cluster-vm, tier: qualify, where: VM, limit: 60m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestVirtualHost],
      shows: "a VM beside three containers: the kernel's Ceph clients, unflushed writes, a wrong clock"}
-  - {name: cluster-quickstart, tier: soak, where: containers, limit: 40m, after: kubernetes-build,
-     packages: [./test/e2e/cluster], tests: [TestQuickStart],
-     shows: "the quick start's cloud of three hosts, typed as the page shows it"}
 
 - feature: OpenStack on one host
   scenarios:
   - {name: openstack, tier: soak, where: containers, limit: 50m, needs: [chromium, libnss3-tools],
      packages: [./test/e2e/openstack], tests: [TestOpenStack],
      shows: "a container: the control plane and its dashboard"}
-  - {name: openstack-ceph, tier: soak, where: containers, limit: 50m,
-     packages: [./test/e2e/openstack], tests: [TestStorage],
-     shows: "a container: images and volumes in Ceph"}
-  - {name: openstack-compute, tier: soak, where: containers, limit: 60m, needs: [curl],
-     packages: [./test/e2e/openstack], tests: [TestCompute],
-     shows: "a container runs a VM, which is reached from outside"}
-  - {name: openstack-volumes, tier: soak, where: containers, limit: 60m,
-     packages: [./test/e2e/openstack], tests: [TestComputeVolumes],
-     shows: "a container runs a VM from a volume in Ceph"}
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
-     shows: "a container with all components: power cut, update, rollback"}
+     shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
+             power cut, update, rollback"}
 
 - feature: OpenStack on three hosts
   scenarios:
-  - {name: cloud, tier: qualify, where: containers, limit: 60m,
-     packages: [./test/e2e/cluster], tests: [TestCloud],
-     shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated; the control plane fails over"}
-  - {name: cloud-update, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-     packages: [./test/e2e/cluster], tests: [TestCloudUpdate],
-     shows: "three hosts with all components are updated while a VM keeps a TCP stream and pods write to volumes"}
-  - {name: cloud-faults, tier: soak, where: containers, limit: 60m, needs: [chromium, libnss3-tools],
-     packages: [./test/e2e/cluster], tests: [TestCloudFaults],
-     shows: "a cloud of release 0.2 grows through power cuts; migrations that stall or lose a host; a full Ceph"}
-  - {name: cloud-undo, tier: soak, where: containers, limit: 60m,
-     packages: [./test/e2e/cluster], tests: [TestCloudUndo],
-     shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series is undone"}
-  - {name: cloud-restore, tier: qualify, where: containers, limit: 60m,
-     packages: [./test/e2e/cluster], tests: [TestCloudRestore],
-     shows: "backups restore OpenStack's databases on one host and on three, and after the loss of their volume"}
+  - name: cloud
+    tier: qualify
+    where: containers
+    limit: 90m
+    packages: [./test/e2e/cluster]
+    parts:
+    - {name: failover,
+       tests: [TestCloud],
+       shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated; the control
+               plane fails over"}
+    - {name: update, needs: [s3cmd], after: kubernetes-build,
+       tests: [TestCloudUpdate],
+       shows: "all components: backups restore OpenStack on one host, on three, and after the loss of its volume;
+               an update fails no request, and a VM keeps its TCP stream"}
+  - name: cloud-upgrade
+    tier: soak
+    where: containers
+    limit: 90m
+    packages: [./test/e2e/cluster]
+    parts:
+    - {name: faults, needs: [chromium, libnss3-tools],
+       tests: [TestCloudFaults],
+       shows: "a cloud of release 0.2 grows through power cuts; migrations that stall or lose a host; a full Ceph"}
+    - {name: undo,
+       tests: [TestCloudUndo],
+       shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series
+               is undone"}
 
 - feature: Devices for pods and VMs
   scenarios:
-  - {name: devices-host, tier: soak, where: VM, limit: 30m,
-     packages: [./test/e2e/kubernetes], tests: [TestHostDevices],
-     shows: "a VM without Kubernetes creates virtual functions, binds and releases drivers, and refuses bad devices"}
-  - {name: devices, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
-     packages: [./test/e2e/kubernetes], tests: [TestDevices],
-     shows: "testpmd in a pod forwards between two virtual functions, also after a power cut; an accelerator reaches it"}
-  - {name: cloud-devices, tier: soak, where: VM, limit: 60m,
-     packages: [./test/e2e/cluster], tests: [TestCloudDevices],
-     shows: "a hypervisor in a VM gives an accelerator, an SR-IOV port and a CPU to a nested guest, which sees both devices"}
-  - {name: cloud-dpdk, tier: soak, where: containers, limit: 30m, needs: [iputils-ping],
-     packages: [./test/e2e/cluster], tests: [TestCloudDPDK],
-     shows: "a container runs Open vSwitch on DPDK: a VM with huge pages responds to a ping through vhost-user"}
-  - {name: cloud-dpdk-uplink, tier: soak, where: VM, limit: 60m,
-     packages: [./test/e2e/cluster], tests: [TestCloudDPDKUplink],
-     shows: "the switch of a hypervisor in a VM takes a NIC through vfio, and has a link"}
+  - name: devices
+    tier: soak
+    where: VM
+    packages: [./test/e2e/kubernetes]
+    parts:
+    - {name: host, limit: 30m,
+       tests: [TestHostDevices],
+       shows: "a VM without Kubernetes creates virtual functions, binds and releases drivers, and refuses bad devices"}
+    - {name: pods, limit: 60m, after: kubernetes-build,
+       tests: [TestDevices],
+       shows: "testpmd in a pod forwards between two virtual functions, also after a power cut; an accelerator
+               reaches it"}
+  - name: cloud-devices
+    tier: soak
+    packages: [./test/e2e/cluster]
+    parts:
+    - {name: passthrough, where: VM, limit: 90m,
+       tests: [TestCloudDevices],
+       shows: "a hypervisor in a VM gives an accelerator, an SR-IOV port and a CPU to a nested guest; its switch
+               then takes the NIC through vfio, and has a link"}
+    - {name: dpdk, where: containers, limit: 30m, needs: [iputils-ping],
+       tests: [TestCloudDPDK],
+       shows: "a container runs Open vSwitch on DPDK: a VM with huge pages responds to a ping through vhost-user"}
 
 - feature: The hub
   scenarios:
@@ -383,25 +380,35 @@
        shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
     - {name: oidc, limit: 10m, needs: *browser, programs: [glewlwyd], tests: [TestRealIssuer],
        shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
-  - {name: hub, tier: soak, where: containers, limit: 60m, programs: [servers],
-     packages: [./test/e2e/site], tests: [TestHub],
-     shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the uplink"}
-  - {name: hub-sites, tier: qualify, where: containers, limit: 60m,
-     packages: [./test/e2e/site], tests: [TestFleet],
-     shows: "three container sites behind NAT and proxies, on a bad link, beside 2,000 simulated: good and bad releases"}
-  - {name: hub-vm, tier: soak, where: VM, limit: 60m,
-     packages: [./test/e2e/site], tests: [TestHubWithVM],
-     shows: "a site of one VM: a campaign stops at a release that hangs in three ways, and the site returns"}
-  - {name: hub-reach, tier: qualify, where: containers, limit: 30m, after: kubernetes-build,
-     needs: [chromium-headless-shell, fonts-dejavu-core, openssh-client],
-     packages: [./test/e2e/kubernetes], tests: [TestThroughHub],
-     shows: "kubectl, OpenSSH and Chromium reach a container site through the hub, and only while it runs"}
+  - name: hub
+    parts:
+    - {name: sites, tier: qualify, where: containers, limit: 60m,
+       packages: [./test/e2e/site], tests: [TestFleet],
+       shows: "three container sites behind NAT and proxies, on a bad link, beside 2,000 simulated: good and bad
+               releases"}
+    - {name: reach, tier: qualify, where: containers, limit: 30m, after: kubernetes-build,
+       needs: [chromium-headless-shell, fonts-dejavu-core, openssh-client],
+       packages: [./test/e2e/kubernetes], tests: [TestThroughHub],
+       shows: "kubectl, OpenSSH and Chromium reach a container site through the hub, and only while it runs"}
+    - {name: proxy, tier: soak, where: containers, limit: 60m, programs: [servers],
+       packages: [./test/e2e/site], tests: [TestHub],
+       shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the
+               uplink"}
+    - {name: vm, tier: soak, where: VM, limit: 60m,
+       packages: [./test/e2e/site], tests: [TestHubWithVM],
+       shows: "a site of one VM: a campaign stops at a release that hangs in three ways, and the site returns"}
 
-- feature: Building images
+- feature: The quick start, and building images
   scenarios:
-  - {name: first-hour, tier: qualify, where: containers, limit: 60m,
-     packages: [./test/bare], tests: [TestFirstHour],
-     shows: "the quick start with the Debian package, on a bare Debian 12 and 13"}
+  - name: quickstart
+    where: containers
+    parts:
+    - {name: package, tier: qualify, limit: 60m,
+       packages: [./test/bare], tests: [TestFirstHour],
+       shows: "the quick start with the Debian package, on a bare Debian 12 and 13"}
+    - {name: cloud, tier: soak, limit: 40m, after: kubernetes-build,
+       packages: [./test/e2e/cluster], tests: [TestQuickStart],
+       shows: "the quick start's cloud of three hosts, typed as the page shows it"}
   - name: build-tools
     tier: soak
     parts:

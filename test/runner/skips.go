@@ -9,7 +9,7 @@ import (
 
 // allowedSkips are the tests that may be skipped, each with the reason that it must give. Any other skip fails the run.
 var allowedSkips = []struct{ pkg, test, reason string }{
-	// Sandboxes of CI withhold this capability from root. The scenario volumes grows a volume in a virtual machine.
+	// Sandboxes of CI withhold this capability from root. The scenario all-in-one-vm grows a volume in a VM.
 	{"./appliance/component/volume", "TestExpand", "needs CAP_SYS_RESOURCE"},
 }
 

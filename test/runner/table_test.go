@@ -51,6 +51,11 @@ func TestTable(t *testing.T) {
 		}
 	})
 	all, names := table(t), map[string]bool{}
+	const maxScenarios = 60
+	rows := slices.CompactFunc(slices.Clone(all), func(a, b Scenario) bool { return a.row() == b.row() })
+	if len(rows) > maxScenarios {
+		t.Errorf("%d scenarios, want at most %d; add steps to one that has a suitable site", len(rows), maxScenarios)
+	}
 	if first := all.ofTier(tierTest)[0].Name; first != packagesName {
 		t.Errorf("make test begins with %s", first)
 	}

@@ -19,7 +19,7 @@ import (
 // clients. Encrypted disks are not shown, because this computer's kernel may have no dm-crypt.
 func TestCeph(t *testing.T) {
 	const size = 10 << 30 // sparse
-	s := start(t, "ceph")
+	s := start(t, "ceph/single")
 	s.Build("1", "ceph")
 	s.MakeSingle(lab.Spec{Disks: []int64{size, size, size, size}}, s.CephFlags()...)
 	s.BringUp("ceph")
@@ -80,7 +80,7 @@ rbd $A export volumes/judge - 2>/dev/null | cmp - /var/tmp/image`)
 
 const cephArgs = `A="--conf /run/judge/ceph.conf --keyring /run/judge/ceph.client.admin.keyring"`
 
-// restartCeph pulls the plug and demands cluster and data back.
+// restartCeph cuts the power, and checks the cluster and its data afterwards.
 func (s *site) restartCeph(ctx context.Context) error {
 	if err := s.Controller.PowerOff(); err != nil {
 		return err
@@ -191,7 +191,7 @@ func (s *site) addCephDisk(ctx context.Context) error {
 	return err
 }
 
-// settledCeph demands a healthy cluster that has every copy where it belongs.
+// settledCeph checks that the cluster is healthy, and has no misplaced replica.
 func (s *site) settledCeph(ctx context.Context) error {
 	stray, err := s.Exec(ctx, s.Controller,
 		"ceph pg stat | grep -E 'remapped|degraded|undersized|peering|creating|unknown|backfill|recover' || true")

@@ -82,7 +82,7 @@ const s3 = `
 	s3() { s3cmd --config /dev/null --quiet --host "${AWS_ENDPOINT_URL#https://}" --host-bucket "${AWS_ENDPOINT_URL#https://}" --ca-certs "$AWS_CA_BUNDLE" "$@"; }
 	`
 
-// useObjects puts and gets objects, small and in parts, and demands that strangers are refused.
+// useObjects puts and gets objects, small and in parts, and checks that strangers are refused.
 func (s *site) useObjects(ctx context.Context) error {
 	const put = s3 + `
 		head -c 20000000 /dev/urandom >object

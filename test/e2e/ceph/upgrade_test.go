@@ -15,7 +15,7 @@ import (
 // TestUpgrade takes a container with data from Ceph 18 to Ceph 20.
 func TestUpgrade(t *testing.T) {
 	const size = 10 << 30 // sparse
-	s := start(t, "ceph-upgrade")
+	s := start(t, "ceph/upgrade")
 	s.Build("1", "ceph")
 	s.Build("broken", "ceph-20-broken")
 	s.Build("20", "ceph-20")

@@ -68,6 +68,10 @@ func (s *site) startWriter(ctx context.Context) error {
 
 // prepareWriters gives the stock clients writer.py, and receives its reports.
 func (s *site) prepareWriters(ctx context.Context) error {
+	if s.receiving {
+		return nil
+	}
+	s.receiving = true
 	if err := e2e.Tool(ctx, "cp", "testdata/writer.py", s.Path("access")); err != nil {
 		return err
 	}
@@ -126,7 +130,7 @@ func (s *site) apply(ctx context.Context, name string, replace ...string) error 
 
 // preparePods gives the cluster the writer's script, and lets pods run the host's Python.
 func (s *site) preparePods(ctx context.Context) error {
-	if _, err := s.kubectl(ctx, "label", "namespace", "default",
+	if _, err := s.kubectl(ctx, "label", "--overwrite", "namespace", "default",
 		"pod-security.kubernetes.io/enforce=privileged"); err != nil {
 		return err
 	}
@@ -147,7 +151,13 @@ func (s *site) startPods(ctx context.Context) error {
 	return s.awaitSteady(ctx, time.Now(), s.hosts)
 }
 
-// checkReplicas demands that the web server and CoreDNS have two ready replicas.
+// deleteWriters deletes the StatefulSet of the writers, and waits until its pods have ended.
+func (s *site) deleteWriters(ctx context.Context) error {
+	_, err := s.stock(ctx, "", "kubectl", "delete", "statefulset/writer", "--cascade=foreground", e2e.KubectlTimeout)
+	return err
+}
+
+// checkReplicas checks that the web server and CoreDNS have two ready replicas.
 func (s *site) checkReplicas(ctx context.Context) error {
 	out, err := s.kubectl(ctx, "get", "deployments", "--all-namespaces", "-o",
 		"jsonpath={range .items[*]}{.metadata.name}={.status.readyReplicas} {end}")
@@ -184,7 +194,7 @@ func (s *site) awaitSteady(ctx context.Context, since time.Time, hosts []string)
 	})
 }
 
-// verify reads all records back with new clients, and demands every one that was acknowledged before.
+// verify reads all records back with new clients, and checks that no acknowledged one is missing.
 func (s *site) verify(ctx context.Context) error {
 	acknowledged := map[kind]history{}
 	for _, k := range s.kinds {

@@ -20,7 +20,7 @@ const worker = "worker-0"
 
 // TestCloud grows a cloud of one host, whose VM has a local disk, and then moves and loses its parts.
 func TestCloud(t *testing.T) {
-	s := start(t, "cloud")
+	s := start(t, "cloud/failover")
 	s.Build("1", "cloud-ceph")
 	s.Build("compute", "openstack-compute")
 	var old, g *guest
@@ -63,22 +63,18 @@ func TestCloud(t *testing.T) {
 	s.Step("the site shuts down, and returns by itself", func(ctx context.Context) error { return g.coldStart(ctx) })
 }
 
-// TestCloudUpdate updates three hosts with all components, while a VM and pods write.
+// TestCloudUpdate restores OpenStack on a site with all components, and then updates its three hosts while a VM and
+// pods write.
 func TestCloudUpdate(t *testing.T) {
-	s := start(t, "cloud-update")
+	s := start(t, "cloud/update")
 	s.kubernetes = true
 	s.Build("1", "all-in-one")
 	s.Build("2", "all-in-one-2")
 	s.installCloud()
-	s.Step("the cloud grows to three hosts", s.growCloud)
-	s.Step("measure the further controllers", s.measureMemory)
+	g := s.restoreSteps()
 	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
 	s.Step("pods write to volumes, and call a service", s.startPods)
-	var g *guest
-	s.Step("a VM starts", func(ctx context.Context) (err error) {
-		g, err = s.startGuest(ctx, "web", "")
-		return errors.Join(err, s.Publish(ctx, "2"))
-	})
+	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
 	s.Step("update all hosts: the VM keeps its boot ID and its TCP stream", func(ctx context.Context) error {
 		return g.unbroken(ctx, "rolling update: longest pause of a guest's writes", true,
 			func() error { return s.update(ctx) })
@@ -369,7 +365,7 @@ func (g *guest) loseOwner(ctx context.Context, owner string) error {
 	}), g.checkNetwork(ctx, "last"))
 }
 
-// checkNetwork demands that neutron and OVN both have a network.
+// checkNetwork checks that neutron and OVN both have a network.
 func (s *site) checkNetwork(ctx context.Context, name string) error {
 	var network struct{ ID string }
 	owner, err := s.awaitOwner(ctx)

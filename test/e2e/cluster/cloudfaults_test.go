@@ -17,7 +17,7 @@ import (
 
 // TestCloudFaults grows a cloud of release 0.2 through power cuts, and then disturbs its migrations and Ceph.
 func TestCloudFaults(t *testing.T) {
-	s := start(t, "cloud-faults")
+	s := start(t, "cloud-upgrade/faults")
 	s.WithReleased(e2e.Release02, func() {
 		s.Step("lock its recipe of a cloud", s.lockReleased)
 		s.Build("1", "cloud-released")

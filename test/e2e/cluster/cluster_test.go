@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -20,20 +21,16 @@ func TestCeph(t *testing.T) {
 	s.finish()
 }
 
-// startCloud are the steps that make a site of three hosts with Kubernetes and Ceph, and start all clients.
-func (s *site) startCloud() {
-	s.T.Helper()
+// TestCluster takes Kubernetes and Ceph on three hosts through a shutdown, power cuts and pulled cables. No host may be
+// fenced a third time, because it would return locked.
+func TestCluster(t *testing.T) {
+	s := start(t, "cluster")
 	s.kubernetes = true
+	s.Build("1", "kubernetes-ceph-ingress")
 	s.installThree(containers("1"))
+	s.fenceSteps()
 	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
 	s.Step("pods write to volumes, and call a service", s.startPods)
-}
-
-// TestPower cuts the power of each host in turn, and of all.
-func TestPower(t *testing.T) {
-	s := start(t, "cluster")
-	s.Build("1", "kubernetes-ceph-ingress")
-	s.startCloud()
 	s.Step("ingress serves at the site's address", s.startIngress)
 	s.Step("measure a further controller", s.measureMemory)
 	for _, host := range s.hosts {
@@ -41,30 +38,23 @@ func TestPower(t *testing.T) {
 	}
 	s.restart(first)
 	s.Step("the API servers get a new setting, and restart in turn", s.sparing(s.hosts, "new setting", s.changeSetting))
+	s.podShutdownSteps()
 	s.loseAll(s.powerCut(), time.Second, s.hosts...)
+	s.disableLeases()
 	s.loseAll(s.powerCut(), time.Second, second, third)
-	s.Step("the first host returns: the site heals", func(ctx context.Context) error {
-		if err := s.powerOn(ctx, first); err != nil {
-			return err
+	var active string
+	s.Step("the first host returns: the site heals", func(ctx context.Context) (err error) {
+		if err = errors.Join(s.powerOn(ctx, first), s.awaitHealed(ctx)); err == nil {
+			active, err = s.Active(ctx)
 		}
-		return s.awaitHealed(ctx)
+		return err
 	})
-	s.finish()
-}
-
-// TestCables pulls the cable of each host in turn, and of all. Unlike after a power cut, the host's daemons keep
-// running, and return with outdated state.
-func TestCables(t *testing.T) {
-	s := start(t, "cluster-cables")
-	s.Build("1", "kubernetes-ceph-ingress")
-	s.startCloud()
-	s.Step("ingress serves at the site's address", s.startIngress)
-	s.disableLeases() // a fenced host would restart
-	for _, host := range s.hosts {
-		s.loseHost(s.cableCut(), host)
-	}
+	// Without a cable, the daemons of a host keep running, and return with outdated state.
+	s.loseHost(s.cableCut(), active)
 	s.loseAll(s.cableCut(), time.Minute, s.hosts...) // longer than every lease and heartbeat timeout
 	s.finish()
+	s.Step("delete the writing pods", s.deleteWriters)
+	s.volumeMoveSteps()
 }
 
 func (s *site) startIngress(ctx context.Context) error {

@@ -34,9 +34,10 @@ const (
 // clientInterval is the pause between polls with OpenStack's client, which takes seconds of CPU time to start.
 const clientInterval = 20 * time.Second
 
-// TestCloudDevices gives an accelerator and an SR-IOV port to a VM. Only its hypervisor is emulated.
+// TestCloudDevices gives an accelerator and an SR-IOV port to a VM, and then the NIC to Open vSwitch. Only the
+// hypervisor is emulated.
 func TestCloudDevices(t *testing.T) {
-	s := start(t, "cloud-devices")
+	s := start(t, "cloud-devices/passthrough")
 	s.installVirtualHypervisor(`"sriov": true, "flavors": {
 		"guest": {"cpus": 1, "memory": 320, "disk": 1, "devices": {"edu": 1}, "dedicated": true}}`)
 	s.Step("it gives edu, two virtual functions and a CPU to VMs", func(ctx context.Context) error {
@@ -58,11 +59,33 @@ func TestCloudDevices(t *testing.T) {
 		})
 	})
 	s.Step("the nested guest sees both functions", s.awaitGuestDevices)
+	s.Step("the VM is deleted, and the host releases the NIC", s.releaseNIC)
+	s.uplinkSteps()
+}
+
+func (s *site) releaseNIC(ctx context.Context) error {
+	if err := s.openstack(ctx, nil, "server delete --wait nested"); err != nil {
+		return err
+	}
+	if err := s.ChangeHost(ctx, worker, func(c *spec.Config) {
+		c.CPU, c.OpenStack.DedicatedCPUs = spec.CPUAllocation{}, ""
+		c.Devices = slices.DeleteFunc(c.Devices, func(d spec.Device) bool { return d.Name == "ports" })
+	}); err != nil {
+		return err
+	}
+	return s.Poll(ctx, clientInterval, func() error {
+		var details struct{ Inventory api.Inventory }
+		err := s.Query(ctx, &details, "host", "show", worker)
+		if slices.ContainsFunc(details.Inventory.PCI, func(d api.Device) bool { return d.ID() == igbVFID }) {
+			return errors.New("the NIC still has virtual functions")
+		}
+		return err
+	})
 }
 
 // TestCloudDPDK runs Open vSwitch on DPDK in a container, whose uplink is a NIC of the kernel.
 func TestCloudDPDK(t *testing.T) {
-	s := start(t, "cloud-dpdk")
+	s := start(t, "cloud-devices/dpdk")
 	s.Build("1", "cloud-dpdk")
 	s.installLocalCloud(`"flavors": {` + pagesFlavor + `}`)
 	s.Step("this computer reserves huge pages", s.reservePages)
@@ -85,10 +108,9 @@ func TestCloudDPDK(t *testing.T) {
 	})
 }
 
-// TestCloudDPDKUplink gives a NIC to the switch of an emulated hypervisor.
-func TestCloudDPDKUplink(t *testing.T) {
-	s := start(t, "cloud-dpdk-uplink")
-	s.installVirtualHypervisor(`"flavors": {` + pagesFlavor + `}`)
+// uplinkSteps give a NIC to the switch of the emulated hypervisor.
+func (s *site) uplinkSteps() {
+	s.T.Helper()
 	awaitCut := func(ctx context.Context, cut bool) error {
 		return s.AwaitAlarms(ctx, func(list []api.Alarm) bool {
 			return e2e.HasAlarm(list, "provider-network-cut") == cut
@@ -222,7 +244,7 @@ func (s *site) startWithDevices(ctx context.Context) error {
 		s.Roost(ctx, "host", "logs", worker, "--component", "openstack", "--priority", "warning"))
 }
 
-// checkHeartbeats demands that the worker's SR-IOV agent and nova-compute count as alive.
+// checkHeartbeats checks that the worker's SR-IOV agent and nova-compute count as alive.
 func (s *site) checkHeartbeats(ctx context.Context) error {
 	var agents []struct{ Alive bool }
 	var services []struct{ State string }
@@ -234,7 +256,7 @@ func (s *site) checkHeartbeats(ctx context.Context) error {
 	return err
 }
 
-// checkFunctions demands that nova's scheduler has the worker's three functions.
+// checkFunctions checks that nova's scheduler has the worker's three functions.
 func (s *site) checkFunctions(ctx context.Context) error {
 	out, err := s.Exec(ctx, s.Controller,
 		`mariadb --skip-column-names -e "SELECT COUNT(*) FROM nova.pci_devices WHERE status = 'available'"`)
@@ -303,7 +325,7 @@ func (s *site) restartHypervisor(ctx context.Context, host string) error {
 	return s.awaitHost(ctx, host, e2e.Ready(began, "openstack-compute"))
 }
 
-// pingVhost demands that the only port of a VM is a vhost-user socket, and that it responds from outside.
+// pingVhost checks that the only port of a VM is a vhost-user socket, and that it responds from outside.
 func (g *guest) pingVhost(ctx context.Context) error {
 	if err := g.await(ctx, func() error {
 		_, err := g.Client(ctx, "ping -c 3 -w 10 "+g.address)

@@ -13,7 +13,7 @@ import (
 // TestFaults causes the faults that Ceph cannot repair by itself while clients write. Each must raise an alarm that
 // names the repair.
 func TestFaults(t *testing.T) {
-	s := start(t, "ceph-faults")
+	s := start(t, "ceph-repair/faults")
 	s.Build("1", "ceph")
 	s.installFirst(containers("1"))
 	s.Step("clients write to RBD, CephFS and S3", s.startAlone)

@@ -6,19 +6,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"roost/appliance/linux/guarded"
 	"roost/appliance/spec"
+	"roost/test/e2e"
 )
 
-// TestFence pulls the cable of a host whose pod has a volume. It is the first host, which usually has all leaders.
-func TestFence(t *testing.T) {
-	s := start(t, "cluster-fence")
-	s.kubernetes = true
-	s.Build("1", "kubernetes-ceph")
-	s.installThree(containers("1"))
+// fenceSteps pull the cable of a host whose pod has a volume. On a new site, the first host usually has all leaders.
+func (s *site) fenceSteps() {
+	s.T.Helper()
 	s.Step("a guarded pod on "+first+" writes to a volume", func(ctx context.Context) error {
 		if err := errors.Join(s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "claim.yaml"),
 			s.apply(ctx, "stateful.yaml", "HOST", first)); err != nil {
@@ -42,6 +39,14 @@ func TestFence(t *testing.T) {
 			err = fmt.Errorf("the volume was written by %v", writers)
 		}
 		return errors.Join(err, s.compare(movedVolume, acknowledged, stored))
+	})
+	s.Step("delete the pod and its volume", func(ctx context.Context) error {
+		if err := s.deleteWriters(ctx); err != nil {
+			return err
+		}
+		_, err := s.stock(ctx, "", "kubectl", "delete", "pvc/moved", "configmap/writer", e2e.KubectlTimeout)
+		s.ledger.reset()
+		return err
 	})
 }
 
@@ -80,7 +85,7 @@ func (s *site) fenceWriter(ctx context.Context) error {
 	return errors.Join(s.Script(ctx, s.machines[first], "grep -x 1 "+podFreezer), s.checkIsolated(ctx, true))
 }
 
-// checkIsolated demands that Ceph blocklists a host and that the first one's node is out of service, or neither.
+// checkIsolated checks that Ceph blocklists a host and that the first one's node is out of service, or neither.
 func (s *site) checkIsolated(ctx context.Context, want bool) error {
 	taints, err := s.kubectl(ctx, "get", "node", first, "-o", "jsonpath={.spec.taints[*].key}")
 	if err != nil || strings.Contains(taints, "out-of-service") != want {

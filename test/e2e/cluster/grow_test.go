@@ -122,7 +122,7 @@ func (s *site) addHosts(ctx context.Context) error {
 	return s.awaitHealthy(ctx)
 }
 
-// checkAdvice demands that growth has neither raised copies nor set addresses, and that the site recommends both.
+// checkAdvice checks that growth has neither raised copies nor set addresses, and that the site recommends both.
 func (s *site) checkAdvice(ctx context.Context) error {
 	var config spec.SiteConfig
 	if err := s.Query(ctx, &config, "site", "config"); err != nil {

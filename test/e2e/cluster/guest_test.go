@@ -233,7 +233,7 @@ func (g *guest) runningOn(ctx context.Context) (hosts []string) {
 	return hosts
 }
 
-// runsOnce demands that the VM is active on exactly one host.
+// runsOnce checks that the VM is active on exactly one host.
 func (g *guest) runsOnce(ctx context.Context) error {
 	host, err := g.host(ctx)
 	if hosts := g.runningOn(ctx); err == nil && (len(hosts) != 1 || hosts[0] != host) {

@@ -127,7 +127,7 @@ func (s *site) awaitRedundant(ctx context.Context) error {
 	return errors.Join(s.awaitHealthy(ctx), s.Roost(ctx, "site", "status"))
 }
 
-// checkServices demands that the site reports the truth about a site of three hosts: with all of them every service
+// checkServices checks that the site reports the truth about a site of three hosts: with all of them every service
 // survives the loss of one, and with two none does but DNS, which needs no quorum.
 func (s *site) checkServices(ctx context.Context, running []string) error {
 	status, err := s.SiteStatus(ctx)
@@ -176,7 +176,7 @@ func (s *site) awaitHealthy(ctx context.Context) error {
 	})
 }
 
-// checkHosts demands that all hosts are available, and their components ready.
+// checkHosts checks that all hosts are available, and their components ready.
 func (s *site) checkHosts(ctx context.Context) error {
 	var hosts []api.Host
 	if err := s.Query(ctx, &hosts, "host", "list"); err != nil {

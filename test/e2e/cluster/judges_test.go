@@ -66,7 +66,7 @@ func (s *site) checkCeph(ctx context.Context) error {
 	return nil
 }
 
-// checkSpread demands that every pool keeps three replicas on different hosts.
+// checkSpread checks that every pool keeps three replicas on different hosts.
 func (s *site) checkSpread(ctx context.Context) error {
 	var rules []struct {
 		ID    int `json:"rule_id"`
@@ -131,7 +131,7 @@ func (s *site) nodes(ctx context.Context) (map[string]readiness, error) {
 	return nodes, nil
 }
 
-// checkNodes demands that the nodes are the site's hosts, and ready.
+// checkNodes checks that the nodes are the site's hosts, and ready.
 func (s *site) checkNodes(ctx context.Context) error {
 	nodes, err := s.nodes(ctx)
 	if err != nil || !s.kubernetes {
@@ -144,7 +144,7 @@ func (s *site) checkNodes(ctx context.Context) error {
 	return nil
 }
 
-// checkMetrics demands that kubectl top has figures of these nodes.
+// checkMetrics checks that kubectl top has figures of these nodes.
 func (s *site) checkMetrics(ctx context.Context, hosts []string) error {
 	out, err := s.kubectl(ctx, "top", "nodes", "--no-headers")
 	if err != nil {

@@ -84,6 +84,12 @@ func (l *ledger) add(c client, record string) {
 	l.results[c] = append(l.results[c], result{record, time.Now()})
 }
 
+func (l *ledger) reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.results)
+}
+
 func (l *ledger) of(c client) history {
 	l.mu.Lock()
 	defer l.mu.Unlock()

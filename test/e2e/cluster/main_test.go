@@ -43,8 +43,10 @@ type site struct {
 	hosts      []string                // hosts that have joined and not left
 	workers    []string                // further hosts, which have no role and no OSD
 	osds       int                     // that Ceph must have
+	shutdownAt time.Time               // of the last request
 
 	ledger     ledger
+	receiving  bool   // the ledger receives the reports of writer.py
 	kinds      []kind // of the clients that run
 	access     atomic.Pointer[access]
 	movedTo    atomic.Pointer[string] // the site's address; nil: siteAddress

@@ -16,7 +16,7 @@ import (
 
 // TestMove moves Kubernetes and Ceph on three hosts to two other subnets while clients write.
 func TestMove(t *testing.T) {
-	s, subnet := start(t, "cluster-move"), e2e.Subnet
+	s, subnet := start(t, "addresses/cluster"), e2e.Subnet
 	staging := subnet(77, spec.RoleManagement, spec.RoleProvisioning)
 	management, storage := subnet(78, staging.Roles...), subnet(79, spec.RoleStorage)
 	s.kubernetes = true
@@ -51,7 +51,7 @@ func TestMove(t *testing.T) {
 
 // TestMoveAlone moves a site of one host, whose monitor cannot leave and join again.
 func TestMoveAlone(t *testing.T) {
-	s, subnet := start(t, "ceph-move"), e2e.Subnet
+	s, subnet := start(t, "addresses/ceph"), e2e.Subnet
 	management, storage := subnet(78, spec.RoleManagement), subnet(79, spec.RoleStorage)
 	s.Build("1", "ceph")
 	s.installFirst(containers("1"))
@@ -89,7 +89,7 @@ func (s *site) followMove(ctx context.Context) error {
 	})
 }
 
-// checkSubnets demands that Ceph and Kubernetes themselves list only addresses in the subnets of their roles.
+// checkSubnets checks that Ceph and Kubernetes themselves list only addresses in the subnets of their roles.
 func (s *site) checkSubnets(ctx context.Context) error {
 	commands := map[string]string{"ceph mon dump": "10.79.", "ceph osd info": "10.79.", "ceph fs dump": "10.79."}
 	if s.kubernetes {

@@ -63,7 +63,7 @@ func (s *site) loseHost(f fault, host string) {
 	s.T.Helper()
 	others := s.except(host)
 	s.Step(fmt.Sprintf("%s loses its %s: all clients continue", host, f.name),
-		s.sparing(others, "host lost", func(ctx context.Context) error {
+		s.sparing(others, f.name+" lost", func(ctx context.Context) error {
 			active, err := s.Active(ctx)
 			if err := errors.Join(err, f.inject(host)); err != nil {
 				return err
@@ -75,7 +75,7 @@ func (s *site) loseHost(f fault, host string) {
 			return errors.Join(s.await(ctx, func() error { return s.checkServices(ctx, others) }),
 				s.Roost(ctx, "site", "status"), s.Roost(ctx, "alarm", "list"))
 		}))
-	s.Step(host+" returns: the site heals", s.sparing(others, "host returns", func(ctx context.Context) error {
+	s.Step(host+" returns: the site heals", s.sparing(others, f.name+" restored", func(ctx context.Context) error {
 		if err := f.repair(ctx, host); err != nil {
 			return err
 		}
@@ -194,7 +194,7 @@ func (s *site) recordPauses() {
 	}
 }
 
-// finish is the last step, which verifies all records.
+// finish is the step that verifies all records.
 func (s *site) finish() {
 	s.T.Helper()
 	s.recordPauses()

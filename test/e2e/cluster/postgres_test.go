@@ -28,13 +28,15 @@ type database struct {
 	rows []string // acknowledged
 }
 
-// TestPostgres runs the manual's example, and takes the host of the database away while a client inserts rows.
+// TestPostgres runs the manual's example. It shuts the site down, and then fails the database's host in several ways
+// while a client inserts rows.
 func TestPostgres(t *testing.T) {
 	s := start(t, "services-postgres")
 	d := &database{site: s}
 	s.Build("1", "postgres")
 	s.installThree(containers("1"))
 	s.Step("PostgreSQL starts on a new volume", d.create)
+	s.shutdownSteps(d)
 	ctx := t.Context()
 	move := func(...string) error { return s.Roost(ctx, "service", "move", "db") }
 	returnsByItself := func(context.Context, ...string) error { return nil }

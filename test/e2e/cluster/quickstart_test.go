@@ -20,7 +20,7 @@ import (
 // TestQuickStart types the commands of the quick start's cloud, in a directory of its own. The page names the default
 // lab, so no other lab of that name may be up.
 func TestQuickStart(t *testing.T) {
-	s := start(t, "cluster-quickstart")
+	s := start(t, "quickstart/cloud")
 	page, err := os.ReadFile(filepath.Join(s.Fixture.Source, "docs", "start", "quickstart.md"))
 	if err != nil {
 		t.Fatal(err)

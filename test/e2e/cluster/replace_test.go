@@ -16,7 +16,7 @@ import (
 // TestReplace replaces a disk and every host of a site while clients write. A power cut of the active controller
 // interrupts each operation.
 func TestReplace(t *testing.T) {
-	s := start(t, "ceph-replace")
+	s := start(t, "ceph-repair/replace")
 	s.Build("1", "ceph")
 	s.installThree(containers("1"))
 	s.Step("clients write to RBD, CephFS and S3", s.startClients)

@@ -6,19 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"roost/appliance/api"
 )
 
-// TestShutdown shuts down three hosts with Ceph and a database, twice. The second time the active controller fails.
-func TestShutdown(t *testing.T) {
-	s := start(t, "cluster-shutdown")
-	d := &database{site: s}
-	s.Build("1", "postgres")
-	s.installThree(containers("1"))
-	s.Step("PostgreSQL starts on a new volume", d.create)
+// shutdownSteps shut down three hosts with Ceph and a database, twice. The second time the active controller fails.
+func (s *site) shutdownSteps(d *database) {
+	s.T.Helper()
 	insert := func(ctx context.Context) error { return s.await(ctx, func() error { return d.insert(ctx) }) }
 	s.Step("it stores a row", insert)
 	s.Step("the site shuts down", func(ctx context.Context) error { return s.shutDown(ctx, nil) })
@@ -45,11 +40,9 @@ func TestShutdown(t *testing.T) {
 	s.Step("no row is lost", func(ctx context.Context) error { return errors.Join(insert(ctx), d.checkRows(ctx)) })
 }
 
-// TestShutdownOfPods shuts down Kubernetes and Ceph while pods write to volumes.
-func TestShutdownOfPods(t *testing.T) {
-	s := start(t, "cluster-shutdown-pods")
-	s.Build("1", "kubernetes-ceph-ingress")
-	s.startCloud()
+// podShutdownSteps shut down Kubernetes and Ceph while pods write to volumes.
+func (s *site) podShutdownSteps() {
+	s.T.Helper()
 	var before string
 	pods := func(ctx context.Context) (string, error) {
 		return s.kubectl(ctx, "get", "pods", "--selector=app=writer", "--output=jsonpath={.items[*].metadata.uid}")
@@ -70,7 +63,6 @@ func TestShutdownOfPods(t *testing.T) {
 		}
 		return err
 	})
-	s.finish()
 }
 
 // shutDown requests a shutdown, injects a fault unless that is nil, and waits until all machines are off.
@@ -78,7 +70,7 @@ func (s *site) shutDown(ctx context.Context, inject func() error) error {
 	if err := s.Roost(ctx, "site", "shutdown", "--dry-run"); err != nil {
 		return err
 	}
-	began := time.Now()
+	s.shutdownAt = time.Now()
 	err := s.Roost(ctx, "site", "shutdown", "--force", "--timeout", "3m")
 	if err == nil && inject != nil {
 		err = inject()
@@ -98,11 +90,11 @@ func (s *site) shutDown(ctx context.Context, inject func() error) error {
 	if inject != nil {
 		name += ", with a failover"
 	}
-	s.Figure(name, time.Since(began).Round(time.Second).String())
+	s.Figure(name, time.Since(s.shutdownAt).Round(time.Second).String())
 	return err
 }
 
-// returnUnattended powers all hosts on, and demands that no request, lock or fence remains.
+// returnUnattended powers all hosts on, and checks that no request, lock or fence remains.
 func (s *site) returnUnattended(ctx context.Context) error {
 	if err := errors.Join(s.powerOn(ctx, s.hosts...), s.awaitHealthy(ctx)); err != nil {
 		return err
@@ -120,12 +112,13 @@ func (s *site) returnUnattended(ctx context.Context) error {
 	return nil
 }
 
-// checkNoneLate demands that the shutdown reached its last stage without a timeout or a fence.
+// checkNoneLate checks that the shutdown reached its last stage without a timeout or a fence.
 func (s *site) checkNoneLate(ctx context.Context) error {
 	var records []api.Record
 	if err := s.Query(ctx, &records, "audit"); err != nil {
 		return err
 	}
+	records = slices.DeleteFunc(records, func(r api.Record) bool { return r.Time.Before(s.shutdownAt) })
 	for _, r := range records {
 		if r.Action == "fence host" || strings.Contains(r.Detail, "after a timeout") {
 			return fmt.Errorf("the audit log has %s: %s", r.Action, r.Detail)

@@ -17,7 +17,7 @@ import (
 
 // TestCloudUndo updates three hosts to another series of OpenStack: one whose migration fails, and one that is undone.
 func TestCloudUndo(t *testing.T) {
-	s := start(t, "cloud-undo")
+	s := start(t, "cloud-upgrade/undo")
 	s.Build("broken", "cloud-broken")
 	s.Build("2", "cloud-next")
 	s.Step("write a recipe with the previous series", s.writeEarlier)
@@ -166,11 +166,10 @@ func (g *guest) forget(ctx context.Context, late *guest, command []string, flags
 	return g.openstack(ctx, nil, "server delete --wait "+next.name)
 }
 
-// TestCloudRestore restores OpenStack from backups: on one host, on three, and after the loss of its databases.
-func TestCloudRestore(t *testing.T) {
-	s := start(t, "cloud-restore")
-	s.Build("1", "cloud-ceph")
-	s.installCloud()
+// restoreSteps grow a cloud, and restore OpenStack from backups: on one host, on three, and after the loss of its
+// databases. They return the VM that keeps running.
+func (s *site) restoreSteps() *guest {
+	s.T.Helper()
 	var g *guest
 	restore := func(ctx context.Context, name string, meanwhile func() error) error {
 		if err := s.Roost(ctx, "site", "backup", s.Path(name)); err != nil {
@@ -192,10 +191,12 @@ func TestCloudRestore(t *testing.T) {
 		})
 	})
 	s.Step("the cloud grows to three hosts", s.growCloud)
+	s.Step("measure the further controllers", s.measureMemory)
 	s.Step("three hosts: a VM that has migrated since the backup runs once", func(ctx context.Context) error {
 		return restore(ctx, "shared", func() error { return g.migrate(ctx, second) })
 	})
 	s.Step("the volume loses the databases: no empty cloud starts, and a backup brings them back", g.loseDatabases)
+	return g
 }
 
 func (g *guest) loseDatabases(ctx context.Context) error {

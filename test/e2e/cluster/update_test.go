@@ -4,42 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"testing"
 	"time"
-
-	"roost/appliance/api"
 )
-
-// TestUpdate updates three hosts while all clients run.
-func TestUpdate(t *testing.T) {
-	s := start(t, "cluster-update")
-	s.Build("1", "kubernetes-ceph")
-	s.Build("2", "kubernetes-ceph-2")
-	s.Build("jump", "kubernetes-jump")
-	s.startCloud()
-	s.Step("a release that skips versions of Kubernetes is refused before any host downloads it", s.refuseJump)
-	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
-	s.Step("update all hosts: no request to the service fails", s.update)
-	s.finish()
-}
-
-func (s *site) refuseJump(ctx context.Context) error {
-	if err := s.Publish(ctx, "jump"); err != nil {
-		return err
-	}
-	refusal := []string{"kubernetes 1.47 cannot directly follow"}
-	if err := s.Refused(ctx, refusal, "update", "start", s.Digest("jump")); err != nil {
-		return err
-	}
-	var hosts []api.Host
-	err := s.Query(ctx, &hosts, "host", "list")
-	for _, h := range hosts {
-		if h.Software.Wanted != nil || h.Software.Updating() {
-			return fmt.Errorf("the software of %s is %+v", h.Name, h.Software)
-		}
-	}
-	return err
-}
 
 func (s *site) update(ctx context.Context) error {
 	start := time.Now()

@@ -6,22 +6,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"roost/test/e2e"
 )
 
-// TestVolumes moves a volume away from a host whose cable is out, first by Ceph's lock and then after roost host
-// forget. Each time the old writer stays alive, and its cable is restored.
-func TestVolumes(t *testing.T) {
-	s := start(t, "cluster-volumes")
-	s.kubernetes = true
-	s.Build("1", "kubernetes-ceph")
-	s.installThree(containers("1"))
-	s.disableLeases()
+// volumeMoveSteps move a volume away from a host whose cable is out, first by Ceph's lock and then after roost host
+// forget. Leases must be off, so that the old writer still runs when its cable is restored. Two hosts remain.
+func (s *site) volumeMoveSteps() {
+	s.T.Helper()
 	s.Step("a pod on "+first+" writes to a volume", func(ctx context.Context) error {
-		if err := errors.Join(s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "claim.yaml")); err != nil {
+		if err := s.apply(ctx, "claim.yaml"); err != nil {
 			return err
 		}
 		return errors.Join(s.apply(ctx, "pinned.yaml", "HOST", first), s.awaitWriter(ctx, first))

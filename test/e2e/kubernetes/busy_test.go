@@ -31,7 +31,7 @@ var busyTime = flag.Duration("duration", 25*time.Minute, "how long TestBusy keep
 
 // TestBusy keeps Kubernetes busy on three controllers, which are containers, while many simulated hosts report.
 func TestBusy(t *testing.T) {
-	s := start(t, "kubernetes-busy")
+	s := start(t, "endurance/kubernetes")
 	controllers := []string{"controller-0", "controller-1", "controller-2"}
 	s.Build("1", "kubernetes")
 	s.MakeSite(e2e.Containers("1"), "--kubernetes")
@@ -40,12 +40,12 @@ func TestBusy(t *testing.T) {
 	s.Step("each is a node", s.awaitNodes(controllers...))
 	s.Step("each runs an API server", s.awaitServers)
 	s.StartWorkload()
-	s.Step("pods of all nodes answer, as the policy says", s.callEverywhere(len(controllers)))
+	s.Step("the network policy applies to pods on all nodes", s.callEverywhere(len(controllers)))
 	s.Step(fmt.Sprintf("%d simulated hosts report, and Kubernetes is busy for %s", busyHosts, *busyTime),
 		func(ctx context.Context) error { return s.keepBusy(ctx, *busyTime, controllers) })
 }
 
-// keepBusy demands that no host is lost, no daemon restarts, the active controller stays, and memory and store keep to
+// keepBusy checks that no host is lost, no daemon restarts, the active controller stays, and memory and store keep to
 // their budgets.
 func (s *site) keepBusy(ctx context.Context, length time.Duration, controllers []string) error {
 	hosts, err := s.simulation()
@@ -74,21 +74,21 @@ func (s *site) keepBusy(ctx context.Context, length time.Duration, controllers [
 		}
 	}
 	s.Figure("rounds, each with a new set of pods and "+strconv.Itoa(busyObjects)+" objects", strconv.Itoa(rounds))
-	wrong := []error{backedUp()}
+	errs := []error{backedUp()}
 	for _, name := range controllers {
 		m := s.MachineOf(name)
-		wrong = append(wrong, s.CheckNoRestart(ctx, m, start), s.judgePeak(ctx, m))
+		errs = append(errs, s.CheckNoRestart(ctx, m, start), s.checkPeak(ctx, m))
 		size, err := s.Exec(ctx, m, "du -m /var/lib/roost/control/etcd/member/snap/db | cut -f1")
 		s.Figure("store on "+m.Name, size+" MiB")
 		if n, bad := strconv.Atoi(size); err != nil || bad != nil || n > storeQuota/2 {
-			wrong = append(wrong, fmt.Errorf("%s has a store of %q MiB, over half its quota: %w", name, size, err))
+			errs = append(errs, fmt.Errorf("%s has a store of %q MiB, over half its quota: %w", name, size, err))
 		}
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
-// judgePeak judges the most memory that a control plane has had, which includes its hourly backup.
-func (s *site) judgePeak(ctx context.Context, m *lab.Machine) error {
+// checkPeak checks the peak memory of a control plane, which includes its hourly backup.
+func (s *site) checkPeak(ctx context.Context, m *lab.Machine) error {
 	const peak = `awk '/^VmHWM/ {print $2}' /proc/$(systemctl show --value -p MainPID roost-control.service)/status`
 	text, err := s.Exec(ctx, m, peak)
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *site) judgePeak(ctx context.Context, m *lab.Machine) error {
 	}
 	kibibytes, err := strconv.Atoi(text)
 	megabytes := kibibytes << 10 / 1e6
-	s.Figure("most memory of the control plane on "+m.Name, fmt.Sprintf("%d MB", megabytes))
+	s.Figure("peak memory of the control plane on "+m.Name, fmt.Sprintf("%d MB", megabytes))
 	if err == nil && megabytes > busyMemory {
 		err = fmt.Errorf("the control plane on %s has used %d MB, wanted up to %d", m.Name, megabytes, busyMemory)
 	}

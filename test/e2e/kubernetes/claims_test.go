@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,40 +10,78 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/lab"
 	"roost/test/e2e"
 )
 
-// TestClaims brings Kubernetes and Ceph up in a container: claims are answered with images in Ceph, and pods use
-// volumes of both classes through FUSE.
+// TestClaims runs Kubernetes and Ceph in a container. Claims get images in Ceph, and pods use volumes of both classes
+// through FUSE.
 func TestClaims(t *testing.T) {
 	const size = 5 << 30 // sparse
-	s := start(t, "claims")
+	s := start(t, "kubernetes/claims")
 	s.Build("1", "kubernetes-ceph")
-	s.Build("2", "kubernetes-ceph-2")
+	s.Build("2", "kubernetes-ceph-state")
+	s.Build("jump", "kubernetes-jump")
 	s.MakeSingle(lab.Spec{Disks: []int64{size, size, size}, Memory: 6 << 30},
 		s.CephFlags("--kubernetes", "--ceph-files")...)
 	s.BringUp("ceph", "kubernetes")
-	s.Step("csi-sanity checks the driver's part in Ceph", s.judgeDriver)
-	s.Step("a claim is answered with an image in Ceph", s.ClaimVolume)
+	s.Step("csi-sanity checks the driver's part in Ceph", s.runSanity)
+	s.Step("a claim gets an image in Ceph", s.ClaimVolume)
 	s.Step("the image grows with its claim", s.growVolume)
-	s.Step("the image goes with its claim", s.dropVolume)
+	s.Step("the image is deleted with its claim", s.dropVolume)
 	s.sharedSteps()
 	s.Step("a pod writes to its volume", s.writeVolume)
-	s.Step("the volume outlives the driver and roostd", func(ctx context.Context) error {
+	s.Step("the volume survives a restart of the driver and roostd", func(ctx context.Context) error {
 		if _, err := s.Exec(ctx, s.Controller, "systemctl restart volumed.service roostd.service"); err != nil {
 			return err
 		}
 		_, err := s.keeper(ctx, "touch /data/file; sync /data/file")
 		return err
 	})
-	s.Step("what was written last, and not flushed, is there after a shutdown", s.cycleVolume)
-	s.Step("what was flushed is there after a power cut", s.cutVolume)
+	s.Step("unflushed writes survive a shutdown", s.cycleVolume)
+	s.Step("flushed writes survive a power cut", s.cutVolume)
+	s.Step("a release that skips versions of Kubernetes is refused before the download", s.refuseJump)
+	s.Step("write to a directory that release 2 declares with rollback: restore", func(ctx context.Context) error {
+		return s.Script(ctx, s.Controller, "mkdir -p /var/lib/restored; echo 1 >"+restoredFile)
+	})
 	s.restartSteps("ceph", "kubernetes")
+	s.Step("a rollback restores that directory, and keeps the volume", s.rollBackState)
 }
 
-// judgeDriver runs the suite of the Container Storage Interface inside the container, less what needs block devices.
-func (s *site) judgeDriver(ctx context.Context) error {
+const restoredFile = "/var/lib/restored/release"
+
+func (s *site) rollBackState(ctx context.Context) error {
+	const check = "grep -x 1 " + restoredFile
+	if err := s.Script(ctx, s.Controller, check+"; echo 2 >"+restoredFile); err != nil {
+		return err
+	}
+	if err := s.RollBackComponents("ceph", "kubernetes")(ctx); err != nil {
+		return err
+	}
+	return errors.Join(s.Script(ctx, s.Controller, check), s.checkVolume(ctx, "first second third"))
+}
+
+func (s *site) refuseJump(ctx context.Context) error {
+	if err := s.Publish(ctx, "jump"); err != nil {
+		return err
+	}
+	refusal := []string{"kubernetes 1.47 cannot directly follow"}
+	if err := s.Refused(ctx, refusal, "update", "start", s.Digest("jump")); err != nil {
+		return err
+	}
+	var hosts []api.Host
+	err := s.Query(ctx, &hosts, "host", "list")
+	for _, h := range hosts {
+		if h.Software.Wanted != nil || h.Software.Updating() {
+			return fmt.Errorf("the software of %s is %+v", h.Name, h.Software)
+		}
+	}
+	return err
+}
+
+// runSanity runs the controller and identity tests of csi-sanity inside the container.
+func (s *site) runSanity(ctx context.Context) error {
 	program := s.Path("csi-sanity")
 	s.AllowIdle(10 * time.Minute) // the compiler is silent
 	module := filepath.Join(s.Fixture.Source, "test", "tools", "sanity")

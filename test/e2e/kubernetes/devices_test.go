@@ -28,7 +28,7 @@ func slots() []string { return []string{"edu", "igb", "igb"} }
 
 // TestHostDevices binds and releases devices on a host without Kubernetes.
 func TestHostDevices(t *testing.T) {
-	s := &devices{site: start(t, "devices-host"), host: "controller-0"}
+	s := &devices{site: start(t, "devices/host"), host: "controller-0"}
 	s.Virtual = true
 	s.Build("1", "edge-dpdk")
 	s.MakeSite([]e2e.Machine{e2e.VM(lab.Spec{Name: "c1", Slots: slots(), IOMMU: true})})
@@ -51,14 +51,14 @@ func TestHostDevices(t *testing.T) {
 // TestDevices gives virtual functions and an accelerator to a pod. Only its host is emulated: a slow computer cannot
 // emulate the API server too.
 func TestDevices(t *testing.T) {
-	s := &devices{site: start(t, "devices"), host: "worker-0"}
+	s := &devices{site: start(t, "devices/pods"), host: "worker-0"}
 	s.Virtual = true
 	s.Build("1", "kubernetes-dpdk")
 	s.MakeSite([]e2e.Machine{
 		e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", CPUs: 4, Memory: 5 << 30, Slots: slots(), IOMMU: true}),
 	}, "--kubernetes")
 	s.Step("install the first controller", s.InstallController)
-	s.Step("a VM boots from the network, and becomes a worker", s.joinWorker)
+	s.Step("a VM boots from the network, and becomes a worker", s.joinWorker("0-1", "2Mi=128"))
 	s.Step("bad entries are refused", s.refuse)
 	s.Step("the host binds the devices", func(ctx context.Context) error {
 		return s.give(ctx, "vfio-pci, igb vfio-pci vfio-pci, igb", s.edu, s.fast)
@@ -76,16 +76,19 @@ func TestDevices(t *testing.T) {
 	s.Step("testpmd forwards again, with the same addresses", s.forward)
 }
 
-func (s *devices) joinWorker(ctx context.Context) error {
-	if err := s.DiscoverWorker(ctx); err != nil {
+// joinWorker returns the step that installs the worker with platform CPUs and huge pages, and waits for its kubelet.
+func (s *site) joinWorker(cpus, pages string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := s.DiscoverWorker(ctx); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "host", "approve", s.Worker.MAC(), "--personality", "worker", "--as", "worker-0",
+			"--platform-cpus", cpus, "--huge-pages", pages); err != nil {
+			return err
+		}
+		_, err := s.AwaitHost(ctx, "worker-0", e2e.Ready(time.Time{}, "kubernetes"))
 		return err
 	}
-	if err := s.Roost(ctx, "host", "approve", s.Worker.MAC(), "--personality", "worker", "--as", s.host,
-		"--platform-cpus", "0-1", "--huge-pages", "2Mi=128"); err != nil {
-		return err
-	}
-	_, err := s.AwaitHost(ctx, s.host, e2e.Ready(time.Time{}, "kubernetes"))
-	return err
 }
 
 func (s *devices) inventory(ctx context.Context) (*api.Inventory, error) {

@@ -34,7 +34,7 @@ const (
 
 // TestThroughHub reaches a site through its hub with kubectl, OpenSSH and Chromium, by the commands of the manual.
 func TestThroughHub(t *testing.T) {
-	u := &user{site: start(t, "hub-reach"), forwards: map[string]*job{}}
+	u := &user{site: start(t, "hub/reach"), forwards: map[string]*job{}}
 	u.Build("1", "kubernetes")
 	key, err := u.Client(t.Context(), "ssh-keygen -q -t ed25519 -N '' -C ann -f id; cat id.pub")
 	if err != nil {

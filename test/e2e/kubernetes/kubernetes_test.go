@@ -22,7 +22,7 @@ func TestBuild(t *testing.T) { start(t, "kubernetes-build").Build("1", "kubernet
 // TestKubernetes brings Kubernetes up in a container, from its site file alone, and checks it with kubectl. The kernel
 // is the computer's, and pods have no limits of memory and CPU there.
 func TestKubernetes(t *testing.T) {
-	s := start(t, "kubernetes")
+	s := start(t, "kubernetes/single")
 	s.Build("1", "kubernetes")
 	s.MakeSingle(lab.Spec{}, "--kubernetes")
 	s.BringUp("kubernetes")
@@ -37,8 +37,7 @@ func TestKubernetes(t *testing.T) {
 	s.Step("the control plane comes back after a power cut", s.restartKubernetes)
 }
 
-// measureKubernetes tells how long the bring-up took, first roostd start to first pod ready, and what memory it all
-// takes.
+// measureKubernetes records the time from the start of roostd to the first ready pod, and the host's memory.
 func (s *site) measureKubernetes(ctx context.Context) error {
 	took, err := s.TimeToReady(ctx, "kubernetes")
 	if err != nil {
@@ -56,7 +55,7 @@ func (s *site) measureKubernetes(ctx context.Context) error {
 	return nil
 }
 
-// readMetrics demands figures of the node and of a pod. The kubelet has them within half a minute of its start.
+// readMetrics waits for metrics of the node and of a pod.
 func (s *site) readMetrics(ctx context.Context) error {
 	return s.Eventually(ctx, func() error {
 		for _, top := range [][]string{{"top", "node", "--no-headers"}, {"top", "pod", "friend-0", "--no-headers"}} {
@@ -68,7 +67,7 @@ func (s *site) readMetrics(ctx context.Context) error {
 	})
 }
 
-// restartKubernetes pulls the plug and demands the workload and its policy back.
+// restartKubernetes cuts the power, and checks the workload and its policy afterwards.
 func (s *site) restartKubernetes(ctx context.Context) error {
 	if err := s.Controller.PowerOff(); err != nil {
 		return err
@@ -81,7 +80,7 @@ func (s *site) restartKubernetes(ctx context.Context) error {
 	return s.CheckWorkload(ctx)
 }
 
-// crashPods makes a deployment whose pods end again and again, and demands one alarm for all of them.
+// crashPods creates a deployment whose pods keep crashing, and expects one alarm for all of them.
 func (s *site) crashPods(ctx context.Context) error {
 	const kind, entity = "kubernetes-pod-failing", "kubernetes/pod/default/broken"
 	start := time.Now()

@@ -10,10 +10,7 @@ import (
 func TestMain(m *testing.M) { e2e.Main(m) }
 
 // site adds the steps of this area to those of the harness.
-type site struct {
-	*e2e.Site
-	kernel string // of release 1, where another follows
-}
+type site struct{ *e2e.Site }
 
 func start(t *testing.T, scenario string) *site {
 	t.Helper()

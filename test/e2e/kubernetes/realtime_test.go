@@ -6,28 +6,62 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/lab"
 	"roost/test/e2e"
 )
 
-// TestRealtimePods installs Kubernetes with the real-time kernel in a virtual machine, and gives a pod a CPU and huge
-// pages of its own.
-func TestRealtimePods(t *testing.T) {
-	s := start(t, "kubernetes-realtime")
+// TestRealtime divides the CPUs and memory of a VM with the real-time kernel, and gives a pod a CPU and huge pages of
+// its own. The VM is a worker, because one emulated platform CPU is too slow for the API server.
+func TestRealtime(t *testing.T) {
+	s := start(t, "realtime")
 	s.Virtual = true
-	s.Build("1", "kubernetes-realtime-debug")
-	s.MakeSingle(lab.Spec{CPUs: 3, Memory: 5 << 30}, "--kubernetes", "--platform-cpus", "0", "--huge-pages", "2Mi=64")
-	s.BringUp("kubernetes")
-	s.Step("a service answers by its name", s.CheckService)
-	s.Step("a pod has a CPU and huge pages of its own", s.ownProcessor)
-	s.Step("a task in it wakes on time", s.wakeInPod)
+	s.Build("1", "realtime")
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", CPUs: 3, Memory: 5 << 30})},
+		"--kubernetes")
+	s.Step("install the first controller", s.InstallController)
+	s.Step("give the site an SSH key", s.AllowLogin)
+	s.Step("a VM boots from the network, and becomes a worker", s.joinWorker("0", "2Mi=64"))
+	s.Step("its kernel keeps the platform on CPU 0", s.checkPartition)
+	s.Step("a service on the worker responds at its name", func(ctx context.Context) error {
+		if _, err := s.Kubectl(ctx, "", "cordon", "controller-0"); err != nil {
+			return err
+		}
+		return s.CheckService(ctx)
+	})
+	s.Step("a pod has a CPU and huge pages of its own", s.checkExclusiveCPU)
+	s.Step("cyclictest runs in that pod", s.measureLatency)
+}
+
+// checkPartition reads the allocation of CPUs and memory from each place where the kernel has it.
+func (s *site) checkPartition(ctx context.Context) error {
+	bound, err := s.Exec(ctx, s.Worker, `has() { grep -Eqx "$2" $1 || { grep -H . $1 >&2; exit 1; }; }
+		has /proc/version '.* SMP PREEMPT_RT .*'
+		has /sys/kernel/realtime 1
+		has /sys/devices/system/cpu/online 0-2
+		has /sys/fs/cgroup/init.scope/cpuset.cpus.effective 0
+		has /proc/1/status 'Cpus_allowed_list:\s+0'
+		has /sys/fs/cgroup/system.slice/cpuset.cpus.effective 0
+		has /proc/irq/default_smp_affinity '0*1'
+		has /proc/irq/4/smp_affinity_list 0 # the serial port
+		has /sys/devices/virtual/workqueue/cpumask '0*1'
+		has /sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages 64
+		has /proc/meminfo 'HugePages_Total:\s+64'
+		systemd-run --quiet --wait --pipe --slice=workload cat /proc/self/status | cat >/run/workload-status
+		has /run/workload-status 'Cpus_allowed_list:\s+0-2'
+		ls -d /sys/bus/pci/drivers/vfio-pci >&2
+		awk '$0 == "0" {n++} END {print n " of " NR}' /proc/irq/*/smp_affinity_list`)
+	if err == nil {
+		s.Figure("interrupts bound to the platform's CPU", bound)
+	}
+	return err
 }
 
 const allowedProcessors = `sed -n 's/^Cpus_allowed_list:\s*//p' /proc/self/status`
 
-// ownProcessor demands that one pod has a processor that neither the platform nor another pod may use.
-func (s *site) ownProcessor(ctx context.Context) error {
+// checkExclusiveCPU checks that one pod has a CPU that neither the platform nor another pod may use.
+func (s *site) checkExclusiveCPU(ctx context.Context) error {
 	if err := s.Apply(ctx, "control.yaml"); err != nil {
 		return err
 	}
@@ -38,17 +72,19 @@ func (s *site) ownProcessor(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	others, err := s.friend(ctx, allowedProcessors)
-	if err != nil {
+	var others string
+	if err := s.Poll(ctx, 5*time.Second, func() (err error) { // the kubelet updates running pods periodically
+		others, err = s.Kubectl(ctx, "", "exec", "friend-0", "--", "/usr/bin/bash", "-ec", allowedProcessors)
+		if want := map[string]string{"1": "0,2", "2": "0-1"}[own]; err == nil && (others != want || want == "") {
+			err = fmt.Errorf("the pod runs on CPUs %s, other pods on %s: want 1 or 2 for it alone", own, others)
+		}
+		return err
+	}); err != nil {
 		return err
 	}
-	if want := map[string]string{"1": "0,2", "2": "0-1"}[own]; others != want || want == "" {
-		// others may use the platform's too
-		return fmt.Errorf("the pod runs on processors %s, other pods on %s: want 1 or 2 for it alone", own, others)
-	}
-	s.Figure("processors of the platform, the real-time pod, and other pods",
+	s.Figure("CPUs of the platform, the real-time pod, and other pods",
 		strings.Join([]string{"0", own, others}, "; "))
-	// A file there takes its pages from what the machine has set aside.
+	// A file there takes its pages from the host's pool.
 	const free = `sed -n 's/^HugePages_Free:\s*//p' /proc/meminfo`
 	pages, err := s.control(ctx, free+"; fallocate --length 8MiB /huge/file; "+free)
 	if err == nil && pages != "64\n60" {
@@ -57,9 +93,8 @@ func (s *site) ownProcessor(ctx context.Context) error {
 	return err
 }
 
-// wakeInPod measures in the pod. It has to run to its end; how late the task wakes on an emulated processor proves
-// nothing.
-func (s *site) wakeInPod(ctx context.Context) error {
+// measureLatency runs cyclictest in the pod. The result is only recorded, because the CPU is emulated.
+func (s *site) measureLatency(ctx context.Context) error {
 	out, err := s.control(ctx, "cyclictest --mlockall --quiet --threads=1 --priority=80 --interval=10000 --loops=2000")
 	if err != nil {
 		return err
@@ -68,7 +103,7 @@ func (s *site) wakeInPod(ctx context.Context) error {
 	if report == nil {
 		return fmt.Errorf("cyclictest reported no latency: %s", out)
 	}
-	s.Figure("cyclictest in the pod: least, average, worst wake-up latency", strings.Join(report[1:], ", ")+" µs")
+	s.Figure("cyclictest in the pod: minimum, average, maximum wake-up latency", strings.Join(report[1:], ", ")+" µs")
 	return nil
 }
 

@@ -11,13 +11,13 @@ import (
 	"roost/test/e2e"
 )
 
-// restartSteps check that a planned restart lets a pod end in its own way, whoever asks for it, and that the host
-// reports the consequences first. In a container the pod's volume is a directory of the host.
+// restartSteps check that each kind of planned restart terminates a pod gracefully, and that the host reports the
+// impact first.
 func (s *site) restartSteps(components ...string) {
 	s.T.Helper()
-	s.Step("a pod logs how it ends", s.startWitness)
-	s.Step("roost host restart lets it end", s.endsInOrder(func(ctx context.Context) error {
-		if err := s.tellsConsequences(ctx); err != nil {
+	s.Step("a pod logs its termination", s.startWitness)
+	s.Step("roost host restart terminates it gracefully", s.endsInOrder(func(ctx context.Context) error {
+		if err := s.checkImpact(ctx); err != nil {
 			return err
 		}
 		return s.Roost(ctx, "host", "restart", "controller-0", "--wait")
@@ -36,12 +36,12 @@ func (s *site) startWitness(ctx context.Context) error {
 	return err
 }
 
-// tellsConsequences demands of a host that it names what stops with it, and has nothing against it.
-func (s *site) tellsConsequences(ctx context.Context) error {
+// checkImpact checks that the host lists its pods as stopped by a restart, and has no reason to wait.
+func (s *site) checkImpact(ctx context.Context) error {
 	_, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
 		if h.Stop == nil || len(h.Stop.Wait) > 0 || !strings.Contains(strings.Join(h.Stop.Stops, " "),
 			"pods on this host") {
-			return fmt.Errorf("of a restart it says %+v", h.Stop)
+			return fmt.Errorf("its restart impact is %+v", h.Stop)
 		}
 		return nil
 	})
@@ -51,7 +51,8 @@ func (s *site) tellsConsequences(ctx context.Context) error {
 	return s.Roost(ctx, "host", "restart", "controller-0", "--dry-run")
 }
 
-// endsInOrder restarts the one host in some way, and demands that the witness saw all of its end, and runs again.
+// endsInOrder returns the step that restarts the host. The pod must log each stage of its termination, and start
+// again.
 func (s *site) endsInOrder(restart func(context.Context) error, components ...string) func(context.Context) error {
 	const log = "/var/lib/judge/log"
 	return func(ctx context.Context) error {
@@ -75,11 +76,12 @@ func (s *site) endsInOrder(restart func(context.Context) error, components ...st
 		if err != nil {
 			return err
 		}
-		s.Figure("from the order to components ready again", e2e.Since(start))
+		s.Figure("from the request to components ready again", e2e.Since(start))
 		if _, err := s.Kubectl(ctx, "", "rollout", "status", "statefulset/witness", e2e.KubectlTimeout); err != nil {
 			return err
 		}
-		text, err := s.Exec(ctx, s.Controller, "cat "+log)
+		// The status of the pod may still be that of the last boot.
+		text, err := s.Exec(ctx, s.Controller, "until grep -q start "+log+"; do sleep 1; done; cat "+log)
 		if err != nil {
 			return err
 		}
@@ -100,7 +102,7 @@ func (s *site) endsInOrder(restart func(context.Context) error, components ...st
 	}
 }
 
-// storeLast demands that the API server of Kubernetes ended before the site's store, for which it waits else.
+// storeLast checks that the API server stopped before the store, which it depends on.
 func (s *site) storeLast(ctx context.Context, since time.Time) error {
 	const units = "--unit kube-apiserver.service --unit roost-control.service"
 	text, err := s.Exec(
@@ -119,13 +121,12 @@ func (s *site) storeLast(ctx context.Context, since time.Time) error {
 	return nil
 }
 
-// noFlags demands that no disk of Ceph has flags, where there is Ceph: a release before this one would not take them
-// away.
+// noFlags checks that no OSD has noout, which an earlier release would not remove.
 func (s *site) noFlags(ctx context.Context) error {
 	out, err := s.Exec(ctx, s.Controller,
 		"command -v ceph >/dev/null || exit 0; ceph osd dump | grep -c noout || true")
 	if err == nil && out != "" && out != "0" {
-		err = fmt.Errorf("%s lines of the OSD map still say noout", out)
+		err = fmt.Errorf("%s lines of the OSD map still have noout", out)
 	}
 	return err
 }

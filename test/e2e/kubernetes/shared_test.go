@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"testing"
 
 	"roost/test/e2e"
 )
@@ -13,17 +12,8 @@ import (
 func (s *site) sharedSteps() {
 	s.T.Helper()
 	s.Step("two pods write to one file", s.shareVolume)
-	s.Step("the volume grows while both have it", s.growShared)
-	s.Step("the volume goes with its claim, and all that was in it", s.dropShared)
-}
-
-// TestSharedVolume has two pods share a volume through the kernel's client of Ceph, in a virtual machine.
-func TestSharedVolume(t *testing.T) {
-	s := start(t, "volumes-shared")
-	s.Virtual = true
-	s.Build("1", "kubernetes-ceph")
-	s.installEncrypted(1, "--ceph-files")
-	s.sharedSteps()
+	s.Step("the volume grows while both use it", s.growShared)
+	s.Step("the volume and its files are deleted with the claim", s.dropShared)
 }
 
 // writer runs a shell command in one of the two pods that have the volume.
@@ -31,8 +21,7 @@ func (s *site) writer(ctx context.Context, n int, script string) (string, error)
 	return s.Kubectl(ctx, "", "exec", fmt.Sprintf("writer-%d", n), "--", "/usr/bin/bash", "-ec", script)
 }
 
-// shareVolume has each pod add a line, and read those of both. The driver restarts in between: in a container, where
-// the test may tell it to.
+// shareVolume has each pod append a line and read both lines. The driver restarts between the writes.
 func (s *site) shareVolume(ctx context.Context) error {
 	if err := s.Apply(ctx, "shared.yaml"); err != nil {
 		return err
@@ -43,10 +32,8 @@ func (s *site) shareVolume(ctx context.Context) error {
 	if _, err := s.writer(ctx, 0, "echo first >>/data/file"); err != nil {
 		return err
 	}
-	if !s.Virtual {
-		if _, err := s.Exec(ctx, s.Controller, "systemctl restart volumed.service"); err != nil {
-			return err
-		}
+	if _, err := s.Exec(ctx, s.Controller, "systemctl restart volumed.service"); err != nil {
+		return err
 	}
 	if _, err := s.writer(ctx, 1, "echo second >>/data/file"); err != nil {
 		return err
@@ -59,7 +46,7 @@ func (s *site) shareVolume(ctx context.Context) error {
 	return nil
 }
 
-// growShared demands the new size of the volume in a pod that has had it since before.
+// growShared checks that a running pod sees the new size of its volume.
 func (s *site) growShared(ctx context.Context) error {
 	const larger = `{"spec":{"resources":{"requests":{"storage":"128Mi"}}}}`
 	if _, err := s.Kubectl(ctx, "", "patch", "pvc", "shared", "--patch", larger); err != nil {
@@ -77,8 +64,7 @@ func (s *site) growShared(ctx context.Context) error {
 	return err
 }
 
-// dropShared deletes claim and pods, and looks into the file system as the operator. Ceph removes files in the
-// background.
+// dropShared deletes the claim and the pods, and waits until their files are gone from CephFS.
 func (s *site) dropShared(ctx context.Context) error {
 	if _, err := s.Kubectl(ctx, "", "delete", "statefulset/writer", "pvc/shared", e2e.KubectlTimeout); err != nil {
 		return err

@@ -30,11 +30,11 @@ func TestUpgrade(t *testing.T) {
 		s.withoutRestart(s.GrowToThree, "controller-0", "worker-0"))
 	s.Step("every host is a node", s.awaitNodes(all...))
 	s.Step("every controller runs an API server", s.awaitServers)
-	s.Step("pods of all nodes answer, as the policy says", s.callEverywhere(len(all)))
+	s.Step("the network policy applies to pods on all nodes", s.callEverywhere(len(all)))
 	s.Step("Kubernetes survives a handover, and the loss of the active controller", s.moveAround)
 }
 
-// awaitNodes returns a phase that waits until Kubernetes is ready on these hosts.
+// awaitNodes returns a step that waits until Kubernetes is ready on these hosts.
 func (s *site) awaitNodes(hosts ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, name := range hosts {
@@ -57,7 +57,7 @@ func (s *site) awaitServers(ctx context.Context) error {
 	})
 }
 
-// withoutRestart returns a phase during which these hosts must keep running, and their pods too.
+// withoutRestart returns a step during which these hosts must keep running, and their pods too.
 func (s *site) withoutRestart(run func(context.Context) error, hosts ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if err := errors.Join(s.awaitNodes(hosts...)(ctx), s.CheckWorkload(ctx)); err != nil {
@@ -89,7 +89,7 @@ func (s *site) withoutRestart(run func(context.Context) error, hosts ...string) 
 	}
 }
 
-// callEverywhere returns a phase that has both clients call a pod on each of so many nodes.
+// callEverywhere returns a step that has both clients call a pod on each node.
 func (s *site) callEverywhere(nodes int) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if err := s.Apply(ctx, "everywhere.yaml"); err != nil {
@@ -109,7 +109,7 @@ func (s *site) callEverywhere(nodes int) func(context.Context) error {
 			}
 			_, err := s.CallPort(ctx, "stranger", pod, 8080)
 			if err == nil || !strings.Contains(err.Error(), "exit code 124") {
-				return fmt.Errorf("the stranger is not held off from %s: %w", pod, err)
+				return fmt.Errorf("the stranger is not blocked from %s: %w", pod, err)
 			}
 		}
 		return nil
@@ -135,8 +135,8 @@ func (s *site) moveAround(ctx context.Context) error {
 	return err
 }
 
-// changeCluster notes how long it takes until Kubernetes accepts a change. A request that was on its way to a lost
-// leader ends with an error, so it asks until one goes through.
+// changeCluster records how long it takes until Kubernetes accepts a change. A request that was on its way to a lost
+// leader ends with an error, so it retries.
 func (s *site) changeCluster(ctx context.Context, after string) error {
 	start := time.Now()
 	err := s.Eventually(ctx, func() error {

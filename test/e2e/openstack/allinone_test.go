@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
 )
 
@@ -15,25 +16,30 @@ func TestAllInOne(t *testing.T) {
 	s := start(t, "all-in-one")
 	s.Build("1", "all-in-one")
 	s.Build("2", "all-in-one-2")
-	s.MakeSingle(threeDisks(), s.CephFlags("--personality", "all-in-one", "--kubernetes", "--openstack")...)
-	s.BringUp(wholeCloud()...)
+	const size = 10 << 30 // sparse
+	s.MakeSingle(lab.Spec{Disks: []int64{size, size, size}, ExtraNICs: 1},
+		s.CephFlags("--personality", "all-in-one", "--kubernetes", "--openstack")...)
+	s.BringUp(allComponents()...)
 	s.Step("measure it", s.measureAll)
 	s.StartWorkload()
-	s.Step("a claim is answered with an image in Ceph", s.ClaimVolume)
-	s.startStored()
+	s.Step("a claim gets an image in Ceph", s.ClaimVolume)
+	s.guestSteps()
+	deleteStorage := s.storageSteps()
 	s.Step("pods and the virtual machine are back after a power cut", s.restartAll)
-	s.Step("all components come back on release 2", s.UpdateComponents(wholeCloud()...))
-	s.Step("pods and the virtual machine, too", s.useAll(3))
-	s.Step("release 2 makes a network and a secret", s.markSecond)
-	s.Step("all components come back on release 1", s.RollBackComponents(wholeCloud()...))
-	s.Step("pods and the virtual machine, too", s.useAll(4))
-	s.Step("OpenStack, Kubernetes and Ceph kept their data", s.seeSecond)
+	s.Step("the volumes are intact, and can be cloned", s.checkVolumes)
+	s.Step("deleted images and volumes are gone from Ceph", deleteStorage)
+	s.Step("all components come back on release 2", s.UpdateComponents(allComponents()...))
+	s.Step("pods and the virtual machine run again", s.useAll(3))
+	s.Step("release 2 creates a network and a secret", s.createOnSecond)
+	s.Step("all components come back on release 1", s.RollBackComponents(allComponents()...))
+	s.Step("pods and the virtual machine run again", s.useAll(4))
+	s.Step("OpenStack, Kubernetes and Ceph kept their data", s.checkCreated)
 }
 
-func wholeCloud() []string { return append(cloudComponents(), "ceph", "kubernetes") }
+func allComponents() []string { return append(cloudComponents(), "ceph", "kubernetes") }
 
 func (s *site) measureAll(ctx context.Context) error {
-	for _, name := range wholeCloud() {
+	for _, name := range allComponents() {
 		took, err := s.TimeToReady(ctx, name)
 		if err != nil {
 			return err
@@ -48,20 +54,20 @@ func (s *site) measureAll(ctx context.Context) error {
 	return s.CheckCeph(ctx)
 }
 
-// restartAll pulls the plug and demands all as it was: the virtual machine's volume counts its starts.
+// restartAll cuts the power, and checks that all workloads return.
 func (s *site) restartAll(ctx context.Context) error {
 	if err := s.Controller.PowerOff(); err != nil {
 		return err
 	}
-	start, err := s.PowerOnComponents(ctx, wholeCloud()...)
+	start, err := s.PowerOnComponents(ctx, allComponents()...)
 	if err != nil {
 		return err
 	}
-	s.Figure("power on to all of it ready again", e2e.Since(start))
+	s.Figure("power on to all components ready again", e2e.Since(start))
 	return s.useAll(2)(ctx)
 }
 
-// useAll demands claims, pods and the virtual machine, in its n-th start.
+// useAll returns the step that checks claims, pods and the virtual machine, whose volume must have counted n boots.
 func (s *site) useAll(n int) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if err := s.forgetCloud(); err != nil {
@@ -71,18 +77,19 @@ func (s *site) useAll(n int) func(context.Context) error {
 		if err == nil && out != "Bound Bound" {
 			err = fmt.Errorf("claims are %q", out)
 		}
-		return errors.Join(err, s.CheckWorkload(ctx), s.reachGuest("stored", n)(ctx))
+		return errors.Join(err, s.CheckWorkload(ctx), s.reachGuest("stored", n)(ctx),
+			s.reachOutside("stored", n)(ctx))
 	}
 }
 
-// markSecond makes something in each store while release 2 runs.
-func (s *site) markSecond(ctx context.Context) error {
+// createOnSecond creates an object in Kubernetes and in OpenStack while release 2 runs.
+func (s *site) createOnSecond(ctx context.Context) error {
 	_, err := s.Kubectl(ctx, "", "create", "secret", "generic", "of-release-2")
 	return errors.Join(err, s.openstack(ctx, nil, "network", "create", "of-release-2"))
 }
 
-// seeSecond demands what release 2 made, because no schema has changed.
-func (s *site) seeSecond(ctx context.Context) error {
+// checkCreated checks that the rollback has kept those objects, because no schema has changed.
+func (s *site) checkCreated(ctx context.Context) error {
 	_, err := s.Kubectl(ctx, "", "get", "secret", "of-release-2")
 	return errors.Join(err, s.openstack(ctx, nil, "network", "show", "of-release-2"), s.CheckCeph(ctx))
 }

@@ -4,74 +4,31 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
-	"testing"
 	"time"
 
 	"roost/appliance/lab"
+	"roost/appliance/spec"
 	"roost/test/e2e"
 )
 
-// activeTarget is a figure of an idle computer; it is reported, not demanded.
+// activeTarget is a figure of an idle computer; it is reported, not asserted.
 const activeTarget = "target 180 s"
 
-// TestCompute brings all of OpenStack up in a container and starts a virtual machine in it, which reports what it got.
-// That machine is emulated, and Open vSwitch switches in its daemon: this computer may have neither KVM nor that
-// module.
-func TestCompute(t *testing.T) {
-	s := start(t, "openstack-compute")
-	s.Build("1", "cloud")
-	s.MakeSingle(lab.Spec{ExtraNICs: 1}, "--openstack", "--personality", "all-in-one")
-	s.BringUp(cloudComponents()...)
-	s.Step("measure it", s.measureCloud)
-	s.Step("a virtual machine starts", s.startGuest("first"))
-	s.Step("it has an address and its name, and is reached", s.reachGuest("first", 1))
-	s.Step("its screen is seen", s.seeScreen)
-	s.Step("the configuration adds a physical network on the second NIC, and a router", s.openOutside("first"))
-	s.Step("the virtual machine is reached from outside of the host", s.reachOutside("first", 1))
-	s.Step("all is back after a power cut, the virtual machine too", s.restartCloud("first"))
-	s.Step("it is reached from outside again", s.reachOutside("first", 2))
-}
-
-// TestComputeVolumes does the same with a virtual machine whose disk is a volume in Ceph on the same host.
-func TestComputeVolumes(t *testing.T) {
-	s := start(t, "openstack-volumes")
-	s.Build("1", "cloud-ceph")
-	s.MakeSingle(threeDisks(), s.CephFlags("--openstack", "--personality", "all-in-one")...)
-	s.BringUp(append(cloudComponents(), "ceph")...)
-	s.Step("measure it", s.measureCloud)
-	s.startStored()
-	s.Step("all is back after a power cut, the virtual machine too", s.restartCloud("stored"))
-}
-
-// startStored are the steps that start the virtual machine stored from a volume in Ceph.
-func (s *site) startStored() {
+// guestSteps start the virtual machine "stored" from a volume in Ceph, and connect it to the lab's network.
+func (s *site) guestSteps() {
 	s.T.Helper()
 	s.Step("a virtual machine starts from a volume", s.startGuest("stored", "--boot-from-volume", "1"))
-	s.Step("it has an address and its name, and is reached", s.reachGuest("stored", 1))
-	s.Step("its volume is in Ceph", s.seeVolume)
+	s.Step("it has an address and its name, and responds", s.reachGuest("stored", 1))
+	s.Step("its volume is in Ceph", s.checkBootVolume)
+	s.Step("its VNC console responds", s.checkVNC)
+	s.Step("the configuration adds a physical network on the second NIC, and a router", s.openOutside("stored"))
+	s.Step("the virtual machine responds at a floating IP", s.reachOutside("stored", 1))
 }
 
 func cloudComponents() []string { return []string{"openstack-controller", "openstack-compute"} }
 
-func (s *site) measureCloud(ctx context.Context) error {
-	for _, name := range cloudComponents() {
-		took, err := s.TimeToReady(ctx, name)
-		if err != nil {
-			return err
-		}
-		s.Figure("roostd start to "+name+" ready, from nothing", took.String())
-	}
-	used, err := s.HostMemory(ctx)
-	if err != nil {
-		return err
-	}
-	s.Figure("memory of the host, proportional, before any virtual machine", fmt.Sprintf("%d MiB", used))
-	return nil
-}
-
-// prepareGuest gives the cloud what a virtual machine needs.
+// prepareGuest creates the image, the network and the security group of a virtual machine.
 func (s *site) prepareGuest(ctx context.Context) error {
 	kernel, initrd, err := s.Guest(ctx)
 	if err != nil {
@@ -117,12 +74,12 @@ func (s *site) startGuest(name string, more ...string) func(context.Context) err
 		if err := s.openstack(ctx, nil, args...); err != nil {
 			return err
 		}
-		return s.noteActive(ctx, name)
+		return s.checkActive(ctx, name)
 	}
 }
 
-// noteActive demands a virtual machine that runs, and tells since when.
-func (s *site) noteActive(ctx context.Context, name string) error {
+// checkActive checks that a virtual machine is active, and records when it started.
+func (s *site) checkActive(ctx context.Context, name string) error {
 	var server struct {
 		Status   string `json:"status"`
 		Launched string `json:"OS-SRV-USG:launched_at"` // UTC
@@ -146,37 +103,41 @@ func (s *site) noteActive(ctx context.Context, name string) error {
 	return nil
 }
 
-// reachGuest demands of the virtual machine that it says on its console who it is, and says the same over the network,
-// from where the metadata service is in it: what a host without a physical network has in it itself.
+// reachGuest returns the step that compares the identity on the guest's console with its HTTP response. The request
+// comes from the namespace of the metadata service, which needs no physical network.
 func (s *site) reachGuest(name string, start int) func(context.Context) error {
 	return func(ctx context.Context) error {
 		begin := time.Now()
-		says, err := s.heardGuest(ctx, name, start)
+		identity, err := s.awaitIdentity(ctx, name, start)
 		if err != nil {
 			return err
 		}
-		s.Figure(fmt.Sprintf("until it speaks on its console, start %d", start), e2e.Since(begin))
+		s.Figure(fmt.Sprintf("until it prints its identity, start %d", start), e2e.Since(begin))
 		var network struct{ ID string }
 		if err := s.openstack(ctx, &network, "network", "show", "inner"); err != nil {
 			return err
 		}
-		_, address, _ := strings.Cut(says, " at ")
+		_, address, _ := strings.Cut(identity, " at ")
 		address, _, _ = strings.Cut(address, ",")
 		const get = `import sys, urllib.request; print(urllib.request.urlopen("http://" + sys.argv[1] + "/", timeout=30).read().decode().strip())`
 		out, err := s.Exec(ctx, s.Controller, fmt.Sprintf("ip netns exec ovnmeta-%s python3 -c '%s' %s",
 			network.ID, get, address))
-		if err == nil && out != says {
-			err = fmt.Errorf("over the network it says %q, on its console %q", out, says)
+		if err == nil && out != identity {
+			err = fmt.Errorf("over the network it responds with %q, on its console %q", out, identity)
 		}
 		return err
 	}
 }
 
-// openOutside has the site document give the cloud some addresses of the lab's network, which the second network card
-// is in too, and the virtual machine one of them.
+// openOutside returns the step that declares an external network on the second NIC, and gives the virtual machine a
+// floating IP in it.
 func (s *site) openOutside(name string) func(context.Context) error {
 	return func(ctx context.Context) error {
-		start := time.Now()
+		if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { // both NICs are on one switch
+			c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
+		}); err != nil {
+			return err
+		}
 		desired := fmt.Sprintf(`{
 			"physical": {"plant": %q},
 			"networks": {
@@ -188,7 +149,11 @@ func (s *site) openOutside(name string) func(context.Context) error {
 		if err := s.configureOpenStack(ctx, desired); err != nil {
 			return err
 		}
-		if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(start, cloudComponents()...)); err != nil {
+		hasRouter := func() error { return s.openstack(ctx, nil, "router", "show", "edge") }
+		if err := s.Eventually(ctx, hasRouter); err != nil {
+			return err
+		}
+		if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, cloudComponents()...)); err != nil {
 			return err
 		}
 		var floating struct {
@@ -203,8 +168,7 @@ func (s *site) openOutside(name string) func(context.Context) error {
 	}
 }
 
-// reachOutside demands of the virtual machine that it says over its floating address who it is, to a client in the
-// lab's network.
+// reachOutside returns the step that requests the guest's identity at its floating IP, from the lab's network.
 func (s *site) reachOutside(name string, start int) func(context.Context) error {
 	return func(ctx context.Context) error {
 		var floating []struct {
@@ -214,21 +178,21 @@ func (s *site) reachOutside(name string, start int) func(context.Context) error 
 			return fmt.Errorf("floating addresses are %v: %w", floating, err)
 		}
 		begin := time.Now()
-		says, err := s.Client(ctx, "curl --silent --show-error --fail --max-time 5 --retry 60 --retry-delay 1 --retry-all-errors http://"+floating[0].Address+"/")
+		identity, err := s.Client(ctx, "curl --silent --show-error --fail --max-time 5 --retry 60 --retry-delay 1 --retry-all-errors http://"+floating[0].Address+"/")
 		if err != nil {
 			return err
 		}
-		s.Figure("until it answers at "+floating[0].Address, e2e.Since(begin))
-		if !strings.HasPrefix(says, name+" at 192.168.7.") ||
-			!strings.HasSuffix(says, fmt.Sprintf(", start %d", start)) {
-			return fmt.Errorf("at %s it says %q", floating[0].Address, says)
+		s.Figure("until it responds at "+floating[0].Address, e2e.Since(begin))
+		if !strings.HasPrefix(identity, name+" at 192.168.7.") ||
+			!strings.HasSuffix(identity, fmt.Sprintf(", start %d", start)) {
+			return fmt.Errorf("at %s it responds with %q", floating[0].Address, identity)
 		}
 		return nil
 	}
 }
 
-// heardGuest waits until the virtual machine prints on its console who it is.
-func (s *site) heardGuest(ctx context.Context, name string, start int) (line string, err error) {
+// awaitIdentity waits until the virtual machine prints its name, address and boot count on its console.
+func (s *site) awaitIdentity(ctx context.Context, name string, start int) (line string, err error) {
 	err = s.Eventually(ctx, func() error {
 		log, err := s.openstackText(ctx, "console", "log", "show", name)
 		if err != nil {
@@ -239,16 +203,16 @@ func (s *site) heardGuest(ctx context.Context, name string, start int) (line str
 		line = strings.TrimSpace(line)
 		if !strings.HasPrefix(line, name+" at 192.168.7.") ||
 			!strings.HasSuffix(line, fmt.Sprintf(", start %d", start)) {
-			return fmt.Errorf("it does not print who it is; the end of its console is %q", log[max(0, len(log)-2000):])
+			return fmt.Errorf("it has printed no identity; its console ends with %q", log[max(0, len(log)-2000):])
 		}
 		return nil
 	})
 	return line, err
 }
 
-func (s *site) seeScreen(ctx context.Context) error {
+func (s *site) checkVNC(ctx context.Context) error {
 	var console struct{ URL string }
-	if err := s.openstack(ctx, &console, "console", "url", "show", "--novnc", "first"); err != nil {
+	if err := s.openstack(ctx, &console, "console", "url", "show", "--novnc", "stored"); err != nil {
 		return err
 	}
 	cmd, err := s.Controller.Command(ctx, "python3", "-c", e2e.ScreenVisit, console.URL, e2e.ClientDir+"/ca.crt")
@@ -256,36 +220,17 @@ func (s *site) seeScreen(ctx context.Context) error {
 		return err
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("no screen at %s: %w: %s", console.URL, err, out)
+		return fmt.Errorf("no VNC server at %s: %w: %s", console.URL, err, out)
 	}
 	return nil
 }
 
-// seeVolume demands that what the virtual machine wrote to its disk is at the head of an image in Ceph: how often it
-// started.
-func (s *site) seeVolume(ctx context.Context) error {
+// checkBootVolume checks that the only volume in Ceph begins with the guest's boot count.
+func (s *site) checkBootVolume(ctx context.Context) error {
 	out, err := s.Exec(ctx, s.Controller,
 		`for v in $(rbd ls cinder); do rbd export --no-progress cinder/$v - | head -c 8 | od -An -tu8 --endian=big; done`)
 	if err == nil && out != "1" {
 		err = fmt.Errorf("volumes in Ceph begin with %q, want one with the first start", out)
 	}
 	return err
-}
-
-// restartCloud pulls the plug and demands all back: the virtual machine with its disk, which counts its starts.
-func (s *site) restartCloud(name string) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if err := s.Controller.PowerOff(); err != nil {
-			return err
-		}
-		start, err := s.PowerOnComponents(ctx, cloudComponents()...)
-		if err != nil {
-			return err
-		}
-		s.Figure("power on to control plane and virtual machines ready again ("+apisBackTarget+")", e2e.Since(start))
-		if err := os.RemoveAll(s.Path("cloud")); err != nil { // what the container had of it is gone
-			return err
-		}
-		return s.reachGuest(name, 2)(ctx)
-	}
 }

@@ -14,22 +14,21 @@ import (
 	"roost/test/e2e"
 )
 
-// configureOpenStack changes what the site document wants in the cloud, in the form that people write, and waits until
-// it is so.
+// configureOpenStack replaces the site's OpenStack settings with JSON text, and waits until they are applied.
 func (s *site) configureOpenStack(ctx context.Context, text string) error {
 	start := time.Now()
 	desired := &spec.OpenStack{}
 	if err := json.Unmarshal([]byte(text), desired); err != nil {
 		return err
 	}
-	if err := s.ChangeHost(ctx, "controller-0", func(c *spec.Config) { c.OpenStack = desired }); err != nil {
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.OpenStack = desired }); err != nil {
 		return err
 	}
 	_, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(start, "openstack-controller"))
 	return err
 }
 
-// What a document may want. The image is a file of the controller.
+// cloudSettings declares one object of each type. The image is a file of the controller.
 const cloudSettings = `{
 	"projects": {"declared": {"cores": %d, "instances": 5, "key-pairs": 7, "networks": 3, "secgroup-rules": -1, "volumes": 4}},
 	"flavors":  {"declared": {"cpus": 2, "memory": %d, "disk": 3}},
@@ -37,7 +36,7 @@ const cloudSettings = `{
 	"images":   {"declared": {"url": "file://` + e2e.ClientDir + `/declared", "sha256": "%s", "format": "raw"}}
 }`
 
-// declareCloud has the document want a project with quotas, a flavor, a network and an image, and then others of each.
+// declareCloud declares a project with quotas, a flavor, a network and an image, and then changes them.
 func (s *site) declareCloud(ctx context.Context) error {
 	before := ""
 	for n, cores := range []int{11, 13} {
@@ -59,15 +58,15 @@ func (s *site) declareCloud(ctx context.Context) error {
 			return fmt.Errorf("the declared image is still %s", before)
 		}
 		before = image.ID
-		if err := s.cloudIs(ctx, cores, 300+n, 3000000+n, sum); err != nil {
+		if err := s.checkDeclared(ctx, cores, 300+n, 3000000+n, sum); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// cloudIs asks the stock client for what the document wants.
-func (s *site) cloudIs(ctx context.Context, cores, memory, size int, sum string) error {
+// checkDeclared compares the declared objects with the output of the stock client.
+func (s *site) checkDeclared(ctx context.Context, cores, memory, size int, sum string) error {
 	var quotas []struct {
 		Resource string
 		Limit    int
@@ -79,7 +78,7 @@ func (s *site) cloudIs(ctx context.Context, cores, memory, size int, sum string)
 	for _, q := range quotas {
 		have[q.Resource] = float64(q.Limit)
 	}
-	err := holds(have, map[string]any{"cores": cores, "instances": 5, "key-pairs": 7, "networks": 3,
+	err := compareFields(have, map[string]any{"cores": cores, "instances": 5, "key-pairs": 7, "networks": 3,
 		"secgroup-rules": -1, "volumes": 4})
 	if err != nil {
 		return fmt.Errorf("quotas: %w", err)
@@ -102,7 +101,7 @@ func (s *site) cloudIs(ctx context.Context, cores, memory, size int, sum string)
 		if err := s.openstack(ctx, &have, noun.name, "show", "declared"); err != nil {
 			return err
 		}
-		if err := holds(have, noun.want); err != nil {
+		if err := compareFields(have, noun.want); err != nil {
 			return fmt.Errorf("%s: %w", noun.name, err)
 		}
 	}
@@ -115,8 +114,8 @@ func (s *site) cloudIs(ctx context.Context, cores, memory, size int, sum string)
 	return err
 }
 
-// holds compares what the stock client says, less what is not asked for.
-func holds(have, want map[string]any) error {
+// compareFields compares the fields that want has.
+func compareFields(have, want map[string]any) error {
 	var wrong []string
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		got, err := json.Marshal(have[name]) // numbers of either kind look alike
@@ -152,7 +151,7 @@ func (s *site) refuseVolume(ctx context.Context) error {
 		return err
 	}
 	if len(messages) == 0 || !strings.Contains(messages[0].Message, "Could not find any available weighted backend") {
-		return fmt.Errorf("cinder says %+v", messages)
+		return fmt.Errorf("cinder reports %+v", messages)
 	}
 	return s.openstack(ctx, nil, "volume", "delete", "none")
 }

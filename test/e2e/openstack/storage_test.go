@@ -5,36 +5,38 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"testing"
 	"time"
 
-	"roost/appliance/lab"
 	"roost/test/e2e"
 )
 
-// TestStorage brings OpenStack and Ceph up in one container. The stock clients of both must find images and volumes in
-// Ceph. No virtual machine uses a volume.
-func TestStorage(t *testing.T) {
-	s := start(t, "openstack-ceph")
-	s.Build("1", "openstack-ceph")
-	s.MakeSingle(threeDisks(), s.CephFlags("--openstack")...)
-	s.BringUp("ceph", "openstack-controller")
-	s.Step("measure it", s.measureOpenStack)
-	s.Step("an image is kept in Ceph", s.storeImage)
+// storageSteps create images and volumes beside those of the virtual machine, and check them in Ceph. They return the
+// step that deletes them again, after [site.checkVolumes].
+func (s *site) storageSteps() func(context.Context) error {
+	s.T.Helper()
+	const listPools = "for pool in cinder glance; do rbd ls $pool; rbd trash ls $pool; done"
+	var before string
+	s.Step("an image is stored in Ceph", func(ctx context.Context) (err error) {
+		before, err = s.Exec(ctx, s.Controller, listPools)
+		return errors.Join(err, s.storeImage(ctx))
+	})
 	s.Step("a volume is its clone", s.cloneVolume)
-	s.Step("a volume of an image of another format has its contents", s.convertVolume)
-	s.Step("an image that has a clone stays", s.keepImage)
-	s.Step("the volumes are there after a power cut", s.cutCloud)
-	s.Step("what is deleted is gone from Ceph", s.clearCloud)
+	s.Step("a volume of a qcow2 image has its contents", s.convertVolume)
+	s.Step("an image that has a clone cannot be deleted", s.keepImage)
+	return func(ctx context.Context) error {
+		if err := s.deleteStorage(ctx); err != nil {
+			return err
+		}
+		after, err := s.Exec(ctx, s.Controller, listPools)
+		if err == nil && after != before {
+			err = fmt.Errorf("the pools have %q, want %q", after, before)
+		}
+		return err
+	}
 }
 
-func threeDisks() lab.Spec {
-	const size = 10 << 30 // sparse
-	return lab.Spec{Disks: []int64{size, size, size}}
-}
-
-// imageFile is where the judge has what the image is made of; its power may go.
-const imageFile = "/var/lib/judge.raw"
+// imageFile is the source of the image. It survives a power cut.
+const imageFile = "/var/lib/image.raw"
 
 func (s *site) storeImage(ctx context.Context) error {
 	if _, err := s.Exec(ctx, s.Controller, "head -c 134217728 /dev/urandom >"+imageFile); err != nil {
@@ -50,26 +52,16 @@ func (s *site) storeImage(ctx context.Context) error {
 	if err := s.openstack(ctx, &image, "image", "show", "clone"); err != nil {
 		return err
 	}
-	names, err := s.pooled(ctx, "glance")
-	if err == nil && (len(names) != 1 || names[0] != image.ID) {
-		err = fmt.Errorf("glance's pool holds %q, want image %s", names, image.ID)
-	}
-	return err
+	return s.Script(ctx, s.Controller, "rbd info glance/"+image.ID)
 }
 
-// pooled asks Ceph, as its administrator, for what is in a pool.
-func (s *site) pooled(ctx context.Context, pool string) ([]string, error) {
-	out, err := s.Exec(ctx, s.Controller, "rbd ls "+pool)
-	return strings.Fields(out), err
-}
-
-// volume is what the stock client says of one.
+// volume is the output of openstack volume show.
 type volume struct {
 	ID, Status, Type string
 	Size             int
 }
 
-// awaitVolume asks for a volume until cinder has done what it was asked to.
+// awaitVolume polls a volume until it has a status, or has failed.
 func (s *site) awaitVolume(ctx context.Context, name, status string) (*volume, error) {
 	for last := ""; ; {
 		v := &volume{}
@@ -110,7 +102,7 @@ func (s *site) cloneVolume(ctx context.Context) error {
 	return errors.Join(err, s.sameVolume(ctx, v.ID))
 }
 
-// sameVolume compares a volume with what the image was made of.
+// sameVolume compares a volume with the source of the image.
 func (s *site) sameVolume(ctx context.Context, id string) error {
 	_, err := s.Exec(ctx, s.Controller, "rbd export cinder/volume-"+id+" - 2>/dev/null | head -c 134217728 | cmp - "+
 		imageFile)
@@ -119,7 +111,7 @@ func (s *site) sameVolume(ctx context.Context, id string) error {
 
 // convertVolume makes a volume of an image that Ceph cannot clone.
 func (s *site) convertVolume(ctx context.Context) error {
-	const qcow = "/run/judge/image.qcow2"
+	const qcow = e2e.ClientDir + "/image.qcow2"
 	if _, err := s.Exec(ctx, s.Controller, "qemu-img convert -O qcow2 -f raw "+imageFile+" "+qcow); err != nil {
 		return err
 	}
@@ -146,19 +138,8 @@ func (s *site) keepImage(ctx context.Context) error {
 	return nil
 }
 
-// cutCloud pulls the plug and demands volumes and images as they were.
-func (s *site) cutCloud(ctx context.Context) error {
-	if err := s.Controller.PowerOff(); err != nil {
-		return err
-	}
-	start, err := s.PowerOnComponents(ctx, "ceph", "openstack-controller")
-	if err != nil {
-		return err
-	}
-	s.Figure("power on to the whole control plane and Ceph ready again", e2e.Since(start))
-	if err := s.forgetCloud(); err != nil {
-		return err
-	}
+// checkVolumes checks the contents of both volumes, and clones the image and a volume again.
+func (s *site) checkVolumes(ctx context.Context) error {
 	for _, name := range []string{"clone", "other"} {
 		v, err := s.awaitVolume(ctx, name, "available")
 		if err != nil {
@@ -177,37 +158,23 @@ func (s *site) cutCloud(ctx context.Context) error {
 	return nil
 }
 
-// clearCloud deletes all volumes, then the images, and demands empty pools.
-func (s *site) clearCloud(ctx context.Context) error {
+// deleteStorage deletes the volumes and then the images, except those of the virtual machine.
+func (s *site) deleteStorage(ctx context.Context) error {
 	for _, name := range []string{"later", "copy"} {
 		if _, err := s.awaitVolume(ctx, name, "available"); err != nil {
 			return err
 		}
 	}
-	if err := s.deleteVolumes(ctx, 3, "copy"); err != nil { // and then what it was a clone of
+	if err := s.deleteVolumes(ctx, 4, "copy"); err != nil { // before its parent
 		return err
 	}
-	if err := s.deleteVolumes(ctx, 0, "clone", "other", "later"); err != nil {
+	if err := s.deleteVolumes(ctx, 1, "clone", "other", "later"); err != nil {
 		return err
 	}
-	if err := s.openstack(ctx, nil, "image", "delete", "clone", "other"); err != nil {
-		return err
-	}
-	for _, pool := range []string{"cinder", "glance"} {
-		for _, what := range []string{"ls", "trash ls"} {
-			left, err := s.Exec(ctx, s.Controller, "rbd "+what+" "+pool)
-			if err != nil {
-				return err
-			}
-			if left != "" {
-				return fmt.Errorf("pool %s still holds %s", pool, left)
-			}
-		}
-	}
-	return nil
+	return s.openstack(ctx, nil, "image", "delete", "clone", "other")
 }
 
-// deleteVolumes deletes volumes and waits until so many others are left.
+// deleteVolumes deletes volumes, and waits until the given number remain.
 func (s *site) deleteVolumes(ctx context.Context, left int, names ...string) error {
 	if err := s.openstack(ctx, nil, append([]string{"volume", "delete"}, names...)...); err != nil {
 		return err
@@ -216,7 +183,7 @@ func (s *site) deleteVolumes(ctx context.Context, left int, names ...string) err
 		var list []volume
 		err := s.openstack(ctx, &list, "volume", "list")
 		if err == nil && len(list) != left {
-			err = fmt.Errorf("volumes %+v are there, want %d", list, left)
+			err = fmt.Errorf("the volumes are %+v, want %d", list, left)
 		}
 		return err
 	})

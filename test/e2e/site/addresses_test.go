@@ -18,7 +18,7 @@ import (
 // single controller to another address.
 func TestAddresses(t *testing.T) {
 	const management, provisioning = spec.RoleManagement, spec.RoleProvisioning
-	s, subnet := start(t, "addresses"), e2e.Subnet
+	s, subnet := start(t, "addresses/edge"), e2e.Subnet
 	s.BuildEdge()
 	s.MakeSite(e2e.Containers("1"))
 	s.Step("install the first controller", s.InstallController)

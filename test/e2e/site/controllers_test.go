@@ -192,7 +192,7 @@ func (s *site) handOver(ctx context.Context) error {
 	return nil
 }
 
-// restoreControllers changes the configuration after a backup, restores that, and demands that the change is undone.
+// restoreControllers changes the configuration after a backup, restores that, and checks that the change is undone.
 func (s *site) restoreControllers(ctx context.Context) error {
 	if err := s.Roost(ctx, "site", "backup", s.Path("site.backup")); err != nil {
 		return err
@@ -222,7 +222,7 @@ func (s *site) restoreControllers(ctx context.Context) error {
 	return nil
 }
 
-// updateControllers demands that the site has an active controller at every moment of an update.
+// updateControllers checks that the site has an active controller at every moment of an update.
 func (s *site) updateControllers(ctx context.Context) error {
 	if err := s.Publish(ctx, "2"); err != nil {
 		return err

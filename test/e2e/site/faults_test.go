@@ -21,17 +21,17 @@ import (
 	"roost/test/scenario"
 )
 
-// siteFault is something that goes wrong on a site, and the alarm that has to name it.
+// siteFault is a fault, and the alarm that it must raise.
 type siteFault struct {
-	kind, on string                      // of the alarm, and what it is about, as people see both
-	says     string                      // what its text has to say
-	put      func(context.Context) error // nil: it is there already, or comes with the one before
+	kind, on string                      // the alarm's kind and entity, as displayed
+	text     string                      // part of the alarm's text
+	inject   func(context.Context) error // nil: the previous fault causes it
 	repair   func(context.Context) error // nil: it ends with another one, or by itself
-	looks    time.Duration               // between two looks that can find it
-	lasts    time.Duration               // for which the site remembers it after its end
+	period   time.Duration               // of the probe that detects it
+	lasts    time.Duration               // how long the alarm remains after the repair
 }
 
-const namedWithin = 10 * time.Second // of the look, as the end of a fault
+const namedWithin = 10 * time.Second // from the probe until an alarm is raised or cleared
 
 func (f *siteFault) isIn(list []api.Alarm) *api.Alarm {
 	i := slices.IndexFunc(list, func(a api.Alarm) bool {
@@ -43,25 +43,25 @@ func (f *siteFault) isIn(list []api.Alarm) *api.Alarm {
 	return &list[i]
 }
 
-// TestFaults puts into a site the faults that containers can show. Each must raise its alarm, which ends with it.
+// TestFaults injects the faults that containers can have. Each must raise its alarm, which clears after the repair.
 func TestFaults(t *testing.T) {
 	s := start(t, "faults")
 	s.BuildEdge()
 	s.installThree()
-	s.Step("the site reports each fault, and its end", s.nameAll)
+	s.Step("the site reports each fault, and its end", s.injectAll)
 }
 
-func (s *site) nameAll(ctx context.Context) error {
+func (s *site) injectAll(ctx context.Context) error {
 	strangers, err := s.strangers(ctx)
 	if err != nil {
 		return err
 	}
-	return s.nameFaults(ctx, slices.Concat(s.hostFaults(), strangers, s.siteFaults()))
+	return s.injectFaults(ctx, slices.Concat(s.hostFaults(), strangers, s.siteFaults()))
 }
 
-// nameFaults puts faults into the site, all at once, and demands that it names each, pending or standing, and nothing
-// else. Then it repairs them, and demands that the alarms end.
-func (s *site) nameFaults(ctx context.Context, faults []siteFault) error {
+// injectFaults injects all faults at once, and checks that each has a pending or active alarm, and that there is no
+// other. It then repairs them, and waits until the alarms clear.
+func (s *site) injectFaults(ctx context.Context, faults []siteFault) error {
 	var before []api.Alarm
 	if err := s.Query(ctx, &before, "alarm", "list", "--all"); err != nil {
 		return err
@@ -73,8 +73,8 @@ func (s *site) nameFaults(ctx context.Context, faults []siteFault) error {
 	go func() { watched <- s.awaitNames(watching, faults, named) }()
 	begun := make([]time.Time, len(faults))
 	for i, f := range faults {
-		if f.put != nil {
-			if err := f.put(ctx); err != nil {
+		if f.inject != nil {
+			if err := f.inject(ctx); err != nil {
 				stop()
 				<-watched
 				return fmt.Errorf("%s: %w", f.kind, err)
@@ -85,23 +85,23 @@ func (s *site) nameFaults(ctx context.Context, faults []siteFault) error {
 	if err := <-watched; err != nil {
 		return err
 	}
-	var wrong []error
+	var errs []error
 	for i, a := range named {
-		took, limit := max(0, a.Changed.Sub(begun[i])), faults[i].looks+scenario.Stretch(namedWithin)
+		took, limit := max(0, a.Changed.Sub(begun[i])), faults[i].period+scenario.Stretch(namedWithin)
 		fmt.Fprintf(s.Out, "      after %s: %s %s: %s\n", took.Round(100*time.Millisecond), a.Kind, a.State, a.Text)
 		if took > limit {
-			wrong = append(wrong, fmt.Errorf("%s was named after %s, wanted %s", a.Kind, took, limit))
+			errs = append(errs, fmt.Errorf("%s was raised after %s, want %s", a.Kind, took, limit))
 		}
 	}
-	wrong = append(wrong, s.falseAlarms(ctx, before, faults), s.takeAdvice(ctx, named), s.repairFaults(ctx, faults))
-	return errors.Join(wrong...)
+	errs = append(errs, s.falseAlarms(ctx, before, faults), s.takeAdvice(ctx, named), s.repairFaults(ctx, faults))
+	return errors.Join(errs...)
 }
 
-// awaitNames fills in the alarm of each fault as it was when it first named it.
+// awaitNames fills in the first matching alarm of each fault.
 func (s *site) awaitNames(ctx context.Context, faults []siteFault, named []*api.Alarm) error {
 	err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool {
 		for i, f := range faults {
-			if a := f.isIn(list); a != nil && named[i] == nil && strings.Contains(a.Text, f.says) {
+			if a := f.isIn(list); a != nil && named[i] == nil && strings.Contains(a.Text, f.text) {
 				named[i] = a
 			}
 		}
@@ -113,34 +113,34 @@ func (s *site) awaitNames(ctx context.Context, faults []siteFault, named []*api.
 	var missing []string
 	for i, f := range faults {
 		if named[i] == nil {
-			missing = append(missing, fmt.Sprintf("%s on %s with %q", f.kind, f.on, f.says))
+			missing = append(missing, fmt.Sprintf("%s on %s with %q", f.kind, f.on, f.text))
 		}
 	}
-	return fmt.Errorf("%d of %d faults are not named: %s: %w", len(missing), len(faults),
+	return fmt.Errorf("%d of %d faults have no alarm: %s: %w", len(missing), len(faults),
 		strings.Join(missing, ", "), err)
 }
 
-// falseAlarms returns those that stand and name none of the faults.
+// falseAlarms returns an error for each new active alarm that belongs to none of the faults.
 func (s *site) falseAlarms(ctx context.Context, before []api.Alarm, faults []siteFault) error {
 	var list []api.Alarm
 	if err := s.Query(ctx, &list, "alarm", "list", "--all"); err != nil {
 		return err
 	}
-	var wrong []error
+	var errs []error
 	for _, a := range list {
 		known := func(b api.Alarm) bool { return a.ID == b.ID }
 		meant := func(f siteFault) bool { return a.Kind == f.kind && a.Name == f.on }
 		if a.State == api.Active && !slices.ContainsFunc(before, known) && !slices.ContainsFunc(faults, meant) {
-			wrong = append(wrong, fmt.Errorf("nobody put in %s on %s: %s", a.Kind, a.Name, a.Text))
+			errs = append(errs, fmt.Errorf("unexpected alarm %s on %s: %s", a.Kind, a.Name, a.Text))
 		}
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
-// takeAdvice runs the commands that alarms advise, as far as they only read.
+// takeAdvice runs the read-only commands that the alarms recommend.
 func (s *site) takeAdvice(ctx context.Context, named []*api.Alarm) error {
 	reads := []string{"host list", "host health", "host logs", "site config", "site status", "update status", "audit"}
-	var wrong []error
+	var errs []error
 	for _, a := range named {
 		command, ours := strings.CutPrefix(a.Next, "roost ")
 		if !ours || strings.Contains(command, "--edit") ||
@@ -151,15 +151,15 @@ func (s *site) takeAdvice(ctx context.Context, named []*api.Alarm) error {
 		cmd := s.Command(ctx, strings.Fields(command)...)
 		cmd.Stdout, cmd.Stderr = &out, &out
 		if err := s.Run(cmd); err != nil {
-			wrong = append(wrong, fmt.Errorf("%s advises %s: %w: %s", a.Kind, a.Next, err, out.String()))
+			errs = append(errs, fmt.Errorf("%s advises %s: %w: %s", a.Kind, a.Next, err, out.String()))
 		}
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
 // repairFaults checks that alarms end with their faults. It does not wait for what a site remembers for an hour.
 func (s *site) repairFaults(ctx context.Context, faults []siteFault) error {
-	const patience = 15 * time.Minute
+	const maxWait = 15 * time.Minute
 	for _, f := range faults {
 		if f.repair != nil {
 			if err := f.repair(ctx); err != nil {
@@ -168,12 +168,12 @@ func (s *site) repairFaults(ctx context.Context, faults []siteFault) error {
 		}
 	}
 	start, limit := time.Now(), time.Duration(0)
-	faults = slices.DeleteFunc(slices.Clone(faults), func(f siteFault) bool { return f.looks+f.lasts > patience })
+	faults = slices.DeleteFunc(slices.Clone(faults), func(f siteFault) bool { return f.period+f.lasts > maxWait })
 	if len(faults) == 0 {
 		return nil
 	}
 	for _, f := range faults {
-		limit = max(limit, f.looks+f.lasts+scenario.Stretch(2*namedWithin))
+		limit = max(limit, f.period+f.lasts+scenario.Stretch(2*namedWithin))
 	}
 	var left []string
 	s.AllowIdle(limit)
@@ -189,7 +189,7 @@ func (s *site) repairFaults(ctx context.Context, faults []siteFault) error {
 		return len(left) == 0
 	})
 	if err != nil {
-		return fmt.Errorf("%s: it is over, and the alarm is not: %w", strings.Join(left, ", "), err)
+		return fmt.Errorf("%s: the alarm remains after the repair: %w", strings.Join(left, ", "), err)
 	}
 	s.Figure(fmt.Sprintf("from the repair of %d faults to the end of their alarms", len(faults)), e2e.Since(start))
 	return nil
@@ -203,27 +203,27 @@ func (s *site) siteFaults() []siteFault {
 	const missing = "worker-1"
 	return []siteFault{
 		{
-			kind: "host-locked-long", on: "worker-0", says: "locked by operator/admin",
-			put: roost("host", "lock", "worker-0", "--wait"), repair: roost("host", "unlock", "worker-0"),
+			kind: "host-locked-long", on: "worker-0", text: "locked by operator/admin",
+			inject: roost("host", "lock", "worker-0", "--wait"), repair: roost("host", "unlock", "worker-0"),
 		},
 		{
-			kind: "messages-undelivered", on: "receiver/office", says: "connection refused",
-			put:    roost("receiver", "add", "office", "webhook", "http://"+lab.Gateway+":8025/", "--heartbeat"),
+			kind: "messages-undelivered", on: "receiver/office", text: "connection refused",
+			inject: roost("receiver", "add", "office", "webhook", "http://"+lab.Gateway+":8025/", "--heartbeat"),
 			repair: roost("receiver", "remove", "office"),
 		},
 		{
-			kind: "host-installation-stuck", on: missing, says: "the installation has not started",
-			put:    func(ctx context.Context) error { return s.approveDead(ctx, missing) },
+			kind: "host-installation-stuck", on: missing, text: "the installation has not started",
+			inject: func(ctx context.Context) error { return s.approveDead(ctx, missing) },
 			repair: roost("host", "forget", missing),
 		},
 		{
-			kind: "address-conflict", on: "controller-2/link/eth0", says: "02:00:5e:00:53:01 also uses",
-			put: s.takeTwice, looks: 30 * time.Second, lasts: 10 * time.Minute,
+			kind: "address-conflict", on: "controller-2/link/eth0", text: "02:00:5e:00:53:01 also uses",
+			inject: s.takeTwice, period: 30 * time.Second, lasts: 10 * time.Minute,
 		},
 	}
 }
 
-// strangers knock at each controller.
+// strangers returns a fault of unauthenticated requests for each controller.
 func (s *site) strangers(ctx context.Context) (faults []siteFault, err error) {
 	status, err := s.SiteStatus(ctx)
 	if err != nil {
@@ -235,15 +235,15 @@ func (s *site) strangers(ctx context.Context) (faults []siteFault, err error) {
 			on = m.Name + "/" + on
 		}
 		faults = append(faults, siteFault{
-			kind: "access-refused-often", on: on, says: "refused 20 times",
-			put:   func(ctx context.Context) error { return s.knock(ctx, m.URL) },
-			looks: 10 * time.Second, lasts: 10 * time.Minute,
+			kind: "access-refused-often", on: on, text: "refused 20 times",
+			inject: func(ctx context.Context) error { return s.knock(ctx, m.URL) },
+			period: 10 * time.Second, lasts: 10 * time.Minute,
 		})
 	}
 	return faults, nil
 }
 
-// knock asks a controller for its hosts, as somebody whom the site does not know.
+// knock sends unauthenticated requests to a controller.
 func (s *site) knock(ctx context.Context, url string) error {
 	stranger := http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
@@ -283,7 +283,7 @@ func (s *site) approveDead(ctx context.Context, name string) error {
 	return s.Roost(ctx, "host", "approve", h.Name, "--personality", "worker", "--as", name)
 }
 
-// takeTwice looks for a controller in the way of a machine that has the same address. Only this controller hears it.
+// takeTwice sends a controller an ARP request from another machine with the same address.
 func (s *site) takeTwice(ctx context.Context) error {
 	const name = "controller-2"
 	h, err := s.AwaitHost(ctx, name, e2e.Serving)

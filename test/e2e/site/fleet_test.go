@@ -33,7 +33,7 @@ var realSites = []string{"direct", "proxied", "inspected"}
 
 // TestFleet has the three sites of roost lab hub on satellite links, as the canaries of a large simulated fleet.
 func TestFleet(t *testing.T) {
-	f := &fleet{site: start(t, "hub-sites")}
+	f := &fleet{site: start(t, "hub/sites")}
 	f.BuildEdge("2", "3")
 	f.Build("uplink", "edge-uplink")
 	f.Step("start a hub and three sites, with 700 ms and 5 % loss", func(ctx context.Context) error {

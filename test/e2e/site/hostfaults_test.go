@@ -27,48 +27,48 @@ func (s *site) hostFaults() []siteFault {
 	const unit = "worker-0/service/"
 	return []siteFault{
 		{
-			kind: "gateway-unreachable", on: "worker-0", says: "gateway 192.0.2.1 does not respond",
-			put: in(looseLink), repair: in("ip link delete loose"),
+			kind: "gateway-unreachable", on: "worker-0", text: "gateway 192.0.2.1 does not respond",
+			inject: in(looseLink), repair: in("ip link delete loose"),
 			// the kernel is asked at one look, has the answer at the next, and forgets it with the signal
-			looks: 90 * time.Second,
+			period: 90 * time.Second,
 		},
 		{
-			kind: "service-failed", on: unit + "broken.service", says: "broken.service failed",
-			put: in("systemd-run --unit=broken /bin/false"), repair: in("systemctl reset-failed broken"),
-			looks: 10 * time.Second,
+			kind: "service-failed", on: unit + "broken.service", text: "broken.service failed",
+			inject: in("systemd-run --unit=broken /bin/false"), repair: in("systemctl reset-failed broken"),
+			period: 10 * time.Second,
 		},
 		// because of that service
-		{kind: "host-unhealthy", on: "worker-0", says: "broken.service", looks: 10 * time.Second},
+		{kind: "host-unhealthy", on: "worker-0", text: "broken.service", period: 10 * time.Second},
 		{
 			kind: "service-restarts", on: unit + "restless.service",
-			says:   "restless.service restarted at least 3 times",
-			put:    in("systemd-run --unit=restless -p Restart=always -p RestartSec=1 -p StartLimitIntervalSec=0 sleep 1"),
-			repair: in("systemctl stop restless"), looks: 10 * time.Second, lasts: 10 * time.Minute,
+			text:   "restless.service restarted at least 3 times",
+			inject: in("systemd-run --unit=restless -p Restart=always -p RestartSec=1 -p StartLimitIntervalSec=0 sleep 1"),
+			repair: in("systemctl stop restless"), period: 10 * time.Second, lasts: 10 * time.Minute,
 		},
 		{
-			kind: "service-files-short", on: unit + "greedy.service", says: "of its open file limit",
-			put: in(`
+			kind: "service-files-short", on: unit + "greedy.service", text: "of its open file limit",
+			inject: in(`
 mkdir -p /run/many; cd /run/many; touch $(seq 570)
 systemd-run --unit=greedy -p LimitNOFILE=600 -p WorkingDirectory=/run/many sh -c 'exec tail -f $(seq 570)'`),
-			repair: in("systemctl stop greedy; rm -r /run/many"), looks: time.Minute,
+			repair: in("systemctl stop greedy; rm -r /run/many"), period: time.Minute,
 		},
 		{
-			kind: "clock-unsynchronised", on: "worker-0", says: "no time server responds",
-			put: in(silentClock), repair: in("rm -r /run/systemd/timesync"), looks: time.Minute,
+			kind: "clock-unsynchronised", on: "worker-0", text: "no time server responds",
+			inject: in(silentClock), repair: in("rm -r /run/systemd/timesync"), period: time.Minute,
 		},
 		{
 			// it ends by itself
-			kind: "custom", on: "worker-0/program/backup/copy", says: "the copy ended with status 1",
-			put:   in("roost alarm raise copy 'the copy ended with status 1' --severity minor --program backup --expires 5m"),
-			lasts: 5 * time.Minute,
+			kind: "custom", on: "worker-0/program/backup/copy", text: "the copy ended with status 1",
+			inject: in("roost alarm raise copy 'the copy ended with status 1' --severity minor --program backup --expires 5m"),
+			lasts:  5 * time.Minute,
 		},
 		{
-			kind: "link-unstable", on: "worker-0/link/loose", says: "loose", put: in(shakenLink),
-			looks: 5 * time.Second, lasts: 10 * time.Minute,
+			kind: "link-unstable", on: "worker-0/link/loose", text: "loose", inject: in(shakenLink),
+			period: 5 * time.Second, lasts: 10 * time.Minute,
 		},
 		{
-			kind: "link-down", on: "worker-0/link/loose", says: "loose", put: in("ip link set cable down"),
-			looks: 5 * time.Second,
+			kind: "link-down", on: "worker-0/link/loose", text: "loose", inject: in("ip link set cable down"),
+			period: 5 * time.Second,
 		},
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"roost/test/e2e"
 )
 
-// TestHosts restarts and breaks the hosts of a site of two containers.
+// TestHosts configures, restarts and breaks the hosts of a site of two containers.
 func TestHosts(t *testing.T) {
 	s := start(t, "hosts")
 	s.Build("1", "edge-containerd")
@@ -21,26 +21,28 @@ func TestHosts(t *testing.T) {
 	machines[1].Release = "2" // the worker starts with another release than the one that the site installs
 	s.MakeSite(machines)
 	s.InstallPair()
+	(&servers{site: s}).settingsSteps()
 	s.Step("check units, ports and memory of both hosts", s.lookInside)
 	s.Step("run a container in a container", s.runNested)
 	s.Step("both lose their power, and come back", s.pullPlug)
-	s.Step("a planned restart waits for those who delay it", s.restartInOrder)
-	s.Step("lose the site's store, and put it back", s.loseStore)
+	s.Step("a planned restart waits for inhibitor locks", s.restartInOrder)
+	s.Step("the site's store is lost, and restored", s.loseStore)
 	s.Step("a daemon that exits at every start ends its trial", s.brokenDaemon)
 	s.Step("update both hosts to release 2, the controller last", s.Update)
+	s.networkTrialSteps()
 }
 
-// lookInside demands a system that is up with no failed unit, and daemons within their budget of memory. A worker has
-// no control plane.
+// lookInside checks that both hosts have no failed unit, and that their daemons are within their memory targets. A
+// worker has no control plane.
 func (s *site) lookInside(ctx context.Context) error {
-	for _, look := range []struct {
+	for _, host := range []struct {
 		machine *lab.Machine
 		limits  map[string]int
 	}{
 		{s.Controller, map[string]int{"roostd.service": 60, "roost-control.service": 150}},
 		{s.Worker, map[string]int{"roostd.service": 60, "roost-control.service": 0}},
 	} {
-		m := look.machine
+		m := host.machine
 		state, err := s.Exec(ctx, m, "systemctl is-system-running --wait || true; systemctl list-units --failed --plain --no-legend")
 		if err != nil {
 			return err
@@ -51,7 +53,7 @@ func (s *site) lookInside(ctx context.Context) error {
 		if err := s.CheckPorts(ctx, m, "1"); err != nil {
 			return err
 		}
-		for unit, limit := range look.limits {
+		for unit, limit := range host.limits {
 			if err := s.CheckMemory(ctx, m, unit, limit); err != nil {
 				return err
 			}
@@ -65,7 +67,7 @@ func (s *site) lookInside(ctx context.Context) error {
 }
 
 // nested makes a root of one static program on an overlay in /var, and runs it by runc and by containerd. The program
-// is roostd with a verb that does not exist: it says so and exits with status 2.
+// is roostd with a verb that does not exist: it prints an error and exits with status 2.
 const nested = `
 mkdir -p /var/nested/lower/bin /var/nested/upper /var/nested/work /var/nested/bundle/rootfs
 cp /usr/bin/roostd /var/nested/lower/bin/hello
@@ -79,21 +81,21 @@ ctr plugins ls | awk '$2 == "overlayfs" {print "overlayfs " $NF}'
 ctr run --rm --cpu-shares 0 --rootfs /var/nested/bundle/rootfs second /bin/hello greet 2>&1 || echo "ctr: $?"
 `
 
-// runNested runs containers in a machine that is one.
+// runNested runs containers inside the worker, which is a container itself.
 func (s *site) runNested(ctx context.Context) error {
 	out, err := s.Exec(ctx, s.Worker, nested)
 	if err != nil {
 		return err
 	}
-	const said = `roostd: no verb "greet"`
-	if strings.Count(out, said) != 2 || !strings.Contains(out, "runc: 2") || !strings.Contains(out, "ctr: ") ||
+	const message = `roostd: no verb "greet"`
+	if strings.Count(out, message) != 2 || !strings.Contains(out, "runc: 2") || !strings.Contains(out, "ctr: ") ||
 		!strings.Contains(out, "overlayfs ok") {
-		return fmt.Errorf("the nested containers say %q", out)
+		return fmt.Errorf("the nested containers print %q", out)
 	}
 	return nil
 }
 
-// pullPlug takes the power from both machines at once and demands the site back.
+// pullPlug cuts the power of both machines, and waits until the site has recovered.
 func (s *site) pullPlug(ctx context.Context) error {
 	start := time.Now()
 	for _, m := range []*lab.Machine{s.Controller, s.Worker} {
@@ -117,20 +119,20 @@ func (s *site) awaitBoth(ctx context.Context, since time.Time) error {
 	return errors.Join(s.AwaitReport(ctx, "controller-0", since), s.AwaitReport(ctx, "worker-0", since))
 }
 
-// loseStore takes the site's store and its backups away. The control plane reports it and makes no other; the host
-// lives on. When the store is back, so is the site.
+// loseStore moves the store and its backups away. The control plane must report that without creating a new store, and
+// recover when the files return.
 func (s *site) loseStore(ctx context.Context) error {
-	said, err := s.Exec(ctx, s.Controller, `systemctl stop roost-control.service
+	out, err := s.Exec(ctx, s.Controller, `systemctl stop roost-control.service
 cd /var/lib/roost; mkdir away; mv control/etcd control/backup away; systemctl start --no-block roost-control.service
 until grep -qs 'store is lost' /run/roost/control/status.json; do sleep 0.2; done
 cat /run/roost/control/status.json; ls control; systemctl is-active roostd.service; roostd gate || true`)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(s.Out, said)
-	if !strings.Contains(said, "the store is lost") || !strings.Contains(said, "\nactive\n") ||
-		strings.Contains(said, "\netcd\n") {
-		return errors.New("a lost store is not told, takes the host with it, or is made anew")
+	fmt.Fprintln(s.Out, out)
+	if !strings.Contains(out, "the store is lost") || !strings.Contains(out, "\nactive\n") ||
+		strings.Contains(out, "\netcd\n") {
+		return errors.New("the lost store is not reported, has stopped roostd, or was recreated")
 	}
 	back := time.Now()
 	if _, err := s.Exec(ctx, s.Controller, `systemctl stop roost-control.service
@@ -140,7 +142,7 @@ cd /var/lib/roost; mv away/* control; rmdir away; systemctl start roost-control.
 	return s.awaitBoth(ctx, back)
 }
 
-// brokenDaemon has a worker's daemon end at every start, as one on trial may. The machine restarts, and is well again.
+// brokenDaemon makes the worker's roostd exit at every start during a trial. The host must reboot and recover.
 func (s *site) brokenDaemon(ctx context.Context) error {
 	start := time.Now()
 	if _, err := s.Exec(ctx, s.Worker, `d=/run/systemd/system/roostd.service.d; mkdir -p $d; ln -s /usr/lib/roost/trial.conf $d/

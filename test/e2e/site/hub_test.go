@@ -18,7 +18,7 @@ import (
 
 // TestHub has a site of two containers whose only way to its hub is an HTTP proxy.
 func TestHub(t *testing.T) {
-	s := start(t, "hub")
+	s := start(t, "hub/proxy")
 	s.BuildEdge("2", "3")
 	s.Build("uplink", "edge-uplink")
 	s.MakeSite(e2e.Containers("1")[:2])
@@ -40,7 +40,7 @@ func TestHub(t *testing.T) {
 
 // TestHubWithVM has a site of one virtual machine, and a release that hangs before it can report anything.
 func TestHubWithVM(t *testing.T) {
-	s := start(t, "hub-vm")
+	s := start(t, "hub/vm")
 	s.Virtual = true
 	s.BuildEdge("2", "hang")
 	s.MakeSingle(lab.Spec{})

@@ -27,8 +27,8 @@ func TestKernelFaults(t *testing.T) {
 	s.AddWorker()
 	s.Step("two controllers join", s.GrowToThree)
 	s.watchdogSteps()
-	s.Step("the site reports faults of disks, memory and links", s.nameKernelFaults)
-	s.Step("the site reports a panic", s.namePanic)
+	s.Step("the site reports faults of disks, memory and links", s.injectKernelFaults)
+	s.Step("the site reports a panic", s.injectPanic)
 	s.Step("a damaged block of the running slot raises an alarm", s.damageSlot)
 }
 
@@ -62,7 +62,7 @@ ip link set $nic down; ip link set $nic name spare up
 ethtool -s spare speed 1000 duplex full
 until ip route | grep -q 192.0.2.9; do sleep 1; done`
 
-func (s *site) nameKernelFaults(ctx context.Context) error {
+func (s *site) injectKernelFaults(ctx context.Context) error {
 	root, err := s.logIn(ctx, "root", "worker-0")
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (s *site) nameKernelFaults(ctx context.Context) error {
 	if err := root.run(ctx, "mkdir -p /run/systemd/network; mac="+s.Worker.ExtraMAC(1)+useDevices); err != nil {
 		return err
 	}
-	return errors.Join(s.nameFaults(ctx, s.kernelFaults(root)), s.nameFaults(ctx, s.systemFaults(root)))
+	return errors.Join(s.injectFaults(ctx, s.kernelFaults(root)), s.injectFaults(ctx, s.systemFaults(root)))
 }
 
 func (s *site) kernelFaults(root shell) []siteFault {
@@ -88,39 +88,39 @@ func (s *site) kernelFaults(root shell) []siteFault {
 	return []siteFault{
 		{
 			// The site compares clocks once a new host has sent eight reports, and then every ten seconds.
-			kind: "clock-apart", on: "worker-0", says: "its clock is 36", looks: 50 * time.Second,
-			put: in("date -s '3650 seconds'"), lasts: time.Hour, // the lab has no time server to correct it
+			kind: "clock-apart", on: "worker-0", text: "its clock is 36", period: 50 * time.Second,
+			inject: in("date -s '3650 seconds'"), lasts: time.Hour, // the lab has no time server to correct it
 		},
 		{
-			kind: "disk-failing", on: "worker-0/disk/" + s.Name + "-m2", says: "no longer reliable",
-			put: warn(1 << 2), repair: warn(0),
+			kind: "disk-failing", on: "worker-0/disk/" + s.Name + "-m2", text: "no longer reliable",
+			inject: warn(1 << 2), repair: warn(0),
 		},
 		{
-			kind: "filesystem-full", on: files + "1", says: "of /var/disk1 is used", looks: half,
-			put: in("fallocate -l 52M /var/disk1/large"), repair: in("rm /var/disk1/large"),
+			kind: "filesystem-full", on: files + "1", text: "of /var/disk1 is used", period: half,
+			inject: in("fallocate -l 52M /var/disk1/large"), repair: in("rm /var/disk1/large"),
 		},
 		{
-			kind: "filesystem-files", on: files + "1", says: "of its inodes", looks: half,
-			put: in("cd /var/disk1; touch $(seq 240)"), repair: in("cd /var/disk1; rm $(seq 240)"),
+			kind: "filesystem-files", on: files + "1", text: "of its inodes", period: half,
+			inject: in("cd /var/disk1; touch $(seq 240)"), repair: in("cd /var/disk1; rm $(seq 240)"),
 		},
 		{
-			kind: "disk-errors", on: "worker-0/disk/m2-disk2", says: "file system has errors", looks: 10 * time.Second,
-			put:    in("echo test >/sys/fs/ext4/$(basename $(findmnt -no SOURCE /var/disk2))/trigger_fs_error"),
+			kind: "disk-errors", on: "worker-0/disk/m2-disk2", text: "file system has errors", period: 10 * time.Second,
+			inject: in("echo test >/sys/fs/ext4/$(basename $(findmnt -no SOURCE /var/disk2))/trigger_fs_error"),
 			repair: in("umount /var/disk2"),
 		},
-		{kind: "filesystem-read-only", on: files + "2", says: "stopped writing", looks: half},
+		{kind: "filesystem-read-only", on: files + "2", text: "stopped writing", period: half},
 		{
-			kind: "memory-exhausted", on: "worker-0", says: "the kernel killed tail", looks: 10 * time.Second,
-			put: in("! systemd-run --wait --collect -p MemoryMax=16M tail /dev/zero"), lasts: 10 * time.Minute,
+			kind: "memory-exhausted", on: "worker-0", text: "the kernel killed tail", period: 10 * time.Second,
+			inject: in("! systemd-run --wait --collect -p MemoryMax=16M tail /dev/zero"), lasts: 10 * time.Minute,
 		},
 		{
-			kind: "memory-short", on: "worker-0", says: "of memory is available", looks: 15 * time.Second,
-			put: in(`mkdir /run/hog; mount -t tmpfs -o size=100% hog /run/hog
+			kind: "memory-short", on: "worker-0", text: "of memory is available", period: 15 * time.Second,
+			inject: in(`mkdir /run/hog; mount -t tmpfs -o size=100% hog /run/hog
 fallocate -l $(awk '/MemAvailable/ {print $2 - 140000}' /proc/meminfo)K /run/hog/all`),
 			repair: in("rm /run/hog/all"),
 		},
-		{kind: "link-down", on: "worker-0/link/spare", says: "has no carrier",
-			put: carrier(false), repair: carrier(true)},
+		{kind: "link-down", on: "worker-0/link/spare", text: "has no carrier",
+			inject: carrier(false), repair: carrier(true)},
 	}
 }
 
@@ -131,36 +131,36 @@ func (s *site) systemFaults(root shell) []siteFault {
 	const uplink = "$(ip -o route get " + lab.Controller + " | cut -d' ' -f3)"
 	return []siteFault{
 		{
-			kind: "memory-pages-missing", on: "worker-0", says: "0 of 4 huge pages", looks: 80 * time.Second,
-			put: func(ctx context.Context) error { // a host allocates them only at boot
+			kind: "memory-pages-missing", on: "worker-0", text: "0 of 4 huge pages", period: 80 * time.Second,
+			inject: func(ctx context.Context) error { // a host allocates them only at boot
 				want := []spec.HugePages{{Size: "2Mi", Count: 4}}
 				return s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.HugePages = want })
 			},
 			repair: in("echo 4 >" + pages),
 		},
 		{
-			kind: "daemon-stuck", on: "worker-0", says: "crashed at least twice", lasts: time.Hour,
-			put: in("for i in 1 2; do systemctl kill -s KILL roostd; sleep 1; systemctl start roostd; sleep 10; done"),
+			kind: "daemon-stuck", on: "worker-0", text: "crashed at least twice", lasts: time.Hour,
+			inject: in("for i in 1 2; do systemctl kill -s KILL roostd; sleep 1; systemctl start roostd; sleep 10; done"),
 		},
 		{
-			kind: "link-slow", on: "worker-0/link/spare", says: "runs at 100 Mbit/s", looks: time.Minute,
-			put: in("ethtool -s spare speed 100 duplex full"), repair: in("ethtool -s spare speed 1000 duplex full"),
+			kind: "link-slow", on: "worker-0/link/spare", text: "runs at 100 Mbit/s", period: time.Minute,
+			inject: in("ethtool -s spare speed 100 duplex full"), repair: in("ethtool -s spare speed 1000 duplex full"),
 		},
 		{
-			kind: "names-unanswered", on: "worker-0", says: "10.77.0.53", looks: 2*time.Minute + 10*time.Second,
-			put: in("resolvectl dns " + uplink + " 10.77.0.53"), repair: in("resolvectl revert " + uplink),
+			kind: "names-unanswered", on: "worker-0", text: "10.77.0.53", period: 2*time.Minute + 10*time.Second,
+			inject: in("resolvectl dns " + uplink + " 10.77.0.53"), repair: in("resolvectl revert " + uplink),
 		},
 		{
 			// the probe averages over a minute
-			kind: "cpu-busy", on: "worker-0", says: "of their CPUs", looks: 2 * time.Minute,
-			put:    in("systemd-run --unit=busy -p CPUWeight=1 sh -c 'while :; do :; done'"),
+			kind: "cpu-busy", on: "worker-0", text: "of their CPUs", period: 2 * time.Minute,
+			inject: in("systemd-run --unit=busy -p CPUWeight=1 sh -c 'while :; do :; done'"),
 			repair: in("systemctl stop busy"),
 		},
 	}
 }
 
-// namePanic crashes the worker's kernel, and disconnects it until the site reports it as offline.
-func (s *site) namePanic(ctx context.Context) error {
+// injectPanic crashes the worker's kernel, and disconnects it until the site reports it as offline.
+func (s *site) injectPanic(ctx context.Context) error {
 	root, err := s.logIn(ctx, "root", "worker-0")
 	if err != nil {
 		return err
@@ -178,11 +178,11 @@ func (s *site) namePanic(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(
-		s.nameFaults(ctx, []siteFault{
-			{kind: "host-offline", on: "worker-0", put: crash, looks: 30 * time.Second, lasts: time.Hour},
+		s.injectFaults(ctx, []siteFault{
+			{kind: "host-offline", on: "worker-0", inject: crash, period: 30 * time.Second, lasts: time.Hour},
 		}),
-		s.nameFaults(ctx, []siteFault{
-			{kind: "host-crashed", on: "worker-0", says: "sysrq triggered crash", put: back, lasts: time.Hour},
+		s.injectFaults(ctx, []siteFault{
+			{kind: "host-crashed", on: "worker-0", text: "sysrq triggered crash", inject: back, lasts: time.Hour},
 		}),
 	)
 }

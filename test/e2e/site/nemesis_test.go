@@ -5,25 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"testing"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/images/sleep"
-	"roost/test/e2e"
 	"roost/test/scenario"
 )
 
-// TestFencingNemesis runs an exclusive service on three controllers with two networks, under seeded faults.
-func TestFencingNemesis(t *testing.T) {
-	s := start(t, "fencing-nemesis")
-	random := rand.New(rand.NewPCG(scenario.Seed(t), 0))
-	s.Build("1", "edge-services")
-	s.MakeSiteWithTwoNetworks(e2e.Containers("1")[:4])
-	s.Step("install the first controller", s.InstallController)
-	s.Step("two controllers join", s.GrowToThree)
+// nemesisSteps run an exclusive service on three controllers with two networks, under seeded faults.
+func (s *site) nemesisSteps() {
+	s.T.Helper()
+	random := rand.New(rand.NewPCG(scenario.Seed(s.T), 0))
 	s.Step("an exclusive service starts", func(ctx context.Context) error {
 		return errors.Join(s.AwaitMoved(ctx), s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true}))
 	})

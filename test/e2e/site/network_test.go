@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"roost/appliance/api"
@@ -14,15 +13,12 @@ import (
 	"roost/test/e2e"
 )
 
-// TestCutOff gives a worker an address at which it cannot reach its site: it returns to the one before by itself.
-// Then both hosts get an MTU that their switch does not allow.
-func TestCutOff(t *testing.T) {
-	s := start(t, "cut-off")
-	s.BuildEdge()
-	s.MakeSite(e2e.Containers("1"))
-	s.InstallPair()
-	s.Step("a new address does not reach the site: the worker goes back to the one before", s.cutOff)
-	s.Step("another does", s.readdress)
+// networkTrialSteps give the worker an address at which it cannot reach its site, and both hosts an MTU that their
+// switch does not allow. The hosts must roll back by themselves.
+func (s *site) networkTrialSteps() {
+	s.T.Helper()
+	s.Step("a new address does not reach the site: the worker rolls back", s.cutOff)
+	s.Step("a working address is confirmed", s.readdress)
 	s.Step("the worker takes an MTU of 9000, which the controller does not use toward it", s.jumboWorker)
 	s.Step("the controller takes it too, loses full-size packets, and restores its MTU", s.jumboController)
 	s.Step("without mtu the worker has its original one again", s.plainWorker)
@@ -58,7 +54,7 @@ func (s *site) cutOff(ctx context.Context) error {
 		return nil
 	})
 	if err == nil {
-		s.Figure("from a wrong address to the one before", e2e.Since(start))
+		s.Figure("from a wrong address to the rollback", e2e.Since(start))
 	}
 	return err
 }
@@ -70,7 +66,7 @@ func (s *site) readdress(ctx context.Context) error {
 	}
 	_, err := s.AwaitHost(ctx, "worker-0", func(h *api.Host) error {
 		if !slices.Contains(h.Addresses, address) || h.Reason != "" {
-			return fmt.Errorf("it has the addresses %v, and says %q", h.Addresses, h.Reason)
+			return fmt.Errorf("it has the addresses %v, and the reason %q", h.Addresses, h.Reason)
 		}
 		return e2e.Serving(h)
 	})

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"testing"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
@@ -14,12 +13,9 @@ import (
 	"roost/test/e2e"
 )
 
-// TestSettings applies the settings of the operating system to two containers, and removes them.
-func TestSettings(t *testing.T) {
-	s := &servers{site: start(t, "settings")}
-	s.Build("1", "edge-containerd")
-	s.MakeSite(e2e.Containers("1")[:2])
-	s.InstallPair()
+// settingsSteps apply the settings of the operating system to two containers, and remove them.
+func (s *servers) settingsSteps() {
+	s.T.Helper()
 	var original string
 	s.Step("start a proxy, a log server and a web server", func(ctx context.Context) (err error) {
 		original, err = s.Exec(ctx, s.Controller, showSettings)
@@ -32,7 +28,6 @@ func TestSettings(t *testing.T) {
 	s.Step("settings and logs outlast a restart while the log server is down", s.restartDuringOutage)
 	s.Step("a host gets the settings that an earlier release dropped", s.dropSettings)
 	s.Step("removed settings are undone", func(ctx context.Context) error { return s.removeSettings(ctx, original) })
-	s.Step("check units, ports and memory of both hosts", s.lookInside)
 }
 
 const showSettings = `date +%Z; sysctl -n net.ipv4.tcp_fin_timeout net.ipv4.conf.default.rp_filter
@@ -63,7 +58,7 @@ func (s *servers) applySettings(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(s.hasSettings(ctx, s.Controller), s.hasSettings(ctx, s.Worker),
-		s.awaitOnly(ctx, "restart-required"), s.Script(ctx, s.Controller, "logger -t judge before the outage"))
+		s.awaitOnly(ctx, "restart-required"), s.Script(ctx, s.Controller, "logger -t marker before the outage"))
 }
 
 func (s *servers) hasSettings(ctx context.Context, m *lab.Machine) error {
@@ -146,7 +141,7 @@ func (s *servers) restartDuringOutage(ctx context.Context) error {
 		return err
 	}
 	return s.Eventually(ctx, func() error {
-		before, during := s.logged("judge before the outage"), s.logged("controller-0 local3.err numbers ")
+		before, during := s.logged("marker before the outage"), s.logged("controller-0 local3.err numbers ")
 		if before != 1 || during != 500 {
 			return fmt.Errorf("rsyslog has %d of 1 lines from before the outage, and %d of 500", before, during)
 		}

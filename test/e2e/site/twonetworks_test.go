@@ -15,10 +15,11 @@ import (
 
 const twoNetworksAddress = "10.77.0.100"
 
-// TestTwoNetworks fails the first network of a worker, of the active controller, and of all hosts.
+// TestTwoNetworks fails the first network of a worker, of the active controller, and of all hosts. It then injects
+// random faults under an exclusive service.
 func TestTwoNetworks(t *testing.T) {
 	s := start(t, "two-networks")
-	s.BuildEdge()
+	s.Build("1", "edge-services")
 	s.MakeSiteWithTwoNetworks(e2e.Containers("1")[:4])
 	s.InstallPair()
 	s.Step("two more controllers join", s.GrowToThree)
@@ -52,6 +53,10 @@ func TestTwoNetworks(t *testing.T) {
 	s.Step("all return to the first network", func(ctx context.Context) error {
 		return errors.Join(s.Lab.SetSwitch(lab.Bridge, true), s.awaitFirstNetwork(ctx), s.routeOperator(ctx, "del"))
 	})
+	s.Step("the worker leaves, so that only controllers run services", func(ctx context.Context) error {
+		return errors.Join(s.Worker.PowerOff(), s.Roost(ctx, "host", "forget", "worker-0"))
+	})
+	s.nemesisSteps()
 }
 
 // staysOnline waits until the site has stored a report of each host from after the offline timeout. No host may be
