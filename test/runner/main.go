@@ -179,6 +179,9 @@ func (r *run) record(ctx context.Context, s Scenario) error {
 	if err != nil {
 		return err
 	}
+	if err := os.Setenv(scenario.SourcesVariable, record.Sources); err != nil {
+		return err
+	}
 	r.figures = nil
 	start := time.Now()
 	result := r.test(ctx, s, "")

@@ -90,7 +90,7 @@ func TestVerdicts(t *testing.T) {
 // TestSoak breaks what a scenario reads, where Go's test cache cannot see it: the failure replaces the passing record.
 func TestSoak(t *testing.T) {
 	const body = `t.Attr("figure", "seed\t"+os.Getenv("ROOST_SEED"))
-		if exec.Command("test", "-e", "broken").Run() == nil { t.Fail() }`
+		if exec.Command("test", "-e", "broken").Run() == nil || os.Getenv("ROOST_SOURCES") == "" { t.Fail() }`
 	checkout(t, map[string]string{"p/a_test.go": testFile(body)})
 	t.Setenv("ROOST_SEED", "7")
 	table := Table{{Name: "long", Limit: time.Hour, Packages: []string{"./p"}, Tests: []string{"TestA"}}, {Name: "b"}}
