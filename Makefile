@@ -15,7 +15,8 @@ ROOT := test/sudo
 export PATH := $(CURDIR)/out:$(PATH)
 HOST := qemu-system-x86 qemu-utils ovmf systemd systemd-boot-efi erofs-utils cryptsetup-bin sbsigntool gdisk dosfstools mtools efitools e2fsprogs iproute2 nftables dnsmasq-base xorriso xz-utils zstd gpgv dbus openssl uidmap ipxe mmdebstrap
 
-.PHONY: build help install deb run check test soak qualify lint fuzz vulncheck bench docs pictures host programs clean runner
+.PHONY: build help install deb run check test soak qualify lint fuzz vulncheck bench docs pictures host programs clean
+.PHONY: analyze compile host-tools test-tools runner
 
 build: ## compile out/roost
 	@echo "Compiling roost: some minutes the first time, and silent; then seconds."
@@ -46,17 +47,24 @@ soak: runner ## list the scenarios, or run and record one [NAME=scenario]
 qualify: runner $(if $(filter 0,$(BUDGET)),,host) ## run what a release needs and has not passed [BUDGET=2h, or 0 to list]
 	@$(if $(filter 0,$(BUDGET)),,$(ROOT)) out/runner qualify '$(BUDGET)'
 
-# With empty caches, lint compiles and analyzes every dependency. Less garbage collection trades memory for CPU time,
+# With empty caches, these targets process every dependency. Less garbage collection trades memory for CPU time,
 # and is not part of the keys of Go's cache.
-lint: export GOGC := 400
-lint: export GOMEMLIMIT := 4GiB
-lint: ## run gofmt, vet, staticcheck and the project's own rules
+build compile analyze: export GOGC := 400
+build compile analyze: export GOMEMLIMIT := 4GiB
+
+lint: analyze ## run gofmt, vet, staticcheck and the project's own rules
+	go test -vet=off ./test ./test/runner
+
+analyze:
 	@unformatted=$$(gofmt -l $$(git ls-files --cached --others --exclude-standard '*.go' | xargs ls -d 2>/dev/null)); \
 	 test -z "$$unformatted" || { echo "Run gofmt -w on:" $$unformatted; exit 1; }
 	@echo "Linting: some minutes the first time, and silent; then seconds."
 	go vet ./...
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	go test -vet=off ./test ./test/runner
+
+# It compiles all packages and their tests into Go's cache, and links nothing.
+compile:
+	go list -export -test ./... >/dev/null
 
 fuzz: runner ## run each fuzz target for FUZZTIME=5s [NAME=regexp]
 	@out/runner fuzz '$(value NAME)' '$(FUZZTIME)'
@@ -80,9 +88,15 @@ pictures: host ## regenerate the screenshots in docs/pictures
 	go test ./appliance/console -run 'TestPictures$$' -count 1 -pictures $(CURDIR)/docs/pictures
 	go test ./appliance/hub -run 'TestBrowser$$' -count 1 -pictures $(CURDIR)/docs/pictures
 
-host: build runner ## install the Debian packages for labs, and unpack a recent QEMU
-	@$(ROOT) out/runner install $(HOST)
+host: build host-tools ## install the Debian packages for labs, and unpack a recent QEMU
 	out/roost lab emulator out
+
+host-tools: runner
+	@$(ROOT) out/runner install $(HOST)
+
+# Only one apt can run at a time.
+test-tools: host-tools
+	@$(ROOT) out/runner programs
 
 programs: runner ## unpack the programs that tests run, for plain go test [NAME=set]
 	@$(ROOT) out/runner programs $(NAME)
