@@ -116,7 +116,7 @@ func (r *run) print(prefix, text string) {
 	}
 }
 
-// summarize prints the figures of the run, its slowest tests, and the counts.
+// summarize prints the figures of the run, its slowest packages and tests, and the counts.
 func (r *run) summarize(took time.Duration) {
 	if len(r.figures) > 0 {
 		fmt.Fprintln(r.out)
@@ -125,17 +125,31 @@ func (r *run) summarize(took time.Duration) {
 		fmt.Fprintf(r.out, "  %-96s %s\n", f.Name, f.Value)
 	}
 	counts := map[string]int{}
+	var packages, tests []result
 	for _, t := range r.results {
+		if t.Test == "" {
+			packages = append(packages, t)
+			continue
+		}
 		counts[t.Action]++
-	}
-	top := slices.DeleteFunc(slices.Clone(r.results), func(t result) bool { return strings.Contains(t.Test, "/") })
-	if len(top) > 10 {
-		slices.SortFunc(top, func(a, b result) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
-		fmt.Fprintln(r.out, "\nThe slowest tests:")
-		for _, t := range top[:10] {
-			fmt.Fprintf(r.out, "  %6.1f s  %s %s\n", t.Elapsed, t.Package, t.Test)
+		if !strings.Contains(t.Test, "/") {
+			tests = append(tests, t)
 		}
 	}
+	r.printSlowest("packages", packages)
+	r.printSlowest("tests", tests)
 	fmt.Fprintf(r.out, "\n%s in all.\n%d passed, %d failed, %d skipped\n", took.Round(time.Second),
 		counts["pass"], counts["fail"], counts["skip"])
+}
+
+// printSlowest prints the ten slowest results, if there are more.
+func (r *run) printSlowest(kind string, list []result) {
+	if len(list) <= 10 {
+		return
+	}
+	slices.SortFunc(list, func(a, b result) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
+	fmt.Fprintf(r.out, "\nThe slowest %s:\n", kind)
+	for _, t := range list[:10] {
+		fmt.Fprintf(r.out, "  %6.1f s  %s\n", t.Elapsed, strings.TrimSpace(t.Package+" "+t.Test))
+	}
 }

@@ -121,9 +121,11 @@ func (r *run) check(ctx context.Context, base string) error {
 // testAll runs the packages first: they fail sooner, and their timers do not share the CPUs with an emulator.
 func (r *run) testAll(ctx context.Context) error {
 	tier := r.table.ofTier(tierTest)
+	start := time.Now()
 	if err := r.test(ctx, tier[0], ""); err != nil {
 		return err
 	}
+	fmt.Fprintf(r.out, "== %s: %s\n", tier[0].Name, time.Since(start).Round(time.Second))
 	return r.sideBySide(ctx, tier[1:])
 }
 

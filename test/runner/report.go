@@ -20,7 +20,7 @@ type event struct {
 	Elapsed               float64 // seconds
 }
 
-// result is the end of one test: its action is pass, fail or skip.
+// result is the end of one test, or of a package if Test is empty: its action is pass, fail or skip.
 type result = event
 
 // report follows the events of one go test.
@@ -91,11 +91,11 @@ func (r *report) take(key [2]string) string {
 }
 
 func (r *report) end(e event) {
+	r.results = append(r.results, e)
 	if e.Test == "" {
 		r.endPackage(e)
 		return
 	}
-	r.results = append(r.results, e)
 	switch output := r.take([2]string{e.Package, e.Test}); {
 	case e.Action == "fail":
 		r.problems = append(r.problems, fmt.Errorf("%s %s failed%s", e.Package, e.Test, lastMessage(output)))
