@@ -52,6 +52,19 @@ kernel: {flavour: standard}
 slot: {root: 64MiB, verity: 4MiB, state: 128MiB}
 `
 
+// sharedKeys returns one key set for all tests, because generating RSA keys takes as long as a build.
+var sharedKeys = sync.OnceValues(func() (*keys.Set, error) {
+	dir, err := os.MkdirTemp("", "roost-keys-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	if err := keys.Init(dir, "Test"); err != nil {
+		return nil, err
+	}
+	return keys.Open(dir)
+})
+
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -77,13 +90,12 @@ func newWorld(t *testing.T) *world {
 	program := filepath.Join(w.dir, "source", "appliance", "initrd")
 	err := errors.Join(
 		os.WriteFile(w.recipe(), []byte(worldRecipe), 0o644), os.MkdirAll(program, 0o755),
-		keys.Init(filepath.Join(w.dir, "keys"), "Test"),
 		os.WriteFile(filepath.Join(w.dir, "source", "go.mod"), []byte("module roost\n\ngo 1.26\n\ntoolchain "+
 			runtime.Version()+"\n"), 0o644),
 		os.WriteFile(filepath.Join(program, "main.go"), []byte("package main\n\nfunc main() {}\n"), 0o644),
 	)
 	if err == nil {
-		w.set, err = keys.Open(filepath.Join(w.dir, "keys"))
+		w.set, err = sharedKeys()
 	}
 	if err != nil {
 		t.Fatal(err)
