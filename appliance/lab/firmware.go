@@ -46,7 +46,7 @@ var (
 	// With erms and fsrm the guest clears and copies memory by string instructions of single bytes, which QEMU
 	// emulates one at a time. With smap, writes to files take about twice as long.
 	tcg = accelerator{name: "tcg", cpu: "max,la57=off,erms=off,fsrm=off,smap=off",
-		args: []string{"-accel", "tcg,thread=multi,tb-size=512"}}
+		args: []string{"-accel", "tcg,thread=multi,tb-size=2000"}} // MiB, touched only as needed
 )
 
 // probeAccelerator checks whether KVM can run firmware: being able to open /dev/kvm does not prove it. The result is
