@@ -17,9 +17,8 @@ type Part struct {
 	Run  func(*Site)
 }
 
-// RunParts runs a scenario whose only machine is a VM. The first part creates it. Each further part calls prepare for
-// its releases, and continues with the memory and disks that its predecessor has saved, also in an earlier run. If that
-// state is missing, or is from other sources, the earlier parts run again.
+// RunParts runs a scenario whose only machine is a VM. Each part begins with prepare. The first creates the VM. The
+// others continue with the memory and disks that their predecessor has saved, also in an earlier run.
 func RunParts(t *testing.T, name string, machine Machine, prepare func(*Site), parts ...Part) {
 	scenario.Require(t, name)
 	dir, err := scenario.SavedDir(name)
@@ -27,45 +26,37 @@ func RunParts(t *testing.T, name string, machine Machine, prepare func(*Site), p
 		t.Fatal(err)
 	}
 	state, sources := filepath.Join(dir, "state"), os.Getenv(scenario.SourcesVariable)
+	discard := func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	}
 	for i, part := range parts {
-		if !t.Run(part.Name, func(t *testing.T) {
-			first := i
-			for first > 0 && scenario.SavedPart(name, sources) != parts[first-1].Name {
-				first--
+		t.Run(part.Name, func(sub *testing.T) {
+			if i == 0 {
+				discard()
+			} else if scenario.SavedPart(name, sources) != parts[i-1].Name {
+				sub.Fatalf("the part %s has saved no state; run make soak NAME=%s/%s", parts[i-1].Name, name, part.Name)
 			}
-			if first == 0 {
-				if err := os.RemoveAll(dir); err != nil {
-					t.Fatal(err)
-				}
-			}
-			t.Cleanup(func() { // after the lab is down
-				if i == len(parts)-1 && !t.Failed() {
-					if err := os.RemoveAll(dir); err != nil {
-						t.Error(err)
-					}
-				}
-			})
-			s := newSite(t, name, dir)
+			s := newSite(sub, name, dir)
 			s.Virtual = true
 			prepare(s)
-			if first > 0 {
+			if i > 0 {
 				s.Step("resume the VM", func(ctx context.Context) error { return s.resume(ctx, machine, state) })
 			}
-			for _, p := range parts[first : i+1] {
-				p.Run(s)
+			part.Run(s)
+			if i == len(parts)-1 {
+				t.Cleanup(discard) // after the lab is down
+				return
 			}
-			if i < len(parts)-1 {
-				s.Step("suspend the VM", func(ctx context.Context) error {
-					if err := errors.Join(scenario.MarkSaved(name, sources, ""), os.RemoveAll(state),
-						s.Controller.Suspend(ctx, state)); err != nil {
-						return err
-					}
-					return scenario.MarkSaved(name, sources, part.Name)
-				})
-			}
-		}) {
-			return
-		}
+			s.Step("suspend the VM", func(ctx context.Context) error {
+				if err := errors.Join(scenario.MarkSaved(name, sources, ""), os.RemoveAll(state),
+					s.Controller.Suspend(ctx, state)); err != nil {
+					return err
+				}
+				return scenario.MarkSaved(name, sources, part.Name)
+			})
+		})
 	}
 }
 

@@ -142,12 +142,18 @@ func (r *run) sideBySide(ctx context.Context, list Table) error {
 	return group.Wait()
 }
 
-// soak runs and records a row or one of its parts. The parts share a fixture, and a failure does not stop the others.
+// soak runs and records a row or one of its parts. The parts share a fixture. A failure stops only those that
+// depend on the failed one.
 func (r *run) soak(ctx context.Context, name string) error {
 	parts, err := r.table.match(name)
 	if err != nil {
 		return err
 	}
+	sources, err := sourcesDigest(".")
+	if err != nil {
+		return err
+	}
+	parts = slices.Concat(r.table.missingBefore(parts[0], sources), parts)
 	r.seed, err = strconv.ParseUint(cmp.Or(os.Getenv(scenario.SeedVariable), fmt.Sprint(rand.Uint32())), 10, 64)
 	if err != nil {
 		return fmt.Errorf("cannot use the seed %q: want a whole number", os.Getenv(scenario.SeedVariable))
@@ -163,6 +169,8 @@ func (r *run) soak(ctx context.Context, name string) error {
 				return cmp.Or(all, ctx.Err())
 			case results[s.After] != nil:
 				results[s.Name] = fmt.Errorf("%s did not run, because it needs %s", s.Name, s.After)
+			case s.Continues && all != nil:
+				results[s.Name] = fmt.Errorf("%s did not run, because it continues a part that failed", s.Name)
 			case err != nil && s.Tier == tierSoak: // it fills a cache, and its record keeps the time that this takes
 				results[s.Name] = r.test(ctx, s, "")
 			default:

@@ -90,7 +90,15 @@ func (t Table) pending(root string) ([]pending, error) {
 		case r.Result != passed:
 			p.reason = failed
 		}
-		if p.reason != "" { // running it also records the scenario that it comes after
+		if p.reason != "" {
+			for _, earlier := range t.missingBefore(s, sources) { // with one reason, the parts keep their order
+				if i := slices.IndexFunc(list, func(q pending) bool { return q.Name == earlier.Name }); i >= 0 {
+					p.reason = list[i].reason
+				} else {
+					list = append(list, pending{earlier, p.reason, estimates[earlier.Name]})
+				}
+			}
+			// Running it also records the scenario that it comes after.
 			list = append(slices.DeleteFunc(list, func(first pending) bool { return first.Name == s.After }), p)
 			delete(estimates, s.After) // a build is cached for the others
 		}
@@ -129,7 +137,14 @@ func (r *run) qualify(ctx context.Context, budgetText string) (err error) {
 	if err != nil {
 		return err
 	}
+	sources, err := sourcesDigest(".")
+	if err != nil {
+		return err
+	}
 	for _, p := range list {
+		if len(r.table.missingBefore(p.Scenario, sources)) > 0 { // an earlier part failed, or did not fit
+			continue
+		}
 		if ctx.Err() == nil && budget > 0 && p.estimate <= budget-time.Since(start).Truncate(time.Minute) {
 			if err := r.soak(ctx, p.Name); err != nil {
 				fmt.Fprintln(r.out, "FAIL:", err)

@@ -1,11 +1,15 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"roost/test/scenario"
 )
 
 func TestSourcesDigest(t *testing.T) {
@@ -103,4 +107,36 @@ func TestParts(t *testing.T) {
 	table[1].Shows = "more"
 	check(r.qualify(t.Context(), "20m"), false, 0, `1 of 2 parts.*\n.*\n.*more.*since its checks changed.*"little"`)
 	check(r.soak(t.Context(), "row/two"), true, 1, "all parts passed")
+}
+
+// TestContinuedParts resumes from saved state, and makes that state again when it is missing.
+func TestContinuedParts(t *testing.T) {
+	const body = `if exec.Command("sh", "-e", "part.sh").Run() != nil { t.Fail() }`
+	checkout(t, map[string]string{"test/a_test.go": testFile(body), "test/broken": "b", "test/part.sh": `
+		part=${ROOST_SCENARIO#*/}; printf $part >>log; [ $part != "$(cat broken)" ]
+		mkdir -p "$SAVED"; printf "$part $ROOST_SOURCES" >"$SAVED/part"`})
+	row := fmt.Sprint("row", os.Getpid())
+	saved, dirErr := scenario.SavedDir(row)
+	table, err := parseTable([]byte(`[{scenarios: [{name: ` + row + `, tier: qualify, limit: 9m, packages: [./test],
+  parts: [{name: a}, {name: b, continues: true}, {name: c, continues: true}]}]}]`))
+	if err := errors.Join(dirErr, err); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("SAVED", saved)
+	defer os.RemoveAll(saved)
+	r := &run{table: table, out: t.Output()}
+	check := func(err error, ok bool, want string) {
+		t.Helper()
+		if ran, _ := os.ReadFile("test/log"); (err == nil) != ok || string(ran) != want {
+			t.Fatalf("the parts %q ran, want %q; the result is %v", ran, want, err)
+		}
+		write(t, "test/log", "")
+	}
+	check(r.soak(t.Context(), row+"/c"), false, "ab")
+	check(r.qualify(t.Context(), ""), false, "b")
+	write(t, "test/broken", "")
+	if err := os.RemoveAll(saved); err != nil {
+		t.Fatal(err)
+	}
+	check(r.qualify(t.Context(), ""), true, "abc")
 }

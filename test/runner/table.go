@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"roost/test/scenario"
 )
 
 const tablePath = "test/runner/scenarios.yaml"
@@ -37,7 +39,7 @@ type Scenario struct {
 	Limit             time.Duration
 	Needs, Programs   []string
 	Packages, Tests   []string
-	Race              bool
+	Race, Continues   bool
 	Parts             Table // only while the table is parsed
 }
 
@@ -83,6 +85,16 @@ func (s Scenario) expand() (parts Table) {
 func (s Scenario) row() string {
 	row, _, _ := strings.Cut(s.Name, "/")
 	return row
+}
+
+// missingBefore returns the parts that must run before s, because the state with which it continues is not saved.
+func (t Table) missingBefore(s Scenario, sources string) Table {
+	end := slices.IndexFunc(t, func(other Scenario) bool { return other.Name == s.Name })
+	first, saved := end, s.row()+"/"+scenario.SavedPart(s.row(), sources)
+	for first > 0 && t[first].Continues && t[first-1].Name != saved {
+		first--
+	}
+	return t[first:end]
 }
 
 // decode reads YAML, and refuses unknown fields.
