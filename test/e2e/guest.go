@@ -12,7 +12,7 @@ import (
 	"roost/images/uki"
 )
 
-// Guest makes kernel and initrd of a virtual machine in OpenStack: those of the release, with an init that is ours.
+// Guest returns the kernel and initrd of a small OpenStack guest: those of the release, with test/guest as init.
 func (s *Site) Guest(ctx context.Context) (kernel, initrd []byte, err error) {
 	r, err := s.Open(ctx, "1")
 	if err != nil {
@@ -46,12 +46,22 @@ func (s *Site) Guest(ctx context.Context) (kernel, initrd []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return kernel, appendInit(initrd, init), nil
+	return kernel, appendFile(initrd, "init", init), nil
 }
 
-// appendInit adds an archive with /init behind those of an initrd; what comes last counts (kernel:
+// WithPowerButton adds the driver to an initrd of [Site.Guest] with which it powers off on request.
+func (s *Site) WithPowerButton(ctx context.Context, initrd []byte) ([]byte, error) {
+	cmd, err := s.Stock(ctx, "sh", "-c", "cat /usr/lib/modules/*/kernel/drivers/acpi/button.ko")
+	if err != nil {
+		return nil, err
+	}
+	module, err := cmd.Output()
+	return appendFile(initrd, "lib/modules/button.ko", module), err
+}
+
+// appendFile appends an archive with one file to an initrd; a later file replaces an earlier one (kernel:
 // Documentation/driver-api/early-userspace/buffer-format.rst).
-func appendInit(initrd, program []byte) []byte {
+func appendFile(initrd []byte, path string, data []byte) []byte {
 	out := bytes.NewBuffer(bytes.Clone(initrd))
 	pad := func() { out.Write(make([]byte, -out.Len()&3)) }
 	entry := func(name string, mode int, content []byte) {
@@ -61,7 +71,7 @@ func appendInit(initrd, program []byte) []byte {
 		pad()
 		out.Write(content)
 	}
-	entry("init", 0o100755, program)
+	entry(path, 0o100755, data)
 	entry("TRAILER!!!", 0, nil)
 	pad()
 	return out.Bytes()

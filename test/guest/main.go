@@ -51,6 +51,9 @@ func run() error {
 			return err
 		}
 	}
+	if load("button") == nil { // without it, this is a guest that ignores a shutdown
+		go awaitPowerButton()
+	}
 	start, err := count("/dev/vda")
 	if err != nil {
 		return err
@@ -70,6 +73,17 @@ func run() error {
 	fmt.Println("guest: I am", say)
 	return http.ListenAndServe(":80",
 		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, say) }))
+}
+
+// awaitPowerButton powers off once the kernel has counted a press of the ACPI power button.
+func awaitPowerButton() {
+	for range time.Tick(time.Second) {
+		text, _ := os.ReadFile("/sys/firmware/acpi/interrupts/ff_pwr_btn")
+		presses := 0
+		if _, err := fmt.Sscan(string(text), &presses); err == nil && presses > 0 {
+			_ = unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
+		}
+	}
 }
 
 // pciDevices returns the vendor and device ID of each PCI function.

@@ -14,6 +14,7 @@
 #   shows     what it checks. Change it when you add checks: a record counts only for the text that it ran with.
 #   parts     separate runs, named SCENARIO/PART, each with its own limit and record. A part has the fields of a
 #             scenario; it inherits the scenario's values, and adds to its lists.
+#   continues a part starts from the state that the previous one has saved; without that state, that one runs again
 
 - feature: All packages, and a basic site
   scenarios:
@@ -310,6 +311,29 @@
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
              power cut, update, rollback"}
+
+- feature: The cloud on its own kernel
+  scenarios:
+  - name: all-in-one-vm
+    tier: qualify
+    where: VM
+    limit: 90m
+    needs: [libfaketime]
+    packages: [./test/e2e/allinone]
+    parts:
+    - {name: install, after: kubernetes-build, tests: [TestOwnKernel/install],
+       shows: "one host with all components is installed with Secure Boot; no unit hits its memory limit or sandbox"}
+    - {name: workloads, continues: true, tests: [TestOwnKernel/workloads],
+       shows: "pods with krbd and CephFS volumes that grow, on an encrypted OSD; a KVM guest on the kernel's datapath"}
+    - {name: power-cut, continues: true, tests: [TestOwnKernel/power-cut],
+       shows: "pods and the guest return with their data after a power cut"}
+    - {name: update, continues: true, tests: [TestOwnKernel/update],
+       shows: "they return after an update to another kernel"}
+    - {name: rollback, continues: true, tests: [TestOwnKernel/rollback],
+       shows: "a rollback keeps unsynced writes, and restores declared state; the power button unmounts volumes"}
+  - {name: hypervisor, tier: qualify, where: VM, limit: 90m,
+     packages: [./test/e2e/cluster], tests: [TestHypervisor],
+     shows: "a hypervisor on its own kernel runs a Debian guest: KVM, vhost-net, Geneve, an OSD, a volume, a power cut"}
 
 - feature: OpenStack on three hosts
   scenarios:

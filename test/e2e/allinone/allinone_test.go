@@ -1,0 +1,104 @@
+// Package allinone holds the scenario of one host with all components on its own kernel.
+package allinone
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/lab"
+	"roost/appliance/spec"
+	"roost/test/e2e"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }
+
+const host = "controller-0"
+
+// site adds the steps of this scenario to those of the harness.
+type site struct{ *e2e.Site }
+
+// machine has the memory that the recipe declares as its minimum. The time factor lets every timeout of the product
+// keep its shipped value under emulation.
+func machine() e2e.Machine {
+	return e2e.Machine{Release: "1", Spec: lab.Spec{
+		Name: "c1", CPUs: 2, Memory: 8 << 30, Disk: 64 << 30, Disks: []int64{20 << 30},
+		ExtraNICs: 1, ExtraBridge: lab.SecondBridge, TimeFactor: 8,
+	}}
+}
+
+// TestOwnKernel runs the code paths that containers replace: Secure Boot, dm-crypt, krbd, the kernel's CephFS client
+// and Open vSwitch datapath, KVM, and memory limits.
+func TestOwnKernel(t *testing.T) {
+	part := func(name string, run func(site)) e2e.Part {
+		return e2e.Part{Name: name, Run: func(s *e2e.Site) {
+			run(site{s})
+			s.Step("no unit has hit its memory limit or its sandbox", func(ctx context.Context) error {
+				return s.CheckLimits(ctx, s.Controller)
+			})
+		}}
+	}
+	e2e.RunParts(t, "all-in-one-vm", machine(), func(s *e2e.Site) { s.Build("1", "all-in-one-root") },
+		part("install", site.install), part("workloads", site.startWorkloads), part("power-cut", site.cutPower),
+		part("update", site.update), part("rollback", site.rollBack))
+}
+
+func (s site) startWorkloads() {
+	s.StartWorkload()
+	s.Step("a pod writes to a krbd volume", s.writeVolume)
+	s.Step("the encrypted disk does not reveal the data", s.searchDisk)
+	s.Step("the volume grows while it is mounted", s.growVolume)
+	s.Step("two pods share a volume through the kernel's CephFS client", s.shareVolume)
+	s.Step("a guest boots from a volume", s.startGuest)
+	s.Step("it responds at its floating IP address", s.reachGuest(1))
+	s.Step("it runs on KVM, vhost-net, the kernel's datapath and RBD", s.checkGuestPath)
+}
+
+func (s site) install() {
+	s.MakeSite([]e2e.Machine{machine()}, "--personality", "all-in-one", "--kubernetes", "--openstack",
+		"--ceph", s.Disk(1), "--ceph-copies", "1", "--ceph-encrypt", "--ceph-files", "--ssh-key", s.AuthorizedKey())
+	s.Step("boot from the network with Secure Boot, and install", func(ctx context.Context) error {
+		return s.WithSeed(ctx, func() error {
+			if err := s.Controller.PowerOn(ctx); err != nil {
+				return err
+			}
+			_, err := s.AwaitHost(ctx, host, func(h *api.Host) error {
+				if h.Phase != api.InService || h.SecureBoot != "enabled" {
+					return fmt.Errorf("it is %s, with Secure Boot %s", h.Phase, h.SecureBoot)
+				}
+				return nil
+			})
+			return err
+		})
+	})
+	s.Step("declare a flavor and networks", s.declareCloud)
+	s.Step("all components become ready", func(ctx context.Context) error {
+		s.AllowIdle(25 * time.Minute) // the migrations of OpenStack's databases are one silent step
+		_, err := s.AwaitHost(ctx, host, ready)
+		return err
+	})
+}
+
+func ready(h *api.Host) error {
+	return e2e.Ready(time.Time{}, "ceph", "kubernetes", "openstack-controller", "openstack-compute")(h)
+}
+
+func (s site) declareCloud(ctx context.Context) error {
+	var declared spec.OpenStack
+	if err := json.Unmarshal(fmt.Appendf(nil, `{
+		"physical": {"plant": %q},
+		"flavors": {"guest": {"cpus": 1, "memory": 320, "disk": 1}},
+		"networks": {
+			"outside": {"subnet": "10.78.0.0/24", "gateway": %q, "range": "10.78.0.200-10.78.0.219",
+				"physical": "plant", "external": true},
+			"inner": {"subnet": "192.168.7.0/24"}
+		},
+		"routers": {"edge": {"external": "outside", "networks": ["inner"]}}
+	}`, s.Controller.ExtraMAC(1), lab.SecondGateway), &declared); err != nil {
+		return err
+	}
+	return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.OpenStack = &declared })
+}
