@@ -17,7 +17,10 @@ const violation = `out of memory|oom-kill|status=31/sys|status=2[0-9][0-9]/[a-z]
 
 // harmless matches the messages of probes that are expected to fail.
 var harmless = regexp.MustCompile(strings.Join([]string{
-	`status=255/EXCEPTION`, // an exit code of the program itself
+	`status=255/EXCEPTION`,                   // an exit code of the program itself
+	`mkdir /opt/containerd`,                  // for plugins that are installed at run time
+	`mkdir /usr/libexec/kubernetes`,          // for FlexVolume drivers
+	`unable to set udev receive buffer size`, // OVN's plugin for SmartNICs keeps the default
 }, "|"))
 
 // CheckLimits checks that no unit of a VM has hit its memory limit or its sandbox, in any boot that its journal has.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 )
 
 // Route maps a public port to a local service: a Unix socket, or a loopback port for services that cannot use one.
@@ -127,6 +128,7 @@ func changes(port int, r *http.Request) bool {
 
 // proxy returns the handler that forwards requests to a route's service.
 func (f *Front) proxy(route Route) http.Handler {
+	warning := rate.Sometimes{Interval: time.Minute} // clients poll a service while it starts
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: "localhost"})
@@ -143,7 +145,9 @@ func (f *Front) proxy(route Route) http.Handler {
 		FlushInterval: -1, // consoles and downloads
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			if r.Context().Err() == nil {
-				f.Log.Warn("upstream service is not responding", "port", route.Port, "error", err)
+				warning.Do(func() {
+					f.Log.Warn("upstream service is not responding", "port", route.Port, "error", err)
+				})
 			}
 			w.Header().Set("Retry-After", "1")
 			http.Error(w, "the service is not responding", http.StatusServiceUnavailable)

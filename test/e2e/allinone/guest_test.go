@@ -93,8 +93,8 @@ func (s site) reachGuest(boots int) func(context.Context) error {
 			body, err = io.ReadAll(response.Body)
 			return err
 		})
-		if got := string(body); err == nil &&
-			(!strings.HasPrefix(got, "guest at 192.168.7.") || !strings.HasSuffix(got, fmt.Sprintln(", start", boots))) {
+		got, start := string(body), fmt.Sprintln(", start", boots)
+		if err == nil && (!strings.HasPrefix(got, "guest at 192.168.7.") || !strings.HasSuffix(got, start)) {
 			err = fmt.Errorf("the guest responds %q, want its name and start %d", got, boots)
 		}
 		return err
