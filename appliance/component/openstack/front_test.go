@@ -28,7 +28,8 @@ func TestFront(t *testing.T) {
 				r.Header.Get("X-Forwarded-For"), string(body)}, " "))
 		})}}
 	service.Start()
-	f := &Front{Log: slog.New(slog.DiscardHandler)}
+	var log strings.Builder
+	f := &Front{Log: slog.New(slog.NewTextHandler(&log, nil))}
 	front := httptest.NewTLSServer(f.proxy(Route{Socket: socket}))
 	defer front.Close()
 	pool := x509.NewCertPool()
@@ -58,5 +59,10 @@ func TestFront(t *testing.T) {
 	service.Close()
 	if status, _ := ask(); status != http.StatusServiceUnavailable {
 		t.Errorf("without the service: %d", status)
+	}
+	ask()
+	front.Close()
+	if strings.Count(log.String(), "not responding") != 1 {
+		t.Errorf("want one warning for two failed requests, got:\n%s", &log)
 	}
 }
