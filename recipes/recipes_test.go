@@ -41,6 +41,20 @@ func TestParts(t *testing.T) {
 	}
 }
 
+// TestGuestsStopBeforeOSDs checks the shutdown order on a hypervisor that has OSDs and no control plane.
+func TestGuestsStopBeforeOSDs(t *testing.T) {
+	r, err := recipe.Loader{Shipped: recipes.FS()}.Load("../test/e2e/testdata/compute-ceph.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(r.Files, func(f recipe.File) bool {
+		return strings.Contains(f.Path, "/ceph-osd@.service.d/") &&
+			strings.Contains(string(f.Content), "Before=openstack-guests.service")
+	}) {
+		t.Error("no drop-in orders the OSDs before openstack-guests.service")
+	}
+}
+
 // TestShipped parses every shipped recipe and checks that its lock answers it.
 func TestShipped(t *testing.T) {
 	names, err := fs.Glob(recipes.FS(), "*.yaml")

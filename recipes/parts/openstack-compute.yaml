@@ -92,6 +92,15 @@ files:
     content: |
       [Unit]
       JobTimeoutSec=5min
+  # If the host also runs Ceph, VMs stop before the storage that holds their disks.
+  - path: /usr/lib/systemd/system/ceph-mon@.service.d/50-openstack.conf
+    content: |
+      [Unit]
+      Before=openstack-guests.service
+  - path: /usr/lib/systemd/system/ceph-osd@.service.d/50-openstack.conf
+    content: |
+      [Unit]
+      Before=openstack-guests.service
   # Open vSwitch's kernel datapath, its tunnels, and the devices behind VMs' NICs.
   - path: /usr/lib/modules-load.d/openstack.conf
     content: |

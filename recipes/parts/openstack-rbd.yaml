@@ -48,14 +48,5 @@ units:
       RemainAfterExit=yes
       ExecStart=/usr/bin/true
 files:
-  # At shutdown, VMs stop before the storage that holds their disks.
-  - path: /usr/lib/systemd/system/ceph-mon@.service.d/50-openstack.conf
-    content: |
-      [Unit]
-      Before=openstack-guests.service
-  - path: /usr/lib/systemd/system/ceph-osd@.service.d/50-openstack.conf
-    content: |
-      [Unit]
-      Before=openstack-guests.service
   # Cinder inspects images with sudo although it owns them. This wrapper runs its arguments as the calling user.
   - {path: /usr/lib/roost/cinder/sudo, link: ../../../bin/env}
