@@ -47,10 +47,16 @@
   - {name: netboot, tier: test, where: VM, limit: 30m,
      packages: [./test/e2e/boot], tests: [TestNetworkBoot],
      shows: "a VM boots from the network with Secure Boot, is installed as a worker, and boots from its disk"}
-  - {name: vm-site, tier: qualify, where: VM, limit: 90m,
-     packages: [./test/e2e/boot], tests: [TestVirtualSite],
-     shows: "a controller in a VM: seed, update, a full ESP, refused releases, rollback after a failed gate and
-             two panics"}
+  - name: vm-site
+    tier: qualify
+    where: VM
+    limit: 75m
+    packages: [./test/e2e/boot]
+    parts:
+    - {name: controller, tests: [TestVirtualSite],
+       shows: "the only controller in a VM: seed, update, rollback after a failed gate and a panic"}
+    - {name: worker, tests: [TestVirtualWorker],
+       shows: "a worker in a VM: a full ESP, update, refused releases, rollback after a failed gate and two panics"}
   - name: firmware
     tier: soak
     where: VM
@@ -304,9 +310,15 @@
 
 - feature: OpenStack on one host
   scenarios:
-  - {name: openstack, tier: soak, where: containers, limit: 50m, needs: [chromium, libnss3-tools],
-     packages: [./test/e2e/openstack], tests: [TestOpenStack],
-     shows: "a container: the control plane and its dashboard"}
+  - name: openstack
+    tier: soak
+    where: containers
+    packages: [./test/e2e/openstack]
+    parts:
+    - {name: controller, limit: 50m, needs: [chromium, libnss3-tools], tests: [TestOpenStack],
+       shows: "a container: the control plane and its dashboard"}
+    - {name: ceph, limit: 30m, tests: [TestStorage],
+       shows: "a container with the recipe openstack-ceph stores images and volumes in Ceph"}
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
@@ -374,7 +386,8 @@
     parts:
     - {name: host, limit: 30m,
        tests: [TestHostDevices],
-       shows: "a VM without Kubernetes creates virtual functions, binds and releases drivers, and refuses bad devices"}
+       shows: "a VM without Kubernetes creates virtual functions, binds and releases drivers, and refuses bad devices;
+               it has the platform CPUs and huge pages of its site file"}
     - {name: pods, limit: 60m, after: kubernetes-build,
        tests: [TestDevices],
        shows: "testpmd in a pod forwards between two virtual functions, also after a power cut; an accelerator

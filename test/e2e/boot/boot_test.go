@@ -40,22 +40,35 @@ func TestNetworkBoot(t *testing.T) {
 // host can help the controller to roll back.
 func TestVirtualSite(t *testing.T) {
 	const host = "controller-0"
-	s := start(t, "vm-site")
+	s := start(t, "vm-site/controller")
+	s.Virtual = true
+	s.BuildEdge("2", "3", "4")
+	s.MakeSite([]e2e.Machine{e2e.VM(lab.Spec{Name: "m1", CPUs: 2, DiskKind: "nvme"}), e2e.Container("c2", "1")})
+	s.InstallPair()
+	s.Step("update both hosts to release 2, the controller last", s.Update)
+	s.Step("the controller has booted from its disk with Secure Boot", s.checkBoot(host, "2", 150))
+	s.Step("release 3 fails its health gate: roll back", s.FailGate(host))
+	s.Step("release 4 panics while it starts: roll back", s.panicLate(host))
+	s.Step("measure the daemons", s.ReportMemory)
+}
+
+// TestVirtualWorker offers bad releases to a worker in a virtual machine. Its controller keeps running, and must
+// tolerate the worker's absence until it has rolled back.
+func TestVirtualWorker(t *testing.T) {
+	const host = "worker-0"
+	s := start(t, "vm-site/worker")
 	s.Virtual = true
 	s.BuildEdge("2", "3", "4", "5")
-	s.MakeSite([]e2e.Machine{
-		e2e.VM(lab.Spec{Name: "m1", CPUs: 2, DiskKind: "nvme"}), e2e.Container("c2", "1"), e2e.Container("c3", "1"),
-	})
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"}), e2e.Container("c3", "1")})
 	s.InstallPair()
 	s.Step("a machine that is offline cannot be approved", s.approveAbsent)
 	s.Step("release 2 is refused while the EFI system partition is full", s.fillPartition)
 	s.Step("update both hosts to release 2, the controller last", s.Update)
-	s.Step("the controller has booted from its disk with Secure Boot", s.checkBoot(host, "2", 150))
+	s.Step("the worker has booted from its disk with Secure Boot", s.checkBoot(host, "2", 60))
 	s.Step("bad requests and a corrupt release are refused", s.refuseRequests)
 	s.Step("release 3 fails its health gate: roll back", s.FailGate(host))
 	s.Step("release 4 panics while it starts: roll back", s.panicLate(host))
 	s.Step("release 5 panics before it can save a log: roll back", s.panicEarly(host))
-	s.Step("measure the daemons", s.ReportMemory)
 }
 
 // TestVirtualControllers adds two virtual machines as controllers to a container, so that one of them must take over.

@@ -79,7 +79,7 @@ func (s *site) refuseRequests(ctx context.Context) error {
 
 // refuseDamaged starts an update to a release with a corrupt root image, and requests another update meanwhile.
 func (s *site) refuseDamaged(ctx context.Context, digest string) error {
-	if err := s.Roost(ctx, "update", "start", digest, "--only", "controller-0"); err != nil {
+	if err := s.Roost(ctx, "update", "start", digest, "--only", "worker-0"); err != nil {
 		return err
 	}
 	if err := s.Refused(ctx, []string{"cannot start update: update", "roost update abort"}, "update", "start",
@@ -214,7 +214,7 @@ func (s *site) approveAbsent(ctx context.Context) error {
 		"host", "approve", h.Name, "--personality", "worker", "--as", "worker-1")
 }
 
-// fillPartition checks that the controller refuses release 2 while its EFI system partition is full, and then frees
+// fillPartition checks that the worker refuses release 2 while its EFI system partition is full, and then frees
 // the space.
 func (s *site) fillPartition(ctx context.Context) error {
 	if err := s.Publish(ctx, "2"); err != nil {
@@ -223,14 +223,14 @@ func (s *site) fillPartition(ctx context.Context) error {
 	if err := s.withPartition(ctx, s.writeFiller); err != nil {
 		return err
 	}
-	if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--only", "controller-0"); err != nil {
+	if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--only", "worker-0"); err != nil {
 		return err
 	}
 	if err := s.awaitPause(ctx, "cannot install 2.0.0", "on the EFI system partition", "does not fit",
 		"it runs 1.0.0"); err != nil {
 		return err
 	}
-	if _, err := s.AwaitHost(ctx, "controller-0", s.Runs("1")); err != nil {
+	if _, err := s.AwaitHost(ctx, "worker-0", s.Runs("1")); err != nil {
 		return err
 	}
 	return s.withPartition(ctx, func(ctx context.Context, at string) error {
@@ -238,33 +238,33 @@ func (s *site) fillPartition(ctx context.Context) error {
 	})
 }
 
-// withPartition changes the controller's EFI system partition while it is off. at is the partition in the syntax of
+// withPartition changes the worker's EFI system partition while it is off. at is the partition in the syntax of
 // mtools.
 func (s *site) withPartition(ctx context.Context, change func(ctx context.Context, at string) error) error {
-	if err := s.Controller.PowerOff(); err != nil {
+	if err := s.Worker.PowerOff(); err != nil {
 		return err
 	}
-	f, err := os.Open(s.Controller.DiskPath())
+	f, err := os.Open(s.Worker.DiskPath())
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	table, err := disk.Read(f, s.Controller.Disk)
+	table, err := disk.Read(f, s.Worker.Disk)
 	if err != nil {
 		return err
 	}
 	p, ok := table.Find(disk.ESPA)
 	if !ok {
-		return fmt.Errorf("the controller's disk has no %s", disk.ESPA)
+		return fmt.Errorf("the worker's disk has no %s", disk.ESPA)
 	}
 	off := time.Now()
 	if err := change(ctx, fmt.Sprintf("%s@@%d", f.Name(), p.Offset)); err != nil {
 		return err
 	}
-	if err := s.Controller.PowerOn(ctx); err != nil {
+	if err := s.Worker.PowerOn(ctx); err != nil {
 		return err
 	}
-	return errors.Join(s.AwaitReport(ctx, "controller-0", off), s.AwaitReport(ctx, "worker-0", off))
+	return s.AwaitReport(ctx, "worker-0", off)
 }
 
 // writeFiller fills the partition with a file until the UKI of release 2 fits once, not twice.

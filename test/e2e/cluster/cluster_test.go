@@ -40,21 +40,30 @@ func TestCluster(t *testing.T) {
 	s.Step("the API servers get a new setting, and restart in turn", s.sparing(s.hosts, "new setting", s.changeSetting))
 	s.podShutdownSteps()
 	s.loseAll(s.powerCut(), time.Second, s.hosts...)
+	s.coldStartWithout(third)
 	s.disableLeases()
-	s.loseAll(s.powerCut(), time.Second, second, third)
-	var active string
-	s.Step("the first host returns: the site heals", func(ctx context.Context) (err error) {
-		if err = errors.Join(s.powerOn(ctx, first), s.awaitHealed(ctx)); err == nil {
-			active, err = s.Active(ctx)
-		}
-		return err
-	})
+	active := s.coldStartWithout(first)
 	// Without a cable, the daemons of a host keep running, and return with outdated state.
+	s.loseHost(s.cableCut(), s.except(active)[0])
 	s.loseHost(s.cableCut(), active)
 	s.loseAll(s.cableCut(), time.Minute, s.hosts...) // longer than every lease and heartbeat timeout
 	s.finish()
 	s.Step("delete the writing pods", s.deleteWriters)
 	s.volumeMoveSteps()
+}
+
+// coldStartWithout are the steps in which all hosts lose their power, and one returns only after the others serve.
+// They return the active controller.
+func (s *site) coldStartWithout(late string) (active string) {
+	s.T.Helper()
+	s.loseAll(s.powerCut(), time.Second, s.except(late)...)
+	s.Step(late+" returns: the site heals", func(ctx context.Context) (err error) {
+		if err = errors.Join(s.powerOn(ctx, late), s.awaitHealed(ctx)); err == nil {
+			active, err = s.Active(ctx)
+		}
+		return err
+	})
+	return active
 }
 
 func (s *site) startIngress(ctx context.Context) error {

@@ -31,8 +31,13 @@ func TestHostDevices(t *testing.T) {
 	s := &devices{site: start(t, "devices/host"), host: "controller-0"}
 	s.Virtual = true
 	s.Build("1", "edge-dpdk")
-	s.MakeSite([]e2e.Machine{e2e.VM(lab.Spec{Name: "c1", Slots: slots(), IOMMU: true})})
+	s.MakeSite([]e2e.Machine{e2e.VM(lab.Spec{Name: "c1", CPUs: 2, Memory: 3 << 30, Slots: slots(), IOMMU: true})},
+		"--platform-cpus", "0", "--huge-pages", "2Mi=64", "--ssh-key", s.AuthorizedKey())
 	s.BringUp()
+	s.Step("its first boot has the platform CPUs and huge pages of the site file", func(ctx context.Context) error {
+		return s.Script(ctx, s.Controller, `set -x; test $(cat /sys/fs/cgroup/system.slice/cpuset.cpus.effective) = 0
+			test $(cat /sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages) = 64`)
+	})
 	s.Step("bad entries are refused", s.refuse)
 	s.Step("virtual functions are created and drivers bound", func(ctx context.Context) error {
 		return s.give(ctx, "vfio-pci, igb vfio-pci vfio-pci, vfio-pci", s.edu, s.fast, s.spare)

@@ -23,7 +23,7 @@ const (
 // TestOpenStack brings the control plane of OpenStack up in a container, from its site file alone, and checks it with
 // the stock client and a browser. No virtual machine starts: there is no compute host.
 func TestOpenStack(t *testing.T) {
-	s := start(t, "openstack")
+	s := start(t, "openstack/controller")
 	s.Build("1", "openstack-controller")
 	s.MakeSingle(lab.Spec{}, "--openstack")
 	s.BringUp("openstack-controller")

@@ -5,10 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
 )
+
+// TestStorage runs the recipe openstack-ceph. It has no hypervisor, whose packages could hide a missing dependency.
+func TestStorage(t *testing.T) {
+	s := start(t, "openstack/ceph")
+	s.Build("1", "openstack-ceph")
+	s.MakeSingle(lab.Spec{Disks: []int64{10 << 30}}, "--openstack", "--ceph", s.Disk(1), "--ceph-copies", "1")
+	s.BringUp("ceph", "openstack-controller")
+	s.Step("an image is stored in Ceph", s.storeImage)
+	s.Step("a volume is its clone", s.cloneVolume)
+	s.Step("a volume of a qcow2 image has its contents", s.convertVolume)
+}
 
 // storageSteps create images and volumes beside those of the virtual machine, and check them in Ceph. They return the
 // step that deletes them again, after [site.checkVolumes].

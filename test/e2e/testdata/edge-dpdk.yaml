@@ -1,4 +1,4 @@
-# The shipped edge with vfio and the IOMMU.
-include: ["roost:edge.yaml", "roost:parts/dpdk.yaml"]
+# The shipped edge with vfio, the IOMMU and a login for root.
+include: ["roost:edge.yaml", "roost:parts/dpdk.yaml", root-login.yaml]
 name: edge
 version: 1.0.0
