@@ -36,7 +36,7 @@ func (f *Fixture) Roost() string { return filepath.Join(f.Dir, "roost") }
 // Release returns the release of a recipe: a file in testdata, or else a shipped one, which gets the version 1.0.0.
 // Progress of a build is written to out.
 func (f *Fixture) Release(ctx context.Context, recipe string, out io.Writer) (r Release, err error) {
-	unlock, err := f.lock()
+	unlock, err := lockDir(f.Dir)
 	if err != nil {
 		return r, err
 	}
@@ -55,12 +55,12 @@ func (f *Fixture) Release(ctx context.Context, recipe string, out io.Writer) (r 
 	return r, errors.Join(err, os.WriteFile(done, text, 0o644))
 }
 
-// lock excludes the scenarios in other processes.
-func (f *Fixture) lock() (unlock func() error, err error) {
-	if err := os.MkdirAll(f.Dir, 0o755); err != nil {
+// lockDir creates a directory, and waits until no other process has locked it.
+func lockDir(path string) (unlock func() error, err error) {
+	if err := os.MkdirAll(path, 0o755); err != nil {
 		return nil, err
 	}
-	dir, err := os.Open(f.Dir)
+	dir, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}

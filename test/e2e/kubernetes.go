@@ -66,8 +66,8 @@ func (s *Site) remoteKubectl(ctx context.Context, input string, args ...string) 
 	if err != nil {
 		return "", err
 	}
-	cmd := exec.CommandContext(ctx, program,
-		append([]string{"--kubeconfig", config, "--request-timeout=60s"}, args...)...)
+	timeout := fmt.Sprintf("--request-timeout=%dm", max(1, s.timeFactor))
+	cmd := exec.CommandContext(ctx, program, append([]string{"--kubeconfig", config, timeout}, args...)...)
 	cmd.Stdin = strings.NewReader(input)
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
@@ -103,7 +103,7 @@ func (s *Site) CallPort(ctx context.Context, client, server string, port int) (s
 	script := fmt.Sprintf(`exec 3<>/dev/tcp/%s/%d && printf 'GET /health HTTP/1.0\r\n\r\n' >&3 && cat <&3`,
 		server, port)
 	limit := "5" // seconds, after which a client counts as blocked
-	if s.Virtual {
+	if s.Virtual && s.timeFactor == 0 {
 		limit = "50"
 	}
 	out, err := s.Kubectl(ctx, "", "exec", client+"-0", "--", "/usr/bin/timeout", limit, "/usr/bin/bash", "-c", script)

@@ -25,6 +25,11 @@ func RunParts(t *testing.T, name string, machine Machine, prepare func(*Site), p
 	if err != nil {
 		t.Fatal(err)
 	}
+	unlock, err := lockDir(dir + ".lock") // other checkouts use the same directory
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = unlock() })
 	state, sources := filepath.Join(dir, "state"), os.Getenv(scenario.SourcesVariable)
 	discard := func() {
 		if err := os.RemoveAll(dir); err != nil {
@@ -39,19 +44,23 @@ func RunParts(t *testing.T, name string, machine Machine, prepare func(*Site), p
 				sub.Fatalf("the part %s has saved no state; run make soak NAME=%s/%s", parts[i-1].Name, name, part.Name)
 			}
 			s := newSite(sub, name, dir)
-			s.Virtual = true
+			s.Virtual, s.timeFactor = true, machine.TimeFactor
 			prepare(s)
 			if i > 0 {
 				s.Step("resume the VM", func(ctx context.Context) error { return s.resume(ctx, machine, state) })
 			}
 			part.Run(s)
-			if i == len(parts)-1 {
+			if i == len(parts)-1 && !sub.Failed() {
 				t.Cleanup(discard) // after the lab is down
 				return
 			}
 			s.Step("suspend the VM", func(ctx context.Context) error {
+				// A VM that was held after a failure may have been repaired, so no later part continues with it.
+				if err := s.Controller.Suspend(ctx, state+".new"); err != nil || sub.Failed() {
+					return err
+				}
 				if err := errors.Join(scenario.MarkSaved(name, sources, ""), os.RemoveAll(state),
-					s.Controller.Suspend(ctx, state)); err != nil {
+					os.Rename(state+".new", state)); err != nil {
 					return err
 				}
 				return scenario.MarkSaved(name, sources, part.Name)

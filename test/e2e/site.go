@@ -59,6 +59,8 @@ type Site struct {
 	steps    int
 	endStep  atomic.Pointer[context.CancelCauseFunc] // of the running step
 	logins   logins
+
+	timeFactor int // of the only machine; see lab.Spec
 }
 
 // Main is the TestMain of a package of scenarios.
@@ -132,7 +134,7 @@ func (s *Site) Step(name string, run func(context.Context) error) {
 	fmt.Fprintf(s.Out, "[%d] %s\n", s.steps, name)
 	start := time.Now()
 	if s.Virtual {
-		s.watchdog.reset(3 * IdleLimit) // the start of a component is silent, and emulated
+		s.watchdog.reset(time.Duration(max(3, s.timeFactor)) * IdleLimit) // the start of a component is silent, and emulated
 	} else {
 		s.watchdog.reset(IdleLimit)
 	}

@@ -342,7 +342,7 @@
     - {name: update, continues: true, tests: [TestOwnKernel/update],
        shows: "they return after an update to another kernel"}
     - {name: rollback, continues: true, tests: [TestOwnKernel/rollback],
-       shows: "a rollback keeps unsynced writes, and restores declared state; the power button unmounts volumes"}
+       shows: "a rollback keeps unsynced writes, and restores declared state; the power button shuts it down"}
   - {name: hypervisor, tier: qualify, where: VM, limit: 90m,
      packages: [./test/e2e/cluster], tests: [TestHypervisor],
      shows: "a hypervisor on its own kernel runs a Debian guest: KVM, vhost-net, Geneve, an OSD, a volume, a power cut"}

@@ -47,13 +47,13 @@ func TestOwnKernel(t *testing.T) {
 }
 
 func (s site) startWorkloads() {
+	s.Step("create a guest that boots from a volume", s.startGuest) // it starts during the next steps
 	s.StartWorkload()
 	s.Step("a pod writes to a krbd volume", s.writeVolume)
 	s.Step("the encrypted disk does not reveal the data", s.searchDisk)
 	s.Step("the volume grows while it is mounted", s.growVolume)
 	s.Step("two pods share a volume through the kernel's CephFS client", s.shareVolume)
-	s.Step("a guest boots from a volume", s.startGuest)
-	s.Step("it responds at its floating IP address", s.reachGuest(1))
+	s.Step("the guest responds at its floating IP address", s.reachGuest(1))
 	s.Step("it runs on KVM, vhost-net, the kernel's datapath and RBD", s.checkGuestPath)
 }
 
@@ -76,7 +76,6 @@ func (s site) install() {
 	})
 	s.Step("declare a flavor and networks", s.declareCloud)
 	s.Step("all components become ready", func(ctx context.Context) error {
-		s.AllowIdle(25 * time.Minute) // the migrations of OpenStack's databases are one silent step
 		_, err := s.AwaitHost(ctx, host, ready)
 		return err
 	})

@@ -14,6 +14,19 @@ import (
 
 const floatingIP = "10.78.0.210"
 
+// fetchCredentials writes the client's environment. The client gets the VM's time of day: by the real time each token
+// has expired, and it would log in again for every request.
+func (s site) fetchCredentials(ctx context.Context) error {
+	now, err := s.Number(ctx, "date +%s")
+	if err := errors.Join(err, s.Roost(ctx, "openstack", "credentials", s.Path("access", "cloud"))); err != nil {
+		return err
+	}
+	_, err = s.Client(ctx, fmt.Sprintf(`cp /usr/lib/*/faketime/libfaketime.so.1 .
+		echo export LD_PRELOAD=./libfaketime.so.1 FAKETIME=%+d NO_FAKE_STAT=1 >>cloud/openrc`,
+		int64(now)-time.Now().Unix()))
+	return err
+}
+
 // openstack runs the stock client outside the VM, and returns its output.
 func (s site) openstack(ctx context.Context, command string) (string, error) {
 	cmd, err := s.Stock(ctx, "sh", "-ec", ". cloud/openrc; OS_CACERT=cloud/ca.crt exec openstack "+command)
@@ -42,7 +55,7 @@ func (s site) uploadGuest(ctx context.Context) error {
 	if err == nil {
 		initrd, err = s.WithPowerButton(ctx, initrd)
 	}
-	if err := errors.Join(err, s.Roost(ctx, "openstack", "credentials", s.Path("access", "cloud"))); err != nil {
+	if err := errors.Join(err, s.fetchCredentials(ctx)); err != nil {
 		return err
 	}
 	kernelID, err := s.uploadImage(ctx, "aki", kernel, "--container-format aki")
