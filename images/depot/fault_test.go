@@ -46,9 +46,11 @@ func badServer(
 
 // isUKI reports whether r asks for the UKI of release 1, a part of 20000 bytes.
 func isUKI(r *http.Request) bool {
-	return strings.HasSuffix(r.URL.Path, "/blobs/"+string(imagestest.Release("edge", "1").UKI.Digest)) &&
-		r.Method == http.MethodGet
+	return strings.HasSuffix(r.URL.Path, ukiPath) && r.Method == http.MethodGet
 }
+
+// ukiPath is computed once, because a handler must respond within the stall limit.
+var ukiPath = "/blobs/" + string(imagestest.Release("edge", "1").UKI.Digest)
 
 // offsetOf reads a header Range: bytes=N-.
 func offsetOf(r *http.Request) int {
