@@ -23,7 +23,7 @@ func TestKernelFaults(t *testing.T) {
 	s.Build("1", "edge-root")
 	s.MakeSite(machines)
 	s.Step("discover and install the first controller", s.InstallController)
-	s.Step("give the site an SSH key", s.allowLogin)
+	s.Step("give the site an SSH key", s.AllowLogin)
 	s.AddWorker()
 	s.Step("two controllers join", s.GrowToThree)
 	s.watchdogSteps()

@@ -4,18 +4,13 @@ package site
 import (
 	"testing"
 
-	"golang.org/x/crypto/ssh"
-
 	"roost/test/e2e"
 )
 
 func TestMain(m *testing.M) { e2e.Main(m) }
 
 // site adds the steps of this area to those of the harness.
-type site struct {
-	*e2e.Site
-	login ssh.Signer // that hosts accept, after allowLogin
-}
+type site struct{ *e2e.Site }
 
 func start(t *testing.T, scenario string) *site {
 	t.Helper()

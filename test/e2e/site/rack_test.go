@@ -26,7 +26,7 @@ func TestRack(t *testing.T) {
 	s.Step("make the switch, the lab and the site file", s.makeRack)
 	s.Step("install the first controller from the site file", s.InstallController)
 	s.Step("allow logins, and choose a module, sysctls and a kernel add-on", func(ctx context.Context) error {
-		return errors.Join(s.allowLogin(ctx), s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		return errors.Join(s.AllowLogin(ctx), s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 			c.KernelAddons, c.Modules = []string{"nosmt"}, []spec.Module{{Name: "nbd", Options: []string{"nbds_max=1"}}}
 			c.Sysctl = map[string]string{"vm.max_map_count": "262145"}
 		}))

@@ -21,7 +21,7 @@ func TestRecovery(t *testing.T) {
 	s.BuildEdge()
 	s.MakeSite(e2e.Containers("1"))
 	s.Step("discover and install the first controller", s.InstallController)
-	s.Step("give the site an SSH key", s.allowLogin)
+	s.Step("give the site an SSH key", s.AllowLogin)
 	s.Step("approve a second controller, and a small machine as witness", s.joinWitness)
 	s.AddWorker()
 	s.Step("a third controller replaces the witness", s.replaceWitness)

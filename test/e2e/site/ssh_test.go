@@ -2,34 +2,17 @@ package site
 
 import (
 	"context"
-	"crypto/ed25519"
 	"fmt"
-	"net"
-	"strings"
 
 	"golang.org/x/crypto/ssh"
 
-	"roost/appliance/spec"
 	"roost/test/e2e"
 )
-
-// allowLogin puts a new SSH key into the site's configuration.
-func (s *site) allowLogin(ctx context.Context) error {
-	_, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		return err
-	}
-	if s.login, err = ssh.NewSignerFromKey(key); err != nil {
-		return err
-	}
-	line := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(s.login.PublicKey())))
-	return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.AuthorizedKeys = []string{line} })
-}
 
 // shell runs commands on a host by SSH. It needs no site once it is open.
 type shell struct{ *ssh.Client }
 
-// logIn opens a shell on a host that was installed after allowLogin.
+// logIn opens a shell on a host that was installed after AllowLogin.
 func (s *site) logIn(ctx context.Context, user, host string) (shell, error) {
 	h, err := s.AwaitHost(ctx, host, e2e.Serving)
 	if err != nil {
@@ -39,18 +22,8 @@ func (s *site) logIn(ctx context.Context, user, host string) (shell, error) {
 }
 
 func (s *site) logInAt(ctx context.Context, user, host string) (shell, error) {
-	conn, err := s.Dial(ctx, "tcp", net.JoinHostPort(host, "22"))
-	if err != nil {
-		return shell{}, err
-	}
-	c, channels, requests, err := ssh.NewClientConn(conn, host, &ssh.ClientConfig{
-		User: user, Auth: []ssh.AuthMethod{ssh.PublicKeys(s.login)},
-		HostKeyCallback: ssh.InsecureIgnoreHostKey(), // nobody else is in the lab's network
-	})
-	if err != nil {
-		return shell{}, fmt.Errorf("cannot log in to %s: %w", host, err)
-	}
-	return shell{ssh.NewClient(c, channels, requests)}, nil
+	client, err := s.SSH(ctx, user, host)
+	return shell{client}, err
 }
 
 func (s shell) run(ctx context.Context, script string) error {
