@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"strings"
+	"time"
 
 	"roost/test/e2e"
 )
@@ -28,14 +29,22 @@ func (s site) deploy(ctx context.Context, file, set string) error {
 	return err
 }
 
-// resize grows a claim, and waits until Kubernetes reports the new size.
-func (s site) resize(ctx context.Context, claim, size string) error {
+// resize grows the claim of a pod, and waits until Kubernetes reports the new size. The kubelet grows a file system
+// when it syncs the pod: once a minute, or after a change of the pod.
+func (s site) resize(ctx context.Context, pod, claim, size string) error {
 	patch := fmt.Sprintf(`{"spec":{"resources":{"requests":{"storage":%q}}}}`, size)
 	if _, err := s.Kubectl(ctx, "", "patch", claim, "--patch", patch); err != nil {
 		return err
 	}
-	_, err := s.Kubectl(ctx, "", "wait", "--for=jsonpath={.status.capacity.storage}="+size, claim, e2e.KubectlTimeout)
-	return err
+	return s.Poll(ctx, 10*time.Second, func() error {
+		got, err := s.Kubectl(ctx, "", "get", claim, "-o", "jsonpath={.status.capacity.storage}")
+		if err != nil || got == size {
+			return err
+		}
+		_, err = s.Kubectl(ctx, `{"metadata":{"annotations":{"polled":"`+time.Now().String()+`"}}}`,
+			"patch", "pod", pod, "--patch-file", "/dev/stdin")
+		return errors.Join(fmt.Errorf("%s has %s", claim, got), err)
+	})
 }
 
 const secret = "this text must not be readable on the disk"
@@ -63,7 +72,7 @@ func (s site) searchDisk(ctx context.Context) error {
 }
 
 func (s site) growVolume(ctx context.Context) error {
-	if err := s.resize(ctx, "pvc/keeper", "512Mi"); err != nil {
+	if err := s.resize(ctx, "keeper-0", "pvc/keeper", "512Mi"); err != nil {
 		return err
 	}
 	return s.inPod(ctx, "keeper-0", "fallocate -l 400M /data/large; rm /data/large", "")
@@ -76,7 +85,7 @@ func (s site) shareVolume(ctx context.Context) error {
 	return errors.Join(
 		s.inPod(ctx, "writer-0", "echo first >>/data/file; findmnt -no FSTYPE /data", "ceph"),
 		s.inPod(ctx, "writer-1", "echo second >>/data/file; sync /data/file /data; cat /data/file", "first second"),
-		s.resize(ctx, "pvc/shared", "128Mi"),
+		s.resize(ctx, "writer-0", "pvc/shared", "128Mi"),
 		s.inPod(ctx, "writer-0", "df --output=size --block-size=M /data | tail -1", "128M"))
 }
 
