@@ -21,6 +21,7 @@ var harmless = regexp.MustCompile(strings.Join([]string{
 	`mkdir /opt/containerd`,                  // for plugins that are installed at run time
 	`mkdir /usr/libexec/kubernetes`,          // for FlexVolume drivers
 	`unable to set udev receive buffer size`, // OVN's plugin for SmartNICs keeps the default
+	`os_brick.privileged.nvmeof`,             // nova describes the host to cinder; RBD needs no NVMe identity
 }, "|"))
 
 // CheckLimits checks that no unit of a VM has hit its memory limit or its sandbox, in any boot that its journal has.

@@ -134,7 +134,7 @@ func (s *Site) Step(name string, run func(context.Context) error) {
 	fmt.Fprintf(s.Out, "[%d] %s\n", s.steps, name)
 	start := time.Now()
 	if s.Virtual {
-		s.watchdog.reset(time.Duration(max(3, s.timeFactor)) * IdleLimit) // the start of a component is silent, and emulated
+		s.watchdog.reset(time.Duration(max(3, s.timeFactor)) * IdleLimit) // an emulated component starts silently
 	} else {
 		s.watchdog.reset(IdleLimit)
 	}

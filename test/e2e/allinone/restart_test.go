@@ -61,7 +61,8 @@ func (s site) pressPowerButton(ctx context.Context) error {
 		return err
 	}
 	console, err := os.ReadFile(s.Controller.ConsoleLog())
-	if line := regexp.MustCompile(`.*(I/O error|EXT4-fs error|Failed to unmount|Failed unmounting|Forcibly).*`).Find(console); line != nil {
+	failure := regexp.MustCompile(`.*(I/O error|EXT4-fs error|Failed to unmount|Failed unmounting|Forcibly).*`)
+	if line := failure.Find(console); line != nil {
 		return fmt.Errorf("the console has: %s", line)
 	}
 	return err
