@@ -54,12 +54,14 @@ func fillDisk(dir string) {
 		s.Close()
 		os.Exit(0)
 	}
-	filler, err := os.Create(filepath.Join(dir, "..", "filler"))
-	for block := make([]byte, 64<<10); err == nil; {
-		_, err = filler.Write(block)
-	}
 	text := strings.Repeat("x", 32<<10)
 	for i := range 10000 {
+		if i == 3 { // on a full disk, etcd may exit before it acknowledges any update
+			filler, err := os.Create(filepath.Join(dir, "..", "filler"))
+			for block := make([]byte, 64<<10); err == nil; {
+				_, err = filler.Write(block)
+			}
+		}
 		_, err := s.Update(context.Background(), func(tx *store.Tx) error {
 			store.Hosts().Put(tx, &api.Host{ID: fmt.Sprint("h", i), HostStatus: api.HostStatus{Reason: text}})
 			return nil
