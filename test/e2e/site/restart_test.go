@@ -30,8 +30,8 @@ systemd-run --quiet --unit=judge-delay systemd-inhibit --what=shutdown --mode=de
 until systemd-inhibit --list --no-legend | grep -q judge; do sleep 0.1; done
 `
 
-// delayed restarts a host in some way and checks that whoever delays a shutdown was told, and had its time while
-// everything still ran.
+// delayed restarts a host, and checks that a program that delays the shutdown is notified, and can finish while
+// all services still run.
 func (s *site) delayed(ctx context.Context, m *lab.Machine, name string, restart func() error) error {
 	before, err := s.AwaitHost(ctx, name, e2e.Serving)
 	if err != nil {
