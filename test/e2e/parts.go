@@ -45,6 +45,7 @@ func RunParts(t *testing.T, name string, machine Machine, prepare func(*Site), p
 			}
 			s := newSite(sub, name, dir)
 			s.Virtual, s.timeFactor = true, machine.TimeFactor
+			s.Figure("time factor under emulation", fmt.Sprint(machine.TimeFactor))
 			prepare(s)
 			if i > 0 {
 				s.Step("resume the VM", func(ctx context.Context) error { return s.resume(ctx, machine, state) })

@@ -103,6 +103,9 @@
     - {name: kubernetes, where: containers, limit: 60m, after: kubernetes-build,
        packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
        shows: "a cluster of release 0.1 is updated, and gets two more controllers"}
+    - {name: cluster, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+       packages: [./test/e2e/cluster], tests: [TestUpdate],
+       shows: "a rolling update of Kubernetes and Ceph on three hosts fails no request, and loses no write"}
 
 - feature: Kernels and platforms
   scenarios:
@@ -342,7 +345,9 @@
     - {name: update, continues: true, tests: [TestOwnKernel/update],
        shows: "they return after an update to another kernel"}
     - {name: rollback, continues: true, tests: [TestOwnKernel/rollback],
-       shows: "a rollback keeps unsynced writes, and restores declared state; the power button shuts it down"}
+       shows: "a rollback keeps unsynced writes, and restores declared state"}
+    - {name: shutdown, continues: true, tests: [TestOwnKernel/shutdown],
+       shows: "the power button keeps unsynced writes to krbd; two encrypted OSDs are unlocked in the next boot"}
   - {name: hypervisor, tier: qualify, where: VM, limit: 90m,
      packages: [./test/e2e/cluster], tests: [TestHypervisor],
      shows: "a hypervisor on its own kernel runs a Debian guest: KVM, vhost-net, Geneve, an OSD, a volume, a power cut"}

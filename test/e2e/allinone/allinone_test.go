@@ -2,9 +2,12 @@
 package allinone
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
+	"strconv"
 	"testing"
 	"time"
 
@@ -23,10 +26,14 @@ type site struct{ *e2e.Site }
 
 // machine has the memory that the recipe declares as its minimum. The time factor lets every timeout of the product
 // keep its shipped value under emulation.
-func machine() e2e.Machine {
+func machine(t *testing.T) e2e.Machine {
+	factor, err := strconv.Atoi(cmp.Or(os.Getenv("ROOST_TIME_FACTOR"), "8"))
+	if err != nil || factor < 1 {
+		t.Fatal("ROOST_TIME_FACTOR must be a positive integer, such as 8")
+	}
 	return e2e.Machine{Release: "1", Spec: lab.Spec{
-		Name: "c1", CPUs: 2, Memory: 8 << 30, Disk: 64 << 30, Disks: []int64{20 << 30},
-		ExtraNICs: 1, ExtraBridge: lab.SecondBridge, TimeFactor: 8,
+		Name: "c1", CPUs: 2, Memory: 8 << 30, Disk: 64 << 30, Disks: []int64{20 << 30, 10 << 30},
+		ExtraNICs: 1, ExtraBridge: lab.SecondBridge, TimeFactor: factor,
 	}}
 }
 
@@ -41,9 +48,9 @@ func TestOwnKernel(t *testing.T) {
 			})
 		}}
 	}
-	e2e.RunParts(t, "all-in-one-vm", machine(), func(s *e2e.Site) { s.Build("1", "all-in-one-root") },
+	e2e.RunParts(t, "all-in-one-vm", machine(t), func(s *e2e.Site) { s.Build("1", "all-in-one-root") },
 		part("install", site.install), part("workloads", site.startWorkloads), part("power-cut", site.cutPower),
-		part("update", site.update), part("rollback", site.rollBack))
+		part("update", site.update), part("rollback", site.rollBack), part("shutdown", site.shutDown))
 }
 
 func (s site) startWorkloads() {
@@ -58,7 +65,7 @@ func (s site) startWorkloads() {
 }
 
 func (s site) install() {
-	s.MakeSite([]e2e.Machine{machine()}, "--personality", "all-in-one", "--kubernetes", "--openstack",
+	s.MakeSite([]e2e.Machine{machine(s.T)}, "--personality", "all-in-one", "--kubernetes", "--openstack",
 		"--ceph", s.Disk(1), "--ceph-copies", "1", "--ceph-encrypt", "--ceph-files", "--ssh-key", s.AuthorizedKey())
 	s.Step("boot from the network with Secure Boot, and install", func(ctx context.Context) error {
 		return s.WithSeed(ctx, func() error {

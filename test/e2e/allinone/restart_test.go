@@ -35,21 +35,42 @@ func (s site) update() {
 
 func (s site) rollBack() {
 	s.Step("roll back while a pod has unsynced writes", s.restart("1", func(ctx context.Context) error {
-		return errors.Join(s.Script(ctx, s.Controller, "sysctl vm.dirty_writeback_centisecs=0"),
+		return errors.Join(s.Script(ctx, s.Controller, stopWriteback),
 			s.inPod(ctx, "keeper-0", "echo cached >>/data/file", ""), s.Roost(ctx, "host", "rollback", host))
 	}))
 	s.checkWorkloads(4, "synced cached")
 	s.Step("the first kernel runs, and the declared state is restored", func(ctx context.Context) error {
 		return s.inPod(ctx, "friend-0", "uname -r | diff - /judge/kernel", "")
 	})
-	s.Step("the shared volume is deleted with its claim", s.deleteShared)
-	s.Step("the power button shuts the host down, with a volume in use", s.pressPowerButton)
 }
+
+func (s site) shutDown() {
+	s.Step("the shared volume is deleted with its claim", s.deleteShared)
+	s.Step("a second disk becomes an encrypted OSD", s.addDisk)
+	s.Step("the power button shuts the host down while a pod has unsynced writes", s.pressPowerButton)
+	s.Step("both OSDs are unlocked in the next boot", func(ctx context.Context) error {
+		if err := s.Controller.PowerOn(ctx); err != nil {
+			return err
+		}
+		return s.awaitTwoOSDs(ctx)
+	})
+	s.Step("the volume has the unsynced writes", func(ctx context.Context) error {
+		return errors.Join(s.awaitPod(ctx, "keeper-0"),
+			s.inPod(ctx, "keeper-0", "seq 2000000 | cmp - /data/large", ""))
+	})
+}
+
+// awaitPod waits until a pod runs. Its status can still be that of the previous boot.
+func (s site) awaitPod(ctx context.Context, pod string) error {
+	return s.Poll(ctx, 15*time.Second, func() error { return s.inPod(ctx, pod, "true", "") })
+}
+
+const stopWriteback = "sysctl vm.dirty_writeback_centisecs=0"
 
 // pressPowerButton checks that the host powers off, and that the kernel reports no failed write to the volume.
 func (s site) pressPowerButton(ctx context.Context) error {
-	if err := errors.Join(s.inPod(ctx, "keeper-0", "head -c 16M /dev/zero >/data/large", ""),
-		s.Controller.Shutdown(ctx)); err != nil {
+	if err := errors.Join(s.Script(ctx, s.Controller, stopWriteback),
+		s.inPod(ctx, "keeper-0", "seq 2000000 >/data/large", ""), s.Controller.Shutdown(ctx)); err != nil {
 		return err
 	}
 	if err := s.Eventually(ctx, func() error {
@@ -92,8 +113,7 @@ func (s site) restart(n string, action func(context.Context) error) func(context
 func (s site) checkWorkloads(boots int, lines string) {
 	s.Step("pods have their volumes, their service and its policy", func(ctx context.Context) error {
 		for _, pod := range []string{"keeper-0", "writer-0", "friend-0", "stranger-0"} {
-			// The status of a pod can still be that of the previous boot.
-			if err := s.Poll(ctx, 15*time.Second, func() error { return s.inPod(ctx, pod, "true", "") }); err != nil {
+			if err := s.awaitPod(ctx, pod); err != nil {
 				return err
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"roost/appliance/spec"
 	"roost/test/e2e"
 )
 
@@ -69,6 +70,25 @@ func (s site) searchDisk(ctx context.Context) error {
 		return nil
 	}
 	return errors.Join(errors.New("the disk has plaintext, or cannot be searched"), err)
+}
+
+func (s site) addDisk(ctx context.Context) error {
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		disk := c.Ceph.Disks[0]
+		disk.Path = s.Disk(2)
+		c.Ceph.Disks = append(c.Ceph.Disks, disk)
+	}); err != nil {
+		return err
+	}
+	return errors.Join(s.awaitTwoOSDs(ctx), e2e.Tool(ctx, "cryptsetup", "isLuks", s.Controller.DataPath(1)))
+}
+
+// awaitTwoOSDs asks the daemons themselves, because the monitor's map can still be that of the previous boot.
+func (s site) awaitTwoOSDs(ctx context.Context) error {
+	return s.Poll(ctx, 30*time.Second, func() error {
+		return s.Script(ctx, s.Controller, `for id in 1 0; do
+			test -S /run/ceph/ceph-osd.$id.asok; ceph daemon /run/ceph/ceph-osd.$id.asok status | grep -q active; done`)
+	})
 }
 
 func (s site) growVolume(ctx context.Context) error {
