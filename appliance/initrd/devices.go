@@ -64,8 +64,7 @@ func (m *machine) loadForDevices() {
 }
 
 // isNetwork reports whether a module is a NIC driver. Unless the boot needs the network, the installed system loads
-// these drivers: some NICs load firmware only when their driver starts, and that firmware is in the root image
-// (without it, Intel's E810 stays in safe mode).
+// these drivers, with the module options of the host's configuration.
 func (x *moduleIndex) isNetwork(name string) bool {
 	return strings.HasPrefix(x.files[canonical(name)], "kernel/drivers/net/")
 }

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -77,12 +79,12 @@ func (m *machine) bringUpLinks() ([]netlink.Link, error) {
 	if err := netlink.LinkSubscribe(updates, done); err != nil {
 		return nil, fmt.Errorf("cannot watch network interfaces: %v", err)
 	}
-	return m.awaitLinks(netlink.LinkList, updates)
+	return m.awaitLinks(netlink.LinkList, updates, driverOf)
 }
 
 // awaitLinks rechecks the interfaces after each update.
 func (m *machine) awaitLinks(
-	list func() ([]netlink.Link, error), updates <-chan netlink.LinkUpdate,
+	list func() ([]netlink.Link, error), updates <-chan netlink.LinkUpdate, driver func(netlink.Link) string,
 ) ([]netlink.Link, error) {
 	limit, found := time.After(carrierWait), false
 	for {
@@ -110,11 +112,15 @@ func (m *machine) awaitLinks(
 		switch {
 		case len(ready) > 0 && !others:
 			return ready, nil
-		case len(ready) > 0 && !found:
+		case !found && slices.ContainsFunc(ready, func(l netlink.Link) bool { return !mayLeadToBMC(driver(l)) }):
 			limit, found = time.After(othersWait), true
 		}
 		select {
 		case <-updates:
+		case <-time.After(time.Second):
+			if m.network {
+				m.loadForDevices() // a USB NIC appears some time after its controller
+			}
 		case <-limit:
 			if len(ready) > 0 {
 				return ready, nil
@@ -123,6 +129,15 @@ func (m *machine) awaitLinks(
 		}
 	}
 }
+
+func driverOf(l netlink.Link) string {
+	target, _ := os.Readlink("/sys/class/net/" + l.Attrs().Name + "/device/driver") // a virtual link has none
+	return path.Base(target)
+}
+
+// mayLeadToBMC reports whether BMCs emulate USB NICs for this driver. Such a NIC has a carrier at once, which must not
+// shorten the wait for the real ones.
+func mayLeadToBMC(driver string) bool { return strings.HasPrefix(driver, "cdc_") }
 
 func usable(a *netlink.LinkAttrs) bool {
 	return a.Flags&net.FlagLoopback == 0 && len(a.HardwareAddr) == 6 && !bytes.Equal(a.HardwareAddr, make([]byte, 6))

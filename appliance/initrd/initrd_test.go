@@ -201,6 +201,8 @@ func TestAwaitLinks(t *testing.T) {
 		{map[string]time.Duration{"eth0": 0, "eth1": 2 * time.Second}, "eth0 eth1", 2 * time.Second},
 		{map[string]time.Duration{"eth0": time.Second, "eth1": time.Hour}, "eth0", time.Second + othersWait},
 		{map[string]time.Duration{"eth0": time.Hour}, "", carrierWait},
+		{map[string]time.Duration{"cdc_ether": 0, "eth0": 12 * time.Second}, "cdc_ether eth0", 12 * time.Second},
+		{map[string]time.Duration{"cdc_ncm": 0, "eth0": time.Hour}, "cdc_ncm", carrierWait},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began, updates := time.Now(), make(chan netlink.LinkUpdate, 8)
@@ -218,7 +220,7 @@ func TestAwaitLinks(t *testing.T) {
 					links = append(links, &netlink.Dummy{LinkAttrs: a})
 				}
 				return links, nil
-			}, updates)
+			}, updates, func(l netlink.Link) string { return l.Attrs().Name })
 			if got := strings.ReplaceAll(linkNames(links), ",", ""); got != test.want ||
 				(err == nil) != (test.want != "") || time.Since(began) != test.took {
 				t.Errorf("%v: got %q after %s, %v", test.carrier, got, time.Since(began), err)
