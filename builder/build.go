@@ -141,7 +141,7 @@ func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.Fil
 // installed joins dpkg's package list with the digests in the lock.
 func installed(r *recipe.Recipe, l *lock.Lock, list []assemble.Installed) []pack.Package {
 	locked, vendors := map[string]lock.Package{}, vendorsOf(l)
-	for p := range l.Packages() {
+	for _, p := range l.All() {
 		locked[p.Name] = p
 	}
 	out := make([]pack.Package, 0, len(list))

@@ -175,16 +175,21 @@ func (w *Builder) index(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) 
 	if err != nil {
 		return nil, err
 	}
-	index := &lock.Index{Priorities: map[string]int{}}
+	index := indexOf(snapshot)
 	if index.Standalone, err = w.standalone(ctx, r, keep); err != nil {
 		return nil, err
 	}
+	return index, nil
+}
+
+func indexOf(snapshot *archive.Snapshot) *lock.Index {
+	index := &lock.Index{Priorities: map[string]int{}}
 	for _, s := range snapshot.Suites {
 		index.Priorities[s.Name] = s.Release.Priority()
 		index.Suites = append(index.Suites, lock.IndexSuite{Name: s.Name, Date: s.Release.Date, InRelease: s.InRelease,
 			Packages: s.Packages})
 	}
-	return index, nil
+	return index
 }
 
 // request returns the request for the indexes of the recipe's suites.
@@ -234,7 +239,7 @@ func (w *Builder) Fetch(ctx context.Context, r *recipe.Recipe, l *lock.Lock) err
 		return err
 	}
 	var items []archive.Item
-	for p := range l.Packages() {
+	for _, p := range l.All() {
 		if p.Deb != "" && !recipe.IsURL(p.Deb) {
 			continue
 		}
@@ -268,6 +273,9 @@ func (w *Builder) Lock(ctx context.Context, name string, update bool) ([]lock.Ch
 		return nil, err
 	}
 	if err := w.pin(ctx, r, next, keep); err != nil {
+		return nil, err
+	}
+	if err := w.pinFirmware(ctx, r, next, keep, old != nil && len(old.Firmware) > 0); err != nil {
 		return nil, err
 	}
 	if next.Emulator, err = w.pinEmulator(ctx, r, keep); err != nil {

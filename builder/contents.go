@@ -101,6 +101,9 @@ func contentsOf(r *recipe.Recipe, l *lock.Lock, image assemble.Result) *images.C
 			name = r.Base.Distribution
 		}
 		c := describeLayer(r, l, g.Name, cmp.Or(named[g.Name].Name, name), named[g.Name].Of)
+		if g.Name == lock.GroupKernel {
+			g.Packages = slices.Concat(g.Packages, l.Firmware)
+		}
 		c.Packages = len(g.Packages)
 		var owned []string
 		for _, p := range g.Packages {

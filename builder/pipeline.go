@@ -272,6 +272,7 @@ func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Art
 		Name: r.Name, Version: r.Version, Architecture: r.Architecture, Created: l.SourceDate(), Lock: l.Digest(),
 		Tree: image.Tree, Store: b.store, Kernel: pack.Kernel{Version: image.Kernel.Version, Image: image.Kernel.Image},
 		Arguments: r.Kernel.Arguments, InitrdModules: r.Kernel.InitrdModules, Init: b.init.Path,
+		FirmwareFiles: r.Kernel.FirmwareFiles, Microcode: image.Microcode,
 		Slot: int64(r.Slot.Root), Verity: int64(r.Slot.Verity), State: int64(r.Slot.State),
 		Memory: int64(r.Needs.Memory),
 		Update: images.Update{Tries: r.Update.Tries, GateSeconds: r.Update.GateSeconds,

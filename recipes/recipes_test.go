@@ -162,7 +162,7 @@ func TestOwn(t *testing.T) {
 
 // TestInitrdModules: machines that the image drives once it runs must reach that point. The kernel names none of these
 // as needed by another: eMMC disks and their controllers, those of common hypervisors, and what makes the device of
-// Intel's watchdog.
+// Intel's watchdog. A network boot also needs the NICs of common servers.
 func TestInitrdModules(t *testing.T) {
 	r, err := recipe.Loader{Shipped: recipes.FS()}.Load(recipe.Shipped + "edge.yaml")
 	if err != nil {
@@ -171,7 +171,10 @@ func TestInitrdModules(t *testing.T) {
 	for _, file := range []string{"mmc/core/mmc_block", "mmc/host/sdhci-pci", "mmc/host/sdhci-acpi",
 		"message/fusion/mptsas", "message/fusion/mptspi",
 		"pci/controller/vmd", "pci/controller/pci-hyperv", "block/xen-blkfront", "ata/sata_mv", "watchdog/iTCO_wdt",
-		"mfd/lpc_ich", "i2c/busses/i2c-i801"} {
+		"mfd/lpc_ich", "i2c/busses/i2c-i801",
+		"net/ethernet/broadcom/bnx2", "net/ethernet/broadcom/bnx2x/bnx2x", "net/ethernet/qlogic/qede/qede",
+		"net/ethernet/amd/xgbe/amd-xgbe", "net/ethernet/sfc/sfc", "net/ethernet/chelsio/cxgb4/cxgb4",
+		"net/ethernet/intel/iavf/iavf", "net/ethernet/intel/ixgbevf/ixgbevf", "net/usb/cdc_ncm", "net/usb/asix"} {
 		file = "kernel/drivers/" + file + ".ko"
 		if !recipe.DecideModule(r.Kernel.Modules, file, true) {
 			t.Errorf("%s is not in the image", file)

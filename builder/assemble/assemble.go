@@ -32,12 +32,14 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"roost/builder/cores"
 	"roost/builder/deb"
+	"roost/builder/firmware"
 	"roost/builder/lock"
 	"roost/builder/recipe"
 	"roost/builder/tree"
@@ -65,11 +67,12 @@ type Config struct {
 
 // Result is an assembled image.
 type Result struct {
-	Tree     tree.Tree
-	Kernel   Kernel      // zero in an image without one; its content is in the store
-	Packages []Installed // from dpkg's status file
-	Units    []string    // enabled units, sorted
-	Warnings []string    // for the recipe's author; also logged
+	Tree      tree.Tree
+	Kernel    Kernel       // zero in an image without one; its content is in the store
+	Microcode []tree.Entry // files for the initrd; they are not in Tree
+	Packages  []Installed  // from dpkg's status file, and those that firmware was taken from
+	Units     []string     // enabled units, sorted
+	Warnings  []string     // for the recipe's author; also logged
 }
 
 // Installed is a package in the image.
@@ -86,6 +89,7 @@ type Installed struct {
 type assembly struct {
 	Config
 	programs []Program
+	firmware []*layer                 // the packages of Lock.Firmware
 	digests  map[string]images.Digest // of the programs by path; set by finishKey
 	memory   deb.DecoderPool
 	copies   *copies                // shared between jobs; may be nil
@@ -95,7 +99,7 @@ type assembly struct {
 }
 
 // finishVersion is part of the key of every finished tree. Change it when editing or sealing changes.
-const finishVersion = "finish 8"
+const finishVersion = "finish 9"
 
 // Tree assembles an image. If nothing changed since an earlier call, the result comes from the store.
 func Tree(ctx context.Context, c Config) (Result, error) {
@@ -139,6 +143,10 @@ func (a *assembly) tree(ctx context.Context) (Result, error) {
 	var configured tree.Tree
 	group, early := errgroup.WithContext(ctx)
 	group.Go(func() (err error) { configured, err = a.configured(early); return err })
+	group.Go(func() (err error) {
+		a.firmware, err = a.unpackAll(early, []lock.Group{{Packages: a.Lock.Firmware}})[0].wait()
+		return err
+	})
 	group.Go(func() (err error) {
 		if a.Programs != nil {
 			if a.programs, err = a.Programs(early); err != nil {
@@ -223,18 +231,28 @@ func (a *assembly) finish(ctx context.Context, t tree.Tree) (Result, error) {
 	if t, err = a.disableRecommended(t, packages); err != nil {
 		return Result{}, err
 	}
+	selection, err := firmware.Select(a.Store, t, kernel.Version, a.Recipe.Kernel.FirmwareFiles)
+	if err != nil {
+		return Result{}, err
+	}
+	if t, packages, err = a.addFirmware(t, selection, packages); err != nil {
+		return Result{}, err
+	}
 	if t, err = a.edit(t); err != nil {
 		return Result{}, err
 	}
+	t, microcode := firmware.SplitMicrocode(t, selection.Rules)
 	t, warnings, err := a.seal(t)
 	if err != nil {
 		return Result{}, err
 	}
-	warnings = append(keys, warnings...)
+	warnings = slices.Concat(keys, warnings, a.firmwareWarnings(t, selection))
 	for i := range packages {
 		packages[i].Files = present(t, packages[i].Files)
 	}
-	return Result{Tree: t, Kernel: kernel, Packages: packages, Units: EnabledUnits(t), Warnings: warnings}, nil
+	return Result{
+		Tree: t, Kernel: kernel, Microcode: microcode, Packages: packages, Units: EnabledUnits(t), Warnings: warnings,
+	}, nil
 }
 
 // finishKey returns the digest of all inputs of the finished tree.
@@ -243,6 +261,9 @@ func (a *assembly) finishKey() (images.Digest, error) {
 	parts := []string{finishVersion, string(a.Recipe.Digest())}
 	if len(keys) > 0 {
 		parts = append(parts, string(keys[len(keys)-1]))
+	}
+	for _, p := range a.Lock.Firmware {
+		parts = append(parts, string(p.SHA256))
 	}
 	files, err := json.Marshal(a.Files)
 	if err != nil {
@@ -281,7 +302,7 @@ type record struct {
 	Warnings []string    `json:"warnings,omitempty"`
 }
 
-// saveResult stores a result as two trees: the image, and one with the record and the kernel.
+// saveResult stores a result as two trees: the image, and one with the record, the kernel and the microcode.
 func (a *assembly) saveResult(key images.Digest, r Result) error {
 	b, err := json.Marshal(record{r.Kernel, r.Packages, r.Units, r.Warnings})
 	if err != nil {
@@ -294,6 +315,11 @@ func (a *assembly) saveResult(key images.Digest, r Result) error {
 	if r.Kernel.Image != "" {
 		if err := d.Put(tree.Entry{Path: "/kernel", Type: tree.File, Mode: 0o644, Blob: r.Kernel.Image,
 			Size: r.Kernel.Size}); err != nil {
+			return err
+		}
+	}
+	for _, e := range r.Microcode {
+		if err := d.Put(e); err != nil {
 			return err
 		}
 	}
@@ -322,7 +348,10 @@ func (a *assembly) loadResult(ctx context.Context, key images.Digest) (Result, b
 	if err := json.Unmarshal(b, &r); err != nil {
 		return Result{}, false, nil
 	}
-	return Result{Tree: t, Kernel: r.Kernel, Packages: r.Packages, Units: r.Units, Warnings: r.Warnings}, true, nil
+	_, microcode := firmware.SplitMicrocode(meta, nil)
+	return Result{
+		Tree: t, Kernel: r.Kernel, Microcode: microcode, Packages: r.Packages, Units: r.Units, Warnings: r.Warnings,
+	}, true, nil
 }
 
 // keyOf returns a digest that is unique to a list of strings.

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"roost/builder/firmware"
 	"roost/builder/recipe"
 	"roost/builder/tree"
 	"roost/images"
@@ -88,7 +89,7 @@ func (a *assembly) modules(ctx context.Context, t tree.Tree, kernel Kernel) (tre
 		return tree.Tree{}, fmt.Errorf("cannot index modules of kernel %s: the image has no kmod; add the package",
 			version)
 	}
-	parts := []string{"modules 3", version, fmt.Sprint(rules), string(depmod.Blob)}
+	parts := []string{"modules 4", version, fmt.Sprint(rules), string(depmod.Blob)}
 	for _, dir := range []string{home, "/usr/lib/depmod.d", "/etc/depmod.d"} {
 		parts = append(parts, string(subtree(t, dir).Digest()))
 	}
@@ -119,6 +120,9 @@ func (a *assembly) modules(ctx context.Context, t tree.Tree, kernel Kernel) (tre
 		}
 	}
 	d.Remove(kernelPath(version))
+	if err := d.Move(home+firmwareIndex, firmware.IndexPath); err != nil {
+		return tree.Tree{}, err
+	}
 	return d.Tree()
 }
 
@@ -148,10 +152,8 @@ func (a *assembly) makeModules(ctx context.Context, t tree.Tree, home string, ru
 	for _, e := range files {
 		d.Remove(e.Path)
 	}
-	for _, e := range kept {
-		if err := d.Put(e); err != nil {
-			return tree.Tree{}, err
-		}
+	if err := a.putModules(d, home, kept); err != nil {
+		return tree.Tree{}, err
 	}
 	removeEmpty(d, home)
 	pruned, err := d.Tree()
@@ -170,11 +172,33 @@ func (a *assembly) makeModules(ctx context.Context, t tree.Tree, home string, ru
 	return subtree(indexed, home), nil
 }
 
+// module is a decompressed kernel module.
+type module struct {
+	tree.Entry
+	moduleInfo
+}
+
+// moduleInfo has the names of the modules and firmware files that a module needs.
+type moduleInfo struct{ depends, firmware []string }
+
+// firmwareIndex is the name under which the index of firmware is cached with the modules.
+const firmwareIndex = "/modules.firmware"
+
+// putModules adds modules and the index of their firmware.
+func (a *assembly) putModules(d *tree.Draft, home string, modules []module) error {
+	index := firmware.Index{}
+	for _, m := range modules {
+		if err := d.Put(m.Entry); err != nil {
+			return err
+		}
+		index[moduleName(m.Path)] = m.firmware
+	}
+	return a.write(d, home+firmwareIndex, 0o644, index.Encode())
+}
+
 // keepModules decompresses the wanted modules and, iteratively, their dependencies.
-func (a *assembly) keepModules(
-	ctx context.Context, files map[string]tree.Entry, wanted []string,
-) ([]tree.Entry, error) {
-	var kept []tree.Entry
+func (a *assembly) keepModules(ctx context.Context, files map[string]tree.Entry, wanted []string) ([]module, error) {
+	var kept []module
 	seen := map[string]bool{}
 	for len(wanted) > 0 {
 		var round []tree.Entry
@@ -184,12 +208,11 @@ func (a *assembly) keepModules(
 				round = append(round, e)
 			}
 		}
-		plain := make([]tree.Entry, len(round))
-		needs := make([][]string, len(round))
+		plain := make([]module, len(round))
 		g, ctx := errgroup.WithContext(ctx)
 		for i, e := range round {
 			a.Cores.Go(ctx, g, func() (err error) {
-				plain[i], needs[i], err = a.decompressModule(ctx, e)
+				plain[i], err = a.decompressModule(ctx, e)
 				return err
 			})
 		}
@@ -197,20 +220,22 @@ func (a *assembly) keepModules(
 			return nil, err
 		}
 		kept = append(kept, plain...)
-		wanted = slices.Concat(needs...)
+		wanted = nil
+		for _, m := range plain {
+			wanted = append(wanted, m.depends...)
+		}
 	}
 	return kept, nil
 }
 
-// decompressModule returns the module as a plain file, from the cache if it was decompressed before, and the names of
-// the modules it depends on.
-func (a *assembly) decompressModule(ctx context.Context, e tree.Entry) (tree.Entry, []string, error) {
+// decompressModule returns the module as a plain file.
+func (a *assembly) decompressModule(ctx context.Context, e tree.Entry) (module, error) {
 	if err := ctx.Err(); err != nil {
-		return e, nil, err
+		return module{}, err
 	}
 	content, err := a.Store.ReadFile(e.Blob)
 	if err != nil {
-		return e, nil, err
+		return module{}, err
 	}
 	if plain := plainModule(e.Path); plain != e.Path {
 		buffer, ok := a.plain.Get().(*bytes.Buffer)
@@ -220,19 +245,19 @@ func (a *assembly) decompressModule(ctx context.Context, e tree.Entry) (tree.Ent
 		defer a.plain.Put(buffer)
 		buffer.Reset()
 		if content, err = a.decompress(buffer, content); err != nil {
-			return e, nil, fmt.Errorf("%s: %w", e.Path, err)
+			return module{}, fmt.Errorf("%s: %w", e.Path, err)
 		}
 		e.Path = plain
 		if e.Blob, err = a.Store.PutBytes(content); err != nil {
-			return e, nil, err
+			return module{}, err
 		}
 		e.Size = int64(len(content))
 	}
-	needs, err := moduleDepends(content)
+	info, err := readModuleInfo(content)
 	if err != nil {
-		return e, nil, fmt.Errorf("%s: %w", e.Path, err)
+		return module{}, fmt.Errorf("%s: %w", e.Path, err)
 	}
-	return e, needs, nil
+	return module{e, info}, nil
 }
 
 // maxModule bounds a decompressed module; the largest of Debian 13 (nouveau, amdgpu) have tens of megabytes.
@@ -251,26 +276,28 @@ func (a *assembly) decompress(buffer *bytes.Buffer, b []byte) ([]byte, error) {
 	return buffer.Bytes(), nil
 }
 
-// moduleDepends reads the depends= line of a module's .modinfo section.
-func moduleDepends(module []byte) ([]string, error) {
-	f, err := elf.NewFile(bytes.NewReader(module))
+// readModuleInfo reads a module's .modinfo section.
+func readModuleInfo(content []byte) (m moduleInfo, err error) {
+	f, err := elf.NewFile(bytes.NewReader(content))
 	if err != nil {
-		return nil, err
+		return m, err
 	}
 	section := f.Section(".modinfo")
 	if section == nil {
-		return nil, nil
+		return m, nil
 	}
 	info, err := section.Data()
 	if err != nil {
-		return nil, err
+		return m, err
 	}
 	for line := range bytes.SplitSeq(info, []byte{0}) {
 		if list, ok := bytes.CutPrefix(line, []byte("depends=")); ok && len(list) > 0 {
-			return strings.Split(strings.ReplaceAll(string(list), "-", "_"), ","), nil
+			m.depends = strings.Split(strings.ReplaceAll(string(list), "-", "_"), ",")
+		} else if name, ok := bytes.CutPrefix(line, []byte("firmware=")); ok && len(name) > 0 {
+			m.firmware = append(m.firmware, string(name))
 		}
 	}
-	return nil, nil
+	return m, nil
 }
 
 // removeEmpty removes the empty directories under dir.

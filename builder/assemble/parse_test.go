@@ -2,12 +2,12 @@ package assemble
 
 import (
 	"bytes"
-	"encoding/binary"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"roost/builder/deb/debtest"
 	"roost/builder/tree"
 )
 
@@ -127,58 +127,29 @@ func TestModuleNames(t *testing.T) {
 	}
 }
 
-// modinfo is an ELF file with nothing but a .modinfo section.
-func modinfo(info string) []byte {
-	names := "\x00.modinfo\x00.shstrtab\x00"
-	le := binary.LittleEndian
-	b := append([]byte("\x7fELF\x02\x01\x01"), make([]byte, 57)...)
-	le.PutUint16(b[16:], 1)  // ET_REL
-	le.PutUint16(b[18:], 62) // x86-64
-	le.PutUint32(b[20:], 1)
-	le.PutUint16(b[52:], 64)
-	le.PutUint16(b[58:], 64)
-	le.PutUint16(b[60:], 3)
-	le.PutUint16(b[62:], 2)
-	at := len(b)
-	b = append(b, info...)
-	b = append(b, names...)
-	le.PutUint64(b[40:], uint64(len(b)))
-	section := func(name, kind uint32, offset, size int) {
-		h := make([]byte, 64)
-		le.PutUint32(h, name)
-		le.PutUint32(h[4:], kind)
-		le.PutUint64(h[24:], uint64(offset))
-		le.PutUint64(h[32:], uint64(size))
-		b = append(b, h...)
-	}
-	section(0, 0, 0, 0)
-	section(1, 1, at, len(info))
-	section(10, 3, at+len(info), len(names))
-	return b
-}
-
 func TestModuleDepends(t *testing.T) {
 	for info, want := range map[string]string{
 		"license=GPL\x00depends=virtio,virtio-ring\x00name=x\x00": "virtio virtio_ring",
+		"firmware=a-1.bin\x00depends=b\x00firmware=c/d\x00":       "b a-1.bin c/d",
 		"depends=\x00":    "",
 		"license=GPL\x00": "",
 	} {
-		got, err := moduleDepends(modinfo(info))
-		if err != nil || strings.Join(got, " ") != want {
+		got, err := readModuleInfo(debtest.Module(info))
+		if err != nil || strings.Join(append(got.depends, got.firmware...), " ") != want {
 			t.Errorf("%q depends on %v, %v; want %s", info, got, err, want)
 		}
 	}
-	if _, err := moduleDepends([]byte("not a module")); err == nil {
+	if _, err := readModuleInfo([]byte("not a module")); err == nil {
 		t.Error("text was taken for a module")
 	}
 }
 
 // FuzzModuleDepends: no module file panics.
 func FuzzModuleDepends(f *testing.F) {
-	f.Add(modinfo("depends=a,b\x00"))
+	f.Add(debtest.Module("depends=a,b\x00"))
 	f.Add([]byte("\x7fELF"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, _ = moduleDepends(b)
+		_, _ = readModuleInfo(b)
 	})
 }
 

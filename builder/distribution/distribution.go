@@ -31,6 +31,11 @@ type Distribution struct {
 	Modules string
 	// Emulator is the package with a static qemu-aarch64. It is empty if no mirror has both architectures.
 	Emulator string
+	// Firmware names the packages with device firmware and CPU microcode.
+	Firmware struct {
+		Components []string
+		Packages   map[string][]string // by architecture, or "all"
+	}
 }
 
 //go:embed distributions.yaml

@@ -7,6 +7,12 @@
   directories: [debian, debian-security]
   kernels: {standard: ARCH, cloud: cloud-ARCH, realtime: rt-ARCH}
   emulator: qemu-user
+  firmware:
+    components: [main, non-free-firmware]
+    packages:
+      all: [firmware-ast, firmware-bnx2, firmware-bnx2x, firmware-cavium, firmware-intel-misc, firmware-linux-free,
+            firmware-misc-nonfree, firmware-myricom, firmware-netxen, firmware-qlogic, firmware-realtek]
+      amd64: [amd64-microcode, intel-microcode]
 - name: ubuntu
   title: Ubuntu
   like: ubuntu debian

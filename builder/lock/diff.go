@@ -52,11 +52,11 @@ func Diff(old, next *Lock) []Change {
 		return changes[name]
 	}
 	if old != nil {
-		for p := range old.Packages() {
+		for _, p := range old.All() {
 			at(p.Name).Old = &p
 		}
 	}
-	for p := range next.Packages() {
+	for _, p := range next.All() {
 		at(p.Name).New = &p
 	}
 	var list []Change

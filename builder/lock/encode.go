@@ -32,7 +32,12 @@ func (l *Lock) Encode() []byte {
 		lines(&b, "    ", g.Packages)
 		b.WriteString("}")
 	}
-	b.WriteString("\n  ],\n  \"programs\": [")
+	b.WriteString("\n  ]")
+	if len(l.Firmware) > 0 {
+		b.WriteString(",\n  \"firmware\": ")
+		lines(&b, "  ", l.Firmware)
+	}
+	b.WriteString(",\n  \"programs\": [")
 	for i, p := range l.Programs {
 		fmt.Fprintf(&b, "%s\n    {\"name\": %s, \"wants\": %s, \"toolchain\": %s, \"go\": %s, \"modules\": ", comma(i),
 			line(p.Name), line(p.Wants), line(p.Toolchain), line(p.Go))

@@ -100,7 +100,7 @@ func newUniverse(r *recipe.Recipe, index *Index, keep *Lock) (*universe, error) 
 	}
 	if keep != nil {
 		u.keepKernel = keep.Kernel
-		for p := range keep.Packages() {
+		for _, p := range keep.All() {
 			u.keep[p.Name] = p.Version
 		}
 	}

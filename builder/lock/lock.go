@@ -35,6 +35,8 @@ type Lock struct {
 	Kernel string  `json:"kernel,omitempty"` // name of the kernel package
 	Suites []Suite `json:"suites"`           // in the recipe's order
 	Groups []Group `json:"groups"`           // in the order of installation
+	// Firmware are packages that are not installed, and from which the image takes selected files. Sorted by name.
+	Firmware []Package `json:"firmware,omitempty"`
 	// Emulator is a package for the build computer that runs the maintainer scripts of another architecture.
 	Emulator *Package `json:"emulator,omitempty"`
 	// Programs are those built from published modules or source text in the recipe, sorted by name.
@@ -235,7 +237,7 @@ func Stale(r *recipe.Recipe, l *Lock) error {
 	switch {
 	case l.Recipe != r.Name:
 		return fmt.Errorf("the lock is for recipe %s, not %s: run \"roost lock %s\"", l.Recipe, r.Name, r.Source())
-	case l.Wants != r.RequirementsDigest():
+	case l.Wants != r.RequirementsDigest(), len(l.Firmware) > 0 && len(r.FirmwarePackages()) == 0:
 		return fmt.Errorf(
 			"the lock is older than the recipe: suites, packages, pins, kernel, modules, images, or the names of included files have changed: "+
 				"run \"roost lock %s\"",
@@ -252,6 +254,9 @@ func Omitted(r *recipe.Recipe, l *Lock) (names []string) {
 		if !slices.ContainsFunc(locked, func(p Package) bool { return p.Name == want.Name }) {
 			names = append(names, want.Name)
 		}
+	}
+	if len(l.Firmware) == 0 {
+		names = append(names, r.FirmwarePackages()...)
 	}
 	return names
 }
@@ -287,6 +292,11 @@ func (l *Lock) validate() error {
 	}
 	if err := l.validateGroups(suites); err != nil {
 		return err
+	}
+	for _, p := range l.Firmware {
+		if err := p.validate(l.Architecture, suites); err != nil {
+			return fmt.Errorf("firmware package %q: %w", p.Name, err)
+		}
 	}
 	if p := l.Emulator; p != nil {
 		if err := p.validate(p.Architecture, suites); err != nil {

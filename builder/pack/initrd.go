@@ -1,7 +1,6 @@
 package pack
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +22,10 @@ func Prepare(ctx context.Context, in Input) error {
 	s := stages{cache: in.Cache, log: in.Log}
 	make := func() (err error) {
 		if in.Kernel.Version != "" {
-			_, err = packModules(ctx, s, in)
+			var modules *moduleSet
+			if modules, err = chooseModules(in); err == nil {
+				_, err = packModules(ctx, s, in, modules)
+			}
 		}
 		if in.Init != "" && err == nil {
 			_, err = packInit(ctx, s, in)
@@ -36,42 +38,47 @@ func Prepare(ctx context.Context, in Input) error {
 	return in.Cores.Do(ctx, make)
 }
 
-// makeInitrd packs the initrd as three concatenated archives. The first is uncompressed and holds the data that
-// differs between releases. The second holds /init, and the third the selected kernel modules and their indexes under
-// /lib/modules/RELEASE. Only a changed archive is compressed again.
+// makeInitrd packs the initrd as four concatenated archives. The first is uncompressed, and holds CPU microcode and
+// the data that differs between releases. The others hold /init, the selected kernel modules with their indexes under
+// /lib/modules/RELEASE, and their firmware. Only a changed archive is compressed again.
 func makeInitrd(ctx context.Context, s stages, in Input) (File, error) {
 	if in.Prepared != nil {
 		if err := in.Prepared(); err != nil {
-			return File{}, fmt.Errorf("initrd: %w", err)
+			return File{}, err
 		}
 	}
-	modules, err := packModules(ctx, s, in)
+	chosen, err := chooseModules(in)
 	if err != nil {
-		return File{}, fmt.Errorf("initrd: %w", err)
+		return File{}, err
+	}
+	modules, err := packModules(ctx, s, in, chosen)
+	if err != nil {
+		return File{}, err
+	}
+	firmware, err := packFirmware(ctx, s, in, chosen)
+	if err != nil {
+		return File{}, err
 	}
 	program, err := packInit(ctx, s, in)
 	if err != nil {
-		return File{}, fmt.Errorf("initrd: %w", err)
+		return File{}, err
 	}
 	osRelease, err := osReleaseOf(in)
 	if err != nil {
-		return File{}, fmt.Errorf("initrd: %w", err)
+		return File{}, err
 	}
 	// os-release(5) defines this file. ROOST_CREATED initializes a clock that has lost its battery.
 	text := strings.TrimRight(osRelease, "\n") + fmt.Sprintf("\nROOST_CREATED=%d\n", in.Created.Unix())
-	return s.one(ctx, "initrd", keyOf("initrd 4", string(program.Digest), string(modules.Digest), text),
-		func(w io.Writer) error {
-			var head bytes.Buffer
-			a := &cpio{w: &head, dirs: map[string]bool{}}
-			if err := errors.Join(a.file("etc/initrd-release", 0o644, []byte(text)), a.end()); err != nil {
-				return err
-			}
-			head.Write(make([]byte, (512-head.Len()%512)%512)) // the next archive starts at a multiple of 4
-			if _, err := w.Write(head.Bytes()); err != nil {
-				return err
-			}
-			return errors.Join(appendFile(w, program.Path), appendFile(w, modules.Path))
-		})
+	key := keyOf("initrd 5", string(program.Digest), string(modules.Digest), string(firmware.Digest),
+		keyOfFiles(in.Microcode), text)
+	return s.one(ctx, "initrd", key, func(w io.Writer) error {
+		a := &cpio{w: w, dirs: map[string]bool{}}
+		err := errors.Join(addMicrocode(a, in), a.file("etc/initrd-release", 0o644, []byte(text)), a.end(), a.pad(512))
+		if err != nil {
+			return err
+		}
+		return errors.Join(appendFile(w, program.Path), appendFile(w, modules.Path), appendFile(w, firmware.Path))
+	})
 }
 
 func appendFile(w io.Writer, path string) error {
@@ -107,17 +114,10 @@ func packInit(ctx context.Context, s stages, in Input) (File, error) {
 }
 
 // packModules packs the chosen kernel modules and their indexes.
-func packModules(ctx context.Context, s stages, in Input) (File, error) {
-	modules, err := chooseModules(in)
-	if err != nil {
-		return File{}, err
-	}
-	inputs := []string{"module archive 4", in.Kernel.Version, string(modules.dep), string(modules.alias),
-		string(modules.softdep)}
-	for _, e := range modules.files {
-		inputs = append(inputs, e.Path, string(e.Blob))
-	}
-	return packArchive(ctx, s, "initrd modules", keyOf(inputs...), func(a *cpio) error {
+func packModules(ctx context.Context, s stages, in Input, modules *moduleSet) (File, error) {
+	key := keyOf("module archive 4", in.Kernel.Version, string(modules.dep), string(modules.alias),
+		string(modules.softdep), keyOfFiles(modules.files))
+	return packArchive(ctx, s, "initrd modules", key, func(a *cpio) error {
 		home := strings.TrimPrefix(modules.home, "/usr/")
 		for _, index := range []struct {
 			name string
@@ -182,6 +182,7 @@ func packArchive(ctx context.Context, s stages, name, key string, write func(a *
 // zero, because nothing reads them.
 type cpio struct {
 	w     io.Writer
+	size  int // bytes written
 	inode int
 	dirs  map[string]bool
 }
@@ -211,6 +212,25 @@ func (a *cpio) file(name string, mode uint32, content []byte) error {
 	return a.entry(cpioHeader{name: name, mode: 0o100000 | mode}, content)
 }
 
+// alignedFile adds a file whose content starts at a multiple of 16 bytes, as Intel's CPUs require of microcode. It
+// pads the name with NULs, which the format allows.
+func (a *cpio) alignedFile(name string, content []byte) error {
+	const header = 110
+	if err := a.directory(path.Dir(name)); err != nil {
+		return err
+	}
+	return a.file(name+strings.Repeat("\x00", -(a.size+header+len(name)+1)&15), 0o644, content)
+}
+
+// pad writes zeros up to a multiple of n bytes.
+func (a *cpio) pad(n int) error { return a.write(make([]byte, (n-a.size%n)%n)) }
+
+func (a *cpio) write(b []byte) error {
+	a.size += len(b)
+	_, err := a.w.Write(b)
+	return err
+}
+
 func (a *cpio) end() error { return a.entry(cpioHeader{name: "TRAILER!!!"}, nil) }
 
 func (a *cpio) entry(h cpioHeader, content []byte) error {
@@ -218,10 +238,7 @@ func (a *cpio) entry(h cpioHeader, content []byte) error {
 	head := fmt.Sprintf("070701%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%s\x00",
 		a.inode, h.mode, 0, 0, 1, 0, len(content), 0, 0, h.major, h.minor, len(h.name)+1, 0, h.name)
 	for _, part := range [][]byte{[]byte(head), content} {
-		if _, err := a.w.Write(part); err != nil {
-			return err
-		}
-		if _, err := a.w.Write(make([]byte, (4-len(part)%4)%4)); err != nil {
+		if err := errors.Join(a.write(part), a.pad(4)); err != nil {
 			return err
 		}
 	}

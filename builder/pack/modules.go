@@ -25,6 +25,7 @@ func DefaultInitrdModules() []recipe.Rule {
 		erofs overlay dm_mod dm_verity vfat nls_cp437 nls_iso8859_1 nls_ascii nls_utf8 loop ext4 isofs
 		efi_pstore efivarfs qemu_fw_cfg
 		e1000 e1000e igb igc ixgbe ixgbevf i40e iavf ice bnxt_en bnx2x tg3 mlx4_en mlx5_core r8169 atlantic ena vmxnet3 hv_netvsc hv_vmbus
+		bnx2 qede amd_xgbe sfc cxgb4 r8152 cdc_ncm asix
 		iTCO_wdt lpc_ich i2c_i801 i6300esb sp5100_tco hpwdt ipmi_watchdog ipmi_si wdat_wdt
 		tpm_tis tpm_crb`)
 	rules := make([]recipe.Rule, 0, len(names))
@@ -42,9 +43,10 @@ func requiredModules() []string {
 
 // moduleSet is the modules selected for an initrd, with the matching lines of depmod's indexes.
 type moduleSet struct {
-	home    string       // directory of the kernel release in the tree
-	files   []tree.Entry // chosen modules, sorted by path
-	dep     []byte       // modules.dep, modules.alias and modules.softdep for these modules
+	home    string          // directory of the kernel release in the tree
+	chosen  map[string]bool // by name
+	files   []tree.Entry    // chosen modules, sorted by path
+	dep     []byte          // modules.dep, modules.alias and modules.softdep for these modules
 	alias   []byte
 	softdep []byte
 	drivers []string // names of the selected and built-in drivers, sorted
@@ -85,7 +87,7 @@ func chooseModules(in Input) (*moduleSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &moduleSet{home: x.home, drivers: builtin}
+	m := &moduleSet{home: x.home, chosen: chosen, drivers: builtin}
 	for _, line := range lines["modules.dep"] {
 		file, _, _ := strings.Cut(line, ":")
 		if !chosen[moduleName(file)] {

@@ -37,6 +37,8 @@ type Input struct {
 	Arguments     []string      // kernel arguments, after roothash= and the defaults
 	Addons        images.Addons // signed
 	InitrdModules []recipe.Rule // selects the initrd's modules; empty means DefaultInitrdModules
+	FirmwareFiles []recipe.Rule // exceptions to the firmware that those modules declare
+	Microcode     []tree.Entry  // files of CPU microcode, in the store
 	Init          string        // file on the host: the static program that becomes /init
 	// Contained maps the image path of a container archive to the host path of its single program.
 	Contained map[string]string
@@ -122,9 +124,9 @@ func (a *Artifacts) Blobs() map[images.Kind]File {
 		images.KindLoader: a.Loader}
 }
 
-// maxUKI limits the size of a UKI, which is fetched by TFTP and stored three times on an ESP. Debian's kernel for
-// arm64 is not compressed, so the UKI of edge has 49 MB there.
-const maxUKI = 64 << 20
+// maxUKI limits the size of a UKI. An ESP stores three, and TFTP's block numbers roll over at 91 MiB with the usual
+// block size.
+const maxUKI = 88 << 20
 
 // Image packs a release.
 func Image(ctx context.Context, in Input) (*Artifacts, error) {
@@ -169,7 +171,12 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 	checked := sync.OnceValues(func() (checksums, error) { return checksumsOf(ctx, s, in) })
 	group, gctx := errgroup.WithContext(ctx)
 	group.Go(func() (err error) { root, err = makeRoot(gctx, s, in, checked); return err })
-	group.Go(func() (err error) { a.Initrd, err = makeInitrd(gctx, s, in); return err })
+	group.Go(func() (err error) {
+		if a.Initrd, err = makeInitrd(gctx, s, in); err != nil {
+			return fmt.Errorf("initrd: %w", err)
+		}
+		return nil
+	})
 	group.Go(func() (err error) { a.Loader, err = signLoader(gctx, s, in); return err })
 	if err := group.Wait(); err != nil {
 		return nil, err
@@ -194,7 +201,8 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 		return nil, err
 	}
 	if a.UKI.Size > maxUKI {
-		return nil, fmt.Errorf("UKI of %d bytes is larger than %d; put fewer modules into the initrd",
+		return nil, fmt.Errorf("UKI of %d bytes is larger than %d; put fewer modules into the initrd, "+
+			"or drop firmware in kernel.firmwareFiles",
 			a.UKI.Size, maxUKI)
 	}
 

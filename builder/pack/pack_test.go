@@ -300,7 +300,7 @@ func TestInitrd(t *testing.T) {
 			}
 			files, rest = unpack(t, run(t, "zstd", "-dc", packed))
 			modules, rest := unpack(t, rest)
-			if rest != "" {
+			if _, rest = unpack(t, rest); rest != "" { // the firmware
 				t.Errorf("%d bytes behind the last archive", len(rest))
 			}
 			maps.Copy(files, modules)

@@ -38,9 +38,9 @@ introduction: |
   ## Changes that need a new lock
 
   Run `roost lock` after you change any of these: `name`, `architecture`, `base`, `archives`, `packages`, `pins`,
-  `exclude`, `provided`, `kernel.flavour`, `kernel.version`, the `modules`, `package`, `commands` or `main` of a locked
-  program, an `oci` image with `from`, the content of a local `.deb` file, or the name of an included file that lists
-  packages. Other changes, such as `files`, `units` or `version`, only need `roost build`.
+  `exclude`, `provided`, `kernel.flavour`, `kernel.version`, `kernel.firmware`, the `modules`, `package`, `commands` or
+  `main` of a locked program, an `oci` image with `from`, the content of a local `.deb` file, or the name of an included
+  file that lists packages. Other changes, such as `files`, `units` or `version`, only need `roost build`.
 
   ## Types
 
@@ -303,6 +303,21 @@ keys:
           Rules for the modules in the initrd. A module that matches no rule is dropped, unless the initrd needs it to
           mount the root image.
         keys: *rule
+      - name: firmware
+        type: string
+        values: [auto, none]
+        derived: no firmware packages, and a warning about missing files
+        doc: >-
+          With `auto`, `roost lock` pins the distribution's packages of device firmware and CPU microcode, except those
+          in `exclude`. The image and the initrd get the files that their modules declare. `none` adds no packages, and
+          disables the warning.
+      - name: firmwareFiles
+        type: object
+        list: true
+        doc: >-
+          Rules for firmware and microcode, by path under `/usr/lib/firmware`. A kept file goes into the image and the
+          initrd even if no module declares it. A dropped file is not added to either, and is not reported as missing.
+        keys: *rule
     example: |
       kernel:
         flavour: standard
@@ -316,6 +331,10 @@ keys:
         initrdModules:
           - keep: virtio_*
           - drop: virtio_balloon
+        firmware: auto
+        firmwareFiles:
+          - drop: intel-ucode/*
+          - keep: intel-ucode/06-8f-*
 
   - name: remove
     type: object

@@ -161,6 +161,8 @@ func (k *Kernel) merge(up *Kernel) {
 	k.Addons = mergeByKey(k.Addons, up.Addons, func(a images.Addon) string { return a.Name })
 	k.Modules = append(k.Modules, up.Modules...)
 	k.InitrdModules = append(k.InitrdModules, up.InitrdModules...)
+	override(&k.Firmware, up.Firmware)
+	k.FirmwareFiles = append(k.FirmwareFiles, up.FirmwareFiles...)
 }
 
 // merge moves every unit that up lists into the same list as in up.

@@ -326,6 +326,8 @@ func (d *decoder) kernel(n *yaml.Node, k *Kernel) {
 		field{"addons", func(n *yaml.Node) { k.Addons = d.addons(n) }},
 		field{"modules", func(n *yaml.Node) { k.Modules = d.rules(n, "modules", false) }},
 		field{"initrdModules", func(n *yaml.Node) { k.InitrdModules = d.rules(n, "initrdModules", false) }},
+		field{"firmware", func(n *yaml.Node) { k.Firmware, _ = d.choice(n, "firmware", FirmwareAuto, FirmwareNone) }},
+		field{"firmwareFiles", func(n *yaml.Node) { k.FirmwareFiles = d.rules(n, "firmwareFiles", false) }},
 	)
 }
 
@@ -357,6 +359,9 @@ func (d *decoder) rules(n *yaml.Node, what string, paths bool) (list []Rule) {
 				"write a path; * and ? match within an element, ** matches any number of elements")
 		case paths && !strings.HasPrefix(s, "/"):
 			d.report(n, fmt.Sprintf("pattern %q is relative", s), fmt.Sprintf("write %q", "/"+s))
+		case what == "firmwareFiles" && strings.HasPrefix(s, "/"):
+			d.report(n, fmt.Sprintf("pattern %q is absolute", s),
+				"write the path under /usr/lib/firmware, like \"bnx2x/*\"")
 		case !paths && strings.HasPrefix(s, "/"):
 			d.report(n, fmt.Sprintf("pattern %q is absolute", s),
 				"write the path under /usr/lib/modules/RELEASE, like \"kernel/sound/**\"")

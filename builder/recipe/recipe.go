@@ -148,6 +148,8 @@ type Kernel struct {
 	Arguments     []string `json:"arguments,omitempty"`
 	Modules       []Rule   `json:"modules,omitempty"`       // default: keep
 	InitrdModules []Rule   `json:"initrdModules,omitempty"` // default: drop
+	Firmware      string   `json:"firmware,omitempty"`      // FirmwareAuto, FirmwareNone or ""
+	FirmwareFiles []Rule   `json:"firmwareFiles,omitempty"` // default: keep what modules declare, and microcode
 	At            Position `json:"-"`
 
 	Addons images.Addons `json:"addons,omitempty"` // without files

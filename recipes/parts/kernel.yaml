@@ -1,4 +1,4 @@
-# Debian's standard kernel, with the modules for edge servers and VMs, and the initrd's modules.
+# Debian's standard kernel, with the modules for edge servers and VMs, their firmware, and the initrd's modules.
 kernel:
   flavour: standard
   arguments:
@@ -11,6 +11,21 @@ kernel:
     - {name: no-aspm, arguments: [pcie_aspm.policy=performance]}          # PCIe links stay powered
     - {name: no-deep-idle, arguments: [intel_idle.max_cstate=1, processor.max_cstate=1]}    # frozen: parameter name
     - {name: nosmt, arguments: [nosmt]}                                   # one thread on each core
+  firmware: auto
+  firmwareFiles:
+    - keep: cxgb4/t?-config.txt      # the driver requests them without declaring them
+    - drop: bnx2x/*-7.13.15.0.fw     # a fallback for the version that the image has
+    - drop: netronome/**             # 144 MB; for these NICs, add the package firmware-netronome
+    # Debian's firmware packages for servers do not have these.
+    - drop: acenic/**
+    - drop: adaptec/**
+    - drop: ositech/**
+    - drop: sun/**
+    - drop: c*unx.cod
+    - drop: cs42l43.bin
+    - drop: idt82p33xxx.bin
+    - drop: renesas_usb_fw.mem
+    - drop: wd719x-*
   modules:
     # The last matching rule wins. The dependencies of a kept module are kept too.
     - drop: kernel/sound/**
@@ -204,11 +219,22 @@ kernel:
     - keep: kernel/drivers/net/ethernet/intel/ice/**
     - keep: kernel/drivers/net/ethernet/broadcom/tg3.ko
     - keep: kernel/drivers/net/ethernet/broadcom/bnxt/**
+    - keep: iavf                     # virtual functions, in a VM
+    - keep: ixgbevf
+    - keep: igbvf
+    - keep: bnx2
+    - keep: bnx2x
+    - keep: qede
+    - keep: amd_xgbe                 # built into AMD's embedded CPUs
+    - keep: sfc
+    - keep: cxgb4
     - keep: mlx4_en
     - keep: mlx5_core
     - keep: r8169
     - keep: r8152                    # USB; the only NIC of some small machines
     - keep: ax88179_178a
+    - keep: asix
+    - keep: cdc_ncm
     - keep: dwmac_intel              # built into Intel's edge CPUs (Elkhart Lake)
     - keep: kernel/drivers/net/phy/marvell.ko   # their PHY
     - keep: lan743x

@@ -138,7 +138,7 @@ func (b *bench) stockPackages(ctx context.Context, e *edge) error {
 	}
 	var items []archive.Item
 	for _, l := range []*lock.Lock{e.lock, e.leaf} {
-		for p := range l.Packages() {
+		for _, p := range l.All() {
 			items = append(items, archive.Item{Suite: p.Suite, Path: p.File, Size: p.Size, SHA256: p.SHA256})
 		}
 	}

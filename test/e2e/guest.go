@@ -38,6 +38,8 @@ func (s *Site) Guest(ctx context.Context) (kernel, initrd []byte, err error) {
 	if initrd, err = io.ReadAll(image.Initrd()); err != nil {
 		return nil, nil, err
 	}
+	_, initrd, _ = bytes.Cut(initrd, []byte("TRAILER!!!")) // a small guest has no memory to spare for the microcode
+	initrd = bytes.TrimLeft(initrd, "\x00")
 	program := s.Path("guest")
 	if err := Compile(ctx, s.Fixture.Source, "./test/guest", program); err != nil {
 		return nil, nil, err

@@ -18,6 +18,7 @@ type Suite struct {
 	Codename   string
 	Packages   []Package // in the component main
 	Contrib    []Package // in the component contrib, which exists only if this is not empty
+	Firmware   []Package // in the component non-free-firmware, likewise
 	Date       time.Time
 	ValidUntil time.Time // zero for none
 	Keys       []*Key
@@ -32,6 +33,9 @@ func (s Suite) Files(t testing.TB) map[string][]byte {
 	s.component(t, "main", s.Packages, files, indexes)
 	if len(s.Contrib) > 0 {
 		s.component(t, "contrib", s.Contrib, files, indexes)
+	}
+	if len(s.Firmware) > 0 {
+		s.component(t, "non-free-firmware", s.Firmware, files, indexes)
 	}
 	dir := path.Join("dists", s.Codename)
 	for name, content := range indexes {
