@@ -28,6 +28,7 @@ func TestKernelFaults(t *testing.T) {
 	s.Step("two controllers join", s.GrowToThree)
 	s.watchdogSteps()
 	s.Step("the site reports faults of disks, memory and links", s.injectKernelFaults)
+	s.Step("the kernel loads firmware, and a missing file raises an alarm", s.checkFirmware)
 	s.Step("the site reports a panic", s.injectPanic)
 	s.Step("a damaged block of the running slot raises an alarm", s.damageSlot)
 }

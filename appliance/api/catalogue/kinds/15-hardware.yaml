@@ -125,6 +125,18 @@
         - do: A failed bind is tried again at the next boot.
           run: roost host restart HOST --wait
 
+    - id: firmware-missing
+      title: Driver cannot load its firmware
+      entity: host/device
+      severity: minor
+      means: A driver requested a firmware file that the release does not have.
+      effect: The device does not work, or works without some features or fixes.
+      ends: the host boots a release that has the file
+      remedy:
+        - do: Lock the recipe again, which adds the firmware for common servers.
+        - do: If the file is not part of that, add it or its package to the recipe.
+        - do: Build the recipe, and update the hosts.
+
     - id: device-pending
       title: Change of a device is pending
       entity: host/device

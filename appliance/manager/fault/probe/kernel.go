@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernelProbe checks the kernel log for disk I/O errors, OOM kills and a reset hardware clock.
+// kernelProbe checks the kernel log for disk I/O errors, OOM kills, missing firmware and a reset hardware clock.
 type kernelProbe struct {
 	probes *Probes
 	// messages calls its argument for each record since the last call, or since boot.
@@ -118,8 +118,11 @@ func (l *kernelProbe) check(_ context.Context, f *result) {
 			l.victim = found[1]
 		} else if found := clockSet.FindStringSubmatch(m.text); found != nil {
 			f.startedAt(found[1])
+		} else if found := firmwareFailure.FindStringSubmatch(m.text); found != nil {
+			f.firmwareFailed(tree(l.probes.Root), found[1], found[2], found[3])
 		}
 	})
+	f.missingFirmware(tree(l.probes.Root))
 	f.exhausted(tree(l.probes.Root), l.victim)
 	f.battery(tree(l.probes.Root))
 	f.diskErrors(l.probes.disks(), failures, DiskErrors(l.probes.Root))
