@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -165,64 +164,6 @@ func (r reader) firmware(out *api.Inventory) {
 	default:
 		f.SecureBoot = "disabled"
 	}
-}
-
-// relevantFlags returns the CPU flags that determine which workloads a host can run.
-func relevantFlags() []string {
-	return []string{
-		"vmx", "svm", "avx2", "avx512f", "amx_tile", "aes", "sha_ni", "pdpe1gb", "1gb", "constant_tsc", "nonstop_tsc",
-		"sgx", "sev_snp", "tdx_host_platform", "hypervisor",
-	}
-}
-
-func (r reader) cpus(out *api.Inventory) {
-	b, err := os.ReadFile(r.path("proc/cpuinfo"))
-	c := &out.CPU
-	c.Architecture = runtime.GOARCH // Debian and Go use the same names for the supported architectures
-	if err != nil {
-		return
-	}
-	sockets, cores := map[string]bool{}, map[string]bool{}
-	socket, core := "0", ""
-	for _, line := range strings.Split(string(b), "\n") {
-		key, value, _ := strings.Cut(line, ":")
-		value = strings.TrimSpace(value)
-		switch strings.TrimSpace(key) {
-		case "processor": // frozen: key in /proc/cpuinfo
-			c.Threads++
-			core = value // without a core id, each thread counts as a core
-		case "model name":
-			c.Model = value
-		case "microcode":
-			c.Microcode = value
-		case "physical id":
-			socket = value
-		case "core id":
-			core = value
-		case "flags", "Features":
-			if c.Flags == nil {
-				c.Flags = flags(value)
-			}
-		case "":
-			if core != "" {
-				sockets[socket], cores[socket+"/"+core] = true, true
-				socket, core = "0", ""
-			}
-		}
-	}
-	c.Sockets, c.Cores = len(sockets), len(cores)
-}
-
-func flags(line string) []string {
-	have := strings.Fields(line)
-	out := []string{}
-	for _, flag := range relevantFlags() {
-		if slices.Contains(have, flag) {
-			out = append(out, flag)
-		}
-	}
-	slices.Sort(out)
-	return out
 }
 
 // memory returns the total memory in bytes.
