@@ -16,6 +16,18 @@
       holds: last
       covers: true
 
+    - id: disk-damaged
+      title: Disk has new media damage
+      entity: host/disk
+      severity: warning
+      limit: {value: 1, unit: new defects or errors in 7 days}
+      means: The disk's count of reallocated sectors or of uncorrected errors has grown.
+      effect: The disk works, but is more likely to fail.
+      ends: the disk is replaced, or the counts have not grown for 7 days
+      remedy:
+        - do: Replace the disk at the next visit if the counts keep growing.
+          run: roost host disks HOST
+
     - id: disk-worn
       title: Disk is worn
       entity: host/disk

@@ -15,6 +15,8 @@ type health struct {
 	used    float64 // percent of its rated writes; 0 if unknown
 	aged    string  // name of a usage attribute that is at its threshold
 	unknown string  // why the health cannot be read; empty if it can
+
+	damage map[string]float64 // lifetime counters of media damage
 }
 
 // healthProbe checks the health of disks.
@@ -47,7 +49,7 @@ func (l *healthProbe) check(ctx context.Context, f *result) {
 	next := map[part]health{}
 	for _, c := range l.checkDisks(ctx, f) {
 		if last := l.last[c.id]; c.unknown != "" { // a failing disk that stops responding is still failing
-			c.failing, c.used, c.aged = last.failing, last.used, last.aged
+			c.failing, c.used, c.aged, c.damage = last.failing, last.used, last.aged, last.damage
 		}
 		next[c.id] = c.health
 		if virtual {
@@ -120,6 +122,7 @@ func (f *result) health(d *disk, h health) {
 	if h.failing != "" {
 		f.add("disk-failing", d.id, "disk "+d.String()+" reports that "+h.failing)
 	}
+	f.damage(d, h.damage)
 	before := len(f.conditions)
 	f.measure("disk-worn", d.id, h.used, 1, func(shown float64) string {
 		return fmt.Sprintf("%.0f %% of the rated writes of disk %s are used", shown, d)

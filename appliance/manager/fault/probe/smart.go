@@ -29,6 +29,8 @@ type smartReport struct {
 	}
 	Devices []struct{ Name, Type string } // of --scan
 
+	Device     struct{ Protocol string }
+	Family     string `json:"model_family"`
 	Serial     string `json:"serial_number"`
 	DeviceType struct {
 		SCSI int `json:"scsi_value"` // 0 is a disk
@@ -52,18 +54,12 @@ type smartReport struct {
 	NVMe     *nvmeLog `json:"nvme_smart_health_information_log"`
 	SCSIUsed float64  `json:"scsi_percentage_used_endurance_indicator"`
 
-	failure string // why smartctl returned no report
-}
+	SCSIDefects *float64 `json:"scsi_grown_defect_list"`
+	SCSIErrors  map[string]struct {
+		Uncorrected float64 `json:"total_uncorrected_errors"`
+	} `json:"scsi_error_counter_log"`
 
-// smartAttribute is an ATA attribute. Vendors assign the IDs freely, so the name from smartctl's drive database
-// identifies it.
-type smartAttribute struct {
-	ID         int
-	Name       string
-	Value      float64 // normalized
-	WhenFailed string  `json:"when_failed"`
-	Flags      struct{ Prefailure bool }
-	Raw        struct{ Value float64 }
+	failure string // why smartctl returned no report
 }
 
 // nvmeLog is the log page "SMART / Health Information" (NVM Express Base Specification 2.0, section 5.16.1.3).
@@ -81,6 +77,9 @@ func (l *healthProbe) query(ctx context.Context, device string, options ...strin
 	if s := report.Support; s != nil && s.Available && !s.Enabled {
 		l.smartctl(ctx, slices.Concat([]string{"--smart=on"}, args)...)
 		report = l.smartctl(ctx, args...)
+	}
+	if report.Device.Protocol == "SCSI" && report.Status != nil { // other disks have these counters in the report
+		report.SCSIErrors = l.smartctl(ctx, slices.Concat([]string{"--log=error"}, args)...).SCSIErrors
 	}
 	return report
 }
@@ -120,15 +119,17 @@ func (r *smartReport) health() health {
 	supported := r.Support == nil || r.Support.Available && r.Support.Enabled
 	switch {
 	case r.NVMe != nil:
-		return r.NVMe.health()
+		h := r.NVMe.health()
+		h.damage = r.damage()
+		return h
 	case r.Status == nil && len(r.Attributes.Table) == 0, !supported: // a RAID volume passes without any support
 		return health{unknown: r.problem()}
 	}
-	h := health{used: r.wear()}
+	h := health{used: r.wear(), damage: r.damage()}
 	for _, a := range r.Attributes.Table {
 		switch {
-		case a.badSectors() != "" && a.Raw.Value > 0:
-			h.failing = cmp.Or(h.failing, fmt.Sprintf("it has %s sectors (%.0f)", a.badSectors(), a.Raw.Value))
+		case a.badSectors() != "" && a.raw() > 0:
+			h.failing = cmp.Or(h.failing, fmt.Sprintf("it has %s sectors (%.0f)", a.badSectors(), a.raw()))
 		case a.WhenFailed != "now", strings.Contains(a.Name, "Temp"): // a warm disk is not failing
 		case a.Flags.Prefailure:
 			h.failing = "it will fail soon: attribute " + a.Name + " is at its threshold"
@@ -164,18 +165,6 @@ func (r *smartReport) problem() string {
 	return cmp.Or(r.failure, "it provides no SMART data")
 }
 
-// badSectors returns the type of bad sectors that the attribute counts, if it is one that smartd monitors with -C 197
-// and -U 198. The drive database renames these two where they mean something else.
-func (a *smartAttribute) badSectors() string {
-	switch a.Name {
-	case "Current_Pending_Sector":
-		return "unreadable"
-	case "Offline_Uncorrectable", "Offline_Scan_UNC_SectCt":
-		return "uncorrectable"
-	}
-	return ""
-}
-
 // wear returns the percentage of the rated writes that an ATA or SCSI disk has used. The standard endurance indicator
 // (ACS-5, section 9.5.10) takes precedence over vendor attributes.
 func (r *smartReport) wear() float64 {
@@ -189,30 +178,11 @@ func (r *smartReport) wear() float64 {
 	}
 	used := r.SCSIUsed
 	for _, a := range r.Attributes.Table {
-		if left := a.lifeLeft(); left >= 1 { // 0 is not a valid normalized value
+		if left := a.lifeLeft(r.Family); left >= 1 { // 0 is not a valid normalized value
 			used = max(used, 100-left)
 		}
 	}
 	return used
-}
-
-// lifeLeft returns the percentage of the rated writes that remain, or 0 if the attribute does not measure that.
-func (a *smartAttribute) lifeLeft() float64 {
-	switch a.Name {
-	case "Wear_Leveling_Count", "Percent_Lifetime_Remain", "Remaining_Lifetime_Perc", "Percent_Life_Remaining",
-		"Perc_Rated_Life_Remain", "Lifetime_Remaining%", "SSD_Life_Left_Perc":
-		return a.Value
-	case "Media_Wearout_Indicator":
-		if a.ID == 233 { // attribute 230 of Western Digital has this name and counts up
-			return a.Value
-		}
-	case "SSD_Life_Left":
-		if a.Raw.Value <= 100 { // some firmware has the percentage in the raw value, and counts the other up
-			return max(a.Value, a.Raw.Value)
-		}
-		return a.Value
-	}
-	return 0
 }
 
 func (n *nvmeLog) health() health {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -136,6 +137,24 @@ func TestSMARTAttributes(t *testing.T) {
 				attributes: []ataAttribute{{230, 1, 0, 1, false}}},
 			"",
 		},
+		"pending sectors under another name": {
+			ataDisk{model: "INTEL SSDSC2KB480G8", solidState: true,
+				attributes: []ataAttribute{{197, 100, 0, 2, false}}},
+			failing + "it has unreadable sectors (2)",
+		},
+		"attribute 197 alternates": {
+			ataDisk{model: "CT500MX500SSD1", solidState: true, attributes: []ataAttribute{{197, 100, 0, 1, false}}},
+			"",
+		},
+		"wear only in the raw value": {
+			ataDisk{model: "KINGSTON SA400S37240G", solidState: true,
+				attributes: []ataAttribute{{231, 100, 0, 7, false}}},
+			"warning disk-worn disk/S1: worker-0: 93 % of the rated writes of disk sda (S1) are used",
+		},
+		"wear as the used life": {
+			ataDisk{model: "M4-CT128M4SSD2", solidState: true, attributes: []ataAttribute{{202, 7, 1, 93, false}}},
+			"warning disk-worn disk/S1: worker-0: 93 % of the rated writes of disk sda (S1) are used",
+		},
 		"no SMART": {
 			ataDisk{model: "Flash Module", noSMART: true},
 			"warning disk-health-unknown disk/S1: worker-0: " +
@@ -186,7 +205,8 @@ func smartReports() map[string]health {
 
 func TestSMARTReports(t *testing.T) {
 	for report, want := range smartReports() {
-		if got := parseSmartReport([]byte(report), nil).health(); got != want {
+		got := parseSmartReport([]byte(report), nil).health()
+		if got.damage = nil; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s:\ngot  %+v\nwant %+v", report, got, want)
 		}
 	}
@@ -197,7 +217,8 @@ func FuzzSMARTReport(f *testing.F) {
 		f.Add([]byte(report))
 	}
 	f.Fuzz(func(t *testing.T, report []byte) {
-		if h := parseSmartReport(report, nil).health(); h.unknown != "" && h != (health{unknown: h.unknown}) {
+		h := parseSmartReport(report, nil).health()
+		if h.unknown != "" && !reflect.DeepEqual(h, health{unknown: h.unknown}) {
 			t.Errorf("unknown health with data: %+v", h)
 		}
 	})
