@@ -50,6 +50,8 @@ type BMC struct {
 	// Time of the last check; updated with every change, and otherwise every hour.
 	Checked time.Time `json:"checked"`
 	Failure string    `json:"failure,omitempty"` // error of the last power command, if that failed
+	// Number of consecutive checks and actions whose login it refused.
+	Refusals int `json:"refusals,omitempty"`
 
 	Power    Power     `json:"power,omitempty" enum:"on,off"` // power state; absent if it is unknown
 	OffSince time.Time `json:"offSince,omitzero"`             // time at which it first reported the host as off
@@ -105,16 +107,17 @@ type Sensors struct {
 type Sensor struct {
 	Name string `json:"name"` // name, unique within the host
 	// Measured quantity, or type of part.
-	Kind   string   `json:"kind" enum:"temperature,voltage,current,power,fan,supply"`
+	Kind   string   `json:"kind" enum:"temperature,voltage,current,power,fan,supply,part"`
 	Value  *float64 `json:"value,omitempty"`                   // measured value, if there is one
 	Unit   string   `json:"unit,omitempty"`                    // unit of the value, such as Cel, V, A, W, RPM or %
 	Health string   `json:"health" enum:"ok,warning,critical"` // the BMC's own assessment
+	Detail string   `json:"detail,omitempty"`                  // the BMC's description of a faulty part
 }
 
-// Reading returns the value with its unit, or "".
+// Reading returns the value with its unit, or else the detail.
 func (s Sensor) Reading() string {
 	if s.Value == nil {
-		return ""
+		return s.Detail
 	}
 	unit := strings.Replace(s.Unit, "Cel", "°C", 1)
 	return strings.TrimSpace(strconv.FormatFloat(*s.Value, 'f', -1, 64) + " " + unit)

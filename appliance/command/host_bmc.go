@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -50,6 +51,10 @@ func hostBMCCommand() *cobra.Command {
 		if b.State == api.BMCOK && b.Power == api.PowerOff && b.OffBy == "" {
 			fmt.Fprintf(c.ErrOrStderr(), "The BMC reports %s as off. If the host is running, the site does not "+
 				"use this BMC for fencing; reset the BMC.\n", args[0])
+		}
+		if !o.show && !o.check && o.access.Address == "" && strings.HasPrefix(b.Address, "ipmi://") {
+			fmt.Fprintf(c.ErrOrStderr(), "Redfish did not work, so the site uses IPMI. Some BMCs, such as iDRAC 9, "+
+				"first need the role Operator for the user %s; assign it there, and repeat the command.\n", b.User)
 		}
 		if err := bmcTable(b).Print(c.OutOrStdout(), *format); err != nil || !o.check || b.State == api.BMCOK {
 			return err

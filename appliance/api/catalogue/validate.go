@@ -25,6 +25,7 @@ var entities = map[string]string{
 	"host/path":         "a heartbeat path of a host",
 	"host/link":         "a network interface of a host",
 	"host/module":       "a memory module of a host",
+	"host/part":         "a hardware part of a host",
 	"host/peer":         "the connection between two hosts",
 	"host/program":      "a program on a host, or a subject that an operator chooses",
 	"host/release":      "a release on a host",

@@ -40,7 +40,7 @@
       title: Remote power control failed
       entity: host
       severity: major
-      means: The BMC did not power the host on or off within a minute.
+      means: The BMC did not power the host on or off in time, or refused to boot it from the network.
       effect: The host's power state is unknown.
       remedy:
         - do: Ask on-site staff to press the host's power button.
@@ -60,6 +60,19 @@
         - do: Restart the host's BMC.
           run: roost host sensors HOST
       causes: [bmc-unreachable]
+
+    - id: hardware-degraded
+      title: BMC reports a hardware fault
+      entity: host/part
+      after: 2m
+      quiet: 10m
+      means: The host's BMC rates a drive, a RAID volume, another part or the entire system as faulty.
+      effect: The host may still work, but a further fault can stop it or lose data.
+      remedy:
+        - do: Repair or replace the part that the alarm names.
+          run: roost host sensors HOST
+        - do: If it names only the system, look for the cause in the BMC's log.
+          run: roost host sensors HOST --log
 
     - id: sensor-out-of-range
       title: Sensor value is out of range
@@ -81,7 +94,7 @@
       severity: major
       after: 1m
       quiet: 10m
-      means: A fan has stopped or is running too slowly.
+      means: A fan has stopped or is running too slowly, or the fans are no longer redundant.
       effect: The host works, but may overheat.
       remedy:
         - do: Replace the fan this week, and keep the room cool until then.
@@ -94,7 +107,7 @@
       severity: major
       after: 30s
       quiet: 5m
-      means: One of the host's power supplies delivers no power.
+      means: One of the host's power supplies delivers no power, or the supplies are no longer redundant.
       effect: The host works, but loses power if the other supply fails.
       remedy:
         - do: Check the cable and the fuse of this power supply, then replace it.

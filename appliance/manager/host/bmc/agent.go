@@ -51,7 +51,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		case orders.Monitor && time.Since(lastRead) >= pollInterval:
 			lastRead = time.Now()
 			if err := a.use(ctx, func(ctx context.Context, d *ipmiDevice) error {
-				report.Sensors = read(ctx, d)
+				report.Sensors, _ = read(ctx, d)
 				return nil
 			}); err != nil {
 				report.Sensors = &api.Sensors{Problem: describe(err)}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"net/url"
 	"strconv"
@@ -16,7 +17,13 @@ import (
 	"roost/appliance/api"
 )
 
-const requestTimeout = 10 * time.Second
+// Fences power hosts off one at a time, and try again after 30 s. A dead BMC delays the next host by requestTimeout,
+// and a hung one by readTimeout.
+const (
+	requestTimeout = 10 * time.Second // for a connection, a TLS handshake or an IPMI request
+	readTimeout    = 25 * time.Second // for a Redfish resource
+	commandTimeout = time.Minute      // for a Redfish command
+)
 
 // device is a connection to a BMC whose identity is verified.
 type device interface {
@@ -32,7 +39,7 @@ type device interface {
 
 var errBootIgnored = errors.New("the BMC did not keep the setting for one UEFI boot from the network")
 
-// stateError is an error that an operator must correct. Any other error means that the BMC is unreachable.
+// stateError is an error that an operator must correct.
 type stateError struct {
 	state api.State
 	text  string
@@ -47,6 +54,8 @@ func failure(state api.State, format string, args ...any) error {
 func stateOf(err error) api.State {
 	if e, ok := errors.AsType[*stateError](err); ok {
 		return e.state
+	} else if hasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
+		return api.BMCDenied
 	} else if err != nil {
 		return api.BMCUnreachable
 	}
@@ -61,7 +70,7 @@ func describe(err error) string {
 	if e, ok := errors.AsType[*net.OpError](err); ok { // without the source port, which differs each time
 		err = fmt.Errorf("cannot reach the BMC: %w", e.Err)
 	}
-	return api.Sanitize(err.Error(), 300)
+	return api.Sanitize(strings.ReplaceAll(err.Error(), "\n", "; "), 300)
 }
 
 // connect logs in and verifies the identity. It completes t.bmc with what a new record does not have yet.

@@ -2,6 +2,7 @@ package bmc
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -30,6 +31,9 @@ func cleanEvent(e api.BMCEvent) api.BMCEvent {
 
 // recordEvents logs the new entries. Those of the first reading are history, and are not logged.
 func (m *Manager) recordEvents(tx *store.Tx, host, address string, entries []api.BMCEvent) {
+	if strings.HasPrefix(address, "https://") {
+		address += "#2" // releases before 0.4 chose other logs and texts, so old entries would count as new
+	}
 	known, next := logs().Get(tx, host), &eventLog{Address: address, Entries: entries}
 	if known == nil || known.Address != address {
 		logs().PutAs(tx, host, next)

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/bougou/go-ipmi/pkg/types"
-	"github.com/stmcginnis/gofish"
 
 	"roost/appliance/api"
 )
@@ -28,18 +27,17 @@ func (c *constant) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 func FuzzRedfish(f *testing.F) {
-	f.Add(`{"Members":[null,{"@odata.id":"/a"}],"@odata.id":"/a","Id":"SEL","Links":{"Chassis":[{"href":"/a"}]},` +
-		`"Thermal":{"href":"/a"},"Fans":[{"Reading":1}],"LogServices":{"href":"/a"},"Entries":{"href":"/a"}}`)
+	f.Add(strings.ReplaceAll(`{"Members":[null,$],"Id":"SEL","Links":{"Chassis":[$]},"Status":{"Health":"Warning"},`+
+		`"Thermal":$,"Fans":[{"Reading":1}],"LogServices":$,"Entries":$,"Storage":$}`, "$", `{"@odata.id":"/a"}`))
 	f.Add(`{"Members@odata.nextLink":"/a"}`)
 	f.Fuzz(func(t *testing.T, body string) {
-		client, err := gofish.ConnectContext(t.Context(), gofish.ClientConfig{
-			Endpoint: "https://bmc.invalid", HTTPClient: &http.Client{Transport: &constant{body, 50}},
-		})
+		client := &redfishClient{address: "https://bmc.invalid", transport: &constant{body, 50}}
 		d := &redfishDevice{client: client, verify: func(identity) error { return nil }}
-		if err != nil || d.findSystem() != nil {
+		if d.findSystem(t.Context()) != nil {
 			return
 		}
-		if _, err := json.Marshal(read(t.Context(), d)); err != nil {
+		reading, _ := read(t.Context(), d)
+		if _, err := json.Marshal(reading); err != nil {
 			t.Error(err)
 		}
 	})

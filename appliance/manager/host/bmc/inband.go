@@ -28,7 +28,7 @@ func (m *Manager) Report(
 	err := transact(ctx, func(tx *store.Tx) error {
 		orders.Monitor = Of(tx, host) == nil
 		if h := store.Hosts().Peek(tx, host); h != nil && orders.Monitor && report.Sensors != nil {
-			m.recordSensors(tx, h, &api.BMC{}, clean(report.Sensors))
+			m.recordSensors(tx, h, &api.BMC{}, clean(report.Sensors), report.Sensors.Problem == "")
 		}
 		return nil
 	})

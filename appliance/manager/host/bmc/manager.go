@@ -5,11 +5,11 @@
 //
 // Promises: no command is sent before the BMC has identified itself as that of the host; only a power state that was
 // read back counts, never a status code; a password goes only to the pinned certificate, and no route returns it; a
-// refused password is not retried automatically for an hour; a power action never waits for a sensor poll.
+// refused password is retried at growing intervals; a power action never waits for a sensor poll.
 //
 // Rejected: Redfish sessions (leaked ones lock a BMC); restart commands (vendors disagree on them, and they cannot be
 // read back); readings in the store (a write for each host every two minutes); virtual media (the site has a boot
-// server).
+// server); gofish (one property of an unexpected type makes a system unreadable, and so prevents its fence).
 package bmc
 
 import (
@@ -54,6 +54,7 @@ type hostState struct {
 	busy     chan struct{}       // holds a value during an action
 	requests chan string         // IDs of requests for an account, to the agent
 	accounts chan *api.BMCReport // the agent's answers
+	attempt  string              // identifies the last automatic action; guarded by busy
 
 	stopPoll *context.CancelFunc // nil unless a poll is running
 	sensors  *api.Sensors        // last reading, or nil; it is replaced, never modified
@@ -84,10 +85,10 @@ func Of(tx *store.Tx, host string) *api.BMC {
 }
 
 // Usable reports whether the site may switch a host on its own: the host has a BMC whose last check showed no wrong
-// identity, password or certificate, and it is not being reinstalled.
+// identity or certificate, and it is not being reinstalled. A refused password is worth another attempt.
 func (m *Manager) Usable(tx *store.Tx, host string) bool {
 	b := Of(tx, host)
-	if !b.Usable() {
+	if b == nil || !b.Usable() && b.State != api.BMCDenied {
 		return false
 	}
 	h := store.Hosts().Peek(tx, host)
@@ -144,6 +145,7 @@ type target struct {
 	password string
 	own      identity
 	others   []identity
+	fence    string // ID of the host's fence, if any
 	now      time.Time
 }
 
@@ -151,6 +153,9 @@ func targetOf(tx *store.Tx, h *api.Host) *target {
 	t := &target{host: h, bmc: records().Get(tx, h.ID), now: tx.Now()}
 	if s := passwords().Get(tx, h.ID); s != nil {
 		t.password = s.Password
+	}
+	if f := store.Fences().Get(tx, h.ID); f != nil {
+		t.fence = f.ID
 	}
 	t.own, t.others = identities(tx, h)
 	return t
@@ -167,13 +172,6 @@ func (m *Manager) find(ctx context.Context, ref string) (t *target, err error) {
 	})
 	return t, err
 }
-
-// lockedOut reports whether another automatic attempt could make the BMC lock the account.
-func (t *target) lockedOut() bool {
-	return t.bmc.State == api.BMCDenied && t.now.Sub(t.bmc.Checked).Abs() < deniedPause
-}
-
-const deniedPause = time.Hour
 
 func unregistered(h *api.Host) string {
 	return "no BMC is registered; add it with roost host bmc " + h.Name

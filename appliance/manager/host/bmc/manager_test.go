@@ -195,27 +195,16 @@ func TestSensors(t *testing.T) {
 	r.check(api.BMCOK)
 }
 
-func TestRefusedPasswordIsNotRetried(t *testing.T) {
-	r := newRack(t)
-	r.fail(redfish.NewPassword)
-	r.check(api.BMCDenied, "bmc-untrusted")
-	r.fail()
-	r.must(r.poll(t.Context(), "h", false))
-	if r.is(r.Usable) || r.PowerOn(t.Context(), "h") == nil {
-		t.Error("the password was tried again")
-	}
-	r.elapsed.Add(int64(time.Hour))
-	r.must(r.poll(t.Context(), "h", false))
-	r.wantAlarms()
-}
-
 func TestStandbyChecksDaily(t *testing.T) {
 	r := newRack(t)
 	for i, step := range []struct {
 		after time.Duration
 		fault redfish.Fault
 		want  int
-	}{{0, "", 0}, {23 * time.Hour, redfish.NotReady, 0}, {time.Hour, redfish.NotReady, 1}, {5 * time.Minute, "", 0}} {
+	}{
+		{0, "", 0}, {23 * time.Hour, redfish.NotReady, 0}, {time.Hour, redfish.NotReady, 1}, {5 * time.Minute, "", 0},
+		{24 * time.Hour, redfish.NewPassword, 1}, {5 * time.Minute, "", 0},
+	} {
 		r.elapsed.Add(int64(step.after))
 		r.fail(step.fault)
 		r.must(r.CheckStandby(t.Context(), false))

@@ -130,7 +130,7 @@ func (m *Manager) inspect(ctx context.Context, t *target, requested bool) error 
 		if b == nil {
 			return nil
 		}
-		next, stale := observe(*b, h, power, problem, tx.Now()), tx.Now().Sub(b.Checked).Abs() >= deniedPause
+		next, stale := observe(*b, h, power, problem, tx.Now()), tx.Now().Sub(b.Checked).Abs() >= time.Hour
 		if requested && problem == nil {
 			next.Failure = ""
 		}
@@ -146,10 +146,10 @@ func (m *Manager) inspect(ctx context.Context, t *target, requested bool) error 
 		m.setSensors(t.host.ID, &api.Sensors{Time: t.now, Problem: describe(problem)})
 		return nil
 	}
-	reading := read(limited, d)
+	reading, complete := read(limited, d)
 	return m.update(ctx, func(tx *store.Tx) error {
 		if h, b := t.current(tx); b != nil && ctx.Err() == nil {
-			m.recordSensors(tx, h, b, reading)
+			m.recordSensors(tx, h, b, reading, complete)
 		}
 		return nil
 	})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"roost/appliance/api"
@@ -13,9 +14,11 @@ import (
 )
 
 const (
-	switchTimeout = time.Minute
-	maxReadBacks  = 60
-	resendAfter   = 5 // readings; a BMC may refuse or ignore a command during a transition
+	connectTimeout = time.Minute
+	sendWindow     = time.Minute                  // for repeating a command; then its precheck is out of date
+	switchTimeout  = commandTimeout + time.Minute // leaves time to read the result of the slowest command
+	maxReadBacks   = 60
+	resendAfter    = 5 // readings; a BMC may refuse or ignore a command during a transition
 )
 
 // action is one use of a host's power switch.
@@ -23,7 +26,7 @@ type action struct {
 	power   api.Power
 	by      store.Actor
 	manual  bool // an operator requested it
-	network bool // the next boot is from the network
+	network bool // the next boot has yet to be set to the network
 	// commit runs in the transaction that precedes the command, and returns the overridden blockers. It may be nil.
 	commit func(*store.Tx, *api.Host) ([]api.Blocker, error)
 	off    func() // called once the host is off; may be nil
@@ -48,7 +51,7 @@ func (m *Manager) PowerOn(ctx context.Context, host string) error {
 	return m.perform(ctx, host, automatic(api.PowerOn))
 }
 
-// Reset powers a host off and on. Once it has sent a command, it continues for up to two minutes even if ctx ends.
+// Reset powers a host off and on. Once it has sent a command, it continues for up to four minutes even if ctx ends.
 func (m *Manager) Reset(ctx context.Context, host string) error {
 	return m.perform(ctx, host, automatic(api.PowerReset))
 }
@@ -86,7 +89,7 @@ func (m *Manager) perform(ctx context.Context, host string, a action) error {
 		return untouched(t.host.Name, err)
 	}
 	defer d.close()
-	if err := m.prepare(ctx, t, d, a); err != nil {
+	if err := m.prepare(ctx, t, d, &a); err != nil {
 		return untouched(t.host.Name, err)
 	}
 	if a.power == api.PowerReset { // never leave it half done
@@ -105,12 +108,16 @@ func (m *Manager) connectFor(ctx context.Context, t *target, a action) (device, 
 	switch {
 	case t.bmc == nil:
 		return nil, errors.New(unregistered(t.host))
-	case t.bmc.State == api.BMCInconsistent, t.lockedOut() && !a.manual:
+	case t.bmc.State == api.BMCInconsistent, !a.manual && !m.state(t.host.ID).admit(t, a.power):
 		return nil, errors.New(t.bmc.Problem)
 	}
-	limited, cancel := context.WithTimeout(ctx, switchTimeout)
+	limited, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	d, err := m.connect(limited, t)
+	stray := hasStatus(err, http.StatusUnauthorized) && t.bmc.Refusals == 0
+	if (stray || isBusy(err)) && sleep.For(limited, m.readBack) {
+		d, err = m.connect(limited, t)
+	}
 	if err != nil {
 		m.recordAction(ctx, t, "", err, t.bmc.Failure)
 	}
@@ -118,9 +125,10 @@ func (m *Manager) connectFor(ctx context.Context, t *target, a action) (device, 
 }
 
 // prepare commits the intent. The commit carries the epoch, so a controller that was replaced switches nothing.
-func (m *Manager) prepare(ctx context.Context, t *target, d device, a action) error {
+func (m *Manager) prepare(ctx context.Context, t *target, d device, a *action) error {
 	if a.network {
-		if err := d.bootFromNetwork(ctx); err != nil {
+		err := m.selectNetwork(ctx, d, 1)
+		if a.network = isBusy(err); err != nil && !a.network { // iLO refuses it during POST, but not while off
 			return err
 		}
 	}
@@ -158,7 +166,27 @@ func (m *Manager) execute(ctx context.Context, d device, a action) (api.Power, e
 	if a.off != nil {
 		a.off()
 	}
-	return m.switchTo(ctx, d, api.PowerOn, 1)
+	var refused error
+	if a.network {
+		refused = m.selectNetwork(ctx, d, 20)
+	}
+	power, err := m.switchTo(ctx, d, api.PowerOn, 1)
+	return power, errors.Join(refused, err)
+}
+
+// selectNetwork sets the next boot, with further attempts while the BMC is busy.
+func (m *Manager) selectNetwork(ctx context.Context, d device, attempts int) error {
+	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
+	defer cancel()
+	for {
+		err := d.bootFromNetwork(ctx)
+		if err == nil {
+			return nil
+		}
+		if attempts--; attempts == 0 || !isBusy(err) || !sleep.For(ctx, m.readBack) {
+			return fmt.Errorf("cannot select the network for the next boot: %w", err)
+		}
+	}
 }
 
 // switchTo sends a command until the given number of consecutive readings confirm it. The command's own result does not
@@ -167,12 +195,14 @@ func (m *Manager) switchTo(ctx context.Context, d device, want api.Power, readin
 	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
 	defer cancel()
 	var refused, unread error
+	start := time.Now()
 	for n, confirmed := 0, 0; n < maxReadBacks; n++ {
-		if n%resendAfter == 0 && confirmed == 0 {
+		if n%resendAfter == 0 && confirmed == 0 && time.Since(start) < sendWindow {
 			refused = d.setPower(ctx, want)
 		}
 		power, err := d.power(ctx)
-		if _, permanent := errors.AsType[*stateError](err); permanent {
+		_, permanent := errors.AsType[*stateError](err)
+		if permanent || stateOf(err) == api.BMCDenied && stateOf(unread) == api.BMCDenied {
 			return "", err
 		}
 		if err == nil || ctx.Err() == nil {

@@ -23,7 +23,7 @@ func TestPowerOff(t *testing.T) {
 	for fault, want := range map[redfish.Fault]string{
 		"none": "", redfish.EarlyOff: "", redfish.SwappedUUID: "", redfish.DeadWithHost: "",
 		redfish.Stuck: "bmc-refused", redfish.NotReady: "bmc-unreachable", redfish.OtherMachine: "bmc-untrusted",
-		redfish.NewCertificate: "bmc-untrusted", redfish.NewPassword: "bmc-untrusted",
+		redfish.NewCertificate: "bmc-untrusted", redfish.NewPassword: "bmc-unreachable",
 	} {
 		t.Run(string(fault), func(t *testing.T) {
 			r := newRack(t)
@@ -119,6 +119,9 @@ func TestOffWhileTheHostReports(t *testing.T) {
 		t.Error(err)
 	}
 	r.check(api.BMCInconsistent, "bmc-untrusted")
+	r.fail(redfish.NewPassword)
+	r.check(api.BMCInconsistent, "bmc-untrusted")
+	r.fail(redfish.AlwaysOff)
 	if err := r.PowerOff(t.Context(), "h"); !errors.Is(err, api.ErrPowerUntouched) {
 		t.Errorf("power off: %v", err)
 	}

@@ -1,37 +1,38 @@
 package bmc
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"iter"
 	"net"
 	"net/http"
-
-	"github.com/stmcginnis/gofish"
-	"github.com/stmcginnis/gofish/schemas"
+	"slices"
 
 	"roost/appliance/api"
 )
 
+const serviceRoot = "/redfish/v1/"
+
 // redfishDevice is one computer system of a Redfish service (DMTF DSP0266).
 type redfishDevice struct {
-	client    *gofish.APIClient
+	client    *redfishClient
 	transport *transport
-	system    *schemas.ComputerSystem // as last read
+	system    *resource // as last read
+	shared    bool      // the service has other systems that can boot
 	verify    func(identity) error
 }
 
-func identityOf(s *schemas.ComputerSystem) identity { return newIdentity(s.UUID, s.SerialNumber) }
+func identityOf(system *resource) identity { return newIdentity(system.UUID, system.SerialNumber) }
 
-func openRedfish(ctx context.Context, dialer *net.Dialer, t *target) (device, identity, error) {
+func openRedfish(ctx context.Context, dialer *net.Dialer, t *target) (_ device, _ identity, err error) {
 	d := &redfishDevice{transport: newTransport(dialer, t.bmc), verify: t.verify}
-	var err error
-	d.client, err = gofish.ConnectContext(ctx, gofish.ClientConfig{
-		Endpoint: t.bmc.Address, Username: t.bmc.User, Password: t.password, BasicAuth: true, ReuseConnections: true,
-		HTTPClient: &http.Client{Transport: d.transport, Timeout: requestTimeout},
-	})
+	d.client = &redfishClient{transport: d.transport, address: t.bmc.Address}
+	if t.bmc.Certificate == "" { // a web server at a mistyped address must not get the password
+		_, err = d.client.get(ctx, serviceRoot)
+	}
 	if err == nil {
-		err = d.findSystem()
+		d.client.user, d.client.password = t.bmc.User, t.password
+		err = d.findSystem(ctx)
 	}
 	if err != nil {
 		d.close()
@@ -41,15 +42,20 @@ func openRedfish(ctx context.Context, dialer *net.Dialer, t *target) (device, id
 	return d, identityOf(d.system), nil
 }
 
-// findSystem selects the host among the systems of the service.
-func (d *redfishDevice) findSystem() error {
+// findSystem selects the host among the systems of the service. It must read all, to rule out a second match.
+func (d *redfishDevice) findSystem(ctx context.Context) (err error) {
+	get := func(path string) *resource {
+		r := &resource{}
+		if err == nil {
+			r, err = d.client.get(ctx, path)
+		}
+		return r
+	}
 	mismatch := errors.New("the BMC lists no system")
-	for system, err := range members[schemas.ComputerSystem](d.client, "/redfish/v1/Systems") {
-		switch {
-		case err != nil:
-			return err
-		case d.verify(identityOf(system)) != nil:
-			mismatch = d.verify(identityOf(system))
+	for system := range members(get(serviceRoot+"Systems"), get) {
+		switch other := d.verify(identityOf(system)); {
+		case other != nil:
+			mismatch, d.shared = other, d.shared || system.Boot != bootOverride{}
 		case d.system != nil:
 			return failure(api.BMCWrongMachine, "the BMC has several systems with the identity of this host")
 		default:
@@ -57,42 +63,16 @@ func (d *redfishDevice) findSystem() error {
 		}
 	}
 	if d.system == nil {
-		return mismatch
+		return cmp.Or(err, mismatch)
 	}
-	return nil
-}
-
-// members reads a collection. Unlike gofish's own functions, it stops at the first error and preserves its type, and
-// it ends if the pages form a loop.
-func members[T any, P schemas.GenericSchemaObjectPointer[T]](c schemas.Client, link string) iter.Seq2[*T, error] {
-	return func(yield func(*T, error) bool) {
-		for left := maxRecords; link != "" && left > 0; left -= 10 {
-			page, err := schemas.GetResourceCollection[T, P](c, link)
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-			for _, member := range page.Members {
-				if left--; member == nil || left < 0 {
-					continue
-				}
-				if member.GetID() == "" { // only a link
-					member, err = schemas.GetObject[T, P](c, member.GetODataID())
-				}
-				if !yield(member, err) || err != nil {
-					return
-				}
-			}
-			link = page.MembersNextLink
-		}
-	}
+	return err
 }
 
 func (d *redfishDevice) close() { d.transport.base.CloseIdleConnections() }
 
-// refresh reads the system again, and binds it to ctx.
+// refresh reads the system again.
 func (d *redfishDevice) refresh(ctx context.Context) error {
-	system, err := schemas.GetObject[schemas.ComputerSystem](d.client.WithContext(ctx), d.system.ODataID)
+	system, err := d.client.get(ctx, d.system.Path)
 	if err == nil {
 		err = d.verify(identityOf(system))
 	}
@@ -106,32 +86,78 @@ func (d *redfishDevice) power(ctx context.Context) (api.Power, error) {
 	if err := d.refresh(ctx); err != nil {
 		return "", err
 	}
-	return map[schemas.PowerState]api.Power{"On": api.PowerOn, "Off": api.PowerOff}[d.system.PowerState], nil
+	return map[string]api.Power{"On": api.PowerOn, "Off": api.PowerOff}[d.system.PowerState], nil
 }
 
 func (d *redfishDevice) setPower(ctx context.Context, want api.Power) error {
-	d.system.SetClient(d.client.WithContext(ctx))
-	_, err := d.system.Reset(map[api.Power]schemas.ResetType{api.PowerOn: "On", api.PowerOff: "ForceOff"}[want])
-	return err
+	reset, kind := d.system.Actions.Reset, "On"
+	switch {
+	case reset.Target == "":
+		return errors.New("the BMC offers no power control")
+	case want == api.PowerOff:
+		kind = "ForceOff"
+	case !slices.Contains(reset.Allowed, kind) && slices.Contains(reset.Allowed, "ForceOn"):
+		kind = "ForceOn"
+	}
+	return d.client.send(ctx, http.MethodPost, reset.Target, d.system.ETag, map[string]string{"ResetType": kind})
 }
 
+type bootOverride struct {
+	Enabled string `json:"BootSourceOverrideEnabled,omitempty"`
+	Target  string `json:"BootSourceOverrideTarget,omitempty"`
+	Mode    string `json:"BootSourceOverrideMode,omitempty"`
+}
+
+func (b bootOverride) isNetwork() bool {
+	return b.Enabled == "Once" && b.Target == "Pxe" && b.Mode != "Legacy"
+}
+
+// bootFromNetwork tries the system and its settings resource, because many BMCs accept the override in only one. Like
+// sushy, it prefers the settings if they have the property.
 func (d *redfishDevice) bootFromNetwork(ctx context.Context) error {
 	if err := d.refresh(ctx); err != nil {
 		return err
 	}
-	want := &schemas.Boot{BootSourceOverrideEnabled: "Once", BootSourceOverrideTarget: "Pxe"}
-	if d.system.Boot.BootSourceOverrideMode == "Legacy" { // the property may be absent or read-only otherwise
-		want.BootSourceOverrideMode = "UEFI"
+	candidates := []*resource{d.system}
+	if path := d.system.Settings.SettingsObject.Path; path != "" {
+		settings, _ := d.client.get(ctx, path) // it need not exist while nothing is pending
+		settings.Path = path
+		if candidates = append(candidates, settings); settings.Boot.Target != "" {
+			slices.Reverse(candidates)
+		}
 	}
-	if err := d.system.SetBoot(want); err != nil {
+	var problems []error
+	for _, r := range candidates {
+		err := d.overrideBoot(ctx, r)
+		if stateOf(err) != api.BMCUnreachable {
+			return err
+		}
+		problems = append(problems, err)
+	}
+	if len(candidates) == 1 && d.system.Boot == (bootOverride{}) { // a power-off would not help
+		return errors.New("the BMC offers no boot override")
+	}
+	return errors.Join(problems...)
+}
+
+func (d *redfishDevice) overrideBoot(ctx context.Context, r *resource) error {
+	patch := func(b bootOverride) error {
+		return d.client.send(ctx, http.MethodPatch, r.Path, r.ETag, map[string]any{"Boot": b})
+	}
+	want := bootOverride{Enabled: "Once", Target: "Pxe"}
+	if cmp.Or(r.Boot.Mode, d.system.Boot.Mode) == "Legacy" { // the property may be absent or read-only otherwise
+		want.Mode = "UEFI"
+	}
+	if err := patch(want); err != nil {
 		return err
 	}
-	if err := d.refresh(ctx); err != nil {
+	written, _ := d.client.get(ctx, r.Path) // settings that were applied at once may be gone
+	if err := d.refresh(ctx); err != nil || written.Boot.isNetwork() || d.system.Boot.isNetwork() {
 		return err
 	}
-	if got := d.system.Boot; got.BootSourceOverrideEnabled != "Once" || got.BootSourceOverrideTarget != "Pxe" ||
-		got.BootSourceOverrideMode == "Legacy" {
-		return errBootIgnored
+	if written.Boot.Target == want.Target { // kept in part, such as for every boot
+		r = written
+		return errors.Join(errBootIgnored, patch(bootOverride{Enabled: "Disabled", Target: "None"}))
 	}
-	return nil
+	return errBootIgnored
 }

@@ -3,183 +3,109 @@ package bmc
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/stmcginnis/gofish/schemas"
 
 	"roost/appliance/api"
 )
 
-// resource has the links of any Redfish resource that lead to sensors and logs. gofish keeps them private.
-type resource struct {
-	schemas.Entity
-	Thermal, Power, Sensors, PowerSubsystem, PowerSupplies, LogServices, Entries schemas.Link
-
-	Links        struct{ Chassis, ManagedBy schemas.Links }
-	LogEntryType string
-}
-
-// powerResource replaces gofish's type, which cannot decode a resource without PowerControl.
-type powerResource struct {
-	schemas.Entity
-	PowerControl  json.RawMessage
-	Voltages      []schemas.Voltage
-	PowerSupplies []schemas.PowerSupply
-}
-
-// follow reads a linked resource. An absent link leads to an empty one.
-func follow[T any, P schemas.GenericSchemaObjectPointer[T]](c schemas.Client, link schemas.Link) (*T, error) {
-	if link == "" {
-		return new(T), nil
-	}
-	return schemas.GetObject[T, P](c, string(link))
-}
-
 func (d *redfishDevice) sensors(ctx context.Context) ([]api.Sensor, error) {
-	c := d.client.WithContext(ctx)
-	system, err := follow[resource](c, schemas.Link(d.system.ODataID))
-	if err != nil {
-		return nil, err
+	s := d.survey(ctx)
+	s.expand = s.get(serviceRoot).ProtocolFeaturesSupported.ExpandQuery.NoLinks
+	all := s.chassis(d.shared)
+	degraded := s.readHealth(all)
+	for _, chassis := range all {
+		s.readChassis(chassis)
 	}
-	var list sensorList
-	for _, link := range system.Links.Chassis {
-		chassis, err := follow[resource](c, link)
-		if err != nil {
-			return nil, err
-		}
-		read := list.readCollections
-		if chassis.Thermal != "" { // deprecated, but two requests instead of one for each sensor
-			read = list.readThermalAndPower
-		}
-		if err := read(c, chassis); err != nil {
-			return nil, err
-		}
-	}
-	return list, nil
+	s.readParts(degraded)
+	return s.sensors, s.err
 }
-
-type sensorList []api.Sensor
 
 // add appends a sensor, unless its part is absent or it has nothing to report.
-func (l *sensorList) add(status schemas.Status, s api.Sensor) {
-	s.Health = strings.ToLower(string(status.Health))
-	if status.State != "Absent" && (s.Health != "" || s.Value != nil) && len(*l) < maxSensors {
-		*l = append(*l, s)
+func (s *survey) add(kind string, r *resource, value any, unit string) {
+	out := api.Sensor{Kind: kind, Name: r.Name, Unit: unit, Health: strings.ToLower(r.Status.Health)}
+	if number, ok := value.(float64); ok {
+		out.Value = &number
+	}
+	// AMI rates a disabled power limiter as critical, and OpenBMC the thermometer of an empty port.
+	if r.Status.State == "Disabled" && kind != "fan" && kind != "supply" || kind == "temperature" && out.Value == nil {
+		out.Health = ""
+	}
+	if r.Status.State != "Absent" && (out.Health != "" || out.Value != nil) {
+		s.sensors = append(s.sensors, out)
 	}
 }
 
-func measured[N int | float32 | float64](kind, name string, value *N, unit string) api.Sensor {
-	s := api.Sensor{Kind: kind, Name: name, Unit: unit}
-	if value != nil {
-		s.Value = new(float64(*value))
+// readChassis prefers Thermal and Power. They are deprecated, but take two requests instead of one for each sensor.
+func (s *survey) readChassis(chassis *resource) {
+	thermal, power := s.get(chassis.Thermal.Path), s.get(chassis.Power.Path)
+	for _, r := range thermal.Temperatures {
+		s.add("temperature", r, r.ReadingCelsius, "Cel")
 	}
-	return s
+	for i, r := range thermal.Fans {
+		r.Name = cmp.Or(r.Name, r.FanName, fmt.Sprint("Fan ", i+1))
+		s.add("fan", r, r.Reading, r.ReadingUnits)
+	}
+	for _, r := range power.Voltages {
+		s.add("voltage", r, r.ReadingVolts, "V")
+	}
+	for _, r := range power.PowerControl {
+		s.add("power", r, r.PowerConsumedWatts, "W")
+	}
+	for _, r := range power.PowerSupplies {
+		s.add("supply", r, r.LastPowerOutputWatts, "W")
+	}
+	if len(thermal.Temperatures) == 0 || power.Path == "" {
+		s.readSensors(chassis)
+	}
+	s.addRedundancy("fan", thermal.Redundancy)
+	s.addRedundancy("supply", power.Redundancy)
+	// OpenBMC has a chassis with empty subsystems for each chip.
+	if chassis.ChassisType != "Component" && chassis.ChassisType != "Module" ||
+		slices.ContainsFunc(s.system.Links.Chassis, chassis.same) {
+		s.readSubsystems(chassis, len(power.PowerSupplies) == 0)
+	}
 }
 
-func (l *sensorList) readThermalAndPower(c schemas.Client, chassis *resource) error {
-	thermal, err := follow[schemas.Thermal](c, chassis.Thermal)
-	if err != nil {
-		return err
-	}
-	for _, s := range thermal.Temperatures {
-		l.add(s.Status, measured("temperature", s.Name, s.ReadingCelsius, "Cel"))
-	}
-	for i, s := range thermal.Fans {
-		l.add(s.Status, measured("fan", cmp.Or(s.Name, fmt.Sprint("Fan ", i+1)), s.Reading, string(s.ReadingUnits)))
-	}
-	power, err := follow[powerResource](c, chassis.Power)
-	if err != nil {
-		return err
-	}
-	for _, s := range power.Voltages {
-		l.add(s.Status, measured("voltage", s.Name, s.ReadingVolts, "V"))
-	}
-	var meters []schemas.PowerControl
-	_ = json.Unmarshal(power.PowerControl, &meters) // optional, and not always a list
-	for _, s := range meters {
-		l.add(s.Status, measured("power", s.Name, s.PowerConsumedWatts, "W"))
-	}
-	for _, s := range power.PowerSupplies {
-		l.add(s.Status, measured("supply", s.Name, s.LastPowerOutputWatts, "W"))
-	}
-	return nil
-}
-
-func (l *sensorList) readCollections(c schemas.Client, chassis *resource) error {
-	for s, err := range members[schemas.Sensor](c, string(chassis.Sensors)) {
-		if err != nil {
-			return err
-		}
-		kind := strings.ToLower(string(s.ReadingType))
-		if kind == "rotational" || kind == "percent" && s.PhysicalContext == "Fan" {
+func (s *survey) readSensors(chassis *resource) {
+	earlier := s.sensors
+	for r := range s.expanded(chassis.Sensors) {
+		kind := strings.ToLower(r.ReadingType)
+		if kind == "rotational" || kind == "percent" && r.PhysicalContext == "Fan" {
 			kind = "fan"
 		}
-		l.add(s.Status, measured(kind, s.Name, s.Reading, s.ReadingUnits))
-	}
-	subsystem, err := follow[resource](c, chassis.PowerSubsystem)
-	if err != nil {
-		return err
-	}
-	for s, err := range members[schemas.PowerSupply](c, string(subsystem.PowerSupplies)) {
-		if err != nil {
-			return err
+		// A board may repeat the sensors of its enclosure.
+		if !slices.ContainsFunc(earlier, func(e api.Sensor) bool {
+			return e.Name == r.Name && e.Kind == kind && strings.EqualFold(e.Health, r.Status.Health)
+		}) {
+			s.add(kind, r, r.Reading, r.ReadingUnits)
 		}
-		l.add(s.Status, api.Sensor{Kind: "supply", Name: s.Name})
 	}
-	return nil
 }
 
-func (d *redfishDevice) events(ctx context.Context) (out []api.BMCEvent, err error) {
-	c := d.client.WithContext(ctx)
-	link, err := d.findLog(c)
-	if err != nil {
-		return nil, err
-	}
-	severities := map[schemas.EventSeverity]api.Severity{"Warning": api.Warning, "Critical": api.Major}
-	for e, err := range members[schemas.LogEntry](c, link) {
-		if err != nil {
-			return nil, err
+func (s *survey) readSubsystems(chassis *resource, withSupplies bool) {
+	thermal, power := s.getOptional(chassis.ThermalSubsystem.Path), s.getOptional(chassis.PowerSubsystem.Path)
+	if withSupplies && len(power.PowerSupplies) > 0 { // here it is the link to a collection
+		for r := range s.members(power.PowerSupplies[0].link) {
+			s.add("supply", r, nil, "")
 		}
-		created, _ := time.Parse(time.RFC3339, e.Created) // zero if the BMC's clock is not set
-		out = append(out, cleanEvent(api.BMCEvent{
-			ID: e.ID, Time: created, Severity: severities[e.Severity], Text: cmp.Or(e.Message, e.MessageID),
-		}))
 	}
-	// Vendors list entries in either order. Their IDs count up, even if the clock is set back.
-	slices.SortStableFunc(out, func(a, b api.BMCEvent) int {
-		x, _, _ := strings.Cut(a.ID, "_") // OpenBMC appends a counter to a time
-		y, _, _ := strings.Cut(b.ID, "_")
-		return cmp.Or(cmp.Compare(len(x), len(y)), strings.Compare(a.ID, b.ID))
-	})
-	return out, nil
+	s.addRedundancy("fan", thermal.FanRedundancy)
+	s.addRedundancy("supply", power.PowerSupplyRedundancy)
+	for r := range s.parts(s.getOptional(thermal.LeakDetection.Path).LeakDetectors) {
+		s.addFault("Leak detector", r)
+	}
 }
 
-// findLog returns the link to the entries of the hardware log, or "". Other logs record each login, so each poll.
-func (d *redfishDevice) findLog(c schemas.Client) (string, error) {
-	system, err := follow[resource](c, schemas.Link(d.system.ODataID))
-	if err != nil {
-		return "", err
-	}
-	for i, link := range append(schemas.Links{""}, system.Links.ManagedBy...) {
-		owner, names := system, []string{"sel", "iml", "eventlog", "log1"}
-		if i > 0 {
-			if owner, err = follow[resource](c, link); err != nil {
-				return "", err
-			}
-			names = names[:1]
-		}
-		for log, err := range members[resource](c, string(owner.LogServices)) {
-			if err != nil {
-				return "", err
-			}
-			if log.Entries != "" && (log.LogEntryType == "SEL" || slices.Contains(names, strings.ToLower(log.ID))) {
-				return string(log.Entries), nil
-			}
+// addRedundancy reports a loss of redundancy that no faulty member explains, as after the removal of a power supply.
+func (s *survey) addRedundancy(kind string, groups list) {
+	explains := func(e api.Sensor) bool { return e.Kind == kind && isFaulty(e.Health) }
+	for _, g := range groups {
+		if isFaulty(g.Status.health()) && g.Status.State != "Disabled" && g.Status.State != "Absent" &&
+			!slices.ContainsFunc(s.sensors, explains) {
+			s.sensors = append(s.sensors,
+				api.Sensor{Kind: kind, Name: cmp.Or(g.Name, kind+" redundancy"), Health: g.Status.health()})
 		}
 	}
-	return "", nil
 }

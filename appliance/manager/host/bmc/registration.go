@@ -1,6 +1,7 @@
 package bmc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,8 @@ func (m *Manager) Register(ctx context.Context, by store.Actor, ref string, acce
 		return nil, err
 	}
 	h, prefix := t.host, "cannot register the BMC of host "+t.host.Name
-	if *access == (api.BMCAccess{}) {
+	inBand := *access == api.BMCAccess{}
+	if inBand {
 		if access, err = m.requestAccount(ctx, by, h); err != nil {
 			return nil, api.Conflict.Errorf("%s: %s; give --address, --user and --password-file", prefix, describe(err))
 		}
@@ -32,7 +34,7 @@ func (m *Manager) Register(ctx context.Context, by store.Actor, ref string, acce
 	}
 	power, err := m.negotiate(ctx, t, addresses, access)
 	if err != nil {
-		return nil, api.Conflict.Errorf("%s: %v; check the address and the account", prefix, err)
+		return nil, api.Conflict.Errorf("%s: %v; %s", prefix, err, remedy(err, inBand))
 	}
 	err = m.update(ctx, func(tx *store.Tx) error {
 		b := *t.bmc
@@ -55,9 +57,20 @@ func (m *Manager) Register(ctx context.Context, by store.Actor, ref string, acce
 	return m.Show(ctx, h.ID)
 }
 
-// negotiate sets t.bmc to the first of the addresses that works.
+// remedy returns the next step after a failed registration.
+func remedy(err error, inBand bool) string {
+	if inBand && stateOf(err) == api.BMCDenied {
+		return "some BMCs, such as iDRAC 9, give no Redfish role to a user that was created in band: give the user " +
+			accountName + " the role Operator in the BMC and repeat the command, or give --address, --user and " +
+			"--password-file"
+	}
+	return "check the address and the account"
+}
+
+// negotiate sets t.bmc to the first of the addresses that works. Its error has the state of the first address.
 func (m *Manager) negotiate(ctx context.Context, t *target, addresses []string, a *api.BMCAccess) (api.Power, error) {
 	var problems []string
+	var state api.State
 	for _, address := range addresses {
 		t.bmc, t.password = &api.BMC{Host: t.host.ID, Address: address, User: a.User}, a.Password
 		d, power, err := m.probe(ctx, t)
@@ -65,11 +78,12 @@ func (m *Manager) negotiate(ctx context.Context, t *target, addresses []string, 
 			d.close()
 			return power, nil
 		}
+		state = cmp.Or(state, stateOf(err))
 		if problems = append(problems, address+": "+describe(err)); stateOf(err) == api.BMCWrongMachine {
 			break
 		}
 	}
-	return "", errors.New(strings.Join(problems, "; "))
+	return "", &stateError{state, strings.Join(problems, "; ")}
 }
 
 // Show returns the record of a host's BMC.

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxSensors = 400
+	maxSensors = 500  // in a reading; faulty ones may double that
 	maxEvents  = 20   // newest log entries in a reading
 	maxRecords = 8192 // members of a collection or a log that are read
 )
@@ -26,25 +26,37 @@ const (
 	critical = "critical"
 )
 
-func read(ctx context.Context, d device) *api.Sensors {
+const (
+	partKind   = "part"   // kind of a sensor that is only the BMC's rating of a part
+	systemPart = "System" // name of the part that includes all others
+)
+
+// read returns the sensors and the log, and whether it has all sensors.
+func read(ctx context.Context, d device) (_ *api.Sensors, complete bool) {
 	sensors, first := d.sensors(ctx)
 	events, second := d.events(ctx)
-	return clean(&api.Sensors{Sensors: sensors, Events: events, Problem: describe(errors.Join(first, second))})
+	out := clean(&api.Sensors{Sensors: sensors, Events: events})
+	if first == nil && !slices.ContainsFunc(out.Sensors, func(s api.Sensor) bool { return s.Kind != partKind }) {
+		first = errors.New("the BMC lists no sensors")
+	}
+	out.Problem = describe(errors.Join(first, second))
+	return out, first == nil
 }
 
 // clean limits and normalizes a reading from a BMC or a host.
 func clean(in *api.Sensors) *api.Sensors {
 	out, taken := &api.Sensors{Problem: api.Sanitize(in.Problem, 300)}, map[string]bool{}
-	kinds := []string{"temperature", "voltage", "current", "power", "fan", "supply"}
+	kinds := []string{"temperature", "voltage", "current", "power", "fan", "supply", partKind}
 	units := map[string]string{
 		"degrees c": "Cel", "volts": "V", "amps": "A", "watts": "W", "percent": "%", "{rev}/min": "RPM",
 	}
 	for _, s := range in.Sensors {
-		if !slices.Contains(kinds, s.Kind) || len(out.Sensors) == maxSensors {
+		full := len(out.Sensors) >= maxSensors && !isFaulty(s.Health) || len(out.Sensors) == 2*maxSensors
+		if full || !slices.Contains(kinds, s.Kind) {
 			continue
 		}
 		name := cmp.Or(strings.TrimSpace(api.Sanitize(strings.ReplaceAll(s.Name, "/", "-"), 64)), s.Kind)
-		s.Name = name
+		s.Name, s.Detail = name, api.Sanitize(s.Detail, 200)
 		for n := 2; taken[s.Name]; n++ {
 			s.Name = fmt.Sprint(name, " ", n)
 		}
@@ -55,7 +67,7 @@ func clean(in *api.Sensors) *api.Sensors {
 		} else {
 			s.Value, s.Unit = nil, ""
 		}
-		if s.Health != warning && s.Health != critical {
+		if !isFaulty(s.Health) {
 			s.Health = healthy
 		}
 		out.Sensors = append(out.Sensors, s)
@@ -67,7 +79,7 @@ func clean(in *api.Sensors) *api.Sensors {
 }
 
 // recordSensors turns a reading into alarms and events. b is empty for a reading in band.
-func (m *Manager) recordSensors(tx *store.Tx, h *api.Host, b *api.BMC, in *api.Sensors) {
+func (m *Manager) recordSensors(tx *store.Tx, h *api.Host, b *api.BMC, in *api.Sensors, complete bool) {
 	reading := *in
 	reading.Time = tx.Now()
 	m.setSensors(h.ID, &reading)
@@ -79,17 +91,31 @@ func (m *Manager) recordSensors(tx *store.Tx, h *api.Host, b *api.BMC, in *api.S
 		}
 	}
 	tx.Reconcile(readingSource, "host/"+h.ID, unreadable)
-	if reading.Problem == "" || len(reading.Sensors) > 0 { // a fault does not end because it cannot be read
-		tx.Reconcile(sensorSource, "host/"+h.ID, faults)
+	if !complete {
+		faults = append(faults, unreadFaults(tx, h, reading.Sensors)...)
 	}
+	tx.Reconcile(sensorSource, "host/"+h.ID, faults)
 	if reading.Problem == "" || len(reading.Events) > 0 {
 		m.recordEvents(tx, h.ID, b.Address, reading.Events)
 	}
 }
 
+// unreadFaults returns the conditions of the sensors that are missing from a partial reading. A fault does not end
+// because it cannot be read.
+func unreadFaults(tx *store.Tx, h *api.Host, sensors []api.Sensor) (out []api.Condition) {
+	for _, a := range store.Alarms().Scan(tx) {
+		if a.Source == sensorSource && a.Root() == "host/"+h.ID && a.State != api.Cleared && a.QuietSince.IsZero() &&
+			!slices.ContainsFunc(sensors, func(s api.Sensor) bool { return strings.HasSuffix(a.Entity, "/"+s.Name) }) {
+			out = append(out, a.Condition)
+		}
+	}
+	return out
+}
+
 func sensorConditions(h *api.Host, sensors []api.Sensor) (out []api.Condition) {
 	for _, s := range sensors {
-		if s.Health == healthy {
+		explains := func(o api.Sensor) bool { return o.Name != s.Name && worse(o.Health, s.Health) == o.Health }
+		if s.Health == healthy || s.Kind == partKind && s.Name == systemPart && slices.ContainsFunc(sensors, explains) {
 			continue
 		}
 		text := strings.TrimSuffix(fmt.Sprintf("the BMC rates %s as %s: %s", s.Name, s.Health, s.Reading()), ": ")
@@ -100,6 +126,9 @@ func sensorConditions(h *api.Host, sensors []api.Sensor) (out []api.Condition) {
 			out = append(out, condition("power-supply-failed", h, "/supply/"+s.Name, text))
 		default:
 			c := condition("sensor-out-of-range", h, "/sensor/"+s.Name, text)
+			if s.Kind == partKind {
+				c = condition("hardware-degraded", h, "/part/"+s.Name, text)
+			}
 			c.Severity = map[string]api.Severity{warning: api.Minor, critical: api.Major}[s.Health]
 			out = append(out, c)
 		}

@@ -13,8 +13,9 @@ import (
 
 // standbyCheck is the result of a standby controller's check of one BMC.
 type standbyCheck struct {
-	next    time.Time
-	problem string
+	next     time.Time
+	problem  string
+	refusals int // consecutive refused logins
 }
 
 // CheckStandby tests once a day that this controller could use each BMC after a failover. A call checks only a few, and
@@ -47,7 +48,7 @@ func (m *Manager) CheckStandby(ctx context.Context, active bool) error {
 	results := make([]standbyCheck, len(due))
 	var group sync.WaitGroup
 	for i, t := range due {
-		group.Go(func() { results[i] = m.checkAccess(ctx, t) })
+		group.Go(func() { results[i] = m.checkAccess(ctx, t, before[t.bmc.ID].refusals) })
 	}
 	group.Wait()
 	for i, t := range due {
@@ -59,7 +60,7 @@ func (m *Manager) CheckStandby(ctx context.Context, active bool) error {
 	return nil
 }
 
-func (m *Manager) checkAccess(ctx context.Context, t *target) standbyCheck {
+func (m *Manager) checkAccess(ctx context.Context, t *target, refusals int) standbyCheck {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	d, _, err := m.probe(ctx, t)
@@ -67,11 +68,13 @@ func (m *Manager) checkAccess(ctx context.Context, t *target) standbyCheck {
 		d.close()
 		return standbyCheck{next: t.now.Add(24 * time.Hour)}
 	}
-	pause := 5 * time.Minute
-	if stateOf(err) == api.BMCDenied {
-		pause = deniedPause
+	if refusals++; stateOf(err) != api.BMCDenied {
+		refusals = 0
 	}
-	return standbyCheck{t.now.Add(pause), "cannot use the BMC of " + t.host.Name + ": " + describe(err)}
+	return standbyCheck{
+		next: t.now.Add(max(5*time.Minute, loginPause(refusals))), refusals: refusals,
+		problem: "cannot use the BMC of " + t.host.Name + ": " + describe(err),
+	}
 }
 
 // StandbyConditions returns the failures of [Manager.CheckStandby] as a condition of this controller.

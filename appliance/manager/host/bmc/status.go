@@ -20,11 +20,12 @@ const heartbeatSlack = time.Minute
 
 // observe returns the record after a check that found a power state, or failed.
 func observe(b api.BMC, h *api.Host, power api.Power, err error, now time.Time) api.BMC {
+	if b.Refusals++; stateOf(err) != api.BMCDenied {
+		b.Refusals = 0
+	}
 	if b.State == api.BMCInconsistent && power != api.PowerOn { // the death of its host does not make it reliable
 		b.Checked = now
-		if stateOf(err) != api.BMCDenied {
-			return b
-		}
+		return b
 	}
 	b.State, b.Problem, b.Power, b.Checked = stateOf(err), describe(err), power, now
 	switch {
@@ -45,7 +46,7 @@ func observe(b api.BMC, h *api.Host, power api.Power, err error, now time.Time) 
 func save(tx *store.Tx, h *api.Host, b api.BMC) {
 	records().PutAs(tx, h.ID, &b)
 	var conditions []api.Condition
-	if b.State == api.BMCUnreachable {
+	if b.State == api.BMCUnreachable || b.State == api.BMCDenied && b.Refusals < maxRefusals {
 		conditions = append(conditions, condition("bmc-unreachable", h, "", b.Problem))
 	} else if !b.Usable() {
 		conditions = append(conditions, condition("bmc-untrusted", h, "", b.Problem))

@@ -3,7 +3,6 @@ package bmc
 import (
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"strings"
@@ -12,8 +11,6 @@ import (
 	"roost/appliance/api"
 	"roost/images"
 )
-
-const maxResponse = 8 << 20 // bytes
 
 // transport carries the requests of one connection to a Redfish service. It uses no proxy, and follows no link or
 // redirect to another service.
@@ -36,6 +33,7 @@ func newTransport(dialer *net.Dialer, b *api.BMC) *transport {
 	}
 	t.base = &http.Transport{
 		DialContext: dialer.DialContext, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: requestTimeout,
+		DisableCompression: true, // some BMCs change the ETag of a compressed response
 		TLSClientConfig: &tls.Config{
 			MinVersion: tls.VersionTLS12, CipherSuites: suites,
 			InsecureSkipVerify: true, VerifyConnection: t.checkPin, // the pin replaces names, dates and CAs
@@ -57,26 +55,5 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if strings.TrimSuffix(r.URL.Scheme+"://"+r.URL.Host, ":443") != strings.TrimSuffix(t.address, ":443") {
 		return nil, errors.New("the BMC refers to another address")
 	}
-	response, err := t.base.RoundTrip(r)
-	if err != nil {
-		return nil, err
-	}
-	// The body of an error is dropped, because it may repeat the request with its password.
-	switch code := response.StatusCode; {
-	case code < http.StatusBadRequest:
-		response.Body = http.MaxBytesReader(nil, response.Body, maxResponse)
-		return response, nil
-	case code == http.StatusPreconditionFailed: // gofish repeats an action without the ETag
-		response.Body.Close()
-		response.Body = http.NoBody
-		return response, nil
-	case code == http.StatusUnauthorized, code == http.StatusForbidden && r.Method == http.MethodGet:
-		err = errDenied()
-	default:
-		err = fmt.Errorf("the BMC responds with %d %s", code, http.StatusText(code))
-	}
-	response.Body.Close()
-	return nil, err
+	return t.base.RoundTrip(r)
 }
-
-func errDenied() error { return failure(api.BMCDenied, "the BMC refuses the user or the password") }
