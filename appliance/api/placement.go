@@ -42,6 +42,10 @@ type Placement struct {
 	Generation int64 `json:"cephGeneration,omitempty"`
 	// Request to raise Ceph's full ratio; absent once it has expired.
 	FullRatio *RaisedFullRatio `json:"cephFullRatio,omitempty"`
+	// Repair of Ceph on a host that is in progress.
+	Repair *CephRepair `json:"cephRepair,omitempty"`
+	// The setting ceph.osdMemory defaults to auto; absent on a site that is older than the setting.
+	AutoOSDMemory bool `json:"autoOSDMemory,omitempty"`
 	// Major version of Ceph; absent for a cluster that has always had version 18.
 	Ceph CephVersion `json:"cephVersion,omitzero"`
 
@@ -219,6 +223,8 @@ type ServiceStatus struct {
 	CephStage State `json:"cephStage,omitempty" enum:"monitors,managers,osds,mds,gateways,completing"`
 	// Major version of Ceph that wrote the host's data under an earlier Roost; absent once the placement has one.
 	CephInherited images.Version `json:"cephInherited,omitempty"`
+	// Result of the host's last repair of Ceph since its daemon started.
+	CephRepair *CephRepairResult `json:"cephRepair,omitempty"`
 }
 
 // Operation is a long-running change of a component, which resumes after any interruption.

@@ -28,6 +28,14 @@ type Ceph struct {
 	Objects bool `json:"objects,omitempty"`
 	// Monitor lets a witness run the third monitor, if its release has Ceph. The witness then has all keys of Ceph.
 	Monitor bool `json:"monitor,omitempty"`
+	// DeviceClass is the class of the disks that the pools use: hdd, ssd, a class from disks, or any for all disks. If
+	// empty, the pools stay where they are, which is on all disks at first.
+	DeviceClass string `json:"deviceClass,omitempty" example:"ssd"`
+	// PoolClasses overrides deviceClass for single pools, by their names in Ceph.
+	PoolClasses map[string]string `json:"poolClasses,omitempty" example:"{archive: hdd}"`
+	// OSDMemory is the memory target of each OSD: a size in MiB or GiB, or auto for 1 to 4 GiB by the size of its host.
+	// If empty, it is auto, except on a site created by a release without this setting: that keeps 1 to 2 GiB.
+	OSDMemory string `json:"osdMemory,omitempty" example:"4GiB"`
 }
 
 // CephDisk is a disk that Ceph uses entirely, as one OSD.
@@ -46,6 +54,9 @@ type CephDisk struct {
 	// Leave retires a working disk. Its data moves to the other disks, and its OSD is then removed from the cluster.
 	// Until then, removing the setting cancels the retirement.
 	Leave bool `json:"leave,omitempty"`
+	// Class is the device class of the OSD. If empty, a new OSD gets hdd if the kernel reports a rotating disk, and
+	// otherwise ssd.
+	Class string `json:"class,omitempty" example:"nvme"`
 }
 
 const (
@@ -95,6 +106,9 @@ func (c Ceph) Validate() error {
 				return fmt.Errorf("cannot create pool %q in Ceph: it is listed twice", pool)
 			}
 		}
+	}
+	if err := c.validateHardware(); err != nil {
+		return err
 	}
 	return c.validateDisks()
 }

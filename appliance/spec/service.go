@@ -73,11 +73,14 @@ func (s *Service) Address(instance int) string {
 	return ""
 }
 
-var volumeSize = regexp.MustCompile(`^([0-9]{1,6})([MGT])iB$`)
+var sizeSyntax = regexp.MustCompile(`^([0-9]{1,6})([MGT])iB$`)
 
 // VolumeBytes returns the size of a volume; 0 if there is none.
-func (s *Service) VolumeBytes() int64 {
-	m := volumeSize.FindStringSubmatch(s.Volume)
+func (s *Service) VolumeBytes() int64 { return parseSize(s.Volume) }
+
+// parseSize returns the bytes of a size such as 20GiB; 0 if text is none.
+func parseSize(text string) int64 {
+	m := sizeSyntax.FindStringSubmatch(text)
 	if m == nil {
 		return 0
 	}

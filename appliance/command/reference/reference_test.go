@@ -39,7 +39,7 @@ kubernetes:
   kubelet: {}
   oidc: {issuer: "https://a.example", client: a}
   audit: {rules: [{level: None, resources: [{resources: [pods]}]}]}
-ceph: {disks: [` + strings.Join(disks, ", ") + `]}
+ceph: {deviceClass: ssd, disks: [` + strings.Join(disks, ", ") + `]}
 openstack:
   flavors: {a: {cpus: 1, memory: 1}}
   networks: {private: {subnet: 192.0.2.0/24, physical: a}, public: {subnet: 198.51.100.0/24, external: true}}

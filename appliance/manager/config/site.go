@@ -220,6 +220,7 @@ func (m *Manager) propose(
 		}
 		plan.Hosts = append(plan.Hosts, *host)
 	}
+	inventory := func(host string) *api.Inventory { return store.Inventories().Peek(tx, host) }
 	if !same(&next, have.Config) {
 		if err := next.Validate(); err != nil {
 			return nil, nil, nil, api.Invalid.Wrap(err)
@@ -230,10 +231,10 @@ func (m *Manager) propose(
 		if err := checkSiteAddressesFree(hosts, have.Config, &next); err != nil {
 			return nil, nil, nil, err
 		}
-		err = checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts))
+		err = cmp.Or(checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts)),
+			checkCephHardware(hosts, inventory, have.Config.Ceph, next.Ceph))
 	}
 	plan.Changes = append(siteChanges(have.Config, &next), serviceChanges(have.Config, &next)...)
-	inventory := func(host string) *api.Inventory { return store.Inventories().Peek(tx, host) }
 	plan.Warnings = slices.Concat(addressWarnings(tx, hosts, have.Config, &next),
 		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems(),
 		serviceWarnings(have.Config, &next), placementWarnings(tx, hosts, have.Config, &next),

@@ -1,0 +1,81 @@
+package config
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// checkCephHardware refuses new device classes and memory targets that do not suit the hosts. inventory returns that of
+// the host with an ID, or nil.
+func checkCephHardware(hosts []member, inventory func(string) *api.Inventory, have, next *spec.Ceph) error {
+	if next == nil {
+		return nil
+	}
+	if have == nil {
+		have = &spec.Ceph{}
+	}
+	for _, h := range hosts {
+		runs := h.Phase == api.InService && (h.Personality.RunsControlPlane() || len(next.On(h.Name)) > 0)
+		if runs && setsHardware(next) && !setsHardware(have) && !slices.Contains(h.Supports, api.CephDisks) {
+			return api.Invalid.Errorf("cannot set device classes or osdMemory for Ceph: the release of host %s "+
+				"does not support them; complete an update first, see roost update status", h.Name)
+		}
+		need := func(c *spec.Ceph) int64 { return int64(len(c.On(h.Name))) * c.OSDMemoryBytes() }
+		if h.Memory > 0 && need(next) > need(have) && need(next) > h.Memory/4*3 {
+			return api.Invalid.Errorf("cannot use osdMemory %s for Ceph: the OSDs of host %s would take more than "+
+				"three quarters of its memory; set a smaller size, or auto", next.OSDMemory, h.Name)
+		}
+	}
+	classes := diskClasses(hosts, inventory, next)
+	if next.DeviceClass == "" && len(classes) > max(1, len(diskClasses(hosts, inventory, have))) {
+		return api.Invalid.Errorf("cannot mix disks of the classes %s in Ceph: every pool would use the slowest too; "+
+			"set ceph.deviceClass to the class for the pools, or to any", strings.Join(classes, " and "))
+	}
+	return nil
+}
+
+func setsHardware(c *spec.Ceph) bool {
+	return c.OSDMemory != "" || c.DeviceClass != "" ||
+		slices.ContainsFunc(c.Disks, func(d spec.CephDisk) bool { return d.Class != "" })
+}
+
+// diskClasses returns the classes of the disks that stay in Ceph, as far as the hosts have reported them.
+func diskClasses(hosts []member, inventory func(string) *api.Inventory, c *spec.Ceph) []string {
+	classes := map[string]bool{}
+	for _, h := range hosts {
+		var found []api.Disk
+		if machine := inventory(h.ID); machine != nil {
+			found = machine.Disks
+		}
+		for _, d := range c.On(h.Name) {
+			switch i := slices.IndexFunc(found, func(disk api.Disk) bool { return disk.HasName(d.Path) }); {
+			case d.Gone || d.Leave:
+			case d.Class != "":
+				classes[d.Class] = true
+			case i >= 0 && found[i].Rotational:
+				classes["hdd"] = true
+			case i >= 0:
+				classes["ssd"] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(classes))
+}
+
+// cephHardwareWarnings describes the cost of changed device classes and memory targets.
+func cephHardwareWarnings(have, next *spec.Ceph) (warnings []string) {
+	if next.DeviceClass != "" &&
+		(have.DeviceClass != next.DeviceClass || !maps.Equal(have.PoolClasses, next.PoolClasses)) {
+		warnings = append(warnings, "Ceph may copy all data of a pool whose device class changes. "+
+			"Clients keep working, but more slowly.")
+	}
+	if have.OSDMemory != next.OSDMemory {
+		warnings = append(warnings, "Memory for OSDs is taken from pods and VMs; "+
+			"check with roost host top that the hosts have it.")
+	}
+	return warnings
+}

@@ -1,0 +1,48 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+func TestCephHardware(t *testing.T) {
+	inventory := func(string) *api.Inventory {
+		return &api.Inventory{Disks: []api.Disk{{Path: "/dev/ssd"}, {Path: "/dev/hdd", Rotational: true}}}
+	}
+	both := []spec.CephDisk{{Path: "/dev/ssd"}, {Path: "/dev/hdd"}}
+	for i, test := range []struct {
+		have    []spec.CephDisk
+		next    spec.Ceph
+		earlier bool // the host runs an earlier release
+		refusal string
+	}{
+		{have: both[:1], refusal: "classes hdd and ssd"},
+		{have: both, earlier: true},
+		{next: spec.Ceph{DeviceClass: "any", OSDMemory: "auto"}},
+		{next: spec.Ceph{Disks: []spec.CephDisk{both[0], {Path: "/dev/hdd", Class: "ssd"}}}},
+		{next: spec.Ceph{DeviceClass: "ssd"}, earlier: true, refusal: "complete an update"},
+		{next: spec.Ceph{DeviceClass: "ssd\n}"}, refusal: "want hdd"},
+		{next: spec.Ceph{PoolClasses: map[string]string{"a": "hdd"}}, refusal: "also set deviceClass"},
+		{have: both, next: spec.Ceph{OSDMemory: "4GiB"}},
+		{have: both, next: spec.Ceph{OSDMemory: "8GiB"}, refusal: "three quarters"},
+		{have: both, next: spec.Ceph{OSDMemory: "4G"}, refusal: "want auto"},
+	} {
+		h := &api.Host{Name: "c1"}
+		if h.Phase, h.Memory = api.InService, 16<<30; !test.earlier {
+			h.Supports = []string{api.CephDisks}
+		}
+		if test.next.Copies = 1; test.next.Disks == nil {
+			test.next.Disks = both
+		}
+		err := cmp.Or(test.next.Validate(),
+			checkCephHardware([]member{{Host: h}}, inventory, &spec.Ceph{Disks: test.have}, &test.next))
+		if (err == nil) != (test.refusal == "") || !strings.Contains(fmt.Sprint(err), test.refusal) {
+			t.Errorf("case %d: got %v, want %q", i, err, test.refusal)
+		}
+	}
+}
