@@ -73,6 +73,9 @@ func viewOf(p *api.Placement, host string) *api.Placement {
 	if own := p.Storage.On(host); own != nil {
 		view.Storage = api.Instances{*own}
 	}
+	if p.Repair != nil && p.Repair.Host != host {
+		view.Repair = nil
+	}
 	if !slices.ContainsFunc(p.Roles(), func(role *api.Instances) bool { return role.Has(host) }) {
 		view.Active, view.Isolations = "", nil
 		if own := p.Isolation(host); own != nil {

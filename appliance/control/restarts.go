@@ -14,7 +14,9 @@ import (
 // componentRestarts lists the services of all components that a change of a host's configuration restarts or stops,
 // and what each interrupts. It does no I/O. The configurations must include their passwords.
 func componentRestarts(h *api.Host, p *api.Placement, before, after *spec.Config) []component.Restart {
-	storage := func(c *spec.Config, memory int64) int64 { return ceph.Memory(c, h.Name, p.Managers.Has(h.ID), memory) }
+	storage := func(c *spec.Config, memory int64) int64 {
+		return ceph.Memory(c, p, h.Name, p.Managers.Has(h.ID), memory)
+	}
 	return slices.Concat(
 		kubernetes.Restarts(h, p, before, after, storage),
 		ceph.Restarts(h, p, before, after),

@@ -127,6 +127,22 @@ func (m Machine) StopUnit(ctx context.Context, unit string) error {
 	return resetFailed(ctx, conn, unit)
 }
 
+// AwaitsRestart reports whether a service has ended, and systemd will restart it after a delay.
+func (m Machine) AwaitsRestart(ctx context.Context, unit string) (bool, error) {
+	state, err := m.unitProperty(ctx, unit, "SubState")
+	return state == "auto-restart", err
+}
+
+// ResetRestarts resets the number of automatic restarts of a service, and so the delay of the next one.
+func (m Machine) ResetRestarts(ctx context.Context, unit string) error {
+	conn, err := bus(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return resetFailed(ctx, conn, unit)
+}
+
 func resetFailed(ctx context.Context, conn *dbus.Conn, unit string) error {
 	if err := conn.ResetFailedUnitContext(ctx, unit); err != nil && !strings.Contains(err.Error(), "not loaded") {
 		return fmt.Errorf("cannot reset %s: %w", unit, err)

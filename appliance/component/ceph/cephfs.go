@@ -95,9 +95,7 @@ func (p plan) mdsUnit() component.Unit {
 		Head:        p.afterMonitor(),
 		Credentials: [][2]string{{"keyring", runDir + "/metadata.keyring"}},
 		Lines: append(daemonLines(), "PrivateDevices=yes",
-			// A quarter of Ceph's default, which is meant for dedicated hosts.
-			"ExecStart=/usr/bin/ceph-mds --foreground --id "+p.node+
-				" --keyring %d/keyring --mds-cache-memory-limit=1073741824"),
+			"ExecStart=/usr/bin/ceph-mds --foreground --id "+p.node+" --keyring %d/keyring"),
 	}
 }
 

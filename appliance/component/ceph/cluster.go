@@ -43,8 +43,12 @@ type cluster struct {
 	} `json:"osdmap"`
 
 	osdMap `json:"-"`
-	Crush  crushMap  `json:"-"`
-	at     time.Time // when its query began
+	Crush  crushMap `json:"-"`
+	Usage  struct {
+		Pools []poolUsage `json:"pools"`
+	} `json:"-"` // the output of ceph df; read only if there are several device classes
+	at    time.Time // when its query began
+	class string    // of a tier
 }
 
 // osdMap is the output of ceph osd dump.

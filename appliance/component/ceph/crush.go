@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,8 +13,14 @@ import (
 
 // crushMap is the output of ceph osd crush dump.
 type crushMap struct {
-	Buckets []bucket `json:"buckets"`
-	Rules   []rule   `json:"rules"`
+	Devices []crushDevice `json:"devices"`
+	Buckets []bucket      `json:"buckets"`
+	Rules   []rule        `json:"rules"`
+}
+
+type crushDevice struct {
+	ID    int    `json:"id"`
+	Class string `json:"class"`
 }
 
 type bucket struct {
@@ -35,46 +42,68 @@ type rule struct {
 	Name string `json:"rule_name"`
 }
 
-// Names of CRUSH rules. Ceph creates the first, which chooses OSDs (osd_crush_chooseleaf_type in ceph.conf).
-const (
-	ruleByDisk = "replicated_rule"
-	ruleByHost = "roost-%d-per-host" // frozen: stored in the cluster
-)
+// layout is what one of Roost's rules does.
+type layout struct {
+	perHost int    // most replicas on one host; 0 if they are only on different disks
+	class   string // of the disks; empty for all
+}
 
-func ruleName(perHost int) string {
-	if perHost == 0 {
+// ruleByDisk is the rule that Ceph creates. It chooses OSDs (osd_crush_chooseleaf_type in ceph.conf).
+const ruleByDisk = "replicated_rule"
+
+var ownRule = regexp.MustCompile(`^roost-(?:([0-9]+)-per-host|by-disk)(?:-(.+))?$`)
+
+// ruleName returns the name of the rule. The names are frozen: they are stored in the cluster.
+func (l layout) ruleName() string {
+	switch {
+	case l == layout{}:
 		return ruleByDisk
+	case l.perHost == 0:
+		return "roost-by-disk-" + l.class
 	}
-	return fmt.Sprintf(ruleByHost, perHost)
+	return strings.TrimSuffix(fmt.Sprintf("roost-%d-per-host-%s", l.perHost, l.class), "-")
 }
 
-// perHost returns the most replicas that one of Roost's rules puts on a host; 0 for other rules.
-func (r rule) perHost() (n int) {
-	if _, err := fmt.Sscanf(r.Name, ruleByHost, &n); err != nil || n < 0 || r.Name != ruleName(n) {
-		return 0
+// layout parses the name of a rule. managed is false for the rule of an operator.
+func (r rule) layout() (l layout, managed bool) {
+	if m := ownRule.FindStringSubmatch(r.Name); m != nil {
+		l.perHost, _ = strconv.Atoi(m[1]) // verified below
+		l.class = m[2]
 	}
-	return n
+	if r.Name != l.ruleName() {
+		return layout{}, false
+	}
+	return l, true
 }
 
-// ruleID returns the ID of the rule for a number of replicas on a host, or -1 if it does not exist.
-func (m crushMap) ruleID(perHost int) int {
-	if i := slices.IndexFunc(m.Rules, func(r rule) bool { return r.Name == ruleName(perHost) }); i >= 0 {
+// ruleID returns the ID of the rule for a layout, or -1 if it does not exist.
+func (m crushMap) ruleID(l layout) int {
+	if i := slices.IndexFunc(m.Rules, func(r rule) bool { return r.Name == l.ruleName() }); i >= 0 {
 		return m.Rules[i].ID
 	}
 	return -1
 }
 
+func (m crushMap) layoutOf(p pool) (l layout, managed bool) {
+	if i := slices.IndexFunc(m.Rules, func(r rule) bool { return r.ID == p.Rule }); i >= 0 {
+		return m.Rules[i].layout()
+	}
+	return l, false
+}
+
 // replicationOf returns the replication of a pool. managed is false if the pool has the rule of an operator.
 func (m crushMap) replicationOf(p pool) (r replication, managed bool) {
-	r.copies = p.Size
-	for _, known := range m.Rules {
-		if known.ID == p.Rule {
-			r.perHost = known.perHost()
-			return r, known.Name == ruleName(r.perHost)
-		}
-	}
-	return r, false
+	l, managed := m.layoutOf(p)
+	return replication{p.Size, l.perHost}, managed
 }
+
+func (m crushMap) classOf(p pool) string {
+	l, _ := m.layoutOf(p)
+	return l.class
+}
+
+// layout returns the layout for a replication in a tier.
+func (c *cluster) layout(r replication) layout { return layout{r.perHost, c.class} }
 
 // hosts returns the host buckets, without the copies that Ceph keeps for each device class.
 func (m crushMap) hosts() []bucket {
@@ -89,18 +118,26 @@ type placedOSD struct {
 	member
 	host   string
 	weight int
+	class  string
+}
+
+func hasOSD(list []placedOSD, o placedOSD) bool {
+	return slices.ContainsFunc(list, func(other placedOSD) bool { return other.ID == o.ID })
 }
 
 // placed returns the OSDs in the CRUSH map, ordered by host. An OSD enters it when it first starts.
 func (c *cluster) placed() (list []placedOSD) {
-	members := map[int]member{}
+	members, classes := map[int]member{}, map[int]string{}
+	for _, d := range c.Crush.Devices {
+		classes[d.ID] = d.Class
+	}
 	for _, m := range c.OSDs {
 		members[m.ID] = m
 	}
 	for _, b := range c.Crush.hosts() {
 		for _, it := range b.Items {
 			if m, ok := members[it.ID]; ok {
-				list = append(list, placedOSD{m, b.Name, it.Weight})
+				list = append(list, placedOSD{m, b.Name, it.Weight, classes[m.ID]})
 			}
 		}
 	}
@@ -125,10 +162,10 @@ func (c *cluster) find(uuid string) *placedOSD {
 	return nil
 }
 
-// storageHosts returns the hosts with OSDs that accept data, apart from the given OSDs.
+// storageHosts returns the hosts with OSDs that accept the data of the tier, apart from the given OSDs.
 func (c *cluster) storageHosts(without ...placedOSD) (list []storageHost) {
 	for _, o := range c.placed() {
-		if o.In == 0 || o.weight == 0 || slices.ContainsFunc(without, func(w placedOSD) bool { return w.ID == o.ID }) {
+		if o.In == 0 || o.weight == 0 || !c.uses(o) || hasOSD(without, o) {
 			continue
 		}
 		if len(list) == 0 || list[len(list)-1].name != o.host {
@@ -149,17 +186,40 @@ func osdName(id int) string { return "osd." + strconv.Itoa(id) }
 
 // ruleText returns a rule in the language of crushtool. With the default of 50 attempts, CRUSH would often miss a
 // host that is much smaller than the others, and leave placement groups undersized.
-func ruleText(id, perHost int) string {
-	steps := "step chooseleaf firstn 0 type host"
-	if perHost > 1 { // Ceph takes as many of these OSDs as the pool has replicas
-		steps = fmt.Sprintf("step choose firstn 0 type host\nstep choose firstn %d type osd", perHost)
+func ruleText(id int, l layout) string {
+	root, steps := "default", "step chooseleaf firstn 0 type host"
+	if l.class != "" {
+		root += " class " + l.class
+	}
+	if l.perHost == 0 {
+		steps = "step choose firstn 0 type osd"
+	} else if l.perHost > 1 { // Ceph takes as many of these OSDs as the pool has replicas
+		steps = fmt.Sprintf("step choose firstn 0 type host\nstep choose firstn %d type osd", l.perHost)
 	}
 	return fmt.Sprintf("\nrule %s {\nid %d\ntype replicated\nstep set_chooseleaf_tries 5\nstep set_choose_tries 250\n"+
-		"step take default\n%s\nstep emit\n}\n", ruleName(perHost), id, steps)
+		"step take %s\n%s\nstep emit\n}\n", l.ruleName(), id, root, steps)
+}
+
+// hasRule reports whether the rule for a layout need not be created.
+func (m crushMap) hasRule(l layout) bool { return l == layout{} || m.ruleID(l) >= 0 }
+
+// ensureRule creates the rule for a layout unless it exists.
+func (b *reconciler) ensureRule(ctx context.Context, l layout) error {
+	c, err := b.clusterStatus(ctx)
+	if err != nil || c.Crush.hasRule(l) {
+		return err
+	}
+	if err := b.checkCoordinator(ctx); err != nil {
+		return err
+	}
+	if err := b.createRule(ctx, c, l); err != nil {
+		return fmt.Errorf("cannot create CRUSH rule %s: %w", l.ruleName(), err)
+	}
+	return nil
 }
 
 // createRule adds a rule to the CRUSH map. The monitor refuses the new map if it has changed since c was read.
-func (b *reconciler) createRule(ctx context.Context, c *cluster, perHost int) error {
+func (b *reconciler) createRule(ctx context.Context, c *cluster, l layout) error {
 	dir, err := os.MkdirTemp("", "crush")
 	if err != nil {
 		return err
@@ -179,7 +239,7 @@ func (b *reconciler) createRule(ctx context.Context, c *cluster, perHost int) er
 	}
 	// Rules must precede the weight sets of the balancer.
 	head, weightSets, found := strings.Cut(string(text), "\nchoose_args ")
-	if head += ruleText(id, perHost); found {
+	if head += ruleText(id, l); found {
 		head += "\nchoose_args " + weightSets
 	}
 	if err := os.WriteFile(source, []byte(head), 0o600); err != nil {

@@ -1,6 +1,7 @@
 package ceph
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,20 +25,62 @@ func (b *reconciler) optionSteps() []component.Step {
 	return []component.Step{{Name: "options", Check: b.hasDefaults, Apply: func(ctx context.Context) error {
 		b.poolsMu.Lock()
 		defer b.poolsMu.Unlock()
-		_, _, err := b.setDefaults(ctx)
+		_, err := b.setDefaults(ctx)
 		return err
 	}, Limit: time.Minute}}
 }
 
-// osdSteps returns the steps that run the OSDs of this host.
-func (b *reconciler) osdSteps() []component.Step {
-	osds := component.Step{Name: "OSDs", Check: b.hasOSDs, Apply: b.ensureOSDs, Limit: 5 * time.Minute}
-	up := component.Step{Name: "OSDs in the cluster", Check: b.areOSDsUp, Limit: 2 * time.Minute}
+// osdGrace is how long the other daemons of a host that has started wait for all of its OSDs.
+const osdGrace = time.Minute
+
+// tolerate returns a step that passes despite a broken OSD while the others serve all data. [reconciler.lastSteps]
+// report that OSD.
+func (b *reconciler) tolerate(step component.Step) component.Step {
+	check, apply, applied := step.Check, step.Apply, step.Apply == nil
+	filter := func(ctx context.Context, err error) error {
+		if err != nil && applied && b.mayOmitOSDs(ctx) {
+			return nil
+		}
+		return err
+	}
+	step.Check = func(ctx context.Context) error { return filter(ctx, check(ctx)) }
+	if apply != nil {
+		step.Apply = func(ctx context.Context) error {
+			applied = true
+			return filter(ctx, apply(ctx))
+		}
+	}
+	return step
+}
+
+// mayOmitOSDs reports whether the steps may continue without some OSDs. The first pools wait for all, and so does a
+// host that has just started, because the cluster's status may be from before that.
+func (b *reconciler) mayOmitOSDs(ctx context.Context) bool {
+	b.mu.Lock()
+	b.osdsAwaited = cmp.Or(b.osdsAwaited, b.Now())
+	waited := b.Now().Sub(b.osdsAwaited).Abs()
+	b.mu.Unlock()
+	if waited < osdGrace {
+		return false
+	}
+	c, err := b.clusterStatus(ctx)
+	return err == nil && slices.ContainsFunc(c.Pools, b.ownsPool) && c.reachable() == nil && !c.any("stale")
+}
+
+// osdGates returns the steps that require all OSDs of this host to be started, and to be up and in.
+func (b *reconciler) osdGates() (started, up component.Step) {
+	return component.Step{Name: "OSDs", Check: b.hasOSDs, Apply: b.ensureOSDs, Limit: 5 * time.Minute},
+		component.Step{Name: "OSDs in the cluster", Check: b.areOSDsUp, Limit: 2 * time.Minute}
+}
+
+// osdSteps returns the steps that run the OSDs of this host. wrap is applied to those that one broken OSD fails.
+func (b *reconciler) osdSteps(wrap func(component.Step) component.Step) []component.Step {
+	osds, up := b.osdGates()
 	if !b.manages { // other hosts serve the data while a disk is down
 		osds.Serves, up.Serves = b.available, component.Always
 	}
-	steps := []component.Step{osds,
-		{Name: "restart OSDs", Check: b.hasCurrentOSDs, Apply: b.restartOSDs, Limit: bootTimeout}, up}
+	steps := []component.Step{wrap(osds),
+		{Name: "restart OSDs", Check: b.hasCurrentOSDs, Apply: b.restartOSDs, Limit: bootTimeout}, wrap(up)}
 	// Its OSDs would be purged with those of its predecessor. The next placement ends the wait.
 	if d := b.plan.placement.Removing(b.node); d != nil && !d.KeepDisks && d.Host != b.ID {
 		wait := func(context.Context) error {
@@ -64,8 +107,9 @@ func (b *reconciler) poolSteps() []component.Step {
 
 // lastSteps returns the steps that may wait for an operator or for data recovery, and so must block no others.
 func (b *reconciler) lastSteps() []component.Step {
+	osds, up := b.osdGates()
 	steps := []component.Step{{Name: "purge removed OSDs", Check: b.hasPurged, Apply: b.purge},
-		b.manualStep("disks", b.checkDisks),
+		b.manualStep("disks", b.checkDisks), osds, up,
 		{Name: "health", Check: b.isHealthy, Limit: 5 * time.Minute}}
 	for i := range steps {
 		steps[i].Serves = b.available
@@ -80,7 +124,7 @@ func (b *reconciler) areOSDsUp(ctx context.Context) error {
 	}
 	c, err := b.clusterStatus(ctx)
 	if err == nil {
-		err = b.checkOSDs(c)
+		err = b.checkOSDs(ctx, c)
 	}
 	if err != nil {
 		b.recordHealth(false)

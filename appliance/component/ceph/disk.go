@@ -21,6 +21,8 @@ type osd struct {
 
 	Weight  int  `json:"weight,omitempty"`  // CRUSH weight before its retirement began; 0 if it is not retiring
 	Retired bool `json:"retired,omitempty"` // its data has moved to other disks
+
+	Recreate bool `json:"recreate,omitempty"` // a repair has stopped it, to purge it and erase its disk
 }
 
 // recordsFile stores the records of all OSDs of this host.
@@ -90,6 +92,8 @@ const (
 	purge  action = "purge"  // remove its OSD from the cluster
 	retire action = "retire" // its data has moved, and the loop purges its OSD
 	drop   action = "drop"   // delete the record of an OSD that was purged, or whose disk is in another host
+
+	recreate action = "recreate" // a repair purges its OSD and erases it
 )
 
 // remedy is the advice for a disk that failed or was removed.
@@ -101,6 +105,8 @@ const remedy = "to replace it, set gone: true until its OSD is purged, then list
 // belong to another disk.
 func decide(disk spec.CephDisk, record *osd, found *contents, readErr error, fsid string) (action, error) {
 	switch {
+	case record != nil && record.Recreate:
+		return recreate, nil
 	case disk.Gone && record == nil:
 		return skip, nil
 	case disk.Gone && record.Created && found.is(record):
@@ -139,10 +145,13 @@ func decide(disk spec.CephDisk, record *osd, found *contents, readErr error, fsi
 
 // review corrects the action for a disk with the cluster's OSD map.
 func (b *reconciler) review(d *disk, c *cluster) {
-	if d.record != nil && d.record.Created && d.action != purge {
+	if d.record != nil && d.record.Created && d.action != purge && d.action != recreate {
 		if o := c.find(d.record.UUID); o == nil || o.host != "" && o.host != b.node && !d.found.is(d.record) {
 			d.action, d.refused = drop, nil
 		}
+	}
+	if _, err := b.mislabeled(c, *d); err != nil {
+		d.refused = err
 	}
 	if d.action != adopt {
 		return
@@ -308,7 +317,7 @@ func (b *reconciler) unconfigured(o *osd, path string) disk {
 	return d
 }
 
-func (h *Host) inspectDisk(path string) (*contents, error) {
+func (h *Host) readDisk(path string) (*contents, error) {
 	device, err := h.OpenDisk(path, false)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -50,24 +51,46 @@ func (h *Host) findHealth(ctx context.Context, config *spec.Config, f *component
 		if b.plan.placement.Ceph.Stage != "" {
 			c = c.withoutUpgradeWarnings()
 		}
+		if held, _ := b.unrecoverable(c); len(held) > 0 { // ceph-recovery-blocked explains the flags
+			c = new(*c)
+			c.Health.Checks = maps.Clone(c.Health.Checks)
+			delete(c.Health.Checks, "OSD_FLAGS")
+		}
 		c.faults(f, b.spec.Files)
 		b.redundancyFaults(c, f)
+		b.recoveryFaults(c, f)
+		b.classFaults(c, f)
 	}
 	return nil
 }
 
+// replicaFault returns the kind and text of an alarm if a tier has too few replicas or hosts.
+func (p plan) replicaFault(c *cluster) (kind, text string) {
+	t, hosts := p.target(c), c.storageHosts()
+	switch short := cmp.Or(t.short, c.qualify(t.withRepair(t.checkPlaces(hosts), hosts, c.stored()))); {
+	case short != nil:
+		return "ceph-too-few-hosts", fmt.Sprintf("Ceph can keep only %d of %d replicas: %v",
+			min(t.copies, t.places(hosts)), p.spec.Copies, short)
+	case t.waiting != nil:
+		return "ceph-not-redundant", "the replicas cannot move to different hosts: " + t.waiting.Error()
+	case t.limit() > 1 && len(c.tier("", c.Pools).storageHosts()) > 1 && t.copies-t.limit() < minSize(t.copies):
+		return "ceph-not-redundant", c.qualify(fmt.Errorf(
+			"%d replicas are on %d hosts, so I/O can stop with one of them; add a host with disks",
+			t.copies, len(hosts))).Error()
+	}
+	return "", ""
+}
+
 // redundancyFaults adds the conditions that reduce the cluster's ability to survive the loss of a host.
 func (b *reconciler) redundancyFaults(c *cluster, f *component.Faults) {
-	t, hosts := b.target(c), c.storageHosts()
-	switch short := cmp.Or(t.short, t.withRepair(t.checkPlaces(hosts), hosts, c.stored())); {
-	case short != nil:
-		f.Add("ceph-too-few-hosts", "ceph", nil, fmt.Sprintf("Ceph can keep only %d of %d replicas: %v",
-			min(t.copies, t.places(hosts)), b.spec.Copies, short))
-	case t.waiting != nil:
-		f.Add("ceph-not-redundant", "ceph", nil, "the replicas cannot move to different hosts: "+t.waiting.Error())
-	case t.limit() > 1 && len(hosts) > 1 && t.copies-t.limit() < minSize(t.copies):
-		f.Add("ceph-not-redundant", "ceph", nil, fmt.Sprintf(
-			"%d replicas are on %d hosts, so I/O can stop with one of them; add a host with disks", t.copies, len(hosts)))
+	texts := map[string][]string{}
+	for _, tier := range b.tiers(c) {
+		if kind, text := b.replicaFault(tier); kind != "" {
+			texts[kind] = append(texts[kind], text)
+		}
+	}
+	for _, kind := range sorted(texts) {
+		f.Add(kind, "ceph", nil, strings.Join(texts[kind], "; "))
 	}
 	var down []string
 	for _, host := range c.Crush.hosts() {
@@ -192,18 +215,15 @@ func (h *Host) findDisks(ctx context.Context, config *spec.Config, f *component.
 		if state != "active" && o.Encrypted && !h.hasDiskKey() {
 			f.Add("disk-locked", entity, nil, b.node+": the site has not issued the key of disk "+o.Path)
 		}
-		reason := ""
-		if state != "active" {
-			reason = fmt.Sprintf("the service of disk %s (OSD %d) is %s", o.Path, o.ID, state)
-		} else if cached != nil {
-			if err := cached.checkOSD(&o); err != nil {
-				reason = err.Error()
-			}
+		down := h.checkService(ctx, &o)
+		if down == nil && cached != nil {
+			down = cached.checkOSD(&o)
 		}
-		if reason != "" {
-			f.Add("ceph-disk-down", entity, nil, b.node+": "+reason)
+		if down != nil {
+			f.Add("ceph-disk-down", entity, nil, b.node+": "+down.Error())
 		}
 	}
+	b.memoryFaults(f)
 	return b.diskFaults(cached, f)
 }
 

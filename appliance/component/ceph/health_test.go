@@ -131,7 +131,7 @@ func TestChecks(t *testing.T) {
 		}
 		path := notes[w.osds[0].UUID].Path
 		down := "major ceph-disk-down host/1/disk/" + h.DiskName(path) + ": one: "
-		if got := run(config); got != down+"the service of disk "+path+" (OSD 0) is activating\n" {
+		if got := run(config); !strings.HasPrefix(got, down+"osd.0 of disk "+path+" keeps failing") {
 			t.Errorf("without disk %s there is %s", path, got)
 		}
 		o, key := notes[w.osds[0].UUID], h.diskKey

@@ -26,6 +26,9 @@ type Machine interface {
 	component.Machine
 	Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error)
 	RunUnit(ctx context.Context, unit string) error
+	Restarts(ctx context.Context, unit string) (int, error)
+	AwaitsRestart(ctx context.Context, unit string) (bool, error)
+	ResetRestarts(ctx context.Context, unit string) error
 	Memory() (int64, error) // total, in bytes
 }
 
@@ -67,12 +70,15 @@ type Host struct {
 	diskKey     []byte            // disk encryption key of this host; held in memory only
 	refusedOSDs []string          // UUIDs of purged OSDs whose disks were seen without wipe
 	verified    map[string]string // options that were confirmed in the cluster
+	osdsAwaited time.Time         // when a step first waited for an OSD
 
 	seen       observations
 	sanRenewal component.SANRenewal
 	bound      struct{ storage, management component.Binding }
 	loop
-	stops stopCache
+	upkeep
+	stops  stopCache
+	stalls sync.Map // by the path of a disk, a channel that is closed when its stalled read ends
 }
 
 // Name returns the name of the component.
@@ -115,14 +121,14 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	}
 	steps = slices.Concat(steps, b.monitorSteps(), b.moveSteps())
 	if p.manages {
-		steps = slices.Concat(steps, b.optionSteps(), b.aroundOSDs(b.osdSteps()), b.poolSteps())
+		steps = slices.Concat(steps, b.optionSteps(), b.aroundOSDs(b.osdSteps(b.tolerate)), b.poolSteps())
 		if lanes := b.services(); len(lanes) > 0 {
 			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 		}
 		steps = append(steps, b.metricsStep())
 		steps = append(steps, h.bound.management.Steps(c, p.own.String())...)
 	} else {
-		steps = append(steps, b.osdSteps()...)
+		steps = append(steps, b.osdSteps(b.tolerate)...)
 	}
 	steps = append(steps, h.bound.storage.Steps(c, p.storage.String(), p.address.String(), p.clusterAddr.String())...)
 	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(h.Machine, h.units)})
@@ -263,14 +269,14 @@ func (b *reconciler) planned() ([]component.File, error) {
 	return b.files(keys), nil
 }
 
-func (b *reconciler) checkOSDs(c *cluster) error {
+func (b *reconciler) checkOSDs(ctx context.Context, c *cluster) error {
 	list, err := b.disks()
 	if err != nil {
 		return err
 	}
 	for _, d := range list {
 		if d.action == serve && !d.Leave {
-			if err := c.checkOSD(d.record); err != nil {
+			if err := cmp.Or(b.checkService(ctx, d.record), c.checkOSD(d.record)); err != nil {
 				return err
 			}
 		}

@@ -99,8 +99,12 @@ func TestFiles(t *testing.T) {
 
 // world is a machine with disks, systemd and Ceph, as far as a bring-up sees them.
 type world struct {
-	filesEpoch int    // of the file system map
-	monitorOps string // JSON of the operations in the monitor
+	filesEpoch int            // of the file system map
+	monitorOps string         // JSON of the operations in the monitor
+	total      int64          // memory; 8 GiB if zero
+	damaged    string         // UUID of an OSD that does not start
+	configured string         // changes of options through admin sockets
+	restarts   map[string]int // of running units
 
 	t      *testing.T
 	root   string
@@ -144,7 +148,7 @@ func (w *world) act(format string, args ...any) error {
 }
 
 func (w *world) Addresses() []string    { return []string{"10.77.0.2"} }
-func (w *world) Memory() (int64, error) { return 8 << 30, nil }
+func (w *world) Memory() (int64, error) { return cmp.Or(w.total, 8<<30), nil }
 
 func (w *world) UnitState(_ context.Context, unit string) (string, error) {
 	w.mu.Lock()
@@ -211,7 +215,7 @@ func (w *world) runOSD(text string) string {
 		return "active"
 	}
 	found, err := inspect(bytes.NewReader(content), int64(len(content)), nil)
-	if err != nil || found.osd == nil || found.osd.meta["whoami"] != run[1] ||
+	if err != nil || found.osd == nil || found.osd.meta["whoami"] != run[1] || found.osd.uuid == w.damaged ||
 		w.locks[found.osd.uuid] != handed["disk"] ||
 		!strings.Contains(handed["keyring"], "key = "+w.logins[found.osd.uuid]+"\n") {
 		return "activating"

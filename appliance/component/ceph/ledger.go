@@ -108,3 +108,19 @@ func (b *reconciler) checkCoordinator(ctx context.Context) error {
 	}
 	return err
 }
+
+// coordinate runs commands that change the cluster, unless this host has been replaced as the coordinator.
+func (b *reconciler) coordinate(ctx context.Context, commands [][]string) error {
+	if len(commands) == 0 {
+		return nil
+	}
+	if err := b.checkCoordinator(ctx); err != nil {
+		return err
+	}
+	for _, args := range commands {
+		if err := b.change(ctx, args...); err != nil {
+			return err
+		}
+	}
+	return nil
+}

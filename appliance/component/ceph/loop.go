@@ -2,7 +2,6 @@ package ceph
 
 import (
 	"context"
-	"errors"
 	"os"
 	"slices"
 	"sync"
@@ -24,16 +23,18 @@ const (
 
 // loop is the state of [Host.Run].
 type loop struct {
-	dropped   time.Time      // last restart by dropLostMessages
-	fullRatio fullRatioState // that was last reconciled
-	poolsMu   sync.Mutex     // held while the defaults or sizes of pools change
+	dropped    time.Time      // last restart by dropLostMessages
+	fullRatio  fullRatioState // that was last reconciled
+	nooutState string         // likewise
+	poolsMu    sync.Mutex     // held while the defaults or sizes of pools change
 
 	loopMu    sync.Mutex // guards the fields below
 	config    *spec.Config
 	placement *api.Placement
 	wake      chan struct{}
-	retiring  []api.Operation // of this host
-	stage     api.State       // of an upgrade, the last that this host has completed
+	retiring  []api.Operation       // of this host
+	stage     api.State             // of an upgrade, the last that this host has completed
+	repaired  *api.CephRepairResult // the last repair
 	// Only on the coordinator:
 	summary     api.DataStatus
 	replicating *api.Operation
@@ -55,6 +56,9 @@ func (h *Host) configure(c *spec.Config) {
 
 // Run runs the loop until ctx is canceled.
 func (h *Host) Run(ctx context.Context) error {
+	var local sync.WaitGroup
+	local.Go(func() { h.maintain(ctx) })
+	defer local.Wait()
 	since, logged := h.Now(), ""
 	for ctx.Err() == nil {
 		wake := make(chan struct{})
@@ -99,7 +103,7 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 		h.mu.Lock()
 		h.verified = nil // another coordinator may change the options
 		h.mu.Unlock()
-		h.fullRatio = fullRatioState{}
+		h.fullRatio, h.nooutState = fullRatioState{}, ""
 		h.update(func() { h.summary, h.replicating, h.departures = api.DataStatus{}, nil, departures{} })
 	}
 	if b == nil {
@@ -111,13 +115,10 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 	}
 	parts := []func(context.Context) error{b.passRetiring, b.dropLostMessages}
 	if b.coordinates {
-		parts = slices.Insert(parts, 0, b.passDepartures, b.passReplication, b.passFullRatio)
+		parts = slices.Insert(parts, 0, b.passDepartures, b.passClasses, b.passReplication, b.passFullRatio,
+			b.passNoout)
 	}
-	for _, part := range parts {
-		within, cancel := context.WithTimeout(ctx, passTimeout)
-		err = errors.Join(err, part(within))
-		cancel()
-	}
+	err = runParts(ctx, parts...)
 	return h.busy(), err
 }
 

@@ -35,6 +35,11 @@ type clusterMaps struct {
 
 	fullRatio   float32 // 0.95 if zero
 	normalRatio string  // value of fullRatioKey
+
+	held    string             // value of nooutKey
+	classes map[int]string     // of OSDs; ssd if absent
+	stored  map[string]float64 // bytes by pool
+	quorum  []string           // "one" if nil
 }
 
 const testWeight = 1 << 16 // 1 TiB
@@ -96,6 +101,7 @@ func (w *world) crush() crushMap {
 	out := crushMap{Rules: append([]rule{{0, ruleByDisk}}, w.maps.rules...)}
 	items := map[string][]item{}
 	for _, m := range w.osds {
+		out.Devices = append(out.Devices, crushDevice{m.ID, cmp.Or(w.maps.classes[m.ID], "ssd")})
 		if host := w.hostOf(m.ID); !slices.Contains(m.State, "new") {
 			items[host] = append(items[host], item{m.ID, w.weightOf(m.ID)})
 			if !slices.Contains(w.maps.buckets, host) {
@@ -157,7 +163,19 @@ func (w *world) queryMaps(line string) (value any, known bool) {
 		if w.maps.health != nil {
 			status["health"].(map[string]any)["checks"] = w.maps.health
 		}
+		if w.maps.quorum != nil {
+			status["quorum_names"] = w.maps.quorum
+		}
 		return status, true
+	case line == "df":
+		var pools []any
+		for _, p := range w.pools {
+			stats := map[string]any{"stored": w.maps.stored[p.Name]}
+			pools = append(pools, map[string]any{"name": p.Name, "stats": stats})
+		}
+		return map[string]any{"pools": pools}, true
+	case line == "config-key dump "+nooutKey:
+		return map[string]string{nooutKey: w.maps.held}, true
 	case line == "osd dump":
 		return osdMap{Epoch: len(w.acts), OSDs: w.osds, Downs: w.downs, Pools: w.pools,
 			Ranges: w.maps.ranges, Remapped: w.maps.remapped, Flags: w.maps.flags, Release: w.maps.release,
@@ -210,11 +228,17 @@ func (w *world) changeMaps(input []byte, fields []string) func() error {
 		return each(fields[2:], func(m *member) { m.In = 0 })
 	case is("osd down"):
 		return each(fields[2:], func(m *member) { m.Up = 0 })
-	case is("osd set-group noup"):
-		return each(fields[3:], func(m *member) { m.State = []string{"noup"} })
+	case is("osd set-group"):
+		return each(fields[3:], func(m *member) { m.State = []string{fields[2]} })
 	case is("osd destroy"):
 		return each(fields[2:3], func(m *member) { m.State = append(m.State, "destroyed") })
-	case is("osd unset-group noup"):
+	case is("osd crush rm-device-class"):
+		return each(fields[3:], func(m *member) { w.setClass(m.ID, "") })
+	case is("osd crush set-device-class"):
+		return each(fields[4:], func(m *member) { w.setClass(m.ID, fields[3]) })
+	case is("config-key set " + nooutKey), line == "config-key rm "+nooutKey:
+		return func() error { w.maps.held = strings.Join(fields[3:], ""); return nil }
+	case is("osd unset-group"):
 		return each(fields[3:], func(m *member) { m.State = nil })
 	case is("osd crush reweight"):
 		weight, _ := strconv.ParseFloat(fields[4], 64)

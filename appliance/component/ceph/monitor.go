@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -122,17 +121,25 @@ func (h *Host) hasDatabase() bool {
 	return !os.IsNotExist(err)
 }
 
-// askMonitor sends a command to the admin socket of this host's monitor (src/common/admin_socket.cc).
 func (h *Host) askMonitor(ctx context.Context, command string) ([]byte, error) {
+	return h.askDaemon(ctx, "mon."+h.Node, map[string]any{"prefix": command, "format": "json"})
+}
+
+// askDaemon sends a command to the admin socket of a daemon on this host (src/common/admin_socket.cc).
+func (h *Host) askDaemon(ctx context.Context, daemon string, command map[string]any) ([]byte, error) {
+	request, err := json.Marshal(command)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
-	conn, err := h.dial(ctx, "unix", filepath.Join("/", h.Root, "run/ceph/ceph-mon."+h.Node+".asok"))
+	conn, err := h.dial(ctx, "unix", filepath.Join("/", h.Root, "run/ceph/ceph-"+daemon+".asok"))
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if _, err := fmt.Fprintf(conn, `{"prefix":%q,"format":"json"}`+"\x00", command); err != nil {
+	if _, err := conn.Write(append(request, 0)); err != nil {
 		return nil, err
 	}
 	var size uint32

@@ -63,6 +63,14 @@ func (w *world) RunUnit(_ context.Context, unit string) error {
 			return err
 		}
 	}
+	if unit == "ceph-prune.service" {
+		for _, path := range strings.Fields(text) {
+			if strings.HasPrefix(path, dataDir+"/") {
+				err = errors.Join(err, os.RemoveAll(filepath.Join(w.root, path)))
+			}
+		}
+		return err
+	}
 	if w.units["ceph-mon@one.service"] == "active" {
 		w.t.Errorf("%s runs beside the monitor", unit)
 	}
@@ -132,6 +140,9 @@ func (w *world) dialMonitor() (net.Conn, error) {
 func (w *world) answerSocket(request string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if strings.Contains(request, `"config set"`) {
+		w.configured += request
+	}
 	if strings.Contains(request, `"ops"`) {
 		return `{"ops": [` + w.monitorOps + `]}`
 	}

@@ -10,12 +10,14 @@ import (
 // options returns the options that depend on the replication and on the hosts. They are stored in the monitors'
 // configuration database, which running daemons follow; a change of ceph.conf would restart every daemon. An earlier
 // release sets some of them in ceph.conf, which takes precedence after a rollback.
-func options(c *cluster, r replication) map[string]string {
+func (p plan) options(c *cluster) map[string]string {
+	tier := p.tiers(c)[0]
+	r := p.target(tier).replication
 	// Ceph resets the min_size of a pool to this when its size changes. It must not rise before the replicas exist.
 	needed := minSize(r.copies)
-	for _, p := range c.replicatedPools() {
-		if p.Size != r.copies {
-			needed = min(needed, max(p.MinSize, 1))
+	for _, have := range c.replicatedPools() {
+		if have.Size != r.copies {
+			needed = min(needed, max(have.MinSize, 1))
 		}
 	}
 	list := map[string]string{
@@ -28,19 +30,19 @@ func options(c *cluster, r replication) map[string]string {
 		// Clients outside the site read only this database. By default they wait 30 seconds for a dead monitor.
 		"mon_client_ping_interval": "2",
 		"mon_client_ping_timeout":  "8",
+		// Reports are counted by host. Without enough of them, a hung OSD blocks I/O for up to 15 minutes.
+		"mon_osd_min_down_reporters": strconv.Itoa(min(max(len(c.storageHosts())-1, 1), 2)),
 	}
-	hosts := c.storageHosts()
-	if len(c.Crush.hosts()) < 2 && !slices.ContainsFunc(c.Crush.Rules, func(r rule) bool { return r.perHost() > 0 }) {
+	added := func(r rule) bool { return ownRule.MatchString(r.Name) }
+	if len(c.Crush.hosts()) < 2 && !slices.ContainsFunc(c.Crush.Rules, added) {
 		return list
 	}
-	list["osd_pool_default_crush_rule"] = strconv.Itoa(c.Crush.ruleID(r.perHost))
-	// Reports are counted by host. Without enough of them, a dead OSD blocks I/O for 15 minutes.
-	list["mon_osd_min_down_reporters"] = strconv.Itoa(min(max(len(hosts)-1, 1), 2))
+	list["osd_pool_default_crush_rule"] = strconv.Itoa(c.Crush.ruleID(tier.layout(r)))
 	// Mark the OSDs of a dead host out only if the others can take its replicas. Otherwise that restores nothing, or
 	// fills their disks.
 	list["mon_osd_down_out_subtree_limit"] = "rack"
-	for _, h := range hosts {
-		if r.check(c.storageHosts(c.osdsOn(h.name)...), c.stored()) != nil {
+	for _, h := range tier.storageHosts() {
+		if r.check(tier.storageHosts(c.osdsOn(h.name)...), tier.stored()) != nil {
 			list["mon_osd_down_out_subtree_limit"] = "host"
 		}
 	}

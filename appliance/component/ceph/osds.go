@@ -31,7 +31,7 @@ func (b *reconciler) checkDisks(context.Context) error {
 	return oneLine(all)
 }
 
-// hasOSDs returns nil if every usable disk has a running OSD.
+// hasOSDs returns nil if every usable disk has an OSD that has been started.
 func (b *reconciler) hasOSDs(ctx context.Context) error {
 	list, err := b.disks()
 	if err != nil {
@@ -50,7 +50,7 @@ func (b *reconciler) hasOSDs(ctx context.Context) error {
 			if d.record.Size != d.found.size {
 				return fmt.Errorf("the size of disk %s is not recorded yet", d.Path)
 			}
-			if err := b.runs(ctx, d.record.unit()); err != nil && !errors.Is(err, component.ErrOutdated) {
+			if err := b.isSupervised(ctx, d.record); err != nil {
 				return fmt.Errorf("disk %s: %w", d.Path, err)
 			}
 		}
@@ -142,7 +142,7 @@ func (b *reconciler) ensureOSD(ctx context.Context, d disk) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := b.runs(ctx, o.unit()); err == nil || d.action == serve && errors.Is(err, component.ErrOutdated) {
+	if b.runs(ctx, o.unit()) == nil || d.action == serve && b.isSupervised(ctx, o) == nil {
 		return nil
 	}
 	return b.startOSD(ctx, o)
@@ -199,7 +199,7 @@ func (b *reconciler) create(ctx context.Context, d disk) (*osd, error) {
 		if err != nil {
 			return nil, err
 		}
-		secret, err := json.Marshal(map[string]string{"cephx_secret": o.key(keys)})
+		secret, err := json.Marshal(map[string]string{"cephx_secret": o.key(keys), "crush_device_class": d.Class})
 		if err != nil {
 			return nil, err
 		}

@@ -90,7 +90,7 @@ func (r roles) users(node string) (list []string) {
 func (p plan) files(keys map[string]string) []component.File {
 	settings := p.settings(keys[secretFSID])
 	files := []component.File{
-		{Path: confFile, Mode: 0o644, Text: p.monitorSettings() + settings},
+		{Path: confFile, Mode: 0o644, Text: p.monitorSettings() + settings + p.budget().settings()},
 		{Path: settingsFile, Mode: 0o644, Text: settings},
 		keyFile(confDir, userBootstrap, keys),
 	}
@@ -228,7 +228,6 @@ func (p plan) settings(fsid string) string {
 		"# Each module that could be used costs memory; these cannot be, or report to others than Prometheus.",
 		"mgr_disabled_modules = alerts,influx,insights,localpool,osd_support,restful,selftest,telegraf,test_orchestrator,zabbix",
 		"[osd]",
-		fmt.Sprintf("osd_memory_target = %d", osdMemory(p.memory)),
 		"crush_location = root=default host=" + p.node,
 		"osd_numa_auto_affinity = false",
 		"bluestore_slow_ops_warn_lifetime = 120", // by default, one slow operation is a warning for a day
@@ -253,40 +252,6 @@ func (p plan) pools() (list []poolSpec) {
 // two if the pool has more than one. With one, data written while the other disk was down is lost if the remaining
 // disk fails, so writes block instead (Ceph's documentation, "Set the Number of Object Replicas").
 func minSize(copies int) int { return max(copies-copies/2, min(copies, 2)) }
-
-// osdMemory returns osd_memory_target, which is mostly cache. It is below Ceph's default of 4 GiB, which is meant for
-// dedicated hosts.
-func osdMemory(total int64) int64 {
-	const gib = 1 << 30
-	switch {
-	case total >= 64*gib:
-		return 2 * gib
-	case total >= 24*gib:
-		return 3 * gib / 2
-	}
-	return gib
-}
-
-// Memory returns the bytes of a host's memory that are reserved for Ceph, and so not offered to pods and VMs. control
-// is whether the host is a controller.
-func Memory(c *spec.Config, node string, control bool, total int64) int64 {
-	if c.Ceph == nil {
-		return 0
-	}
-	const daemon = 512 << 20 // monitor, manager, metadata server, gateway
-	need := int64(len(c.Ceph.On(node))) * osdMemory(total)
-	if control {
-		need += 2 * daemon
-		for _, wanted := range []bool{c.Ceph.Files, c.Ceph.Objects} {
-			if wanted {
-				need += daemon
-			}
-		}
-	} else if c.Ceph.Monitor {
-		need += daemon
-	}
-	return need
-}
 
 // oomProtection makes the OOM killer choose pods and VMs first. Pods of the Guaranteed QoS class have -997.
 const oomProtection = "OOMScoreAdjust=-999"
@@ -406,7 +371,7 @@ func (o *osd) close() []string {
 }
 
 func (o *osd) unit() component.Unit {
-	lines := slices.Concat(daemonLines(), []string{oomProtection}, o.prepare(),
+	lines := slices.Concat(daemonLines(), backoffLines(), []string{oomProtection}, o.prepare(),
 		[]string{fmt.Sprintf("ExecStart=/usr/bin/ceph-osd --foreground --id %d --keyring %%d/keyring", o.ID)},
 		o.close())
 	return component.Unit{Reads: []string{settingsFile}, Name: fmt.Sprintf("ceph-osd@%d.service", o.ID),

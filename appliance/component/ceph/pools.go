@@ -32,6 +32,11 @@ func poolsOf(c *spec.Config, cloud *api.Cloud) []string {
 	return list
 }
 
+// ownsPool reports whether Roost creates a pool.
+func (p plan) ownsPool(have pool) bool {
+	return slices.ContainsFunc(p.pools(), func(w poolSpec) bool { return w.name == have.Name })
+}
+
 func (b *reconciler) hasPools(ctx context.Context) error {
 	c, err := b.clusterStatus(ctx)
 	if err != nil {
@@ -40,10 +45,12 @@ func (b *reconciler) hasPools(ctx context.Context) error {
 	if err := c.checkPools(b.pools()); err != nil {
 		return err
 	}
-	t := b.target(c)
-	for _, p := range c.replicatedPools() {
-		if p.Size != t.copies { // the loop changes rules and min_size, which wait for the data
-			return fmt.Errorf("pool %s has size %d instead of %d", p.Name, p.Size, t.copies)
+	for _, tier := range b.tiers(c) {
+		t := b.target(tier)
+		for _, p := range tier.replicatedPools() {
+			if p.Size != t.copies { // the loop changes rules and min_size, which wait for the data
+				return fmt.Errorf("pool %s has size %d instead of %d", p.Name, p.Size, t.copies)
+			}
 		}
 	}
 	return nil
@@ -53,7 +60,7 @@ func (b *reconciler) hasPools(ctx context.Context) error {
 func (b *reconciler) ensurePools(ctx context.Context) error {
 	b.invalidate()
 	defer b.invalidate()
-	c, _, err := b.resize(ctx)
+	c, err := b.resize(ctx)
 	if err != nil {
 		return err
 	}

@@ -129,6 +129,13 @@ func (b *reconciler) removeOSD(ctx context.Context, d disk) error {
 	case err != nil:
 		return err
 	}
+	// A new disk at the same path can get its OSD only after the purge.
+	if replaced := d.found != nil && !d.found.belongsTo(b.fsid()); !replaced {
+		if err := b.checkRecovery(c, *o); err != nil {
+			return fmt.Errorf("cannot purge OSD %d of disk %s yet: %w; add the new disk first, or delete data",
+				o.ID, d.Path, err)
+		}
+	}
 	return b.change(ctx, b.asBootstrap("osd", "purge", strconv.Itoa(o.ID), "--yes-i-really-mean-it")...)
 }
 
@@ -140,8 +147,7 @@ var (
 // checkLastCopy returns nil if all data has a complete replica on other OSDs than these, which must have stopped.
 func (b *reconciler) checkLastCopy(ctx context.Context, c *cluster, osds ...placedOSD) error {
 	for _, o := range osds {
-		if o.Up == 1 ||
-			slices.ContainsFunc(c.Downs, func(d downStamp) bool { return d.ID == o.ID && d.isRecent(b.Now()) }) {
+		if o.Up == 1 || c.justStopped(o, b.Now()) {
 			return fmt.Errorf("OSD %d %w", o.ID, errJustStopped)
 		}
 	}
@@ -155,6 +161,10 @@ func (b *reconciler) checkLastCopy(ctx context.Context, c *cluster, osds ...plac
 		return fmt.Errorf("%w, because %s", errLastCopy, missing)
 	}
 	return nil
+}
+
+func (c *cluster) justStopped(o placedOSD, now time.Time) bool {
+	return slices.ContainsFunc(c.Downs, func(d downStamp) bool { return d.ID == o.ID && d.isRecent(now) })
 }
 
 // downStamp is the time when an OSD last went down, by the monitor's clock.

@@ -164,7 +164,7 @@ func TestMemory(t *testing.T) {
 		control bool
 		want    int64 // MiB
 	}{{&spec.Config{}, true, 0}, {three(), true, 4096}, {three(), false, 3072}, {all(), true, 5120}} {
-		if got := Memory(test.config, "one", test.control, 16<<30) >> 20; got != test.want {
+		if got := Memory(test.config, placedOn("id-one")(), "one", test.control, 16<<30) >> 20; got != test.want {
 			t.Errorf("got %d MiB, want %d", got, test.want)
 		}
 	}

@@ -28,10 +28,8 @@ func (c *cluster) managedPools() []pool {
 // completed. Pools that users create and resize count only if Roost has none.
 func (p plan) current(c *cluster) (best replication) {
 	pools := c.managedPools()
-	if own := slices.DeleteFunc(slices.Clone(pools), func(have pool) bool {
-		return !slices.ContainsFunc(p.pools(), func(w poolSpec) bool { return w.name == have.Name })
-	}); len(own) > 0 {
-		pools = own
+	if slices.ContainsFunc(pools, p.ownsPool) {
+		pools = slices.DeleteFunc(pools, func(have pool) bool { return !p.ownsPool(have) })
 	}
 	for _, have := range pools {
 		r, _ := c.Crush.replicationOf(have)
@@ -42,19 +40,22 @@ func (p plan) current(c *cluster) (best replication) {
 	return best
 }
 
-// target returns the replication that the pools should have now.
+// target returns the replication that the pools of a tier should have now.
 func (p plan) target(c *cluster) target {
 	g := growth{current: p.current(c), copies: p.spec.Copies, hosts: c.storageHosts(), stored: c.stored()}
+	hosts := c.tier("", c.Pools).storageHosts()
 	for _, d := range p.spec.Disks {
 		departed := func(gone api.Departure) bool { return gone.Name == d.Host && !gone.Replaced }
 		present := func(h storageHost) bool { return h.name == d.Host }
-		if d.Host != "" && !d.Gone && !d.Leave && !slices.ContainsFunc(g.hosts, present) &&
+		if d.Host != "" && !d.Gone && !d.Leave && !slices.ContainsFunc(hosts, present) &&
 			!slices.ContainsFunc(p.placement.Departures, departed) &&
 			(d.Host != p.node || !p.alone()) { // the only host creates all OSDs before the pools
 			g.awaited = append(g.awaited, d.Host)
 		}
 	}
-	return g.next()
+	t := g.next()
+	t.short, t.waiting = c.qualify(t.short), c.qualify(t.waiting)
+	return t
 }
 
 // resizing returns the commands that give a pool its number of replicas. trusted is whether the states of the
@@ -70,7 +71,7 @@ func (c *cluster) resizing(p pool, r replication, trusted bool) (commands [][]st
 	if p.Size != r.copies {
 		// The rule comes first: the old one may have no place for more replicas, or put fewer ones all on one host.
 		if have, managed := c.Crush.replicationOf(p); managed && have.perHost != r.perHost {
-			set("crush_rule", ruleName(r.perHost))
+			set("crush_rule", c.layout(r).ruleName())
 		}
 		set("size", strconv.Itoa(r.copies))
 	} else if needed := minSize(r.copies); p.MinSize > needed || p.MinSize < needed && trusted && c.all("clean") {
@@ -93,74 +94,77 @@ func (b *reconciler) hasDefaults(ctx context.Context) error {
 	if err != nil || len(c.Pools) > 0 {
 		return err
 	}
-	outdated, err := b.outdatedOptions(ctx, options(c, b.target(c).replication))
+	outdated, err := b.outdatedOptions(ctx, b.options(c))
 	if len(outdated) > 0 {
 		return fmt.Errorf("option %s is not set yet", sorted(outdated)[0])
 	}
 	return err
 }
 
-// setDefaults creates the rule of the target replication, and makes it the default. The caller holds poolsMu.
-func (b *reconciler) setDefaults(ctx context.Context) (*cluster, target, error) {
-	for {
-		c, err := b.clusterStatus(ctx)
-		if err != nil {
-			return nil, target{}, err
-		}
-		t := b.target(c)
-		if t.perHost == 0 || c.Crush.ruleID(t.perHost) >= 0 {
-			return c, t, b.setOptions(ctx, options(c, t.replication))
-		}
-		if err := b.checkCoordinator(ctx); err != nil {
-			return nil, t, err
-		}
-		if err := b.createRule(ctx, c, t.perHost); err != nil {
-			return nil, t, fmt.Errorf("cannot create CRUSH rule %s: %w", ruleName(t.perHost), err)
+// setDefaults creates the rules of the target replications, and sets the defaults for new pools. The caller holds
+// poolsMu.
+func (b *reconciler) setDefaults(ctx context.Context) (*cluster, error) {
+	c, err := b.clusterStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, tier := range b.tiers(c) {
+		if l := tier.layout(b.target(tier).replication); !c.Crush.hasRule(l) {
+			if err := b.ensureRule(ctx, l); err != nil {
+				return nil, err
+			}
+			return b.setDefaults(ctx)
 		}
 	}
+	return c, b.setOptions(ctx, b.options(c))
 }
 
 // resize sets the defaults, and the number of replicas of all replicated pools. It returns the state before that.
-func (b *reconciler) resize(ctx context.Context) (*cluster, target, error) {
+func (b *reconciler) resize(ctx context.Context) (*cluster, error) {
 	b.poolsMu.Lock()
 	defer b.poolsMu.Unlock()
-	c, t, err := b.setDefaults(ctx)
+	c, err := b.setDefaults(ctx)
 	if err != nil {
-		return nil, t, err
+		return nil, err
 	}
 	var commands [][]string
-	for _, p := range c.replicatedPools() {
-		commands = append(commands, c.resizing(p, t.replication, b.unchangedFor(c, reportDelay))...)
-	}
-	if len(commands) == 0 {
-		return c, t, nil
-	}
-	if err := b.checkCoordinator(ctx); err != nil {
-		return nil, t, err
-	}
-	for _, args := range commands {
-		if err := b.change(ctx, args...); err != nil {
-			return nil, t, err
+	for _, tier := range b.tiers(c) {
+		r := b.target(tier).replication
+		for _, p := range tier.replicatedPools() {
+			commands = append(commands, tier.resizing(p, r, b.unchangedFor(c, reportDelay))...)
 		}
 	}
-	_, _, err = b.setDefaults(ctx) // of min_size
-	return c, t, err
+	if err := b.coordinate(ctx, commands); err != nil || len(commands) == 0 {
+		return c, err
+	}
+	_, err = b.setDefaults(ctx) // of min_size
+	return c, err
 }
 
 // replicate moves the pools towards the target replication, one at a time. It returns the operation, or nil if none is
 // in progress.
 func (b *reconciler) replicate(ctx context.Context) (*api.Operation, error) {
-	c, t, err := b.resize(ctx)
+	c, err := b.resize(ctx)
 	if err != nil {
 		return nil, err
 	}
+	for _, tier := range b.tiers(c) {
+		if op, err := b.replicateTier(ctx, tier); op != nil {
+			return op, err
+		}
+	}
+	return nil, nil
+}
+
+func (b *reconciler) replicateTier(ctx context.Context, c *cluster) (_ *api.Operation, err error) {
+	t := b.target(c)
 	op := &api.Operation{Kind: "replicate", Subject: name}
 	unmoved, pools := c.unmoved(t.replication), len(c.managedPools())
 	switch {
 	case len(unmoved) > 0:
 		op.Step, op.Progress = "moving replicas to different hosts", 100*(pools-len(unmoved))/pools
 		if !c.moving() && c.all("active") && b.unchangedFor(c, moveDelay) {
-			err = b.change(ctx, "osd", "pool", "set", unmoved[0].Name, "crush_rule", ruleName(t.perHost))
+			err = b.change(ctx, "osd", "pool", "set", unmoved[0].Name, "crush_rule", c.layout(t.replication).ruleName())
 		}
 	case slices.ContainsFunc(c.replicatedPools(), func(p pool) bool { return p.MinSize < minSize(t.copies) }):
 		if op.Step, op.Progress = "creating replicas", c.progress(); c.all("clean") {

@@ -16,6 +16,7 @@ func (h *Host) reportData(_ *spec.Config, status *api.ServiceStatus) {
 	records, _ := h.records() // the steps report an error
 	h.loopMu.Lock()
 	defer h.loopMu.Unlock()
+	status.CephRepair = h.repaired
 	data := h.summary
 	data.Blocklisted = h.departures.blocklisted
 	if h.departures.placement == h.Placement() { // a drain may have been canceled and started again
@@ -38,9 +39,13 @@ func (h *Host) reportData(_ *spec.Config, status *api.ServiceStatus) {
 // summarize returns the cluster's part of the report. last is the previous result, and trusted is whether the states
 // of the placement groups reflect the last change.
 func (p plan) summarize(c *cluster, last api.DataStatus, trusted bool) (out api.DataStatus) {
-	t := p.target(c)
-	if err := cmp.Or(t.short, t.waiting); err != nil {
-		out.Waiting = err.Error()
+	unmoved := 0
+	for _, tier := range p.tiers(c) {
+		t := p.target(tier)
+		if err := cmp.Or(t.short, t.waiting); err != nil {
+			out.Waiting = err.Error()
+		}
+		unmoved += len(tier.unmoved(t.replication))
 	}
 	capacity := int64(0)
 	for _, h := range c.storageHosts() {
@@ -74,7 +79,7 @@ func (p plan) summarize(c *cluster, last api.DataStatus, trusted bool) (out api.
 		out.FailureDomain = "osd"
 	}
 	out.Clean = trusted && len(c.Placement.Groups) > 0 && c.all("active") && c.all("clean") &&
-		!c.any("stale", "remapped") && len(c.unmoved(t.replication)) == 0 &&
+		!c.any("stale", "remapped") && unmoved == 0 &&
 		!slices.ContainsFunc(c.storageHosts(), func(h storageHost) bool { return h.down > 0 })
 	out.Degraded = c.any("degraded", "undersized", "down", "incomplete")
 	out.Inactive = c.any("down", "incomplete", "peered", "stale")

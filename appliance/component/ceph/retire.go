@@ -13,8 +13,13 @@ import (
 
 // checkRemaining returns nil if the other OSDs can hold all data without the leaving ones.
 func (p plan) checkRemaining(c *cluster, leaving []placedOSD) error {
-	r, hosts := p.target(c).replication, c.storageHosts(leaving...)
-	return r.withRepair(r.check(hosts, c.stored()), hosts, c.stored())
+	for _, tier := range p.tiers(c) {
+		r, hosts := p.target(tier).replication, tier.storageHosts(leaving...)
+		if err := r.check(hosts, tier.stored()); err != nil && slices.ContainsFunc(leaving, tier.uses) {
+			return tier.qualify(r.withRepair(err, hosts, tier.stored()))
+		}
+	}
+	return nil
 }
 
 // safeToDestroy reports whether the OSDs have no data that the cluster needs for its full number of replicas.

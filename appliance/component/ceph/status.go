@@ -48,7 +48,7 @@ func isFrequent(args []string) bool {
 	command, isJSON := strings.CutSuffix(strings.Join(args, " "), " --format json")
 	polled := []string{
 		"status", "osd dump", "osd crush dump", "config dump", "mgr dump", "mon dump", "config-key dump " + ledgerKey,
-		"config-key dump " + fullRatioKey,
+		"config-key dump " + fullRatioKey, "config-key dump " + nooutKey, "df",
 	}
 	return isJSON && slices.Contains(polled, command) || strings.HasPrefix(command, "osd pool set ") && len(args) == 6
 }
@@ -155,7 +155,7 @@ func (h *Host) recentStatus(ctx context.Context, maxAge time.Duration) (*cluster
 	return c, nil
 }
 
-// readStatus queries the monitors. It reuses the maps of the previous status if their versions are the same.
+// readStatus queries the monitors.
 func (h *Host) readStatus(ctx context.Context, previous *cluster) (*cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
@@ -169,18 +169,27 @@ func (h *Host) readStatus(ctx context.Context, previous *cluster) (*cluster, err
 	if err := query(c, "status"); err != nil {
 		return nil, err
 	}
+	err := c.readMaps(query, previous)
+	if err == nil && len(c.classes()) > 1 {
+		err = query(&c.Usage, "df")
+	}
+	return c, err
+}
+
+// readMaps reuses the maps of the previous status if their versions are the same, and queries the others.
+func (c *cluster) readMaps(query func(into any, args ...string) error, previous *cluster) error {
 	if previous != nil && previous.Epoch > 0 && previous.Epoch == c.Members.Epoch {
 		c.osdMap, c.Crush = previous.osdMap, previous.Crush
-		return c, nil
+		return nil
 	}
 	if err := query(&c.osdMap, "osd", "dump"); err != nil {
-		return nil, err
+		return err
 	}
 	if previous != nil && previous.CrushVersion > 0 && previous.CrushVersion == c.CrushVersion {
 		c.Crush = previous.Crush
-		return c, nil
+		return nil
 	}
-	return c, query(&c.Crush, "osd", "crush", "dump")
+	return query(&c.Crush, "osd", "crush", "dump")
 }
 
 // cachedStatus returns the cached cluster status, or nil if it is stale.

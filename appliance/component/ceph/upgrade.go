@@ -130,7 +130,8 @@ func (b *reconciler) programsStart(ctx context.Context) error {
 func (b *reconciler) upgradeSteps() []component.Step {
 	version := b.plan.placement.Ceph
 	stages := map[api.State][]component.Step{
-		api.CephMonitors: slices.Concat(b.monitorSteps(), b.moveSteps()), api.CephOSDs: b.osdSteps(),
+		api.CephMonitors: slices.Concat(b.monitorSteps(), b.moveSteps()),
+		api.CephOSDs:     b.osdSteps(func(s component.Step) component.Step { return s }), // none may be left out
 	}
 	if b.manages { // not only the coordinator, so that a failover cannot skip a change of the cluster
 		stages[api.CephManagers] = append(b.aroundOSDs(nil), b.metricsStep())

@@ -81,5 +81,6 @@ func (env *componentEnv) openDisk(path string, write bool) (ceph.Device, error) 
 
 // storage returns the amount of this host's memory that Ceph needs.
 func (env *componentEnv) storage(c *spec.Config, memory int64) int64 {
-	return ceph.Memory(c, env.assignment.Name, env.assignment.Personality.RunsControlPlane(), memory)
+	a := env.assignment
+	return ceph.Memory(c, env.services.Placement(), a.Name, a.Personality.RunsControlPlane(), memory)
 }

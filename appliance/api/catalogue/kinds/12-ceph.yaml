@@ -89,6 +89,10 @@
         - do: Reseat the disk.
         - do: Read the log to see why the OSD is not running.
           run: roost host logs HOST --component ceph --priority err
+        - do: If the cause is fixed, start the OSD without waiting for its next attempt.
+          run: roost ceph restart-osd HOST OSD
+        - do: If the disk works but the OSD is damaged, create it again from the other replicas.
+          run: roost ceph recreate-osd HOST OSD
         - do: If the disk has failed, replace it and set gone to true in its configuration entry.
           run: roost site config --edit
       holds: last
@@ -126,6 +130,8 @@
           run: roost host health HOST
         - do: Read the monitor's warnings, and check the network and the clocks of the hosts with monitors.
           run: roost host logs HOST --component ceph --priority warning
+        - do: If its database is damaged, replace that with a copy from the other monitors.
+          run: roost ceph reset-monitor HOST
       holds: all
       among: ceph
       causes: [ceph-monitor-full, ceph-monitors-lost]
@@ -137,11 +143,12 @@
       means: The state partition of a host with a Ceph monitor has 5 % of free space or less.
       effect: The monitor does not start at 2 %, and stops on a full disk. Storage stops when half of the monitors have stopped.
       remedy:
-        - do: Find what fills /var on this host and delete it, after which the monitor recovers by itself.
-          run: roost host health HOST
+        - do: Delete Ceph's crash dumps and former databases, and the monitor recovers once it has space.
+          run: roost ceph prune HOST
+        - do: Delete unused releases, and then pods and VMs with local data on this host.
+          run: roost release prune --keep 1
         - do: If Ceph is recovering, let it finish, because a monitor keeps all maps until then.
           run: ceph status
-        - do: Do not delete anything in the monitor's own directory below /var/lib/ceph/mon.
 
     - id: ceph-monitors-lost
       title: Ceph monitors are lost

@@ -84,3 +84,61 @@
       remedy:
         - do: Add disks, lower copies to the number that the alarm names, or remove leave from the disk's entry.
           run: roost site config --edit
+
+    - id: ceph-recovery-space-low
+      title: Ceph has no room for a recovery
+      entity: ceph
+      severity: warning
+      after: 15m
+      quiet: 15m
+      means: If one disk failed, its data would fill the remaining ones to more than 80 %.
+      effect: Everything works. After such a failure, the data has one replica fewer until the disk is replaced.
+      remedy:
+        - do: Delete data, or add a disk to the host that the alarm names.
+          run: roost site config --edit
+      causes: [ceph-full]
+
+    - id: ceph-recovery-blocked
+      title: Recovery of Ceph does not fit
+      entity: ceph
+      severity: major
+      after: 5m
+      means: An OSD is down and its data would overfill the remaining disks, so Roost has set its flag noout.
+      effect: Ceph does not restore the missing replicas. If another disk fails, I/O may stop.
+      remedy:
+        - do: Repair the OSD, delete data, or add a disk, after which the flag is cleared.
+          run: roost site config --edit
+      causes: [host-offline, host-restart-late]
+
+    - id: ceph-classes-mixed
+      title: Ceph pools mix device classes
+      entity: ceph
+      severity: warning
+      after: 5m
+      means: Ceph has disks of several classes, such as hard disks and SSDs, and its pools use all of them.
+      effect: Most data is on the largest disks, and writes are as slow as the slowest.
+      remedy:
+        - do: Set ceph.deviceClass to the class for the pools, or to any to accept the mix.
+          run: roost site config --edit
+
+    - id: ceph-class-blocked
+      title: Ceph pool cannot move to its class
+      entity: ceph
+      severity: minor
+      after: 5m
+      means: The disks of a pool's configured class are too few or too small for it, or no such pool exists.
+      effect: The data stays on its present disks.
+      remedy:
+        - do: Add disks of that class, or correct ceph.deviceClass and ceph.poolClasses.
+          run: roost site config --edit
+      causes: [host-offline, host-restart-late, ceph-disk-down]
+
+    - id: ceph-memory-low
+      title: Ceph OSDs have little memory
+      entity: host
+      severity: warning
+      means: The site predates the setting ceph.osdMemory, and its OSDs get less memory than suits this host.
+      effect: Storage is slower than it could be, and a recovery can take memory that pods and VMs use.
+      remedy:
+        - do: Set ceph.osdMemory to auto or to a size, which leaves less memory to pods and VMs.
+          run: roost site config --edit

@@ -1,0 +1,119 @@
+package ceph
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+const (
+	gib = 1 << 30
+
+	daemonMemory = gib / 2  // reserved for a monitor, manager or gateway
+	smallHost    = 12 * gib // below this, headroom for Ceph would leave nothing to workloads
+)
+
+// budget is the memory of the daemons whose caches have a size, in bytes.
+type budget struct {
+	osdTarget, osdReserved int64 // of each OSD
+	mdsCache, mdsReserved  int64
+}
+
+// budgetOf returns the budget of a host with total bytes. auto is whether that is the default of the setting.
+func budgetOf(c spec.Ceph, auto bool, node string, total int64) budget {
+	b := budget{osdTarget: gib, mdsCache: gib, mdsReserved: daemonMemory}
+	if total >= 64*gib {
+		b.osdTarget = 2 * gib
+	} else if total >= 24*gib {
+		b.osdTarget = 3 * gib / 2
+	}
+	if b.osdReserved = b.osdTarget; c.OSDMemory == "" && !auto {
+		return b // an update must not take memory from workloads
+	}
+	// Ceph warns when the cache of a metadata server has 150 % of its limit (mds_health_cache_threshold).
+	if total < smallHost {
+		b.mdsCache = b.mdsReserved / 3 * 2
+	} else {
+		b.mdsReserved = b.mdsCache / 2 * 3
+	}
+	switch size := c.OSDMemoryBytes(); {
+	case size > 0:
+		b.osdTarget = size
+	case total < smallHost:
+		return b
+	default:
+		const step = gib / 2 // rounding makes up for the memory that the kernel does not report
+		share := (total - 8*gib) / 3 / int64(max(len(c.On(node)), 1))
+		b.osdTarget = min(max((share+step/2)/step*step, b.osdTarget), 4*gib)
+	}
+	b.osdReserved = b.osdTarget + b.osdTarget/5 // Ceph's documentation, "Hardware Recommendations"
+	return b
+}
+
+func (p plan) budget() budget { return budgetOf(p.spec, p.placement.AutoOSDMemory, p.node, p.memory) }
+
+// Memory returns the bytes of a host's memory that are reserved for Ceph, and so not offered to pods and VMs. control
+// is whether the host is a controller.
+func Memory(c *spec.Config, p *api.Placement, node string, control bool, total int64) int64 {
+	if c.Ceph == nil {
+		return 0
+	}
+	b := budgetOf(*c.Ceph, p.AutoOSDMemory, node, total)
+	need := int64(len(c.Ceph.On(node))) * b.osdReserved
+	if control || c.Ceph.Monitor {
+		need += daemonMemory
+	}
+	if control {
+		need += daemonMemory
+	}
+	if control && c.Ceph.Files {
+		need += b.mdsReserved
+	}
+	if control && c.Ceph.Objects {
+		need += daemonMemory
+	}
+	return need
+}
+
+// settings returns the end of ceph.conf, which continues the section of OSDs. The values override those of ceph config,
+// because they must match the reservation. Running daemons get them from [reconciler.resizeCaches].
+func (b budget) settings() string {
+	return fmt.Sprintf("osd_memory_target = %d\n[mds]\nmds_cache_memory_limit = %d\n", b.osdTarget, b.mdsCache)
+}
+
+// resizeCaches passes a changed budget to the running daemons. It tries again for those that do not respond.
+func (b *reconciler) resizeCaches(ctx context.Context) error {
+	set := func(daemon, option string, size int64) {
+		if b.cacheSizes[daemon] == size {
+			return
+		}
+		command := map[string]any{"prefix": "config set", "var": option, "val": []string{strconv.FormatInt(size, 10)}}
+		if _, err := b.askDaemon(ctx, daemon, command); err == nil {
+			b.cacheSizes[daemon] = size
+		}
+	}
+	records, err := b.records()
+	for _, o := range records {
+		if o.Created {
+			set(osdName(o.ID), "osd_memory_target", b.budget().osdTarget)
+		}
+	}
+	if b.manages && b.spec.Files {
+		set(metadata(b.node), "mds_cache_memory_limit", b.budget().mdsCache)
+	}
+	return err
+}
+
+// memoryFaults adds a condition if this host's OSDs would get more memory on a new site.
+func (p plan) memoryFaults(f *component.Faults) {
+	have, auto := p.budget().osdTarget, budgetOf(p.spec, true, p.node, p.memory).osdTarget
+	if have < auto && len(p.spec.On(p.node)) > 0 && p.placement.Revision > 0 {
+		f.Add("ceph-memory-low", f.Host, nil, fmt.Sprintf(
+			"%s: each OSD has %d MiB of memory, and would have %d MiB with ceph.osdMemory: auto",
+			p.node, have>>20, auto>>20))
+	}
+}

@@ -1,0 +1,45 @@
+package ceph
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// TestMemoryByHost has a controller with CephFS. The kernel reports 97 % of the installed memory.
+func TestMemoryByHost(t *testing.T) {
+	for _, test := range []struct {
+		installed, osds  int64 // GiB
+		newSite          bool
+		setting          string
+		target, reserved int64 // MiB
+	}{
+		{8, 3, false, "", 1024, 4608}, {64, 2, false, "", 1536, 4608}, {128, 1, false, "", 2048, 3584},
+		{8, 3, true, "", 1024, 4608}, {8, 1, true, "", 1024, 2560}, {16, 1, true, "", 2560, 5632},
+		{32, 2, true, "", 4096, 12390}, {32, 3, true, "", 2560, 11776}, {64, 4, false, "auto", 4096, 22220},
+		{128, 24, true, "", 2048, 61542}, {64, 1, false, "10GiB", 10240, 14848},
+	} {
+		c, total := withDisks(make([]spec.CephDisk, test.osds)...), test.installed*gib/100*97
+		c.Ceph.Files, c.Ceph.OSDMemory = true, test.setting
+		target := budgetOf(*c.Ceph, test.newSite, "one", total).osdTarget >> 20
+		reserved := Memory(c, &api.Placement{AutoOSDMemory: test.newSite}, "one", true, total) >> 20
+		if target != test.target || reserved != test.reserved {
+			t.Errorf("%+v: the target is %d MiB, and %d MiB are reserved", test, target, reserved)
+		}
+	}
+}
+
+func TestMemoryChangesWithoutRestart(t *testing.T) {
+	withCoordinator(t, three(), func(s *coordinator) {
+		s.total = 62 * gib
+		s.wantAlarm("ceph-memory-low", "1536 MiB", "4096 MiB")
+		s.config.Ceph.OSDMemory = spec.AutoMemory
+		if s.starts("ceph") > 0 || strings.Count(s.configured, fmt.Sprint(4*gib)) != 3 {
+			t.Errorf("did %q, and sent %s", s.acts, s.configured)
+		}
+		s.wantAlarm()
+	})
+}
