@@ -62,5 +62,6 @@ func Ceph() *cobra.Command {
 		return nil
 	}
 	return cli.Noun("ceph", "Access and repair the site's Ceph cluster", access, cephRaiseFullRatioCommand(),
-		cephRebuildCommand())
+		cephRebuildCommand(), cephRestartOSDCommand(), cephRecreateOSDCommand(), cephResetMonitorCommand(),
+		cephPruneCommand())
 }

@@ -42,6 +42,7 @@ func actions() []action {
 		siteShutdownAction(),
 		fullRatioAction(),
 		cephUpgradeAction(),
+		cephRepairAction(),
 		{
 			path: "/hosts/{host}/approve", title: "Approve {host}",
 			verb: "roost host approve {host} --personality worker",

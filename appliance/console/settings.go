@@ -162,6 +162,12 @@ func summarizeCeph(c *spec.Ceph) []string {
 	if c.Objects {
 		out = append(out, "S3 gateway")
 	}
+	if c.DeviceClass != "" {
+		out = append(out, "Device class "+c.DeviceClass)
+	}
+	if c.OSDMemory != "" {
+		out = append(out, "OSD memory "+c.OSDMemory)
+	}
 	return out
 }
 

@@ -19,6 +19,8 @@ type Ceph interface {
 	UpgradeCeph(context.Context, store.Actor, api.CephUpgradeRequest) (*api.CephVersion, error)
 	// RaiseFullRatio raises Ceph's full ratio temporarily.
 	RaiseFullRatio(context.Context, store.Actor) (*api.RaisedFullRatio, error)
+	// RepairCeph orders a repair on a host.
+	RepairCeph(context.Context, store.Actor, api.CephRepairRequest) (*api.CephRepair, error)
 }
 
 func (s *Server) componentRoutes() []route {
@@ -29,6 +31,7 @@ func (s *Server) componentRoutes() []route {
 			audited("rebuild monitors"),
 		on(http.MethodPost, "/v1/ceph/raise-full-ratio", operator, "raiseFullRatioOfCeph", s.raiseFullRatio).
 			audited("raise full ratio"),
+		on(http.MethodPost, "/v1/ceph/repair", operator, "repairCeph", s.repairCeph).audited("repair Ceph"),
 		on(http.MethodPost, "/v1/ceph/upgrade", operator, "upgradeCeph", s.upgradeCeph).audited("upgrade Ceph"),
 		on(http.MethodPost, "/v1/node/components/{component}", node, "joinComponent",
 			change("component", s.config.Components.Join)).
@@ -48,6 +51,13 @@ func (s *Server) raiseFullRatio(c *call, _ *nothing) (*api.RaisedFullRatio, erro
 		return nil, api.Conflict.Errorf("cannot raise Ceph's full ratio: the site has no controller yet")
 	}
 	return s.config.Ceph.RaiseFullRatio(c.ctx, c.by)
+}
+
+func (s *Server) repairCeph(c *call, in *api.CephRepairRequest) (*api.CephRepair, error) {
+	if s.config.Ceph == nil {
+		return nil, api.Conflict.Errorf("cannot repair Ceph: the site has no controller yet")
+	}
+	return s.config.Ceph.RepairCeph(c.ctx, c.by, *in)
 }
 
 func (s *Server) upgradeCeph(c *call, in *api.CephUpgradeRequest) (*api.CephVersion, error) {

@@ -646,6 +646,13 @@ operations:
     description: >-
       Raises Ceph's full ratio by 0.02, to at most 0.97, so that the users of a full cluster can delete data. The ratio
       returns to its previous value after an hour. A repeated request restarts the hour, and raises it no further.
+  repairCeph:
+    tag: Services
+    summary: Repair Ceph on a host
+    description: >-
+      Has a host restart or recreate an OSD that is down, reset its monitor, or delete files that Ceph no longer needs.
+      The host refuses a repair that could lose data. The result appears in its field `cephRepair` and in the audit
+      log. A site runs one repair at a time, and a repeated request returns the one in progress.
   upgradeCeph:
     tag: Services
     summary: Start a new major version of Ceph

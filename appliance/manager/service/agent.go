@@ -86,7 +86,8 @@ func (a *Agent) EpochOf(p *api.Placement) int64 {
 
 // Report adds the revision of the stored placement.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
-	r.Placement, r.Supports = a.Placement().Revision, append(r.Supports, api.Placements, api.Hypervisors)
+	r.Placement = a.Placement().Revision
+	r.Supports = append(r.Supports, api.Placements, api.Hypervisors, api.CephDisks)
 	return nil
 }
 

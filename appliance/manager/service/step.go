@@ -18,7 +18,7 @@ const (
 func step(p *api.Placement, f *facts) (change string) {
 	if p.Revision == 0 {
 		if p.Founder = ""; !f.cephKeys && !f.reportsCeph() {
-			p.Founder = f.active
+			p.Founder, p.AutoOSDMemory = f.active, true
 			if len(p.Monitors) > 0 {
 				p.Founder, p.Monitors[0] = p.Monitors[0].Host, f.monitor(p, p.Monitors[0])
 			}
@@ -28,7 +28,7 @@ func step(p *api.Placement, f *facts) (change string) {
 	steps := []func(*api.Placement, *facts) string{
 		stepActive, stepFounder, stepIsolations, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses,
 		stepSubnets, stepServers, stepCephSeries, stepInheritedCeph, stepConvertedCeph, stepCephUpgrade, stepCeph,
-		stepFullRatio, stepCloud, stepDatabases,
+		stepFullRatio, stepCephRepair, stepCloud, stepDatabases,
 	}
 	for _, next := range steps {
 		if change = next(p, f); change != "" {
