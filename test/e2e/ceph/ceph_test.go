@@ -33,8 +33,16 @@ func TestCeph(t *testing.T) {
 	s.Step("a stock client of S3 puts and gets objects", s.useObjects)
 	s.Step("a disk whose service fails is an alarm", s.BreakUnit("ceph-osd@1.service", "ceph-disk-down"))
 	s.Step("all is back after a power cut", s.restartCeph)
+	s.Step("the memory of OSDs changes without a restart", s.changeMemory)
+	s.Step("a hung OSD is marked down", s.hangOSD)
+	s.Step("an OSD that keeps crashing backs off", s.flapOSD)
+	s.Step("roost ceph prune deletes its crash dumps", s.pruneDumps)
+	s.Step("CephFS and S3 start despite a damaged OSD", s.damageOSD)
+	s.Step("roost ceph recreate-osd replaces it", s.recreateOSD)
 	s.Step("a disk with somebody's data is left alone", s.refuseCephDisk)
 	s.Step("it is wiped on request, while the daemon is killed again and again", s.addCephDisk)
+	s.Step("an OSD whose data does not fit stays in", s.holdRecovery)
+	s.Step("pools move to a device class and back", s.separateClasses)
 	s.Step("a disk that is gone leaves", s.loseCephDisk)
 }
 
@@ -90,7 +98,7 @@ func (s *site) restartCeph(ctx context.Context) error {
 		return err
 	}
 	s.Figure("power on to Ceph ready again", e2e.Since(start))
-	_, err = s.Exec(ctx, s.Controller, "rbd export volumes/judge - 2>/dev/null | cmp - /var/tmp/image")
+	_, err = s.Exec(ctx, s.Controller, compareImage)
 	return errors.Join(err, s.checkFiles(ctx), s.checkObjects(ctx), s.CheckCeph(ctx))
 }
 
@@ -126,10 +134,10 @@ func (s *site) changeCopies(ctx context.Context) error {
 	return nil
 }
 
-// rollOSDs makes ceph.conf newer than the daemons. Each OSD must boot in an epoch of its own, after the one before.
+// rollOSDs makes the settings newer than the daemons. Each OSD must boot in an epoch of its own, after the one before.
 func (s *site) rollOSDs(ctx context.Context) error {
 	start := time.Now()
-	if _, err := s.Exec(ctx, s.Controller, "touch /etc/ceph/ceph.conf"); err != nil {
+	if _, err := s.Exec(ctx, s.Controller, "touch /run/roost/ceph/settings"); err != nil {
 		return err
 	}
 	if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(start, "ceph")); err != nil {
@@ -220,6 +228,6 @@ func (s *site) loseCephDisk(ctx context.Context) error {
 		return err
 	}
 	s.Figure("a lost disk's OSD purged and HEALTH_OK again", e2e.Since(start))
-	_, err = s.Exec(ctx, s.Controller, "rbd export volumes/judge - 2>/dev/null | cmp - /var/tmp/image")
+	_, err = s.Exec(ctx, s.Controller, compareImage)
 	return errors.Join(err, s.CheckCeph(ctx))
 }

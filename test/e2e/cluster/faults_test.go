@@ -21,6 +21,7 @@ func TestFaults(t *testing.T) {
 	s.Step("fewer hosts than copies", s.tooFewHosts)
 	s.Step("with a third disk, the site becomes redundant", s.makeRedundant)
 	s.Step("a disk of another cluster is left untouched", s.foreignDisk)
+	s.Step("roost ceph reset-monitor replaces a damaged database", s.resetMonitor)
 	s.Step("a monitor's disk is full", s.fillMonitor)
 	s.Step("all monitors are lost: no cluster is created", s.loseMonitors)
 	s.Step("roost ceph rebuild brings the cluster back", s.rebuild)
@@ -101,27 +102,49 @@ func (s *site) foreignDisk(ctx context.Context) error {
 	return errors.Join(s.setDisks(ctx, second, s.disk(second, 0)), s.awaitHealed(ctx))
 }
 
-// fillMonitor leaves 1.5 % of a host's /var, and restarts its monitor, which does not start with 2 % or less.
-func (s *site) fillMonitor(ctx context.Context) error {
-	const fill = `fallocate --length $(df --output=avail,size -B1 /var | awk 'END {printf "%.0f", $1 - $2 * 0.015}') /var/filler`
-	m := s.machines[third]
-	if err := errors.Join(s.Script(ctx, m, fill), s.awaitAlarm(ctx, "ceph-monitor-full", "fills /var"),
-		s.Script(ctx, m, "systemctl restart --no-block ceph-mon@"+third)); err != nil {
+// resetMonitor damages the database of one monitor, and replaces it.
+func (s *site) resetMonitor(ctx context.Context) error {
+	if err := s.Roost(ctx, "ceph", "reset-monitor", third); err == nil {
+		return errors.New("a monitor that works was reset")
+	}
+	const damage = "echo damaged >/var/lib/ceph/mon/ceph-" + third + "/store.db/CURRENT\n" +
+		"systemctl kill --signal=KILL ceph-mon@" + third
+	if err := errors.Join(s.Script(ctx, s.machines[third], damage),
+		s.awaitAlarm(ctx, "ceph-monitor-down", "monitor")); err != nil {
 		return err
 	}
-	if err := s.await(ctx, func() error {
+	if err := s.awaitTwoMonitors(ctx); err != nil {
+		return err
+	}
+	return errors.Join(s.Roost(ctx, "ceph", "reset-monitor", third), s.awaitHealed(ctx))
+}
+
+func (s *site) awaitTwoMonitors(ctx context.Context) error {
+	return s.await(ctx, func() error {
 		var status cephStatus
 		if err := s.ceph(ctx, &status, "status"); err != nil || len(status.Quorum) == 3 {
 			return errors.Join(err, errors.New("the monitor is still in the quorum"))
 		}
 		return nil
-	}); err != nil {
+	})
+}
+
+// fillMonitor leaves 1.5 % of a host's /var, and restarts its monitor, which does not start with 2 % or less.
+func (s *site) fillMonitor(ctx context.Context) error {
+	const fill = `fallocate --length $(df --output=avail,size -B1 /var | awk 'END {printf "%.0f", $1 - $2 * 0.015}') ` +
+		"/var/lib/ceph/mon/ceph-" + third + ".damaged/filler" // in the database that resetMonitor has left
+	m := s.machines[third]
+	if err := errors.Join(s.Script(ctx, m, fill), s.awaitAlarm(ctx, "ceph-monitor-full", "roost ceph prune"),
+		s.Script(ctx, m, "systemctl restart --no-block ceph-mon@"+third)); err != nil {
+		return err
+	}
+	if err := s.awaitTwoMonitors(ctx); err != nil {
 		return err
 	}
 	if err := s.awaitSteady(ctx, time.Now(), nil); err != nil {
 		return err
 	}
-	return errors.Join(s.Script(ctx, m, "rm /var/filler"), s.awaitHealed(ctx))
+	return errors.Join(s.Roost(ctx, "ceph", "prune", third, "--yes"), s.awaitHealed(ctx))
 }
 
 // loseMonitors deletes the databases of all monitors, and power-cycles the site.
