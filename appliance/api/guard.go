@@ -40,7 +40,7 @@ type Path struct {
 type Lease struct {
 	ID     string   `json:"id"`     // changes whenever the host is armed
 	Voters []string `json:"voters"` // host IDs
-	// Timeout of the host's watchdog; absent until the host has acknowledged the lease.
+	// Longest time that the host's watchdog takes to reset it; absent until the host has acknowledged the lease.
 	WatchdogSeconds int `json:"watchdogSeconds,omitempty"`
 }
 

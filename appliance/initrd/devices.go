@@ -49,7 +49,7 @@ func (m *machine) loadForDevices() {
 			}
 			m.matched[alias], fresh = true, true
 			for _, name := range m.modules.match(alias) {
-				if m.modules.isNetwork(name) && !m.network {
+				if m.modules.isNetwork(name) && !m.network || name == bmcDriver {
 					continue
 				}
 				if err := m.modules.load(name); err != nil {

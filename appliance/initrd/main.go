@@ -66,7 +66,7 @@ func (m *machine) boot() error {
 		return err
 	}
 	m.bootPartition, m.trial = started.Partition, started.Trial
-	m.con.watchdog = startWatchdog(m.con)
+	m.con.watchdog = startWatchdog(m.con, m.modules.load)
 	if err := m.findRoot(); err != nil {
 		return err
 	}

@@ -24,15 +24,35 @@ const (
 )
 
 // startWatchdog arms the watchdog if there is one. The inventory reports machines without one.
-func startWatchdog(con *console) *watchdog {
-	f, err := os.OpenFile("/dev/watchdog0", os.O_WRONLY, 0)
+func startWatchdog(con *console, load func(module string) error) *watchdog {
+	f, err := openWatchdog("/dev", load)
 	if err != nil {
 		return nil
 	}
 	if err := unix.IoctlSetPointerInt(int(f.Fd()), unix.WDIOC_SETTIMEOUT, watchdogSeconds); err != nil {
 		con.warn("cannot set the watchdog to %d s: %v", watchdogSeconds, err)
 	}
-	return &watchdog{f: f}
+	w := &watchdog{f: f}
+	w.feed() // that of a BMC starts only now
+	return w
+}
+
+// bmcDriver is loaded only for its watchdog, because a slow BMC delays the boot. Otherwise udev loads it later.
+const bmcDriver = "ipmi_si"
+
+// openWatchdog opens the chipset's watchdog, or else that of the BMC, which has no number. systemd and the guard make
+// the same choice: once the BMC's is registered, the kernel numbers all others from 1.
+func openWatchdog(dev string, load func(module string) error) (*os.File, error) {
+	f, err := os.OpenFile(dev+"/watchdog0", os.O_WRONLY, 0)
+	if !os.IsNotExist(err) {
+		return f, err
+	}
+	for _, module := range []string{bmcDriver, "ipmi_watchdog"} {
+		if err := load(module); err != nil {
+			return nil, err
+		}
+	}
+	return os.OpenFile(dev+"/watchdog", os.O_WRONLY, 0)
 }
 
 // feed gives the boot another watchdogSeconds.

@@ -70,3 +70,20 @@ func TestNoWatchdog(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestWatchdogOfBMCIsTheFallback(t *testing.T) {
+	dev, loaded := t.TempDir(), ""
+	load := func(module string) error {
+		loaded += module + " "
+		return os.WriteFile(dev+"/watchdog", nil, 0o600)
+	}
+	for _, want := range []string{"/watchdog", "/watchdog0"} {
+		f, err := openWatchdog(dev, load)
+		if err != nil || f.Name() != dev+want || loaded != "ipmi_si ipmi_watchdog " {
+			t.Fatalf("%s: loaded %s: %v", want, loaded, err)
+		}
+		if err := errors.Join(f.Close(), os.WriteFile(dev+"/watchdog0", nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -58,6 +58,8 @@ type Spec struct {
 	// which has half of the memory and, if there are several, the last CPU. NICs among them are unconnected.
 	Slots []string `json:"slots,omitempty"`
 	IOMMU bool     `json:"iommu,omitempty"` // the VM has an Intel IOMMU, for vfio
+	// ChipsetWatchdog omits the VM's watchdog card, so that it uses the TCO timer of q35, like a guest of Proxmox.
+	ChipsetWatchdog bool `json:"chipsetWatchdog,omitempty"`
 	// TimeFactor slows all clocks of an emulated VM by this factor, so that its timeouts suit its speed. Its time of
 	// day falls behind until it is powered off, so it must be the only host of its site. KVM ignores the factor.
 	TimeFactor int `json:"timeFactor,omitempty"`

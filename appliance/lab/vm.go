@@ -135,6 +135,11 @@ func (m vm) arguments(p platform) []string {
 		a = append(a, "-machine", "kernel-irqchip=split",
 			"-device", "intel-iommu,intremap=on,caching-mode=on,aw-bits=48")
 	}
+	if m.ChipsetWatchdog {
+		a = append(a, "-global", "ICH9-LPC.noreboot=false") // the default since QEMU 8.0
+	} else {
+		a = append(a, "-device", "i6300esb")
+	}
 	a = append(a,
 		"-name", m.lab.name+"-"+m.Name, "-uuid", m.UUID(),
 		"-smp", strconv.Itoa(m.CPUs), "-m", strconv.FormatInt(m.Memory>>20, 10),
@@ -143,7 +148,7 @@ func (m vm) arguments(p platform) []string {
 		"-chardev", "socket,id=serial,path="+m.consolePath()+",server=on,wait=off,logfile="+m.ConsoleLog()+
 			",logappend=on", "-serial", "chardev:serial",
 		"-qmp", "unix:"+m.controlPath()+",server=on,wait=off",
-		"-device", "i6300esb", "-action", "watchdog=reset",
+		"-action", "watchdog=reset",
 		"-object", "rng-random,id=rng,filename=/dev/urandom", "-device", "virtio-rng-pci,rng=rng",
 	)
 	a = append(a, m.connected(m.NIC+",id=card0,mac="+m.MAC()+m.romFile(), m.portName())...)

@@ -171,6 +171,8 @@ kernel:
     - keep: kernel/drivers/watchdog/sp5100_tco.ko
     - keep: kernel/drivers/watchdog/wdat_wdt.ko
     - keep: kernel/drivers/watchdog/hpwdt.ko
+    - keep: ipmi_watchdog            # the BMC's, if the machine has no other
+    - keep: ipmi_si
     - keep: lpc_ich                  # creates the device that iTCO_wdt drives
     - keep: i2c_i801                 # does the same on newer chipsets
     # Disks. The installer rejects a disk that has no driver in this list.

@@ -19,6 +19,7 @@ func TestKernelFaults(t *testing.T) {
 	s.Virtual = true
 	machines[1] = e2e.VM(lab.Spec{
 		Name: "m2", Memory: 3 << 30, DiskKind: "nvme", Disks: []int64{64 << 20, 64 << 20}, ExtraNICs: 1,
+		ChipsetWatchdog: true,
 	})
 	s.Build("1", "edge-root")
 	s.MakeSite(machines)

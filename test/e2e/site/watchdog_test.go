@@ -3,13 +3,15 @@ package site
 import (
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/test/e2e"
 )
 
-// watchdogSteps arm the worker, a VM with the kernel's watchdog device, and stop its guard.
+// watchdogSteps arm the worker, a VM with the TCO watchdog of q35, and stop its guard.
 func (s *site) watchdogSteps() {
 	s.T.Helper()
 	s.Step("the guard takes the watchdog from systemd, and returns it", func(ctx context.Context) error {
@@ -18,13 +20,25 @@ func (s *site) watchdogSteps() {
 			s.Roost(ctx, "service", "stop", "writer"), s.awaitWatchdog(ctx, "unarmed", "60"),
 			s.Roost(ctx, "service", "start", "writer"), s.awaitWatchdog(ctx, "armed", "10"))
 	})
+	s.Step("the lease allows for the second expiry of the timer", func(ctx context.Context) error {
+		var f api.HostFencing
+		err := s.Query(ctx, &f, "host", "fence", "worker-0")
+		if err == nil && (!f.Guard.IsArmed() || f.Guard.Lease.WatchdogSeconds != 20) {
+			err = fmt.Errorf("the guard is %+v, want a lease with a watchdog of 20 s", f.Guard)
+		}
+		return err
+	})
 	s.Step("the guard hangs: the VM is reset before the proof", func(ctx context.Context) error {
+		start := time.Now()
 		err := s.ConfigureService(ctx, "hang", spec.Service{Hosts: []string{"worker-0"}})
 		// The daemon keeps polling while the guard hangs, so only the reset makes the host silent.
 		if err := errors.Join(err, s.AwaitFencing(ctx, "worker-0", "suspect")); err != nil {
 			return err
 		}
-		return errors.Join(s.Roost(ctx, "service", "stop", "hang"), s.awaitTakeover(ctx, "worker-0", api.ProofLease))
+		s.Figure("from the order to hang the guard until the site notices the reset", e2e.Since(start))
+		return errors.Join(s.Worker.SetCable(false), // its next boot would be an earlier proof
+			s.Roost(ctx, "service", "stop", "hang"), s.awaitTakeover(ctx, "worker-0", api.ProofLease),
+			s.Worker.SetCable(true))
 	})
 	s.Step("it returns, and the service is stopped", func(ctx context.Context) error {
 		return errors.Join(s.AwaitFencing(ctx, "worker-0", "unarmed"),

@@ -24,7 +24,7 @@ type Workloads interface {
 
 // Watchdog resets the host unless it is fed in time.
 type Watchdog interface {
-	// Feed starts or restarts the timer, and returns its timeout.
+	// Feed starts or restarts the timer, and returns the longest time until the reset; 0 if that is not known yet.
 	Feed() (time.Duration, error)
 	// Stop stops the timer, if the guard has started it in this boot.
 	Stop() error

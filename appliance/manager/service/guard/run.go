@@ -44,7 +44,10 @@ func Run(ctx context.Context, root string, log *slog.Logger) error {
 		return fmt.Errorf("cannot read the guard's last status: %w", err)
 	}
 	p.Workloads, p.Send, p.Now = guarded.Registry{Root: root}, s.send, uptime
-	p.Watchdog = &device{root: root, running: p.Status.Lease != nil}
+	p.Watchdog = &device{
+		open: func() (timer, error) { return openTimer(root) }, now: uptime,
+		running: p.Status.Lease != nil, verified: p.Status.Lease != nil && p.Status.Lease.WatchdogSeconds > 0,
+	}
 	if err := p.reload(); err != nil { // without its orders, it would thaw the workloads
 		return err
 	}

@@ -1,11 +1,9 @@
 package guard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,77 +11,146 @@ import (
 
 const (
 	watchdogSeconds = 10
-	watchdogDevice  = "/dev/watchdog0"
-	labWatchdog     = "/run/host/watchdog" // a FIFO of a container's supervisor, with that timeout
+	// minSeconds is the shortest usable time from a feed to the reset or the pretimeout.
+	minSeconds = 5
+	// countdownTime is how long the remaining time may stay the same. iTCO reports ticks of 0.6 s in whole seconds.
+	countdownTime = 3 * time.Second
+	// bmcInterval limits the feeds of a BMC, whose interface the kernel polls.
+	bmcInterval = time.Second
 )
 
-// CheckWatchdog returns an error unless the host with the given root directory has a hardware watchdog.
-func CheckWatchdog(root string) error {
-	if _, err := os.Stat(filepath.Join(root, labWatchdog)); err == nil {
-		return nil
-	}
-	identity, _ := os.ReadFile(filepath.Join(root, "/sys/class/watchdog/watchdog0/identity")) // optional
-	if _, err := os.Stat(filepath.Join(root, watchdogDevice)); err != nil ||
-		strings.Contains(string(identity), "Software") { // softdog hangs together with the kernel
-		return errors.New("it has no hardware watchdog")
-	}
-	return nil
-}
+// Identities of drivers.
+const (
+	driverTCO  = "iTCO_wdt"
+	driverWDAT = "wdat_wdt" // on Intel's chipsets, ACPI's description of the TCO timer
+	driverIPMI = "IPMI"
+)
 
 // device is the host's watchdog. It keeps running if the guard crashes.
 type device struct {
-	root    string
-	running bool // this guard or a predecessor has started it
-	file    *os.File
-	timeout time.Duration
+	open     func() (timer, error)
+	now      func() time.Duration
+	running  bool // this guard or a predecessor has started it
+	verified bool // it counts down, or cannot report that
+
+	timer   timer
+	driver  string
+	limit   time.Duration // longest time from a feed to the reset
+	defect  error         // why it is no proof
+	fed     time.Duration // time of the last feed
+	left    int           // seconds that remained after the first feed
+	pending chan error    // result of the last feed of a BMC
 }
 
-func (d *device) open() (err error) {
-	if d.file != nil {
-		return nil
+// Feed returns 0 until it has seen the timer count down.
+func (d *device) Feed() (time.Duration, error) {
+	var err error
+	switch {
+	case d.timer == nil:
+		err = d.start()
+	case !d.verified && d.defect == nil:
+		d.verify()
+	case d.driver == driverIPMI:
+		err = d.feedBMC()
+	default:
+		err = feed(d.timer)
 	}
-	d.timeout = watchdogSeconds * time.Second
-	if d.file, err = os.OpenFile(filepath.Join(d.root, labWatchdog), os.O_WRONLY|unix.O_NONBLOCK, 0); err == nil {
-		return nil
+	if err = cmp.Or(d.defect, err); err != nil {
+		return 0, fmt.Errorf("cannot use the watchdog: %w", err)
 	}
-	if d.file, err = os.OpenFile(filepath.Join(d.root, watchdogDevice), os.O_WRONLY, 0); err != nil {
+	if !d.verified {
+		return 0, nil
+	}
+	return d.limit, nil
+}
+
+func feed(t timer) error {
+	_, err := t.Write([]byte{0})
+	return err
+}
+
+func (d *device) start() (err error) {
+	if d.timer, err = d.open(); err != nil {
 		return err
 	}
-	// Some devices have a fixed or a minimum timeout, so only the value that is read back counts.
-	_ = unix.IoctlSetPointerInt(int(d.file.Fd()), unix.WDIOC_SETTIMEOUT, watchdogSeconds)
-	seconds, _ := unix.IoctlGetUint32(int(d.file.Fd()), unix.WDIOC_GETTIMEOUT)
-	d.timeout = time.Duration(seconds) * time.Second
-	if info, err := unix.IoctlGetWatchdogInfo(int(d.file.Fd())); err != nil || info.Options&unix.WDIOF_MAGICCLOSE == 0 {
-		d.timeout = 0
+	d.running, d.defect = true, cmp.Or(d.configure(), feed(d.timer))
+	d.fed = d.now()
+	if d.left, err = d.timer.get(unix.WDIOC_GETTIMELEFT); err != nil {
+		d.verified = true
 	}
 	return nil
 }
 
-func (d *device) Feed() (time.Duration, error) {
-	err := d.open()
-	if err == nil {
-		d.running = true
-		_, err = d.file.Write([]byte{0})
+// configure sets the timeout. Some devices have fixed or minimum values, so only those that are read back count.
+func (d *device) configure() error {
+	// hpwdt panics at its pretimeout, by default 9 s before the timeout.
+	_ = d.timer.set(unix.WDIOC_SETPRETIMEOUT, 0)
+	early, _ := d.timer.get(unix.WDIOC_GETPRETIMEOUT)
+	refused := d.timer.set(unix.WDIOC_SETTIMEOUT, watchdogSeconds+early)
+	seconds, _ := d.timer.get(unix.WDIOC_GETTIMEOUT)
+	driver, options := d.timer.info()
+	d.driver, d.limit = driver, time.Duration(seconds)*time.Second
+	// The TCO timer resets at its second expiry. A feed can reach a BMC just before the previous one expires.
+	if driver == driverTCO || driver == driverWDAT || driver == driverIPMI {
+		d.limit *= 2
 	}
-	if err == nil && d.timeout == 0 {
-		err = errors.New("its timeout is unknown, or it would stop when the guard crashes")
+	switch {
+	case seconds-early < minSeconds:
+		return fmt.Errorf("its timeout is unknown, or below %d seconds", minSeconds)
+	case driver == driverIPMI: // it has the magic close without declaring it, and reads back even a refused timeout
+		return refused
+	case options&unix.WDIOF_MAGICCLOSE == 0:
+		return errors.New("it would stop when the guard crashes")
 	}
-	if err != nil {
-		return 0, fmt.Errorf("cannot use the watchdog: %w", err)
-	}
-	return d.timeout, nil
+	return nil
 }
 
-func (d *device) Stop() error {
+// verify watches the timer instead of feeding it. On some boards the driver loads, but the timer has no clock.
+func (d *device) verify() {
+	late := d.now()-d.fed > countdownTime
+	if left, err := d.timer.get(unix.WDIOC_GETTIMELEFT); err == nil && left != d.left {
+		d.verified = true
+	} else if late {
+		d.defect = fmt.Errorf("%s does not count down; enable the timer in the host's firmware", d.driver)
+	}
+}
+
+// feedBMC feeds in the background, because a BMC that is busy or restarting must not delay heartbeats or a freeze.
+func (d *device) feedBMC() (err error) {
+	since := d.now() - d.fed
+	if since < bmcInterval {
+		return nil
+	}
+	if d.pending != nil {
+		select {
+		case err = <-d.pending:
+		default:
+			if since > watchdogSeconds*time.Second {
+				return errors.New("the BMC does not respond")
+			}
+			return nil
+		}
+	}
+	d.fed, d.pending = d.now(), make(chan error, 1)
+	go func(t timer, result chan<- error) { result <- feed(t) }(d.timer, d.pending)
+	return err
+}
+
+func (d *device) Stop() (err error) {
 	if !d.running {
 		return nil
 	}
-	err := d.open()
-	if err == nil {
-		_, err = d.file.WriteString("V") // the magic close of Linux's watchdog API
-		err = errors.Join(err, d.file.Close())
+	if d.pending != nil {
+		<-d.pending // a later feed would cancel the magic close
 	}
-	if d.file, d.running = nil, false; err != nil {
+	if d.timer == nil {
+		d.timer, err = d.open()
+	}
+	if err == nil {
+		_, err = d.timer.Write([]byte("V")) // the magic close of Linux's watchdog API
+		err = errors.Join(err, d.timer.Close())
+	}
+	if *d = (device{open: d.open, now: d.now, verified: d.verified}); err != nil {
 		return fmt.Errorf("cannot stop the watchdog: %w", err)
 	}
 	return nil
