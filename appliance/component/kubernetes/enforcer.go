@@ -168,6 +168,7 @@ func (e *Enforcer) enforce(ctx context.Context, t *target) {
 		if ok != [3]bool{true, true, true} {
 			continue // an incomplete snapshot would allow or block the wrong traffic
 		}
+		e.exemptPods(w.pods, t.node)
 		// Poll for missing pod addresses only if policies exist. Otherwise a pod that never starts would cost CPU time
 		// on a site that uses none.
 		poll = nil

@@ -353,8 +353,9 @@ func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
 		t.Fatal(err)
 	}
 	h := &Host{
-		Root: m.root, Machine: m, Keys: keys, Enforcer: &Enforcer{Firewall: m}, Metrics: NewMetricsServer(discard()),
-		Store: &fakeStore{}, Node: "one", ID: "h1",
+		Root: m.root, Machine: m, Keys: keys, Enforcer: &Enforcer{Root: m.root, Firewall: m},
+		Metrics: NewMetricsServer(discard()),
+		Store:   &fakeStore{}, Node: "one", ID: "h1",
 		Placement: func() *api.Placement { return servers("h1") }, Now: time.Now, Log: discard(),
 		Image: []images.Component{{Name: "kubernetes", Version: "1.37.1", Containers: []string{"roost.local/pause:1.0",
 			"roost.local/coredns:1.14.6"}}},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/linux/guarded"
 )
 
 const (
@@ -33,11 +34,47 @@ func (t taint) isOutOfService() bool { return t.Key == outOfService && t.Effect 
 func (t taint) isFence() bool        { return t.isOutOfService() && t.Value == fencedValue }
 
 // toleration is a toleration of a pod.
-type toleration struct{ Key, Operator, Value, Effect string }
+type toleration struct {
+	Key, Operator, Value, Effect string
+	TolerationSeconds            *int64
+}
 
 func (t toleration) matchesFence() bool {
 	return (t.Key == "" || t.Key == outOfService) && (t.Effect == "" || t.Effect == "NoExecute") &&
 		(t.Operator == "Exists" || t.Value == fencedValue)
+}
+
+// mustFreeze reports whether a fence would replace a pod that must not run twice. Kubernetes expects a node with the
+// taint out-of-service to be off, but one that is fenced by its lease may only be cut off.
+func (p *pod) mustFreeze() bool {
+	kind, _ := p.workload()
+	single := kind == "StatefulSet" || kind != "DaemonSet" && p.hasClaim()
+	i := slices.IndexFunc(p.Spec.Tolerations, toleration.matchesFence) // Kubernetes uses the first
+	stays := i >= 0 && p.Spec.Tolerations[i].TolerationSeconds == nil && p.Metadata.Deleted.IsZero()
+	return single && !stays
+}
+
+func (p *pod) hasClaim() bool {
+	for _, v := range p.Spec.Volumes {
+		if v.Claim != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// exemptPods names the pods of a node that keep running when it loses its lease.
+func (e *Enforcer) exemptPods(pods map[string]pod, node string) {
+	var uids []string
+	for _, p := range pods {
+		if p.Spec.NodeName == node && !p.mustFreeze() {
+			uids = append(uids, p.Metadata.UID)
+		}
+	}
+	slices.Sort(uids)
+	if err := (guarded.Registry{Root: e.Root}).Exempt(uids); err != nil {
+		e.Log.Warn("new pods will be frozen if this host loses the site", "error", err)
+	}
 }
 
 // isolateFenced takes the nodes of fenced hosts out of service, and returns them to it. A failure delays only that.

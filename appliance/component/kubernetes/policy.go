@@ -13,6 +13,7 @@ import (
 type meta struct {
 	Namespace string            `json:"namespace"`
 	Name      string            `json:"name"`
+	UID       string            `json:"uid,omitempty"`
 	Labels    map[string]string `json:"labels"`
 
 	Created time.Time `json:"creationTimestamp,omitzero"`
@@ -39,6 +40,7 @@ type pod struct {
 				Name string `json:"claimName"`
 			} `json:"persistentVolumeClaim"`
 		} `json:"volumes"`
+		Tolerations []toleration `json:"tolerations"`
 	} `json:"spec"`
 	Status struct {
 		Phase          string           `json:"phase"`

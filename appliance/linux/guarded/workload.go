@@ -78,25 +78,30 @@ func (r Registry) List() (names []string, err error) {
 // Freeze stops all workloads. It does not wait for cgroup.events: a process that is blocked in I/O delays the state
 // "frozen" there, but does not return to user space.
 func (r Registry) Freeze() error {
-	return errors.Join(
-		os.MkdirAll(r.path(), 0o700), os.WriteFile(r.path(frozenMarker), nil, 0o600), r.write("cgroup.freeze", "1"))
+	return errors.Join(os.MkdirAll(r.path(), 0o700), os.WriteFile(r.path(frozenMarker), nil, 0o600),
+		r.write("cgroup.freeze", "1", r.exempt()))
 }
 
 // Thaw resumes all workloads.
 func (r Registry) Thaw() error {
-	if err := r.write("cgroup.freeze", "0"); err != nil {
+	if err := r.write("cgroup.freeze", "0", nil); err != nil { // a pod may have become exempt since the freeze
 		return err
 	}
 	return r.Unregister(frozenMarker)
 }
 
 // Kill ends the processes of all workloads, frozen or not.
-func (r Registry) Kill() error { return r.write("cgroup.kill", "1") }
+func (r Registry) Kill() error { return r.write("cgroup.kill", "1", r.exempt()) }
 
-func (r Registry) write(file, value string) error {
+// write writes to the cgroups of the registered workloads, and of the pods that are not exempt.
+func (r Registry) write(file, value string, exempt []string) error {
 	names, err := r.List()
+	cgroups := r.pods(exempt)
 	for _, name := range names {
-		err = errors.Join(err, ignoreMissing(os.WriteFile(r.path(name, file), []byte(value), 0o600)))
+		cgroups = append(cgroups, r.path(name))
+	}
+	for _, cgroup := range cgroups {
+		err = errors.Join(err, ignoreMissing(os.WriteFile(filepath.Join(cgroup, file), []byte(value), 0o600)))
 	}
 	return err
 }
