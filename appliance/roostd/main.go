@@ -11,6 +11,7 @@
 //	roostd grow           extend the state partition to the end of the disk
 //	roostd gate           run the health gates of the running release once and print the results
 //	roostd address        hold the address of a service group's instance
+//	roostd poweroff TIME  cut the power after TIME, in case a shutdown is blocked
 //	roostd front FILE     terminate TLS for OpenStack's services, with the routes in FILE
 //	roostd proxy FILE     forward connections to the API servers of Kubernetes, with the routes in FILE
 //
@@ -36,7 +37,8 @@ import (
 	"roost/appliance/roostd/daemon"
 )
 
-const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | front FILE | proxy FILE | relay FILE"
+const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | " +
+	"poweroff TIME | front FILE | proxy FILE | relay FILE"
 
 func main() {
 	if filepath.Base(os.Args[0]) == "roost" {
@@ -68,7 +70,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 	defer stop()
 	log := linux.Log(stderr)
 	alone := slices.Equal(args, []string{"control", "alone"})
-	if len(args) != 1 && !alone && !(len(args) == 2 && slices.Contains([]string{"front", "proxy", "relay"}, args[0])) {
+	withArgument := len(args) == 2 && slices.Contains([]string{"front", "proxy", "relay", "poweroff"}, args[0])
+	if len(args) != 1 && !alone && !withArgument {
 		fmt.Fprintln(stderr, usage)
 		return 2
 	}
@@ -103,6 +106,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = daemon.PrintGates(ctx, stdout)
 	case "address":
 		err = daemon.Address(ctx, log)
+	case "poweroff":
+		err = daemon.PowerOffAfter(ctx, args[len(args)-1])
 	case "front":
 		err = errors.New("front needs a file of routes")
 		if len(args) == 2 {

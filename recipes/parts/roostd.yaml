@@ -29,6 +29,12 @@ files:
       StartLimitIntervalSec=2h
       StartLimitBurst=20
       StartLimitAction=reboot
+  # A power-off waits for units as long as a reboot does. It has no watchdog, so it needs a deadline.
+  - path: /usr/lib/systemd/system/poweroff.target.d/50-roost.conf
+    content: |
+      [Unit]
+      JobTimeoutSec=2min
+      Wants=roost-poweroff@180s.service
   # The settings proxy and ptp.
   - path: /usr/lib/systemd/system/containerd.service.d/40-roost-proxy.conf
     content: |
@@ -194,6 +200,18 @@ units:
       LockPersonality=yes
       MemoryDenyWriteExecute=yes
       SystemCallArchitectures=native
+    # Cuts the power if a shutdown is blocked. The @ in its name exempts the process from systemd's final signals. A
+    # shutdown would stop the default slice of a template, and a sandbox would keep /var mounted.
+    roost-poweroff@.service: |
+      [Unit]
+      Description=Power off within %i
+      DefaultDependencies=no
+      [Service]
+      ExecStart=@/usr/bin/roostd @roostd poweroff %i
+      Slice=system.slice
+      OOMScoreAdjust=-1000
+      CapabilityBoundingSet=CAP_SYS_BOOT
+      NoNewPrivileges=yes
     # Runs roostd control alone for the user admin, who cannot become root. The only input from admin is the site's
     # name.
     roost-alone.socket: |

@@ -2,10 +2,26 @@ package daemon
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/linux"
 	"roost/appliance/manager/host"
 )
+
+// sitePowerOffLimit is within the two minutes that the manual's script for a UPS allows. Unlike the deadline of
+// poweroff.target, it includes logind's wait for the kubelet.
+const sitePowerOffLimit = 110 * time.Second
+
+// PowerOffAfter cuts the power after a duration.
+func PowerOffAfter(ctx context.Context, duration string) error {
+	limit, err := time.ParseDuration(duration)
+	if err != nil {
+		return fmt.Errorf("cannot set the deadline of the power-off: %w", err)
+	}
+	return linux.Machine{Root: "/"}.PowerOffAfter(ctx, limit)
+}
 
 // siteShutdowns returns the part that stops this host's workloads for a shutdown of the site.
 func (d *daemon) siteShutdowns(components *component.Agent, restarts *host.Restarts) *host.SiteShutdowns {
@@ -18,6 +34,15 @@ func (d *daemon) siteShutdowns(components *component.Agent, restarts *host.Resta
 			return []string{err.Error()}
 		}
 		return nil
+	}
+	powerOff := restarts.PowerOff
+	restarts.PowerOff = func(ctx context.Context) error {
+		if restarts.Held() {
+			if err := d.machine.SetPowerOffDeadline(ctx, sitePowerOffLimit); err != nil {
+				d.log.Warn("the power-off may take longer than planned", "error", err)
+			}
+		}
+		return powerOff(ctx)
 	}
 	components.Halted = restarts.Held
 	return s
