@@ -142,7 +142,8 @@ func awaitRestored(ctx context.Context, site *client.Client, want *api.Restorati
 		}
 		if !sleep.For(ctx, 200*time.Millisecond) {
 			return fmt.Errorf("the controller accepted the backup, but has not restarted with it: %w; "+
-				"see journalctl -u roost-control.service on the controller", errors.Join(err, ctx.Err()))
+				"read the cause on its console, or with ssh admin@ADDRESS cat /run/roost/control/status.json",
+				errors.Join(err, ctx.Err()))
 		}
 	}
 }

@@ -98,12 +98,8 @@ func Check(ctx context.Context, machine units, root string) error {
 	case state != "active" && last.Error != "":
 		return fmt.Errorf("the control plane does not run: %s", last.Error)
 	case state != "active":
-		return fmt.Errorf(
-			"the control plane does not run: %s is %s; see journalctl -u %s",
-			UnitName,
-			state,
-			UnitName,
-		)
+		return fmt.Errorf("the control plane does not run: %s is %s; see roost host logs HOST --unit %[1]s",
+			UnitName, state)
 	case last.Error != "":
 		return errors.New(last.Error)
 	}

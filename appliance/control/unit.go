@@ -188,17 +188,9 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 		u.status.setConditions(u.log, damaged(u.Identity.Assignment, err))
 	}
 	if errors.Is(err, store.ErrLost) || errors.Is(err, store.ErrDamaged) {
-		return nil, fmt.Errorf(
-			"cannot control site %s: %w; hosts keep running. Put %s back from a copy, or a backup into %s, "+
-				"and run systemctl restart %s. "+
-				"Only if this controller was just installed and never served, run touch %s instead",
-			u.Identity.Assignment.Site,
-			err,
-			config.Dir,
-			filepath.Join(config.Dir, "backup"),
-			UnitName,
-			marker,
-		)
+		return nil, fmt.Errorf("cannot control site %s: %w; hosts keep running. Replace this controller, or restore "+
+			"the only one with roost pxe serve --restore; see roost alarm explain store-damaged",
+			u.Identity.Assignment.Site, err)
 	}
 	if err != nil {
 		return nil, err

@@ -55,7 +55,8 @@ func TestControlTrouble(t *testing.T) {
 		want    string
 	}{
 		{"active", nil, ""},
-		{"activating", nil, "the control plane does not run: roost-control.service is activating; see journalctl -u roost-control.service"},
+		{"activating", nil, "the control plane does not run: roost-control.service is activating; " +
+			"see roost host logs HOST --unit roost-control.service"},
 		{"activating", errors.New("cannot open store"), "the control plane does not run: cannot open store"},
 		{"active", errors.New("the disk is full"), "the disk is full"},
 	} {

@@ -54,7 +54,7 @@ func TestLostStoreIsNoNewSite(t *testing.T) {
 		}
 		for range 2 {
 			if _, err := u.Open(t.Context()); !errors.Is(err, store.ErrLost) ||
-				!strings.Contains(err.Error(), "Put "+dir+" back") {
+				!strings.Contains(err.Error(), "roost pxe serve --restore") {
 				t.Errorf("without %s: %v", lost, err)
 			}
 		}

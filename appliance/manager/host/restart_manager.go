@@ -25,7 +25,7 @@ func (m *Manager) Restart(
 			return &api.Problem{
 				Kind:   api.Conflict,
 				Detail: "cannot restart host " + h.Name + ": its release does not support restart requests",
-				Hint:   "run systemctl reboot on the host, or update it",
+				Hint:   "update it with roost update start, which restarts it",
 			}
 		case h.Restart != nil && !off && covers(h.Restart, want.Now, force):
 			return nil // already requested

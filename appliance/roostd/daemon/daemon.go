@@ -395,7 +395,9 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		group.Go(func() error { return run(ctx) })
 	}
 	status := fmt.Sprintf("%s of site %s", id.Assignment.Name, id.Assignment.Site)
-	d.ready(status)
+	key := trust.Fingerprint(id.Node.Public()).Hex() // for a readmission, when the site cannot read this host's logs
+	d.ready(status + ", key " + key)
+	d.machine.Console("roost: this host's key is " + key)
 	d.machine.Console("roost: " + status + " runs " + d.version())
 	return group.Wait()
 }

@@ -11,9 +11,14 @@
       means: A file system has little space left.
       effect: When it is full, services on this host cannot write data.
       remedy:
-        - do: Delete or move unneeded files.
-        - do: Find the service that is writing the data.
-          run: roost host logs HOST --priority warning
+        - do: On a controller, delete releases that no host uses.
+          run: roost release prune
+        - do: Delete staged releases.
+          run: roost update stage --discard
+        - do: Find the pods and VMs that keep data on this host, and delete or move them.
+          run: roost workload list --host HOST
+        - do: As a last resort, reinstall the host, which erases its system disk.
+          run: roost host reinstall HOST
       service: critical
       holds: last
 
@@ -38,7 +43,10 @@
       means: The file system is close to its maximum number of files.
       effect: Creating files will soon fail, even if there is free space.
       remedy:
-        - do: Delete large sets of small files, typically old logs or caches.
+        - do: Find the pod that creates many small files, and delete it.
+          run: roost workload list --host HOST
+        - do: As a last resort, reinstall the host, which erases its system disk.
+          run: roost host reinstall HOST
       service: critical
       holds: last
 
@@ -49,7 +57,6 @@
       means: The kernel detected an error in a file system and stopped writing to it.
       effect: Services on this host cannot write data.
       remedy:
-        - do: Copy any data that you need off this host.
         - do: Restart the host once, which checks and repairs the file system.
           run: roost host restart HOST --wait
         - do: If it happens again, replace the disk.

@@ -130,9 +130,10 @@
       effect: If the host rolls back, it loses data that was written since.
       ends: the next snapshot succeeds
       remedy:
-        - do: Free some disk space on the host.
         - do: Read the log to see why the snapshot failed.
           run: roost host logs HOST --component roost --priority warning
+        - do: If the disk was full, free some space.
+          run: roost alarm explain filesystem-full
       causes: [filesystem-full, filesystem-read-only]
 
     - id: release-untrusted

@@ -35,7 +35,7 @@
       means: The active controller cannot listen on a port that it forwards to Kubernetes, Ceph or OpenStack.
       effect: That service is unreachable at the site address. It is still reachable at the hosts that run it.
       remedy:
-        - do: Read the log, and stop the program that occupies the port.
+        - do: Find the port in the log, and stop the pod or service group that occupies it.
           run: roost host logs HOST --unit roost-control.service --priority warning
         - do: In the meantime, switch over to another controller.
           run: roost site handover

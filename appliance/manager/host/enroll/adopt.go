@@ -210,7 +210,8 @@ func (m *Manager) readmit(
 				Kind: api.Conflict,
 				Detail: "cannot readmit host " + host.Name + ": a removed controller signed its certificate, " +
 					"and that controller's key may be compromised",
-				Hint: "find the host's key in its own journal, with journalctl -u roostd, and give it with --fingerprint",
+				Hint: "read the host's key on its console or with ssh admin@ADDRESS systemctl status roostd, " +
+					"and give it with --fingerprint",
 			}
 		}
 		name := cmp.Or(approval.Name, a.Name)
