@@ -37,6 +37,7 @@ func actions() []action {
 	return append(groups, []action{
 		handoverAction(),
 		despiteAction(),
+		repairAction(),
 		undoAction(),
 		fenceAction(),
 		siteShutdownAction(),

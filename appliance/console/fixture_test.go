@@ -343,6 +343,9 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 	h.answers["POST /v1/updates"] = plan
 	h.answers["GET /v1/services"] = &api.List[*api.ServiceGroup]{}
 	h.answers["GET /v1/workloads"] = workloads()
+	h.answers["GET /v1/volumes/repairs"] = &api.VolumeRepairs{Items: []api.VolumeRepair{
+		{Volume: "kubernetes/pvc-1", Snapshot: "roost-repair-1", HostName: "worker-0", State: api.Done, Output: "ok"},
+	}}
 	h.configure()
 	h.administer(len(alarms) > 0)
 	h.answers["GET /v1/events"] = &api.List[*api.Entry]{Items: events(hosts, alarms)}

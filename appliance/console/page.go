@@ -157,6 +157,7 @@ func panels() map[string]string {
 		"service/parts":       "host audit",
 		"service/access":      "site audit",
 
+		"repairs/list":   "alarm workload",
 		"workloads/list": "alarm workload", // workloads are not records; console.js polls them
 
 		"host/graphs": "usage", // not a record either
@@ -395,7 +396,7 @@ func escape(text string) string   { return url.PathEscape(text) }
 func (p *page) fill(text string, escape func(string) string) string {
 	for _, name := range []string{
 		"host", "service", "alarm", "update", "release", "revision", "field", "receiver", "operator", "fingerprint",
-		"kind",
+		"kind", "pool", "image",
 	} {
 		text = strings.ReplaceAll(text, "{"+name+"}", escape(p.request.PathValue(name)))
 	}

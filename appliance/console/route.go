@@ -84,6 +84,7 @@ func sections() []section {
 				path: "/workloads", title: "Workloads", template: "workloads",
 				verb: "roost workload list", call: "/v1/workloads",
 			},
+			repairsRoute(),
 		}},
 		{Name: "Services", Key: "v", routes: []route{
 			{

@@ -35,6 +35,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
 	"roost/appliance/control/member"
 	"roost/appliance/fleet"
@@ -120,6 +121,7 @@ type Control struct {
 	components  *component.Manager
 	groups      *group.Manager
 	workloads   *workload.Manager
+	repairs     *repair.Manager
 	usage       *usage.Manager
 	services    *service.Manager // nil on a seed
 	faults      *fault.Manager
@@ -284,6 +286,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addGroups()
 	c.addFencing()
 	c.addWorkloads()
+	c.addRepairs()
 	c.addUsage()
 	c.addFleet(registry)
 	c.server = c.newServer(registry, siteDepot)
@@ -370,7 +373,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Host:     c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}),
-		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage,
+		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage, Repairs: c.repairs,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps,

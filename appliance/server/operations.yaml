@@ -530,6 +530,20 @@ operations:
     parameters:
       host: {description: "List only the workloads of this host, and those that migrate to or from it."}
       kind: {enum: [vm, pod], description: List only workloads of this kind.}
+  listVolumeRepairs:
+    tag: Services
+    summary: List the repairs of volumes
+    description: Returns the last 50 repairs, with the end of their output.
+  repairVolume:
+    tag: Services
+    summary: Repair a volume
+    description: >-
+      Has a host take a snapshot of a pod's or service group's volume, and repair its file system. Damaged files may be
+      deleted. The repair fails if the volume is mounted. A repeated request returns the repair in progress, or
+      replaces it if its host does not respond.
+    parameters:
+      pool: {description: The Ceph pool of the volume.}
+      image: {description: The name of its RBD image.}
   showUsage:
     tag: Monitoring
     summary: Get the current usage

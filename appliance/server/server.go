@@ -42,6 +42,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
 	"roost/appliance/console"
 	"roost/appliance/manager/config"
@@ -80,6 +81,7 @@ type Config struct {
 	BMCs       *bmc.Manager
 	Groups     *group.Manager // nil: service groups are read-only
 	Workloads  *workload.Manager
+	Repairs    *repair.Manager
 	Usage      *usage.Manager
 	Faults     *fault.Manager
 	Messages   *notify.Manager

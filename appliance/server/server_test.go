@@ -17,6 +17,7 @@ import (
 
 	"roost/appliance/api"
 	certs "roost/appliance/api/certificate"
+	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/fault"
@@ -119,8 +120,8 @@ func newOffice(t *testing.T) *office {
 		Messages: notify.New(notify.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 
-		Workloads: workload.New(s),
-		Usage:     usage.New(usage.Config{Store: s}),
+		Workloads: workload.New(s), Repairs: repair.New(s),
+		Usage: usage.New(usage.Config{Store: s}),
 	})
 	o.handler = o.server.Handler()
 	return o

@@ -5,6 +5,7 @@
 //	volumed export     provide one image as a loop device; serve starts it on hosts without the kernel's client
 //	volumed mount      mount the volume of a service group's instance
 //	volumed unmount    unmount and detach it
+//	volumed repair     run the repair of a volume that roostd has requested
 package main
 
 import (
@@ -19,11 +20,13 @@ import (
 	"syscall"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/component/volume"
+	"roost/appliance/component/volume/health"
 	"roost/appliance/linux"
 )
 
-const usage = "usage: volumed serve | release [flags] | export [flags] POOL/IMAGE MODE | mount | unmount [flags]"
+const usage = "usage: volumed serve | release [flags] | export [flags] POOL/IMAGE MODE | mount | unmount [flags] | repair"
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
@@ -31,7 +34,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	log := linux.Log(stderr)
-	if len(args) == 0 || !slices.Contains([]string{"serve", "release", "export", "mount", "unmount"}, args[0]) {
+	verbs := []string{"serve", "release", "export", "mount", "unmount", "repair"}
+	if len(args) == 0 || !slices.Contains(verbs, args[0]) {
 		fmt.Fprintln(stderr, usage)
 		return 2
 	}
@@ -60,8 +64,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return 2
 	}
 	if args[0] == "export" || !volume.HasKernelClient() {
-		cluster.FUSE = &volume.FUSE{Dir: "/run/volumed", Scope: true, Export: []string{os.Args[0], "export",
-			"-conf=" + cluster.Config, "-id=" + cluster.User, "-keyring=" + cluster.Keyring}}
+		useFUSE(cluster)
 	}
 	var err error
 	switch {
@@ -74,6 +77,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = driver.MountService(ctx, service)
 	case args[0] == "unmount":
 		err = driver.UnmountService(ctx, service)
+	case args[0] == "repair":
+		err = repair(ctx, driver, stdout)
 	case args[0] == "release":
 		err = releaser.Release(ctx)
 	case driver.Node == "" || *socket == "":
@@ -87,4 +92,22 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return 1
 	}
 	return 0
+}
+
+func useFUSE(c *volume.Cluster) {
+	c.FUSE = &volume.FUSE{Dir: "/run/volumed", Scope: true, Export: []string{os.Args[0], "export",
+		"-conf=" + c.Config, "-id=" + c.User, "-keyring=" + c.Keyring}}
+}
+
+func repair(ctx context.Context, d *volume.Driver, out io.Writer) error {
+	request, err := d.Health.Repair()
+	if err != nil || request.State != api.Running {
+		return err
+	}
+	c := d.Cluster
+	c.Config, c.User, c.Keyring = d.Health.Path(health.ConfigFile), request.User, d.Health.Path(health.KeyringFile)
+	if c.FUSE != nil {
+		useFUSE(c)
+	}
+	return d.Repair(ctx, request, out)
 }

@@ -16,6 +16,17 @@ units:
       ExecStart=/usr/bin/true
       ExecStop=/usr/bin/volumed release -pods=/sys/fs/cgroup/kubepods.slice
       TimeoutStopSec=60
+    # The daemon starts it for roost volume repair. A failure is the volume's, and must not fail the host's health gate.
+    volume-repair.service: |
+      [Unit]
+      Description=Repair of a volume
+      Wants=volumes.service
+      After=volumes.service
+      StartLimitIntervalSec=0
+      [Service]
+      Type=oneshot
+      ExecStart=-/usr/bin/volumed repair
+      NoNewPrivileges=yes
 files:
   - path: /usr/lib/modules-load.d/rbd.conf
     content: |

@@ -56,7 +56,7 @@ var holdGroups = map[string]string{"": "host", "ceph": "host with Ceph", Control
 var placeholders = map[string]bool{
 	"CERTIFICATE": true, "CLAIM": true, "DEPOT": true, "FILE": true, "GROUP": true, "HOST": true, "KEY": true,
 	"NAME": true, "NAMESPACE": true, "OPERATOR": true, "OSD": true, "POD": true, "RELEASE": true, "SERVER": true,
-	"SERVICE": true, "UPDATE": true,
+	"SERVICE": true, "UPDATE": true, "VOLUME": true,
 }
 
 var (

@@ -17,6 +17,9 @@
 // A shared volume is a CephFS subvolume with a quota. The Ceph manager creates and deletes it. The driver's Ceph user
 // can access only these subvolumes and their objects.
 //
+// The driver reports a volume that fails or cannot be mounted to the daemon (fault.go). [Driver.Repair] makes the
+// repairs that can lose files, on request and after a snapshot.
+//
 // # Moving a volume
 //
 // A host acquires the lock of an image when it attaches it, and keeps it until it detaches it. If another client has

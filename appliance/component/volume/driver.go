@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"roost/appliance/component/volume/health"
 	"roost/appliance/linux/guarded"
 )
 
@@ -33,6 +34,7 @@ type Driver struct {
 	Cluster *Cluster
 	Log     *slog.Logger
 	Guard   guarded.Registry // receives the pods that have a volume
+	Health  health.Files     // receives the faults of volumes
 	// LockTimeout is how long a call waits for a volume that another host has; one minute when zero.
 	LockTimeout time.Duration
 

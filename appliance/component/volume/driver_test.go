@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"roost/appliance/component/volume/health"
 	"roost/appliance/component/volume/volumetest"
 )
 
@@ -39,7 +40,8 @@ func cluster(t *testing.T) *Cluster {
 
 func driver(t *testing.T) *Driver {
 	t.Helper()
-	return &Driver{Node: "one", Pool: "kubernetes", Cluster: cluster(t), Log: slog.New(slog.DiscardHandler)}
+	return &Driver{Node: "one", Pool: "kubernetes", Cluster: cluster(t), Log: slog.New(slog.DiscardHandler),
+		Health: health.Files{Root: t.TempDir()}}
 }
 
 // needDevices skips where no block device can be made.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 
 	"google.golang.org/grpc/codes"
@@ -61,8 +62,7 @@ func (c *Cluster) ensureFileSystem(ctx context.Context, i image, device, kind st
 	if kind == "xfs" {
 		err = call("mkfs.xfs", "-q", "-f", "-K", device)
 	} else {
-		// A new image reads as zeros, so nothing needs to be discarded or cleared.
-		err = call("mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1", device)
+		err = formatExt4(device, info.Size)
 	}
 	if err == nil {
 		err = c.setMeta(ctx, i, info, metaFormatted, kind)
@@ -71,6 +71,18 @@ func (c *Cluster) ensureFileSystem(ctx context.Context, i image, device, kind st
 		return err
 	}
 	return c.setMeta(ctx, i, info, metaFileSystem, kind)
+}
+
+// formatExt4 uses blocks of 4 KiB, where mke2fs would choose 1 KiB below 512 MiB and the volume would keep that when it
+// grows. Only tiny volumes have no room for the smallest journal of such blocks, which takes 4 MiB.
+func formatExt4(device string, size int64) error {
+	block := "4096"
+	if size < 16*mib {
+		block = "1024"
+	}
+	// A new image reads as zeros, so nothing needs to be discarded or cleared.
+	return call("mkfs.ext4", "-q", "-F", "-m", "0", "-b", block,
+		"-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1", device)
 }
 
 // blankSize is how many bytes at the start of a blank device must be zero. This range covers the signatures of known
@@ -91,6 +103,21 @@ func isBlank(device string) (bool, error) {
 	return len(bytes.Trim(b, "\x00")) == 0, nil
 }
 
+// Bits of the exit status of e2fsck(8).
+const (
+	fsckUnrepaired = 4
+	fsckFailed     = 8
+)
+
+// isDamage reports whether fsck or mount has failed because of the content of a file system. The texts are those of a
+// bad superblock and of EUCLEAN; a busy device or a wrong option gives the same exit status.
+func isDamage(err error) bool {
+	var exitErr *exec.ExitError
+	return errors.As(err, &exitErr) && exitErr.Exited() && (exitErr.ExitCode()&fsckUnrepaired != 0 ||
+		strings.Contains(err.Error(), "superblock could not be read") ||
+		strings.Contains(err.Error(), "needs cleaning"))
+}
+
 // fsck replays the ext4 journal and makes the repairs that are safe unattended. XFS does so at mount.
 func fsck(device, kind string) error {
 	if kind == "xfs" {
@@ -98,8 +125,7 @@ func fsck(device, kind string) error {
 	}
 	out, err := exec.Command("e2fsck", "-p", device).CombinedOutput()
 	var exitErr *exec.ExitError
-	const unrepaired = 4 // e2fsck(8): this bit and higher ones mean that errors remain
-	if err == nil || errors.As(err, &exitErr) && exitErr.Exited() && exitErr.ExitCode() < unrepaired {
+	if err == nil || errors.As(err, &exitErr) && exitErr.Exited() && exitErr.ExitCode() < fsckUnrepaired {
 		return nil
 	}
 	return fmt.Errorf("cannot repair the file system of a volume: %w: %s", err, bytes.TrimSpace(out))

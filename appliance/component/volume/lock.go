@@ -57,6 +57,14 @@ func parseHolder(out []byte) (*holder, error) {
 	return &list[0], nil
 }
 
+func (c *Cluster) watchers(ctx context.Context, i image) ([]string, error) {
+	out, err := c.run(ctx, "status", i.String(), "--format", "json")
+	if err != nil {
+		return nil, err
+	}
+	return parseWatchers(out)
+}
+
 // parseWatchers returns the clients that have an image open, from the JSON output of rbd status.
 func parseWatchers(out []byte) (clients []string, err error) {
 	var report struct {
@@ -84,11 +92,7 @@ func (d *Driver) breakAbandoned(ctx context.Context, i image) (*holder, error) {
 	if h == nil {
 		return nil, err
 	}
-	out, err := d.Cluster.run(ctx, "status", i.String(), "--format", "json")
-	if err != nil {
-		return nil, err
-	}
-	watchers, err := parseWatchers(out)
+	watchers, err := d.Cluster.watchers(ctx, i)
 	if err != nil || !h.abandoned(watchers) {
 		return h, err
 	}

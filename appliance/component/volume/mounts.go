@@ -20,6 +20,8 @@ type mount struct {
 	point  string
 	fsType string
 	source string
+
+	forcedReadOnly bool // by the kernel
 }
 
 // mounts lists the mounts of this process's mount namespace, oldest first.
@@ -39,6 +41,8 @@ func newMount(info *mountinfo.Info) mount {
 	return mount{
 		device: unix.Mkdev(uint32(info.Major), uint32(info.Minor)),
 		root:   info.Root, point: info.Mountpoint, fsType: info.FSType, source: info.Source,
+		forcedReadOnly: strings.Contains(info.VFSOptions, "emergency_ro") ||
+			strings.HasPrefix(info.VFSOptions, "ro") && strings.HasPrefix(info.Options, "rw"),
 	}
 }
 
@@ -95,12 +99,10 @@ func mountDevice(device, fsType, point string, readOnly bool, options []string) 
 	}
 	if fsType == "xfs" {
 		options = append(options, "nouuid") // a pod may still have a stale mount of the same file system
+	} else {
+		options = append([]string{"errors=remount-ro"}, options...) // first, so that a storage class can override it
 	}
-	args := []string{"-t", fsType}
-	if len(options) > 0 {
-		args = append(args, "-o", strings.Join(options, ","))
-	}
-	return call("mount", append(args, device, point)...)
+	return call("mount", "-t", fsType, "-o", strings.Join(options, ","), device, point)
 }
 
 // bind bind-mounts a directory or a device node at another path.

@@ -12,6 +12,8 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"roost/appliance/component/volume/health"
 )
 
 // NodeStageVolume attaches a volume to this host as a block device and mounts its file system for all pods of the
@@ -39,6 +41,11 @@ func (d *Driver) NodeStageVolume(
 func (d *Driver) stage(
 	ctx context.Context, i image, mode access, point string, desired *csi.VolumeCapability_MountVolume,
 ) (string, error) {
+	lock, err := d.excludeRepair(i)
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
 	device, err := d.dropStale(ctx, i, point)
 	if err == nil && i.shared() {
 		return "", d.stageShared(ctx, i, point, desired.GetMountFlags())
@@ -52,7 +59,12 @@ func (d *Driver) stage(
 	if err != nil || desired == nil {
 		return device, err
 	}
-	err = d.mount(ctx, mapped{i, device}, point, mode, desired)
+	if err := dropAborted(i, point); err != nil {
+		return "", err
+	}
+	if err = d.mount(ctx, mapped{i, device}, point, mode, desired); err == nil {
+		d.Health.Clear(i.String(), health.Damaged)
+	}
 	if err != nil && ctx.Err() == nil {
 		// The kubelet does not unstage after a final error, so the lock would stay here. A device in use stays anyway.
 		_ = d.Cluster.detach(ctx, mapped{i, device}, false)
@@ -114,10 +126,10 @@ func (d *Driver) mount(
 			return err
 		}
 		if err := fsck(device, kind); err != nil {
-			return err
+			return d.reportDamage(volume, err)
 		}
 	}
-	return mountDevice(device, kind, point, mode == accessReadOnly, desired.GetMountFlags())
+	return d.reportDamage(volume, mountDevice(device, kind, point, mode == accessReadOnly, desired.GetMountFlags()))
 }
 
 // NodeUnstageVolume undoes NodeStageVolume.
@@ -135,11 +147,7 @@ func (d *Driver) NodeUnstageVolume(
 	if image.shared() {
 		return &csi.NodeUnstageVolumeResponse{}, nil
 	}
-	device, err := d.Cluster.device(ctx, image)
-	if err == nil && device != "" {
-		err = d.Cluster.detach(ctx, mapped{image, device}, false)
-	}
-	if err != nil {
+	if err := d.detach(ctx, image); err != nil {
 		return nil, toStatus(err)
 	}
 	return &csi.NodeUnstageVolumeResponse{}, nil
@@ -249,7 +257,7 @@ func (p *publication) publish() error {
 func (d *Driver) NodeUnpublishVolume(
 	_ context.Context, r *csi.NodeUnpublishVolumeRequest,
 ) (*csi.NodeUnpublishVolumeResponse, error) {
-	_, release, err := d.acquire(r.GetVolumeId(), r.GetTargetPath())
+	image, release, err := d.acquire(r.GetVolumeId(), r.GetTargetPath())
 	if err != nil {
 		return nil, err
 	}
@@ -257,6 +265,7 @@ func (d *Driver) NodeUnpublishVolume(
 	if err := removeMountPoint(r.GetTargetPath()); err != nil {
 		return nil, toStatus(err)
 	}
+	d.Health.Clear(image.String(), health.Failed)
 	if remaining, err := mounts(); err == nil {
 		d.unguard(r.GetTargetPath(), remaining)
 	}
@@ -343,6 +352,9 @@ func (d *Driver) NodeGetVolumeStats(
 		return nil, status.Errorf(codes.NotFound, "volume %s does not exist", r.GetVolumeId())
 	}
 	device, m, err := d.findMount(ctx, image, r.GetVolumePath())
+	if err == nil || status.Code(err) == codes.NotFound {
+		d.check(ctx, mapped{image, device}, r.GetVolumePath())
+	}
 	if err != nil {
 		return nil, err
 	}

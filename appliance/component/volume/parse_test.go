@@ -33,9 +33,9 @@ func TestMountsMatchTheirDevices(t *testing.T) {
 		got = append(got, newMount(info))
 	}
 	want := []mount{
-		{unix.Mkdev(98, 0), "/mnt1", "/mnt2", "ext3", "/dev/root"},
-		{unix.Mkdev(252, 16), "/", "/var/lib/kubelet/plugins/a b/globalmount", "ext4", "/dev/rbd0"},
-		{unix.Mkdev(0, 5), "/rbd1", "/var/lib/kubelet/pods/x", "devtmpfs", "udev"},
+		{unix.Mkdev(98, 0), "/mnt1", "/mnt2", "ext3", "/dev/root", false},
+		{unix.Mkdev(252, 16), "/", "/var/lib/kubelet/plugins/a b/globalmount", "ext4", "/dev/rbd0", false},
+		{unix.Mkdev(0, 5), "/rbd1", "/var/lib/kubelet/pods/x", "devtmpfs", "udev", false},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v", got)

@@ -186,6 +186,11 @@ func (c *Cluster) remove(ctx context.Context, i image) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Hour)
 	defer cancel()
 	_, err := c.run(ctx, "rm", i.String(), "--no-progress")
+	if failed(err, syscall.ENOTEMPTY) {
+		if err = c.removeRepairSnapshots(ctx, i); err == nil {
+			_, err = c.run(ctx, "rm", i.String(), "--no-progress")
+		}
+	}
 	return err
 }
 

@@ -11,11 +11,9 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
+	"roost/appliance/component/volume/health"
 	"roost/images/sleep"
 )
-
-// serviceDir has a mount of each volume of a service group.
-const serviceDir = "/run/roost/volumes/"
 
 // ServiceVolume is the volume of a service group's instance. The instance gets a subdirectory, without lost+found.
 type ServiceVolume struct {
@@ -35,7 +33,7 @@ func (d *Driver) MountService(ctx context.Context, v ServiceVolume) error {
 	if err != nil {
 		return err
 	}
-	staging := serviceDir + i.name
+	staging := health.ServiceDir + i.name
 	options := &csi.VolumeCapability_MountVolume{MountFlags: []string{"nodev", "nosuid"}}
 	device, err := d.stage(ctx, i, accessExclusive, staging, options)
 	if err != nil {
@@ -77,21 +75,17 @@ func (d *Driver) UnmountService(ctx context.Context, v ServiceVolume) error {
 	if !ok || v.Path == "" {
 		return fmt.Errorf("cannot unmount volume %q: want POOL/IMAGE and a path", v.ID)
 	}
-	for _, point := range []string{v.Path, serviceDir + i.name} {
+	for _, point := range []string{v.Path, health.ServiceDir + i.name} {
 		if err := unmount(point); err != nil {
 			return err
 		}
 	}
-	device, err := d.Cluster.device(ctx, i)
-	if err != nil || device == "" {
-		return err
-	}
-	return d.Cluster.detach(ctx, mapped{i, device}, false)
+	return d.detach(ctx, i)
 }
 
 // isOfService reports whether m, one of all mounts, belongs to the volume of a service group.
 func (m *mount) isOfService(all []mount) bool {
 	return slices.ContainsFunc(all, func(other mount) bool {
-		return other.device == m.device && strings.HasPrefix(other.point, serviceDir)
+		return other.device == m.device && strings.HasPrefix(other.point, health.ServiceDir)
 	})
 }

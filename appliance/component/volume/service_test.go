@@ -5,13 +5,15 @@ import (
 	"context"
 	"os"
 	"testing"
+
+	"roost/appliance/component/volume/health"
 )
 
 func TestServiceVolume(t *testing.T) {
 	needDevices(t)
 	d, ctx := driver(t), context.WithoutCancel(t.Context())
 	v := ServiceVolume{ID: "kubernetes/test-0", Size: 32 * mib, Path: t.TempDir(), Owner: "0:0"}
-	t.Cleanup(func() { _, _ = d.UnmountService(ctx, v), os.Remove(serviceDir+"test-0") })
+	t.Cleanup(func() { _, _ = d.UnmountService(ctx, v), os.Remove(health.ServiceDir+"test-0") })
 	err := cmp.Or(d.MountService(ctx, v), d.MountService(ctx, v), os.WriteFile(v.Path+"/row", nil, 0o600),
 		d.UnmountService(ctx, v), d.UnmountService(ctx, v))
 	devices, _ := d.Cluster.devices(ctx)

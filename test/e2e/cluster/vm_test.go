@@ -1,15 +1,18 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"testing"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
+	"roost/images/sleep"
 	"roost/test/e2e"
 )
 
@@ -43,6 +46,11 @@ func TestVirtualHost(t *testing.T) {
 	})
 	s.Step("the cable is restored: the kernel's RBD client is fenced, and CephFS continues", s.restoreVirtual)
 	s.recordPauses()
+	s.Step("the blocklisted client raises an alarm", func(ctx context.Context) error {
+		s.AllowIdle(4 * time.Minute) // the kubelet checks a volume every two
+		return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "volume-failed") })
+	})
+	s.Step("the VM powers off in time with unflushed writes and without Ceph", s.powerOffBlocked)
 }
 
 func (s *site) joinVirtual(ctx context.Context) error {
@@ -139,4 +147,32 @@ func (s *site) restoreVirtual(ctx context.Context) error {
 	acknowledged := append(s.ledger.ofKind(podVolume), s.ledger.ofKind(movedVolume)...).acknowledged()
 	stored, err := s.inPod(ctx, "on-"+second, "/volume/records")
 	return errors.Join(err, s.compare(movedVolume, acknowledged, stored), s.awaitWriter(ctx, second))
+}
+
+func (s *site) powerOffBlocked(ctx context.Context) error {
+	const limit = (195 + 180 + 30) * time.Second // logind's wait for the kubelet, the deadline, and the emulator
+	if err := errors.Join(s.apply(ctx, "claim.yaml"), s.apply(ctx, "pinned.yaml", "HOST", virtual)); err != nil {
+		return err
+	}
+	err := s.await(ctx, func() error {
+		_, err := s.stock(ctx, "", "kubectl", "exec", "on-"+virtual, "--",
+			"/usr/bin/dd", "if=/dev/zero", "of=/volume/dirty", "bs=1M", "count=16")
+		return err
+	})
+	vm, start := s.machines[virtual], time.Now()
+	if err := errors.Join(err, s.setCables(false, virtual), vm.Shutdown(ctx)); err != nil {
+		return err
+	}
+	s.AllowIdle(limit)
+	for vm.Running() {
+		if time.Since(start) > limit || !sleep.For(ctx, time.Second) {
+			return fmt.Errorf("the VM still runs after %s", e2e.Since(start))
+		}
+	}
+	s.Figure("power button to off, with unflushed writes and without Ceph", e2e.Since(start))
+	console, err := os.ReadFile(vm.ConsoleLog())
+	if err == nil && !bytes.Contains(console, []byte("the shutdown is blocked")) {
+		err = errors.New("the shutdown ended before its deadline, so that was not tested")
+	}
+	return err
 }

@@ -47,6 +47,7 @@ func TestClaims(t *testing.T) {
 	})
 	s.restartSteps("ceph", "kubernetes")
 	s.Step("a rollback restores that directory, and keeps the volume", s.rollBackState)
+	s.repairSteps()
 }
 
 const restoredFile = "/var/lib/restored/release"

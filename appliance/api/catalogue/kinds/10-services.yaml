@@ -131,3 +131,27 @@
         - do: If its certificate is not trusted, add the issuer to certificateAuthorities.
           run: roost site config --edit
       causes: [gateway-unreachable, names-unanswered]
+
+    - id: volume-failed
+      title: Volume returns errors
+      entity: host/filesystem
+      severity: major
+      means: The kernel has stopped the file system of a mounted volume, or Ceph has blocklisted its client.
+      effect: The pods or the service group that use the volume cannot write to it.
+      remedy:
+        - do: Find the volume's claim and delete its pods, so that it is checked and mounted again.
+          run: kubectl get persistentvolumes
+        - do: Or restart the service group that has the volume.
+          run: roost service restart SERVICE
+      service: major
+
+    - id: volume-damaged
+      title: Volume needs a repair
+      entity: host/filesystem
+      severity: major
+      means: The file system of a volume has errors that cannot be corrected without a risk to files.
+      effect: The pods or the service group that use the volume cannot start.
+      remedy:
+        - do: Take a snapshot of the volume, and repair it.
+          run: roost volume repair VOLUME --wait
+      service: major

@@ -134,7 +134,12 @@ func (r *rbd) do(s *state, words []string, options map[string]string) error {
 		return nil
 	case "resize":
 		return r.resize(words[1], options["--size"])
+	case "snap":
+		return r.snap(s, words[1], words[2])
 	case "rm":
+		if len(r.snapshots(words[1])) > 0 {
+			return syscall.ENOTEMPTY
+		}
 		for _, image := range s.Devices {
 			if image == words[1] {
 				return syscall.EBUSY

@@ -80,6 +80,7 @@ func (p *Probes) all() []probe {
 	gateways := &gatewayProbe{probes: p, resolve: resolveNeighbor}
 	l := []probe{
 		{name: "filesystems", interval: 30 * time.Second, check: (&filesystemProbe{root: t}).check},
+		{name: "volumes", interval: 30 * time.Second, check: p.volumeFaults},
 		{name: "disks", interval: 30 * time.Second, check: (&diskProbe{probes: p}).check},
 		{name: "memory", interval: 15 * time.Second, check: p.memory},
 		{name: "processors", interval: time.Minute, check: (&cpuProbe{probes: p}).check}, // frozen: stored source name
