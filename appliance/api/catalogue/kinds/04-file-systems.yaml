@@ -15,6 +15,8 @@
           run: roost release prune
         - do: Delete staged releases.
           run: roost update stage --discard
+        - do: On a host with Ceph, delete its crash dumps.
+          run: roost ceph prune HOST
         - do: Find the pods and VMs that keep data on this host, and delete or move them.
           run: roost workload list --host HOST
         - do: As a last resort, reinstall the host, which erases its system disk.
