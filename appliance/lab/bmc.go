@@ -129,5 +129,6 @@ func (m *Machine) PrepareNetworkBoot() error {
 		}
 		return errors.Join(os.Truncate(m.DiskPath(), 0), os.Truncate(m.DiskPath(), m.Disk))
 	}
-	return errors.Join(m.releaseState(), os.RemoveAll(m.statePath()), os.RemoveAll(m.slotsPath()), m.create())
+	return errors.Join(m.releaseState(), os.RemoveAll(m.statePath()), os.RemoveAll(medium{dir: m.statePath()}.image()),
+		os.RemoveAll(m.slotsPath()), m.create())
 }

@@ -112,6 +112,9 @@ func (c container) create() error {
 			return fmt.Errorf("cannot create container %s: %v", c.Name, err)
 		}
 	}
+	if err := c.eachMedium(medium.mount); err != nil {
+		return fmt.Errorf("cannot create container %s: %w", c.Name, err)
+	}
 	return c.createDisks()
 }
 
@@ -146,6 +149,9 @@ func (c container) hardware() *api.Inventory {
 
 // start starts the supervisor, and returns when the container's init process has started or failed to start.
 func (c container) start(ctx context.Context) error {
+	if err := c.eachMedium(medium.mount); err != nil {
+		return fmt.Errorf("cannot power on %s: %w", c.Name, err)
+	}
 	log, err := os.OpenFile(filepath.Join(c.dir, "keeper.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("cannot power on %s: %v", c.Name, err)
@@ -200,8 +206,11 @@ func (c container) signal(s syscall.Signal) error {
 	return syscall.Kill(pid, s)
 }
 
-// cleanUp removes the cgroup and the spare loop devices, which is all that a killed supervisor can leave behind.
+// cleanUp removes what a killed supervisor can leave behind: stalls of disks, the cgroup and the spare loop devices.
 func (c container) cleanUp() error {
+	if err := c.eachMedium(medium.thaw); err != nil {
+		return err
+	}
 	root, err := hierarchy()
 	if err == nil && root != "" {
 		err = cgroupOf(c.Machine, root).remove()

@@ -50,7 +50,7 @@
 //
 // Promises: only a container's namespaces and its supervisor reference its mounts, links, block devices and processes,
 // so killing the supervisor releases them all. An empty cgroup and the spare loop devices may remain until the next
-// power-on or power-off.
+// power-on or power-off. The file systems of [Spec].DiskFaults stay mounted until the machine is removed.
 //
 // Rejected: libvirt (a daemon, XML, and a competing DHCP server); QEMU user networking (it cannot test our DHCP and
 // TFTP); a bridge on the host (one mistake would expose its DHCP to the user's network); systemd-nspawn (it needs

@@ -37,8 +37,11 @@ func (m *Machine) LimitState(size int64) error {
 	return nil
 }
 
-// releaseState undoes LimitState, if it was called.
+// releaseState unmounts the media, and undoes LimitState if it was called.
 func (m *Machine) releaseState() error {
+	if err := m.eachMedium(medium.unmount); err != nil {
+		return err
+	}
 	err := unix.Unmount(m.statePath(), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
 	if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("cannot unmount /var of %s: %v", m.Name, err)

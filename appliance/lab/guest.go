@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -56,6 +57,7 @@ func runInit(dir string, inventory io.Reader, failure io.WriteCloser) error {
 		return err
 	}
 	failure.Close()
+	time.Sleep(g.bootDelay())
 	if err := g.join(); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ const (
 )
 
 // Spec describes a machine. Zero values select defaults. Containers use Name, Kind, Disk (only as the reported size),
-// Disks and Root; VMs use everything but Root.
+// Disks, DiskFaults and Root; VMs use everything but the last two.
 type Spec struct {
 	Name     string `json:"name"`
 	Kind     Kind   `json:"kind"`            // VirtualMachine (default) or Container
@@ -49,6 +49,8 @@ type Spec struct {
 	Root Root `json:"root"` // what a container runs, from Lab.Unpack
 	// size in bytes of each data disk; those of a VM are virtio disks with the serial NAME-diskN
 	Disks []int64 `json:"disks,omitempty"`
+	// DiskFaults gives each disk of a container its own file system, for [Machine.SetDiskFault].
+	DiskFaults bool `json:"diskFaults,omitempty"`
 	// number of extra, unconfigured NICs: eth1 and up on the same network for a container, unconnected for a VM
 	ExtraNICs int `json:"cards,omitempty"`
 	// ExtraBridge is [SecondBridge] or an existing bridge, for the extra NICs instead. With the latter, all NICs of a
@@ -108,7 +110,12 @@ func (m *Machine) controlPath() string { return filepath.Join(m.dir, "control.so
 func (m *Machine) pidPath() string     { return filepath.Join(m.dir, "pid") }
 
 // DataPath returns the file of the data disk with index n in Spec.Disks.
-func (m *Machine) DataPath(n int) string { return filepath.Join(m.dir, fmt.Sprintf("disk%d.raw", n+1)) }
+func (m *Machine) DataPath(n int) string {
+	if m.Kind == Container && m.DiskFaults {
+		return filepath.Join(m.dir, fmt.Sprint("disk", n+1), "disk.raw")
+	}
+	return filepath.Join(m.dir, fmt.Sprintf("disk%d.raw", n+1))
+}
 
 // DataID returns the stable name, inside the machine, of the data disk with index n in Spec.Disks.
 func (m *Machine) DataID(n int) string {

@@ -53,7 +53,7 @@ func (m *Machine) Record(ctx context.Context, r Recording) (err error) {
 			"cache": map[string]any{"no-flush": true}}},
 		qmpCommand{"blockdev-add", map[string]any{"driver": "blklogwrites", "node-name": "logged",
 			"file": "file", "log": "log"}},
-		reopen("logged"))
+		reopen("raw", "logged"))
 }
 
 // StopRecording completes the log. If check is not nil, it is called while the machine is paused, to compare the disk
@@ -74,7 +74,7 @@ func (m *Machine) StopRecording(ctx context.Context, check func() error) (err er
 		return err
 	}
 	defer q.close()
-	err = q.all(reopen("file"), qmpCommand{"blockdev-del", map[string]any{"node-name": "logged"}},
+	err = q.all(reopen("raw", "file"), qmpCommand{"blockdev-del", map[string]any{"node-name": "logged"}},
 		qmpCommand{"blockdev-del", map[string]any{"node-name": "log"}})
 	if err == nil && check != nil {
 		err = check()
@@ -82,10 +82,10 @@ func (m *Machine) StopRecording(ctx context.Context, check func() error) (err er
 	return err
 }
 
-// reopen returns the command that changes the node below the machine's disk.
-func reopen(below string) qmpCommand {
+// reopen returns the command that changes the node below the top node of a disk.
+func reopen(disk, below string) qmpCommand {
 	return qmpCommand{"blockdev-reopen", map[string]any{"options": []any{
-		map[string]any{"driver": "raw", "node-name": "raw", "file": below, "discard": "unmap"}}}}
+		map[string]any{"driver": "raw", "node-name": disk, "file": below, "discard": "unmap"}}}}
 }
 
 // copySparse copies a disk without its holes, or shares its blocks where the file system can.

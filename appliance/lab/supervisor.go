@@ -44,6 +44,8 @@ func Helper(args []string) (status int, done bool) {
 		err = runInit(args[1], os.NewFile(3, "inventory"), os.NewFile(4, "failure"))
 	case bmcName:
 		err = serveBMC(args[1], os.NewFile(3, "listener"))
+	case delayName:
+		err = endDelay(args[1])
 	case uplinkName:
 		err = serveUplink(args[1], os.NewFile(3, "near"), os.NewFile(4, "far"))
 	case execName:
@@ -184,6 +186,9 @@ func (s *supervisor) run(ready *os.File) (again bool, err error) {
 			if err := cmd.Process.Signal(how); err != nil && !errors.Is(err, os.ErrProcessDone) {
 				return false, err
 			}
+		}
+		if err := s.eachMedium(medium.thaw); err != nil {
+			return false, err
 		}
 	}
 }

@@ -93,7 +93,12 @@ func (m vm) createDisk() error {
 	return nil
 }
 
-func (m vm) start(ctx context.Context) error { return m.launch(ctx) }
+func (m vm) start(ctx context.Context) error {
+	if m.bootDelay() > 0 {
+		return m.startDelayed(ctx)
+	}
+	return m.launch(ctx)
+}
 
 // launch starts QEMU with additional arguments.
 func (m vm) launch(ctx context.Context, more ...string) error {
@@ -166,8 +171,9 @@ func (m vm) arguments(p platform) []string {
 		a = append(a, m.diskArguments()...)
 	}
 	for n := range m.Disks {
-		a = append(a, "-blockdev", fmt.Sprintf("driver=file,filename=%s,aio=threads,discard=unmap,node-name=data%d",
+		a = append(a, "-blockdev", fmt.Sprintf("driver=file,filename=%s,aio=threads,discard=unmap,node-name=file%d",
 			m.DataPath(n), n+1),
+			"-blockdev", fmt.Sprintf("driver=raw,file=file%d,discard=unmap,node-name=data%[1]d", n+1),
 			"-device", fmt.Sprintf("virtio-blk-pci,drive=data%d,serial=%s-disk%d", n+1, m.Name, n+1))
 	}
 	for n := 1; n <= m.ExtraNICs; n++ {

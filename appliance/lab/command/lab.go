@@ -51,7 +51,7 @@ func Lab() *cobra.Command {
 	c := cli.Noun("lab",
 		"Run a virtual site on this computer, in VMs or containers on a private network",
 		up(&name), status(open), console(open), power(open), cable(open), execCommand(open), emulatorCommand(), down)
-	c.AddCommand(switchCommand(open))
+	c.AddCommand(switchCommand(open), diskCommand(open), delayCommand(open))
 	c.AddCommand(bmc(open))
 	c.AddCommand(hubCommand(&name))
 	c.PersistentFlags().StringVar(&name, "name", defaultName, "name of the lab")
@@ -221,6 +221,7 @@ func exitError(err error) error {
 type upOptions struct {
 	count          int
 	secondNetwork  bool
+	diskFaults     bool
 	arm64          bool
 	memory, disk   int64   // MiB and GiB of each machine
 	disks          []int64 // GiB of each data disk
@@ -252,6 +253,8 @@ func up(name *string) *cobra.Command {
 	c.Flags().IntVarP(&w.count, "machines", "n", 2, "number of machines")
 	c.Flags().BoolVar(&w.secondNetwork, "second-network", false,
 		"give each machine a second NIC, on another switch with the subnet "+lab.SecondSubnet)
+	c.Flags().BoolVar(&w.diskFaults, "disk-faults", false,
+		"give each disk of the new containers its own file system, for roost lab disk; needs mkfs.ext4")
 	c.Flags().BoolVar(&w.arm64, "arm64", false, "make the new VMs emulated Arm machines")
 	c.Flags().Int64Var(&w.memory, "memory", 2048, "memory of each machine in MiB")
 	c.Flags().Int64Var(&w.disk, "disk", 32, "disk of each machine in GiB (sparse)")
@@ -336,7 +339,7 @@ func (w *upOptions) createMachines(c *cobra.Command, config lab.Config, r *depot
 
 // spec returns the specification of each machine, and how it runs.
 func (w *upOptions) spec(ctx context.Context, l *lab.Lab, r *depot.Release) (spec lab.Spec, how string, err error) {
-	spec = lab.Spec{Memory: w.memory << 20, Disk: w.disk << 30}
+	spec = lab.Spec{Memory: w.memory << 20, Disk: w.disk << 30, DiskFaults: w.diskFaults}
 	if w.secondNetwork {
 		spec.ExtraNICs, spec.ExtraBridge = 1, lab.SecondBridge
 	}
