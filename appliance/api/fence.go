@@ -36,12 +36,13 @@ type Fence struct {
 	Since  time.Time `json:"since"`                                     // time of the last change of state
 	Proof  Proof     `json:"proof,omitempty" enum:"power,lease,person"` // evidence; absent until it is proven
 	Reason string    `json:"reason"`                                    // one sentence on the cause or the blocker
-	By     string    `json:"by,omitempty"`                              // operator who gave the proof
+	By     string    `json:"by,omitempty"`                              // operator who gave the proof, or forced it
 	// The host's own IP addresses in that boot, without virtual IPs. Ceph blocklists them.
 	Addresses []string `json:"addresses,omitempty"`
 
 	PowerOff bool `json:"powerOff,omitempty"` // the site may have powered the host off, and has yet to power it on
 	Revoked  bool `json:"revoked,omitempty"`  // the voters refuse to renew the lease of that boot
+	Forced   bool `json:"forced,omitempty"`   // an operator has ordered the fence
 }
 
 // IsProven reports whether the boot can do no more work. A nil fence is not proven.
@@ -52,9 +53,11 @@ func (f *Fence) IsCleared() bool {
 	return f != nil && (f.State == FenceCleared || f.State == FenceReturning)
 }
 
-// FenceRequest is an operator's proof.
+// FenceRequest is an operator's proof, or an order to obtain one. Exactly one field must be true.
 type FenceRequest struct {
-	IsOff bool `json:"isOff"` // the operator confirms that the host is powered off; must be true
+	IsOff bool `json:"isOff"` // the operator confirms that the host is powered off
+	// Revoke the host's lease and cycle its power, even if it sends heartbeats.
+	Force bool `json:"force,omitempty"`
 }
 
 // HostFencing describes a host's heartbeats, and how the site would fence it.
@@ -87,6 +90,8 @@ func (f HostFencing) Reason() string {
 		return f.Fence.Reason
 	case f.Guard == nil:
 		return "it sends no heartbeats"
+	case f.Guard.Failed != "":
+		return f.Guard.Failed.Failure()
 	case f.Guard.Unarmed == "" && !f.Guard.Guarded:
 		return "it has no workload that needs a fence"
 	}

@@ -12,6 +12,10 @@ type Guard struct {
 	// Most voters receive no heartbeat of the host on any network, and it sends no request.
 	Silent bool   `json:"silent,omitempty"`
 	Paths  []Path `json:"paths,omitempty"` // networks that carry its heartbeats
+	// It has been silent for ten minutes while most hosts were not, so it no longer indicates a network failure.
+	Down bool `json:"down,omitempty"`
+	// Part of the host that has failed, although it is not silent.
+	Failed HostPart `json:"failed,omitempty" enum:"daemon,disk,storage"`
 
 	Guarded  bool   `json:"guarded,omitempty"`  // it has workloads that another host would take over after a fence
 	Expected bool   `json:"expected,omitempty"` // a restart or a network trial is about to interrupt its heartbeats
@@ -21,10 +25,35 @@ type Guard struct {
 	Frozen time.Time   `json:"frozen,omitzero"`  // time of a freeze in the last ten minutes, as the site saw it
 	Reset  bool        `json:"reset,omitempty"`  // the site has tried to reset this boot through the BMC
 	Fenced []time.Time `json:"fenced,omitempty"` // times of its fences in the 24 hours up to the last one
+	// Part whose failure caused its last fence.
+	FencedFor HostPart `json:"fencedFor,omitempty" enum:"daemon,disk,storage"`
 	// Number of times that this boot has frozen its guarded workloads.
 	Freezes int `json:"freezes,omitempty"`
 	// Time until which a host that returned from a fence gets no new workloads.
 	Probation time.Time `json:"probation,omitzero"`
+}
+
+// HostPart is a part of a host that can fail while its heartbeats continue.
+type HostPart string
+
+// The parts of a host that the site monitors.
+const (
+	PartDaemon  HostPart = "daemon"
+	PartDisk    HostPart = "disk"
+	PartStorage HostPart = "storage"
+)
+
+// Failure describes the failure of the part.
+func (p HostPart) Failure() string {
+	switch p {
+	case PartDaemon:
+		return "its daemon does not respond"
+	case PartDisk:
+		return "its system disk completes no writes"
+	case PartStorage:
+		return "it cannot reach Ceph"
+	}
+	return string(p)
 }
 
 // IsArmed reports whether the expiry of the host's lease would be a proof.
@@ -55,6 +84,10 @@ type GuardOrders struct {
 	Expected bool         `json:"expected,omitempty"` // see [Guard]
 	Fenced   bool         `json:"fenced,omitempty"`
 	Voter    *VoterOrders `json:"voter,omitempty"`
+
+	ProbeDisk bool `json:"probeDisk,omitempty"`
+	// Monitors has the endpoints of Ceph's monitors that the host probes, by host ID. It omits the host's own.
+	Monitors map[string]string `json:"monitors,omitempty"`
 }
 
 // GuardPeer is a voter to which a host sends heartbeats.
@@ -70,6 +103,7 @@ type GuardPeer struct {
 type VoterOrders struct {
 	Hosts       []string              `json:"hosts"`
 	Revocations map[string]Revocation `json:"revocations,omitempty"` // by host ID
+	BootTime    time.Duration         `json:"bootTime,omitempty"`    // see [VoterStatus].Booting
 }
 
 // Revocation ends the lease of one boot.
@@ -91,6 +125,9 @@ type GuardStatus struct {
 	Trial     bool         `json:"trial,omitempty"`    // a network trial is in progress, or waits to begin
 	Secret    []byte       `json:"secret,omitempty"`   // of a voter; the keys of its hosts derive from it
 	Voter     *VoterStatus `json:"voter,omitempty"`
+
+	DiskFailed bool            `json:"diskFailed,omitempty"` // a write to the system disk has failed, or hangs
+	Monitors   map[string]bool `json:"monitors,omitempty"`   // whether each probed monitor's host is reachable
 }
 
 // VoterStatus is what a voter has observed. It receives the heartbeats of all hosts that it does not list.
@@ -99,4 +136,6 @@ type VoterStatus struct {
 	// Awaited lists the silent hosts that still have time to return after the voter's own restart or outage.
 	Awaited []string `json:"awaited,omitempty"`
 	Expired []string `json:"expired,omitempty"` // IDs of the fences whose revocations have taken effect
+	// Booting lists the hosts that have sent nothing since the voter started, until their boot time has passed.
+	Booting []string `json:"booting,omitempty"`
 }

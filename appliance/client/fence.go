@@ -16,3 +16,8 @@ func (c *Client) Fencing(ctx context.Context, host string) (*api.HostFencing, er
 func (c *Client) Fence(ctx context.Context, host string) (*api.HostFencing, error) {
 	return callHost[api.HostFencing](ctx, c, http.MethodPost, host, "/fence", api.FenceRequest{IsOff: true})
 }
+
+// ForceFence orders the fence of a host, even one that sends heartbeats. It does not wait for the proof.
+func (c *Client) ForceFence(ctx context.Context, host string) (*api.HostFencing, error) {
+	return callHost[api.HostFencing](ctx, c, http.MethodPost, host, "/fence", api.FenceRequest{Force: true})
+}

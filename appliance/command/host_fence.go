@@ -15,11 +15,13 @@ import (
 func hostFenceCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "fence HOST",
-		Short: "Show how a host would be fenced, or confirm that it is off",
+		Short: "Show how a host would be fenced, fence it, or confirm that it is off",
 		Long: "Show a host's heartbeat paths, its fence, and the proofs that its failure would get.\n\nWith --is-off, " +
 			"confirm that a silent host is powered off, so that its guarded workloads start elsewhere: VMs, " +
 			"pods with a Ceph volume, and exclusive services. If it is " +
-			"still running, they may run twice.",
+			"still running, they may run twice.\n\nWith --force, fence a broken host now, even if it sends " +
+			"heartbeats. The site revokes its lease and cycles its power, without a shutdown. The workloads move " +
+			"only after a proof; without one, the order expires after five minutes.",
 		Example:           "  roost host fence worker-0\n  roost host fence worker-0 --is-off",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
@@ -27,7 +29,8 @@ func hostFenceCommand() *cobra.Command {
 	format := cli.OutputFlag(c)
 	isOff := c.Flags().Bool("is-off", false, "confirm that the host is powered off")
 	test := c.Flags().Bool("test", false, "drain the host, and check that its BMC really powers it off and on")
-	c.MarkFlagsMutuallyExclusive("is-off", "test")
+	force := c.Flags().Bool("force", false, "revoke the host's lease and cycle its power, even if it is running")
+	c.MarkFlagsMutuallyExclusive("is-off", "test", "force")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
 		if err != nil {
@@ -42,6 +45,8 @@ func hostFenceCommand() *cobra.Command {
 		request := site.Fencing
 		if *isOff {
 			request = site.Fence
+		} else if *force {
+			request = site.ForceFence
 		}
 		fencing, err := request(c.Context(), args[0])
 		if err != nil {

@@ -40,6 +40,7 @@ func actions() []action {
 		repairAction(),
 		undoAction(),
 		fenceAction(),
+		forceFenceAction(),
 		siteShutdownAction(),
 		fullRatioAction(),
 		cephUpgradeAction(),

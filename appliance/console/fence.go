@@ -24,3 +24,22 @@ func fenceAction() action {
 		},
 	}
 }
+
+func forceFenceAction() action {
+	return action{
+		path: "/hosts/{host}/fence/force", title: "Fence {host}", verb: "roost host fence {host} --force",
+		back: "/hosts/{host}", call: "/v1/hosts/{host}/fence", typed: true,
+		body: func(*page) any { return api.FenceRequest{Force: true} },
+		effect: func(p *page) (*effect, error) {
+			h, err := p.Host()
+			if err != nil {
+				return nil, err
+			}
+			return &effect{
+				Stops:   []string{"all workloads of " + h.Name + ", without a shutdown"},
+				Effects: []string{"its guarded workloads start on other hosts once it is proven to have stopped them"},
+				Undo:    "It restarts and rejoins automatically, and its workloads stay where they are.",
+			}, nil
+		},
+	}
+}

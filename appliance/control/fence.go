@@ -14,7 +14,7 @@ func (c *Control) addFencing() {
 	c.fences = fence.New(fence.Config{
 		Store: c.store, Host: c.config.hostID(), URL: c.config.Registry, Power: c.bmcs, BMCs: c.bmcs,
 		Services: guarded, Applied: service.FenceApplied, Undone: service.FenceUndone, Lock: c.host.Lock,
-		Unlinked: linux.Unlinked, Log: c.config.Log,
+		Handover: c.handover, Unlinked: linux.Unlinked, Log: c.config.Log,
 	})
 	if c.config.ownsDepot {
 		c.topics[api.GuardTopic] = c.fences.Polls

@@ -112,8 +112,10 @@ operations:
     description: Returns the host's heartbeat paths, its lease, its fence, and the proofs that its failure would get.
   fenceHost:
     tag: Hosts
-    summary: Confirm that a host is off
-    description: Fences a silent host, so that its exclusive workloads start elsewhere. Refused while it sends heartbeats.
+    summary: Fence a host
+    description: >-
+      Lets the host's guarded workloads start elsewhere. isOff confirms that a silent host is off, and is refused while
+      it sends heartbeats. force revokes its lease and cycles its power, and returns before the proof.
   listLinksOfHost:
     tag: Hosts
     summary: List the network links of a host

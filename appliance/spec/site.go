@@ -66,7 +66,7 @@ func (s *SiteConfig) Validate() error {
 	}
 	_, rate := s.UpdateRate()
 	return errors.Join(s.Host().Validate(), s.Backup.validate(), validateSiteAddresses(s.Addresses),
-		s.validateServices(), rate)
+		s.validateServices(), s.Fencing.validate(), rate)
 }
 
 // Public returns the configuration without its passwords.

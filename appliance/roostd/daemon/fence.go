@@ -5,8 +5,10 @@ import (
 	"crypto/hkdf"
 	"crypto/sha256"
 	"log/slog"
+	"path/filepath"
 	"runtime"
 
+	"roost/appliance/linux"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/guard"
@@ -22,7 +24,7 @@ func (d *daemon) fencing(id *trust.Identity, site host.Poller, voterLost func())
 	secret, err := hkdf.Key(sha256.New, key, nil, "roost heartbeats", sha256.Size) // frozen: hosts keep derived keys
 	return fence.NewAgent(fence.AgentConfig{
 		Root: d.root, Host: id.Assignment.Host, BootID: d.bootID, Secret: secret, Site: site, State: d.state,
-		Machine: d.machine, VoterLost: voterLost, Log: d.log,
+		ProbeFile: filepath.Join(d.root, linux.StateDir, "disk-probe"), Machine: d.machine, VoterLost: voterLost, Log: d.log,
 	}), err
 }
 

@@ -27,7 +27,7 @@
       means: The host restarted for an installation, an update or a rollback, and has not reported since.
       effect: Workloads and services that run only on this host are down.
       remedy:
-        - do: Check the host's console for errors, then power-cycle it once.
+        - do: Check the host's console for errors, then power-cycle it once unless it is updating its firmware.
         - do: When the host is back, find out what delayed it.
           run: roost host health HOST
       service: major

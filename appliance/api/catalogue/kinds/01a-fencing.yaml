@@ -13,13 +13,28 @@
           run: roost host links HOST
         - do: Allow UDP port 7445 between the hosts and the voters.
 
+    - id: host-impaired
+      title: Host has failed in part
+      entity: host
+      severity: major
+      quiet: 5s
+      independent: true
+      means: The host sends heartbeats, but has lost its daemon, its system disk or its link to Ceph.
+      effect: Its workloads may hang. The site fences it after two minutes, unless the alarm gives a reason not to.
+      remedy:
+        - do: If it cannot reach Ceph, check its link to the storage network.
+          run: roost host links HOST
+        - do: Fence the host now, which restarts it and moves its guarded workloads.
+          run: roost host fence HOST --force
+      service: major
+
     - id: host-fenced
       title: Host is fenced
       entity: host
       severity: major
       quiet: 5s
       independent: true
-      means: The host was silent, and the site has proven that it can do no more work.
+      means: The host has failed, and the site has proven that it can do no more work.
       effect: Its exclusive services and its pods start on other hosts.
       ends: the host has restarted and rejoined
       remedy:
@@ -42,11 +57,13 @@
       entity: host
       severity: critical
       independent: true
-      means: A host with guarded workloads is silent, and the site cannot prove that it has stopped them.
+      means: A host with guarded workloads has failed, and the site cannot prove that it has stopped them.
       effect: Its exclusive services cannot start on another host.
       remedy:
         - do: Make sure that the host is powered off, and then confirm it.
           run: roost host fence HOST --is-off
+        - do: If it has a BMC or a lease, you can order the fence instead.
+          run: roost host fence HOST --force
         - do: If many hosts are silent, repair the network instead.
       service: critical
 

@@ -34,6 +34,7 @@ type AgentConfig struct {
 	Secret       []byte // the same in each boot
 	Site         poll.Site
 	State        *durable.Dir
+	ProbeFile    string // on the system disk
 	Machine      Machine
 	VoterLost    func() // called when a voter, which may be the active controller, stops answering
 	Log          *slog.Logger
@@ -55,6 +56,7 @@ type Agent struct {
 	orders api.GuardOrders
 	status api.GuardStatus
 	trial  trial
+	probes probes
 }
 
 // voterFile stores a voter's orders, so that it answers heartbeats and enforces revocations after a restart.
@@ -72,6 +74,7 @@ func (a *Agent) current() api.GuardStatus {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	status := a.status
+	status.DiskFailed, status.Monitors = a.probes.hasDiskFailed(), a.probes.monitors
 	if status.Trial = a.trial.isActive(); a.orders.Voter != nil {
 		status.Secret = a.config.Secret
 	}
@@ -124,6 +127,8 @@ func (a *Agent) Run(ctx context.Context) error {
 			}
 		}
 	})
+	tasks.Go(func() { a.probeDisk(ctx, writeBlock) })
+	tasks.Go(func() { a.probeMonitors(ctx) })
 	startPolling := sync.OnceFunc(func() { tasks.Go(func() { a.loop.Run(ctx) }) })
 	restart := sync.OnceFunc(func() { tasks.Go(func() { a.restart(ctx) }) })
 	for ctx.Err() == nil {

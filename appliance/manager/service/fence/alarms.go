@@ -22,12 +22,24 @@ func conditions(h *host, g *api.Guard, f *api.Fence) (list []api.Condition) {
 	switch {
 	case f == nil || h.forgotten:
 	case f.State == api.FenceHeld:
-		add("fencing-held", "", show+" --is-off", " is silent, and its workloads cannot move: %s", f.Reason)
+		add("fencing-held", "", show+" --is-off", " has failed, and its workloads cannot move: %s", f.Reason)
 	case f.IsProven():
 		add("host-fenced", "", show, " was fenced in boot %.8s: %s", f.BootID, f.Reason)
 	}
 	if g == nil || g.Silent {
 		return list
+	}
+	if g.Failed != "" && !h.isFenced() && (!g.Expected || g.Failed != api.PartDaemon) {
+		text, next := g.Failed.Failure(), show+" --force"
+		if h.partial.blocker != "" {
+			text += "; the site does not fence it, because " + h.partial.blocker
+		}
+		if g.Failed == api.PartStorage {
+			next = "roost host links " + h.Name
+		} else if !h.bmc && !g.IsArmed() {
+			next = "roost host health " + h.Name
+		}
+		add("host-impaired", "", next, " has failed in part: %s", text)
 	}
 	for _, p := range g.Paths {
 		if !p.Up && !g.Expected {

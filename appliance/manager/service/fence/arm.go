@@ -22,12 +22,18 @@ func (s *site) nextGuard(h *host) *api.Guard {
 	if h.guard != nil && h.guard.BootID == h.BootID {
 		g = *h.guard
 	} else if h.guard != nil {
-		g.Fenced, g.Probation = h.guard.Fenced, h.guard.Probation
+		g.Fenced, g.FencedFor, g.Probation = h.guard.Fenced, h.guard.FencedFor, h.guard.Probation
 	}
 	if s.date.Sub(g.Frozen).Abs() > frozenNotice {
 		g.Frozen = time.Time{}
 	}
 	g.Silent, g.Guarded = !h.silent.IsZero(), g.Guarded || h.services
+	g.Down = g.Silent && (g.Down || s.silence(h) >= downAfter)
+	if s.isImpaired(h) {
+		g.Failed = h.partial.part
+	} else if h.partial.part == "" && h.fence == nil && (g.Silent || s.isFresh(h)) {
+		g.Failed = ""
+	}
 	if h.Reinstalling(s.date) { // its successor gets its addresses
 		g.Guarded = false
 	}

@@ -1,5 +1,5 @@
 // Package fence proves that one boot of a host can do no more work, so that other hosts may take over its exclusive
-// workloads. [Manager] detects silent hosts, arms and fences them, and brings them back. [Agent] connects a host's
+// workloads. [Manager] detects failed hosts, arms and fences them, and brings them back. [Agent] connects a host's
 // guard to it.
 //
 // A proof is a power-off that was read back, an expired lease, or an operator's confirmation. A restart needs no
@@ -7,7 +7,9 @@
 //
 // Promises: the record is committed before any revocation or power action; a host is disarmed only after it has shown
 // that it is alive, and the commit precedes the order; nothing is fenced automatically while half of the hosts are
-// silent; a host whose workloads cannot move is left alone.
+// silent; a host whose workloads cannot move is left alone. A host that still sends heartbeats needs the same proofs,
+// and is fenced automatically only if no other has failed in part, it is not the active controller, and a quorum
+// remains without it.
 //
 // Rejected: treating an unreachable BMC as a proof, because it may share the host's switch; relying on the BMC alone,
 // because it fails with the host's power supply.

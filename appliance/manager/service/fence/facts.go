@@ -15,13 +15,15 @@ import (
 
 // site is the input of one round of decisions.
 type site struct {
-	now    time.Time // monotonic
-	date   time.Time // for records
-	hosts  map[string]*host
-	ids    []string // of the hosts, sorted
-	voters []string // host IDs, sorted
-	config *spec.Fencing
-	newID  func() string
+	now      time.Time // monotonic
+	date     time.Time // for records
+	hosts    map[string]*host
+	ids      []string      // of the hosts, sorted
+	voters   []string      // host IDs, sorted
+	active   string        // host ID of this controller
+	monitors api.Instances // of Ceph
+	config   *spec.Fencing
+	newID    func() string
 
 	// The only controller has lost its link. With one other host, nothing else indicates a switch failure.
 	unlinked bool
@@ -41,12 +43,19 @@ type host struct {
 	peer      netip.Addr                     // a voter's address in the store's cluster
 
 	services   bool // an exclusive service could move to another host
+	volumes    bool // one of those services, or a VM, has its data in Ceph
 	podsMove   bool // another host could run its pods
 	bmc        bool // it has a usable BMC, and the site may use it
 	poweredOff bool // by an operator
 	applied    bool // the consequences of its fence are in effect
 	undone     bool
 }
+
+// isFenced reports whether the host's current boot has a proven fence.
+func (h *host) isFenced() bool { return h.fence.IsProven() && h.fence.BootID == h.BootID }
+
+// needsCeph reports whether a guarded workload of the host blocks without Ceph.
+func (h *host) needsCeph() bool { return h.volumes || h.last.Status.Pods && h.podsMove }
 
 // isFresh reports whether the host's status is current.
 func (s *site) isFresh(h *host) bool {
@@ -90,13 +99,20 @@ func (m *Manager) read(tx *store.Tx) *site {
 		s.voters = append(s.voters, v.Host)
 		add(v.Host).peer, _ = netip.ParseAddr(v.Address())
 	}
-	s.ids, s.config = slices.Sorted(maps.Keys(s.hosts)), settings(tx)
+	s.ids, s.config, s.active = slices.Sorted(maps.Keys(s.hosts)), settings(tx), m.config.Host
+	if last := store.SiteRevisions().Last(tx); last != nil && last.Config.Ceph != nil {
+		s.monitors = store.Placement(tx).Monitors.Members()
+	}
 	statuses, services := m.Polls.Statuses(), m.config.Services(tx)
 	for id, h := range s.hosts {
 		if last := statuses[id]; last.BootID == h.BootID && !h.forgotten {
 			h.last = last
 		}
 		h.services, h.podsMove = len(services[id]) > 0, nodes > 1 || nodes == 1 && !isNode(h.Host)
+		h.volumes = slices.ContainsFunc(services[id], func(name string) bool {
+			group := store.ServiceGroups().Peek(tx, name) // VMs have none
+			return group == nil || group.Spec.Volume != ""
+		})
 		h.bmc = s.config.ByPower() && m.config.BMCs.Usable(tx, id)
 		h.poweredOff = h.Restart != nil && h.Restart.Off || m.config.BMCs.PoweredOffByOperator(tx, id)
 		h.cachePrefixes(store.Configs().Peek(tx, id))

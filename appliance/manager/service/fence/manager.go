@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -28,6 +29,7 @@ type Config struct {
 	// Applied reports whether Ceph has blocklisted a fenced host, and Undone whether all consequences have ended.
 	Applied, Undone func(*store.Tx, *api.Fence) bool
 	Lock            func(context.Context, store.Actor, string, *api.AdminRequest) (*api.AdminResult, error)
+	Handover        func(context.Context, store.Actor, *api.Handover) (*api.Handover, error)
 	Log             *slog.Logger
 }
 
@@ -37,8 +39,9 @@ type Manager struct {
 	config  Config
 	actions sync.WaitGroup
 
-	mu      sync.Mutex // guards tracker, and serializes the writes of records
-	tracker tracker
+	mu         sync.Mutex // guards the fields below, and serializes the writes of records
+	tracker    tracker
+	handedOver time.Time // of the last attempt
 }
 
 // Times between rounds.
@@ -108,6 +111,7 @@ func (m *Manager) ensure(ctx context.Context) (busy bool, err error) {
 		return false, err
 	}
 	m.switchPower(ctx, s)
+	m.handOver(ctx, s)
 	for _, h := range s.hosts {
 		if h.guard != nil {
 			err = errors.Join(err, m.Polls.Publish(h.ID, s.orders(h)))
@@ -116,6 +120,25 @@ func (m *Manager) ensure(ctx context.Context) (busy bool, err error) {
 		busy = busy || recent(h.missed) || recent(h.changing) || h.fence != nil && h.fence.State == api.FenceProven
 	}
 	return busy, err
+}
+
+// handOver makes a healthy controller the active one if this one has failed in part.
+func (m *Manager) handOver(ctx context.Context, s *site) {
+	successors := s.successors()
+	if len(successors) == 0 || s.now.Sub(m.handedOver) < impairedAfter {
+		return
+	}
+	m.handedOver = s.now
+	m.actions.Go(func() {
+		var err error
+		for _, id := range successors { // a witness is refused
+			_, err = m.config.Handover(ctx, store.Actor{Name: actor}, &api.Handover{Host: id})
+			if err == nil || ctx.Err() != nil {
+				return
+			}
+		}
+		m.config.Log.Warn("cannot hand over to a healthy controller", "error", err)
+	})
 }
 
 // change is the next state of a host's records.
@@ -144,7 +167,7 @@ func (m *Manager) commit(ctx context.Context, s *site) error {
 	}
 	for id, next := range changes {
 		h := s.hosts[id]
-		m.recoverHost(ctx, h, next)
+		m.recoverHost(ctx, h, next, s.date)
 		h.guard, h.fence, h.alarms = next.guard, next.fence, next.alarms
 	}
 	return nil
@@ -179,7 +202,11 @@ func (m *Manager) write(tx *store.Tx, h *host, next change) error {
 	case next.fence == nil && h.fence.IsProven():
 		audit("end fence of host", "name "+h.fence.Name)
 	case next.fence != nil && next.fence.PowerOff && (h.fence == nil || !h.fence.PowerOff):
-		audit("power off silent host", name)
+		if next.guard != nil && !next.guard.Silent {
+			audit("power off failed host", name, next.fence.Reason)
+		} else {
+			audit("power off silent host", name)
+		}
 	case next.resets(h):
 		audit("reset silent host", name)
 	}
@@ -190,8 +217,20 @@ func (c change) resets(h *host) bool {
 	return c.guard != nil && c.guard.Reset && h.guard != nil && !h.guard.Reset
 }
 
+// locks reports whether a host is fenced too often, or has returned from a fence with the failure that caused it.
+// Kubernetes and OpenStack would give it workloads again.
+func (c change) locks(h *host, now time.Time) bool {
+	g := c.guard
+	if g == nil || h.guard == nil {
+		return false
+	}
+	returned := c.fence.IsCleared() || now.Sub(g.Probation) < probation
+	return len(g.Fenced) >= maxFences && !slices.EqualFunc(g.Fenced, h.guard.Fenced, time.Time.Equal) ||
+		returned && h.guard.Failed == "" && g.Failed != "" && g.Failed == g.FencedFor
+}
+
 // recoverHost resets an idle host that remains silent, and locks one that keeps failing. It tries each once.
-func (m *Manager) recoverHost(ctx context.Context, h *host, next change) {
+func (m *Manager) recoverHost(ctx context.Context, h *host, next change, now time.Time) {
 	try := func(act func() error) {
 		m.actions.Go(func() {
 			if err := act(); err != nil {
@@ -202,7 +241,7 @@ func (m *Manager) recoverHost(ctx context.Context, h *host, next change) {
 	if next.resets(h) {
 		try(func() error { return m.config.Power.Reset(ctx, h.ID) })
 	}
-	if next.fence.IsCleared() && !h.fence.IsCleared() && next.guard != nil && len(next.guard.Fenced) >= maxFences {
+	if next.locks(h, now) {
 		try(func() error {
 			_, err := m.config.Lock(ctx, store.Actor{Name: actor}, h.ID, &api.AdminRequest{Force: true})
 			return err

@@ -59,7 +59,7 @@ func TestManager(t *testing.T) {
 		}
 	}
 	confirm := func(host string) error {
-		_, err := m.Confirm(ctx, store.Actor{Name: "operator/ann"}, host, &api.FenceRequest{IsOff: true})
+		_, err := m.Fence(ctx, store.Actor{Name: "operator/ann"}, host, &api.FenceRequest{IsOff: true})
 		return err
 	}
 	put("a", "1", false)

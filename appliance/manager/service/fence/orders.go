@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -16,6 +17,7 @@ func (s *site) orders(h *host) api.GuardOrders {
 		out.Lease = &api.Lease{ID: lease.ID, Voters: lease.Voters}
 	}
 	out.Fenced = h.fence.IsProven() && h.fence.BootID == out.BootID
+	out.ProbeDisk, out.Monitors = h.guard.Guarded || h.guard.Failed != "", s.monitorsFor(h)
 	for _, id := range s.voters {
 		voter, peer := s.hosts[id], api.GuardPeer{Host: id}
 		if secret := voter.last.Status.Secret; len(secret) > 0 {
@@ -27,6 +29,20 @@ func (s *site) orders(h *host) api.GuardOrders {
 			peer.Addresses = paths(h, voter)
 		}
 		out.Peers = append(out.Peers, peer)
+	}
+	return out
+}
+
+// monitorsFor returns the monitors that a host probes. One that has never used Ceph may have no storage network.
+func (s *site) monitorsFor(h *host) map[string]string {
+	if !h.needsCeph() && !s.monitors.Has(h.ID) && h.Component(api.Ceph) == nil && h.guard.FencedFor != api.PartStorage {
+		return nil
+	}
+	out := map[string]string{}
+	for _, m := range s.monitors {
+		if m.Host != h.ID {
+			out[m.Host] = net.JoinHostPort(m.Address, "3300")
+		}
 	}
 	return out
 }
@@ -51,7 +67,7 @@ func paths(h, voter *host) map[netip.Addr]string {
 
 // voterOrders omits forgotten hosts, so that their leases remain revoked without a record.
 func (s *site) voterOrders() *api.VoterOrders {
-	out := &api.VoterOrders{Revocations: map[string]api.Revocation{}}
+	out := &api.VoterOrders{Revocations: map[string]api.Revocation{}, BootTime: s.config.BootLimit()}
 	for _, id := range s.ids {
 		h := s.hosts[id]
 		if h.guard != nil {

@@ -45,6 +45,19 @@ func (p powerState) of(f *api.Fence) powerState {
 	return p
 }
 
+// mayPowerOff reports whether the present facts justify a power-off. Each attempt depends on it.
+func (s *site) mayPowerOff(h *host, g *api.Guard, f *api.Fence) bool {
+	switch {
+	case !h.bmc || g == nil:
+		return false
+	case f.Forced && s.whyNeeded(h) == "":
+		return true
+	case !g.Silent:
+		return s.isPartialDue(h)
+	}
+	return !h.missed.IsZero() && s.unexcused(h, g) >= s.config.SilenceLimit() && !s.mayBeBooting(h)
+}
+
 // nextPowerAction returns the host to power off or on now, or nil. Power-offs go one at a time.
 func (s *site) nextPowerAction() (h *host, on bool) {
 	var off *host
@@ -60,7 +73,7 @@ func (s *site) nextPowerAction() (h *host, on bool) {
 		case p.on || p.failure != "" && s.now.Sub(p.ended) < powerRetry:
 		case h.fence.IsCleared(), h.fence.IsProven() && s.date.Sub(h.fence.Since).Abs() >= blocklistWait:
 			return h, true
-		case !p.off && !h.fence.IsProven() && h.bmc && !h.missed.IsZero() && s.silence(h) >= powerAfter:
+		case !p.off && !h.fence.IsProven() && s.mayPowerOff(h, h.guard, h.fence):
 			off = h
 		}
 	}

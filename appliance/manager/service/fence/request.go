@@ -65,12 +65,12 @@ func (m *Manager) Show(ctx context.Context, ref string) (out *api.HostFencing, e
 	return out, err
 }
 
-// Confirm records an operator's proof that a host is off.
-func (m *Manager) Confirm(
+// Fence records an operator's proof that a host is off, or an order to obtain a proof.
+func (m *Manager) Fence(
 	ctx context.Context, by store.Actor, ref string, want *api.FenceRequest,
 ) (out *api.HostFencing, err error) {
-	if !want.IsOff {
-		return nil, api.Invalid.Errorf("cannot fence host %s: make sure that it is powered off, and set isOff", ref)
+	if want.IsOff == want.Force {
+		return nil, api.Invalid.Errorf("cannot fence host %s: set either isOff, if it is powered off, or force", ref)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -84,11 +84,15 @@ func (m *Manager) Confirm(
 		if h == nil {
 			h = &host{Host: found, memory: &memory{}}
 		}
-		if err := s.checkSilent(h); err != nil {
+		check, next, action := s.checkSilent, s.confirmed, "fence host"
+		if want.Force {
+			check, next, action = s.checkForce, s.forced, "force fence of host"
+		}
+		if err := check(h); err != nil {
 			return err
 		}
-		store.Fences().Put(tx, s.confirmed(h, by.Name))
-		tx.Audit(by, "fence host", "host/"+h.ID, "name "+found.Name)
+		store.Fences().Put(tx, next(h, by.Name))
+		tx.Audit(by, action, "host/"+h.ID, "name "+found.Name)
 		out = new(m.describe(tx, found, s.config.ByPower()))
 		return nil
 	})
@@ -108,7 +112,8 @@ func (s *site) checkSilent(h *host) error {
 	case h.guard != nil && receive > 0, h.Availability != api.Offline && (h.guard == nil || !h.guard.Silent):
 		return &api.Problem{
 			Kind: api.Conflict, Detail: "cannot fence host " + h.Name + ": it still sends heartbeats",
-			Hint: "check that you powered off the right machine; to move its workloads, run roost host lock " + h.Name,
+			Hint: "check that you powered off the right machine; to fence it while it runs, use roost host fence " +
+				h.Name + " --force",
 		}
 	case h.fence != nil && h.fence.BootID != h.BootID:
 		return api.Busy.Errorf("cannot fence host %s: the fence of its previous boot is ending; retry", h.Name)
@@ -118,13 +123,48 @@ func (s *site) checkSilent(h *host) error {
 
 // confirmed returns a host's fence with an operator's proof. The site does not power such a host on.
 func (s *site) confirmed(h *host, by string) *api.Fence {
-	f := &api.Fence{Host: h.ID, Name: h.Name, BootID: h.BootID, ID: s.newID(), Addresses: h.addresses()}
-	if h.fence != nil {
-		*f = *h.fence
-	}
+	f := s.fenceOf(h)
 	prove(f, api.ProofPerson, strings.TrimPrefix(by, "operator/")+" confirmed that it is off")
 	if f.By, f.Since, f.PowerOff = by, s.date, false; h.fence.IsProven() {
 		f.State = h.fence.State
 	}
+	return f
+}
+
+// fenceOf returns a copy of a host's fence, or a new one.
+func (s *site) fenceOf(h *host) *api.Fence {
+	if h.fence != nil {
+		return new(*h.fence)
+	}
+	return &api.Fence{Host: h.ID, Name: h.Name, BootID: h.BootID, ID: s.newID(), Addresses: h.addresses()}
+}
+
+// checkForce refuses an operator's order that the site could not complete.
+func (s *site) checkForce(h *host) error {
+	refuse := func(why, hint string) error {
+		return &api.Problem{Kind: api.Conflict, Detail: "cannot fence host " + h.Name + ": " + why, Hint: hint}
+	}
+	manual := "run roost host restart " + h.Name + ", or power it off and run roost host fence " + h.Name + " --is-off"
+	switch {
+	case h.fence.IsProven():
+		return refuse("it is fenced already", "roost host fence "+h.Name+" shows the progress")
+	case h.guard == nil || h.guard.BootID != h.BootID:
+		return refuse("it has sent no heartbeats in this boot", manual)
+	case s.whyNoProof(h) != "":
+		return refuse(s.whyNoProof(h), manual)
+	case h.ID == s.active:
+		return refuse(s.whyNeeded(h), "run roost site handover first")
+	case s.whyNeeded(h) != "":
+		return refuse(s.whyNeeded(h), "bring the other voters back first; roost site status shows them")
+	}
+	return nil
+}
+
+const forcedReason = "an operator ordered its fence"
+
+// forced returns a host's fence with an operator's order.
+func (s *site) forced(h *host, by string) *api.Fence {
+	f := s.fenceOf(h)
+	f.State, f.Reason, f.Forced, f.By, f.Since = api.FenceProving, forcedReason, true, by, s.date
 	return f
 }

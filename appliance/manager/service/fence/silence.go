@@ -14,7 +14,10 @@ const (
 	probeTimeout = 400 * time.Millisecond // for the first request of a host whose heartbeats are missing
 	pollTimeout  = 3 * time.Second        // for each later one
 	brakeDelay   = time.Minute            // after the storm brake releases, before silence counts again
+	downAfter    = 10 * time.Minute       // of silence, after which a host no longer counts for the storm brake
 )
+
+const stormReason = "half of the hosts or more are silent, which indicates a network failure"
 
 // memory is what the active controller remembers about a host. A new one starts without it.
 type memory struct {
@@ -22,6 +25,8 @@ type memory struct {
 	probed   time.Time // time of the oldest probe that it has not answered
 	silent   time.Time // since when it is silent; zero if it is not
 	changing time.Time // since when the site waits for a sign of life to disarm or excuse it
+	powerCut time.Time // when a host that was silent together with it last returned in a new boot
+	partial  partial
 	power    powerState
 	alarms   []api.Condition // as last reconciled; nil before that
 
@@ -63,14 +68,15 @@ func (s *site) votes(h *host) (receive, miss, failed int) {
 // host remains as it is recorded.
 func (t *tracker) observe(s *site) {
 	maps.DeleteFunc(t.hosts, func(id string, _ *memory) bool { return s.hosts[id] == nil })
-	silent, all := 0, 0
+	silent, all, restarted := 0, 0, false
 	for _, h := range s.hosts {
 		if h.guard == nil || h.guard.BootID != h.BootID {
+			restarted = restarted || h.guard != nil && h.guard.Silent
 			h.missed, h.silent = time.Time{}, time.Time{}
 			continue
 		}
 		s.observe(h)
-		if !h.poweredOff && !h.guard.Expected {
+		if !h.poweredOff && !h.guard.Expected && !h.isFenced() && !h.guard.Down {
 			if all++; !h.silent.IsZero() {
 				silent++
 			}
@@ -80,6 +86,23 @@ func (t *tracker) observe(s *site) {
 		t.braked = s.now
 	}
 	s.countFrom = t.braked.Add(brakeDelay)
+	for _, h := range s.hosts {
+		if h.silent.IsZero() {
+			h.powerCut = time.Time{}
+		} else if restarted && s.now.Before(s.countFrom) {
+			h.powerCut = s.now
+		}
+	}
+	s.observePartial()
+}
+
+// mayBeBooting reports whether a silent host seems to have lost its power together with a voter, or with half of the
+// hosts, and still has time to boot.
+func (s *site) mayBeBooting(h *host) bool {
+	return s.now.Sub(h.powerCut) < s.config.BootLimit() || slices.ContainsFunc(s.voters, func(id string) bool {
+		seen := s.hosts[id].last.Status.Voter
+		return s.isFresh(s.hosts[id]) && seen != nil && slices.Contains(seen.Booting, h.ID)
+	})
 }
 
 // observe makes a host silent if most voters miss its heartbeats, and it does not answer a probe either.
@@ -106,6 +129,17 @@ func (s *site) observe(h *host) {
 // silence returns for how long a silent host has sent nothing, as far as that counts.
 func (s *site) silence(h *host) time.Duration {
 	return min(s.now.Sub(h.silent)+guard.PathTimeout+probeTimeout, s.now.Sub(s.countFrom))
+}
+
+// unexcused returns the part of a host's silence for which it has no known reason. It may be negative.
+func (s *site) unexcused(h *host, g *api.Guard) time.Duration {
+	switch {
+	case g.Expected:
+		return s.silence(h) - s.config.BootLimit()
+	case len(g.Paths) > 0 && !slices.ContainsFunc(g.Paths, func(p api.Path) bool { return p.Up }):
+		return s.silence(h) - blockedDelay
+	}
+	return s.silence(h)
 }
 
 // needsProbe reports whether a decision waits for the host's next request.

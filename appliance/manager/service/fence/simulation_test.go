@@ -27,13 +27,14 @@ type world struct {
 	loss     float64
 	delay    time.Duration // at most
 
-	voters  []string
-	leader  int // -1: none
-	tracker tracker
-	config  *spec.Fencing
-	ids     int
-	haste   time.Duration // how much faster the site's clock runs; safety must not depend on it
-	cheat   time.Duration // taken from the time of each revocation
+	voters   []string
+	monitors api.Instances // on the second network
+	leader   int           // -1: none
+	tracker  tracker
+	config   *spec.Fencing
+	ids      int
+	haste    time.Duration // how much faster the site's clock runs; safety must not depend on it
+	cheat    time.Duration // taken from the time of each revocation
 
 	violation error
 	proofs    map[api.Proof]int
@@ -64,6 +65,11 @@ type machine struct {
 	stalled   bool // its daemon sends no requests
 	record    host // the site's side
 	bmcBroken bool
+
+	diskFailed bool
+	locked     bool          // by the site
+	post       time.Duration // if not 0, it counts as off until then, and boots
+	powerOffs  int           // by the site
 }
 
 func (m *machine) clock() time.Duration    { return time.Duration(float64(m.w.now-m.booted) * m.rate) }
@@ -88,6 +94,7 @@ func (m *machine) Feed() (time.Duration, error) {
 
 func (m *machine) boot() {
 	m.boots++
+	m.post = 0
 	m.booted, m.off, m.frozen, m.hangs, m.stuck, m.resetAt = m.w.now, false, false, 0, false, 0
 	m.orders = api.GuardOrders{Voter: m.orders.Voter}
 	m.startGuard(api.GuardStatus{})
@@ -185,7 +192,7 @@ func (w *world) until(done func() bool) time.Duration {
 
 func (w *world) runGuards() {
 	for _, m := range w.machines {
-		if !m.off && m.resetAt != 0 && m.clock() >= m.resetAt {
+		if !m.off && m.resetAt != 0 && m.clock() >= m.resetAt || m.post != 0 && w.now >= m.post {
 			m.boot()
 		}
 		if !m.off && w.now >= m.hangs {
@@ -205,11 +212,15 @@ func (w *world) runGuards() {
 	}
 }
 
-// elect starts a new active controller, which has only the stored records.
 func (w *world) elect() {
-	w.leader = slices.IndexFunc(w.machines, func(m *machine) bool {
+	w.activate(slices.IndexFunc(w.machines, func(m *machine) bool {
 		return slices.Contains(w.voters, m.record.ID) && w.hasQuorum(m.n)
-	})
+	}))
+}
+
+// activate starts a new active controller, which has only the stored records.
+func (w *world) activate(n int) {
+	w.leader = n
 	w.tracker = tracker{hosts: map[string]*memory{}}
 	for _, m := range w.machines {
 		m.record.last, m.record.memory = poll.Received[api.GuardStatus]{}, w.tracker.of(m.record.ID)
@@ -223,6 +234,7 @@ func (w *world) elect() {
 func (w *world) site() *site {
 	now := time.Unix(1e9, 0).Add(w.now * w.haste)
 	s := &site{now: now, date: now, hosts: map[string]*host{}, voters: w.voters, config: w.config}
+	s.active, s.monitors = fmt.Sprint("h", w.leader), w.monitors
 	s.newID = func() string { w.ids++; return fmt.Sprint(w.ids) }
 	for _, m := range w.machines {
 		s.hosts[m.record.ID] = &m.record
@@ -241,6 +253,7 @@ func (w *world) runSite() {
 			h.BootID, h.LastSeen = m.bootID(), s.date
 			h.last = poll.Received[api.GuardStatus]{BootID: h.BootID, At: s.now, Status: m.guard.Status}
 			h.last.Status.Secret, h.last.Status.Trial = []byte(h.ID), m.trial
+			m.probe(&h.last.Status)
 		}
 	}
 	w.tracker.observe(s)
@@ -253,6 +266,9 @@ func (w *world) runSite() {
 		for _, c := range conditions(h, g, f) {
 			w.alarms[c.Kind] = c
 		}
+		if (change{guard: g, fence: f}).locks(h, s.date) {
+			m.locked = true
+		}
 		h.guard, h.fence = g, f
 	}
 	if h, on := s.nextPowerAction(); h != nil {
@@ -263,6 +279,18 @@ func (w *world) runSite() {
 			m.receive(s.orders(&m.record))
 		}
 	}
+	if next := s.successors(); len(next) > 0 {
+		w.activate(slices.Index(s.ids, next[0]))
+	}
+}
+
+func (m *machine) probe(status *api.GuardStatus) {
+	status.DiskFailed, status.Monitors = m.diskFailed && m.orders.ProbeDisk, map[string]bool{}
+	for _, to := range m.w.machines {
+		if m.orders.Monitors[to.record.ID] != "" {
+			status.Monitors[to.record.ID] = !to.off && !m.w.cut[[3]int{m.n, to.n, 1}] && !m.w.cut[[3]int{to.n, m.n, 1}]
+		}
+	}
 }
 
 func (m *machine) switchPower(now time.Time, on bool) {
@@ -271,7 +299,11 @@ func (m *machine) switchPower(now time.Time, on bool) {
 	case m.bmcBroken:
 		p.failure = "its BMC does not respond"
 	case !on:
-		p.off, m.off = true, true
+		p.off, m.off, m.post = true, true, 0
+		m.powerOffs++
+		if m.n == m.w.leader && !m.record.guard.Silent {
+			m.w.violation = fmt.Errorf("at %v, the active controller powered itself off", m.w.now)
+		}
 	case m.off:
 		m.boot()
 		fallthrough
@@ -281,7 +313,9 @@ func (m *machine) switchPower(now time.Time, on bool) {
 }
 
 func (m *machine) receive(orders api.GuardOrders) {
-	if orders.Voter != nil {
+	if m.diskFailed { // it cannot store them
+		orders.Voter = m.orders.Voter
+	} else if orders.Voter != nil {
 		for id, r := range orders.Voter.Revocations {
 			r.Wait -= m.w.cheat
 			orders.Voter.Revocations[id] = r

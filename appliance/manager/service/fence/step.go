@@ -2,6 +2,7 @@ package fence
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,17 +11,16 @@ import (
 
 // Times of silence after which the site acts.
 const (
-	powerAfter    = 10 * time.Second
-	revokeAfter   = 24 * time.Second // a host that returns earlier loses nothing
-	heldAfter     = time.Minute      // without a proof, an operator is needed
-	expectedAfter = 10 * time.Minute // a restart or a network trial has failed
-	resetAfter    = 10 * time.Minute // for a host without workloads
-	blockedDelay  = time.Minute      // added if its heartbeats had not been arriving, so that a daemon can restart
+	revokeAfter  = 24 * time.Second // at least; a host that returns earlier loses nothing
+	heldAfter    = 50 * time.Second // beyond the tolerated silence; without a proof, an operator is needed
+	blockedDelay = time.Minute      // added if its heartbeats had not been arriving, so that a daemon can restart
 )
 
 const (
 	probation = 2 * time.Minute
 	maxFences = 3 // in 24 hours; then the host returns locked
+	// forceTimeout ends an operator's order, so that a BMC that recovers hours later does not carry it out.
+	forceTimeout = 5 * time.Minute
 )
 
 // step returns the next records of a host. Either may be nil.
@@ -35,14 +35,17 @@ func (s *site) step(h *host) (*api.Guard, *api.Fence) {
 	if f != nil && (h.fence == nil || h.fence.State != f.State) {
 		f.Since = s.date
 	}
+	if g != nil && f.IsProven() && !h.fence.IsProven() {
+		g.FencedFor = g.Failed
+	}
 	switch {
 	case g == nil:
-	case f.IsCleared() && !h.fence.IsCleared():
+	case f.IsCleared() && !h.fence.IsCleared() && (!g.Silent || !s.mayBeBooting(h)):
 		old := func(t time.Time) bool { return s.date.Sub(t) > 24*time.Hour }
 		g.Fenced = append(slices.DeleteFunc(slices.Clone(g.Fenced), old), s.date)
 	case f == nil && h.fence.IsProven():
 		g.Probation = s.date.Add(probation)
-	case f == nil && g.Silent && s.silence(h) >= resetAfter && h.isIdle():
+	case f == nil && g.Silent && s.silence(h) >= s.config.BootLimit() && !s.mayBeBooting(h) && h.isIdle():
 		g.Reset = true
 	}
 	return g, f
@@ -59,11 +62,13 @@ func (s *site) towardProof(h *host, g *api.Guard) *api.Fence {
 	if h.fence != nil {
 		*f = *h.fence
 	}
-	power := h.power.of(f)
-	switch {
+	if f.Forced && s.date.Sub(f.Since).Abs() >= forceTimeout {
+		f.Forced, f.By = false, ""
+	}
+	switch power := h.power.of(f); {
 	case power.off:
-		return prove(f, api.ProofPower, "its BMC reported it as powered off")
-	case g != nil && g.Silent && g.Guarded && g.BootID == f.BootID:
+		return prove(f, api.ProofPower, withCause(g, "its BMC reported it as powered off"))
+	case g != nil && g.BootID == f.BootID && (g.Silent && g.Guarded || f.Forced || s.isPartialDue(h)):
 	case power.busy:
 		return f
 	default:
@@ -72,31 +77,51 @@ func (s *site) towardProof(h *host, g *api.Guard) *api.Fence {
 	if f.ID == "" {
 		f.ID, f.Addresses = s.newID(), h.addresses()
 	}
-	silence := s.silence(h)
-	if g.Expected {
-		silence -= expectedAfter
-	} else if len(g.Paths) > 0 && !slices.ContainsFunc(g.Paths, func(p api.Path) bool { return p.Up }) {
-		silence -= blockedDelay
+	immediate := f.Forced || !g.Silent
+	f.PowerOff = f.PowerOff || s.mayPowerOff(h, g, f)
+	f.Revoked = f.Revoked ||
+		s.hasLease(g) && (immediate || s.unexcused(h, g) >= max(revokeAfter, s.config.SilenceLimit()))
+	if s.hasLease(g) && (immediate || !s.braked) && s.hasExpired(f, g.Lease) {
+		return prove(f, api.ProofLease, withCause(g, "its lease expired"))
 	}
-	byLease := g.IsArmed() && s.config.ByLease()
-	f.PowerOff = f.PowerOff || h.bmc && silence >= powerAfter
-	f.Revoked = f.Revoked || byLease && silence >= revokeAfter
-	switch {
-	case s.braked:
-		f.State, f.Reason = api.FenceHeld, "half of the hosts or more are silent, which indicates a network failure"
-	case byLease && s.hasExpired(f, g.Lease):
-		return prove(f, api.ProofLease, "its lease expired")
-	case silence < powerAfter && g.Expected:
-		f.State, f.Reason = api.FenceSuspect, "it was restarting or changing its network, and has 10 minutes to return"
-	case !h.bmc && !byLease && silence >= powerAfter, silence >= heldAfter:
-		f.State, f.Reason = api.FenceHeld, cmp.Or(power.failure, s.whyNoPower())+", and "+
-			cmp.Or(g.Unarmed, "the voters cannot confirm the expiry of a lease")
-	case f.PowerOff || f.Revoked:
-		f.State, f.Reason = api.FenceProving, "it sends no heartbeats"
-	default:
-		f.State, f.Reason = api.FenceSuspect, "it sends no heartbeats"
-	}
+	f.State, f.Reason = s.progress(h, g, f)
 	return f
+}
+
+// withCause adds a host's partial failure, if it has one, to a text.
+func withCause(g *api.Guard, text string) string {
+	if g == nil || g.Failed == "" {
+		return text
+	}
+	return g.Failed.Failure() + "; " + text
+}
+
+func (s *site) hasLease(g *api.Guard) bool { return g.IsArmed() && s.config.ByLease() }
+
+// progress returns the state of a fence without a proof, and the reason for it.
+func (s *site) progress(h *host, g *api.Guard, f *api.Fence) (api.State, string) {
+	overdue, failure := s.unexcused(h, g)-s.config.SilenceLimit(), h.power.of(f).failure
+	noLease := ", and " + cmp.Or(g.Unarmed, "the voters cannot confirm the expiry of a lease")
+	switch {
+	case f.Forced:
+		return api.FenceProving, cmp.Or(failure, forcedReason)
+	case !g.Silent && failure != "" && !f.Revoked:
+		return api.FenceHeld, withCause(g, failure+noLease)
+	case !g.Silent:
+		return api.FenceProving, g.Failed.Failure()
+	case s.braked:
+		return api.FenceHeld, stormReason
+	case overdue < 0 && g.Expected:
+		return api.FenceSuspect, fmt.Sprintf(
+			"it was restarting or changing its network, and has %.0f minutes to return", s.config.BootLimit().Minutes())
+	case overdue >= heldAfter && h.bmc && s.mayBeBooting(h):
+		return api.FenceHeld, "it may still be booting after a power cut (fencing.bootTime)" + noLease
+	case overdue >= heldAfter && (!s.mayPowerOff(h, g, f) || failure != ""), overdue >= 0 && !h.bmc && !s.hasLease(g):
+		return api.FenceHeld, cmp.Or(failure, s.whyNoPower()) + noLease
+	case f.PowerOff || f.Revoked:
+		return api.FenceProving, "it sends no heartbeats"
+	}
+	return api.FenceSuspect, "it sends no heartbeats"
 }
 
 func (s *site) whyNoPower() string {

@@ -178,9 +178,10 @@ func TestNetworkTrialIsNoFailure(t *testing.T) {
 	w := newWorld(1)
 	m := w.machines[3]
 	m.record.bmc, m.trial = true, true
+	w.config = &spec.Fencing{BootTime: "5m"}
 	w.expect(t, "excused", 0, time.Second, func() bool { return m.orders.Expected })
 	w.cable(3, true, 0, 1)
-	w.expect(t, "fenced", 10*time.Minute, 11*time.Minute, func() bool { return m.frozen || m.off })
+	w.expect(t, "fenced", 5*time.Minute, 6*time.Minute, func() bool { return m.frozen || m.off })
 }
 
 func TestSiteShutdownIsNoFailure(t *testing.T) {
@@ -217,13 +218,13 @@ func TestOperatorsProof(t *testing.T) {
 func TestHostsThatAreLeftAlone(t *testing.T) {
 	w := newWorld(1)
 	busy, idle := w.machines[3], w.machines[4]
-	w.config = &spec.Fencing{Lease: new(false)}
+	w.config = &spec.Fencing{Lease: new(false), BootTime: "6m"}
 	busy.record.Stop, idle.record.Stop = &api.RestartImpact{Workloads: []string{"a VM"}}, &api.RestartImpact{}
 	busy.record.bmc, busy.record.services, idle.record.bmc, idle.record.services = true, false, true, false
 	w.run(time.Second)
 	w.cable(3, true, 0, 1)
 	w.cable(4, true, 0, 1)
-	w.expect(t, "reset", 9*time.Minute, 11*time.Minute, func() bool { return idle.record.guard.Reset })
+	w.expect(t, "reset", 5*time.Minute, 7*time.Minute, func() bool { return idle.record.guard.Reset })
 	w.run(time.Second)
 	if w.expectUndisturbed(t); busy.frozen || busy.record.guard.Reset || w.machines[0].record.guard.IsArmed() {
 		t.Errorf("the busy host has %+v, another %+v", busy.record.guard, w.machines[0].record.guard)

@@ -94,6 +94,8 @@ func (p *placer) unavailable(n *node, address string) string {
 		return "is fenced"
 	case n.silent() || n.fence != nil:
 		return "is silent"
+	case n.guard.Failed == api.PartDisk, n.guard.Failed == api.PartStorage && p.spec.Volume != "":
+		return "has failed in part: " + n.guard.Failed.Failure()
 	case n.status == nil && !p.early:
 		return "has not reported its service groups"
 	case n.draining():

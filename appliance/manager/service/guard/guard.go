@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"errors"
 	"hash"
 	"maps"
@@ -52,17 +53,19 @@ type Guard struct {
 	voter      voter
 	due        time.Duration // time of the next heartbeat
 	thawed     bool          // nothing is frozen, not even by a predecessor
+	resetAt    time.Duration // see resetDelay; 0 unless the lease is revoked
 }
 
 // peer is a host's state of one voter.
 type peer struct {
 	api.GuardPeer
-	id       id
-	mac      hash.Hash
-	nonce    nonce
-	answered time.Duration                // send time of the heartbeat that got the nonce
-	upUntil  map[netip.Addr]time.Duration // by path
-	leaseEnd time.Duration
+	id         id
+	mac        hash.Hash
+	nonce      nonce
+	answered   time.Duration                // send time of the heartbeat that got the nonce
+	upUntil    map[netip.Addr]time.Duration // by path
+	leaseEnd   time.Duration
+	refusalEnd time.Duration // until then, its last refusal counts
 }
 
 // Configure replaces the orders. The next step enforces them.
@@ -106,6 +109,9 @@ func (g *Guard) Receive(b []byte) []byte {
 	}
 	if in.kind == granted {
 		p.leaseEnd = max(p.leaseEnd, in.sent+LeaseTime)
+	}
+	if in.kind == refused {
+		p.refusalEnd = max(p.refusalEnd, in.sent+LeaseTime)
 	}
 	return nil
 }
@@ -157,15 +163,33 @@ func (g *Guard) observePaths(now time.Duration) {
 	}
 }
 
-// holds reports whether a majority of a lease's voters have renewed it in time.
-func (g *Guard) holds(lease *api.Lease) bool {
-	grants, now := 0, g.Now()
+// majority reports whether a time is still ahead for a majority of a lease's voters.
+func (g *Guard) majority(lease *api.Lease, end func(*peer) time.Duration) bool {
+	count, now := 0, g.Now()
 	for _, p := range g.peers {
-		if now < p.leaseEnd && slices.Contains(lease.Voters, p.Host) {
-			grants++
+		if now < end(p) && slices.Contains(lease.Voters, p.Host) {
+			count++
 		}
 	}
-	return grants > len(lease.Voters)/2
+	return count > len(lease.Voters)/2
+}
+
+// holds reports whether a majority of a lease's voters have renewed it in time.
+func (g *Guard) holds(lease *api.Lease) bool {
+	return g.majority(lease, func(p *peer) time.Duration { return p.leaseEnd })
+}
+
+// resetDelay is how long a host with a revoked lease has to restart. Without its daemon or its disk, it cannot.
+const resetDelay = 3 * time.Minute
+
+// needsReset reports whether a majority of the voters have refused the lease for resetDelay.
+func (g *Guard) needsReset(lease *api.Lease) bool {
+	if lease == nil || !g.majority(lease, func(p *peer) time.Duration { return p.refusalEnd }) {
+		g.resetAt = 0
+		return false
+	}
+	g.resetAt = cmp.Or(g.resetAt, g.Now()+resetDelay)
+	return g.Now() >= g.resetAt
 }
 
 func (g *Guard) enforce() (err error) {
@@ -185,6 +209,9 @@ func (g *Guard) enforce() (err error) {
 	}
 	if orders.Fenced {
 		err = g.Workloads.Kill()
+	}
+	if g.needsReset(orders.Lease) {
+		return errors.Join(err, errors.New("the lease is revoked; the watchdog will reset this host"))
 	}
 	if orders.Lease == nil {
 		g.Status.Lease, g.Status.Watchdog = nil, ""

@@ -17,8 +17,9 @@ const (
 
 // voter answers heartbeats.
 type voter struct {
-	process uint64 // see [nonce]
-	clients map[id]*client
+	process  uint64 // see [nonce]
+	clients  map[id]*client
+	bootTime time.Duration
 }
 
 // client is a voter's state of one host.
@@ -27,6 +28,7 @@ type client struct {
 	mac        hash.Hash
 	revocation api.Revocation
 
+	added    time.Duration
 	boot     id            // of the last heartbeat
 	sent     time.Duration // of the last heartbeat, by the host's clock
 	silentAt time.Duration // the host counts as silent from this time
@@ -39,11 +41,11 @@ func (v *voter) configure(now time.Duration, secret []byte, orders *api.VoterOrd
 	if v.clients = nil; orders == nil {
 		return
 	}
-	v.clients = map[id]*client{}
+	v.clients, v.bootTime = map[id]*client{}, orders.BootTime
 	for _, host := range orders.Hosts {
 		c := known[idOf(host)]
 		if c == nil {
-			c = &client{host: host, mac: newMAC(Key(secret, host)), granted: now, awaited: now + startGrace}
+			c = &client{host: host, mac: newMAC(Key(secret, host)), added: now, granted: now, awaited: now + startGrace}
 		}
 		c.revocation, v.clients[idOf(host)] = orders.Revocations[host], c
 	}
@@ -87,11 +89,14 @@ func (v *voter) observe(now time.Duration, isolated bool) *api.VoterStatus {
 		default:
 			out.Silent = append(out.Silent, c.host)
 		}
+		if c.silentAt == 0 && now-c.added < v.bootTime {
+			out.Booting = append(out.Booting, c.host)
+		}
 		if c.revocation.Fence != "" && now-c.granted >= c.revocation.Wait {
 			out.Expired = append(out.Expired, c.revocation.Fence)
 		}
 	}
-	for _, list := range [][]string{out.Silent, out.Awaited, out.Expired} {
+	for _, list := range [][]string{out.Silent, out.Awaited, out.Expired, out.Booting} {
 		slices.Sort(list)
 	}
 	return out

@@ -1,0 +1,47 @@
+package fence
+
+import (
+	"context"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"roost/appliance/api"
+)
+
+func TestDiskProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, results := NewAgent(AgentConfig{}), make(chan error)
+		defer close(results)
+		go a.probeDisk(t.Context(), func(string) error { return <-results })
+		for _, ordered := range []bool{false, true} {
+			a.receive(api.GuardOrders{ProbeDisk: ordered})
+			if <-time.After(time.Minute); a.current().DiskFailed != ordered {
+				t.Errorf("a disk that hangs: probed %t, failed %t", ordered, !ordered)
+			}
+		}
+		for err, want := range map[error]bool{nil: false, unix.ENOSPC: false, unix.EIO: true, unix.EROFS: true} {
+			results <- err
+			if synctest.Wait(); a.current().DiskFailed != want {
+				t.Errorf("after %v, the disk has failed: %t", err, !want)
+			}
+		}
+	})
+}
+
+func TestStoppedMonitorIsReachable(t *testing.T) {
+	monitor, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	endpoint := monitor.Addr().String()
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	if !isReachable(t.Context(), endpoint) || isReachable(expired, endpoint) {
+		t.Error("an answer and a timeout are not distinguished")
+	}
+	if must(t, monitor.Close()); !isReachable(t.Context(), endpoint) {
+		t.Error("a refused connection counts as a failed network")
+	}
+}
