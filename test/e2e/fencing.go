@@ -2,8 +2,10 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"roost/appliance/api"
 )
@@ -17,4 +19,15 @@ func (s *Site) AwaitFencing(ctx context.Context, host string, states ...string) 
 		}
 		return fmt.Errorf("%s is %s: %s", host, f.State(), f.Reason())
 	})
+}
+
+// AwaitReturn waits for the end of a host's fence, and unlocks the host if it has had too many.
+func (s *Site) AwaitReturn(ctx context.Context, host string) error {
+	var h api.Host
+	err := errors.Join(s.AwaitReport(ctx, host, time.Now()), s.AwaitFencing(ctx, host, "armed", "unarmed"),
+		s.Query(ctx, &h, "host", "show", host))
+	if err != nil || h.Lock == nil {
+		return err
+	}
+	return s.Roost(ctx, "host", "unlock", host)
 }

@@ -30,6 +30,10 @@ func (s *Site) SetSubnets(ctx context.Context, address string, subnets ...spec.S
 	network := &spec.Network{Ethernets: map[string]spec.Ethernet{"eth0": {}}, Subnets: map[string]spec.Subnet{}}
 	for _, subnet := range subnets {
 		network.Subnets[fmt.Sprint("net", subnet.Metric)] = subnet
+		if subnet.Link != "eth0" { // on the second switch, where the lab has an address
+			network.Ethernets[subnet.Link] = spec.Ethernet{}
+			continue
+		}
 		add := exec.CommandContext(ctx, "ip", "address", "replace", subnet.Gateway+"/24", "dev", lab.Bridge)
 		if err := s.Lab.Start(add); err != nil {
 			return err

@@ -244,7 +244,7 @@
      packages: [./test/e2e/cluster], tests: [TestPostgres],
      shows: "PostgreSQL on a volume loses no row in two shutdowns of the site, a move, a power cut, a cut cable
              and a hang"}
-  - {name: fencing, tier: qualify, where: containers, limit: 30m,
+  - {name: fencing, tier: qualify, where: containers, limit: 60m,
      packages: [./test/e2e/site], tests: [TestFencing],
      shows: "an exclusive service moves after each proof, and never runs twice; a switch failure restarts nothing"}
 

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/images/sleep"
+	"roost/test/e2e"
 )
 
 const (
@@ -34,7 +36,11 @@ func TestPostgres(t *testing.T) {
 	s := start(t, "services-postgres")
 	d := &database{site: s}
 	s.Build("1", "postgres")
-	s.installThree(containers("1"))
+	machines := containers("1")
+	for i := range machines {
+		machines[i].ExtraNICs, machines[i].ExtraBridge = 1, lab.SecondBridge
+	}
+	s.installThree(machines)
 	s.Step("PostgreSQL starts on a new volume", d.create)
 	s.shutdownSteps(d)
 	ctx := t.Context()
@@ -57,6 +63,29 @@ func TestPostgres(t *testing.T) {
 	d.survives(fault{"cable, with a BMC", func(hosts ...string) error {
 		return errors.Join(s.AddBMC(ctx, hosts[0]), s.setCables(false, hosts...))
 	}, returnsByItself})
+	d.storageLinkSteps()
+}
+
+// storageLinkSteps move Ceph to the second switch, and pull only that cable of the database's host, which is also the
+// active controller. A container boots with its cables in.
+func (d *database) storageLinkSteps() {
+	d.T.Helper()
+	management, storage := e2e.Subnet(77, spec.RoleManagement, spec.RoleProvisioning), e2e.Subnet(78)
+	management.Pool = "10.77.0.20-10.77.0.49" // without the database's address
+	storage.Link = "eth1"
+	d.Step("the site adopts its subnet", d.ApplySubnets("", management))
+	d.Step("the hosts get a second network", d.ApplySubnets("", management, storage))
+	storage.Roles = []string{spec.RoleStorage}
+	d.Step("Ceph moves there", func(ctx context.Context) error {
+		if err := d.SetSubnets(ctx, "", management, storage); err != nil {
+			return err
+		}
+		return errors.Join(d.followMove(ctx), d.awaitHealthy(ctx))
+	})
+	d.survives(fault{"storage link (target 300 s)", func(hosts ...string) error {
+		return errors.Join(d.Roost(d.T.Context(), "site", "handover", hosts[0]),
+			d.machines[hosts[0]].SetNICCable(1, false))
+	}, func(ctx context.Context, hosts ...string) error { return d.AwaitReturn(ctx, hosts[0]) }})
 }
 
 // startIntruder starts a process that writes to the volume, and that the guard does not freeze. It logs the time of

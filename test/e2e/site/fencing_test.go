@@ -25,7 +25,11 @@ var threeControllers = []string{"controller-0", "controller-1", "controller-2"}
 func TestFencing(t *testing.T) {
 	s := start(t, "fencing")
 	s.Build("1", "edge-services")
-	s.MakeSite(e2e.Containers("1"))
+	machines := e2e.Containers("1")
+	for i := range machines {
+		machines[i].DiskFaults = true
+	}
+	s.MakeSite(machines)
 	s.Step("install the first controller", s.InstallController)
 	s.Step("two controllers join", s.GrowToThree)
 	s.Step("an exclusive service starts", func(ctx context.Context) error {
@@ -39,6 +43,7 @@ func TestFencing(t *testing.T) {
 		return s.cutAndFence(ctx, host, api.ProofLease)
 	})
 	s.withOwner("the guard hangs: the watchdog resets its host before the proof", s.hangGuard)
+	s.partialSteps()
 	s.withOwner("with a BMC, the host is powered off, and on again", func(ctx context.Context, host string) error {
 		return errors.Join(s.AddBMC(ctx, host), s.cutAndFence(ctx, host, api.ProofPower))
 	})
@@ -64,6 +69,8 @@ func TestFencing(t *testing.T) {
 	})
 	s.Step("a test of a BMC drains the host and cycles its power", s.testFence)
 	s.withOwner("without an automatic proof, the service waits for an operator", s.fenceByOperator)
+	s.withOwner("the daemon stops: its host is powered off, and on again", s.stopDaemon)
+	s.withOwner("hosts return 0, 5 and 15 minutes after a power cut: none is powered off", s.bootSlowly)
 	s.withOwner("the epochs never interleave", func(ctx context.Context, host string) error {
 		memory, err := s.Exec(ctx, s.MachineOf(host),
 			`grep -h '^Pss:' /proc/$(systemctl show -P MainPID roost-guard)/smaps_rollup`)
@@ -140,7 +147,7 @@ func (s *site) cutAndFence(ctx context.Context, host string, proof api.Proof) er
 	if proof != api.ProofPower { // a container has no port while it is off, and boots with its cable in
 		err = errors.Join(err, m.SetCable(true))
 	}
-	if err := errors.Join(err, s.AwaitFencing(ctx, host, "unarmed")); err != nil {
+	if err := errors.Join(err, s.AwaitReturn(ctx, host)); err != nil {
 		return err
 	}
 	since := func(t time.Time) string { return t.Sub(cut).Round(100 * time.Millisecond).String() }

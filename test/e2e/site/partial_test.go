@@ -1,0 +1,103 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/lab"
+	"roost/test/e2e"
+)
+
+// partialSteps break the host of the exclusive service while its heartbeats continue. No host has a BMC.
+func (s *site) partialSteps() {
+	s.T.Helper()
+	for _, fault := range []lab.DiskFault{lab.DiskStalls, lab.DiskFails} {
+		name := fmt.Sprintf("the active controller's system disk %ss", fault)
+		s.withOwner(name, func(ctx context.Context, host string) error {
+			m := s.MachineOf(host)
+			if err := errors.Join(s.Roost(ctx, "site", "handover", host), m.SetDiskFault(ctx, 0, fault)); err != nil {
+				return err
+			}
+			return errors.Join(s.timeTakeover(ctx, host, name), m.PowerOff(), m.SetDiskFault(ctx, 0, lab.DiskWorks),
+				m.PowerOn(ctx), s.AwaitReturn(ctx, host))
+		})
+	}
+	s.withOwner("an operator revokes the lease of a running host", func(ctx context.Context, host string) error {
+		force := []string{"host", "fence", host, "--force"}
+		if err := errors.Join(s.Roost(ctx, "site", "handover", host),
+			s.Refused(ctx, []string{"active controller"}, force...), s.Roost(ctx, "site", "handover"),
+			s.awaitControllers(ctx), s.AwaitFencing(ctx, host, "armed"), s.Roost(ctx, force...)); err != nil {
+			return err
+		}
+		return errors.Join(s.timeTakeover(ctx, host, "a forced fence"), s.AwaitReturn(ctx, host))
+	})
+}
+
+// timeTakeover records how long the service takes to leave a host that has just failed.
+func (s *site) timeTakeover(ctx context.Context, host, fault string) error {
+	began := time.Now()
+	within, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	_, err := s.AwaitInstance(within, "writer", host)
+	s.Figure(fault+": the service runs elsewhere (target 5 min)", e2e.Since(began))
+	return errors.Join(err, s.Roost(ctx, "host", "fence", host))
+}
+
+// stopDaemon stops the daemon of the active controller, which has to hand over before it can be fenced.
+func (s *site) stopDaemon(ctx context.Context, host string) (err error) {
+	for _, name := range threeControllers {
+		err = errors.Join(err, s.AwaitReturn(ctx, name), s.AddBMC(ctx, name))
+	}
+	if err := errors.Join(err, s.Roost(ctx, "site", "handover", host),
+		s.Script(ctx, s.MachineOf(host), "systemctl stop roostd.socket roostd")); err != nil {
+		return err
+	}
+	return errors.Join(s.timeTakeover(ctx, host, "the daemon stops"), s.AwaitReturn(ctx, host))
+}
+
+// bootSlowly cuts the power of all hosts, which have BMCs. The service's host is the slowest to boot.
+func (s *site) bootSlowly(ctx context.Context, owner string) error {
+	before, err := s.countPowerOffs(ctx)
+	others := slices.DeleteFunc(slices.Clone(threeControllers), func(host string) bool { return host == owner })
+	hosts, delays := append([]string{owner}, others...), []time.Duration{15 * time.Minute, 5 * time.Minute, 0}
+	for _, host := range hosts {
+		err = errors.Join(err, s.MachineOf(host).PowerOff())
+	}
+	began := time.Now()
+	for i, host := range hosts {
+		err = errors.Join(err, s.MachineOf(host).SetBootDelay(delays[i]), s.MachineOf(host).PowerOn(ctx))
+	}
+	if err != nil {
+		return err
+	}
+	s.AllowIdle(delays[0])
+	if err := s.awaitTakeover(ctx, owner, api.ProofLease); err != nil {
+		return err
+	}
+	s.Figure("from the power cut until the slowest host's service runs elsewhere", e2e.Since(began))
+	if err := s.AwaitReturn(ctx, owner); err != nil {
+		return err
+	}
+	after, err := s.countPowerOffs(ctx)
+	s.Figure("hosts return 0, 5 and 15 minutes after a power cut: power-offs (target 0)", fmt.Sprint(after-before))
+	if err == nil && (after != before || before == 0) {
+		err = fmt.Errorf("the audit log had %d power-offs from earlier steps, and has %d", before, after)
+	}
+	return err
+}
+
+func (s *site) countPowerOffs(ctx context.Context) (n int, err error) {
+	var records []api.Record
+	err = s.Query(ctx, &records, "audit")
+	for _, r := range records {
+		if strings.HasPrefix(r.Action, "power off") || strings.HasPrefix(r.Action, "reset") {
+			n++
+		}
+	}
+	return n, err
+}
