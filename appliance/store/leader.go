@@ -63,6 +63,10 @@ func (s *Store) Lead(ctx context.Context, f func(context.Context, Active)) {
 			s.lead(ctx, changed, held, f)
 			continue
 		}
+		if s.etcd.Server.Leader() == s.etcd.Server.MemberID() { // etcd does not signal the end of a stall
+			waitOrChange(ctx, changed, time.Second)
+			continue
+		}
 		waitOrChange(ctx, changed, time.Minute)
 	}
 }
@@ -264,6 +268,9 @@ func (s *Store) compareClaim(held *claim, now []*mvccpb.KeyValue) {
 
 // misdirected returns the error that redirects a write to the active controller.
 func (s *Store) misdirected(ctx context.Context) error {
+	if s.isStalled() { // a read may hang too
+		return api.Misdirected.Errorf("cannot change the site here: the store of this controller hangs")
+	}
 	out := api.Misdirected.Errorf("cannot change the site here: another controller is active")
 	active, err := s.Active(ctx)
 	if err != nil {

@@ -171,6 +171,9 @@ func (s *Store) leader() types.ID {
 	if c := s.peers; c != nil && (s.standby || c.superseded.Load() || c.missed.Load() >= maxMissedProbes) {
 		return 0
 	}
+	if s.isStalled() {
+		return 0
+	}
 	return s.etcd.Server.Leader()
 }
 

@@ -1,0 +1,51 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"roost/images/sleep"
+)
+
+// stallTimeout is how long a leader may fail to confirm its leadership before its controller is no longer active.
+const stallTimeout = 10 * time.Second
+
+// watchStall detects a leader whose disk hangs. etcd's Raft loop then blocks, so the member reports itself as the
+// leader long after the others have elected a new one. Hosts would keep sending their requests to it.
+func (s *Store) watchStall(ctx context.Context, timeout time.Duration) {
+	server := s.etcd.Server
+	leads := func() bool { return server.Leader() == server.MemberID() && len(s.others(false)) > 0 }
+	for sleep.Aligned(ctx, max(time.Second, timeout/2)) {
+		confirmed := make(chan struct{})
+		go func() { // a read that waits for the disk ignores its context
+			defer close(confirmed)
+			for leads() && !s.confirmLeader(ctx) && sleep.For(ctx, leaderPoll) {
+			}
+		}()
+		select {
+		case <-confirmed:
+		case <-time.After(timeout):
+			s.peers.stalled.Store(true)
+			s.claim.Store(nil) // its managers stop, and may start again only in a new epoch
+			<-confirmed
+			s.peers.stalled.Store(false)
+		}
+	}
+}
+
+// confirmLeader reports whether a linearizable read succeeds. Like [Store.refreshEpoch], it must not outlast etcd.
+func (s *Store) confirmLeader(ctx context.Context) bool {
+	read := make(chan error, 1)
+	s.etcd.Server.GoAttach(func() {
+		_, err := s.read(ctx)
+		read <- err
+	})
+	select {
+	case err := <-read:
+		return err == nil
+	case <-s.etcd.Server.StoppingNotify():
+		return false
+	}
+}
+
+func (s *Store) isStalled() bool { return s.peers != nil && s.peers.stalled.Load() }

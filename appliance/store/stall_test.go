@@ -1,0 +1,39 @@
+package store
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+)
+
+// TestStalledLeaderIsNotActive holds the lock of the leader's database, as a commit to a hung disk does.
+func TestStalledLeaderIsNotActive(t *testing.T) {
+	t.Parallel()
+	all, _ := three(t, newVotes(t))
+	for _, s := range all {
+		defer s.Close()
+	}
+	s, epochs := all[0], make(chan int64, 16)
+	ctx, cancel := context.WithCancel(t.Context())
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	defer cancel()
+	tasks.Go(func() {
+		s.Lead(ctx, func(ctx context.Context, a Active) { epochs <- a.Epoch; <-ctx.Done(); epochs <- 0 })
+	})
+	first, database := <-epochs, s.etcd.Server.Backend().BatchTx()
+	database.LockOutsideApply()
+	_, err := all[1].client.Put(ctx, "/other", "")
+	tasks.Go(func() { s.watchStall(ctx, 200*time.Millisecond) })
+	<-epochs
+	if refusal := s.CheckLeader(ctx); err != nil || !api.Misdirected.In(refusal) {
+		t.Errorf("a stalled leader responds with %v; the write: %v", refusal, err)
+	}
+	database.Unlock()
+	if next := <-epochs; next <= first {
+		t.Errorf("after epoch %d, it continues in epoch %d", first, next)
+	}
+}
