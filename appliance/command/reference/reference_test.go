@@ -250,6 +250,9 @@ func TestDefaults(t *testing.T) {
 
 		"ptp.transport": ptp.Transport, "ptp.delayMechanism": ptp.DelayMechanism, "ptp.timestamping": ptp.Timestamping,
 		"fencing.lease": new(spec.Fencing).ByLease(), "fencing.power": new(spec.Fencing).ByPower(),
+		"fencing.partial":  new(spec.Fencing).FencesPartial(),
+		"fencing.silence":  new(spec.Fencing).SilenceLimit().String(),
+		"fencing.bootTime": strings.TrimSuffix(new(spec.Fencing).BootLimit().String(), "0s"),
 
 		// These are applied elsewhere.
 		"kubernetes.kubelet.maxPods":              110,            // by the kubelet

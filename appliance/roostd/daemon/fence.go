@@ -24,7 +24,8 @@ func (d *daemon) fencing(id *trust.Identity, site host.Poller, voterLost func())
 	secret, err := hkdf.Key(sha256.New, key, nil, "roost heartbeats", sha256.Size) // frozen: hosts keep derived keys
 	return fence.NewAgent(fence.AgentConfig{
 		Root: d.root, Host: id.Assignment.Host, BootID: d.bootID, Secret: secret, Site: site, State: d.state,
-		ProbeFile: filepath.Join(d.root, linux.StateDir, "disk-probe"), Machine: d.machine, VoterLost: voterLost, Log: d.log,
+		ProbeFile: filepath.Join(d.root, linux.StateDir, "disk-probe"),
+		Machine:   d.machine, VoterLost: voterLost, Log: d.log,
 	}), err
 }
 

@@ -120,7 +120,8 @@ func (s *site) whyNeeded(h *host) string {
 
 // isSteady reports whether a voter works, and is not about to stop.
 func (s *site) isSteady(h *host) bool {
-	return s.isFresh(h) && !h.isExpected() && !h.last.Status.DiskFailed && (h.fence == nil || h.fence.BootID != h.BootID)
+	return s.isFresh(h) && !h.isExpected() && !h.last.Status.DiskFailed &&
+		(h.fence == nil || h.fence.BootID != h.BootID)
 }
 
 // isPartialDue reports whether a partial failure has lasted long enough for a fence. A new active controller counts

@@ -63,7 +63,8 @@ func TestBootTimeEnds(t *testing.T) {
 func TestSlowRestartIsNotInterrupted(t *testing.T) {
 	w := newWorld(1)
 	guarded, idle := &w.machines[3].record, &w.machines[4].record
-	guarded.Restart, idle.Restart, idle.Stop, idle.services = &api.Restart{}, &api.Restart{}, &api.RestartImpact{}, false
+	guarded.Restart, idle.Restart = &api.Restart{}, &api.Restart{}
+	idle.Stop, idle.services = &api.RestartImpact{}, false
 	w.run(time.Second)
 	w.cutPower(-1, -1, -1, 60, 60)
 	w.haste = 5
