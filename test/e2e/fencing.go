@@ -23,11 +23,13 @@ func (s *Site) AwaitFencing(ctx context.Context, host string, states ...string) 
 
 // AwaitReturn waits for the end of a host's fence, and unlocks the host if it has had too many.
 func (s *Site) AwaitReturn(ctx context.Context, host string) error {
-	var h api.Host
-	err := errors.Join(s.AwaitReport(ctx, host, time.Now()), s.AwaitFencing(ctx, host, "armed", "unarmed"),
-		s.Query(ctx, &h, "host", "show", host))
-	if err != nil || h.Lock == nil {
+	since := time.Now()
+	if err := s.AwaitFencing(ctx, host, "armed", "unarmed"); err != nil {
 		return err
 	}
-	return s.Roost(ctx, "host", "unlock", host)
+	h, err := s.AwaitHost(ctx, host, func(*api.Host) error { return nil })
+	if err == nil && h.Lock != nil {
+		err = s.Roost(ctx, "host", "unlock", host)
+	}
+	return errors.Join(err, s.AwaitReport(ctx, host, since))
 }

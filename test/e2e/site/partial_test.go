@@ -57,7 +57,12 @@ func (s *site) stopDaemon(ctx context.Context, host string) (err error) {
 		s.Script(ctx, s.MachineOf(host), "systemctl stop roostd.socket roostd")); err != nil {
 		return err
 	}
-	return errors.Join(s.timeTakeover(ctx, host, "the daemon stops"), s.AwaitReturn(ctx, host))
+	if err := s.timeTakeover(ctx, host, "the daemon stops"); err != nil {
+		return err
+	}
+	beforeWatchdog, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	return s.AwaitReturn(beforeWatchdog, host)
 }
 
 // bootSlowly cuts the power of all hosts, which have BMCs. The service's host is the slowest to boot.

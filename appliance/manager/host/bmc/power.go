@@ -56,11 +56,16 @@ func (m *Manager) Reset(ctx context.Context, host string) error {
 	return m.perform(ctx, host, automatic(api.PowerReset))
 }
 
-// automatic returns an action of the site, which cuts the power only of a host that is still silent. A BMC that shares
-// the host's cable or switch responds just when the host has returned.
+// automatic returns an action of the site, which cuts the power only of a host that is still silent, or whose current
+// boot is being fenced for a partial failure or by an order. A BMC that shares the host's cable or switch responds just
+// when the host has returned.
 func automatic(p api.Power) action {
 	spare := func(tx *store.Tx, h *api.Host) ([]api.Blocker, error) {
-		if g := store.Guards().Get(tx, h.ID); p != api.PowerOn && g != nil && !g.Silent {
+		g, f := store.Guards().Get(tx, h.ID), store.Fences().Get(tx, h.ID)
+		if p == api.PowerOn || g == nil || g.Silent {
+			return nil, nil
+		}
+		if f == nil || !f.PowerOff || f.BootID != h.BootID || !f.Forced && g.Failed == "" {
 			return nil, errors.New("it is no longer silent")
 		}
 		return nil, nil

@@ -59,6 +59,34 @@ func TestSilentBMCProvesNothing(t *testing.T) {
 	}
 }
 
+func TestPowerOffDespiteHeartbeats(t *testing.T) {
+	for name, c := range map[string]struct {
+		failed api.HostPart
+		fence  api.Fence
+		off    bool
+	}{
+		"failed in part": {api.PartDisk, api.Fence{BootID: "boot-1"}, true},
+		"forced":         {"", api.Fence{BootID: "boot-1", Forced: true}, true},
+		"recovered":      {"", api.Fence{BootID: "boot-1"}, false},
+		"restarted":      {"", api.Fence{BootID: "boot-0", Forced: true}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRack(t)
+			server := httptest.NewTLSServer(r.service)
+			t.Cleanup(server.Close)
+			r.must(r.register(server.URL, password))
+			c.fence.Host, c.fence.PowerOff = "h", true
+			r.tx(func(tx *store.Tx) {
+				store.Guards().Put(tx, &api.Guard{Host: "h", BootID: "boot-1", Failed: c.failed})
+				store.Fences().Put(tx, &c.fence)
+			})
+			if err := r.PowerOff(t.Context(), "h"); (err == nil) != c.off || r.machine.Running() == c.off {
+				t.Errorf("running %t, %v", r.machine.Running(), err)
+			}
+		})
+	}
+}
+
 // TestReturnedHostStaysOn has a BMC that shares the host's cable, and so responds just when the host is back.
 func TestReturnedHostStaysOn(t *testing.T) {
 	r := newRack(t)

@@ -31,7 +31,7 @@ func (s *site) nextGuard(h *host) *api.Guard {
 	g.Down = g.Silent && (g.Down || s.silence(h) >= downAfter)
 	if s.isImpaired(h) {
 		g.Failed = h.partial.part
-	} else if h.partial.part == "" && h.fence == nil && (g.Silent || s.isFresh(h)) {
+	} else if h.partial.part == "" && (g.Silent && h.fence == nil || s.hasRecovered(h)) {
 		g.Failed = ""
 	}
 	if h.Reinstalling(s.date) { // its successor gets its addresses

@@ -135,6 +135,10 @@ func (s *site) isImpaired(h *host) bool {
 	return h.partial.part != "" && s.now.Sub(h.partial.since) >= impairedAfter
 }
 
+// hasRecovered reports whether a host without a failed part shows that it works. A power-off that is under way then
+// spares it.
+func (s *site) hasRecovered(h *host) bool { return h.silent.IsZero() && s.isFresh(h) && !h.isFenced() }
+
 // successors returns the voters that should replace the active controller, the best first; none if it is healthy. It
 // cannot fence itself, and it coordinates Ceph, for which every other fence waits.
 func (s *site) successors() (ids []string) {
