@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver"
@@ -290,26 +291,17 @@ func (s *Store) wakeLearners(ctx context.Context) {
 	_ = s.proposeNoop(ctx) // without quorum, no member can join anyway
 }
 
-// maintainDatabase defragments and cleans the database, unless etcd is stopping. etcd stops by itself on a removed
-// member, and closes its database only after attached functions return. A read of a closed database panics.
+// maintainDatabase defragments and cleans the database, unless etcd is stopping.
 func (s *Store) maintainDatabase(ctx context.Context) {
-	attached, done := make(chan struct{}), make(chan struct{})
-	defer close(done)
-	s.etcd.Server.GoAttach(func() {
-		close(attached)
-		<-done
+	err := whileOpen(ctx, s.etcd.Server, func(ctx context.Context) error {
+		if err := s.defragIfNeeded(); err != nil {
+			s.log.Warn("cannot defragment the store", "error", err)
+		}
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		return s.clean(ctx)
 	})
-	select {
-	case <-attached:
-	case <-s.etcd.Server.StoppingNotify():
-		return
-	}
-	if err := s.defragIfNeeded(); err != nil {
-		s.log.Warn("cannot defragment the store", "error", err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute) // a write does not end while etcd waits for this function
-	defer cancel()
-	if err := s.clean(ctx); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, rpctypes.ErrStopped) {
 		s.log.Warn("cannot purge plaintext records from the store", "error", err)
 	}
 }

@@ -146,23 +146,13 @@ func (s *Store) checkPeers(ctx context.Context, disk diskState, timeout time.Dur
 	return errors.Join(superseded(by), disk.update(func(r *diskMetadata) { r.Superseded = by }))
 }
 
-// refreshEpoch reads the epoch for the peer port, and reports whether it succeeded. etcd stops by itself on a removed
-// member, and a read of its closed database would panic. The read is therefore attached, so that etcd waits for it.
+// refreshEpoch reads the epoch for the peer port, and reports whether it succeeded.
 func (s *Store) refreshEpoch(ctx context.Context) bool {
-	read := make(chan bool, 1)
-	s.etcd.Server.GoAttach(func() {
-		active, _, err := s.readActive(ctx, clientv3.WithSerializable())
-		if active != nil {
-			s.peers.port.epoch.Store(active.Epoch)
-		}
-		read <- err == nil
-	})
-	select {
-	case ok := <-read:
-		return ok
-	case <-s.etcd.Server.StoppingNotify():
-		return false
+	active, _, err := s.readActive(ctx, clientv3.WithSerializable())
+	if active != nil {
+		s.peers.port.epoch.Store(active.Epoch)
 	}
+	return err == nil
 }
 
 // leader returns the leader's ID, or 0 if there is none. A superseded member has none. An etcd learner starts no

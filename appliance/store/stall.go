@@ -33,19 +33,10 @@ func (s *Store) watchStall(ctx context.Context, timeout time.Duration) {
 	}
 }
 
-// confirmLeader reports whether a linearizable read succeeds. Like [Store.refreshEpoch], it must not outlast etcd.
+// confirmLeader reports whether a linearizable read succeeds.
 func (s *Store) confirmLeader(ctx context.Context) bool {
-	read := make(chan error, 1)
-	s.etcd.Server.GoAttach(func() {
-		_, err := s.read(ctx)
-		read <- err
-	})
-	select {
-	case err := <-read:
-		return err == nil
-	case <-s.etcd.Server.StoppingNotify():
-		return false
-	}
+	_, err := s.read(ctx)
+	return err == nil
 }
 
 func (s *Store) isStalled() bool { return s.peers != nil && s.peers.stalled.Load() }

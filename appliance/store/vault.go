@@ -65,8 +65,8 @@ func newSiteKey(secret []byte) (*siteKey, error) {
 // connect creates the in-process etcd client, which decrypts the values that it reads.
 func (s *Store) connect(unlock func(map[string][]byte) ([]byte, error)) {
 	s.client = v3client.New(s.etcd.Server)
-	s.vault = &vault{kv: s.client.KV, unlock: unlock}
-	s.client.KV = decryptingKV{s.client.KV, s.vault}
+	s.vault = &vault{kv: attachedKV{s.client.KV, s.etcd.Server}, unlock: unlock}
+	s.client.KV = decryptingKV{s.vault.kv, s.vault}
 }
 
 // decryptingKV decrypts the values that it reads.
