@@ -104,6 +104,7 @@ type Machine struct {
 // Paths of a machine's files.
 func (m *Machine) DiskPath() string    { return filepath.Join(m.dir, "disk.raw") }
 func (m *Machine) ConsoleLog() string  { return filepath.Join(m.dir, "console.log") }
+func (m *Machine) EmulatorLog() string { return filepath.Join(m.dir, "qemu.log") }
 func (m *Machine) varsPath() string    { return filepath.Join(m.dir, "vars.fd") }
 func (m *Machine) consolePath() string { return filepath.Join(m.dir, "console.sock") }
 func (m *Machine) controlPath() string { return filepath.Join(m.dir, "control.sock") }

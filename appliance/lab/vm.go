@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"syscall"
 )
@@ -113,7 +112,7 @@ func (m vm) launch(ctx context.Context, more ...string) error {
 	if err != nil {
 		return err
 	}
-	log, err := os.OpenFile(filepath.Join(m.dir, "qemu.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(m.EmulatorLog(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("cannot power on %s: %v", m.Name, err)
 	}
@@ -149,6 +148,7 @@ func (m vm) arguments(p platform) []string {
 		"-name", m.lab.name+"-"+m.Name, "-uuid", m.UUID(),
 		"-smp", strconv.Itoa(m.CPUs), "-m", strconv.FormatInt(m.Memory>>20, 10),
 		"-nodefaults", "-display", "none", "-vga", "none", "-daemonize", "-pidfile", m.pidPath(),
+		"-D", m.EmulatorLog(), // a daemon would otherwise discard its errors
 		"-smbios", "type=1,manufacturer=Roost,product=Lab,serial="+m.lab.name+"-"+m.Name,
 		"-chardev", "socket,id=serial,path="+m.consolePath()+",server=on,wait=off,logfile="+m.ConsoleLog()+
 			",logappend=on", "-serial", "chardev:serial",

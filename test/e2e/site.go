@@ -224,6 +224,9 @@ func (s *Site) saveLogs() {
 		if console, err := os.ReadFile(m.ConsoleLog()); err == nil { // a machine that was never on has none
 			save(m.Name+".console", string(console))
 		}
+		if log, _ := os.ReadFile(m.EmulatorLog()); len(log) > 0 { // a container has none
+			save(m.Name+".qemu", string(log))
+		}
 		if journal, err := s.Exec(ctx, m, "journalctl -q -n 20000"); err == nil { // if it has a shell
 			save(m.Name+".journal", journal)
 		}
