@@ -24,6 +24,8 @@ var shownOnPage = map[string]string{
 	"host memory": "/hosts/{host}/hardware", "host disks": "/hosts/{host}/hardware",
 	"host interfaces": "/hosts/{host}/hardware", "host sensors": "/hosts/{host}/hardware",
 	"service list": "/services", "session list": "/access", "site config history": "/configuration",
+	"ceph restart-osd": "/services/ceph/repair", "ceph reset-monitor": "/services/ceph/repair",
+	"ceph prune": "/services/ceph/repair",
 }
 
 // Reasons why the console omits a verb or a route.
