@@ -58,7 +58,8 @@ func (s *site) mayPowerOff(h *host, g *api.Guard, f *api.Fence) bool {
 	return !h.missed.IsZero() && s.unexcused(h, g) >= s.config.SilenceLimit() && !s.mayBeBooting(h)
 }
 
-// nextPowerAction returns the host to power off or on now, or nil. Power-offs go one at a time.
+// nextPowerAction returns the host to power off or on now, or nil. Power-offs go one at a time, and in turns, so
+// that BMCs that hang do not starve one that works.
 func (s *site) nextPowerAction() (h *host, on bool) {
 	var off *host
 	busy := false
@@ -74,7 +75,9 @@ func (s *site) nextPowerAction() (h *host, on bool) {
 		case h.fence.IsCleared(), h.fence.IsProven() && s.date.Sub(h.fence.Since).Abs() >= blocklistWait:
 			return h, true
 		case !p.off && !h.fence.IsProven() && s.mayPowerOff(h, h.guard, h.fence):
-			off = h
+			if off == nil || p.ended.Before(off.power.of(off.fence).ended) {
+				off = h
+			}
 		}
 	}
 	if busy {
