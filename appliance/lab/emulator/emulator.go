@@ -83,5 +83,5 @@ func unpack(ctx context.Context, w *builder.Builder, dir string) error {
 		}
 	}
 	w.Watch(builder.Event{Stage: "unpack", Done: true, Text: fmt.Sprintf("%d packages", len(list))})
-	return nil
+	return fixNestedUEFI(filepath.Join(dir, "usr", "bin", lab.Emulator))
 }
