@@ -81,6 +81,8 @@ func (s *site) partialBlocker(h *host) string {
 		return "fencing.partial is turned off"
 	case s.braked:
 		return stormReason
+	case s.unlinked:
+		return "the only controller has lost its own link"
 	case h.guard.Expected && s.now.Sub(h.partial.since) < s.config.BootLimit():
 		return "it is restarting or changing its network"
 	}

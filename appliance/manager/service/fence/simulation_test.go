@@ -30,6 +30,7 @@ type world struct {
 	voters   []string
 	monitors api.Instances // on the second network
 	leader   int           // -1: none
+	unlinked bool          // the only voter has lost its link
 	tracker  tracker
 	config   *spec.Fencing
 	ids      int
@@ -234,7 +235,7 @@ func (w *world) activate(n int) {
 func (w *world) site() *site {
 	now := time.Unix(1e9, 0).Add(w.now * w.haste)
 	s := &site{now: now, date: now, hosts: map[string]*host{}, voters: w.voters, config: w.config}
-	s.active, s.monitors = fmt.Sprint("h", w.leader), w.monitors
+	s.active, s.monitors, s.unlinked = fmt.Sprint("h", w.leader), w.monitors, w.unlinked
 	s.newID = func() string { w.ids++; return fmt.Sprint(w.ids) }
 	for _, m := range w.machines {
 		s.hosts[m.record.ID] = &m.record

@@ -1,0 +1,33 @@
+package fence
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// withOneVoter returns a site of some hosts, in which only the BMC of host 1 can give a proof.
+func withOneVoter(hosts int) *world {
+	w := newWorld(1)
+	w.voters = w.voters[:1]
+	w.run(5 * time.Second)
+	w.machines, w.packets = w.machines[:hosts], nil
+	w.machines[1].record.bmc = true
+	w.run(time.Second)
+	return w
+}
+
+// TestLostLinkOfControllerIsNoPartialFailure leaves the heartbeats a second network, which requests do not use.
+func TestLostLinkOfControllerIsNoPartialFailure(t *testing.T) {
+	w := withOneVoter(2)
+	m := w.machines[1]
+	w.cable(0, true, 0)
+	w.unlinked, m.stalled = true, true
+	w.run(5 * time.Minute)
+	if w.expectUndisturbed(t); !strings.Contains(w.alarms["host-impaired"].Text, "lost its own link") {
+		t.Errorf("the alarm is %q", w.alarms["host-impaired"].Text)
+	}
+	w.cable(0, false, 0)
+	w.unlinked = false
+	w.expect(t, "cleared", partialAfter-time.Second, partialAfter+time.Second, m.isCleared)
+}
