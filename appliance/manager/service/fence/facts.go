@@ -25,7 +25,7 @@ type site struct {
 	config   *spec.Fencing
 	newID    func() string
 
-	// The only controller has lost its link. With one other host, nothing else indicates a switch failure.
+	// The only controller has lost its link. With one other live host, nothing else indicates a switch failure.
 	unlinked bool
 
 	braked    bool      // the storm brake is engaged
@@ -118,6 +118,11 @@ func (m *Manager) read(tx *store.Tx) *site {
 		h.cachePrefixes(store.Configs().Peek(tx, id))
 	}
 	return s
+}
+
+// checkLink observes the link of a controller that is the only voter.
+func (s *site) checkLink(unlinked func(netip.Addr) bool) {
+	s.unlinked = len(s.voters) == 1 && unlinked(s.hosts[s.voters[0]].peer)
 }
 
 func runsGuard(h *api.Host) bool {

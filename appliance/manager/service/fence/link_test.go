@@ -31,3 +31,21 @@ func TestLostLinkOfControllerIsNoPartialFailure(t *testing.T) {
 	w.unlinked = false
 	w.expect(t, "cleared", partialAfter-time.Second, partialAfter+time.Second, m.isCleared)
 }
+
+// TestLostLinkOfControllerAfterDeathOfHost leaves one other host that counts for the storm brake.
+func TestLostLinkOfControllerAfterDeathOfHost(t *testing.T) {
+	w := withOneVoter(3)
+	w.machines[2].off = true
+	w.run(downAfter + time.Minute)
+	w.cable(0, true, 0, 1)
+	w.unlinked = true
+	w.run(5 * time.Minute)
+	w.expectUndisturbed(t)
+}
+
+func TestLostLinkOfControllerWhileOthersRespond(t *testing.T) {
+	w := withOneVoter(3)
+	w.cable(0, true, 0)
+	w.unlinked, w.machines[1].off = true, true
+	w.expect(t, "cleared", 9*time.Second, 12*time.Second, w.machines[1].isCleared)
+}

@@ -98,9 +98,7 @@ func (m *Manager) ensure(ctx context.Context) (busy bool, err error) {
 	if err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error { s = m.read(tx); return nil }); err != nil {
 		return false, err
 	}
-	if len(s.hosts) == 2 && len(s.voters) == 1 {
-		s.unlinked = m.config.Unlinked(s.hosts[s.voters[0]].peer)
-	}
+	s.checkLink(m.config.Unlinked)
 	m.tracker.observe(s)
 	for _, h := range s.hosts {
 		if h.needsProbe() {

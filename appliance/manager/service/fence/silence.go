@@ -82,7 +82,7 @@ func (t *tracker) observe(s *site) {
 			}
 		}
 	}
-	if s.braked = silent > 1 && 2*silent >= all || silent > 0 && s.unlinked; s.braked {
+	if s.braked = silent > 1 && 2*silent >= all || silent > 0 && all <= 2 && s.unlinked; s.braked {
 		t.braked = s.now
 	}
 	s.countFrom = t.braked.Add(brakeDelay)

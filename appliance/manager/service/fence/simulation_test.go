@@ -235,12 +235,13 @@ func (w *world) activate(n int) {
 func (w *world) site() *site {
 	now := time.Unix(1e9, 0).Add(w.now * w.haste)
 	s := &site{now: now, date: now, hosts: map[string]*host{}, voters: w.voters, config: w.config}
-	s.active, s.monitors, s.unlinked = fmt.Sprint("h", w.leader), w.monitors, w.unlinked
+	s.active, s.monitors = fmt.Sprint("h", w.leader), w.monitors
 	s.newID = func() string { w.ids++; return fmt.Sprint(w.ids) }
 	for _, m := range w.machines {
 		s.hosts[m.record.ID] = &m.record
 	}
 	s.ids = slices.Sorted(maps.Keys(s.hosts))
+	s.checkLink(func(netip.Addr) bool { return w.unlinked })
 	return s
 }
 
