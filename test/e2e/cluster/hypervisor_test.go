@@ -184,6 +184,7 @@ func (s *site) awaitKernelDatapath(ctx context.Context) error {
 func (s *site) addWorkerOSD(ctx context.Context) error {
 	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 		c.Ceph.Disks = []spec.CephDisk{s.disk(first, 0), s.disk(worker, 0)}
+		c.Ceph.DeviceClass = "any" // a virtio disk reports that it rotates
 	}); err != nil {
 		return err
 	}
