@@ -33,6 +33,9 @@ const (
 	// FeatureCephUpgrade means that the release can take part in an upgrade to a new major version of Ceph. With a
 	// later version than the cluster's, it starts no daemon until an operator has confirmed the upgrade.
 	FeatureCephUpgrade = "ceph-upgrade"
+	// FeatureCephDisks means that the release maintains pools with a device class, and lets one of two servers
+	// continue alone.
+	FeatureCephDisks = "ceph-disks"
 )
 
 // Components with a series.
@@ -52,6 +55,9 @@ func Declare(components []Component) *Declaration {
 	}
 	if s := d.Of(Ceph); s != nil && CephName(s.Name) != "" {
 		d.Features = append(d.Features, FeatureCephUpgrade)
+	}
+	if d.Of(Ceph) != nil {
+		d.Features = append(d.Features, FeatureCephDisks)
 	}
 	slices.SortFunc(d.Series, func(a, b Series) int { return strings.Compare(a.Component, b.Component) })
 	return d

@@ -13,7 +13,7 @@ type DataStatus struct {
 	Clean         bool   `json:"clean,omitempty"` // all placement groups are active and clean
 
 	Replicas    int `json:"replicas,omitempty"`    // smallest size of any replicated pool; absent before pools exist
-	MinReplicas int `json:"minReplicas,omitempty"` // min_size of that pool
+	MinReplicas int `json:"minReplicas,omitempty"` // fewest replicas with which that pool can serve
 	// Most replicas of one object that may be on one host. A new CRUSH rule counts only once the data has moved.
 	ReplicasPerHost int      `json:"replicasPerHost,omitempty"`
 	Hosts           []string `json:"hosts,omitempty"`    // sorted names of the hosts with OSDs that accept data

@@ -44,6 +44,8 @@ type Placement struct {
 	FullRatio *RaisedFullRatio `json:"cephFullRatio,omitempty"`
 	// Repair of Ceph on a host that is in progress.
 	Repair *CephRepair `json:"cephRepair,omitempty"`
+	// Name of the server that stops by plan or is locked; only with the setting ceph.singleCopyWrites.
+	CephStopping string `json:"cephStopping,omitempty"`
 	// The setting ceph.osdMemory defaults to auto; absent on a site that is older than the setting.
 	AutoOSDMemory bool `json:"autoOSDMemory,omitempty"`
 	// Major version of Ceph; absent for a cluster that has always had version 18.

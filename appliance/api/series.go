@@ -38,6 +38,7 @@ type SiteData struct {
 	Clustered bool                      // see [Placement]
 	Cloud     *Cloud                    // see [Placement]
 	Network   bool                      // see [spec.Config.NeedsNetworkSupport]
+	CephDisks bool                      // see [spec.Ceph.NeedsDiskSupport]
 	Series    map[string]images.Version // of the stored data, by component
 }
 
@@ -63,6 +64,14 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 			Kind:   Conflict,
 			Detail: "it supports neither the section network nor IPv6 ranges, and would disconnect hosts",
 			Hint:   "use a release that was built with this version of roost, or a later one",
+		}
+	}
+	if d.CephDisks && release.Declaration.Of(images.Ceph) != nil && !release.Declaration.Has(CephDisks) {
+		return &Problem{
+			Kind:   Conflict,
+			Detail: "it supports neither Ceph's device classes nor singleCopyWrites, and could remove replicas",
+			Hint: "in roost site config --edit, set ceph.deviceClass to any, and remove poolClasses and " +
+				"singleCopyWrites; then wait until roost site status lists no operation",
 		}
 	}
 	for _, component := range slices.Sorted(maps.Keys(d.Series)) {

@@ -18,6 +18,9 @@ type Ceph struct {
 	// Copies is the number of replicas of each object. They are on different disks, and move to different hosts once
 	// enough hosts have disks. With 2, I/O blocks while one of the two is down.
 	Copies int `json:"copies,omitempty" default:"3" minimum:"1" maximum:"10" example:"1"`
+	// SingleCopyWrites lets one of two servers continue alone while the other is fenced, locked or restarting. It needs
+	// copies: 2. Until recovery ends, new writes are lost if the remaining disk fails.
+	SingleCopyWrites bool `json:"singleCopyWrites,omitempty"`
 	// Disks are the disks to use as OSDs: at least as many as copies, and at most 1000.
 	Disks []CephDisk `json:"disks,omitempty"`
 	// Pools are the pools for block devices (RBD). A name has up to 63 of a-z, 0-9, _ and -.
@@ -86,6 +89,11 @@ func (c Ceph) On(host string) (list []CephDisk) {
 	return list
 }
 
+// MayContinueWithout reports whether a host is a server whose peer may continue alone. c may be nil.
+func (c *Ceph) MayContinueWithout(host string) bool {
+	return c != nil && c.SingleCopyWrites && len(c.On(host)) > 0
+}
+
 // Validate checks the settings independently of any host.
 func (c Ceph) Validate() error {
 	c = c.Defaults()
@@ -96,6 +104,9 @@ func (c Ceph) Validate() error {
 	}
 	if c.Copies < 1 || c.Copies > cephCopiesMax {
 		return fmt.Errorf("cannot keep %d copies in Ceph: want 1 to %d", c.Copies, cephCopiesMax)
+	}
+	if c.SingleCopyWrites && c.Copies != 2 {
+		return fmt.Errorf("cannot use singleCopyWrites with %d copies in Ceph: set copies: 2, or remove it", c.Copies)
 	}
 	for i, pool := range c.Pools {
 		if pool == "" || len(pool) > 63 || pool[0] == '-' || strings.ContainsFunc(pool, notInPool) {

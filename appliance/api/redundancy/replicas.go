@@ -107,12 +107,15 @@ func (m *Model) moreReplicas(config spec.Ceph, data *api.DataStatus) advice {
 	}
 	listed := len(m.where(func(h *api.Host) bool { return len(config.On(h.Name)) > 0 }))
 	switch {
-	case listed < redundant:
+	case listed == 2 && config.Copies == 2 && !config.SingleCopyWrites:
+		a.remedy = "Set ceph.singleCopyWrites, or add disks of a third host and raise ceph.copies to 3"
+		a.next = editSite
+	case listed < redundant && !(listed == 2 && config.SingleCopyWrites):
 		a.remedy, a.next = "Add disks of "+count(redundant-listed, "more host")+" to ceph.disks", editSite
 		if config.Copies < redundant {
 			a.remedy += fmt.Sprintf(", then raise ceph.copies to %d", redundant)
 		}
-	case config.Copies < redundant:
+	case config.Copies < redundant && listed > 2:
 		a.remedy, a.next = fmt.Sprintf("Raise ceph.copies to %d", redundant), editSite
 	case len(m.outdated()) > 0:
 		return m.update(a.reason)

@@ -30,7 +30,7 @@
 //
 // A broken OSD blocks no other daemon (data.go). It is restarted after growing delays (backoff.go), stays in while its
 // data would overfill the others (recovery.go), and is recreated at an operator's request (repair.go). Pools can be
-// bound to a device class (class.go).
+// bound to a device class (class.go). One of two servers can continue alone (survivor.go).
 //
 // Changing the replica count, pools, disks or monitors restarts nothing. Changing addresses restarts the daemons; the
 // OSDs of a host restart one at a time, and not while an OSD is being created. [Restarts] predicts this.

@@ -51,7 +51,7 @@ func (h *Host) findHealth(ctx context.Context, config *spec.Config, f *component
 		if b.plan.placement.Ceph.Stage != "" {
 			c = c.withoutUpgradeWarnings()
 		}
-		if held, _ := b.unrecoverable(c); len(held) > 0 { // ceph-recovery-blocked explains the flags
+		if held, _ := b.unrecoverable(c); len(held) > 0 || b.spec.SingleCopyWrites && len(c.pinned()) > 0 { // our flags
 			c = new(*c)
 			c.Health.Checks = maps.Clone(c.Health.Checks)
 			delete(c.Health.Checks, "OSD_FLAGS")
@@ -59,6 +59,7 @@ func (h *Host) findHealth(ctx context.Context, config *spec.Config, f *component
 		c.faults(f, b.spec.Files)
 		b.redundancyFaults(c, f)
 		b.recoveryFaults(c, f)
+		b.survivorFaults(c, f)
 		b.classFaults(c, f)
 	}
 	return nil

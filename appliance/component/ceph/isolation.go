@@ -67,6 +67,9 @@ func (b *reconciler) markDown(ctx context.Context, i api.Isolation) error {
 	if len(up) == 0 || b.seen.remembers("down "+i.Fence) {
 		return nil
 	}
+	if b.spec.SingleCopyWrites && c.isAlone(i.Name) {
+		return fmt.Errorf("cannot mark the OSDs of %s down before min_size is raised", i.Name)
+	}
 	if err = b.change(ctx, append([]string{"osd", "down"}, idsOf(up)...)...); err == nil {
 		b.seen.remember("down " + i.Fence)
 	}

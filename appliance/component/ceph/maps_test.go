@@ -40,6 +40,9 @@ type clusterMaps struct {
 	classes map[int]string     // of OSDs; ssd if absent
 	stored  map[string]float64 // bytes by pool
 	quorum  []string           // "one" if nil
+
+	survivor string       // value of survivorKey
+	missing  map[int]bool // OSDs that have not recovered all objects
 }
 
 const testWeight = 1 << 16 // 1 TiB
@@ -176,6 +179,11 @@ func (w *world) queryMaps(line string) (value any, known bool) {
 		return map[string]any{"pools": pools}, true
 	case line == "config-key dump "+nooutKey:
 		return map[string]string{nooutKey: w.maps.held}, true
+	case line == "config-key dump "+survivorKey:
+		return map[string]string{survivorKey: w.maps.survivor}, true
+	case strings.HasSuffix(line, " debug dump_missing"):
+		id, _ := strconv.Atoi(strings.TrimPrefix(fields[1], "osd."))
+		return [][]string{{}, map[bool][]string{true: {"object"}}[w.maps.missing[id]]}, true
 	case line == "osd dump":
 		return osdMap{Epoch: len(w.acts), OSDs: w.osds, Downs: w.downs, Pools: w.pools,
 			Ranges: w.maps.ranges, Remapped: w.maps.remapped, Flags: w.maps.flags, Release: w.maps.release,
@@ -238,6 +246,8 @@ func (w *world) changeMaps(input []byte, fields []string) func() error {
 		return each(fields[4:], func(m *member) { w.setClass(m.ID, fields[3]) })
 	case is("config-key set " + nooutKey), line == "config-key rm "+nooutKey:
 		return func() error { w.maps.held = strings.Join(fields[3:], ""); return nil }
+	case is("config-key set " + survivorKey), line == "config-key rm "+survivorKey:
+		return func() error { w.maps.survivor = strings.Join(fields[3:], ""); return nil }
 	case is("osd unset-group"):
 		return each(fields[3:], func(m *member) { m.State = nil })
 	case is("osd crush reweight"):

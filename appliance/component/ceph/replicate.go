@@ -31,6 +31,9 @@ func (p plan) current(c *cluster) (best replication) {
 	if slices.ContainsFunc(pools, p.ownsPool) {
 		pools = slices.DeleteFunc(pools, func(have pool) bool { return !p.ownsPool(have) })
 	}
+	if len(pools) == 0 { // all have rules of an operator, and must not be sized as on a new site
+		pools = slices.DeleteFunc(c.replicatedPools(), func(have pool) bool { return !p.ownsPool(have) })
+	}
 	for _, have := range pools {
 		r, _ := c.Crush.replicationOf(have)
 		if r.copies > best.copies || r.copies == best.copies && r.limit() < best.limit() {
@@ -74,7 +77,8 @@ func (c *cluster) resizing(p pool, r replication, trusted bool) (commands [][]st
 			set("crush_rule", c.layout(r).ruleName())
 		}
 		set("size", strconv.Itoa(r.copies))
-	} else if needed := minSize(r.copies); p.MinSize > needed || p.MinSize < needed && trusted && c.all("clean") {
+	} else if needed := minSize(r.copies); p.MinSize > needed ||
+		p.MinSize < needed && trusted && c.all("clean") && len(c.pinned()) == 0 {
 		set("min_size", strconv.Itoa(needed)) // raising it before all replicas exist would block I/O
 	}
 	return commands
@@ -166,6 +170,8 @@ func (b *reconciler) replicateTier(ctx context.Context, c *cluster) (_ *api.Oper
 		if !c.moving() && c.all("active") && b.unchangedFor(c, moveDelay) {
 			err = b.change(ctx, "osd", "pool", "set", unmoved[0].Name, "crush_rule", c.layout(t.replication).ruleName())
 		}
+	case len(c.pinned()) > 0: // min_size is low on purpose, and an alarm has the progress
+		return nil, nil
 	case slices.ContainsFunc(c.replicatedPools(), func(p pool) bool { return p.MinSize < minSize(t.copies) }):
 		if op.Step, op.Progress = "creating replicas", c.progress(); c.all("clean") {
 			op.Step = "raising min_size"

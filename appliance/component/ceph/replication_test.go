@@ -6,6 +6,9 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
 )
 
 // hostsWith returns hosts a, b and so on, with the given numbers of disks of 100 bytes.
@@ -109,5 +112,14 @@ func TestShares(t *testing.T) {
 		if !(math.Abs(sum-float64(r.copies)) < 1e-6) {
 			t.Fatalf("%v on %v: %v replicas", r, hosts, sum)
 		}
+	}
+}
+
+func TestPoolsWithOwnRulesKeepTheirReplicas(t *testing.T) {
+	c := &cluster{osdMap: osdMap{Pools: []pool{{Name: "volumes", Rule: 1, Size: 3}}}}
+	c.Crush.Rules = []rule{{1, "own"}}
+	p := plan{spec: spec.Ceph{Disks: []spec.CephDisk{{Host: "awaited"}}}.Defaults(), placement: &api.Placement{}}
+	if got := p.target(c); got.copies != 3 {
+		t.Errorf("while a host has no OSD yet, the target is %+v", got)
 	}
 }

@@ -67,6 +67,9 @@ func (p plan) summarize(c *cluster, last api.DataStatus, trusted bool) (out api.
 	if out.Replicas == 0 {
 		return out
 	}
+	if p.servers(c) != nil && len(c.mirroredPools()) == len(c.managedPools()) {
+		out.MinReplicas = 1
+	}
 	out.ReplicasPerHost = max(out.ReplicasPerHost, c.remappedPerHost())
 	if !trusted && (last.Replicas == 0 || last.ReplicasPerHost == last.Replicas) {
 		out.ReplicasPerHost = out.Replicas

@@ -48,7 +48,7 @@ func isFrequent(args []string) bool {
 	command, isJSON := strings.CutSuffix(strings.Join(args, " "), " --format json")
 	polled := []string{
 		"status", "osd dump", "osd crush dump", "config dump", "mgr dump", "mon dump", "config-key dump " + ledgerKey,
-		"config-key dump " + fullRatioKey, "config-key dump " + nooutKey, "df",
+		"config-key dump " + fullRatioKey, "config-key dump " + nooutKey, "config-key dump " + survivorKey, "df",
 	}
 	return isJSON && slices.Contains(polled, command) || strings.HasPrefix(command, "osd pool set ") && len(args) == 6
 }

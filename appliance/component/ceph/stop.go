@@ -57,7 +57,7 @@ func (h *Host) restartImpact(ctx context.Context, c *spec.Config, current bool) 
 		return api.RestartImpact{}, nil
 	}
 	b := &reconciler{Host: h, plan: p}
-	facts := restartState{monitor: p.hasMonitor, monitors: p.placement.Monitors}
+	facts := restartState{monitor: p.hasMonitor, monitors: p.placement.Monitors, imminent: current}
 	facts.onlyManager = p.manages && len(p.placement.Managers) == 1
 	if facts.creating, err = b.osdsInCreation(ctx); err != nil {
 		return api.RestartImpact{}, err
@@ -105,6 +105,7 @@ func (b *reconciler) observeRestart(ctx context.Context, facts *restartState, cu
 		return
 	}
 	facts.cluster, cache.answered = status, b.Now()
+	facts.paired, facts.survivor = b.servers(status) != nil, status.isAlone(b.node)
 	key := fmt.Sprint(b.placement.Revision, facts.own, status.Quorum, status.Members, status.Placement.Groups)
 	if current || key != cache.status || b.Now().Sub(cache.at) > verdictTTL {
 		cache.verdict, cache.status, cache.at = b.okToStop(ctx, facts), key, b.Now()
@@ -142,7 +143,7 @@ func (b *reconciler) okToStop(ctx context.Context, facts *restartState) (v verdi
 		}
 		err := b.query(ctx, &dump, b.asBootstrap("pg", "dump", "pgs_brief")...)
 		v.osdsNeeded, v.incomplete = err == nil, v.incomplete || err != nil
-		v.inherent = err == nil && facts.cluster.dependsOn(facts.own, dump.Groups)
+		v.inherent = err == nil && facts.cluster.dependsOn(facts.own, dump.Groups, facts.paired)
 	}
 	return v
 }
@@ -154,8 +155,8 @@ type groupMapping struct {
 }
 
 // dependsOn reports whether a placement group has too few replicas without some OSDs, even if all others return and
-// recover.
-func (c *cluster) dependsOn(osds []int, groups []groupMapping) bool {
+// recover. paired is whether one server may continue alone.
+func (c *cluster) dependsOn(osds []int, groups []groupMapping, paired bool) bool {
 	down := 0
 	for _, m := range c.OSDs {
 		if m.Up == 0 && !slices.Contains(osds, m.ID) {
@@ -163,6 +164,9 @@ func (c *cluster) dependsOn(osds []int, groups []groupMapping) bool {
 		}
 	}
 	for _, p := range c.Pools {
+		if paired && slices.ContainsFunc(c.mirroredPools(), func(m pool) bool { return m.ID == p.ID }) {
+			p.MinSize = 1
+		}
 		prefix := strconv.Itoa(p.ID) + "."
 		for _, g := range groups {
 			if !strings.HasPrefix(g.ID, prefix) {
@@ -191,6 +195,9 @@ type restartState struct {
 	creating    []string // IDs of OSDs that are being created
 	cluster     *cluster // nil if it does not respond
 	silent      bool     // it has several monitors, and responded within silenceGrace
+	imminent    bool     // the restart begins unless it is blocked
+	paired      bool     // one of two servers may continue alone
+	survivor    bool     // this host does
 	verdict
 }
 
@@ -220,6 +227,12 @@ func (d restartState) effects() (out api.RestartImpact) {
 	const recovery = "Ceph is restoring missing copies, and this host may have the only copy of some data"
 	switch {
 	case len(d.own) == 0 || d.hasAllOSDs():
+	case d.survivor && !d.cluster.recovered():
+		out.Blockers = append(out.Blockers, "this host has the only complete copy of the data in Ceph")
+	case d.paired && d.cluster.recovered() && !d.inherent:
+		if d.imminent && (d.osdsNeeded || d.survivor) {
+			out.Blockers = append(out.Blockers, "Ceph is preparing to continue on the other server")
+		}
 	case recovering && d.osdsNeeded:
 		out.Blockers = append(out.Blockers, recovery)
 	case recovering:

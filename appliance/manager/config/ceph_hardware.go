@@ -24,6 +24,10 @@ func checkCephHardware(hosts []member, inventory func(string) *api.Inventory, ha
 			return api.Invalid.Errorf("cannot set device classes or osdMemory for Ceph: the release of host %s "+
 				"does not support them; complete an update first, see roost update status", h.Name)
 		}
+		if runs && next.SingleCopyWrites && !have.SingleCopyWrites && !slices.Contains(h.Supports, api.CephDisks) {
+			return api.Invalid.Errorf("cannot set singleCopyWrites for Ceph: the release of host %s does not "+
+				"support it; complete an update first, see roost update status", h.Name)
+		}
 		need := func(c *spec.Ceph) int64 { return int64(len(c.On(h.Name))) * c.OSDMemoryBytes() }
 		if h.Memory > 0 && need(next) > need(have) && need(next) > h.Memory/4*3 {
 			return api.Invalid.Errorf("cannot use osdMemory %s for Ceph: the OSDs of host %s would take more than "+
@@ -66,12 +70,22 @@ func diskClasses(hosts []member, inventory func(string) *api.Inventory, c *spec.
 	return slices.Sorted(maps.Keys(classes))
 }
 
-// cephHardwareWarnings describes the cost of changed device classes and memory targets.
+// cephHardwareWarnings describes the cost of changed device classes, memory targets and singleCopyWrites.
 func cephHardwareWarnings(have, next *spec.Ceph) (warnings []string) {
 	if next.DeviceClass != "" &&
 		(have.DeviceClass != next.DeviceClass || !maps.Equal(have.PoolClasses, next.PoolClasses)) {
 		warnings = append(warnings, "Ceph may copy all data of a pool whose device class changes. "+
 			"Clients keep working, but more slowly.")
+	}
+	if next.NeedsDiskSupport() && !have.NeedsDiskSupport() {
+		warnings = append(warnings, "With device classes or singleCopyWrites, no host can go back to release 0.3.")
+	}
+	if next.SingleCopyWrites && !have.SingleCopyWrites {
+		warnings = append(warnings, "While one server is away and until recovery ends, new writes have one copy. "+
+			"They are lost if the other server's disk fails in that time.")
+	}
+	if have.SingleCopyWrites && !next.SingleCopyWrites {
+		warnings = append(warnings, "If a server is away or recovering, I/O stops until both have all data.")
 	}
 	if have.OSDMemory != next.OSDMemory {
 		warnings = append(warnings, "Memory for OSDs is taken from pods and VMs; "+

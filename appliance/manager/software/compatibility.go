@@ -32,6 +32,9 @@ func siteData(tx *store.Tx) api.SiteData {
 	p := store.Placement(tx)
 	data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: map[string]images.Version{}}
 	data.Network = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetworkSupport)
+	if last := store.SiteRevisions().Last(tx); last != nil {
+		data.CephDisks = last.Config.Ceph.NeedsDiskSupport()
+	}
 	if stored := seriesRecords().Get(tx, "site"); stored != nil {
 		maps.Copy(data.Series, stored.Series)
 	}

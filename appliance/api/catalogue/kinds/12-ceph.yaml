@@ -60,7 +60,8 @@
       service: critical
       holds: all
       among: ceph
-      causes: [host-offline, host-restart-late, disk-missing, disk-locked, ceph-disk-down, ceph-not-ready]
+      causes: [host-offline, host-restart-late, disk-missing, disk-locked, ceph-disk-down, ceph-not-ready,
+               ceph-server-needed]
 
     - id: ceph-copies-missing
       title: Ceph data is degraded

@@ -110,6 +110,31 @@
           run: roost site config --edit
       causes: [host-offline, host-restart-late]
 
+    - id: ceph-single-copy
+      title: Ceph runs on one of two servers
+      entity: ceph
+      severity: major
+      means: The other server is away or recovering, and ceph.singleCopyWrites lets this one continue alone.
+      effect: New writes have one copy. If this server fails, I/O waits for it; if its disk fails, they are lost.
+      remedy:
+        - do: Start or repair the other server, and leave this one running until recovery has ended.
+          run: roost site status
+
+    - id: ceph-server-needed
+      title: Ceph waits for one of two servers
+      entity: ceph
+      severity: critical
+      after: 1m
+      means: An OSD is down. Its server is neither fenced nor locked, or the other one does not have all data.
+      effect: I/O waits.
+      remedy:
+        - do: Start the server, or repair its OSD.
+          run: roost host health HOST
+        - do: If only its disk has failed, lock it, so that the other continues alone.
+          run: roost host lock HOST
+        - do: If it is switched off and has no fence, confirm that.
+          run: roost host fence HOST --is-off
+
     - id: ceph-classes-mixed
       title: Ceph pools mix device classes
       entity: ceph

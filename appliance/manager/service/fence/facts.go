@@ -42,7 +42,7 @@ type host struct {
 	last      poll.Received[api.GuardStatus] // zero unless it is from the current boot
 	peer      netip.Addr                     // a voter's address in the store's cluster
 
-	services   bool // an exclusive service could move to another host
+	services   bool // an exclusive service could move to another host, or Ceph could continue there
 	volumes    bool // one of those services, or a VM, has its data in Ceph
 	podsMove   bool // another host could run its pods
 	bmc        bool // it has a usable BMC, and the site may use it
@@ -100,8 +100,9 @@ func (m *Manager) read(tx *store.Tx) *site {
 		add(v.Host).peer, _ = netip.ParseAddr(v.Address())
 	}
 	s.ids, s.config, s.active = slices.Sorted(maps.Keys(s.hosts)), settings(tx), m.config.Host
+	var ceph *spec.Ceph
 	if last := store.SiteRevisions().Last(tx); last != nil && last.Config.Ceph != nil {
-		s.monitors = store.Placement(tx).Monitors.Members()
+		ceph, s.monitors = last.Config.Ceph, store.Placement(tx).Monitors.Members()
 	}
 	statuses, services := m.Polls.Statuses(), m.config.Services(tx)
 	for id, h := range s.hosts {
@@ -113,6 +114,9 @@ func (m *Manager) read(tx *store.Tx) *site {
 			group := store.ServiceGroups().Peek(tx, name) // VMs have none
 			return group == nil || group.Spec.Volume != ""
 		})
+		if ceph.MayContinueWithout(h.Name) && h.Lock == nil { // all I/O waits for its fence
+			h.services, h.volumes = true, true
+		}
 		h.bmc = s.config.ByPower() && m.config.BMCs.Usable(tx, id)
 		h.poweredOff = h.Restart != nil && h.Restart.Off || m.config.BMCs.PoweredOffByOperator(tx, id)
 		h.cachePrefixes(store.Configs().Peek(tx, id))

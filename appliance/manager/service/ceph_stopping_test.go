@@ -1,0 +1,33 @@
+package service
+
+import (
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+func TestCephStopping(t *testing.T) {
+	a, b, witness := &api.Host{Name: "a"}, &api.Host{Name: "b"}, &api.Host{Name: "witness"}
+	p, f := &api.Placement{}, &facts{config: &spec.Config{}, hosts: []*api.Host{a, b, witness}}
+	f.config.Ceph = &spec.Ceph{SingleCopyWrites: true, Disks: []spec.CephDisk{{Host: "a"}, {Host: "b"}}}
+	for _, step := range []struct {
+		name   string
+		change func()
+		want   string
+	}{
+		{"the witness restarts", func() { witness.Restart = &api.Restart{} }, ""},
+		{"b is locked", func() { b.Lock = &api.Lock{} }, "b"},
+		{"a is locked too", func() { a.Lock = &api.Lock{} }, "b"},
+		{"a is updated", func() { a.Software.Phase = api.UpdateArmed }, "a"},
+		{"b restarts too", func() { b.Restart = &api.Restart{} }, "a"},
+		{"a commits", func() { a.Software.Phase, a.Lock = "", nil }, "b"},
+		{"the site shuts down", func() { b.Restart.Site = true }, ""},
+		{"the setting is removed", func() { b.Restart.Site, f.config.Ceph.SingleCopyWrites = false, false }, ""},
+	} {
+		step.change()
+		if stepCephStopping(p, f); p.CephStopping != step.want || stepCephStopping(p, f) != "" {
+			t.Errorf("%s: got %q, want %q", step.name, p.CephStopping, step.want)
+		}
+	}
+}
