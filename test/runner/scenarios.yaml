@@ -297,6 +297,10 @@
     - {name: faults, tier: soak,
        tests: [TestFaults],
        shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}
+    - {name: two-servers, tier: qualify, limit: 45m,
+       tests: [TestTwoServers],
+       shows: "two servers with one disk each and a witness: each is lost in turn, and all are updated, under writes;
+               a stale server does not serve alone"}
 
 - feature: Kubernetes and Ceph on three hosts
   scenarios:

@@ -195,7 +195,8 @@ func (s *site) checkHosts(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// checkPlacement demands three voters, each role on three hosts or more, and no operation in progress.
+// checkPlacement demands three voters, each role on three hosts or more, and no operation in progress. A witness
+// has only the first role.
 func (s *site) checkPlacement(ctx context.Context) error {
 	status, err := s.SiteStatus(ctx)
 	switch {
@@ -211,7 +212,7 @@ func (s *site) checkPlacement(ctx context.Context) error {
 		roles = append(roles, status.Placement.Servers)
 	}
 	for i, role := range roles {
-		if n := len(role.Members()); n < 3 || n != len(role) {
+		if n := len(role.Members()); n < 3-min(i, s.witnesses) || n != len(role) {
 			return fmt.Errorf("%d of %d %s are members", n, len(role),
 				[]string{"monitors", "managers", "API servers"}[i])
 		}

@@ -55,7 +55,7 @@ func (s *site) checkCeph(ctx context.Context) error {
 		return fmt.Errorf("the OSDs are %+v, want %d", osds, s.osds)
 	case len(status.Health.Checks) > 0:
 		return fmt.Errorf("ceph reports %v", status.Health.Checks)
-	case status.MgrMap.Standbys < 2 || status.FSMap.Standbys+len(status.FSMap.Ranks) < 3:
+	case status.MgrMap.Standbys < 2-s.witnesses || status.FSMap.Standbys+len(status.FSMap.Ranks) < 3-s.witnesses:
 		return fmt.Errorf("the managers are %+v, the metadata servers %+v", status.MgrMap, status.FSMap)
 	}
 	for _, state := range status.PGMap.States {
@@ -66,7 +66,7 @@ func (s *site) checkCeph(ctx context.Context) error {
 	return nil
 }
 
-// checkSpread checks that every pool keeps three replicas on different hosts.
+// checkSpread checks that every pool keeps a replica on each of three hosts, or of two beside a witness.
 func (s *site) checkSpread(ctx context.Context) error {
 	var rules []struct {
 		ID    int `json:"rule_id"`
@@ -89,7 +89,7 @@ func (s *site) checkSpread(ctx context.Context) error {
 		byHost[rule.ID] = slices.Contains(rule.Steps, struct{ Type string }{"host"})
 	}
 	for _, pool := range pools {
-		if pool.Size != 3 || pool.MinSize != 2 || !byHost[pool.Rule] {
+		if pool.Size != 3-s.witnesses || pool.MinSize != 2 || !byHost[pool.Rule] {
 			return fmt.Errorf("a pool is %+v, and the rules are %+v", pool, rules)
 		}
 	}

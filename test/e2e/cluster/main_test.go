@@ -42,6 +42,7 @@ type site struct {
 	machines   map[string]*lab.Machine // by host name, including hosts that have not joined
 	hosts      []string                // hosts that have joined and not left
 	workers    []string                // further hosts, which have no role and no OSD
+	witnesses  int                     // among hosts; they have only a monitor
 	osds       int                     // that Ceph must have
 	shutdownAt time.Time               // of the last request
 

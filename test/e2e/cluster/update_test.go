@@ -35,7 +35,10 @@ func (s *site) update(ctx context.Context) error {
 	if err := s.awaitHealed(ctx); err != nil {
 		return err
 	}
-	s.measure("rolling update", start, nil, rbdImage, cephFS, bucket, kubernetesAPI)
+	if s.measure("rolling update", start, nil, rbdImage, cephFS, bucket); !s.kubernetes {
+		return nil
+	}
+	s.measure("rolling update", start, nil, kubernetesAPI)
 	var errs []error
 	for _, k := range []kind{podService, loadBalancer} {
 		requests := s.ledger.ofKind(k).since(start)
