@@ -87,13 +87,11 @@ func (s *site) leaveAlone(ctx context.Context) error {
 
 func (s *site) returnStale(ctx context.Context) error {
 	began := time.Now()
-	if err := errors.Join(s.ceph(ctx, nil, "osd", "set", "norecover"), s.powerOn(ctx, second)); err != nil {
+	if err := errors.Join(s.ceph(ctx, nil, "osd", "set", "norecover"), s.powerOn(ctx, second),
+		s.Roost(ctx, "host", "unlock", second)); err != nil {
 		return err
 	}
-	if err := s.awaitHost(ctx, second, e2e.Ready(began, "ceph")); err != nil {
-		return err
-	}
-	return errors.Join(s.Roost(ctx, "host", "unlock", second), s.AwaitFencing(ctx, first, "armed"))
+	return errors.Join(s.awaitHost(ctx, second, e2e.Ready(began, "ceph")), s.AwaitFencing(ctx, first, "armed"))
 }
 
 // loseSurvivor checks that no write is acknowledged until the site has fenced the survivor, and Ceph has given up.
