@@ -16,7 +16,8 @@ const ExitCodes = `Exit status of roost:
          a wrong number of arguments, a missing flag, or an invalid value
     3    with --all-sites: some sites did not respond; the results of the
          others were printed
-    4    with --fail-on: the release has such vulnerabilities
+    4    with --fail-on: the release has such vulnerabilities; with
+         roost site verify: a check has failed
     130  interrupted by Ctrl-C or SIGTERM
 
 roost lab exec returns the exit status of the program that it runs, or 128 plus

@@ -16,8 +16,8 @@ func confirm(c *cobra.Command, yes bool, question string) error {
 	if yes {
 		return nil
 	}
-	in, ok := c.InOrStdin().(*os.File)
-	if !ok || !term.IsTerminal(int(in.Fd())) {
+	in := terminal(c)
+	if in == nil {
 		return errors.New("cannot ask for confirmation without a terminal; nothing was changed; add --yes to proceed")
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", question)
@@ -34,4 +34,12 @@ func confirm(c *cobra.Command, yes bool, question string) error {
 	case <-c.Context().Done():
 	}
 	return errors.New("canceled; nothing was changed")
+}
+
+// terminal returns the standard input if it is a terminal, or nil.
+func terminal(c *cobra.Command) *os.File {
+	if in, ok := c.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
+		return in
+	}
+	return nil
 }

@@ -12,7 +12,7 @@ func Site() *cobra.Command {
 	cli.Group(c, "Set up", siteInitCommand(), siteConfigCommand(), siteCertificateCommand(), siteForgetCommand())
 	cli.Group(c, "Monitor", siteListCommand(), siteShowCommand(), siteStatusCommand(), siteMetricsCommand())
 	cli.Group(c, "Maintain", siteBackupCommand(), siteRestoreCommand(), siteHandoverCommand(),
-		siteShutdownCommand(), siteAuthorityCommand())
+		siteShutdownCommand(), siteVerifyCommand(), siteAuthorityCommand())
 	cli.Group(c, "Fleet", siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(), siteForwardCommand(),
 		siteReportCommand(), siteOrderCommand())
 	return c

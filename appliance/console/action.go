@@ -38,6 +38,7 @@ func actions() []action {
 		handoverAction(),
 		despiteAction(),
 		repairAction(),
+		verifyAction(),
 		undoAction(),
 		fenceAction(),
 		forceFenceAction(),

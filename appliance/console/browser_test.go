@@ -84,7 +84,7 @@ func addresses() map[string]string {
 
 		"controllers": "/controllers", "handover": "/controllers/controller-1/handover", "backups": "/backups",
 		"receivers": "/receivers", "receiver": "/receivers/add", "role": "/operators/" + keyOf("bert") + "/role",
-		"hub": "/hub",
+		"hub": "/hub", "verification": "/verification",
 	}
 }
 

@@ -157,6 +157,8 @@ func panels() map[string]string {
 		"service/parts":       "host audit",
 		"service/access":      "site audit",
 
+		"verification/report": "audit usage", // its steps are not watched, so it is polled with the usage
+
 		"repairs/list":   "alarm workload",
 		"workloads/list": "alarm workload", // workloads are not records; console.js polls them
 

@@ -53,6 +53,7 @@ import (
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/service/quorum"
+	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
 	"roost/appliance/server"
 	"roost/appliance/spec"
@@ -122,6 +123,7 @@ type Control struct {
 	groups      *group.Manager
 	workloads   *workload.Manager
 	repairs     *repair.Manager
+	verifier    *verify.Manager
 	usage       *usage.Manager
 	services    *service.Manager // nil on a seed
 	faults      *fault.Manager
@@ -287,6 +289,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addFencing()
 	c.addWorkloads()
 	c.addRepairs()
+	c.addVerification()
 	c.addUsage()
 	c.addFleet(registry)
 	c.server = c.newServer(registry, siteDepot)
@@ -376,7 +379,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		BMCs:    c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage, Repairs: c.repairs,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
-		Topics: c.topics, Ceph: ceph, Dumps: c.dumps,
+		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier,
 		Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"roost/appliance/manager/service"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
+	"roost/appliance/manager/service/verify"
 	"roost/appliance/store"
 )
 
@@ -25,6 +26,9 @@ func (c *Control) addFencing() {
 // guarded returns, by host ID, the service groups and VMs that another host could take over.
 func guarded(tx *store.Tx) map[string][]string {
 	out, p := group.Guarded(tx), store.Placement(tx)
+	if id := verify.Drilled(tx); id != "" { // a drained host would get no lease
+		out[id] = append(out[id], "a drill")
+	}
 	if !p.Cloud.HasCeph() {
 		return out
 	}

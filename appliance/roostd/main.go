@@ -10,6 +10,7 @@
 //	roostd devices        create the configured virtual functions and bind their drivers
 //	roostd grow           extend the state partition to the end of the disk
 //	roostd gate           run the health gates of the running release once and print the results
+//	roostd latency        measure the scheduling latency for roost site verify
 //	roostd address        hold the address of a service group's instance
 //	roostd poweroff TIME  cut the power after TIME, in case a shutdown is blocked
 //	roostd front FILE     terminate TLS for OpenStack's services, with the routes in FILE
@@ -38,7 +39,7 @@ import (
 )
 
 const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | " +
-	"poweroff TIME | front FILE | proxy FILE | relay FILE"
+	"latency | poweroff TIME | front FILE | proxy FILE | relay FILE"
 
 func main() {
 	if filepath.Base(os.Args[0]) == "roost" {
@@ -104,6 +105,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = daemon.Grow(ctx, "/", log)
 	case "gate":
 		err = daemon.PrintGates(ctx, stdout)
+	case "latency":
+		err = daemon.Latency(ctx)
 	case "address":
 		err = daemon.Address(ctx, log)
 	case "poweroff":

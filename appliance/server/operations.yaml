@@ -85,6 +85,16 @@ operations:
     description: >-
       Stops the workloads of all hosts, and then powers the hosts off in order. It needs `force`. With `dryRun`, it only
       returns the order and the blockers, or the shutdown in progress. A repeated request can bring the deadline forward.
+  showVerification:
+    tag: Site
+    summary: Show the last verification
+    description: Returns the progress of the last checks or drill, and the latest results of each host.
+  verifySite:
+    tag: Site
+    summary: Verify the site
+    description: >-
+      Starts the checks of all hosts, or returns those in progress. With `drill`, it instead lets the watchdog reset a
+      locked host, and then fences that host. Unlocking the host cancels the drill.
   describeThisAPI:
     tag: Site
     summary: Get the OpenAPI document

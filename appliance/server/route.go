@@ -67,7 +67,7 @@ func (s *Server) table() []route {
 		s.siteConfigRoutes(), s.operatorRoutes(), s.certificateRoutes(), s.sessionRoutes(),
 		s.enrollmentRoutes(), s.hostRoutes(), s.fenceRoutes(), s.bmcRoutes(), s.journalRoutes(),
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
-		s.recordRoutes(), s.usageRoutes(), s.dumpRoutes(), s.fleetRoutes(), s.volumeRoutes(),
+		s.recordRoutes(), s.usageRoutes(), s.dumpRoutes(), s.fleetRoutes(), s.volumeRoutes(), s.verificationRoutes(),
 		[]route{s.workloadRoute(), s.pollRoute(), describe},
 	)
 }

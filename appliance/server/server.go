@@ -56,6 +56,7 @@ import (
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/service/quorum"
+	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -82,6 +83,7 @@ type Config struct {
 	Groups     *group.Manager // nil: service groups are read-only
 	Workloads  *workload.Manager
 	Repairs    *repair.Manager
+	Verifier   *verify.Manager
 	Usage      *usage.Manager
 	Faults     *fault.Manager
 	Messages   *notify.Manager

@@ -28,6 +28,7 @@ import (
 	"roost/appliance/manager/host/bmc"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
+	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -121,7 +122,7 @@ func newOffice(t *testing.T) *office {
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 
 		Workloads: workload.New(s), Repairs: repair.New(s),
-		Usage: usage.New(usage.Config{Store: s}),
+		Usage: usage.New(usage.Config{Store: s}), Verifier: verify.New(verify.Config{Store: s}),
 	})
 	o.handler = o.server.Handler()
 	return o

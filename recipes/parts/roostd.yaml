@@ -332,6 +332,23 @@ units:
       NoNewPrivileges=yes
       ProtectHome=yes
       SystemCallArchitectures=native
+    # The daemon starts it for roost site verify, and only with a real-time kernel. Like all services, it stays on the
+    # platform's CPUs. A failure is a result of the check, and must not fail the host's health gate.
+    roost-latency.service: |
+      [Unit]
+      Description=Measure the scheduling latency
+      StartLimitIntervalSec=0
+      [Service]
+      Type=oneshot
+      Environment=GODEBUG=asyncpreemptoff=1
+      ExecStart=-/usr/bin/roostd latency
+      ProtectSystem=strict
+      ReadWritePaths=/run/roost
+      ProtectHome=yes
+      PrivateNetwork=yes
+      CapabilityBoundingSet=CAP_SYS_NICE CAP_IPC_LOCK
+      NoNewPrivileges=yes
+      SystemCallArchitectures=native
     # While chrony or ptp4l runs, save the time as systemd-timesyncd does. The clock never starts before the saved time.
     save-clock.timer: |
       [Unit]
@@ -375,6 +392,8 @@ ports:
   - {port: 7443, unit: roost-control.service}                 # REST API, web console and depot, on controllers
   - {port: 7444, unit: roost-control.service}                 # the store, among controllers and witnesses
   - {port: 7445, protocol: udp, unit: roost-guard.service}    # heartbeats between hosts and voters
+  - {port: 7446, unit: roostd.service}                        # between hosts, only during roost site verify
+  - {port: 7446, protocol: udp, unit: roostd.service}         # between hosts, only during roost site verify
   - {port: 8069, unit: roost-control.service}                 # HTTP boot, on the active controller
 gates:
   - {name: units, kind: units}

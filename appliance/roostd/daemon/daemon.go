@@ -32,6 +32,7 @@ import (
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
 	"roost/appliance/manager/service/group"
+	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -353,6 +354,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			host.Facts(devices.Report),
 			host.Facts(d.groups.Report),
 			host.Facts(gauges.Report),
+			host.Facts(verify.Report),
 			restarts,
 			d.shutdowns,
 			d.locks,
@@ -366,6 +368,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		configuration.Run,
 		fencing.Run,
 		func(ctx context.Context) error { return d.reroute(ctx, id, p.site, configuration) },
+		func(ctx context.Context) error { return d.verify(ctx, id, p.site) },
 		restarts.Run,
 		d.shutdowns.Run,
 		d.locks.Run,

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"roost/appliance/api"
 )
 
 const (
@@ -154,4 +156,18 @@ func (d *device) Stop() (err error) {
 		return fmt.Errorf("cannot stop the watchdog: %w", err)
 	}
 	return nil
+}
+
+// NewWatchdog returns the watchdog of the host with the given root directory, for a drill while the guard is disarmed.
+func NewWatchdog(root string) Watchdog {
+	return &device{open: func() (timer, error) { return openTimer(root) }, now: uptime}
+}
+
+// IsDisarmed reports whether the guard of that host has no lease, and has closed the watchdog.
+func IsDisarmed(root string) bool {
+	var config Config
+	var status api.GuardStatus
+	files := Files{root}
+	return files.Read(ConfigFile, &config) == nil && files.Read(StatusFile, &status) == nil &&
+		config.Orders.Lease == nil && status.Lease == nil
 }
