@@ -143,7 +143,7 @@
   scenarios:
   - {name: controllers, tier: qualify, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestControllers],
-     shows: "three controllers: quorum loss, handover, update, replacement"}
+     shows: "three controllers: quorum loss, handover, update, replacement; site verify and its drills"}
   - {name: witness, tier: qualify, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestWitness],
      shows: "two controllers and a witness, also in a storm of alarms"}
@@ -277,7 +277,7 @@
     parts:
     - {name: single, limit: 40m,
        tests: [TestCeph],
-       shows: "a container: block devices, file system, S3, power cut, disk changes"}
+       shows: "a container: block devices, file system, S3, power cut, disk changes, site verify"}
     - {name: upgrade, limit: 60m,
        tests: [TestUpgrade],
        shows: "a container with data goes from Ceph 18 to 20: a failed gate, an undo, a power cut, no rollback

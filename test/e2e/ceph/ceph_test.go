@@ -44,6 +44,8 @@ func TestCeph(t *testing.T) {
 	s.Step("an OSD whose data does not fit stays in", s.holdRecovery)
 	s.Step("pools move to a device class and back", s.separateClasses)
 	s.Step("a disk that is gone leaves", s.loseCephDisk)
+	s.Step("roost site verify tests a volume", s.verifyVolume)
+	s.Step("a drill of the only host needs --force", s.drillOnlyHost)
 }
 
 func (s *site) measureCeph(ctx context.Context) error {

@@ -34,6 +34,7 @@ func TestControllers(t *testing.T) {
 	s.Step("return to a backup: the other controllers join again", s.restoreControllers)
 	s.Step("update all, one controller at a time", s.updateControllers)
 	s.Step("a controller is lost for good: a blank machine takes its place", s.replaceController)
+	s.verifySteps()
 }
 
 // installThree are the steps that make a site of three controllers and a worker, in containers.

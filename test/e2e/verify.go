@@ -1,0 +1,49 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"roost/appliance/api"
+)
+
+// Verify runs roost site verify, and compares its results with want, which has a status for each "HOST CHECK". The exit
+// status must match the results, and each failure must have a remedy.
+func (s *Site) Verify(
+	ctx context.Context, want map[string]api.CheckStatus, flags ...string,
+) (*api.Verification, error) {
+	var v api.Verification
+	var out bytes.Buffer
+	cmd := s.Command(ctx, append([]string{"site", "verify", "-o", "json"}, flags...)...)
+	cmd.Stdout, cmd.Stderr = &out, s.Output()
+	exit := s.Run(cmd)
+	if err := json.Unmarshal(out.Bytes(), &v); err != nil || v.State != api.Done {
+		return &v, fmt.Errorf("the verification is incomplete: %w", errors.Join(exit, err))
+	}
+	var faults []error
+	status := 0
+	for _, r := range v.Results {
+		fmt.Fprintf(s.Out, "      %s %s %s: %s\n", r.Name, r.Check, r.Status, r.Detail)
+		if r.Status != api.CheckFailed {
+			continue
+		}
+		if status = 4; r.Remedy == "" {
+			faults = append(faults, fmt.Errorf("%s of %s has no remedy", r.Check, r.Name))
+		}
+	}
+	if cmd.ProcessState.ExitCode() != status {
+		faults = append(faults, fmt.Errorf("got %s, want the status %d", cmd.ProcessState, status))
+	}
+	for key, status := range want {
+		if !slices.ContainsFunc(v.Results, func(r api.CheckResult) bool {
+			return r.Name+" "+r.Check == key && r.Status == status
+		}) {
+			faults = append(faults, fmt.Errorf("%s is not %s", key, status))
+		}
+	}
+	return &v, errors.Join(faults...)
+}
