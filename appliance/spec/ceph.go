@@ -89,10 +89,8 @@ func (c Ceph) On(host string) (list []CephDisk) {
 	return list
 }
 
-// MayContinueWithout reports whether a host is a server whose peer may continue alone. c may be nil.
-func (c *Ceph) MayContinueWithout(host string) bool {
-	return c != nil && c.SingleCopyWrites && len(c.On(host)) > 0
-}
+// AllowsSingleCopy reports whether SingleCopyWrites is set. c may be nil.
+func (c *Ceph) AllowsSingleCopy() bool { return c != nil && c.SingleCopyWrites }
 
 // Validate checks the settings independently of any host.
 func (c Ceph) Validate() error {

@@ -23,11 +23,11 @@ const (
 
 // loop is the state of [Host.Run].
 type loop struct {
-	dropped       time.Time      // last restart by dropLostMessages
-	fullRatio     fullRatioState // that was last reconciled
-	nooutState    string         // likewise
-	survivorState string         // likewise
-	poolsMu       sync.Mutex     // held while the defaults or sizes of pools change
+	dropped    time.Time      // last restart by dropLostMessages
+	fullRatio  fullRatioState // that was last reconciled
+	nooutState string         // likewise
+	survivor   survivorState
+	poolsMu    sync.Mutex // held while the defaults or sizes of pools change
 
 	loopMu    sync.Mutex // guards the fields below
 	config    *spec.Config
@@ -104,7 +104,7 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 		h.mu.Lock()
 		h.verified = nil // another coordinator may change the options
 		h.mu.Unlock()
-		h.fullRatio, h.nooutState, h.survivorState = fullRatioState{}, "", ""
+		h.fullRatio, h.nooutState, h.survivor = fullRatioState{}, "", survivorState{}
 		h.update(func() { h.summary, h.replicating, h.departures = api.DataStatus{}, nil, departures{} })
 	}
 	if b == nil {

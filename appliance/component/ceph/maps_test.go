@@ -42,6 +42,7 @@ type clusterMaps struct {
 	quorum  []string           // "one" if nil
 
 	survivor string       // value of survivorKey
+	silent   []string     // OSDs that do not respond
 	missing  map[int]bool // OSDs that have not recovered all objects
 }
 
@@ -142,6 +143,8 @@ func (w *world) runMapCommand(input []byte, args []string) (out []byte, known bo
 	}
 	change := w.changeMaps(input, strings.Fields(line))
 	switch {
+	case change == nil && strings.HasPrefix(line, "tell "):
+		return nil, true, errors.New("no response")
 	case change == nil:
 		return nil, false, nil
 	case user == userBootstrap && !strings.HasPrefix(line, "osd purge "),
@@ -157,6 +160,7 @@ func (w *world) runMapCommand(input []byte, args []string) (out []byte, known bo
 func (w *world) queryMaps(line string) (value any, known bool) {
 	fields := strings.Fields(line)
 	switch {
+	case strings.HasPrefix(line, "tell ") && slices.Contains(w.maps.silent, fields[1]):
 	case line == "status":
 		var status map[string]any
 		if err := json.Unmarshal(w.status(), &status); err != nil {
@@ -181,7 +185,7 @@ func (w *world) queryMaps(line string) (value any, known bool) {
 		return map[string]string{nooutKey: w.maps.held}, true
 	case line == "config-key dump "+survivorKey:
 		return map[string]string{survivorKey: w.maps.survivor}, true
-	case strings.HasSuffix(line, " debug dump_missing"):
+	case strings.HasSuffix(line, " debug dump_missing "+os.DevNull):
 		id, _ := strconv.Atoi(strings.TrimPrefix(fields[1], "osd."))
 		return [][]string{{}, map[bool][]string{true: {"object"}}[w.maps.missing[id]]}, true
 	case line == "osd dump":

@@ -5,9 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -25,6 +27,21 @@ import (
 
 // survivorKey lists the UUIDs of the survivor's OSDs. A replaced disk therefore voids the record.
 const survivorKey = "roost/survivor" // frozen: stored in the cluster
+
+// The flag nodown also hides a dead OSD, so the coordinator probes those of the survivor.
+const (
+	probeInterval = 20 * time.Second
+	probeGrace    = time.Minute // without a response, after which Ceph may mark them down
+)
+
+// survivorState is what the coordinator remembers between passes.
+type survivorState struct {
+	inputs            string // that were last reconciled
+	host              string // of the record; empty if there is none
+	probed, responded time.Time
+}
+
+func (s survivorState) isSilent() bool { return s.probed.Sub(s.responded) >= probeGrace }
 
 func (m member) hasNodown() bool { return slices.Contains(m.State, "nodown") }
 
@@ -112,7 +129,9 @@ func (b *reconciler) checkNoneMissing(ctx context.Context, c *cluster, host stri
 			continue
 		}
 		var groups [][]json.RawMessage
-		if err := b.query(ctx, &groups, "tell", osdName(o.ID), "debug", "dump_missing"); err != nil { // frozen: Ceph's
+		// Ceph requires a file name, and ignores it.
+		err := b.query(ctx, &groups, "tell", osdName(o.ID), "debug", "dump_missing", os.DevNull) // frozen: Ceph's command
+		if err != nil {
 			return err
 		}
 		if slices.ContainsFunc(groups, func(missing []json.RawMessage) bool { return len(missing) > 0 }) {
@@ -125,21 +144,22 @@ func (b *reconciler) checkNoneMissing(ctx context.Context, c *cluster, host stri
 // passSurvivor reconciles the survivor if its inputs have changed since it last did.
 func (b *reconciler) passSurvivor(ctx context.Context) error {
 	c := b.cachedStatus()
-	if !b.spec.SingleCopyWrites && (c == nil || len(c.pinned()) == 0) && b.survivorState == "" {
+	if !b.spec.SingleCopyWrites && (c == nil || len(c.pinned()) == 0) && b.survivor.inputs == "" {
 		return nil
 	}
 	c, err := b.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
+	b.probeSurvivor(ctx, c)
 	state := func(c *cluster) string {
 		return fmt.Sprint(b.placement.Revision, b.spec.SingleCopyWrites, c.Epoch, c.mayBeComplete(false),
-			c.mayBeComplete(true), c.recovered(), b.unchangedFor(c, reportDelay))
+			c.mayBeComplete(true), c.recovered(), b.unchangedFor(c, reportDelay), b.survivor.isSilent())
 	}
-	if state(c) == b.survivorState {
+	if state(c) == b.survivor.inputs {
 		return nil
 	}
-	b.survivorState = "failed"
+	b.survivor.inputs = "failed"
 	if c, err = b.recentStatus(ctx, 0); err != nil {
 		return err
 	}
@@ -147,8 +167,28 @@ func (b *reconciler) passSurvivor(ctx context.Context) error {
 	if err := b.reconcileSurvivor(ctx, c); err != nil {
 		return err
 	}
-	b.survivorState = before
+	b.survivor.inputs = before
 	return nil
+}
+
+// probeSurvivor records whether the survivor's OSDs respond, while the map has them as up.
+func (b *reconciler) probeSurvivor(ctx context.Context, c *cluster) {
+	s := &b.survivor
+	if !c.isUp(s.host) || b.isFenced(s.host) {
+		s.probed, s.responded = time.Time{}, time.Time{}
+		return
+	}
+	if b.Now().Sub(s.probed).Abs() < probeInterval {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	silent := slices.ContainsFunc(c.osdsOn(s.host), func(o placedOSD) bool {
+		return o.Up == 1 && b.query(ctx, &struct{}{}, "tell", osdName(o.ID), "status") != nil // frozen: Ceph's command
+	})
+	if s.probed = b.Now(); !silent || s.responded.IsZero() {
+		s.responded = s.probed
+	}
 }
 
 // reconcileSurvivor ends the role of the recorded survivor before it gives it to another server.
@@ -158,6 +198,10 @@ func (b *reconciler) reconcileSurvivor(ctx context.Context, c *cluster) error {
 		return err
 	}
 	record, next := keys[survivorKey], b.successor(c)
+	survivor, intact := c.hostOf(strings.Split(record, ","))
+	if survivor != b.survivor.host {
+		b.survivor = survivorState{inputs: b.survivor.inputs, host: survivor}
+	}
 	if record == "" && next == "" {
 		return nil
 	}
@@ -167,14 +211,13 @@ func (b *reconciler) reconcileSurvivor(ctx context.Context, c *cluster) error {
 	if record == "" {
 		return b.appoint(ctx, c, next, c.mayBeComplete(false))
 	}
-	survivor, intact := c.hostOf(strings.Split(record, ","))
 	switch {
 	case !b.spec.SingleCopyWrites || !intact || next != survivor && c.recovered() && b.unchangedFor(c, reportDelay):
 		if err := b.raiseMinSize(ctx, c, survivor); err != nil {
 			return err
 		}
 		return b.change(ctx, "config-key", "rm", survivorKey)
-	case c.isUp(survivor) && !b.isFenced(survivor):
+	case c.isUp(survivor) && !b.isFenced(survivor) && !b.survivor.isSilent():
 		return b.lowerMinSize(ctx, c, survivor)
 	}
 	// The record remains, so that the survivor can continue when it returns.

@@ -54,10 +54,11 @@ func (m *mirror) place(fenced, stopping int) {
 
 // ceph does what Ceph and its clients do between two passes.
 func (m *mirror) ceph() {
+	m.maps.silent = nil
 	for id := range m.dead {
 		if !m.dead[id] {
 			m.osds[id].Up = 1
-		} else if !m.osds[id].hasNodown() {
+		} else if m.maps.silent = append(m.maps.silent, osdName(id)); !m.osds[id].hasNodown() {
 			m.osds[id].Up = 0
 		}
 	}
@@ -114,11 +115,15 @@ func TestSurvivor(t *testing.T) {
 			{"recovery ends", func() { m.stale[1] = false }, true, ""},
 			{"it restarts", func() { m.dead[0] = true }, true, "only b has all data"},
 			{"it recovers", func() { m.dead[0], m.stale[0] = false, false; m.place(-1, -1) }, false, ""},
+			{"b is locked", func() { m.place(-1, 1) }, true, ""},
+			{"the survivor's OSD dies", func() { m.dead[0] = true }, false, "one, because it is neither fenced"},
+			{"its host is locked instead", func() { m.place(-1, 0) }, true, "only b has all data"},
+			{"it is repaired", func() { m.dead[0], m.stale[0] = false, false; m.place(-1, -1) }, false, ""},
 			{"b is locked and off", func() { m.dead[1] = true; m.place(-1, 1) }, true, "only one has all data"},
 			{"the setting is removed", func() { m.config.Ceph.SingleCopyWrites = false }, false, "ceph-stopped"},
 		} {
 			step.change()
-			m.passes(3, -1)
+			m.passes(4, -1)
 			alarms := m.alarms()
 			pinned := slices.ContainsFunc(m.osds, member.hasNodown)
 			if m.lowered() != step.lowered || pinned != step.lowered || !strings.Contains(alarms, step.alarm) ||

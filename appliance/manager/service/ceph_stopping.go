@@ -1,23 +1,16 @@
 package service
 
-import "roost/appliance/api"
+import (
+	"cmp"
 
-// stepCephStopping names the server that Ceph should do without, because it stops by plan. A restart precedes a lock,
-// which can last for days. Of two equal ones, the earlier is kept.
+	"roost/appliance/api"
+)
+
+// stepCephStopping names the server that Ceph should do without, because it stops by plan.
 func stepCephStopping(p *api.Placement, f *facts) string {
-	name, most := "", 0
-	for _, h := range f.hosts {
-		urgency := 0
-		switch {
-		case !f.config.Ceph.MayContinueWithout(h.Name) || h.Restart != nil && h.Restart.Site:
-		case h.Restart != nil || h.Software.Switching():
-			urgency = 2
-		case h.Lock != nil:
-			urgency = 1
-		}
-		if urgency > most || urgency == most && urgency > 0 && h.Name == p.CephStopping {
-			name, most = h.Name, urgency
-		}
+	name := ""
+	if h := stoppingServer(p, f); h != nil {
+		name = h.Name
 	}
 	if name == p.CephStopping {
 		return ""
@@ -26,4 +19,21 @@ func stepCephStopping(p *api.Placement, f *facts) string {
 		return "no server of Ceph stops by plan"
 	}
 	return "Ceph may continue without " + name + ", which stops by plan"
+}
+
+// stoppingServer returns the server whose restart came first, or else the one that was locked last, or nil.
+func stoppingServer(p *api.Placement, f *facts) *api.Host {
+	var restarting, locked *api.Host
+	for _, h := range f.hosts {
+		switch {
+		case !f.config.Ceph.AllowsSingleCopy() || osdsOf(h) == 0 || h.Restart != nil && h.Restart.Site:
+		case h.Restart != nil || h.Software.Switching():
+			if restarting == nil || h.Name == p.CephStopping {
+				restarting = h
+			}
+		case h.Lock != nil && (locked == nil || h.Lock.Time.After(locked.Lock.Time)):
+			locked = h
+		}
+	}
+	return cmp.Or(restarting, locked)
 }

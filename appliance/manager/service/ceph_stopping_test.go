@@ -2,6 +2,7 @@ package service
 
 import (
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -10,15 +11,16 @@ import (
 func TestCephStopping(t *testing.T) {
 	a, b, witness := &api.Host{Name: "a"}, &api.Host{Name: "b"}, &api.Host{Name: "witness"}
 	p, f := &api.Placement{}, &facts{config: &spec.Config{}, hosts: []*api.Host{a, b, witness}}
-	f.config.Ceph = &spec.Ceph{SingleCopyWrites: true, Disks: []spec.CephDisk{{Host: "a"}, {Host: "b"}}}
+	f.config.Ceph = &spec.Ceph{SingleCopyWrites: true}
+	a.Data, b.Data = &api.DataStatus{OSDs: 1}, &api.DataStatus{OSDs: 1}
 	for _, step := range []struct {
 		name   string
 		change func()
 		want   string
 	}{
 		{"the witness restarts", func() { witness.Restart = &api.Restart{} }, ""},
-		{"b is locked", func() { b.Lock = &api.Lock{} }, "b"},
-		{"a is locked too", func() { a.Lock = &api.Lock{} }, "b"},
+		{"a is locked", func() { a.Lock = &api.Lock{} }, "a"},
+		{"b is locked later", func() { b.Lock = &api.Lock{Time: time.Now()} }, "b"},
 		{"a is updated", func() { a.Software.Phase = api.UpdateArmed }, "a"},
 		{"b restarts too", func() { b.Restart = &api.Restart{} }, "a"},
 		{"a commits", func() { a.Software.Phase, a.Lock = "", nil }, "b"},

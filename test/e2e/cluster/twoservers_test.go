@@ -37,7 +37,7 @@ func TestTwoServers(t *testing.T) {
 		if err := errors.Join(s.powerOn(ctx, first), s.ceph(ctx, nil, "osd", "unset", "norecover")); err != nil {
 			return err
 		}
-		return errors.Join(s.awaitHealed(ctx), s.checkSpread(ctx))
+		return errors.Join(s.awaitHealed(ctx), s.await(ctx, func() error { return s.checkSpread(ctx) }))
 	})
 	s.finish()
 }
@@ -76,7 +76,7 @@ func (s *site) leaveAlone(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.Roost(ctx, "host", "lock", second); err != nil {
+	if err := errors.Join(s.AwaitReport(ctx, second, time.Now()), s.Roost(ctx, "host", "lock", second)); err != nil {
 		return err
 	}
 	if err := errors.Join(s.AwaitFencing(ctx, second, "unarmed"), s.powerOff(second)); err != nil {
@@ -96,7 +96,7 @@ func (s *site) returnStale(ctx context.Context) error {
 
 // loseSurvivor checks that no write is acknowledged until the site has fenced the survivor, and Ceph has given up.
 func (s *site) loseSurvivor(ctx context.Context) error {
-	if err := s.powerOff(first); err != nil {
+	if err := errors.Join(s.awaitAlarm(ctx, "ceph-single-copy", "only "+first), s.powerOff(first)); err != nil {
 		return err
 	}
 	lost := time.Now().Add(time.Second) // an acknowledgement may be on its way

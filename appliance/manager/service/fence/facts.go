@@ -114,7 +114,7 @@ func (m *Manager) read(tx *store.Tx) *site {
 			group := store.ServiceGroups().Peek(tx, name) // VMs have none
 			return group == nil || group.Spec.Volume != ""
 		})
-		if ceph.MayContinueWithout(h.Name) && h.Lock == nil { // all I/O waits for its fence
+		if ceph.AllowsSingleCopy() && h.Data != nil && h.Data.OSDs > 0 && h.Lock == nil { // all I/O waits for its fence
 			h.services, h.volumes = true, true
 		}
 		h.bmc = s.config.ByPower() && m.config.BMCs.Usable(tx, id)
