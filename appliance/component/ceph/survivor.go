@@ -102,8 +102,11 @@ func (c *cluster) isUp(host string) bool {
 
 // recovered reports whether all data has all its replicas.
 func (c *cluster) recovered() bool {
-	return len(c.Placement.Groups) > 0 && c.all("clean") && !c.any("stale") &&
-		!slices.ContainsFunc(c.placed(), func(o placedOSD) bool { return o.Up == 0 && o.In == 1 })
+	return len(c.Placement.Groups) > 0 && c.all("clean") && !c.any("stale") && !c.hasDownOSD()
+}
+
+func (c *cluster) hasDownOSD() bool {
+	return slices.ContainsFunc(c.placed(), func(o placedOSD) bool { return o.Up == 0 && o.In == 1 })
 }
 
 // mayBeComplete reports whether the states of the placement groups allow that the running OSDs have all data. Clean
@@ -310,8 +313,11 @@ func (p plan) survivorFaults(c *cluster, f *component.Faults) {
 		return
 	}
 	if pinned := c.pinned(); len(pinned) > 0 && c.isAlone(pinned[0].host) {
-		f.Add("ceph-single-copy", "ceph", nil, fmt.Sprintf(
-			"only %s has all data; recovery is at %d %%", pinned[0].host, c.progress()))
+		text := "only " + pinned[0].host + " has all data"
+		if !c.hasDownOSD() {
+			text += fmt.Sprintf("; recovery is at %d %%", c.progress())
+		}
+		f.Add("ceph-single-copy", "ceph", nil, text)
 		return
 	}
 	servers := p.servers(c)
