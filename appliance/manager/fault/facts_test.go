@@ -52,7 +52,7 @@ func TestConditions(t *testing.T) {
 		}, []string{"major service-failed host/a/service/cron.service: roost host logs worker-0 --unit cron.service"}},
 		{"a disk fills up", func(_ *Facts, h *api.Host) {
 			h.Findings = []api.Finding{{Kind: api.DiskFinding, Name: "/var", Problem: "more than 95 % of it is used"}}
-		}, []string{"critical filesystem-full host/a/filesystem/var: roost host logs worker-0 --priority warning"}},
+		}, []string{"critical filesystem-full host/a/filesystem/var: roost workload list --host worker-0"}},
 		{"memory is short", func(_ *Facts, h *api.Host) { h.Memory, h.Vitals = 100, &api.Vitals{Used: 92} },
 			[]string{"major memory-short host/a: roost host lock worker-0 --wait"}},
 		{"a machine is not installed", func(_ *Facts, h *api.Host) {

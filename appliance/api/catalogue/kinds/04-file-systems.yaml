@@ -11,14 +11,14 @@
       means: A file system has little space left.
       effect: When it is full, services on this host cannot write data.
       remedy:
+        - do: Find the pods and VMs that keep data on this host, and delete or move them.
+          run: roost workload list --host HOST
         - do: On a controller, delete releases that no host uses.
           run: roost release prune
         - do: Delete staged releases.
           run: roost update stage --discard
         - do: On a host with Ceph, delete its crash dumps.
           run: roost ceph prune HOST
-        - do: Find the pods and VMs that keep data on this host, and delete or move them.
-          run: roost workload list --host HOST
         - do: As a last resort, reinstall the host, which erases its system disk.
           run: roost host reinstall HOST
       service: critical
