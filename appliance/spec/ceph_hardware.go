@@ -51,5 +51,6 @@ func (c Ceph) validateHardware() error {
 
 // NeedsDiskSupport reports whether release 0.3 would mishandle the pools. c may be nil.
 func (c *Ceph) NeedsDiskSupport() bool {
-	return c != nil && (c.SingleCopyWrites || c.DeviceClass != "" && c.DeviceClass != AnyClass || len(c.PoolClasses) > 0)
+	return c != nil &&
+		(c.SingleCopyWrites || c.DeviceClass != "" && c.DeviceClass != AnyClass || len(c.PoolClasses) > 0)
 }

@@ -132,8 +132,8 @@ func (b *reconciler) checkNoneMissing(ctx context.Context, c *cluster, host stri
 			continue
 		}
 		var groups [][]json.RawMessage
-		// Ceph requires a file name, and ignores it.
-		err := b.query(ctx, &groups, "tell", osdName(o.ID), "debug", "dump_missing", os.DevNull) // frozen: Ceph's command
+		err := b.query(ctx, &groups, "tell", osdName(o.ID), // frozen: Ceph's command
+			"debug", "dump_missing", os.DevNull) // it requires a file name, and ignores it
 		if err != nil {
 			return err
 		}
