@@ -246,7 +246,8 @@
              and a hang"}
   - {name: fencing, tier: qualify, where: containers, limit: 60m,
      packages: [./test/e2e/site], tests: [TestFencing],
-     shows: "an exclusive service moves after each proof, and never runs twice; a switch failure restarts nothing"}
+     shows: "an exclusive service moves after each proof, and never runs twice; a switch failure restarts nothing;
+             a failed system disk, a stopped daemon, and slow boots after a power cut"}
 
 - feature: Kubernetes and its volumes
   scenarios:
