@@ -165,6 +165,10 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 		return a.save()
 	}
 	if orders.Wanted != nil && orders.Attempt != a.journal.Attempted {
+		// The site repeats a clear until a report lacks the failure. Before that, it would also clear the next one.
+		if slices.Contains(orders.Cleared, orders.Wanted.Digest) {
+			return nil
+		}
 		return a.attempt(ctx, orders)
 	}
 	// The update was aborted, so the host must not restart whenever the blocker ends.

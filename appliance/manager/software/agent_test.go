@@ -226,6 +226,22 @@ func TestEvidenceIsKept(t *testing.T) {
 	}
 }
 
+func TestRetryWaitsUntilClearIsWithdrawn(t *testing.T) {
+	e := &engine{}
+	a := newAgent(t, e, &memory{files: map[string][]byte{}})
+	orders := want("1")
+	orders.Cleared = []images.Digest{orders.Wanted.Digest}
+	apply(t, a, orders)
+	if got := e.take(); got != "clear sha256:two" {
+		t.Errorf("with the clear, the engine is asked to %q", got)
+	}
+	reported := facts(t, a)
+	apply(t, a, &api.Orders{Target: orders.Remaining(&reported)})
+	if got := e.take(); got != "update edge@sha256:two" {
+		t.Errorf("after the next report, the engine is asked to %q", got)
+	}
+}
+
 func TestWhatRuns(t *testing.T) {
 	e := &engine{}
 	a := newAgent(t, e, &memory{files: map[string][]byte{}})
