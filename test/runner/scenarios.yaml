@@ -345,12 +345,12 @@
        shows: "one host with all components is installed with Secure Boot; no unit hits its memory limit or sandbox"}
     - {name: workloads, continues: true, tests: [TestOwnKernel/workloads],
        shows: "pods with krbd and CephFS volumes that grow, on an encrypted OSD; a KVM guest on the kernel's datapath"}
-    - {name: power-cut, continues: true, tests: [TestOwnKernel/power-cut],
-       shows: "pods and the guest return with their data after a power cut"}
     - {name: update, continues: true, tests: [TestOwnKernel/update],
-       shows: "they return after an update to another kernel"}
+       shows: "pods and the guest return with their data after an update to another kernel"}
     - {name: rollback, continues: true, tests: [TestOwnKernel/rollback],
        shows: "a rollback keeps unsynced writes, and restores declared state"}
+    - {name: power-cut, continues: true, tests: [TestOwnKernel/power-cut],
+       shows: "pods and the guest return with their data after a power cut"}
     - {name: shutdown, continues: true, tests: [TestOwnKernel/shutdown],
        shows: "the power button keeps unsynced writes to krbd; two encrypted OSDs are unlocked in the next boot"}
   - {name: hypervisor, tier: qualify, where: VM, limit: 90m,

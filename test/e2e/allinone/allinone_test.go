@@ -49,8 +49,8 @@ func TestOwnKernel(t *testing.T) {
 		}}
 	}
 	e2e.RunParts(t, "all-in-one-vm", machine(t), func(s *e2e.Site) { s.Build("1", "all-in-one-root") },
-		part("install", site.install), part("workloads", site.startWorkloads), part("power-cut", site.cutPower),
-		part("update", site.update), part("rollback", site.rollBack), part("shutdown", site.shutDown))
+		part("install", site.install), part("workloads", site.startWorkloads), part("update", site.update),
+		part("rollback", site.rollBack), part("power-cut", site.cutPower), part("shutdown", site.shutDown))
 }
 
 func (s site) startWorkloads() {

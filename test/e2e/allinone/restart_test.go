@@ -11,23 +11,16 @@ import (
 	"roost/appliance/api"
 )
 
-func (s site) cutPower() {
-	s.Step("cut the power after a pod has synced its volume", s.restart("1", func(ctx context.Context) error {
-		return errors.Join(s.inPod(ctx, "keeper-0", "echo synced >/data/file; sync -f /data", ""),
-			s.Controller.PowerOff(), s.Controller.PowerOn(ctx))
-	}))
-	s.checkWorkloads(2, "synced")
-}
-
 // update changes the kernel. The pod friend-0 mounts the directory that release 2 declares as restored by a rollback.
 func (s site) update() {
 	s.Build("2", "all-in-one-kernel")
 	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
 	s.Step("update to it", s.restart("2", func(ctx context.Context) error {
 		return errors.Join(s.inPod(ctx, "friend-0", "uname -r >/judge/kernel", ""),
+			s.inPod(ctx, "keeper-0", "echo updated >/data/file", ""),
 			s.Roost(ctx, "update", "start", s.Digest("2"), "--wait"))
 	}))
-	s.checkWorkloads(3, "synced")
+	s.checkWorkloads(2, "updated")
 	s.Step("the host runs another kernel", func(ctx context.Context) error {
 		return s.inPod(ctx, "friend-0", "uname -r >>/judge/kernel; uniq /judge/kernel | wc -l", "2")
 	})
@@ -38,10 +31,18 @@ func (s site) rollBack() {
 		return errors.Join(s.Script(ctx, s.Controller, stopWriteback),
 			s.inPod(ctx, "keeper-0", "echo cached >>/data/file", ""), s.Roost(ctx, "host", "rollback", host))
 	}))
-	s.checkWorkloads(4, "synced cached")
+	s.checkWorkloads(3, "updated cached")
 	s.Step("the first kernel runs, and the declared state is restored", func(ctx context.Context) error {
 		return s.inPod(ctx, "friend-0", "uname -r | diff - /judge/kernel", "")
 	})
+}
+
+func (s site) cutPower() {
+	s.Step("cut the power after a pod has synced its volume", s.restart("1", func(ctx context.Context) error {
+		return errors.Join(s.inPod(ctx, "keeper-0", "echo synced >>/data/file; sync -f /data", ""),
+			s.Controller.PowerOff(), s.Controller.PowerOn(ctx))
+	}))
+	s.checkWorkloads(4, "updated cached synced")
 }
 
 func (s site) shutDown() {
