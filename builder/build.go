@@ -118,7 +118,7 @@ func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.Fil
 		file("/usr/lib/roost/trust/release.pub", public),
 		file("/usr/lib/roost/release.json", append(stamp, '\n')),
 	}
-	if len(r.Components) > 0 {
+	if len(r.Components)+len(r.State) > 0 {
 		components, err := componentsFile(r, l)
 		if err != nil {
 			return nil, err

@@ -25,6 +25,16 @@ func declared(r *recipe.Recipe, l *lock.Lock) []images.Component {
 	for _, c := range r.Components {
 		list = append(list, describeLayer(r, l, c.Layer, c.Name, c.Of))
 	}
+	// The other files share one entry. With the name of its file, it could pass for a component such as ceph.
+	other := images.Component{Name: "recipe"}
+	for _, s := range r.State {
+		if !slices.ContainsFunc(r.Components, func(c recipe.Component) bool { return c.Layer == r.LayerOf(s.At) }) {
+			other.State = append(other.State, images.StateDir{Path: s.Path, Rollback: s.Rollback})
+		}
+	}
+	if len(other.State) > 0 {
+		list = append(list, other)
+	}
 	return list
 }
 
@@ -125,7 +135,7 @@ func contentsOf(r *recipe.Recipe, l *lock.Lock, image assemble.Result) *images.C
 	return contents
 }
 
-// withoutPackages returns the recipe files that declare programs or a component but no packages.
+// withoutPackages returns the recipe files that declare programs, state or a component but no packages.
 func withoutPackages(r *recipe.Recipe, l *lock.Lock) (layers []string) {
 	add := func(layer string) {
 		grouped := slices.ContainsFunc(l.Groups, func(g lock.Group) bool { return g.Name == layer })
@@ -138,6 +148,9 @@ func withoutPackages(r *recipe.Recipe, l *lock.Lock) (layers []string) {
 	}
 	for _, c := range r.Components {
 		add(c.Layer)
+	}
+	for _, s := range r.State {
+		add(r.LayerOf(s.At))
 	}
 	return layers
 }

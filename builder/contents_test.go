@@ -96,3 +96,17 @@ func TestContents(t *testing.T) {
 		t.Errorf("the image's own list is %s, %v", named, err)
 	}
 }
+
+// TestStateWithoutComponent checks that a host learns of the state of a recipe file that declares no component.
+func TestStateWithoutComponent(t *testing.T) {
+	r, err := recipe.Loader{FS: fstest.MapFS{"ceph.yaml": {Data: []byte(
+		"name: x\nversion: 1\narchitecture: amd64\nbase: {suites: [{name: trixie, components: [main]}]}\n" +
+			"state: [{path: /var/lib/shop, rollback: restore}]\n")}}}.Load("ceph.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := json.Marshal(declared(r, &lock.Lock{}))
+	if want := `[{"name":"recipe","state":[{"path":"/var/lib/shop","rollback":"restore"}]}]`; string(got) != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
