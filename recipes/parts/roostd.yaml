@@ -29,7 +29,7 @@ files:
       StartLimitIntervalSec=2h
       StartLimitBurst=20
       StartLimitAction=reboot
-  # A power-off waits for units as long as a reboot does. It has no watchdog, so it needs a deadline.
+  # A power-off has no watchdog, so it needs a deadline. A UPS may be running out, so no component extends it.
   - path: /usr/lib/systemd/system/poweroff.target.d/50-roost.conf
     content: |
       [Unit]
