@@ -198,7 +198,12 @@ func (s *site) outage(ctx context.Context, host string, d time.Duration, frozen 
 func (s *site) testFence(ctx context.Context) error {
 	active, err := s.Active(ctx)
 	host := threeControllers[(slices.Index(threeControllers, active)+1)%3]
-	return errors.Join(err, s.AwaitVoters(ctx, 3), s.AddBMC(ctx, host), s.Roost(ctx, "host", "fence", host, "--test"))
+	// The alarms of the previous outage outlast it by some seconds, and block a restart until then.
+	hasQuorum := func(list []api.Alarm) bool {
+		return !e2e.HasAlarm(list, "quorum-lost") && !e2e.HasAlarm(list, "quorum-at-risk")
+	}
+	return errors.Join(err, s.AwaitVoters(ctx, 3), s.AddBMC(ctx, host), s.AwaitAlarms(ctx, hasQuorum),
+		s.Roost(ctx, "host", "fence", host, "--test"))
 }
 
 func (s *site) fenceByOperator(ctx context.Context, host string) error {
