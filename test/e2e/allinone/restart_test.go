@@ -59,6 +59,7 @@ func (s site) shutDown() {
 		return errors.Join(s.awaitPod(ctx, "keeper-0"),
 			s.inPod(ctx, "keeper-0", "seq 2000000 | cmp - /data/large", ""))
 	})
+	s.checkLimits()
 }
 
 // awaitPod waits until a pod runs. Its status can still be that of the previous boot.
@@ -70,8 +71,12 @@ const stopWriteback = "sysctl vm.dirty_writeback_centisecs=0"
 
 // pressPowerButton checks that the host powers off, and that the kernel reports no failed write to the volume.
 func (s site) pressPowerButton(ctx context.Context) error {
-	if err := errors.Join(s.Script(ctx, s.Controller, stopWriteback),
-		s.inPod(ctx, "keeper-0", "seq 2000000 >/data/large", ""), s.Controller.Shutdown(ctx)); err != nil {
+	_, err := s.AwaitHost(ctx, host, ready) // the memory for a new OSD restarts the kubelet
+	if err := errors.Join(err, s.awaitPod(ctx, "keeper-0"), s.Script(ctx, s.Controller, stopWriteback),
+		s.inPod(ctx, "keeper-0", "seq 2000000 >/data/large", "")); err != nil {
+		return err
+	}
+	if err := s.Controller.Shutdown(ctx); err != nil {
 		return err
 	}
 	if err := s.Eventually(ctx, func() error {
