@@ -21,10 +21,10 @@ func siteVerifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify", Short: "Check and measure the hardware and the network of all hosts",
 		Long: "Check the firmware, KVM, IOMMU, watchdog, BMC and clock of each host. Measure its fsync latency, its " +
-			"scheduling latency with a real-time kernel, and the MTU and throughput between hosts. Test a volume if " +
-			"the site has Ceph. Nothing is restarted. The command fails if a check fails.\n\nWith --drill, drain one " +
-			"host instead, and time a real watchdog reset, a fence and its return. The host restarts twice, without " +
-			"a shutdown.",
+			"scheduling latency with a real-time kernel, and the MTU and throughput between hosts. Test a volume " +
+			"in Ceph, a pod on each node of Kubernetes, and a VM on each hypervisor. Nothing is restarted. The " +
+			"command fails if a check fails.\n\nWith --drill, drain one host instead, and time a real watchdog " +
+			"reset, a fence and its return. The host restarts twice, without a shutdown.",
 		Example: "  roost site verify\n  roost site verify --drill worker-0\n  roost site verify --last -o json",
 		Args:    cli.Exact(0),
 	}

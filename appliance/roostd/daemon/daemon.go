@@ -368,7 +368,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		configuration.Run,
 		fencing.Run,
 		func(ctx context.Context) error { return d.reroute(ctx, id, p.site, configuration) },
-		func(ctx context.Context) error { return d.verify(ctx, id, p.site) },
+		func(ctx context.Context) error { return d.verify(ctx, id, p.site, components) },
 		restarts.Run,
 		d.shutdowns.Run,
 		d.locks.Run,

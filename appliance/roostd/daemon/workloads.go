@@ -22,11 +22,16 @@ func (d *daemon) listWorkloads(
 		return err
 	}
 	defer site.Site.Close()
-	agent := &workload.Agent{Site: site, Config: d.inUse.Load, Sources: map[string]workload.Source{}}
+	return (&workload.Agent{Site: site, Config: d.inUse.Load, Sources: byFamily[workload.Source](components)}).Run(ctx)
+}
+
+// byFamily returns the components that implement an interface.
+func byFamily[T any](components *component.Agent) map[string]T {
+	found := map[string]T{}
 	for _, c := range components.Components {
-		if source, ok := c.(workload.Source); ok {
-			agent.Sources[api.Component{Name: c.Name()}.Family()] = source
+		if implementation, ok := c.(T); ok {
+			found[api.Component{Name: c.Name()}.Family()] = implementation
 		}
 	}
-	return agent.Run(ctx)
+	return found
 }

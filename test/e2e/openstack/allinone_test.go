@@ -21,6 +21,7 @@ func TestAllInOne(t *testing.T) {
 		s.CephFlags("--personality", "all-in-one", "--kubernetes", "--openstack")...)
 	s.BringUp(allComponents()...)
 	s.Step("measure it", s.measureAll)
+	s.Step("site verify tests a pod and a VM, and removes them", s.verifyWorkloads)
 	s.StartWorkload()
 	s.Step("a claim gets an image in Ceph", s.ClaimVolume)
 	s.guestSteps()

@@ -8,6 +8,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
+	"roost/appliance/spec"
 	"roost/images/durable"
 )
 
@@ -26,6 +27,8 @@ type Agent struct {
 	State        *durable.Dir
 	Machine      Machine
 	Now          func() time.Time
+	Config       func() *spec.Config  // returns nil if the host has none yet
+	Components   map[string]Component // by family
 }
 
 // Report announces the feature.
@@ -83,6 +86,8 @@ func (a *Agent) run(ctx context.Context, t *task, background *sync.WaitGroup) (o
 		return measureThroughput(ctx, t)
 	case kindVolume:
 		return a.testVolume(ctx, t.Pool)
+	case kindWorkload:
+		return a.testWorkloads(ctx, t)
 	case kindReset:
 		return a.reset(ctx, t)
 	}

@@ -18,9 +18,8 @@ import (
 )
 
 const (
-	taskTimeout   = 30 * time.Second
-	volumeTimeout = time.Minute
-	parallelism   = 32 // hosts that are checked at the same time
+	taskTimeout = 30 * time.Second
+	parallelism = 32 // hosts that are checked at the same time
 )
 
 // subject is a host during the checks. The records are shared, and must not be modified.
@@ -30,7 +29,7 @@ type subject struct {
 	config    *spec.Config
 	guard     *api.Guard        // may be nil
 	alarms    map[string]string // texts of its pending and active alarms, by kind
-	hasAdmin  bool              // it has the key of Ceph's administrator
+	placement *api.Placement
 
 	responds bool
 	results  []api.CheckResult
@@ -39,11 +38,12 @@ type subject struct {
 func (s *subject) add(results ...api.CheckResult) { s.results = append(s.results, results...) }
 
 func subjects(tx *store.Tx) (list []*subject) {
+	placement := store.Placement(tx)
 	for _, h := range hostsInService(tx) {
 		s := &subject{
 			Host: h, inventory: cmp.Or(store.Inventories().Peek(tx, h.ID), &api.Inventory{}),
 			config: cmp.Or(store.Configs().Peek(tx, h.ID), &spec.Config{}), guard: store.Guards().Peek(tx, h.ID),
-			alarms: map[string]string{}, hasAdmin: store.Placement(tx).Managers.Members().Has(h.ID),
+			alarms: map[string]string{}, placement: placement,
 		}
 		for _, a := range store.Alarms().Scan(tx) {
 			if a.State != api.Cleared && a.Root() == "host/"+h.ID {
@@ -67,7 +67,7 @@ func (m *Manager) check(ctx context.Context, v *api.Verification) error {
 	}{
 		{"checking the hosts", func(ctx context.Context, hosts []*subject) { m.checkHosts(ctx, v.By, hosts) }},
 		{"measuring the network", m.checkNetworks},
-		{"testing workloads", m.checkVolume},
+		{"testing workloads", m.checkWorkloads},
 	} {
 		v.Step = phase.step
 		if _, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
@@ -210,17 +210,5 @@ func (m *Manager) checkPath(ctx context.Context, from, to endpoint) {
 	for _, r := range []api.CheckResult{judgeMTU(ask(kindMTU), t.MTU), judgeThroughput(ask(kindThroughput))} {
 		r.Peer, r.Detail = to.address.String(), fmt.Sprintf("to %s (%s): %s", to.Name, to.address, r.Detail)
 		from.add(r)
-	}
-}
-
-// checkVolume tests a volume from one host, if the site has Ceph.
-func (m *Manager) checkVolume(ctx context.Context, hosts []*subject) {
-	for _, s := range hosts {
-		if s.responds && s.hasAdmin && s.config.Ceph != nil {
-			pool := s.config.Ceph.Defaults().Pools[0]
-			s.add(judgeVolume(m.ask(ctx, s.ID, task{Kind: kindVolume, Pool: pool}, volumeTimeout), pool))
-			m.release(s.ID)
-			return
-		}
 	}
 }

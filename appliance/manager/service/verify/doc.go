@@ -34,6 +34,7 @@ const (
 	kindMTU        = "mtu"
 	kindThroughput = "throughput"
 	kindVolume     = "volume"
+	kindWorkload   = "workload"
 	kindReset      = "reset"
 )
 
@@ -48,6 +49,9 @@ type task struct {
 	MTU     int            `json:"mtu,omitempty"`    // of the sender's link
 	Pool    string         `json:"pool,omitempty"`   // of a test volume
 	BootID  string         `json:"bootID,omitempty"` // boot that the watchdog resets
+
+	Component string   `json:"component,omitempty"` // family that runs test workloads
+	Hosts     []string `json:"hosts,omitempty"`     // names of the hosts that get one
 }
 
 // outcome is the result of a task.
@@ -60,4 +64,5 @@ type outcome struct {
 	Text  string        `json:"text,omitempty"`
 	Time  time.Time     `json:"time,omitzero"`   // by the host's clock
 	Limit time.Duration `json:"limit,omitempty"` // time that a lease allows for the watchdog's reset
+	Hosts []outcome     `json:"hosts,omitempty"` // in the order of the task's
 }

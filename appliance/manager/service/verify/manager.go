@@ -125,10 +125,12 @@ func editResults(tx *store.Tx, host string, edit func(*hostResults)) {
 	results().PutAs(tx, host, r)
 }
 
+const maxDetail = 300 // bytes
+
 // stamp completes the results of a host, whose texts may come from that host.
 func stamp(tx *store.Tx, h *api.Host, list []api.CheckResult) (out []api.CheckResult) {
 	for _, r := range list {
-		r.Host, r.Name, r.Time, r.Detail = h.ID, h.Name, tx.Now(), api.Sanitize(r.Detail, 300)
+		r.Host, r.Name, r.Time, r.Detail = h.ID, h.Name, tx.Now(), api.Sanitize(r.Detail, maxDetail)
 		out = append(out, r)
 	}
 	return out

@@ -121,6 +121,52 @@ func TestChecks(t *testing.T) {
 	}
 }
 
+// brokenOn is a component whose test workloads fail on one host.
+type brokenOn string
+
+func (b brokenOn) TestWorkload(_ context.Context, _ *spec.Config, host string, _ time.Duration) error {
+	if host == string(b) {
+		return errors.New("no room")
+	}
+	return nil
+}
+
+// TestWorkloads tests more nodes than fit into one batch. No host runs the control plane of OpenStack.
+func TestWorkloads(t *testing.T) {
+	m := newManager(t, func(*store.Tx) {})
+	placement := &api.Placement{Servers: api.Instances{{Host: "node-0", State: api.Joined}}}
+	var hosts []*subject
+	for i := range batchSize + 4 {
+		name := fmt.Sprint("node-", i)
+		h := &api.Host{ID: name, Name: name}
+		h.Components = []api.Component{{Name: "kubernetes"}}
+		hosts = append(hosts, &subject{Host: h, config: &spec.Config{}, placement: placement, responds: true})
+	}
+	hosts[1].Lock, hosts[2].Personality = &api.Lock{}, "witness"
+	hosts[3].Components = append(hosts[3].Components, api.Component{Name: "openstack-compute"})
+	hosts[3].OpenStack = &api.OpenStackStatus{Hypervisor: true}
+	m.polls.Reset(1)
+	var agent sync.WaitGroup
+	t.Cleanup(agent.Wait)
+	agent.Go(func() {
+		(&Agent{
+			Site: direct{m, "node-0"}, Config: func() *spec.Config { return &spec.Config{} },
+			Components: map[string]Component{"kubernetes": brokenOn("node-11")},
+		}).Run(t.Context())
+	})
+	m.checkWorkloads(t.Context(), hosts)
+	special := map[int]string{1: "pod skipped;", 2: "", 3: "pod passed;vm failed;", 11: "pod failed;"}
+	for i, s := range hosts {
+		got := ""
+		for _, r := range s.results {
+			got += r.Check + " " + string(r.Status) + ";"
+		}
+		if want, ok := special[i]; ok && got != want || !ok && got != "pod passed;" {
+			t.Errorf("%s has %+v", s.Name, s.results)
+		}
+	}
+}
+
 func TestDrillIsRefused(t *testing.T) {
 	lock := func(h *api.Host) { h.Lock, h.Administrative = &api.Lock{}, api.Locked }
 	m := newManager(t, func(tx *store.Tx) {

@@ -1,0 +1,134 @@
+package kubernetes
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"roost/appliance/spec"
+	"roost/images/sleep"
+)
+
+const (
+	// Pod Security admission exempts this namespace, and so do most webhooks.
+	testNamespace = "/api/v1/namespaces/kube-system"
+	testLabel     = "roost/verify" // its value is the node
+	testPort      = 5353
+)
+
+// TestWorkload runs a pod on a node for roost site verify, and connects to it from this host, which must be a server.
+// It waits up to timeout for the pod, and then removes it.
+func (h *Host) TestWorkload(ctx context.Context, c *spec.Config, node string, timeout time.Duration) error {
+	if !h.Wanted(c) {
+		return errors.New("this host does not run Kubernetes")
+	}
+	p, err := h.plan(c)
+	image, missing := h.container("coredns")
+	if err := errors.Join(err, missing); err != nil {
+		return err
+	}
+	r, err := (&reconciler{Host: h, plan: p}).api(certRoost)
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	return runTestPod(ctx, r, node, testPod(node, image, h.hasVolumes(c)), timeout)
+}
+
+// testPod returns a DNS server without zones. It requests no resources, so it preempts nothing. Its name is random,
+// because the claim of an earlier pod may still exist.
+func testPod(node, image string, hasVolume bool) object {
+	mounts := []object{{"name": "config", "mountPath": "/etc/coredns"}}
+	volumes := []object{{"name": "config", "downwardAPI": object{"items": []object{
+		{"path": "Corefile", "fieldRef": object{"fieldPath": "metadata.annotations['corefile']"}},
+	}}}}
+	if hasVolume {
+		mounts = append(mounts, object{"name": "data", "mountPath": "/data"})
+		volumes = append(volumes, object{"name": "data", "ephemeral": object{"volumeClaimTemplate": object{
+			"spec": object{
+				"storageClassName": "ceph", "accessModes": []string{"ReadWriteOnce"},
+				"resources": object{"requests": object{"storage": "64Mi"}},
+			},
+		}}})
+	}
+	return object{
+		"apiVersion": "v1", "kind": "Pod",
+		"metadata": object{
+			"namespace": "kube-system", "name": "roost-verify-" + strings.ToLower(rand.Text()[:8]),
+			"labels":      object{testLabel: node},
+			"annotations": object{"corefile": fmt.Sprintf(".:%d {\n errors\n}\n", testPort)},
+		},
+		"spec": object{
+			"nodeName": node, "tolerations": []object{{"operator": "Exists"}}, "volumes": volumes,
+			"restartPolicy": "Never", "terminationGracePeriodSeconds": 1, "automountServiceAccountToken": false,
+			"activeDeadlineSeconds": 600, // one that is left behind must not block a drain
+			"securityContext":       object{"runAsUser": 65534, "runAsNonRoot": true},
+			"containers": []object{{
+				"name": "test", "image": image, "imagePullPolicy": "Never", "volumeMounts": mounts,
+				"args":           []string{"-conf", "/etc/coredns/Corefile"},
+				"readinessProbe": object{"tcpSocket": object{"port": testPort}, "periodSeconds": 1},
+				"securityContext": object{
+					"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
+					"capabilities": object{"drop": []string{"ALL"}},
+				},
+			}},
+		},
+	}
+}
+
+func runTestPod(ctx context.Context, r *apiClient, node string, manifest object, timeout time.Duration) error {
+	remove := func() error { // also those of an interrupted test
+		selector := url.QueryEscape(testLabel + "=" + node)
+		return r.do(ctx, http.MethodDelete, testNamespace+"/pods?labelSelector="+selector, "", nil, nil)
+	}
+	if err := remove(); err != nil {
+		return err
+	}
+	if err := r.apply(ctx, manifest); err != nil {
+		return err
+	}
+	name := manifest["metadata"].(object)["name"].(string)
+	var err error
+	for deadline := time.Now().Add(timeout); ; {
+		if err = reachTestPod(ctx, r, name); err == nil || time.Now().After(deadline) || !sleep.For(ctx, time.Second) {
+			break
+		}
+	}
+	if err != nil {
+		err = fmt.Errorf("%w%s", err, lastWarning(ctx, r, name))
+	}
+	return errors.Join(err, remove())
+}
+
+func reachTestPod(ctx context.Context, r *apiClient, name string) error {
+	var p pod
+	if err := r.get(ctx, testNamespace+"/pods/"+name, &p); err != nil {
+		return err
+	}
+	if !p.isReady() {
+		return fmt.Errorf("the pod is not ready, in the state %s", p.state())
+	}
+	dialer := net.Dialer{Timeout: 3 * time.Second}
+	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(p.Status.PodIP, strconv.Itoa(testPort)))
+	if err != nil {
+		return fmt.Errorf("the pod is ready, but unreachable: %w", err)
+	}
+	return conn.Close()
+}
+
+// lastWarning returns the message of a pod's last warning event as a suffix, or "".
+func lastWarning(ctx context.Context, r *apiClient, name string) string {
+	var events list[struct{ Message string }]
+	selector := url.QueryEscape("type=Warning,involvedObject.name=" + name)
+	if r.get(ctx, testNamespace+"/events?fieldSelector="+selector, &events) != nil || len(events.Items) == 0 {
+		return ""
+	}
+	return ": " + events.Items[len(events.Items)-1].Message
+}
