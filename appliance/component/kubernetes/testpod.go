@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -39,7 +40,27 @@ func (h *Host) TestWorkload(ctx context.Context, c *spec.Config, node string, ti
 		return err
 	}
 	defer r.close()
-	return runTestPod(ctx, r, node, testPod(node, image, h.hasVolumes(c)), timeout)
+	return runTestPod(ctx, r, node, testPod(node, imageOn(ctx, r, node, image), h.hasVolumes(c)), timeout)
+}
+
+// imageOn returns the tag of an image that a node has, because the node may run another release.
+func imageOn(ctx context.Context, r *apiClient, node, image string) string {
+	var n struct {
+		Status struct{ Images []struct{ Names []string } }
+	}
+	_ = r.get(ctx, nodePath(node), &n) // the pod then reports what is wrong
+	found := image
+	for _, entry := range n.Status.Images {
+		for _, name := range entry.Names {
+			if name == image {
+				return image
+			}
+			if strings.HasPrefix(name, image[:strings.LastIndex(image, ":")+1]) {
+				found = name
+			}
+		}
+	}
+	return found
 }
 
 // testPod returns a DNS server without zones. It requests no resources, so it preempts nothing. Its name is random,
@@ -95,16 +116,25 @@ func runTestPod(ctx context.Context, r *apiClient, node string, manifest object,
 		return err
 	}
 	name := manifest["metadata"].(object)["name"].(string)
-	var err error
+	failure := retryFor(ctx, timeout, func() error { return reachTestPod(ctx, r, name) })
+	if err := errors.Join(failure, remove()); err != nil {
+		return err
+	}
+	return retryFor(ctx, timeout, func() error {
+		err := r.get(ctx, testNamespace+"/pods/"+name, nil)
+		if errors.Is(err, errNotFound) {
+			return nil
+		}
+		return cmp.Or(err, fmt.Errorf("the pod %s ran, but is stuck terminating", name))
+	})
+}
+
+func retryFor(ctx context.Context, timeout time.Duration, f func() error) error {
 	for deadline := time.Now().Add(timeout); ; {
-		if err = reachTestPod(ctx, r, name); err == nil || time.Now().After(deadline) || !sleep.For(ctx, time.Second) {
-			break
+		if err := f(); err == nil || time.Now().After(deadline) || !sleep.For(ctx, time.Second) {
+			return err
 		}
 	}
-	if err != nil {
-		err = fmt.Errorf("%w%s", err, lastWarning(ctx, r, name))
-	}
-	return errors.Join(err, remove())
 }
 
 func reachTestPod(ctx context.Context, r *apiClient, name string) error {
@@ -113,7 +143,7 @@ func reachTestPod(ctx context.Context, r *apiClient, name string) error {
 		return err
 	}
 	if !p.isReady() {
-		return fmt.Errorf("the pod is not ready, in the state %s", p.state())
+		return fmt.Errorf("the pod is not ready, in the state %s%s", p.state(), lastWarning(ctx, r, name))
 	}
 	dialer := net.Dialer{Timeout: 3 * time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(p.Status.PodIP, strconv.Itoa(testPort)))

@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -51,8 +52,8 @@ func (h *Controller) TestWorkload(ctx context.Context, c *spec.Config, host stri
 	if !h.Wanted(c) {
 		return errors.New("the control plane of OpenStack does not run on this host")
 	}
-	p, err := h.newPlan(c)
-	b := reconciler{Host: &h.Host, plan: p, user: "nova", project: "service"}
+	b, err := h.newReconciler(c)
+	b.user, b.project = "nova", "service"
 	if err := errors.Join(err, b.readSecrets([]string{userSecret(b.user)})); err != nil {
 		return err
 	}
@@ -75,14 +76,19 @@ func (t testVM) run(ctx context.Context, timeout time.Duration) error {
 	if err := t.remove(ctx); err != nil { // what an interrupted test has left
 		return err
 	}
-	id, err := t.create(ctx)
+	limited, cancel := context.WithTimeout(ctx, timeout+30*time.Second) // a hung request must leave time to remove
+	defer cancel()
+	id, err := t.create(limited)
 	if err == nil {
-		err = t.await(ctx, id, timeout)
+		err = t.await(limited, id, timeout)
 	}
 	return errors.Join(err, t.remove(ctx))
 }
 
 func (t testVM) create(ctx context.Context) (id string, err error) {
+	if s, err := t.computeService(ctx, t.host); err == nil && s != nil && s.Status != "enabled" {
+		return "", fmt.Errorf("its compute service is disabled: %s", cmp.Or(s.Reason, "no reason was given"))
+	}
 	image, err := images.Create(ctx, t.service("image"), images.CreateOpts{
 		Name: t.name, DiskFormat: "raw", ContainerFormat: "bare", Visibility: new(images.ImageVisibilityPrivate),
 		Tags: []string{t.name},
