@@ -352,8 +352,8 @@
     - {name: power-cut, continues: true, tests: [TestOwnKernel/power-cut],
        shows: "pods and the guest return with their data after a power cut"}
     - {name: shutdown, continues: true, tests: [TestOwnKernel/shutdown],
-       shows: "the power button keeps unsynced writes to krbd; two encrypted OSDs are unlocked in the next boot; no
-               unit has hit its memory limit or sandbox in any boot"}
+       shows: "site verify; the power button keeps unsynced writes to krbd; two encrypted OSDs are unlocked in the next
+               boot; no unit has hit its memory limit or sandbox in any boot"}
   - {name: hypervisor, tier: qualify, where: VM, limit: 90m,
      packages: [./test/e2e/cluster], tests: [TestHypervisor],
      shows: "a hypervisor on its own kernel runs a Debian guest: KVM, vhost-net, Geneve, an OSD, a volume, a power cut"}

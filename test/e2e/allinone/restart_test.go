@@ -46,6 +46,14 @@ func (s site) cutPower() {
 }
 
 func (s site) shutDown() {
+	s.Step("site verify passes on real firmware, KVM and krbd", func(ctx context.Context) error {
+		want := map[string]api.CheckStatus{}
+		for _, check := range []string{"firmware", "kvm", "watchdog", "volume", "pod", "vm"} {
+			want[host+" "+check] = api.CheckPassed
+		}
+		_, err := s.Verify(ctx, want)
+		return err
+	})
 	s.Step("the shared volume is deleted with its claim", s.deleteShared)
 	s.Step("a second disk becomes an encrypted OSD", s.addDisk)
 	s.Step("the power button shuts the host down while a pod has unsynced writes", s.pressPowerButton)
