@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math"
 	"os"
@@ -28,7 +29,7 @@ func sourcesDigest(root string) (string, error) {
 	args := []string{"ls-files", "-z", "--cached", "--others", "--exclude-standard", "--"}
 	list, err := git(root, append(args, productPaths...)...)
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("cannot list the sources; run this in a git clone: %w", err)
 	}
 	h := sha256.New()
 	for _, name := range slices.Sorted(strings.SplitSeq(list, "\x00")) {
@@ -53,15 +54,18 @@ const (
 	neverRun = "never run"
 	revised  = "ran with other checks"
 	outdated = "ran on other sources"
+	modified = "ran with uncommitted changes"
 )
 
-var pendingOrder = []string{neverRun, revised, outdated, failed}
+var pendingOrder = []string{neverRun, revised, outdated, modified, failed}
 
 // pending is a scenario that a release needs, and that has not passed on these sources.
 type pending struct {
 	Scenario
 	reason   string
 	estimate time.Duration // with that of the scenario that it comes after
+	measured bool          // the estimate is not its limit
+	seed     uint64        // of a failed run
 }
 
 // pending returns what remains to qualify the work tree.
@@ -78,7 +82,7 @@ func (t Table) pending(root string) ([]pending, error) {
 			return nil, err
 		}
 		estimates[s.Name] = s.estimate(r)
-		p := pending{Scenario: s, estimate: estimates[s.Name] + estimates[s.After]}
+		p := pending{Scenario: s, estimate: estimates[s.Name] + estimates[s.After], measured: s.passedIn(r)}
 		switch {
 		case s.Tier == tierSoak:
 		case r == nil:
@@ -88,14 +92,16 @@ func (t Table) pending(root string) ([]pending, error) {
 		case r.Sources != sources:
 			p.reason = outdated
 		case r.Result != passed:
-			p.reason = failed
+			p.reason, p.seed = failed, r.Seed
+		case r.Modified: // nobody can tell which tests ran
+			p.reason = modified
 		}
 		if p.reason != "" {
 			for _, earlier := range t.missingBefore(s, sources) { // with one reason, the parts keep their order
 				if i := slices.IndexFunc(list, func(q pending) bool { return q.Name == earlier.Name }); i >= 0 {
 					p.reason = list[i].reason
 				} else {
-					list = append(list, pending{earlier, p.reason, estimates[earlier.Name]})
+					list = append(list, pending{Scenario: earlier, reason: p.reason, estimate: estimates[earlier.Name]})
 				}
 			}
 			// Running it also records the scenario that it comes after.
@@ -141,6 +147,9 @@ func (r *run) qualify(ctx context.Context, budgetText string) (err error) {
 	if err != nil {
 		return err
 	}
+	if changed, _ := changedFiles(".", "HEAD"); len(changed) > 0 && len(list) > 0 && budget > 0 {
+		return fmt.Errorf("a run with uncommitted changes would not count; commit or stash %s", changed[0])
+	}
 	for _, p := range list {
 		if len(r.table.missingBefore(p.Scenario, sources)) > 0 { // an earlier part failed, or did not fit
 			continue
@@ -159,14 +168,28 @@ func (r *run) qualify(ctx context.Context, budgetText string) (err error) {
 		fmt.Fprintln(r.out, "Each scenario that a release needs has passed on these sources.")
 		return nil
 	}
+	return reportMissing(r.out, list)
+}
+
+// reportMissing prints the pending scenarios, and returns an error with the next step.
+func reportMissing(out io.Writer, list []pending) error {
 	var total time.Duration
-	table := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
+	var repeats string
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "MISSING\tREASON\tESTIMATE")
 	for _, p := range list {
 		total += p.estimate
-		fmt.Fprintf(table, "%s\t%s\t%.0fm\n", p.Name, p.reason, math.Ceil(p.estimate.Minutes()))
+		estimate := fmt.Sprintf("%.0fm", math.Ceil(p.estimate.Minutes()))
+		if !p.measured {
+			estimate += " (limit)"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\n", p.Name, p.reason, estimate)
+		if p.reason == failed && p.seed != 0 {
+			repeats += fmt.Sprintf("\nTo repeat a failure: make soak NAME=%s SEED=%d", p.Name, p.seed)
+		}
 	}
-	return errors.Join(table.Flush(), fmt.Errorf(
-		"not qualified: the missing scenarios take about %.1f h; commit any new records, and run make qualify again",
-		total.Hours()))
+	shortest := slices.MinFunc(list, func(a, b pending) int { return cmp.Compare(a.estimate, b.estimate) })
+	return errors.Join(table.Flush(), fmt.Errorf("not qualified: the missing scenarios take up to %.1f h; commit any "+
+		"new records, and run make qualify again, with at least BUDGET=%.0fm%s",
+		total.Hours(), math.Ceil(shortest.estimate.Minutes()), repeats))
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"strings"
@@ -64,9 +65,24 @@ func TestQualify(t *testing.T) {
 			t.Fatalf("budget %q: want %d runs and %q missing; got %v and\n%s", budget, runs, want, err, &out)
 		}
 	}
-	qualify("0", 0, "short never run 10m long never run 120m")
-	qualify("90m", 1, "long never run 120m short failed 10m")
+	qualify("0", 0, "short never run 10m (limit) long never run 120m (limit)")
+	qualify("90m", 1, "long never run 120m (limit) short failed 10m")
+	if err := (&run{table: table, out: io.Discard}).qualify(t.Context(), "0"); !strings.Contains(fmt.Sprint(err),
+		"BUDGET=10m\nTo repeat a failure: make soak NAME=short SEED=") {
+		t.Errorf("the next step is %v", err)
+	}
+
+	// A test that is changed but not committed qualifies nothing.
 	write(t, "test/short", "true")
+	r := &run{table: table, out: io.Discard}
+	if err := r.qualify(t.Context(), ""); !strings.Contains(fmt.Sprint(err), "commit or stash test/short") {
+		t.Errorf("with uncommitted changes: %v", err)
+	}
+	if err := r.soak(t.Context(), "short"); err != nil {
+		t.Fatal(err)
+	}
+	commit(t)
+	qualify("0", 0, "long never run 120m (limit) short ran with uncommitted changes")
 	qualify("", 3, "")
 	commit(t)
 	qualify("", 0, "")
@@ -74,6 +90,7 @@ func TestQualify(t *testing.T) {
 	// A run does not count if the sources change meanwhile, even if the change is reverted.
 	write(t, "pxe/a", "2")
 	write(t, "test/short", "echo 3 > ../pxe/a")
+	commit(t)
 	table = table[:1]
 	qualify("", 1, "short ran on other sources")
 	write(t, "pxe/a", "2")
@@ -103,6 +120,7 @@ func TestParts(t *testing.T) {
 	}
 	check(r.soak(t.Context(), "row"), false, 2, `1 of 2 parts.*\n.*one.*failed.*\n.*two.*passed.* \w{8} \|\n`)
 	write(t, "test/fixed", "")
+	commit(t)
 	check(r.qualify(t.Context(), "20m"), true, 1, "all parts passed")
 	table[1].Shows = "more"
 	check(r.qualify(t.Context(), "20m"), false, 0, `1 of 2 parts.*\n.*\n.*more.*since its checks changed.*"little"`)
@@ -112,7 +130,8 @@ func TestParts(t *testing.T) {
 // TestContinuedParts resumes from saved state, and makes that state again when it is missing.
 func TestContinuedParts(t *testing.T) {
 	const body = `if exec.Command("sh", "-e", "part.sh").Run() != nil { t.Fail() }`
-	checkout(t, map[string]string{"test/a_test.go": testFile(body), "test/broken": "b", "test/part.sh": `
+	checkout(t, map[string]string{"test/a_test.go": testFile(body), "test/broken": "b",
+		".gitignore": "log", "test/part.sh": `
 		part=${ROOST_SCENARIO#*/}; printf $part >>log; [ $part != "$(cat broken)" ]
 		mkdir -p "$SAVED"; printf "$part $ROOST_SOURCES" >"$SAVED/part"`})
 	row := fmt.Sprint("row", os.Getpid())
@@ -131,10 +150,12 @@ func TestContinuedParts(t *testing.T) {
 			t.Fatalf("the parts %q ran, want %q; the result is %v", ran, want, err)
 		}
 		write(t, "test/log", "")
+		commit(t)
 	}
 	check(r.soak(t.Context(), row+"/c"), false, "ab")
 	check(r.qualify(t.Context(), ""), false, "b")
 	write(t, "test/broken", "")
+	commit(t)
 	if err := os.RemoveAll(saved); err != nil {
 		t.Fatal(err)
 	}

@@ -110,7 +110,8 @@ func readRecord(root, name string) (*Record, error) {
 		err = errors.New("its scenario, commit or result is missing")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the record of %s: %w; make soak NAME=%[1]s replaces it", name, err)
+		return nil, fmt.Errorf("cannot read the record of %s: %w; restore it from git and run make docs, or replace it "+
+			"with make soak NAME=%[1]s", name, err)
 	}
 	return r, nil
 }

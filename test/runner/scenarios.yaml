@@ -22,7 +22,8 @@
      needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, python3],
      programs: [bmc, monitoring, postgresql, registry, samba, smartmontools],
      packages: [./test/site, ./test/quorum, ./...], # the slowest first
-     shows: "the tests of all packages, and the power-cut model"}
+     shows: "the tests of all packages, among them those of Redfish and IPMI, notifications and SNMP, certificates,
+             backups, the audit log and SBOMs; the power-cut model"}
   - {name: alarms, tier: test, where: process, limit: 10m, needs: *tools, after: packages,
      packages: [./test], tests: [TestAlarmsAreRaised],
      shows: "those tests have seen each kind of alarm raised"}

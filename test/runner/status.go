@@ -13,8 +13,9 @@ const statusPath = "docs/design/test-status.md"
 const statusIntroduction = `# Test status
 
 This page shows how each feature is tested, and the last recorded result. It is generated from the table of scenarios
-and their records; [Testing](testing.md) explains both. A result applies to its commit, not to later ones. Without a
-record, a row describes only what the scenario is written to check.
+and their records; [Testing](testing.md) explains both. A result applies to its commit, not to later ones:
+` + "`make qualify BUDGET=0`" + ` lists the scenarios that have not passed on today's sources. Without a record, a row describes
+only what the scenario is written to check.
 
 No test runs on physical servers. BMCs, watchdogs, NICs and accelerators are emulated or simulated.
 
