@@ -173,6 +173,10 @@ type FleetMembership struct {
 
 	Connected bool   `json:"connected,omitempty"` // the link is up; computed on read
 	Problem   string `json:"problem,omitempty"`   // why the link is down; computed on read
+	// Changed settings that the site undoes unless it reaches the hub with them; computed on read.
+	Trial []string `json:"trial,omitempty"`
+	// The last change that the site has undone, and why; computed on read.
+	Undone string `json:"undone,omitempty"`
 }
 
 // Allows reports whether the hub has a permission.

@@ -140,7 +140,7 @@ func (j *joining) change(c *cobra.Command, m *api.FleetMembership) {
 	if given("offline") {
 		m.Offline = j.offline
 	}
-	m.Connected, m.Problem = false, ""
+	m.Connected, m.Problem, m.Trial, m.Undone = false, "", nil, ""
 }
 
 func membershipTable(m *api.FleetMembership) cli.Table {
@@ -152,12 +152,18 @@ func membershipTable(m *api.FleetMembership) cli.Table {
 	} else if m.Connected {
 		state = "connected"
 	}
-	return cli.Table{Head: []string{"FIELD", "VALUE"}, Value: m, Rows: [][]string{
+	t := cli.Table{Head: []string{"FIELD", "VALUE"}, Value: m, Rows: [][]string{
 		{"fleet", fleet.Name}, {"hub", strings.Join(fleet.URLs, ", ")}, {"name", admission.Name},
 		{"group", admission.Group}, {"the hub may", dash(strings.Join(m.Allow, ", "))},
 		{"heartbeat", api.HeartbeatInterval(m.HeartbeatSeconds).String()}, {"rate limit", dash(string(m.Rate))},
 		{"link", state},
 	}}
+	for _, row := range [][]string{{"on trial", strings.Join(m.Trial, ", ")}, {"undone", m.Undone}} {
+		if row[1] != "" {
+			t.Rows = append(t.Rows, row)
+		}
+	}
+	return t
 }
 
 func siteMembershipCommand() *cobra.Command {

@@ -44,7 +44,8 @@ func (c *Control) addFleet(registry http.Handler) {
 	m := fleet.New(fleet.Config{
 		Site:    images.DigestOf(c.config.Authority.Root().Raw).Hex(),
 		Records: fleetRecords{c}, Updates: fleetUpdates{c}, Releases: fleetReleases{c, registry},
-		Configs: fleetConfigs{c}, Observe: c.observe, Raise: c.raiseFleetAlarms, Backup: c.newestBackup,
+		Configs: fleetConfigs{c}, Paths: fleetPaths{c}, Observe: c.observe, Raise: c.raiseFleetAlarms,
+		Backup:      c.newestBackup,
 		Certificate: func() (*tls.Certificate, error) { return c.config.Authority.Link(time.Now()) },
 		Connect: func(ctx context.Context, target string) (net.Conn, error) {
 			return connectTarget(ctx, calls, target)

@@ -187,6 +187,54 @@ func (c fleetConfigs) Restore(ctx context.Context, by fleet.Actor, revision int6
 	return err
 }
 
+type fleetPaths struct{ *Control }
+
+func (c fleetPaths) Show(ctx context.Context) (*fleet.Snapshot, error) {
+	out := &fleet.Snapshot{Settings: fleet.Settings{}, Active: c.config.hostID()}
+	err := c.store.View(ctx, func(tx *store.Tx) error {
+		if site := c.configs.Site(tx); site != nil {
+			out.Settings.Add(fleet.SiteScope, site.Config)
+		}
+		for _, h := range store.Hosts().Scan(tx) {
+			if !h.Personality.RunsControlPlane() || h.Phase != api.InService && h.ID != out.Active {
+				continue
+			}
+			config := store.Configs().Get(tx, h.ID)
+			if config == nil {
+				continue
+			}
+			if out.Settings.Add(h.ID, config); h.ID == out.Active {
+				out.Applied, out.Refused = h.Config == config.Revision && !h.NetworkTrial, h.ConfigError != ""
+			}
+		}
+		return nil
+	})
+	return out, err
+}
+
+func (c fleetPaths) Change(ctx context.Context, by fleet.Actor, scope string, settings fleet.Settings) error {
+	if scope != fleet.SiteScope {
+		config, err := c.configs.Show(ctx, scope)
+		if err == nil {
+			config, err = fleet.WithSettings(config, settings)
+		}
+		if err == nil {
+			_, err = c.configs.ForceChange(ctx, store.Actor(by), scope, config)
+		}
+		return err
+	}
+	var site *spec.SiteRevision
+	err := c.store.View(ctx, func(tx *store.Tx) error { site = store.SiteRevisions().Last(tx); return nil })
+	if err != nil || site == nil { // without a revision, the site's settings are a controller's
+		return err
+	}
+	config, err := fleet.WithSettings(site.Config, settings)
+	if err == nil {
+		_, err = c.configs.ChangeSite(ctx, store.Actor(by), config)
+	}
+	return err
+}
+
 // fleetAPI implements [server.Fleet].
 type fleetAPI struct {
 	*fleet.Manager

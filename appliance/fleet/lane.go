@@ -11,7 +11,7 @@ import (
 )
 
 // lane holds the hub's task of one kind, and the progress on it that need not survive a restart. Its fields are
-// guarded by the manager's mutex, except those that only its loop uses.
+// guarded by the manager's mutex.
 type lane struct {
 	wake signal
 
@@ -19,8 +19,6 @@ type lane struct {
 	progress *api.TaskStatus    // until the task begins
 	refusal  error              // why the site does not accept the task
 	cancel   context.CancelFunc // ends the preparation of the task; may be nil
-
-	since time.Time // when this process found the task in progress; used only by the loop
 }
 
 // assign sets the task that the hub wants, which may be nil.
@@ -54,7 +52,6 @@ type refusalError struct{ error }
 
 // runLane calls reconcile until ctx ends. After an error, it waits longer.
 func (m *Manager) runLane(ctx context.Context, l *lane, reconcile func(context.Context) error) {
-	l.since = time.Time{}
 	for delay := time.Duration(0); l.wake.wait(ctx, delay); {
 		delay = m.config.Timing.Poll
 		if err := reconcile(ctx); err != nil {

@@ -5,7 +5,8 @@
 // keys, and calls end at a service that authenticates the caller itself.
 //
 // Promises: a site without a membership does nothing and contacts no one. A task is recorded before it begins, and
-// then finishes without the hub. A change that leaves the site unable to reach the hub is rolled back.
+// then finishes without the hub. A change that leaves the site unable to reach the hub is undone, by whichever way it
+// has arrived, unless the link was down before it.
 //
 // The package reaches the site only through [Config], so that thousands of simulated sites can run it in one process.
 package fleet
@@ -32,6 +33,7 @@ type Config struct {
 	Updates     Updates
 	Releases    Releases
 	Configs     Configs
+	Paths       Paths
 	Certificate func() (*tls.Certificate, error) // issues the certificate of a link
 	// Observe returns a report with the hosts and alarms of the site.
 	Observe func(context.Context) (*api.FleetReport, error)
@@ -52,14 +54,15 @@ type Timing struct {
 	Poll     time.Duration // between observations of the site; 5 s
 	Redial   time.Duration // upper limit of the first delay after a lost link; 10 s
 	Retry    time.Duration // before a failed download or upload, or a refused start, is repeated; 30 s
-	Confirm  time.Duration // for hosts to apply an order, before the link is tested; 2 min
-	Deadline time.Duration // after which an order is rolled back if that test still fails; 10 min
+	Confirm  time.Duration // for hosts to apply a change, before the link is tested; 2 min
+	Deadline time.Duration // after which a change is undone if that test still fails; 10 min
 }
 
 // Kinds of alarm.
 const (
 	unreachable = "hub-unreachable"
 	refused     = "hub-request-refused"
+	undone      = "change-undone"
 )
 
 // Manager runs on the active controller.
@@ -69,6 +72,7 @@ type Manager struct {
 	report  signal // the report may have changed
 	update  lane
 	order   lane
+	trial   trial
 
 	working   sync.Mutex      // held while a task begins, and while an order changes the site
 	uploading sync.Mutex      // held while a backup is uploaded
@@ -130,7 +134,10 @@ func (m *Manager) Run(ctx context.Context) error {
 // serve runs all loops until the membership changes.
 func (m *Manager) serve(ctx context.Context) {
 	// After a restore of the site, its operators may differ from the record.
-	m.warn(ctx, "cannot update the fleet's operators", m.recordLink(ctx, false))
+	m.warn(ctx, "cannot update the fleet's operators", m.change(ctx, hub(), "", func(*Record) error { return nil }))
+	m.restartTrial()
+	_, _, err := m.observe(ctx) // the record still has the link of the last active controller
+	m.warn(ctx, "cannot record the state of the link", err)
 	serving, cancel := context.WithCancel(ctx)
 	var loops sync.WaitGroup
 	loops.Go(func() { m.keepLink(serving) })

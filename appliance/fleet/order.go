@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
@@ -129,14 +127,16 @@ func isFinal(err error) bool {
 }
 
 func (m *Manager) reconcileOrder(ctx context.Context) error {
+	if err := m.reviewTrial(ctx); err != nil {
+		return err
+	}
 	r, err := m.load(ctx)
 	switch {
-	case err != nil:
+	case err != nil || r.Configure.onTrial():
 		return err
 	case r.Configure.busy():
-		return m.followOrder(ctx, r)
+		return m.startOrder(ctx, r)
 	}
-	m.order.since = time.Time{}
 	return m.prepare(ctx, &m.order, r.Configure, func(ctx context.Context, task *api.Task) error {
 		r, err := m.load(ctx) // the documents that came with the task
 		if err != nil {
@@ -158,69 +158,58 @@ func (m *Manager) reconcileOrder(ctx context.Context) error {
 	})
 }
 
-// followOrder applies an order, and then confirms it or rolls it back. It does not need the hub to roll back.
-func (m *Manager) followOrder(ctx context.Context, r *Record) (err error) {
+// onTrial reports whether an order is applied, and not yet confirmed.
+func (t *Task) onTrial() bool { return t.busy() && t.Applied != 0 }
+
+// startOrder applies an order that has begun, which puts it on trial.
+func (m *Manager) startOrder(ctx context.Context, r *Record) (err error) {
 	t := *r.Configure
-	if m.order.since.IsZero() {
-		m.order.since = time.Now()
-	}
-	switch waited := time.Since(m.order.since); {
-	case t.Applied == 0:
-		if _, t.Applied, err = m.apply(ctx, r, t.Order, false); isFinal(err) {
-			t.State, t.Reason, err = api.TaskFailed, err.Error(), nil
-		}
-		m.order.since = time.Now()
+	switch _, t.Applied, err = m.apply(ctx, r, t.Order, false); {
+	case isFinal(err):
+		t.State, t.Reason = api.TaskFailed, err.Error()
+	case err != nil:
+		return err
 	case t.Applied == t.Before: // nothing has changed
 		t.State = api.TaskDone
-	case waited < m.config.Timing.Confirm:
-		return nil
-	default:
-		cut := Probe(ctx, &r.FleetMembership, m.config.Route())
-		if cut != nil && waited < m.config.Timing.Deadline {
-			return nil
-		}
-		if cut != nil {
-			err = m.rollBack(ctx, &t)
-		} else {
-			err = m.confirm(ctx, &t)
-		}
 	}
-	if err = errors.Join(err, ctx.Err()); err != nil {
-		return err
-	}
+	m.restartTrial()
 	defer m.order.wake.notify()
-	return m.change(ctx, hub(), "", func(r *Record) error {
-		saved := t
-		if saved.Reason = api.Sanitize(t.Reason, maxReason); t.State == api.TaskDone {
-			r.Documents.Order = t.Order
-		}
-		if t.State == api.TaskFailed && t.Applied != 0 {
-			r.Failed = t.Order.Version()
-		}
-		if t.State != api.TaskUpdating {
-			saved.Order = nil
-		}
-		r.Configure = &saved
-		return nil
-	})
+	return m.change(ctx, hub(), "", func(r *Record) error { r.saveOrder(t); return nil })
 }
 
-// confirm ends the trial of an order after a connection to the hub. That proves nothing if an operator, or a rollback
-// that was interrupted, has taken the order back meanwhile.
-func (m *Manager) confirm(ctx context.Context, t *Task) error {
+// saveOrder records the progress of an order.
+func (r *Record) saveOrder(t Task) {
+	if t.Reason = api.Sanitize(t.Reason, maxReason); t.State == api.TaskDone {
+		r.Documents.Order = t.Order
+	}
+	if t.State == api.TaskFailed && t.Applied != 0 {
+		r.Failed = t.Order.Version()
+	}
+	if t.State != api.TaskUpdating {
+		t.Order = nil
+	}
+	r.Configure = &t
+}
+
+// confirmOrder ends the trial of an order after a connection to the hub. That proves nothing if an operator, or a
+// rollback that was interrupted, has taken the order back meanwhile.
+func (m *Manager) confirmOrder(ctx context.Context, t Task) error {
 	have, err := m.config.Configs.Show(ctx)
-	if t.State = api.TaskDone; err != nil || have.Revision == t.Applied {
+	var drift []string
+	if err == nil && have.Revision != t.Applied {
+		drift, err = m.drift(ctx, t.Order)
+	}
+	if err != nil {
 		return err
 	}
-	drift, err := m.drift(ctx, t.Order)
-	if len(drift) > 0 {
+	if t.State = api.TaskDone; len(drift) > 0 {
 		t.State, t.Reason = api.TaskFailed, "the site has changed "+strings.Join(drift, ", ")+" during the trial"
 	}
-	return err
+	return m.change(ctx, hub(), "", func(r *Record) error { r.saveOrder(t); return nil })
 }
 
-// rollBack restores the configuration from before an order, unless an operator has changed it since.
-func (m *Manager) rollBack(ctx context.Context, t *Task) error {
+// rollBackOrder restores the configuration from before an order, unless an operator has changed it since.
+func (m *Manager) rollBackOrder(ctx context.Context, t *Task) error {
 	have, err := m.config.Configs.Show(ctx)
 	if err != nil {
 		return err
@@ -237,7 +226,8 @@ func (m *Manager) rollBack(ctx context.Context, t *Task) error {
 	return err
 }
 
-// ApplyOrder accepts documents that a person delivers, and applies the order among them without a trial.
+// ApplyOrder accepts documents that a person delivers, and applies the order among them like an
+// operator's change.
 func (m *Manager) ApplyOrder(ctx context.Context, by Actor, d *api.FleetDocuments) (*api.FleetMembership, error) {
 	m.working.Lock()
 	defer m.working.Unlock()

@@ -25,6 +25,9 @@ type Record struct {
 	Linked bool `json:"linked,omitempty"`
 	// Changes has the changes of all lists of people that the site has accepted.
 	Changes api.KeyChanges `json:"changes,omitempty"`
+
+	Path       Path    `json:"path,omitzero"`
+	LastUndone *Undone `json:"lastUndone,omitempty"`
 }
 
 // Task is a task that has begun.
@@ -149,6 +152,13 @@ func (m *Manager) Membership(ctx context.Context) (*api.FleetMembership, error) 
 	if err != nil {
 		return nil, err
 	}
+	if !r.Offline {
+		now, err := m.config.Paths.Show(ctx)
+		if err != nil {
+			return nil, err
+		}
+		r.Trial, r.Undone = r.Path.observe(now.Settings, r.Linked).onTrial(now.Active).fields(), r.undone()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r.Connected = m.session != nil; m.problem != nil {
@@ -180,6 +190,9 @@ func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership)
 			return nil, api.Conflict.Errorf("cannot take the site offline: a task of the hub is in progress")
 		}
 		r.Allow, r.HeartbeatSeconds, r.Rate, r.Offline = want.Allow, want.HeartbeatSeconds, want.Rate, want.Offline
+		if r.Offline { // its changes have no trial
+			r.Path, r.Linked = Path{}, false
+		}
 		err := r.accept(m.config.Site, want.Documents)
 		out = r.FleetMembership
 		return r, err

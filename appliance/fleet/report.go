@@ -88,10 +88,12 @@ func (m *Manager) watch(ctx context.Context) {
 	defer func() { <-done }()
 	var raised map[string]string // nil: not known
 	for tick := newSignal(); tick.wait(ctx, m.config.Timing.Poll); {
-		if r, err := m.load(ctx); err == nil && r.Linked != (m.linked() != nil) {
-			m.warn(ctx, "cannot record the state of the link", m.recordLink(ctx, !r.Linked))
+		r, _, err := m.observe(ctx)
+		if err != nil {
+			m.warn(ctx, "cannot record the state of the link", err)
+			continue
 		}
-		if problems := m.problems(); raised == nil || !maps.Equal(problems, raised) {
+		if problems := m.problems(r); raised == nil || !maps.Equal(problems, raised) {
 			if err := m.config.Raise(ctx, problems); err != nil {
 				m.warn(ctx, "cannot record alarms about the hub", err)
 				continue
@@ -101,16 +103,15 @@ func (m *Manager) watch(ctx context.Context) {
 	}
 }
 
-func (m *Manager) recordLink(ctx context.Context, up bool) error {
-	return m.change(ctx, hub(), "", func(r *Record) error { r.Linked = up; return nil })
-}
-
-func (m *Manager) problems() map[string]string {
+func (m *Manager) problems(r *Record) map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := map[string]string{}
 	if m.problem != nil { // the cause changes with each attempt, and Membership has it
 		out[unreachable] = "the site cannot connect to its hub"
+	}
+	if text := r.undone(); text != "" {
+		out[undone] = text
 	}
 	for _, err := range []error{m.refusal, m.update.refusal, m.order.refusal} {
 		if err != nil {

@@ -53,6 +53,7 @@ type lab struct {
 	limits  enroll.Limits
 	beat    time.Duration          // between heartbeats
 	offline time.Duration          // silence after which a host is offline
+	trial   time.Duration          // after which a change that cuts off the hub is undone; 0: the default
 	ahead   atomic.Int64           // nanoseconds that the controller's clock is ahead
 	allow   func(netip.Addr) error // judges where receivers of alarms may be; nil: on other machines
 	roots   map[string]string      // root hash by version, of releases made to be installed for real

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -71,7 +72,7 @@ func (s *Site) init(timing fleet.Timing) {
 	s.Manager = fleet.New(fleet.Config{
 		Site: s.ID, Records: records{s}, Updates: updates{s}, Releases: updates{s}, Configs: configs{s},
 		Certificate: func() (*tls.Certificate, error) { return s.Authority.Link(time.Now()) },
-		Observe:     s.observe, Route: s.route, Timing: timing,
+		Observe:     s.observe, Route: s.route, Timing: timing, Paths: paths{s},
 		Raise: func(_ context.Context, problems map[string]string) error {
 			s.With(func(state *State) { state.Problems = problems })
 			return nil
@@ -103,6 +104,12 @@ func (s *Site) With(f func(*State)) {
 func (s *Site) State() (out State) {
 	s.With(func(state *State) { out, out.Updates = *state, slices.Clone(state.Updates) })
 	return out
+}
+
+// Record returns the site's stored membership.
+func (s *Site) Record() *fleet.Record {
+	r, _ := records{s}.Load(context.Background())
+	return r
 }
 
 // Start powers the site on.
@@ -257,5 +264,28 @@ func (s configs) Change(_ context.Context, _ fleet.Actor, want *spec.SiteConfig,
 
 func (s configs) Restore(ctx context.Context, by fleet.Actor, revision int64) error {
 	_, err := s.Change(ctx, by, &s.State().Configs[revision-1], false)
+	return err
+}
+
+type paths struct{ *Site }
+
+func (s paths) Show(ctx context.Context) (*fleet.Snapshot, error) {
+	config, err := configs(s).Show(ctx)
+	out := &fleet.Snapshot{Settings: fleet.Settings{}, Active: "controller-0", Applied: true}
+	out.Settings.Add(fleet.SiteScope, config)
+	return out, err
+}
+
+func (s paths) Change(ctx context.Context, by fleet.Actor, _ string, settings fleet.Settings) error {
+	have, _ := configs(s).Show(ctx)
+	want, err := fleet.WithSettings(have, settings)
+	before, after := fleet.Settings{}, fleet.Settings{}
+	before.Add(fleet.SiteScope, have)
+	if err == nil && want.Network.IsEmpty() {
+		want.Network = nil
+	}
+	if after.Add(fleet.SiteScope, want); err == nil && !maps.Equal(before, after) {
+		_, err = configs(s).Change(ctx, by, want, false)
+	}
 	return err
 }

@@ -222,6 +222,9 @@ func (m *Manager) Components(tx *store.Tx) *spec.Config {
 	return m.config.Initial
 }
 
+// Site returns the current site configuration with its passwords, or nil if the site has no controller.
+func (m *Manager) Site(tx *store.Tx) *spec.SiteRevision { return m.site(tx) }
+
 // BackupTarget returns the off-site destination of backups, or nil.
 func (m *Manager) BackupTarget(tx *store.Tx) *spec.BackupTarget {
 	if last := store.SiteRevisions().Last(tx); last != nil {

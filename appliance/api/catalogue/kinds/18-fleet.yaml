@@ -12,6 +12,17 @@
           run: roost site membership
         - do: If the gate hub:link prevents an update, start it with --despite hub-unreachable.
 
+    - id: change-undone
+      title: Network change cut off the hub
+      entity: site
+      severity: minor
+      means: The active controller could not connect to the hub for 10 minutes after a change of its network settings.
+      effect: The previous values apply again, unless the alarm's text reports otherwise. Other settings are kept.
+      remedy:
+        - do: Find the change, then correct it, or repeat it if the hub or the uplink was down.
+          run: roost audit
+      ends: one of these settings changes again, or 7 days have passed
+
     - id: hub-request-refused
       title: Site refused a request of its hub
       entity: site

@@ -1,0 +1,195 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+)
+
+// A trial begins when the manager observes a change of the settings in the store, whoever has made it, or when it
+// applies an order. A new connection to the hub confirms it. Without one, the site returns to the confirmed settings.
+// All its state but the timer is in the record, so the next active controller continues it.
+//
+// Rejected: a hook in each verb, which the next verb would forget; applying a change again if the hub is unreachable
+// without it, too, because a typo during an outage would then cut the site off.
+
+// undoneFor is how long the site reports an undone change, unless another one follows.
+const undoneFor = 7 * day
+
+// trial is the state of a trial that need not survive a failover.
+type trial struct {
+	mu    sync.Mutex // held while settings are observed or undone; guards since
+	since time.Time  // of the last change that this process has seen or made
+}
+
+// Undone describes the last change that the site has undone.
+type Undone struct {
+	Text string    `json:"text"`
+	Time time.Time `json:"time"`
+}
+
+// undone returns the description of a recently undone change, or "".
+func (r *Record) undone() string {
+	if r.LastUndone == nil || time.Since(r.LastUndone.Time) > undoneFor {
+		return ""
+	}
+	return r.LastUndone.Text
+}
+
+// observe records the settings and the state of the link, and returns the record with the snapshot.
+func (m *Manager) observe(ctx context.Context) (*Record, *Snapshot, error) {
+	m.trial.mu.Lock()
+	defer m.trial.mu.Unlock()
+	return m.observeLocked(ctx)
+}
+
+// observeLocked records both in one step, so that a change which cuts the link is never taken for one without a link.
+func (m *Manager) observeLocked(ctx context.Context) (*Record, *Snapshot, error) {
+	up := m.linked() != nil
+	r, err := m.load(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	now, err := m.config.Paths.Show(ctx)
+	if err != nil || r.Offline {
+		return r, now, err
+	}
+	next := r.Path.observe(now.Settings, r.Linked || up)
+	changed := !next.equal(r.Path)
+	if !changed && r.Linked == up {
+		return r, now, nil
+	}
+	if changed {
+		m.trial.since = time.Now()
+	}
+	err = m.change(ctx, hub(), "", func(stored *Record) error {
+		if r = stored; r.Offline {
+			return nil
+		}
+		if changed {
+			r.LastUndone = nil
+		}
+		r.setPath(next)
+		r.Linked = up
+		return nil
+	})
+	return r, now, err
+}
+
+func (r *Record) setPath(next Path) { r.Path = next }
+
+// restartTrial gives the settings the full time of a trial.
+func (m *Manager) restartTrial() {
+	m.trial.mu.Lock()
+	defer m.trial.mu.Unlock()
+	m.trial.since = time.Now()
+}
+
+// reviewTrial confirms or undoes what is on trial, once that is due.
+func (m *Manager) reviewTrial(ctx context.Context) error {
+	m.trial.mu.Lock()
+	before, tested, err := m.observeLocked(ctx)
+	since := m.trial.since
+	m.trial.mu.Unlock()
+	if err != nil || time.Since(since) < m.config.Timing.Confirm ||
+		len(before.Path.onTrial(tested.Active)) == 0 && !before.Configure.onTrial() {
+		return err
+	}
+	cut := Probe(ctx, &before.FleetMembership, m.config.Route())
+	if ctx.Err() != nil || cut != nil && time.Since(since) < m.config.Timing.Deadline {
+		return ctx.Err()
+	}
+	m.trial.mu.Lock()
+	defer m.trial.mu.Unlock()
+	r, now, err := m.observeLocked(ctx)
+	switch {
+	case err != nil || r.Offline || !m.trial.since.Equal(since): // the result is for other settings
+		return err
+	case cut != nil:
+		return m.undo(ctx, r, now.Active, cut)
+	}
+	if r.Configure.onTrial() && (tested.Applied || tested.Refused) {
+		if err := m.confirmOrder(ctx, *r.Configure); err != nil {
+			return err
+		}
+	}
+	fields := r.Path.onTrial(now.Active).fields()
+	if m.trial.since = time.Now(); len(fields) == 0 || !tested.Applied { // a network change may wait for other hosts
+		return nil
+	}
+	return m.change(ctx, hub(), "confirm change of "+strings.Join(fields, ", "), func(r *Record) error {
+		r.setPath(r.Path.confirm(now.Active))
+		return nil
+	})
+}
+
+// undo returns to the confirmed settings, and rolls back an order on trial. It does not need the hub.
+func (m *Manager) undo(ctx context.Context, r *Record, active string, cause error) error {
+	var order *Task
+	if r.Configure.onTrial() {
+		order = new(*r.Configure)
+		if err := m.rollBackOrder(ctx, order); err != nil {
+			return err
+		}
+	}
+	changed, confirmed := r.Path.onTrial(active), Settings{}
+	for key := range changed {
+		confirmed[key] = r.Path.Confirmed[key]
+	}
+	text := fmt.Sprintf("the site has undone a change of %s: %v", strings.Join(changed.fields(), ", "), cause)
+	for _, scope := range []string{SiteScope, active} { // the host's values follow the site's if they are equal
+		if err := m.changeSettings(ctx, scope, confirmed.in(scope)); isFinal(err) {
+			text = fmt.Sprintf("the site cannot reach the hub after a change of %s, and cannot undo all of it: %v",
+				strings.Join(changed.fields(), ", "), err)
+		} else if err != nil {
+			return err
+		}
+	}
+	now, err := m.config.Paths.Show(ctx)
+	if err != nil {
+		return err
+	}
+	action := ""
+	if len(changed) > 0 {
+		action = "undo change of " + strings.Join(changed.fields(), ", ")
+	}
+	return m.change(ctx, hub(), action, func(r *Record) error {
+		if order != nil {
+			r.saveOrder(*order)
+		}
+		if len(changed) > 0 {
+			r.LastUndone = &Undone{api.Sanitize(text, maxReason), time.Now().UTC()}
+		}
+		r.Path = r.Path.observe(now.Settings, true)
+		maps.Copy(r.Path.Confirmed, r.Path.onTrial(active)) // what cannot be undone is not tried again
+		r.Path = r.Path.observe(now.Settings, true)
+		return nil
+	})
+}
+
+// changeSettings stores settings. If the site refuses them together, it stores those that it accepts.
+func (m *Manager) changeSettings(ctx context.Context, scope string, settings Settings) error {
+	if len(settings) == 0 {
+		return nil
+	}
+	err := m.config.Paths.Change(ctx, hub(), scope, settings)
+	if !isFinal(err) || len(settings) == 1 {
+		return err
+	}
+	var refusals []error
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		if err := m.config.Paths.Change(ctx, hub(), scope, Settings{key: settings[key]}); isFinal(err) {
+			refusals = append(refusals, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return errors.Join(refusals...)
+}

@@ -1,0 +1,58 @@
+package hub_test
+
+import (
+	"testing"
+	"time"
+
+	"roost/appliance/hub/hubtest"
+	"roost/appliance/spec"
+)
+
+// edit changes the configuration of a site, as its own operator does.
+func edit(s *hubtest.Site, change func(*spec.SiteConfig)) {
+	s.With(func(s *hubtest.State) {
+		next := s.Configs[len(s.Configs)-1]
+		next.Revision++
+		change(&next)
+		s.Configs = append(s.Configs, next)
+	})
+}
+
+func setDNS(c *spec.SiteConfig) { c.DNS = []string{"192.0.2.1"} }
+
+func awaitLinked(t *testing.T, s *hubtest.Site, want bool) {
+	t.Helper()
+	await(t, "record of the link", func() (bool, bool) { linked := s.Record().Linked; return linked, linked == want })
+}
+
+// TestTrialAcrossFailover stops the manager before it has seen a change that cuts the path.
+func TestTrialAcrossFailover(t *testing.T) {
+	t.Parallel()
+	f := startHub(t, "")
+	f.Timing.Deadline = time.Millisecond
+	site := f.sites("shops", 1)[0]
+	awaitLinked(t, site, true)
+	site.Stop()
+	f.awaitSites("state=silent", 1)
+	site.With(func(s *hubtest.State) { s.Blocked = hasDNS })
+	edit(site, setDNS)
+	site.Start()
+	f.awaitSites("state=connected", 1)
+	await(t, "alarm", func() (any, bool) { p := site.State().Problems; return p, p["change-undone"] != "" })
+}
+
+// TestChangeWithoutLink changes a site while its hub is down.
+func TestChangeWithoutLink(t *testing.T) {
+	t.Parallel()
+	f := startHub(t, "")
+	f.Timing.Deadline = time.Millisecond
+	site := f.sites("shops", 1)[0]
+	awaitLinked(t, site, true)
+	f.stop()
+	awaitLinked(t, site, false)
+	edit(site, setDNS)
+	await(t, "kept change", func() (any, bool) { p := site.Record().Path; return p, p.Confirmed["site/dns"] != "" })
+	if state := site.State(); len(state.Configs) != 2 {
+		t.Errorf("the site has the revisions %+v", state.Configs)
+	}
+}

@@ -1,0 +1,153 @@
+package site
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"roost/appliance/linux"
+	"roost/appliance/linux/linuxtest"
+	"roost/appliance/manager/config"
+	"roost/appliance/spec"
+)
+
+// relay forwards connections from a new port to the hub, and returns its URL. It closes new connections while blocked
+// returns true, and keeps the existing ones, as a wrong name server or proxy does.
+func (m *member) relay(blocked func() bool) string {
+	listener, err := net.Listen("tcp", linuxtest.Port(m.t))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	m.t.Cleanup(func() { listener.Close(); running.Wait() })
+	forward := func(near net.Conn) {
+		defer near.Close()
+		if blocked() {
+			return
+		}
+		far, err := net.Dial("tcp", m.hubAddress)
+		if err != nil {
+			return
+		}
+		defer context.AfterFunc(m.t.Context(), func() { far.Close() })()
+		running.Go(func() { io.Copy(far, near); far.Close() })
+		io.Copy(near, far)
+	}
+	running.Go(func() {
+		for near, err := listener.Accept(); err == nil; near, err = listener.Accept() {
+			running.Go(func() { forward(near) })
+		}
+	})
+	return "https://" + listener.Addr().String()
+}
+
+// runController starts a site whose controller applies its configuration.
+func (m *member) runController(controller *machine) {
+	m.controller = controller
+	m.found(m.ctx, controller)
+	m.startController(controller)
+	m.saveContext()
+	ended := make(chan error, 1)
+	go func() { ended <- controller.run(m.ctx) }()
+	m.t.Cleanup(func() {
+		if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
+			m.t.Error(err)
+		}
+	})
+	m.await("controller-0", serving)
+}
+
+func (m *member) changeSite(change func(*spec.SiteConfig)) {
+	m.t.Helper()
+	c, err := m.admin.SiteConfig(m.ctx, 0)
+	if err == nil {
+		change(c)
+		_, err = m.admin.ConfigureSite(m.ctx, c)
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func (m *member) changeController(change func(*spec.Config)) {
+	m.t.Helper()
+	c, err := m.admin.Config(m.ctx, "controller-0")
+	if err == nil {
+		change(c)
+		_, err = m.admin.Configure(m.ctx, "controller-0", c)
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// TestHubTrial cuts the path to the hub by each kind of change.
+func TestHubTrial(t *testing.T) {
+	const good, typo, wrongDNS = "http://proxy.example:3128", "http://proxy.example:3182", "192.0.2.53"
+	m := &member{refusing: &refusing{lab: newLab(t), ctx: t.Context()}, hubAddress: linuxtest.Port(t)}
+	m.hubDir, m.trial = filepath.Join(m.dir, "hub"), time.Millisecond
+	controller := m.machine(0)
+	applied := func() *spec.Config {
+		c, _ := config.Committed(linux.ReadOnly(filepath.Join(controller.dir, "state")).Read)
+		return c
+	}
+	var strict atomic.Bool // the network accepts only the right settings
+	url := m.relay(func() bool {
+		c := applied()
+		return strict.Load() && (c.Proxy != nil && (c.Proxy.URL == typo || c.Proxy.Password != "first") ||
+			slices.Contains(c.DNS, wrongDNS))
+	})
+	m.runController(controller)
+	m.as("ann")
+	m.run("hub init $/hub --name acme --admin ann --fleet-key $/fleet.key --url " + url)
+	m.startHub()
+	m.run("site join --group shops")
+	m.awaitUplink("")
+	undone := func(fields string) {
+		t.Helper()
+		m.until("site membership", "has undone a change of "+fields+":")
+		m.until("host list --site hub:lab", "controller-0")
+	}
+	strict.Store(true)
+
+	m.changeController(func(c *spec.Config) { c.DNS = []string{wrongDNS} }) // before the site has a revision
+	undone("dns")
+	m.omits("host config controller-0", wrongDNS)
+	m.awaitSiteAlarm("change-undone")
+	m.showsHub("has undone a change of dns")
+
+	m.changeSite(func(c *spec.SiteConfig) { c.Proxy = &spec.Proxy{URL: good, Username: "u", Password: "first"} })
+	m.until("audit", "confirm change of proxy")
+	m.omits("site membership", "undone")
+	m.changeSite(func(c *spec.SiteConfig) {
+		c.Proxy, c.NTP = &spec.Proxy{URL: typo, Username: "u", Password: "second"}, []string{"kept.example"}
+	})
+	undone("proxy")
+	m.omits("site config", "overrides", good, "kept.example")
+
+	// A restore brings back a name server that has stopped working since.
+	strict.Store(false)
+	m.changeSite(func(c *spec.SiteConfig) { c.DNS = []string{wrongDNS} })
+	m.until("audit", "confirm change of dns")
+	var backup bytes.Buffer
+	if err := m.admin.Backup(m.ctx, &backup); err != nil {
+		t.Fatal(err)
+	}
+	m.changeSite(func(c *spec.SiteConfig) { c.DNS, c.SearchDomains = nil, []string{"a.example"} })
+	m.until("audit", "confirm change of dns, searchDomains")
+	strict.Store(true)
+	if _, err := m.admin.Restore(m.ctx, &backup, ""); err != nil {
+		t.Fatal(err)
+	}
+	m.stop()
+	m.startController(controller)
+	undone("dns, searchDomains")
+}
