@@ -99,7 +99,22 @@ type SiteOrder struct {
 	Group     string          `json:"group"`               // group of the site, likewise
 	Config    json.RawMessage `json:"config"`              // merge patch (RFC 7386) of the site configuration
 	Overwrite bool            `json:"overwrite,omitempty"` // apply it even if the site has drifted from its last order
+
+	// The patch with its passwords, encrypted for the site's sealing key; absent if it has none.
+	Sealed []byte `json:"sealed,omitempty"`
+	// HMAC of those passwords under the signer's private key.
+	PasswordTag []byte `json:"passwordTag,omitempty"`
 }
+
+// SealingKey is the public key for which the passwords in a site's orders are encrypted.
+type SealingKey struct {
+	Key       string `json:"key"`       // the key, in the format of roost operator key
+	Signature []byte `json:"signature"` // signature of a site CA
+	Chain     string `json:"chain"`     // certificate of that CA, PEM
+}
+
+// SealingKeySignature is the kind of document under which a site signs its [SealingKey].
+const SealingKeySignature = "sealing key"
 
 // FleetDocuments is a set of signed documents.
 type FleetDocuments struct {

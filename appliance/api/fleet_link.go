@@ -31,6 +31,7 @@ type FleetReport struct {
 	Versions         DocumentVersions `json:"versions"`                   // versions of the site's documents
 	Drift            []string         `json:"drift,omitempty"`            // fields that differ from the last order
 	Retired          []images.Digest  `json:"retired,omitempty"`          // fingerprints of retired controller CAs
+	SealingKey       *SealingKey      `json:"sealingKey,omitempty"`       // key for the passwords in orders
 
 	Update    *TaskStatus `json:"update,omitempty"`    // the last update that the hub requested
 	Configure *TaskStatus `json:"configure,omitempty"` // the last order that the hub delivered

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -105,7 +106,7 @@ func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selecto
 	for _, s := range sites {
 		admission, err := hub.Admission(&s, s.Name) // otherwise the hub could choose the files
 		if err == nil {
-			err = a.planSite(hub, s, admission, files.For(admission.Group, s.Name))
+			err = a.planSite(c.Context(), hub, s, admission, files.For(admission.Group, s.Name))
 		}
 		if err != nil {
 			return fmt.Errorf("cannot configure site %s: %w", s.Name, err)
@@ -124,14 +125,19 @@ func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selecto
 	return nil
 }
 
-func (a *application) planSite(hub *hubclient.Client, s api.FleetSite, admission *api.Admission,
+func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetSite, admission *api.Admission,
 	want patch.Object) error {
 	last, _, err := hub.Fleet.Order(s.Documents.Order, admission, api.DocumentVersion{})
 	if err != nil { // a forged one could hide changes, or choose the next serial
 		last = &api.SiteOrder{}
 	}
 	before, _ := patch.Parse(last.Config) // empty without an order
-	lines := tree.Changes(before, want)
+	public, passwords := charter.Redact(want)
+	tag, err := charter.PasswordTag(hub.Key, admission.Site, passwords)
+	if err != nil {
+		return err
+	}
+	lines := append(tree.Changes(before, public), passwordChanges(last, tag)...)
 	switch {
 	case len(s.Drift) > 0 && !a.overwrite:
 		if len(lines) > 0 {
@@ -149,14 +155,17 @@ func (a *application) planSite(hub *hubclient.Client, s api.FleetSite, admission
 		if err := tree.Validate(want); err != nil && !a.skipChecks {
 			return err
 		}
-		config, err := json.Marshal(want)
+		config, err := json.Marshal(public)
 		if err != nil {
 			return err
 		}
 		a.orders = append(a.orders, plannedOrder{api.SiteOrder{
 			DocumentHeader: hub.Fleet.Header(last.Version, time.Now()), Site: admission.Site, Config: config,
-			Name: admission.Name, Group: admission.Group, Overwrite: a.overwrite,
+			Name: admission.Name, Group: admission.Group, Overwrite: a.overwrite, PasswordTag: tag,
 		}, s})
+		if err := sealPasswords(ctx, hub, &a.orders[len(a.orders)-1].SiteOrder, admission, want); err != nil {
+			return err
+		}
 	}
 	for i := range lines {
 		lines[i] = cli.Printable(lines[i])

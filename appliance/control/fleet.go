@@ -45,7 +45,7 @@ func (c *Control) addFleet(registry http.Handler) {
 		Site:    images.DigestOf(c.config.Authority.Root().Raw).Hex(),
 		Records: fleetRecords{c}, Updates: fleetUpdates{c}, Releases: fleetReleases{c, registry},
 		Configs: fleetConfigs{c}, Paths: fleetPaths{c}, Observe: c.observe, Raise: c.raiseFleetAlarms,
-		Backup:      c.newestBackup,
+		Backup: c.newestBackup, Sign: c.config.Authority.Sign,
 		Certificate: func() (*tls.Certificate, error) { return c.config.Authority.Link(time.Now()) },
 		Connect: func(ctx context.Context, target string) (net.Conn, error) {
 			return connectTarget(ctx, calls, target)

@@ -23,6 +23,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/link"
+	"roost/appliance/trust"
 	"roost/images/sleep"
 )
 
@@ -35,6 +36,8 @@ type Config struct {
 	Configs     Configs
 	Paths       Paths
 	Certificate func() (*tls.Certificate, error) // issues the certificate of a link
+	// Sign signs a document with a CA of the site.
+	Sign func(kind string, document []byte) (*trust.Signature, error)
 	// Observe returns a report with the hosts and alarms of the site.
 	Observe func(context.Context) (*api.FleetReport, error)
 	// Raise receives the complete set of problems, by kind of alarm, whenever it changes.

@@ -106,7 +106,11 @@ func (m *Manager) apply(
 	if err != nil {
 		return 0, 0, err
 	}
-	want, err := patched(have, order.Config)
+	config, err := charter.Unseal(order, r.Sealing.Private)
+	if err != nil {
+		return 0, 0, err
+	}
+	want, err := patched(have, config)
 	if err != nil {
 		return 0, 0, err
 	}

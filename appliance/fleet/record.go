@@ -28,6 +28,8 @@ type Record struct {
 
 	Path       Path    `json:"path,omitzero"`
 	LastUndone *Undone `json:"lastUndone,omitempty"`
+
+	Sealing SealingKey `json:"sealing,omitzero"`
 }
 
 // Task is a task that has begun.

@@ -25,6 +25,9 @@ func (m *Manager) Report(ctx context.Context) ([]byte, error) {
 	if report.Retired, err = m.config.Records.Retired(ctx); err != nil {
 		return nil, err
 	}
+	if report.SealingKey, err = m.sealingKey(ctx, r, len(report.Retired)); err != nil {
+		return nil, err
+	}
 	report.Alarms = slices.DeleteFunc(report.Alarms, func(a api.FleetAlarm) bool { return a.Kind == unreachable })
 	report.Active = map[api.Severity]int{}
 	for _, a := range report.Alarms {

@@ -351,8 +351,6 @@ func (m *member) configure() {
 	m.write("fleet/groups/shops.yaml", "ntp: [b.example]\nupdates: {rate: 2Mbit}\n")
 	m.write("fleet/sites/lab.yaml", "npt: []\n")
 	m.run("! fleet apply $/fleet --yes", "sites/lab.yaml", "npt")
-	m.write("fleet/sites/lab.yaml", "proxy: {url: 'http://proxy.example:3128', username: u, password: p}\n")
-	m.run("! fleet apply $/fleet --yes", "proxy.password has a secret")
 	m.write("fleet/sites/lab.yaml", "dns: null\n")
 	m.run("fleet apply $/fleet --yes --soak 1s --wait", `ntp: ["b.example"]`, "dns: null", "1 done")
 	m.run("site config", "b.example", "2Mbit", "ssh-ed25519")

@@ -3,9 +3,11 @@ package site
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -13,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/linux"
 	"roost/appliance/linux/linuxtest"
 	"roost/appliance/manager/config"
@@ -102,7 +105,7 @@ func TestHubTrial(t *testing.T) {
 	var strict atomic.Bool // the network accepts only the right settings
 	url := m.relay(func() bool {
 		c := applied()
-		return strict.Load() && (c.Proxy != nil && (c.Proxy.URL == typo || c.Proxy.Password != "first") ||
+		return strict.Load() && (c.Proxy != nil && (c.Proxy.URL == typo || c.Proxy.Password != "pw-one") ||
 			slices.Contains(c.DNS, wrongDNS))
 	})
 	m.runController(controller)
@@ -124,11 +127,11 @@ func TestHubTrial(t *testing.T) {
 	m.awaitSiteAlarm("change-undone")
 	m.showsHub("has undone a change of dns")
 
-	m.changeSite(func(c *spec.SiteConfig) { c.Proxy = &spec.Proxy{URL: good, Username: "u", Password: "first"} })
+	m.changeSite(func(c *spec.SiteConfig) { c.Proxy = &spec.Proxy{URL: good, Username: "u", Password: "pw-one"} })
 	m.until("audit", "confirm change of proxy")
 	m.omits("site membership", "undone")
 	m.changeSite(func(c *spec.SiteConfig) {
-		c.Proxy, c.NTP = &spec.Proxy{URL: typo, Username: "u", Password: "second"}, []string{"kept.example"}
+		c.Proxy, c.NTP = &spec.Proxy{URL: typo, Username: "u", Password: "pw-two"}, []string{"kept.example"}
 	})
 	undone("proxy")
 	m.omits("site config", "overrides", good, "kept.example")
@@ -150,4 +153,21 @@ func TestHubTrial(t *testing.T) {
 	m.stop()
 	m.startController(controller)
 	undone("dns, searchDomains")
+
+	// An order changes only the password, which the hub cannot read.
+	order := func(password string) {
+		m.write("fleet/fleet.yaml", "proxy: {url: '"+good+"', username: u, password: "+password+"}\n")
+	}
+	order("pw-one")
+	m.omits("fleet apply $/fleet --yes --soak 1s --wait", "pw-one", "passwords: sealed", "1 done")
+	m.until("fleet apply $/fleet --dry-run", "No site needs an order")
+	order("pw-two")
+	m.run("fleet apply $/fleet --yes --out $/stick", "passwords: changed")
+	var documents api.FleetDocuments
+	text, _ := os.ReadFile(filepath.Join(m.dir, "stick/lab.order"))
+	if json.Unmarshal(text, &documents) != nil || bytes.Contains(documents.Order.Document, []byte("pw-two")) {
+		t.Errorf("the order is %s", text)
+	}
+	m.run("! fleet apply $/fleet --yes --soak 1s --wait", "could not reach the hub")
+	undone("proxy")
 }

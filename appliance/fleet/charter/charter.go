@@ -162,7 +162,7 @@ func (f *Fleet) Order(
 		return nil, nil, refusal(o, errors.New("it is for another site"))
 	case o.Name != site.Name || o.Group != site.Group:
 		return nil, nil, refusal(o, errors.New("it was made for another name or group of the site"))
-	case len(o.Config) > api.MaxOrderBytes:
+	case len(o.Config)+len(o.Sealed) > api.MaxOrderBytes:
 		return nil, nil, refusal(o, fmt.Errorf("it is larger than %d bytes", api.MaxOrderBytes))
 	}
 	return o, signer, newer(o, o.Version, after)

@@ -84,10 +84,6 @@ func readFile(dir fs.FS, path string) (patch.Object, error) {
 		return nil, err
 	}
 	named, typed := objectOf(generic), objectOf(config)
-	if secrets := patch.Fields(patch.Diff(objectOf(config.Public()), typed)); len(secrets) > 0 {
-		return nil, fmt.Errorf("%s has a secret, which the hub could read; set it with roost site config, and omit "+
-			"it here", secrets[0])
-	}
 	delete(named, "schema")
 	delete(named, "revision")
 	return withTypes(named, typed), nil

@@ -82,7 +82,7 @@ func (s *Site) init(timing fleet.Timing) {
 			go io.Copy(far, far)
 			return near, nil
 		},
-		Backup: s.backup,
+		Backup: s.backup, Sign: s.Authority.Sign,
 	})
 }
 

@@ -1,0 +1,43 @@
+package command
+
+import (
+	"bytes"
+	"context"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/hubclient"
+	"roost/appliance/spec/patch"
+)
+
+// passwordChanges describes how the passwords with a tag differ from those of the last order.
+func passwordChanges(last *api.SiteOrder, tag []byte) []string {
+	switch {
+	case bytes.Equal(last.PasswordTag, tag):
+		return nil
+	case tag == nil:
+		return []string{"passwords: no longer owned; the site keeps their values"}
+	case last.PasswordTag == nil:
+		return []string{"passwords: sealed for the site"}
+	}
+	return []string{"passwords: changed, or last sealed by another person"}
+}
+
+// sealPasswords adds the entire patch to an order that has passwords, encrypted for the key in the site's report.
+func sealPasswords(
+	ctx context.Context, hub *hubclient.Client, order *api.SiteOrder, admission *api.Admission, want patch.Object,
+) error {
+	if order.PasswordTag == nil {
+		return nil
+	}
+	site, err := hubclient.Get[api.FleetSite](ctx, hub, sitePath(admission.Name))
+	if err != nil {
+		return err
+	}
+	var key *api.SealingKey
+	if site.Report != nil {
+		key = site.Report.SealingKey
+	}
+	order.Sealed, err = charter.Seal(want, key, admission, site.Retired)
+	return err
+}

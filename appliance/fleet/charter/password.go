@@ -1,0 +1,121 @@
+package charter
+
+import (
+	"crypto/ecdsa"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/api/certificate"
+	"roost/appliance/spec/patch"
+	"roost/appliance/trust"
+	"roost/images"
+)
+
+// The hub stores and forwards orders, so their passwords are sealed for a key of the site. The entire patch is sealed
+// with them, and must equal the readable one. An operator therefore cannot copy a sealed password into an order that
+// sends it to another server.
+
+const orderPurpose = "order"
+
+// Redact returns a patch without its passwords, and those in a fixed order.
+func Redact(config patch.Object) (public patch.Object, passwords []string) {
+	var redact func(path string, value any) any
+	redact = func(path string, value any) any {
+		switch value := value.(type) {
+		case patch.Object:
+			out := patch.Object{}
+			for name, below := range value {
+				if text, _ := below.(string); name == "password" && text != "" {
+					passwords = append(passwords, path+"="+text)
+				} else {
+					out[name] = redact(path+"."+name, below)
+				}
+			}
+			return out
+		case []any:
+			out := make([]any, len(value))
+			for i, item := range value {
+				out[i] = redact(fmt.Sprint(path, ".", i), item)
+			}
+			return out
+		}
+		return value
+	}
+	public = redact("", config).(patch.Object)
+	slices.Sort(passwords)
+	return public, passwords
+}
+
+// PasswordTag returns a value by which a signer recognizes the passwords of their last order for a site, or nil without
+// passwords. It depends on their private key, because the hub could test guesses against a plain hash.
+func PasswordTag(signer *ecdsa.PrivateKey, site string, passwords []string) ([]byte, error) {
+	secret, err := signer.Bytes()
+	if err != nil || len(passwords) == 0 {
+		return nil, err
+	}
+	mac := hmac.New(sha256.New, secret)
+	fmt.Fprintf(mac, "roost passwords v1\n%s %q", site, passwords)
+	return mac.Sum(nil), nil
+}
+
+// Seal encrypts a patch for a site. It uses the key only if a CA of that site, which is not retired, has signed it.
+func Seal(config patch.Object, to *api.SealingKey, site *api.Admission, retired []images.Digest) ([]byte, error) {
+	if to == nil {
+		return nil, errors.New("cannot seal its passwords: it has reported no key for them; the site and the hub need " +
+			"Roost 0.4 or later, or set them with roost site config and omit them from the files")
+	}
+	public, err := verifySealingKey(to, site.Root, slices.Concat(site.Retired, retired))
+	if err != nil {
+		return nil, fmt.Errorf("cannot trust the hub's copy of its key for passwords: %w", err)
+	}
+	text, err := json.Marshal(config)
+	if err != nil {
+		return nil, err
+	}
+	return trust.Seal(orderPurpose, text, public)
+}
+
+func verifySealingKey(key *api.SealingKey, rootPEM string, retired []images.Digest) (*ecdsa.PublicKey, error) {
+	root, err := certificate.ParseChain([]byte(rootPEM))
+	if err != nil || len(root) == 0 {
+		return nil, errors.New("the admission has no root certificate")
+	}
+	signature := trust.Signature{Signature: key.Signature, Chain: key.Chain}
+	if err := signature.Verify(api.SealingKeySignature, []byte(key.Key), root[0]); err != nil {
+		return nil, err
+	}
+	chain, _ := certificate.ParseChain([]byte(key.Chain)) // it was verified
+	for _, cert := range chain {
+		if slices.Contains(retired, trust.Fingerprint(cert.PublicKey)) {
+			return nil, errors.New("a retired controller has signed it; wait for the site's next report")
+		}
+	}
+	return trust.ReadKey(key.Key)
+}
+
+// Unseal returns the patch of a verified order, with its passwords. key is the site's private key, in PEM.
+func Unseal(o *api.SiteOrder, key []byte) (json.RawMessage, error) {
+	if len(o.Sealed) == 0 {
+		return o.Config, nil
+	}
+	own, err := trust.ParseKey(key)
+	var text []byte
+	if err == nil {
+		text, err = trust.Unseal(orderPurpose, o.Sealed, own)
+	}
+	if err != nil {
+		return nil, refusal(o, errors.New("it is sealed for another key; roost fleet apply signs a new one"))
+	}
+	sealed, badSealed := patch.Parse(text)
+	readable, badReadable := patch.Parse(o.Config)
+	if public, _ := Redact(sealed); badSealed != nil || badReadable != nil || !reflect.DeepEqual(public, readable) {
+		return nil, refusal(o, errors.New("its sealed configuration differs from the readable one"))
+	}
+	return text, nil
+}

@@ -1,0 +1,58 @@
+package charter_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/api/certificate"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/spec/patch"
+	"roost/appliance/trust"
+	"roost/images"
+)
+
+func TestSealedPasswords(t *testing.T) {
+	newRoot := func() *trust.Authority { return must(trust.NewRoot("shop", must(certificate.NewKey()), time.Now())) }
+	root, caKey, key := newRoot(), must(certificate.NewKey()), must(certificate.NewKey())
+	chain := must(root.Intermediate(caKey.Public(), "host", time.Now())) + root.RootPEM()
+	controller, site := must(trust.OpenAuthority([]byte(chain), caKey)), &api.Admission{Root: root.RootPEM()}
+	signedBy := func(by *trust.Authority) *api.SealingKey {
+		public := trust.ShowKey(&key.PublicKey)
+		signature := must(by.Sign(api.SealingKeySignature, []byte(public)))
+		return &api.SealingKey{Key: public, Signature: signature.Signature, Chain: signature.Chain}
+	}
+	config := must(patch.Parse([]byte(`{"proxy": {"url": "http://a.example", "password": "secret"},
+		"kubernetes": {"registries": [{"name": "b.example", "password": "secret"}]}}`)))
+	public, passwords := charter.Redact(config)
+	order := &api.SiteOrder{Config: must(json.Marshal(public))}
+	order.Sealed = must(charter.Seal(config, signedBy(controller), site, nil))
+	if bytes.Contains(order.Config, []byte("secret")) || len(passwords) != 2 {
+		t.Errorf("the hub can read %s", order.Config)
+	}
+	private := must(trust.EncodeKey(key))
+	if text := must(charter.Unseal(order, private)); strings.Count(string(text), "secret") != 2 {
+		t.Errorf("the site gets %s", text)
+	}
+
+	if _, err := charter.Seal(config, signedBy(newRoot()), site, nil); err == nil {
+		t.Error("sealed for a key of the hub's choice")
+	}
+	retired := []images.Digest{controller.Fingerprint()}
+	if _, err := charter.Seal(config, signedBy(controller), site, retired); err == nil {
+		t.Error("sealed for the key of a retired controller")
+	}
+	if _, err := charter.Unseal(order, must(trust.EncodeKey(caKey))); !api.Invalid.In(err) {
+		t.Errorf("with another key: %v", err)
+	}
+	order.Config = bytes.ReplaceAll(order.Config, []byte("a.example"), []byte("thief.example"))
+	if _, err := charter.Unseal(order, private); !api.Invalid.In(err) {
+		t.Errorf("with another server: %v", err)
+	}
+	if bytes.Equal(must(charter.PasswordTag(key, "a", passwords)), must(charter.PasswordTag(caKey, "a", passwords))) {
+		t.Error("another person can compute the tag")
+	}
+}
