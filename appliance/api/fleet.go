@@ -185,6 +185,8 @@ type FleetMembership struct {
 	// Bandwidth limit for releases and backups, such as 2Mbit; the default is none.
 	Rate    spec.Rate `json:"rate,omitempty"`
 	Offline bool      `json:"offline,omitempty"` // the site has no link; orders and reports travel as files
+	// URLs of earlier charters, which the site tries until one of the present charter has worked; set by the site.
+	FormerURLs []string `json:"formerURLs,omitempty"`
 
 	Connected bool   `json:"connected,omitempty"` // the link is up; computed on read
 	Problem   string `json:"problem,omitempty"`   // why the link is down; computed on read

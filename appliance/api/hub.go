@@ -28,6 +28,7 @@ type FleetSite struct {
 	Releases []ReleaseRef     `json:"releases,omitempty"` // releases that the hosts run
 	Active   map[Severity]int `json:"active,omitempty"`   // number of the site's active alarms by severity
 	Drift    []string         `json:"drift,omitempty"`    // fields that differ from the last order
+	Charter  int64            `json:"charter,omitempty"`  // serial of the site's charter
 
 	Report  *FleetReport  `json:"report,omitempty"`  // last report; omitted in lists
 	Backups []FleetBackup `json:"backups,omitempty"` // backups at the hub, newest first; omitted in lists

@@ -141,6 +141,7 @@ func fleetShowCommand() *cobra.Command {
 			t.Rows = append(t.Rows, []string{strings.ToLower(name), summary.Rows[0][i]})
 		}
 		if r := s.Report; r != nil {
+			t.Rows = append(t.Rows, []string{"charter", charterState(r, hub.Fleet.Charter)})
 			t.Rows = append(t.Rows, reportRows(r)...)
 		}
 		return t.Print(c.OutOrStdout(), *format)

@@ -38,13 +38,20 @@ func hubCharterCommand() *cobra.Command {
 	f.StringSliceVar(&urls, "url", nil, "replace the URLs of the hub; repeat it for alternatives")
 	f.StringToStringVar(&add, "add-admin", nil, "add an admin, as NAME=KEY")
 	f.StringSliceVar(&remove, "remove-admin", nil, "remove the admin with this name")
+	force := f.Bool("force", false, "remove a URL although sites may have no other")
 	yes := f.Bool("yes", false, "do not ask for confirmation")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
 		if len(urls)+len(add)+len(remove) > 0 {
 			if keyFile == "" {
 				return cli.Usage(c, errors.New("a change of the charter needs --fleet-key"))
 			}
-			next, err := editCharter(hub.Fleet.Charter, urls, add, remove)
+			next, err := editCharter(hub.Fleet.Charter, add, remove)
+			if err == nil && len(urls) > 0 {
+				next.URLs, err = urls, checkURLs(c, hub.Fleet, urls)
+			}
+			if err == nil && !*force && removesURL(hub.Fleet.Charter, next) {
+				err = checkSitesFollow(c, hub)
+			}
 			if err == nil {
 				err = replaceCharter(c, hub, next, keyFile, *yes)
 			}
@@ -66,14 +73,7 @@ func hubCharterCommand() *cobra.Command {
 	return c
 }
 
-func editCharter(next api.Charter, urls []string, add map[string]string, remove []string) (api.Charter, error) {
-	if len(urls) > 0 {
-		if !slices.ContainsFunc(urls, func(base string) bool { return slices.Contains(next.URLs, base) }) {
-			return next, errors.New("cannot replace all URLs at once: a mistake would cut every site off; keep one " +
-				"of the present URLs, and remove it later")
-		}
-		next.URLs = urls
-	}
+func editCharter(next api.Charter, add map[string]string, remove []string) (api.Charter, error) {
 	next.Admins = slices.Clone(next.Admins)
 	for _, name := range remove {
 		i := slices.IndexFunc(next.Admins, func(p api.Person) bool { return p.Name == name })

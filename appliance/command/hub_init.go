@@ -53,7 +53,7 @@ func hubInitCommand() *cobra.Command {
 		_, missing := os.Stat(keyFile)
 		next, login, err := initialCharter(keyFile, admin, *reset || missing != nil)
 		if err == nil {
-			next, err = editCharter(next, nil, add, remove)
+			next, err = editCharter(next, add, remove)
 		}
 		if err != nil {
 			return err

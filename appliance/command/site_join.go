@@ -158,7 +158,10 @@ func membershipTable(m *api.FleetMembership) cli.Table {
 		{"heartbeat", api.HeartbeatInterval(m.HeartbeatSeconds).String()}, {"rate limit", dash(string(m.Rate))},
 		{"link", state},
 	}}
-	for _, row := range [][]string{{"on trial", strings.Join(m.Trial, ", ")}, {"undone", m.Undone}} {
+	for _, row := range [][]string{
+		{"former URLs", strings.Join(m.FormerURLs, ", ")}, {"on trial", strings.Join(m.Trial, ", ")},
+		{"undone", m.Undone},
+	} {
 		if row[1] != "" {
 			t.Rows = append(t.Rows, row)
 		}

@@ -100,7 +100,7 @@ func (c *Control) storeUplink(ctx context.Context) error {
 		return os.RemoveAll(path)
 	}
 	own := uplink{Campaign: r.Update != nil && r.Update.State == api.TaskUpdating, Linked: r.Linked}
-	own.Fleet, own.Documents.Charter = r.Fleet, r.Documents.Charter
+	own.Fleet, own.Documents.Charter, own.FormerURLs = r.Fleet, r.Documents.Charter, r.FormerURLs
 	text, err := json.Marshal(own)
 	if err != nil {
 		return err

@@ -66,6 +66,7 @@ const (
 	unreachable = "hub-unreachable"
 	refused     = "hub-request-refused"
 	undone      = "change-undone"
+	formerURL   = "hub-url-outdated"
 )
 
 // Manager runs on the active controller.
@@ -147,6 +148,7 @@ func (m *Manager) serve(ctx context.Context) {
 	loops.Go(func() { m.runLane(serving, &m.update, m.reconcileUpdate) })
 	loops.Go(func() { m.runLane(serving, &m.order, m.reconcileOrder) })
 	loops.Go(func() { m.watch(serving) })
+	loops.Go(func() { m.dropFormerURLs(serving) })
 	select {
 	case <-m.changed:
 		sleep.For(ctx, min(m.config.Timing.Poll, 2*time.Second)) // the response may travel through the link

@@ -109,6 +109,7 @@ func (r *Record) accept(site string, d api.FleetDocuments) error {
 	if err != nil {
 		return err
 	}
+	r.keepURLs(charter.Content[api.Charter](r.Documents.Charter).URLs, f.Charter.URLs)
 	r.Documents.Charter, r.Documents.People, r.Changes = f.Documents.Charter, f.Documents.People, f.Changes
 	if d.Admission == nil || charter.Same(d.Admission, r.Documents.Admission) {
 		return nil

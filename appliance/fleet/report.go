@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -112,6 +113,9 @@ func (m *Manager) problems(r *Record) map[string]string {
 	out := map[string]string{}
 	if m.problem != nil { // the cause changes with each attempt, and Membership has it
 		out[unreachable] = "the site cannot connect to its hub"
+	}
+	if len(r.FormerURLs) > 0 && m.session != nil {
+		out[formerURL] = "the site reaches its hub only at " + strings.Join(r.FormerURLs, " or ")
 	}
 	if text := r.undone(); text != "" {
 		out[undone] = text

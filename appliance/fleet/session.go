@@ -78,7 +78,7 @@ func (m *Manager) followCharter(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	for _, base := range charter.Content[api.Charter](r.Documents.Charter).URLs {
+	for _, base := range r.urls() {
 		offered, err := m.config.Route().Charter(ctx, base)
 		if err == nil && !charter.Same(offered, r.Documents.Charter) &&
 			m.acceptDocuments(ctx, api.FleetDocuments{Charter: offered}) == nil {
@@ -120,6 +120,7 @@ func (m *Manager) runSession(ctx context.Context, instance string) error {
 		return err
 	}
 	s := &session{config: f.Link(m.config.Route(), own), slots: make(chan struct{}, api.MaxCalls)}
+	s.config.URLs = r.urls()
 	s.Client = link.NewClient(s.config)
 	defer s.calls.Wait()
 	defer s.Close()
@@ -265,9 +266,5 @@ func Probe(ctx context.Context, membership *api.FleetMembership, route link.Rout
 	if err != nil {
 		return err
 	}
-	client := link.NewClient(f.Link(route, nil))
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, link.Timeout*time.Duration(len(f.Charter.URLs)))
-	defer cancel()
-	return client.Do(ctx, http.MethodGet, "/charter", nil, nil)
+	return ProbeURLs(ctx, f, route, slices.Concat(f.Charter.URLs, membership.FormerURLs)...)
 }

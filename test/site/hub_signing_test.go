@@ -37,9 +37,9 @@ func (m *member) keyOf(person string) string {
 }
 
 func (m *member) startSite() {
-	controller := m.machine(0)
-	m.found(m.ctx, controller)
-	m.startController(controller)
+	m.controller = m.machine(0)
+	m.found(m.ctx, m.controller)
+	m.startController(m.controller)
 	m.saveContext()
 }
 

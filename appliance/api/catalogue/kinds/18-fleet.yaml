@@ -23,6 +23,17 @@
           run: roost audit
       ends: one of these settings changes again, or 7 days have passed
 
+    - id: hub-url-outdated
+      title: Site depends on a former hub URL
+      entity: site
+      severity: minor
+      after: 10m
+      means: The site cannot connect to any URL of the fleet's charter, and uses one that was removed from it.
+      effect: The site is cut off when the hub no longer responds at that URL.
+      remedy:
+        - do: Allow the charter's URLs in the site's firewall, proxy and name servers.
+          run: roost site membership
+
     - id: hub-request-refused
       title: Site refused a request of its hub
       entity: site
