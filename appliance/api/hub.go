@@ -12,6 +12,7 @@ const (
 	SiteConnected = "connected" // its link is up
 	SiteSilent    = "silent"    // its link is down, so its report may be out of date
 	SiteOffline   = "offline"   // it has no link, and reports by file
+	SiteRemoved   = "removed"   // returned only on request
 )
 
 // FleetSite is the hub's record of a site.
@@ -21,7 +22,7 @@ type FleetSite struct {
 	Group  string            `json:"group"`            // group, from the site's admission
 	Labels map[string]string `json:"labels,omitempty"` // labels, which select sites and give no rights
 	// State of the link. Unless it is connected, the other fields describe the time in lastSeen.
-	State    string    `json:"state" enum:"planned,connected,silent,offline"`
+	State    string    `json:"state" enum:"planned,connected,silent,offline,removed"`
 	LastSeen time.Time `json:"lastSeen,omitzero"` // time of the last heartbeat or report
 
 	Hosts    int              `json:"hosts"`              // number of hosts

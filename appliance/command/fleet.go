@@ -24,7 +24,7 @@ func Fleet() *cobra.Command {
 	cli.Group(c, "Alarms", fleetAlarmsCommand(), fleetAcknowledgeCommand(), fleetShelveCommand(),
 		fleetReceiverCommand())
 	cli.Group(c, "Manage sites", fleetApplyCommand(), fleetLabelCommand(), fleetReleaseCommand(),
-		fleetBackupsCommand(), fleetImportCommand(), fleetRemoveCommand())
+		fleetBackupsCommand(), fleetImportCommand(), fleetRemoveCommand(), fleetReadmitCommand())
 	cli.Group(c, "Access", fleetPersonCommand(), fleetAuditCommand())
 	return c
 }
@@ -205,7 +205,8 @@ func fleetRemoveCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a site from the hub",
-		Long: "Remove a site from the hub and close its link. Its backups are deleted after 30 days. If the site " +
+		Long: "Remove a site from the hub and close its link. For 30 days, roost fleet readmit undoes that, and " +
+			"roost fleet backups has its backups. If the site " +
 			"still exists, run roost site leave first: otherwise the fleet's people remain its operators, and it " +
 			"learns of no further removals.",
 		Args: cli.Exact(1),

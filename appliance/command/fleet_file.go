@@ -22,19 +22,23 @@ func fleetBackupsCommand() *cobra.Command {
 		Use:   "backups NAME",
 		Short: "List or download the backups of a site",
 		Long: "List the backups that the hub has of a site, or download one with --file. They are encrypted, and are " +
-			"restored like any other backup of that site.",
+			"restored like any other backup of that site. Those of a removed site are kept for 30 days.",
 		Example: "  roost fleet backups berlin-1\n  roost fleet backups berlin-1 --file berlin-1.backup",
 		Args:    cli.Exact(1),
 	}
 	format, file := cli.OutputFlag(c), c.Flags().String("file", "", "download a backup to this new file")
 	name := c.Flags().String("backup", "latest", "name of the backup to download")
+	removed := c.Flags().Bool("removed", false, "use a removed site, although another one has its name now")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		if *file != "" {
-			return download(c, hub, sitePath(args[0])+"/backups/"+url.PathEscape(*name), *file)
-		}
-		s, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(args[0]))
+		s, err := findSite(c, hub, args[0], *removed)
 		if err != nil {
 			return err
+		}
+		if path := sitePath(args[0]) + "/backups/" + url.PathEscape(*name); *file != "" {
+			if s.State == api.SiteRemoved {
+				path += removedQuery
+			}
+			return download(c, hub, path, *file)
 		}
 		t := cli.Table{Head: []string{"NAME", "ARRIVED", "SIZE"}, Value: append([]api.FleetBackup{}, s.Backups...)}
 		for _, b := range s.Backups {

@@ -18,6 +18,7 @@ import (
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/spec"
 	"roost/images"
+	"roost/images/sleep"
 )
 
 // joining holds the flags of roost site join.
@@ -25,7 +26,8 @@ type joining struct {
 	name, group, rate string
 	allow             []string
 	heartbeat         cli.Duration
-	offline           bool
+	offline, force    bool
+	wait              cli.Wait
 }
 
 func siteJoinCommand() *cobra.Command {
@@ -34,7 +36,8 @@ func siteJoinCommand() *cobra.Command {
 		Use:   "join",
 		Short: "Add the site to your fleet, or change its membership",
 		Long: "Sign the site's admission, send it to the hub, and make the site connect. You must be an admin of the " +
-			"site and of the fleet's charter. On a member, it changes only what you name.\n\n" +
+			"site and of the fleet's charter. On a member, it changes only what you name. It waits up to 30 " +
+			"seconds for the link, and warns if there is none.\n\n" +
 			"The site always sends reports. --allow lists what else the hub may do:\n\n" +
 			"  update     start a newer signed release of the same recipe\n" +
 			"  configure  deliver orders that an operator has signed\n" +
@@ -51,6 +54,8 @@ func siteJoinCommand() *cobra.Command {
 	f.Var(&j.heartbeat, "heartbeat", "interval of heartbeats, from 10s to 10m (default: 1m)")
 	f.StringVar(&j.rate, "limit-rate", "", "bandwidth for releases and backups, such as 2Mbit")
 	f.BoolVar(&j.offline, "offline", false, "never connect; orders and reports travel as files")
+	f.BoolVar(&j.force, "force", false, "through the hub, make a change that only direct access can undo")
+	j.wait.Define(c, "wait until the site has its link, and fail otherwise")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
 		own, site, err := connectWithContext(c)
 		if err != nil {
@@ -58,6 +63,11 @@ func siteJoinCommand() *cobra.Command {
 		}
 		defer site.Close()
 		m, err := j.join(c, hub, own, site)
+		if err == nil && !m.Offline && own.Call == nil {
+			m, err = j.awaitLink(c, site, m)
+		} else if err == nil && !m.Offline {
+			m.Connected = true // the request has used the link
+		}
 		if err != nil {
 			return err
 		}
@@ -80,7 +90,12 @@ func (j *joining) join(
 	case m.Fleet != hub.Fleet.Charter.Fleet:
 		return nil, errors.New("cannot join fleet: the site is in another one; leave that with roost site leave")
 	}
-	j.change(c, m)
+	lockedOut := strings.Contains(m.Problem, "it was retired")
+	if j.change(c, m); own.Call != nil && !j.force && (m.Offline || !m.Allows(api.AllowReach) ||
+		!m.Allows(api.AllowPeople)) {
+		return nil, errors.New("cannot change the membership through the hub: without the link, reach and people, " +
+			"only direct access to the site could undo it; keep them, or add --force")
+	}
 	have := charter.Content[api.Admission](m.Documents.Admission)
 	name, group := cmp.Or(j.name, have.Name, own.Site), cmp.Or(j.group, have.Group)
 	if err := cmp.Or(charter.CheckName("site", name), charter.CheckName("group", group)); err != nil {
@@ -106,10 +121,46 @@ func (j *joining) join(
 			return nil, err
 		}
 	}
+	if lockedOut && refusesMore(listed, want) && listed.ID == have.Site {
+		if err := resetRetired(c, hub, name); err != nil {
+			return nil, fmt.Errorf("cannot make the hub accept the site's controllers: %w", err)
+		}
+	}
 	if hub.Fleet.People.Fleet == "" { // its signer is no longer an admin
 		m.Documents.People = nil
 	}
 	return site.JoinFleet(c.Context(), m)
+}
+
+// linkTimeout is how long roost site join waits for the link, unless --wait is set.
+const linkTimeout = 30 * time.Second
+
+// awaitLink returns the membership once the site has its link. A site may join before its uplink is ready, so only
+// --wait makes the timeout an error.
+func (j *joining) awaitLink(
+	c *cobra.Command, site *client.Client, m *api.FleetMembership,
+) (*api.FleetMembership, error) {
+	limit := cli.Wait{Timeout: linkTimeout}
+	if j.wait.On {
+		limit = j.wait
+	}
+	ctx, cancel := limit.WithTimeout(c.Context())
+	defer cancel()
+	for !m.Connected && sleep.For(ctx, 200*time.Millisecond) {
+		if next, err := site.Membership(ctx); err == nil { // the active controller may be changing
+			m = next
+		}
+	}
+	if m.Connected {
+		return m, nil
+	}
+	err := fmt.Errorf("the site has joined, but has no link yet: %s; it keeps trying, and roost site membership shows "+
+		"the result", cmp.Or(m.Problem, "it is still connecting"))
+	if j.wait.On {
+		return nil, err
+	}
+	fmt.Fprintln(c.ErrOrStderr(), "Warning:", cli.Printable(err.Error()))
+	return m, nil
 }
 
 // retiredAuthorities asks the site for its retired controller CAs. The hub's list may be false.

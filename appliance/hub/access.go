@@ -87,7 +87,12 @@ func (h *Hub) authorize(c *call, r *route) error {
 	if err := h.identify(c); err != nil {
 		return err
 	}
-	if name := c.request.PathValue("site"); name != "" {
+	if name := c.request.PathValue("site"); slices.Contains(r.Query, "removed") && c.query("removed") == "true" {
+		var err error
+		if c.site, err = h.findRemoved(c.person, name); err != nil {
+			return err
+		}
+	} else if name != "" {
 		if c.site = h.find(c.person, name); c.site == nil {
 			return errNoSite(name)
 		}

@@ -34,7 +34,7 @@ func (h *Hub) backupRoutes() []*route {
 		stream(http.MethodPut, "/v1/link/backups/{digest}", member, "uploadBackup", "", h.receiveBackup).
 			reads("size", "offset").takes(mediaBytes).returns(reflect.TypeFor[api.BackupUpload]()),
 		stream(http.MethodGet, "/v1/sites/{site}/backups/{backup}", admin, "downloadBackup", "application/zip",
-			h.sendBackup).audited("download backup").withKey(),
+			h.sendBackup).reads("removed").audited("download backup").withKey(),
 	}
 }
 

@@ -25,6 +25,8 @@ func (h *Hub) documentRoutes() []*route {
 		}).withKey(),
 		on(http.MethodPut, "/v1/documents", admin, "replaceDocuments", h.replaceDocuments).
 			audited("replace documents").allGroups().withKey().maxBody(documentsLimit),
+		on(http.MethodDelete, "/v1/sites/{site}/retired", admin, "resetRetired", h.resetRetired).
+			audited("reset retired controllers").withKey(),
 		on(http.MethodPut, "/v1/link/documents", candidate, "returnDocuments", h.returnDocuments).
 			maxBody(documentsLimit),
 	}
@@ -130,17 +132,20 @@ func (h *Hub) takeFromSite(c *call, id string, d api.FleetDocuments) error {
 // admit adds a site, or changes its name or group. If only is not empty, the admission must be for that site.
 func (h *Hub) admit(c *call, signed *api.SignedDocument, only string) error {
 	id := charter.Content[api.Admission](signed).Site
-	s, next, after := h.sites[id], siteRecord{}, h.removed[id]
+	s, next, after := h.sites[id], siteRecord{}, h.removed[id].Removed
 	if s != nil {
 		next, after = s.siteRecord, s.admitted
 	}
 	if charter.Same(signed, next.Admission) {
 		return nil
 	}
+	if r := h.kept(id); r != nil {
+		next = r.Site
+	}
 	a, err := h.fleet.Admission(signed, after)
 	switch {
 	case api.Conflict.In(err) && s == nil:
-		return api.Conflict.Errorf("cannot accept admission: the site was removed from the fleet; run roost site join again")
+		return api.Conflict.Errorf("cannot accept admission: the site was removed from the fleet; run roost fleet readmit")
 	case err != nil:
 		return err
 	case only != "" && only != id:
@@ -164,23 +169,6 @@ func (h *Hub) admit(c *call, signed *api.SignedDocument, only string) error {
 	}
 	h.sites[id].backups, err = listBackups(h.backupDir(id)) // of an earlier membership
 	return err
-}
-
-// removeSite deletes a site. Its backups stay on disk for 30 days, and only a newer admission adds it again.
-func (h *Hub) removeSite(c *call, _ *nothing) (nothing, error) {
-	s := c.site
-	err := h.db.Write(c.ctx, h.audit(c, "site/"+s.name, ""), database.Change{Table: database.Reports, ID: s.id},
-		database.Change{Table: database.Sites, ID: s.id, Value: siteRecord{Removed: s.admitted}})
-	if err != nil {
-		return nothing{}, err
-	}
-	h.removed[s.id] = s.admitted
-	h.retireBackups(s)
-	delete(h.sites, s.id)
-	delete(h.unsaved, s)
-	h.sortSites()
-	s.disconnect()
-	return nothing{}, nil
 }
 
 // checkSerial refuses a document whose serial is so far ahead that it would block later ones.

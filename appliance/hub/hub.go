@@ -85,7 +85,7 @@ type Hub struct {
 	people    map[string]api.Person // by key
 	sites     map[string]*site      // by ID
 	byName    []*site               // sorted
-	removed   map[string]api.DocumentVersion
+	removed   map[string]siteRecord
 	unsaved   map[*site]bool // their report or last heartbeat is newer than the stored one
 	alarms    []alarm        // the hub's own
 	diskLow   time.Time      // since when; zero if it is not
@@ -116,7 +116,7 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 	h := &Hub{
 		config: config, key: id.Key, links: link.NewListener("link"), handshakes: make(chan struct{}, maxHandshakes),
 		started: config.Now(), sender: notify.NewSender(config.Allow), candidates: make(chan struct{}, maxCandidates),
-		sites: map[string]*site{}, removed: map[string]api.DocumentVersion{}, unsaved: map[*site]bool{},
+		sites: map[string]*site{}, removed: map[string]siteRecord{}, unsaved: map[*site]bool{},
 		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
 	}
 	at := database.Location{Dir: config.Dir, URL: config.Database}

@@ -24,6 +24,7 @@ parameters:
   after: {description: The field `next` of the previous page.}
   limit: {type: integer, description: "Maximum number of items, at most 500."}
   documents: {type: boolean, description: Include the admission and the last order of each site.}
+  removed: {type: boolean, description: Use the last site of this name that was removed in the last 30 days.}
   kind: {description: Only alarms of this kind.}
   all: {type: boolean, description: Include shelved alarms.}
   state: {description: Only sites in this state.}
@@ -54,7 +55,11 @@ operations:
   removeSite:
     tag: Sites
     summary: Remove a site
-    description: Closes its link. Its backups stay on disk for 30 days. Only a newer admission adds it again.
+    description: Closes its link. Its record and backups stay for 30 days. Only a newer admission adds it again.
+  resetRetired:
+    tag: Sites
+    summary: Reset the retired controllers of a site
+    description: Accepts all controllers again, except those that the site's admission retires. Closes its link.
   importReport: {tag: Sites, summary: Import a signed report, description: It is for a site without a link.}
   callSite:
     tag: Sites

@@ -6,13 +6,15 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
 	"roost/appliance/trust"
 	"roost/images"
 )
 
 // The disk of a retired controller still has a CA that the site's root has signed. The hub learns of such CAs from the
 // site's reports, which can only add to its list. A stolen controller can report the other ones as retired first, so an
-// admission with a new list replaces the hub's.
+// admission with a new list replaces the hub's. A restored copy of a running site does the same by mistake, so an admin
+// can also reset the list.
 
 const maxRetired = 1000 // of one site
 
@@ -25,7 +27,8 @@ func (s *site) checkRetired(chain []*x509.Certificate) error {
 		if slices.Contains(s.Retired, trust.Fingerprint(cert.PublicKey)) {
 			return &api.Problem{
 				Kind: api.Denied, Detail: "cannot trust this controller: it was retired from site " + s.name,
-				Hint: "if it was not, forget the stolen controller and run roost site join directly at the site",
+				Hint: "after a test of a restore, turn the copy off and run roost fleet readmit " + s.name +
+					"; after a theft, forget the stolen controller and run roost site join directly at the site",
 			}
 		}
 	}
@@ -48,4 +51,15 @@ func (h *Hub) retire(c *call, reported []images.Digest) error {
 	by := *c
 	by.action = "retire authority"
 	return h.saveSite(c, s.id, next, h.audit(&by, "site/"+s.name, fmt.Sprint(added)))
+}
+
+// resetRetired returns the list of a site to that of its admission. The site's next report completes it again.
+func (h *Hub) resetRetired(c *call, _ *nothing) (nothing, error) {
+	s, next := c.site, c.site.siteRecord
+	next.Retired = charter.Content[api.Admission](s.Admission).Retired
+	err := h.saveSite(c, s.id, next, h.audit(c, "site/"+s.name, fmt.Sprint("from ", s.Retired, " to ", next.Retired)))
+	if err == nil {
+		s.disconnect() // a site sends its report again only on a new link
+	}
+	return nothing{}, err
 }

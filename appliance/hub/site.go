@@ -28,6 +28,7 @@ type siteRecord struct {
 	Added     time.Time           `json:"added,omitzero"`
 	Removed   api.DocumentVersion `json:"removed,omitzero"`  // last admission of a removed site
 	Retired   []images.Digest     `json:"retired,omitempty"` // controller CAs; replaced, never changed
+	Removal   *removal            `json:"removal,omitempty"` // of a removed site
 }
 
 // reportRecord is the last report of a site. The report is replaced, never changed.
@@ -60,7 +61,7 @@ func (h *Hub) siteRoutes() []*route {
 	return []*route{
 		on(http.MethodGet, "/v1/sites", reader, "listSites", h.listSites).
 			reads("select", "documents", "after", "limit"),
-		on(http.MethodGet, "/v1/sites/{site}", reader, "showSite", h.showSite),
+		on(http.MethodGet, "/v1/sites/{site}", reader, "showSite", h.showSite).reads("removed"),
 		on(http.MethodPost, "/v1/sites/{site}/labels", operator, "labelSite", h.labelSite).audited("label site"),
 		on(http.MethodDelete, "/v1/sites/{site}", admin, "removeSite", h.removeSite).audited("remove site").withKey(),
 	}
@@ -70,7 +71,7 @@ func (h *Hub) loadSite(row database.Row) error {
 	var r siteRecord
 	err := json.Unmarshal(row.Body, &r)
 	if r.Admission == nil {
-		h.removed[row.ID] = r.Removed
+		h.removed[row.ID] = r
 	} else {
 		h.setSite(row.ID, r)
 	}
@@ -145,6 +146,8 @@ func (h *Hub) saveReports(ctx context.Context) error {
 
 func (s *site) state() string {
 	switch {
+	case s.Removed != api.DocumentVersion{}:
+		return api.SiteRemoved
 	case s.Report == nil:
 		return api.SitePlanned
 	case s.link != nil:

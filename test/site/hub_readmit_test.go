@@ -1,0 +1,48 @@
+package site
+
+import (
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+
+	"roost/appliance/linux/linuxtest"
+)
+
+// TestHubReadmit closes the path to a site in the two ways that an admin can, and opens it again.
+func TestHubReadmit(t *testing.T) {
+	m, _ := newFleet(t)
+	m.startSite()
+	m.run("site join --group shops", "connected")
+	m.run("fleet label lab region=north")
+	for _, flags := range []string{"--allow update,backup", "--allow reach", "--offline"} {
+		m.run("! site join --site hub:lab "+flags, "--force")
+	}
+	m.run("fleet readmit lab", "Nothing was changed")
+	m.until("fleet backups lab", ".backup")
+
+	m.run("fleet remove lab --yes")
+	m.stopHub()
+	m.startHub()
+	m.run("! fleet show lab", "cannot find site lab")
+	m.run("! fleet readmit lba", "cannot find site lba")
+	m.run("fleet backups lab", ".backup")
+	m.run("fleet backups lab --file $/removed.backup")
+	m.run("fleet readmit lab", "Readmitted site lab to group shops")
+	m.until("host list --site hub:lab", "controller-0")
+	m.run("fleet show lab", "region=north")
+	m.run("! fleet backups lab --removed", "among those that were removed")
+	m.run("site join --site hub:lab --allow update,backup --force")
+}
+
+// TestJoinWithoutLink joins a site that cannot reach the hub.
+func TestJoinWithoutLink(t *testing.T) {
+	m := &member{refusing: &refusing{lab: newLab(t), ctx: t.Context()}, hubAddress: linuxtest.Port(t)}
+	m.hubDir = filepath.Join(m.dir, "hub")
+	var connections atomic.Int32
+	url := m.relay(func() bool { return connections.Add(1) > 1 }) // only the command's passes
+	m.startSite()
+	m.as("ann")
+	m.run("hub init $/hub --name acme --admin ann --fleet-key $/fleet.key --url " + url)
+	m.startHub()
+	m.run("! site join --group shops --wait=1s", "has no link yet")
+}
