@@ -50,6 +50,9 @@ type Manifest struct {
 	// SiteKey is the key of the store's records, encrypted like the snapshot. It is empty if they are not encrypted.
 	SiteKey []byte `json:"siteKey,omitempty"`
 
+	// Drill is set by a seed for the test of a restore. The copy must not contact what the running site uses.
+	Drill bool `json:"drill,omitempty"`
+
 	OpenStack *api.CloudDump `json:"openstack,omitempty"` // dump in store.age; nil: none
 
 	Size   int64         `json:"size"`   // bytes of store.age
@@ -62,6 +65,7 @@ const (
 	schema     = 1
 	level      = 2 // raise it when an earlier release would misread the records of this one
 	plainLevel = 1 // level of a store with unencrypted records, which the first release can read
+	drillLevel = 3 // level of a drill, which earlier releases would restore as the real site
 )
 
 func parseManifest(text []byte) (*Manifest, error) {
@@ -69,7 +73,7 @@ func parseManifest(text []byte) (*Manifest, error) {
 	if err := json.Unmarshal(text, m); err != nil {
 		return nil, fmt.Errorf("its manifest cannot be read: %w", err)
 	}
-	if m.Schema > schema || m.Level > level {
+	if m.Schema > schema || m.Level > level && !(m.Drill && m.Level == drillLevel) {
 		return nil, errors.New("it was made by a newer release; use that release or a later one")
 	}
 	if m.Schema != schema || m.ID == "" || m.Digest == "" || m.Size <= 0 {

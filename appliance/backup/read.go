@@ -221,6 +221,9 @@ func (b *Backup) AddRecipient(w io.Writer, key string, by *trust.Authority, to c
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
 	m := b.Manifest
+	if m.Drill {
+		m.Level = drillLevel
+	}
 	m.Keys = maps.Clone(m.Keys)
 	m.Keys[trust.Fingerprint(to)] = locked
 	archive := zip.NewWriter(w)

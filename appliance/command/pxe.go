@@ -25,6 +25,7 @@ func PXE() *cobra.Command {
 	var interfaces []string
 	var defaults seed.Serving
 	var selector, seedFile, rootKey, state, ipxe, restore string
+	var drill bool
 	serve := &cobra.Command{
 		Use:   "serve",
 		Short: "Serve a release to machines that boot from the network; with --seed, install a site's first controller",
@@ -34,7 +35,7 @@ func PXE() *cobra.Command {
 			"exit when that controller has taken over.\n\n" +
 			"With --seed and --restore, replace a lost controller: the machine starts from a backup created by " +
 			"roost site backup, and the other hosts reconnect automatically. Backups contain no releases, so push " +
-			"them again.\n\n" +
+			"them again. To test a backup in another network while the site runs, add --drill.\n\n" +
 			"This command requires root to bind the DHCP and TFTP ports.",
 		Example: "  roost pxe serve -i eth1=dhcp:10.77.0.100-10.77.0.199 -i eth2=proxy -i eth3=off\n" +
 			"  roost pxe serve --seed mysite/site.yaml\n" +
@@ -42,11 +43,15 @@ func PXE() *cobra.Command {
 		Args: cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			var site *trust.SiteFile
+			if drill && restore == "" {
+				return cli.Usage(c, errors.New("--drill needs --restore"))
+			}
 			if seedFile != "" {
 				if server.Seed, err = readSeed(c.ErrOrStderr(), seedFile, rootKey, state); err != nil {
 					return err
 				}
-				server.Seed.Restore = restore
+				server.Seed.Restore, server.Seed.Drill = restore, drill
+				server.Seed.CheckHub = checkNotLinked(c, server.Seed.Site)
 				site, state = server.Seed.Site, server.Seed.Dir
 			} else if restore != "" {
 				return &cli.UsageError{Command: c, Err: errors.New("--restore needs --seed")}
@@ -89,6 +94,7 @@ func PXE() *cobra.Command {
 	f.StringVar(&seedFile, "seed", "", "site file (site.yaml) of the site whose first controller to install")
 	f.StringVar(&rootKey, "root-key", "", "file with the site's root key (default: root.key next to site.yaml)")
 	f.StringVar(&restore, "restore", "", "backup file to restore the controller from; requires --seed")
+	f.BoolVar(&drill, "drill", false, "with --restore, omit the site's hub, backup target, receivers and BMCs")
 	f.StringVar(&state, "state", "",
 		"directory for leases and the seed's state (default: seed next to site.yaml, or pxe next to the depot)")
 	f.StringVar(&server.PXE.Leases, "leases", "",

@@ -30,6 +30,11 @@ func (c *Config) backups(
 		Dir: c.Dir, Name: memberName, Authority: c.Authority, NodeKey: c.hostKey, Store: s, Trial: c.trial,
 		Full: c.full, Target: target, Dumps: dumps, Egress: c.egress,
 		Adopt: func(ctx context.Context, restored *store.Store, from *backup.Backup) error {
+			if from.Drill && s == nil {
+				if err := c.isolate(ctx, restored); err != nil {
+					return err
+				}
+			}
 			return c.adopt(ctx, restored, s, c.stageSeedDump(from))
 		},
 		Now: c.Now, Log: c.Log,

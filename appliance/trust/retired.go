@@ -87,6 +87,16 @@ func Retire(tx *store.Tx, host string) {
 	}
 }
 
+// ForgetAuthorities drops the CAs that are not retired, so that removing their hosts does not retire them. It is for
+// a copy of a running site: a client that learned of their retirement would refuse the real site permanently.
+func ForgetAuthorities(tx *store.Tx) {
+	for _, a := range authorities().List(tx) {
+		if a.Retired.IsZero() {
+			authorities().Delete(tx, a.Fingerprint.Hex())
+		}
+	}
+}
+
 // ReplaceAuthorities records the CA that a seed signs for a first controller, and retires and returns those that it
 // signed before, because a site has only one first controller.
 func ReplaceAuthorities(tx *store.Tx, host string, authority images.Digest) (former []images.Digest) {

@@ -57,7 +57,7 @@ func (b *BootServer) Run(ctx context.Context) error {
 		return err
 	}
 	if seed.Restore != "" {
-		if err := checkSiteDown(ctx, seed.Site, seed.Restore, seed.Address); err != nil {
+		if err := seed.checkRestore(ctx); err != nil {
 			return err
 		}
 		if b.Log != nil {

@@ -69,15 +69,28 @@ func openBackup(
 	if err != nil {
 		return nil, "", err
 	}
+	if b.Drill = config.Drill; b.Drill {
+		machine = append(machine, "drill"...)
+	}
 	replacement := images.DigestOf(append(machine, b.Digest...)).Hex()
 	handover = func(w io.Writer, to crypto.PublicKey) error {
 		// hours may have passed since the first check
-		if err := checkSiteDown(ctx, config.Site, config.Restore, config.Address); err != nil {
+		if err := config.checkRestore(ctx); err != nil {
 			return err
 		}
 		return b.AddRecipient(w, key, root, to)
 	}
 	return handover, filepath.Join(config.Dir, "restore-"+replacement[:12]), nil
+}
+
+// checkRestore returns an error if the site still runs in this network or, except for a drill, in another.
+func (c *Config) checkRestore(ctx context.Context) error {
+	if c.CheckHub != nil && !c.Drill {
+		if err := c.CheckHub(ctx); err != nil {
+			return err
+		}
+	}
+	return checkSiteDown(ctx, c.Site, c.Restore, c.Address)
 }
 
 const probeTimeout = 3 * time.Second

@@ -32,9 +32,13 @@ type Config struct {
 	Release images.Digest // release for the first controller
 	Address string        // HOST:PORT at which machines reach this server
 	Restore string        // path of a backup to restore; empty for a new site
-	Limits  enroll.Limits
-	Now     func() time.Time
-	Log     *slog.Logger
+	Drill   bool          // restore a copy that is isolated from the running site
+	// CheckHub returns an error while the site's hub has its link. It may be nil, and is not called for a drill.
+	CheckHub func(context.Context) error
+
+	Limits enroll.Limits
+	Now    func() time.Time
+	Log    *slog.Logger
 }
 
 // Open opens the control plane that bootstraps a site's first controller. It enrolls any machine and approves the one

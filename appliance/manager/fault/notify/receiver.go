@@ -153,6 +153,15 @@ func (m *Manager) Remove(ctx context.Context, by store.Actor, name string) (out 
 	return out, err
 }
 
+// RemoveAll removes all receivers from a store that no manager uses yet.
+func RemoveAll(tx *store.Tx) {
+	for _, name := range receivers().IDs(tx) {
+		receivers().Delete(tx, name)
+		deliveries().Delete(tx, name)
+		tx.Reconcile(source, entity(name), nil)
+	}
+}
+
 // Test sends a test notification to a receiver and returns an error unless it is accepted.
 func (m *Manager) Test(ctx context.Context, by store.Actor, name string) (out *api.Receiver, err error) {
 	var r *api.Receiver

@@ -133,6 +133,13 @@ func (m *Manager) Remove(ctx context.Context, by store.Actor, ref string) (*api.
 	})
 }
 
+// RemoveAll removes the BMCs of all hosts.
+func RemoveAll(tx *store.Tx) {
+	for _, host := range records().IDs(tx) {
+		remove(tx, host)
+	}
+}
+
 func remove(tx *store.Tx, host string) {
 	records().Delete(tx, host)
 	passwords().Delete(tx, host)
