@@ -44,6 +44,8 @@ type FleetBackup struct {
 	Name string    `json:"name"` // file name
 	Time time.Time `json:"time"` // time of arrival
 	Size int64     `json:"size"` // size in bytes
+	// Time of the state in it, by the site's clock; absent if a hub of 0.3 has received it.
+	Created time.Time `json:"created,omitzero"`
 }
 
 // FleetAlarm is an active alarm of a site, or an alarm of the hub about sites or campaigns.

@@ -40,9 +40,15 @@ func fleetBackupsCommand() *cobra.Command {
 			}
 			return download(c, hub, path, *file)
 		}
-		t := cli.Table{Head: []string{"NAME", "ARRIVED", "SIZE"}, Value: append([]api.FleetBackup{}, s.Backups...)}
+		t := cli.Table{
+			Head: []string{"NAME", "ARRIVED", "SIZE", "CREATED"}, Value: append([]api.FleetBackup{}, s.Backups...),
+		}
 		for _, b := range s.Backups {
-			t.Rows = append(t.Rows, []string{b.Name, ago(b.Time), cli.Size(b.Size)})
+			created := "-"
+			if !b.Created.IsZero() {
+				created = b.Created.Local().Format("2006-01-02 15:04")
+			}
+			t.Rows = append(t.Rows, []string{b.Name, ago(b.Time), cli.Size(b.Size), created})
 		}
 		return t.Print(c.OutOrStdout(), *format)
 	})

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -45,7 +44,7 @@ func (c *Control) addFleet(registry http.Handler) {
 		Site:    images.DigestOf(c.config.Authority.Root().Raw).Hex(),
 		Records: fleetRecords{c}, Updates: fleetUpdates{c}, Releases: fleetReleases{c, registry},
 		Configs: fleetConfigs{c}, Paths: fleetPaths{c}, Observe: c.observe, Raise: c.raiseFleetAlarms,
-		Backup: c.newestBackup, Sign: c.config.Authority.Sign,
+		Backup: c.backupForHub, Sign: c.config.Authority.Sign,
 		Certificate: func() (*tls.Certificate, error) { return c.config.Authority.Link(time.Now()) },
 		Connect: func(ctx context.Context, target string) (net.Conn, error) {
 			return connectTarget(ctx, calls, target)
@@ -174,17 +173,14 @@ func (c *Control) raiseFleetAlarms(ctx context.Context, problems map[string]stri
 	return err
 }
 
-// newestBackup opens the newest backup on this controller.
-func (c *Control) newestBackup(context.Context) (*os.File, func(context.Context) error, error) {
-	copies, err := c.backups.Copies()
-	if len(copies) == 0 {
-		return nil, nil, err
+// backupForHub creates a backup. The newest hourly one may predate the membership, or the proxy that it needs.
+func (c *Control) backupForHub(ctx context.Context) (*os.File, func(context.Context) error, error) {
+	at := time.Now().UTC()
+	if c.config.Now != nil {
+		at = c.config.Now().UTC()
 	}
-	file, err := os.Open(copies[0].Path)
-	if errors.Is(err, fs.ErrNotExist) { // deleted concurrently
-		return nil, nil, nil
-	}
+	file, err := c.backups.Fetch(ctx, "for the hub")
 	return file, func(ctx context.Context) error {
-		return c.backups.RecordDownload(ctx, store.Actor{Name: "manager/fleet", Source: api.HubSource}, copies[0].Time)
+		return c.backups.RecordDownload(ctx, store.Actor{Name: "manager/fleet", Source: api.HubSource}, at)
 	}, err
 }

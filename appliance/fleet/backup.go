@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
@@ -26,12 +27,12 @@ const (
 	chunkTimeout = 2 * time.Minute // enough for the lowest rate
 )
 
-// outgoingBackup is a backup whose upload has begun. It stays open, because the hub can resume only the same file, and
-// the site makes a new one each hour.
+// outgoingBackup is a backup whose upload has begun. It stays open, because the hub can resume only the same file.
 type outgoingBackup struct {
 	file     *os.File
 	uploaded func(context.Context) error
 	opened   time.Time
+	due      int64 // the record's BackupDue when it was opened
 }
 
 // closeOutgoing gives up the upload that has begun, if any. The caller holds m.uploading.
@@ -42,7 +43,7 @@ func (m *Manager) closeOutgoing() {
 	}
 }
 
-// keepBackups uploads a backup each day. The hub's record decides whether one is due.
+// keepBackups uploads a backup each day, as the hub's record decides, and after each change of the path to the hub.
 func (m *Manager) keepBackups(ctx context.Context) {
 	defer func() {
 		m.uploading.Lock()
@@ -66,30 +67,30 @@ func lastSlot(site string, now time.Time) time.Time {
 	return now.Add(-offset).Truncate(day).Add(offset)
 }
 
-// uploadBackup uploads the newest backup, unless the hub has received one after the given time. It resumes an
-// upload that began after that time.
+// uploadBackup creates and uploads a backup, unless the hub has received one after the given time and none is due. It
+// resumes an upload that began after that time.
 func (m *Manager) uploadBackup(ctx context.Context, after time.Time) error {
 	m.uploading.Lock()
 	defer m.uploading.Unlock()
+	r, err := m.load(ctx)
+	if err != nil {
+		return err
+	}
 	m.mu.Lock()
 	s, recent := m.session, m.backup.After(after)
 	m.mu.Unlock()
-	if m.outgoing != nil && m.outgoing.opened.Before(after) {
+	if m.outgoing != nil && (m.outgoing.opened.Before(after) || m.outgoing.due != r.BackupDue) {
 		m.closeOutgoing()
 	}
-	if s == nil || recent {
+	if s == nil || recent && r.BackupDue == 0 || !r.Allows(api.AllowBackup) {
 		return nil
-	}
-	r, err := m.load(ctx)
-	if err != nil || !r.Allows(api.AllowBackup) {
-		return err
 	}
 	if m.outgoing == nil {
 		file, uploaded, err := m.config.Backup(ctx)
 		if file == nil {
 			return err
 		}
-		m.outgoing = &outgoingBackup{file, uploaded, time.Now()}
+		m.outgoing = &outgoingBackup{file, uploaded, time.Now(), r.BackupDue}
 	}
 	bulk := link.NewClient(s.config)
 	defer bulk.Close()
@@ -104,7 +105,10 @@ func (m *Manager) uploadBackup(ctx context.Context, after time.Time) error {
 	m.mu.Lock()
 	m.backup = time.Now()
 	m.mu.Unlock()
-	return m.outgoing.uploaded(ctx)
+	if due := m.outgoing.due; due != 0 {
+		err = m.change(ctx, hub(), "", func(r *Record) error { r.BackupDue = max(r.BackupDue-due, 0); return nil })
+	}
+	return errors.Join(err, m.outgoing.uploaded(ctx))
 }
 
 // upload sends a file in chunks. The first is empty, and its response shows where an earlier attempt has stopped.

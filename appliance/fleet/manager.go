@@ -44,7 +44,7 @@ type Config struct {
 	Raise func(ctx context.Context, problems map[string]string) error
 	// Connect connects to one of [api.CallTargets].
 	Connect func(ctx context.Context, target string) (net.Conn, error)
-	// Backup opens the site's newest backup, or returns nil if there is none. uploaded records that the hub has it.
+	// Backup creates a backup of the site, or returns nil if it has none. uploaded records that the hub has it.
 	Backup func(context.Context) (file *os.File, uploaded func(context.Context) error, err error)
 
 	Route  func() link.Route // returns the present way to the hub; nil: direct

@@ -185,6 +185,7 @@ func (m *Manager) startOrder(ctx context.Context, r *Record) (err error) {
 func (r *Record) saveOrder(t Task) {
 	if t.Reason = api.Sanitize(t.Reason, maxReason); t.State == api.TaskDone {
 		r.Documents.Order = t.Order
+		r.BackupDue++
 	}
 	if t.State == api.TaskFailed && t.Applied != 0 {
 		r.Failed = t.Order.Version()

@@ -29,6 +29,9 @@ type Record struct {
 	Path       Path    `json:"path,omitzero"`
 	LastUndone *Undone `json:"lastUndone,omitempty"`
 
+	// BackupDue counts the joins, orders and changes of the path that the hub's newest backup does not have.
+	BackupDue int64 `json:"backupDue,omitempty"`
+
 	Sealing SealingKey `json:"sealing,omitzero"`
 }
 
@@ -193,7 +196,7 @@ func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership)
 			return nil, api.Conflict.Errorf("cannot take the site offline: a task of the hub is in progress")
 		}
 		r.Allow, r.HeartbeatSeconds, r.Rate, r.Offline = want.Allow, want.HeartbeatSeconds, want.Rate, want.Offline
-		if r.Offline { // its changes have no trial
+		if r.BackupDue++; r.Offline { // its changes have no trial
 			r.Path, r.Linked = Path{}, false
 		}
 		err := r.accept(m.config.Site, want.Documents)

@@ -83,7 +83,13 @@ func (m *Manager) observeLocked(ctx context.Context) (*Record, *Snapshot, error)
 	return r, now, err
 }
 
-func (r *Record) setPath(next Path) { r.Path = next }
+// setPath replaces the path. A site that is restored from a backup with other settings might never reach its hub.
+func (r *Record) setPath(next Path) {
+	if r.Path.Confirmed != nil && !maps.Equal(r.Path.Confirmed, next.Confirmed) {
+		r.BackupDue++
+	}
+	r.Path = next
+}
 
 // restartTrial gives the settings the full time of a trial.
 func (m *Manager) restartTrial() {

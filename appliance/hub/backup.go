@@ -40,10 +40,13 @@ func (h *Hub) backupRoutes() []*route {
 
 func (h *Hub) backupDir(site string) string { return filepath.Join(h.config.Dir, "backups", site) }
 
-// backupName names a backup for its arrival and its digest.
-func backupName(arrived time.Time, digest images.Digest) string {
-	return arrived.UTC().Format(backupFormat) + "-" + digest.Hex()[:12] + ".backup"
+// backupName names a backup for its arrival, its digest and its own time.
+func backupName(arrived time.Time, digest images.Digest, created time.Time) string {
+	return arrived.UTC().Format(backupFormat) + "-" + shortDigest(digest) + "-" +
+		created.UTC().Format(backupFormat) + ".backup"
 }
+
+func shortDigest(digest images.Digest) string { return digest.Hex()[:12] }
 
 func (h *Hub) loadBackups() (err error) {
 	for _, s := range h.sites {
@@ -61,10 +64,12 @@ func listBackups(dir string) (out []api.FleetBackup, err error) {
 		return nil, nil
 	}
 	for _, e := range slices.Backward(entries) {
-		stamp, _, _ := strings.Cut(e.Name(), "-")
+		stamp, rest, _ := strings.Cut(strings.TrimSuffix(e.Name(), ".backup"), "-")
+		_, own, _ := strings.Cut(rest, "-")
+		created, _ := time.Parse(backupFormat, own) // zero for a name of release 0.3
 		at, other := time.Parse(backupFormat, stamp)
 		if info, gone := e.Info(); other == nil && gone == nil {
-			out = append(out, api.FleetBackup{Name: e.Name(), Time: at, Size: info.Size()})
+			out = append(out, api.FleetBackup{Name: e.Name(), Time: at, Size: info.Size(), Created: created})
 		}
 	}
 	return out, err
@@ -123,7 +128,8 @@ func (h *Hub) storeChunk(c *call, digest images.Digest, size, offset int64) (int
 	if err != nil {
 		return 0, err
 	}
-	if slices.ContainsFunc(backups, func(b api.FleetBackup) bool { return b.Name == backupName(b.Time, digest) }) {
+	same := func(b api.FleetBackup) bool { return strings.Contains(b.Name, "-"+shortDigest(digest)) }
+	if slices.ContainsFunc(backups, same) {
 		h.setBackups(c.site, backups)
 		return size, nil
 	}
@@ -182,11 +188,12 @@ func (h *Hub) keepBackup(s *site, file *os.File, digest images.Digest) error {
 	if hex.EncodeToString(hash.Sum(nil)) != digest.Hex() {
 		return api.Invalid.Errorf("cannot accept backup: it does not match its digest")
 	}
-	if _, err := backup.Open(file, size, root); err != nil {
+	opened, err := backup.Open(file, size, root)
+	if err != nil {
 		return api.Invalid.Wrap(err)
 	}
-	dir := h.backupDir(s.id)
-	if err := durable.Move(file.Name(), filepath.Join(dir, backupName(h.config.Now(), digest))); err != nil {
+	dir, name := h.backupDir(s.id), backupName(h.config.Now(), digest, opened.Time)
+	if err := durable.Move(file.Name(), filepath.Join(dir, name)); err != nil {
 		return err
 	}
 	backups, err := listBackups(dir)

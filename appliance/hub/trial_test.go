@@ -1,6 +1,8 @@
 package hub_test
 
 import (
+	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,5 +56,32 @@ func TestChangeWithoutLink(t *testing.T) {
 	await(t, "kept change", func() (any, bool) { p := site.Record().Path; return p, p.Confirmed["site/dns"] != "" })
 	if state := site.State(); len(state.Configs) != 2 {
 		t.Errorf("the site has the revisions %+v", state.Configs)
+	}
+}
+
+// TestBackupAfterChange changes the path on a day on which the hub already has a backup.
+func TestBackupAfterChange(t *testing.T) {
+	t.Parallel()
+	f := startHub(t, "")
+	site, dir := f.site("shop", "shops"), t.TempDir()
+	var withDNS atomic.Bool
+	site.With(func(s *hubtest.State) {
+		s.Backup = func() (*os.File, error) {
+			withDNS.Store(present(site).DNS != nil)
+			file, err := os.CreateTemp(dir, "")
+			if err == nil {
+				_, err = file.Write(newBackup(t, site, 1))
+			}
+			return file, err
+		}
+	})
+	site.Start()
+	awaitBackups := func(n int) {
+		await(t, "backup", func() (any, bool) { b := f.backups(site); return b, len(b) == n })
+	}
+	awaitBackups(1)
+	edit(site, setDNS)
+	if awaitBackups(2); !withDNS.Load() || f.backups(site)[0].Created.IsZero() {
+		t.Errorf("the backups %+v predate the change, or have no date", f.backups(site))
 	}
 }
