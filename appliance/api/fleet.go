@@ -42,6 +42,16 @@ type Charter struct {
 	URLs   []string `json:"urls"`   // base URLs of the hub, in the order in which sites try them
 	HubKey string   `json:"hubKey"` // public key of the hub
 	Admins []Person `json:"admins"` // they sign the list of people and admissions
+
+	// The replacements of the fleet key, oldest first. Each names the signer of the next, and the last the fleet key.
+	Successions []SignedDocument `json:"successions,omitempty"`
+	// A succession by the fleet key that has not been used yet. It names the spare key.
+	Spare *SignedDocument `json:"spare,omitempty"`
+}
+
+// Succession lets a key replace the fleet key that signs it.
+type Succession struct {
+	Next string `json:"next"` // public key
 }
 
 // Person is a user of a fleet, identified by a public key.

@@ -25,7 +25,16 @@ func Hub(local ...*cobra.Command) *cobra.Command {
 const drillHint = "if you ran roost hub init only as a drill, return to the previous hub with roost hub login --force"
 
 // connectHub connects to the hub that the user is logged in to.
-func connectHub(c *cobra.Command) (*hubclient.Client, error) {
+func connectHub(c *cobra.Command) (*hubclient.Client, error) { return dialHub(c, false) }
+
+// connectUnlisted is [connectHub] for a user whose key the fleet may not list.
+func connectUnlisted(c *cobra.Command) (*hubclient.Client, error) { return dialHub(c, true) }
+
+func dialHub(c *cobra.Command, unlisted bool) (*hubclient.Client, error) {
+	connect := hubclient.Connect
+	if unlisted {
+		connect = hubclient.ConnectUnlisted
+	}
 	login, err := hubclient.Load()
 	if err != nil {
 		return nil, err
@@ -34,7 +43,7 @@ func connectHub(c *cobra.Command) (*hubclient.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	hub, newer, err := hubclient.Connect(c.Context(), login, key, hubclient.Route())
+	hub, newer, err := connect(c.Context(), login, key, hubclient.Route())
 	if errors.Is(err, link.ErrUnknownKey) {
 		return nil, fmt.Errorf("%w; %s", err, drillHint)
 	} else if err != nil {
@@ -65,7 +74,7 @@ func withHub(run func(*cobra.Command, *hubclient.Client, []string) error) func(*
 func saveLogin(f *charter.Fleet) error { return hubclient.LoginOf(f).Save() }
 
 func hubLoginCommand() *cobra.Command {
-	var fleet string
+	var fleet, keyFile string
 	c := &cobra.Command{
 		Use:   "login URL",
 		Short: "Log in to the hub of a fleet",
@@ -76,8 +85,17 @@ func hubLoginCommand() *cobra.Command {
 	}
 	c.Flags().StringVar(&fleet, "fleet", "", "public fleet key, as printed by roost hub charter")
 	force := c.Flags().Bool("force", false, "accept a charter older than your login's, as after a restore drill")
-	c.MarkFlagRequired("fleet")
+	c.Flags().StringVar(&keyFile, "fleet-key", "", "file with the private fleet key, in place of --fleet")
+	c.MarkFlagsOneRequired("fleet", "fleet-key")
+	c.MarkFlagsMutuallyExclusive("fleet", "fleet-key")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if keyFile != "" {
+			key, err := readFleetKey(keyFile)
+			if err != nil {
+				return err
+			}
+			fleet = trust.ShowKey(&key.PublicKey)
+		}
 		if _, err := trust.ReadKey(fleet); cmp.Or(err, charter.CheckURL(args[0])) != nil {
 			return cli.Usage(c, cmp.Or(err, charter.CheckURL(args[0])))
 		}
@@ -87,7 +105,7 @@ func hubLoginCommand() *cobra.Command {
 		}
 		documents := api.FleetDocuments{Charter: signed}
 		f, err := charter.Open(fleet, documents)
-		if old, none := hubclient.Load(); err == nil && none == nil && old.Fleet == fleet {
+		if old, none := hubclient.Load(); err == nil && none == nil && old.Shares(f) {
 			f, err = resumeLogin(old, documents, *force)
 		}
 		if err == nil {
@@ -111,7 +129,7 @@ func resumeLogin(old *hubclient.Login, offered api.FleetDocuments, force bool) (
 		f, err = f.With(offered)
 	}
 	switch {
-	case !api.Conflict.In(err):
+	case !api.Conflict.In(err) && !api.Invalid.In(err): // the charter is valid, so Invalid means an earlier fleet key
 		return f, err
 	case !force:
 		return nil, errors.New("cannot log in: a newer charter replaces that of this hub, which may be stolen; " +
@@ -119,7 +137,7 @@ func resumeLogin(old *hubclient.Login, offered api.FleetDocuments, force bool) (
 	case old.Documents.People.Version().Charter > offered.Charter.Version().Charter: // it would block later lists
 		old.Documents.People, old.Changes = nil, nil
 	}
-	old.Documents.Charter = offered.Charter
+	old.Fleet, old.Documents.Charter = offered.Charter.Key, offered.Charter
 	return old.Open()
 }
 

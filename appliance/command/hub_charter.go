@@ -4,9 +4,9 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
-	"os"
+	"net/http"
 	"slices"
-	"strings"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,59 +18,162 @@ import (
 	"roost/appliance/trust"
 )
 
+// charterChange holds the flags of roost hub charter.
+type charterChange struct {
+	keyFile, newKeyFile, spareKeyFile string
+	urls, remove, adopt               []string
+	add                               map[string]string
+	force, yes                        bool
+}
+
 func hubCharterCommand() *cobra.Command {
-	var keyFile string
-	var urls, remove []string
-	var add map[string]string
+	var change charterChange
 	c := &cobra.Command{
 		Use:   "charter",
 		Short: "Show or change the fleet's charter",
 		Long: "Show the fleet key, the hub's URLs and the admins, or change them with the private fleet key. You must " +
-			"be an admin before and after the change, because you sign the list of people again, and the " +
-			"admissions that a removed admin has signed. Check them before you confirm, because that admin " +
-			"or a stolen hub may have chosen them.\n\nTo move the hub, first add its new URL, and remove " +
-			"the old one only when all sites have been connected since.",
-		Example: "  roost hub charter\n  roost hub charter --fleet-key fleet.key --add-admin bob=roost-key-…",
-		Args:    cli.Exact(0),
+			"be an admin after the change, because you sign the list of people again, and the admissions that a " +
+			"removed admin has signed. Check them before you confirm, because that admin or a stolen hub may " +
+			"have chosen them.\n\nTo move the hub, first add its new URL, and remove the old one when all sites " +
+			"have that charter.\n\nA spare key can be used in place of a lost fleet key, which it then replaces. " +
+			"Replacing the fleet key also revokes the spare key. Sites and the hub need Roost 0.4 to follow.",
+		Example: "  roost hub charter\n  roost hub charter --fleet-key fleet.key --add-admin bob=roost-key-…\n" +
+			"  roost hub charter --fleet-key fleet.key --new-fleet-key next.key --spare-key spare.key",
+		Args: cli.Exact(0),
 	}
 	format, f := cli.OutputFlag(c), c.Flags()
-	f.StringVar(&keyFile, "fleet-key", "", "file with the private fleet key")
-	f.StringSliceVar(&urls, "url", nil, "replace the URLs of the hub; repeat it for alternatives")
-	f.StringToStringVar(&add, "add-admin", nil, "add an admin, as NAME=KEY")
-	f.StringSliceVar(&remove, "remove-admin", nil, "remove the admin with this name")
-	force := f.Bool("force", false, "remove a URL although sites may have no other")
-	yes := f.Bool("yes", false, "do not ask for confirmation")
-	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
-		if len(urls)+len(add)+len(remove) > 0 {
-			if keyFile == "" {
+	f.StringVar(&change.keyFile, "fleet-key", "", "file with the private fleet key, or with the spare key")
+	f.StringSliceVar(&change.urls, "url", nil, "replace the URLs of the hub; repeat it for alternatives")
+	f.StringToStringVar(&change.add, "add-admin", nil, "add an admin, as NAME=KEY")
+	f.StringSliceVar(&change.remove, "remove-admin", nil, "remove the admin with this name")
+	f.StringVar(&change.newKeyFile, "new-fleet-key", "", "replace the fleet key by the one in this file, or a new one")
+	f.StringVar(&change.spareKeyFile, "spare-key", "", "make the key in this file, or a new one, the spare key")
+	f.StringSliceVar(&change.adopt, "adopt", nil,
+		"sign the people and admissions again that a former admin has signed with this public `key`")
+	f.BoolVar(&change.force, "force", false, "remove a URL although sites may have no other")
+	f.BoolVar(&change.yes, "yes", false, "do not ask for confirmation")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if change.changesCharter() {
+			if change.keyFile == "" {
 				return cli.Usage(c, errors.New("a change of the charter needs --fleet-key"))
 			}
-			next, err := editCharter(hub.Fleet.Charter, add, remove)
-			if err == nil && len(urls) > 0 {
-				next.URLs, err = urls, checkURLs(c, hub.Fleet, urls)
+			if done, err := change.fromOutside(c); err != nil {
+				return err
+			} else if done {
+				change = charterChange{adopt: change.adopt, yes: change.yes}
 			}
-			if err == nil && !*force && removesURL(hub.Fleet.Charter, next) {
-				err = checkSitesFollow(c, hub)
-			}
-			if err == nil {
-				err = replaceCharter(c, hub, next, keyFile, *yes)
-			}
-			if err != nil {
+		}
+		return withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+			if err := change.run(c, hub); err != nil {
 				return err
 			}
-		}
-		shown := hub.Fleet.Charter
-		t := cli.Table{Head: []string{"FIELD", "VALUE"}, Value: shown}
-		t.Rows = [][]string{{"name", shown.Name}, {"fleet key", shown.Fleet}, {"hub key", shown.HubKey}}
-		for _, base := range shown.URLs {
-			t.Rows = append(t.Rows, []string{"URL", base})
-		}
-		for _, admin := range shown.Admins {
-			t.Rows = append(t.Rows, []string{"admin", admin.Name + " " + admin.Key})
-		}
-		return t.Print(c.OutOrStdout(), *format)
-	})
+			return showCharter(c, hub, *format)
+		})(c, args)
+	}
 	return c
+}
+
+func (h *charterChange) changesCharter() bool {
+	return len(h.urls)+len(h.add)+len(h.remove) > 0 || h.newKeyFile != "" || h.spareKeyFile != ""
+}
+
+func isAdmin(c api.Charter, key string) bool {
+	return slices.ContainsFunc(c.Admins, func(p api.Person) bool { return p.Key == key })
+}
+
+// fromOutside publishes the charter if the caller is not an admin yet, as after the loss of the only admin's key. It
+// reports whether it has. The documents of the previous admins are then still to be adopted.
+func (h *charterChange) fromOutside(c *cobra.Command) (done bool, err error) {
+	hub, err := connectUnlisted(c)
+	if err != nil {
+		return false, err
+	}
+	defer hub.Close()
+	present := hub.Fleet.Charter
+	if isAdmin(present, trust.ShowKey(&hub.Key.PublicKey)) {
+		return false, nil
+	}
+	if len(h.urls) > 0 {
+		return false, errors.New("cannot change the URLs: you are not an admin; first add yourself with --add-admin")
+	}
+	next, keys, err := h.edit(c, hub)
+	if err == nil {
+		err = showSigned(c, next, nil, nil)
+	}
+	if err == nil {
+		err = confirm(c, h.yes, "Sign this charter?")
+	}
+	if err != nil {
+		return false, err
+	}
+	f, err := keys.sign(next, hub.Fleet)
+	if err != nil {
+		return false, err
+	}
+	if err := hub.Do(c.Context(), http.MethodPut, "/charter", f.Documents.Charter, nil); err != nil {
+		return false, fmt.Errorf("%w; a hub before Roost 0.4 accepts a charter only from an admin", err)
+	}
+	for _, admin := range present.Admins {
+		h.adopt = append(h.adopt, admin.Key)
+	}
+	return true, saveLogin(f)
+}
+
+// run signs again what the next charter would invalidate, and then publishes it. In that order, an interrupted command
+// can be repeated.
+func (h *charterChange) run(c *cobra.Command, hub *hubclient.Client) (err error) {
+	if !h.changesCharter() && len(h.adopt) == 0 {
+		return nil
+	}
+	next, keys := hub.Fleet.Charter, (*fleetKeys)(nil)
+	if h.changesCharter() {
+		if next, keys, err = h.edit(c, hub); err != nil {
+			return err
+		}
+	}
+	signed, err := findSigned(c, hub, next, h.adopt)
+	if err != nil {
+		return err
+	}
+	if err := showSigned(c, next, signed.people, signed.admissions); err != nil {
+		return err
+	}
+	signed.warnOfVoid(c)
+	fmt.Fprintln(c.ErrOrStderr(), "Correct a wrong entry with roost fleet person or roost site join.")
+	if err := confirm(c, h.yes, "Sign all of this?"); err != nil {
+		return err
+	}
+	f := hub.Fleet
+	if keys != nil {
+		if f, err = keys.sign(next, hub.Fleet); err != nil {
+			return err
+		}
+	}
+	if err := signed.signAgain(c, hub, f); err != nil {
+		return err
+	}
+	return saveLogin(hub.Fleet)
+}
+
+// edit returns the next charter, and the keys for it.
+func (h *charterChange) edit(c *cobra.Command, hub *hubclient.Client) (next api.Charter, keys *fleetKeys, err error) {
+	if next, err = editCharter(hub.Fleet.Charter, h.add, h.remove); err != nil {
+		return next, nil, err
+	}
+	if keys, err = readFleetKeys(c, &next, h.keyFile, h.newKeyFile, h.spareKeyFile); err != nil {
+		return next, nil, err
+	}
+	if own := trust.ShowKey(&hub.Key.PublicKey); !isAdmin(next, own) {
+		return next, nil, fmt.Errorf("cannot change the charter: you would not be an admin; let one who remains do "+
+			"it, or add --add-admin NAME=%s", own)
+	}
+	if len(h.urls) > 0 {
+		next.URLs, err = h.urls, checkURLs(c, hub.Fleet, h.urls)
+	}
+	if err == nil && !h.force && removesURL(hub.Fleet.Charter, next) {
+		err = checkSitesFollow(c, hub)
+	}
+	return next, keys, err
 }
 
 func editCharter(next api.Charter, add map[string]string, remove []string) (api.Charter, error) {
@@ -88,75 +191,49 @@ func editCharter(next api.Charter, add map[string]string, remove []string) (api.
 	return next, nil
 }
 
-// replaceCharter signs again the admissions that the next charter would invalidate, and then publishes it. In that
-// order, an interrupted command can be repeated.
-func replaceCharter(c *cobra.Command, hub *hubclient.Client, next api.Charter, keyFile string, yes bool) error {
-	key, err := readFleetKey(keyFile)
+// showCharter prints the charter. As a table, it also shows what needs an admin's attention.
+func showCharter(c *cobra.Command, hub *hubclient.Client, format string) error {
+	shown := hub.Fleet.Charter
+	t := cli.Table{Head: []string{"FIELD", "VALUE"}, Value: shown}
+	t.Rows = [][]string{
+		{"name", shown.Name}, {"fleet key", shown.Fleet}, {"spare key", dash(hub.Fleet.Spare)},
+		{"hub key", shown.HubKey},
+	}
+	for _, base := range shown.URLs {
+		t.Rows = append(t.Rows, []string{"URL", base})
+	}
+	for _, admin := range shown.Admins {
+		t.Rows = append(t.Rows, []string{"admin", admin.Name + " " + admin.Key})
+	}
+	t.Rows = append(t.Rows, []string{"serial", strconv.FormatInt(shown.Version.Serial, 10)})
+	if format != "table" || !isAdmin(shown, trust.ShowKey(&hub.Key.PublicKey)) {
+		return t.Print(c.OutOrStdout(), format)
+	}
+	behind, err := sitesBehind(c, hub)
 	if err != nil {
 		return err
 	}
-	if trust.ShowKey(&key.PublicKey) != next.Fleet {
-		return fmt.Errorf("cannot use %s: it is the key of another fleet", keyFile)
+	if len(behind) > 0 {
+		t.Rows = append(t.Rows, []string{"not yet at", someNames(behind)})
 	}
-	isAdmin := func(key string) bool {
-		return slices.ContainsFunc(next.Admins, func(p api.Person) bool { return p.Key == key })
-	}
-	if !isAdmin(trust.ShowKey(&hub.Key.PublicKey)) {
-		return errors.New("cannot change the charter: you would not be an admin; let one who remains do it")
-	}
-	f, err := signCharter(next, key, *hubclient.LoginOf(hub.Fleet))
+	signed, err := findSigned(c, hub, shown, nil)
 	if err != nil {
 		return err
 	}
-	sites, err := listWithDocuments(c, hub, "")
-	if err != nil {
-		return err
-	}
-	var admissions []api.Admission
-	for _, site := range sites {
-		if a, invalid := hub.Admission(&site, site.Name); invalid == nil && !isAdmin(site.Documents.Admission.Key) {
-			admissions = append(admissions, *a)
-		}
-	}
-	// An entry with the name or key of an admin is not shown, and would take effect when that admin is removed.
-	people := slices.DeleteFunc(slices.Clone(hub.Fleet.People.People), func(p api.Person) bool {
-		return clashes(p, hub.Fleet.Charter.Admins) || clashes(p, next.Admins)
-	})
-	if err := showSigned(c, next, people, admissions); err != nil {
-		return err
-	}
-	fmt.Fprintln(c.ErrOrStderr(), "Correct a wrong entry first, with roost fleet person or roost site join.")
-	if err := confirm(c, yes, "Sign all of this?"); err != nil {
-		return err
-	}
-	for _, a := range admissions {
-		if _, err := hub.Admit(c.Context(), a, a.Version); api.Conflict.In(err) {
-			// The highest serial has no successor under the present charter, and must not prevent its signer's removal.
-			fmt.Fprintf(c.ErrOrStderr(), "Warning: run roost site join for site %s: %s\n", a.Name,
-				cli.Printable(err.Error()))
-		} else if err != nil {
-			return err
-		}
-	}
-	if err := hub.Publish(c.Context(), f, people); err != nil {
-		return err
-	}
-	return saveLogin(hub.Fleet)
+	signed.warnOfVoid(c)
+	warnOfSingleKeys(c, hub.Fleet)
+	return t.Print(c.OutOrStdout(), format)
 }
 
-// showSigned prints the URLs and admins of a charter, and the people and admissions that are signed with it.
-func showSigned(c *cobra.Command, next api.Charter, people []api.Person, admissions []api.Admission) error {
-	w := c.ErrOrStderr()
-	fmt.Fprintf(w, "To be signed for fleet %s at %s:\n", next.Name, cli.Printable(strings.Join(next.URLs, ", ")))
-	err := peopleTable(&charter.Fleet{Charter: next, People: api.People{People: people}}).Print(w, "wide")
-	if err != nil || len(admissions) == 0 {
-		return err
+// warnOfSingleKeys names the keys whose loss nobody else could make up for.
+func warnOfSingleKeys(c *cobra.Command, f *charter.Fleet) {
+	if len(f.Charter.Admins) == 1 {
+		fmt.Fprintln(c.ErrOrStderr(), "Warning: the fleet has one admin; add another with roost hub charter --add-admin.")
 	}
-	t := cli.Table{Head: []string{"SITE", "GROUP", "RETIRED CONTROLLERS", "ID"}}
-	for _, a := range admissions {
-		t.Rows = append(t.Rows, []string{a.Name, a.Group, fmt.Sprint(len(a.Retired)), a.Site})
+	if f.Spare == "" {
+		fmt.Fprintln(c.ErrOrStderr(), "Warning: a lost fleet key would cost a visit to every site; create a spare one "+
+			"with roost hub charter --spare-key.")
 	}
-	return t.Print(w, "table")
 }
 
 // signCharter signs the successor of a charter, and returns the fleet with it and with the people of a login.
@@ -169,16 +246,4 @@ func signCharter(next api.Charter, key *ecdsa.PrivateKey, login hubclient.Login)
 	}
 	login.Fleet, login.Documents.Charter = next.Fleet, signed
 	return login.Open()
-}
-
-func readFleetKey(path string) (*ecdsa.PrivateKey, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the fleet key: %w", err)
-	}
-	key, err := trust.ParseKey(text)
-	if err != nil {
-		return nil, fmt.Errorf("cannot use %s: %w", path, err)
-	}
-	return key, nil
 }

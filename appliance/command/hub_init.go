@@ -2,10 +2,8 @@ package command
 
 import (
 	"cmp"
-	"crypto/ecdsa"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/user"
 
@@ -21,7 +19,7 @@ import (
 )
 
 func hubInitCommand() *cobra.Command {
-	var keyFile, name, admin string
+	var keyFile, name, admin, charterFile string
 	var urls, remove []string
 	var add map[string]string
 	c := &cobra.Command{
@@ -43,6 +41,7 @@ func hubInitCommand() *cobra.Command {
 	f.StringVar(&admin, "admin", "", "your name in the fleet (default: your user name)")
 	f.StringToStringVar(&add, "add-admin", nil, "add an admin, as NAME=KEY")
 	f.StringSliceVar(&remove, "remove-admin", nil, "omit the admin of your login with this name")
+	f.StringVar(&charterFile, "charter", "", "use the charter.json of a restored hub in place of your login")
 	reset := f.Bool("reset-admins", false, "drop all admins of an existing fleet, except you and those of --add-admin")
 	yes := f.Bool("yes", false, "do not ask for confirmation")
 	c.MarkFlagRequired("fleet-key")
@@ -51,7 +50,7 @@ func hubInitCommand() *cobra.Command {
 			return fmt.Errorf("cannot create hub: %s already has one", args[0])
 		}
 		_, missing := os.Stat(keyFile)
-		next, login, err := initialCharter(keyFile, admin, *reset || missing != nil)
+		next, login, err := initialCharter(c, keyFile, charterFile, admin, *reset || missing != nil)
 		if err == nil {
 			next, err = editCharter(next, add, remove)
 		}
@@ -80,6 +79,7 @@ func hubInitCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		warnOfSingleKeys(c, f)
 		_, err = fmt.Fprintf(c.OutOrStdout(), "Created the hub of fleet %s. Move %s to a safe place offline.\n"+
 			"Start the hub with:   roost hub serve %s\nOthers log in with:   roost hub login %s --fleet %s\n",
 			f.Charter.Name, keyFile, args[0], f.Charter.URLs[0], f.Charter.Fleet)
@@ -88,14 +88,30 @@ func hubInitCommand() *cobra.Command {
 	return c
 }
 
+// loadLogin returns the user's login, or one with the charter in a file unless its name is empty.
+func loadLogin(charterFile string) (*hubclient.Login, error) {
+	if charterFile == "" {
+		return hubclient.Load()
+	}
+	signed := &api.SignedDocument{}
+	if err := readJSON(charterFile, signed); err != nil {
+		return nil, err
+	}
+	login := &hubclient.Login{Fleet: signed.Key, Documents: api.FleetDocuments{Charter: signed}}
+	_, err := login.Open()
+	return login, err
+}
+
 // initialCharter returns the user's login and its charter, if there is one. With reset, the user is the only admin.
-func initialCharter(keyFile, admin string, reset bool) (next api.Charter, login hubclient.Login, err error) {
-	if stored, err := hubclient.Load(); err == nil {
-		if key, err := readFleetKey(keyFile); err != nil || trust.ShowKey(&key.PublicKey) != stored.Fleet {
-			return next, login, errors.New("cannot create hub: you are logged in to a fleet with another key; " +
-				"for a second fleet, set XDG_CONFIG_HOME to another directory")
-		}
+func initialCharter(
+	c *cobra.Command, keyFile, charterFile, admin string, reset bool,
+) (next api.Charter, login hubclient.Login, err error) {
+	if stored, err := loadLogin(charterFile); err == nil {
 		next, login = charter.Content[api.Charter](stored.Documents.Charter), *stored
+		if _, err := useFleetKey(c, &next, keyFile); err != nil {
+			return next, login, fmt.Errorf("cannot create hub: you are logged in to a fleet with another key (%w); "+
+				"for a second fleet, set XDG_CONFIG_HOME to another directory", err)
+		}
 	} else if !errors.Is(err, hubclient.ErrNoLogin) {
 		return next, login, err
 	} else if !reset {
@@ -117,10 +133,7 @@ func initialCharter(keyFile, admin string, reset bool) (next api.Charter, login 
 }
 
 func createHub(dir, keyFile string, next api.Charter, login hubclient.Login) (*charter.Fleet, error) {
-	fleetKey, err := readFleetKey(keyFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		fleetKey, err = createFleetKey(keyFile)
-	}
+	fleetKey, err := readOrCreateFleetKey(keyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -137,19 +150,4 @@ func createHub(dir, keyFile string, next api.Charter, login hubclient.Login) (*c
 		return nil, err
 	}
 	return f, saveLogin(f)
-}
-
-func createFleetKey(path string) (*ecdsa.PrivateKey, error) {
-	key, err := certificate.NewKey()
-	if err != nil {
-		return nil, err
-	}
-	text, err := trust.EncodeKey(key)
-	if err == nil {
-		err = writeNew(path, text, 0o600)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot write the fleet key: %w", err)
-	}
-	return key, nil
 }

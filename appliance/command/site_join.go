@@ -87,7 +87,7 @@ func (j *joining) join(
 		m = &api.FleetMembership{Fleet: hub.Fleet.Charter.Fleet, Allow: api.HubPermissions()}
 	case err != nil:
 		return nil, err
-	case m.Fleet != hub.Fleet.Charter.Fleet:
+	case !hub.Fleet.HadKey(m.Fleet):
 		return nil, errors.New("cannot join fleet: the site is in another one; leave that with roost site leave")
 	}
 	lockedOut := strings.Contains(m.Problem, "it was retired")

@@ -113,6 +113,7 @@ func (r *Record) accept(site string, d api.FleetDocuments) error {
 		return err
 	}
 	r.keepURLs(charter.Content[api.Charter](r.Documents.Charter).URLs, f.Charter.URLs)
+	r.Fleet = f.Charter.Fleet
 	r.Documents.Charter, r.Documents.People, r.Changes = f.Documents.Charter, f.Documents.People, f.Changes
 	if d.Admission == nil || charter.Same(d.Admission, r.Documents.Admission) {
 		return nil
@@ -186,7 +187,9 @@ func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership)
 			r.Failed = want.Documents.Admission.Version() // the hub may still have orders of an earlier membership
 			r.Failed.Serial--
 		}
-		if r.Fleet != want.Fleet {
+		if f, err := r.Open(); err != nil {
+			return nil, err
+		} else if !f.HadKey(want.Fleet) {
 			return nil, &api.Problem{
 				Kind: api.Conflict, Detail: "cannot join fleet: the site is in another one",
 				Hint: "leave that with roost site leave",

@@ -122,7 +122,8 @@ func (h *Hub) identify(c *call) error {
 	if !known {
 		return &api.Problem{
 			Kind: api.Denied, Detail: "cannot do this: the caller has no key that the fleet lists",
-			Hint: "send the output of roost operator key to an admin, who runs roost fleet person add",
+			Hint: "send the output of roost operator key to an admin, who runs roost fleet person add; " +
+				"or add yourself with roost hub charter --fleet-key --add-admin",
 		}
 	}
 	c.person = &person

@@ -23,12 +23,14 @@ import (
 )
 
 // An archive is the backup of a hub. Its first line is an archiveHeader. The rest is encrypted (age-encryption.org/v1)
-// and compressed, and has an archiveIdentity and the database's rows as JSON. Only the fleet key opens it, because it
-// contains the hub's key and the secrets of receivers.
+// and compressed, and has an archiveIdentity and the database's rows as JSON. Only the fleet key and the spare key
+// open it, because it contains the hub's key and the secrets of receivers.
 
 type archiveHeader struct {
 	Schema int    `json:"schema"` // 1
 	Key    []byte `json:"key"`    // the age identity, sealed for the fleet key
+
+	Spare []byte `json:"spare,omitempty"` // the same, for the spare key
 }
 
 type archiveIdentity struct {
@@ -53,7 +55,10 @@ func Backup(ctx context.Context, at database.Location, w io.Writer) error {
 		return err
 	}
 	defer db.Close()
-	encrypted, err := startArchive(w, id.Charter.Key)
+	if id.Charter, err = storedCharter(ctx, db, id.Charter); err != nil { // a replaced key must not open it
+		return fmt.Errorf("cannot back up hub: %w", err)
+	}
+	encrypted, err := startArchive(w, id.Charter)
 	if err != nil {
 		return fmt.Errorf("cannot back up hub: %w", err)
 	}
@@ -72,8 +77,8 @@ func Backup(ctx context.Context, at database.Location, w io.Writer) error {
 	return nil
 }
 
-func startArchive(w io.Writer, fleetKey string) (io.WriteCloser, error) {
-	public, err := trust.ReadKey(fleetKey)
+func startArchive(w io.Writer, signed *api.SignedDocument) (io.WriteCloser, error) {
+	f, err := charter.Open(signed.Key, api.FleetDocuments{Charter: signed})
 	if err != nil {
 		return nil, err
 	}
@@ -81,9 +86,14 @@ func startArchive(w io.Writer, fleetKey string) (io.WriteCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := trust.Seal(archivePurpose, []byte(identity.String()), public)
+	header := archiveHeader{Schema: 1}
+	for key, sealed := range map[string]*[]byte{f.Charter.Fleet: &header.Key, f.Spare: &header.Spare} {
+		if public, invalid := trust.ReadKey(key); invalid == nil && err == nil { // the spare key may be empty
+			*sealed, err = trust.Seal(archivePurpose, []byte(identity.String()), public)
+		}
+	}
 	if err == nil {
-		err = json.NewEncoder(w).Encode(archiveHeader{Schema: 1, Key: sealed})
+		err = json.NewEncoder(w).Encode(header)
 	}
 	if err != nil {
 		return nil, err
@@ -141,6 +151,9 @@ func openArchive(r io.Reader, fleetKey *ecdsa.PrivateKey) (_ *json.Decoder, id d
 	}
 	secret, err := trust.Unseal(archivePurpose, header.Key, fleetKey)
 	if err != nil {
+		secret, err = trust.Unseal(archivePurpose, header.Spare, fleetKey)
+	}
+	if err != nil {
 		return nil, id, errors.New("the backup belongs to another fleet key")
 	}
 	identity, err := age.ParseX25519Identity(strings.TrimSpace(string(secret)))
@@ -156,7 +169,7 @@ func openArchive(r io.Reader, fleetKey *ecdsa.PrivateKey) (_ *json.Decoder, id d
 	}
 	decoder, stored := json.NewDecoder(plain), archiveIdentity{}
 	if err = decoder.Decode(&stored); err == nil {
-		_, err = charter.Open(trust.ShowKey(&fleetKey.PublicKey), api.FleetDocuments{Charter: stored.Charter})
+		err = checkCharterOf(&fleetKey.PublicKey, stored.Charter)
 	}
 	if id.Charter = stored.Charter; err == nil {
 		id.Key, err = trust.ParseKey(stored.Key)

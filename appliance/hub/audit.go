@@ -34,6 +34,9 @@ func (h *Hub) audit(c *call, subject, detail string) database.Change {
 func (h *Hub) auditResult(c *call, subject, result, detail string) database.Change {
 	r := api.Record{Actor: "site/" + c.peer.site, Action: c.action, Subject: subject, Result: result, Detail: detail}
 	group := ""
+	if c.peer.site == "" {
+		r.Actor = "key/" + cmp.Or(c.peer.key, "none")
+	}
 	if c.site != nil {
 		r.Actor, group = "site/"+c.site.name, c.site.group
 	}

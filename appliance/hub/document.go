@@ -2,6 +2,9 @@ package hub
 
 import (
 	"cmp"
+	"context"
+	"crypto/ecdsa"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -20,6 +23,7 @@ func (h *Hub) documentRoutes() []*route {
 		on(http.MethodGet, "/charter", anyone, "showCharter", func(*call, *nothing) (*api.SignedDocument, error) {
 			return h.fleet.Documents.Charter, nil
 		}),
+		on(http.MethodPut, "/charter", anyone, "replaceCharter", h.replaceCharter).audited("replace charter"),
 		on(http.MethodGet, "/v1/documents", reader, "showDocuments", func(*call, *nothing) (api.FleetDocuments, error) {
 			return h.fleet.Documents, nil
 		}).withKey(),
@@ -65,6 +69,48 @@ func (h *Hub) replaceDocuments(c *call, in *api.FleetDocuments) (nothing, error)
 	return nothing{}, h.admit(c, in.Admission, "")
 }
 
+// replaceCharter takes a charter from anyone, because its signature is the authority. The last admin may have lost
+// their key.
+func (h *Hub) replaceCharter(c *call, in *api.SignedDocument) (nothing, error) {
+	return nothing{}, h.takeDocuments(c, api.FleetDocuments{Charter: in})
+}
+
+// newestCharter returns the newer of the charters in the hub's directory and in its database, which may be nil.
+func newestCharter(initial, stored *api.SignedDocument) (*api.SignedDocument, error) {
+	older, newer := initial, cmp.Or(stored, initial)
+	if initial.Version().Compare(newer.Version()) > 0 {
+		older, newer = stored, initial
+	}
+	if _, err := charter.Open(older.Key, api.FleetDocuments{Charter: newer}); err != nil {
+		return nil, fmt.Errorf("its database belongs to another fleet: %w", err)
+	}
+	return newer, nil
+}
+
+// storedCharter is [newestCharter] for a database that no hub has loaded.
+func storedCharter(ctx context.Context, db *database.DB, initial *api.SignedDocument) (*api.SignedDocument, error) {
+	var stored fleetRecord
+	err := db.Scan(ctx, []database.Table{database.Documents}, func(row database.Row) error {
+		if row.ID != "fleet" {
+			return nil
+		}
+		return json.Unmarshal(row.Body, &stored)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return newestCharter(initial, stored.Charter)
+}
+
+// checkCharterOf returns an error unless a charter is valid, and has a key as its fleet key or spare key.
+func checkCharterOf(key *ecdsa.PublicKey, signed *api.SignedDocument) error {
+	f, err := charter.Open(cmp.Or(signed, &api.SignedDocument{}).Key, api.FleetDocuments{Charter: signed})
+	if err != nil {
+		return err
+	}
+	return charter.UseKey(new(f.Charter), key)
+}
+
 // takeDocuments stores a newer charter and list of people.
 func (h *Hub) takeDocuments(c *call, d api.FleetDocuments) error {
 	f, err := h.fleet.With(d)
@@ -75,6 +121,9 @@ func (h *Hub) takeDocuments(c *call, d api.FleetDocuments) error {
 		return api.Invalid.Errorf("cannot accept charter: it names the key of another hub")
 	}
 	detail := fmt.Sprintf("charter %d, people %d:", f.Charter.Version.Serial, f.People.Version.Serial)
+	if f.Charter.Fleet != h.fleet.Charter.Fleet || f.Spare != h.fleet.Spare {
+		detail += fmt.Sprintf(" the fleet key is %s, the spare key %s;", f.Charter.Fleet, cmp.Or(f.Spare, "none"))
+	}
 	for _, p := range f.Everyone() {
 		if before, known := h.people[p.Key]; !known || fmt.Sprint(before) != fmt.Sprint(p) {
 			detail += fmt.Sprintf(" %s is %s %v;", p.Name, p.Role, p.Groups)

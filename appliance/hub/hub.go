@@ -182,11 +182,8 @@ func (h *Hub) load(ctx context.Context, initial *api.SignedDocument) error {
 	if err != nil {
 		return err
 	}
-	if stored.Charter != nil && stored.Charter.Key != initial.Key {
-		return errors.New("its database belongs to another fleet")
-	}
-	if initial.Version().Compare(stored.Charter.Version()) > 0 {
-		stored.Charter = initial
+	if stored.Charter, err = newestCharter(initial, stored.Charter); err != nil {
+		return err
 	}
 	f, err := charter.Open(initial.Key, stored.FleetDocuments)
 	if err != nil {

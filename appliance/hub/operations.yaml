@@ -38,6 +38,10 @@ parameters:
 operations:
   describeThisAPI: {tag: Fleet, summary: Describe this API, description: Returns this document.}
   showCharter: {tag: Fleet, summary: Show the charter, description: A client must verify it against the fleet key.}
+  replaceCharter:
+    tag: Fleet
+    summary: Replace the charter
+    description: Takes a newer charter from any caller, if the fleet key or its successor has signed it.
   showDocuments: {tag: Fleet, summary: Show the charter and the list of people, description: Both are signed.}
   replaceDocuments:
     tag: Fleet

@@ -146,7 +146,8 @@ func (h *Hub) serve(r *route, w http.ResponseWriter, request *http.Request) {
 
 func (h *Hub) invoke(c *call, r *route, w http.ResponseWriter) (any, error) {
 	timeout := bodyTimeout
-	if r.access == candidate && c.site == nil { // anyone can create a root, and the admission is in the body
+	// Anyone can create a root, and the admission or the charter is in the body.
+	if r.access == candidate && c.site == nil || r.access == anyone && r.In != nil {
 		select {
 		case h.candidates <- struct{}{}:
 			defer func() { <-h.candidates }()

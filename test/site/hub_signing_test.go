@@ -142,7 +142,7 @@ func TestHubCharter(t *testing.T) {
 	m.run("! "+change+"--remove-admin bob", spare, "shops", charter.Content[api.Admission](before).Site, "--yes")
 	m.run("hub charter", "bob")
 	m.run("fleet person remove spare")
-	m.omits(change+"--remove-admin bob --add-admin carol="+carol+" --yes", "spare")
+	m.omits(change+"--remove-admin bob --add-admin carol="+carol+" --yes", spare)
 	m.until("operator list --site hub:lab", "fleet:carol") // the admission is valid under the new charter
 	m.run("site join")
 	m.omits("operator list", "bob")

@@ -7,6 +7,28 @@
 // Promises: a document is accepted only for its own kind and fleet, only from a signer with the right to sign it, and
 // never below a version that was accepted before. Dates are not used. A list of people does not undo a removal or a
 // change that was accepted before, unless its signer has named that person again.
+//
+// # Replacing the fleet key
+//
+// A succession is the statement of a fleet key that another key may replace it. A charter has the chain of all
+// successions, and is valid for a reader whose pinned key is anywhere in that chain. The reader then pins the last key,
+// and never returns. A spare key is a succession that was signed in advance, so it works after the fleet key is lost,
+// and for a reader that has missed the charter which named it.
+//
+//   - A stolen hub cannot sign a succession. It can withhold one, and so keep the old key valid at a site. It can
+//     also deny having done so; only the site's own membership shows which key it pins.
+//   - A replaced key, or a spare key of it, is worthless against a reader that has seen the replacement: a chain from
+//     it does not contain the pinned key. Against any other reader it is as good as before, and the first charter to
+//     arrive wins. No rule can prevent that, because one charter is enough to move a site to another hub.
+//   - A replayed charter is refused by its version, which keeps growing across keys. A replayed succession is useless
+//     without the private key that it names. No key may appear twice, because its old successions would count again.
+//   - Other documents name the fleet key of their time, and remain valid: they depend on the admins, not on that key.
+//   - Release 0.3 refuses a charter with another key. It keeps its link and takes releases, and follows once it is
+//     updated. It accepts a charter that only names a spare key. After a rollback it opens what this release has
+//     stored, because the stored key has signed the stored charter.
+//
+// Rejected: a constant ID of the fleet, which would cut a site off after a rollback to 0.3; a list of keys in the
+// charter, which a site that was off for a while could not verify.
 package charter
 
 import (
@@ -36,20 +58,27 @@ type Fleet struct {
 	// Outdated has the entries of the signed list that predate one of Changes. They are omitted from People.
 	Outdated []api.Person
 
+	Spare string // public spare key; empty if there is none
+
 	hubKey *ecdsa.PublicKey
+	keys   []string // all fleet keys, oldest first
 }
 
-// Open verifies a charter against the fleet key. A list of people in d must come from trusted storage: if the charter
-// no longer has its signer, it grants nothing, but its version remains the lower limit for the next one.
+// Open verifies a charter against a pinned fleet key, which it may replace. A list of people in d must come from
+// trusted storage: if the charter no longer has its signer, it grants nothing, but its version remains the lower limit
+// for the next one.
 func Open(fleetKey string, d api.FleetDocuments) (*Fleet, error) {
 	f := &Fleet{Documents: api.FleetDocuments{Charter: d.Charter, People: d.People}}
 	if err := read(d.Charter, &f.Charter); err != nil {
 		return nil, err
 	}
-	if d.Charter.Key != fleetKey || f.Charter.Fleet != fleetKey {
+	var err error
+	if f.keys, f.Spare, err = keysOf(&f.Charter); err != nil {
+		return nil, refusal(&f.Charter, err)
+	}
+	if d.Charter.Key != f.Charter.Fleet || !f.HadKey(fleetKey) {
 		return nil, refusal(&f.Charter, errors.New("it is not signed by this fleet's key"))
 	}
-	var err error
 	if f.hubKey, err = validateCharter(&f.Charter); err != nil {
 		return nil, refusal(&f.Charter, err)
 	}
@@ -192,7 +221,7 @@ func (f *Fleet) read(d *api.SignedDocument, into any, header *api.DocumentHeader
 		return err
 	}
 	switch {
-	case header.Fleet != f.Charter.Fleet:
+	case !f.HadKey(header.Fleet):
 		return refusal(into, errors.New("it belongs to another fleet"))
 	case header.Version.Charter > f.Charter.Version.Charter:
 		return refusal(into, errors.New("it was signed under a newer charter than the present one"))
@@ -212,7 +241,7 @@ func read(d *api.SignedDocument, into any) error {
 	return refusal(into, json.Unmarshal(d.Document, into))
 }
 
-// Sign signs a pointer to a charter, a list of people, an admission or an order.
+// Sign signs a pointer to a charter, a succession, a list of people, an admission or an order.
 func Sign(document any, key *ecdsa.PrivateKey) (*api.SignedDocument, error) {
 	text, err := json.Marshal(document)
 	if err != nil {
@@ -235,6 +264,8 @@ func kindOf(document any) string {
 	switch document.(type) {
 	case *api.Charter:
 		return "charter"
+	case *api.Succession:
+		return "succession"
 	case *api.People:
 		return "list of people"
 	case *api.Admission:

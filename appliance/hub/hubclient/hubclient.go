@@ -51,6 +51,12 @@ func (l *Login) Open() (*charter.Fleet, error) {
 	return f.Remember(l.Changes), nil
 }
 
+// Shares reports whether the login is for the same fleet, possibly with an earlier or a later fleet key.
+func (l *Login) Shares(f *charter.Fleet) bool {
+	own, err := l.Open()
+	return f.HadKey(l.Fleet) || err == nil && own.HadKey(f.Charter.Fleet)
+}
+
 // ErrNoLogin means that this computer is not logged in to a hub.
 var ErrNoLogin = errors.New("cannot find a hub: log in with roost hub login, or create one with roost hub init")
 
@@ -118,8 +124,18 @@ type Client struct {
 
 // Connect connects with a person's key, and takes the hub's documents if they are newer than those of the login. It
 // reports whether it has changed the login.
-func Connect(ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Route) (_ *Client, newer bool,
-	err error) {
+func Connect(ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Route) (*Client, bool, error) {
+	return connect(ctx, l, key, route, false)
+}
+
+// ConnectUnlisted is [Connect] for a key that the fleet may not list. The hub then offers only its charter.
+func ConnectUnlisted(ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Route) (*Client, bool, error) {
+	return connect(ctx, l, key, route, true)
+}
+
+func connect(
+	ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Route, unlisted bool,
+) (_ *Client, newer bool, err error) {
 	cert, err := certificate.SelfSign(key, "person", "fleet", time.Now())
 	if err != nil {
 		return nil, false, err
@@ -129,7 +145,7 @@ func Connect(ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Ro
 		return nil, false, err
 	}
 	known := c.Fleet
-	err = c.refresh(ctx, route)
+	err = c.refresh(ctx, route, unlisted)
 	for _, base := range known.Charter.URLs {
 		if !errors.Is(err, link.ErrUnknownKey) {
 			break
@@ -137,7 +153,7 @@ func Connect(ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Ro
 		offered, _ := route.Charter(ctx, base) // without one, the first error remains
 		if next, refusal := known.With(api.FleetDocuments{Charter: offered}); refusal == nil && next != known {
 			c.Fleet = next
-			err = c.refresh(ctx, route)
+			err = c.refresh(ctx, route, unlisted)
 		}
 	}
 	if err != nil {
@@ -147,10 +163,14 @@ func Connect(ctx context.Context, l *Login, key *ecdsa.PrivateKey, route link.Ro
 	return c, c.Fleet != known, nil
 }
 
-func (c *Client) refresh(ctx context.Context, route link.Route) error {
+func (c *Client) refresh(ctx context.Context, route link.Route, unlisted bool) error {
 	c.Client = link.NewClient(c.Fleet.Link(route, c.own))
 	var offered api.FleetDocuments
-	if err := c.Do(ctx, http.MethodGet, "/v1/documents", nil, &offered); err != nil {
+	err := c.Do(ctx, http.MethodGet, "/v1/documents", nil, &offered)
+	if unlisted && api.Denied.In(err) {
+		err = c.Do(ctx, http.MethodGet, "/charter", nil, &offered.Charter)
+	}
+	if err != nil {
 		c.Close()
 		return err
 	}
@@ -191,6 +211,10 @@ func (c *Client) Admission(site *api.FleetSite, name string) (*api.Admission, er
 	a, err := c.Fleet.Admission(site.Documents.Admission, api.DocumentVersion{})
 	if err == nil && a.Name != name {
 		err = fmt.Errorf("its admission is for site %s", a.Name)
+	}
+	if signed := site.Documents.Admission; err != nil && signed != nil && site.State != api.SiteRemoved &&
+		!slices.ContainsFunc(c.Fleet.Charter.Admins, func(p api.Person) bool { return p.Key == signed.Key }) {
+		err = fmt.Errorf("%w; roost hub charter shows an admin how to sign it again", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot trust the hub's record of site %s: %w", name, err)
