@@ -35,6 +35,8 @@ type FleetSite struct {
 	Backups []FleetBackup `json:"backups,omitempty"` // backups at the hub, newest first; omitted in lists
 	// Admission and last order. Lists have them only on request, and prefer an order that is still to be applied.
 	Documents FleetDocuments `json:"documents,omitzero"`
+	// ID of the running, paused or stopped campaign that is delivering that order; only in lists with documents.
+	Campaign string `json:"campaign,omitempty"`
 	// Fingerprints of the controller CAs that the hub refuses; omitted in lists.
 	Retired []images.Digest `json:"retired,omitempty"`
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,10 +28,15 @@ import (
 type application struct {
 	out                                string
 	dryRun, yes, overwrite, skipChecks bool
+	fleetPlan
+}
 
-	orders   []plannedOrder
-	withheld []string            // sites whose drift prevents a change
-	changes  map[string][]string // names of sites, by the description of their changes
+// fleetPlan is the difference between a directory and the sites.
+type fleetPlan struct {
+	orders    []plannedOrder
+	withheld  []string            // sites whose drift prevents a change
+	changes   map[string][]string // names of sites, by the description of their changes
+	campaigns map[string]bool     // IDs of the sites' unfinished campaigns; true if the directory contradicts it
 }
 
 type plannedOrder struct {
@@ -44,7 +50,8 @@ func fleetApplyCommand() *cobra.Command {
 		Use:   "apply DIR",
 		Short: "Configure the sites from a directory",
 		Long: "Merge fleet.yaml, groups/GROUP.yaml and sites/NAME.yaml for each site, show how the result differs " +
-			"from the site's last order, sign an order for each site that changes, and start a campaign.\n\n" +
+			"from the site's last order, sign an order for each site that changes, and start a campaign. " +
+			"An unfinished campaign that has another order for one of these sites is aborted first.\n\n" +
 			"An order owns the fields that it names, and the site keeps the others. A site that has changed an " +
 			"owned field is skipped, unless you use --overwrite; the command fails if that withholds a change.",
 		Example: "  roost fleet apply fleet --dry-run\n  roost fleet apply fleet --select group=shops --wait",
@@ -64,6 +71,14 @@ func fleetApplyCommand() *cobra.Command {
 		if a.dryRun {
 			return a.print(c.OutOrStdout(), *options.format)
 		}
+		for aborted := a.contradicted(); len(aborted) > 0; aborted = a.contradicted() {
+			if err := a.abort(c, hub, aborted, options); err != nil {
+				return err
+			}
+			if err := a.plan(c, hub, args[0], *selector); err != nil { // only the sites that have begun have its order
+				return err
+			}
+		}
 		if err := a.run(c, hub, options); err != nil || len(a.withheld) == 0 {
 			return err
 		}
@@ -72,12 +87,52 @@ func fleetApplyCommand() *cobra.Command {
 	return c
 }
 
-func (a *application) run(c *cobra.Command, hub *hubclient.Client, options *campaignFlags) error {
-	w := c.OutOrStdout()
-	if *options.format != "table" { // the output is the campaign
-		w = c.ErrOrStderr()
+func (p *fleetPlan) contradicted() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.campaigns)), func(id string) bool { return !p.campaigns[id] })
+}
+
+// planWriter returns where the plan goes. With another format than the table, the output is the campaign.
+func planWriter(c *cobra.Command, options *campaignFlags) io.Writer {
+	if *options.format != "table" {
+		return c.ErrOrStderr()
 	}
-	if err := a.print(w, "table"); err != nil || len(a.orders) == 0 {
+	return c.OutOrStdout()
+}
+
+// abort ends the campaigns that would deliver what the directory no longer has.
+func (a *application) abort(c *cobra.Command, hub *hubclient.Client, ids []string, options *campaignFlags) error {
+	w := planWriter(c, options)
+	if err := a.print(w, "table"); err != nil {
+		return err
+	}
+	if err := confirm(c, a.yes, "Abort campaign "+cli.Printable(someNames(ids))+"?"); err != nil {
+		return err
+	}
+	for _, id := range ids {
+		err := hub.Do(c.Context(), http.MethodPost, campaignPath(id)+"/abort", nil, nil)
+		if api.NotFound.In(err) {
+			err = errors.New("it also has sites of other groups; ask an operator of all its groups to abort it")
+		}
+		if err != nil {
+			return fmt.Errorf("cannot abort campaign %s, which still delivers other orders: %w", id, err)
+		}
+		fmt.Fprintf(w, "Aborted campaign %s.\n", cli.Printable(id))
+	}
+	return nil
+}
+
+func (a *application) run(c *cobra.Command, hub *hubclient.Client, options *campaignFlags) error {
+	if err := a.print(planWriter(c, options), "table"); err != nil {
+		return err
+	}
+	running, err := a.delivering(c, hub)
+	if err != nil {
+		return err
+	}
+	if len(a.orders) == 0 {
+		for _, campaign := range running {
+			err = errors.Join(err, awaitCampaign(c, hub, &campaign, options.wait, *options.format))
+		}
 		return err
 	}
 	if err := confirm(c, a.yes, fmt.Sprintf("Sign orders for %d sites?", len(a.orders))); err != nil {
@@ -88,6 +143,25 @@ func (a *application) run(c *cobra.Command, hub *hubclient.Client, options *camp
 		return err
 	}
 	return options.start(c, hub, request)
+}
+
+// delivering returns the campaigns that already have some of the orders. It fails if one of them does not proceed.
+func (a *application) delivering(c *cobra.Command, hub *hubclient.Client) (running []api.Campaign, err error) {
+	if a.out != "" {
+		return nil, nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(a.campaigns)) {
+		campaign, err := hubclient.Get[api.Campaign](c.Context(), hub, campaignPath(id))
+		if err != nil {
+			return nil, fmt.Errorf("cannot configure sites: some wait in campaign %s: %w", id, err)
+		}
+		if campaign.State == api.Paused || campaign.State == api.Stopped {
+			return nil, fmt.Errorf("cannot configure sites: campaign %s has these orders, and is %s; continue it with "+
+				"roost campaign resume %[1]s, or end it with roost campaign abort %[1]s", id, campaign.State)
+		}
+		running = append(running, campaign)
+	}
+	return running, nil
 }
 
 func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selector string) error {
@@ -102,7 +176,7 @@ func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selecto
 	if len(sites) == 0 {
 		return errors.New("cannot configure sites: none is selected; see roost fleet sites")
 	}
-	a.changes = map[string][]string{}
+	a.fleetPlan = fleetPlan{changes: map[string][]string{}, campaigns: map[string]bool{}}
 	for _, s := range sites {
 		admission, err := hub.Admission(&s, s.Name) // otherwise the hub could choose the files
 		if err == nil {
@@ -138,17 +212,26 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		return err
 	}
 	lines := append(tree.Changes(before, public), passwordChanges(last, tag)...)
+	contradicts := s.Campaign != "" && len(lines) > 0
+	if s.Campaign != "" {
+		a.campaigns[s.Campaign] = a.campaigns[s.Campaign] || contradicts
+	}
 	switch {
 	case len(s.Drift) > 0 && !a.overwrite:
 		if len(lines) > 0 {
 			a.withheld = append(a.withheld, s.Name)
 		}
 		lines = []string{"skipped, because it has changed " + strings.Join(s.Drift, ", ") + "; see --overwrite"}
-	case len(s.Drift)+len(lines) == 0:
+	case len(s.Drift)+len(lines) == 0 && s.Campaign == "":
 		return nil
+	case len(lines) == 0 && s.Campaign != "" && a.out == "":
+		lines = []string{"campaign " + s.Campaign + " has this order"}
 	case s.State == api.SiteOffline && a.out == "":
 		lines = []string{"skipped, because it has no link; see --out"}
 	default:
+		if len(lines) == 0 && s.Campaign != "" {
+			lines = []string{"the order of campaign " + s.Campaign + ", as a file"}
+		}
 		if len(s.Drift) > 0 {
 			lines = append(lines, "discards the site's changes of "+strings.Join(s.Drift, ", "))
 		}
@@ -166,6 +249,9 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		if err := sealPasswords(ctx, hub, &a.orders[len(a.orders)-1].SiteOrder, admission, want); err != nil {
 			return err
 		}
+	}
+	if contradicts {
+		lines = append(lines, "aborts campaign "+s.Campaign+", which has another order")
 	}
 	for i := range lines {
 		lines[i] = cli.Printable(lines[i])

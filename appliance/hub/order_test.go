@@ -58,13 +58,17 @@ func TestOrderOfSilentSite(t *testing.T) {
 	if !charter.Same(planned(), &waiting) {
 		t.Error("the list does not have the order that waits")
 	}
-	start(f.order(f.Admin, silent, 2, `{}`))
+	later := f.order(f.Admin, silent, 2, `{}`)
+	start(later)
 	await(t, "end of the first campaign", func() (api.Campaign, bool) {
 		c := get[api.Campaign](f, "/v1/campaigns/"+first.ID)
 		return c, c.Closed
 	})
-	if planned() != nil {
-		t.Error("the order of a running campaign counts as delivered")
+	if !charter.Same(planned(), &later) {
+		t.Error("the list does not have the order of the running campaign")
+	}
+	if f.post("/v1/campaigns/latest/abort", nil); planned() != nil {
+		t.Error("the order of an aborted campaign counts as delivered")
 	}
 }
 

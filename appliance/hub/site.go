@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/campaign"
 	"roost/appliance/hub/database"
 	"roost/images"
 )
@@ -200,17 +202,30 @@ func (s *site) documents() api.FleetDocuments {
 	return api.FleetDocuments{Admission: s.Admission, Order: s.Order}
 }
 
-// lastOrder returns the order that a plan must compare with: one that a finished campaign will still deliver, or else
-// the one that the site has. It has none if it has joined again, and an unknown one if it was restored from a backup.
-func (h *Hub) lastOrder(s *site) *api.SignedDocument {
-	r, _ := h.assignment(s.id, api.CampaignConfigure)
-	if r != nil && r.State == api.Done && s.state() != api.SiteOffline { // any other may yet be aborted
-		return r.orders[s.id].signed
+// lastOrder returns the order that a plan must compare with: the newest that a campaign is delivering, or else the one
+// that the site has. It has none if it has joined again, and an unknown one if it was restored from a backup.
+// unfinished is the ID of that campaign, unless it is done or aborted.
+func (h *Hub) lastOrder(s *site) (_ *api.SignedDocument, unfinished string) {
+	report := cmp.Or(s.Report, &api.FleetReport{})
+	task := cmp.Or(report.Configure, &api.TaskStatus{})
+	for _, r := range slices.Backward(h.campaigns) {
+		o, included := r.orders[s.id]
+		if !included {
+			continue
+		}
+		step := &r.sites[r.index[s.id]]
+		switch open := !r.Closed && !step.State.Finished() && !report.Offline; {
+		case open && r.State != api.Done && r.State != api.Aborted:
+			return o.signed, r.ID
+		case open, report.Versions.Order == o.version, // the site returns its order only some time after its report
+			task.State == api.TaskUpdating && task.ID == campaign.TaskID(&r.Campaign, step): // lost or skipped
+			return o.signed, ""
+		}
 	}
 	if s.Report != nil && s.Report.Versions.Order.Compare(s.ordered) < 0 {
-		return nil
+		return nil, ""
 	}
-	return s.Order
+	return s.Order, ""
 }
 
 func (h *Hub) listSites(c *call, _ *nothing) (*api.HubPage[api.FleetSite], error) {
@@ -227,7 +242,8 @@ func (h *Hub) listSites(c *call, _ *nothing) (*api.HubPage[api.FleetSite], error
 	return page(c, sites, func(s *site) api.FleetSite {
 		out := s.show()
 		if documents {
-			out.Documents = api.FleetDocuments{Admission: s.Admission, Order: h.lastOrder(s)}
+			out.Documents.Admission = s.Admission
+			out.Documents.Order, out.Campaign = h.lastOrder(s)
 		}
 		return out
 	})

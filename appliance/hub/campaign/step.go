@@ -141,6 +141,9 @@ func stepSite(c *api.Campaign, s api.CampaignSite, site Site, w World) api.Campa
 	if task.ID != TaskID(c, &s) {
 		task = api.TaskStatus{}
 	}
+	if s.State == api.TaskSoaking && c.State == api.Aborted && site.Excluded != "" { // a correction would wait for it
+		return enter(s, api.TaskSkipped, site.Excluded, w.Now)
+	}
 	if !s.State.Pending() {
 		if s = follow(c, s, site, task, w); s.State.Pending() { // it tries again
 			s.Progressed = time.Time{}

@@ -1,0 +1,75 @@
+package hub_test
+
+import (
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/hub/hubtest"
+	"roost/appliance/spec"
+)
+
+func hasBadNTP(c spec.SiteConfig) bool { return slices.Contains(c.NTP, "bad.example") }
+
+func (f *fixture) awaitSitesIn(state api.TaskState, n int) api.Campaign {
+	f.t.Helper()
+	return f.awaitCampaign("at "+string(state), func(c *api.Campaign) bool { return c.Count(state) == n })
+}
+
+// TestRevert reverts a commit in each phase of its campaign. No further site gets it, and the canary loses it.
+func TestRevert(t *testing.T) {
+	const apply = "fleet apply . --yes --waves 100"
+	f := startHub(t, "")
+	f.logIn()
+	f.Timing.Deadline = time.Hour
+	sites, onTrial := f.sites("shops", 3), new(atomic.Bool)
+	f.canary(sites[0])
+	sites[0].With(func(s *hubtest.State) { s.Blocked = func(*spec.SiteConfig) bool { return onTrial.Load() } })
+	write(t, "fleet.yaml", "ntp: [good.example]\n")
+	f.roost(apply + " --soak 1s --wait")
+	for _, phase := range []string{"trial", "soak", "pause"} {
+		onTrial.Store(phase == "trial")
+		write(t, "fleet.yaml", "ntp: [bad.example]\n")
+		f.roost(apply + " --soak 1h")
+		bad := f.awaitSitesIn(map[bool]api.TaskState{true: api.TaskUpdating, false: api.TaskSoaking}[onTrial.Load()], 1)
+		f.roost(apply, "campaign "+bad.ID+" has this order")
+		if phase == "pause" {
+			f.roost("campaign pause latest")
+			f.roost("! "+apply, "roost campaign resume "+bad.ID)
+		}
+		write(t, "fleet.yaml", "ntp: [good.example]\n")
+		f.roost("fleet apply . --dry-run", "aborts campaign "+bad.ID)
+		f.roost("! fleet apply .", "nothing was changed")
+		f.roost(apply+" --soak 1s", "Aborted campaign "+bad.ID+".\nshops-0:\n")
+		onTrial.Store(false)
+		f.roost("campaign status --wait", "1 done")
+		f.roost(apply, "No site needs an order")
+		if hasBadNTP(present(sites[0])) || slices.ContainsFunc(sites[1].State().Configs, hasBadNTP) ||
+			slices.ContainsFunc(sites[2].State().Configs, hasBadNTP) {
+			t.Fatalf("a site has the value that was reverted during the %s", phase)
+		}
+	}
+}
+
+// TestRevertAfterAbort: a site that is silent during its trial gets the correction, although its campaign is closed.
+func TestRevertAfterAbort(t *testing.T) {
+	f := startHub(t, "")
+	f.logIn()
+	f.Timing.Confirm = time.Hour
+	site := f.sites("shops", 1)[0]
+	write(t, "fleet.yaml", "ntp: [bad.example]\n")
+	f.roost("fleet apply . --yes")
+	await(t, "trial", func() (*api.TaskStatus, bool) {
+		task := get[api.FleetSite](f, "/v1/sites/shops-0").Report.Configure
+		return task, task != nil && task.State == api.TaskUpdating
+	})
+	site.Stop()
+	f.awaitSites("state=silent", 1)
+	f.ahead.Add(int64(time.Hour))
+	f.awaitState(api.Stopped)
+	f.roost("campaign abort latest")
+	write(t, "fleet.yaml", "{}\n")
+	f.roost("fleet apply . --dry-run", "ntp: no longer owned")
+}
