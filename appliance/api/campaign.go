@@ -41,7 +41,7 @@ type CampaignOptions struct {
 // CampaignRequest starts a campaign, either for a version or for a set of orders.
 type CampaignRequest struct {
 	Version images.Version   `json:"version,omitempty"` // roll out each release of this version in the hub's depot
-	Select  string           `json:"select,omitempty"`  // selector of the sites to update; the default is all
+	Select  string           `json:"select,omitempty"`  // selector that a site must match when it begins
 	Orders  []SignedDocument `json:"orders,omitempty"`  // one order for each site to configure
 	CampaignOptions
 	DryRun bool `json:"dryRun,omitempty"` // change nothing, and return the campaign that would start

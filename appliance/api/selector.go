@@ -68,6 +68,11 @@ func (s Selector) Matches(values func(key string) []string) bool {
 	return true
 }
 
+// Without returns the selector without its terms for a key.
+func (s Selector) Without(key string) Selector {
+	return slices.DeleteFunc(slices.Clone(s), func(term selectorTerm) bool { return term.key == key })
+}
+
 // unmatched returns a pattern of the term that matches none of the values, or "".
 func (t selectorTerm) unmatched(values []string) string {
 	for _, pattern := range t.patterns {

@@ -79,7 +79,7 @@ func fleetApplyCommand() *cobra.Command {
 				return err
 			}
 		}
-		if err := a.run(c, hub, options); err != nil || len(a.withheld) == 0 {
+		if err := a.run(c, hub, *selector, options); err != nil || len(a.withheld) == 0 {
 			return err
 		}
 		return fmt.Errorf("cannot configure %s, because of drift; undo it, or use --overwrite", someNames(a.withheld))
@@ -121,7 +121,7 @@ func (a *application) abort(c *cobra.Command, hub *hubclient.Client, ids []strin
 	return nil
 }
 
-func (a *application) run(c *cobra.Command, hub *hubclient.Client, options *campaignFlags) error {
+func (a *application) run(c *cobra.Command, hub *hubclient.Client, selector string, options *campaignFlags) error {
 	if err := a.print(planWriter(c, options), "table"); err != nil {
 		return err
 	}
@@ -142,6 +142,7 @@ func (a *application) run(c *cobra.Command, hub *hubclient.Client, options *camp
 	if err != nil || a.out != "" {
 		return err
 	}
+	request.Select = selector
 	return options.start(c, hub, request)
 }
 

@@ -125,8 +125,11 @@ func (h *Hub) startCampaign(c *call, in *api.CampaignRequest) (out api.Campaign,
 	if in.DryRun {
 		c.action = ""
 	}
-	if (in.Version == "") == (len(in.Orders) == 0) || len(in.Orders) > 0 && (in.Select != "" || in.StageOnly) {
-		return out, api.Invalid.Errorf("cannot start campaign: want either a version with an optional selector, or orders")
+	if (in.Version == "") == (len(in.Orders) == 0) || len(in.Orders) > 0 && in.StageOnly {
+		return out, api.Invalid.Errorf("cannot start campaign: want either a version, or orders without stageOnly")
+	}
+	if _, err := api.ParseSelector(in.Select); err != nil {
+		return out, err
 	}
 	r := newRun(api.Campaign{Select: in.Select, CampaignOptions: in.CampaignOptions, By: c.person.Name})
 	if err := h.verifyOrders(c, r, in.Orders); err != nil {

@@ -13,7 +13,10 @@ import (
 	"roost/appliance/hub/database"
 )
 
-const keptCampaigns = 20 // closed ones
+const (
+	keptCampaigns = 20 // closed ones
+	deselected    = "it no longer matches the selector"
+)
 
 // run is a campaign with its sites.
 type run struct {
@@ -21,6 +24,8 @@ type run struct {
 	sites  []api.CampaignSite
 	index  map[string]int   // by site ID
 	orders map[string]order // by site ID; empty for an update
+	// selector is what a site must match until it begins. It omits the state, which changes with each outage.
+	selector api.Selector
 }
 
 // order is a signed order with the version that it states.
@@ -30,7 +35,8 @@ type order struct {
 }
 
 func newRun(c api.Campaign) *run {
-	return &run{Campaign: c, index: map[string]int{}, orders: map[string]order{}}
+	selector, _ := api.ParseSelector(c.Select) // validated at the start
+	return &run{Campaign: c, index: map[string]int{}, orders: map[string]order{}, selector: selector.Without("state")}
 }
 
 func (h *Hub) loadCampaign(row database.Row) error {
@@ -182,6 +188,9 @@ func (h *Hub) observe(r *run, id string) campaign.Site {
 		out.Excluded = "it was moved to another group"
 	case r.Kind == api.CampaignConfigure && h.hasLaterOrder(r, id):
 		out.Excluded = "a later campaign has another order for it"
+	case !r.selector.Matches(s.values) &&
+		(len(s.Report.Releases()) > 0 || !r.selector.Without("version").Matches(s.values)):
+		out.Excluded = deselected
 	}
 	return out
 }
@@ -206,7 +215,7 @@ func (h *Hub) advanceCampaigns(ctx context.Context, now time.Time) error {
 		if superseded != nil {
 			sites = skipPending(sites, "campaign "+superseded.ID+" has replaced this one", now)
 		} else {
-			sites = append(slices.Clip(sites), h.latecomers(r, now)...)
+			sites = h.withLatecomers(r, now)
 		}
 		next, sites := campaign.Step(r.Campaign, sites, h.world(r, now))
 		next.Closed = next.Closed || superseded != nil && !slices.ContainsFunc(sites, isUnderway)
@@ -260,21 +269,34 @@ func (r *run) isTarget() bool {
 	return r.Kind == api.CampaignUpdate && !r.StageOnly && r.Wave == r.Last && campaign.Proceeds(&r.Campaign)
 }
 
-// latecomers returns the sites that a target does not include yet.
-func (h *Hub) latecomers(r *run, now time.Time) (out []api.CampaignSite) {
+// withLatecomers returns the sites of a campaign. A target gains those that it has not included yet, and takes back
+// those that match its selector again.
+func (h *Hub) withLatecomers(r *run, now time.Time) []api.CampaignSite {
 	if !r.isTarget() {
-		return nil
+		return r.sites
 	}
+	sites := slices.Clone(r.sites)
 	selector, _ := api.ParseSelector(r.Select) // validated at the start
-	scope := &api.Person{Groups: r.Groups}
 	for _, s := range h.byName {
-		if _, included := r.index[s.id]; !included && s.needs(r.Releases) && scope.Covers(s.group) &&
-			selector.Matches(s.values) {
-			out = append(out, api.CampaignSite{Site: s.id, Name: s.name, Wave: r.Last, State: api.TaskWaiting,
-				Since: now})
+		i, included := r.index[s.id]
+		if included && (sites[i].State != api.TaskSkipped || sites[i].Reason != deselected) ||
+			!r.wants(s) || !selector.Matches(s.values) {
+			continue
+		}
+		step := api.CampaignSite{Site: s.id, Name: s.name, Wave: r.Last, State: api.TaskWaiting, Since: now}
+		if included {
+			step.Attempt = sites[i].Attempt
+			sites[i] = step
+		} else {
+			sites = append(sites, step)
 		}
 	}
-	return out
+	return sites
+}
+
+// wants reports whether a site is selected by an update, and needs it.
+func (r *run) wants(s *site) bool {
+	return s.needs(r.Releases) && (&api.Person{Groups: r.Groups}).Covers(s.group) && r.selector.Matches(s.values)
 }
 
 // needs reports whether a site takes updates from the hub, and runs an older version of one of the releases.

@@ -73,13 +73,15 @@ func Begin(c *api.Campaign, sites []api.CampaignSite, s api.CampaignSite, w Worl
 			updating++
 		}
 	}
+	site := w.Site(s.Site)
 	switch {
-	case !MayBegin(c, &s) || !s.State.Pending() && s.State != api.TaskUpdating:
+	case !MayBegin(c, &s) || !s.State.Pending() && s.State != api.TaskUpdating,
+		s.State.Pending() && site.Excluded != "": // since the last step
 		return s, api.Busy.Errorf("the campaign does not let the site begin")
 	case updating >= c.Parallelism:
 		return s, api.Busy.Errorf("%d other sites are updating", updating)
 	}
-	return begun(s, w.Site(s.Site), w.Now), nil
+	return begun(s, site, w.Now), nil
 }
 
 func begun(s api.CampaignSite, site Site, now time.Time) api.CampaignSite {

@@ -264,3 +264,12 @@ func TestBetweenWindows(t *testing.T) {
 		}
 	}
 }
+
+// TestExcludedAtBegin: a change of a label counts at once, and not only from the next step.
+func TestExcludedAtBegin(t *testing.T) {
+	c, steps, _ := Plan(api.Campaign{}, []Candidate{{ID: "a"}}, time.Unix(1e9, 0))
+	w := World{Site: func(string) Site { return Site{Connected: true, Excluded: "it is frozen"} }}
+	if _, err := Begin(&c, steps, steps[0], w); !api.Busy.In(err) {
+		t.Errorf("got %v", err)
+	}
+}
