@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/catalogue"
+	"roost/appliance/hub/campaign"
 	"roost/appliance/hub/database"
 )
 
@@ -20,6 +21,7 @@ const (
 	massWindow  = 5 * time.Minute // in which sites must become silent to share one alarm
 	doubledFor  = 15 * time.Minute
 	backupAge   = 48 * time.Hour
+	longPause   = 24 * time.Hour
 	maxShelve   = 30 * 24 * time.Hour
 )
 
@@ -62,28 +64,10 @@ func newAlarm(kind, scope string, raised time.Time, text string) alarm {
 func (h *Hub) ownAlarms(now time.Time) (out []alarm) {
 	silent, sizes := map[string][]*site{}, map[string]int{}
 	for _, s := range h.byName {
-		add := func(kind string, raised time.Time, text string) {
-			a := newAlarm(kind, s.id, raised, text)
-			a.site = s
-			out = append(out, a)
-		}
 		if sizes[s.group]++; s.state() == api.SiteSilent {
 			silent[s.group] = append(silent[s.group], s)
 		}
-		if now.Sub(s.doubled[1]) < doubledFor {
-			add("site-doubled", s.doubled[0], "two controllers take turns on the site's link")
-		}
-		if !s.Drifted.IsZero() {
-			add("site-drifted", s.Drifted, api.Sanitize("the site has changed "+strings.Join(s.Report.Drift, ", "),
-				maxText))
-		}
-		newest := s.Added
-		if len(s.backups) > 0 {
-			newest = s.backups[0].Time
-		}
-		if s.link != nil && s.allows(api.AllowBackup) && now.Sub(newest) > backupAge && !h.warmingUp(now) {
-			add("site-backup-old", newest.Add(backupAge), "the hub has received no new backup for two days")
-		}
+		out = append(out, h.siteAlarms(s, now)...)
 	}
 	if !h.warmingUp(now) {
 		for group, sites := range silent {
@@ -91,17 +75,59 @@ func (h *Hub) ownAlarms(now time.Time) (out []alarm) {
 		}
 	}
 	for _, r := range h.campaigns {
-		kind, text := "campaign-stopped", " has stopped: "
-		if r.Incomplete() {
-			kind, text = "campaign-incomplete", " is done, but "
-		} else if r.State != api.Stopped {
-			continue
-		}
-		a := newAlarm(kind, r.ID, r.Changed, api.Sanitize(r.Title()+text+r.Reason, maxText))
-		a.Name, a.groups = "campaign "+r.ID, r.Groups
-		out = append(out, a)
+		out = append(out, r.alarms(now)...)
 	}
 	return out
+}
+
+func (h *Hub) siteAlarms(s *site, now time.Time) (out []alarm) {
+	add := func(kind string, raised time.Time, text string) {
+		a := newAlarm(kind, s.id, raised, api.Sanitize(text, maxText))
+		a.site = s
+		out = append(out, a)
+	}
+	if now.Sub(s.doubled[1]) < doubledFor {
+		add("site-doubled", s.doubled[0], "two controllers take turns on the site's link")
+	}
+	if !s.Drifted.IsZero() {
+		add("site-drifted", s.Drifted, "the site has changed "+strings.Join(s.Report.Drift, ", "))
+	}
+	if r, since := h.missedTarget(s); r != nil {
+		add("site-behind", since, "it is missing the "+r.Title()+" of campaign "+r.ID)
+	}
+	if h.warmingUp(now) {
+		return out
+	}
+	if s.Report == nil && now.Sub(s.Added) >= silentAfter {
+		add("site-never-seen", s.Added.Add(silentAfter), "it has not reported since its admission")
+	}
+	newest := s.Added
+	if len(s.backups) > 0 {
+		newest = s.backups[0].Time
+	}
+	if s.link != nil && s.allows(api.AllowBackup) && now.Sub(newest) > backupAge {
+		add("site-backup-old", newest.Add(backupAge), "the hub has received no new backup for two days")
+	}
+	return out
+}
+
+func (r *run) alarms(now time.Time) []alarm {
+	kind, text, raised := "campaign-paused", " is on hold: ", r.Changed
+	switch {
+	case r.Incomplete():
+		kind, text = "campaign-incomplete", " is done, but "
+	case r.State == api.Stopped:
+		kind, text = "campaign-stopped", " has stopped: "
+	case r.State != api.Paused:
+		return nil
+	case strings.HasPrefix(r.Reason, campaign.PausedBy): // otherwise no person knows of the pause
+		if raised = raised.Add(longPause); now.Before(raised) {
+			return nil
+		}
+	}
+	a := newAlarm(kind, r.ID, raised, api.Sanitize(r.Title()+text+r.Reason, maxText))
+	a.Name, a.groups = "campaign "+r.ID, r.Groups
+	return []alarm{a}
 }
 
 // silenceAlarms returns one alarm for each silent site of a group, or one for many that became silent together.

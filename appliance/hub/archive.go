@@ -11,6 +11,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"filippo.io/age"
 
@@ -128,7 +129,7 @@ func Restore(ctx context.Context, at database.Location, r io.Reader, fleetKey *e
 		change = database.Change{Table: row.Table, ID: row.ID, Group: row.Group, Value: row.Body}
 		var c api.Campaign
 		if row.Table == database.Campaigns && json.Unmarshal(row.Body, &c) == nil && campaign.Proceeds(&c) {
-			c.State, c.Reason = api.Paused, "the hub was restored from a backup"
+			c.State, c.Reason, c.Changed = api.Paused, "the hub was restored from a backup", time.Now()
 			change.Value = c
 		}
 		return change, true, nil

@@ -72,6 +72,9 @@ func TestSee(t *testing.T) {
 		if a := f.awaitAlarm("sites-silent"); a.Group != "shops" {
 			t.Errorf("got %+v", a)
 		}
+		if a := f.awaitAlarm("site-never-seen"); a.Site != "planned" {
+			t.Errorf("got %+v", a)
+		}
 		f.awaitAlarm("site-silent")
 		await(t, "alarm of mills-0 alone", func() ([]api.FleetAlarm, bool) { // the step has closed the link of mills-1
 			silent := f.alarms("site-silent")
@@ -141,6 +144,7 @@ func testRestore(t *testing.T, url string) {
 	if c := get[api.Campaign](f, "/v1/campaigns/latest"); c.State != api.Paused || len(sites[0].State().Updates) > 0 {
 		t.Errorf("the campaign is %s, and the site has %v", c.State, sites[0].State().Updates)
 	}
+	f.awaitAlarm("campaign-paused")
 }
 
 // TestBadReports sends what no site of ours would.

@@ -108,6 +108,9 @@ func (h *Hub) takeReport(c *call, r *api.FleetReport, at time.Time) error {
 	} else if s.Drifted.IsZero() {
 		s.Drifted = at
 	}
+	if s.Report == nil || !slices.Equal(r.Releases(), s.Report.Releases()) {
+		s.Switched = at
+	}
 	s.Report, h.unsaved[s] = r, true
 	s.wake()
 	return nil

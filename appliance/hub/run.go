@@ -299,6 +299,23 @@ func (r *run) wants(s *site) bool {
 	return s.needs(r.Releases) && (&api.Person{Groups: r.Groups}).Covers(s.group) && r.selector.Matches(s.values)
 }
 
+// missedTarget returns the finished campaign that selects a site but will not update it, and since when. It ignores a
+// failure that no person has accepted, which has its own alarm.
+func (h *Hub) missedTarget(s *site) (*run, time.Time) {
+	for _, r := range slices.Backward(h.campaigns) {
+		if r.State != api.Done || !r.isTarget() || !r.wants(s) {
+			continue
+		}
+		i, included := r.index[s.id]
+		if next, _ := h.assignment(s.id, r.Kind); next != nil || !included ||
+			r.sites[i].State == api.TaskFailed && !r.sites[i].Accepted {
+			break
+		}
+		return r, slices.MaxFunc([]time.Time{r.sites[i].Since, s.Switched}, time.Time.Compare)
+	}
+	return nil, time.Time{}
+}
+
 // needs reports whether a site takes updates from the hub, and runs an older version of one of the releases.
 func (s *site) needs(releases []api.ReleaseRef) bool {
 	return s.allows(api.AllowUpdate) && !s.Report.Offline && len(s.Report.Behind(releases)) > 0

@@ -37,7 +37,8 @@ type siteRecord struct {
 type reportRecord struct {
 	Report   *api.FleetReport `json:"report"` // nil: the site has not reported
 	LastSeen time.Time        `json:"lastSeen"`
-	Drifted  time.Time        `json:"drifted,omitzero"` // since when the report has drift
+	Drifted  time.Time        `json:"drifted,omitzero"`  // since when the report has drift
+	Switched time.Time        `json:"switched,omitzero"` // last change of the releases that its hosts run
 }
 
 // site is the state of an admitted site.

@@ -2,7 +2,9 @@ package hub_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/hub/hubtest"
@@ -44,4 +46,36 @@ func TestDeselected(t *testing.T) {
 	f.roost("fleet apply . --yes --select !frozen --soak 1s --waves 100 --wait")
 	f.roost("fleet label shops-2 frozen=true")
 	f.awaitStep(silent, api.TaskSkipped)
+}
+
+func (f *fixture) awaitNoAlarm(kind string) {
+	f.t.Helper()
+	await(f.t, "end of "+kind, func() ([]api.FleetAlarm, bool) { all := f.alarms(kind); return all, len(all) == 0 })
+}
+
+// TestBehind returns a site to the old release after its campaign, follows the alarm's remedy, and pauses the target.
+func TestBehind(t *testing.T) {
+	t.Parallel()
+	f := startHub(t, "")
+	site := f.sites("shops", 1)[0]
+	f.push("2.0")
+	f.update("2.0")
+	first := f.awaitState(api.Done)
+	site.With(func(s *hubtest.State) { s.Running = f.first })
+	if a := f.awaitAlarm("site-behind"); a.Site != site.Name || !strings.Contains(a.Text, "2.0 of campaign "+first.ID) {
+		t.Errorf("got %+v", a)
+	}
+	f.post("/v1/campaigns", api.CampaignRequest{
+		Version: "2.0", Select: "name=shops-0", CampaignOptions: api.CampaignOptions{SoakSeconds: 1},
+	})
+	f.awaitState(api.Done)
+	f.awaitNoAlarm("site-behind")
+
+	f.post("/v1/campaigns/"+first.ID+"/pause", nil)
+	f.ahead.Add(int64(24 * time.Hour))
+	if a := f.awaitAlarm("campaign-paused"); a.Raised.Before(first.Changed.Add(24 * time.Hour)) {
+		t.Errorf("got %+v", a)
+	}
+	f.post("/v1/campaigns/"+first.ID+"/resume", nil)
+	f.awaitNoAlarm("campaign-paused")
 }

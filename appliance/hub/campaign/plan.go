@@ -79,12 +79,15 @@ func fillOptions(c *api.Campaign) error {
 	return nil
 }
 
+// PausedBy begins the reason of a pause that a person has asked for.
+const PausedBy = "paused by "
+
 // Pause prevents further sites from staging and beginning.
 func Pause(c api.Campaign, by string, now time.Time) (api.Campaign, error) {
 	if !Proceeds(&c) {
 		return c, refuse("pause", c)
 	}
-	c.State, c.Reason, c.Changed = api.Paused, "paused by "+by, now
+	c.State, c.Reason, c.Changed = api.Paused, PausedBy+by, now
 	return c, nil
 }
 

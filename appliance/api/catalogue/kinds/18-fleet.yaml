@@ -65,6 +65,28 @@
         - do: List the sites, and check what they have in common.
           run: roost fleet sites --select state=silent
 
+    - id: site-never-seen
+      title: Site has never reported
+      entity: site
+      severity: minor
+      means: The site was admitted 10 minutes ago or more, and has sent no report. Only the hub raises this alarm.
+      effect: The hub cannot monitor, update or reach the site.
+      remedy:
+        - do: With direct access to the site, show why its link is down.
+          run: roost site membership
+        - do: If it has joined with --offline, import its report.
+          run: roost fleet import FILE
+
+    - id: site-behind
+      title: Site is behind its target
+      entity: site
+      severity: minor
+      means: A finished campaign selects the site, but the site runs an older release. Only the hub raises this alarm.
+      effect: The campaign does not try the site again, because a person may have rolled it back or skipped it.
+      remedy:
+        - do: Show its releases, then update it with roost campaign start and --select name=NAME.
+          run: roost fleet show NAME
+
     - id: site-doubled
       title: Site has two active controllers
       entity: site
@@ -114,6 +136,16 @@
       remedy:
         - do: Show the failures, then abort or resume the campaign.
           run: roost campaign status
+
+    - id: campaign-paused
+      title: Campaign remains paused
+      entity: site
+      severity: minor
+      means: A person paused the campaign a day ago, or a restore of the hub did. Only the hub raises this alarm.
+      effect: No further site begins, including new sites and those that were silent.
+      remedy:
+        - do: Show the campaign, then resume or abort it.
+          run: roost campaign list
 
     - id: campaign-incomplete
       title: Campaign has ended with failures
