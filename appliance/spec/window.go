@@ -63,12 +63,26 @@ func (s *SiteConfig) UpdateSchedule() (*Schedule, error) {
 	for i, name := range names {
 		out.days[i] = len(w.Days) == 0 || slices.Contains(w.Days, name)
 	}
-	zone := s.WindowZone()
 	var err error
-	if out.zone, err = time.LoadLocation(zone); err != nil || zone == "Local" {
-		return nil, fmt.Errorf("cannot use time zone %q (updates.window): want a name such as Europe/Berlin", zone)
+	if out.zone, err = loadZone(s.WindowZone(), "updates.window"); err != nil {
+		return nil, err
 	}
 	return out, nil
+}
+
+func loadZone(name, field string) (*time.Location, error) {
+	zone, err := time.LoadLocation(name)
+	if err != nil || name == "Local" {
+		return nil, fmt.Errorf("cannot use time zone %q (%s): want a name such as Europe/Berlin", name, field)
+	}
+	return zone, nil
+}
+
+// CheckTimeZone refuses a timeZone that the IANA database does not have. It is for new values, and is not part of the
+// validation, which stored configurations must pass.
+func (s *System) CheckTimeZone() error {
+	_, err := loadZone(s.TimeZone, "timeZone")
+	return err
 }
 
 // WindowZone returns the name of the update window's time zone, or "" if the site has no window.

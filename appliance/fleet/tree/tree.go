@@ -11,6 +11,7 @@
 package tree
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -140,7 +141,7 @@ func Validate(changes patch.Object) error {
 		return err
 	}
 	_, badWindow := config.UpdateSchedule()
-	return errors.Join(config.Validate(), badWindow)
+	return cmp.Or(config.Validate(), config.CheckTimeZone(), badWindow)
 }
 
 // Changes describes how a patch differs from the one before, with one line for each field.

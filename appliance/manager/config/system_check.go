@@ -32,6 +32,8 @@ func (m *Manager) checkSystem(tx *store.Tx, h *api.Host, have, next *spec.Config
 		errs = append(errs, fmt.Errorf("cannot use time zone %q (timeZone): it is unknown; %s", zone,
 			suggest(path.Base(zone), siblings(filepath.Join(root, linux.ZoneDir, zone)),
 				"want a name such as Europe/Berlin")))
+	} else if zone != have.TimeZone {
+		errs = append(errs, next.CheckTimeZone())
 	}
 	for _, name := range slices.Sorted(maps.Keys(next.Sysctl)) {
 		value := next.Sysctl[name]
