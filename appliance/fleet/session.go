@@ -41,18 +41,17 @@ type session struct {
 
 var errRedial = errors.New("the link is being renewed")
 
-// keepLink dials the hub again and again, with full jitter. The backoff grows with the outage and not with the number
-// of attempts: when all sites return at once, an overloaded hub turns some away several times.
+// keepLink dials the hub again and again, with full jitter.
 func (m *Manager) keepLink(ctx context.Context) {
-	instance, down, least := rand.Text(), time.Now(), m.config.Timing.Redial
+	instance, pace := rand.Text(), &pace{least: m.config.Timing.Redial, down: time.Now()}
 	for ctx.Err() == nil {
 		began := time.Now()
-		err := m.runSession(ctx, instance)
+		err := m.runSession(ctx, instance, pace)
 		if errors.Is(err, link.ErrUnknownKey) && m.followCharter(ctx) {
 			continue
 		}
 		m.mu.Lock()
-		known := m.problem != nil
+		known, served := m.problem != nil, m.session != nil
 		if m.session = nil; !errors.Is(err, errRedial) {
 			m.problem = err
 		}
@@ -60,10 +59,12 @@ func (m *Manager) keepLink(ctx context.Context) {
 		if !known && !errors.Is(err, errRedial) {
 			m.warn(ctx, "the link to the hub is down; retrying", err)
 		}
-		if time.Since(began) > 6*least || m.isUpdating(ctx) { // a trial may be waiting for the link
-			down = time.Now()
+		if served {
+			pace.served(began, time.Now(), err)
+		} else if m.isUpdating(ctx) { // a trial may be waiting for the link
+			pace.down = time.Now()
 		}
-		sleep.For(ctx, mathrand.N(min(max(time.Since(down)/2, least), 30*least, maxRedial)))
+		sleep.For(ctx, mathrand.N(pace.backoff(time.Now())))
 	}
 }
 
@@ -106,7 +107,7 @@ func (m *Manager) acceptDocuments(ctx context.Context, d api.FleetDocuments) err
 }
 
 // runSession serves one link until it fails. instance lets the hub detect two active controllers of one site.
-func (m *Manager) runSession(ctx context.Context, instance string) error {
+func (m *Manager) runSession(ctx context.Context, instance string, pace *pace) error {
 	r, err := m.load(ctx)
 	if err != nil {
 		return err
@@ -136,7 +137,8 @@ func (m *Manager) runSession(ctx context.Context, instance string) error {
 	limited, cancel := context.WithTimeout(ctx, sessionTime-mathrand.N(time.Hour))
 	defer cancel()
 	group, running := errgroup.WithContext(limited)
-	group.Go(func() error { return m.keepReporting(running, s, sent, api.HeartbeatInterval(r.HeartbeatSeconds)) })
+	interval := pace.heartbeat(api.HeartbeatInterval(r.HeartbeatSeconds))
+	group.Go(func() error { return m.keepReporting(running, s, sent, interval) })
 	group.Go(func() error { return m.follow(running, s, instance, r.Documents.Charter) })
 	if err = group.Wait(); limited.Err() != nil {
 		return errRedial

@@ -20,6 +20,8 @@ const (
 	silentAfter = 10 * time.Minute
 	massWindow  = 5 * time.Minute // in which sites must become silent to share one alarm
 	doubledFor  = 15 * time.Minute
+	flapLinks   = 6 // within flappingFor
+	flappingFor = 30 * time.Minute
 	backupAge   = 48 * time.Hour
 	longPause   = 24 * time.Hour
 	maxShelve   = 30 * 24 * time.Hour
@@ -31,6 +33,18 @@ type alarm struct {
 	site   *site    // nil if it is about several sites or a campaign
 	groups []string // without a site: the groups that it is about; empty: all
 	own    bool     // the hub has raised it
+}
+
+// episode is a series of events.
+type episode struct{ first, last time.Time }
+
+// extend adds an event, and reports whether it begins a new episode because the last one is longer ago than gap.
+func (e *episode) extend(now time.Time, gap time.Duration) bool {
+	begins := now.Sub(e.last) > gap
+	if e.last = now; begins {
+		e.first = now
+	}
+	return begins
 }
 
 // mark is an acknowledgment or shelving at the hub. It does not affect the site's own receivers.
@@ -86,8 +100,10 @@ func (h *Hub) siteAlarms(s *site, now time.Time) (out []alarm) {
 		a.site = s
 		out = append(out, a)
 	}
-	if now.Sub(s.doubled[1]) < doubledFor {
-		add("site-doubled", s.doubled[0], "two controllers take turns on the site's link")
+	if now.Sub(s.doubled.last) < doubledFor {
+		add("site-doubled", s.doubled.first, "two controllers take turns on the site's link")
+	} else if now.Sub(s.flapping.last) < flappingFor {
+		add("site-flapping", s.flapping.first, "its link ends again and again")
 	}
 	if !s.Drifted.IsZero() {
 		add("site-drifted", s.Drifted, "the site has changed "+strings.Join(s.Report.Drift, ", "))

@@ -6,7 +6,11 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"net/http"
+	"net/netip"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -45,6 +49,24 @@ func (h *Hub) auditResult(c *call, subject, result, detail string) database.Chan
 	}
 	r.Source, _, _ = net.SplitHostPort(c.request.RemoteAddr)
 	return h.record(group, r)
+}
+
+// forwarded replaces the source of a request from a trusted proxy with that of the proxy's client. It reads
+// X-Forwarded-For from the end, because a client chooses the beginning.
+func (h *Hub) forwarded(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		source, _ := netip.ParseAddrPort(r.RemoteAddr) // no prefix contains an invalid address
+		trusted := func(p netip.Prefix) bool { return p.Contains(source.Addr().Unmap()) }
+		for _, hop := range slices.Backward(strings.Split(strings.Join(r.Header["X-Forwarded-For"], ","), ",")) {
+			client, err := netip.ParseAddr(strings.TrimSpace(hop))
+			if err != nil || !slices.ContainsFunc(h.config.Proxies, trusted) {
+				break
+			}
+			source = netip.AddrPortFrom(client.Unmap().WithZone(""), 0)
+			r.RemoteAddr = source.String()
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 func (h *Hub) listAudit(c *call, _ *nothing) (*api.HubPage[api.Record], error) {

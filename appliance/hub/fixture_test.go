@@ -94,6 +94,12 @@ func startHub(t *testing.T, database string) *fixture {
 
 func (f *fixture) start() {
 	f.t.Helper()
+	f.serve()
+	f.admin = f.connect(f.Admin)
+}
+
+func (f *fixture) serve() {
+	f.t.Helper()
 	h, err := hub.Open(f.t.Context(), f.config)
 	check(f.t, err)
 	listener := must(net.Listen("tcp", f.address))
@@ -106,7 +112,6 @@ func (f *fixture) start() {
 			f.t.Errorf("hub: %v", err)
 		}
 	})
-	f.admin = f.connect(f.Admin)
 }
 
 func (f *fixture) connect(key *ecdsa.PrivateKey) *hubclient.Client {

@@ -55,9 +55,14 @@ type Config struct {
 	Reserve     int64                  // bytes in Dir that backups, pushes and deltas leave free; 1 GiB if zero
 	Allow       func(netip.Addr) error // checks the addresses of receivers; the default refuses link-local ones
 	Interval    time.Duration          // between rounds of campaigns and alarms; 1 s if zero
+	Keepalive   time.Duration          // longest idle time of a link; [DefaultKeepalive] if zero, no limit if negative
+	Proxies     []netip.Prefix         // reverse proxies whose header X-Forwarded-For is trusted
 	Now         func() time.Time
 	Log         *slog.Logger
 }
+
+// DefaultKeepalive is shorter than the default timeouts of Debian's HAProxy (50 s) and nginx (60 s).
+const DefaultKeepalive = 40 * time.Second
 
 const (
 	maxSites      = 10_000
@@ -99,7 +104,7 @@ type Hub struct {
 // Open opens the hub in a directory, and reads its records.
 func Open(ctx context.Context, config Config) (*Hub, error) {
 	config.MaxBackup, config.Interval = cmp.Or(config.MaxBackup, 256<<20), cmp.Or(config.Interval, time.Second)
-	config.Reserve = cmp.Or(config.Reserve, 1<<30)
+	config.Reserve, config.Keepalive = cmp.Or(config.Reserve, 1<<30), cmp.Or(config.Keepalive, DefaultKeepalive)
 	if config.Now == nil {
 		config.Now = time.Now
 	}
@@ -253,7 +258,7 @@ func (h *Hub) servers(ctx context.Context) (outer, inner *http.Server) {
 		}
 	}
 	handler := h.apiHandler()
-	outer, inner = server(h.portHandler(handler)), server(handler)
+	outer, inner = server(h.forwarded(h.portHandler(handler))), server(handler)
 	inner.HTTP2 = link.HTTP2()
 	outer.TLSConfig = &tls.Config{
 		MinVersion: tls.VersionTLS12, ClientAuth: tls.RequestClientCert, // inspecting proxies may not have TLS 1.3
@@ -280,7 +285,7 @@ func (h *Hub) acceptLink(w http.ResponseWriter, r *http.Request) {
 	// The limit is for CPU time. A peer that is slow, or never completes its handshake, must not keep others waiting.
 	release := sync.OnceFunc(func() { <-h.handshakes })
 	defer time.AfterFunc(100*time.Millisecond, release).Stop()
-	conn, err := link.Accept(w, r, h.own)
+	conn, err := link.Accept(w, r, h.own, h.config.Keepalive)
 	release()
 	if err == nil {
 		err = h.links.Offer(context.WithoutCancel(r.Context()), conn)

@@ -83,15 +83,16 @@ func (h *Hub) connect(c *call) (*connection, error) {
 	}
 	if instance != s.instances[0] {
 		if instance == s.instances[1] { // a controller never returns with the same instance after a failover
-			if now.Sub(s.doubled[1]) > doubledFor {
-				s.doubled[0] = now
-			}
-			s.doubled[1] = now
+			s.doubled.extend(now, doubledFor)
 		}
 		s.instances = [2]string{instance, s.instances[0]}
 	}
 	if s.link != nil && s.link.conn == c.peer.conn {
 		return nil, api.Conflict.Errorf("cannot serve site: this link already has a stream")
+	}
+	s.linked = [flapLinks]time.Time(append(s.linked[1:], now))
+	if now.Sub(s.linked[0]) < flappingFor && s.flapping.extend(now, flappingFor) {
+		h.config.Log.Warn("a site connects again and again", "site", s.name, "source", c.request.RemoteAddr)
 	}
 	s.disconnect()
 	s.link, s.LastSeen = &connection{peer: c.peer, changed: make(chan struct{}, 1)}, now

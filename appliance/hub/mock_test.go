@@ -28,7 +28,7 @@ func mockHub(t *testing.T) (*fixture, chan api.Desired) {
 	check(t, f.NewHub(filepath.Join(t.TempDir(), "mock"), "https://"+outer.Listener.Addr().String()))
 	own := tlsPair(must(certificate.SelfSign(f.HubKey, "hub", "x", time.Now())), f.HubKey)
 	outer.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if conn, err := link.Accept(w, r, own); err == nil {
+		if conn, err := link.Accept(w, r, own, 0); err == nil {
 			links.Offer(t.Context(), conn)
 		}
 	})

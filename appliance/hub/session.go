@@ -102,6 +102,7 @@ func (h *Hub) portHandler(apiHandler http.Handler) http.Handler {
 	})
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /link", h.acceptLink)
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
 	for _, path := range []string{"/v1/", "/v2/", "/charter", "/metrics"} {
 		mux.Handle(path, apiHandler)
 	}

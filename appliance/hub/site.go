@@ -50,7 +50,9 @@ type site struct {
 
 	link      *connection // nil while it is not connected
 	instances [2]string   // of the controller that linked last, and of the one before
-	doubled   [2]time.Time
+	doubled   episode
+	linked    [flapLinks]time.Time // starts of its last links, oldest first
+	flapping  episode
 	calls     map[string]*siteCall // pending ones, by ID
 	openCalls []*siteCall
 	backups   []api.FleetBackup // newest first

@@ -12,6 +12,7 @@ openvswitch: {packages: [openvswitch-switch, openvswitch-common]}
 postgresql:
   packages: [postgresql]
   remove: [usr/lib/*/libLLVM*, usr/lib/*/libz3*, usr/lib/postgresql/*/lib/bitcode, usr/lib/postgresql/*/lib/llvmjit*]
+proxies: {packages: [haproxy, nginx, squid-openssl, pgbouncer]}
 registry: {packages: [docker-registry]}
 samba: {packages: [samba], remove: [usr/lib/python3, usr/share]}
 servers: {packages: [rsyslog, rsyslog-openssl, tinyproxy-bin]}

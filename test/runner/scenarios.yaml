@@ -20,7 +20,7 @@
   scenarios:
   - {name: packages, tier: test, where: process, limit: 40m,
      needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, python3],
-     programs: [bmc, monitoring, postgresql, registry, samba, smartmontools],
+     programs: [bmc, monitoring, postgresql, proxies, registry, samba, smartmontools],
      packages: [./test/site, ./test/quorum, ./...], # the slowest first
      shows: "the tests of all packages, among them those of Redfish and IPMI, notifications and SNMP, certificates,
              backups, the audit log and SBOMs; the power-cut model"}
@@ -425,8 +425,10 @@
     parts:
     - {name: fleet, limit: 30m, tests: [TestBadReleases],
        shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
-    - {name: postgresql, limit: 60m, needs: *browser, programs: [postgresql],
+    - {name: postgresql, limit: 60m, needs: *browser, programs: [postgresql, proxies],
        shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
+    - {name: proxies, limit: 20m, programs: [proxies], tests: [TestReverseProxies],
+       shows: "HAProxy and nginx with Debian's timeouts keep idle links; without keepalives, a site adapts its heartbeat"}
     - {name: oidc, limit: 10m, needs: *browser, programs: [glewlwyd], tests: [TestRealIssuer],
        shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
   - name: hub

@@ -47,6 +47,12 @@ func (r Route) outer() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		Proxy: r.Proxy, DialContext: r.Dial, TLSHandshakeTimeout: Timeout,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // see the package's documentation
+		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {
+			if response.StatusCode != http.StatusOK {
+				return refusal(response.StatusCode, true)
+			}
+			return nil
+		},
 	}}
 }
 
@@ -61,9 +67,12 @@ func (r Route) Charter(ctx context.Context, base string) (*api.SignedDocument, e
 	request.Close = true
 	response, err := r.outer().Do(request)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach the hub: %w", err)
+		return nil, fmt.Errorf("cannot reach the hub: %s: %w", base, r.explain(base, nil, err))
 	}
 	defer response.Body.Close()
+	if response.StatusCode == http.StatusForbidden || response.StatusCode > http.StatusInternalServerError {
+		return nil, fmt.Errorf("cannot reach the hub: %s: %w", base, r.explain(base, response, nil))
+	}
 	out := &api.SignedDocument{}
 	if json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(out) != nil || out.Document == nil {
 		return nil, fmt.Errorf("cannot get the charter: %s is not a hub (%s)", base, response.Status)
@@ -132,12 +141,9 @@ func (c *Client) dialURL(ctx context.Context, base string) (net.Conn, error) {
 	defer cancel()
 	outer := c.config.outer()
 	defer outer.CloseIdleConnections() // after a refusal
-	socket, _, err := websocket.Dial(ctx, base+"/link", &websocket.DialOptions{HTTPClient: outer})
-	if cause, ok := errors.AsType[*url.Error](err); ok {
-		err = cause.Err
-	}
+	socket, response, err := websocket.Dial(ctx, base+"/link", &websocket.DialOptions{HTTPClient: outer})
 	if err != nil {
-		return nil, err
+		return nil, c.config.explain(base, response, err)
 	}
 	raw := newConn(socket)
 	if !c.track(raw) {

@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"math"
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/coder/websocket"
 )
@@ -17,6 +19,38 @@ type conn struct {
 	socket  *websocket.Conn
 	onClose func() // may be nil
 }
+
+// accepted is the hub's side of a link.
+type accepted struct {
+	*conn
+	remote    address
+	keepalive time.Duration
+	idle      *time.Timer // nil without keepalives
+}
+
+// sendKeepalives sends an empty message whenever nothing was written for a time, so that proxies keep the connection.
+// The peer's reader skips it, and unlike a ping it needs no reply.
+func (a *accepted) sendKeepalives() {
+	a.idle = time.AfterFunc(math.MaxInt64, func() { a.Write(nil) }) // the reader sees any failure
+	a.idle.Reset(a.keepalive)
+}
+
+func (a *accepted) Write(p []byte) (int, error) {
+	n, err := a.conn.Write(p)
+	if err == nil && a.idle != nil {
+		a.idle.Reset(a.keepalive)
+	}
+	return n, err
+}
+
+func (a *accepted) Close() error {
+	if a.idle != nil {
+		a.idle.Stop()
+	}
+	return a.conn.Close()
+}
+
+func (a *accepted) RemoteAddr() net.Addr { return a.remote }
 
 func newConn(socket *websocket.Conn) *conn {
 	return &conn{Conn: websocket.NetConn(context.Background(), socket, websocket.MessageBinary), socket: socket}
@@ -33,15 +67,19 @@ func (c *conn) Close() error {
 }
 
 // Accept upgrades a request to a link, and completes the inner handshake with the hub's certificate. It requests a
-// client certificate without verifying it. The result is for a server with [HTTP2].
-func Accept(w http.ResponseWriter, r *http.Request, hub *tls.Certificate) (net.Conn, error) {
+// client certificate without verifying it. The result is for a server with [HTTP2], and has the request's remote
+// address. If keepalive is positive, the link is never idle for longer.
+func Accept(w http.ResponseWriter, r *http.Request, hub *tls.Certificate, keepalive time.Duration) (net.Conn, error) {
 	socket, err := websocket.Accept(w, r, nil)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), Timeout)
 	defer cancel()
-	raw := newConn(socket)
+	raw := &accepted{conn: newConn(socket), remote: address(r.RemoteAddr), keepalive: keepalive}
+	if keepalive > 0 {
+		raw.sendKeepalives()
+	}
 	secured := tls.Server(raw, &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"}, Certificates: []tls.Certificate{*hub},
 		ClientAuth: tls.RequestClientCert, SessionTicketsDisabled: true,

@@ -6,8 +6,8 @@
 //
 // A call is a full-duplex HTTP/2 request that carries the bytes of one connection.
 //
-// Promises: every stage of a connection has a deadline; an idle link sends nothing by itself; [api.MaxCalls] stalled
-// calls do not block other requests.
+// Promises: every stage of a connection has a deadline; an idle link has only the hub's keepalives; [api.MaxCalls]
+// stalled calls do not block other requests.
 //
 // Rejected: WireGuard and QUIC, which need UDP; a stream multiplexer, which would still need HTTP on top.
 package link

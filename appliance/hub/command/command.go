@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -56,11 +57,14 @@ func checkNoPassword(text string) error {
 func serveCommand() *cobra.Command {
 	var address, chain, key, oidc string
 	var maxBackup int64
+	var proxies []netip.Prefix
+	keepalive := cli.Duration(hub.DefaultKeepalive)
 	c := &cobra.Command{
 		Use:   "serve DIR",
 		Short: "Run the hub",
 		Long: "Run the hub that roost hub init has prepared in DIR, until it is interrupted. Sites, the command line " +
-			"and browsers all use one port. Only browsers need --certificate: the others pin the hub's key.",
+			"and browsers all use one port. Only browsers, and proxies that inspect TLS, need --certificate: the " +
+			"others pin the hub's key.",
 		Example: "  roost hub serve /var/lib/roost-hub\n  roost hub serve hub --database postgres://roost@db/hub",
 		Args:    cli.Exact(1),
 	}
@@ -70,10 +74,21 @@ func serveCommand() *cobra.Command {
 	f.StringVar(&key, "key", "", "PEM key of that certificate")
 	f.StringVar(&oidc, "oidc", "", "YAML file that configures sign-in with OpenID Connect")
 	f.Int64Var(&maxBackup, "max-backup", 256, "size limit of one backup of a site, in MiB")
+	f.Var(&keepalive, "keepalive", "longest idle time of a link, below the timeouts of proxies; 0 sends no keepalives")
+	f.Func("trusted-proxy", "`address` or prefix of a reverse proxy whose X-Forwarded-For is trusted; may be repeated",
+		func(text string) error {
+			prefix, err := parsePrefix(text)
+			proxies = append(proxies, prefix)
+			return err
+		})
 	c.MarkFlagsRequiredTogether("certificate", "key")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
 		config := hub.Config{Dir: args[0], Database: location(args[0]).URL, MaxBackup: maxBackup << 20, Log: log}
+		if keepalive != 0 && time.Duration(keepalive) < time.Second {
+			return cli.Usage(c, errors.New("cannot use --keepalive: want 0, or at least 1s"))
+		}
+		config.Keepalive, config.Proxies = cmp.Or(time.Duration(keepalive), -1), proxies
 		if config.OIDC, err = readOIDC(oidc); err != nil {
 			return err
 		}
@@ -93,6 +108,17 @@ func serveCommand() *cobra.Command {
 		return h.Run(c.Context(), listener)
 	}
 	return c
+}
+
+func parsePrefix(text string) (netip.Prefix, error) {
+	if address, err := netip.ParseAddr(text); err == nil {
+		return address.Prefix(address.BitLen())
+	}
+	prefix, err := netip.ParsePrefix(text)
+	if err != nil {
+		return prefix, errors.New("want an address such as 192.0.2.1, or a prefix such as 192.0.2.0/24")
+	}
+	return prefix, nil
 }
 
 func readOIDC(path string) (*hub.OIDC, error) {

@@ -65,6 +65,16 @@
         - do: List the sites, and check what they have in common.
           run: roost fleet sites --select state=silent
 
+    - id: site-flapping
+      title: Site's link is unstable
+      entity: site
+      severity: minor
+      means: The site has connected six times within 30 minutes. Only the hub raises this alarm.
+      effect: Calls and downloads are interrupted, and campaigns are delayed.
+      remedy:
+        - do: Check the site's uplink, and the timeouts of the proxies and load balancers before the hub.
+          run: roost fleet show NAME
+
     - id: site-never-seen
       title: Site has never reported
       entity: site
