@@ -19,7 +19,6 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,7 +32,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
-	"roost/appliance/api/certificate"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub/database"
@@ -75,7 +73,7 @@ const (
 type Hub struct {
 	config     Config
 	key        *ecdsa.PrivateKey
-	own        *tls.Certificate
+	own        *selfSigned
 	db         *database.DB
 	depot      *releaseDepot
 	sender     *notify.Sender
@@ -124,6 +122,7 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 		sites: map[string]*site{}, removed: map[string]siteRecord{}, unsaved: map[*site]bool{},
 		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
 	}
+	h.own = &selfSigned{key: id.Key, name: charter.Content[api.Charter](id.Charter).Name, now: config.Now}
 	at := database.Location{Dir: config.Dir, URL: config.Database}
 	if err := checkEngine(at); err != nil {
 		return nil, fmt.Errorf("cannot open hub: %w; to change the engine, use roost hub backup and roost hub restore",
@@ -133,7 +132,7 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 		return nil, err
 	}
 	if err = h.load(ctx, id.Charter); err == nil {
-		h.own, err = selfSigned(h.key, h.fleet.Charter.Name)
+		_, err = h.own.get()
 	}
 	if err == nil {
 		err = directory.SetEngine(config.Dir, at.Engine())
@@ -160,17 +159,6 @@ func checkEngine(at database.Location) error {
 	}
 	return fmt.Errorf("its data is in %s, not in %s: %s (only the unit reads /etc/default/roost-hub)",
 		engine, at.Engine(), remedy)
-}
-
-func selfSigned(key *ecdsa.PrivateKey, name string) (*tls.Certificate, error) {
-	cert, err := certificate.Issuer{Key: key}.Sign(&x509.Certificate{
-		DNSNames: []string{name + "." + link.Host}, KeyUsage: x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}, key.Public(), time.Now(), certificate.LeafLifetime)
-	if err != nil {
-		return nil, err
-	}
-	return &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}, nil
 }
 
 // load reads the database. initial is the charter in the directory, which counts unless the database has a newer one.
@@ -260,15 +248,7 @@ func (h *Hub) servers(ctx context.Context) (outer, inner *http.Server) {
 	handler := h.apiHandler()
 	outer, inner = server(h.forwarded(h.portHandler(handler))), server(handler)
 	inner.HTTP2 = link.HTTP2()
-	outer.TLSConfig = &tls.Config{
-		MinVersion: tls.VersionTLS12, ClientAuth: tls.RequestClientCert, // inspecting proxies may not have TLS 1.3
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			if h.config.Certificate == nil {
-				return h.own, nil
-			}
-			return h.config.Certificate()
-		},
-	}
+	outer.TLSConfig = h.portTLS()
 	return outer, inner
 }
 
@@ -285,7 +265,11 @@ func (h *Hub) acceptLink(w http.ResponseWriter, r *http.Request) {
 	// The limit is for CPU time. A peer that is slow, or never completes its handshake, must not keep others waiting.
 	release := sync.OnceFunc(func() { <-h.handshakes })
 	defer time.AfterFunc(100*time.Millisecond, release).Stop()
-	conn, err := link.Accept(w, r, h.own, h.config.Keepalive)
+	var conn net.Conn
+	own, err := h.own.get()
+	if err == nil {
+		conn, err = link.Accept(w, r, own, h.config.Keepalive)
+	}
 	release()
 	if err == nil {
 		err = h.links.Offer(context.WithoutCancel(r.Context()), conn)
