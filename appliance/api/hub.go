@@ -84,6 +84,8 @@ type FleetStatus struct {
 	Active   map[Severity]int `json:"active"`   // number of alarms by severity, without shelved ones
 	Kinds    []AlarmCount     `json:"kinds"`    // those alarms by kind, most severe first
 	Releases []ReleaseCount   `json:"releases"` // releases that sites run, newest first
+
+	Backup time.Time `json:"backup,omitzero"` // time of the hub's newest backup of itself
 }
 
 // AlarmCount is the number of alarms of one kind.

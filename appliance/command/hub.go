@@ -19,7 +19,7 @@ import (
 // Hub returns the roost hub command, with the verbs that run on the hub's computer.
 func Hub(local ...*cobra.Command) *cobra.Command {
 	verbs := []*cobra.Command{hubInitCommand(), hubLoginCommand(), hubConsoleCommand(), hubCharterCommand()}
-	verbs = append(verbs, hubRequestCommand())
+	verbs = append(verbs, hubRequestCommand(), hubBackupsCommand())
 	return cli.Noun("hub", "Create, run and log in to the hub of a fleet", append(verbs, local...)...)
 }
 

@@ -74,6 +74,13 @@ func newAlarm(kind, scope string, raised time.Time, text string) alarm {
 	}}
 }
 
+// hubAlarm returns an alarm about the hub itself.
+func hubAlarm(kind string, raised time.Time, text string) []alarm {
+	a := newAlarm(kind, "hub", raised, api.Sanitize(text, maxText))
+	a.Name = "hub"
+	return []alarm{a}
+}
+
 // ownAlarms derives the hub's alarms from its records.
 func (h *Hub) ownAlarms(now time.Time) (out []alarm) {
 	silent, sizes := map[string][]*site{}, map[string]int{}

@@ -36,9 +36,7 @@ func (h *Hub) diskAlarms(now time.Time) []alarm {
 	if h.diskLow.IsZero() {
 		h.diskLow = now
 	}
-	a := newAlarm("hub-disk-low", "hub", h.diskLow, fmt.Sprintf("less than %d MiB are free", h.config.Reserve>>19))
-	a.Name = "hub"
-	return []alarm{a}
+	return hubAlarm("hub-disk-low", h.diskLow, fmt.Sprintf("less than %d MiB are free", h.config.Reserve>>19))
 }
 
 // retireBackups starts the retention of a removed site's backups.

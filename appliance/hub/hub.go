@@ -26,6 +26,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -92,6 +93,7 @@ type Hub struct {
 	unsaved   map[*site]bool // their report or last heartbeat is newer than the stored one
 	alarms    []alarm        // the hub's own
 	diskLow   time.Time      // since when; zero if it is not
+	archives  archives
 	marks     map[string]mark
 	releases  map[images.Digest]*release
 	campaigns []*run // oldest first
@@ -136,6 +138,9 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 	}
 	if err == nil {
 		err = directory.SetEngine(config.Dir, at.Engine())
+	}
+	if err == nil {
+		h.archives.stored, err = h.readArchives()
 	}
 	if err == nil {
 		err = h.openDepot(ctx)
@@ -225,6 +230,7 @@ func (h *Hub) Run(ctx context.Context, listener net.Listener) error {
 	group.Go(func() error { return h.reconcile(running) })
 	group.Go(func() error { h.makeDeltas(running); return nil })
 	group.Go(func() error { h.notify(running); return nil })
+	group.Go(func() error { h.keepArchives(running); return nil })
 	err := group.Wait()
 	h.mu.Lock()
 	for _, s := range h.sites {
@@ -307,7 +313,7 @@ func (h *Hub) Ensure(ctx context.Context) error {
 	h.dropStaleLinks(now)
 	h.endRevokedCalls()
 	err := h.advanceCampaigns(ctx, now)
-	h.alarms = append(h.ownAlarms(now), h.diskAlarms(now)...)
+	h.alarms = slices.Concat(h.ownAlarms(now), h.diskAlarms(now), h.archiveAlarms(now))
 	return err
 }
 

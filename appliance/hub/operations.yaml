@@ -51,6 +51,8 @@ operations:
   showStatus: {tag: Fleet, summary: Summarize the fleet, description: "Counts sites, alarms and releases."}
   listAuditLog: {tag: Fleet, summary: List the audit log, description: "Newest first. Records are kept for 400 days."}
   showMetrics: {tag: Fleet, summary: Show metrics, description: "Gauges of sites, alarms and campaigns."}
+  listHubBackups: {tag: Fleet, summary: List the hub's own backups, description: Newest first.}
+  downloadHubBackup: {tag: Fleet, summary: Download a backup of the hub, description: The fleet key opens it.}
   issueTicket: {tag: Fleet, summary: Issue a sign-in link, description: "It works once, within 5 minutes."}
 
   listSites: {tag: Sites, summary: List sites, description: Sorted by name.}

@@ -127,6 +127,16 @@
         - do: Check the free space of the hub, and the site's own backups.
           run: roost fleet backups NAME
 
+    - id: hub-backup-old
+      title: Hub's own backup is outdated
+      entity: site
+      severity: major
+      means: The hub has made no backup of itself for two days, or its first has failed. Only the hub raises this alarm.
+      effect: A restore of the hub would lose more labels, campaigns, receivers and audit records.
+      remedy:
+        - do: Fix the cause that the alarm names; the hub tries again each hour.
+          run: roost hub backups
+
     - id: hub-disk-low
       title: Hub's disk is nearly full
       entity: site
