@@ -86,6 +86,8 @@ type FleetStatus struct {
 	Releases []ReleaseCount   `json:"releases"` // releases that sites run, newest first
 
 	Backup time.Time `json:"backup,omitzero"` // time of the hub's newest backup of itself
+	// Whether another hub is waiting to take over; absent if there is none, and none is expected.
+	Standby string `json:"standby,omitempty" enum:"ready,missing"`
 }
 
 // AlarmCount is the number of alarms of one kind.

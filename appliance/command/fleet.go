@@ -84,6 +84,9 @@ func fleetStatusCommand() *cobra.Command {
 		for _, r := range s.Releases {
 			t.Rows = append(t.Rows, []string{r.String(), fmt.Sprint("sites: ", r.Sites)})
 		}
+		if s.Standby != "" {
+			t.Rows = append(t.Rows, []string{"standby hub", s.Standby})
+		}
 		if !s.Backup.IsZero() {
 			t.Rows = append(t.Rows, []string{"hub backup", ago(s.Backup)})
 		}

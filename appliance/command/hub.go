@@ -154,7 +154,7 @@ func hubConsoleCommand() *cobra.Command {
 			if err := hub.Do(c.Context(), http.MethodPost, "/v1/tickets", nil, &ticket); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(c.OutOrStdout(), cli.Printable(hub.Fleet.Charter.URLs[0]+ticket.Path))
+			_, err := fmt.Fprintln(c.OutOrStdout(), cli.Printable(hub.URL()+ticket.Path))
 			return err
 		}),
 	}

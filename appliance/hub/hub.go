@@ -54,6 +54,7 @@ type Config struct {
 	Reserve     int64                  // bytes in Dir that backups, pushes and deltas leave free; 1 GiB if zero
 	Allow       func(netip.Addr) error // checks the addresses of receivers; the default refuses link-local ones
 	Interval    time.Duration          // between rounds of campaigns and alarms; 1 s if zero
+	Lease       time.Duration          // after which a hub that hangs loses its PostgreSQL database; 30 s if zero
 	Keepalive   time.Duration          // longest idle time of a link; [DefaultKeepalive] if zero, no limit if negative
 	Proxies     []netip.Prefix         // reverse proxies whose header X-Forwarded-For is trusted
 	Now         func() time.Time
@@ -83,6 +84,7 @@ type Hub struct {
 	handshakes chan struct{}
 	candidates chan struct{}
 	started    time.Time
+	timeline   string // of PostgreSQL
 
 	mu        sync.Mutex // guards the fields below, and all records that they refer to
 	fleet     *charter.Fleet
@@ -94,6 +96,7 @@ type Hub struct {
 	alarms    []alarm        // the hub's own
 	diskLow   time.Time      // since when; zero if it is not
 	archives  archives
+	standby   standbyState
 	marks     map[string]mark
 	releases  map[images.Digest]*release
 	campaigns []*run // oldest first
@@ -103,6 +106,11 @@ type Hub struct {
 
 // Open opens the hub in a directory, and reads its records.
 func Open(ctx context.Context, config Config) (*Hub, error) {
+	return open(ctx, config, func(_ *Hub, at database.Location) (*database.DB, error) { return database.Open(ctx, at) })
+}
+
+func open(ctx context.Context, config Config, lock func(*Hub, database.Location) (*database.DB, error)) (*Hub, error) {
+	config.Lease = cmp.Or(config.Lease, 30*time.Second)
 	config.MaxBackup, config.Interval = cmp.Or(config.MaxBackup, 256<<20), cmp.Or(config.Interval, time.Second)
 	config.Reserve, config.Keepalive = cmp.Or(config.Reserve, 1<<30), cmp.Or(config.Keepalive, DefaultKeepalive)
 	if config.Now == nil {
@@ -120,7 +128,7 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 	}
 	h := &Hub{
 		config: config, key: id.Key, links: link.NewListener("link"), handshakes: make(chan struct{}, maxHandshakes),
-		started: config.Now(), sender: notify.NewSender(config.Allow), candidates: make(chan struct{}, maxCandidates),
+		sender: notify.NewSender(config.Allow), candidates: make(chan struct{}, maxCandidates),
 		sites: map[string]*site{}, removed: map[string]siteRecord{}, unsaved: map[*site]bool{},
 		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
 	}
@@ -130,9 +138,10 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 		return nil, fmt.Errorf("cannot open hub: %w; to change the engine, use roost hub backup and roost hub restore",
 			err)
 	}
-	if h.db, err = database.Open(ctx, at); err != nil {
+	if h.db, err = lock(h, at); err != nil {
 		return nil, err
 	}
+	h.started = config.Now()
 	if err = h.load(ctx, id.Charter); err == nil {
 		_, err = h.own.get()
 	}
@@ -144,6 +153,9 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 	}
 	if err == nil {
 		err = h.openDepot(ctx)
+	}
+	if err == nil {
+		err = h.claim(ctx)
 	}
 	if err != nil {
 		h.db.Close()
@@ -211,6 +223,9 @@ func into[K ~string, V any](records map[K]V) func(database.Row) error {
 func (h *Hub) Run(ctx context.Context, listener net.Listener) error {
 	defer h.db.Close()
 	defer h.depot.Close()
+	if err := h.db.Lease(ctx, h.config.Lease); err != nil {
+		return fmt.Errorf("cannot reach the hub's database: %w", err)
+	}
 	group, running := errgroup.WithContext(ctx)
 	outer, inner := h.servers(running)
 	for _, serve := range []func() error{
@@ -227,7 +242,10 @@ func (h *Hub) Run(ctx context.Context, listener net.Listener) error {
 		<-running.Done()
 		return errors.Join(outer.Close(), inner.Close())
 	})
-	group.Go(func() error { return h.reconcile(running) })
+	group.Go(func() error { return h.keepLock(running) })
+	group.Go(func() error { return h.db.Watch(running, h.config.Lease) })
+	group.Go(func() error { h.keepMarkers(running); return nil })
+	group.Go(func() error { h.reconcile(running); return nil })
 	group.Go(func() error { h.makeDeltas(running); return nil })
 	group.Go(func() error { h.notify(running); return nil })
 	group.Go(func() error { h.keepArchives(running); return nil })
@@ -285,10 +303,10 @@ func (h *Hub) acceptLink(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// reconcile runs the periodic work. It returns an error only if the database is lost.
-func (h *Hub) reconcile(ctx context.Context) error {
+// reconcile runs the periodic work until ctx ends.
+func (h *Hub) reconcile(ctx context.Context) {
 	var tidied time.Time
-	for round := 1; sleep.For(ctx, h.config.Interval); round++ {
+	for sleep.For(ctx, h.config.Interval) {
 		err := errors.Join(h.Ensure(ctx), h.saveReports(ctx))
 		if now := h.config.Now(); now.Sub(tidied) >= time.Hour && !h.warmingUp(now) {
 			tidied, err = now, errors.Join(err, h.tidy(ctx))
@@ -296,13 +314,7 @@ func (h *Hub) reconcile(ctx context.Context) error {
 		if err != nil {
 			h.config.Log.Error("reconcile failed; retrying", "error", err)
 		}
-		if err != nil || round%10 == 0 {
-			if err := h.db.Ping(ctx); err != nil {
-				return err
-			}
-		}
 	}
-	return nil
 }
 
 // Ensure advances the campaigns and the hub's alarms once.
@@ -313,7 +325,7 @@ func (h *Hub) Ensure(ctx context.Context) error {
 	h.dropStaleLinks(now)
 	h.endRevokedCalls()
 	err := h.advanceCampaigns(ctx, now)
-	h.alarms = slices.Concat(h.ownAlarms(now), h.diskAlarms(now), h.archiveAlarms(now))
+	h.alarms = slices.Concat(h.ownAlarms(now), h.diskAlarms(now), h.archiveAlarms(now), h.standbyAlarms(now))
 	return err
 }
 

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -56,16 +57,15 @@ func (p *proxy) file(name, text string) string {
 	return path
 }
 
-// start runs a program until it listens. It ends with the test, or with stop.
-func (p *proxy) start(program string, args ...string) (stop func()) {
+// start runs a program until it listens. It ends with the test.
+func (p *proxy) start(program string, args ...string) {
 	c := exec.Command(filepath.Join(p.root, "usr/sbin", program), args...)
 	c.Env = []string{"LD_LIBRARY_PATH=" + strings.Join(must(filepath.Glob(p.root+"/usr/lib/*-linux-gnu")), ":")}
 	c.Dir, c.Stdout, c.Stderr = p.dir, p.t.Output(), p.t.Output()
 	check(p.t, c.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- c.Wait() }()
-	stop = sync.OnceFunc(func() { c.Process.Signal(os.Interrupt); <-ended })
-	p.t.Cleanup(stop)
+	p.t.Cleanup(func() { c.Process.Signal(syscall.SIGTERM); <-ended })
 	await(p.t, program, func() (error, bool) {
 		if len(ended) > 0 {
 			p.t.Fatalf("%s has exited", program)
@@ -73,7 +73,6 @@ func (p *proxy) start(program string, args ...string) (stop func()) {
 		conn, err := net.Dial("tcp", p.address)
 		return err, err == nil && conn.Close() == nil
 	})
-	return stop
 }
 
 // manual returns the example below a heading of the manual, with the test's addresses and files.
@@ -275,7 +274,7 @@ func TestSquid(t *testing.T) {
 			_, port, _ := net.SplitHostPort(p.address)
 			p.start("squid", "-N", "-d0", "-n", "roost"+port, "-f", p.file("config", config))
 			site := f.site("shop", "shops")
-			site.Route.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: p.address, User: url.UserPassword("u", "pw")})
+			site.Route.Proxy = http.ProxyURL(must(url.Parse("http://user:password@" + p.address)))
 			if want == "" {
 				site.Start()
 				f.awaitSites("state=connected", 1)

@@ -221,16 +221,21 @@ func (h *Hub) advanceCampaigns(ctx context.Context, now time.Time) error {
 		next.Closed = next.Closed || superseded != nil && !slices.ContainsFunc(sites, isUnderway)
 		var records []database.Change
 		if next.State != r.State {
-			records = append(records, h.record(groupOf(&next), api.Record{
-				Actor: "manager/campaign", Action: "campaign is " + string(next.State), Subject: "campaign/" + r.ID,
-				Detail: next.Reason,
-			}))
+			records = append(records, h.recordState(&next))
 		}
 		if err := h.saveRun(ctx, r, next, sites, records...); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// recordState returns the audit record of a state that a campaign has entered without a person.
+func (h *Hub) recordState(c *api.Campaign) database.Change {
+	return h.record(groupOf(c), api.Record{
+		Actor: "manager/campaign", Action: "campaign is " + string(c.State), Subject: "campaign/" + c.ID,
+		Detail: c.Reason,
+	})
 }
 
 func isUnderway(s api.CampaignSite) bool {

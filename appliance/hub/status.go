@@ -30,6 +30,7 @@ func (h *Hub) status(c *call, _ *nothing) (*api.FleetStatus, error) {
 	out := &api.FleetStatus{
 		Name: h.fleet.Charter.Name, Caller: *c.person, Sites: map[string]int{}, Active: map[api.Severity]int{},
 		Kinds: []api.AlarmCount{}, Releases: []api.ReleaseCount{}, Backup: h.archives.newest().Time,
+		Standby: h.standby.String(),
 	}
 	sites, kinds, now := h.matching(c.person, selector), map[string]*api.AlarmCount{}, h.config.Now()
 	for _, s := range sites {

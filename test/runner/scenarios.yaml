@@ -429,6 +429,8 @@
        shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
     - {name: proxies, limit: 20m, programs: [proxies], tests: [TestReverseProxies],
        shows: "HAProxy and nginx with Debian's timeouts keep idle links; without keepalives, a site adapts its heartbeat"}
+    - {name: standby, limit: 15m, programs: [postgresql], tests: [TestStandby],
+       shows: "20 simulated sites with the shipped times return within 2 minutes after the active hub is killed or frozen"}
     - {name: oidc, limit: 10m, needs: *browser, programs: [glewlwyd], tests: [TestRealIssuer],
        shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
   - name: hub

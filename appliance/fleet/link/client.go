@@ -27,7 +27,8 @@ const (
 	// Timeout limits a handshake, and a request that is not a stream.
 	Timeout = 30 * time.Second
 
-	maxResponse = 64 << 20 // bytes
+	stagger     = 3 * time.Second // between the attempts at two URLs
+	maxResponse = 64 << 20        // bytes
 )
 
 // ErrUnknownKey means that a server responded, but not with the hub's key. The fleet may have a new charter.
@@ -96,6 +97,7 @@ type Client struct {
 	mu     sync.Mutex // guards the fields below
 	conns  map[*conn]bool
 	closed bool
+	url    string
 }
 
 // NewClient returns a client. It does not connect.
@@ -124,14 +126,44 @@ func (c *Client) Close() {
 	}
 }
 
-func (c *Client) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	var errs []error
-	for _, base := range c.config.URLs {
-		secured, err := c.dialURL(ctx, base)
-		if err == nil {
-			return secured, nil
+// URL returns the base URL of the last connection, or "" before the first.
+func (c *Client) URL() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.url
+}
+
+// dial returns the first connection that works. It tries the next URL when one has failed or is slow, so that a hub
+// that hangs does not hide its standby.
+func (c *Client) dial(ctx context.Context, _, _ string) (winner net.Conn, _ error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	urls, ended := c.config.URLs, make(chan int)
+	conns, errs := make([]net.Conn, len(urls)), make([]error, len(urls))
+	for next, running := 0, 0; running > 0 || winner == nil && next < len(urls); {
+		var slow <-chan time.Time
+		if i := next; winner == nil && i < len(urls) {
+			go func() { conns[i], errs[i] = c.dialURL(ctx, urls[i]); ended <- i }()
+			next, running, slow = next+1, running+1, time.After(stagger)
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", base, err))
+		select {
+		case <-slow:
+		case i := <-ended:
+			switch running--; {
+			case errs[i] != nil:
+				errs[i] = fmt.Errorf("%s: %w", urls[i], errs[i])
+			case winner != nil:
+				conns[i].Close()
+			default:
+				cancel()
+				c.mu.Lock()
+				winner, c.url = conns[i], urls[i]
+				c.mu.Unlock()
+			}
+		}
+	}
+	if winner != nil {
+		return winner, nil
 	}
 	return nil, errors.Join(errs...)
 }
@@ -192,11 +224,11 @@ func (c *Client) tls() *tls.Config {
 }
 
 // Do sends in as JSON, unless it is nil, and decodes the response into out, unless that is nil. Without a deadline in
-// ctx, it fails after [Timeout].
+// ctx, it fails after [Timeout], and a little more for each further URL.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, Timeout*time.Duration(len(c.config.URLs)))
+		ctx, cancel = context.WithTimeout(ctx, Timeout+stagger*time.Duration(len(c.config.URLs)-1))
 		defer cancel()
 	}
 	var body io.Reader

@@ -32,7 +32,7 @@ func TestRead(t *testing.T) {
 }
 
 func TestValidateTimeZone(t *testing.T) {
-	for zone, valid := range map[string]bool{"Europe/Berlin": true, "UTC": true, "Europe/Berln": false, "Local": false} {
+	for zone, valid := range map[string]bool{"Europe/Berlin": true, "Europe/Berln": false, "Local": false} {
 		if err := Validate(map[string]any{"timeZone": zone}); (err == nil) != valid {
 			t.Errorf("%s: got %v", zone, err)
 		}

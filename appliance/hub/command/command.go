@@ -4,6 +4,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -57,6 +58,7 @@ func checkNoPassword(text string) error {
 func serveCommand() *cobra.Command {
 	var address, chain, key, oidc string
 	var maxBackup int64
+	var standby bool
 	var proxies []netip.Prefix
 	keepalive := cli.Duration(hub.DefaultKeepalive)
 	c := &cobra.Command{
@@ -74,6 +76,7 @@ func serveCommand() *cobra.Command {
 	f.StringVar(&key, "key", "", "PEM key of that certificate")
 	f.StringVar(&oidc, "oidc", "", "YAML file that configures sign-in with OpenID Connect")
 	f.Int64Var(&maxBackup, "max-backup", 256, "size limit of one backup of a site, in MiB")
+	f.BoolVar(&standby, "standby", false, "wait while another hub uses the PostgreSQL database, and then take over")
 	f.Var(&keepalive, "keepalive", "longest idle time of a link, below the timeouts of proxies; 0 sends no keepalives")
 	f.Func("trusted-proxy", "`address` or prefix of a reverse proxy whose X-Forwarded-For is trusted; may be repeated",
 		func(text string) error {
@@ -95,19 +98,31 @@ func serveCommand() *cobra.Command {
 		if config.Certificate, err = reloading(chain, key, log); err != nil {
 			return err
 		}
-		listener, err := (&net.ListenConfig{KeepAlive: -1}).Listen(c.Context(), "tcp", address)
-		if err != nil {
-			return fmt.Errorf("cannot run hub: %w", err)
-		}
-		defer listener.Close()
-		h, err := hub.Open(c.Context(), config)
-		if err != nil {
-			return err
-		}
-		log.Info("the hub is serving", "address", listener.Addr())
-		return h.Run(c.Context(), listener)
+		return serve(c.Context(), config, address, standby)
 	}
 	return c
+}
+
+func serve(ctx context.Context, config hub.Config, address string, standby bool) error {
+	listen := &net.ListenConfig{KeepAlive: -1}
+	listener, err := listen.Listen(ctx, "tcp", address)
+	if err != nil {
+		return fmt.Errorf("cannot run hub: %w", err)
+	}
+	var h *hub.Hub
+	if !standby {
+		defer listener.Close()
+		h, err = hub.Open(ctx, config)
+	} else if h, err = hub.Standby(ctx, config, listener); err == nil {
+		listener, err = listen.Listen(ctx, "tcp", address) // Run closes it
+	} else if ctx.Err() != nil { // it was interrupted while it waited
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	config.Log.Info("the hub is serving", "address", listener.Addr())
+	return h.Run(ctx, listener)
 }
 
 func parsePrefix(text string) (netip.Prefix, error) {

@@ -40,6 +40,10 @@ func TestMove(t *testing.T) {
 		{serve, "its data is in PostgreSQL, not in SQLite: set --database"},
 		{"backup hub second", "set --database"},
 		{serve + flag, "is serving"},
+		{serve + " --standby", "cannot run a standby with SQLite"},
+		{serve + flag + " --standby", "is a standby"},
+		{serve + flag + " --keepalive 1ms", "want 0, or at least 1s"},
+		{serve + flag + " --trusted-proxy proxy.example", "want an address"},
 		{"backup hub second" + flag, ""},
 	} {
 		ctx, interrupt := context.WithCancel(t.Context())

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/hub/database/databasetest"
 	"roost/appliance/hub/hubtest"
 	"roost/appliance/linux/linuxtest"
 	"roost/images/sleep"
@@ -14,13 +15,18 @@ import (
 // TestServe: the verb serves the fleet's admin, and ends without an error when it is interrupted.
 func TestServe(t *testing.T) {
 	t.Setenv("ROOST_HUB_DATABASE", "")
+	testServe(t, "--keepalive", "0", "--trusted-proxy", "192.0.2.0/24")
+	testServe(t, "--standby", "--database", databasetest.PostgreSQL(t))
+}
+
+func testServe(t *testing.T, flags ...string) {
 	dir, address := filepath.Join(t.TempDir(), "hub"), linuxtest.Port(t)
 	fleet, err := hubtest.New(dir, "https://"+address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := serveCommand()
-	c.SetArgs([]string{dir, "--listen", address})
+	c.SetArgs(append(flags, dir, "--listen", address))
 	c.SetErr(t.Output())
 	ctx, interrupt := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer interrupt()

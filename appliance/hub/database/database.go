@@ -5,7 +5,7 @@
 //
 // Promises: a write is atomic and on disk when it returns. One process writes at a time: it holds a file lock for
 // SQLite, and an advisory lock for PostgreSQL. All statements use the connection that holds that lock, so a process
-// that has lost it cannot write.
+// that has lost it cannot write. PostgreSQL ends the session of a writer that hangs; see [DB.Lease].
 //
 // Rejected: an ORM, and a column for each field, which would need a migration for each new field of a report.
 package database
@@ -16,15 +16,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
 	"golang.org/x/sys/unix"
 	_ "modernc.org/sqlite" // the driver "sqlite"
 )
@@ -43,17 +43,17 @@ const (
 	CampaignSites Table = "campaign_site"
 	Orders        Table = "campaign_order"
 	Receivers     Table = "receiver"
-	Audit         Table = "audit" // its IDs sort by time
+	Audit         Table = "audit"  // its IDs sort by time
+	Server        Table = "server" // describes the hub that wrote last, and so belongs in no backup
 )
 
-// Tables returns all tables.
+// Tables returns the tables with the fleet's data.
 func Tables() []Table {
 	return []Table{Documents, Sites, Reports, Marks, Releases, Campaigns, CampaignSites, Orders, Receivers, Audit}
 }
 
 const (
 	version = 1
-	lockID  = 0x726f6f7374 // "roost"
 	// timeout limits each operation. A caller's cancellation does not, because it would close the connection.
 	timeout = 5 * time.Minute
 )
@@ -80,6 +80,10 @@ type DB struct {
 	pool *sql.DB
 	lock *os.File // nil for PostgreSQL and for readers
 
+	socket    net.Conn                  // of conn; nil for SQLite
+	process   int                       // ID of the server's process for conn; 0 unless it holds PostgreSQL's lock
+	responded atomic.Pointer[time.Time] // last success of a statement
+
 	mu   sync.Mutex // guards conn
 	conn *sql.Conn
 }
@@ -96,7 +100,11 @@ func open(ctx context.Context, at Location, writer bool) (*DB, error) {
 	if at.URL != "" {
 		connect = db.connectPostgreSQL
 	}
-	err := connect(ctx, at, writer)
+	return db.prepare(ctx, connect(ctx, at, writer), writer)
+}
+
+// prepare completes the opening of a database, whose connection has failed if err is not nil.
+func (db *DB) prepare(ctx context.Context, err error, writer bool) (*DB, error) {
 	if err == nil && writer {
 		err = db.transaction(ctx, nil, createTables)
 	}
@@ -135,33 +143,12 @@ func (db *DB) connectSQLite(ctx context.Context, at Location, writer bool) error
 	return err
 }
 
-func (db *DB) connectPostgreSQL(ctx context.Context, at Location, writer bool) error {
-	config, err := pgx.ParseConfig(at.URL)
-	if err != nil || !strings.HasPrefix(at.URL, "postgres") { // the error may contain a password
-		return errors.New("want a URL such as postgres://USER@HOST/DATABASE")
-	}
-	// The server must notice a dead hub, to release its lock.
-	config.RuntimeParams["tcp_keepalives_idle"], config.RuntimeParams["tcp_keepalives_interval"] = "30", "5"
-	db.pool = stdlib.OpenDB(*config)
-	if db.conn, err = db.pool.Conn(ctx); err != nil || !writer {
-		return err
-	}
-	var locked bool
-	if err := db.conn.QueryRowContext(ctx, "SELECT pg_try_advisory_lock($1)", lockID).Scan(&locked); err != nil {
-		return err
-	}
-	if !locked {
-		return ErrLocked
-	}
-	return nil
-}
-
 func createTables(ctx context.Context, tx *sql.Tx) error {
 	statements := []string{
 		"CREATE TABLE IF NOT EXISTS schema_version (version INTEGER NOT NULL)",
 		fmt.Sprintf("INSERT INTO schema_version SELECT %d WHERE NOT EXISTS (SELECT 1 FROM schema_version)", version),
 	}
-	for _, table := range Tables() {
+	for _, table := range append(Tables(), Server) {
 		statements = append(statements, "CREATE TABLE IF NOT EXISTS "+string(table)+
 			" (id TEXT PRIMARY KEY, site_group TEXT NOT NULL, body TEXT NOT NULL)")
 	}
@@ -186,8 +173,10 @@ func checkVersion(ctx context.Context, tx *sql.Tx) error {
 // Close closes the database and releases its lock.
 func (db *DB) Close() {
 	if db.conn != nil {
-		if db.lock == nil { // the server would release the lock only after it has noticed the closed connection
-			_, _ = db.conn.ExecContext(context.Background(), "SELECT pg_advisory_unlock_all()")
+		if db.process != 0 { // the server would release the lock only after it has noticed the closed connection
+			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+			defer cancel()
+			_, _ = db.conn.ExecContext(ctx, "SELECT pg_advisory_unlock_all()")
 		}
 		db.conn.Close()
 	}
@@ -212,12 +201,19 @@ func (db *DB) transaction(ctx context.Context, o *sql.TxOptions, f func(context.
 	if err := f(ctx, tx); err != nil {
 		return err
 	}
-	return tx.Commit()
+	if err = tx.Commit(); err == nil {
+		db.responded.Store(new(time.Now()))
+	}
+	return err
 }
 
 // Ping returns an error if the connection, and with it the lock, is lost.
 func (db *DB) Ping(ctx context.Context) error {
-	if err := db.transaction(ctx, nil, checkVersion); err != nil {
+	check := checkVersion
+	if db.process != 0 {
+		check = db.checkSession
+	}
+	if err := db.transaction(ctx, nil, check); err != nil {
 		return fmt.Errorf("cannot reach the hub's database: %w", err)
 	}
 	return nil
@@ -241,6 +237,7 @@ func (db *DB) Write(ctx context.Context, changes ...Change) error {
 			if err := c.apply(ctx, tx); err != nil {
 				return err
 			}
+			db.responded.Store(new(time.Now())) // thousands of changes can take longer than the lease
 		}
 		return nil
 	})
@@ -276,7 +273,7 @@ type Row struct {
 // Scan calls each for all records of the tables, in that order of tables, from one consistent snapshot.
 func (db *DB) Scan(ctx context.Context, tables []Table, each func(Row) error) error {
 	var snapshot *sql.TxOptions // SQLite's transactions are always serializable
-	if _, postgres := db.pool.Driver().(*stdlib.Driver); postgres {
+	if db.socket != nil {
 		snapshot = &sql.TxOptions{Isolation: sql.LevelRepeatableRead}
 	}
 	return db.transaction(ctx, snapshot, func(ctx context.Context, tx *sql.Tx) error {
@@ -326,10 +323,11 @@ func (db *DB) AuditPage(ctx context.Context, groups []string, before string, lim
 	return out, err
 }
 
-// TrimAudit deletes the audit records with IDs below before.
+// TrimAudit deletes the audit records with IDs below before, but no more than one statement can within the lease.
 func (db *DB) TrimAudit(ctx context.Context, before string) error {
 	return db.transaction(ctx, nil, func(ctx context.Context, tx *sql.Tx) error {
-		_, err := tx.ExecContext(ctx, "DELETE FROM audit WHERE id < $1", before)
+		_, err := tx.ExecContext(ctx,
+			"DELETE FROM audit WHERE id IN (SELECT id FROM audit WHERE id < $1 ORDER BY id LIMIT 50000)", before)
 		return err
 	})
 }

@@ -137,6 +137,16 @@
         - do: Fix the cause that the alarm names; the hub tries again each hour.
           run: roost hub backups
 
+    - id: hub-standby-missing
+      title: Hub has no standby
+      entity: site
+      severity: minor
+      means: The hub runs with --standby, but no other has been ready for 10 minutes. Only the hub raises this alarm.
+      effect: If this hub fails, the fleet has none until you repair one.
+      remedy:
+        - do: Start the hub on the other server, and read its log if it exits.
+          run: roost fleet status
+
     - id: hub-disk-low
       title: Hub's disk is nearly full
       entity: site
