@@ -134,8 +134,9 @@ func (m *Manager) runSession(ctx context.Context, instance string, pace *pace) e
 	if err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, sessionTime-mathrand.N(time.Hour))
+	limited, cancel := context.WithCancel(ctx) // a deadline would replace the timeout of each request
 	defer cancel()
+	defer time.AfterFunc(sessionTime-mathrand.N(time.Hour), cancel).Stop()
 	group, running := errgroup.WithContext(limited)
 	interval := pace.heartbeat(api.HeartbeatInterval(r.HeartbeatSeconds))
 	group.Go(func() error { return m.keepReporting(running, s, sent, interval) })
