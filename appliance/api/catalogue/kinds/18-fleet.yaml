@@ -94,7 +94,7 @@
       means: A finished campaign selects the site, but the site runs an older release. Only the hub raises this alarm.
       effect: The campaign does not try the site again, because a person may have rolled it back or skipped it.
       remedy:
-        - do: Show its releases, then update it with roost campaign start and --select name=NAME.
+        - do: Show its releases, then start a campaign that selects the site.
           run: roost fleet show NAME
 
     - id: site-doubled
