@@ -1,12 +1,39 @@
 package api
 
+import (
+	"net/url"
+	"strings"
+)
+
 // ConfigPlan is the effect that a change of the site's or a host's configuration would have.
 type ConfigPlan struct {
 	Revision int64            `json:"revision"` // revision that the change was compared with
 	Hosts    []HostConfigPlan `json:"hosts"`    // effect on each host, sorted by name
 
-	Changes  []FieldChange `json:"changes,omitempty"`  // changes of site-only settings, such as the backup target
+	Changes  []FieldChange `json:"changes,omitempty"`  // changes that no host has, such as of the backup target
 	Warnings []string      `json:"warnings,omitempty"` // warnings about the site; they do not block the change
+
+	// Update that waits for its window and that the change releases. The change then needs confirmUpdate.
+	Releases *ReleasedUpdate `json:"releases,omitempty"`
+}
+
+// ReleasedUpdate is an update that a change of the update window lets continue.
+type ReleasedUpdate struct {
+	ID      string   `json:"id"`      // ID of the update
+	Release string   `json:"release"` // name and version of its release
+	Hosts   []string `json:"hosts"`   // names of the hosts that no longer wait, in rollout order
+}
+
+func (r *ReleasedUpdate) String() string {
+	return "the update to " + r.Release + " no longer waits for its window, and restarts " + strings.Join(r.Hosts, ", ")
+}
+
+// Query returns the URL query, with its question mark, that confirms the update. It is empty if r is nil.
+func (r *ReleasedUpdate) Query() string {
+	if r == nil {
+		return ""
+	}
+	return "?confirmUpdate=" + url.QueryEscape(r.ID)
 }
 
 // ByHosts groups hosts by line: it returns the distinct lines in order, and the names of the hosts that have each.

@@ -43,17 +43,33 @@ func (c *Client) PlanRestoreSite(ctx context.Context, revision int64) (*api.Conf
 	return out, err
 }
 
-// ConfigureSite replaces the site configuration with a modified result of [Client.SiteConfig].
+// ConfigureSite replaces the site configuration with a modified result of [Client.SiteConfig]. The site refuses a
+// change that releases a waiting update.
 func (c *Client) ConfigureSite(ctx context.Context, want *spec.SiteConfig) (*spec.SiteConfig, error) {
+	return c.ConfigureSiteConfirmed(ctx, want, nil)
+}
+
+// ConfigureSiteConfirmed is [Client.ConfigureSite], and may release the update of its plan, which may be nil.
+func (c *Client) ConfigureSiteConfirmed(
+	ctx context.Context, want *spec.SiteConfig, releases *api.ReleasedUpdate,
+) (*spec.SiteConfig, error) {
 	out := &spec.SiteConfig{}
-	_, err := c.call(ctx, http.MethodPut, siteConfig, want, out)
+	_, err := c.call(ctx, http.MethodPut, siteConfig+releases.Query(), want, out)
 	return out, err
 }
 
-// RestoreSite restores an earlier revision of the site configuration.
+// RestoreSite restores an earlier revision of the site configuration. The site refuses a change that releases a
+// waiting update.
 func (c *Client) RestoreSite(ctx context.Context, revision int64) (*spec.SiteConfig, error) {
+	return c.RestoreSiteConfirmed(ctx, revision, nil)
+}
+
+// RestoreSiteConfirmed is [Client.RestoreSite], and may release the update of its plan, which may be nil.
+func (c *Client) RestoreSiteConfirmed(
+	ctx context.Context, revision int64, releases *api.ReleasedUpdate,
+) (*spec.SiteConfig, error) {
 	out := &spec.SiteConfig{}
-	_, err := c.call(ctx, http.MethodPost, revisionPath(revision)+"/restore", struct{}{}, out)
+	_, err := c.call(ctx, http.MethodPost, revisionPath(revision)+"/restore"+releases.Query(), struct{}{}, out)
 	return out, err
 }
 

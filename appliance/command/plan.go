@@ -29,7 +29,7 @@ func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 	}
 	changes := section(func(h *api.HostConfigPlan) []string { return linesOf(h.Changes, describe) })
 	ofService := func(c api.FieldChange) bool { return strings.HasPrefix(c.Field, "services.") }
-	if changes == 0 && !slices.ContainsFunc(plan.Changes, ofService) {
+	if changes == 0 && plan.Releases == nil && !slices.ContainsFunc(plan.Changes, ofService) {
 		fmt.Fprintln(w, "Nothing changes on any host.")
 	}
 	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Links, describeLink) })

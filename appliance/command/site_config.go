@@ -3,9 +3,11 @@ package command
 import (
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command/reference"
@@ -15,7 +17,8 @@ import (
 // siteConfigCommand shows and replaces the configuration that all hosts of a site share.
 func siteConfigCommand() *cobra.Command {
 	var file string
-	var edit, dry bool
+	var edit bool
+	var change siteChange
 	c := &cobra.Command{
 		Use:   "config",
 		Short: "Show or replace the configuration that all hosts share",
@@ -24,7 +27,8 @@ func siteConfigCommand() *cobra.Command {
 			"and new hosts start with it. Overrides set with roost host config persist; roost host config HOST " +
 			"--follow resets them.\n\n" +
 			"The file replaces the entire configuration: omitted fields are removed, except for passwords, network, " +
-			"services, fencing and updates.\n\n" +
+			"services, fencing and updates. A change that releases an update that waits for its window needs a " +
+			"confirmation.\n\n" +
 			"If any host cannot apply a change, the entire change is rejected. If the file has a revision and the " +
 			"configuration has changed since, the file is rejected. A file without a revision skips this check. " +
 			"Until the first change, the site configuration is that of the site's controller.\n\n" +
@@ -38,11 +42,10 @@ func siteConfigCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&file, "file", "", "YAML or JSON file with the new configuration; - reads standard input")
 	f.BoolVar(&edit, "edit", false, "edit the configuration in $VISUAL or $EDITOR")
-	f.BoolVarP(&dry, "dry-run", "n", false, "only show the changes and restarts for each host")
-	format := cli.OutputFlag(c)
+	change.define(c)
 	c.MarkFlagsMutuallyExclusive("file", "edit")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if dry && file == "" && !edit {
+		if change.dry && file == "" && !edit {
 			return cli.Usage(c, errors.New("--dry-run needs a new configuration: add --file or --edit"))
 		}
 		site, err := connect(c)
@@ -50,7 +53,7 @@ func siteConfigCommand() *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		change := &siteChange{command: c, site: site, dry: dry, format: *format}
+		change.site = site
 		switch {
 		case edit:
 			have, err := site.SiteConfig(c.Context(), 0)
@@ -61,7 +64,7 @@ func siteConfigCommand() *cobra.Command {
 		case file != "":
 			return applyFile(c, file, "roost site config", change.apply)
 		}
-		return showSiteConfig(c, site, 0, *format)
+		return showSiteConfig(c, site, 0, *change.format)
 	}
 	c.AddCommand(siteConfigHistoryCommand(), siteConfigRestoreCommand())
 	return c
@@ -91,38 +94,62 @@ func showSiteConfig(c *cobra.Command, site *client.Client, revision int64, forma
 
 // siteChange replaces the site's configuration.
 type siteChange struct {
-	command *cobra.Command
-	site    *client.Client
-	dry     bool
-	format  string
+	command  *cobra.Command
+	site     *client.Client
+	dry, yes bool
+	format   *string
 }
 
-// apply prints the changes of a new configuration, and applies it unless this is a dry run.
+func (s *siteChange) define(c *cobra.Command) {
+	c.Flags().BoolVarP(&s.dry, "dry-run", "n", false, "only show the changes and restarts for each host")
+	c.Flags().BoolVar(&s.yes, "yes", false, "do not ask before releasing an update that waits for its window")
+	s.command, s.format = c, cli.OutputFlag(c)
+}
+
 func (s *siteChange) apply(want *spec.SiteConfig) error {
 	ctx := s.command.Context()
 	plan, err := s.site.PlanSite(ctx, want)
 	if err != nil {
 		return err
 	}
+	return s.execute(plan, func() (*spec.SiteConfig, error) {
+		next := *want
+		next.Revision = plan.Revision // apply exactly what was shown
+		return s.site.ConfigureSiteConfirmed(ctx, &next, plan.Releases)
+	})
+}
+
+// execute prints a plan, and calls send unless this is a dry run or the operator declines.
+func (s *siteChange) execute(plan *api.ConfigPlan, send func() (*spec.SiteConfig, error)) error {
+	out := s.command.OutOrStdout()
 	if s.dry {
-		return printPlan(s.command.OutOrStdout(), plan, s.format)
+		return printPlan(out, plan, *s.format)
 	}
 	if err := printPlan(s.command.ErrOrStderr(), plan, "table"); err != nil {
 		return err
 	}
-	next := *want
-	next.Revision = plan.Revision // apply exactly what was shown
-	out, err := s.site.ConfigureSite(ctx, &next)
-	if err != nil {
-		return err
+	if plan.Releases != nil {
+		if err := confirm(s.command, s.yes, "Apply the change, and let these hosts restart?"); err != nil {
+			return err
+		}
 	}
-	return printReplaced(s.command, out, s.format)
+	config, err := send()
+	switch {
+	case err != nil:
+	case *s.format != "table":
+		err = cli.Table{Value: config}.Print(out, *s.format)
+	default:
+		err = printRevision(out, "The site's configuration", plan.Revision, config.Revision)
+	}
+	return err
 }
 
-func printReplaced(c *cobra.Command, config *spec.SiteConfig, format string) error {
-	if format != "table" {
-		return cli.Table{Value: config}.Print(c.OutOrStdout(), format)
+// printRevision reports the result of a change of a configuration.
+func printRevision(w io.Writer, subject string, before, after int64) error {
+	state := "is now"
+	if before == after {
+		state = "is unchanged, at"
 	}
-	_, err := fmt.Fprintf(c.OutOrStdout(), "The site's configuration is now revision %d.\n", config.Revision)
+	_, err := fmt.Fprintf(w, "%s %s revision %d.\n", subject, state, after)
 	return err
 }

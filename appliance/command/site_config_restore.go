@@ -4,10 +4,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
+	"roost/appliance/spec"
 )
 
 func siteConfigRestoreCommand() *cobra.Command {
-	var dry bool
+	var change siteChange
 	c := &cobra.Command{
 		Use:   "restore REVISION",
 		Short: "Restore an earlier revision of the site configuration",
@@ -18,8 +19,7 @@ func siteConfigRestoreCommand() *cobra.Command {
 
 		ValidArgsFunction: cli.FirstArg(completeRevisions),
 	}
-	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only show the changes and restarts for each host")
-	format := cli.OutputFlag(c)
+	change.define(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		revision, err := parseRevision(c, args[0])
 		if err != nil {
@@ -34,17 +34,9 @@ func siteConfigRestoreCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if dry {
-			return printPlan(c.OutOrStdout(), plan, *format)
-		}
-		if err := printPlan(c.ErrOrStderr(), plan, "table"); err != nil {
-			return err
-		}
-		out, err := site.RestoreSite(c.Context(), revision)
-		if err != nil {
-			return err
-		}
-		return printReplaced(c, out, *format)
+		return change.execute(plan, func() (*spec.SiteConfig, error) {
+			return site.RestoreSiteConfirmed(c.Context(), revision, plan.Releases)
+		})
 	}
 	return c
 }

@@ -128,7 +128,7 @@ func actions() []action {
 		{
 			path: "/configuration/{revision}/restore", title: "Restore revision {revision}",
 			verb: "roost site config restore {revision}", back: "/configuration",
-			call: "/v1/site/config/revisions/{revision}/restore", effect: restoreEffect,
+			call: restoreCall, effect: restoreEffect,
 		},
 	}...)
 }

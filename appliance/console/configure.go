@@ -32,7 +32,8 @@ type draft struct {
 
 	preview
 
-	want *spec.SiteConfig
+	want     *spec.SiteConfig
+	releases *api.ReleasedUpdate // among the warnings, so the digest covers it
 }
 
 // preview is the plan of a change of the site's or a host's configuration, for display.
@@ -43,7 +44,6 @@ type preview struct {
 	Restarts    []string
 	Warnings    []string
 	Undo        string
-	FutureOnly  bool   // the change affects only hosts that join later
 	Digest      string // identifies the plan, so that the user confirms exactly what was displayed
 	Changed     bool
 }
@@ -230,45 +230,23 @@ func (p *page) planDraft(d *draft) error {
 	if err != nil {
 		return err
 	}
-	have, err := p.Config()
-	if err != nil {
-		return err
-	}
-	d.preview = previewOf(plan)
+	d.preview, d.releases = previewOf(plan), plan.Releases
 	d.Undo = fmt.Sprintf("To undo it later, restore revision %d.", d.Revision)
-	if backups := backupDifference(have.Backup, d.want.Backup); backups != nil {
-		d.Differences = append(d.Differences, *backups)
-	}
-	d.FutureOnly = len(d.Differences) == 0 && !reflect.DeepEqual(fields(have), fields(d.want))
 	d.setDigest(d.Revision)
 	return nil
 }
 
-// backupDifference returns the change of the backup target, which no host plan includes, or nil.
-func backupDifference(have, want *spec.BackupTarget) *difference {
-	if reflect.DeepEqual(have, want) {
-		return nil
-	}
-	out := &difference{
-		Name: "Backups", Before: summarizeBackup(have), After: summarizeBackup(want), Where: "on the controllers",
-		Effect: "Takes effect at the next backup. Nothing restarts.",
-	}
-	if slices.Equal(out.Before, out.After) {
-		out.Before, out.After = nil, []string{"Same location, with other credentials or connection settings"}
-	}
-	return out
-}
-
 func (d *preview) setDigest(revision int64) {
 	// Strings always marshal.
-	text, _ := json.Marshal([]any{d.Differences, d.Overrides, d.Restarts, d.Warnings, d.FutureOnly, revision})
+	text, _ := json.Marshal([]any{d.Differences, d.Overrides, d.Restarts, d.Warnings, revision})
 	sum := sha256.Sum256(text)
 	d.Digest = hex.EncodeToString(sum[:8])
 }
 
 // apply stores the draft, unless the configuration has changed since the draft's revision.
 func (p *page) apply(d *draft) error {
-	return p.console.config.API.Call(p.ctx, p.session, http.MethodPut, "/v1/site/config", d.want, nil)
+	path := configureRoute().call + d.releases.Query()
+	return p.console.config.API.Call(p.ctx, p.session, http.MethodPut, path, d.want, nil)
 }
 
 // rebase merges concurrent changes by other users into a draft, so that it does not undo them.
@@ -345,30 +323,19 @@ func merge3(base, theirs, mine map[string]any, prefix string) (both []string) {
 	return both
 }
 
-// restoreEffect describes the restore of an earlier revision of the site configuration.
+const restoreCall = "/v1/site/config/revisions/{revision}/restore"
+
+// restoreEffect describes the restore of an earlier revision of the site configuration. The page's call then confirms
+// the update that the description names.
 func restoreEffect(p *page) (*effect, error) {
 	var plan api.ConfigPlan
 	path := p.pathFor("/v1/site/config/revisions/%s/plan", "revision")
 	if err := p.console.config.API.Call(p.ctx, p.session, http.MethodPost, path, nil, &plan); err != nil {
 		return nil, err
 	}
-	have, err := p.Config()
-	if err != nil {
-		return nil, err
-	}
-	want, err := get[spec.SiteConfig](p, p.pathFor("/v1/site/config/revisions/%s", "revision"))
-	if err != nil {
-		return nil, err
-	}
+	p.route.call = restoreCall + plan.Releases.Query()
 	e := planEffect(&plan)
 	e.Undo = fmt.Sprintf("Restore revision %d, the current one.", plan.Revision)
-	if backups := backupDifference(have.Backup, want.Backup); backups != nil {
-		text := "Backups, starting with the next: " + join(backups.After)
-		if len(backups.Before) > 0 {
-			text += ". Until now: " + join(backups.Before)
-		}
-		e.Effects = append(e.Effects, text)
-	}
 	if len(e.Effects) == 0 {
 		e.Effects = []string{"nothing changes on any host"}
 	}

@@ -114,15 +114,40 @@ func TestPlanWarns(t *testing.T) {
 	}
 }
 
-// TestLaterHosts: what all hosts have differently can be changed all the same, for those that join.
+// TestLaterHosts offers a change that no current host has.
 func TestLaterHosts(t *testing.T) {
 	h := healthy()
-	h.answers["POST /v1/site/config/plan"] = &api.ConfigPlan{Revision: 14}
-	for value, want := range map[string]bool{"10.0.0.7": true, "10.0.0.5\n10.0.0.6": false} {
-		form := url.Values{"revision": {"14"}, "setting": {"ntp"}, "value": {value}}
+	for _, changes := range [][]api.FieldChange{nil, {{Field: "ntp", After: []any{"10.0.0.7"}}}} {
+		h.answers["POST /v1/site/config/plan"] = &api.ConfigPlan{Revision: 14, Changes: changes}
+		form, want := url.Values{"revision": {"14"}, "setting": {"ntp"}, "value": {"10.0.0.7"}}, changes != nil
 		page := press(h, "/configuration/edit", form).Body.String()
 		if strings.Contains(page, ">Apply</button>") != want || strings.Contains(page, "join later") != want {
-			t.Errorf("with %q: %s", value, page)
+			t.Errorf("with %v: %s", changes, page)
+		}
+	}
+}
+
+// TestReleasedUpdate confirms the update that the page has shown, after an edit and after a restore.
+func TestReleasedUpdate(t *testing.T) {
+	h := healthy()
+	plan := &api.ConfigPlan{
+		Revision: 14, Changes: []api.FieldChange{{Field: "updates.window", Before: "22:00"}},
+		Releases: &api.ReleasedUpdate{ID: "u1"}, Warnings: []string{"It restarts worker-0."},
+	}
+	h.answers["POST /v1/site/config/plan"], h.answers["POST /v1/site/config/revisions/9/plan"] = plan, plan
+	for path, call := range map[string]string{
+		"/configuration/edit":      "PUT /v1/site/config",
+		"/configuration/9/restore": "POST /v1/site/config/revisions/9/restore",
+	} {
+		h.answers[call] = standing()
+		form := url.Values{"revision": {"14"}, "text": {"updates: {}"}}
+		page := press(h, path, form).Body.String()
+		if !strings.Contains(page, "It restarts worker-0.") {
+			t.Fatalf("%s: %s", path, page)
+		}
+		form.Set("seal", sealed.FindStringSubmatch(page)[1])
+		if w := press(h, path, form); w.Code != http.StatusSeeOther || h.query != "confirmUpdate=u1" {
+			t.Errorf("%s: status %d after the calls %q with %q", path, w.Code, h.calls, h.query)
 		}
 	}
 }
@@ -229,12 +254,11 @@ func TestReturn(t *testing.T) {
 // TestReturnChangesBackups, though no host has them.
 func TestReturnChangesBackups(t *testing.T) {
 	h := healthy()
-	have := standing()
-	have.Backup = &spec.BackupTarget{Directory: "/mnt/elsewhere"}
-	h.answers["GET /v1/site/config"] = have
-	h.answers["POST /v1/site/config/revisions/9/plan"] = &api.ConfigPlan{Revision: 14}
+	h.answers["POST /v1/site/config/revisions/9/plan"] = &api.ConfigPlan{
+		Revision: 14, Changes: []api.FieldChange{{Field: "backup", Before: map[string]any{"directory": "/mnt/elsewhere"}}},
+	}
 	page := ask(h, "/configuration/9/restore").Body.String()
-	if !strings.Contains(page, "and lost with them. Until now: Sent to /mnt/elsewhere.") {
+	if !strings.Contains(page, "Backups on the site: not set instead of directory /mnt/elsewhere.") {
 		t.Errorf("the page is %s", page)
 	}
 }

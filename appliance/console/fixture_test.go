@@ -27,6 +27,8 @@ func before(d time.Duration) time.Time { return today.Add(-d) }
 
 // harbour is a site that tests make up: the API and the sessions of a console.
 type harbour struct {
+	query string // of the last of calls
+
 	mu        sync.Mutex // guards what follows
 	role      string
 	answers   map[string]any // by method and path without query
@@ -48,7 +50,7 @@ func (h *harbour) Call(_ context.Context, who *api.Session, method, path string,
 	defer h.mu.Unlock()
 	if method != http.MethodGet {
 		body, _ := json.Marshal(in)
-		h.calls = append(h.calls, method+" "+path+" "+string(body))
+		h.calls, h.query = append(h.calls, method+" "+path+" "+string(body)), query
 	}
 	if path == "/v1/alarm-overview" {
 		return h.overview(query, out.(*api.Overview))

@@ -71,22 +71,3 @@ func groupEffect(p *page, verb string) (*effect, error) {
 	}
 	return e, nil
 }
-
-// groupDifferences returns the changes of service groups, fencing and updates, which no host plan includes.
-func groupDifferences(plan *api.ConfigPlan) (out []difference) {
-	for _, c := range plan.Changes {
-		if strings.HasPrefix(c.Field, "services.") || c.Field == "fencing" {
-			out = append(out, difference{
-				Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Where: "on the site",
-				Effect: "Takes effect at once: instances may start, stop or move.",
-			})
-		}
-		if c.Field == "updates" {
-			out = append(out, difference{
-				Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Where: "on the site",
-				Effect: "Takes effect at once, also for an update in progress.",
-			})
-		}
-	}
-	return out
-}

@@ -304,7 +304,9 @@ type difference struct {
 
 // differences returns each change of a plan once, with the hosts that have it.
 func differences(plan *api.ConfigPlan) (out []difference) {
-	out = groupDifferences(plan)
+	for _, c := range plan.Changes {
+		out = append(out, differenceOf(c, "on the site", siteEffect(c)))
+	}
 	where := map[string][]string{}
 	at := func(c api.FieldChange) string { return fmt.Sprintf("%s\x00%v\x00%v", c.Field, c.Before, c.After) }
 	for _, h := range plan.Hosts {
@@ -319,19 +321,37 @@ func differences(plan *api.ConfigPlan) (out []difference) {
 				continue // already listed
 			}
 			delete(where, at(c))
-			d := difference{
-				Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Effect: changeEffect(c),
-			}
-			if slices.Equal(d.Before, d.After) { // passwords are hidden
-				d.Before, d.After = nil, append(d.After, "with another password")
-			}
-			if d.Where = "on " + listHosts(hosts); len(hosts) == len(plan.Hosts) && len(hosts) > 1 {
+			d := differenceOf(c, "on "+listHosts(hosts), changeEffect(c))
+			if len(hosts) == len(plan.Hosts) && len(hosts) > 1 {
 				d.Where = "on all hosts"
 			}
 			out = append(out, d)
 		}
 	}
 	return out
+}
+
+func differenceOf(c api.FieldChange, where, effect string) difference {
+	d := difference{
+		Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Where: where, Effect: effect,
+	}
+	if slices.Equal(d.Before, d.After) { // passwords are hidden
+		d.Before, d.After = nil, append(d.After, "with another password")
+	}
+	return d
+}
+
+// siteEffect describes a change that no host has.
+func siteEffect(c api.FieldChange) string {
+	switch top, _, _ := strings.Cut(c.Field, "."); top {
+	case "services", "fencing":
+		return "Takes effect at once: instances may start, stop or move."
+	case "updates":
+		return "Takes effect at once, also for an update in progress."
+	case "backup":
+		return "Takes effect at the next backup. Nothing restarts."
+	}
+	return "It changes nothing on the current hosts. It applies to hosts that join later."
 }
 
 // fieldName returns the display name of a field, such as "Kubernetes, kubelet maxPods".

@@ -114,9 +114,7 @@ func (m *Manager) apply(
 	if err != nil {
 		return 0, 0, err
 	}
-	if want.Updates == nil && have.Updates != nil { // the site keeps these sections if they are omitted
-		want.Updates = &spec.Updates{}
-	}
+	want.Updates = want.Updates.Replacing(have.Updates) // the site keeps these sections if they are omitted
 	if want.Services == nil && have.Services != nil {
 		want.Services = map[string]spec.Service{}
 	}

@@ -50,6 +50,10 @@ parameters:
   after: {description: "The `next` value of the previous page. Omit it for the first page."}
   limit: {type: integer, description: "The maximum number of items, from 1 to 2000. The default is 500."}
   force: {type: boolean, description: Proceed even if the site would lose its quorum or data would become unavailable.}
+  confirmUpdate:
+    description: >-
+      The ID of the waiting update that the change releases, from `releases` in its plan. Without it, such a change gets
+      the response 409.
   wait: {type: integer, description: "How many seconds to wait for a result, at most 60. The default is 0."}
   Last-Event-ID: {description: "The ID of the last event received. It takes precedence over `after`."}
   Roost-Backup-Key:

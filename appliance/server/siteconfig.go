@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/config"
 	"roost/appliance/spec"
 )
 
@@ -16,8 +17,8 @@ func (s *Server) siteConfigRoutes() []route {
 	configs := s.config.Configs
 	return []route{
 		on(get, "/v1/site/config", reader, "showConfigurationOfSite", s.siteConfig),
-		on(put, "/v1/site/config", operator, "configureSite", submit(configs.ChangeSite)).
-			audited("configure site").maxBody(siteConfigLimit),
+		on(put, "/v1/site/config", operator, "configureSite", s.configureSite).
+			audited("configure site").reads("confirmUpdate").maxBody(siteConfigLimit),
 		on(post, "/v1/site/config/plan", reader, "planConfigurationOfSite", s.planSite).
 			audited("plan configuration of site").maxBody(siteConfigLimit),
 		on(get, "/v1/site/config/revisions", reader, "listRevisionsOfSite'sConfiguration", list(configs.History)),
@@ -25,7 +26,7 @@ func (s *Server) siteConfigRoutes() []route {
 		on(post, "/v1/site/config/revisions/{revision}/plan", reader, "planReturnToConfigurationOfSite", s.planReturn).
 			audited("plan return to configuration of site"),
 		on(post, "/v1/site/config/revisions/{revision}/restore", operator, "returnToConfigurationOfSite",
-			s.restoreRevision).audited("return to configuration of site"),
+			s.restoreRevision).audited("return to configuration of site").reads("confirmUpdate"),
 		on(post, "/v1/hosts/{host}/config/plan", reader, "planHostConfig", s.planHost).
 			audited("plan configuration of host").maxBody(siteConfigLimit),
 		on(post, "/v1/hosts/{host}/config/follow/plan", reader, "planHostFollow", s.planFollow).
@@ -55,6 +56,14 @@ func (s *Server) siteConfig(c *call, _ *nothing) (*spec.SiteConfig, error) {
 	return s.config.Configs.ShowSite(c.ctx, n)
 }
 
+func (c *call) confirmedUpdate() config.Precondition {
+	return config.ConfirmedUpdate(c.request.URL.Query().Get("confirmUpdate"))
+}
+
+func (s *Server) configureSite(c *call, in *spec.SiteConfig) (*spec.SiteConfig, error) {
+	return s.config.Configs.ChangeSite(c.ctx, c.by, in, c.confirmedUpdate())
+}
+
 func (s *Server) planSite(c *call, in *spec.SiteConfig) (*api.ConfigPlan, error) {
 	return s.config.Configs.PlanSite(c.ctx, in)
 }
@@ -72,7 +81,7 @@ func (s *Server) restoreRevision(c *call, _ *nothing) (*spec.SiteConfig, error) 
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Configs.Restore(c.ctx, c.by, n)
+	return s.config.Configs.Restore(c.ctx, c.by, n, c.confirmedUpdate())
 }
 
 func (s *Server) followSite(c *call, in *api.FollowRequest) (*spec.Config, error) {

@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -11,11 +12,42 @@ import (
 
 // Updates controls how releases are rolled out.
 type Updates struct {
-	// Window is the time in which hosts may be updated. Without it, an update starts at once.
+	// Window is the time in which hosts may be updated. Without it, an update starts at once. A section with only
+	// rate keeps the stored window; {} removes it.
 	Window *Window `json:"window,omitempty"`
 	// Rate is the bandwidth at which each host downloads a release, in kbit, Mbit or Gbit per second. The default is
 	// no limit.
 	Rate Rate `json:"rate,omitempty" example:"2Mbit"`
+}
+
+// Onto returns the section that a site stores when it has have and receives u. Either may be nil.
+func (u *Updates) Onto(have *Updates) *Updates {
+	if u == nil {
+		return have
+	}
+	out := *u
+	switch {
+	case u.Window == nil && u.Rate != "" && have != nil:
+		out.Window = have.Window
+	case u.Window != nil && reflect.ValueOf(*u.Window).IsZero():
+		out.Window = nil
+	}
+	if out == (Updates{}) {
+		return nil
+	}
+	return &out
+}
+
+// Replacing returns the section to send to a site that has have, so that it stores exactly u. Either may be nil.
+func (u *Updates) Replacing(have *Updates) *Updates {
+	switch {
+	case have == nil:
+	case u == nil:
+		return &Updates{}
+	case u.Window == nil && u.Rate != "" && have.Window != nil:
+		return &Updates{Window: &Window{}, Rate: u.Rate}
+	}
+	return u
 }
 
 // Window is a maintenance window that recurs each week. A host starts its update only if its expected duration fits.

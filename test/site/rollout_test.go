@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 	"roost/images/depot"
 )
 
@@ -106,6 +107,57 @@ func TestUpdateWindow(t *testing.T) {
 	if c, err := s.admin.SiteConfig(s.ctx, 0); err != nil || c.Updates != nil {
 		t.Errorf("the window remains: %+v, %v", c, err)
 	}
+}
+
+// TestReleasedUpdate changes the window, in each way, while an update waits for it.
+func TestReleasedUpdate(t *testing.T) {
+	t.Parallel()
+	s, _ := newRollout(t)
+	s.succeeds(s.configure("updates: {rate: 900Mbit}"))
+	open, err := s.admin.SiteConfig(s.ctx, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	window := func(from time.Duration) string {
+		at := s.now().UTC().Add(from)
+		return fmt.Sprintf("updates.window.from=%s updates.window.to=%s", at.Format("15:04"),
+			at.Add(3*time.Hour).Format("15:04"))
+	}
+	s.succeeds("site config set " + window(6*time.Hour))
+	s.succeeds("update start edge:2.0 --only worker-0", "waiting for the update window")
+	s.succeeds(s.configure("updates: {rate: 800Mbit}"), `updates.rate: "800Mbit" instead of "900Mbit"`,
+		"window is kept")
+	s.succeeds("site config set " + window(9*time.Hour))
+
+	const warning = "the update to edge 2.0 no longer waits for its window, and restarts worker-0"
+	restore := fmt.Sprint("site config restore ", open.Revision)
+	for _, command := range []string{
+		s.configure("updates: {}"), restore, "site config unset updates.window", "site config set " + window(-time.Hour),
+	} {
+		s.expects([]string{"updates.window", warning, "add --yes"}, strings.Fields(command)...)
+	}
+	if out, _ := s.roost(strings.Fields(restore + " --dry-run")...); strings.Contains(out, "Nothing changes") ||
+		!strings.Contains(out, "is removed") {
+		t.Errorf("the plan is:\n%s", out)
+	}
+	_, errRestore := s.admin.RestoreSite(s.ctx, open.Revision)
+	_, errOther := s.admin.RestoreSiteConfirmed(s.ctx, open.Revision, &api.ReleasedUpdate{ID: "another"})
+	_, errReplace := s.admin.ConfigureSite(s.ctx, &spec.SiteConfig{Updates: &spec.Updates{}})
+	for _, err := range []error{errRestore, errOther, errReplace} {
+		if !api.Conflict.In(err) || !strings.Contains(err.Error(), warning) {
+			t.Errorf("without confirmation: %v", err)
+		}
+	}
+	s.after(0)
+	s.succeeds("update status", "waiting for the update window")
+
+	s.succeeds("update pause")
+	s.succeeds("site config unset updates.window")
+	s.succeeds("site config set " + window(6*time.Hour))
+	s.succeeds("update resume")
+	s.succeeds("site config unset updates.window --yes", warning)
+	s.succeeds("update status --wait=2m")
+	s.succeeds("site config", "rate: 800Mbit")
 }
 
 func TestCanary(t *testing.T) {

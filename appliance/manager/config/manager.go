@@ -24,6 +24,8 @@ type Config struct {
 
 	// Restarts lists the component units that a configuration change restarts on a host. It may be nil.
 	Restarts func(h *api.Host, p *api.Placement, before, after *spec.Config) []api.ConfigRestart
+	// Released returns the waiting update that a site configuration lets continue, if any. It may be nil.
+	Released func(tx *store.Tx, next *spec.SiteConfig) *api.ReleasedUpdate
 }
 
 // Manager derives the configurations of hosts from the site's.

@@ -100,18 +100,24 @@ func systemRestarts(have, next *spec.Config) (list []api.ConfigRestart) {
 	return list
 }
 
-// siteChanges lists the changes of the site configuration that affect no host.
-func siteChanges(have, next *spec.SiteConfig) (changes []api.FieldChange) {
-	add := func(field string, a, b any) {
-		if !reflect.DeepEqual(a, b) {
-			before, after := toDocument(have.Public())[field], toDocument(next.Public())[field]
-			changes = append(changes, api.FieldChange{Field: field, Before: before, After: after})
+// siteChanges lists the changes of the site configuration that the plans of the hosts do not show: of settings that
+// only the site has, and of those that all hosts override.
+func siteChanges(have, next *spec.SiteConfig, hosts []api.HostConfigPlan) []api.FieldChange {
+	before, after := toDocument(have), toDocument(next)
+	for _, d := range []document{before, after} {
+		for _, section := range []string{"fencing", "services", "updates"} { // name each field, even of a new section
+			if d[section] == nil {
+				d[section] = document{}
+			}
 		}
 	}
-	add("backup", have.Backup, next.Backup)
-	add("fencing", have.Fencing, next.Fencing)
-	add("updates", have.Updates, next.Updates)
-	return changes
+	shown := map[string]bool{}
+	for _, h := range hosts {
+		for _, c := range h.Changes {
+			shown[strings.Replace(c.Field, "siteAddresses", "addresses", 1)] = true
+		}
+	}
+	return slices.DeleteFunc(changes(before, after), func(c api.FieldChange) bool { return shown[c.Field] })
 }
 
 // windowWarnings reports that the update window follows a change of the site's time zone.

@@ -268,3 +268,19 @@ func TestWindowWarnings(t *testing.T) {
 		}
 	}
 }
+
+// TestSiteChanges lists each changed value that no host shows.
+func TestSiteChanges(t *testing.T) {
+	have := &spec.SiteConfig{
+		Shared:  spec.Shared{DNS: servers("10.0.0.1"), NTP: servers("10.0.0.1")},
+		Updates: &spec.Updates{Rate: "2Mbit", Window: &spec.Window{From: "22:00", To: "04:00"}},
+		Backup:  &spec.BackupTarget{SMB: &spec.SMBShare{Password: "before"}},
+	}
+	next := &spec.SiteConfig{Backup: &spec.BackupTarget{SMB: &spec.SMBShare{Password: "after"}}}
+	got := fmt.Sprint(siteChanges(have, next, []api.HostConfigPlan{{Changes: []api.FieldChange{{Field: "ntp"}}}}))
+	const want = "[{backup.smb.password (previous) (new)} {dns [10.0.0.1] <nil>} {updates.rate 2Mbit <nil>} " +
+		"{updates.window map[from:22:00 to:04:00] <nil>}]"
+	if got != want {
+		t.Errorf("got %s", got)
+	}
+}

@@ -24,13 +24,6 @@ func keptServices(want, have map[string]spec.Service) map[string]spec.Service {
 	return want
 }
 
-// serviceChanges lists the changes of service groups, which are in no host's configuration.
-func serviceChanges(have, next *spec.SiteConfig) []api.FieldChange {
-	before, _ := toDocument(have)["services"].(document)
-	after, _ := toDocument(next)["services"].(document)
-	return compare("services.", before, after)
-}
-
 // serviceWarnings lists the changes that interrupt a service group.
 func serviceWarnings(have, next *spec.SiteConfig) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(have.Services)) {

@@ -57,7 +57,16 @@ func (m *Manager) History(ctx context.Context) (*api.List[spec.SiteRevision], er
 
 // PlanSite returns the effects of [Manager.ChangeSite], or the error that it would return.
 func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.ConfigPlan, error) {
-	return m.plan(ctx, replacingSite(want))
+	var keepsWindow bool
+	plan, err := m.plan(ctx, func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
+		u := want.Updates
+		keepsWindow = u != nil && u.Window == nil && u.Rate != "" && have.Config.WindowZone() != ""
+		return replacingSite(want)(tx, have)
+	})
+	if err == nil && keepsWindow { // it may have been deleted in an editor
+		plan.Warnings = append(plan.Warnings, "The omitted update window is kept; to remove it, write window: {}.")
+	}
+	return plan, err
 }
 
 // PlanRestore returns the effects of restoring an earlier revision of the site configuration.
@@ -67,13 +76,33 @@ func (m *Manager) PlanRestore(ctx context.Context, revision int64) (*api.ConfigP
 
 // ChangeSite replaces the site configuration. As for a host, a configuration based on an outdated revision is refused,
 // unless it has no revision or changes nothing.
-func (m *Manager) ChangeSite(ctx context.Context, by store.Actor, want *spec.SiteConfig) (*spec.SiteConfig, error) {
-	return m.changeSite(ctx, by, "", replacingSite(want))
+func (m *Manager) ChangeSite(
+	ctx context.Context, by store.Actor, want *spec.SiteConfig, checks ...Precondition,
+) (*spec.SiteConfig, error) {
+	return m.changeSite(ctx, by, "", replacingSite(want), checks...)
 }
 
 // Restore makes an earlier revision of the site configuration the current one.
-func (m *Manager) Restore(ctx context.Context, by store.Actor, revision int64) (*spec.SiteConfig, error) {
-	return m.changeSite(ctx, by, fmt.Sprintf("restores revision %d", revision), m.restoringSite(revision))
+func (m *Manager) Restore(
+	ctx context.Context, by store.Actor, revision int64, checks ...Precondition,
+) (*spec.SiteConfig, error) {
+	return m.changeSite(ctx, by, fmt.Sprintf("restores revision %d", revision), m.restoringSite(revision), checks...)
+}
+
+// Precondition refuses a change because of its plan. It runs in the transaction of the change.
+type Precondition func(*api.ConfigPlan) error
+
+// ConfirmedUpdate refuses a change that releases a waiting update, unless that has the given ID.
+func ConfirmedUpdate(id string) Precondition {
+	return func(plan *api.ConfigPlan) error {
+		if plan.Releases == nil || plan.Releases.ID == id {
+			return nil
+		}
+		return &api.Problem{
+			Kind: api.Conflict, Detail: "cannot configure site without confirmation: " + plan.Releases.String(),
+			Hint: "run roost update pause first, or confirm with the query parameter confirmUpdate=" + plan.Releases.ID,
+		}
+	}
 }
 
 // siteSource returns the desired site configuration, with passwords.
@@ -85,10 +114,7 @@ func replacingSite(want *spec.SiteConfig) siteSource {
 		wanted.Network = keptNetwork(want.Network, have.Config.Network)
 		wanted.Services = keptServices(want.Services, have.Config.Services)
 		wanted.Fencing = cmp.Or(want.Fencing, have.Config.Fencing) // earlier clients drop it
-		if wanted.Updates = cmp.Or(want.Updates, have.Config.Updates); wanted.Updates != nil &&
-			*wanted.Updates == (spec.Updates{}) {
-			wanted.Updates = nil
-		}
+		wanted.Updates = want.Updates.Onto(have.Config.Updates)
 		wanted.AddServicePool()
 		kept, err := wanted.KeepPasswords(have.Config)
 		if err == nil && same(kept, have.Config) {
@@ -142,9 +168,9 @@ func (m *Manager) plan(ctx context.Context, want siteSource) (out *api.ConfigPla
 }
 
 func (m *Manager) changeSite(
-	ctx context.Context, by store.Actor, note string, want siteSource,
+	ctx context.Context, by store.Actor, note string, want siteSource, checks ...Precondition,
 ) (*spec.SiteConfig, error) {
-	if err := m.write(ctx, by, note, want); err != nil {
+	if err := m.write(ctx, by, note, want, checks...); err != nil {
 		return nil, err
 	}
 	// The change is committed: hosts get it whether or not the client still waits.
@@ -157,11 +183,16 @@ func (m *Manager) changeSite(
 }
 
 // write stores a new revision of the site configuration, without updating the hosts.
-func (m *Manager) write(ctx context.Context, by store.Actor, note string, want siteSource) error {
+func (m *Manager) write(ctx context.Context, by store.Actor, note string, want siteSource, checks ...Precondition) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		have, next, _, err := m.propose(tx, want)
+		have, next, plan, err := m.propose(tx, want)
 		if err != nil || same(next, have.Config) {
 			return err
+		}
+		for _, check := range checks {
+			if err := check(plan); err != nil {
+				return err
+			}
 		}
 		if err := requireAdmin(tx, by, have.Config.Shared, next.Shared); err != nil {
 			return err
@@ -234,11 +265,17 @@ func (m *Manager) propose(
 		err = cmp.Or(checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts)),
 			checkCephHardware(hosts, inventory, have.Config.Ceph, next.Ceph))
 	}
-	plan.Changes = append(siteChanges(have.Config, &next), serviceChanges(have.Config, &next)...)
+	plan.Changes = siteChanges(have.Config, &next, plan.Hosts)
 	plan.Warnings = slices.Concat(addressWarnings(tx, hosts, have.Config, &next),
 		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems(),
 		serviceWarnings(have.Config, &next), placementWarnings(tx, hosts, have.Config, &next),
 		windowWarnings(have.Config, &next))
+	if m.config.Released != nil {
+		plan.Releases = m.config.Released(tx, &next)
+	}
+	if plan.Releases != nil { // earlier clients show only warnings
+		plan.Warnings = append(plan.Warnings, "With this change, "+plan.Releases.String()+".")
+	}
 	return have, &next, plan, err
 }
 

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
 )
 
 // delay is the reason why the schedule does not let a host start yet.
@@ -23,7 +25,7 @@ func scheduled(u *api.Update, hu *api.HostUpdate, site siteState) *delay {
 	}
 	const override = "roost update resume --now ignores the window"
 	switch {
-	case u.Now || u.Undoes != "" || site.stopsCeph:
+	case ignoresWindow(u, site):
 		return nil
 	case site.windowError != nil:
 		return &delay{reason: site.windowError.Error() + "; " + override}
@@ -45,6 +47,39 @@ func scheduled(u *api.Update, hu *api.HostUpdate, site siteState) *delay {
 			"waiting for the update window that opens " + at.Format(clockFormat) + "; " + override}
 	}
 	return nil
+}
+
+// Released returns the running update if a new site configuration lets hosts start that the current window holds back,
+// or nil. A soak or an alarm may delay them further, but only the window keeps them from restarting at any hour.
+func Released(tx *store.Tx, next *spec.SiteConfig) *api.ReleasedUpdate {
+	u := current(tx)
+	if u == nil || u.State != api.Running {
+		return nil
+	}
+	if hosts := releasedHosts(*u, readSite(tx, u), next); len(hosts) > 0 {
+		return &api.ReleasedUpdate{ID: u.ID, Release: u.Title(), Hosts: hosts}
+	}
+	return nil
+}
+
+func releasedHosts(u api.Update, before siteState, next *spec.SiteConfig) (names []string) {
+	after := before
+	after.window, after.windowError = next.UpdateSchedule()
+	// Even an open window would have held back the hosts that do not start before it closes.
+	removed := before.window != nil && after.window == nil && !ignoresWindow(&u, before)
+	u.Soaked = true
+	for i := range u.Hosts {
+		hu, h := &u.Hosts[i], before.hosts[u.Hosts[i].Host]
+		if hu.State == waiting && h != nil && !runs(h, &u) && (removed || scheduled(&u, hu, before) != nil) &&
+			scheduled(&u, hu, after) == nil {
+			names = append(names, hu.Name)
+		}
+	}
+	return names
+}
+
+func ignoresWindow(u *api.Update, site siteState) bool {
+	return u.Now || u.Undoes != "" || site.stopsCeph
 }
 
 // controllersNeed returns the time that the next controller needs in the window. Controllers must not stay on
