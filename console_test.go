@@ -26,6 +26,9 @@ var shownOnPage = map[string]string{
 	"service list": "/services", "session list": "/access", "site config history": "/configuration",
 	"ceph restart-osd": "/services/ceph/repair", "ceph reset-monitor": "/services/ceph/repair",
 	"ceph prune": "/services/ceph/repair",
+
+	"site config set": "/configuration/edit", "site config unset": "/configuration/edit",
+	"host config set": "/hosts/{host}/configuration/edit", "host config unset": "/hosts/{host}/configuration/edit",
 }
 
 // Reasons why the console omits a verb or a route.

@@ -106,13 +106,18 @@ func openEditor(c *cobra.Command, path, subject string, text []byte, applyErr er
 	return stripHeader(edited), nil
 }
 
-// stripHeader converts text to UTF-8 and removes the header.
-func stripHeader(text []byte) []byte {
-	// Windows editors may save UTF-16 with a BOM
+// toUTF8 removes a byte order mark, and converts the UTF-16 that programs on Windows may write.
+func toUTF8(text []byte) []byte {
 	plain, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text)
 	if err != nil {
-		plain = text
+		return text
 	}
+	return plain
+}
+
+// stripHeader converts text to UTF-8 and removes the header.
+func stripHeader(text []byte) []byte {
+	plain := toUTF8(text)
 	for bytes.HasPrefix(plain, []byte(headerPrefix)) {
 		_, plain, _ = bytes.Cut(plain, []byte("\n"))
 	}

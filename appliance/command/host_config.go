@@ -20,7 +20,8 @@ import (
 func hostConfigCommand() *cobra.Command {
 	var file string
 	var follow []string
-	var edit, dry, force, retry bool
+	var edit, retry bool
+	var change hostChange
 	config := &cobra.Command{
 		Use:   "config HOST",
 		Short: "Show or replace a host's configuration",
@@ -41,7 +42,7 @@ func hostConfigCommand() *cobra.Command {
 			"  roost host config controller-0 > config.yaml\n" +
 			"  roost host config controller-0 --file config.yaml --dry-run\n" +
 			"  roost host config worker-0 --follow dns,kubernetes.kubelet",
-		Args: cli.Exact(1),
+		Args: oneHost,
 
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
@@ -49,15 +50,13 @@ func hostConfigCommand() *cobra.Command {
 	f.StringVar(&file, "file", "", "YAML or JSON file with the new configuration; - reads standard input")
 	f.BoolVar(&edit, "edit", false, "edit the configuration in $VISUAL or $EDITOR")
 	f.StringSliceVar(&follow, "follow", nil, "reset these fields to the site's values; all resets every field")
-	f.BoolVarP(&dry, "dry-run", "n", false, "only show the changes and restarts")
-	f.BoolVar(&force, "force", false, "change interfaces or vote even if the site needs this host for quorum")
 	f.BoolVar(&retry, "retry", false, "try a configuration again that the host has rolled back")
 	config.MarkFlagsMutuallyExclusive("file", "edit", "follow", "retry")
 	fields := append(fieldsOf[spec.SiteConfig]()[2:], "all")
 	cli.Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))
-	format := cli.OutputFlag(config)
+	change.define(config)
 	config.RunE = func(c *cobra.Command, args []string) error {
-		if dry && file == "" && !edit && !retry && len(follow) == 0 {
+		if change.dry && file == "" && !edit && !retry && len(follow) == 0 {
 			return cli.Usage(c, errors.New("--dry-run needs a new configuration: add --file, --edit or --follow"))
 		}
 		for _, field := range follow {
@@ -65,19 +64,17 @@ func hostConfigCommand() *cobra.Command {
 				return cli.Usage(c, fmt.Errorf("cannot use --follow %q: want %s", field, cli.Either(fields)))
 			}
 		}
-		site, err := connect(c)
-		if err != nil {
+		if err := change.connect(args[0]); err != nil {
 			return err
 		}
-		defer site.Close()
-		change := &hostChange{command: c, site: site, host: args[0], dry: dry, force: force, format: *format}
+		defer change.site.Close()
 		switch {
 		case len(follow) > 0:
 			return change.follow(follow)
 		case file != "":
 			return applyFile(c, file, "roost host config", change.replace)
 		}
-		have, err := site.Config(c.Context(), args[0])
+		have, err := change.site.Config(c.Context(), args[0])
 		if err == nil && retry {
 			return change.replace(have)
 		}
@@ -86,7 +83,16 @@ func hostConfigCommand() *cobra.Command {
 		}
 		return change.print(have, err)
 	}
+	config.AddCommand(hostConfigSetCommand(), hostConfigUnsetCommand())
 	return config
+}
+
+// oneHost accepts the name of a host, and recognizes a subcommand that follows it.
+func oneHost(c *cobra.Command, args []string) error {
+	if len(args) > 1 && slices.ContainsFunc(c.Commands(), func(sub *cobra.Command) bool { return sub.Name() == args[1] }) {
+		return cli.Usage(c, fmt.Errorf("want the host after the command, as in roost host config %s %s", args[1], args[0]))
+	}
+	return cli.Exact(1)(c, args)
 }
 
 // hostChange changes the configuration of a host.
@@ -96,21 +102,71 @@ type hostChange struct {
 	host    string
 	dry     bool
 	force   bool
-	format  string
+	partial bool // the operator gave only a part of the configuration, so the result is not printed in full
+	format  *string
+}
+
+func (h *hostChange) define(c *cobra.Command) {
+	c.Flags().BoolVarP(&h.dry, "dry-run", "n", false, "only show the changes and restarts")
+	c.Flags().BoolVar(&h.force, "force", false, "change interfaces or vote even if the site needs this host for quorum")
+	h.command, h.format = c, cli.OutputFlag(c)
+}
+
+func (h *hostChange) connect(host string) (err error) {
+	h.host = host
+	h.site, err = connect(h.command)
+	return err
+}
+
+// modify replaces the configuration with a changed copy.
+func (h *hostChange) modify(change func(*spec.Config) error) error {
+	want, err := h.site.Config(h.command.Context(), h.host)
+	if err != nil {
+		return err
+	}
+	have := *want
+	if err := change(want); err != nil {
+		return err
+	}
+	if want.Network == nil && have.Network != nil { // the site keeps these if they are omitted
+		want.Network = &spec.Network{}
+	}
+	if want.Devices == nil && have.Devices != nil {
+		want.Devices = spec.Devices{}
+	}
+	return h.replace(want)
 }
 
 func (h *hostChange) replace(want *spec.Config) error {
 	ctx := h.command.Context()
 	plan, err := h.site.PlanConfig(ctx, h.host, want)
+	// Sending an unchanged configuration would retry a network that the host has rolled back.
+	unchanged := err == nil && h.partial && len(plan.Hosts[0].Changes) == 0
+	if unchanged {
+		plan.Hosts[0].Warnings = nil
+	}
 	if err := h.show(plan, err); err != nil || h.dry {
 		return err
 	}
-	next := *want
+	if unchanged {
+		have, err := h.site.Config(ctx, h.host)
+		return h.report(plan.Revision, have, err)
+	}
+	next, send := *want, h.site.Configure
 	next.Revision = cmp.Or(plan.Revision, want.Revision) // apply exactly what was shown
 	if h.force {
-		return h.print(h.site.ForceConfigure(ctx, h.host, &next))
+		send = h.site.ForceConfigure
 	}
-	return h.print(h.site.Configure(ctx, h.host, &next))
+	out, err := send(ctx, h.host, &next)
+	return h.report(next.Revision, out, err)
+}
+
+// report prints the result of a change of the given revision.
+func (h *hostChange) report(before int64, config *spec.Config, err error) error {
+	if err != nil || !h.partial || *h.format != "table" {
+		return h.print(config, err)
+	}
+	return printRevision(h.command.OutOrStdout(), "The configuration of "+config.Hostname, before, config.Revision)
 }
 
 func (h *hostChange) follow(fields []string) error {
@@ -134,7 +190,7 @@ func (h *hostChange) show(plan *api.ConfigPlan, err error) error {
 	case err != nil:
 		return err
 	case h.dry:
-		return printPlan(h.command.OutOrStdout(), plan, h.format)
+		return printPlan(h.command.OutOrStdout(), plan, *h.format)
 	}
 	return printPlan(h.command.ErrOrStderr(), plan, "table")
 }
@@ -143,7 +199,7 @@ func (h *hostChange) print(config *spec.Config, err error) error {
 	if err != nil {
 		return err
 	}
-	format := h.format
+	format := *h.format
 	if format == "table" { // a configuration does not fit into a table
 		format = "yaml"
 	}

@@ -66,7 +66,8 @@ func siteConfigCommand() *cobra.Command {
 		}
 		return showSiteConfig(c, site, 0, *change.format)
 	}
-	c.AddCommand(siteConfigHistoryCommand(), siteConfigRestoreCommand())
+	c.AddCommand(siteConfigSetCommand(), siteConfigUnsetCommand(), siteConfigHistoryCommand(),
+		siteConfigRestoreCommand())
 	return c
 }
 

@@ -27,12 +27,11 @@ func before(d time.Duration) time.Time { return today.Add(-d) }
 
 // harbour is a site that tests make up: the API and the sessions of a console.
 type harbour struct {
-	query string // of the last of calls
-
 	mu        sync.Mutex // guards what follows
 	role      string
 	answers   map[string]any // by method and path without query
 	calls     []string       // that changed something: method, path and body
+	query     string         // of the last of them
 	watch     []chan []api.Event
 	following chan struct{}
 	source    string        // that the session is good for; empty: that of tests

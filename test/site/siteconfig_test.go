@@ -108,6 +108,46 @@ fi`))
 	}
 }
 
+// TestSetAndUnset changes single settings of the site and of a host.
+func TestSetAndUnset(t *testing.T) {
+	t.Parallel()
+	s := newRefusing(t)
+	s.saveContext()
+	refuses := func(command, want string) {
+		t.Helper()
+		if out, ok := s.roost(strings.Fields(command)...); ok || !strings.Contains(out, want) ||
+			strings.Contains(out, "Winter") {
+			t.Errorf("roost %s: succeeded %v\n%s\nwant %q", command, ok, out, want)
+		}
+	}
+	s.succeeds("site config set dns=10.0.0.53,10.0.0.54 fencing.lease=no", "on controller-0, worker-0", "is now")
+	s.succeeds("site config set dns=10.0.0.53,10.0.0.54", "is unchanged")
+	s.succeeds("site config set ntp=10.0.0.1 --dry-run", "restart systemd-timesyncd.service")
+	s.succeeds("site config unset ntp", "is unchanged")
+	s.succeeds("site config unset fencing dns.1", "fencing.lease: false is removed", `dns: ["10.0.0.53"] instead of`)
+	refuses("site config set dns=224.0.0.1", "want the unicast address")
+	refuses("site config set dsn=10.0.0.1", "did you mean dns?")
+	refuses("site config set revision=1", "the site sets it")
+
+	secret := filepath.Join(s.dir, "password")
+	if err := os.WriteFile(secret, []byte("\xef\xbb\xbf!Winter\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const proxy = "site config set proxy.url=http://proxy.example:3128 proxy.username=roost "
+	refuses(proxy+"proxy.password=Winter", "use --from-file proxy.password=FILE")
+	refuses(proxy+"proxy.password Winter", "want PATH=VALUE")
+	refuses(proxy+"--from-file proxy.password=Winter", "no such file")
+	s.succeeds(proxy+"--from-file proxy.password="+secret, "is now")
+	s.succeeds("site config set proxy.noProxy=corp.example", "is now")
+	s.succeeds("site config set --from-file proxy.password="+secret, "is unchanged")
+
+	s.succeeds("host config set worker-0 ntp=10.0.0.7", "worker-0 keeps its own", "of worker-0 is now revision")
+	s.succeeds("host config unset worker-0 proxy", "--follow proxy")
+	s.succeeds("host config worker-0", "10.0.0.7", "10.0.0.53")
+	refuses("host config set worker-0 hostname=other", "cannot be renamed")
+	refuses("host config worker-0 set ntp=10.0.0.7", "roost host config set worker-0")
+}
+
 // TestNetworkTrialAgainstSite uses what a host needs of the real server to verify a network.
 func TestNetworkTrialAgainstSite(t *testing.T) {
 	s := newRefusing(t)

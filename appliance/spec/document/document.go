@@ -21,12 +21,14 @@ import (
 
 // Read decodes YAML or JSON into a struct with JSON tags. Unknown fields are errors, so that a misspelled field is not
 // silently ignored.
-func Read(text []byte, out any) error { return read(text, out, &checker{}) }
+func Read(text []byte, out any) error { return read(text, out, "the document", &checker{}) }
 
 // ReadStrict is [Read] for files that no person watches being applied. It refuses what [Warnings] lists, and field
 // names in another case.
-func ReadStrict(text []byte, out any) error {
-	if err := read(text, out, &checker{exact: true}); err != nil {
+func ReadStrict(text []byte, out any) error { return readStrict(text, out, "the document") }
+
+func readStrict(text []byte, out any, name string) error {
+	if err := read(text, out, name, &checker{exact: true}); err != nil {
 		return err
 	}
 	if warnings := Warnings(text, out); len(warnings) > 0 {
@@ -35,7 +37,7 @@ func ReadStrict(text []byte, out any) error {
 	return nil
 }
 
-func read(text []byte, out any, c *checker) error {
+func read(text []byte, out any, name string, c *checker) error {
 	if line := firstInvalidLine(text); line > 0 {
 		return fmt.Errorf("line %d is not UTF-8; save the file as UTF-8", line)
 	}
@@ -50,7 +52,7 @@ func read(text []byte, out any, c *checker) error {
 	if tree == nil {
 		return errors.New("the file is empty")
 	}
-	if err := c.check(&root, "the document", reflect.TypeOf(out)); err != nil {
+	if err := c.check(&root, name, reflect.TypeOf(out)); err != nil {
 		return err
 	}
 	if err := root.Decode(&tree); err != nil {

@@ -76,7 +76,7 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 		default:
 			f := known[strings.ToLower(key.Value)]
 			if valueType = f.Type; valueType == nil {
-				return unknownFieldError(key, known)
+				return fmt.Errorf("line %d: %w", key.Line, unknownField(key.Value, known))
 			}
 			if c.exact && f.Name != key.Value {
 				return fmt.Errorf("line %d: unknown field %q; did you mean %s?", key.Line, key.Value, f.Name)
@@ -153,8 +153,9 @@ func typeError(n *yaml.Node, name, got string, t reflect.Type) error {
 
 // field is a struct field with its JSON name.
 type field struct {
-	Name string
-	Type reflect.Type
+	Name  string
+	Type  reflect.Type
+	Index []int
 }
 
 // fieldsOf returns the fields of a struct by lowercase name, because encoding/json ignores case.
@@ -165,7 +166,7 @@ func fieldsOf(t reflect.Type) map[string]field {
 	}
 	for _, f := range reflect.VisibleFields(t) {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
-			known[strings.ToLower(name)] = field{name, f.Type}
+			known[strings.ToLower(name)] = field{name, f.Type, f.Index}
 		}
 	}
 	return known
@@ -180,10 +181,10 @@ func names(known map[string]field) []string {
 	return out
 }
 
-func unknownFieldError(key *yaml.Node, known map[string]field) error {
+func unknownField(name string, known map[string]field) error {
 	hint := "valid fields are " + strings.Join(names(known), ", ")
-	if near := spelling.Nearest(key.Value, names(known)); near != "" {
+	if near := spelling.Nearest(name, names(known)); near != "" {
 		hint = "did you mean " + near + "?"
 	}
-	return fmt.Errorf("line %d: unknown field %q; %s", key.Line, key.Value, hint)
+	return fmt.Errorf("unknown field %q; %s", name, hint)
 }

@@ -1,0 +1,71 @@
+package command
+
+import (
+	"github.com/spf13/cobra"
+
+	"roost/appliance/spec"
+)
+
+func siteConfigSetCommand() *cobra.Command {
+	return editSiteSettings(&settingEdit{}, &cobra.Command{
+		Use:   "set [PATH=VALUE...]",
+		Short: "Change single settings of the site configuration",
+		Long:  "Change single settings of the site configuration. " + sameAsFile + "\n\n" + setHelp,
+		Example: "  roost site config set dns=10.77.0.53,10.77.0.54 updates.rate=20Mbit\n" +
+			"  roost site config set 'updates.window={days: [sat], from: 22:00, to: 04:00}'\n" +
+			"  roost site config set proxy.username=roost --from-file proxy.password=-",
+	})
+}
+
+func siteConfigUnsetCommand() *cobra.Command {
+	return editSiteSettings(&settingEdit{unset: true}, &cobra.Command{
+		Use:     "unset PATH...",
+		Short:   "Remove single settings of the site configuration",
+		Long:    "Remove single settings of the site configuration. " + sameAsFile + "\n\n" + pathHelp,
+		Example: "  roost site config unset updates.rate sysctl.vm.swappiness",
+	})
+}
+
+func editSiteSettings(edit *settingEdit, c *cobra.Command) *cobra.Command {
+	var change siteChange
+	change.define(c)
+	edit.define(c)
+	c.Args, c.ValidArgsFunction = cobra.ArbitraryArgs, cobra.NoFileCompletions
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		if err := edit.parse(c, args); err != nil {
+			return err
+		}
+		if change.site, err = connect(c); err != nil {
+			return err
+		}
+		defer change.site.Close()
+		want, err := change.site.SiteConfig(c.Context(), 0)
+		if err != nil {
+			return err
+		}
+		have := *want
+		if have.Updates != nil {
+			have.Updates = new(*have.Updates)
+		}
+		if err := edit.apply(want); err != nil {
+			return err
+		}
+		clearSections(want, &have)
+		return change.apply(want)
+	}
+	return c
+}
+
+// clearSections makes the removed sections empty, because the site keeps them if they are omitted.
+func clearSections(want, have *spec.SiteConfig) {
+	want.Updates = want.Updates.Replacing(have.Updates)
+	if want.Network == nil && have.Network != nil {
+		want.Network = &spec.Network{}
+	}
+	if want.Fencing == nil && have.Fencing != nil {
+		want.Fencing = &spec.Fencing{}
+	}
+	if want.Services == nil && have.Services != nil {
+		want.Services = map[string]spec.Service{}
+	}
+}
