@@ -29,6 +29,7 @@ var shownOnPage = map[string]string{
 
 	"site config set": "/configuration/edit", "site config unset": "/configuration/edit",
 	"host config set": "/hosts/{host}/configuration/edit", "host config unset": "/hosts/{host}/configuration/edit",
+	"host config history": "/hosts/{host}/configuration",
 }
 
 // Reasons why the console omits a verb or a route.
@@ -84,6 +85,7 @@ var routesNotInConsole = map[string]string{
 
 	"POST /v1/site/config/plan": preview, "POST /v1/site/config/revisions/{}/plan": preview,
 	"POST /v1/hosts/{}/config/plan": preview, "POST /v1/hosts/{}/config/follow/plan": preview,
+	"POST /v1/hosts/{}/config/revisions/{}/plan": preview,
 
 	"DELETE /v1/hosts/{}": "the console uses POST /v1/hosts/{host}/forget, which does the same",
 }

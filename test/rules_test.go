@@ -38,6 +38,7 @@ var mayWrite = map[string]string{
 	"Alarms":        "appliance/manager/fault", // other managers report their conditions through Tx.Reconcile
 	"Configs":       "appliance/manager/config",
 	"Differences":   "appliance/manager/config",
+	"HostHistories": "appliance/manager/config",
 	"SiteRevisions": "appliance/manager/config",
 	"Fences":        "appliance/manager/service/fence",
 	"Guards":        "appliance/manager/service/fence",

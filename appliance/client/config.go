@@ -96,4 +96,29 @@ func (c *Client) PlanFollowSite(ctx context.Context, host string, fields []strin
 	return out, err
 }
 
+// HostRevisions returns the retained revisions of a host's configuration, newest first.
+func (c *Client) HostRevisions(ctx context.Context, host string) ([]spec.HostRevision, error) {
+	items, _, err := list[spec.HostRevision](ctx, c, "/v1/hosts/"+url.PathEscape(host)+hostRevisions)
+	return items, err
+}
+
+// HostRevision returns a revision of a host's configuration.
+func (c *Client) HostRevision(ctx context.Context, host string, revision int64) (*spec.Config, error) {
+	return callHost[spec.Config](ctx, c, http.MethodGet, host, fmt.Sprint(hostRevisions, "/", revision), nil)
+}
+
+// PlanRestoreHost returns what [Client.RestoreHost] would change.
+func (c *Client) PlanRestoreHost(ctx context.Context, host string, revision int64) (*api.ConfigPlan, error) {
+	path := fmt.Sprintf("%s/%d/plan", hostRevisions, revision)
+	return callHost[api.ConfigPlan](ctx, c, http.MethodPost, host, path, struct{}{})
+}
+
+// RestoreHost restores a host's own settings and overrides of an earlier revision. force skips the quorum check.
+func (c *Client) RestoreHost(ctx context.Context, host string, revision int64, force bool) (*spec.Config, error) {
+	path := fmt.Sprintf("%s/%d/restore?force=%t", hostRevisions, revision, force)
+	return callHost[spec.Config](ctx, c, http.MethodPost, host, path, struct{}{})
+}
+
+const hostRevisions = "/config/revisions"
+
 func revisionPath(revision int64) string { return fmt.Sprintf("%s/revisions/%d", siteConfig, revision) }

@@ -1,7 +1,9 @@
 package command
 
 import (
+	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -9,6 +11,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/spec"
 )
 
 // Audit returns the roost audit command.
@@ -43,11 +46,26 @@ func auditTable(records []api.Record) cli.Table {
 		Wide:  []string{"SOURCE", "DETAIL"},
 		Value: records,
 	}
+	names := hostNames(records)
 	for _, r := range records {
+		r.Actor, r.Subject = cmp.Or(names[r.Actor], r.Actor), cmp.Or(names[r.Subject], r.Subject)
 		t.Rows = append(t.Rows, []string{
 			r.Time.Format(time.RFC3339), r.Actor, dash(r.Source), api.AuditLabel(r.Action), r.Subject, r.Result,
 			dash(r.Detail),
 		})
 	}
 	return t
+}
+
+// hostNames maps host/ID to host/NAME. It takes the names from the entries, so that removed hosts have one too.
+func hostNames(records []api.Record) map[string]string {
+	names := map[string]string{}
+	for _, r := range records {
+		first, _, _ := strings.Cut(r.Detail, ",")
+		name, found := strings.CutPrefix(first, "name ")
+		if found && strings.HasPrefix(r.Subject, "host/") && name != "" && spec.CheckName(name) == nil {
+			names[r.Subject] = "host/" + name
+		}
+	}
+	return names
 }

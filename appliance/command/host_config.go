@@ -18,7 +18,7 @@ import (
 
 // hostConfigCommand shows and replaces a host's configuration.
 func hostConfigCommand() *cobra.Command {
-	var file string
+	var file, network string
 	var follow []string
 	var edit, retry bool
 	var change hostChange
@@ -29,7 +29,8 @@ func hostConfigCommand() *cobra.Command {
 			"which fields change and which services restart. The host applies a new configuration within " +
 			"seconds.\n\n" +
 			"The file replaces the entire configuration: omitted fields are removed from the host, except for " +
-			"passwords, hostname, network, devices, siteAddresses and subnetAddresses. " +
+			"passwords, hostname, network, devices, siteAddresses and subnetAddresses. Use --network to replace " +
+			"only the network, and roost host config set for single settings. " +
 			"If the file has a revision and the configuration has changed since, the file is rejected. " +
 			"A file without a revision, such as one kept in version control, skips this check. A change of " +
 			"interfaces is applied on trial: unless full-size packets reach the site over a new connection, the " +
@@ -48,15 +49,16 @@ func hostConfigCommand() *cobra.Command {
 	}
 	f := config.Flags()
 	f.StringVar(&file, "file", "", "YAML or JSON file with the new configuration; - reads standard input")
+	f.StringVar(&network, "network", "", "file with only network or subnetAddresses, such as one of netplan")
 	f.BoolVar(&edit, "edit", false, "edit the configuration in $VISUAL or $EDITOR")
 	f.StringSliceVar(&follow, "follow", nil, "reset these fields to the site's values; all resets every field")
 	f.BoolVar(&retry, "retry", false, "try a configuration again that the host has rolled back")
-	config.MarkFlagsMutuallyExclusive("file", "edit", "follow", "retry")
+	config.MarkFlagsMutuallyExclusive("file", "network", "edit", "follow", "retry")
 	fields := append(fieldsOf[spec.SiteConfig]()[2:], "all")
 	cli.Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))
 	change.define(config)
 	config.RunE = func(c *cobra.Command, args []string) error {
-		if change.dry && file == "" && !edit && !retry && len(follow) == 0 {
+		if change.dry && file+network == "" && !edit && !retry && len(follow) == 0 {
 			return cli.Usage(c, errors.New("--dry-run needs a new configuration: add --file, --edit or --follow"))
 		}
 		for _, field := range follow {
@@ -71,6 +73,8 @@ func hostConfigCommand() *cobra.Command {
 		switch {
 		case len(follow) > 0:
 			return change.follow(follow)
+		case network != "":
+			return applyFile(c, network, "roost host config", change.replaceNetwork)
 		case file != "":
 			return applyFile(c, file, "roost host config", change.replace)
 		}
@@ -83,14 +87,17 @@ func hostConfigCommand() *cobra.Command {
 		}
 		return change.print(have, err)
 	}
-	config.AddCommand(hostConfigSetCommand(), hostConfigUnsetCommand())
+	config.AddCommand(hostConfigSetCommand(), hostConfigUnsetCommand(), hostConfigHistoryCommand(),
+		hostConfigRestoreCommand())
 	return config
 }
 
 // oneHost accepts the name of a host, and recognizes a subcommand that follows it.
 func oneHost(c *cobra.Command, args []string) error {
-	if len(args) > 1 && slices.ContainsFunc(c.Commands(), func(sub *cobra.Command) bool { return sub.Name() == args[1] }) {
-		return cli.Usage(c, fmt.Errorf("want the host after the command, as in roost host config %s %s", args[1], args[0]))
+	for _, sub := range c.Commands() {
+		if len(args) > 1 && sub.Name() == args[1] {
+			return cli.Usage(c, fmt.Errorf("want the command first, as in roost host config %s %s", args[1], args[0]))
+		}
 	}
 	return cli.Exact(1)(c, args)
 }
@@ -135,6 +142,24 @@ func (h *hostChange) modify(change func(*spec.Config) error) error {
 		want.Devices = spec.Devices{}
 	}
 	return h.replace(want)
+}
+
+// replaceNetwork changes nothing but the network. As in an approval, a section without subnets has those of the site.
+func (h *hostChange) replaceNetwork(own *spec.HostNetwork) error {
+	site, err := h.site.SiteConfig(h.command.Context(), 0)
+	if err != nil {
+		return err
+	}
+	h.partial = true
+	return h.modify(func(want *spec.Config) error {
+		if !own.Network.IsEmpty() && own.Network.Subnets == nil {
+			own.Network.Subnets = cmp.Or(want.Network, site.Network, &spec.Network{}).Subnets
+		}
+		if want.Network = cmp.Or(own.Network, want.Network); own.SubnetAddresses != nil {
+			want.SubnetAddresses = own.SubnetAddresses
+		}
+		return nil
+	})
 }
 
 func (h *hostChange) replace(want *spec.Config) error {

@@ -26,7 +26,7 @@ func siteConfigHistoryCommand() *cobra.Command {
 		var revision int64
 		if len(args) > 0 {
 			var err error
-			if revision, err = parseRevision(c, args[0]); err != nil {
+			if revision, err = parseRevision(c, args[0], "site config history"); err != nil {
 				return err
 			}
 		}
@@ -57,10 +57,11 @@ func siteConfigHistoryCommand() *cobra.Command {
 	return c
 }
 
-func parseRevision(c *cobra.Command, text string) (int64, error) {
+// parseRevision parses an argument. history is the command that lists the revisions.
+func parseRevision(c *cobra.Command, text, history string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 1 {
-		return 0, cli.Usage(c, fmt.Errorf("%q is not a revision; roost site config history lists them", text))
+		return 0, cli.Usage(c, fmt.Errorf("%q is not a revision; roost %s lists them", text, history))
 	}
 	return n, nil
 }

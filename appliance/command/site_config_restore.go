@@ -21,7 +21,7 @@ func siteConfigRestoreCommand() *cobra.Command {
 	}
 	change.define(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		revision, err := parseRevision(c, args[0])
+		revision, err := parseRevision(c, args[0], "site config history")
 		if err != nil {
 			return err
 		}

@@ -36,6 +36,7 @@ func actions() []action {
 		receiverActions(), operatorActions(), releaseActions(), skipActions(), stageActions())
 	return append(groups, []action{
 		handoverAction(),
+		hostRestoreAction(),
 		despiteAction(),
 		repairAction(),
 		verifyAction(),

@@ -35,6 +35,13 @@ func (h *harbour) configure() {
 		{Revision: 14, Time: before(26 * time.Hour), By: "operator/anna"},
 		{Revision: 9, Time: before(2000 * time.Hour), By: "manager/config", Note: "taken from <controller-0>"},
 	}}
+	history := &api.List[spec.HostRevision]{Items: []spec.HostRevision{
+		{Revision: 12, Time: before(time.Hour), By: "operator/anna", Changes: "removed dns"},
+		{Revision: 7, By: "manager/config", Note: "before the first change"},
+	}}
+	for _, host := range []string{"controller-0", "worker-0"} {
+		h.answers["GET /v1/hosts/"+host+"/config/revisions"] = history
+	}
 	change := []api.FieldChange{{Field: "ntp", Before: []string{"10.0.0.5", "10.0.0.6"}, After: []string{"10.0.0.7"}}}
 	plan := &api.ConfigPlan{Revision: 14, Hosts: []api.HostConfigPlan{
 		{Name: "controller-0", Changes: change}, {Name: "worker-0", Changes: change, Overrides: []string{"dns"}},
@@ -150,6 +157,22 @@ func TestReleasedUpdate(t *testing.T) {
 			t.Errorf("%s: status %d after the calls %q with %q", path, w.Code, h.calls, h.query)
 		}
 	}
+}
+
+func TestRestoreHost(t *testing.T) {
+	h := healthy()
+	const path, call = "/hosts/worker-0/configuration/7/restore", "POST /v1/hosts/worker-0/config/revisions/7/"
+	h.answers["GET /v1/hosts/worker-0/config"], h.answers[call+"restore"] = &spec.Config{}, &spec.Config{}
+	h.answers[call+"plan"] = h.answers["POST /v1/site/config/plan"]
+	if page := ask(h, "/hosts/worker-0/configuration").Body.String(); !strings.Contains(page, path) ||
+		!strings.Contains(page, "Removed dns") {
+		t.Errorf("the history is %s", page)
+	}
+	seal := sealed.FindStringSubmatch(ask(h, path).Body.String())[1]
+	if w := press(h, path, url.Values{"seal": {seal}}); w.Code != http.StatusSeeOther {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+	h.last(t, call+"restore")
 }
 
 // TestMistakesKeepTheText, whoever finds them.

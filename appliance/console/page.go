@@ -173,6 +173,7 @@ func panels() map[string]string {
 
 		"configuration/set":     "audit",
 		"configuration/history": "audit",
+		"hostconfig/history":    "audit",
 
 		"updates/running":  "update",
 		"updates/releases": "release site",

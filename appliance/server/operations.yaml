@@ -39,7 +39,7 @@ parameters:
   alarm:
     description: The ID of the alarm, a unique prefix of it, or the kind or custom name of the only such active alarm.
   update: {description: "The ID of the update, or `latest`."}
-  revision: {type: integer, description: A revision of the site configuration.}
+  revision: {type: integer, description: A revision of the configuration.}
   fingerprint: {description: "The fingerprint of the operator's public key: `sha256:` and 64 hexadecimal digits."}
   receiver: {description: "The name of the receiver: lowercase letters, digits and inner hyphens."}
   service: {description: The name of the service group.}
@@ -269,6 +269,24 @@ operations:
     tag: Configuration
     summary: Preview the configuration of a host
     description: Returns the changes, restarts and warnings that the configuration would cause. It changes nothing.
+  listHostConfigRevisions:
+    tag: Configuration
+    summary: List revisions of the configuration of a host
+    description: Returns the retained revisions, newest first. A change of the site configuration adds none.
+  showHostConfigRevision:
+    tag: Configuration
+    summary: Show a revision of the configuration of a host
+    description: Returns a retained revision, without passwords.
+  planHostConfigRestore:
+    tag: Configuration
+    summary: Preview the restore of a host's revision
+    description: Returns the changes, restarts and warnings that restoring the revision would cause. It changes nothing.
+  restoreHostConfig:
+    tag: Configuration
+    summary: Restore a revision of the configuration of a host
+    description: >-
+      Stores the host's own settings and overrides of an earlier revision as a new revision. All other settings follow
+      the current site configuration.
   letHostFollowItsSite:
     tag: Configuration
     summary: Remove overrides of a host

@@ -59,7 +59,7 @@ func dangerous(r route, in any) bool {
 		"GET /v1/site/backup", "PUT /v1/receivers/{receiver}", "DELETE /v1/receivers/{receiver}",
 		// A configuration contains the SSH keys of the hosts and the disks to wipe.
 		"PUT /v1/site/config", "POST /v1/site/config/revisions/{revision}/restore", "PUT /v1/hosts/{host}/config",
-		"POST /v1/hosts/{host}/config/follow":
+		"POST /v1/hosts/{host}/config/follow", "POST /v1/hosts/{host}/config/revisions/{revision}/restore":
 		return true
 	}
 	switch a := in.(type) { // a forced lock or shutdown, a power cut, or the removal of a host

@@ -57,6 +57,7 @@ func TestOldSessionsDoNothingDangerous(t *testing.T) {
 			{http.MethodPost, "/v1/site/config/plan", spec.SiteConfig{}, false},
 			{http.MethodPost, "/v1/hosts/none/config/follow", api.FollowRequest{}, true},
 			{http.MethodPost, "/v1/hosts/none/config/follow/plan", api.FollowRequest{}, false},
+			{http.MethodPost, "/v1/hosts/none/config/revisions/1/restore", nil, true},
 			{http.MethodPost, "/v1/hosts/none/shutdown", force, true},
 			{http.MethodPost, "/v1/hosts/none/lock", force, true},
 			{http.MethodPost, "/v1/hosts/none/lock", dry, false},

@@ -31,6 +31,13 @@ func (s *Server) siteConfigRoutes() []route {
 			audited("plan configuration of host").maxBody(siteConfigLimit),
 		on(post, "/v1/hosts/{host}/config/follow/plan", reader, "planHostFollow", s.planFollow).
 			audited("plan removal of host overrides"),
+		on(get, "/v1/hosts/{host}/config/revisions", reader, "listHostConfigRevisions",
+			show("host", configs.HostHistory)),
+		on(get, "/v1/hosts/{host}/config/revisions/{revision}", reader, "showHostConfigRevision", s.hostRevision),
+		on(post, "/v1/hosts/{host}/config/revisions/{revision}/plan", reader, "planHostConfigRestore",
+			s.planHostRestore).audited("plan restore of host configuration"),
+		on(post, "/v1/hosts/{host}/config/revisions/{revision}/restore", operator, "restoreHostConfig",
+			s.restoreHostRevision).audited("restore host configuration").reads("force"),
 		on(get, "/v1/node/peers", node, "listTrialPeers", s.trialPeers),
 	}
 }
@@ -43,7 +50,7 @@ func revision(c *call) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n <= 0 {
-		return 0, api.Invalid.Errorf("cannot find configuration of the site: %q is not a revision", text)
+		return 0, api.Invalid.Errorf("cannot find configuration: %q is not a revision", text)
 	}
 	return n, nil
 }
@@ -94,6 +101,30 @@ func (s *Server) planHost(c *call, in *spec.Config) (*api.ConfigPlan, error) {
 
 func (s *Server) planFollow(c *call, in *api.FollowRequest) (*api.ConfigPlan, error) {
 	return s.config.Configs.PlanFollow(c.ctx, c.path("host"), in.Fields)
+}
+
+func (s *Server) hostRevision(c *call, _ *nothing) (*spec.Config, error) {
+	n, err := revision(c)
+	if err != nil {
+		return nil, err
+	}
+	return s.config.Configs.ShowRevision(c.ctx, c.path("host"), n)
+}
+
+func (s *Server) planHostRestore(c *call, _ *nothing) (*api.ConfigPlan, error) {
+	n, err := revision(c)
+	if err != nil {
+		return nil, err
+	}
+	return s.config.Configs.PlanRestoreHost(c.ctx, c.path("host"), n)
+}
+
+func (s *Server) restoreHostRevision(c *call, _ *nothing) (*spec.Config, error) {
+	n, err := revision(c)
+	if err != nil {
+		return nil, err
+	}
+	return s.config.Configs.RestoreHost(c.ctx, c.by, c.path("host"), n, c.forced())
 }
 
 func (s *Server) trialPeers(c *call, _ *nothing) (*api.List[string], error) {

@@ -51,6 +51,17 @@ type Difference struct {
 	Derived string          `json:"derived"` // SHA-256 of the result; a mismatch means that another writer changed it
 }
 
+// HostRevision is one revision of a host's own settings.
+type HostRevision struct {
+	Revision int64     `json:"revision"`      // store revision of the change
+	Time     time.Time `json:"time,omitzero"` // time of the change; absent if it was not recorded
+	By       string    `json:"by"`            // author: operator/NAME or manager/config
+	// Origin of a revision that an operator did not write.
+	Note string `json:"note,omitempty"`
+	// Summary of the changed and removed fields, without their values.
+	Changes string `json:"changes,omitempty"`
+}
+
 // Site returns the site configuration from which this host's would be derived without overrides.
 func (c *Config) Site() *SiteConfig {
 	return &SiteConfig{Schema: 1, Revision: c.Revision, Shared: c.Shared, Addresses: c.SiteAddresses}

@@ -148,6 +148,30 @@ func TestSetAndUnset(t *testing.T) {
 	refuses("host config worker-0 set ntp=10.0.0.7", "roost host config set worker-0")
 }
 
+// TestHostConfigHistory undoes a file that was meant to change only the network.
+func TestHostConfigHistory(t *testing.T) {
+	t.Parallel()
+	s := newRefusing(t)
+	s.saveContext()
+	s.succeeds("site config set dns=10.0.0.53")
+	path := filepath.Join(s.dir, "netplan.yaml")
+	if err := os.WriteFile(path, []byte("network: {version: 2}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.succeeds("host config worker-0 --network "+path, "is unchanged")
+	s.succeeds("host config worker-0 --file "+path, `dns: ["10.0.0.53"] is removed`)
+	s.succeeds("audit -o wide", "host/worker-0", "name worker-0, removed authorizedKeys dns", "changed dns")
+	history, _ := s.roost("host", "config", "history", "worker-0")
+	revisions := regexp.MustCompile(`(?m)^\d+`).FindAllString(history, -1)
+	if len(revisions) != 2 {
+		t.Fatalf("history: %s", history)
+	}
+	s.succeeds("host config history worker-0 "+revisions[1], "10.0.0.53")
+	s.succeeds("host config restore worker-0 "+revisions[1], `dns: ["10.0.0.53"]`, "is now revision")
+	s.succeeds("host config restore worker-0 "+revisions[1], "is unchanged")
+	s.expects([]string{"roost host config history worker-0"}, "host", "config", "restore", "worker-0", "1")
+}
+
 // TestNetworkTrialAgainstSite uses what a host needs of the real server to verify a network.
 func TestNetworkTrialAgainstSite(t *testing.T) {
 	s := newRefusing(t)

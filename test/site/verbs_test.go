@@ -30,6 +30,7 @@ func (s *refusing) roost(args ...string) (out string, ok bool) {
 	verbs := map[string]func() *cobra.Command{
 		"release": command.Release, "update": command.Update, "host": command.Host, "site": command.Site,
 		"support": command.Support, "console": command.Console, "openstack": command.OpenStack,
+		"audit": command.Audit,
 	}
 	var b bytes.Buffer
 	c := verbs[args[0]]()

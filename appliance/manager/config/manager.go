@@ -42,9 +42,12 @@ func New(config Config) *Manager {
 	return &Manager{config}
 }
 
-// Ensure reconciles every host's configuration with the site's. It does nothing until the site configuration is first
-// changed.
+// Ensure reconciles every host's configuration with the site's. It derives nothing until the site configuration is
+// first changed.
 func (m *Manager) Ensure(ctx context.Context) error {
+	if err := m.pruneHistories(ctx); err != nil {
+		return err
+	}
 	var due []string
 	var addresses pool
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {

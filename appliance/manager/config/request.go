@@ -30,14 +30,14 @@ func (m *Manager) Show(ctx context.Context, host string) (c *spec.Config, err er
 // no revision or changes nothing. Values that differ from the site configuration become overrides. An unchanged
 // configuration that the host has rolled back gets a new revision, and so another trial.
 func (m *Manager) Change(ctx context.Context, by store.Actor, host string, want *spec.Config) (*spec.Config, error) {
-	return m.change(ctx, by, host, keepingQuorum(replacing(want)))
+	return m.change(ctx, by, host, "", keepingQuorum(replacing(want)))
 }
 
 // ForceChange is [Manager.Change] without the quorum check.
 func (m *Manager) ForceChange(
 	ctx context.Context, by store.Actor, host string, want *spec.Config,
 ) (*spec.Config, error) {
-	return m.change(ctx, by, host, replacing(want))
+	return m.change(ctx, by, host, "", replacing(want))
 }
 
 // Plan returns the effects of [Manager.Change], or the error that [Manager.ForceChange] would return.
@@ -47,7 +47,7 @@ func (m *Manager) Plan(ctx context.Context, host string, want *spec.Config) (*ap
 
 // Follow removes a host's overrides of the given fields, so that they follow the site configuration.
 func (m *Manager) Follow(ctx context.Context, by store.Actor, host string, fields []string) (*spec.Config, error) {
-	return m.change(ctx, by, host, keepingQuorum(m.following(fields)))
+	return m.change(ctx, by, host, "", keepingQuorum(m.following(fields)))
 }
 
 // PlanFollow returns the effects of [Manager.Follow], or the error that it would return.
@@ -189,8 +189,10 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 	return out, err
 }
 
-// change validates and stores the configuration that want returns.
-func (m *Manager) change(ctx context.Context, by store.Actor, host string, want hostSource) (*spec.Config, error) {
+// change validates and stores the configuration that want returns. note is for the history, and may be empty.
+func (m *Manager) change(
+	ctx context.Context, by store.Actor, host, note string, want hostSource,
+) (*spec.Config, error) {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		h, have, next, err := m.proposeChange(tx, host, want)
 		if err != nil || same(next, have) && !hasRolledBack(h, have) {
@@ -199,11 +201,15 @@ func (m *Manager) change(ctx context.Context, by store.Actor, host string, want 
 		if err := requireAdmin(tx, by, have.Shared, next.Shared); err != nil {
 			return err
 		}
+		summary := summarize(have, next)
+		if summary != "" {
+			m.recordChange(tx, h, have, next, spec.HostRevision{By: by.Name, Note: note, Changes: summary})
+		}
 		store.Configs().PutAs(tx, h.ID, next)
 		if site := store.SiteRevisions().Last(tx); site != nil {
 			put(tx, h.ID, next, next, site.Revision, diff(sharedSettings(site.Config), hostSettings(next)))
 		}
-		tx.Audit(by, "configure host", "host/"+h.ID, "name "+h.Name)
+		tx.Audit(by, "configure host", "host/"+h.ID, auditDetail("name "+h.Name, note, cmp.Or(summary, "retry")))
 		return nil
 	})
 	if err != nil {

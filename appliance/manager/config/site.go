@@ -183,7 +183,9 @@ func (m *Manager) changeSite(
 }
 
 // write stores a new revision of the site configuration, without updating the hosts.
-func (m *Manager) write(ctx context.Context, by store.Actor, note string, want siteSource, checks ...Precondition) error {
+func (m *Manager) write(
+	ctx context.Context, by store.Actor, note string, want siteSource, checks ...Precondition,
+) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		have, next, plan, err := m.propose(tx, want)
 		if err != nil || same(next, have.Config) {
@@ -216,7 +218,12 @@ func (m *Manager) write(ctx context.Context, by store.Actor, note string, want s
 		store.SiteRevisions().Put(tx, &spec.SiteRevision{
 			Schema: 1, Revision: revision, Time: tx.Now(), By: by.Name, Note: note, Config: next,
 		})
-		tx.Audit(by, "configure site", "site/config", strings.TrimSpace(fmt.Sprintf("revision %d %s", revision, note)))
+		detail := auditDetail(strings.TrimSpace(fmt.Sprintf("revision %d %s", revision, note)),
+			summarize(have.Config, next))
+		if plan.Releases != nil {
+			detail += ", releases update " + plan.Releases.ID
+		}
+		tx.Audit(by, "configure site", "site/config", detail)
 		return nil
 	})
 	return err
