@@ -293,6 +293,9 @@ func (d *decoder) plain(n *yaml.Node) bool {
 	case n.Kind == yaml.AliasNode || n.Anchor != "":
 		d.report(n, "YAML anchors and aliases are not part of the recipe language", "use include to reuse parts")
 		return false
+	case n.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(n.Tag, "!!"):
+		d.report(n, "a value that begins with ! is a YAML tag", yamlerror.QuoteHint)
+		return false
 	case n.Style&yaml.TaggedStyle != 0:
 		d.report(n, fmt.Sprintf("YAML tag %q is not part of the recipe language", n.Tag), "write the plain value")
 		return false

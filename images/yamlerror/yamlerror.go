@@ -20,6 +20,9 @@ type Syntax struct {
 	Hint    string // likely causes
 }
 
+// QuoteHint is the hint for a text that YAML takes for a tag, an anchor, an alias or a comment.
+const QuoteHint = "if it is a text, quote it"
+
 var prefix = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
 
 // Locate describes the error that the YAML parser returned for text.
@@ -31,7 +34,16 @@ func Locate(text []byte, err error) Syntax {
 			s.Line = n
 		}
 	}
+	if strings.HasPrefix(s.Problem, "unknown anchor") { // the message has no line, and may repeat a password
+		return Syntax{firstFailingLine(text, err), "a value that begins with * is a YAML alias", QuoteHint}
+	}
 	switch s.Problem {
+	case "did not find expected alphabetic or numeric character", "did not find expected whitespace or line break",
+		"did not find expected tag URI", "did not find URI escaped octet", "did not find the expected '>'",
+		"did not find expected comment or line break":
+		s.Hint = "if a value begins with one of ! & * | >, quote it"
+	case "found undefined tag handle":
+		s.Line, s.Hint = firstFailingLine(text, err), "if a value begins with !, quote it"
 	case "did not find expected key", "did not find expected '-' indicator":
 		s.Line = max(s.Line, firstFailingLine(text, err))
 		s.Hint = "check the indentation and quotes of this line and the one before it"

@@ -45,6 +45,9 @@ func read(text []byte, out any, name string, c *checker) error {
 	if err := yaml.Unmarshal(text, &root); err != nil {
 		return syntaxError(text, err)
 	}
+	if err := checkUnquoted(&root); err != nil {
+		return err
+	}
 	var tree any
 	if err := yaml.Unmarshal(text, &tree); err != nil { // also rejects recursive aliases
 		return decodeError(err)
@@ -111,9 +114,10 @@ func syntaxError(text []byte, err error) error {
 	s := yamlerror.Locate(text, err)
 	switch {
 	case strings.Contains(s.Problem, "cannot start any token"):
-		s.Hint = "check for a tab, a no-break space, a Markdown fence, or an unclosed quote or bracket"
-	case strings.HasPrefix(s.Problem, "unknown anchor"), strings.Contains(s.Problem, "control characters"):
-		return decodeError(err) // the parser reports no line for these
+		s.Hint = "check for a tab, a no-break space, a Markdown fence, or an unclosed quote or bracket; " +
+			"quote a value that begins with @, % or `"
+	case strings.Contains(s.Problem, "control characters"):
+		return decodeError(err) // the parser reports no line for it
 	}
 	return fmt.Errorf("line %d: %s; %s", s.Line, s.Problem, s.Hint)
 }

@@ -88,6 +88,33 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
+// TestUnquotedPassword reads a password as it was typed, or refuses it without repeating it.
+func TestUnquotedPassword(t *testing.T) {
+	for _, password := range []string{
+		"!Winter2027", "!!Winter", "!Winter 2027", "!Win!Winter", "!Winter%zz", "!Winter#1", "*Winter2026", "*Winter!",
+		"&Winter2027", "&Winter 2027", "&Winter!", "#Winter", "@Winter", "%Winter", "|Winter", ">Winter",
+	} {
+		for _, rest := range []string{"", "dns: [a]\n"} {
+			err := Read([]byte("proxy:\n  user: a\n  password: "+password+"\n"+rest), &settings{})
+			if err == nil || !strings.HasPrefix(err.Error(), "line 3: ") || !strings.Contains(err.Error(), "quote ") ||
+				strings.Contains(err.Error(), "Winter") {
+				t.Errorf("%s: %v", password, err)
+			}
+		}
+		var got settings
+		if err := Read([]byte("proxy: {password: '"+password+"'}"), &got); err != nil || got.Proxy.Password != password {
+			t.Errorf("%s in quotes: %+v, %v", password, got.Proxy, err)
+		}
+	}
+	for _, text := range []string{
+		"proxy: {user: &a x, password: *a}", "proxy: {password: !!str 1}", "proxy:\n  password: # unchanged\n",
+	} {
+		if err := Read([]byte(text), &settings{}); err != nil {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
 func TestLocateDevice(t *testing.T) {
 	text := "flavors: {a: {devices: {edu: 1}}}\ndevices:\n  - name: edu\n"
 	err := Locate([]byte(text), errors.New(`cannot use device "edu" (devices): it has no owner`))

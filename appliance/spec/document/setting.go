@@ -54,13 +54,9 @@ func isSecret(name string) bool {
 	return strings.HasSuffix(name, "password") || strings.HasSuffix(name, "secret")
 }
 
-func hasSecret(n *yaml.Node) bool {
-	for i, child := range n.Content {
-		if n.Kind == yaml.MappingNode && i%2 == 0 && isSecret(child.Value) || hasSecret(child) {
-			return true
-		}
-	}
-	return false
+func hasSecret(root *yaml.Node) (found bool) {
+	walk(root, &yaml.Node{}, func(_, key *yaml.Node) { found = found || isSecret(key.Value) })
+	return found
 }
 
 func assign(v reflect.Value, name, text, separator string) error {
