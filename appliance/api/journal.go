@@ -25,7 +25,14 @@ type JournalQuery struct {
 	Follow bool `json:"follow,omitempty"` // keep streaming new entries
 	// Text that the message must contain, in any case; at most 256 bytes. Hosts of earlier releases ignore it.
 	Text string `json:"text,omitempty"`
+	// Latest time to include, to the second.
+	Until time.Time `json:"until,omitzero"`
+	// Boot to include: 0 is the current one, -1 the previous one, and so on; the default is all.
+	Boot *int `json:"boot,omitempty"`
 }
+
+// JournalRanges is the feature of a release that honors Until and Boot of a [JournalQuery]. See [Report.Supports].
+const JournalRanges = "journal-ranges"
 
 // Validate checks the query independently of the host.
 func (q *JournalQuery) Validate() error {
@@ -38,6 +45,12 @@ func (q *JournalQuery) Validate() error {
 		return Invalid.Errorf("cannot read journal: %d lines are not between 0 and %d", q.Lines, maxLines)
 	case q.Component != "" && len(q.Units) > 0:
 		return Invalid.Errorf("cannot read journal: want units or a component, not both")
+	case q.Boot != nil && *q.Boot > 0:
+		return Invalid.Errorf("cannot read journal: want boot 0 for the current one, -1 for the previous one, and so on")
+	case q.Follow && (!q.Until.IsZero() || q.Boot != nil && *q.Boot != 0):
+		return Invalid.Errorf("cannot read journal: cannot follow it up to a time, or in an earlier boot; omit one")
+	case !q.Until.IsZero() && q.Until.Before(q.Since):
+		return Invalid.Errorf("cannot read journal: until is before since; swap them")
 	case len(q.Text) > 256:
 		return Invalid.Errorf("cannot read journal: want 256 bytes of text at most")
 	case len(q.Units) > 32:

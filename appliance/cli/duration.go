@@ -55,6 +55,11 @@ func (s *Duration) Set(text string) error {
 
 // ParseSince parses the value of --since. An empty value returns the zero time.
 func ParseSince(text string, now time.Time) (time.Time, error) {
+	return ParseTime("--since", text, now)
+}
+
+// ParseTime is [ParseSince] for any flag.
+func ParseTime(flag, text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
@@ -72,6 +77,6 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, errors.New("cannot use --since " + strconv.Quote(text) +
+	return time.Time{}, errors.New("cannot use " + flag + " " + strconv.Quote(text) +
 		": want a duration, such as 2d or 1h30m, or a date and time, such as 2026-12-20 10:00")
 }

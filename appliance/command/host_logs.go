@@ -16,7 +16,8 @@ import (
 
 func hostLogsCommand() *cobra.Command {
 	var query api.JournalQuery
-	var since string
+	var since, until string
+	var boot int
 	c := &cobra.Command{
 		Use:               "logs HOST",
 		Short:             "Show the journal of a host",
@@ -28,6 +29,7 @@ func hostLogsCommand() *cobra.Command {
 		"If a program logs plain text without a priority, the priority is derived from the text of the line."
 	c.Example = "  roost host logs worker-0 --component ceph --since 1h\n" +
 		"  roost host logs controller-0 --unit openstack-nova-compute.service --priority err\n" +
+		"  roost host logs worker-0 --boot -1\n" +
 		"  roost host logs worker-0 --follow"
 	format := cli.FormatFlag(c, "text", "json")
 	f := c.Flags()
@@ -40,6 +42,8 @@ func hostLogsCommand() *cobra.Command {
 	f.StringVarP(&query.Text, "grep", "g", "", "show only lines that contain this text, in any case")
 	f.StringVar(&since, "since", "",
 		"show lines since a duration ago (2d, 1h30m) or a date and time (2026-12-20 10:00)")
+	f.StringVar(&until, "until", "", "show lines up to a duration ago or a date and time, as for --since")
+	f.IntVarP(&boot, "boot", "b", 0, "show only this boot: 0 is the current one, -1 the previous one (default: all)")
 	f.IntVarP(&query.Lines, "lines", "n", 100,
 		"number of most recent lines; 0 shows all, which is the default with --since")
 	f.BoolVarP(&query.Follow, "follow", "f", false, "keep printing new lines until interrupted")
@@ -50,6 +54,12 @@ func hostLogsCommand() *cobra.Command {
 		var err error
 		if query.Since, err = cli.ParseSince(since, time.Now()); err != nil {
 			return cli.Usage(c, err)
+		}
+		if query.Until, err = cli.ParseTime("--until", until, time.Now()); err != nil {
+			return cli.Usage(c, err)
+		}
+		if c.Flags().Changed("boot") {
+			query.Boot = &boot
 		}
 		if since != "" && !c.Flags().Changed("lines") {
 			query.Lines = 0

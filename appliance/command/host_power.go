@@ -9,20 +9,21 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/client"
 )
 
 func hostPowerCommand() *cobra.Command {
 	var want api.PowerRequest
 	c := &cobra.Command{
-		Use: "power HOST on|off|reset", Short: "Power a host on or off, or reset it, through its BMC",
+		Use: "power HOST on|off|reset|status", Short: "Show or switch the power of a host through its BMC",
 		Long: "Power a host on or off, or reset it, and wait until its BMC confirms that. Off and reset cut the power " +
 			"at once; use roost host shutdown or roost host restart for a host that responds. A host without a BMC " +
-			"can only be powered on, with Wake-on-LAN.",
+			"can only be powered on, with Wake-on-LAN. Status asks the BMC for the power state.",
 		Example: "  roost host power worker-0 on\n  roost host power worker-0 reset --dry-run",
 		Args:    cli.Exact(2),
 		ValidArgsFunction: func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
-				return []string{"on", "off", "reset"}, cobra.ShellCompDirectiveNoFileComp
+				return []string{"on", "off", "reset", "status"}, cobra.ShellCompDirectiveNoFileComp
 			}
 			return cli.FirstArg(completeHosts)(c, args, prefix)
 		},
@@ -31,14 +32,17 @@ func hostPowerCommand() *cobra.Command {
 	c.Flags().BoolVar(&want.DryRun, "dry-run", false, "only show the impact and any blockers")
 	c.Flags().BoolVar(&want.Force, "force", false, "override blockers")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if want.Action = api.Power(args[1]); args[1] != "on" && args[1] != "off" && args[1] != "reset" {
-			return cli.Usage(c, fmt.Errorf("unknown action %q: want on, off or reset after the host", args[1]))
+		if want.Action = api.Power(args[1]); !slices.Contains([]string{"on", "off", "reset", "status"}, args[1]) {
+			return cli.Usage(c, fmt.Errorf("unknown action %q: want on, off, reset or status after the host", args[1]))
 		}
 		site, err := connect(c)
 		if err != nil {
 			return err
 		}
 		defer site.Close()
+		if args[1] == "status" {
+			return showPower(c, site, args[0], *format)
+		}
 		result, err := site.Power(c.Context(), args[0], want)
 		if err != nil {
 			return err
@@ -46,6 +50,26 @@ func hostPowerCommand() *cobra.Command {
 		return printPower(c, result, want, *format)
 	}
 	return c
+}
+
+// showPower prints the power state that the BMC reports now. A reader may not poll it, and gets the last check.
+func showPower(c *cobra.Command, site *client.Client, host, format string) error {
+	b, err := site.BMC(c.Context(), host)
+	if err != nil {
+		return err
+	}
+	if now, err := site.CheckBMC(c.Context(), host); err == nil {
+		b = now
+	} else if !api.Denied.In(err) {
+		return err
+	}
+	if b.State != api.BMCOK {
+		return fmt.Errorf("cannot read the power state of host %s from its BMC: %s", host, b.Problem)
+	}
+	return cli.Table{
+		Head: []string{"HOST", "POWER", "CHECKED"}, Value: b,
+		Rows: [][]string{{host, cmp.Or(string(b.Power), "unknown"), ago(b.Checked)}},
+	}.Print(c.OutOrStdout(), format)
 }
 
 func printPower(c *cobra.Command, result *api.PowerResult, want api.PowerRequest, format string) error {

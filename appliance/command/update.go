@@ -1,8 +1,11 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -64,9 +67,52 @@ func printUpdate(c *cobra.Command, u *api.Update, format string) error {
 	case u.PausedBy != "":
 		fmt.Fprintf(c.ErrOrStderr(), "update: paused by %s\n", cli.Printable(u.PausedBy))
 	case u.State == api.Running && u.Reason != "":
-		fmt.Fprintf(c.ErrOrStderr(), "update: %s\n", cli.Printable(u.Reason))
+		fmt.Fprintf(c.ErrOrStderr(), "update: %s\n", waitReason(u))
 	}
 	return updateTable(u).Print(c.OutOrStdout(), format)
+}
+
+const startFormat = "Mon 2 Jan 15:04 MST"
+
+var timeInReason = regexp.MustCompile(`\w{3} \d+ \w{3} \d\d:\d\d [\w+-]+`)
+
+// waitReason returns why an update waits. The site names the end of the wait in the window's time zone or in UTC, so
+// that is converted to the zone of the table.
+func waitReason(u *api.Update) string {
+	var until time.Time
+	for _, h := range byStart(u.Hosts) {
+		if u.WaitsFor == api.WaitsForWindow && until.IsZero() {
+			until = h.ExpectedStart
+		}
+	}
+	if u.WaitsFor == api.WaitsForSoak {
+		until = u.SoakUntil
+	}
+	if until.IsZero() {
+		return cli.Printable(u.Reason)
+	}
+	return cli.Printable(timeInReason.ReplaceAllLiteralString(u.Reason, until.Local().Format(startFormat)))
+}
+
+// byStart returns the hosts in the order in which they started or are expected to, and then the others.
+func byStart(hosts []api.HostUpdate) []api.HostUpdate {
+	key := func(h api.HostUpdate) int64 {
+		if start := startTime(h); !start.IsZero() {
+			return start.UnixNano()
+		}
+		return math.MaxInt64
+	}
+	return slices.SortedStableFunc(slices.Values(hosts), func(a, b api.HostUpdate) int {
+		return cmp.Compare(key(a), key(b))
+	})
+}
+
+// startTime returns when a host started or is expected to start, or zero.
+func startTime(h api.HostUpdate) time.Time {
+	if h.State == "waiting" {
+		return h.ExpectedStart
+	}
+	return h.Started
 }
 
 func updateTable(u *api.Update) cli.Table {
@@ -80,7 +126,7 @@ func updateTable(u *api.Update) cli.Table {
 		t.Wide = append(t.Wide, "START", "DURATION")
 	}
 	release := u.Title()
-	for _, h := range u.Hosts {
+	for _, h := range byStart(u.Hosts) {
 		failure := dash(h.Note)
 		if h.Failure != nil {
 			failure = h.Failure.Reason
@@ -119,13 +165,12 @@ func phaseOf(h api.HostUpdate) string {
 
 // startOf returns when a host started or is expected to start, in this computer's time zone, and marks a canary.
 func startOf(h api.HostUpdate) string {
-	const format = "Mon 2 Jan 15:04 MST"
 	text := "-"
 	switch {
 	case !h.ExpectedStart.IsZero():
-		text = "~" + h.ExpectedStart.Local().Format(format)
+		text = "~" + h.ExpectedStart.Local().Format(startFormat)
 	case h.State != "waiting" && !h.Started.IsZero():
-		text = h.Started.Local().Format(format)
+		text = h.Started.Local().Format(startFormat)
 	}
 	if h.Canary {
 		text += " (canary)"

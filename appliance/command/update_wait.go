@@ -56,7 +56,7 @@ func awaitUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) 
 			}
 		}
 		if u.State == api.Running && u.Reason != "" && u.Reason != reason {
-			fmt.Fprintf(c.ErrOrStderr(), "update: %s\n", cli.Printable(u.Reason))
+			fmt.Fprintf(c.ErrOrStderr(), "update: %s\n", waitReason(u))
 		}
 		reason = u.Reason
 		if u.State != api.Running {

@@ -159,6 +159,16 @@ func TestReleasedUpdate(t *testing.T) {
 	}
 }
 
+// TestDefaultSettings shows what applies if a section is not set.
+func TestDefaultSettings(t *testing.T) {
+	page := ask(healthy(), "/configuration").Body.String()
+	for _, want := range []string{"By lease or BMC, after 10 seconds", "an update starts at once", "normally UTC"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("there is no %q in %s", want, page)
+		}
+	}
+}
+
 func TestRestoreHost(t *testing.T) {
 	h := healthy()
 	const path, call = "/hosts/worker-0/configuration/7/restore", "POST /v1/hosts/worker-0/config/revisions/7/"
@@ -278,7 +288,8 @@ func TestReturn(t *testing.T) {
 func TestReturnChangesBackups(t *testing.T) {
 	h := healthy()
 	h.answers["POST /v1/site/config/revisions/9/plan"] = &api.ConfigPlan{
-		Revision: 14, Changes: []api.FieldChange{{Field: "backup", Before: map[string]any{"directory": "/mnt/elsewhere"}}},
+		Revision: 14,
+		Changes:  []api.FieldChange{{Field: "backup", Before: map[string]any{"directory": "/mnt/elsewhere"}}},
 	}
 	page := ask(h, "/configuration/9/restore").Body.String()
 	if !strings.Contains(page, "Backups on the site: not set instead of directory /mnt/elsewhere.") {

@@ -105,6 +105,9 @@ func summaries(c *spec.SiteConfig) map[string][]string {
 		"hugePages":      hugePages,
 		"memory":         orElse(memory, "Split evenly between VMs and pods"),
 		"backup":         summarizeBackup(c.Backup),
+		"fencing":        summarizeFencing(c.Fencing),
+		"updates":        summarizeUpdates(c),
+		"timeZone":       {cmp.Or(c.TimeZone, "That of the release, normally UTC")},
 		"alarms":         summarizeAlarms(c.Alarms),
 
 		"certificateAuthorities": authorities,
@@ -205,6 +208,40 @@ func summarizeBackup(b *spec.BackupTarget) []string {
 		return []string{"Stored only on the controllers, and lost with them"}
 	}
 	return []string{"Sent to " + b.String()}
+}
+
+func summarizeFencing(f *spec.Fencing) []string {
+	var proofs []string
+	if f.ByLease() {
+		proofs = append(proofs, "lease")
+	}
+	if f.ByPower() {
+		proofs = append(proofs, "BMC")
+	}
+	if len(proofs) == 0 {
+		return []string{"Off: only an operator fences a host"}
+	}
+	out := []string{fmt.Sprintf("By %s, after %.0f seconds of silence", strings.Join(proofs, " or "),
+		f.SilenceLimit().Seconds())}
+	if !f.FencesPartial() {
+		out = append(out, "Not after partial failures")
+	}
+	return append(out, fmt.Sprintf("A host has %.0f minutes to boot", f.BootLimit().Minutes()))
+}
+
+func summarizeUpdates(c *spec.SiteConfig) []string {
+	u, out := cmp.Or(c.Updates, &spec.Updates{}), []string{"No window: an update starts at once"}
+	if w := u.Window; w != nil {
+		out = nil
+		for _, p := range append([]spec.Period{{Days: w.Days, From: w.From, To: w.To}}, w.Additional...) {
+			out = append(out, fmt.Sprintf("Window on %s, from %s to %s %s", join(orElse(p.Days, "every day")),
+				p.From, p.To, c.WindowZone()))
+		}
+	}
+	if u.Rate != "" {
+		out = append(out, "Downloads at "+string(u.Rate)+" per second")
+	}
+	return out
 }
 
 func summarizeAlarms(alarms spec.Alarms) []string {

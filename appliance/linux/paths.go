@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // Roost's directories and files, relative to the machine's root.
@@ -52,8 +53,23 @@ const PTPFile = "run/roost/settings/ptp4l.conf"
 // ZoneDir holds the time zones of a release with tzdata.
 const ZoneDir = "usr/share/zoneinfo"
 
+// ZoneFile returns the name below [ZoneDir] of a time zone's file. Debian has no files for former names, such as
+// US/Eastern, but its tzdata.zi links them to the current ones.
+func ZoneFile(root, zone string) string {
+	if Exists(filepath.Join(root, ZoneDir, zone)) {
+		return zone
+	}
+	text, _ := os.ReadFile(filepath.Join(root, ZoneDir, "tzdata.zi"))
+	for line := range strings.Lines(string(text)) {
+		if words := strings.Fields(line); len(words) == 3 && words[0] == "L" && words[2] == zone {
+			return words[1]
+		}
+	}
+	return zone
+}
+
 // HasTimeZone reports whether the release below root has a time zone.
 func HasTimeZone(root, zone string) bool {
-	info, err := os.Stat(filepath.Join(root, ZoneDir, zone))
+	info, err := os.Stat(filepath.Join(root, ZoneDir, ZoneFile(root, zone)))
 	return err == nil && info.Mode().IsRegular()
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -42,6 +43,10 @@ func (p *Proxy) validate() error {
 		return fmt.Errorf("cannot use proxy %q: it has a password; add the username", p.URL)
 	}
 	for _, entry := range p.NoProxy {
+		// Release 0.3 would reject the entire configuration, so a host could not roll back with a port.
+		if host, port, err := net.SplitHostPort(entry); err == nil && isServer(strings.TrimLeft(host, "*."), port) {
+			return fmt.Errorf("cannot use %q (noProxy): an entry applies to all ports; write %s", entry, host)
+		}
 		domain := strings.TrimPrefix(strings.TrimPrefix(entry, "*."), ".")
 		if _, err := netip.ParsePrefix(entry); err != nil && !isAddress(entry) && !isDomainName(domain) {
 			return fmt.Errorf("cannot use %q (noProxy): want one domain, address or subnet for each entry", entry)

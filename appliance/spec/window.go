@@ -35,7 +35,40 @@ func (u *Updates) Onto(have *Updates) *Updates {
 	if out == (Updates{}) {
 		return nil
 	}
+	return out.Normalized()
+}
+
+// Normalized returns the section with its days as every release reads them: sat for Sat or Saturday. It may be nil.
+func (u *Updates) Normalized() *Updates {
+	if u == nil || u.Window == nil {
+		return u
+	}
+	out := *u
+	out.Window = new(*u.Window)
+	out.Window.Days, out.Window.Additional = shortDays(u.Window.Days), slices.Clone(u.Window.Additional)
+	for i, p := range out.Window.Additional {
+		out.Window.Additional[i].Days = shortDays(p.Days)
+	}
 	return &out
+}
+
+func shortDays(days []string) []string {
+	out := slices.Clone(days)
+	for i, text := range days {
+		if day, ok := parseDay(text); ok {
+			out[i] = strings.ToLower(day.String()[:3])
+		}
+	}
+	return out
+}
+
+func parseDay(text string) (time.Weekday, bool) {
+	for day := range time.Weekday(7) {
+		if strings.EqualFold(text, day.String()) || strings.EqualFold(text, day.String()[:3]) {
+			return day, true
+		}
+	}
+	return 0, false
 }
 
 // Replacing returns the section to send to a site that has have, so that it stores exactly u. Either may be nil.
@@ -60,14 +93,54 @@ type Window struct {
 	To string `json:"to" example:"04:00"`
 	// TimeZone is the name of a zone in the IANA database. The default is the site's timeZone, or else UTC.
 	TimeZone string `json:"timeZone,omitempty" example:"Europe/Berlin"`
+	// Additional lists further times at which the window is open, in the same zone.
+	Additional []Period `json:"additional,omitempty"`
+}
+
+// Period is a further time of a [Window].
+type Period struct {
+	// Days are the days on which it begins. The default is every day.
+	Days []string `json:"days,omitempty" example:"[wed]"`
+	// From is the time at which it begins, as HH:MM.
+	From string `json:"from" example:"12:00"`
+	// To is the time at which it ends, as HH:MM. Unless it is later than from, it is on the next day.
+	To string `json:"to" example:"14:00"`
 }
 
 // Schedule is a parsed [Window]. It opens and closes when the clocks of its zone first reach or skip these times, so a
 // change of summer time shortens or extends it, and never splits it.
 type Schedule struct {
+	periods []period // sorted by from
+	zone    *time.Location
+}
+
+type period struct {
 	days     [7]bool       // by time.Weekday
 	from, to time.Duration // by the clock, since the midnight before it opens
-	zone     *time.Location
+}
+
+func (p Period) parse() (out period, err error) {
+	from, errFrom := time.Parse("15:04", p.From)
+	to, errTo := time.Parse("15:04", p.To)
+	if errFrom != nil || errTo != nil {
+		return out, fmt.Errorf("cannot use %q to %q (updates.window): want from and to as HH:MM between 00:00 and "+
+			"23:59; midnight is 00:00", p.From, p.To)
+	}
+	out.from = time.Duration(from.Hour()*60+from.Minute()) * time.Minute
+	if out.to = out.from + to.Sub(from); out.to <= out.from {
+		out.to += 24 * time.Hour
+	}
+	for day := range out.days {
+		out.days[day] = len(p.Days) == 0
+	}
+	for _, text := range p.Days {
+		day, ok := parseDay(text)
+		if !ok {
+			return out, fmt.Errorf("cannot use day %q (updates.window): want one of sun, mon, tue, wed, thu, fri, sat", text)
+		}
+		out.days[day] = true
+	}
+	return out, nil
 }
 
 // UpdateSchedule returns the update window of the site, or nil if it has none.
@@ -76,25 +149,14 @@ func (s *SiteConfig) UpdateSchedule() (*Schedule, error) {
 		return nil, nil
 	}
 	w, out := s.Updates.Window, &Schedule{}
-	from, errFrom := time.Parse("15:04", w.From)
-	to, errTo := time.Parse("15:04", w.To)
-	if errFrom != nil || errTo != nil {
-		return nil, fmt.Errorf("cannot use %q to %q (updates.window): want from and to as HH:MM between 00:00 and "+
-			"23:59; midnight is 00:00", w.From, w.To)
-	}
-	out.from = time.Duration(from.Hour()*60+from.Minute()) * time.Minute
-	if out.to = out.from + to.Sub(from); out.to <= out.from {
-		out.to += 24 * time.Hour
-	}
-	names := []string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
-	for _, day := range w.Days {
-		if !slices.Contains(names, day) {
-			return nil, fmt.Errorf("cannot use day %q (updates.window): want one of %s", day, strings.Join(names, ", "))
+	for _, p := range append([]Period{{w.Days, w.From, w.To}}, w.Additional...) {
+		parsed, err := p.parse()
+		if err != nil {
+			return nil, err
 		}
+		out.periods = append(out.periods, parsed)
 	}
-	for i, name := range names {
-		out.days[i] = len(w.Days) == 0 || slices.Contains(w.Days, name)
-	}
+	slices.SortFunc(out.periods, func(a, b period) int { return cmp.Compare(a.from, b.from) })
 	var err error
 	if out.zone, err = loadZone(s.WindowZone(), "updates.window"); err != nil {
 		return nil, err
@@ -127,23 +189,28 @@ func (s *SiteConfig) WindowZone() string {
 
 // Next returns the earliest time, not before now, at which work of the given duration can start and end before the
 // window closes. The result is in the window's zone. ok is false if no window of the next three weeks is long enough.
-// Windows that adjoin count as one.
+// Windows that adjoin or overlap count as one.
 func (s *Schedule) Next(now time.Time, need time.Duration) (start time.Time, ok bool) {
 	year, month, today := now.In(s.zone).Date()
 	var closes time.Time
 	for i := -1; i <= 21; i++ {
 		day := time.Date(year, month, today+i, 0, 0, 0, 0, time.UTC)
-		if !s.days[day.Weekday()] {
-			continue
-		}
-		if opens := s.instant(day.Add(s.from)); !opens.Equal(closes) {
-			start = opens
-		}
-		if start.Before(now) {
-			start = now
-		}
-		if closes = s.instant(day.Add(s.to)); start.Add(need).Before(closes) {
-			return start.In(s.zone), true
+		for _, p := range s.periods {
+			if !p.days[day.Weekday()] {
+				continue
+			}
+			if opens := s.instant(day.Add(p.from)); opens.After(closes) {
+				start = opens
+			}
+			if start.Before(now) {
+				start = now
+			}
+			if end := s.instant(day.Add(p.to)); end.After(closes) {
+				closes = end
+			}
+			if start.Add(need).Before(closes) {
+				return start.In(s.zone), true
+			}
 		}
 	}
 	return time.Time{}, false

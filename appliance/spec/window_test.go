@@ -53,7 +53,7 @@ func TestInvalidWindow(t *testing.T) {
 		"23:59; midnight is 00:00": {From: "22:00", To: "24:00"},
 		"as HH:MM":                 {From: "22", To: "04:00"},
 		`"" to ""`:                 {},
-		`day "Monday"`:             {From: "1:00", To: "2:00", Days: []string{"Monday"}},
+		`day "Montag"`:             {From: "1:00", To: "2:00", Days: []string{"Montag"}},
 		`zone "Europe/Berlim"`:     {From: "1:00", To: "2:00", TimeZone: "Europe/Berlim"},
 		`zone "Local"`:             {From: "1:00", To: "2:00", TimeZone: "Local"},
 	} {
@@ -125,4 +125,24 @@ func FuzzWindow(f *testing.F) {
 			t.Errorf("at %s, the next start is %s, %t", now, start, ok)
 		}
 	})
+}
+
+func TestAdditionalWindows(t *testing.T) {
+	site := siteWith(Window{Days: []string{"Sat"}, From: "22:00", To: "04:00", Additional: []Period{
+		{Days: []string{"Wednesday"}, From: "12:00", To: "14:00"}, {Days: []string{"sun"}, From: "01:00", To: "02:00"},
+		{Days: []string{"sun"}, From: "03:00", To: "08:00"},
+	}})
+	s, err := site.UpdateSchedule()
+	if err != nil {
+		t.Fatal(err)
+	}
+	monday := time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC)
+	for hours, want := range map[time.Duration]string{1: "Wed 12:00", 3: "Sat 22:00", 9: "Sat 22:00", 10: ""} {
+		if at, ok := s.Next(monday, hours*time.Hour); ok != (want != "") || ok && at.Format("Mon 15:04") != want {
+			t.Errorf("%d hours begin at %v, %v; want %q", hours, at, ok, want)
+		}
+	}
+	if w := site.Updates.Onto(nil).Window; w.Days[0] != "sat" || w.Additional[0].Days[0] != "wed" {
+		t.Errorf("the site stores %+v", w)
+	}
 }

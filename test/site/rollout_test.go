@@ -84,7 +84,7 @@ func TestUpdateWindow(t *testing.T) {
 	s.succeeds("update start edge:2.0 --only worker-0", "waiting for the update window", "resume --now")
 	s.after(0)
 	s.after(time.Hour)
-	s.succeeds("update status", "waiting for the update window that opens "+opens.Format(format))
+	s.succeeds("update status", "waiting for the update window that opens "+opens.Local().Format(format))
 	alarms, _, err := s.admin.Alarms(s.ctx, true)
 	if err != nil || slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Kind == "update-waiting" }) {
 		t.Errorf("the alarms are %+v, %v", alarms, err)
@@ -132,7 +132,8 @@ func TestReleasedUpdate(t *testing.T) {
 	const warning = "the update to edge 2.0 no longer waits for its window, and restarts worker-0"
 	restore := fmt.Sprint("site config restore ", open.Revision)
 	for _, command := range []string{
-		s.configure("updates: {}"), restore, "site config unset updates.window", "site config set " + window(-time.Hour),
+		s.configure("updates: {}"), restore, "site config unset updates.window",
+		"site config set " + window(-time.Hour),
 	} {
 		s.expects([]string{"updates.window", warning, "add --yes"}, strings.Fields(command)...)
 	}

@@ -84,6 +84,7 @@ func readFile(dir fs.FS, path string) (patch.Object, error) {
 	if err := yaml.Unmarshal(text, &generic); err != nil {
 		return nil, err
 	}
+	config.Updates = config.Updates.Normalized() // as the site stores it, or it would report a drift
 	named, typed := objectOf(generic), objectOf(config)
 	delete(named, "schema")
 	delete(named, "revision")
@@ -102,11 +103,14 @@ func withTypes(named, typed patch.Object) patch.Object {
 	for name, value := range named {
 		section, isSection := value.(patch.Object)
 		below, _ := typed[name].(patch.Object)
+		text, _ := value.(string)
 		switch {
 		case isSection:
 			out[name] = withTypes(section, below)
 		case value != nil && typed[name] != nil:
 			out[name] = typed[name]
+		case text != "": // only a boolean has such a zero value, as in dhcp4: no
+			out[name] = false
 		default: // null, or a zero value that the configuration omits
 			out[name] = value
 		}

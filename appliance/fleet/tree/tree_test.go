@@ -36,5 +36,17 @@ func TestValidateTimeZone(t *testing.T) {
 		if err := Validate(map[string]any{"timeZone": zone}); (err == nil) != valid {
 			t.Errorf("%s: got %v", zone, err)
 		}
+		}
+	}
+}
+
+// TestSpellings gives an order the values that the site will store.
+func TestSpellings(t *testing.T) {
+	files, err := Read(fstest.MapFS{"fleet.yaml": {Data: []byte(
+		"network: {ethernets: {a: {dhcp4: No}}}\nupdates: {window: {days: [Sat], from: 1:00, to: 2:00}}\n")}})
+	order := files.For("", "")
+	if got := fmt.Sprint(order); err != nil || Validate(order) != nil || !strings.Contains(got, "dhcp4:false") ||
+		!strings.Contains(got, "days:[sat]") {
+		t.Errorf("got %s, %v, %v", got, err, Validate(order))
 	}
 }

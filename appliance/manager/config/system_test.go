@@ -45,6 +45,7 @@ func TestSystemNames(t *testing.T) {
 		{`"timeZone": "Europe/Berlin", "modules": [{"name": "vfio_pci"}]`, "<nil>"},
 		{`"sysctl": {"net.ipv4.conf.bond0/7.rp_filter": "2", "net.sctp.rto_min": "1"}`, "<nil>"},
 		{`"timeZone": "Europe/Berlim"`, "did you mean Berlin?"},
+		{`"proxy": {"url": "http://p.example", "noProxy": ["r.example:5000"]}`, "all ports; write r.example"},
 		{`"timeZone": "Europe"`, `"Europe"`},
 		{`"sysctl": {"vm.swapiness": "1"}`, `"vm.swapiness": the kernel does not have it; did you mean vm.swappiness?`},
 		{`"sysctl": {"net.netfilter.nf_conntrack_mx": "1"}`, "nf_conntrack_max?"},

@@ -33,6 +33,7 @@ func TestRead(t *testing.T) {
 	for text, want := range map[string]form{
 		"hostname: w1\ndns: [10.0.0.1]\n":             {Hostname: "w1", DNS: []string{"10.0.0.1"}},
 		`{"hostname": "w1", "cloud": {}}`:             {Hostname: "w1", Cloud: &flavor{}},
+		"interfaces: [{dhcp: No}, {dhcp: ON}]\n":      {Interfaces: []port{{}, {DHCP: true}}},
 		"hostName: 0042\n":                            {Hostname: "0042"},
 		"\xef\xbb\xbfhostname: w1\r\nschema: 1\r\n":   {Hostname: "w1", Schema: 1},
 		"since: 2026-12-20T10:00:00Z\ncloud:\n":       {Since: time.Date(2026, 12, 20, 10, 0, 0, 0, time.UTC)},
@@ -102,7 +103,8 @@ func TestUnquotedPassword(t *testing.T) {
 			}
 		}
 		var got settings
-		if err := Read([]byte("proxy: {password: '"+password+"'}"), &got); err != nil || got.Proxy.Password != password {
+		err := Read([]byte("proxy: {password: '"+password+"'}"), &got)
+		if err != nil || got.Proxy.Password != password {
 			t.Errorf("%s in quotes: %+v, %v", password, got.Proxy, err)
 		}
 	}

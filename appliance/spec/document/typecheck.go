@@ -104,7 +104,8 @@ func (c *checker) checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 		n.Tag = "!!str"
 		return nil
 	case reflect.Bool:
-		if i := slices.Index([]string{"no", "yes", "off", "on"}, n.Value); i >= 0 && n.Style == 0 { // YAML 1.1
+		words := []string{"no", "yes", "off", "on", "n", "y"} // of YAML 1.1, which netplan reads
+		if i := slices.Index(words, strings.ToLower(n.Value)); i >= 0 && n.Style == 0 {
 			n.Tag, n.Value = "!!bool", strconv.FormatBool(i%2 == 1)
 		}
 		if n.Tag == "!!bool" {
@@ -139,7 +140,9 @@ func typeError(n *yaml.Node, name, got string, t reflect.Type) error {
 	case reflect.String:
 		want = "a string"
 	case reflect.Bool:
-		want = "true or false, without quotes"
+		if want = "true or false"; n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
+			want += ", without quotes"
+		}
 	case reflect.Slice:
 		want = "a list"
 	case reflect.Struct, reflect.Map:

@@ -75,7 +75,7 @@ func writeZone(root, zone string) error {
 			return fmt.Errorf("cannot save the release's time zone: %w", err)
 		}
 	}
-	target := "../" + linux.ZoneDir + "/" + zone
+	target := "../" + linux.ZoneDir + "/" + linux.ZoneFile(root, zone)
 	if have, _ := os.Readlink(link); have == target {
 		return nil
 	}

@@ -190,6 +190,9 @@ func TestTimeZone(t *testing.T) {
 	h.write(linux.ZoneDir+"/Asia/Tokyo", "JST")
 	h.apply(tokyo, "restart-required")
 	h.equal(h.read(localtime), "JST")
+	h.write(linux.ZoneDir+"/tzdata.zi", "L Asia/Tokyo Japan\n")
+	h.apply(spec.System{TimeZone: "Japan"}, "restart-required")
+	h.equal(h.read(localtime), "JST")
 	h.apply(spec.System{}, "")
 	h.equal(h.read(localtime), "of the recipe")
 }

@@ -241,6 +241,12 @@ func arguments(q *api.JournalQuery) ([]string, error) {
 	if !q.Since.IsZero() {
 		args = append(args, "--since=@"+strconv.FormatInt(q.Since.Unix(), 10))
 	}
+	if !q.Until.IsZero() {
+		args = append(args, "--until=@"+strconv.FormatInt(q.Until.Unix(), 10))
+	}
+	if q.Boot != nil {
+		args = append(args, "--boot="+strconv.Itoa(*q.Boot))
+	}
 	units := q.Units
 	switch q.Component {
 	case "":
