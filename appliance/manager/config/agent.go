@@ -38,10 +38,13 @@ type Agent struct {
 	mu           sync.Mutex // guards the fields below
 	revision     int64      // revision in use
 	lastErr      error      // error with the newest configuration, which is then unused or only partly applied
-	refused      int64      // revision that made the site unreachable
+	refused      int64      // newest revision whose network made the site unreachable
 	waitsFor     string     // host that must confirm its network before this one tries its own
 	trial        *trial     // nil once the network is confirmed
 	lastResponse time.Time  // time of the last response from the site
+
+	held  *spec.Config // newest configuration, if its network is held back
+	cause string       // why the refused network failed; empty: the site did not respond
 
 	applied   *spec.Config // last applied configuration, without any fallback
 	appliedAt time.Time    // time when it was applied, or when the daemon started
@@ -96,12 +99,18 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	defer a.mu.Unlock()
 	a.lastResponse, a.waitsFor = time.Now(), ""
 	next := orders.Config
-	if next == nil || a.refused != 0 && next.Revision == a.refused { // the reason was already reported
+	if next == nil || a.held != nil && a.refused != 0 && next.Revision == a.refused { // the reason was already reported
 		return nil
 	}
 	err := next.Validate()
+	if err == nil && a.repeatsFailure(next) {
+		a.setError(a.hold(ctx, next, a.applied, next.Revision))
+		return nil
+	}
 	if err == nil && orders.NetworkAfter != "" && a.takesTurns(next) {
-		a.waitsFor = orders.NetworkAfter
+		if a.waitsFor = orders.NetworkAfter; a.held == nil || a.held.Revision != next.Revision {
+			a.setError(a.hold(ctx, next, a.applied, 0))
+		}
 		return nil
 	}
 	if err == nil && a.MayTry != nil && newTrial(next, a.applied) != nil && !a.MayTry() {
@@ -149,7 +158,7 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 	if err := a.Rename(next.Hostname); err != nil {
 		return err
 	}
-	a.revision, a.refused, a.trial = next.Revision, 0, t
+	a.revision, a.refused, a.held, a.trial = next.Revision, 0, nil, t
 	a.Log.Info("configuration committed", "revision", next.Revision)
 	return a.apply(ctx, next)
 }

@@ -23,6 +23,8 @@ type committed struct {
 
 	Peers []netip.AddrPort `json:"peers,omitempty"` // peers against which the network is verified
 	Cause string           `json:"cause,omitempty"` // reason for Refused; empty: the site did not respond
+
+	Held *spec.Config `json:"held,omitempty"` // later revision, which applies except for its network
 }
 
 // Committed returns the configuration that this machine uses: the last committed one or, if the running release cannot

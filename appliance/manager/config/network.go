@@ -162,7 +162,11 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	hasAddress := func(i spec.Interface) bool { return i.DHCP || len(i.Addresses) > 0 }
 	warn(changed && len(next.AllLinks()) > 0 && !slices.ContainsFunc(after.Interfaces, hasAddress),
 		"No interface has an address or uses DHCP: the host will not reach the site. Add addresses, or enable DHCP.")
-	warn(!changed && h.Config != have.Revision && strings.Contains(cmp.Or(h.ConfigError, h.Reason), rolledBack),
+	why := cmp.Or(h.ConfigError, h.Reason)
+	failed := !changed && h.Config != have.Revision && strings.Contains(why, rolledBack)
+	holds := strings.Contains(why, keepsNetwork) && !changesNetworkSysctls(have, next)
+	warn(failed && holds, "The host rolled back its network. It keeps the previous one, and applies other settings.")
+	warn(failed && !holds,
 		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")
 	warn(next.Network != nil && h.Personality.RunsControlPlane() && cmp.Or(before.PXE, "off") != "off" &&
 		after.PXE == "off", "Network boot ends; to keep it, give a subnet the role provisioning.")

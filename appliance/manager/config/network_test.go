@@ -156,7 +156,7 @@ func TestPlanHasAllWarnings(t *testing.T) {
 func TestRetryAfterRollback(t *testing.T) {
 	o := newRack(t, "w")
 	o.wantOfSite(withSubnets(77), "")
-	failure := rollbackError("w", o.has("w").Revision, "")
+	failure := rollbackError("w", o.has("w").Revision, "", nil)
 	o.observe("w", func(h *api.Host) { h.ConfigError = failure.Error() })
 	for _, want := range []bool{true, false} {
 		have := o.has("w")

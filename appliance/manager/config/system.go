@@ -79,12 +79,7 @@ func reloadsModules(have, next []spec.Module) bool {
 
 // changesNetworkSysctls reports whether a change of sysctls may cut the host off.
 func changesNetworkSysctls(have, next *spec.Config) bool {
-	network := func(c *spec.Config) map[string]string {
-		out := maps.Clone(c.Sysctl)
-		maps.DeleteFunc(out, func(name, _ string) bool { return !strings.HasPrefix(name, "net.") })
-		return out
-	}
-	return !maps.Equal(network(have), network(next))
+	return !maps.Equal(networkSysctls(have), networkSysctls(next))
 }
 
 func ptpRestarts(have, next *spec.Config) []api.ConfigRestart {

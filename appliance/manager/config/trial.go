@@ -17,8 +17,8 @@ import (
 // A configuration that changes the network is on trial until the site responds and [Network.Verify] passes. Otherwise
 // a wrong address, gateway or MTU would cut the host off permanently and require a site visit. A response alone proves
 // little: it may arrive over a connection from before the change, with smaller segments. Until the trial passes, the
-// host alternates between the new network and the previous one. If the site responds over the previous one, the entire
-// configuration is rolled back.
+// host alternates between the new network and the previous one. If the site responds over the previous one, the new
+// network is rolled back and held.
 const (
 	drainDelay   = 30 * time.Second // after this, a response cannot have come over the other network
 	firstTimeout = time.Minute      // for the site to respond, which it did just before the change
@@ -63,7 +63,8 @@ func (a *Agent) reviewTrial(ctx context.Context, t *trial) {
 		t.resumed = false
 		a.setError(a.apply(ctx, t.next))
 	case answered && t.reverted:
-		a.setError(a.rollBack(ctx))
+		a.held, a.cause = nil, t.cause
+		a.setError(a.hold(ctx, t.next, t.previous, t.next.Revision))
 	case answered && a.verify(ctx, t):
 		if err := a.save(lastFile, &committed{Config: *t.next}); err != nil {
 			a.setError(err)
@@ -113,34 +114,20 @@ func (t *trial) current() *spec.Config {
 		return t.next
 	}
 	c, previous := *t.next, t.previous
-	c.Interfaces, c.DNS, c.Hosts = previous.Interfaces, previous.DNS, previous.Hosts
-	c.Network, c.SubnetAddresses = previous.Network, previous.SubnetAddresses
-	c.Provisioning, c.PXE, c.Range = previous.Provisioning, previous.PXE, previous.Range
-	c.Sysctl = previous.Sysctl
+	copyLinks(&c, previous)
+	c.DNS, c.Hosts, c.Sysctl = previous.DNS, previous.Hosts, previous.Sysctl
 	if c.Validate() != nil {
 		return previous
 	}
 	return &c
 }
 
-// rollBack restores the configuration from before the trial. It returns the error to report to the site.
-func (a *Agent) rollBack(ctx context.Context) error {
-	next, previous, cause := a.trial.next, a.trial.previous, a.trial.cause
-	if err := a.save(lastFile, &committed{Config: *previous, Refused: next.Revision, Cause: cause}); err != nil {
-		return err
-	}
-	if err := a.Rename(previous.Hostname); err != nil {
-		return err
-	}
-	a.trial, a.revision, a.refused = nil, previous.Revision, next.Revision
-	if err := a.apply(ctx, previous); err != nil {
-		return err
-	}
-	return rollbackError(previous.Hostname, next.Revision, cause)
-}
-
 // rolledBack is part of a host's reason after a failed trial. Plans search for it, also in those of earlier releases.
 const rolledBack = "was rolled back"
+
+// keepsNetwork is part of that reason if the host's release holds the network back, instead of trying it again with
+// every change.
+const keepsNetwork = "the host keeps its previous network"
 
 // hasRolledBack reports whether a host has rolled back this revision of its configuration.
 func hasRolledBack(h *api.Host, c *spec.Config) bool {
@@ -148,12 +135,17 @@ func hasRolledBack(h *api.Host, c *spec.Config) bool {
 	return strings.Contains(why, rolledBack) && strings.Contains(why, fmt.Sprintf("configuration %d ", c.Revision))
 }
 
-func rollbackError(host string, revision int64, cause string) error {
-	next := "check its network settings, or try again with roost host config " + host + " --retry"
+// rollbackError returns the reason to report after a failed trial. rest is any error with the other settings.
+func rollbackError(host string, revision int64, cause string, rest error) error {
+	text := fmt.Sprintf("configuration %d made the controller unreachable and %s", revision, rolledBack)
 	if cause != "" {
-		return fmt.Errorf("configuration %d %s: %s; %s", revision, rolledBack, cause, next)
+		text = fmt.Sprintf("configuration %d %s: %s", revision, rolledBack, cause)
 	}
-	return fmt.Errorf("configuration %d made the controller unreachable and %s; %s", revision, rolledBack, next)
+	if rest != nil {
+		text += "; " + rest.Error()
+	}
+	return fmt.Errorf("%s; %s until you correct the new one, or try it again with roost host config %s --retry",
+		text, keepsNetwork, host)
 }
 
 // resume continues a trial that a restart of the daemon or the machine interrupted. The machine boots with the new
@@ -167,8 +159,8 @@ func (a *Agent) resume() {
 	if err != nil || stored.Revision != a.revision {
 		return // this release cannot use it
 	}
-	if a.refused = stored.Refused; a.refused != 0 {
-		a.setError(rollbackError(stored.Hostname, a.refused, stored.Cause))
+	if a.refused, a.held, a.cause = stored.Refused, stored.Held, stored.Cause; a.refused != 0 {
+		a.setError(rollbackError(stored.Hostname, a.refused, a.cause, nil))
 	}
 	previous, err := load(a.State.Read, previousFile)
 	if stored.Revision == 0 && stored.Network != nil && previous == nil && a.Joins {

@@ -18,6 +18,7 @@ import (
 func (s *site) networkTrialSteps() {
 	s.T.Helper()
 	s.Step("a new address does not reach the site: the worker rolls back", s.cutOff)
+	s.Step("the worker applies a change of the site, and keeps its previous network", s.changeAfterRollback)
 	s.Step("a working address is confirmed", s.readdress)
 	s.Step("the worker takes an MTU of 9000, which the controller does not use toward it", s.jumboWorker)
 	s.Step("the controller takes it too, loses full-size packets, and restores its MTU", s.jumboController)
@@ -57,6 +58,20 @@ func (s *site) cutOff(ctx context.Context) error {
 		s.Figure("from a wrong address to the rollback", e2e.Since(start))
 	}
 	return err
+}
+
+func (s *site) changeAfterRollback(ctx context.Context) error {
+	const entry = "10.77.0.9 after-rollback.example"
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Hosts = append(c.Hosts, entry) }); err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error {
+		return s.Script(ctx, s.Worker, "grep -F '"+entry+"' /etc/hosts")
+	}); err != nil {
+		return err
+	}
+	// A trial would have been recorded before the line was written.
+	return s.Script(ctx, s.Worker, `! grep '"trial"' /var/lib/roost/config.json && ! ip address | grep -F 192.0.2.50`)
 }
 
 func (s *site) readdress(ctx context.Context) error {

@@ -101,7 +101,7 @@
       severity: major
       after: 5m
       means: The host could not apply its latest configuration, or lost connectivity and rolled it back.
-      effect: The host runs with its previous configuration.
+      effect: The host runs with its previous configuration, or after a rollback with its previous network.
       remedy:
         - do: Check the host's configuration for mistakes.
           run: roost host config HOST
