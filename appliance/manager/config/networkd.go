@@ -149,6 +149,9 @@ func (u *unitText) ip(s *spec.LinkSettings) {
 	}
 	u.set("DNS", strings.Join(s.Nameservers.Addresses, " "))
 	u.set("Domains", strings.Join(s.Nameservers.Search, " "))
+	if s.DHCP4 || s.DHCP6 || s.AcceptRA != nil && *s.AcceptRA || len(s.Nameservers.Addresses) > 0 {
+		u.WriteString(localRouting)
+	}
 	for _, r := range s.Routes {
 		u.section("Route")
 		u.set("Destination", r.Destination().String())

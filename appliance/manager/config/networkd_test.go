@@ -121,7 +121,7 @@ func FuzzNetwork(f *testing.F) {
 	for _, text := range examples(f) {
 		f.Add(text)
 	}
-	plain := regexp.MustCompile(`^((\[\w+\]|\w+=[\w !*?+:./=\[\]-]+|)\n)+$`)
+	plain := regexp.MustCompile(`^((\[\w+\]|\w+=[\w !*?+:./=~\[\]-]+|)\n)+$`)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if c, err := firstHost(text); err == nil {
 			for _, file := range renderLinks(c) {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"roost/appliance/spec"
@@ -41,7 +42,7 @@ func Render(c *spec.Config) []File {
 		var u unitText
 		u.section("Resolve")
 		u.set("DNS", strings.Join(c.DNS, " "))
-		u.set("Domains", strings.Join(c.SearchDomains, " "))
+		u.set("Domains", strings.Join(append(slices.Clip(c.SearchDomains), localDomain), " "))
 		files = append(files, File{"etc/systemd/resolved.conf.d/roost.conf", 0o644, u.String()})
 	}
 	if len(c.NTP) > 0 {
@@ -50,6 +51,13 @@ func Render(c *spec.Config) []File {
 	}
 	return append(files, resources(&c.Resources)...)
 }
+
+// systemd-resolved sends a name below .local to a name server only if a routing domain matches it, and multicast DNS is
+// off. A link with such a domain gets no other queries unless it is a default route. See systemd-resolved.service(8).
+const (
+	localDomain  = "~local"
+	localRouting = "Domains=" + localDomain + "\nDNSDefaultRoute=yes\n"
+)
 
 // service is a system unit that reads generated files.
 type service struct {
@@ -96,7 +104,7 @@ func defaultNetwork(dhcp bool) string {
 		return "[Match]\nKind=!*\nType=ether\n\n[Network]\nLinkLocalAddressing=no\nLLDP=yes\n\n" +
 			"[Link]\nRequiredForOnline=no\n"
 	}
-	return "[Match]\nKind=!*\nType=ether\n\n[Network]\nDHCP=yes\nLLDP=yes\n\n" + dhcpSection
+	return "[Match]\nKind=!*\nType=ether\n\n[Network]\nDHCP=yes\nLLDP=yes\n" + localRouting + "\n" + dhcpSection
 }
 
 // The boot firmware and the initrd use the MAC address as client ID; using the same one keeps the lease.
@@ -115,7 +123,7 @@ func network(i *spec.Interface, siteAddresses []string) string {
 	}
 	b.WriteString("[Network]\nLLDP=yes\n")
 	if i.DHCP {
-		b.WriteString("DHCP=yes\n")
+		b.WriteString("DHCP=yes\n" + localRouting)
 	}
 	var sections string // sections after [Network]
 	for _, a := range i.Addresses {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,7 +38,7 @@ func TestRender(t *testing.T) {
 		"-- etc/hostname --\ncontroller-0\n",
 		"127.0.1.1 controller-0\n", "10.77.0.2 controller\n",
 		"-- etc/systemd/network/10-roost-00.network --\n[Match]\nPermanentMACAddress=52:54:00:aa:00:01\n\n[Link]\nMTUBytes=9000\n\n[Network]\nLLDP=yes\nAddress=10.77.0.2/24\nGateway=10.77.0.1\n",
-		"PermanentMACAddress=52:54:00:aa:00:02\n\n[Network]\nLLDP=yes\nDHCP=yes\n\n[DHCPv4]\nClientIdentifier=mac\n",
+		"PermanentMACAddress=52:54:00:aa:00:02\n\n[Network]\nLLDP=yes\nDHCP=yes\nDomains=~local\nDNSDefaultRoute=yes\n\n[DHCPv4]\nClientIdentifier=mac\n",
 		"[Resolve]\nDNS=10.0.0.53\n", "[Time]\nNTP=10.0.0.1 ntp.example\n", "ssh-ed25519 AAAA ann\n",
 	} {
 		if !strings.Contains(got, want) {
@@ -103,4 +104,27 @@ func FuzzRender(f *testing.F) {
 			t.Errorf("%d lines, want %d:\n%s", got, want, text(Render(c)))
 		}
 	})
+}
+
+// TestLocalDomain routes .local to each source of name servers, which must still get all other names.
+func TestLocalDomain(t *testing.T) {
+	link := func(s spec.LinkSettings) spec.Shared {
+		return spec.Shared{Network: &spec.Network{Ethernets: map[string]spec.Ethernet{"eth0": {LinkSettings: s}}}}
+	}
+	for name, c := range map[string]*spec.Config{
+		"roost.conf":          {Shared: spec.Shared{DNS: servers("10.0.0.53")}},
+		"default.network":     {},
+		"10-roost-00.network": {Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:01", DHCP: true}}},
+		"eth0.network":        {Shared: link(spec.LinkSettings{DHCP4: true})},
+		"0.network": {
+			Shared: link(spec.LinkSettings{Nameservers: spec.Nameservers{Addresses: servers("10.0.0.53")}}),
+		},
+	} {
+		if !slices.ContainsFunc(Render(c), func(f File) bool {
+			return strings.HasSuffix(f.Path, name) && strings.Contains(f.Text, "Domains=~local\n") &&
+				strings.Contains(f.Text, "DNSDefaultRoute=yes\n") == strings.HasSuffix(name, ".network")
+		}) {
+			t.Errorf("%s does not route .local: %v", name, Render(c))
+		}
+	}
 }

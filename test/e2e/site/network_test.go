@@ -17,6 +17,7 @@ import (
 // switch does not allow. The hosts must roll back by themselves.
 func (s *site) networkTrialSteps() {
 	s.T.Helper()
+	s.Step("names below .local resolve", s.resolveLocal)
 	s.Step("a new address does not reach the site: the worker rolls back", s.cutOff)
 	s.Step("the worker applies a change of the site, and keeps its previous network", s.changeAfterRollback)
 	s.Step("a working address is confirmed", s.readdress)
