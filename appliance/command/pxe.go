@@ -141,6 +141,9 @@ func readSeed(stderr io.Writer, seedFile, rootKey, state string) (*seed.Config, 
 		return nil, fmt.Errorf("%s: %w", seedFile, err)
 	}
 	warnOfMisreads(stderr, seedFile, text, site)
+	for _, problem := range site.Problems() { // earlier releases accepted such a file, and a restore may need it
+		fmt.Fprintf(stderr, "Warning: %s: %s\n", seedFile, problem)
+	}
 	if text, err = os.ReadFile(rootKey); err != nil {
 		return nil, fmt.Errorf("cannot read the site's root key: %w", err)
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,10 +39,11 @@ func siteInitCommand() *cobra.Command {
 			"host of the site.",
 		Args: cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := fillSite(&file, address, gateway); err != nil {
-				return cli.Usage(c, err)
+			prefix, err := fillSite(&file, address, gateway)
+			if err == nil {
+				err = useNetwork(c, &file.Config, prefix, network)
 			}
-			if err := useNetwork(c, &file.Config, network); err != nil {
+			if err != nil {
 				return cli.Usage(c, err)
 			}
 			resources, err := resourceOptions.parse()
@@ -59,15 +62,16 @@ func siteInitCommand() *cobra.Command {
 			if err != nil {
 				return cli.Usage(c, err) // NewSite validates the flag values
 			}
-			checked := file.Config
-			if strings.HasPrefix(address, "127.") { // a loopback site, used to try out the commands, has no NIC
-				checked.Interfaces = nil
-			}
-			if problems := checked.Problems(); len(problems) > 0 {
+			if problems := file.Problems(); len(problems) > 0 {
 				return cli.Usage(c, errors.New(strings.Join(problems, "\n")))
 			}
-			for _, warning := range checked.Warnings() {
+			for _, warning := range file.Config.Warnings() {
 				fmt.Fprintln(c.ErrOrStderr(), "Warning: "+warning)
+			}
+			served := file.Config.Flat().PXE
+			if served == "off" && cmp.Or(file.Config.PXE, "off") != "off" {
+				fmt.Fprintf(c.ErrOrStderr(), "Warning: The controller serves no network boot, because %s gives it "+
+					"no static address in the subnet of --address.\n", network)
 			}
 			if replace {
 				if err := moveSiteAside(c, args[0], file.Name); err != nil {
@@ -80,7 +84,7 @@ func siteInitCommand() *cobra.Command {
 			}
 			fmt.Fprintf(c.OutOrStdout(), "Site %s created in %s; your certificate is in %s.\n",
 				file.Name, args[0], path)
-			if file.Config.PXE == "dhcp" && network == "" {
+			if file.Config.PXE == "dhcp" && served == "dhcp" {
 				fmt.Fprintf(c.OutOrStdout(), "Machines that boot from its network get %s; change this with --range.\n",
 					file.Config.Range)
 			}
@@ -175,10 +179,10 @@ func (s *cephFlags) spec(host string) *spec.Ceph {
 	return out
 }
 
-// useNetwork gives the first controller the network in a file, unless its name is empty.
-func useNetwork(c *cobra.Command, config *spec.Config, file string) error {
+// useNetwork gives the first controller the network in a file, unless its name is empty, and then a DHCP range.
+func useNetwork(c *cobra.Command, config *spec.Config, address netip.Prefix, file string) error {
 	if file == "" {
-		return nil
+		return cmp.Or(chooseRange(config, address), config.ValidateProvisioning())
 	}
 	return applyFile(c, file, "roost host config", func(own *spec.HostNetwork) error {
 		config.Network, config.SubnetAddresses = own.Network, own.SubnetAddresses
@@ -188,19 +192,23 @@ func useNetwork(c *cobra.Command, config *spec.Config, file string) error {
 			}
 			config.Interfaces, config.Provisioning, config.PXE, config.Range = nil, "", "", ""
 		}
-		return config.Validate()
+		if err := config.Network.Validate(); err != nil {
+			return err
+		}
+		return cmp.Or(chooseRange(config, address), config.Validate())
 	})
 }
 
-// fillSite completes a site file from the flags.
-func fillSite(file *trust.SiteFile, address, gateway string) error {
+// fillSite completes a site file from the flags, and returns the controller's address.
+func fillSite(file *trust.SiteFile, address, gateway string) (netip.Prefix, error) {
 	prefix, err := netip.ParsePrefix(address)
 	if err != nil {
-		return fmt.Errorf("cannot use address %q: want one with prefix length, for example 10.77.0.2/24", address)
+		return prefix, fmt.Errorf("cannot use address %q: want one with prefix length, for example 10.77.0.2/24",
+			address)
 	}
 	mac, err := net.ParseMAC(file.First.MAC)
 	if err != nil {
-		return fmt.Errorf("cannot use MAC address %q: %v", file.First.MAC, err)
+		return prefix, fmt.Errorf("cannot use MAC address %q: %v", file.First.MAC, err)
 	}
 	file.First.MAC = mac.String()
 	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), 7443).String()
@@ -211,24 +219,45 @@ func fillSite(file *trust.SiteFile, address, gateway string) error {
 		{MAC: mac.String(), Addresses: []string{prefix.String()}, Gateway: gateway},
 	}
 	if file.Config.PXE == "proxy" && prefix.Addr().Is6() {
-		return fmt.Errorf("cannot use --pxe proxy with %s: proxyDHCP needs IPv4; use --pxe dhcp on a network "+
+		return prefix, fmt.Errorf("cannot use --pxe proxy with %s: proxyDHCP needs IPv4; use --pxe dhcp on a network "+
 			"without another DHCPv6 server", prefix.Addr())
 	}
-	if file.Config.PXE == "dhcp" && file.Config.Range == "" {
-		if file.Config.Range = freeRange(prefix, gateway); file.Config.Range == "" {
-			return fmt.Errorf(
-				"cannot choose a DHCP range in %s: it has no free range; set --range FIRST-LAST, or --pxe "+
-					"proxy or off",
-				prefix.Masked())
+	return prefix, nil
+}
+
+// chooseRange sets the default DHCP range, if one is needed. It avoids the pools and all addresses that the
+// configuration names. The prefix length in a network section takes precedence over that of address.
+func chooseRange(config *spec.Config, address netip.Prefix) error {
+	if config.PXE != "dhcp" || config.Range != "" {
+		return nil
+	}
+	gateway, _ := netip.ParseAddr(config.Interfaces[0].Gateway)
+	named := slices.Concat(config.Servers(), config.UniqueAddresses(), []netip.Addr{address.Addr(), gateway})
+	for _, link := range config.Links() {
+		for _, p := range link.Prefixes() {
+			if p.Addr() == address.Addr() && !p.IsSingleIP() {
+				address = p
+			}
 		}
 	}
-	return file.Config.ValidateProvisioning()
+	var subnet spec.Subnet
+	for _, s := range config.Network.AllSubnets() {
+		if s.Prefix().Contains(address.Addr()) {
+			subnet, address = s, netip.PrefixFrom(address.Addr(), s.Prefix().Bits())
+		}
+	}
+	config.Range = freeRange(address, func(a netip.Addr) bool { return slices.Contains(named, a) || subnet.InPool(a) })
+	if config.Range == "" {
+		return fmt.Errorf("cannot choose a DHCP range in %s: it has no free range; set --range FIRST-LAST, or --pxe "+
+			"proxy or off", address.Masked())
+	}
+	return nil
 }
 
 // freeRange returns the default DHCP range: the longest run of at most 4096 addresses in the upper half of the subnet
-// that contains neither the controller nor the gateway. It returns "" if there is none. Of an IPv6 subnet, only the
-// first 8192 addresses count, which are short to write.
-func freeRange(network netip.Prefix, gateway string) string {
+// of which none is taken. It returns "" if there is none. Of an IPv6 subnet, only the first 8192 addresses count,
+// which are short to write.
+func freeRange(network netip.Prefix, taken func(netip.Addr) bool) string {
 	const limit = 4096
 	if network.Bits() < 8 {
 		return ""
@@ -243,10 +272,9 @@ func freeRange(network netip.Prefix, gateway string) string {
 		binary.BigEndian.PutUint32(raw[12:], binary.BigEndian.Uint32(raw[12:])+offset)
 		return netip.AddrFrom16(raw).Unmap()
 	}
-	router, _ := netip.ParseAddr(gateway) // zero if there is none
 	var first, run, longest uint32
 	for offset := size / 2; offset+broadcast < size && longest < limit; offset++ {
-		if a := at(offset); offset == 0 || a == network.Addr() || a == router {
+		if offset == 0 || taken(at(offset)) {
 			run = 0
 			continue
 		}

@@ -27,6 +27,7 @@ func (c *Config) Problems() (problems []string) {
 		add(i.checkGateway(), "gateway %s (interfaces)", i.Gateway)
 		add(i.checkMTU(), "MTU %d of interface %s", i.MTU, i.MAC)
 	}
+	problems = append(problems, c.linkProblems()...)
 	for _, server := range c.DNS {
 		add(checkNameServer(server), "name server %q (dns)", server)
 	}
@@ -73,6 +74,14 @@ func (c *Config) Warnings() (warnings []string) {
 	}
 	check("Name server", "dns", c.DNS)
 	check("Time server", "ntp", c.NTP)
+	flat := c.Flat()
+	first, last, err := flat.DHCPRange()
+	for _, server := range c.Servers() {
+		if err == nil && flat.PXE == "dhcp" && !server.Less(first) && !last.Less(server) {
+			warnings = append(warnings, fmt.Sprintf("The DHCP range %s includes %s, which the configuration names; "+
+				"a new machine may get that address.", flat.Range, server))
+		}
+	}
 	return warnings
 }
 
@@ -152,8 +161,9 @@ func (i *Interface) checkGateway() error {
 		"the subnet, give the address as /%d", i.MAC, gateway.BitLen())
 }
 
+const minIPv6MTU = 1280 // RFC 8200 section 5
+
 func (i *Interface) checkMTU() error {
-	const minIPv6MTU = 1280 // RFC 8200 section 5
 	if i.MTU > 0 && i.MTU < minIPv6MTU && len(i.prefixesOfFamily(netip.IPv6Unspecified())) > 0 {
 		return fmt.Errorf("its IPv6 addresses need at least %d", minIPv6MTU)
 	}

@@ -63,6 +63,12 @@ func (s Subnet) isHost(address netip.Addr) bool {
 	return network.Contains(address) && checkAddress(netip.PrefixFrom(address, network.Bits())) == nil
 }
 
+// InPool reports whether the site may assign an address to a host.
+func (s Subnet) InPool(address netip.Addr) bool {
+	first, last, valid := s.span(s.Pool)
+	return valid && !address.Less(first) && !last.Less(address)
+}
+
 func (s Subnet) isRouter(address netip.Addr) bool {
 	return slices.ContainsFunc(s.routes(), func(r Route) bool {
 		via, _ := netip.ParseAddr(r.Via)
@@ -192,7 +198,7 @@ func (c *Config) validateSubnetAddresses() error {
 }
 
 // AssignAddresses completes SubnetAddresses for a valid network section. In a subnet without an entry, the host gets
-// the first of own that is in it, or else the first address of the pool that is not taken.
+// the first of own that is in it, or else the first address of the pool that is neither taken nor a server's.
 func (c *Config) AssignAddresses(controller bool, own []netip.Addr, taken func(netip.Addr) bool) error {
 	assigned := map[string]string{}
 	maps.Copy(assigned, c.SubnetAddresses)
@@ -205,7 +211,7 @@ func (c *Config) AssignAddresses(controller bool, own []netip.Addr, taken func(n
 			continue
 		}
 		address, last, _ := s.span(s.Pool)
-		for ; taken(address) || s.isRouter(address); address = address.Next() {
+		for servers := c.Servers(); taken(address) || slices.Contains(servers, address); address = address.Next() {
 			if address == last {
 				return fieldError("network.subnets."+name+".pool", "%s is exhausted; enlarge it", s.Pool)
 			}

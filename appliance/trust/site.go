@@ -214,6 +214,27 @@ func (f *SiteFile) checkController() error {
 		"(config)", f.Name, u.Hostname())
 }
 
+// Problems is [spec.Config.Problems] for a valid site file. In addition, the controller's address must be reachable,
+// because its network has no trial.
+func (f *SiteFile) Problems() []string {
+	u, _ := url.Parse(f.Controller)
+	own, _ := netip.ParseAddr(u.Hostname())
+	config := f.Config
+	if own.IsLoopback() { // a site for trying out the commands has no NIC
+		config.Interfaces = nil
+	}
+	problems, links := config.Problems(), config.Links()
+	for _, link := range links {
+		for _, p := range link.Prefixes() {
+			if p.Addr() == own && !p.IsSingleIP() && !links.HasNIC(link) && len(problems) == 0 {
+				problems = append(problems, fmt.Sprintf("cannot use %s: it has the controller's address %s, but no "+
+					"NIC; move the address to a NIC, or to a bond, VLAN or bridge on one", link.Field, own))
+			}
+		}
+	}
+	return problems
+}
+
 // Encode writes site.yaml.
 func (f *SiteFile) Encode() ([]byte, error) {
 	b, err := json.Marshal(f)

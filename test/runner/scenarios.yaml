@@ -135,7 +135,7 @@
   - {name: hosts, tier: qualify, where: containers, limit: 45m, programs: [servers],
      packages: [./test/e2e/site], tests: [TestHosts],
      shows: "proxy, CAs, time zone, sysctl, PTP and syslog; power cut, ordered restart, lost store, crashing
-             daemon; rollback of a wrong address and MTU"}
+             daemon; names below .local; rollback of a wrong address and MTU, and a change after it"}
   - {name: bmc, tier: qualify, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestBMC],
      shows: "containers with Redfish BMCs: identity, sensors, power, reinstallation, fencing of one of two hosts"}

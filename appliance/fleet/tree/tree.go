@@ -11,7 +11,6 @@
 package tree
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +23,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"roost/appliance/api/catalogue"
 	"roost/appliance/spec"
 	"roost/appliance/spec/document"
 	"roost/appliance/spec/patch"
@@ -144,8 +144,14 @@ func Validate(changes patch.Object) error {
 	if err != nil {
 		return err
 	}
-	_, badWindow := config.UpdateSchedule()
-	return cmp.Or(config.Validate(), config.CheckTimeZone(), badWindow)
+	if err := config.Validate(); err != nil {
+		return err
+	}
+	errs := []error{catalogue.Check(config.Alarms, nil), config.CheckTimeZone()}
+	for _, problem := range config.Problems() {
+		errs = append(errs, errors.New(problem))
+	}
+	return errors.Join(errs...)
 }
 
 // Changes describes how a patch differs from the one before, with one line for each field.

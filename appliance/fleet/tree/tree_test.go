@@ -50,3 +50,19 @@ func TestSpellings(t *testing.T) {
 		t.Errorf("got %s, %v, %v", got, err, Validate(order))
 	}
 }
+
+// TestValidateAsSite refuses the values that each site would refuse.
+func TestValidateAsSite(t *testing.T) {
+	for text, want := range map[string]string{
+		"ntp: ['ntp://a.example']": "without scheme", "alarms: {host-ofline: {}}": "host-offline",
+		"network: {ethernets: {a: {match: {name: b}}, b: {}}}": "same NIC",
+	} {
+		files, err := Read(fstest.MapFS{"fleet.yaml": {Data: []byte(text)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := Validate(files.For("", "")); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

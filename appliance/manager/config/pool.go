@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -72,8 +73,10 @@ func (p *pool) assign(h *api.Host, have, next *spec.Config, site *spec.SiteConfi
 		}
 	}
 	virtual := (&spec.Config{Interfaces: []spec.Interface{{Addresses: site.VirtualIPs()}}}).UniqueAddresses()
+	servers := sync.OnceValue(site.Servers) // the host may override them
 	taken := func(address netip.Addr) bool {
-		return cmp.Or(p.owner(address), h.ID) != h.ID || slices.Contains(virtual, address)
+		return cmp.Or(p.owner(address), h.ID) != h.ID || slices.Contains(virtual, address) ||
+			slices.Contains(servers(), address)
 	}
 	err := next.AssignAddresses(controller, have.UniqueAddresses(), taken)
 	if err == nil && p.owners != nil {
@@ -111,6 +114,7 @@ func (m *Manager) Connect(tx *store.Tx, h *api.Host, c *spec.Config, own *spec.H
 	if current := m.site(tx); current != nil {
 		site = current.Config
 	}
+	inherited := c.Problems()
 	if own != nil {
 		c.SubnetAddresses = own.SubnetAddresses
 	}
@@ -124,6 +128,9 @@ func (m *Manager) Connect(tx *store.Tx, h *api.Host, c *spec.Config, own *spec.H
 		return err
 	}
 	if err := c.Validate(); err != nil {
+		return err
+	}
+	if err := refuseAdded(c.Problems(), inherited); err != nil && own != nil {
 		return err
 	}
 	if last := store.SiteRevisions().Last(tx); last != nil && site.Network != nil && c.Network == nil {

@@ -1,0 +1,40 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// TestPoolSkipsServers assigns no address that the site or the host names, even if the host overrides the site's.
+func TestPoolSkipsServers(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{
+		"c": {Interfaces: static(1, "10.77.0.2/24")}, "w": {Shared: spec.Shared{DNS: servers("10.77.0.10")}},
+	})
+	_, err := o.ChangeSite(t.Context(), ann, siteWith(t, `"dns": ["10.77.0.3"], "ntp": ["10.77.0.4"],
+		"hosts": ["10.77.0.5 a.example"], "proxy": {"url": "http://10.77.0.6:3128"},
+		"syslog": {"server": "10.77.0.7:1"},
+		"backup": {"smb": {"server": "10.77.0.8", "share": "a", "username": "a", "password": "b"}},
+		"network": {"ethernets": {"eth0": {"nameservers": {"addresses": ["10.77.0.9"]}}}, "subnets": {"main":
+		{"roles": ["management"], "cidr": "10.77.0.0/24", "link": "eth0", "pool": "10.77.0.2-10.77.0.99"}}}`))
+	if got := o.has("w").SubnetAddresses["main"]; err != nil || got != "10.77.0.11" {
+		t.Errorf("the worker has %q, %v", got, err)
+	}
+}
+
+// TestOneValidator refuses a network in an approval as in a change.
+func TestOneValidator(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{"c": {}, "w": {}})
+	network := siteWith(t, `"network": {"bridges": {"br0": {"addresses": ["10.77.0.9/24"]}}}`).Network
+	_, errChange := o.Plan(t.Context(), "w", &spec.Config{Shared: spec.Shared{Network: network}})
+	errApproval := o.store.View(t.Context(), func(tx *store.Tx) error {
+		return o.Connect(tx, &api.Host{ID: "new"}, &spec.Config{}, &spec.HostNetwork{Network: network})
+	})
+	if !strings.Contains(fmt.Sprint(errChange), "it has no NIC") || fmt.Sprint(errApproval) != fmt.Sprint(errChange) {
+		t.Errorf("change: %v; approval: %v", errChange, errApproval)
+	}
+}
