@@ -123,6 +123,9 @@ type HostReport struct {
 	Vitals    *Vitals    `json:"vitals,omitempty"`    // memory use and boot times
 	Inventory *Inventory `json:"inventory,omitempty"` // sent with the first heartbeat of a boot and after a change
 
+	Approved      time.Time `json:"approved,omitzero"`       // time of the approval that an installer carries out
+	InstallFailed bool      `json:"installFailed,omitempty"` // the reason is the error of the last installation attempt
+
 	Stop      *RestartImpact `json:"stop,omitempty"`      // current impact of a restart
 	Restarted string         `json:"restarted,omitempty"` // ID of the last completed restart request
 	Locked    string         `json:"locked,omitempty"`    // ID of the lock in effect

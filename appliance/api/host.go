@@ -9,7 +9,7 @@ import (
 	"roost/images"
 )
 
-// Phase is the lifecycle phase of a host. It only advances, except that an approval to reinstall leads from in-service
+// Phase is the lifecycle phase of a host. It only advances, except that a new approval leads from a failed installation
 // back to approved.
 type Phase string
 
@@ -35,7 +35,7 @@ const (
 	Online    State = "online"    // sends heartbeats, but is not in service
 	Available State = "available" // in service, and all health gates pass
 	Degraded  State = "degraded"  // in service and working, but needs attention
-	Failed    State = "failed"    // in service, but a health gate fails; Starting instead while a component starts
+	Failed    State = "failed"    // a health gate or the installation fails; Starting while a component starts
 )
 
 // Personality is the role of a host in the site.
@@ -172,6 +172,10 @@ func (h *Host) Holds(address string) bool {
 // IsFormer reports whether the machine is waiting for readmission: it was a host of the site before a restore.
 func (h *Host) IsFormer() bool { return h.Phase == Discovered && h.Personality != "" }
 
+// InstallationFailed reports whether the machine has failed to install itself. It retries until that succeeds, or until
+// an operator approves it again.
+func (h *Host) InstallationFailed() bool { return h.Phase == Installing && h.Availability == Failed }
+
 // Vitals is the memory use and boot times of a host. An absent value is unknown.
 type Vitals struct {
 	// Resident memory of roostd in bytes, including the control plane on a controller.
@@ -208,7 +212,8 @@ type Failure struct {
 	Time   time.Time `json:"time"`             // time of the failure
 }
 
-// Approval is an operator's decision to admit a machine. It can be empty to readmit a former host unchanged.
+// Approval is an operator's decision to admit a machine. It can be empty to readmit a former host unchanged. After a
+// failed installation, empty fields keep the values of the previous approval.
 type Approval struct {
 	// Role of the host.
 	Personality Personality `json:"personality" enum:"controller,worker,storage,all-in-one,witness"`

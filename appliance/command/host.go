@@ -114,7 +114,7 @@ func hostTable(hosts []api.Host) cli.Table {
 // hostState summarizes a host's phase and its three states as the most significant one.
 func hostState(h api.Host) string {
 	switch {
-	case h.Availability == api.Offline:
+	case h.Availability == api.Offline, h.InstallationFailed():
 		return string(h.Availability)
 	case h.Phase != api.InService:
 		return string(h.Phase)

@@ -26,7 +26,7 @@ func hostApproveCommand() *cobra.Command {
 		summary, func(c *cobra.Command, site *client.Client, host string) (*api.Host, error) {
 			if approval.Personality == "" {
 				h, err := site.Host(c.Context(), host)
-				if err == nil && !h.IsFormer() {
+				if err == nil && h.Phase == api.Discovered && !h.IsFormer() {
 					err = noPersonality(c)
 				}
 				if err != nil {
@@ -61,8 +61,14 @@ func hostApproveCommand() *cobra.Command {
 				}
 			}
 			h, err := approveWithNetwork(c, site, host, approval, network)
-			if err != nil || !wait.On {
-				return h, err
+			if err != nil {
+				return nil, err
+			}
+			if h.Reason != api.Rejoining {
+				fmt.Fprintf(c.ErrOrStderr(), "Installing host %s to disk %s.\n", h.Name, cli.Printable(h.Disk))
+			}
+			if !wait.On {
+				return h, nil
 			}
 			return awaitHost(c, site, h.ID, &wait)
 		})
@@ -84,6 +90,8 @@ func hostApproveCommand() *cobra.Command {
 		"wide.\n\n" +
 		"After a restore, hosts that were added later than the backup also wait for approval. They need no " +
 		"flags: they rejoin without reinstallation and keep their configuration.\n\n" +
+		"If the installation fails, approve the host again, for example with --disk or --wipe. Omitted flags keep " +
+		"their values, except that --wipe does not pass to another disk.\n\n" +
 		"To reinstall a host that is in service, remove it with roost host forget, boot it from the network, " +
 		"and approve it as a new machine.\n\n" +
 		"With --personality controller, the machine joins the control plane. This requires --root-key. Add " +
@@ -93,7 +101,7 @@ func hostApproveCommand() *cobra.Command {
 		"settings from the host."
 	f := approve.Flags()
 	f.StringVar((*string)(&approval.Personality), "personality", "",
-		"controller, worker, storage, all-in-one or witness (required, unless the host rejoins a restored site)")
+		"controller, worker, storage, all-in-one or witness (required for a new machine)")
 	cli.Restrict(approve, "personality", api.Personalities()...)
 	f.StringVar(&approval.Name, "as", "", "name of the host (default: its current name)")
 	f.StringVar(&fingerprint, "fingerprint", "",

@@ -41,6 +41,8 @@ func (h hostView) State() badge {
 		return pending("awaiting readmission")
 	case h.Phase == api.Discovered:
 		return pending("awaiting approval")
+	case h.InstallationFailed():
+		return severe(api.Major, "installation failed")
 	case h.Phase != api.InService:
 		return busy("installing")
 	case h.Availability == api.Offline && h.isOff():

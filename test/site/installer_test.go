@@ -1,6 +1,7 @@
 package site
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,26 +38,16 @@ func TestDiskOfSomebody(t *testing.T) {
 	gone := make(chan error, 1)
 	go func() { gone <- b.discover(s.ctx, s.address) }()
 
-	approval := api.Approval{Personality: "worker", Name: "worker-1", Release: s.good.Manifest.Digest}
-	for _, wipe := range []bool{false, true} {
-		waiting := s.await(mac(2), func(h *api.Host) bool { return h.Phase == api.Discovered })
-		approval.Wipe = wipe
-		if _, err := s.admin.Approve(s.ctx, waiting.ID, approval); err != nil {
-			t.Fatal(err)
-		}
-		if wipe {
-			break
-		}
-		refused := s.await("worker-1", func(h *api.Host) bool { return strings.Contains(h.Reason, "not blank") })
-		for _, want := range []string{"it holds Linux RAID", "roost host forget worker-1", "--wipe", "--disk"} {
-			if !strings.Contains(refused.Reason, want) {
-				t.Errorf("the host says %q, want %q in it", refused.Reason, want)
-			}
-		}
-		if err := s.admin.Forget(s.ctx, "worker-1"); err != nil {
-			t.Fatal(err)
-		}
-	}
+	s.saveContext()
+	waiting := s.await(mac(2), func(h *api.Host) bool { return h.Phase == api.Discovered })
+	approved := "Installing host worker-1 to disk " + b.path
+	s.prints([]string{approved}, "host", "approve", waiting.Name, "--personality", "worker", "--as", "worker-1",
+		"--release", string(s.good.Manifest.Digest))
+	failed := s.await("worker-1", (*api.Host).InstallationFailed)
+	says(t, errors.New(failed.Reason), "not blank", "it holds Linux RAID", "roost host approve worker-1 --wipe")
+	s.prints([]string{"failed"}, "host", "list")
+	s.prints([]string{b.path}, "host", "disks", "worker-1")
+	s.prints([]string{approved}, "host", "approve", "worker-1", "--wipe")
 	if err := <-gone; err != nil {
 		t.Fatalf("%v; its console says\n%s", err, b.text())
 	}

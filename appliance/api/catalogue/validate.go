@@ -54,9 +54,9 @@ var holdGroups = map[string]string{"": "host", "ceph": "host with Ceph", Control
 
 // placeholders is the set of upper-case words that commands may contain.
 var placeholders = map[string]bool{
-	"CERTIFICATE": true, "CLAIM": true, "DEPOT": true, "FILE": true, "GROUP": true, "HOST": true, "KEY": true,
-	"NAME": true, "NAMESPACE": true, "OPERATOR": true, "OSD": true, "POD": true, "RELEASE": true, "SERVER": true,
-	"SERVICE": true, "UPDATE": true, "VOLUME": true,
+	"CERTIFICATE": true, "CLAIM": true, "DEPOT": true, "DISK": true, "FILE": true, "GROUP": true, "HOST": true,
+	"KEY": true, "NAME": true, "NAMESPACE": true, "OPERATOR": true, "OSD": true, "POD": true, "RELEASE": true,
+	"SERVER": true, "SERVICE": true, "UPDATE": true, "VOLUME": true,
 }
 
 var (

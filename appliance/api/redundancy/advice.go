@@ -45,6 +45,8 @@ func repairHost(h provider) advice {
 		return advice{h.Name + " is offline",
 			"Power on " + h.Name + " or check its network; if it is lost permanently, forget it",
 			"roost host forget " + h.Name + " --dry-run"}
+	case h.InstallationFailed():
+		return advice{h.Name + " is not installed", "Correct the failed installation of " + h.Name, health}
 	case h.Availability == api.Starting:
 		return advice{h.Name + " is starting", wait, ""}
 	case h.silent && h.Availability == api.Available:
@@ -102,10 +104,10 @@ func (m *Model) moreInstances(reason, component string, role api.Instances) advi
 
 func isJoining(in api.Instance) bool { return in.State == api.Joining }
 
-// await returns the advice to wait for hosts, unless one of them is offline.
+// await returns the advice to wait for hosts, unless one of them is offline or cannot be installed.
 func await(reason string, hosts []*api.Host, remedy string) advice {
 	for _, h := range hosts {
-		if h.Phase == api.InService && offline(h) {
+		if h.Phase == api.InService && offline(h) || h.InstallationFailed() {
 			a := repairHost(provider{Host: h})
 			a.reason = reason
 			return a

@@ -63,6 +63,9 @@ func TestAdvice(t *testing.T) {
 			t.Placement.Servers[1].State, t.Placement.Servers[2].State = api.Joining, api.Joining
 		}, "kubernetes", "up | stops without a | Wait until the other controllers have joined Kubernetes"},
 		{cloud(3, 3), func(t *api.Topology) {
+			t.Members, t.Hosts[2].Phase, t.Hosts[2].Availability = t.Members[:1], api.Installing, api.Failed
+		}, "site", "up | stops without a | Correct the failed installation of c"},
+		{cloud(3, 3), func(t *api.Topology) {
 			t.Placement.Clustered, t.Placement.Monitors, t.Hosts[2].Supports = false, t.Placement.Monitors[:1], nil
 		}, "ceph-monitors", "up | stops without a | Update c to a release"},
 		{cloud(3, 3), func(t *api.Topology) {

@@ -59,6 +59,8 @@ func TestConditions(t *testing.T) {
 			h.Phase, h.Availability = api.Installing, api.Offline
 		},
 			[]string{"major host-installation-stuck host/a: "}},
+		{"an installation failed", func(_ *Facts, h *api.Host) { h.Phase, h.Availability = api.Installing, api.Failed },
+			[]string{"major host-installation-failed host/a: roost host disks worker-0"}},
 		{"a release failed", func(_ *Facts, h *api.Host) {
 			h.Software.Failures = []api.Failure{
 				{Release: "sha256:12", Version: "2.0.0"}, {Release: "sha256:34", Version: "0.9"},

@@ -100,10 +100,12 @@ func isRestarting(h *api.Host) bool {
 	return h.Restart != nil || h.Software.Switching()
 }
 
-// installation reports an approved machine whose installation is not progressing.
+// installation reports an approved machine whose installation fails or is not progressing.
 func (f *collector) installation(h *api.Host) {
 	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
 	switch {
+	case h.InstallationFailed():
+		f.add(fromRecords, "host-installation-failed", entity, fill, h.Name+": "+h.Reason)
 	case h.Phase == api.Approved && h.Approval != nil:
 		c := f.add(fromRecords, "host-installation-stuck", entity, fill,
 			h.Name+": approved, but the installation has not started")

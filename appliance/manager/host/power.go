@@ -13,7 +13,7 @@ import (
 // the hosts that were powered off, which may not be marked as offline yet.
 func PowerBlockers(tx *store.Tx, h *api.Host, off func(*api.Host) bool) []api.Blocker {
 	switch {
-	case h.Availability == api.Offline || h.Phase == api.Discovered || off(h):
+	case h.Availability == api.Offline || h.Phase == api.Discovered || h.InstallationFailed() || off(h):
 		return nil
 	case h.Phase != api.InService:
 		return []api.Blocker{{Reason: "its installation is in progress"}}

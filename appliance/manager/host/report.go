@@ -50,6 +50,9 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	if h == nil {
 		return nil, api.Gone.Errorf("cannot accept report: host %s is no longer part of this site", id)
 	}
+	if err := checkApproval(h, report); err != nil {
+		return nil, err
+	}
 	if err := m.admit(h, report); err != nil {
 		return nil, err
 	}
@@ -70,10 +73,21 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	return out, nil
 }
 
+// checkApproval refuses the report of an installer whose approval was replaced, which makes it fetch the new one.
+func checkApproval(h *api.Host, r *api.Report) error {
+	if r.Approved.IsZero() || h.Approval == nil || r.Approved.Equal(h.Approval.Time) {
+		return nil
+	}
+	return api.Gone.Errorf("cannot continue the installation of host %s: it was approved again", h.Name)
+}
+
 func (m *Manager) store(ctx context.Context, id string, report *api.Report) (h *api.Host, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		if h = store.Hosts().Get(tx, id); h == nil {
 			return api.Gone.Errorf("cannot accept report: host %s is no longer part of this site", id)
+		}
+		if err := checkApproval(h, report); err != nil {
+			return err
 		}
 		before := h.Phase
 		next := observeReport(tx, h, report)

@@ -53,6 +53,11 @@ func canAdvance(from, to api.Phase) bool {
 // setStates sets the states of a host that just reported. A joining host is unlocked, because an operator approved it.
 func setStates(h *api.Host, r *api.Report, joins bool) {
 	switch {
+	case h.Phase == api.Installing && r.InstallFailed:
+		h.Operational, h.Availability, h.Reason = api.Disabled, api.Failed, r.Reason
+		return
+	case h.InstallationFailed(): // a retry; the error remains until one succeeds
+		return
 	case h.Phase != api.InService:
 		h.Operational, h.Availability, h.Reason = api.Disabled, api.Online, r.Reason
 		return

@@ -84,6 +84,22 @@
       causes: [memory-errors, cpu-throttled]
       independent: true
 
+    - id: host-installation-failed
+      title: Installation has failed
+      entity: host
+      severity: major
+      after: 30s
+      means: The machine cannot install its release, and keeps retrying.
+      effect: The machine is not in service yet. No other host is affected.
+      ends: an attempt succeeds, or you approve the machine again
+      remedy:
+        - do: Remove the cause that the alarm names, or approve the machine again with another disk.
+          run: roost host disks HOST
+        - do: To install to another disk, name it.
+          run: roost host approve HOST --disk DISK
+        - do: If the disk has data that you no longer need, allow erasing it.
+          run: roost host approve HOST --wipe
+
     - id: host-installation-stuck
       title: Installation is stalled
       entity: host

@@ -130,8 +130,12 @@ func checkApprovable(
 			Detail: "cannot approve host " + h.Name + ": it is in service",
 			Hint:   "to reinstall it, forget it with --keep-disks and boot it from the network",
 		}
-	case h.Phase != api.Discovered:
-		return api.Conflict.Errorf("cannot approve host %s: it is %s already", h.Name, h.Phase)
+	case h.Phase != api.Discovered && !h.InstallationFailed():
+		return &api.Problem{
+			Kind:   api.Conflict,
+			Detail: "cannot approve host " + h.Name + ": it is " + string(h.Phase) + " already",
+			Hint:   "to start over, run roost host forget " + h.Name + " --keep-disks",
+		}
 	case a.Fingerprint != "" && a.Fingerprint != h.Fingerprint:
 		return api.Conflict.Errorf(
 			"cannot approve host %s: its key is %s, not %s", h.Name, trust.Show(h.Fingerprint),

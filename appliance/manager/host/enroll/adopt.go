@@ -230,7 +230,7 @@ func (m *Manager) readmit(
 		if running := a.Report.Software.Running; running != nil {
 			host.Approval.Release = running.Digest
 		}
-		host.Phase, host.Reason = api.Approved, "rejoining the site"
+		host.Phase, host.Reason = api.Approved, api.Rejoining
 		config := a.Config
 		config.Schema, config.Revision, config.Hostname = 1, 0, name
 		if err := config.Validate(); err != nil {

@@ -1,7 +1,9 @@
 package enroll
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -21,6 +23,9 @@ const (
 	attemptTimeout = 5 * time.Minute  // for one enrollment attempt, excluding the wait and the installation
 	installTimeout = 30 * time.Minute // for one stage of an installation that reports no progress
 )
+
+// errRetryNow ends a failed installation whose error is logged, and whose retry delay has passed.
+var errRetryNow = errors.New("the installation failed")
 
 // Agent runs on a machine that is not part of a site. It enrolls the machine, waits for approval and installs the
 // granted release.
@@ -70,20 +75,26 @@ func (a *Agent) Run(ctx context.Context) error {
 	pause := a.Pause
 	for {
 		a.Expect(attemptTimeout)
-		err := a.join(ctx, key)
+		err := a.join(ctx, key, pause+rand.N(pause))
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
-		a.Console("roost: " + err.Error() + "; trying again")
-		a.Log.Warn("cannot join a site yet", "error", err)
 		if api.Gone.In(err) || api.NotFound.In(err) {
 			pause = a.Pause
 		}
-		if !sleep.For(ctx, pause+rand.N(pause)) {
-			return ctx.Err()
+		if !errors.Is(err, errRetryNow) {
+			a.logFailure(err)
+			if !sleep.For(ctx, pause+rand.N(pause)) {
+				return ctx.Err()
+			}
 		}
 		pause = min(2*pause, time.Minute)
 	}
+}
+
+func (a *Agent) logFailure(err error) {
+	a.Console("roost: " + err.Error() + "; trying again")
+	a.Log.Warn("cannot join a site yet", "error", err)
 }
 
 // restartLater reboots a machine that found no trusted site, because the initrd searches for one at every boot.
@@ -119,8 +130,9 @@ func (a *Agent) generateKey() (*trust.Key, error) {
 	return key, nil
 }
 
-// join enrolls the machine, waits for approval and installs it. It returns nil when the machine is rebooting.
-func (a *Agent) join(ctx context.Context, key *trust.Key) error {
+// join enrolls the machine, waits for approval and installs it. It returns nil when the machine is rebooting. wait is
+// the retry delay after a failed installation.
+func (a *Agent) join(ctx context.Context, key *trust.Key, wait time.Duration) error {
 	pin := a.Boot.Site.CAFingerprint
 	site, err := a.connect(client.Config{URL: a.Boot.Site.Controller, Pin: pin, Certificate: key.Certificate})
 	if err != nil {
@@ -143,7 +155,7 @@ func (a *Agent) join(ctx context.Context, key *trust.Key) error {
 	a.Console(fmt.Sprintf(
 		"roost: approved as %s %s; installing to %s", assignment.Personality, assignment.Name, assignment.Disk,
 	))
-	return a.install(ctx, key, assignment)
+	return a.install(ctx, key, assignment, wait)
 }
 
 func (a *Agent) connect(config client.Config) (*client.Client, error) {
@@ -182,8 +194,9 @@ func (a *Agent) await(ctx context.Context, site *client.Client) (*api.Grant, err
 	}
 }
 
-// install installs the machine and reports its progress, using the certificate from the grant.
-func (a *Agent) install(ctx context.Context, key *trust.Key, assignment *api.Assignment) error {
+// install installs the machine, using the certificate from the grant for its reports. After a failure, it reports that
+// for the duration of wait.
+func (a *Agent) install(ctx context.Context, key *trust.Key, assignment *api.Assignment, wait time.Duration) error {
 	id := &trust.Identity{Assignment: assignment, Node: key.Node, Chain: assignment.Certificate}
 	site, err := a.connect(client.Config{
 		URL: a.Boot.Site.Controller, Root: []byte(assignment.Root), Certificate: id.Certificate,
@@ -192,19 +205,47 @@ func (a *Agent) install(ctx context.Context, key *trust.Key, assignment *api.Ass
 		return err
 	}
 	defer site.Close()
-	reporter := &progressReporter{site: site, bootID: a.BootID, vitals: a.Vitals, log: a.Log}
-	if err := reporter.report(ctx, api.Installing, 0, "installing to "+assignment.Disk); err != nil {
+	reporter := &progressReporter{
+		site: site, bootID: a.BootID, approved: assignment.Time, vitals: a.Vitals, log: a.Log,
+	}
+	err = reporter.report(ctx, api.Installing, api.HostReport{Reason: "installing to " + assignment.Disk})
+	if err != nil {
 		return err
 	}
-	reporting, stop := context.WithCancel(ctx)
-	stopped := make(chan struct{})
+	advice, err := a.write(ctx, key, assignment, reporter)
+	if err != nil {
+		a.logFailure(err)
+		return cmp.Or(reporter.reportFailure(ctx, err, wait), errRetryNow)
+	}
+	reason := "rebooting from disk"
+	if advice != "" {
+		a.Console("roost: " + advice)
+		reason += "; " + advice
+	}
+	reporter.set(1, 1)
+	if err := reporter.report(ctx, api.Installed, api.HostReport{Reason: reason}); api.Gone.In(err) {
+		return err
+	} else if err != nil {
+		a.Log.Warn("cannot report the completed installation", "error", err)
+	}
+	a.Console("roost: installed; restarting from " + assignment.Disk)
+	return a.Reboot(ctx)
+}
+
+// write writes the disk and reports the progress. It stops if the site withdraws the approval.
+func (a *Agent) write(
+	ctx context.Context, key *trust.Key, assignment *api.Assignment, reporter *progressReporter,
+) (advice string, err error) {
+	ctx, stop := context.WithCancel(ctx)
+	withdrawn := make(chan error)
 	go func() {
-		defer close(stopped)
-		reporter.run(reporting)
+		err := reporter.repeat(ctx, api.HostReport{Reason: "writing disk"})
+		stop()
+		withdrawn <- err
 	}()
 	shown := int64(0)
 	a.Expect(installTimeout)
-	advice, err := a.Install(ctx, key, assignment, site, func(done, total int64) {
+	advice, err = a.Install(ctx, key, assignment, reporter.site, func(done, total int64) {
 		a.Expect(installTimeout)
 		reporter.set(done, total)
 		if tenth := done * 10 / max(total, 1); tenth > shown {
@@ -213,20 +254,5 @@ func (a *Agent) install(ctx context.Context, key *trust.Key, assignment *api.Ass
 		}
 	})
 	stop()
-	<-stopped
-	if err != nil {
-		// If this report fails too, the next enrollment reveals the failure.
-		reporter.report(ctx, api.Installing, 0, err.Error())
-		return err
-	}
-	a.Console("roost: installed; restarting from " + assignment.Disk)
-	reason := "rebooting from disk"
-	if advice != "" {
-		a.Console("roost: " + advice)
-		reason += "; " + advice
-	}
-	if err := reporter.report(ctx, api.Installed, 100, reason); err != nil {
-		a.Log.Warn("cannot report the completed installation", "error", err)
-	}
-	return a.Reboot(ctx)
+	return advice, cmp.Or(<-withdrawn, err)
 }

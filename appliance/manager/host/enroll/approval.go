@@ -85,12 +85,15 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 	if former {
 		return m.readmit(ctx, by, ref, approval)
 	}
-	if err := approval.Validate(); err != nil {
-		return nil, err
-	}
 	// Report errors in the request before errors with the release.
-	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
-		_, err := m.checkApproval(tx, by, ref, approval)
+	err = m.config.Store.View(ctx, func(tx *store.Tx) (err error) {
+		if approval, err = amend(tx, ref, approval); err != nil {
+			return err
+		}
+		if err := approval.Validate(); err != nil {
+			return err
+		}
+		_, err = m.checkApproval(tx, by, ref, approval)
 		return err
 	})
 	if err != nil {
@@ -146,7 +149,7 @@ type candidate struct {
 	replaced []*api.Host // previous records of the same hardware
 	others   []*api.Host // all other hosts that remain
 
-	config    *spec.Config     // of the host that is reinstalled; otherwise nil
+	config    *spec.Config     // of the host that is reinstalled or approved again; otherwise nil
 	overrides *spec.Difference // likewise; only they show which of the site's settings it has removed
 }
 
@@ -162,6 +165,9 @@ func (m *Manager) checkApproval(tx *store.Tx, by store.Actor, ref string, approv
 		c = claimOf(h.Fingerprint, inventory)
 	}
 	out := &candidate{host: h}
+	if h.InstallationFailed() { // it keeps its addresses, and what it has inherited from a reinstalled host
+		out.config = store.Configs().Get(tx, h.ID)
+	}
 	for _, other := range hosts {
 		switch {
 		case other.ID == h.ID:
@@ -251,7 +257,7 @@ func (m *Manager) assign(
 	h.Later = false
 	if a.Personality.RunsControlPlane() && !m.config.Authority.IsRoot() {
 		h.Later = api.FirstController(others) != nil || store.Placement(tx).Clustered
-		if err := m.checkController(h, a, enrollment); err != nil {
+		if err := m.checkController(tx, h, a, enrollment); err != nil {
 			return err
 		}
 	}
@@ -269,7 +275,7 @@ func (m *Manager) assign(
 	stored.By, stored.Time, stored.Fingerprint = by.Name, tx.Now(), h.Fingerprint
 	stored.Release, stored.Disk = release.Digest, disk
 	h.Approval, h.Personality, h.Disk = &stored, a.Personality, disk
-	h.Phase, h.Reason = api.Approved, "enrolling"
+	h.Phase, h.Availability, h.Reason = api.Approved, api.Online, "enrolling"
 	wasVoter := c.config != nil && (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config))
 	config.Vote = a.Vote || wasVoter && config.Vote
 	if err := m.connect(tx, h, config, release); err != nil {

@@ -24,7 +24,7 @@ func (m *Manager) AuthorityRequest(ctx context.Context, ref string) (out *api.Au
 		}
 		e := enrollments().Get(tx, h.ID)
 		switch {
-		case h.Phase != api.Discovered || e == nil:
+		case h.Phase != api.Discovered && !h.InstallationFailed() || e == nil:
 			return api.Conflict.Errorf("cannot make host %s a controller: it is not waiting for approval", h.Name)
 		case len(e.Proof) == 0:
 			return &api.Problem{
@@ -41,7 +41,7 @@ func (m *Manager) AuthorityRequest(ctx context.Context, ref string) (out *api.Au
 }
 
 // checkController decides whether h can join the site's controllers.
-func (m *Manager) checkController(h *api.Host, a *api.Approval, e *api.Enrollment) error {
+func (m *Manager) checkController(tx *store.Tx, h *api.Host, a *api.Approval, e *api.Enrollment) error {
 	if a.Authority == "" {
 		return &api.Problem{
 			Kind: api.Invalid,
@@ -58,6 +58,14 @@ func (m *Manager) checkController(h *api.Host, a *api.Approval, e *api.Enrollmen
 		return api.Invalid.Errorf(
 			"cannot approve host %s as %s: certificate of its authority: %v", h.Name, a.Personality, err,
 		)
+	}
+	if slices.Contains(trust.Retired(tx), trust.Fingerprint(key)) {
+		return &api.Problem{
+			Kind: api.Conflict,
+			Detail: fmt.Sprintf("cannot approve host %s as %s: its key was revoked when you forgot this controller",
+				h.Name, a.Personality),
+			Hint: "boot the machine from the network again, which creates a new key",
+		}
 	}
 	return nil
 }

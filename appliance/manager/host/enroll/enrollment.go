@@ -148,7 +148,9 @@ func (m *Manager) record(tx *store.Tx, decision admission, c claim) *api.Host {
 	if h.Phase == api.Discovered && h.Availability == api.Offline {
 		h.Reason = "waiting for approval"
 	}
-	h.Availability = api.Online
+	if !h.InstallationFailed() { // it enrolls before each retry
+		h.Availability = api.Online
+	}
 	return h
 }
 

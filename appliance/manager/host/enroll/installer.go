@@ -42,7 +42,8 @@ func (i *Installer) Install(
 ) (advice string, err error) {
 	if i.Boot.Contained() && a.Disk != linux.ContainerState {
 		return "", fmt.Errorf(
-			"cannot install to %s: %w; approve it with --disk %s", a.Disk, linux.ErrContainer, linux.ContainerState,
+			"cannot install to %s: %w; run roost host approve %s --disk %s",
+			a.Disk, linux.ErrContainer, a.Name, linux.ContainerState,
 		)
 	}
 	source, err := i.Fetch(ctx, a, site)
@@ -122,11 +123,7 @@ func remedy(a *api.Assignment) string {
 		return "set wipe: true for the first machine in the site file to erase the disk, or name another one there; " +
 			"then restart the seed and the machine"
 	}
-	return fmt.Sprintf(
-		"run roost host forget %s, then approve the machine again: with --wipe to erase the disk, "+
-			"or with --disk for another one",
-		a.Name,
-	)
+	return fmt.Sprintf("run roost host approve %s --wipe to erase the disk, or choose another one with --disk", a.Name)
 }
 
 // sector returns the logical sector size in bytes of the disk with either name. With multipath, the kernel may have

@@ -10,7 +10,8 @@
 //
 // Promises: unauthenticated clients cannot fill the store, crowd out other machines or erase the audit log ([Limits]);
 // the record of an approved machine is never transferred to another key; a machine that claims another's hardware is
-// admitted only after an operator has compared fingerprints; an interrupted installation starts again.
+// admitted only after an operator has compared fingerprints; an interrupted installation starts again; a failed one is
+// retried until a new approval replaces it.
 package enroll
 
 import (

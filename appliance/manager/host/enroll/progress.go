@@ -10,13 +10,14 @@ import (
 	"roost/appliance/client"
 )
 
-// progressReporter reports the progress of an installation to the site every few seconds.
+// progressReporter reports the progress of an installation to the site.
 type progressReporter struct {
-	site    *client.Client
-	bootID  string
-	vitals  func(context.Context) *api.Vitals
-	log     *slog.Logger
-	percent atomic.Int64
+	site     *client.Client
+	bootID   string
+	approved time.Time // identifies the approval
+	vitals   func(context.Context) *api.Vitals
+	log      *slog.Logger
+	percent  atomic.Int64
 }
 
 func (p *progressReporter) set(done, total int64) {
@@ -25,10 +26,11 @@ func (p *progressReporter) set(done, total int64) {
 	}
 }
 
-func (p *progressReporter) report(ctx context.Context, phase api.Phase, percent int, reason string) error {
+func (p *progressReporter) report(ctx context.Context, phase api.Phase, status api.HostReport) error {
+	status.BootID, status.Approved = p.bootID, p.approved
 	report := api.Report{
-		Schema: 1, Phase: phase, Software: api.Software{Phase: api.UpdatePhase(phase), Progress: percent},
-		HostReport: api.HostReport{BootID: p.bootID, Reason: reason},
+		Schema: 1, Phase: phase, HostReport: status,
+		Software: api.Software{Phase: api.UpdatePhase(phase), Progress: int(p.percent.Load())},
 	}
 	if p.vitals != nil {
 		report.Vitals = p.vitals(ctx)
@@ -37,19 +39,34 @@ func (p *progressReporter) report(ctx context.Context, phase api.Phase, percent 
 	return err
 }
 
-// run reports until ctx ends.
-func (p *progressReporter) run(ctx context.Context) {
+// repeat reports a status every few seconds until ctx ends. It returns an error if the approval is withdrawn.
+func (p *progressReporter) repeat(ctx context.Context, status api.HostReport) error {
 	tick := time.NewTicker(3 * time.Second)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			return
+			return nil
 		case <-tick.C:
 		}
-		err := p.report(ctx, api.Installing, int(p.percent.Load()), "writing disk")
-		if err != nil && ctx.Err() == nil {
+		switch err := p.report(ctx, api.Installing, status); {
+		case api.Gone.In(err):
+			return err
+		case err != nil && ctx.Err() == nil:
 			p.log.Warn("cannot report progress", "error", err)
 		}
 	}
+}
+
+// reportFailure reports an error for the duration of wait, so that the machine does not appear offline between two
+// attempts. It returns an error as soon as the site has withdrawn the approval.
+func (p *progressReporter) reportFailure(ctx context.Context, failure error, wait time.Duration) error {
+	p.percent.Store(0)
+	status := api.HostReport{Reason: failure.Error(), InstallFailed: true}
+	if err := p.report(ctx, api.Installing, status); api.Gone.In(err) { // other errors are retried below
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	return p.repeat(ctx, status)
 }
