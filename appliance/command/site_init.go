@@ -57,6 +57,9 @@ func siteInitCommand() *cobra.Command {
 			if withOpenStack {
 				file.Config.OpenStack = &spec.OpenStack{}
 			}
+			if slices.Contains(storage.disks, file.First.Disk) {
+				return cli.Usage(c, errors.New("--disk and --ceph name the same disk; Ceph needs one of its own"))
+			}
 			file.Config.Ceph = storage.spec(file.First.Name)
 			secrets, err := trust.NewSite(&file, operator, time.Now())
 			if err != nil {

@@ -38,7 +38,7 @@ func chooseDisk(inventory *api.Inventory, config *spec.Config, wanted string, ne
 		if disk.ReadOnly || disk.Remote() || disk.Bus == "usb" || disk.Bus == "pmem" || disk.Size < need {
 			continue
 		}
-		if isCephDisk(config, disk) {
+		if isCephDisk(config, disk) || isListedByID(config, disk) {
 			besides = " besides those in ceph.disks"
 		} else if best == nil || compareDisks(disk, best) < 0 {
 			best = disk
@@ -56,6 +56,14 @@ func chooseDisk(inventory *api.Inventory, config *spec.Config, wanted string, ne
 func isCephDisk(config *spec.Config, disk *api.Disk) bool {
 	return config.Ceph != nil &&
 		slices.ContainsFunc(config.Ceph.On(config.Hostname), func(d spec.CephDisk) bool { return disk.HasName(d.Path) })
+}
+
+// isListedByID reports whether ceph.disks has a persistent name of the disk for any host. That entry is probably meant
+// for this machine, under another host name.
+func isListedByID(config *spec.Config, disk *api.Disk) bool {
+	return config.Ceph != nil && slices.ContainsFunc(config.Ceph.Disks, func(d spec.CephDisk) bool {
+		return strings.HasPrefix(d.Path, "/dev/disk/by-id/") && disk.HasName(d.Path)
+	})
 }
 
 // compareDisks orders installation disks, the best first.

@@ -61,9 +61,10 @@ func TestCephDiskIsNoSystemDisk(t *testing.T) {
 		host, disk, want string // without want, the approval is refused
 	}{
 		"by default":            {[]api.Disk{osd, system}, "storage-3", "", system.Path},
+		"a mistyped host name":  {[]api.Disk{osd, system}, "storage3", "", system.Path},
 		"by another name":       {[]api.Disk{osd, system}, "storage-3", osd.Path, ""},
 		"without another disk":  {[]api.Disk{osd}, "storage-3", "", ""},
-		"entry of another host": {[]api.Disk{osd, system}, "storage-4", "", osd.ID},
+		"entry of another host": {[]api.Disk{osd, system}, "storage-4", osd.Path, osd.ID},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDesk(t, func(c *enroll.Config) {
