@@ -31,7 +31,7 @@ type Condition struct {
 	Next     string   `json:"next,omitempty"`     // command that helps to diagnose or fix the fault
 
 	CustomTitle  string `json:"ownTitle,omitempty"`  // title of a custom alarm; it replaces that of the kind
-	CustomRemedy string `json:"ownRemedy,omitempty"` // remedy of a custom alarm; it replaces that of the kind
+	CustomRemedy string `json:"ownRemedy,omitempty"` // remedy for this case; it replaces that of the kind
 
 	Redundant bool `json:"redundant,omitempty"` // other hosts cover the work, so users are unaffected
 

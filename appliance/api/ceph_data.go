@@ -1,5 +1,7 @@
 package api
 
+import "slices"
+
 // DataStatus is the state of the data in Ceph. Only the coordinator reports more than the host's own OSDs.
 type DataStatus struct {
 	OSDs int `json:"osds,omitempty"` // number of OSDs on this host
@@ -25,4 +27,12 @@ type DataStatus struct {
 	Drained     []string `json:"drained,omitempty"`     // IDs of draining hosts that hold no more data
 	Blocklisted []string `json:"blocklisted,omitempty"` // IDs of departed hosts whose addresses are blocklisted
 	Removed     []string `json:"removed,omitempty"`     // IDs of departed hosts that have no more OSDs in the cluster
+}
+
+// MayHaveOSDs reports whether a host that runs Ceph has OSDs. Releases without placements do not report their number.
+func (h *Host) MayHaveOSDs() bool {
+	if h.Data == nil {
+		return !slices.Contains(h.Supports, Placements)
+	}
+	return h.Data.OSDs > 0
 }

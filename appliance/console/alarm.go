@@ -29,7 +29,7 @@ func (p *page) Remedy() ([]remedyStep, error) {
 		return nil, err
 	}
 	if a.CustomRemedy != "" {
-		return []remedyStep{{Do: a.CustomRemedy}}, nil
+		return []remedyStep{{Do: a.CustomRemedy, Run: a.Next}}, nil
 	}
 	k, err := p.Kind()
 	if k == nil {

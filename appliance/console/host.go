@@ -71,7 +71,7 @@ func (h hostView) State() badge {
 func (h hostView) RoleIn(component string) string {
 	d := api.Describe(component)
 	roles := d.RoleTitles(h.Roles)
-	if d.Local != "" && (d.Workloads || h.Data == nil || h.Data.OSDs > 0) {
+	if d.Local != "" && (d.Workloads || h.MayHaveOSDs()) {
 		roles = append(roles, d.Local)
 	}
 	return join(roles)

@@ -8,12 +8,13 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/host/bmc"
 	"roost/appliance/store"
 	"roost/images/durable"
 )
 
 func (c *Control) newFaults() *fault.Manager {
-	config := fault.Config{Store: c.store, Log: c.config.Log,
+	config := fault.Config{Store: c.store, Log: c.config.Log, BMC: bmc.Of,
 		Delivered: func(tx *store.Tx) string { return c.messages.Delivered(tx) }}
 	if c.config.ownsDepot {
 		config.Votes = func(ctx context.Context) (*api.StoreStatus, error) { return c.quorum.Status(ctx) }

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"unicode"
 
 	"roost/appliance/api"
 )
@@ -96,7 +97,9 @@ func (c causes) dependsOn(a, cause *api.Alarm) bool {
 		return true
 	}
 	switch kind := kindOf(a.Kind); kind.Entity {
-	case "update", "site/service":
+	case "update":
+		return mentions(a.Text, h.Name) // the reason of an update names the hosts that hold it
+	case "site/service":
 		return true
 	case "site", "receiver":
 		return h.Personality.RunsControlPlane() || h.Personality == "witness"
@@ -110,6 +113,12 @@ func (c causes) dependsOn(a, cause *api.Alarm) bool {
 			len(c.placement.ControlPlanes(family)) > 1
 		return c.hasRole(h, family) && (kind.Service == "" || !spare)
 	}
+}
+
+// mentions reports whether a text contains a host name as a word.
+func mentions(text, name string) bool {
+	separates := func(r rune) bool { return r != '-' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return slices.Contains(strings.FieldsFunc(text, separates), name)
 }
 
 // hasRole reports whether a host runs a part of a family's control plane.

@@ -53,12 +53,31 @@ func TestOfflineHostSuppressesOnlyItsConsequences(t *testing.T) {
 		{"osd", "ceph-copies-missing", "ceph", true},
 		{"osd", "ceph-objects-down", "ceph", false},
 		{"first", "ceph-objects-down", "ceph", true},
-		{"bare", "update-paused", "update/1", true},
+		{"bare", "fan-failed", "host/bare/fan/1", false},
+		{"bare", "power-supply-failed", "host/bare/supply/1", false},
+		{"bare", "sensor-out-of-range", "host/bare/sensor/CPU", false},
+		{"bare", "hardware-degraded", "host/bare/part/System", false},
 	} {
 		a := active(test.kind, test.entity, api.Major)
 		Explain([]*api.Alarm{active("host-offline", "host/"+test.offline, api.Critical), a}, onFirst(), cloud()...)
 		if (a.Cause != "") != test.hidden {
 			t.Errorf("with %s offline, %s has the cause %q", test.offline, a.ID, a.Cause)
+		}
+	}
+}
+
+func TestUpdateFollowsOnlyFromTheHostThatHoldsIt(t *testing.T) {
+	for text, hidden := range map[string]bool{
+		"host worker-1: no progress for 30m":                  true,
+		"held back by host-offline on worker-1: no heartbeat": true,
+		"canary worker-10 has restarted":                      false,
+		"2.0 failed on host worker-0: kernel panic":           false,
+	} {
+		a := active("update-paused", "update/1", api.Major)
+		a.Text = text
+		Explain([]*api.Alarm{active("host-offline", "host/a", api.Major), a}, nil, &api.Host{ID: "a", Name: "worker-1"})
+		if (a.Cause != "") != hidden {
+			t.Errorf("%q has the cause %q", text, a.Cause)
 		}
 	}
 }
@@ -133,7 +152,7 @@ func wronglyHidden(a, cause *api.Alarm) string {
 		return "the cause had recovered before"
 	case host != noHost && other != noHost && host != other:
 		return "the cause is on another host"
-	case host == noHost && other == "bare" && kind.Entity != "update" && kind.Entity != "site/service":
+	case host == noHost && other == "bare" && kind.Entity != "site/service":
 		return "it does not depend on that host"
 	}
 	return ""

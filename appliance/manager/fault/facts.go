@@ -26,6 +26,8 @@ type Facts struct {
 	Backup    *api.BackupStatus // nil if currently unknown
 	Configs   map[string]int64  // desired configuration revision, by host ID
 
+	BMC func(host string) *api.BMC // returns the record of a host's BMC, or nil; may be nil
+
 	// In-memory state of the controller. Each field is nil if it is unknown or was not requested.
 	Contacts map[string]Contact // hosts that reported to this controller, by ID
 	Depot    *Depot

@@ -63,10 +63,12 @@ func (f *collector) presence(h *api.Host) {
 	switch {
 	case h.Restart != nil && h.Restart.Off, h.Availability == api.Offline && isOffOnPurpose(h):
 	case h.Availability == api.Offline && isRestarting(h):
-		outage(f.add(fromRecords, "host-restart-late", entity, fill, h.Name+": "+h.Reason), h, f.facts.services())
+		c := f.add(fromRecords, "host-restart-late", entity, fill, h.Name+": "+h.Reason)
+		f.power(c, h)
+		outage(c, h, f.facts.services())
 	case h.Availability == api.Offline:
 		c := f.add(fromRecords, "host-offline", entity, fill, h.Name+": "+cmp.Or(h.Reason, "no heartbeat"))
-		if outage(c, h, f.facts.services()) {
+		if f.power(c, h); outage(c, h, f.facts.services()) {
 			c.Severity = api.Critical
 		}
 	case h.Availability != api.Available && len(f.waitsFor(h)) > 0:

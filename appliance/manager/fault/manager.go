@@ -26,6 +26,8 @@ type Config struct {
 	Collect func(context.Context, *Facts)
 	// Operations returns the changes of components that are in progress. It may be nil.
 	Operations func(*store.Tx) []api.Operation
+	// BMC returns the record of a host's BMC, or nil. It may be nil.
+	BMC func(tx *store.Tx, host string) *api.BMC
 	// Delivered returns the ID of the last event that all receivers have received. It is nil if there are no
 	// receivers.
 	Delivered func(*store.Tx) string
@@ -81,6 +83,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		facts.read(tx, alarms)
 		if m.config.Operations != nil {
 			facts.Operations, facts.Departures = m.config.Operations(tx), store.Placement(tx).Departures
+		}
+		if m.config.BMC != nil {
+			facts.BMC = func(host string) *api.BMC { return m.config.BMC(tx, host) }
 		}
 		orphans = orphansAmong(alarms, facts.Hosts)
 		byScope = facts.Conditions()

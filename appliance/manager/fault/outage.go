@@ -23,7 +23,7 @@ func outage(c *api.Condition, h *api.Host, model *redundancy.Model) (stops bool)
 			down, affected = append(down, d.Name), true
 		case d.Workloads && !idle:
 			down, affected = append(down, "its "+d.Local), true
-		case !d.Workloads && d.Local != "" && (h.Data == nil || h.Data.OSDs > 0):
+		case !d.Workloads && d.Local != "" && h.MayHaveOSDs():
 			down = append(down, "its "+d.Title+" "+d.Local)
 		}
 	}
@@ -39,6 +39,26 @@ func outage(c *api.Condition, h *api.Host, model *redundancy.Model) (stops bool)
 	// A worker without components runs the services of its recipe, which no other host takes over.
 	c.Redundant = !affected && (len(h.Components) > 0 || h.Personality == "controller" || h.Personality == "witness")
 	return stops
+}
+
+// power adds the power state to the condition of an offline host, if its BMC has reported one.
+func (f *collector) power(c *api.Condition, h *api.Host) {
+	if f.facts.BMC == nil {
+		return
+	}
+	switch b := f.facts.BMC(h.ID); {
+	case b == nil || b.State != api.BMCOK:
+	case b.Power == api.PowerOn:
+		c.Text += "; its BMC last reported the power as on"
+	case b.Power == api.PowerOff:
+		c.Text += "; it is powered off"
+		c.CustomRemedy = "Check the host's other alarms and its BMC's log for the cause, then power it on."
+		if b.OffBy != "" && b.OffBoot == h.BootID {
+			c.Text += " by " + strings.TrimPrefix(b.OffBy, "operator/")
+			c.CustomRemedy = "Power the host on when the work on it is finished."
+		}
+		c.Next = "roost host power " + h.Name + " on"
+	}
 }
 
 // offlineSince returns when a host went offline. LastSeen is stored only every 30 s, so a failover loses the last

@@ -52,6 +52,36 @@ func TestUsersDoNotNoticeSpareController(t *testing.T) {
 	}
 }
 
+func TestOfflineHostHasItsPowerState(t *testing.T) {
+	const list, on = " | roost host list -o wide", " | roost host power worker-a on"
+	for want, b := range map[string]*api.BMC{
+		"no heartbeat" + list:                  nil,
+		": no heartbeat" + list:                {State: api.BMCInconsistent, Power: api.PowerOff},
+		"last reported the power as on" + list: {State: api.BMCOK, Power: api.PowerOn},
+		"it is powered off" + on:               {State: api.BMCOK, Power: api.PowerOff},
+		"it is powered off by ann" + on:        {State: api.BMCOK, Power: api.PowerOff, OffBy: "operator/ann"},
+	} {
+		h := worker("a")
+		h.Availability = api.Offline
+		facts := &Facts{Hosts: []*api.Host{h}, BMC: func(string) *api.BMC { return b }}
+		if c := facts.Conditions()[Scope{fromRecords, "host/a"}][0]; !strings.HasSuffix(c.Text+" | "+c.Next, want) {
+			t.Errorf("got %+v, want %s", c, want)
+		}
+	}
+}
+
+func TestOfflineWitnessHasNoOSDs(t *testing.T) {
+	h := worker("a")
+	h.Personality, h.Supports, h.Components = "witness", []string{api.Placements}, []api.Component{{Name: api.Ceph}}
+	for data, want := range map[*api.DataStatus]bool{nil: false, {}: false, {OSDs: 1}: true} {
+		var c api.Condition
+		h.Data = data
+		if outage(&c, h, (&Facts{}).services()); strings.Contains(c.Text, "OSDs") != want {
+			t.Errorf("with %+v: %s", data, c.Text)
+		}
+	}
+}
+
 // TestSecondOutageHasItsOwnText lets a host return for less, and for more, than it takes its alarm to end.
 func TestSecondOutageHasItsOwnText(t *testing.T) {
 	r, h := newRig(t), worker("a")

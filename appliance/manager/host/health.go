@@ -19,6 +19,9 @@ func Health(h *api.Host, alarms []*api.Alarm) *api.Health {
 		at := slices.IndexFunc(alarms, func(a *api.Alarm) bool { return slices.Contains(d.kinds, a.Kind) })
 		if at >= 0 {
 			d.Alarm, d.Severity, detailed[alarms[at].Kind] = alarms[at].ID, alarms[at].Severity, true
+			if a := alarms[at]; a.CustomRemedy != "" { // it is more specific than the record
+				d.Problem, d.Next = strings.TrimPrefix(a.Text, h.Name+": "), a.Next
+			}
 			d.Problem += pendingSuffix(alarms[at])
 		}
 		out.Findings = append(out.Findings, d.Finding)
@@ -91,7 +94,7 @@ func details(h *api.Host) (out []detail) {
 	if h.Availability == api.Offline {
 		next := "check its power and network; it rejoins automatically"
 		if isOff(h) {
-			next = "power it on"
+			next = "roost host power " + h.Name + " on"
 		}
 		add(api.HostFinding, h.Name, h.Reason, next, "host-offline", "host-restart-late")
 		return out // the remainder of the record is outdated

@@ -16,7 +16,7 @@ func TestHealth(t *testing.T) {
 		"off": {func(h *api.Host) {
 			h.Availability, h.Reason, h.Restart = api.Offline, "shut down by ann", &api.Restart{Off: true}
 			h.Components = []api.Component{{Name: "ceph", State: api.Failed}}
-		}, []api.Finding{{Kind: "host", Name: "w1", Problem: "shut down by ann", Next: "power it on"}}},
+		}, []api.Finding{{Kind: "host", Name: "w1", Problem: "shut down by ann", Next: "roost host power w1 on"}}},
 		"several": {func(h *api.Host) {
 			h.Components = []api.Component{
 				{Name: "ceph", State: api.Ready},
@@ -93,5 +93,15 @@ func TestHealthNamesDiskByPath(t *testing.T) {
 	got := Health(h, []*api.Alarm{{State: api.Active, Condition: c}}).Findings
 	if len(got) != 1 || got[0].Name != "/dev/sda" {
 		t.Errorf("the findings are %+v", got)
+	}
+}
+
+func TestHealthOfPoweredOffHost(t *testing.T) {
+	h, a := joined(), &api.Alarm{State: api.Active}
+	h.Availability = api.Offline
+	a.Kind, a.Text = "host-offline", "it is powered off"
+	a.CustomRemedy, a.Next = "Power it on.", "roost host power w1 on"
+	if got := Health(h, []*api.Alarm{a}).Findings; len(got) != 1 || got[0].Problem != a.Text || got[0].Next != a.Next {
+		t.Errorf("got %+v", got)
 	}
 }

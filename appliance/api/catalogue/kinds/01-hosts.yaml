@@ -13,6 +13,8 @@
         - do: If the host is powered on, check its console for errors.
         - do: Check whether other hosts went offline at the same time, which indicates a network problem.
           run: roost host list -o wide
+        - do: If the host is powered off, power it on by its BMC or Wake-on-LAN.
+          run: roost host power HOST on
         - do: Before you restart another host, check which services depend on it now.
           run: roost site status
       service: major

@@ -77,6 +77,7 @@
       service: critical
       holds: last
       holdsFrom: critical
+      independent: true
 
     - id: memory-pages-missing
       title: Huge pages are missing

@@ -15,6 +15,7 @@
           run: roost host shutdown HOST --wait
       holds: last
       covers: true
+      independent: true
 
     - id: disk-damaged
       title: Disk has new media damage

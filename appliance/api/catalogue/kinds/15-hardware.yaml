@@ -73,6 +73,7 @@
           run: roost host sensors HOST
         - do: If it names only the system, look for the cause in the BMC's log.
           run: roost host sensors HOST --log
+      independent: true
 
     - id: sensor-out-of-range
       title: Sensor value is out of range
@@ -87,6 +88,7 @@
       service: critical
       holds: last
       causes: [fan-failed, power-supply-failed]
+      independent: true
 
     - id: fan-failed
       title: Fan has failed
@@ -100,6 +102,7 @@
         - do: Replace the fan this week, and keep the room cool until then.
           run: roost host sensors HOST
       holds: last
+      independent: true
 
     - id: power-supply-failed
       title: Power supply has failed
@@ -112,6 +115,7 @@
       remedy:
         - do: Check the cable and the fuse of this power supply, then replace it.
           run: roost host sensors HOST
+      independent: true
 
     - id: device-missing
       title: Device is missing or replaced

@@ -145,7 +145,8 @@ func TestIPMI(t *testing.T) {
 	r.must(err)
 	r.must(r.PowerOff(t.Context(), "h"))
 	want("power", "0")
-	if r.check(api.BMCOK); len(r.events) != 1 || !strings.Contains(r.events[0], "Power Supply") {
+	r.check(api.BMCOK, "power-supply-failed", "sensor-out-of-range") // they may be the reason for the fence
+	if len(r.events) != 1 || !strings.Contains(r.events[0], "Power Supply") {
 		t.Errorf("the events are %q", r.events)
 	}
 	r.must(r.BootFromNetwork(t.Context(), NetworkBoot{Host: "h", By: ann}))

@@ -101,7 +101,11 @@ func (m *Manager) Usable(tx *store.Tx, host string) bool {
 // PoweredOffByOperator reports whether an operator has powered off or shut down the last boot of a host.
 func (m *Manager) PoweredOffByOperator(tx *store.Tx, host string) bool {
 	h := store.Hosts().Peek(tx, host)
-	return h != nil && (h.Restart != nil && h.Restart.Off || wasCut(Of(tx, host), h))
+	return h != nil && switchedOff(Of(tx, host), h)
+}
+
+func switchedOff(b *api.BMC, h *api.Host) bool {
+	return h.Restart != nil && h.Restart.Off || wasCut(b, h)
 }
 
 // wasCut reports whether an operator has ended the host's last boot through the BMC.

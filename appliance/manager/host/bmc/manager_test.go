@@ -195,6 +195,18 @@ func TestSensors(t *testing.T) {
 	r.check(api.BMCOK)
 }
 
+func TestFaultsOutlastPowerLoss(t *testing.T) {
+	r := newRack(t)
+	r.fail(redfish.Hot)
+	r.check(api.BMCOK, "sensor-out-of-range")
+	r.machine.off.Store(true)
+	r.fail(redfish.FanFailed)
+	r.check(api.BMCOK, "sensor-out-of-range")
+	r.machine.off.Store(false)
+	r.fail()
+	r.check(api.BMCOK)
+}
+
 func TestStandbyChecksDaily(t *testing.T) {
 	r := newRack(t)
 	for i, step := range []struct {

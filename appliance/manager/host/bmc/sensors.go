@@ -91,7 +91,9 @@ func (m *Manager) recordSensors(tx *store.Tx, h *api.Host, b *api.BMC, in *api.S
 		}
 	}
 	tx.Reconcile(readingSource, "host/"+h.ID, unreadable)
-	if !complete {
+	if b.Power == api.PowerOff && !switchedOff(b, h) { // the last faults may be the reason
+		faults = unreadFaults(tx, h, nil)
+	} else if !complete {
 		faults = append(faults, unreadFaults(tx, h, reading.Sensors)...)
 	}
 	tx.Reconcile(sensorSource, "host/"+h.ID, faults)
