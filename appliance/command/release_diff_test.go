@@ -174,6 +174,10 @@ func TestReleaseVulnerabilities(t *testing.T) {
 	putFile(t, "cut.json", tracker[:len(tracker)/2])
 	wantRelease(t, fixed+"cut.json", 1, "cut.json: it is empty or truncated; download it")
 
+	putFile(t, "earlier.json", bytes.ReplaceAll(tracker, []byte("6.12.121-1"), []byte("6.12.118-1")))
+	wantRelease(t, fixed+"earlier.json", 0, "3 source packages", "The kernel is not assessed")
+	wantRelease(t, fixed+"earlier.json --fail-on fixable", 1, "predates its kernel")
+
 	month := time.Now().Add(-30*24*time.Hour - time.Minute)
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)

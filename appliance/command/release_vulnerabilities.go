@@ -21,7 +21,7 @@ func releaseVulnerabilitiesCommand() *cobra.Command {
 			"downloads the data of Debian's security tracker, unless --data names a file; nothing about the release " +
 			"is sent. Go modules, vendors' packages and backports are listed as not assessed.\n\n" + releaseForms +
 			"\n\nWith --fail-on, the exit status is 4 if there are such issues, and else 1 if the data is older " +
-			"than --max-age. Issues that Debian rates as unimportant do not count.",
+			"than --max-age or the release's kernel. Issues that Debian rates as unimportant do not count.",
 		Example: "  roost release vulnerabilities edge:2.0.0\n" +
 			"  roost release vulnerabilities out/depot --data tracker.json.gz --fail-on fixable",
 		Args:              cli.Exact(1),
@@ -72,6 +72,9 @@ func (r vulnerabilityReport) check(failOn string) error {
 	case r.Data.Stale:
 		return fmt.Errorf("cannot pass %s: the security data is too old; download it again, or raise --max-age",
 			r.Release.release)
+	case r.PredatesKernel:
+		return fmt.Errorf("cannot pass %s: the security data predates its kernel; %s; for a kernel of another suite, "+
+			"name that with --suite", r.Release.release, downloadHint)
 	}
 	return nil
 }
@@ -93,7 +96,9 @@ func (r vulnerabilityReport) write(s *sections) {
 	s.findings("No fix yet", r.with(vulnerability.NoFix, s.wide))
 	s.findings("Undetermined", r.with(vulnerability.Undetermined, s.wide))
 	shown := len(important(r.Findings))
-	if shown == 0 {
+	if r.PredatesKernel {
+		fmt.Fprintln(s, "\nThe kernel is not assessed: the data is older than the release, or is for another suite.")
+	} else if shown == 0 {
 		fmt.Fprintln(s, "\nThe assessed packages have no known issues of importance.")
 	}
 	if hidden := len(r.Findings) - shown; hidden > 0 && !s.wide {
@@ -137,7 +142,7 @@ func (s *sections) omissions(heading string, list []vulnerability.Omission) {
 	reasons := map[string]string{
 		vulnerability.GoModule: "Go modules", vulnerability.Vendor: "vendors' packages",
 		vulnerability.Backport: "backports", vulnerability.SignedLoader: "signed boot loaders",
-		vulnerability.OtherSuite: "packages of another suite",
+		vulnerability.OtherSuite: "newer than the data, or of another suite",
 	}
 	var rows [][]string
 	for _, group := range groupBy(list, func(o vulnerability.Omission) string { return o.Reason }) {
