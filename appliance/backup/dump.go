@@ -41,6 +41,28 @@ func (m *Manager) refreshDump(ctx context.Context) {
 	}
 }
 
+// missesDump reports whether the site has OpenStack, but no dump of its databases yet.
+func (m *Manager) missesDump(ctx context.Context) bool {
+	file, dump, _ := m.config.Dumps.Latest(ctx) // the status reports an error
+	if file != nil {
+		file.Close()
+	}
+	return file == nil && dump != nil
+}
+
+// addFirstDump creates a backup as soon as OpenStack provides its first dump, because the first backup of a site
+// precedes the start of OpenStack.
+func (m *Manager) addFirstDump(ctx context.Context) error {
+	if m.missesDump(ctx) {
+		m.refreshDump(ctx)
+		m.awaitsDump.Store(true)
+	}
+	if !m.awaitsDump.Load() || m.missesDump(ctx) {
+		return nil
+	}
+	return m.save(ctx, "first dump of OpenStack")
+}
+
 func (m *Manager) dumpStatus(ctx context.Context, status *api.BackupStatus) error {
 	file, dump, err := m.config.Dumps.Latest(ctx)
 	if file != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 )
@@ -73,5 +74,43 @@ func TestDumpInBackup(t *testing.T) {
 	check(err)
 	if _, err := k.Dump(b, ""); !errors.Is(err, ErrNoDump) {
 		t.Errorf("a backup in memory: %v", err)
+	}
+}
+
+// lateDumps has no dump until it is refreshed without an error.
+type lateDumps struct {
+	path string
+	err  error
+}
+
+func (d *lateDumps) Refresh(context.Context) error {
+	if d.err != nil {
+		return d.err
+	}
+	return os.WriteFile(d.path, []byte("dump"), 0o600)
+}
+
+func (d *lateDumps) Latest(context.Context) (*os.File, *api.CloudDump, error) {
+	if file, err := os.Open(d.path); err == nil {
+		return file, &api.CloudDump{Time: day, Size: 4}, nil
+	}
+	return nil, &api.CloudDump{}, nil
+}
+
+func TestBackupFollowsFirstDump(t *testing.T) {
+	k, dumps := keep(t), &lateDumps{path: filepath.Join(t.TempDir(), "dump")}
+	k.config.Dumps = dumps
+	for _, step := range []struct {
+		failure string
+		copies  int
+	}{{"no response", 1}, {"MariaDB is starting", 1}, {"", 2}, {"", 2}} {
+		if k.now, dumps.err = k.now.Add(time.Minute), nil; step.failure != "" {
+			dumps.err = errors.New(step.failure)
+		}
+		n := k.copies(t)
+		status, err := k.Status(t.Context())
+		if err != nil || n != step.copies || status.Backup.OpenStackError != step.failure {
+			t.Fatalf("%+v: %d backups, %+v, %v", step, n, status, err)
+		}
 	}
 }

@@ -74,7 +74,8 @@ type Manager struct {
 	lastErr error      // error of the last backup
 	sendErr error      // error of the last upload
 
-	dumpErr atomic.Pointer[error] // result of the last request for a dump
+	dumpErr    atomic.Pointer[error] // result of the last request for a dump
+	awaitsDump atomic.Bool           // the newest backup has no dump, although the site has OpenStack
 
 	sender sender // used only by Send
 }
@@ -147,10 +148,16 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		return err
 	}
 	full := m.config.Full()
-	if full == nil && !m.hasRecent(interval) {
-		if err := m.Create(ctx, "hourly"); err != nil {
-			return err
-		}
+	var err error
+	switch {
+	case full != nil:
+	case m.hasRecent(interval):
+		err = m.addFirstDump(ctx)
+	default:
+		err = m.Create(ctx, "hourly")
+	}
+	if err != nil {
+		return err
 	}
 	copies, err := m.Copies()
 	if err != nil {
@@ -196,6 +203,12 @@ func (m *Manager) Safeguard(ctx context.Context, reason string) error {
 // Create creates a backup on the controller, with the reason in its manifest.
 func (m *Manager) Create(ctx context.Context, reason string) error {
 	m.refreshDump(ctx)
+	return m.save(ctx, reason)
+}
+
+// save creates a backup with the latest dump.
+func (m *Manager) save(ctx context.Context, reason string) error {
+	m.awaitsDump.Store(m.missesDump(ctx))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lastErr = diskFull(m.create(ctx, reason))
