@@ -60,9 +60,8 @@ func (m *Model) openStack(voters *group, address []*group) []*group {
 	owners := m.providers(p.OpenStack.Members(), serves("openstack-controller"))
 	if !p.Cloud.FailsOver() {
 		cloud := anyOne(owners)
-		cloud.growth = advice{"the databases of OpenStack are on one host",
-			"Give the site three controllers with OpenStack, copies in Ceph on three hosts, and addresses",
-			"roost site config --edit"}
+		cloud.growth = m.moveDatabases(owners)
+		cloud.growth.reason = "the databases of OpenStack are on one host"
 		return []*group{cloud}
 	}
 	for _, h := range m.controllers() {
@@ -76,6 +75,40 @@ func (m *Model) openStack(voters *group, address []*group) []*group {
 		cloud.report = advice{"its control plane is not running", "See why", "roost service show openstack"}
 	}
 	return append([]*group{cloud, voters}, address...)
+}
+
+// moveDatabases returns the next step towards databases of OpenStack that fail over. owners has their host, if any.
+func (m *Model) moveDatabases(owners []provider) advice {
+	const wait = "Wait until the databases of OpenStack have moved to Ceph"
+	controllers := m.controllers()
+	spare := m.where(func(h *api.Host) bool {
+		return m.site.Placement.MayRunCloud(h) && !m.site.Placement.OpenStack.Has(h.ID)
+	})
+	installed := !slices.ContainsFunc(controllers, func(h *api.Host) bool { return h.Phase != api.InService })
+	switch {
+	case m.site.Placement.Cloud.HasVolume():
+		return advice{remedy: wait}
+	case len(controllers) < 2:
+		return approve("", redundant-len(controllers))
+	case m.site.Config.Ceph == nil:
+		return advice{"", "Set up Ceph with disks of three hosts", editSite}
+	case len(m.site.Config.SiteAddresses) == 0:
+		return advice{"", "Set addresses in the site's configuration", editSite}
+	}
+	config := m.site.Config.Ceph.Defaults()
+	if data := m.dataStatus(config); data != nil && (data.FailureDomain != "host" || data.Replicas < 2) {
+		return m.moreReplicas(config, data)
+	}
+	switch {
+	case len(owners) == 0 || !installed:
+	case len(spare) == 0 || !owners[0].Cloud().Ceph:
+		return advice{"", "Give the controllers a release with OpenStack and Ceph", "roost release list"}
+	case owners[0].Lock != nil:
+		return advice{"", "Unlock " + owners[0].Name, "roost host unlock " + owners[0].Name}
+	case m.site.Placement.Cloud.HasCeph() && owners[0].works() && !owners[0].Cloud().Movable:
+		return advice{remedy: "Delete images of OpenStack: " + owners[0].Name + " has too much data to move"}
+	}
+	return await("", controllers, wait)
 }
 
 // providers returns the hosts of a role.

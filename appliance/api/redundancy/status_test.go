@@ -84,6 +84,32 @@ func TestAdvice(t *testing.T) {
 	}
 }
 
+// TestOpenStackAdvice checks that the advice names only what is still missing.
+func TestOpenStackAdvice(t *testing.T) {
+	for want, change := range map[string]func(*api.Topology){
+		"Wait until the databases":   func(*api.Topology) {},
+		"Wait until the databases o": func(t *api.Topology) { t.Placement.Cloud.Volume = api.Moving },
+		"Approve 2 more":             func(t *api.Topology) { t.Hosts = t.Hosts[:1] },
+		"Set up Ceph":                func(t *api.Topology) { t.Config.Ceph = nil },
+		"Set addresses":              func(t *api.Topology) { t.Config.SiteAddresses = nil },
+		"Wait until Ceph has spread": func(t *api.Topology) { t.Hosts[0].Data.FailureDomain = "osd" },
+		"Give the controllers":       func(t *api.Topology) { t.Hosts[1].OpenStack, t.Hosts[2].OpenStack = nil, nil },
+		"Unlock a":                   func(t *api.Topology) { t.Hosts[0].Lock = &api.Lock{} },
+		"Delete images":              func(t *api.Topology) { t.Hosts[0].OpenStack.Movable = false },
+	} {
+		site := cloud(3, 3).topology()
+		site.Placement.OpenStack, site.Placement.Cloud = instances([]string{"a"}), &api.Cloud{Ceph: true}
+		for _, h := range site.Hosts {
+			h.OpenStack, h.Data.FailureDomain = &api.OpenStackStatus{Ceph: true, Movable: true}, "host"
+			h.Components = append(h.Components, api.Component{Name: "openstack-controller", State: api.Ready})
+		}
+		change(site)
+		if got := find(site, "openstack"); !strings.HasPrefix(got.Remedy, want) || got.Reason == "" {
+			t.Errorf("got %+v, want %s", got, want)
+		}
+	}
+}
+
 // TestWithoutQuorum: the records still show the lost hosts as available.
 func TestWithoutQuorum(t *testing.T) {
 	w := cloud(3, 3)
