@@ -107,7 +107,7 @@ const (
 	UpdateIdle        UpdatePhase = "idle"         // no update has started
 	UpdateFetched     UpdatePhase = "fetched"      // the manifest is verified; the slot is being written
 	UpdateWritten     UpdatePhase = "written"      // the slot is written and is being read back
-	UpdateVerified    UpdatePhase = "verified"     // the slot is verified; the passing health gates are being recorded
+	UpdateVerified    UpdatePhase = "verified"     // the slot is verified; the trial boot is being prepared
 	UpdateArmed       UpdatePhase = "armed"        // the host is rebooting into the trial boot
 	UpdateTrial       UpdatePhase = "trial"        // the new release is running and must pass its health gates
 	UpdateHealthy     UpdatePhase = "healthy"      // the health gates passed; the release is being committed

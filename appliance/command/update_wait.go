@@ -94,7 +94,7 @@ func updateStep(h api.HostUpdate) string {
 	if h.State == "running" {
 		step = cmp.Or(map[api.UpdatePhase]string{
 			api.UpdateFetched: "writing the slot", api.UpdateWritten: "verifying the slot",
-			api.UpdateVerified: "checking health gates", api.UpdateArmed: "restarting",
+			api.UpdateVerified: "preparing the restart", api.UpdateArmed: "restarting",
 			api.UpdateTrial: "on trial", api.UpdateHealthy: "committing", api.UpdateCommitted: "committed",
 			api.UpdateRollingBack: "rolling back", api.UpdateReturned: "rolling back",
 		}[h.Phase], "starting")

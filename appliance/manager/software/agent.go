@@ -253,7 +253,7 @@ func (a *Agent) status() (api.Software, error) {
 		Target: api.Target{Rollback: a.journal.Rollback}, Retired: state.Retired, Saved: state.Saved,
 	}
 	if state.Downloading { // armed would mean that the host is about to restart
-		out.Phase = api.UpdateFetched
+		out.Phase = api.UpdateVerified
 	}
 	out.Running, out.Fallback = a.installed(&state, records)
 	if a.Kept != nil {

@@ -295,7 +295,7 @@ func TestAbortEndsBlockedRestart(t *testing.T) {
 func TestDownloadIsNotReportedAsArmed(t *testing.T) {
 	e := &engine{}
 	a := newAgent(t, e, &memory{files: map[string][]byte{}})
-	for downloading, phase := range map[bool]api.UpdatePhase{true: api.UpdateFetched, false: api.UpdateArmed} {
+	for downloading, phase := range map[bool]api.UpdatePhase{true: api.UpdateVerified, false: api.UpdateArmed} {
 		e.state = updater.State{Phase: updater.Armed, Downloading: downloading, Written: 3 << 20}
 		if f := facts(t, a); f.Phase != phase || f.Written != 3<<20 {
 			t.Errorf("downloading %t: phase %s, %d bytes", downloading, f.Phase, f.Written)

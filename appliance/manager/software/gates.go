@@ -28,6 +28,7 @@ type Gates struct {
 	Controller func(context.Context) error // returns nil if the controller responds
 	Component  func(name string) error     // returns nil if the component is ready or not configured on this host
 	Serves     func(name string) bool      // whether a component that is not ready is still in service; may be nil
+	Stopping   func() bool                 // whether the machine is going down on purpose; may be nil
 
 	mu     sync.Mutex // guards the fields below
 	names  string
@@ -80,7 +81,8 @@ func (g *Gates) check(ctx context.Context, gate images.Gate) error {
 
 // Healthy reports whether all gates pass. If not, it also reports whether the machine is still in service, and a
 // reason: the first gate that takes it out of service, or else the first that failed. A passing result is cached for
-// 15 s, because gates can be programs and the heartbeat runs every few seconds.
+// 15 s, because gates can be programs and the heartbeat runs every few seconds. The last result also remains while
+// the machine goes down, which stops its units.
 func (g *Gates) Healthy(ctx context.Context, gates []images.Gate, now time.Time) (healthy, serves bool, reason string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -88,8 +90,17 @@ func (g *Gates) Healthy(ctx context.Context, gates []images.Gate, now time.Time)
 	if names == g.names && g.passed && now.Sub(g.at) < 15*time.Second {
 		return g.passed, g.serves, g.reason
 	}
+	frozen := func() bool { return g.names != "" && g.Stopping != nil && g.Stopping() }
+	var results []updater.Result
+	skipped := frozen()
+	if !skipped {
+		results = g.Check(ctx, gates)
+	}
+	if skipped || frozen() { // it may have begun during the checks
+		return g.passed, g.serves && !g.passed, g.reason
+	}
 	g.names, g.passed, g.serves, g.reason, g.failed, g.at = names, true, true, "", nil, now
-	for i, result := range g.Check(ctx, gates) {
+	for i, result := range results {
 		if result.Passed {
 			continue
 		}

@@ -97,6 +97,19 @@ func TestHealthIsFresh(t *testing.T) {
 	}
 }
 
+func TestRestartFailsNoGate(t *testing.T) {
+	system, stopping := &fakeSystem{states: map[string]string{"ssh.service": "active"}}, false
+	g := &Gates{System: system, Stopping: func() bool { return stopping }}
+	list, now := []images.Gate{{Name: "ssh", Kind: "unit", Unit: "ssh.service"}}, time.Now()
+	g.Healthy(t.Context(), list, now)
+	system.states["ssh.service"] = "inactive"
+	for _, stopping = range []bool{true, false} { // the restart fails
+		if healthy, _, reason := g.Healthy(t.Context(), list, now.Add(time.Minute)); healthy != stopping {
+			t.Errorf("stopping %v: healthy %v, %s", stopping, healthy, reason)
+		}
+	}
+}
+
 // TestServesThoughNotHealthy: a warning of a component is no failure of its host, unless another gate does not hold
 // either.
 func TestServesThoughNotHealthy(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/linux"
@@ -24,6 +25,8 @@ type Host struct {
 	State    Files
 	Kept     time.Duration               // time that this boot spent on the snapshot of component state
 	Ready    func(context.Context) error // blocks until the update engine may restart the host; may be nil
+
+	stopping atomic.Bool
 }
 
 // crashFile stores the markers that distinguish the evidence of a failed boot from older records.
@@ -115,13 +118,24 @@ func (h *Host) Reboot(ctx context.Context) error {
 
 // Restart restarts the machine at once, and records that this boot ended as planned.
 func (h *Host) Restart(ctx context.Context) error {
-	return errors.Join(h.markPlanned(), h.Machine.Reboot(ctx))
+	return h.stop(ctx, h.Machine.Reboot)
 }
 
 // PowerOff switches the machine off, and records that this boot ended as planned.
 func (h *Host) PowerOff(ctx context.Context) error {
-	return errors.Join(h.markPlanned(), h.Machine.PowerOff(ctx))
+	return h.stop(ctx, h.Machine.PowerOff)
 }
+
+func (h *Host) stop(ctx context.Context, how func(context.Context) error) error {
+	marked := h.markPlanned()
+	h.stopping.Store(true)
+	err := how(ctx)
+	h.stopping.Store(err == nil || ctx.Err() != nil)
+	return errors.Join(marked, err)
+}
+
+// Stopping reports whether a restart or a power-off has begun, and has not failed.
+func (h *Host) Stopping() bool { return h.stopping.Load() }
 
 func (h *Host) markPlanned() error {
 	markers := h.loadMarkers()

@@ -295,7 +295,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	d.locks.Workloads = hostWorkloads{components, d.groups}
 	d.services.Changed = components.Place
 	p.gates.Component = d.componentGate(components, id.Assignment.Host, p.engine)
-	p.gates.Serves = components.Serves
+	p.gates.Serves, p.gates.Stopping = components.Serves, p.host.Stopping
 	if err := d.restrictReleases(p, components); err != nil {
 		return err
 	}
