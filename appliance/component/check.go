@@ -168,5 +168,5 @@ func (a *Agent) starting(name string, config *spec.Config) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.starts[name]
-	return s.config != config || !s.done
+	return s.config != config || !s.done || s.changing
 }

@@ -18,6 +18,8 @@ type server struct {
 	checked
 	why   error // the step does not hold
 	apply error
+
+	serves func(context.Context) bool
 }
 
 func (s *server) become(why, apply error) {
@@ -35,7 +37,7 @@ func (s *server) Steps(*spec.Config) []Step {
 			return *err
 		}
 	}
-	return []Step{{Name: "unit", Check: get(&s.why), Apply: get(&s.apply), Limit: 3 * time.Minute}}
+	return []Step{{Name: "unit", Check: get(&s.why), Apply: get(&s.apply), Limit: 3 * time.Minute, Serves: s.serves}}
 }
 
 // TestPlannedStart raises no alarm and reports no failure for a start that the agent makes itself, within its limit.
@@ -88,6 +90,30 @@ func TestPlannedStart(t *testing.T) {
 
 		s.become(down, nil)
 		after(time.Minute, "crash", api.Starting, true)
+	})
+}
+
+// TestChangeWhileServing pauses the health checks of a component that serves during a change, until that has failed.
+// Its health gate fails throughout.
+func TestChangeWhileServing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, got := &server{serves: Always}, &settled{said: map[string][]string{}}
+		a := &Agent{Components: []Component{s}, Image: []string{"fake"}, Reconcile: got.settle, Interval: time.Second}
+		a.Configure(&spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
+		go a.Run(t.Context())
+		time.Sleep(time.Minute + time.Second/2)
+		s.become(errors.New("connection refused"), nil)
+		a.Restart()
+		for _, want := range []api.State{api.Starting, api.Failed} {
+			time.Sleep(2 * time.Minute)
+			synctest.Wait()
+			got.mu.Lock()
+			alarm := len(got.said["store-answers"]) > 0
+			got.mu.Unlock()
+			if have := a.Status()[0]; have.State != want || alarm != (want == api.Failed) || a.Ready("fake") == nil {
+				t.Errorf("want %s: %+v, alarm %v", want, have, alarm)
+			}
+		}
 	})
 }
 

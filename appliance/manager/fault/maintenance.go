@@ -60,7 +60,8 @@ func Maintenance(alarms []*api.Alarm, site *api.Topology, now time.Time) (planne
 
 // isRejoining reports whether a host is starting, or one of its components has just started.
 func isRejoining(h *api.Host, now time.Time) bool {
-	return h.Availability == api.Starting || slices.ContainsFunc(h.Components, func(c api.Component) bool {
+	starts := h.Availability == api.Starting && h.Operational != api.Enabled // otherwise it has not stopped serving
+	return starts || slices.ContainsFunc(h.Components, func(c api.Component) bool {
 		return c.State == api.Ready && now.Sub(c.Since).Abs() < rejoinTime
 	})
 }

@@ -1,10 +1,14 @@
 package host
 
 import (
+	"slices"
+
 	"roost/appliance/api"
 	"roost/appliance/api/redundancy"
 	"roost/appliance/store"
 )
+
+const waitingFor = "waiting for the control planes on "
 
 // degradeIfWaiting marks a report as degraded rather than failed if its gates fail only because the components'
 // control planes are down on other hosts. Any other report is returned unchanged.
@@ -13,11 +17,12 @@ func degradeIfWaiting(tx *store.Tx, h *api.Host, r *api.Report) *api.Report {
 		return r
 	}
 	others := redundancy.New(store.Topology(tx)).WaitsFor(h, r.Findings)
-	if len(others) == 0 {
+	down := slices.ContainsFunc(others, func(o *api.Host) bool { return o.Availability != api.Starting })
+	if len(others) == 0 || !down && !hasFailedComponent(r.Components) { // it starts together with them
 		return r
 	}
 	degraded := *r
 	degraded.Serving = true
-	degraded.Reason = "waiting for the control planes on " + redundancy.List(others) + ": " + r.Reason
+	degraded.Reason = waitingFor + redundancy.List(others) + ": " + r.Reason
 	return &degraded
 }

@@ -46,3 +46,26 @@ func TestHostIsNotFailedForAnother(t *testing.T) {
 		}
 	}
 }
+
+func TestChangeDoesNotDegradeHost(t *testing.T) {
+	const reason = "ceph is busy at step pools"
+	for _, test := range []struct {
+		state  api.State
+		prefix string
+		want   api.State
+	}{
+		{api.Starting, "", api.Starting},
+		{api.Failed, "", api.Degraded},
+		{api.Starting, waitingFor + "a: ", api.Degraded},
+	} {
+		r := &api.Report{Phase: api.InService}
+		r.Components = []api.Component{{Name: "ceph", State: test.state, Serving: true}}
+		r.Serving, r.Reason = true, test.prefix+"health gate ceph failed: "+reason
+		r.Findings = []api.Finding{{Kind: api.GateFinding, Name: "ceph"}}
+		h := applyReport(joined(), r, noon)
+		if h.Availability != test.want || h.Operational != api.Enabled ||
+			(h.Reason == reason) != (test.want == api.Starting) {
+			t.Errorf("%+v: the host is %s and %s: %s", test, h.Operational, h.Availability, h.Reason)
+		}
+	}
+}

@@ -71,6 +71,7 @@ func peers(tx *store.Tx) (out []api.Peer) {
 
 // isSteady reports whether a host is up, with no lock, restart or update pending.
 func isSteady(h *api.Host) bool {
-	isUp := h.Phase == api.InService && (h.Availability == api.Available || h.Availability == api.Degraded)
+	isUp := h.Phase == api.InService && (h.Availability == api.Available || h.Availability == api.Degraded ||
+		h.Availability == api.Starting && h.Operational == api.Enabled)
 	return isUp && h.Administrative == api.Unlocked && h.Lock == nil && h.Restart == nil && !inUpdate(&h.Software)
 }

@@ -74,7 +74,8 @@ func setStates(h *api.Host, r *api.Report, joins bool) {
 	h.Operational, h.Availability, h.Reason = api.Disabled, api.Failed, r.Reason
 	if r.Serving {
 		h.Operational, h.Availability = api.Enabled, api.Degraded
-	} else if isStarting(h) {
+	}
+	if isStarting(h) && (!r.Serving || !hasFailedComponent(h.Components) && !strings.HasPrefix(r.Reason, waitingFor)) {
 		h.Availability = api.Starting
 		if _, wait, found := strings.Cut(r.Reason, api.ControlPlaneRuns); found {
 			h.Reason = api.ControlPlaneRuns + wait
@@ -82,6 +83,10 @@ func setStates(h *api.Host, r *api.Report, joins bool) {
 			h.Reason = problem
 		}
 	}
+}
+
+func hasFailedComponent(list []api.Component) bool {
+	return slices.ContainsFunc(list, func(c api.Component) bool { return c.State == api.Failed })
 }
 
 // isStarting reports whether all failing gates of a host belong to components that are starting or serving, or wait
