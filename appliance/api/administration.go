@@ -44,6 +44,8 @@ type AdminResult struct {
 	Host *Host `json:"host"` // the host after the request
 	// The blockers that a dry run found, or that a forced request overrode.
 	Blockers []Blocker `json:"objections,omitempty"`
+	// The lock, unlock or shutdown was in effect or in progress already.
+	Unchanged bool `json:"unchanged,omitempty"`
 }
 
 // Blocker is a failed precheck: a reason not to lock, shut down or forget a host.

@@ -65,6 +65,7 @@ func setAlarmDisabled(c *cobra.Command, kind, host, reason string) error {
 	if err != nil {
 		return err
 	}
+	before := shared.Alarms[kind].Off
 	if host == "" {
 		shared.Alarms = withDisabled(shared.Alarms, kind, reason, false)
 		_, err = site.ConfigureSite(ctx, shared)
@@ -75,6 +76,7 @@ func setAlarmDisabled(c *cobra.Command, kind, host, reason string) error {
 			return failed
 		}
 		_, differs := shared.Alarms[kind] // if so, the host needs an empty entry to override the site's
+		before = own.Alarms[kind].Off
 		own.Alarms = withDisabled(own.Alarms, kind, reason, differs)
 		_, err = site.Configure(ctx, host, own)
 	}
@@ -84,6 +86,9 @@ func setAlarmDisabled(c *cobra.Command, kind, host, reason string) error {
 	state := "on"
 	if reason != "" {
 		state = "off"
+	}
+	if before == reason {
+		printUnchanged(c, "it was already "+state)
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "Alarm %s is %s for %s.\n", kind, state, where)
 	return err

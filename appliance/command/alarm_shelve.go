@@ -36,8 +36,15 @@ func alarmShelveCommand() *cobra.Command {
 }
 
 func alarmUnshelveCommand() *cobra.Command {
-	return alarmVerb("unshelve ALARM", "Show a shelved alarm again",
+	var c *cobra.Command
+	c = alarmVerb("unshelve ALARM", "Show a shelved alarm again",
 		func(ctx context.Context, site *client.Client, alarm string) (*api.Alarm, error) {
-			return site.Unshelve(ctx, alarm)
+			before, unknown := site.Alarm(ctx, alarm) // the request below reports the error
+			a, err := site.Unshelve(ctx, alarm)
+			if err == nil && unknown == nil && before.Shelved == nil {
+				printUnchanged(c, "alarm "+a.Label()+" is not shelved")
+			}
+			return a, err
 		})
+	return c
 }

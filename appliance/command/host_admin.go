@@ -19,6 +19,7 @@ type adminVerb struct {
 	request  func(*client.Client, context.Context, string, api.AdminRequest) (*api.AdminResult, error)
 	force    string                     // help for --force; if empty, there is no --force or --dry-run
 	now      string                     // help for --now; if empty, there is no such flag
+	already  string                     // the state of a host for which the request changes nothing
 	wait     string                     // help for --wait
 	effects  func(*api.Host) [][]string // returns the impact of the request as table rows
 	accepted func(*api.Host) string     // returns the message to print without --wait
@@ -54,8 +55,12 @@ func (a adminVerb) command() *cobra.Command {
 		if want.DryRun {
 			return a.impactTable(response).Print(c.OutOrStdout(), *format)
 		}
-		a.printImpact(c.ErrOrStderr(), response)
 		h := response.Host
+		if response.Unchanged {
+			printUnchanged(c, "host "+h.Name+" is already "+a.already)
+		} else {
+			a.printImpact(c.ErrOrStderr(), response)
+		}
 		if wait.On && a.now != "" && isOnlyController(c.Context(), site, h) {
 			fmt.Fprintln(c.ErrOrStderr(), "Not waiting: the site cannot report that its only controller is off.")
 			wait.On = false
@@ -64,7 +69,7 @@ func (a adminVerb) command() *cobra.Command {
 			if h, err = awaitBoot(c, &wait, site, h, a.done); err != nil {
 				return err
 			}
-		} else if a.accepted != nil {
+		} else if a.accepted != nil && !response.Unchanged {
 			return printAccepted(c, h, a.accepted(h), *format)
 		}
 		return printHost(c, h, *format)

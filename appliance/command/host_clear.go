@@ -1,11 +1,14 @@
 package command
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/images"
 )
 
 func hostClearCommand() *cobra.Command {
@@ -17,7 +20,16 @@ func hostClearCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			return site.Clear(c.Context(), host, digest)
+			before, err := site.Host(c.Context(), host)
+			if err != nil {
+				return nil, err
+			}
+			h, err := site.Clear(c.Context(), host, digest)
+			isNew := func(d images.Digest) bool { return !slices.Contains(before.Software.Cleared, d) }
+			if err == nil && !slices.ContainsFunc(h.Software.Cleared, isNew) {
+				printUnchanged(c, "the failure is already cleared; host "+h.Name+" drops it with its next report")
+			}
+			return h, err
 		})
 	clear.Flags().StringVar(&release, "release", "",
 		"release to allow: NAME:VERSION or digest (default: all failed releases)")

@@ -23,6 +23,7 @@ func hostLockCommand() *cobra.Command {
 			"why they remain.",
 		example: "  roost host lock worker-0 --dry-run\n  roost host lock worker-0 --wait=30m",
 		request: (*client.Client).Lock,
+		already: "locked, or being locked",
 		force: "override blockers and delete pods immediately, ignoring disruption budgets; pods without a " +
 			"controller are lost",
 		wait: "wait until the host is drained",

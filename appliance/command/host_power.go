@@ -43,9 +43,13 @@ func hostPowerCommand() *cobra.Command {
 		if args[1] == "status" {
 			return showPower(c, site, args[0], *format)
 		}
+		before, unknown := site.BMC(c.Context(), args[0]) // the host may have none
 		result, err := site.Power(c.Context(), args[0], want)
 		if err != nil {
 			return err
+		}
+		if unknown == nil && before.Power == want.Action && !want.DryRun {
+			printNotes(c, "the host was already "+args[1]+" at the last check of its BMC")
 		}
 		return printPower(c, result, want, *format)
 	}

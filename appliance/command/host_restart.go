@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 
 	"github.com/spf13/cobra"
 
@@ -68,6 +69,9 @@ func hostRestartCommand() *cobra.Command {
 		h, err := site.Restart(c.Context(), before.ID, now, force)
 		if err != nil {
 			return err
+		}
+		if before.Restart != nil && reflect.DeepEqual(before.Restart, h.Restart) {
+			printUnchanged(c, "a restart of host "+h.Name+" is already requested")
 		}
 		if !wait.On {
 			return printAccepted(c, h, fmt.Sprintf("Host %s will restart.", h.Name), *format)

@@ -17,6 +17,7 @@ func hostShutdownCommand() *cobra.Command {
 			"roost host restart. When the host is powered on again, it rejoins the site automatically.",
 		example: "  roost host shutdown worker-0 --dry-run\n  roost host shutdown worker-0 --wait",
 		request: (*client.Client).Shutdown,
+		already: "shut down, or shutting down",
 		force:   "override blockers",
 		now:     "shut down immediately, even if the host is busy",
 		wait:    "wait until the host is off",

@@ -16,6 +16,7 @@ func hostUnlockCommand() *cobra.Command {
 		long:    "Allow pods and VMs to run on a host again. This also cancels a lock that is still in progress.",
 		example: "  roost host unlock worker-0",
 		request: (*client.Client).Unlock,
+		already: "unlocked",
 		wait:    "wait until the host is available",
 		done: func(h *api.Host) error {
 			if h.Availability != api.Available {

@@ -23,7 +23,15 @@ func releaseUseCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, err = site.SetCurrent(c.Context(), digest); err == nil {
+			before, err := site.Site(c.Context())
+			if err != nil {
+				return err
+			}
+			switch _, err = site.SetCurrent(c.Context(), digest); {
+			case err != nil:
+			case before.Current == digest:
+				printUnchanged(c, "new machines already install "+args[0])
+			default:
 				fmt.Fprintf(c.ErrOrStderr(), "New machines now install %s.\n", args[0])
 			}
 			return err

@@ -25,6 +25,9 @@ func printNotes(c *cobra.Command, notes ...string) {
 	}
 }
 
+// printUnchanged notes that a successful command had no effect, and why.
+func printUnchanged(c *cobra.Command, why string) { printNotes(c, "nothing changed: "+why) }
+
 // spreadNote returns [api.SpreadNote] if it applies to a release. The site cannot be relied on for that, because its
 // active controller runs the earlier release.
 func spreadNote(ctx context.Context, site *client.Client, release api.Release) string {

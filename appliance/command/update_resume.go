@@ -30,6 +30,7 @@ func updateResumeCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return changeUpdate(c, args,
 			"table", func(site *client.Client, ctx context.Context, id string) (*api.Update, error) {
+				before, unknown := site.Update(ctx, id) // the requests below report the error
 				var u *api.Update
 				var err error
 				if len(despite) > 0 {
@@ -42,6 +43,10 @@ func updateResumeCommand() *cobra.Command {
 					return nil, err
 				}
 				if u != nil && u.State != api.Paused {
+					if unknown == nil && slices.Equal(before.Despite, u.Despite) && before.Now == u.Now &&
+						before.Soaked == u.Soaked {
+						printUnchanged(c, "update "+u.ID+" is already running with these options")
+					}
 					dropOverriddenReason(u)
 					return u, nil
 				}

@@ -19,6 +19,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/manager/host"
 	"roost/appliance/spec"
+	"roost/images"
 	"roost/images/durable"
 )
 
@@ -128,22 +129,42 @@ func TestAdministration(t *testing.T) {
 	before := l.await("worker-0", func(h *api.Host) bool {
 		return h.Administrative == api.Locked && h.Availability == api.Available
 	})
+	s.prints([]string{"nothing changed: host worker-0 is already locked"}, "host", "lock", "worker-0")
 	s.prints([]string{"worker-0"}, "host", "reboot", "worker-0", "--wait=10m")
 	after := l.await("worker-0", func(h *api.Host) bool { return h.Availability == api.Available && h.Restart == nil })
 	if after.BootID == before.BootID || after.Administrative != api.Locked || !pods.cordoned {
 		t.Errorf("after a restart the locked host is %s, cordoned %v", after.Administrative, pods.cordoned)
 	}
 	s.expects(nil, "host", "unlock", "worker-0", "--wait=10m")
+	s.prints([]string{"nothing changed: host worker-0 is already unlocked"}, "host", "unlock", "worker-0")
 	s.prints([]string{"none; the host is available"}, "host", "health", "worker-0")
+	s.repeatsOtherVerbs(one.Manifest.Digest)
 
 	s.journal(controller) // it fails, which the archive records
 	s.journal(worker, "started")
 	s.archives(t)
 
 	s.prints([]string{"shut down by ann"}, "host", "shutdown", "worker-0", "--force", "--wait=10m")
-	s.expects([]string{"cannot restart host worker-0: it is shut down; power it on"}, "host", "restart", "worker-0")
+	s.expects([]string{"cannot restart host worker-0: it is shut down; run roost host power worker-0 on"},
+		"host", "restart", "worker-0")
+	s.prints([]string{"nothing changed: host worker-0 is already shut down"}, "host", "shutdown", "worker-0")
 	close(switchedOn)
 	l.await("worker-0", func(h *api.Host) bool { return serving(h) && h.Restart == nil && h.Reason == "" })
+}
+
+// repeatsOtherVerbs checks that the verbs for releases and alarms note when they change nothing.
+func (s *refusing) repeatsOtherVerbs(release images.Digest) {
+	unchanged := []string{"nothing changed"}
+	s.expects(nil, "release", "use", string(release))
+	s.prints(unchanged, "release", "use", string(release))
+	s.prints(unchanged, "alarm", "enable", "disk-worn")
+	s.expects(nil, "alarm", "raise", "leak", "water on the floor", "--host", "worker-0")
+	s.expects(nil, "alarm", "shelve", "leak")
+	if out, ok := s.roost("alarm", "unshelve", "leak"); !ok || strings.Contains(out, unchanged[0]) {
+		s.t.Errorf("the first unshelve prints %s", out)
+	}
+	s.prints(unchanged, "alarm", "unshelve", "leak")
+	s.expects(nil, "alarm", "clear", "leak", "--host", "worker-0")
 }
 
 // prints runs a verb that works, and checks that its output has all of want.

@@ -29,7 +29,7 @@ func (s *refusing) roost(args ...string) (out string, ok bool) {
 	s.t.Helper()
 	verbs := map[string]func() *cobra.Command{
 		"release": command.Release, "update": command.Update, "host": command.Host, "site": command.Site,
-		"support": command.Support, "console": command.Console, "openstack": command.OpenStack,
+		"support": command.Support, "console": command.Console, "openstack": command.OpenStack, "alarm": command.Alarm,
 		"audit": command.Audit,
 	}
 	var b bytes.Buffer

@@ -122,11 +122,11 @@ func TestLearned(t *testing.T) {
 		{"another DHCP server answers", func(f *Facts, _ *api.Host) {
 			f.Boots = &BootServer{Host: "a", Conflicts: []DHCPConflict{{Interface: "eth0"}}}
 		},
-			[]string{"major " + dhcpConflict + " host/a/link/eth0: roost host config worker-0 --file FILE"}},
+			[]string{"major " + dhcpConflict + " host/a/link/eth0: roost host config worker-0 --edit"}},
 		{"addresses run out", func(f *Facts, _ *api.Host) {
 			f.Boots = &BootServer{Host: "a", Free: map[string]int{"eth0": 2, "eth1": 3}}
 		},
-			[]string{"minor boot-addresses-short host/a/link/eth0: roost host config worker-0 --file FILE"}},
+			[]string{"minor boot-addresses-short host/a/link/eth0: roost host config worker-0 --edit"}},
 		{"machines boot again and again", func(f *Facts, h *api.Host) {
 			h.MACs = []string{"52:54:00:00:00:01"}
 			f.Boots = &BootServer{Host: "a", Repeated: map[string]time.Time{

@@ -58,7 +58,7 @@ func TestConditions(t *testing.T) {
 		{"a machine is not installed", func(_ *Facts, h *api.Host) {
 			h.Phase, h.Availability = api.Installing, api.Offline
 		},
-			[]string{"major host-installation-stuck host/a: "}},
+			[]string{"major host-installation-stuck host/a: roost host forget worker-0 --keep-disks"}},
 		{"an installation failed", func(_ *Facts, h *api.Host) { h.Phase, h.Availability = api.Installing, api.Failed },
 			[]string{"major host-installation-failed host/a: roost host disks worker-0"}},
 		{"a release failed", func(_ *Facts, h *api.Host) {

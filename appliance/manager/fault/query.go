@@ -202,6 +202,10 @@ func (m *Manager) mark(
 			return api.Conflict.Errorf("cannot change alarm %s: it has cleared", found.ID)
 		}
 		a := store.Alarms().Get(tx, found.ID)
+		if change == unshelved && a.Shelved == nil { // receivers must not be notified
+			out = found
+			return nil
+		}
 		mark := &api.Annotation{By: by.Name, Time: tx.Now(), Until: in.Until, Note: in.Note}
 		if err := do(a, mark); err != nil {
 			return err

@@ -105,8 +105,8 @@ func (m *Manager) administer(
 		if err != nil {
 			return err
 		}
-		out = &api.AdminResult{Host: h}
-		if !a.done(h) {
+		out = &api.AdminResult{Host: h, Unchanged: a.done(h)}
+		if !out.Unchanged {
 			all := store.Hosts().Scan(tx)
 			out.Blockers = a.precheck(h,
 				siteState{all, store.Votes().Scan(tx), hold.Of(store.Alarms().Scan(tx), all, nil)})
@@ -124,7 +124,7 @@ func (m *Manager) administer(
 			return err
 		}
 		h := out.Host
-		if a.done(h) {
+		if out.Unchanged {
 			return nil
 		}
 		if err := api.Refusal(a.verb, h.Name, out.Blockers, want.Force); err != nil {

@@ -100,7 +100,7 @@ func TestShutDownIsNoFault(t *testing.T) {
 		t.Errorf("%s: %s", h.Availability, h.Reason)
 	}
 	if _, err := w.Restart(t.Context(), ann, "h000", &api.Restart{}, false); err == nil ||
-		!strings.Contains(err.Error(), "power it on") {
+		!strings.Contains(err.Error(), "roost host power h000 on") {
 		t.Errorf("restart of a host that is off: %v", err)
 	}
 	w.modern("h000", func(r *api.Report) { r.BootID, r.Restarted = "b2", orders.Shutdown.ID })

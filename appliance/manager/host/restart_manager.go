@@ -18,7 +18,7 @@ func (m *Manager) Restart(
 		off := isOff(h)
 		switch {
 		case off && h.Availability == api.Offline:
-			return api.Conflict.Errorf("cannot restart host %s: it is shut down; power it on", h.Name)
+			return api.Conflict.Errorf("cannot restart host %s: it is shut down; run roost host power %[1]s on", h.Name)
 		case h.Phase != api.InService:
 			return api.Conflict.Errorf("cannot restart host %s: it is %s", h.Name, h.Phase)
 		case h.Stop == nil:

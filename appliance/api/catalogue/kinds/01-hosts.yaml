@@ -13,7 +13,7 @@
         - do: If the host is powered on, check its console for errors.
         - do: Check whether other hosts went offline at the same time, which indicates a network problem.
           run: roost host list -o wide
-        - do: If the host is powered off, power it on by its BMC or Wake-on-LAN.
+        - do: If the host is powered off, power it on.
           run: roost host power HOST on
         - do: Before you restart another host, check which services depend on it now.
           run: roost site status
@@ -82,7 +82,7 @@
         - do: If the host crashes again, roll back to the previous release.
           run: roost host rollback HOST --wait
         - do: Clear this alarm, because it does not clear automatically.
-          run: roost alarm clear host-crashed
+          run: roost alarm clear host-crashed --host HOST
       causes: [memory-errors, cpu-throttled]
       independent: true
 
@@ -111,7 +111,8 @@
       effect: The machine is not in service yet. No other host is affected.
       remedy:
         - do: Check the machine's console for errors.
-        - do: If that does not help, boot the machine from the network again.
+        - do: If that does not help, forget the host, boot it from the network, and approve it again.
+          run: roost host forget HOST --keep-disks
 
     - id: host-configuration-refused
       title: Host rejected its new configuration

@@ -21,7 +21,7 @@
       remedy:
         - do: Disable the other DHCP server.
         - do: If you need it on an IPv4 network, set pxe to proxy in the controller's configuration.
-          run: roost host config HOST --file FILE
+          run: roost host config HOST --edit
 
     - id: boot-addresses-short
       title: DHCP range is almost exhausted
@@ -32,7 +32,7 @@
       effect: New machines will soon get no address. Hosts in service are not affected.
       remedy:
         - do: Set a larger range in the controller's configuration.
-          run: roost host config HOST --file FILE
+          run: roost host config HOST --edit
 
     - id: boot-repeated
       title: New machine fails to boot
