@@ -25,7 +25,7 @@ var routeClasses = map[string]pathClasses{
 	"openapi.json": {
 		trial: `
 			applyOrder configureHost configureSite letHostFollowItsSite restoreSite resumeUpdate
-			returnToConfigurationOfSite startUpdate`,
+			restoreHostConfig returnToConfigurationOfSite startUpdate`,
 		flag: map[string]string{
 			"continueUpdateDespiteAlarms": "update resume --despite",
 			"fenceHost":                   "host fence --force",
@@ -42,9 +42,9 @@ var routeClasses = map[string]pathClasses{
 			clearFailuresOfHost clearServiceGroup discardStaging drainOrForgetHost endSession forgetHost
 			getAccessToComponent handOverSite installCertificateOfConsole joinComponent letABrowserSignInToTheConsole
 			lockHost moveServiceGroup pauseServiceGroup pauseUpdate planConfigurationOfSite planHostConfig
-			planHostFollow planOpenStackRestore planReturnToConfigurationOfSite planSiteRestore pollOrders
-			pruneReleases raiseAlarm raiseFullRatioOfCeph readJournalOfHost rebuildMonitorsOfCeph registerBMC
-			removeBMC removeCertificateOfConsole removeOperator removeReceiver renewCertificate
+			planHostConfigRestore planHostFollow planOpenStackRestore planReturnToConfigurationOfSite planSiteRestore
+			pollOrders pruneReleases raiseAlarm raiseFullRatioOfCeph readJournalOfHost rebuildMonitorsOfCeph
+			registerBMC removeBMC removeCertificateOfConsole removeOperator removeReceiver renewCertificate
 			renewControllerAuthority renewOwnCertificate repairCeph repairVolume reportAnUnknownMachine reportBMC
 			reportTheHost'sStatusAndGetItsOrders reportWhatProgramsOnTheHostLogged reportWhatTheHostFindsWrong
 			restartHost restartServiceGroup restoreOpenStack resumeServiceGroup rollBackHost sendJournal setOperator
