@@ -36,7 +36,6 @@ func TestValidateTimeZone(t *testing.T) {
 		if err := Validate(map[string]any{"timeZone": zone}); (err == nil) != valid {
 			t.Errorf("%s: got %v", zone, err)
 		}
-		}
 	}
 }
 
