@@ -71,8 +71,8 @@ func networkBases() (bases []string) {
 		"ethernets: {a: {match: {}, IP}}",
 		"ethernets: {eno1: {}, eno2: {}}, bonds: {a: {interfaces: [eno1], parameters: {mode: active-backup}, IP}}",
 		"ethernets: {bond0: {mtu: 65535}}, vlans: {a: {id: 1, link: bond0, IP}}",
-		"ethernets: {bond0: {}}, bridges: {a: {parameters: {}, IP}}",
-		"dummy-devices: {a: {IP}}",
+		"ethernets: {bond0: {}, up: {dhcp4: true}}, bridges: {a: {parameters: {}, IP}}",
+		"ethernets: {up: {dhcp4: true}}, dummy-devices: {a: {IP}}",
 		"ethernets: {bond0: {}}, subnets: {main: {roles: [management], link: bond0, cidr: 10.77.0.0/24, " +
 			"pool: 10.77.0.2-10.77.0.9, routes: [{to: 198.51.100.0/24}]}}",
 	} {
@@ -104,7 +104,7 @@ func formats(t *testing.T) map[string]format {
 		}},
 		"site configuration": {site, append(sharedBases(), "fencing: {}", "updates: {}",
 			"{services: {a: {}}, ceph: {copies: 1, disks: [{path: /dev/sdb}]}}",
-			"updates: {window: {from: '01:00', to: '02:00'}}",
+			"updates: {window: {from: '01:00', to: '02:00', additional: [{from: '12:00', to: '13:00'}]}}",
 			"backup: {directory: /var/lib/roost/control/a}",
 			"backup: {s3: {endpoint: 'https://a.example', bucket: abc, accessKey: a}}",
 			"backup: {smb: {server: a, share: a, username: a}}",
