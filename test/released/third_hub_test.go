@@ -147,7 +147,7 @@ func TestThirdHubBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	recorded := readAnswers(t, s.path("hub-answers.json"))
-	recorded.derived = []string{"backups"}
+	recorded.derived = []string{"backups", "changed"} // the latter is the time of the pause
 	delete(recorded.byPath, "/v1/releases")
 	for _, item := range recorded.byPath["/v1/campaigns"].(map[string]any)["items"].([]any) {
 		if campaign := item.(map[string]any); campaign["closed"] == nil { // a restore pauses open campaigns
