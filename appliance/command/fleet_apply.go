@@ -22,6 +22,7 @@ import (
 	"roost/appliance/fleet/tree"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/spec/patch"
+	"roost/appliance/trust"
 )
 
 // application is one run of roost fleet apply.
@@ -37,6 +38,8 @@ type fleetPlan struct {
 	withheld  []string            // sites whose drift prevents a change
 	changes   map[string][]string // names of sites, by the description of their changes
 	campaigns map[string]bool     // IDs of the sites' unfinished campaigns; true if the directory contradicts it
+	// deferred is an error that must not keep a revert from aborting campaigns.
+	deferred error
 }
 
 type plannedOrder struct {
@@ -69,7 +72,7 @@ func fleetApplyCommand() *cobra.Command {
 			return err
 		}
 		if a.dryRun {
-			return a.print(c.OutOrStdout(), *options.format)
+			return errors.Join(a.print(c.OutOrStdout(), *options.format), a.deferred)
 		}
 		for aborted := a.contradicted(); len(aborted) > 0; aborted = a.contradicted() {
 			if err := a.abort(c, hub, aborted, options); err != nil {
@@ -78,6 +81,9 @@ func fleetApplyCommand() *cobra.Command {
 			if err := a.plan(c, hub, args[0], *selector); err != nil { // only the sites that have begun have its order
 				return err
 			}
+		}
+		if a.deferred != nil {
+			return a.deferred
 		}
 		if err := a.run(c, hub, *selector, options); err != nil || len(a.withheld) == 0 {
 			return err
@@ -202,7 +208,7 @@ func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selecto
 
 func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetSite, admission *api.Admission,
 	want patch.Object) error {
-	last, _, err := hub.Fleet.Order(s.Documents.Order, admission, api.DocumentVersion{})
+	last, signer, err := hub.Fleet.Order(s.Documents.Order, admission, api.DocumentVersion{})
 	if err != nil { // a forged one could hide changes, or choose the next serial
 		last = &api.SiteOrder{}
 	}
@@ -212,7 +218,14 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 	if err != nil {
 		return err
 	}
-	lines := append(tree.Changes(before, public), passwordChanges(last, tag)...)
+	lines := tree.Changes(before, public)
+	if s.Campaign != "" && len(lines) == 0 && tag != nil && last.PasswordTag != nil &&
+		s.Documents.Order.Key != trust.ShowKey(&hub.Key.PublicKey) {
+		a.deferred = fmt.Errorf("cannot configure site %s: campaign %s has its order, with passwords that only %s can "+
+			"compare; wait for it, or end it with roost campaign abort %[2]s", s.Name, s.Campaign, signer.Name)
+		return nil
+	}
+	lines = append(lines, passwordChanges(last, tag)...)
 	contradicts := s.Campaign != "" && len(lines) > 0
 	if s.Campaign != "" {
 		a.campaigns[s.Campaign] = a.campaigns[s.Campaign] || contradicts
@@ -248,7 +261,7 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 			Name: admission.Name, Group: admission.Group, Overwrite: a.overwrite, PasswordTag: tag,
 		}, s})
 		if err := sealPasswords(ctx, hub, &a.orders[len(a.orders)-1].SiteOrder, admission, want); err != nil {
-			return err
+			a.deferred = fmt.Errorf("cannot configure site %s: %w", s.Name, err)
 		}
 	}
 	if contradicts {
