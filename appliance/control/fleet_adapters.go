@@ -204,7 +204,8 @@ func (c fleetPaths) Show(ctx context.Context) (*fleet.Snapshot, error) {
 				continue
 			}
 			if out.Settings.Add(h.ID, config); h.ID == out.Active {
-				out.Applied, out.Refused = h.Config == config.Revision && !h.NetworkTrial, h.ConfigError != ""
+				out.Applied, out.Holding = c.configs.Progress(tx, h)
+				out.Refused = h.ConfigError != ""
 			}
 		}
 		return nil

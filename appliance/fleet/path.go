@@ -28,7 +28,13 @@ type Snapshot struct {
 	Active   string // host ID of the active controller
 	Applied  bool   // that controller has applied its configuration, and confirmed its network
 	Refused  bool   // it reports an error with its configuration, and may never apply it
+	// Holding means that the controller holds back its network, because a host has rolled one back. It has applied the
+	// fields in heldApplies.
+	Holding bool
 }
+
+// heldApplies returns the fields that a host applies even while it holds back its network.
+func heldApplies() []string { return []string{"proxy", "searchDomains"} }
 
 // Settings maps SCOPE/FIELD to the JSON value of a field, with passwords, or to "" if the field is not set.
 type Settings map[string]string
@@ -125,13 +131,16 @@ func (p Path) observe(present Settings, linked bool) Path {
 // controller has remain pending until it becomes active.
 func (p Path) onTrial(active string) Settings { return p.Pending.in(SiteScope, active) }
 
-// confirm returns the path after the active controller has reached the hub. That also confirms the values that other
-// controllers share with it, and their parts of the site's network.
-func (p Path) confirm(active string) Path {
+// confirm returns the path after the active controller has reached the hub with the given fields. That also confirms
+// the values that other controllers share with it, and their parts of the site's network.
+func (p Path) confirm(active string, fields []string) Path {
 	next := Path{Confirmed: maps.Clone(p.Confirmed), Pending: maps.Clone(p.Pending)}
 	_, network := p.Pending[SiteScope+"/network"]
 	for key, value := range p.Pending {
 		scope, name, _ := strings.Cut(key, "/")
+		if !slices.Contains(fields, name) {
+			continue
+		}
 		tested, pending := p.Pending[active+"/"+name]
 		if !pending {
 			tested = p.Confirmed[active+"/"+name]

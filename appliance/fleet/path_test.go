@@ -22,10 +22,10 @@ func TestPath(t *testing.T) {
 	expect("after a failover", "b", dns("1", "1", "1"), 2)
 	p = p.observe(dns("3", "3", "3"), false)
 	expect("a repair without a link", "a", dns("3", "3", "3"), 0)
-	p = p.observe(dns("4", "4", "4"), true).confirm("a")
+	p = p.observe(dns("4", "4", "4"), true).confirm("a", pathFields())
 	expect("a confirmed change", "b", dns("4", "4", "4"), 0)
 	p = p.observe(dns("4", "4", "typo"), true)
 	expect("an override of the standby", "a", dns("4", "4", "4"), 0)
-	p = p.observe(dns("5", "5", "typo"), true).confirm("a")
+	p = p.observe(dns("5", "5", "typo"), true).confirm("a", pathFields())
 	expect("when the standby is active", "b", dns("5", "5", "4"), 1)
 }

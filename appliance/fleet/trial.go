@@ -121,17 +121,25 @@ func (m *Manager) reviewTrial(ctx context.Context) error {
 	case cut != nil:
 		return m.undo(ctx, r, now.Active, cut)
 	}
-	if r.Configure.onTrial() && (tested.Applied || tested.Refused) {
+	if r.Configure.onTrial() && (tested.Applied || tested.Refused || tested.Holding) {
 		if err := m.confirmOrder(ctx, *r.Configure); err != nil {
 			return err
 		}
 	}
-	fields := r.Path.onTrial(now.Active).fields()
-	if m.trial.since = time.Now(); len(fields) == 0 || !tested.Applied { // a network change may wait for other hosts
+	var inUse []string // none while a network change waits for other hosts
+	if tested.Applied {
+		inUse = pathFields()
+	} else if tested.Holding {
+		inUse = heldApplies()
+	}
+	fields := slices.DeleteFunc(r.Path.onTrial(now.Active).fields(), func(name string) bool {
+		return !slices.Contains(inUse, name)
+	})
+	if m.trial.since = time.Now(); len(fields) == 0 {
 		return nil
 	}
 	return m.change(ctx, hub(), "confirm change of "+strings.Join(fields, ", "), func(r *Record) error {
-		r.setPath(r.Path.confirm(now.Active))
+		r.setPath(r.Path.confirm(now.Active, inUse))
 		return nil
 	})
 }

@@ -43,6 +43,19 @@ func TestTrialAcrossFailover(t *testing.T) {
 	await(t, "alarm", func() (any, bool) { p := site.State().Problems; return p, p["change-undone"] != "" })
 }
 
+// TestTrialWhileNetworkIsHeld confirms what the controller has applied, or a later outage would undo it.
+func TestTrialWhileNetworkIsHeld(t *testing.T) {
+	t.Parallel()
+	site := startHub(t, "").sites("shops", 1)[0]
+	awaitLinked(t, site, true)
+	site.With(func(s *hubtest.State) { s.Holding = true })
+	edit(site, func(c *spec.SiteConfig) { setDNS(c); c.SearchDomains = []string{"a.example"} })
+	await(t, "confirmation", func() (any, bool) {
+		p := site.Record().Path
+		return p, p.Confirmed["site/searchDomains"] != "" && p.Pending["site/dns"] != ""
+	})
+}
+
 // TestChangeWithoutLink changes a site while its hub is down.
 func TestChangeWithoutLink(t *testing.T) {
 	t.Parallel()

@@ -103,11 +103,12 @@ func TestHubTrial(t *testing.T) {
 		return c
 	}
 	var strict atomic.Bool // the network accepts only the right settings
-	url := m.relay(func() bool {
+	blocked := func() bool {
 		c := applied()
 		return strict.Load() && (c.Proxy != nil && (c.Proxy.URL == typo || c.Proxy.Password != "pw-one") ||
 			slices.Contains(c.DNS, wrongDNS))
-	})
+	}
+	url := m.relay(blocked)
 	m.runController(controller)
 	m.as("ann")
 	m.run("hub init $/hub --name acme --admin ann --fleet-key $/fleet.key --url " + url)
@@ -117,6 +118,10 @@ func TestHubTrial(t *testing.T) {
 	undone := func(fields string) {
 		t.Helper()
 		m.until("site membership", "has undone a change of "+fields+":")
+		m.await("controller-0", func(h *api.Host) bool { // else the next change is tested with the undone one
+			c, err := m.admin.Config(m.ctx, h.ID)
+			return err == nil && h.Config == c.Revision && !blocked()
+		})
 		m.until("host list --site hub:lab", "controller-0")
 	}
 	strict.Store(true)

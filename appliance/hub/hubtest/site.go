@@ -40,6 +40,7 @@ type State struct {
 	Alarms   []api.FleetAlarm
 	Faults   map[images.Version]Fault
 	Closed   bool // its update window is closed
+	Holding  bool // its controller holds back a network
 	// Blocked reports whether a new connection to the hub fails with a configuration; nil: never.
 	Blocked func(*spec.SiteConfig) bool
 
@@ -271,7 +272,8 @@ type paths struct{ *Site }
 
 func (s paths) Show(ctx context.Context) (*fleet.Snapshot, error) {
 	config, err := configs(s).Show(ctx)
-	out := &fleet.Snapshot{Settings: fleet.Settings{}, Active: "controller-0", Applied: true}
+	holding := s.State().Holding
+	out := &fleet.Snapshot{Settings: fleet.Settings{}, Active: "controller-0", Applied: !holding, Holding: holding}
 	out.Settings.Add(fleet.SiteScope, config)
 	return out, err
 }

@@ -230,6 +230,20 @@ func (m *Manager) Components(tx *store.Tx) *spec.Config {
 // Site returns the current site configuration with its passwords, or nil if the site has no controller.
 func (m *Manager) Site(tx *store.Tx) *spec.SiteRevision { return m.site(tx) }
 
+// Progress reports whether a host has applied and confirmed the configuration that the present site configuration
+// gives it, or else whether it holds back its network because some host has rolled one back.
+func (m *Manager) Progress(tx *store.Tx, h *api.Host) (applied, holding bool) {
+	c, derived := store.Configs().Peek(tx, h.ID), store.Differences().Peek(tx, h.ID)
+	site := store.SiteRevisions().Last(tx)
+	if c == nil || h.NetworkTrial || site != nil && (derived == nil || derived.Site != site.Revision) {
+		return false, false
+	}
+	return h.Config == c.Revision, h.Config != c.Revision && slices.ContainsFunc(store.Hosts().Scan(tx),
+		func(other *api.Host) bool {
+			return strings.Contains(cmp.Or(other.ConfigError, other.Reason), rolledBack)
+		})
+}
+
 // BackupTarget returns the off-site destination of backups, or nil.
 func (m *Manager) BackupTarget(tx *store.Tx) *spec.BackupTarget {
 	if last := store.SiteRevisions().Last(tx); last != nil {
