@@ -406,6 +406,7 @@ func (m *member) showsHub(want ...string) {
 
 // withoutLink exchanges an order and a report as files.
 func (m *member) withoutLink() {
+	m.until("fleet sites", "connected") // a site that is still dialing would also be silent
 	m.run("site join --offline")
 	m.until("fleet sites", "silent")
 	m.write("fleet/sites/lab.yaml", "ntp: [stick.example]\n")
