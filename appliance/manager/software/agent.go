@@ -165,7 +165,7 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 		return a.save()
 	}
 	if orders.Wanted != nil && orders.Attempt != a.journal.Attempted {
-		// The site repeats a clear until a report lacks the failure. Before that, it would also clear the next one.
+		// The site repeats a clear until a report omits the failure. Before that, it would also clear the next one.
 		if slices.Contains(orders.Cleared, orders.Wanted.Digest) {
 			return nil
 		}
