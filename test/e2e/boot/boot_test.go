@@ -17,6 +17,7 @@ import (
 // TestDemo is the main job as make run shows it: a container as controller, and a virtual machine as worker.
 func TestDemo(t *testing.T) {
 	s := start(t, "demo")
+	s.Virtual = true
 	s.BuildEdge("2")
 	s.Step("verify the signature of release 1", s.verify)
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
@@ -60,7 +61,9 @@ func TestVirtualWorker(t *testing.T) {
 	s.Virtual = true
 	s.BuildEdge("2", "3", "4", "5")
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"}), e2e.Container("c3", "1")})
-	s.InstallPair()
+	s.Step("install the first controller, a container", s.InstallController)
+	s.Step("discover a machine, and power it off", s.discoverAndPowerOff) // it times out while the worker installs
+	s.AddWorker()
 	s.Step("a machine that is offline cannot be approved", s.approveAbsent)
 	s.Step("release 2 is refused while the EFI system partition is full", s.fillPartition)
 	s.Step("update both hosts to release 2, the controller last", s.Update)

@@ -189,8 +189,8 @@ func (s *site) flipRoot(p *depot.Publication) error {
 	return errors.Join(os.WriteFile(p.Parts[images.KindRoot], encoder.EncodeAll(content, nil), 0o644), encoder.Close())
 }
 
-// approveAbsent powers a discovered machine off, and tries to approve it once it is offline.
-func (s *site) approveAbsent(ctx context.Context) error {
+// discoverAndPowerOff powers the first machine of the fleet off once the site has discovered it.
+func (s *site) discoverAndPowerOff(ctx context.Context) error {
 	m := s.Fleet[0]
 	if err := m.PowerOn(ctx); err != nil {
 		return err
@@ -198,10 +198,12 @@ func (s *site) approveAbsent(ctx context.Context) error {
 	if _, err := s.AwaitHost(ctx, m.MAC(), e2e.Discovered); err != nil {
 		return err
 	}
-	if err := m.PowerOff(); err != nil {
-		return err
-	}
-	h, err := s.AwaitHost(ctx, m.MAC(), func(h *api.Host) error {
+	return m.PowerOff()
+}
+
+// approveAbsent tries to approve that machine once it is offline.
+func (s *site) approveAbsent(ctx context.Context) error {
+	h, err := s.AwaitHost(ctx, s.Fleet[0].MAC(), func(h *api.Host) error {
 		if h.Availability != api.Offline {
 			return fmt.Errorf("it is %s", h.Availability)
 		}
@@ -241,6 +243,10 @@ func (s *site) fillPartition(ctx context.Context) error {
 // withPartition changes the worker's EFI system partition while it is off. at is the partition in the syntax of
 // mtools.
 func (s *site) withPartition(ctx context.Context, change func(ctx context.Context, at string) error) error {
+	before, err := s.AwaitHost(ctx, "worker-0", e2e.Serving)
+	if err != nil {
+		return err
+	}
 	if err := s.Worker.PowerOff(); err != nil {
 		return err
 	}
@@ -257,14 +263,19 @@ func (s *site) withPartition(ctx context.Context, change func(ctx context.Contex
 	if !ok {
 		return fmt.Errorf("the worker's disk has no %s", disk.ESPA)
 	}
-	off := time.Now()
 	if err := change(ctx, fmt.Sprintf("%s@@%d", f.Name(), p.Offset)); err != nil {
 		return err
 	}
 	if err := s.Worker.PowerOn(ctx); err != nil {
 		return err
 	}
-	return s.AwaitReport(ctx, "worker-0", off)
+	_, err = s.AwaitHost(ctx, "worker-0", func(h *api.Host) error {
+		if h.BootID == before.BootID {
+			return errors.New("it has not restarted")
+		}
+		return e2e.Serving(h)
+	})
+	return err
 }
 
 // writeFiller fills the partition with a file until the UKI of release 2 fits once, not twice.
