@@ -147,8 +147,8 @@ func (s *site) awaitLearner(name string) func(context.Context) error {
 
 func (s *site) panicLate(host string) func(context.Context) error {
 	return s.RejectRelease("4", host, func(f *api.Failure) error {
-		if log := strings.Join(f.Log, "\n"); !strings.Contains(log, "sysrq") && !strings.Contains(log, "panic") {
-			return fmt.Errorf("want the panic in the evidence, got %q", f.Log)
+		if f.Source != "pstore" || !strings.Contains(strings.Join(f.Log, "\n"), "Kernel panic - not syncing") {
+			return fmt.Errorf("want the panic from pstore, got from %q: %q", f.Source, f.Log)
 		}
 		return nil
 	})
