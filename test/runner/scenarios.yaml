@@ -76,9 +76,15 @@
 
 - feature: Updates and rollback
   scenarios:
-  - {name: power-cuts, tier: soak, where: VM, limit: 90m,
-     packages: [./test/e2e/boot], tests: [TestPowerCuts],
-     shows: "power cuts during a recorded update; 40 of the disks are booted"}
+  - name: power-cuts
+    tier: soak
+    where: VM
+    packages: [./test/e2e/boot]
+    parts:
+    - {name: record, limit: 60m, tests: [TestRecordUpdate],
+       shows: "the disk writes of a VM are recorded during an update, a rollback and another update"}
+    - {name: boot, limit: 90m, continues: true, tests: [TestPowerCuts],
+       shows: "power cuts during the recorded update; 40 of the disks are booted"}
   - name: power-cut-model
     tier: soak
     where: process

@@ -2,9 +2,11 @@ package boot
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"testing"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"roost/appliance/lab"
 	"roost/test/e2e"
 	"roost/test/powercut"
+	"roost/test/scenario"
 	"roost/updater"
 )
 
@@ -21,12 +24,19 @@ const (
 	cutBoots    = 40  // disks that are booted
 	cutMachines = 2   // booted at a time
 	cutSeeds    = 200 // states of each kind that are checked between two flushes
+
+	// cutLimit ends a boot that hangs. The step cannot detect it, because the other machines make progress.
+	cutLimit = 10 * time.Minute
 )
 
-// TestPowerCuts records the disk writes of an update, a rollback and another update. It checks the states that a power
-// cut could have left, and boots a sample of them.
-func TestPowerCuts(t *testing.T) {
-	s := start(t, "power-cuts")
+// cutScenario names the directory in which the recording is kept between the two parts.
+const cutScenario = "power-cuts"
+
+// TestRecordUpdate records the disk writes of an update, a rollback and another update, and saves them for
+// [TestPowerCuts].
+func TestRecordUpdate(t *testing.T) {
+	s := start(t, "power-cuts/record")
+	s.Virtual = true
 	s.BuildEdge("2")
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", WriteLog: true})})
 	s.InstallPair()
@@ -34,16 +44,49 @@ func TestPowerCuts(t *testing.T) {
 	s.Step("update both hosts to release 2, the controller last", s.Update)
 	s.Step("roll back on request, and take release 2 again", s.RequestedRollback)
 	s.Step("stop recording", s.stopRecording)
-	s.Step("cut the power at every moment of the recording", s.powerCuts)
+	if !t.Failed() { // a lab that was held after a failure may have been repaired
+		s.Step("save the recording", s.saveRecording)
+	}
+}
+
+// TestPowerCuts checks the states that a power cut could have left during the recording, and boots a sample of them.
+// Each must boot the version that the model predicts.
+func TestPowerCuts(t *testing.T) {
+	s := start(t, "power-cuts/boot")
+	s.Virtual = true
+	record, err := s.loadRecording()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.BuildEdge() // the lab needs the fixture's keys
+	s.Step("make the lab", s.MakeLab)
+	var samples []powercut.Sample
+	s.Step("cut the power at every moment of the recording", func(ctx context.Context) (err error) {
+		samples, err = s.prove(ctx, record)
+		return err
+	})
+	s.Step("check the state partition of a sample",
+		func(ctx context.Context) error { return s.checkStates(ctx, record, samples) })
+	s.Step("boot the sample", func(ctx context.Context) error { return s.bootSample(ctx, record, samples) })
+	if !t.Failed() {
+		s.Step("remove the recording", func(context.Context) error { return os.RemoveAll(s.recording().Dir) })
+	}
 }
 
 func (s *site) recording() lab.Recording {
-	return lab.Recording{Dir: s.Path("recording")}
+	dir, err := scenario.SavedDir(cutScenario)
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	return lab.Recording{Dir: dir}
 }
 
-// record starts to record the writes to the worker's disk.
+// versionsFile describes the releases of the recording, the one that ran at its start first.
+func (s *site) versionsFile() string { return filepath.Join(s.recording().Dir, "versions.json") }
+
+// record starts to record the writes to the worker's disk, and replaces any earlier recording.
 func (s *site) record(ctx context.Context) error {
-	if err := os.MkdirAll(s.recording().Dir, 0o700); err != nil {
+	if err := errors.Join(os.RemoveAll(s.recording().Dir), os.MkdirAll(s.recording().Dir, 0o700)); err != nil {
 		return err
 	}
 	return s.Worker.Record(ctx, s.recording())
@@ -56,45 +99,56 @@ func (s *site) stopRecording(ctx context.Context) error {
 	})
 }
 
-// powerCuts checks the disk states of the entire recording, and boots a sample. Each must boot the version that the
-// model predicts.
-func (s *site) powerCuts(ctx context.Context) error {
-	s.AllowIdle(20 * time.Minute) // the model prints nothing
-	for _, m := range []*lab.Machine{s.Worker, s.Controller} {
-		if err := m.PowerOff(); err != nil { // they are not needed any more
-			return err
-		}
-	}
-	record := powercut.Record{Base: s.recording().Base(), Log: s.recording().Log()}
+// saveRecording adds the versions, because a later run signs its releases with other keys.
+func (s *site) saveRecording(ctx context.Context) error {
+	var versions []powercut.Version
 	for _, n := range []string{"1", "2"} {
 		v, err := s.version(ctx, n)
 		if err != nil {
 			return err
 		}
-		record.Versions = append(record.Versions, v)
+		versions = append(versions, v)
+	}
+	text, err := json.Marshal(versions)
+	if err := errors.Join(err, os.WriteFile(s.versionsFile(), text, 0o600)); err != nil {
+		return err
+	}
+	return scenario.MarkSaved(cutScenario, os.Getenv(scenario.SourcesVariable), "record")
+}
+
+func (s *site) loadRecording() (powercut.Record, error) {
+	record := powercut.Record{Base: s.recording().Base(), Log: s.recording().Log()}
+	if scenario.SavedPart(cutScenario, os.Getenv(scenario.SourcesVariable)) != "record" {
+		return record, errors.New("there is no recording of these sources; run make soak NAME=power-cuts")
+	}
+	text, err := os.ReadFile(s.versionsFile())
+	if err == nil {
+		err = json.Unmarshal(text, &record.Versions)
+	}
+	if err != nil {
+		return record, err
 	}
 	record.Good = record.Versions[0].Name
+	return record, nil
+}
+
+// prove checks the disk states of the entire recording with the model, and returns the sample.
+func (s *site) prove(ctx context.Context, record powercut.Record) ([]powercut.Sample, error) {
+	s.AllowIdle(25 * time.Minute) // the model prints nothing
 	start := time.Now()
 	proof, err := powercut.Prove(ctx, record, cutSeeds, cutBoots)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.Figure("disk states checked", fmt.Sprintf("%d at %d flushes, in %s",
 		proof.States, proof.Flushes, e2e.Since(start)))
 	fmt.Fprintf(s.Out, "      all %d disk states (%d writes and %d flushes) are bootable: %v\n", proof.States,
 		proof.Entries-proof.Flushes, proof.Flushes, proof.Up)
 	if len(proof.Sample) < cutBoots || len(proof.Up) != len(record.Versions) {
-		return fmt.Errorf("the recording is too short: %d states to boot, versions %v", len(proof.Sample), proof.Up)
+		return nil, fmt.Errorf("the recording is too short: %d states to boot, versions %v",
+			len(proof.Sample), proof.Up)
 	}
-	if err := s.checkStates(ctx, record, proof.Sample); err != nil {
-		return err
-	}
-	start = time.Now()
-	if err := s.bootSample(ctx, record, proof.Sample[:cutBoots]); err != nil {
-		return err
-	}
-	s.Figure("machines booted after a power cut", fmt.Sprintf("%d, in %s", cutBoots, e2e.Since(start)))
-	return nil
+	return proof.Sample, nil
 }
 
 // checkStates checks the state partition of each sample, and counts the phases in their update journals.
@@ -106,6 +160,10 @@ func (s *site) checkStates(ctx context.Context, record powercut.Record, samples 
 			return err
 		}
 		phases[phase]++
+		s.Progress(fmt.Sprint("checked ", sample.State))
+	}
+	if len(phases) < 2 { // a missing journal counts as idle
+		return fmt.Errorf("want several phases in the update journals, got %v", phases)
 	}
 	fmt.Fprintf(s.Out, "      the state partition is intact in all %d, checked in %s; update phases: %v\n",
 		len(samples), e2e.Since(start), phases)
@@ -125,6 +183,7 @@ func (s *site) version(ctx context.Context, n string) (powercut.Version, error) 
 // bootSample boots a machine for each sample, and continues after a failure.
 func (s *site) bootSample(ctx context.Context, record powercut.Record, samples []powercut.Sample) error {
 	var group errgroup.Group
+	began := time.Now()
 	group.SetLimit(cutMachines)
 	for n, sample := range samples {
 		group.Go(func() error {
@@ -143,7 +202,11 @@ func (s *site) bootSample(ctx context.Context, record powercut.Record, samples [
 			return nil
 		})
 	}
-	return group.Wait()
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	s.Figure("machines booted after a power cut", fmt.Sprintf("%d, in %s", len(samples), e2e.Since(began)))
+	return nil
 }
 
 // bootState boots a disk state, and returns the version that roostd prints. The machine has no network, because it has
@@ -151,6 +214,9 @@ func (s *site) bootSample(ctx context.Context, record powercut.Record, samples [
 func (s *site) bootState(
 	ctx context.Context, name string, record powercut.Record, state powercut.State,
 ) (version string, err error) {
+	if err := ctx.Err(); err != nil {
+		return "", err
+	}
 	m, err := s.Lab.Add(lab.Spec{Name: name, Image: record.Base, Vars: s.recording().Variables()})
 	if err != nil {
 		return "", err
@@ -165,6 +231,8 @@ func (s *site) bootState(
 	if err := m.PowerOn(ctx); err != nil {
 		return "", err
 	}
+	ctx, cancel := context.WithTimeout(ctx, scenario.Stretch(cutLimit))
+	defer cancel()
 	up, err := awaitConsole(ctx, m, runsLine)
 	if err != nil {
 		return "", err
