@@ -71,7 +71,11 @@ func (s *Site) LoseActive(ctx context.Context) (lost, next string, err error) {
 		return "", "", err
 	}
 	start := time.Now()
-	if err := s.Roost(ctx, "release", "use", s.Digest("1")); err != nil {
+	change := func() error { return s.Roost(ctx, "release", "use", s.Digest("1")) }
+	if err = change(); err != nil && s.Virtual { // roost waits 10 s, and an emulated takeover may take longer
+		err = s.Poll(ctx, 2*time.Second, change)
+	}
+	if err != nil {
 		return "", "", err
 	}
 	s.Figure("from the loss of "+lost+" to a change of the site", Since(start))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
@@ -81,13 +82,16 @@ func TestVirtualControllers(t *testing.T) {
 	s.Virtual = true
 	s.BuildEdge("2")
 	s.MakeSite([]e2e.Machine{
-		e2e.Container("c1", "1"), e2e.Container("c2", "1"), e2e.VM(lab.Spec{Name: "m3"}), e2e.VM(lab.Spec{Name: "m4"}),
+		e2e.Container("c1", "1"), e2e.Container("c2", "1"),
+		// An idle control plane takes most of an emulated CPU.
+		e2e.VM(lab.Spec{Name: "m3", CPUs: 2}), e2e.VM(lab.Spec{Name: "m4", CPUs: 2}),
 	})
 	s.Step("install the first controller, a container", s.InstallController)
 	s.Step("a VM boots from the network with Secure Boot, and becomes a controller",
 		func(ctx context.Context) error { return s.JoinController(ctx, learner) })
 	s.Step("its store is a learner", s.awaitLearner(learner))
 	s.Step("update it to release 2", func(ctx context.Context) error {
+		s.AllowIdle(20 * time.Minute) // the push waits silently until the VM has replicated both releases
 		if err := s.Publish(ctx, "2"); err != nil {
 			return err
 		}
