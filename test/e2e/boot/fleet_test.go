@@ -33,6 +33,7 @@ const fleetMax = 8
 // controller, a container, so that they have the computer to themselves.
 func TestManyMachines(t *testing.T) {
 	s := start(t, "firmware/fleet")
+	s.Virtual = true
 	count, err := fleetThatFits()
 	if err != nil || count < 2 {
 		t.Fatalf("cannot boot %d machines at once here: want memory for two: %v", count, err)
@@ -80,7 +81,7 @@ func (s *site) discoverFleet(ctx context.Context) error {
 		return err
 	}
 	seen := map[string]time.Duration{} // power-on to check-in, by MAC address
-	if err := s.Eventually(ctx, func() error {
+	if err := s.Poll(ctx, 2*time.Second, func() error {
 		var hosts []api.Host
 		if err := s.Query(ctx, &hosts, "host", "list"); err != nil {
 			return err
@@ -107,10 +108,12 @@ func (s *site) discoverFleet(ctx context.Context) error {
 	return s.checkFleet(ctx)
 }
 
-// discoverBIOS replaces one machine with one that has BIOS firmware.
+// discoverBIOS replaces the machines with one that has BIOS firmware.
 func (s *site) discoverBIOS(ctx context.Context) error {
-	if err := s.Fleet[0].PowerOff(); err != nil {
-		return err
+	for _, m := range s.Fleet {
+		if err := m.PowerOff(); err != nil {
+			return err
+		}
 	}
 	m, err := s.Lab.Add(lab.Spec{Name: "bios", BIOS: true, Memory: fleetMemory})
 	if err != nil {
