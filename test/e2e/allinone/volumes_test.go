@@ -118,5 +118,5 @@ func (s site) deleteShared(ctx context.Context) error {
 		return err
 	}
 	_, err = s.Kubectl(ctx, "", "wait", "--for=delete", "pv/"+volume, e2e.KubectlTimeout)
-	return errors.Join(err, s.Script(ctx, s.Controller, "! findmnt --types ceph"))
+	return errors.Join(err, s.Script(ctx, s.Controller, "! grep ' ceph ' /proc/mounts"))
 }
