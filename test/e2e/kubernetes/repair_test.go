@@ -3,30 +3,40 @@ package kubernetes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"roost/appliance/api"
 	"roost/test/e2e"
 )
 
-// damageKeeper stops the file system of the volume $pv, and leaves a file without a name, which e2fsck -p does not
-// repair. The freeze empties the journal, whose replay could undo the damage.
-const damageKeeper = `
-set -- $(grep "/$pv/mount " /proc/mounts); device=$1 point=$2
-echo orphan >$point/orphan
-fsfreeze -f $point; fsfreeze -u $point
-echo test >/sys/fs/ext4/$(basename $device)/trigger_fs_error
-debugfs -w -R 'unlink orphan' $device`
+// clearDirectory clears the inode of the directory dir in the unused image $image. That leaves its file without a name,
+// which e2fsck -p does not repair. The file system is still marked as clean, so it mounts once more.
+const clearDirectory = `
+copy=/var/tmp/damaged.raw
+rbd export --no-progress $image $copy
+debugfs -w -R 'clri dir' $copy
+rbd import --no-progress $copy kubernetes/damaged
+rbd export-diff --no-progress kubernetes/damaged - | rbd import-diff --no-progress - $image
+rbd rm --no-progress kubernetes/damaged
+rm $copy`
 
+// repairSteps damage the pod's volume, and repair it with the command that its alarm names.
 func (s *site) repairSteps() {
 	s.T.Helper()
+	var pv string
 	var repair []string
-	s.Step("an error stops a volume: an alarm, and no repair while it is mounted", func(ctx context.Context) error {
-		pv, err := s.Kubectl(ctx, "", "get", "pvc", "keeper", "-o", "jsonpath={.spec.volumeName}")
-		if err := errors.Join(err, s.Script(ctx, s.Controller, "pv="+pv+damageKeeper)); err != nil {
+	s.Step("a directory of the volume is damaged", func(ctx context.Context) (err error) {
+		if pv, err = s.Kubectl(ctx, "", "get", "pvc", "keeper", "-o", "jsonpath={.spec.volumeName}"); err != nil {
 			return err
 		}
 		repair = []string{"volume", "repair", "kubernetes/" + pv, "--yes", "--wait"}
+		return s.damageVolume(ctx, "kubernetes/"+pv)
+	})
+	s.Step("an error stops a volume: an alarm, and no repair while it is mounted", func(ctx context.Context) error {
+		if _, err := s.keeper(ctx, "! ls /data/dir"); err != nil {
+			return fmt.Errorf("want an error from the damaged directory: %w", err)
+		}
 		return errors.Join(s.awaitVolumeAlarms(ctx, true, false), s.Refused(ctx, []string{"in use"}, repair...))
 	})
 	s.Step("the next pod cannot mount it", func(ctx context.Context) error {
@@ -44,15 +54,36 @@ func (s *site) repairSteps() {
 		return errors.Join(err, lost)
 	})
 	s.Step("the volume is deleted with its snapshot", func(ctx context.Context) error {
-		pv, err := s.Kubectl(ctx, "", "get", "pvc", "keeper", "-o", "jsonpath={.spec.volumeName}")
 		_, deleted := s.Kubectl(ctx, "", "delete", "statefulset/keeper", "pvc/keeper", e2e.KubectlTimeout)
 		_, gone := s.Kubectl(ctx, "", "wait", "--for=delete", "pv/"+pv, e2e.KubectlTimeout)
-		return errors.Join(err, deleted, gone)
+		return errors.Join(deleted, gone)
 	})
 }
 
+// damageVolume stops the pod, damages its image, and starts the pod again.
+func (s *site) damageVolume(ctx context.Context, image string) error {
+	if _, err := s.keeper(ctx, "mkdir /data/dir; echo orphan >/data/dir/orphan"); err != nil {
+		return err
+	}
+	if _, err := s.Kubectl(ctx, "", "scale", "statefulset/keeper", "--replicas=0"); err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error { // the driver detaches the image after the pod has ended
+		return s.Script(ctx, s.Controller, "rbd status --format json "+image+` | grep -F '"watchers":[]'`)
+	}); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, "image="+image+clearDirectory); err != nil {
+		return err
+	}
+	if _, err := s.Kubectl(ctx, "", "scale", "statefulset/keeper", "--replicas=1"); err != nil {
+		return err
+	}
+	return s.checkVolume(ctx, "first second third")
+}
+
 func (s *site) awaitVolumeAlarms(ctx context.Context, failed, damaged bool) error {
-	s.AllowIdle(4 * time.Minute) // the kubelet checks or retries a volume every two
+	s.AllowIdle(4 * time.Minute) // the kubelet checks or retries a volume every two minutes
 	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool {
 		return e2e.HasAlarm(list, "volume-failed") == failed && e2e.HasAlarm(list, "volume-damaged") == damaged
 	})
