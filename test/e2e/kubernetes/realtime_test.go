@@ -13,22 +13,24 @@ import (
 )
 
 // TestRealtime divides the CPUs and memory of a VM with the real-time kernel, and gives a pod a CPU and huge pages of
-// its own. The VM is a worker, because one emulated platform CPU is too slow for the API server.
+// its own. The VM is a worker, because emulated CPUs are too slow for the API server. The platform has two of them, as
+// in [TestDevices].
 func TestRealtime(t *testing.T) {
 	s := start(t, "realtime")
 	s.Virtual = true
 	s.Build("1", "realtime")
-	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", CPUs: 3, Memory: 5 << 30})},
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", CPUs: 4, Memory: 5 << 30})},
 		"--kubernetes")
 	s.Step("install the first controller", s.InstallController)
 	s.Step("give the site an SSH key", s.AllowLogin)
-	s.Step("a VM boots from the network, and becomes a worker", s.joinWorker("0", "2Mi=64"))
-	s.Step("its kernel keeps the platform on CPU 0", s.checkPartition)
+	s.Step("a VM boots from the network, and becomes a worker", s.joinWorker("0-1", "2Mi=64"))
+	s.Step("its kernel keeps the platform on CPUs 0 and 1", s.checkPartition)
 	s.Step("a service on the worker responds at its name", func(ctx context.Context) error {
 		if _, err := s.Kubectl(ctx, "", "cordon", "controller-0"); err != nil {
 			return err
 		}
-		return s.CheckService(ctx)
+		// On emulated CPUs, kube-proxy may add an endpoint many seconds after its pod is ready.
+		return s.Poll(ctx, 5*time.Second, func() error { return s.CheckService(ctx) })
 	})
 	s.Step("a pod has a CPU and huge pages of its own", s.checkExclusiveCPU)
 	s.Step("cyclictest runs in that pod", s.measureLatency)
@@ -39,21 +41,21 @@ func (s *site) checkPartition(ctx context.Context) error {
 	bound, err := s.Exec(ctx, s.Worker, `has() { grep -Eqx "$2" $1 || { grep -H . $1 >&2; exit 1; }; }
 		has /proc/version '.* SMP PREEMPT_RT .*'
 		has /sys/kernel/realtime 1
-		has /sys/devices/system/cpu/online 0-2
-		has /sys/fs/cgroup/init.scope/cpuset.cpus.effective 0
-		has /proc/1/status 'Cpus_allowed_list:\s+0'
-		has /sys/fs/cgroup/system.slice/cpuset.cpus.effective 0
-		has /proc/irq/default_smp_affinity '0*1'
-		has /proc/irq/4/smp_affinity_list 0 # the serial port
-		has /sys/devices/virtual/workqueue/cpumask '0*1'
+		has /sys/devices/system/cpu/online 0-3
+		has /sys/fs/cgroup/init.scope/cpuset.cpus.effective 0-1
+		has /proc/1/status 'Cpus_allowed_list:\s+0-1'
+		has /sys/fs/cgroup/system.slice/cpuset.cpus.effective 0-1
+		has /proc/irq/default_smp_affinity '0*3'
+		has /proc/irq/4/smp_affinity_list 0-1 # the serial port
+		has /sys/devices/virtual/workqueue/cpumask '0*3'
 		has /sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages 64
 		has /proc/meminfo 'HugePages_Total:\s+64'
 		systemd-run --quiet --wait --pipe --slice=workload cat /proc/self/status | cat >/run/workload-status
-		has /run/workload-status 'Cpus_allowed_list:\s+0-2'
+		has /run/workload-status 'Cpus_allowed_list:\s+0-3'
 		ls -d /sys/bus/pci/drivers/vfio-pci >&2
-		awk '$0 == "0" {n++} END {print n " of " NR}' /proc/irq/*/smp_affinity_list`)
+		awk '$0 == "0-1" {n++} END {print n " of " NR}' /proc/irq/*/smp_affinity_list`)
 	if err == nil {
-		s.Figure("interrupts bound to the platform's CPU", bound)
+		s.Figure("interrupts bound to the platform's CPUs", bound)
 	}
 	return err
 }
@@ -75,15 +77,15 @@ func (s *site) checkExclusiveCPU(ctx context.Context) error {
 	var others string
 	if err := s.Poll(ctx, 5*time.Second, func() (err error) { // the kubelet updates running pods periodically
 		others, err = s.Kubectl(ctx, "", "exec", "friend-0", "--", "/usr/bin/bash", "-ec", allowedProcessors)
-		if want := map[string]string{"1": "0,2", "2": "0-1"}[own]; err == nil && (others != want || want == "") {
-			err = fmt.Errorf("the pod runs on CPUs %s, other pods on %s: want 1 or 2 for it alone", own, others)
+		if want := map[string]string{"2": "0-1,3", "3": "0-2"}[own]; err == nil && (others != want || want == "") {
+			err = fmt.Errorf("the pod runs on CPUs %s, other pods on %s: want 2 or 3 for it alone", own, others)
 		}
 		return err
 	}); err != nil {
 		return err
 	}
 	s.Figure("CPUs of the platform, the real-time pod, and other pods",
-		strings.Join([]string{"0", own, others}, "; "))
+		strings.Join([]string{"0-1", own, others}, "; "))
 	// A file there takes its pages from the host's pool.
 	const free = `sed -n 's/^HugePages_Free:\s*//p' /proc/meminfo`
 	pages, err := s.control(ctx, free+"; fallocate --length 8MiB /huge/file; "+free)
