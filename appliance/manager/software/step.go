@@ -159,9 +159,9 @@ func observe(
 		case runs(h, u) && !h.Software.Updating() && isUnhealthy(h):
 			hu.Note = fmt.Sprintf("it is %s: %s; see roost host health %s, or run roost host rollback %[3]s",
 				h.Availability, h.Reason, h.Name)
-		case !attempted:
+		case !attempted && now.Sub(hu.Started) > reportDelay:
 			hu.Note = h.Software.Error
-		case h.Software.Phase == api.UpdateArmed:
+		case attempted && h.Software.Phase == api.UpdateArmed:
 			hu.Note = h.Reason // why it has not restarted yet
 		}
 		return nil, ""
@@ -169,6 +169,10 @@ func observe(
 	hu.State, hu.Finished = failed, now
 	return []target{{hu.Host, false}}, fault
 }
+
+// reportDelay is the time that a host needs to receive an update and report on it. Until then, its error can be that of
+// an earlier update.
+const reportDelay = 15 * time.Second
 
 // maxLog is the number of bytes of a failed boot's journal that an update includes; the host's record has all of it.
 // An update is one object in the store, and up to 64 of its hosts may fail together.

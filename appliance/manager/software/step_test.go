@@ -276,3 +276,21 @@ func TestNoteOfUnhealthyHost(t *testing.T) {
 		t.Errorf("an available host that is rolling back is %s", hu.State)
 	}
 }
+
+// TestNoteOfEarlierFailure checks that a new update does not quote the error of the previous one, and does quote an
+// error that remains.
+func TestNoteOfEarlierFailure(t *testing.T) {
+	hu, h := &api.HostUpdate{State: running, Started: time.Unix(0, 0)}, &api.Host{}
+	h.Software.Attempt, h.Software.Attempted, h.Software.Phase = "2", "1", api.UpdateRefused
+	for _, report := range []struct {
+		after       time.Duration
+		error, want string
+	}{{time.Second, "does not fit", ""}, {time.Minute, "no response", "no response"}} {
+		h.Software.Error = report.error
+		observe(hu, h, &api.Update{}, hu.Started.Add(report.after),
+			func(*api.HostUpdate) (bool, time.Duration) { return false, 0 })
+		if hu.Note != report.want {
+			t.Errorf("after %s, the note is %q, want %q", report.after, hu.Note, report.want)
+		}
+	}
+}
