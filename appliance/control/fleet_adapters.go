@@ -183,8 +183,7 @@ func (c fleetConfigs) Change(ctx context.Context, by fleet.Actor, want *spec.Sit
 }
 
 func (c fleetConfigs) Restore(ctx context.Context, by fleet.Actor, revision int64) error {
-	_, err := c.configs.Restore(ctx, store.Actor(by), revision)
-	return err
+	return c.configs.UndoTo(ctx, store.Actor(by), revision)
 }
 
 type fleetPaths struct{ *Control }
@@ -220,7 +219,7 @@ func (c fleetPaths) Change(ctx context.Context, by fleet.Actor, scope string, se
 			config, err = fleet.WithSettings(config, settings)
 		}
 		if err == nil {
-			_, err = c.configs.ForceChange(ctx, store.Actor(by), scope, config)
+			err = c.configs.UndoHost(ctx, store.Actor(by), scope, config)
 		}
 		return err
 	}
@@ -231,7 +230,7 @@ func (c fleetPaths) Change(ctx context.Context, by fleet.Actor, scope string, se
 	}
 	config, err := fleet.WithSettings(site.Config, settings)
 	if err == nil {
-		_, err = c.configs.ChangeSite(ctx, store.Actor(by), config)
+		err = c.configs.UndoSite(ctx, store.Actor(by), config)
 	}
 	return err
 }

@@ -19,7 +19,7 @@ type Configs interface {
 	Show(context.Context) (*spec.SiteConfig, error)
 	// Change validates a configuration and, unless dryRun is set, stores it and returns its revision.
 	Change(ctx context.Context, by Actor, want *spec.SiteConfig, dryRun bool) (revision int64, err error)
-	// Restore makes an earlier revision the present one.
+	// Restore makes an earlier revision the present one, even with values that Change would refuse.
 	Restore(ctx context.Context, by Actor, revision int64) error
 }
 

@@ -15,7 +15,8 @@ import (
 type Paths interface {
 	// Show returns the desired settings.
 	Show(context.Context) (*Snapshot, error)
-	// Change stores settings in the configuration of a scope, which is [SiteScope] or a controller's host ID.
+	// Change returns to earlier settings in the configuration of a scope, which is [SiteScope] or a controller's host
+	// ID. It accepts values that an operator's change could not set.
 	Change(ctx context.Context, by Actor, scope string, settings Settings) error
 }
 

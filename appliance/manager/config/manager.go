@@ -29,7 +29,10 @@ type Config struct {
 }
 
 // Manager derives the configurations of hosts from the site's.
-type Manager struct{ config Config }
+type Manager struct {
+	config Config
+	undo   bool // see [Manager.undoing]
+}
 
 // New returns a manager.
 func New(config Config) *Manager {
@@ -39,7 +42,7 @@ func New(config Config) *Manager {
 	if config.Initial == nil {
 		config.Initial = &spec.Config{}
 	}
-	return &Manager{config}
+	return &Manager{config: config}
 }
 
 // Ensure reconciles every host's configuration with the site's. It derives nothing until the site configuration is

@@ -224,6 +224,9 @@ func (m *Manager) checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config
 	if err := next.Validate(); err != nil {
 		return api.Invalid.Wrap(err)
 	}
+	if m.undo {
+		return checkUndo(tx, h, have, next)
+	}
 	if err := refuseAdded(next.Problems(), have.Problems(), site.Host().Problems()); err != nil {
 		return err
 	}

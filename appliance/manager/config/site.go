@@ -109,6 +109,17 @@ func ConfirmedUpdate(id string) Precondition {
 type siteSource func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error)
 
 func replacingSite(want *spec.SiteConfig) siteSource {
+	return func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
+		next, err := mergingSite(want)(tx, have)
+		if err != nil {
+			return nil, err
+		}
+		return next, refuseAdded(next.Problems(), have.Config.Problems())
+	}
+}
+
+// mergingSite completes a configuration with the sections and passwords that the site keeps if they are omitted.
+func mergingSite(want *spec.SiteConfig) siteSource {
 	return func(_ *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		wanted := *want
 		wanted.Network = keptNetwork(want.Network, have.Config.Network)
@@ -130,7 +141,7 @@ func replacingSite(want *spec.SiteConfig) siteSource {
 		if err != nil {
 			return nil, api.Invalid.Wrap(err)
 		}
-		return kept, refuseAdded(kept.Problems(), have.Config.Problems())
+		return kept, nil
 	}
 }
 
@@ -244,7 +255,7 @@ func (m *Manager) propose(
 	next := *wanted
 	next.Schema, next.Revision = 1, 0
 	plan := &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{}}
-	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil {
+	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil && !m.undo {
 		return nil, nil, nil, api.Invalid.Wrap(err)
 	}
 	hosts, addresses := members(tx), &pool{tx: tx}
@@ -269,8 +280,9 @@ func (m *Manager) propose(
 		if err := checkSiteAddressesFree(hosts, have.Config, &next); err != nil {
 			return nil, nil, nil, err
 		}
-		err = cmp.Or(checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts)),
-			checkCephHardware(hosts, inventory, have.Config.Ceph, next.Ceph))
+		if err = checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts)); err == nil && !m.undo {
+			err = checkCephHardware(hosts, inventory, have.Config.Ceph, next.Ceph)
+		}
 	}
 	plan.Changes = siteChanges(have.Config, &next, plan.Hosts)
 	plan.Warnings = slices.Concat(addressWarnings(tx, hosts, have.Config, &next),
