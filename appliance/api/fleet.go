@@ -110,7 +110,8 @@ type SiteOrder struct {
 	Config    json.RawMessage `json:"config"`              // merge patch (RFC 7386) of the site configuration
 	Overwrite bool            `json:"overwrite,omitempty"` // apply it even if the site has drifted from its last order
 
-	// The patch with its passwords, encrypted for the site's sealing key; absent if it has none.
+	// The patch with its passwords, encrypted for the site's sealing key; absent if it has none. With it, config
+	// has the field sealedPasswords, which is not a setting.
 	Sealed []byte `json:"sealed,omitempty"`
 	// HMAC of those passwords under the signer's private key.
 	PasswordTag []byte `json:"passwordTag,omitempty"`

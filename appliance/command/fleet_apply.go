@@ -212,7 +212,7 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 	if err != nil { // a forged one could hide changes, or choose the next serial
 		last = &api.SiteOrder{}
 	}
-	before, _ := patch.Parse(last.Config) // empty without an order
+	before, _ := patch.Parse(charter.Readable(last)) // empty without an order
 	public, passwords := charter.Redact(want)
 	tag, err := charter.PasswordTag(hub.Key, admission.Site, passwords)
 	if err != nil {

@@ -38,6 +38,5 @@ func sealPasswords(
 	if site.Report != nil {
 		key = site.Report.SealingKey
 	}
-	order.Sealed, err = charter.Seal(want, key, admission, site.Retired)
-	return err
+	return charter.Seal(order, want, key, admission, site.Retired)
 }

@@ -65,7 +65,7 @@ func (m *Manager) drift(ctx context.Context, order *api.SignedDocument) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	want, err := patched(have, charter.Content[api.SiteOrder](order).Config)
+	want, err := patched(have, charter.Readable(new(charter.Content[api.SiteOrder](order))))
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,21 @@ import (
 
 const orderPurpose = "order"
 
+// sealedMarker is a field in the readable patch of a sealed order. Release 0.3 ignores the sealed part, and would report
+// the order as done without its passwords. It refuses a patch with an unknown field, and names that in its error.
+const sealedMarker = "sealedPasswords"
+
+// Readable returns the patch of an order without its passwords.
+func Readable(o *api.SiteOrder) json.RawMessage {
+	config, err := patch.Parse(o.Config)
+	if err != nil || len(o.Sealed) == 0 {
+		return o.Config
+	}
+	delete(config, sealedMarker)
+	text, _ := json.Marshal(config) // it was decoded from JSON
+	return text
+}
+
 // Redact returns a patch without its passwords, and those in a fixed order.
 func Redact(config patch.Object) (public patch.Object, passwords []string) {
 	var redact func(path string, value any) any
@@ -64,21 +79,30 @@ func PasswordTag(signer *ecdsa.PrivateKey, site string, passwords []string) ([]b
 	return mac.Sum(nil), nil
 }
 
-// Seal encrypts a patch for a site. It uses the key only if a CA of that site, which is not retired, has signed it.
-func Seal(config patch.Object, to *api.SealingKey, site *api.Admission, retired []images.Digest) ([]byte, error) {
+// Seal gives an order a patch with passwords, encrypted for a site. It uses the key only if a CA of that site, which is
+// not retired, has signed it.
+func Seal(
+	o *api.SiteOrder, config patch.Object, to *api.SealingKey, site *api.Admission, retired []images.Digest,
+) error {
 	if to == nil {
-		return nil, errors.New("cannot seal its passwords: it has reported no key for them; the site and the hub need " +
+		return errors.New("cannot seal its passwords: it has reported no key for them; the site and the hub need " +
 			"Roost 0.4 or later, or set them with roost site config and omit them from the files")
 	}
 	public, err := verifySealingKey(to, site.Root, slices.Concat(site.Retired, retired))
 	if err != nil {
-		return nil, fmt.Errorf("cannot trust the hub's copy of its key for passwords: %w", err)
+		return fmt.Errorf("cannot trust the hub's copy of its key for passwords: %w", err)
 	}
 	text, err := json.Marshal(config)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return trust.Seal(orderPurpose, text, public)
+	readable, _ := Redact(config)
+	readable[sealedMarker] = true
+	if o.Config, err = json.Marshal(readable); err != nil {
+		return err
+	}
+	o.Sealed, err = trust.Seal(orderPurpose, text, public)
+	return err
 }
 
 func verifySealingKey(key *api.SealingKey, rootPEM string, retired []images.Digest) (*ecdsa.PublicKey, error) {
@@ -113,7 +137,7 @@ func Unseal(o *api.SiteOrder, key []byte) (json.RawMessage, error) {
 		return nil, refusal(o, errors.New("it is sealed for another key; roost fleet apply signs a new one"))
 	}
 	sealed, badSealed := patch.Parse(text)
-	readable, badReadable := patch.Parse(o.Config)
+	readable, badReadable := patch.Parse(Readable(o))
 	if public, _ := Redact(sealed); badSealed != nil || badReadable != nil || !reflect.DeepEqual(public, readable) {
 		return nil, refusal(o, errors.New("its sealed configuration differs from the readable one"))
 	}

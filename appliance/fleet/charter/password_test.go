@@ -2,7 +2,6 @@ package charter_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -27,9 +26,11 @@ func TestSealedPasswords(t *testing.T) {
 	}
 	config := must(patch.Parse([]byte(`{"proxy": {"url": "http://a.example", "password": "secret"},
 		"kubernetes": {"registries": [{"name": "b.example", "password": "secret"}]}}`)))
-	public, passwords := charter.Redact(config)
-	order := &api.SiteOrder{Config: must(json.Marshal(public))}
-	order.Sealed = must(charter.Seal(config, signedBy(controller), site, nil))
+	_, passwords := charter.Redact(config)
+	order := &api.SiteOrder{}
+	if err := charter.Seal(order, config, signedBy(controller), site, nil); err != nil {
+		t.Fatal(err)
+	}
 	if bytes.Contains(order.Config, []byte("secret")) || len(passwords) != 2 {
 		t.Errorf("the hub can read %s", order.Config)
 	}
@@ -38,11 +39,11 @@ func TestSealedPasswords(t *testing.T) {
 		t.Errorf("the site gets %s", text)
 	}
 
-	if _, err := charter.Seal(config, signedBy(newRoot()), site, nil); err == nil {
+	if charter.Seal(&api.SiteOrder{}, config, signedBy(newRoot()), site, nil) == nil {
 		t.Error("sealed for a key of the hub's choice")
 	}
 	retired := []images.Digest{controller.Fingerprint()}
-	if _, err := charter.Seal(config, signedBy(controller), site, retired); err == nil {
+	if charter.Seal(&api.SiteOrder{}, config, signedBy(controller), site, retired) == nil {
 		t.Error("sealed for the key of a retired controller")
 	}
 	if _, err := charter.Unseal(order, must(trust.EncodeKey(caKey))); !api.Invalid.In(err) {

@@ -1,0 +1,87 @@
+package hub_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/client"
+	"roost/appliance/fleet/charter"
+	"roost/appliance/spec"
+	"roost/appliance/trust"
+)
+
+const proxyFile = "proxy: {url: 'http://proxy.example:3128', username: u, password: secret}\n"
+
+// TestSealedOrderAtEarlierRelease reads orders as release 0.3 does, which would ignore the sealed part.
+func TestSealedOrderAtEarlierRelease(t *testing.T) {
+	f := startHub(t, "")
+	f.logIn()
+	site := f.sites("shops", 1)[0]
+	for file, accepted := range map[string]bool{"ntp: [a.example]\n": true, proxyFile: false} {
+		write(t, "fleet/fleet.yaml", file)
+		f.roost("fleet apply fleet --yes --out stick")
+		var d api.FleetDocuments
+		check(t, json.Unmarshal(must(os.ReadFile("stick/shops-0.order")), &d))
+		decoder := json.NewDecoder(bytes.NewReader(charter.Content[api.SiteOrder](d.Order).Config))
+		decoder.DisallowUnknownFields()
+		if err := decoder.Decode(&spec.SiteConfig{}); (err == nil) != accepted {
+			t.Errorf("release 0.3 reads the order of %q with the error %v", file, err)
+		}
+	}
+	write(t, "fleet/fleet.yaml", proxyFile)
+	f.roost("fleet apply fleet --yes --soak 1s --wait", "1 done")
+	f.roost("fleet apply fleet --dry-run", "No site needs an order")
+	edit(site, func(c *spec.SiteConfig) { c.Proxy = nil })
+	await(t, "drift", func() (any, bool) {
+		drift := get[api.FleetSite](f, "/v1/sites/shops-0").Drift
+		return drift, len(drift) > 0
+	})
+}
+
+// TestPasswordsOfAnotherPerson applies the files of a running campaign again, with another key.
+func TestPasswordsOfAnotherPerson(t *testing.T) {
+	const apply = "fleet apply . --yes --soak 1h"
+	f := startHub(t, "")
+	f.logIn()
+	bob := f.person("bob", "operator")
+	f.sites("shops", 2)
+	write(t, "fleet.yaml", proxyFile)
+	f.roost(apply)
+	running := f.awaitSitesIn(api.TaskSoaking, 1)
+	write(t, must(client.KeyPath()), string(must(trust.EncodeKey(bob.Key))))
+	for _, flag := range []string{" --dry-run", ""} {
+		if strings.Contains(f.roost("! "+apply+flag, "passwords that only ann can compare"), "aborts") {
+			t.Error("the plan aborts a campaign that may have the same passwords")
+		}
+	}
+	if c := get[api.Campaign](f, "/v1/campaigns/latest"); c.ID != running.ID || c.State != api.Running {
+		t.Fatalf("campaign %s is %s", c.ID, c.State)
+	}
+	write(t, "fleet.yaml", proxyFile+"ntp: [a.example]\n")
+	f.roost(apply, "Aborted campaign "+running.ID)
+}
+
+// TestRevertWithoutSealingKey reverts a commit while a new site has no key for passwords yet.
+func TestRevertWithoutSealingKey(t *testing.T) {
+	const apply = "fleet apply . --yes --soak 1h"
+	f := startHub(t, "")
+	f.logIn()
+	sites := f.sites("shops", 2)
+	f.canary(sites[0])
+	write(t, "fleet.yaml", proxyFile+"ntp: [bad.example]\n")
+	f.roost(apply)
+	bad := f.awaitSitesIn(api.TaskSoaking, 1)
+	f.site("new", "shops")
+	write(t, "fleet.yaml", proxyFile)
+	f.roost("! fleet apply . --dry-run", "aborts campaign "+bad.ID, "site new: cannot seal")
+	f.roost("! "+apply, "Aborted campaign "+bad.ID, "site new: cannot seal")
+	if c := get[api.Campaign](f, "/v1/campaigns/latest"); c.ID != bad.ID || c.State != api.Aborted ||
+		slices.ContainsFunc(sites[1].State().Configs, hasBadNTP) {
+		t.Errorf("campaign %s is %s, or has reached a further site", c.ID, c.State)
+	}
+}
