@@ -39,10 +39,10 @@ func fleetReadmitCommand() *cobra.Command {
 		Use:   "readmit NAME",
 		Short: "Let a removed or refused site connect again",
 		Long: "Sign the admission of a site that was removed in the last 30 days again. It gets its labels and backups " +
-			"back, and connects within 5 minutes unless it has left the fleet. You must be an admin of the charter.\n\n" +
+			"back, and connects within 5 minutes unless it has left the fleet.\n\n" +
 			"For a site that is in the fleet, accept the controllers again that were reported as retired, except " +
 			"those in its admission. Use this after a restored copy of the site has connected, and turn the copy " +
-			"off first.",
+			"off first.\n\nFor both, you must be an admin of the charter.",
 		Args: cli.Exact(1),
 	}
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")

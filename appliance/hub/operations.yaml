@@ -65,7 +65,9 @@ operations:
   resetRetired:
     tag: Sites
     summary: Reset the retired controllers of a site
-    description: Accepts all controllers again, except those that the site's admission retires. Closes its link.
+    description: >-
+      Accepts all controllers again, except those that the site's admission retires. Closes its link. The caller must be
+      an admin of the charter.
   importReport: {tag: Sites, summary: Import a signed report, description: It is for a site without a link.}
   callSite:
     tag: Sites

@@ -14,7 +14,7 @@ import (
 // The disk of a retired controller still has a CA that the site's root has signed. The hub learns of such CAs from the
 // site's reports, which can only add to its list. A stolen controller can report the other ones as retired first, so an
 // admission with a new list replaces the hub's. A restored copy of a running site does the same by mistake, so an admin
-// can also reset the list.
+// of the charter can also reset the list.
 
 const maxRetired = 1000 // of one site
 
@@ -56,6 +56,13 @@ func (h *Hub) retire(c *call, reported []images.Digest) error {
 // resetRetired returns the list of a site to that of its admission. The site's next report completes it again.
 func (h *Hub) resetRetired(c *call, _ *nothing) (nothing, error) {
 	s, next := c.site, c.site.siteRecord
+	if !slices.ContainsFunc(h.fleet.Charter.Admins, func(p api.Person) bool { return p.Key == c.person.Key }) {
+		return nothing{}, &api.Problem{
+			Kind: api.Denied, Detail: "cannot accept the retired controllers of site " + s.name + " as " + c.person.Name +
+				": it needs an admin of the fleet's charter",
+			Hint: "roost hub charter lists those admins",
+		}
+	}
 	next.Retired = charter.Content[api.Admission](s.Admission).Retired
 	err := h.saveSite(c, s.id, next, h.audit(c, "site/"+s.name, fmt.Sprint("from ", s.Retired, " to ", next.Retired)))
 	if err == nil {

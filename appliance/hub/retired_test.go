@@ -93,3 +93,24 @@ func TestFalseRetirement(t *testing.T) {
 		t.Errorf("an admission with the same list leaves only %v", got)
 	}
 }
+
+// TestResetRetired: only those who could sign another list into the admission may reset the hub's.
+func TestResetRetired(t *testing.T) {
+	t.Parallel()
+	f := startHub(t, "")
+	site := f.site("shop", "shops")
+	stolen := controller(site, "stolen")
+	check(t, f.reportRetired(site, stolen.Authority.Fingerprint()))
+	const path = "/v1/sites/shop/retired"
+	for name, groups := range map[string][]string{"bob": {"shops"}, "carol": nil} {
+		err := f.person(name, "admin", groups...).Do(t.Context(), http.MethodDelete, path, nil, nil)
+		if !api.Denied.In(err) {
+			t.Errorf("an admin of the groups %v: %v", groups, err)
+		}
+	}
+	if err := f.reportRetired(stolen); !api.Denied.In(err) {
+		t.Errorf("the stolen controller: %v", err)
+	}
+	check(t, f.admin.Do(t.Context(), http.MethodDelete, path, nil, nil))
+	check(t, f.reportRetired(stolen))
+}
