@@ -345,7 +345,7 @@ func (c *Control) listManagers() {
 
 func (c *Control) newConfigs() *config.Manager {
 	out := config.Config{Store: c.store, Initial: c.config.Config, Restarts: plannedRestarts, Log: c.config.Log}
-	out.Released = software.Released
+	out.Released, out.Trial = software.Released, trialWarnings
 	if c.config.Self != nil {
 		out.Host, out.Root = c.config.Self.ID, c.config.root
 	}

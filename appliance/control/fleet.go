@@ -60,6 +60,10 @@ func (c *Control) addFleet(registry http.Handler) {
 	})
 }
 
+func trialWarnings(tx *store.Tx, before, after any) []string {
+	return memberships().Peek(tx, membershipKind).TrialWarnings(before, after)
+}
+
 func hubRoute(policy *egress.Policy) link.Route { return link.Route{Proxy: policy.ProxyOr(nil)} }
 
 // connectTarget connects a call to a service of this controller. The hub can name no other address.

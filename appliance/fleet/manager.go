@@ -94,7 +94,7 @@ func New(config Config) *Manager {
 	t := &config.Timing
 	t.Poll, t.Redial, t.Retry = cmp.Or(t.Poll, 5*time.Second), cmp.Or(t.Redial, 10*time.Second),
 		cmp.Or(t.Retry, 30*time.Second)
-	t.Confirm, t.Deadline = cmp.Or(t.Confirm, 2*time.Minute), cmp.Or(t.Deadline, 10*time.Minute)
+	t.Confirm, t.Deadline = cmp.Or(t.Confirm, 2*time.Minute), cmp.Or(t.Deadline, trialDeadline)
 	if config.Route == nil {
 		config.Route = func() link.Route { return link.Route{} }
 	}

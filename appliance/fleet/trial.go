@@ -20,8 +20,26 @@ import (
 // Rejected: a hook in each verb, which the next verb would forget; applying a change again if the hub is unreachable
 // without it, too, because a typo during an outage would then cut the site off.
 
-// undoneFor is how long the site reports an undone change, unless another one follows.
-const undoneFor = 7 * day
+const (
+	trialDeadline = 10 * time.Minute // default of [Timing.Deadline]
+	// undoneFor is how long the site reports an undone change, unless another one follows.
+	undoneFor = 7 * day
+)
+
+// TrialWarnings announces the trial of a change between two configurations, if it gets one. r may be nil.
+func (r *Record) TrialWarnings(before, after any) []string {
+	if r == nil || !r.Linked {
+		return nil
+	}
+	have, changed := Settings{}, Settings{}
+	have.Add(SiteScope, before)
+	changed.Add(SiteScope, after)
+	if maps.DeleteFunc(changed, func(key, value string) bool { return have[key] == value }); len(changed) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The change of %s is a trial: the site undoes it unless it reaches its hub within %.0f "+
+		"minutes; roost site membership shows the result.", strings.Join(changed.fields(), ", "), trialDeadline.Minutes())}
+}
 
 // trial is the state of a trial that need not survive a failover.
 type trial struct {

@@ -26,6 +26,9 @@ type Config struct {
 	Restarts func(h *api.Host, p *api.Placement, before, after *spec.Config) []api.ConfigRestart
 	// Released returns the waiting update that a site configuration lets continue, if any. It may be nil.
 	Released func(tx *store.Tx, next *spec.SiteConfig) *api.ReleasedUpdate
+	// Trial returns the warnings for a change of the site's or a controller's configuration that the site may undo. It
+	// may be nil.
+	Trial func(tx *store.Tx, before, after any) []string
 }
 
 // Manager derives the configurations of hosts from the site's.
@@ -41,6 +44,9 @@ func New(config Config) *Manager {
 	}
 	if config.Initial == nil {
 		config.Initial = &spec.Config{}
+	}
+	if config.Trial == nil {
+		config.Trial = func(*store.Tx, any, any) []string { return nil }
 	}
 	return &Manager{config: config}
 }

@@ -183,6 +183,9 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" && risksVote(have, next) {
 			plan.Warnings = append(plan.Warnings, "needs --force: without this host "+risk)
 		}
+		if h.Personality.RunsControlPlane() {
+			plan.Warnings = append(plan.Warnings, m.config.Trial(tx, have, next)...)
+		}
 		out = &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{plan}}
 		return nil
 	})
