@@ -210,6 +210,12 @@ type FleetMembership struct {
 // Allows reports whether the hub has a permission.
 func (m *FleetMembership) Allows(permission string) bool { return slices.Contains(m.Allow, permission) }
 
+// ClosesPath reports whether a change to next ends the access of people through the hub.
+func (m *FleetMembership) ClosesPath(next *FleetMembership) bool {
+	drops := func(permission string) bool { return m.Allows(permission) && !next.Allows(permission) }
+	return next.Offline && !m.Offline || drops(AllowReach) || drops(AllowPeople)
+}
+
 // HeartbeatInterval returns the interval for a number of seconds that a site has stated.
 func HeartbeatInterval(seconds int) time.Duration {
 	return time.Duration(min(max(cmp.Or(seconds, 60), 10), 600)) * time.Second

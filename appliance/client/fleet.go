@@ -19,6 +19,11 @@ func (c *Client) JoinFleet(ctx context.Context, want *api.FleetMembership) (*api
 	return c.membership(ctx, http.MethodPut, membershipPath, want)
 }
 
+// ForceJoinFleet is [Client.JoinFleet] for a change through the hub that closes this path.
+func (c *Client) ForceJoinFleet(ctx context.Context, want *api.FleetMembership) (*api.FleetMembership, error) {
+	return c.membership(ctx, http.MethodPut, membershipPath+forceQuery(true), want)
+}
+
 // LeaveFleet ends the site's membership, and returns it.
 func (c *Client) LeaveFleet(ctx context.Context) (*api.FleetMembership, error) {
 	return c.membership(ctx, http.MethodDelete, membershipPath, nil)

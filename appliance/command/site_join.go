@@ -90,9 +90,8 @@ func (j *joining) join(
 	case !hub.Fleet.HadKey(m.Fleet):
 		return nil, errors.New("cannot join fleet: the site is in another one; leave that with roost site leave")
 	}
-	lockedOut := strings.Contains(m.Problem, "it was retired")
-	if j.change(c, m); own.Call != nil && !j.force && (m.Offline || !m.Allows(api.AllowReach) ||
-		!m.Allows(api.AllowPeople)) {
+	lockedOut, before := strings.Contains(m.Problem, "it was retired"), *m
+	if j.change(c, m); own.Call != nil && !j.force && before.ClosesPath(m) { // a site of 0.3 does not check it
 		return nil, errors.New("cannot change the membership through the hub: without the link, reach and people, " +
 			"only direct access to the site could undo it; keep them, or add --force")
 	}
@@ -128,6 +127,9 @@ func (j *joining) join(
 	}
 	if hub.Fleet.People.Fleet == "" { // its signer is no longer an admin
 		m.Documents.People = nil
+	}
+	if j.force {
+		return site.ForceJoinFleet(c.Context(), m)
 	}
 	return site.JoinFleet(c.Context(), m)
 }

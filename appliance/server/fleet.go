@@ -28,14 +28,36 @@ func (s *Server) fleetRoutes() []route {
 		f = noFleet{}
 	}
 	leave := func(c *call, _ *nothing) (*api.FleetMembership, error) { return f.SetMembership(c.ctx, c.by, nil) }
+	join := func(c *call, want *api.FleetMembership) (*api.FleetMembership, error) {
+		if err := checkKeepsPath(c, f, want); err != nil {
+			return nil, err
+		}
+		return f.SetMembership(c.ctx, c.by, want)
+	}
 	return []route{
 		on(http.MethodGet, path, reader, "showMembership", list(f.Membership)).activeOnly(),
-		on(http.MethodPut, path, admin, "joinFleet", submit(f.SetMembership)).
-			audited("join fleet").maxBody(documentsLimit),
+		on(http.MethodPut, path, admin, "joinFleet", join).
+			audited("join fleet").reads("force").maxBody(documentsLimit),
 		on(http.MethodDelete, path, admin, "leaveFleet", leave).audited("leave fleet"),
 		on(http.MethodPost, path+"/order", operator, "applyOrder", submit(f.ApplyOrder)).
 			audited("apply order").maxBody(documentsLimit),
 		on(http.MethodGet, path+"/report", reader, "showSignedReport", list(f.SignedReport)).activeOnly(),
+	}
+}
+
+// checkKeepsPath refuses a change that closes the path by which it has arrived, unless it is forced.
+func checkKeepsPath(c *call, f Fleet, want *api.FleetMembership) error {
+	if c.by.Source != api.HubSource || c.forced() {
+		return nil
+	}
+	have, err := f.Membership(c.ctx)
+	if err != nil || !have.ClosesPath(want) {
+		return err
+	}
+	return &api.Problem{
+		Kind: api.Conflict, Detail: "cannot change the membership through the hub: without the link, reach and people, " +
+			"only direct access to the site could undo it",
+		Hint: "keep them, or use roost site join --force of release 0.4 or later, or the query parameter force=true",
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"roost/appliance/spec"
 )
 
-// forced reports whether the query parameter force allows a request to break the site's quorum.
+// forced reports whether the query parameter force allows a request to break the site's quorum, or to cut it off.
 func (c *call) forced() bool {
 	force, _ := strconv.ParseBool(c.request.URL.Query().Get("force")) // an invalid value means false
 	return force
