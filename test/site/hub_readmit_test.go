@@ -1,11 +1,16 @@
 package site
 
 import (
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
 
+	"roost/appliance/api"
+	"roost/appliance/fleet/link"
+	"roost/appliance/hub/hubclient"
 	"roost/appliance/linux/linuxtest"
+	"roost/appliance/trust"
 )
 
 // TestHubReadmit closes the path to a site in the two ways that an admin can, and opens it again.
@@ -32,6 +37,40 @@ func TestHubReadmit(t *testing.T) {
 	m.run("fleet show lab", "region=north")
 	m.run("! fleet backups lab --removed", "among those that were removed")
 	m.run("site join --site hub:lab --allow update,backup --force")
+}
+
+// TestClosePathByAPI closes the path in use without the command, as a script does.
+func TestClosePathByAPI(t *testing.T) {
+	m, _ := newFleet(t)
+	m.startSite()
+	m.run("site join --group shops", "connected")
+	login, _ := hubclient.Load()
+	text, _ := os.ReadFile(filepath.Join(m.dir, "ann/roost/operator.key"))
+	ann, _ := trust.ParseKey(text)
+	hub, _, err := hubclient.Connect(m.ctx, login, ann, link.Route{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer hub.Close()
+	through, err := hub.Site(m.ctx, "lab")
+	if err != nil {
+		t.Fatal(err)
+	}
+	site, _ := through.Client()
+	defer site.Close()
+	have, err := site.Membership(m.ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	offline, noReach, noPeople := *have, *have, *have
+	offline.Offline, noReach.Allow, noPeople.Allow = true, []string{api.AllowPeople}, []string{api.AllowReach}
+	for _, want := range []*api.FleetMembership{&offline, &noReach, &noPeople} {
+		_, err := site.JoinFleet(m.ctx, want)
+		says(t, err, "only direct access", "force")
+	}
+	if _, err := m.admin.JoinFleet(m.ctx, &offline); err != nil {
+		t.Errorf("with direct access: %v", err)
+	}
 }
 
 // TestJoinWithoutLink joins a site that cannot reach the hub.

@@ -176,3 +176,52 @@ func TestHubTrial(t *testing.T) {
 	m.run("! fleet apply $/fleet --yes --soak 1s --wait", "could not reach the hub")
 	undone("proxy")
 }
+
+// TestHubUndoToInvalidValues returns to values that an earlier release has stored, and that a change could not set.
+func TestHubUndoToInvalidValues(t *testing.T) {
+	const stub, local = "127.0.0.53", "http://localhost:3128"
+	m := &member{refusing: &refusing{lab: newLab(t), ctx: t.Context()}, hubAddress: linuxtest.Port(t)}
+	m.hubDir, m.trial = filepath.Join(m.dir, "hub"), time.Millisecond
+	m.file.Config.DNS, m.file.Config.Proxy = []string{stub}, &spec.Proxy{URL: local}
+	m.runController(m.machine(0))
+	url := m.relay(func() bool {
+		c, err := m.admin.Config(m.ctx, "controller-0")
+		return err != nil || !slices.Equal(c.DNS, []string{stub}) || c.Proxy.URL != local
+	})
+	m.as("ann")
+	m.run("hub init $/hub --name acme --admin ann --fleet-key $/fleet.key --url " + url)
+	m.startHub()
+	m.run("site join --group shops")
+	m.awaitUplink("")
+	undone := func(fields string) {
+		t.Helper()
+		m.until("site membership", "change of "+fields)
+		m.run("site membership", "has undone")
+		m.run("site config", stub, local)
+		m.run("host config controller-0", stub, local)
+	}
+	m.run("host config set controller-0 dns=192.0.2.53")
+	undone("dns")
+	m.run("site config set dns=192.0.2.53 proxy.url=http://proxy.example:3128")
+	undone("dns, proxy")
+
+	m.write("fleet/fleet.yaml", "proxy: {url: 'http://proxy.example:3128'}\nntp: [order.example]\n")
+	m.omits("! fleet apply $/fleet --yes --wait", "cannot roll it back", "could not reach the hub")
+	m.omits("site config", "order.example", local)
+}
+
+// TestHubTrialInPlan announces a trial only for a change that gets one.
+func TestHubTrialInPlan(t *testing.T) {
+	const trial = "The change of dns is a trial"
+	m, _ := newFleet(t)
+	m.startSite()
+	m.omits("site config set dns=192.0.2.53 --dry-run", "trial")
+	m.run("site join --group shops")
+	m.awaitUplink("")
+	m.run("site config set dns=192.0.2.53 ntp=a.example --dry-run", trial, "10 minutes")
+	m.run("host config set controller-0 dns=192.0.2.53 --dry-run", trial)
+	m.omits("site config set ntp=a.example --dry-run", "trial")
+	m.run("site config set dns=192.0.2.53 --site hub:lab", trial)
+	m.run("site join --offline")
+	m.omits("site config set dns=192.0.2.54 --dry-run", "trial")
+}
