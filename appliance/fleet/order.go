@@ -155,7 +155,7 @@ func (m *Manager) reconcileOrder(ctx context.Context) error {
 			return nil
 		}
 		return m.begin(ctx, &m.order, task.ID, "begin order of hub", func(r *Record, status api.TaskStatus) {
-			r.Configure = &Task{TaskStatus: status, Order: task.Order, Before: before}
+			r.Configure = &Task{TaskStatus: status, Order: task.Order, Before: before, Confirmed: r.Path.replaced()}
 		})
 	})
 }
@@ -189,7 +189,7 @@ func (r *Record) saveOrder(t Task) {
 		r.Failed = t.Order.Version()
 	}
 	if t.State != api.TaskUpdating {
-		t.Order = nil
+		t.Order, t.Confirmed = nil, nil
 	}
 	r.Configure = &t
 }

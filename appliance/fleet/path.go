@@ -132,6 +132,15 @@ func (p Path) observe(present Settings, linked bool) Path {
 // controller has remain pending until it becomes active.
 func (p Path) onTrial(active string) Settings { return p.Pending.in(SiteScope, active) }
 
+// replaced returns the confirmed values of the pending settings.
+func (p Path) replaced() Settings {
+	out := Settings{}
+	for key := range p.Pending {
+		out[key] = p.Confirmed[key]
+	}
+	return out
+}
+
 // confirm returns the path after the active controller has reached the hub with the given fields. That also confirms
 // the values that other controllers share with it, and their parts of the site's network.
 func (p Path) confirm(active string, fields []string) Path {

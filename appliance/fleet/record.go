@@ -45,6 +45,8 @@ type Task struct {
 	Order   *api.SignedDocument `json:"order,omitempty"`   // order on trial
 	Before  int64               `json:"before,omitempty"`  // revision of the configuration before it
 	Applied int64               `json:"applied,omitempty"` // revision that it created; 0 until then
+	// Confirmed has the confirmed values of the settings that were on trial in the revision before.
+	Confirmed Settings `json:"confirmed,omitempty"`
 }
 
 func (t *Task) busy() bool { return t != nil && (t.State == api.TaskUpdating || t.Revert) }

@@ -37,8 +37,9 @@ func (r *Record) TrialWarnings(before, after any) []string {
 	if maps.DeleteFunc(changed, func(key, value string) bool { return have[key] == value }); len(changed) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("The change of %s is a trial: the site undoes it unless it reaches its hub within %.0f "+
-		"minutes; roost site membership shows the result.", strings.Join(changed.fields(), ", "), trialDeadline.Minutes())}
+	const text = "The change of %s is a trial: the site undoes it unless it reaches its hub within %.0f minutes; " +
+		"roost site membership shows the result."
+	return []string{fmt.Sprintf(text, strings.Join(changed.fields(), ", "), trialDeadline.Minutes())}
 }
 
 // trial is the state of a trial that need not survive a failover.
@@ -165,19 +166,17 @@ func (m *Manager) reviewTrial(ctx context.Context) error {
 // undo returns to the confirmed settings, and rolls back an order on trial. It does not need the hub.
 func (m *Manager) undo(ctx context.Context, r *Record, active string, cause error) error {
 	var order *Task
+	changed := r.Path.replaced().in(SiteScope, active) // with the values to return to
 	if r.Configure.onTrial() {
 		order = new(*r.Configure)
+		maps.Copy(changed, order.Confirmed.in(SiteScope, active)) // the rollback brings back untested ones
 		if err := m.rollBackOrder(ctx, order); err != nil {
 			return err
 		}
 	}
-	changed, confirmed := r.Path.onTrial(active), Settings{}
-	for key := range changed {
-		confirmed[key] = r.Path.Confirmed[key]
-	}
 	text := fmt.Sprintf("the site has undone a change of %s: %v", strings.Join(changed.fields(), ", "), cause)
 	for _, scope := range []string{SiteScope, active} { // the host's values follow the site's if they are equal
-		if err := m.changeSettings(ctx, scope, confirmed.in(scope)); isFinal(err) {
+		if err := m.changeSettings(ctx, scope, changed.in(scope)); isFinal(err) {
 			text = fmt.Sprintf("the site cannot reach the hub after a change of %s, and cannot undo all of it: %v",
 				strings.Join(changed.fields(), ", "), err)
 		} else if err != nil {
