@@ -34,11 +34,15 @@ func (r *Record) urls() []string {
 	return slices.Concat(charter.Content[api.Charter](r.Documents.Charter).URLs, r.FormerURLs)
 }
 
-// dropFormerURLs forgets the former URLs as soon as one of the charter's works.
+// dropFormerURLs forgets the former URLs as soon as one of the charter's works. It waits for the end of a trial,
+// because the settings that an undo returns to may need a former one.
 func (m *Manager) dropFormerURLs(ctx context.Context) {
 	for sleep.For(ctx, max(m.config.Timing.Confirm, m.config.Timing.Retry)) {
-		tested, err := m.load(ctx)
-		if err != nil || len(tested.FormerURLs) == 0 {
+		if r, err := m.load(ctx); err != nil || len(r.FormerURLs) == 0 {
+			continue
+		}
+		tested, now, err := m.observe(ctx)
+		if err != nil || len(tested.Path.onTrial(now.Active)) > 0 || tested.Configure.busy() {
 			continue
 		}
 		if tested.FormerURLs = nil; Probe(ctx, &tested.FleetMembership, m.config.Route()) != nil {
