@@ -47,7 +47,8 @@ func (m *Manager) keepLink(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := m.runSession(ctx, instance, pace)
-		if errors.Is(err, link.ErrUnknownKey) && m.followCharter(ctx) {
+		// A site that the hub refuses gets no desired state, but must follow a move to be readmitted later.
+		if (errors.Is(err, link.ErrUnknownKey) || isFinal(err)) && m.followCharter(ctx) {
 			continue
 		}
 		m.mu.Lock()
