@@ -44,7 +44,7 @@ func dialHub(c *cobra.Command, unlisted bool) (*hubclient.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	hub, newer, err := connect(c.Context(), login, key, hubclient.Route())
+	hub, newer, err := connect(c.Context(), login, key, hubclient.Route(c.Context()))
 	if errors.Is(err, link.ErrUnknownKey) {
 		return nil, fmt.Errorf("%w; %s", err, drillHint)
 	} else if err != nil {
@@ -100,7 +100,7 @@ func hubLoginCommand() *cobra.Command {
 		if _, err := trust.ReadKey(fleet); cmp.Or(err, charter.CheckURL(args[0])) != nil {
 			return cli.Usage(c, cmp.Or(err, charter.CheckURL(args[0])))
 		}
-		signed, err := hubclient.Route().Charter(c.Context(), args[0])
+		signed, err := hubclient.Route(c.Context()).Charter(c.Context(), args[0])
 		if err != nil {
 			return err
 		}

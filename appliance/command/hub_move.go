@@ -23,7 +23,7 @@ func checkURLs(c *cobra.Command, present *charter.Fleet, next []string) error {
 		if err := charter.CheckURL(base); err != nil {
 			return cli.Usage(c, err)
 		}
-		if err := fleet.ProbeURLs(c.Context(), present, hubclient.Route(), base); err != nil {
+		if err := fleet.ProbeURLs(c.Context(), present, hubclient.Route(c.Context()), base); err != nil {
 			failures = append(failures, err)
 		} else if slices.Contains(present.Charter.URLs, base) {
 			works = true

@@ -108,8 +108,20 @@ func (l *Login) Save() error {
 	return durable.Move(next.Name(), path)
 }
 
+type routeKey struct{}
+
+// WithRoute returns a context in which [Route] returns another way, such as a simulated network.
+func WithRoute(ctx context.Context, route link.Route) context.Context {
+	return context.WithValue(ctx, routeKey{}, route)
+}
+
 // Route returns the way from a person's computer to a hub.
-func Route() link.Route { return link.Route{Proxy: http.ProxyFromEnvironment} }
+func Route(ctx context.Context) link.Route {
+	if route, ok := ctx.Value(routeKey{}).(link.Route); ok {
+		return route
+	}
+	return link.Route{Proxy: http.ProxyFromEnvironment}
+}
 
 // Client is a connection to a hub.
 type Client struct {
@@ -173,6 +185,10 @@ func (c *Client) refresh(ctx context.Context, route link.Route, unlisted bool) e
 	if err != nil {
 		c.Close()
 		return err
+	}
+	if own := c.Fleet.Documents.Charter; offered.Charter.Version().Compare(own.Version()) < 0 {
+		// The hub was restored, and refuses what is signed under this charter. A hub of 0.3 takes it only from a site.
+		_ = c.Do(ctx, http.MethodPut, "/charter", own, nil)
 	}
 	c.Stored = offered.People.Version()
 	newer := offered.NewerThan(offered.Versions(), c.Fleet.Documents.Versions())
