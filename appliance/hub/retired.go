@@ -58,8 +58,8 @@ func (h *Hub) resetRetired(c *call, _ *nothing) (nothing, error) {
 	s, next := c.site, c.site.siteRecord
 	if !slices.ContainsFunc(h.fleet.Charter.Admins, func(p api.Person) bool { return p.Key == c.person.Key }) {
 		return nothing{}, &api.Problem{
-			Kind: api.Denied, Detail: "cannot accept the retired controllers of site " + s.name + " as " + c.person.Name +
-				": it needs an admin of the fleet's charter",
+			Kind: api.Denied, Detail: "cannot accept the retired controllers of site " + s.name + " as " +
+				c.person.Name + ": it needs an admin of the fleet's charter",
 			Hint: "roost hub charter lists those admins",
 		}
 	}

@@ -55,8 +55,8 @@ func checkKeepsPath(c *call, f Fleet, want *api.FleetMembership) error {
 		return err
 	}
 	return &api.Problem{
-		Kind: api.Conflict, Detail: "cannot change the membership through the hub: without the link, reach and people, " +
-			"only direct access to the site could undo it",
+		Kind: api.Conflict, Detail: "cannot change the membership through the hub: without the link, reach and " +
+			"people, only direct access to the site could undo it",
 		Hint: "keep them, or use roost site join --force of release 0.4 or later, or the query parameter force=true",
 	}
 }

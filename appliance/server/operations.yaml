@@ -51,7 +51,8 @@ parameters:
   limit: {type: integer, description: "The maximum number of items, from 1 to 2000. The default is 500."}
   force:
     type: boolean
-    description: Proceed even if the site would lose its quorum or its path through the hub, or data would become unavailable.
+    description: >-
+      Proceed even if the site would lose its quorum or its path through the hub, or data would become unavailable.
   confirmUpdate:
     description: >-
       The ID of the waiting update that the change releases, from `releases` in its plan. Without it, such a change gets
@@ -375,8 +376,8 @@ operations:
     summary: Join a fleet or change the hub's permissions
     description: >-
       The documents must include the charter and this site's admission. The site pins the fleet key. It must leave
-      a fleet before it joins another. Through the hub, a request that sets `offline`, or drops `reach` or `people`, needs
-      `force`.
+      a fleet before it joins another. Through the hub, a request that sets `offline`, or drops `reach` or `people`,
+      needs `force`.
     reads: [fleet, documents, allow, heartbeatSeconds, rate, offline]
     requires: [fleet, documents]
   leaveFleet:
