@@ -431,6 +431,9 @@
     parts:
     - {name: fleet, limit: 30m, tests: [TestBadReleases],
        shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
+    - {name: model, limit: 30m, tests: [TestModel],
+       shows: "300 random sequences of commands, typos, restores and outages: every simulated site ends reachable, and
+               no reverted value reaches a further one"}
     - {name: postgresql, limit: 60m, needs: *browser, programs: [postgresql, proxies],
        shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
     - {name: proxies, limit: 20m, programs: [proxies], tests: [TestReverseProxies],

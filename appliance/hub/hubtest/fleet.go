@@ -17,6 +17,7 @@ import (
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub/directory"
 	"roost/appliance/hub/hubclient"
+	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"
 )
@@ -74,7 +75,7 @@ func (f *Fleet) NewSite(ctx context.Context, name, group string, running api.Rel
 	if err != nil {
 		return nil, err
 	}
-	s := &Site{Name: name, state: State{Running: running}}
+	s := &Site{Name: name, state: State{Running: running, Configs: []spec.SiteConfig{{Schema: 1, Revision: 1}}}}
 	if s.Authority, err = trust.NewRoot(name, key, time.Now()); err != nil {
 		return nil, err
 	}

@@ -53,13 +53,15 @@ type State struct {
 	Backup func() (*os.File, error)
 }
 
-// Site is a simulated site. Each of its call targets echoes.
+// Site is a simulated site.
 type Site struct {
 	ID, Name  string
 	Authority *trust.Authority
 	Admission *api.SignedDocument
 	Manager   *fleet.Manager
-	Route     link.Route // set it before Start
+	Route     link.Route     // set it before Start
+	Calls     *link.Listener // receives the calls; nil: each target echoes; set it before Start
+	timing    fleet.Timing
 	stop      func()
 
 	mu     sync.Mutex // guards the fields below
@@ -69,7 +71,7 @@ type Site struct {
 }
 
 func (s *Site) init(timing fleet.Timing) {
-	s.state.Configs = []spec.SiteConfig{{Schema: 1, Revision: 1}}
+	s.timing = timing
 	s.Manager = fleet.New(fleet.Config{
 		Site: s.ID, Records: records{s}, Updates: updates{s}, Releases: updates{s}, Configs: configs{s},
 		Certificate: func() (*tls.Certificate, error) { return s.Authority.Link(time.Now()) },
@@ -78,13 +80,25 @@ func (s *Site) init(timing fleet.Timing) {
 			s.With(func(state *State) { state.Problems = problems })
 			return nil
 		},
-		Connect: func(context.Context, string) (net.Conn, error) {
+		Connect: func(ctx context.Context, _ string) (net.Conn, error) {
+			if s.Calls != nil {
+				return s.Calls.Dial(ctx, "", "")
+			}
 			near, far := net.Pipe()
 			go io.Copy(far, far)
 			return near, nil
 		},
 		Backup: s.backup, Sign: s.Authority.Sign,
 	})
+}
+
+// Copy returns the site as it is restored on a controller with another CA. The copy is not running.
+func (s *Site) Copy(ca *trust.Authority) *Site {
+	out := &Site{ID: s.ID, Name: s.Name, Authority: ca, Admission: s.Admission, Route: s.Route}
+	s.With(func(state *State) { out.state, out.record, out.loaded = *state, s.record, s.loaded })
+	out.state.Configs, out.state.Updates = slices.Clone(out.state.Configs), slices.Clone(out.state.Updates)
+	out.init(s.timing)
+	return out
 }
 
 func (s *Site) backup(context.Context) (file *os.File, uploaded func(context.Context) error, err error) {
