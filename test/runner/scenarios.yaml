@@ -447,7 +447,7 @@
     - {name: sites, tier: qualify, where: containers, limit: 60m,
        packages: [./test/e2e/site], tests: [TestFleet],
        shows: "three container sites behind NAT and proxies, on a bad link, beside 2,000 simulated: good and bad
-               releases"}
+               releases, mistyped URLs and proxies, a load balancer, a restore drill, a revert, and a removal"}
     - {name: reach, tier: qualify, where: containers, limit: 30m, after: kubernetes-build,
        needs: [chromium-headless-shell, fonts-dejavu-core, openssh-client],
        packages: [./test/e2e/kubernetes], tests: [TestThroughHub],

@@ -40,6 +40,7 @@ func TestFleet(t *testing.T) {
 		return f.MakeHub(ctx, "--delay", "700ms", "--loss", "5")
 	})
 	f.Step("verbs and consoles work through the hub", f.reach)
+	f.makeMistakes()
 	f.Step(fmt.Sprint(simulatedSites, " simulated sites join"), f.simulate)
 	f.Step("a campaign updates all sites", f.update)
 	f.Step("release 3 fails its health gate", f.fail("3", "3.0.0", "ssh"))
