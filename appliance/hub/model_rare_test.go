@@ -26,9 +26,9 @@ func TestRareSequences(t *testing.T) {
 		"an outage during the trial that the new URL needs": func(m *model) {
 			m.must("site config set --site hub:shop-0", "hosts=198.51.100.11 b.example")
 			move(m)
-			m.wait(7 * time.Second)
+			m.wait(30 * time.Second)
 			m.must("site config unset hosts --site hub:shop-0")
-			m.wait(2 * time.Minute)
+			m.wait(90 * time.Second) // the site has tested the URL, but not yet the settings
 			m.interruptHub(15 * time.Minute)
 		},
 		"a move while a site is removed": func(m *model) {

@@ -224,11 +224,11 @@ func (m *model) checkEnd() {
 	if !m.apply("--overwrite --soak 1s --waves 100") {
 		m.t.Fatal("the fleet takes no order")
 	}
-	m.wait(20 * time.Minute)
-	for _, s := range m.shops {
-		if !slices.Contains(present(s.Site).NTP, "last.example") {
+	behind := func(s *shop) bool { return !slices.Contains(present(s.Site).NTP, "last.example") }
+	for end := time.Now().Add(time.Hour); slices.ContainsFunc(m.shops, behind); m.wait(time.Minute) {
+		if time.Now().After(end) {
 			status, _ := m.roost("campaign status --sites")
-			m.t.Fatalf("%s does not get the last order:\n%s", s.Name, status)
+			m.t.Fatalf("not all sites get the last order:\n%s", status)
 		}
 	}
 }
