@@ -28,6 +28,8 @@ const (
 	FeaturePlacement = "placement"
 	// FeatureNetwork means that hosts configure the bonds, VLANs and subnets of a network section.
 	FeatureNetwork = "network"
+	// FeatureNetplan means that hosts apply netplan's defaults, and the link settings that release 0.4 added.
+	FeatureNetplan = "netplan"
 	// FeatureHypervisors means that OpenStack can run on several hosts, with disks and databases in Ceph.
 	FeatureHypervisors = "hypervisors"
 	// FeatureCephUpgrade means that the release can take part in an upgrade to a new major version of Ceph. With a
@@ -47,7 +49,7 @@ const (
 
 // Declare returns the declaration of a release that this version of Roost builds from components.
 func Declare(components []Component) *Declaration {
-	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors}}
+	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors, FeatureNetplan}}
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)

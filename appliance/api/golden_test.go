@@ -199,7 +199,7 @@ func fill(v reflect.Value, path string) {
 			return
 		}
 		for i := range v.NumField() {
-			if field := v.Type().Field(i); field.Tag.Get("json") != "-" {
+			if field := v.Type().Field(i); field.IsExported() && field.Tag.Get("json") != "-" {
 				fill(v.Field(i), path+"."+field.Name)
 			}
 		}

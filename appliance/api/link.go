@@ -13,15 +13,19 @@ import (
 // Networks is the feature of releases that support the network section of a configuration.
 const Networks = images.FeatureNetwork
 
+// Netplan is the feature of releases that support netplan's defaults, and the link settings of release 0.4.
+const Netplan = images.FeatureNetplan
+
 // Link is the desired or actual state of a network interface.
 type Link struct {
 	Name string `json:"name"` // name in the kernel
 	// Kind of the interface.
-	Kind      string   `json:"kind" enum:"ethernet,bond,vlan,bridge,dummy"`
+	Kind      string   `json:"kind" enum:"ethernet,bond,vlan,bridge,dummy,veth"`
 	Lower     []string `json:"on,omitempty"`        // members of a bond, ports of a bridge, or parent of a VLAN
 	Mode      string   `json:"mode,omitempty"`      // mode of a bond
 	VLAN      int      `json:"vlan,omitempty"`      // VLAN ID
 	MTU       int      `json:"mtu,omitempty"`       // MTU in bytes; absent if any is desired
+	MAC       string   `json:"mac,omitempty"`       // MAC address in use; absent if any is desired
 	DHCP      bool     `json:"dhcp,omitempty"`      // an address by DHCP is desired
 	Addresses []string `json:"addresses,omitempty"` // IP addresses with prefix length
 	Routes    []string `json:"routes,omitempty"`    // routes in the format of ip-route(8)
@@ -69,6 +73,7 @@ func (l *Link) String() string {
 	add(l.Speed > 0, l.Speed, " Mbit/s")
 	add(l.Neighbor != "", "connected to ", l.Neighbor)
 	add(l.MTU > 0, "MTU ", l.MTU)
+	add(l.MAC != "", "MAC ", l.MAC)
 	add(l.DHCP, "DHCP")
 	return strings.Join(slices.Concat(parts, l.Addresses, l.Routes), ", ")
 }
@@ -120,6 +125,7 @@ func (i *Inventory) desiredLinks(c *spec.Config) (list []Link) {
 	for _, l := range links {
 		link := Link{
 			Name: kernelName(l), Kind: l.Kind, Mode: l.Bond.Mode, VLAN: l.VLAN, MTU: l.MTU, DHCP: l.DHCP4 || l.DHCP6,
+			MAC: l.MAC,
 		}
 		for _, name := range l.Lower {
 			link.Lower = append(link.Lower, kernelName(links.Named(name)))
@@ -146,6 +152,7 @@ func (l *Link) differences(actual *Link) (list []string) {
 	add(actual.State == LinkUnaggregated, "not aggregated by LACP")
 	add(l.Topology() != actual.Topology(), "not ", l.Topology())
 	add(l.MTU != 0 && l.MTU != actual.MTU, "MTU is not ", l.MTU)
+	add(l.MAC != "" && l.MAC != actual.MAC, "MAC address is not ", l.MAC)
 	add(l.DHCP && len(actual.Addresses) <= len(l.Addresses), "no lease")
 	for _, address := range l.Addresses {
 		add(!slices.Contains(actual.Addresses, address) && !strings.HasPrefix(address, "fe80:"), "no address ", address)

@@ -38,6 +38,7 @@ type SiteData struct {
 	Clustered bool                      // see [Placement]
 	Cloud     *Cloud                    // see [Placement]
 	Network   bool                      // see [spec.Config.NeedsNetworkSupport]
+	Netplan   bool                      // see [spec.Config.NeedsNetplanSupport]
 	CephDisks bool                      // see [spec.Ceph.NeedsDiskSupport]
 	Series    map[string]images.Version // of the stored data, by component
 }
@@ -64,6 +65,14 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 			Kind:   Conflict,
 			Detail: "it supports neither the section network nor IPv6 ranges, and would disconnect hosts",
 			Hint:   "use a release that was built with this version of roost, or a later one",
+		}
+	}
+	if d.Netplan && !release.Declaration.Has(Netplan) {
+		return &Problem{
+			Kind:   Conflict,
+			Detail: "it supports neither netplan's defaults nor the link settings of Roost 0.4, and would change links",
+			Hint: "in the configurations of the site and its hosts, set networkDefaults to legacy, and remove " +
+				"settings such as macaddress and offloads",
 		}
 	}
 	if d.CephDisks && release.Declaration.Of(images.Ceph) != nil && !release.Declaration.Has(CephDisks) {

@@ -138,6 +138,9 @@ func (h *hostChange) modify(change func(*spec.Config) error) error {
 	if want.Network == nil && have.Network != nil { // the site keeps these if they are omitted
 		want.Network = &spec.Network{}
 	}
+	if want.NetworkDefaults == "" && have.NetworkDefaults != "" {
+		want.NetworkDefaults = spec.LegacyDefaults
+	}
 	if want.Devices == nil && have.Devices != nil {
 		want.Devices = spec.Devices{}
 	}

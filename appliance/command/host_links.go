@@ -30,8 +30,10 @@ func hostLinksCommand() *cobra.Command {
 		}
 		table := cli.Table{
 			Value: list,
-			Wide:  []string{"ROUTES"},
-			Head:  []string{"LINK", "KIND", "STATE", "MBIT/S", "MTU", "NEIGHBOR", "ADDRESSES", "ROUTES", "DIFFERENCES"},
+			Wide:  []string{"MAC", "ROUTES"},
+			Head: []string{
+				"LINK", "KIND", "STATE", "MBIT/S", "MTU", "MAC", "NEIGHBOR", "ADDRESSES", "ROUTES", "DIFFERENCES",
+			},
 		}
 		for _, s := range list {
 			table.Rows = append(table.Rows, linkRow(s))
@@ -44,7 +46,7 @@ func hostLinksCommand() *cobra.Command {
 func linkRow(s api.LinkStatus) []string {
 	l := cmp.Or(s.Actual, &api.Link{})
 	return linesOf([]string{
-		s.Name, cmp.Or(s.Actual, s.Desired).Topology(), l.State, number(l.Speed), number(l.MTU), l.Neighbor,
+		s.Name, cmp.Or(s.Actual, s.Desired).Topology(), l.State, number(l.Speed), number(l.MTU), l.MAC, l.Neighbor,
 		strings.Join(l.Addresses, ","), strings.Join(l.Routes, ", "), strings.Join(s.Differences, ", "),
 	}, dash)
 }

@@ -62,6 +62,9 @@ func clearSections(want, have *spec.SiteConfig) {
 	if want.Network == nil && have.Network != nil {
 		want.Network = &spec.Network{}
 	}
+	if want.NetworkDefaults == "" && have.NetworkDefaults != "" {
+		want.NetworkDefaults = spec.LegacyDefaults
+	}
 	if want.Fencing == nil && have.Fencing != nil {
 		want.Fencing = &spec.Fencing{}
 	}

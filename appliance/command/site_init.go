@@ -215,7 +215,7 @@ func fillSite(file *trust.SiteFile, address, gateway string) (netip.Prefix, erro
 	}
 	file.First.MAC = mac.String()
 	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), 7443).String()
-	file.Config.Schema = 1
+	file.Config.Schema, file.Config.NetworkDefaults = 1, spec.NetplanDefaults
 	file.Config.Hostname = file.First.Name
 	file.Config.Provisioning = mac.String()
 	file.Config.Interfaces = []spec.Interface{

@@ -46,6 +46,7 @@ type Settings map[string]string
 func pathFields() []string {
 	return []string{
 		"network", "interfaces", "subnetAddresses", "addresses", "dns", "searchDomains", "hosts", "proxy", "sysctl",
+		"networkDefaults",
 	}
 }
 
@@ -73,6 +74,8 @@ func WithSettings[T spec.SiteConfig | spec.Config](have *T, settings Settings) (
 			fields[name] = json.RawMessage(value)
 		case name == "network" || name == "subnetAddresses": // the site keeps these if they are omitted
 			fields[name] = patch.Object{}
+		case name == "networkDefaults" && fields[name] != nil: // likewise
+			fields[name] = spec.LegacyDefaults
 		default:
 			delete(fields, name)
 		}

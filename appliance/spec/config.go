@@ -69,7 +69,7 @@ type Interface struct {
 // the host before applying. It must accept everything that released versions have stored; stricter rules belong in
 // [Config.Problems].
 func (c *Config) Validate() error {
-	if err := CheckName(c.Hostname); err != nil {
+	if err := cmp.Or(CheckName(c.Hostname), c.validateNetworkDefaults()); err != nil {
 		return err
 	}
 	if c.Network != nil || len(c.SubnetAddresses) > 0 {

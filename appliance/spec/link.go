@@ -19,13 +19,14 @@ const (
 	KindVLAN     = "vlan"
 	KindBridge   = "bridge"
 	KindDummy    = "dummy"
+	KindVeth     = "veth"
 )
 
 // EthernetMTU is the MTU of a link for which none is set.
 const EthernetMTU = 1500
 
 // Link is a link of any kind, with the addresses and routes of the subnets that it carries. Gateways are among its
-// routes, and its MTU is the inherited one if it has none of its own.
+// routes, and its MTU is the inherited one if it has none of its own. It is 0 if the driver or a lease sets it.
 type Link struct {
 	LinkSettings
 	Name, Kind string
@@ -37,6 +38,18 @@ type Link struct {
 	VLAN   int
 	Bond   BondParameters
 	Bridge BridgeParameters
+	NIC    NICSettings
+	Peer   string // the other end of a veth
+
+	Autoconfigures bool // it accepts router advertisements, although it does not ask for addresses
+}
+
+// loopback is the dummy link that has the addresses of netplan's entry for lo. systemd-networkd must not manage lo,
+// where it would remove the addresses of other programs.
+const loopback = "loopback"
+
+func (l *Link) isLoopback() bool {
+	return l.Kind == KindDummy && strings.HasPrefix(l.Field, "network.ethernets.")
 }
 
 // Links is a list of links, in which each name is unique.
@@ -51,17 +64,60 @@ func (l Links) Named(name string) *Link {
 }
 
 // Links returns the links of the network section of a valid configuration: NICs first, and each kind sorted by name.
-func (c *Config) Links() Links {
-	links := c.Network.defined()
+// The selected defaults are applied.
+func (c *Config) Links() Links { return c.links(c.NetworkDefaults == NetplanDefaults) }
+
+func (c *Config) links(netplan bool) Links {
+	links, inSubnet := c.Network.defined(), map[*Link]bool{}
 	for name, s := range c.Network.AllSubnets() {
 		if address, assigned := c.addressIn(name); assigned {
 			links.attach(name, s, address)
 		} else if link := links.carrier(s); link != nil { // VLANs on the link may need this MTU
 			link.MTU = cmp.Or(link.MTU, s.MTU)
 		}
+		inSubnet[links.Named(s.Link)], inSubnet[links.carrier(s)] = true, true
 	}
-	links.inheritMTUs()
+	for _, l := range links {
+		if netplan {
+			l.applyNetplanDefaults(inSubnet[l])
+		}
+		l.normalize()
+	}
+	links.inheritOrLeaseMTUs()
 	return links
+}
+
+// normalize removes differences of spelling, which must not start a trial.
+func (l *Link) normalize() {
+	l.Bridge = BridgeParameters{STP: l.Bridge.STP, ForwardDelay: l.Bridge.ForwardDelay}
+	l.Bond.GratuitousARP, l.Bond.MisspelledARP = cmp.Or(l.Bond.GratuitousARP, l.Bond.MisspelledARP), 0
+	if mac, err := net.ParseMAC(l.MAC); err == nil {
+		l.MAC = mac.String()
+	}
+	if l.Master != "" {
+		l.LinkLocal = nil
+	}
+	for i := range l.Routes {
+		l.Routes[i].Scope = "" // it follows from Via
+	}
+}
+
+// inheritOrLeaseMTUs is [Links.inheritMTUs], but leaves the default MTU unset on a link that uses that of its lease,
+// and on those above it.
+func (l Links) inheritOrLeaseMTUs() {
+	unset := slices.DeleteFunc(slices.Clone(l), func(link *Link) bool { return link.MTU != 0 })
+	l.inheritMTUs()
+	var leased func(name string) bool
+	leased = func(name string) bool {
+		link := unset.Named(name)
+		return link != nil && cmp.Or(link.MTU, EthernetMTU) == EthernetMTU &&
+			(link.usesLeaseMTU() || slices.ContainsFunc(link.Lower, leased))
+	}
+	for _, link := range unset {
+		if leased(link.Name) {
+			link.MTU = 0
+		}
+	}
 }
 
 // AllLinks is like [Config.Links], but without a network section it returns a link for each entry of interfaces.
@@ -101,11 +157,15 @@ func (n *Network) defined() (links Links) {
 				s.Routes = append(s.Routes, Route{To: "default", Via: gateway})
 			}
 		}
-		l.Name, l.Field, l.LinkSettings = name, "network."+section+"."+name, s
+		l.Name, l.Field, l.LinkSettings = cmp.Or(l.Name, name), "network."+section+"."+name, s
 		links = append(links, &l)
 	}
 	for name, e := range sorted(n.Ethernets) {
-		add("ethernets", name, e.LinkSettings, Link{Kind: KindEthernet, Match: cmp.Or(e.Match, Match{Name: name})})
+		link := Link{Kind: KindEthernet, Match: cmp.Or(e.Match, Match{Name: name}), NIC: e.NICSettings}
+		if link.Match == (Match{Name: "lo"}) && name == "lo" {
+			link = Link{Name: loopback, Kind: KindDummy}
+		}
+		add("ethernets", name, e.LinkSettings, link)
 	}
 	for name, b := range sorted(n.Bonds) {
 		add("bonds", name, b.LinkSettings, Link{Kind: KindBond, Lower: b.Interfaces, Bond: b.Parameters})
@@ -115,6 +175,9 @@ func (n *Network) defined() (links Links) {
 	}
 	for name, s := range sorted(n.Dummies) {
 		add("dummy-devices", name, s, Link{Kind: KindDummy})
+	}
+	for name, v := range sorted(n.Veths) {
+		add("virtual-ethernets", name, v.LinkSettings, Link{Kind: KindVeth, Peer: v.Peer})
 	}
 	for name, v := range sorted(n.VLANs) {
 		add("vlans", name, v.LinkSettings, Link{Kind: KindVLAN, Lower: []string{v.Link}, VLAN: v.ID})
@@ -186,6 +249,11 @@ func (l Links) inheritMTUs() {
 // HasIP reports whether the link has addresses or routes, or asks for them.
 func (s *LinkSettings) HasIP() bool {
 	return s.DHCP4 || s.DHCP6 || len(s.Addresses)+len(s.Routes) > 0 || s.AcceptRA != nil && *s.AcceptRA
+}
+
+// HasLinkLocalIPv6 reports whether a link that is no member has an IPv6 link-local address.
+func (s *LinkSettings) HasLinkLocalIPv6() bool {
+	return s.LinkLocal == nil && s.HasIP() || slices.Contains(s.LinkLocal, "ipv6")
 }
 
 // Destination returns the network to which a route leads. It is invalid if the route is.

@@ -21,6 +21,7 @@ var (
 	linkName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,14}$`) // IFNAMSIZ
 	// Names that the kernel refuses, or that Kubernetes and OpenStack use.
 	reservedLink = regexp.MustCompile(`^(lo|all|default|bonding_masters|br-int|ovs-.*|veth.*|tap.*)$`)
+	podVeth      = regexp.MustCompile(`^veth[0-9a-f]{7,8}$`)
 	nicPattern   = regexp.MustCompile(`^[A-Za-z0-9_.*?-]{0,64}$`)
 	pciPattern   = regexp.MustCompile(`^([0-9a-f]{4,5}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]|[0-9a-f:.]*[*?][0-9a-f:.*?]*)$`)
 )
@@ -41,12 +42,14 @@ func (n *Network) Validate() error {
 	case n.Version != 0 && n.Version != 2:
 		return fieldError("network.version", "want 2")
 	case n.Renderer != "" && n.Renderer != "networkd":
-		return fieldError("network.renderer", "hosts use networkd; remove the field")
-	case len(n.Ethernets)+len(n.Bonds)+len(n.VLANs)+len(n.Bridges)+len(n.Dummies)+len(n.Subnets) > maxLinks:
+		return fieldError("network.renderer", "hosts do not support NetworkManager; remove the field, or use networkd")
+	case n.size() > maxLinks:
 		return fieldError("network", "want at most %d links and subnets", maxLinks)
 	}
 	links := n.defined()
-	if err := links.each(links.checkName, links.checkLower, (*Link).checkKind, (*Link).checkValues); err != nil {
+	err := links.each(links.checkName, links.checkLower, links.checkPeer, (*Link).checkKind, (*Link).checkValues,
+		(*Link).checkOptions)
+	if err != nil {
 		return err
 	}
 	if err := cmp.Or(links.checkCycles(), n.validateSubnets(&links)); err != nil {
@@ -69,11 +72,12 @@ func (l Links) each(checks ...func(*Link) error) error {
 }
 
 func (l Links) checkName(link *Link) error {
+	ownVeth := link.Kind == KindVeth && strings.HasPrefix(link.Name, "veth") && !podVeth.MatchString(link.Name)
 	switch first := l.Named(link.Name); {
 	case !linkName.MatchString(link.Name):
 		return fieldError(link.Field, "want a link name of up to 15 letters, digits and _ . -, not %q", link.Name)
-	case reservedLink.MatchString(link.Name):
-		return fieldError(link.Field, "the name is reserved; choose another, or use dummy-devices instead of lo")
+	case reservedLink.MatchString(link.Name) && !ownVeth:
+		return fieldError(link.Field, "the name is reserved; choose another")
 	case first != link:
 		return fieldError(link.Field, "the %s %s has the same name; rename one of them", first.Kind, link.Name)
 	}
@@ -102,6 +106,13 @@ func (l Links) checkLower(link *Link) error {
 		case lower.Kind == KindBridge:
 			return fieldError(field, "%s is a bridge; put its ports into one bridge", name)
 		}
+	}
+	return nil
+}
+
+func (l Links) checkPeer(link *Link) error {
+	if peer := l.Named(link.Peer); link.Kind == KindVeth && (peer == nil || peer == link || peer.Peer != link.Name) {
+		return fieldError(link.Field+".peer", "want another entry of virtual-ethernets whose peer is %s", link.Name)
 	}
 	return nil
 }
@@ -149,6 +160,8 @@ func (l *Link) checkKind() error {
 		return fieldError(l.Field+".id", "want a VLAN ID from 1 to 4094")
 	case delay < 0 || delay == 1 || delay > 20:
 		return fieldError(l.Field+".parameters.forward-delay", "want 2 to 20 seconds, so that a trial can pass")
+	case l.Bridge.unknown != "":
+		return fieldError(l.Field+".parameters", "unknown field %q; want stp or forward-delay", l.Bridge.unknown)
 	case l.Kind == KindBond:
 		return l.checkBond()
 	}
@@ -156,19 +169,21 @@ func (l *Link) checkKind() error {
 }
 
 func (l *Link) checkBond() error {
+	withPrimary := []string{ActiveBackup, "balance-tlb", "balance-alb"}
 	switch b, field := l.Bond, l.Field+".parameters."; {
 	case len(l.Lower) == 0:
 		return fieldError(l.Field+".interfaces", "want at least one member")
-	case b.Mode != LACP && b.Mode != ActiveBackup:
-		return fieldError(field+"mode", "want 802.3ad (LACP) or active-backup, not %q", b.Mode)
+	case !slices.Contains(append(withPrimary, LACP, "balance-rr", "balance-xor", "broadcast"), b.Mode):
+		return fieldError(field+"mode", "want 802.3ad (LACP), active-backup, balance-rr, balance-xor, balance-tlb, "+
+			"balance-alb or broadcast, not %q", b.Mode)
 	case !slices.Contains([]string{"", "fast", "slow"}, b.LACPRate):
 		return fieldError(field+"lacp-rate", "want fast or slow")
 	case !slices.Contains([]string{"", "layer2", "layer2+3", "layer3+4"}, b.HashPolicy):
 		return fieldError(field+"transmit-hash-policy", "want layer2, layer2+3 or layer3+4")
 	case b.MinLinks < 0 || b.MinLinks > len(l.Lower):
 		return fieldError(field+"min-links", "want at most the number of members, %d", len(l.Lower))
-	case b.Primary != "" && (b.Mode != ActiveBackup || !slices.Contains(l.Lower, b.Primary)):
-		return fieldError(field+"primary", "want a member of a bond in mode active-backup")
+	case b.Primary != "" && (!slices.Contains(withPrimary, b.Mode) || !slices.Contains(l.Lower, b.Primary)):
+		return fieldError(field+"primary", "want a member of a bond in mode active-backup, balance-tlb or balance-alb")
 	}
 	return nil
 }
@@ -196,6 +211,26 @@ func (l *Link) checkValues() error {
 		}
 	}
 	return cmp.Or(checkMTURange(l.Field, l.MTU), checkDomains(l.Field+".nameservers.search", l.Nameservers.Search))
+}
+
+// checkOptions checks the MAC address, the link-local addresses and the use of leases.
+func (l *Link) checkOptions() error {
+	switch mac, _ := net.ParseMAC(l.MAC); {
+	case l.MAC != "" && l.Kind == KindEthernet:
+		return fieldError(l.Field+".macaddress", "a NIC keeps its MAC address; select the NIC with match.macaddress, "+
+			"or set the address on a bond or bridge")
+	case l.MAC != "" && (len(mac) != 6 || mac[0]&1 != 0 || slices.Max(mac) == 0):
+		return fieldError(l.Field+".macaddress", "want a unicast address such as 52:54:00:12:34:56, not %q", l.MAC)
+	case slices.ContainsFunc(l.LinkLocal, func(family string) bool { return family != "ipv4" && family != "ipv6" }):
+		return fieldError(l.Field+".link-local", "want a list of ipv4 and ipv6, or [] for neither")
+	}
+	for i, o := range []DHCPOverrides{l.DHCP4Overrides, l.DHCP6Overrides} {
+		if !slices.Contains([]string{"", "true", "false", "yes", "no", "route"}, strings.ToLower(o.UseDomains)) {
+			return fieldError(fmt.Sprintf("%s.dhcp%d-overrides.use-domains", l.Field, 4+2*i),
+				"want true, false or route, not %q", o.UseDomains)
+		}
+	}
+	return nil
 }
 
 func checkMTURange(field string, mtu int) error {
@@ -283,6 +318,10 @@ func (s *LinkSettings) checkRoute(r Route) error {
 		return fmt.Errorf("want the address of a router, not %q", r.Via)
 	case !to.IsValid() || to != to.Masked():
 		return fmt.Errorf("want default or a network such as 192.0.2.0/24 as the destination, not %q", r.To)
+	case r.Scope != "" && !(r.Scope == "link" && r.Via == "" || r.Scope == "global" && r.Via != ""):
+		return fmt.Errorf("want the scope link for a route without via, or global for one with it, not %q", r.Scope)
+	case r.MTU != 0 && r.MTU < 576, r.AdvertisedMSS != 0 && r.AdvertisedMSS < 536:
+		return fmt.Errorf("want an mtu of at least 576 and an advertised-mss of at least 536 for %s", to)
 	case r.Via == "":
 		return nil
 	case via.Is4() != to.Addr().Is4():

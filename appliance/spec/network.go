@@ -16,13 +16,19 @@ type Network struct {
 	Bridges map[string]Bridge `json:"bridges,omitempty"`
 	// Dummies are interfaces without hardware, by name, for addresses that depend on no link.
 	Dummies map[string]LinkSettings `json:"dummy-devices,omitempty"`
+	// Veths are the ends of virtual Ethernet pairs, by name, which connect two bridges.
+	Veths map[string]Veth `json:"virtual-ethernets,omitempty"`
 	// Subnets are the networks of the site, by name. The site gives each host an address in each.
 	Subnets map[string]Subnet `json:"subnets,omitempty"`
 }
 
 // IsEmpty reports whether the section defines nothing. It may be nil.
-func (n *Network) IsEmpty() bool {
-	return n == nil || len(n.Ethernets)+len(n.Bonds)+len(n.VLANs)+len(n.Bridges)+len(n.Dummies)+len(n.Subnets) == 0
+func (n *Network) IsEmpty() bool { return n == nil || n.size() == 0 }
+
+// size returns the number of links and subnets.
+func (n *Network) size() int {
+	return len(n.Ethernets) + len(n.Bonds) + len(n.VLANs) + len(n.Bridges) + len(n.Dummies) + len(n.Veths) +
+		len(n.Subnets)
 }
 
 // LinkSettings are the settings that links of all kinds have.
@@ -33,10 +39,21 @@ type LinkSettings struct {
 	DHCP6 bool `json:"dhcp6,omitempty"`
 	// DHCP4Overrides changes how the IPv4 lease is used.
 	DHCP4Overrides DHCPOverrides `json:"dhcp4-overrides,omitzero"`
+	// DHCP6Overrides changes how the IPv6 lease is used. Its route-metric applies to router advertisements.
+	DHCP6Overrides DHCPOverrides `json:"dhcp6-overrides,omitzero"`
 	// DHCPIdentifier is accepted for netplan's files. The client ID is always the MAC address.
 	DHCPIdentifier string `json:"dhcp-identifier,omitempty" enum:"mac"`
-	// AcceptRA enables IPv6 router advertisements. If unset, they are accepted on links with dhcp4 or dhcp6.
+	// AcceptRA enables IPv6 router advertisements. If unset, they are accepted on links with dhcp4 or dhcp6, and with
+	// netplan's defaults on all others that no subnet uses.
 	AcceptRA *bool `json:"accept-ra,omitempty"`
+	// LinkLocal lists the families of link-local addresses: ipv4, ipv6, or none with []. If unset, it is ipv6; a link
+	// without addresses has none if a subnet uses it, or with the legacy defaults.
+	LinkLocal []string `json:"link-local,omitzero" example:"[ipv6]"`
+	// MAC is the MAC address of a link other than a NIC. Only a host's configuration can have one. If unset, a VLAN has
+	// that of its parent, and others have a generated one.
+	MAC string `json:"macaddress,omitempty" example:"52:54:00:12:34:56"`
+	// IgnoreCarrier keeps the addresses and routes of a link without carrier.
+	IgnoreCarrier bool `json:"ignore-carrier,omitempty"`
 	// Addresses are static addresses with prefix length. Only a host's configuration can have them.
 	Addresses []string `json:"addresses,omitempty" example:"[10.77.0.2/24]"`
 	// Gateway4 is the IPv4 default router.
@@ -55,12 +72,21 @@ type LinkSettings struct {
 
 // DHCPOverrides changes how a lease is used.
 type DHCPOverrides struct {
-	// RouteMetric is the metric of the lease's routes, 1024 if unset. The uplink with the lowest is preferred.
+	// RouteMetric is the metric of the lease's routes. The uplink with the lowest is preferred. If unset or 0, it is
+	// 100, or 1024 with the legacy defaults.
 	RouteMetric uint32 `json:"route-metric,omitempty" example:"100"`
 	// UseRoutes installs the lease's gateway and routes, unless it is false.
 	UseRoutes *bool `json:"use-routes,omitempty"`
 	// UseDNS uses the lease's name servers, unless it is false.
 	UseDNS *bool `json:"use-dns,omitempty"`
+	// UseNTP uses the lease's time servers, unless it is false.
+	UseNTP *bool `json:"use-ntp,omitempty"`
+	// UseMTU uses the MTU of an IPv4 lease on a link without mtu. If unset, it is true, or false with the legacy
+	// defaults.
+	UseMTU *bool `json:"use-mtu,omitempty"`
+	// UseDomains uses the lease's domain: true as a search domain, route only to select the name server. If unset, it
+	// is false.
+	UseDomains string `json:"use-domains,omitempty" example:"route"`
 }
 
 // Route is a static route.
@@ -73,6 +99,12 @@ type Route struct {
 	Metric uint32 `json:"metric,omitempty" example:"100"`
 	// OnLink declares that the router is on the link, although it is in none of its subnets.
 	OnLink bool `json:"on-link,omitempty"`
+	// Scope is accepted for netplan's files: link for a route without via, and global for one with it.
+	Scope string `json:"scope,omitempty" enum:"link,global"`
+	// MTU is the maximum transmission unit of the path in bytes. If unset, it is that of the link.
+	MTU uint16 `json:"mtu,omitempty" example:"1400"`
+	// AdvertisedMSS is the maximum segment size in bytes that TCP advertises. If unset, it follows from the MTU.
+	AdvertisedMSS uint16 `json:"advertised-mss,omitempty" example:"1360"`
 }
 
 // Nameservers are the DNS settings of a link.
@@ -90,6 +122,27 @@ type Ethernet struct {
 	// SetName is accepted for netplan's files if it is the name that the NIC has. NICs are not renamed.
 	SetName string `json:"set-name,omitempty" example:"eno1"`
 	LinkSettings
+	NICSettings
+}
+
+// NICSettings are the settings of a NIC's driver. One that is unset has the driver's value.
+type NICSettings struct {
+	// WakeOnLAN lets a magic packet switch the host on. The firmware must allow that too.
+	WakeOnLAN *bool `json:"wakeonlan,omitempty"`
+	// ReceiveChecksum lets the NIC verify checksums.
+	ReceiveChecksum *bool `json:"receive-checksum-offload,omitempty"`
+	// TransmitChecksum lets the NIC compute checksums.
+	TransmitChecksum *bool `json:"transmit-checksum-offload,omitempty"`
+	// TSO lets the NIC split TCP segments over IPv4.
+	TSO *bool `json:"tcp-segmentation-offload,omitempty"`
+	// TSO6 lets the NIC split TCP segments over IPv6.
+	TSO6 *bool `json:"tcp6-segmentation-offload,omitempty"`
+	// GSO lets the kernel split segments as late as possible.
+	GSO *bool `json:"generic-segmentation-offload,omitempty"`
+	// GRO lets the kernel merge received segments.
+	GRO *bool `json:"generic-receive-offload,omitempty"`
+	// LRO lets the NIC merge received segments.
+	LRO *bool `json:"large-receive-offload,omitempty"`
 }
 
 // Match selects a NIC by the properties that roost host show prints.
@@ -122,15 +175,16 @@ const (
 // BondParameters are the settings of the bonding driver.
 type BondParameters struct {
 	// Mode is the bonding mode. 802.3ad needs LACP on the switch.
-	Mode string `json:"mode" enum:"802.3ad,active-backup" example:"802.3ad"`
-	// LACPRate is the rate at which the switch is asked to send LACP packets: every second if unset or fast, or else
-	// every 30 seconds.
+	Mode string `json:"mode" enum:"802.3ad,active-backup,balance-rr,balance-xor,balance-tlb,balance-alb,broadcast" example:"802.3ad"`
+	// LACPRate is the rate at which the switch is asked to send LACP packets: every second, or every 30 seconds. If
+	// unset, it is slow, or fast with the legacy defaults.
 	LACPRate string `json:"lacp-rate,omitempty" enum:"fast,slow"`
-	// HashPolicy selects the member for a packet in mode 802.3ad. If unset, it is layer2.
+	// HashPolicy selects the member for a packet in the modes 802.3ad, balance-xor, balance-tlb and balance-alb. If
+	// unset, it is layer2.
 	HashPolicy string `json:"transmit-hash-policy,omitempty" enum:"layer2,layer2+3,layer3+4"`
 	// MinLinks is the number of members without which a bond in mode 802.3ad has no carrier.
 	MinLinks int `json:"min-links,omitempty" example:"1"`
-	// Primary is the preferred member in mode active-backup.
+	// Primary is the preferred member in the modes active-backup, balance-tlb and balance-alb.
 	Primary string `json:"primary,omitempty" example:"eno1"`
 	// MonitorInterval is the time in milliseconds between checks of the members' carriers, 100 if unset.
 	MonitorInterval uint16 `json:"mii-monitor-interval,omitempty" example:"50"`
@@ -138,6 +192,10 @@ type BondParameters struct {
 	UpDelay uint16 `json:"up-delay,omitempty" example:"200"`
 	// DownDelay is the time in milliseconds for which a member without carrier stays in use.
 	DownDelay uint16 `json:"down-delay,omitempty" example:"200"`
+	// GratuitousARP is the number of announcements after a failover, 1 if unset.
+	GratuitousARP uint8 `json:"gratuitous-arp,omitempty" example:"5"`
+	// MisspelledARP is netplan's former spelling of gratuitous-arp.
+	MisspelledARP uint8 `json:"gratuitious-arp,omitempty" example:"5"`
 }
 
 // VLAN is an IEEE 802.1Q interface.
@@ -158,12 +216,11 @@ type Bridge struct {
 	LinkSettings
 }
 
-// BridgeParameters are the settings of a bridge.
-type BridgeParameters struct {
-	// STP enables the Spanning Tree Protocol.
-	STP bool `json:"stp,omitempty"`
-	// ForwardDelay is the time in seconds of each of STP's listening and learning states, 15 if unset.
-	ForwardDelay int `json:"forward-delay,omitempty" minimum:"0" maximum:"20" example:"4"`
+// Veth is one end of a virtual Ethernet pair.
+type Veth struct {
+	// Peer is the name of the other end, which needs an entry too.
+	Peer string `json:"peer" example:"patch1"`
+	LinkSettings
 }
 
 // Subnet is a network of the site.

@@ -9,6 +9,9 @@ type Shared struct {
 	// Network defines NICs, bonds, VLANs, bridges and routes in netplan's format, and the site's subnets. While it is
 	// set, interfaces has no effect. Omit it to keep the stored section; {} removes it.
 	Network *Network `json:"network,omitempty" title:"Network"`
+	// NetworkDefaults selects what omitted fields of network mean: the same as in netplan, or as in release 0.3. New
+	// sites have netplan, and earlier ones legacy, which is not shown. Omit it to keep the stored value.
+	NetworkDefaults string `json:"networkDefaults,omitempty" enum:"netplan,legacy"`
 	// DNS is the list of name servers, as IP addresses. If empty, hosts use those offered by DHCP.
 	DNS []string `json:"dns,omitempty" title:"Name servers" example:"[10.77.0.1]"`
 	// SearchDomains are the domains in which hosts look up names without a dot.

@@ -235,6 +235,9 @@ func (s *SiteConfig) ValidateNetwork() error {
 			return fieldError(link.Field+".addresses", "all hosts would have them; define the network under subnets, "+
 				"or set them with roost host config")
 		}
+		if link.MAC != "" {
+			return fieldError(link.Field+".macaddress", "all hosts would have it; set it with roost host config")
+		}
 	}
 	name := n.SubnetOf(RoleExternal)
 	if name == "" {
@@ -251,19 +254,19 @@ func (s *SiteConfig) ValidateNetwork() error {
 }
 
 // ForSite returns the part of a first controller's section that other hosts inherit: nothing unless it has subnets,
-// and no link's own addresses or the routes that depend on them.
+// and no link's own IP or MAC addresses, or the routes that depend on them.
 func (n *Network) ForSite() *Network {
 	if n == nil || len(n.Subnets) == 0 {
 		return nil
 	}
 	out := *n
 	out.Ethernets, out.Bonds, out.VLANs = unaddressed(n.Ethernets), unaddressed(n.Bonds), unaddressed(n.VLANs)
-	out.Bridges, out.Dummies = unaddressed(n.Bridges), unaddressed(n.Dummies)
+	out.Bridges, out.Dummies, out.Veths = unaddressed(n.Bridges), unaddressed(n.Dummies), unaddressed(n.Veths)
 	return &out
 }
 
 func (s *LinkSettings) removeAddresses() {
-	if len(s.Addresses) > 0 {
+	if s.MAC = ""; len(s.Addresses) > 0 {
 		s.Addresses, s.Routes, s.Gateway4, s.Gateway6 = nil, nil, "", ""
 	}
 }

@@ -58,6 +58,7 @@ func (d *Diff) checkDocuments(a, b Release) {
 	for _, f := range []struct{ name, use string }{
 		{images.FeaturePlacement, "runs Kubernetes or Ceph on several controllers"},
 		{images.FeatureNetwork, "configures the section network or IPv6 ranges"},
+		{images.FeatureNetplan, "uses netplan's defaults or the link settings of Roost 0.4"},
 		{images.FeatureHypervisors, "runs OpenStack on several hosts"},
 	} {
 		switch had, has := from.Declaration.Has(f.name), to.Declaration.Has(f.name); {

@@ -18,7 +18,7 @@ const (
 	maxRoutes = 256 // of one link
 )
 
-// Links returns the state of the running kernel's bonds, VLANs, bridges and dummy links, and of the given NICs.
+// Links returns the state of the running kernel's virtual links, and of the given NICs.
 func Links(nics []api.NIC) (list []api.Link, err error) {
 	links, linksErr := netlink.LinkList()
 	addresses, addressesErr := netlink.AddrList(nil, netlink.FAMILY_ALL)
@@ -30,7 +30,8 @@ func Links(nics []api.NIC) (list []api.Link, err error) {
 	for _, link := range links {
 		a := link.Attrs()
 		nic := slices.IndexFunc(nics, func(nic api.NIC) bool { return nic.Name == a.Name })
-		if nic < 0 && !slices.Contains(virtual, link.Type()) || len(list) == maxLinks {
+		pair := link.Type() == spec.KindVeth && a.NetNsID < 0 // the other end of a pod's is in another namespace
+		if nic < 0 && !pair && !slices.Contains(virtual, link.Type()) || len(list) == maxLinks {
 			continue
 		}
 		l := describeLink(link, links)
@@ -45,7 +46,7 @@ func Links(nics []api.NIC) (list []api.Link, err error) {
 
 func describeLink(link netlink.Link, all []netlink.Link) api.Link {
 	a := link.Attrs()
-	l := api.Link{Name: a.Name, Kind: link.Type(), MTU: a.MTU, State: api.LinkUp}
+	l := api.Link{Name: a.Name, Kind: link.Type(), MTU: a.MTU, MAC: a.HardwareAddr.String(), State: api.LinkUp}
 	switch link := link.(type) {
 	case *netlink.Bond:
 		l.Mode = link.Mode.String()

@@ -27,6 +27,7 @@ type Agent struct {
 	Rename  func(hostname string) error               // changes the name in the host's identity
 	Changed func(context.Context, *spec.Config) error // applies a configuration to the running machine
 	Network Network                                   // nil: any response from the site confirms a network
+	Drivers Drivers                                   // nil: offloads and Wake-on-LAN are not set
 	// Reconcile receives the complete set of conditions of a source. It is called only if Network is set.
 	Reconcile func(source string, conditions []api.Condition)
 	Hardware  func() (*api.Inventory, error) // with the current state of the links; may be nil
@@ -77,7 +78,7 @@ func (a *Agent) setError(err error) {
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r.Config, r.NetworkTrial, r.Supports = a.revision, a.trial != nil, append(r.Supports, api.Networks)
+	r.Config, r.NetworkTrial, r.Supports = a.revision, a.trial != nil, append(r.Supports, api.Networks, api.Netplan)
 	if a.trial != nil {
 		r.AddReason("its network is on trial")
 	}
@@ -141,12 +142,12 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 	if a.trial != nil {
 		previous = a.trial.previous // the configuration on trial was never confirmed
 	}
+	t := newTrial(next, previous)
 	if err == nil && previous != nil {
 		if err := a.save(previousFile, previous); err != nil {
 			return err
 		}
 	}
-	t := newTrial(next, previous)
 	record := &committed{Config: *next, Trial: t != nil}
 	if t != nil && a.Network != nil {
 		t.peers = a.Network.Peers(ctx) // while the previous network still works
@@ -174,6 +175,9 @@ func (a *Agent) apply(ctx context.Context, c *spec.Config) error {
 		a.fallback = withFallback(c, nics)
 	}
 	effective := cmp.Or(a.fallback, c)
+	if cmp.Or(before, c).Network != nil || c.Network != nil {
+		a.setDrivers(c, a.machine()) // reviewNICs reports failures
+	}
 	original, err := a.recordMTUs(a.byMAC(before), a.byMAC(effective), nics)
 	if err = errors.Join(err, a.Changed(ctx, effective)); err == nil {
 		err = a.restoreMTUs(original, a.byMAC(effective), nics)

@@ -77,6 +77,7 @@ func withNetworkOf(good, next, earlier *spec.Config) *spec.Config {
 
 func copyLinks(to, from *spec.Config) {
 	to.Interfaces, to.Network, to.SubnetAddresses = from.Interfaces, from.Network, from.SubnetAddresses
+	to.NetworkDefaults = from.NetworkDefaults
 	to.Provisioning, to.PXE, to.Range = from.Provisioning, from.PXE, from.Range
 }
 

@@ -21,7 +21,10 @@ func (a *Agent) machine() *api.Inventory {
 }
 
 // linkAlarms returns the conditions for a network section. NICs without carrier have the link probe's alarm instead.
-func linkAlarms(host string, c *spec.Config, machine *api.Inventory) (conditions []api.Condition) {
+// refused has the settings that drivers did not accept, by NIC.
+func linkAlarms(
+	host string, c *spec.Config, machine *api.Inventory, refused map[string][]string,
+) (conditions []api.Condition) {
 	status := machine.CompareLinks(c)
 	if len(status) == 0 {
 		return nil
@@ -33,8 +36,13 @@ func linkAlarms(host string, c *spec.Config, machine *api.Inventory) (conditions
 			Text: c.Hostname + ": " + text, Next: "roost host links " + c.Hostname,
 		})
 	}
+	deviations := legacyDeviations(c)
 	for n, l := range c.Links() { // in the order of status
 		s := status[n]
+		s.Differences = slices.Concat(s.Differences, refused[s.Name])
+		if risks := legacyRisks(deviations, l.Name); risks != "" {
+			add("network-defaults-legacy", s.Name, s.Name+": "+risks)
+		}
 		var failed []string
 		for _, member := range status {
 			if l.Kind == spec.KindBond && slices.Contains(s.Desired.Lower, member.Name) && !member.Actual.Works() {

@@ -44,12 +44,17 @@ func withSiteSubnets(own, site *spec.Network) *spec.Network {
 // checkNetwork checks the network section of a valid configuration against the host and its site.
 func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
 	if next.NeedsNetworkSupport() && !have.NeedsNetworkSupport() {
-		if err := checkSupport(tx, h); err != nil {
+		if err := checkSupport(tx, h, api.Networks, "the section network or an IPv6 range"); err != nil {
 			return err
 		}
 	}
 	if next.Network == nil {
 		return nil
+	}
+	if next.NeedsNetplanSupport() && !have.NeedsNetplanSupport() {
+		if err := checkSupport(tx, h, api.Netplan, "netplan's defaults or a link setting of release 0.4"); err != nil {
+			return err
+		}
 	}
 	if len(next.Interfaces) > 0 && h.Phase == api.InService && !reflect.DeepEqual(have.Interfaces, next.Interfaces) {
 		return errors.New("cannot use interfaces: the section network replaces it; make the change there")
@@ -61,7 +66,7 @@ func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec
 				"define the rest with roost site config --edit", name)
 		}
 	}
-	if err := checkOutsideRange(tx, have, next); err != nil {
+	if err := cmp.Or(checkOutsideRange(tx, have, next), checkMACsFree(tx, h, have, next)); err != nil {
 		return err
 	}
 	if machine := store.Inventories().Peek(tx, h.ID); machine != nil {
@@ -93,15 +98,15 @@ func checkOutsideRange(tx *store.Tx, have, next *spec.Config) error {
 	return nil
 }
 
-// checkSupport refuses a network section while the host or a controller may run a release that ignores it.
-func checkSupport(tx *store.Tx, h *api.Host) error {
+// checkSupport refuses a setting while the host or a controller may run a release without its feature.
+func checkSupport(tx *store.Tx, h *api.Host, feature, setting string) error {
 	for _, other := range store.Hosts().Scan(tx) {
 		s := &other.Software
-		committed := slices.Contains(other.Supports, api.Networks) &&
+		committed := slices.Contains(other.Supports, feature) &&
 			!s.Updating() && s.Rollback == "" && s.Wanted == nil
 		if other.Phase == api.InService && (other.ID == h.ID || other.Personality.RunsControlPlane()) && !committed {
-			return fmt.Errorf("cannot use the section network or an IPv6 range: host %s has not committed a release "+
-				"that supports it; complete an update first, see roost update status", other.Name)
+			return fmt.Errorf("cannot use %s: host %s has not committed a release "+
+				"that supports it; complete an update first, see roost update status", setting, other.Name)
 		}
 	}
 	return nil

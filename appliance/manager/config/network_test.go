@@ -130,7 +130,7 @@ func TestLinkAlarms(t *testing.T) {
 		}}
 		change(machine.Links)
 		var kinds []string
-		for _, condition := range linkAlarms("id", c, machine) {
+		for _, condition := range linkAlarms("id", c, machine, nil) {
 			kinds = append(kinds, condition.Kind)
 			scenario.SawAlarm(t, condition.Kind)
 		}

@@ -35,7 +35,7 @@ func (u *unitText) set(key string, value any) {
 func renderLinks(c *spec.Config) (files []File) {
 	links := c.Links()
 	for _, l := range links {
-		if l.Kind != spec.KindEthernet {
+		if l.Kind != spec.KindEthernet && (l.Peer == "" || l.Name < l.Peer) { // one file defines both ends of a veth
 			files = append(files, File{linkFiles + l.Name + ".netdev", 0o644, netdev(l, links)})
 		}
 		files = append(files, File{linkFiles + l.Name + ".network", 0o644, linkNetwork(l, links, c.SiteAddresses)})
@@ -50,6 +50,7 @@ func netdev(l *spec.Link, links spec.Links) string {
 	u.set("Name", l.Name)
 	u.set("Kind", l.Kind)
 	u.set("MTUBytes", l.MTU)
+	u.set("MACAddress", l.MAC)
 	switch b := l.Bond; l.Kind {
 	case spec.KindVLAN:
 		parent := links.Named(l.Lower[0])
@@ -57,6 +58,10 @@ func netdev(l *spec.Link, links spec.Links) string {
 		u.set("Description", "on "+strings.Join(slices.Compact(strings.Fields(strings.Join(selector, " "))), " "))
 		u.section("VLAN")
 		u.set("Id", l.VLAN)
+	case spec.KindVeth:
+		u.section("Peer")
+		u.set("Name", l.Peer)
+		u.set("MACAddress", links.Named(l.Peer).MAC)
 	case spec.KindBridge:
 		u.section("Bridge")
 		u.set("STP", &l.Bridge.STP)
@@ -67,10 +72,14 @@ func netdev(l *spec.Link, links spec.Links) string {
 		u.set("Mode", b.Mode)
 		fmt.Fprintf(&u, "MIIMonitorSec=%dms\nUpDelaySec=%dms\nDownDelaySec=%dms\n",
 			cmp.Or(b.MonitorInterval, 100), b.UpDelay, b.DownDelay)
-		if b.Mode == spec.LACP {
+		u.set("GratuitousARP", b.GratuitousARP)
+		switch b.Mode {
+		case spec.LACP:
 			u.set("LACPTransmitRate", cmp.Or(b.LACPRate, "fast"))
 			u.set("TransmitHashPolicy", b.HashPolicy)
 			u.set("MinLinks", b.MinLinks)
+		case "balance-xor", "balance-tlb", "balance-alb":
+			u.set("TransmitHashPolicy", b.HashPolicy)
 		}
 	}
 	return u.String()
@@ -98,11 +107,11 @@ func linkNetwork(l *spec.Link, links spec.Links, siteAddresses []string) string 
 		}
 	}
 	// A bridge without ports never has a carrier.
-	u.set("ConfigureWithoutCarrier", l.Kind == spec.KindBridge && len(l.Lower) == 0)
+	u.set("ConfigureWithoutCarrier", l.IgnoreCarrier || l.Kind == spec.KindBridge && len(l.Lower) == 0)
 	if !l.DHCP4 && !l.DHCP6 && (&spec.Interface{Addresses: l.Addresses}).HoldsSiteAddress(siteAddresses) {
 		u.WriteString(keepSiteAddress)
 	}
-	u.ip(&l.LinkSettings)
+	u.ip(l)
 	return u.String()
 }
 
@@ -131,11 +140,19 @@ func (u *unitText) match(l *spec.Link) {
 }
 
 // ip completes the section [Network], and adds those for routes and DHCP.
-func (u *unitText) ip(s *spec.LinkSettings) {
-	if !s.HasIP() {
+func (u *unitText) ip(s *spec.Link) {
+	switch ipv4, ipv6 := slices.Contains(s.LinkLocal, "ipv4"), s.HasLinkLocalIPv6(); {
+	case ipv4 && ipv6:
+		u.set("LinkLocalAddressing", "yes")
+	case ipv4:
+		u.set("LinkLocalAddressing", "ipv4")
+	case !ipv6:
 		u.set("LinkLocalAddressing", "no")
 	}
-	u.set("IPv6AcceptRA", cmp.Or(s.AcceptRA, new(s.DHCP4 || s.DHCP6)))
+	advertised := s.HasLinkLocalIPv6() && *cmp.Or(s.AcceptRA, new(s.DHCP4 || s.DHCP6 || s.Autoconfigures))
+	if !s.Autoconfigures { // netplan leaves it to networkd
+		u.set("IPv6AcceptRA", &advertised)
+	}
 	switch {
 	case s.DHCP4 && s.DHCP6:
 		u.set("DHCP", "yes")
@@ -149,7 +166,7 @@ func (u *unitText) ip(s *spec.LinkSettings) {
 	}
 	u.set("DNS", strings.Join(s.Nameservers.Addresses, " "))
 	u.set("Domains", strings.Join(s.Nameservers.Search, " "))
-	if s.DHCP4 || s.DHCP6 || s.AcceptRA != nil && *s.AcceptRA || len(s.Nameservers.Addresses) > 0 {
+	if s.DHCP4 || s.DHCP6 || advertised || len(s.Nameservers.Addresses) > 0 {
 		u.WriteString(localRouting)
 	}
 	for _, r := range s.Routes {
@@ -158,6 +175,18 @@ func (u *unitText) ip(s *spec.LinkSettings) {
 		u.set("Gateway", r.Via)
 		u.set("GatewayOnLink", r.OnLink && r.Via != "")
 		u.set("Metric", r.Metric)
+		u.set("MTUBytes", r.MTU)
+		u.set("TCPAdvertisedMaximumSegmentSize", r.AdvertisedMSS)
+	}
+	u.leases(&s.LinkSettings)
+}
+
+// leases adds the sections for DHCP and router advertisements.
+func (u *unitText) leases(s *spec.LinkSettings) {
+	servers := func(o spec.DHCPOverrides) {
+		u.set("UseDNS", o.UseDNS)
+		u.set("UseNTP", o.UseNTP)
+		u.set("UseDomains", strings.ToLower(o.UseDomains))
 	}
 	if s.DHCP4 || s.DHCP6 {
 		u.WriteString("\n" + dhcpSection)
@@ -166,7 +195,16 @@ func (u *unitText) ip(s *spec.LinkSettings) {
 		u.section("DHCPv4")
 		u.set("RouteMetric", o.RouteMetric)
 		u.set("UseRoutes", o.UseRoutes)
-		u.set("UseDNS", o.UseDNS)
+		u.set("UseMTU", o.UseMTU)
+		servers(o)
+	}
+	if o := s.DHCP6Overrides; o.UseDNS != nil || o.UseNTP != nil || o.UseDomains != "" {
+		u.section("DHCPv6")
+		servers(o)
+	}
+	if metric := s.DHCP6Overrides.RouteMetric; metric != 0 {
+		u.section("IPv6AcceptRA")
+		u.set("RouteMetric", metric)
 	}
 }
 

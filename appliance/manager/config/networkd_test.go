@@ -92,7 +92,7 @@ func TestRefusedNetworks(t *testing.T) {
 		{"vlan: 10", "vlan: 10\n      gateway: 10.77.10.1", 38, "give the backup a higher metric"},
 		{"link: bond0\n      vlan: 10", "link: front0\n      vlan: 10", 26, "put the VLAN on the bond"},
 		{"enp0s6: {}", "enp0s6: {dhcp4: true}", 6, "it is a member of bond1"},
-		{"mode: 802.3ad", "mode: balance-rr", 11, "want 802.3ad"},
+		{"mode: 802.3ad", "mode: balance-tcp", 11, "want 802.3ad"},
 		{"virtio_net", `"virtio_net\nName=*"`, 5, "want one name or driver"},
 	} {
 		_, err := firstHost([]byte(strings.Replace(rack, test.old, test.new, 1)))
@@ -105,7 +105,9 @@ func TestRefusedNetworks(t *testing.T) {
 
 // TestLineBreaks appends a line break to each key and value of each example.
 func TestLineBreaks(t *testing.T) {
-	for name, text := range examples(t) {
+	texts := examples(t)
+	texts["all settings"] = []byte(allSettings)
+	for name, text := range texts {
 		c, _ := firstHost(text)
 		text, _ = json.Marshal(c)
 		for _, at := range regexp.MustCompile(`"[^"]*"`).FindAllIndex(text, -1) {
@@ -121,6 +123,7 @@ func FuzzNetwork(f *testing.F) {
 	for _, text := range examples(f) {
 		f.Add(text)
 	}
+	f.Add([]byte(allSettings))
 	plain := regexp.MustCompile(`^((\[\w+\]|\w+=[\w !*?+:./=~\[\]-]+|)\n)+$`)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if c, err := firstHost(text); err == nil {

@@ -119,7 +119,8 @@ const fallbackDelay = 30 * time.Second
 // reviewNICs raises an alarm for each configured NIC that is missing, and starts, adjusts or ends the fallback.
 func (a *Agent) reviewNICs(ctx context.Context) {
 	if a.applied.Network != nil {
-		a.Reconcile("interfaces", linkAlarms(a.Host, a.applied, a.machine()))
+		machine := a.machine()
+		a.Reconcile("interfaces", linkAlarms(a.Host, a.applied, machine, a.setDrivers(a.applied, machine)))
 		return
 	}
 	nics := a.nics()

@@ -44,8 +44,8 @@ func (m *Manager) planHost(
 	if !have.SameLinks(next) {
 		plan.Links = compareLinks(tx, h, next)
 	}
-	plan.Warnings = slices.Concat(plan.Warnings, networkWarnings(h, have, next),
-		moveWarnings(store.Placement(tx), have, next))
+	plan.Warnings = slices.Concat(plan.Warnings, networkWarnings(h, have, next), netplanWarnings(h, have, next),
+		macWarnings(store.Inventories().Peek(tx, h.ID), have, next), moveWarnings(store.Placement(tx), have, next))
 	setting := adminOnly(&have.System, &next.System)
 	warn(setting != "", "Only an admin may change "+setting+".")
 	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,

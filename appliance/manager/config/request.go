@@ -66,6 +66,7 @@ func replacing(want *spec.Config) hostSource {
 			wanted.SiteAddresses = have.SiteAddresses
 		}
 		wanted.Network = keptNetwork(want.Network, have.Network)
+		wanted.NetworkDefaults = keptDefaults(want.NetworkDefaults, have.NetworkDefaults)
 		if wanted.SubnetAddresses == nil {
 			wanted.SubnetAddresses = have.SubnetAddresses
 		}

@@ -123,6 +123,7 @@ func mergingSite(want *spec.SiteConfig) siteSource {
 	return func(_ *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		wanted := *want
 		wanted.Network = keptNetwork(want.Network, have.Config.Network)
+		wanted.NetworkDefaults = keptDefaults(want.NetworkDefaults, have.Config.NetworkDefaults)
 		wanted.Services = keptServices(want.Services, have.Config.Services)
 		wanted.Fencing = cmp.Or(want.Fencing, have.Config.Fencing) // earlier clients drop it
 		wanted.Updates = want.Updates.Onto(have.Config.Updates)

@@ -32,6 +32,7 @@ func siteData(tx *store.Tx) api.SiteData {
 	p := store.Placement(tx)
 	data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: map[string]images.Version{}}
 	data.Network = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetworkSupport)
+	data.Netplan = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetplanSupport)
 	if last := store.SiteRevisions().Last(tx); last != nil {
 		data.CephDisks = last.Config.Ceph.NeedsDiskSupport()
 	}

@@ -6,6 +6,7 @@ import (
 
 	"roost/appliance/client"
 	"roost/appliance/component"
+	"roost/appliance/linux/ethtool"
 	"roost/appliance/manager/config"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -26,6 +27,7 @@ func (d *daemon) configuration(id *trust.Identity, site *client.Client, componen
 	}
 	if d.root == "/" { // the running kernel's network does not belong to another root
 		agent.Network = &config.Kernel{Site: site, Controller: d.isController, Contained: d.boot.Contained()}
+		agent.Drivers = ethtool.Kernel{}
 	}
 	agent.Load()
 	return agent

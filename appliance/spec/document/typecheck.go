@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"fmt"
@@ -36,7 +37,8 @@ func (c *checker) check(n *yaml.Node, name string, t reflect.Type) error {
 		t = t.Elem()
 	}
 	p := reflect.PointerTo(t)
-	if p.Implements(jsonUnmarshaler) || p.Implements(textUnmarshaler) || t.Kind() == reflect.Interface {
+	if p.Implements(jsonUnmarshaler) && t.Kind() != reflect.Struct || p.Implements(textUnmarshaler) ||
+		t.Kind() == reflect.Interface {
 		return nil // the type validates its own input
 	}
 	switch n.Kind {
@@ -76,7 +78,8 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 		default:
 			f := known[strings.ToLower(key.Value)]
 			if valueType = f.Type; valueType == nil {
-				return fmt.Errorf("line %d: %w", key.Line, unknownField(key.Value, known))
+				err := cmp.Or(unsupported(key.Value, t), unknownField(key.Value, known))
+				return fmt.Errorf("line %d: %w", key.Line, err)
 			}
 			if c.exact && f.Name != key.Value {
 				return fmt.Errorf("line %d: unknown field %q; did you mean %s?", key.Line, key.Value, f.Name)
@@ -182,6 +185,15 @@ func names(known map[string]field) []string {
 	}
 	slices.Sort(out)
 	return out
+}
+
+// unsupported returns an error for a field that a type excludes on purpose, and otherwise nil.
+func unsupported(name string, t reflect.Type) error {
+	limited, ok := reflect.Zero(t).Interface().(interface{ Unsupported(field string) string })
+	if !ok || limited.Unsupported(name) == "" {
+		return nil
+	}
+	return fmt.Errorf("cannot use %s: hosts do not support %s", name, limited.Unsupported(name))
 }
 
 func unknownField(name string, known map[string]field) error {

@@ -36,13 +36,26 @@
       entity: host/link
       severity: minor
       after: 2m
-      means: A link has a carrier, but not the configured members, MTU, addresses or routes, or no DHCP lease.
+      means: A link has a carrier, but not the configured members, MTU, offloads, addresses or routes, or no DHCP lease.
       effect: Traffic that depends on the missing setting fails.
       remedy:
         - do: Compare the desired and the actual state.
           run: roost host links HOST
         - do: Read why the setting was not applied.
           run: roost host logs HOST --unit systemd-networkd.service
+      holds: last
+
+    - id: network-defaults-legacy
+      title: Network link has an unsafe legacy default
+      entity: host/link
+      severity: warning
+      means: The site predates the setting networkDefaults, and an omitted field of the link differs from netplan.
+      effect: A bridge without spanning tree may form a loop, or a backup uplink may carry the main traffic.
+      remedy:
+        - do: Review what netplan's defaults would change, and repeat the command without --dry-run to use them.
+          run: roost site config set networkDefaults=netplan --dry-run
+        - do: To keep the present behavior, write the value that the alarm names into the link's entry.
+          run: roost host config HOST --edit
       holds: last
 
     - id: interface-missing

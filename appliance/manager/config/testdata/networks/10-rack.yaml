@@ -8,7 +8,7 @@ network:
   bonds:
     bond0:
       interfaces: [front0, front1]
-      parameters: {mode: 802.3ad, transmit-hash-policy: layer3+4}
+      parameters: {mode: 802.3ad, lacp-rate: fast, transmit-hash-policy: layer3+4}
     bond1:
       interfaces: [enp0s6, back1]
       parameters: {mode: active-backup, primary: enp0s6}
