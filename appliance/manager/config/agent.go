@@ -143,6 +143,10 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 		previous = a.trial.previous // the configuration on trial was never confirmed
 	}
 	t := newTrial(next, previous)
+	if conflict := a.probe(ctx, t); conflict != nil { // before the other machine is disturbed
+		a.held, a.cause = nil, conflict.Error()
+		return a.hold(ctx, next, previous, next.Revision)
+	}
 	if err == nil && previous != nil {
 		if err := a.save(previousFile, previous); err != nil {
 			return err

@@ -23,6 +23,8 @@ type Network interface {
 	// Peers returns a TCP endpoint for each address of the other hosts that are online. On a controller, it
 	// adds each gateway that answers, with port 0.
 	Peers(ctx context.Context) []netip.AddrPort
+	// Probe fails if another machine has one of the addresses. It tests only those in subnets that the host is in.
+	Probe(ctx context.Context, addresses []netip.Addr) error
 	// Verify checks that the network of next, which replaced that of previous, carries the site's traffic.
 	Verify(ctx context.Context, previous, next *spec.Config, peers []netip.AddrPort) error
 }

@@ -22,6 +22,7 @@ type machine struct {
 	nics   []NIC
 	has    *spec.Config
 	alarms []api.Condition
+	taken  func() bool // reports whether another machine answers probes; may be nil
 	*Agent
 }
 
@@ -31,6 +32,13 @@ func (m *machine) SetMTU(nic NIC, mtu int) error { m.nics[nic.Index].MTU = mtu; 
 
 func (m *machine) Peers(context.Context) []netip.AddrPort {
 	return []netip.AddrPort{netip.MustParseAddrPort("10.0.0.9:22")}
+}
+
+func (m *machine) Probe(context.Context, []netip.Addr) error {
+	if m.taken != nil && m.taken() {
+		return errors.New("taken")
+	}
+	return nil
 }
 
 func (m *machine) Verify(_ context.Context, _, _ *spec.Config, peers []netip.AddrPort) error {

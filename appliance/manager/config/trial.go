@@ -77,12 +77,14 @@ func (a *Agent) reviewTrial(ctx context.Context, t *trial) {
 	}
 }
 
-// Run enforces the timeouts of trials until ctx ends. A heartbeat over a broken network takes too long for that.
+// Run enforces the timeouts of trials and probes their addresses until ctx ends. A heartbeat over a broken network
+// takes too long for that.
 func (a *Agent) Run(ctx context.Context) error {
 	for sleep.Aligned(ctx, 2*time.Second) {
 		a.mu.Lock()
 		a.expire(ctx)
 		a.mu.Unlock()
+		a.watchAddresses(ctx)
 	}
 	return nil
 }
@@ -100,7 +102,12 @@ func (a *Agent) verify(ctx context.Context, t *trial) bool {
 	if a.Network == nil {
 		return true
 	}
+	probed := make(chan error)
+	go func() { probed <- a.probe(ctx, t) }()
 	err := a.Network.Verify(ctx, t.previous, t.next, t.peers)
+	if conflict := <-probed; conflict != nil {
+		err, t.timeout = conflict, 0
+	}
 	if err != nil {
 		t.cause = err.Error()
 	}
