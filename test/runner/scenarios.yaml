@@ -187,7 +187,8 @@
   scenarios:
   - {name: subnets, tier: soak, where: containers, limit: 30m,
      packages: [./test/e2e/site], tests: [TestSubnets],
-     shows: "a running site adopts subnets; a mistake stops at one host; a new host with a wrong network is repaired"}
+     shows: "a running site adopts subnets; a mistake stops at one host; a new host with a wrong network is repaired;
+             an address in use is refused; a bridge's MAC address, an offload and netplan's STP"}
   - {name: rack, tier: qualify, where: VM, limit: 60m, programs: [openvswitch],
      packages: [./test/e2e/site], tests: [TestRack],
      shows: "VMs with two bonds and four VLANs behind Open vSwitch: installation, pulled cables, a wrong VLAN"}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,6 +31,52 @@ func TestSubnets(t *testing.T) {
 		return errors.Join(s.awaitRollback(ctx, "witness-0"),
 			s.Roost(ctx, "host", "config", "witness-0", "--follow", "network"), s.awaitLinks(ctx, "witness-0"))
 	})
+	s.Step("a host does not keep the address of a quiet machine", s.takeUsedAddress)
+	s.Step("a host applies a bridge's MAC address, an offload and netplan's default for STP", s.tuneLinks)
+}
+
+// takeUsedAddress gives the worker an address that the lab has, and that no configuration names.
+func (s *site) takeUsedAddress(ctx context.Context) error {
+	const used = "10.77.0.77"
+	add := exec.CommandContext(ctx, "ip", "address", "replace", used+"/24", "dev", lab.Bridge)
+	if err := s.Lab.Start(add); err != nil {
+		return err
+	}
+	if err := add.Wait(); err != nil {
+		return err
+	}
+	var own string
+	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) {
+		own, c.SubnetAddresses["main"] = c.SubnetAddresses["main"], used
+	}); err != nil {
+		return err
+	}
+	conflict := regexp.MustCompile(`MAC address [0-9a-f:]{17} already has the address ` + used)
+	if _, err := s.AwaitHost(ctx, "worker-0", func(h *api.Host) error {
+		if !conflict.MatchString(h.ConfigError) {
+			return fmt.Errorf("it is %s: %q", h.Availability, h.Reason)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	return errors.Join(s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.SubnetAddresses["main"] = own }),
+		s.awaitLinks(ctx, "worker-0"))
+}
+
+func (s *site) tuneLinks(ctx context.Context) error {
+	const mac = "52:54:00:77:00:01"
+	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) {
+		bridge := c.Network.Bridges["br0"]
+		bridge.MAC, bridge.Parameters.ForwardDelay = mac, 2
+		c.Network.Bridges["br0"] = bridge
+		c.Network.Ethernets["eth0"] = spec.Ethernet{NICSettings: spec.NICSettings{GSO: new(false)}}
+	}); err != nil {
+		return err
+	}
+	return errors.Join(s.awaitLinks(ctx, "worker-0"),
+		s.Script(ctx, s.Worker, "ip -d link show br0 | grep -A1 "+mac+" | grep 'stp_state 1'"),
+		s.Script(ctx, s.Worker, "ethtool -k eth0 | grep 'generic-segmentation-offload: off'"))
 }
 
 func (s *site) adoptSubnets(ctx context.Context) error {
