@@ -19,6 +19,16 @@ const (
 	GaugeReceive     = "networkReceive"
 	GaugeTransmit    = "networkTransmit"
 	GaugeTemperature = "temperature"
+	GaugeIOWait      = "ioWait"
+
+	GaugeLoad1    = "load1"
+	GaugeLoad5    = "load5"
+	GaugeLoad15   = "load15"
+	GaugeUptime   = "uptime"
+	GaugeDiskSize = "diskSize"
+
+	GaugeCPUCount   = "cpuCount"
+	GaugeMemorySize = "memorySize"
 
 	GaugeStored   = "stored"
 	GaugeCapacity = "capacity"
@@ -69,8 +79,13 @@ func HostGauges() []Gauge {
 		{GaugeCPU, "CPU", Ratio}, {GaugeMemory, "Memory", Ratio}, {GaugeDisk, "Disk", Ratio},
 		{GaugeDiskRead, "Read", BytesPerSecond}, {GaugeDiskWrite, "Written", BytesPerSecond},
 		{GaugeReceive, "Received", BytesPerSecond}, {GaugeTransmit, "Sent", BytesPerSecond},
-		{GaugeTemperature, "Temperature", Celsius},
+		{GaugeTemperature, "Temperature", Celsius}, {GaugeIOWait, "I/O delay", Ratio},
 	}
+}
+
+// CurrentGauges returns the names of the gauges that a host reports besides [HostGauges]. They have no history.
+func CurrentGauges() []string {
+	return []string{GaugeLoad1, GaugeLoad5, GaugeLoad15, GaugeUptime, GaugeDiskSize}
 }
 
 // CephGauges returns the gauges of Ceph. Both count one replica. The stored history depends on their order.
@@ -79,11 +94,14 @@ func CephGauges() []Gauge {
 }
 
 // Periods returns the names of the periods that graphs cover, the shortest first.
-func Periods() []string { return []string{"hour", "day", "month", "year"} }
+func Periods() []string { return []string{"hour", "day", "week", "month", "year"} }
 
 // SiteUsage is the current usage of a site's hosts and of its Ceph cluster.
 type SiteUsage struct {
 	Hosts []HostUsage `json:"hosts"` // hosts in service, sorted by name
+	// Sums of the hosts that report them: cpuCount, and memorySize and diskSize in bytes. The ratios cpu, memory and
+	// disk are the shares of these that are in use.
+	Total Usage `json:"total,omitempty"`
 	// Bytes of one replica in Ceph: stored and capacity. Absent without a running cluster.
 	Ceph     Usage     `json:"ceph,omitempty"`
 	CephFull time.Time `json:"cephFull,omitzero"` // forecast of when Ceph will be full; absent without a trend
@@ -93,15 +111,16 @@ type SiteUsage struct {
 type HostUsage struct {
 	Host string `json:"host"` // host ID
 	Name string `json:"name"` // host name
-	// Ratios cpu, memory and disk; diskRead, diskWrite, networkReceive and networkTransmit in bytes per second;
-	// temperature in degrees Celsius. Absent if the host is offline, or if its release does not report them.
+	// Ratios cpu, ioWait, memory and disk; diskRead, diskWrite, networkReceive and networkTransmit in bytes per
+	// second; temperature in degrees Celsius; the load averages load1, load5 and load15; uptime in seconds; diskSize in
+	// bytes. Absent if the host is offline, or if its release does not report them.
 	Usage Usage `json:"usage,omitempty"`
 }
 
 // Graphs is the usage of a host or of Ceph during one period.
 type Graphs struct {
 	// Period that the graphs cover.
-	Period string       `json:"period" enum:"hour,day,month,year"`
+	Period string       `json:"period" enum:"hour,day,week,month,year"`
 	From   time.Time    `json:"from"`   // start of the first step
 	To     time.Time    `json:"to"`     // end of the last step, which is in progress
 	Step   int          `json:"step"`   // seconds that one point covers

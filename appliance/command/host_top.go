@@ -27,7 +27,8 @@ func hostTopCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "top [HOST]", Short: "Show the usage of CPU, memory, disks and network, and temperatures",
 		Long: "Show the current usage of all hosts, the busiest first, and that of Ceph. DISK is the state partition. " +
-			"The rates are the sums of all disks and of all NICs.\n\n" +
+			"The rates are the sums of all disks and of all NICs. -o wide adds the I/O delay, the load averages " +
+			"and the uptime.\n\n" +
 			"With a host, show its graphs for a period instead, and the alarms and updates in that period.",
 		Example: "  roost host top --sort memory --watch\n  roost host top worker-0 --period day",
 		Args:    cli.AtMostOne, ValidArgsFunction: cli.FirstArg(completeHosts),
@@ -36,7 +37,7 @@ func hostTopCommand() *cobra.Command {
 	for _, g := range api.HostGauges() {
 		gauges = append(gauges, g.Name)
 	}
-	format := cli.OutputFlag(c)
+	format := cli.WideFlag(c)
 	period := c.Flags().String("period", "hour", "period of a host's graphs: "+cli.Either(api.Periods()))
 	by := c.Flags().String("sort", api.GaugeCPU, "sort the hosts by "+cli.Either(gauges))
 	watch := c.Flags().BoolP("watch", "w", false, "print again every 10 seconds, until interrupted")
@@ -53,7 +54,7 @@ func hostTopCommand() *cobra.Command {
 		defer site.Close()
 		show := func() error {
 			var out strings.Builder
-			if *watch && *format == "table" && cli.TerminalWidth(c.OutOrStdout()) > 0 {
+			if *watch && isTable(*format) && cli.TerminalWidth(c.OutOrStdout()) > 0 {
 				out.WriteString("\x1b[H\x1b[2J") // clears the screen
 			}
 			if err := printTop(c.Context(), &out, site, topOptions{args, *period, *by, *format}); err != nil {
@@ -111,7 +112,9 @@ func printUsage(w *strings.Builder, usage *api.SiteUsage, by, format string) err
 	})
 	t := cli.Table{
 		Head: []string{"HOST", "CPU", "MEMORY", "DISK", "READ", "WRITTEN", "RECEIVED", "SENT", "TEMP"}, Value: usage,
+		Wide: []string{"IOWAIT", "LOAD", "UPTIME"},
 	}
+	t.Head = append(t.Head, t.Wide...)
 	for _, h := range usage.Hosts {
 		row := []string{h.Name}
 		for _, g := range api.HostGauges() {
@@ -121,10 +124,14 @@ func printUsage(w *strings.Builder, usage *api.SiteUsage, by, format string) err
 			}
 			row = append(row, cell)
 		}
-		t.Rows = append(t.Rows, row)
+		t.Rows = append(t.Rows, append(row, loadAndUptime(h.Usage)...))
 	}
-	if err := t.Print(w, format); err != nil || format != "table" || usage.Ceph == nil {
+	if err := t.Print(w, format); err != nil || !isTable(format) {
 		return err
+	}
+	printTotal(w, usage.Total)
+	if usage.Ceph == nil {
+		return nil
 	}
 	fmt.Fprintf(w, "\nCeph stores %s of %s",
 		api.Bytes.Format(usage.Ceph[api.GaugeStored]), api.Bytes.Format(usage.Ceph[api.GaugeCapacity]))
@@ -135,6 +142,37 @@ func printUsage(w *strings.Builder, usage *api.SiteUsage, by, format string) err
 	}
 	w.WriteString(".\n")
 	return nil
+}
+
+func isTable(format string) bool { return format == "table" || format == "wide" }
+
+// loadAndUptime returns the cells of a host's load averages and uptime.
+func loadAndUptime(u api.Usage) []string {
+	cells := []string{"-", "-"}
+	if load, ok := u[api.GaugeLoad1]; ok {
+		cells[0] = fmt.Sprintf("%.2f,%.2f,%.2f", load, u[api.GaugeLoad5], u[api.GaugeLoad15])
+	}
+	if seconds, ok := u[api.GaugeUptime]; ok {
+		minutes := int64(seconds / 60)
+		cells[1] = fmt.Sprintf("%dd%02dh%02dm", minutes/(24*60), minutes/60%24, minutes%60)
+	}
+	return cells
+}
+
+// printTotal prints the usage of the entire site. Release 0.3 does not report it.
+func printTotal(w *strings.Builder, total api.Usage) {
+	var parts []string
+	add := func(ratio, size string) {
+		if used, ok := total[ratio]; ok {
+			parts = append(parts, api.Ratio.Format(used)+" of "+size)
+		}
+	}
+	add(api.GaugeCPU, fmt.Sprintf("%.0f CPUs", total[api.GaugeCPUCount]))
+	add(api.GaugeMemory, fmt.Sprintf("%.0f GiB of memory", total[api.GaugeMemorySize]/(1<<30)))
+	add(api.GaugeDisk, api.Bytes.Format(total[api.GaugeDiskSize])+" of disk")
+	if len(parts) > 0 {
+		fmt.Fprintf(w, "\nThe hosts use %s.\n", strings.Join(parts, ", "))
+	}
 }
 
 // printGraphs prints a row for each gauge, and then the marks.
@@ -149,7 +187,7 @@ func printGraphs(w *strings.Builder, graphs *api.Graphs, format string) error {
 		}
 		t.Rows = append(t.Rows, row)
 	}
-	if err := t.Print(w, format); err != nil || format != "table" || len(graphs.Marks) == 0 {
+	if err := t.Print(w, format); err != nil || !isTable(format) || len(graphs.Marks) == 0 {
 		return err
 	}
 	const layout = "2006-01-02 15:04"

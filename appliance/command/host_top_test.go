@@ -35,6 +35,25 @@ Ceph stores 1.2 TB of 4 TB, and will be full on about 2100-03-04.
 	}
 }
 
+func TestTopWide(t *testing.T) {
+	var out strings.Builder
+	err := printUsage(&out, &api.SiteUsage{
+		Hosts: []api.HostUsage{{Name: "old"}, {Name: "new", Usage: api.Usage{
+			"ioWait": 0.02, "load1": 1.5, "load5": 1, "load15": 0.25, "uptime": 90061,
+		}}},
+		Total: api.Usage{"cpu": 0.5, "cpuCount": 8, "memory": 0.25, "memorySize": 16 << 30},
+	}, "cpu", "wide")
+	const want = `HOST  CPU  MEMORY  DISK  READ  WRITTEN  RECEIVED  SENT  TEMP  IOWAIT  LOAD            UPTIME
+new   -    -       -     -     -        -         -     -     2%      1.50,1.00,0.25  1d01h01m
+old   -    -       -     -     -        -         -     -     -       -               -
+
+The hosts use 50 % of 8 CPUs, 25 % of 16 GiB of memory.
+`
+	if err != nil || out.String() != want {
+		t.Errorf("%v:\n%s", err, &out)
+	}
+}
+
 func TestTopOfHost(t *testing.T) {
 	from := time.Date(2026, 12, 20, 12, 0, 0, 0, time.Local)
 	g := &api.Graphs{Period: "hour", From: from, To: from.Add(time.Hour), Step: 60, Gauges: api.HostGauges()}

@@ -59,6 +59,13 @@ func usageMetrics() map[string]metric {
 
 		api.GaugeTemperature: host("roost_host_temperature_celsius", "Temperature of the hottest CPU package"),
 
+		api.GaugeIOWait:   host("roost_host_cpu_iowait_ratio", "Share of the time of all CPUs that waits for I/O"),
+		api.GaugeLoad1:    host("roost_host_load1", "Load average over 1 minute"),
+		api.GaugeLoad5:    host("roost_host_load5", "Load average over 5 minutes"),
+		api.GaugeLoad15:   host("roost_host_load15", "Load average over 15 minutes"),
+		api.GaugeUptime:   host("roost_host_uptime_seconds", "Time since the host booted"),
+		api.GaugeDiskSize: host("roost_host_disk_size_bytes", "Usable size of the state partition"),
+
 		api.GaugeStored:   {"roost_ceph_stored_bytes", "", "Size of one replica of the data in Ceph, rounded up."},
 		api.GaugeCapacity: {"roost_ceph_capacity_bytes", "", "Size of the data that fits into Ceph with all replicas."},
 	}

@@ -20,6 +20,7 @@ func reportUsage(o *office) {
 	r := api.Report{Schema: 1, Phase: api.InService, Usage: api.Usage{
 		"cpu": 0.25, "memory": 0.5, "disk": 0.1, "diskRead": 1, "diskWrite": 2, "networkReceive": 3,
 		"networkTransmit": 4, "temperature": 48, "ofALaterRelease": 1,
+		"ioWait": 0.05, "load1": 3, "load5": 2, "load15": 1, "uptime": 60, "diskSize": 1000,
 	}}
 	r.BootID, r.Origin, r.Healthy = "1", "disk", true
 	r.Data = &api.DataStatus{OSDs: 2, Capacity: 2000, Stored: 980, Replicas: 2, Hosts: []string{"host"}}
@@ -40,7 +41,8 @@ func TestUsage(t *testing.T) {
 		"/v1/hosts/host/graphs":             `"peak":{"cpu":0.25,`,
 		"/v1/hosts/replaced/graphs":         `"points":[],"marks":[]`,
 		"/v1/hosts/host/graphs?period=year": `"step":86400`,
-		"/v1/hosts/host/graphs?period=week": "is not hour, day, month or year",
+		"/v1/hosts/host/graphs?period=week": `"step":14400`,
+		"/v1/hosts/host/graphs?period=ever": "is not hour, day, week, month or year",
 		"/v1/hosts/none/graphs":             "cannot find host",
 		"/v1/ceph/graphs?period=month":      `"peak":{"capacity":1000,"stored":980}}],"marks":[],"full":`,
 		"/metrics":                          "\nroost_ceph_full_timestamp_seconds ",

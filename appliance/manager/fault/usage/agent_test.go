@@ -21,6 +21,8 @@ func writeCounters(t *testing.T, root string, n, secondNIC int) {
 	for name, content := range map[string]string{
 		"proc/stat":      fmt.Sprintf("cpu  %d 0 0 %d %d 0 0 0 %[1]d 0\n", n/4, n/2, n/4),
 		"proc/meminfo":   "MemTotal: 1000 kB\nMemAvailable: 400 kB\n",
+		"proc/loadavg":   "1.50 0.75 0.25 1/200 999\n",
+		"proc/uptime":    "86400.57 1000.00\n",
 		"proc/diskstats": disk("sda") + disk("sda1") + disk("rbd0"),
 		"proc/net/dev":   "\n\n" + link("eth0", n) + link("eth1", secondNIC) + link("bond0", n),
 
@@ -64,7 +66,8 @@ func TestAgent(t *testing.T) {
 		writeCounters(t, root, 2000, 6000)
 		want := api.Usage{
 			"cpu": 0.25, "memory": 0.6, "temperature": 55.5, "diskRead": 51200, "diskWrite": 102400,
-			"networkReceive": 200, "networkTransmit": 400,
+			"networkReceive": 200, "networkTransmit": 400, "ioWait": 0.25, "uptime": 86400,
+			"load1": 1.5, "load5": 0.75, "load15": 0.25,
 		}
 		expect("after one interval", sampleInterval, want)
 		writeCounters(t, root, 3000, 7)

@@ -17,7 +17,7 @@ func forecastOf(days int, stored func(day float64) float64) (left float64, ok bo
 		current = api.Usage{api.GaugeStored: stored(float64(i) / 4), api.GaugeCapacity: 1000}
 		h.add(cephSubject, noon.Add(time.Duration(i)*6*time.Hour), new(valuesOf(api.CephGauges(), current)), marks{})
 	}
-	full := forecast(h.graphs(cephSubject, api.CephGauges(), year, noon).Points, current, noon)
+	full := forecast(h.graphs(cephSubject, api.CephGauges(), "year", noon).Points, current, noon)
 	return full.Sub(noon).Hours() / 24, !full.IsZero()
 }
 

@@ -19,7 +19,7 @@ type period struct {
 	steps   int32
 }
 
-// Indexes into periods and [api.Periods].
+// Indexes into periods.
 const (
 	hour = iota
 	day
@@ -30,6 +30,20 @@ const (
 // periods returns the shapes of the rings. The stored history depends on them.
 func periods() [4]period {
 	return [...]period{hour: {60, 60}, day: {600, 144}, month: {4 * 3600, 180}, year: {24 * 3600, 365}}
+}
+
+// view is the newest steps of a ring.
+type view struct {
+	ring  int
+	steps int32
+}
+
+// views returns the rows that each of [api.Periods] shows. A week has no ring, so release 0.3 can read all rows.
+func views() map[string]view {
+	all := func(ring int) view { return view{ring, periods()[ring].steps} }
+	return map[string]view{
+		"hour": all(hour), "day": all(day), "week": {month, 42}, "month": all(month), "year": all(year),
+	}
 }
 
 // stepAt returns the step that contains a time, but at least 1.
@@ -168,17 +182,18 @@ func readLines(in *bufio.Reader, each func(*record)) (damaged int, err error) {
 }
 
 // graphs returns the period that ends with the current step.
-func (h *history) graphs(subject string, gauges []api.Gauge, period int, now time.Time) *api.Graphs {
-	p := periods()[period]
-	first := p.stepAt(now) - p.steps + 1
+func (h *history) graphs(subject string, gauges []api.Gauge, period string, now time.Time) *api.Graphs {
+	v := views()[period]
+	p := periods()[v.ring]
+	first := p.stepAt(now) - v.steps + 1
 	out := &api.Graphs{
-		Period: api.Periods()[period], From: p.start(first), To: p.start(first + p.steps), Step: int(p.seconds),
+		Period: period, From: p.start(first), To: p.start(first + v.steps), Step: int(p.seconds),
 		Gauges: gauges, Points: []api.GraphPoint{}, Marks: []api.GraphMark{},
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for step := max(first, 1); h.subjects[subject] != nil && step < first+p.steps; step++ {
-		r, from, to := h.at(subject, period, step), p.start(step), p.start(step+1)
+	for step := max(first, 1); h.subjects[subject] != nil && step < first+v.steps; step++ {
+		r, from, to := h.at(subject, v.ring, step), p.start(step), p.start(step+1)
 		if r.step != step {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"reflect"
@@ -24,7 +25,7 @@ func cpu(v float64) *values { return new(valuesOf(api.HostGauges(), api.Usage{ap
 func noise(r *rand.Rand) *values {
 	return &values{
 		r.Float32(), r.Float32(), r.Float32(), 1e9 * r.Float32(), 1e9 * r.Float32(), 1e9 * r.Float32(),
-		1e9 * r.Float32(), 100 * r.Float32(),
+		1e9 * r.Float32(), 100 * r.Float32(), r.Float32(),
 	}
 }
 
@@ -61,7 +62,7 @@ func TestGraphsSummarizeSamples(t *testing.T) {
 			samples[now] = r.Float64()
 			h.add("a", now, cpu(samples[now]), marks{})
 		}
-		for period := range api.Periods() {
+		for _, period := range api.Periods() {
 			g := h.graphs("a", api.HostGauges(), period, now)
 			steps := map[int][]float64{}
 			for at, v := range samples {
@@ -118,10 +119,11 @@ func TestWrongClockCostsOnlyItsDuration(t *testing.T) {
 		fillYear(h, "a", marks{})
 		copyInto(standby, h, wrong) // it starts with the wrong clock
 		h.add("a", wrong, cpu(1), marks{})
-		h.graphs("a", api.HostGauges(), year, wrong)
+		h.graphs("a", api.HostGauges(), "year", wrong)
 		copyInto(standby, h, noon)
-		for i, p := range periods() {
-			own, copied := h.graphs("a", api.HostGauges(), i, noon), standby.graphs("a", api.HostGauges(), i, noon)
+		for i, name := range []string{"hour", "day", "month", "year"} {
+			p, gauges := periods()[i], api.HostGauges()
+			own, copied := h.graphs("a", gauges, name, noon), standby.graphs("a", gauges, name, noon)
 			if len(own.Points) != int(p.steps)-1 || len(copied.Points) != int(p.steps) {
 				t.Errorf("%v, %s: %d and %d points remain", wrong, own.Period, len(own.Points), len(copied.Points))
 			}
@@ -142,8 +144,24 @@ func TestMarksAreRuns(t *testing.T) {
 		{Kind: "update", Name: "2", From: minute(2), To: minute(4)},
 		{Kind: "alarm", Name: "disk-worn", Severity: api.Minor, From: minute(5), To: minute(6)},
 	}
-	if g := h.graphs("a", api.HostGauges(), hour, minute(5)); !reflect.DeepEqual(g.Marks, want) || len(g.Points) > 0 {
+	if g := h.graphs("a", api.HostGauges(), "hour", minute(5)); !reflect.DeepEqual(g.Marks, want) ||
+		len(g.Points) > 0 {
 		t.Errorf("got %+v", g)
+	}
+}
+
+// TestRowsWithEightColumns reads a row of release 0.3, and continues it with a gauge that it did not have.
+func TestRowsWithEightColumns(t *testing.T) {
+	h := newHistory()
+	line := fmt.Sprintf("a\t2\t%d\t1\t\t\t\t%s", periods()[month].stepAt(noon), strings.Repeat("0.5\t", 16))
+	h.read(bufio.NewReader(bytes.NewReader(appendChecksum([]byte(line), 0))), noon)
+	g := h.graphs("a", api.HostGauges(), "week", noon)
+	if g.To.Sub(g.From) != 7*24*time.Hour || len(g.Points) != 1 || len(g.Points[0].Mean) != 8 {
+		t.Fatalf("got %+v", g)
+	}
+	h.add("a", noon, new(valuesOf(api.HostGauges(), api.Usage{"cpu": 1, "ioWait": 0.25})), marks{})
+	if u := h.graphs("a", api.HostGauges(), "week", noon).Points[0].Mean; u["cpu"] != 0.75 || u["ioWait"] != 0.25 {
+		t.Errorf("got %v", u)
 	}
 }
 
@@ -162,7 +180,7 @@ func FuzzRead(f *testing.F) {
 		h, again := newHistory(), newHistory()
 		h.read(bufio.NewReader(bytes.NewReader(appendChecksum([]byte(fields), 0))), noon)
 		h.add("a", noon, cpu(1), marks{})
-		for period := range api.Periods() {
+		for _, period := range api.Periods() {
 			if _, err := json.Marshal(h.graphs("a", api.HostGauges(), period, noon)); err != nil {
 				t.Fatal(err)
 			}

@@ -44,6 +44,7 @@ type Manager struct {
 // sample is the last usage that a host reported.
 type sample struct {
 	values
+	current  api.Usage // of [api.CurrentGauges]
 	received time.Time // by the monotonic clock
 }
 
@@ -72,9 +73,15 @@ func (m *Manager) Observe(host string, u api.Usage) {
 	if u == nil {
 		return
 	}
+	current := api.Usage{}
+	for _, gauge := range api.CurrentGauges() {
+		if v, ok := u[gauge]; ok && v >= 0 && v <= maxValue {
+			current[gauge] = v
+		}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.samples[host] = sample{valuesOf(api.HostGauges(), u), time.Now()}
+	m.samples[host] = sample{valuesOf(api.HostGauges(), u), current, time.Now()}
 }
 
 // current returns the samples that have not expired.
@@ -174,18 +181,35 @@ func (m *Manager) Current(ctx context.Context) (*api.SiteUsage, error) {
 		return nil, err
 	}
 	out, samples := &api.SiteUsage{Hosts: []api.HostUsage{}, Ceph: cephUsage(hosts)}, m.current()
+	out.Total = api.Usage{}
 	for _, h := range hosts {
+		if h.Phase != api.InService {
+			continue
+		}
 		one := api.HostUsage{Host: h.ID, Name: h.Name}
 		if s, ok := samples[h.ID]; ok {
-			one.Usage = s.usage(api.HostGauges())
+			one.Usage = maps.Clone(s.current)
+			maps.Copy(one.Usage, s.usage(api.HostGauges()))
 		}
-		if h.Phase == api.InService {
-			out.Hosts = append(out.Hosts, one)
-		}
+		out.Hosts = append(out.Hosts, one)
+		addToTotal(out.Total, h, one.Usage)
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.HostUsage) int { return strings.Compare(a.Name, b.Name) })
 	out.CephFull = m.cephFull(out.Ceph)
 	return out, nil
+}
+
+// addToTotal adds a host to the total of a site. Its ratios are weighted by its sizes.
+func addToTotal(total api.Usage, h *api.Host, u api.Usage) {
+	add := func(ratio, sum string, size float64) {
+		if used, ok := u[ratio]; ok && size > 0 {
+			total[sum] += size
+			total[ratio] += (used - total[ratio]) * size / total[sum]
+		}
+	}
+	add(api.GaugeCPU, api.GaugeCPUCount, float64(h.CPUs))
+	add(api.GaugeMemory, api.GaugeMemorySize, float64(h.Memory))
+	add(api.GaugeDisk, api.GaugeDiskSize, u[api.GaugeDiskSize])
 }
 
 // cephFull returns the forecast for a current usage, which may be nil.
@@ -194,7 +218,7 @@ func (m *Manager) cephFull(current api.Usage) time.Time {
 		return time.Time{}
 	}
 	now := m.config.Now()
-	return forecast(m.history().graphs(cephSubject, api.CephGauges(), year, now).Points, current, now)
+	return forecast(m.history().graphs(cephSubject, api.CephGauges(), "year", now).Points, current, now)
 }
 
 // HostGraphs returns the graphs of a host for one of [api.Periods]; the default is the first.
@@ -226,9 +250,8 @@ func (m *Manager) CephGraphs(ctx context.Context, period string) (*api.Graphs, e
 }
 
 func (m *Manager) graphs(subject string, gauges []api.Gauge, period string) (*api.Graphs, error) {
-	i := slices.Index(api.Periods(), cmp.Or(period, api.Periods()[hour]))
-	if i < 0 {
-		return nil, api.Invalid.Errorf("cannot show graphs: period %.40q is not hour, day, month or year", period)
+	if period = cmp.Or(period, "hour"); !slices.Contains(api.Periods(), period) {
+		return nil, api.Invalid.Errorf("cannot show graphs: period %.40q is not hour, day, week, month or year", period)
 	}
-	return m.history().graphs(subject, gauges, i, m.config.Now()), nil
+	return m.history().graphs(subject, gauges, period, m.config.Now()), nil
 }

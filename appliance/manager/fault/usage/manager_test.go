@@ -193,11 +193,32 @@ func TestCurrentOmitsImpossibleAndOldValues(t *testing.T) {
 	m := s.start("a")
 	m.Observe(hostID(0), api.Usage{
 		"cpu": 7, "memory": 0.1, "diskRead": -1, "diskWrite": 1e300, "temperature": -12.5, "ofALaterRelease": 1,
+		"uptime": -1, "load1": 1e300,
 	})
-	m.samples[hostID(1)] = sample{*cpu(1), time.Now().Add(-2 * maxSampleAge)}
+	m.samples[hostID(1)] = sample{*cpu(1), nil, time.Now().Add(-2 * maxSampleAge)}
 	got, err := m.Current(t.Context())
 	if err != nil || !maps.Equal(got.Hosts[0].Usage, api.Usage{"memory": 0.1, "temperature": -12.5}) ||
 		got.Hosts[1].Usage != nil {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+// TestTotalWeighsHostsBySize has a large busy host, a small idle one of release 0.3, and one that is offline.
+func TestTotalWeighsHostsBySize(t *testing.T) {
+	s := newSite(t, 3)
+	s.update(func(tx *store.Tx) {
+		for i, n := range []int{6, 2, 100} {
+			h := store.Hosts().Get(tx, hostID(i))
+			h.CPUs, h.Memory = n, int64(1000*n)
+			store.Hosts().Put(tx, h)
+		}
+	})
+	m := s.start("a")
+	m.Observe(hostID(0), api.Usage{"cpu": 1, "memory": 0.5, "disk": 0.25, "diskSize": 400, "uptime": 31536001})
+	m.Observe(hostID(1), api.Usage{"cpu": 0, "memory": 1, "disk": 1})
+	want := api.Usage{"cpu": 0.75, "cpuCount": 8, "memory": 0.625, "memorySize": 8000, "disk": 0.25, "diskSize": 400}
+	if got, err := m.Current(t.Context()); err != nil || !maps.Equal(got.Total, want) ||
+		got.Hosts[0].Usage["uptime"] != 31536001 {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

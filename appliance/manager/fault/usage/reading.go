@@ -25,6 +25,7 @@ type reading struct {
 	at         time.Time
 	levels     api.Usage
 	busy, idle float64            // CPU seconds since boot
+	ioWait     float64            // the part of idle with outstanding I/O
 	counters   map[counter]uint64 // bytes since the device appeared
 }
 
@@ -43,6 +44,7 @@ func read(root string, hardware *api.Inventory) *reading {
 	var s syscall.Statfs_t
 	if syscall.Statfs(filepath.Join(root, "var/lib"), &s) == nil && s.Blocks > s.Bfree { // as df computes it
 		r.levels[api.GaugeDisk] = float64(s.Blocks-s.Bfree) / float64(s.Blocks-s.Bfree+s.Bavail)
+		r.levels[api.GaugeDiskSize] = float64(s.Blocks-s.Bfree+s.Bavail) * float64(s.Bsize)
 	}
 	return r
 }
@@ -54,7 +56,15 @@ func (r *reading) readProc(dir string, nics []api.NIC) {
 	}
 	if stat, err := proc.Stat(); err == nil {
 		s := stat.CPUTotal // the time of guests is part of User and Nice
-		r.busy, r.idle = s.User+s.Nice+s.System+s.IRQ+s.SoftIRQ, s.Idle+s.Iowait
+		r.busy, r.idle, r.ioWait = s.User+s.Nice+s.System+s.IRQ+s.SoftIRQ, s.Idle+s.Iowait, s.Iowait
+	}
+	if l, err := proc.LoadAvg(); err == nil {
+		r.levels[api.GaugeLoad1], r.levels[api.GaugeLoad5], r.levels[api.GaugeLoad15] = l.Load1, l.Load5, l.Load15
+	}
+	text, _ := os.ReadFile(filepath.Join(dir, "uptime"))
+	seconds, _, _ := strings.Cut(string(text), ".")
+	if n, err := strconv.Atoi(seconds); err == nil {
+		r.levels[api.GaugeUptime] = float64(n)
 	}
 	links, _ := proc.NetDev()
 	for _, nic := range nics {
@@ -107,6 +117,7 @@ func (r *reading) since(before *reading) api.Usage {
 	u := maps.Clone(r.levels)
 	if busy, idle := r.busy-before.busy, r.idle-before.idle; before.idle > 0 && min(busy, idle) >= 0 && busy+idle > 0 {
 		u[api.GaugeCPU] = busy / (busy + idle)
+		u[api.GaugeIOWait] = min(max(r.ioWait-before.ioWait, 0), idle) / (busy + idle) // the counter can decrease
 	}
 	seconds := r.at.Sub(before.at).Seconds()
 	for c, n := range r.counters {
@@ -115,7 +126,9 @@ func (r *reading) since(before *reading) api.Usage {
 		}
 	}
 	for gauge, v := range u {
-		u[gauge] = math.Round(1e4*v) / 1e4 // for shorter reports
+		if v != math.Trunc(v) {
+			u[gauge] = math.Round(1e4*v) / 1e4 // for shorter reports
+		}
 	}
 	return u
 }

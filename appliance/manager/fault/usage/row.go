@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	columns  = 8    // gauges in a row
+	columns  = 9    // gauges in a row
 	maxValue = 1e18 // of a gauge, so that sums and differences are finite
 	maxName  = 64   // bytes of a subject, an alarm's name or a version
 )
@@ -126,8 +126,9 @@ type record struct {
 	row
 }
 
-// lineFields is the number of fields of a line before its checksum. Readers ignore any further ones.
-const lineFields = 7 + 2*columns
+// lineFields is the least number of fields of a line before its checksum: release 0.3 has eight columns. Readers ignore
+// the fields after their last column.
+const lineFields = 7 + 2*8
 
 // appendLine appends the record's line. Its fields are separated by tabs: subject, period, step, samples, severity,
 // alarm, version, the mean and the peak of each column, and the CRC-32 of all that precedes it.
@@ -171,7 +172,8 @@ func parseLine(line []byte) (r record, ok bool) {
 		return float32(v)
 	}
 	r.subject, r.period, r.step, r.samples = f[0], int(integer(f[1])), int32(integer(f[2])), uint32(integer(f[3]))
-	for i := range columns {
+	r.mean, r.peak = valuesOf(nil, nil), valuesOf(nil, nil)
+	for i := range min(columns, (len(f)-8)/2) { // the last field is empty
 		r.mean[i], r.peak[i] = number(f[7+2*i]), number(f[8+2*i])
 		ok = ok && isNaN(r.mean[i]) == isNaN(r.peak[i])
 	}
