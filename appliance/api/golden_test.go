@@ -67,6 +67,7 @@ func TestGolden(t *testing.T) {
 		"Receiver":            &Receiver{},
 		"Record":              &Record{},
 		"Release":             &Release{},
+		"ReleasePackage":      &ReleasePackage{},
 		"Remark":              &ManualReport{},
 		"Report":              &Report{},
 		"ServiceGroup":        &ServiceGroup{},

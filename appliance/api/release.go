@@ -28,6 +28,14 @@ type Release struct {
 	Controllers []string `json:"controllers,omitempty"`
 }
 
+// ReleasePackage is a package in a release. It comes from the SBOM, which the release's signature does not cover.
+type ReleasePackage struct {
+	Name    string `json:"name"`             // name of the binary package
+	Version string `json:"version"`          // Debian version
+	Source  string `json:"source"`           // name of the source package
+	SHA256  string `json:"sha256,omitempty"` // checksum of the .deb file, hexadecimal
+}
+
 // States of an update. They have type State so that all tables format states alike.
 const (
 	Running State = "running"

@@ -122,6 +122,12 @@ func (c *Client) Releases(ctx context.Context) ([]api.Release, error) {
 	return items, err
 }
 
+// Packages returns the packages of a release in the site's depot, sorted by name.
+func (c *Client) Packages(ctx context.Context, release images.Digest) ([]api.ReleasePackage, error) {
+	items, _, err := list[api.ReleasePackage](ctx, c, "/v1/releases/"+url.PathEscape(string(release))+"/packages")
+	return items, err
+}
+
 // SetCurrent chooses the release that new machines are installed with.
 func (c *Client) SetCurrent(ctx context.Context, release images.Digest) (*api.Site, error) {
 	site := &api.Site{}

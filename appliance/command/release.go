@@ -10,5 +10,5 @@ import (
 func Release() *cobra.Command {
 	return cli.Noun("release", "Publish, list, compare and delete releases",
 		releaseListCommand(), releasePushCommand(), releaseCopyCommand(), releaseUseCommand(), releasePruneCommand(),
-		releaseDeltaCommand(), releaseDiffCommand(), releaseVulnerabilitiesCommand())
+		releaseDeltaCommand(), releaseDiffCommand(), releasePackagesCommand(), releaseVulnerabilitiesCommand())
 }

@@ -21,6 +21,8 @@ type Depot struct {
 	dir   string             // OCI layout directory
 	keys  []*ecdsa.PublicKey // trusted release keys; nil: only hosts verify releases
 
+	packages packageLists
+
 	mu    sync.Mutex // guards known
 	known map[images.Digest]*depot.Release
 }

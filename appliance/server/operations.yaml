@@ -41,11 +41,12 @@ parameters:
   update: {description: "The ID of the update, or `latest`."}
   revision: {type: integer, description: A revision of the configuration.}
   fingerprint: {description: "The fingerprint of the operator's public key: `sha256:` and 64 hexadecimal digits."}
+  digest: {description: "The manifest digest of the release: `sha256:` and 64 hexadecimal digits."}
   receiver: {description: "The name of the receiver: lowercase letters, digits and inner hyphens."}
   service: {description: The name of the service group.}
   session: {description: The ID of the session.}
   component: {description: "The name of the component, such as `kubernetes`, `ceph` or `openstack`."}
-  period: {enum: [hour, day, month, year], description: The period that ends now. The default is `hour`.}
+  period: {enum: [hour, day, week, month, year], description: The period that ends now. The default is `hour`.}
   reading: {description: The ID of the journal request.}
   after: {description: "The `next` value of the previous page. Omit it for the first page."}
   limit: {type: integer, description: "The maximum number of items, from 1 to 2000. The default is 500."}
@@ -307,6 +308,12 @@ operations:
     description: >-
       Returns the releases in the site's depot, newest version first. Releases are uploaded to the OCI registry at
       `/v2/`, which this document does not describe.
+  listPackagesOfRelease:
+    tag: Updates
+    summary: List the packages of a release
+    description: >-
+      Returns all packages in the SBOM of a release in this controller's depot, sorted by name. The signature of a
+      release does not cover its SBOM.
   chooseReleaseForNewMachines:
     tag: Updates
     summary: Set the default release
@@ -585,7 +592,9 @@ operations:
   showUsage:
     tag: Monitoring
     summary: Get the current usage
-    description: Returns what each host used in its last ten seconds, and Ceph's usage with the time when it will be full.
+    description: >-
+      Returns what each host used in its last ten seconds, the total of all hosts, and Ceph's usage with the time when
+      it will be full.
   showGraphsOfHost:
     tag: Monitoring
     summary: Get the graphs of a host

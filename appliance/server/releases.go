@@ -6,11 +6,13 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 func (s *Server) releaseRoutes() []route {
 	return []route{
 		on(http.MethodGet, "/v1/releases", reader, "listTheReleasesInTheSite'sDepot", s.releases),
+		on(http.MethodGet, "/v1/releases/{digest}/packages", reader, "listPackagesOfRelease", s.packages),
 		on(http.MethodPost, "/v1/releases/prune", operator, "pruneReleases", submit(s.config.Software.Prune)).
 			audited("prune releases").optionalBody(),
 	}
@@ -36,4 +38,14 @@ func (s *Server) releases(c *call, _ *nothing) (*api.List[api.Release], error) {
 	})
 	sort.SliceStable(out.Items, func(i, j int) bool { return out.Items[i].Version.Compare(out.Items[j].Version) > 0 })
 	return out, err
+}
+
+func (s *Server) packages(c *call, _ *nothing) (*api.List[api.ReleasePackage], error) {
+	digest, err := images.ParseDigest(c.path("digest"))
+	if err != nil || s.config.Packages == nil {
+		return nil, api.NotFound.Errorf("cannot find release %.80q: want a digest that roost release list shows",
+			c.path("digest"))
+	}
+	packages, err := s.config.Packages(c.ctx, digest)
+	return &api.List[api.ReleasePackage]{Items: packages}, err
 }

@@ -60,6 +60,7 @@ import (
 	"roost/appliance/manager/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/images"
 )
 
 const (
@@ -95,6 +96,8 @@ type Config struct {
 	Ceph       Ceph             // nil on a seed
 	Fleet      Fleet            // nil on a seed
 	Calls      net.Listener     // connections that arrive through the hub; may be nil
+	// Packages returns the packages of a release in this controller's depot. It may be nil.
+	Packages func(context.Context, images.Digest) ([]api.ReleasePackage, error)
 	// Operations returns the changes of components that are in progress. It is nil on a seed.
 	Operations func(*store.Tx) []api.Operation
 	// Activate switches over to another controller.

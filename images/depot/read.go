@@ -167,7 +167,36 @@ func (d *decompressor) Read(p []byte) (int, error) {
 // most 64 MiB. It omits an SBOM that [Release.OnlyDelta] replaces.
 func (r *Release) Attachments(ctx context.Context) (map[string][]byte, error) {
 	const limit = 64 << 20
-	documents, thin := map[string][]byte{}, r.OnlyDelta(ctx)
+	attached, err := r.attached(ctx)
+	if err != nil {
+		return nil, err
+	}
+	documents := map[string][]byte{}
+	for mediaType, x := range attached {
+		if documents[mediaType], err = r.depot.readSmall(ctx, r.repository, x, limit); err != nil {
+			return nil, fmt.Errorf("cannot read attachment %s: %w", mediaType, err)
+		}
+	}
+	return documents, nil
+}
+
+// Attachment streams one of [Release.Attachments], and verifies it as [Release.Part] does. The error wraps ErrNotFound
+// if there is none of that media type.
+func (r *Release) Attachment(ctx context.Context, mediaType string) (io.ReadCloser, error) {
+	attached, err := r.attached(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x, ok := attached[mediaType]
+	if !ok {
+		return nil, fmt.Errorf("cannot read attachment %s: %w", mediaType, ErrNotFound)
+	}
+	return r.depot.stream(ctx, r.repository, x), nil
+}
+
+// attached returns the descriptors of the attachments by media type.
+func (r *Release) attached(ctx context.Context) (map[string]release.Descriptor, error) {
+	documents, thin := map[string]release.Descriptor{}, r.OnlyDelta(ctx)
 	attachments, err := r.depot.referrers(ctx, r.repository, r.Manifest.Digest)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list attachments of release %s: %w", r.Document.Version, err)
@@ -181,11 +210,8 @@ func (r *Release) Attachments(ctx context.Context) (map[string][]byte, error) {
 		if err != nil || subject.Digest != r.Manifest.Digest {
 			continue // another tool's attachment, or a wrong index entry
 		}
-		if thin != nil && document.Digest == thin.config.SBOM.Digest {
-			continue
-		}
-		if documents[document.MediaType], err = r.depot.readSmall(ctx, r.repository, document, limit); err != nil {
-			return nil, fmt.Errorf("cannot read attachment %s: %w", document.MediaType, err)
+		if thin == nil || document.Digest != thin.config.SBOM.Digest {
+			documents[document.MediaType] = document
 		}
 	}
 	return documents, nil

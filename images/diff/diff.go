@@ -94,7 +94,8 @@ func Compare(a, b Release) *Diff {
 		d.Units = changes(set(a.Contents.Units), set(b.Contents.Units)) // without masked units
 	}
 	if both("packages, Go modules and files", "readable SBOM", func(r Release) bool { return r.Inventory != nil }) {
-		d.Packages, d.Modules, d.Files = packages(a, b), of(modules), files(a, b)
+		d.Packages = Packages(a.Inventory.Packages, b.Inventory.Packages)
+		d.Modules, d.Files = of(modules), files(a, b)
 	}
 	if both("series of components", "declaration of them", func(r Release) bool { return declaration(r) != nil }) {
 		d.checkSeries(declaration(a), declaration(b), b)
@@ -144,12 +145,13 @@ func changes(a, b items) (list []Change) {
 	return list
 }
 
-func packages(a, b Release) []Change {
+// Packages returns the changes from one list of packages to another.
+func Packages(a, b []sbom.Package) []Change {
 	var versions, sums [2]items
 	sources := items{}
-	for i, r := range []Release{a, b} {
+	for i, packages := range [][]sbom.Package{a, b} {
 		versions[i], sums[i] = items{}, items{}
-		for _, p := range r.Inventory.Packages {
+		for _, p := range packages {
 			versions[i][p.Name], sources[p.Name] = string(p.Version), p.Source
 			sums[i][p.Name] = string(p.Version) + " " + p.SHA256
 		}

@@ -1,4 +1,4 @@
-// Package sbom reads the packages, Go modules and files of a release from its SBOM. It does no I/O.
+// Package sbom reads the packages, Go modules and files of a release from its SBOM. It opens no files.
 //
 // It reads the SPDX documents that every version of the builder has written, and no others: it depends on how the
 // builder records source packages. The signature of a release does not cover its SBOM, so the result is for reports,
@@ -60,13 +60,15 @@ type File struct {
 	Package string // empty if the recipe or the builder created the file
 }
 
+type spdxPackage struct {
+	SPDXID, Name, VersionInfo, SourceInfo string
+	Checksums                             checksums
+	ExternalRefs                          []struct{ ReferenceLocator string }
+}
+
 type document struct {
-	Packages []struct {
-		SPDXID, Name, VersionInfo, SourceInfo string
-		Checksums                             checksums
-		ExternalRefs                          []struct{ ReferenceLocator string }
-	}
-	Files []struct {
+	Packages []spdxPackage
+	Files    []struct {
 		SPDXID, FileName string
 		Checksums        checksums
 	}
@@ -90,6 +92,10 @@ func Parse(data []byte) (*Inventory, error) {
 	if err := json.Unmarshal(data, &doc); err != nil {
 		return nil, fmt.Errorf("cannot parse the SBOM: %w", err)
 	}
+	return doc.inventory()
+}
+
+func (doc *document) inventory() (*Inventory, error) {
 	in, names := &Inventory{}, map[string]string{}
 	for _, p := range doc.Packages {
 		if len(p.ExternalRefs) == 0 { // the image itself, or its recipe

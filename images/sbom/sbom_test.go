@@ -1,8 +1,13 @@
 package sbom_test
 
 import (
+	"bytes"
+	"io"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
+	"testing/iotest"
 
 	"roost/images/sbom"
 	"roost/images/sbom/sbomtest"
@@ -28,6 +33,19 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestReadPackages(t *testing.T) {
+	doc := sample(t)
+	want, _ := sbom.Parse(doc)
+	large := string(doc[:len(doc)-1]) + `, "more": "` + strings.Repeat("x", 9<<20) + `"}`
+	if got, err := sbom.ReadPackages(strings.NewReader(large)); err != nil || !slices.Equal(got, want.Packages) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	corrupt := io.MultiReader(bytes.NewReader(doc), iotest.ErrReader(io.ErrClosedPipe))
+	if _, err := sbom.ReadPackages(corrupt); err == nil {
+		t.Error("an error at the end of the document is ignored")
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{string(sample(f)), "", "null", `{"spdxVersion":"SPDX-2.3"}`, `{"packages":[{}]}`} {
 		f.Add([]byte(seed))
@@ -35,6 +53,9 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if in, err := sbom.Parse(data); err == nil && len(in.Packages) == 0 {
 			t.Error("accepted an SBOM without packages")
+		}
+		if list, err := sbom.ReadPackages(bytes.NewReader(data)); err == nil && len(list) == 0 {
+			t.Error("read an SBOM without packages")
 		}
 	})
 }

@@ -182,6 +182,8 @@ func TestReleasesOfOtherDepots(t *testing.T) {
 	}
 	s.expects([]string{"cannot assess edge 3.0", "it lists no packages"},
 		"release", "vulnerabilities", "edge:3.0", "--data", "unused.json")
+	s.expects([]string{"cannot list the packages of edge 3.0", "it lists no packages"},
+		"release", "packages", "edge:3.0")
 	s.expects(nil, "release", "use", "edge:2.0")
 	s.expects(
 		[]string{`cannot find release "edge:9" in the site's depot`, "roost release list"},
