@@ -2,8 +2,6 @@ package command
 
 import (
 	"github.com/spf13/cobra"
-
-	"roost/appliance/spec"
 )
 
 func siteConfigSetCommand() *cobra.Command {
@@ -50,25 +48,8 @@ func editSiteSettings(edit *settingEdit, c *cobra.Command) *cobra.Command {
 		if err := edit.apply(want); err != nil {
 			return err
 		}
-		clearSections(want, &have)
+		want.ClearSections(&have)
 		return change.apply(want)
 	}
 	return c
-}
-
-// clearSections makes the removed sections empty, because the site keeps them if they are omitted.
-func clearSections(want, have *spec.SiteConfig) {
-	want.Updates = want.Updates.Replacing(have.Updates)
-	if want.Network == nil && have.Network != nil {
-		want.Network = &spec.Network{}
-	}
-	if want.NetworkDefaults == "" && have.NetworkDefaults != "" {
-		want.NetworkDefaults = spec.LegacyDefaults
-	}
-	if want.Fencing == nil && have.Fencing != nil {
-		want.Fencing = &spec.Fencing{}
-	}
-	if want.Services == nil && have.Services != nil {
-		want.Services = map[string]spec.Service{}
-	}
 }

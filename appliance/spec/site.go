@@ -99,5 +99,22 @@ func (s *SiteConfig) KeepPasswords(have *SiteConfig) (*SiteConfig, error) {
 	return &out, err
 }
 
+// ClearSections makes the sections that were removed from have empty, because a site keeps them if they are omitted.
+func (s *SiteConfig) ClearSections(have *SiteConfig) {
+	s.Updates = s.Updates.Replacing(have.Updates)
+	if s.Network == nil && have.Network != nil {
+		s.Network = &Network{}
+	}
+	if s.NetworkDefaults == "" && have.NetworkDefaults != "" {
+		s.NetworkDefaults = LegacyDefaults
+	}
+	if s.Fencing == nil && have.Fencing != nil {
+		s.Fencing = &Fencing{}
+	}
+	if s.Services == nil && have.Services != nil {
+		s.Services = map[string]Service{}
+	}
+}
+
 // RevisionID returns the store ID of a site revision. IDs sort by revision.
 func RevisionID(revision int64) string { return fmt.Sprintf("%016d", revision) }

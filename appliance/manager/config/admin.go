@@ -29,11 +29,10 @@ func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Shared) error {
 	return nil
 }
 
-// adminOnly returns a changed setting that needs an admin, or "". Sysctls and modules can run programs as root. A
-// proxy, a CA or a log server can intercept credentials, images and logs.
+// adminOnly returns a changed setting that needs an admin, or "".
 func adminOnly(have, next *spec.System) string {
 	for _, name := range have.ChangedSettings(next) {
-		if name != "timeZone" && name != "ptp" {
+		if spec.NeedsAdmin(name) {
 			return name
 		}
 	}
