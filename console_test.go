@@ -19,7 +19,6 @@ import (
 var shownOnPage = map[string]string{
 	"alarm disable": "/configuration/edit", "alarm enable": "/configuration/edit", "alarm explain": "/alarms/{alarm}",
 	"alarm log": "/events", "audit": "/events", "release list": "/updates", "update list": "/updates",
-	"host top":    "/hosts/{host}",
 	"host health": "/hosts/{host}", "host links": "/hosts/{host}", "host cpus": "/hosts/{host}/hardware",
 	"host memory": "/hosts/{host}/hardware", "host disks": "/hosts/{host}/hardware",
 	"host interfaces": "/hosts/{host}/hardware", "host sensors": "/hosts/{host}/hardware",
@@ -41,7 +40,7 @@ const (
 	ownTLS      = "it manages the console's own certificate and private key; a mistake locks the browser out"
 	scripts     = "it is for scripts and monitoring systems"
 	repeated    = "the client must repeat the request until the host is drained"
-	unsigned    = "it parses unsigned SBOMs and data from the internet, which is left to the operator's computer"
+	unsigned    = "it parses entire SBOMs and data from the internet, which is left to the operator's computer"
 	atHub       = "it works on a hub, which has its own pages"
 	signs       = "it needs a document that the person's own key has signed"
 	preview     = "the console calls it to show a plan"

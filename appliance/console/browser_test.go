@@ -85,23 +85,29 @@ func addresses() map[string]string {
 		"controllers": "/controllers", "handover": "/controllers/controller-1/handover", "backups": "/backups",
 		"receivers": "/receivers", "receiver": "/receivers/add", "role": "/operators/" + keyOf("bert") + "/role",
 		"hub": "/hub", "verification": "/verification",
+
+		"graphs": "/hosts/controller-0/graphs", "search": "/search?q=e", "proxy": "/configuration/edit?setting=proxy",
+		"window": "/configuration/edit?setting=updates", "fencing": "/configuration/edit?setting=fencing",
+		"subnets": "/configuration/edit?setting=network", "packages": "/releases/kubernetes-ceph:2.2.0/packages",
 	}
 }
 
 // TestPages looks at every page of every site, at the width of a small phone and of a desk, light and dark: what
 // reads pages aloud must understand them, nothing sticks out, no script complains, and nobody else is asked.
-// Outside the scenario console-pages it inspects only the broken site, which has every page.
+// Outside the scenario console-pages it inspects only the broken site, which has every page, and the idle
+// Updates page.
 func TestPages(t *testing.T) {
 	parent := browser(t)
 	for condition, make := range sites() {
-		if condition != "broken" && *shots == "" && !scenario.Is("pages/console") {
-			continue
-		}
+		all := condition == "broken" || *shots != "" || scenario.Is("pages/console")
 		h := make()
 		h.role = "admin"
 		h.joinFleet(condition == "broken")
 		site := serve(t, h)
 		for name, address := range addresses() {
+			if !all && condition+"/"+name != "healthy/updates" {
+				continue
+			}
 			lists := []string{"site", "hosts", "alarms", "events", "updates", "services", "service", "start"}
 			if (condition == "large" || condition == "stormy") && !slices.Contains(lists, name) {
 				continue // they have long lists, and the other pages are as elsewhere

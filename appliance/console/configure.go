@@ -19,13 +19,11 @@ import (
 
 // draft is a site configuration being edited. The form carries it from page to page, so the server keeps no state.
 type draft struct {
-	Text     string // YAML
-	Revision int64  // revision on which the draft is based
-	Name     string // label of the single setting being edited; empty for the entire configuration
-	Setting  string // JSON name of that setting
-	Hint     string // its description
-	Example  string // one example item
-	Value    string // its value, one item per line
+	Text     string  // YAML
+	Revision int64   // revision on which the draft is based
+	Name     string  // label of the single setting being edited; empty for the entire configuration
+	Setting  string  // JSON name of that setting
+	Inputs   []input // the fields of its form
 
 	Problem   *api.Problem // reason that it cannot be applied
 	Conflicts []string     // fields that another user changed concurrently
@@ -75,35 +73,31 @@ func (p *page) Draft() (*draft, error) {
 		return nil, err
 	}
 	d := &draft{Revision: c.Revision, Setting: p.Query("setting")}
-	if d.Setting == "" {
-		return d, d.write(c)
+	if role := roleFor(d.Setting); !p.May(role) {
+		return nil, p.denied(role)
 	}
-	field := d.field(c)
-	if field == nil {
-		return nil, errNoSetting
-	}
-	d.Value = strings.Join(*field, "\n")
-	return d, nil
+	return d, d.write(c)
 }
 
-// field returns the list that the form edits, or nil if there is none. It also sets the form's label and hint.
-func (d *draft) field(c *spec.SiteConfig) *[]string {
-	field := listField(c, d.Setting)
-	if field != nil {
-		s := siteSchema().Properties[d.Setting]
-		d.Name, d.Hint = s.Title, s.Description
-		if len(s.Examples) > 0 {
-			d.Example = join(values(s.Examples[0]))
+// write fills the form from c.
+func (d *draft) write(c *spec.SiteConfig) (err error) {
+	if d.Setting == "" {
+		text := *c
+		text.Revision = 0 // it is a separate form field
+		d.Text, err = toYAML(&text)
+		return err
+	}
+	form, err := formOf(d.Setting)
+	if err != nil {
+		return err
+	}
+	d.Name, d.Inputs = siteSchema().Properties[d.Setting].Title, make([]input, len(form))
+	for i, f := range form {
+		if d.Inputs[i], err = f.input(c); err != nil {
+			return err
 		}
 	}
-	return field
-}
-
-func (d *draft) write(c *spec.SiteConfig) (err error) {
-	text := *c
-	text.Revision = 0 // it is a separate form field
-	d.Text, err = toYAML(&text)
-	return err
+	return nil
 }
 
 // mayConfigure returns an error if the user cannot change the configuration, so that they do not edit in vain.
@@ -171,7 +165,7 @@ func (p *page) readDraft() (*draft, error) {
 	}
 	form := p.request.PostForm
 	text := strings.ReplaceAll(form.Get("text"), "\r\n", "\n")
-	d := &draft{Text: text, Setting: form.Get("setting"), Value: form.Get("value")}
+	d := &draft{Text: text, Setting: form.Get("setting")}
 	var err error
 	if d.Revision, err = strconv.ParseInt(form.Get("revision"), 10, 64); err != nil || d.Revision < 1 {
 		return nil, api.Invalid.Errorf("cannot read the form: it has no revision")
@@ -184,35 +178,41 @@ func (p *page) readDraft() (*draft, error) {
 		d.want.Schema, d.want.Revision = 1, d.Revision
 		return d, nil
 	}
-	if d.field(d.want) == nil {
-		return nil, errNoSetting
+	if err := d.write(d.want); err != nil {
+		return nil, err
 	}
-	base, err := p.revision(d.Revision)
-	if err != nil {
+	p.readInputs(d.Inputs)
+	if err := p.applyInputs(d); err != nil {
 		d.Problem = p.problem(err)
-		return d, nil
 	}
-	field := d.field(base)
-	*field = nil
-	for line := range strings.Lines(d.Value) {
-		if line = strings.TrimSpace(line); line != "" {
-			*field = append(*field, line)
-		}
-	}
-	base.Revision, d.want = d.Revision, base
 	return d, nil
 }
 
-var errNoSetting = api.NotFound.Errorf("cannot find this setting; edit the configuration as YAML instead")
-
-// revision returns a revision of the site configuration.
-func (p *page) revision(n int64) (*spec.SiteConfig, error) {
-	c, err := get[spec.SiteConfig](p, fmt.Sprintf("/v1/site/config/revisions/%d", n))
+// applyInputs derives the wanted configuration from the draft's revision, as roost site config set does.
+func (p *page) applyInputs(d *draft) (err error) {
+	form, err := formOf(d.Setting)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	own := *c
-	return &own, nil
+	if d.want, err = p.revision(d.Revision); err != nil {
+		return err
+	}
+	have := *d.want
+	if have.Updates != nil {
+		have.Updates = new(*have.Updates)
+	}
+	if err := setFields(d.want, form, d.Inputs); err != nil {
+		return api.Invalid.Wrap(err)
+	}
+	d.want.ClearSections(&have)
+	d.want.Revision = d.Revision
+	return nil
+}
+
+// revision returns a revision of the site configuration. It is not cached, so the caller may change it.
+func (p *page) revision(n int64) (*spec.SiteConfig, error) {
+	c, path := &spec.SiteConfig{}, fmt.Sprintf("/v1/site/config/revisions/%d", n)
+	return c, p.console.config.API.Call(p.ctx, p.session, http.MethodGet, path, nil, c)
 }
 
 // planOf returns the effects of a configuration.
@@ -278,9 +278,6 @@ func (p *page) rebase(d *draft, conflict error) error {
 		Kind: api.Conflict, Status: http.StatusConflict,
 		Detail: "another user has changed the configuration since you began; your changes were not applied",
 		Hint:   "their changes are kept; review yours and submit again",
-	}
-	if field := d.field(d.want); field != nil {
-		d.Value = strings.Join(*field, "\n")
 	}
 	return d.write(d.want)
 }

@@ -348,6 +348,8 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		{Volume: "kubernetes/pvc-1", Snapshot: "roost-repair-1", HostName: "worker-0", State: api.Done, Output: "ok"},
 	}}
 	h.answers["GET /v1/site/verification"] = verification()
+	h.answers["GET /v1/usage"] = exampleUsage(hosts)
+	h.addPackages()
 	h.configure()
 	h.administer(len(alarms) > 0)
 	h.answers["GET /v1/events"] = &api.List[*api.Entry]{Items: events(hosts, alarms)}

@@ -18,13 +18,12 @@ func templateFuncs(build string, now func() time.Time) template.FuncMap {
 			// Icon names are constants in templates and badges.
 			return template.HTML(fmt.Sprintf(form, template.HTMLEscapeString(name), build))
 		},
-		"file":        func(name string) string { return "/static/" + build + "/" + name },
-		"ago":         func(t time.Time) template.HTML { return relativeTime(t, now(), "%s ago", "ago") },
-		"since":       func(t time.Time) template.HTML { return relativeTime(t, now(), "for %s", "for") },
-		"at":          func(t time.Time) string { return shortTime(t, now()) },
-		"zoned":       func(t time.Time) string { return zonedTime(t, now()) },
-		"bytes":       func(n int64) string { return size(n, 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}) },
-		"disk":        func(n int64) string { return size(n, 1000, []string{"B", "kB", "MB", "GB", "TB", "PB"}) },
+		"file":  func(name string) string { return "/static/" + build + "/" + name },
+		"ago":   func(t time.Time) template.HTML { return relativeTime(t, now(), "%s ago", "ago") },
+		"since": func(t time.Time) template.HTML { return relativeTime(t, now(), "for %s", "for") },
+		"at":    func(t time.Time) string { return shortTime(t, now()) },
+		"zoned": func(t time.Time) string { return zonedTime(t, now()) },
+		"bytes": memorySize, "disk": diskSize,
 		"displayName": displayName, "serviceOf": serviceOf, "actor": actorName, "updateBadge": updateBadge,
 		"linkBadge": linkBadge, "sensorBadge": sensorBadge, "severe": severe,
 		"first":    func(n int, alarms []alarmView) []alarmView { return alarms[:min(n, len(alarms))] },
@@ -69,6 +68,11 @@ func shortTime(t, now time.Time) string {
 	}
 	return t.Format("2 Jan 2006")
 }
+
+func memorySize(n int64) string {
+	return size(n, 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"})
+}
+func diskSize(n int64) string { return size(n, 1000, []string{"B", "kB", "MB", "GB", "TB", "PB"}) }
 
 // size formats bytes: memory in powers of 1024, and disks in powers of 1000, as on their labels.
 func size(n int64, step float64, units []string) string {

@@ -21,6 +21,7 @@ const (
 type graphs struct {
 	*api.Graphs
 	Anchor string // ID of their panel
+	Paired bool   // two charts share a row
 	Charts []chart
 	Listed []listedMark // the newest marks, newest first
 }
@@ -37,6 +38,7 @@ type curve struct {
 	Title            string
 	Path, Area       string // SVG path data of the means, and of the area below the peaks
 	Last, Mean, Peak string
+	Means, Peaks     string // see [graphs.series]
 }
 
 type listedMark struct {
@@ -50,13 +52,22 @@ func (p *page) HostGraphs() (*graphs, error) {
 	if err != nil {
 		return nil, err
 	}
-	g.add("CPU", api.GaugeCPU)
+	g.add("CPU", api.GaugeCPU, api.GaugeIOWait)
 	g.add("Memory", api.GaugeMemory)
-	g.add("State partition", api.GaugeDisk)
+	g.add("Local storage", api.GaugeDisk)
 	g.add("Disks", api.GaugeDiskRead, api.GaugeDiskWrite)
 	g.add("Network", api.GaugeReceive, api.GaugeTransmit)
 	g.add("CPU temperature", api.GaugeTemperature)
 	return g, nil
+}
+
+// MainGraphs returns the first two graphs of the page's host, without the list of marks.
+func (p *page) MainGraphs() (*graphs, error) {
+	g, err := p.HostGraphs()
+	if err == nil {
+		g.Charts, g.Listed, g.Paired = g.Charts[:min(2, len(g.Charts))], nil, true
+	}
+	return g, err
 }
 
 // CephGraphs returns the graph of Ceph's capacity. It returns nil if the site has none, unless the user chose a period.
@@ -97,7 +108,7 @@ func (g *graphs) format(t time.Time) string {
 	switch g.Period {
 	case "year":
 		return t.UTC().Format("2 Jan 2006") // its steps are days in UTC
-	case "month":
+	case "week", "month":
 		return t.Local().Format("2 Jan 15:04")
 	}
 	return t.Local().Format("15:04")
@@ -124,6 +135,8 @@ func (g *graphs) add(title string, names ...string) {
 		format := gauge.Unit.Format
 		c.Scale = [3]string{format(high), format((low + high) / 2), format(low)}
 		l := curve{Last: format(last), Mean: format(mean), Peak: format(peak)}
+		l.Means = g.series(gauge, func(p api.GraphPoint) api.Usage { return p.Mean })
+		l.Peaks = g.series(gauge, func(p api.GraphPoint) api.Usage { return p.Peak })
 		if l.Path, l.Area = g.paths(gauge.Name, low, high); len(gauges) > 1 {
 			l.Title = gauge.Title
 		}
@@ -175,20 +188,54 @@ func (g *graphs) paths(gauge string, low, high float64) (path, area string) {
 	return string(means), fmt.Sprintf("%sV%d", peaks, plotHeight)
 }
 
+// series formats the means or the peaks of a gauge for the cursor, with commas between the steps. A step without
+// samples is empty. A value has a unit only if that changes, which makes the page a third smaller.
+func (g *graphs) series(gauge api.Gauge, of func(api.GraphPoint) api.Usage) string {
+	cells, previous := make([]string, g.Steps()), ""
+	for _, p := range g.Points {
+		if v, ok := of(p)[gauge.Name]; ok && g.StepOf(p.Time) < len(cells) {
+			text := gauge.Unit.Format(v)
+			cells[g.StepOf(p.Time)] = strings.TrimSuffix(text, " "+previous)
+			_, previous, _ = strings.Cut(text, " ")
+		}
+	}
+	return strings.Join(cells, ",")
+}
+
+// Times returns a line for each step, for the cursor: its start, its alarm and its update.
+func (g *graphs) Times() string {
+	lines := make([]string, g.Steps())
+	for i := range lines {
+		lines[i] = g.format(g.From.Add(time.Duration(i*g.Step) * time.Second))
+	}
+	for _, m := range g.Marks {
+		for i := max(0, g.StepOf(m.From)); i < min(len(lines), g.StepOf(m.To)); i++ {
+			lines[i] += "\t" + capital(m.Kind) + " " + m.Name
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// LastStep returns the number of the step in progress.
+func (g *graphs) LastStep() int { return g.Steps() - 1 }
+
 // Periods returns the periods that the user can choose.
 func (g *graphs) Periods() []string { return api.Periods() }
 
 // Width returns the width of a plot in its units.
 func (g *graphs) Width() int { return 2 * g.Steps() }
 
-// Ticks returns five evenly spaced labels of the time axis.
+// Ticks returns evenly spaced labels of the time axis.
 func (g *graphs) Ticks() (labels []string) {
 	layout := "15:04"
-	if g.To.Sub(g.From) > 48*time.Hour {
+	parts := time.Duration(4)
+	if g.Period == "week" {
+		layout, parts = "Mon", 7
+	} else if g.To.Sub(g.From) > 48*time.Hour {
 		layout = "2 Jan"
 	}
-	for i := range time.Duration(4) {
-		labels = append(labels, g.From.Add(g.To.Sub(g.From)/4*i).Local().Format(layout))
+	for i := range parts {
+		labels = append(labels, g.From.Add(g.To.Sub(g.From)/parts*i).Local().Format(layout))
 	}
 	return append(labels, "now")
 }

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"roost/appliance/api"
+	"roost/appliance/console/consoletest"
 )
 
 // exampleGraphs returns a period with the given number of points, an update, and an outage with its alarm.
@@ -24,6 +26,7 @@ func exampleGraphs(period string, step time.Duration, steps int, gauges []api.Ga
 			"cpu": 0.6*wave + 0.1*r.Float64(), "memory": 0.4 + 0.1*wave, "disk": 0.2 + 0.1*grown,
 			"diskRead": 20e6 * r.Float64(), "diskWrite": 80e6*wave + 9e6*r.Float64(), "temperature": 40 + 25*wave,
 			"networkReceive": 200e6*wave + 30e6*r.Float64(), "networkTransmit": 40e6 + 20e6*r.Float64(),
+			"ioWait": 0.04 * wave,
 		}}
 		for _, gauge := range api.HostGauges() {
 			p.Peak[gauge.Name] = p.Mean[gauge.Name] * (1.05 + 0.2*r.Float64())
@@ -57,7 +60,7 @@ func withYear() *harbour {
 }
 
 func TestGraphsOfAYear(t *testing.T) {
-	page := ask(withYear(), "/hosts/worker-0?period=year").Body.String()
+	page := ask(withYear(), "/hosts/worker-0/graphs?period=year").Body.String()
 	size := len(compress([]byte(page), 5))
 	t.Logf("the page has %d bytes, and %d compressed", len(page), size)
 	if strings.Count(page, "<figure") != 6 || size > 30_000 {
@@ -99,7 +102,7 @@ func TestGraphTexts(t *testing.T) {
 	h := healthy()
 	h.answers["GET /v1/hosts/worker-1/graphs"] = &api.Graphs{Period: "hour"}
 	for path, want := range map[string]string{
-		"/": "Ceph will be full on about 20 February 2027.", "/hosts/worker-0": "link-down",
+		"/": "Ceph will be full on about 20 February 2027.", "/hosts/worker-0/graphs": "link-down",
 		"/hosts/worker-1": "Nothing was measured in the last hour.",
 	} {
 		if page := ask(h, path).Body.String(); !strings.Contains(page, want) {
@@ -115,7 +118,9 @@ func TestGraphTexts(t *testing.T) {
 func TestGraphsInBrowser(t *testing.T) {
 	site := serve(t, withYear())
 	b := open(t, browser(t), site.URL)
-	for name, path := range map[string]string{"hour": "/hosts/worker-1", "year": "/hosts/worker-0", "ceph": "/"} {
+	for name, path := range map[string]string{
+		"hour": "/hosts/worker-1", "year": "/hosts/worker-0/graphs", "ceph": "/",
+	} {
 		b.Inspect(path)
 		b.Clean(path)
 		if *shots != "" {
@@ -123,4 +128,30 @@ func TestGraphsInBrowser(t *testing.T) {
 			b.Photograph(*shots, "graphs-"+name)
 		}
 	}
+}
+
+// TestGraphCursor reads values by keys and by the pointer, also in a gap and after the panel has reloaded.
+func TestGraphCursor(t *testing.T) {
+	h := healthy()
+	g := h.answers["GET /v1/hosts/worker-0/graphs"].(*api.Graphs)
+	g.Points[1].Mean["cpu"], g.Points[1].Peak["cpu"], g.Marks[1].Name = 0.12, 0.34, "<img src=x>"
+	b := open(t, browser(t), serve(t, h).URL)
+	b.Size(1280, "light")
+	b.Visit("/hosts/worker-0/graphs")
+	b.Focus("Values of CPU")
+	b.Do(chromedp.KeyEvent(kb.Home), chromedp.KeyEvent(kb.ArrowRight))
+	announced := `document.activeElement.ariaValueText?.startsWith('` + g.Points[1].Time.Local().Format("15:04") +
+		`; CPU 12 %, peak 34 %; I/O delay')`
+	b.Within(time.Minute, announced)
+	consoletest.Eval[bool](b, `new Promise(done => {
+		document.addEventListener('htmx:after:swap', () => done(true));
+		refresh(['usage']);
+	})`)
+	b.Within(time.Minute, announced+` && document.querySelectorAll('.cursor div').length === 6`)
+
+	at := consoletest.Eval[[]float64](b, `(r => [r.left + r.width * 41.5 / 60, r.top + 9])(
+		document.querySelector('.plot').getBoundingClientRect())`)
+	b.Do(chromedp.MouseClickXY(at[0], at[1]))
+	b.Within(time.Minute, `/Not measured\s+Alarm <img src=x>/.test(document.querySelector('.cursor').innerText)`)
+	b.Clean("a graph with a cursor")
 }

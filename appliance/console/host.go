@@ -31,6 +31,7 @@ type hostView struct {
 	*api.Host
 	AlarmCount int         // number of active alarms on the host
 	Alarms     []alarmView // the most severe of them; set only on the host's page
+	Usage      api.Usage   // set by [page.withUsage]
 }
 
 // State summarizes a host in a few words.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -104,9 +103,7 @@ func (p *page) readHostDraft() (*hostDraft, error) {
 	if d.Revision, err = strconv.ParseInt(p.Entered("revision"), 10, 64); err != nil || d.Revision < 1 {
 		return nil, api.Invalid.Errorf("cannot read the form: it has no revision")
 	}
-	for i, in := range d.Inputs {
-		d.Inputs[i].Value = strings.ReplaceAll(p.Entered(in.Name), "\r\n", "\n")
-	}
+	p.readInputs(d.Inputs)
 	return d, nil
 }
 

@@ -17,18 +17,6 @@ type hostSetting struct {
 	set      func(c *spec.Config, values []string) error // values are in the order of the inputs
 }
 
-// input is a field of a form.
-type input struct {
-	Name, Label, Hint, Example, Value string
-	Rows                              int      // 0: a single line
-	Choices                           []option // if set, it is a menu
-}
-
-// option is an entry of a menu.
-type option struct {
-	Value, Label string
-}
-
 // HostSettings returns the parts of a host's configuration that the Hardware page offers to change.
 func (p *page) HostSettings() []hostSetting {
 	return []hostSetting{

@@ -16,6 +16,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/console/consoletest"
+	"roost/appliance/spec"
 )
 
 var (
@@ -28,7 +29,7 @@ func mainPages() map[string]string {
 	return map[string]string{
 		"site": "/", "host": "/hosts/worker-0", "alarms": "/alarms", "updates": "/updates",
 		"configuration": "/configuration", "hardware": "/hosts/worker-0/hardware", "logs": "/hosts/worker-0/logs",
-		"controllers": "/controllers",
+		"controllers": "/controllers", "graphs": "/hosts/worker-0/graphs",
 	}
 }
 
@@ -59,6 +60,8 @@ func working() *harbour {
 		},
 	}
 	h := site([]*api.Host{controller, first, second}, []*api.Alarm{disk, clock}, update)
+	c := h.answers["GET /v1/site/config"].(*spec.SiteConfig)
+	c.TimeZone, c.Updates = "Europe/London", &spec.Updates{Window: &spec.Window{From: "22:00", To: "05:00"}}
 	h.answers[journalCall] = slices.DeleteFunc(journal(), func(l api.JournalLine) bool {
 		return l.Message == hostileLine
 	})
@@ -95,11 +98,41 @@ func TestLayout(t *testing.T) {
 	}
 }
 
+// TestFirstScreens checks that the figures and the first rows or graphs are visible without scrolling.
+func TestFirstScreens(t *testing.T) {
+	b := open(t, browser(t), serve(t, healthy()).URL)
+	b.Size(1280, "light")
+	for path, last := range map[string]string{"/": "#hosts", "/hosts/worker-0": ".plot"} {
+		b.Visit(path)
+		if height := consoletest.Eval[int](b, `document.querySelector('nav').offsetHeight`); height > 56 {
+			t.Errorf("%s: the navigation is %d pixels high, so it has wrapped", path, height)
+		}
+		for _, part := range []string{".tiles", last} {
+			bottom := consoletest.Eval[float64](b, `document.querySelector('`+part+`').getBoundingClientRect().bottom`)
+			if bottom > 800 {
+				t.Errorf("%s: %s ends at %.0f pixels", path, part, bottom)
+			}
+		}
+	}
+}
+
+// TestHostTableFits checks the table with its longest cells, in the narrowest windows that show its columns and bars.
+func TestHostTableFits(t *testing.T) {
+	b := open(t, browser(t), serve(t, broken()).URL)
+	b.Visit("/hosts")
+	for _, width := range []int64{721, 1041} {
+		b.Size(width, "light")
+		if wide := consoletest.Eval[int64](b, `document.documentElement.scrollWidth`); wide > width {
+			t.Errorf("in a window of %d pixels, the page has %d", width, wide)
+		}
+	}
+}
+
 // boxes are left edge and width of each part, and what lies on what comes before it.
 const boxes = `(() => {
 	const box = e => e.getBoundingClientRect();
 	const name = e => e.tagName.toLowerCase() + (e.id ? '#' + e.id : '');
-	const parts = [...document.querySelectorAll('.top, .strip, main, main > section, main .cards, main table, main .filter, footer')]
+	const parts = [...document.querySelectorAll('.top, .strip, main, main > section, main .columns > *, main .tiles, main .plot, main .cards, main table, main .filter, footer')]
 		.filter(e => box(e).height > 0).map(e => name(e) + ' ' + Math.round(box(e).left) + ' ' + Math.round(box(e).width));
 	const rows = [...document.querySelectorAll('main > *')].filter(e => box(e).height > 0);
 	const covered = rows.filter((e, i) => i > 0 && box(e).top < box(rows[i - 1]).bottom - 1).map(e => name(e) + ' covers');
@@ -119,6 +152,9 @@ func TestPictures(t *testing.T) {
 	for name, address := range mainPages() {
 		b.Do(chromedp.Navigate(site.URL + address))
 		b.Within(time.Minute, `document.querySelector('.live.on') !== null`)
+		if name == "graphs" {
+			b.Do(chromedp.MouseClickXY(290, 400)) // on the first graph, for its cursor
+		}
 		sum += b.Picture(filepath.Join(dir, name+".png"), 860)
 	}
 	if most := 400 << 10; sum > most {
@@ -158,6 +194,5 @@ func TestKeys(t *testing.T) {
 		t.Error("the keys cannot be switched off")
 	}
 	b.Do(chromedp.Click("#keys"), chromedp.KeyEvent("/"))
-	ready("/hosts")
-	b.Within(time.Minute, `document.activeElement.id === 'q'`)
+	b.Within(time.Minute, `document.activeElement.id === 'search'`)
 }

@@ -73,6 +73,8 @@ func (p *page) paginate(from, shown, all int) (t pagination) {
 func (p *page) Suggestions() []string {
 	suggestions := []string{"since:1h", "since:1d"}
 	switch p.route.template {
+	case "packages":
+		return nil
 	case "hosts":
 		suggestions = []string{"state:offline", "-state:available"}
 	case "workloads":
@@ -94,7 +96,7 @@ func (p *page) Suggestions() []string {
 func (p *page) Example() string {
 	return map[string]string{
 		"hosts": "state:offline -host:worker-0", "alarms": "host:worker-0 -kind:disk-slow",
-		"events": "host:worker-0 since:2d", "workloads": "host:worker-0 kind:vm",
+		"events": "host:worker-0 since:2d", "workloads": "host:worker-0 kind:vm", "packages": "openssl",
 	}[p.route.template]
 }
 
@@ -215,7 +217,7 @@ func (p *page) HostPage() (*hostPage, error) {
 		}
 	}
 	from, shown := api.Paginate(found, p.from(), perPage)
-	return &hostPage{p.paginate(from, len(shown), len(found)), shown, len(hosts)}, nil
+	return &hostPage{p.paginate(from, len(shown), len(found)), p.withUsage(shown), len(hosts)}, nil
 }
 
 // value returns the text that a filter key matches against.

@@ -126,9 +126,9 @@ func panels() map[string]string {
 	return map[string]string{
 		"status":        "alarm update host",
 		"site/needs":    "alarm host update",
-		"site/hosts":    "host alarm",
-		"site/services": "host alarm audit",
-		"hosts/list":    "host alarm",
+		"site/hosts":    "host alarm usage",
+		"site/services": "host alarm audit service",
+		"hosts/list":    "host alarm usage",
 		"host/state":    "host alarm",
 		"host/software": "host audit",
 		"host/machine":  "host",
@@ -164,6 +164,9 @@ func panels() map[string]string {
 
 		"host/graphs": "usage", // not a record either
 		"site/ceph":   "usage",
+		"graphs/all":  "usage",
+		"host/usage":  "usage host",
+		"site/usage":  "usage host",
 
 		"alarms/list": "alarm",
 		"alarm/state": "alarm",
@@ -175,10 +178,11 @@ func panels() map[string]string {
 		"configuration/history": "audit",
 		"hostconfig/history":    "audit",
 
-		"updates/running":  "update",
-		"updates/releases": "release site",
-		"updates/staging":  "host",
-		"updates/past":     "update",
+		"updates/running":   "update audit",
+		"updates/available": "release update",
+		"updates/releases":  "release site",
+		"updates/staging":   "host",
+		"updates/past":      "update",
 
 		"access/operators": "site",
 		"access/list":      "",
@@ -224,7 +228,7 @@ func (p *page) loadSubject() error {
 			return err
 		}
 		p.route.title = h.Name
-	case "hardware", "hostconfig", "logs":
+	case "hardware", "hostconfig", "logs", "graphs":
 		h, err := get[api.Host](p, p.pathFor("/v1/hosts/%s", "host"))
 		if p.route.title += " of " + h.Name; err != nil || p.route.template != "logs" {
 			return err
@@ -235,6 +239,9 @@ func (p *page) loadSubject() error {
 			return err
 		}
 		_, err := p.loadHostDraft()
+		return err
+	case "packages":
+		_, err := p.Packages()
 		return err
 	case "backups":
 		if _, err := p.SiteStatus(); api.Misdirected.In(err) {
@@ -399,7 +406,7 @@ func escape(text string) string   { return url.PathEscape(text) }
 func (p *page) fill(text string, escape func(string) string) string {
 	for _, name := range []string{
 		"host", "service", "alarm", "update", "release", "revision", "field", "receiver", "operator", "fingerprint",
-		"kind", "pool", "image",
+		"kind", "pool", "image", "digest",
 	} {
 		text = strings.ReplaceAll(text, "{"+name+"}", escape(p.request.PathValue(name)))
 	}

@@ -67,6 +67,10 @@ func sections() []section {
 				verb: "roost host show {host}", call: "/v1/hosts/{host}",
 			},
 			{
+				path: "/hosts/{host}/graphs", title: "Graphs", tab: "Graphs", template: "graphs",
+				verb: "roost host top {host}", call: "/v1/hosts/{host}/graphs",
+			},
+			{
 				path: "/hosts/{host}/hardware", title: "Hardware", tab: "Hardware", template: "hardware",
 				verb: "roost host devices {host}", call: "/v1/hosts/{host}/inventory",
 			},
@@ -113,6 +117,10 @@ func sections() []section {
 				path: "/updates", title: "Updates", template: "updates",
 				verb: "roost update status", call: "/v1/updates/latest",
 			},
+			{
+				path: "/releases/{release}/packages", title: "Packages", template: "packages",
+				verb: "roost release packages {release}", call: "/v1/releases/{digest}/packages",
+			},
 		}},
 		{Name: "Configuration", Key: "c", routes: []route{
 			{
@@ -136,5 +144,6 @@ func routes() []route {
 			all = append(all, r)
 		}
 	}
-	return append(all, route{path: "/help", title: "Help", template: "help"})
+	return append(all, route{path: "/help", title: "Help", template: "help"},
+		route{path: "/search", title: "Search", template: "search"})
 }

@@ -20,14 +20,20 @@ import (
 type setting struct {
 	ID, Name string
 	Lines    []string
-	IsList   bool // a list of strings, which has its own form
+	Role     string // least role that can change it
+}
+
+// settingGroup is the settings below one heading.
+type settingGroup struct {
+	Name     string
+	Settings []setting
 }
 
 // Config returns the site configuration.
 func (p *page) Config() (*spec.SiteConfig, error) { return get[spec.SiteConfig](p, "/v1/site/config") }
 
 // Settings returns the sections of the site configuration.
-func (p *page) Settings() ([]setting, error) {
+func (p *page) Settings() ([]settingGroup, error) {
 	c, err := p.Config()
 	if err != nil {
 		return nil, err
@@ -45,37 +51,41 @@ var siteSchema = sync.OnceValue(func() *schema.Schema {
 	return s
 })
 
-// listField returns the top-level list of strings with the given JSON name, or nil.
-func listField(c *spec.SiteConfig, name string) *[]string {
-	config := reflect.ValueOf(c).Elem()
-	for _, f := range reflect.VisibleFields(config.Type()) {
-		if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); tag == name {
-			list, _ := config.FieldByIndex(f.Index).Addr().Interface().(*[]string)
-			return list
+// settings returns a section for each setting with a title. A new setting needs no code here: it is in the last group,
+// and its form takes YAML.
+func settings(c *spec.SiteConfig) (groups []settingGroup) {
+	custom, all, listed := summaries(c), fields(c), map[string]bool{}
+	for _, g := range []struct {
+		name string
+		ids  []string
+	}{
+		{"Time and maintenance", []string{"timeZone", "ntp", "ptp", "updates", "backup", "fencing"}},
+		{"Networking", []string{"dns", "searchDomains", "hosts", "proxy", "addresses", "network"}},
+		{"Access and monitoring", []string{"authorizedKeys", "certificateAuthorities", "syslog", "alarms"}},
+		{"Services", []string{"kubernetes", "ceph", "openstack", "services"}},
+		{"Kernel and resources", siteSchema().PropertyOrder},
+	} {
+		group := settingGroup{Name: g.name}
+		for _, id := range g.ids {
+			s := setting{ID: id, Name: siteSchema().Properties[id].Title, Lines: custom[id], Role: roleFor(id)}
+			if s.Lines == nil {
+				s.Lines = orElse(values(all[id]), "None")
+			}
+			if s.Name != "" && !listed[id] {
+				group.Settings, listed[id] = append(group.Settings, s), true
+			}
 		}
+		groups = append(groups, group)
 	}
-	return nil
+	return groups
 }
 
-// settings returns a section for each setting with a title, the lists first. A new setting needs no code here unless
-// it should have a custom summary.
-func settings(c *spec.SiteConfig) []setting {
-	var lists, others []setting
-	custom, all := summaries(c), fields(c)
-	for _, name := range siteSchema().PropertyOrder {
-		s := setting{ID: name, Name: siteSchema().Properties[name].Title, Lines: custom[name]}
-		if s.Lines == nil {
-			s.Lines = orElse(values(all[name]), "None")
-		}
-		switch s.IsList = listField(c, name) != nil; {
-		case s.Name == "":
-		case s.IsList:
-			lists = append(lists, s)
-		default:
-			others = append(others, s)
-		}
+// roleFor returns the least role that can change a setting. Parts of other settings may need an admin, too.
+func roleFor(id string) string {
+	if spec.NeedsAdmin(id) {
+		return "admin"
 	}
-	return append(lists, others...)
+	return "operator"
 }
 
 // summaries returns the custom summaries of settings, by JSON name.
@@ -109,6 +119,9 @@ func summaries(c *spec.SiteConfig) map[string][]string {
 		"updates":        summarizeUpdates(c),
 		"timeZone":       {cmp.Or(c.TimeZone, "That of the release, normally UTC")},
 		"alarms":         summarizeAlarms(c.Alarms),
+
+		"proxy":  summarizeProxy(c.Proxy),
+		"syslog": summarizeSyslog(c.Syslog),
 
 		"certificateAuthorities": authorities,
 	}
@@ -201,6 +214,27 @@ func summarizeCPUs(r *spec.Resources) (out []string) {
 		out = append(out, "VMs: "+string(r.CPU.Machines))
 	}
 	return orElse(out, "Shared by all")
+}
+
+func summarizeProxy(p *spec.Proxy) []string {
+	if p == nil {
+		return nil
+	}
+	out := []string{p.URL}
+	if p.Username != "" {
+		out[0] += ", as " + p.Username
+	}
+	if len(p.NoProxy) > 0 {
+		out = append(out, "Not for "+join(p.NoProxy))
+	}
+	return out
+}
+
+func summarizeSyslog(s *spec.Syslog) []string {
+	if s == nil {
+		return nil
+	}
+	return []string{s.Address()}
 }
 
 func summarizeBackup(b *spec.BackupTarget) []string {

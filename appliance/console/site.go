@@ -115,6 +115,7 @@ func (p *page) Summary() (*summary, error) {
 	if n == 1 {
 		task = "1 item needs attention."
 	}
+	services, running := p.serviceVerdict()
 	switch critical := alarms.Active[api.Critical]; {
 	case alarms.Service && n == 0: // already acknowledged
 		out.Headline = severe(api.Critical, "A fault affects users.")
@@ -125,15 +126,30 @@ func (p *page) Summary() (*summary, error) {
 	case critical > 0:
 		out.Headline = severe(api.Critical, plural(critical, "critical alarm")+". "+task)
 	case n > 0:
-		out.Headline = pending("Services are running. " + task)
+		out.Headline = pending(services + task)
 	case down != "": // no alarm is raised yet
 		out.Headline = severe(api.Minor, down)
+	case !running:
+		out.Headline = pending(strings.TrimSpace(services))
 	case out.OtherCount > 0:
-		out.Headline = good("Services are running. Nothing is urgent.")
+		out.Headline = good(services + "Nothing is urgent.")
 	default:
 		out.Headline = good("The site is healthy.")
 	}
 	return out, nil
+}
+
+// serviceVerdict returns the start of the headline, which is empty on a site without services. running is false if one
+// of them does not serve.
+func (p *page) serviceVerdict() (text string, running bool) {
+	services, _ := p.Services() // the panel of the services shows the error
+	for _, s := range services {
+		if !slices.ContainsFunc(s.Parts, func(p part) bool { return p.serving }) || s.State.Word == "impaired" {
+			return s.Name + " is " + s.State.Word + ". ", false
+		}
+		text = "Services are running. "
+	}
+	return text, true
 }
 
 // Maximum numbers of items on the Site page.
@@ -146,11 +162,11 @@ const (
 func (p *page) TopHosts() ([]hostView, error) {
 	hosts, err := p.Hosts()
 	if err != nil || len(hosts) <= maxSiteHosts {
-		return hosts, err
+		return p.withUsage(hosts), err
 	}
 	hosts = slices.Clone(hosts)
 	slices.SortStableFunc(hosts, func(a, b hostView) int { return cmp.Compare(urgency(a), urgency(b)) })
-	return hosts[:maxSiteHosts], nil
+	return p.withUsage(hosts[:maxSiteHosts]), nil
 }
 
 // urgency ranks a host; lower is more urgent.

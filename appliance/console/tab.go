@@ -9,14 +9,14 @@ func (p *page) Tabs() (tabs []tabLink) {
 	var hidden map[string]bool // by template
 	switch p.Section() {
 	case "Site":
-		_, err := p.membership()
-		hidden = map[string]bool{"receivers": !p.May("operator"), "hub": err != nil}
+		hidden = p.hiddenSitePages()
 	case "Hosts":
 		h, err := get[api.Host](p, p.pathFor("/v1/hosts/%s", "host"))
 		if err != nil {
 			return nil
 		}
 		hidden = map[string]bool{
+			"graphs":     h.Phase != api.InService,
 			"logs":       h.Phase != api.InService || !p.May("operator"),
 			"hostconfig": !hostView{Host: h}.Approved(),
 		}
@@ -27,4 +27,10 @@ func (p *page) Tabs() (tabs []tabLink) {
 		}
 	}
 	return tabs
+}
+
+// hiddenSitePages returns, by template, the pages that the user may not open or that the site does not have.
+func (p *page) hiddenSitePages() map[string]bool {
+	_, err := p.membership()
+	return map[string]bool{"receivers": !p.May("operator"), "hub": err != nil, "edit": !p.May("operator")}
 }

@@ -94,6 +94,31 @@ func (u updateView) Took() string {
 	return span(u.Finished.Sub(u.Started))
 }
 
+// window is the site's update window and download rate, for display.
+type window struct {
+	Lines []string
+	Next  string // whether it is open, or when it opens; empty without a window
+}
+
+// Window returns when updates may run.
+func (p *page) Window() (*window, error) {
+	c, err := p.Config()
+	if err != nil {
+		return nil, err
+	}
+	out := &window{Lines: summarizeUpdates(c)}
+	schedule, err := c.UpdateSchedule()
+	if schedule == nil {
+		return out, err
+	}
+	if opens, ok := schedule.Next(p.now, 0); ok && opens.After(p.now) {
+		out.Next = "Opens on " + opens.Format("Mon 2 Jan at 15:04 MST") + ", in " + span(opens.Sub(p.now))
+	} else if ok {
+		out.Next = "Open now"
+	}
+	return out, nil
+}
+
 // releaseView is a release in the site's depot.
 type releaseView struct {
 	api.Release

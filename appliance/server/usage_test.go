@@ -100,7 +100,7 @@ func TestHostPageOfALargeSite(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const path = "/hosts/host?period=year"
+	const path = "/hosts/host/graphs?period=year"
 	session := o.signIn("reader", "")
 	page := o.browse(http.MethodGet, path, session).Body.String()
 	if strings.Count(page, "<figure") != 6 || strings.Contains(page, `class="failed"`) {

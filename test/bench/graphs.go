@@ -103,7 +103,7 @@ func recordYear(ctx context.Context, s *store.Store, dir string) (most int64, er
 // hostPage returns the size and the CPU time of a host's page.
 func (c *consoleSite) hostPage() (size int, took time.Duration, err error) {
 	const times = 200
-	handler, path := c.server.Handler(), "/hosts/"+hostID(0)+"?period=year"
+	handler, path := c.server.Handler(), "/hosts/"+hostID(0)+"/graphs?period=year"
 	if size, err = visit(handler, path, c.secret); err != nil { // it loads the graphs
 		return 0, 0, err
 	}

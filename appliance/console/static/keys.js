@@ -7,12 +7,9 @@
   const typing = 'input:not([type=checkbox]), textarea, select';
   let prefixAt = 0; // time when g was pressed
 
-  const find = () => {
-    const field = document.getElementById('q');
-    if (!field) {
-      location.href = '/hosts#q';
-      return;
-    }
+  const find = id => {
+    const field = document.getElementById(id) ?? document.querySelector('#q, #search');
+    if (!field.offsetWidth) location.href = '/search'; // a narrow window has only a link
     field.focus();
     field.select();
   };
@@ -25,13 +22,21 @@
     const page = Date.now() - prefixAt < 2000 ? pages[e.key] : undefined;
     prefixAt = e.key === 'g' ? Date.now() : 0;
     if (page) location.href = page;
-    else if (e.key === '/') find();
+    else if (e.key === '/') find('q');
+    else if (e.key === 's') find('search');
     else if (e.key === '?') location.href = '/help';
     else if (e.key === 'c') document.querySelector('footer .copy')?.click();
     else return;
     e.preventDefault();
   });
-  if (location.hash === '#q') find();
+  document.querySelector('.search')?.addEventListener('keydown', e => {
+    const stops = [...e.currentTarget.querySelectorAll('input, #found a')];
+    const step = { ArrowDown: 1, ArrowUp: -1 }[e.key];
+    if (e.key === 'Escape') e.target.blur();
+    if (!step) return;
+    stops[stops.indexOf(e.target) + step]?.focus();
+    e.preventDefault();
+  });
 
   const choice = document.getElementById('keys');
   if (choice) {

@@ -169,6 +169,8 @@ func (o *operator) inspect(ctx context.Context) error {
 		o.alarm:   markup, "/events": "Push release", "/updates": "edge 2.0.0", "/configuration": floatingAddress,
 		"/configuration/edit": "as YAML", "/releases/edge:2.0.0/start": "this page disconnects",
 		"/hosts/worker-0/forget": "type worker-0", "/access": "admin", "/help": "Filters",
+		"/hosts/worker-0/graphs": "I/O delay", "/search?q=worker": "worker-0",
+		"/releases/edge:2.0.0/packages": "systemd",
 	}
 	for path := range pages {
 		o.tab.Inspect(path)
