@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strings"
 
 	"roost/appliance/api"
@@ -42,6 +43,9 @@ func patched(have *spec.SiteConfig, config json.RawMessage) (*spec.SiteConfig, e
 			err)
 	}
 	want.Schema, want.Revision = have.Schema, have.Revision
+	if want.NetworkDefaults == "" && have.NetworkDefaults != "" { // the site keeps it if it is omitted
+		want.NetworkDefaults = spec.LegacyDefaults
+	}
 	return want, nil
 }
 
@@ -54,6 +58,24 @@ func objectOf(config *spec.SiteConfig) patch.Object {
 		}
 	}
 	return out
+}
+
+// meaningOf is objectOf without what has no effect with the legacy network defaults: their name, which a site does not
+// store, and zero values in the parameters of bridges, which release 0.3 did not store.
+func meaningOf(config *spec.SiteConfig) patch.Object {
+	if config.NetworkDefaults == spec.NetplanDefaults {
+		return objectOf(config)
+	}
+	c := *config
+	if c.NetworkDefaults = ""; c.Network != nil {
+		c.Network = new(*c.Network)
+		c.Network.Bridges = maps.Clone(c.Network.Bridges)
+		for name, b := range c.Network.Bridges {
+			b.Parameters = spec.BridgeParameters{STP: b.Parameters.STP, ForwardDelay: b.Parameters.ForwardDelay}
+			c.Network.Bridges[name] = b
+		}
+	}
+	return objectOf(&c)
 }
 
 // drift returns the fields that an order would change. The order may be nil.
@@ -69,7 +91,7 @@ func (m *Manager) drift(ctx context.Context, order *api.SignedDocument) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	fields := patch.Fields(patch.Diff(objectOf(have), objectOf(want)))
+	fields := patch.Fields(patch.Diff(meaningOf(have), meaningOf(want)))
 	return fields[:min(len(fields), maxDrift)], nil
 }
 
