@@ -71,8 +71,8 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 		return &Problem{
 			Kind:   Conflict,
 			Detail: "it supports neither netplan's defaults nor the link settings of Roost 0.4, and would change links",
-			Hint: "in the configurations of the site and its hosts, set networkDefaults to legacy, and remove " +
-				"settings such as macaddress and offloads",
+			Hint: "use a later release; or in the configurations of the site and its hosts, set networkDefaults to " +
+				"legacy, and remove settings such as macaddress and offloads",
 		}
 	}
 	if d.CephDisks && release.Declaration.Of(images.Ceph) != nil && !release.Declaration.Has(CephDisks) {

@@ -45,7 +45,8 @@ func (m *Manager) connect(tx *store.Tx, h *api.Host, config *spec.Config, releas
 			Hint: "--network FILE gives a machine links or addresses of its own",
 		}
 	}
-	if why := (api.SiteData{Network: config.Network != nil}).Check(release, nil); why != nil {
+	needs := api.SiteData{Network: config.Network != nil, Netplan: config.NeedsNetplanSupport()}
+	if why := needs.Check(release, nil); why != nil {
 		why.Detail = fmt.Sprintf("cannot approve host %s with %s %s: %s",
 			h.Name, release.Name, release.Version, why.Detail)
 		return why
