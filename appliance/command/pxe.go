@@ -16,6 +16,7 @@ import (
 	"roost/appliance/control/seed"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
+	"roost/images"
 	"roost/images/depot"
 )
 
@@ -104,6 +105,11 @@ func PXE() *cobra.Command {
 
 // serveRelease serves until it is interrupted, or until the first controller of the seeded site has taken over.
 func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) error {
+	if server.Seed != nil {
+		if err := fitNetwork(c.ErrOrStderr(), &server.Seed.Site.Config, r.Document.Declaration); err != nil {
+			return fmt.Errorf("cannot install %s %s: %w", r.Document.Name, r.Document.Version, err)
+		}
+	}
 	server.Release, server.PXE.OnEvent = r.Manifest.Digest, printBoot(c.OutOrStdout())
 	server.Log = slog.New(bootWarnings{w: c.ErrOrStderr()})
 	fmt.Fprintf(c.OutOrStdout(), "Serving %s %s on %s. Press Ctrl-C to stop.\n",
@@ -122,6 +128,26 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) e
 			site.Name, site.Controller, serves, server.Depot, r.Document.Name, r.Document.Version)
 	}
 	return err
+}
+
+// fitNetwork gives a first controller the legacy network defaults if its release has no others. It fails if that
+// release would ignore or reject a setting of a link.
+func fitNetwork(stderr io.Writer, c *spec.Config, release *images.Declaration) error {
+	if release.Has(images.FeatureNetplan) {
+		return nil
+	}
+	differs := c.NeedsNetplanSupport()
+	if c.NetworkDefaults = ""; c.NeedsNetplanSupport() {
+		return errors.New("it does not support the link settings of Roost 0.4, such as macaddress and offloads; " +
+			"build a release with this version of roost, or remove them from the site file")
+	}
+	if differs {
+		for _, d := range c.Deviations() {
+			fmt.Fprintf(stderr, "Warning: The release predates netplan's defaults, so %s of %s is %s instead of %s.\n",
+				d.Field, d.Link, d.Legacy, d.Netplan)
+		}
+	}
+	return nil
 }
 
 func readSeed(stderr io.Writer, seedFile, rootKey, state string) (*seed.Config, error) {
