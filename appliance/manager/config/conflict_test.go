@@ -22,6 +22,8 @@ func TestProbe(t *testing.T) {
 	w.ip("-n peer link set eth0 address "+other, "-n peer address add fd00:77::2/64 dev eth0 nodad",
 		"-n peer address add 10.78.0.2/24 dev eth0", "link set eth0 up", "address add 10.77.0.3/24 dev eth0",
 		"address add fd00:77::3/64 dev eth0 nodad", "address add 10.78.0.2/24 dev eth0",
+		// The other machine answers for an entire subnet, as a router with proxy ARP does.
+		"-n peer link set lo up", "-n peer route add local 10.79.0.0/24 dev lo", "address add 10.79.0.3/24 dev eth0",
 		// A second NIC on the same switch answers for the addresses of the first.
 		"link add eth1 up type veth peer name second netns switch", "-n switch link set second up master hub")
 	for _, port := range []string{"host", "other", "second"} {
@@ -34,7 +36,7 @@ func TestProbe(t *testing.T) {
 			t.Errorf("%s: %v", address, err)
 		}
 	}
-	free := parseAddresses(servers("10.77.0.3 10.77.0.4 fd00:77::3 fd00:77::4 192.0.2.1"))
+	free := parseAddresses(servers("10.77.0.3 10.77.0.4 fd00:77::3 fd00:77::4 192.0.2.1 10.79.0.3 10.79.0.4"))
 	if err := kernel.Probe(t.Context(), free); err != nil {
 		t.Error(err)
 	}
