@@ -43,9 +43,7 @@ func patched(have *spec.SiteConfig, config json.RawMessage) (*spec.SiteConfig, e
 			err)
 	}
 	want.Schema, want.Revision = have.Schema, have.Revision
-	if want.NetworkDefaults == "" && have.NetworkDefaults != "" { // the site keeps it if it is omitted
-		want.NetworkDefaults = spec.LegacyDefaults
-	}
+	want.ClearSections(have)
 	return want, nil
 }
 

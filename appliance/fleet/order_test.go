@@ -43,3 +43,23 @@ func TestOrderedNetworkDefaults(t *testing.T) {
 		}
 	}
 }
+
+// TestOrderRemovesSections checks that null also removes what a site keeps if a configuration omits it.
+func TestOrderRemovesSections(t *testing.T) {
+	have := &spec.SiteConfig{
+		Fencing: &spec.Fencing{}, Services: map[string]spec.Service{"till": {}},
+		Updates: &spec.Updates{Rate: "20Mbit", Window: &spec.Window{From: "22:00", To: "04:00"}},
+	}
+	have.Network = &spec.Network{}
+	want, err := patched(have, json.RawMessage(
+		`{"fencing": null, "network": null, "services": null, "updates": {"window": null}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want.Fencing == nil || want.Network == nil || want.Services == nil || len(want.Services) > 0 {
+		t.Errorf("the site would keep a section of %+v", want)
+	}
+	if updates := want.Updates.Onto(have.Updates); updates.Window != nil || updates.Rate != "20Mbit" {
+		t.Errorf("the updates are %+v", updates)
+	}
+}
