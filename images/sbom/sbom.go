@@ -66,6 +66,25 @@ type spdxPackage struct {
 	ExternalRefs                          []struct{ ReferenceLocator string }
 }
 
+// isModule reports whether an entry, which must have a reference, is a Go module.
+func (p *spdxPackage) isModule() bool {
+	return strings.HasPrefix(p.ExternalRefs[0].ReferenceLocator, "pkg:golang/")
+}
+
+// installed returns the package of an entry that has a reference.
+func (p *spdxPackage) installed() Package {
+	version := debversion.Version(p.VersionInfo)
+	out := Package{Name: p.Name, Version: version, Source: p.Name, SourceVersion: version, SHA256: p.Checksums.sha256()}
+	if rest, ok := strings.CutPrefix(p.ExternalRefs[0].ReferenceLocator, "pkg:deb/"); ok {
+		out.Distributor, _, _ = strings.Cut(rest, "/")
+	}
+	if rest, ok := strings.CutPrefix(p.SourceInfo, "built from source package: "); ok { // frozen: in releases
+		name, version, _ := strings.Cut(rest, " ")
+		out.Source, out.SourceVersion = name, debversion.Version(version)
+	}
+	return out
+}
+
 type document struct {
 	Packages []spdxPackage
 	Files    []struct {
@@ -86,41 +105,27 @@ func (list checksums) sha256() string {
 	return ""
 }
 
+var errNoPackages = errors.New("cannot use the SBOM: it lists no packages")
+
 // Parse reads an SBOM. A document without packages is an error, so that no report mistakes it for an empty image.
 func Parse(data []byte) (*Inventory, error) {
 	var doc document
 	if err := json.Unmarshal(data, &doc); err != nil {
 		return nil, fmt.Errorf("cannot parse the SBOM: %w", err)
 	}
-	return doc.inventory()
-}
-
-func (doc *document) inventory() (*Inventory, error) {
 	in, names := &Inventory{}, map[string]string{}
 	for _, p := range doc.Packages {
 		if len(p.ExternalRefs) == 0 { // the image itself, or its recipe
 			continue
 		}
-		purl := p.ExternalRefs[0].ReferenceLocator
-		if strings.HasPrefix(purl, "pkg:golang/") {
+		if p.isModule() {
 			in.Modules = append(in.Modules, Module{p.Name, p.VersionInfo})
 			continue
 		}
-		version := debversion.Version(p.VersionInfo)
-		out := Package{
-			Name: p.Name, Version: version, Source: p.Name, SourceVersion: version, SHA256: p.Checksums.sha256(),
-		}
-		if rest, ok := strings.CutPrefix(purl, "pkg:deb/"); ok {
-			out.Distributor, _, _ = strings.Cut(rest, "/")
-		}
-		if rest, ok := strings.CutPrefix(p.SourceInfo, "built from source package: "); ok { // frozen: in releases
-			name, version, _ := strings.Cut(rest, " ")
-			out.Source, out.SourceVersion = name, debversion.Version(version)
-		}
-		in.Packages, names[p.SPDXID] = append(in.Packages, out), p.Name
+		in.Packages, names[p.SPDXID] = append(in.Packages, p.installed()), p.Name
 	}
 	if len(in.Packages) == 0 {
-		return nil, errors.New("cannot use the SBOM: it lists no packages")
+		return nil, errNoPackages
 	}
 	owners := map[string]string{}
 	for _, r := range doc.Relationships {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -43,6 +44,27 @@ func TestReadPackages(t *testing.T) {
 	corrupt := io.MultiReader(bytes.NewReader(doc), iotest.ErrReader(io.ErrClosedPipe))
 	if _, err := sbom.ReadPackages(corrupt); err == nil {
 		t.Error("an error at the end of the document is ignored")
+	}
+}
+
+// TestReadPackagesLimitsMemory reads short values that decode to large ones.
+func TestReadPackagesLimitsMemory(t *testing.T) {
+	const valid = `{"name": "a", "externalRefs": [{}]}`
+	many := strings.Repeat("{},", 1<<20)
+	long := `{"name": "` + strings.Repeat("\xff", 3000) + `", "externalRefs": [{}]},`
+	for name, packages := range map[string]string{
+		"many packages":  many + valid,
+		"many checksums": `{"checksums": [` + many + `{}]},` + valid,
+		"long names":     strings.Repeat(long, 1000) + valid,
+		"too long":       `{"name": "` + strings.Repeat("a", 5<<20) + `"}`,
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := sbom.ReadPackages(strings.NewReader(`{"packages": [` + packages + `]}`))
+		runtime.ReadMemStats(&after)
+		if used := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || used > 32 {
+			t.Errorf("%s: allocated %d MiB, error %v", name, used, err)
+		}
 	}
 }
 

@@ -5,45 +5,77 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"unicode/utf8"
 )
 
-// maxPackageBytes limits the part of a document that [ReadPackages] decodes. A package takes less than 1 KiB.
-const maxPackageBytes = 8 << 20
+// Limits of [ReadPackages]. A package takes less than 1 KiB. The size of a document alone does not limit the memory,
+// because each {} in a list decodes to an entire struct.
+const (
+	maxListBytes  = 4 << 20 // of the document up to the end of its packages
+	maxEntries    = 10_000
+	maxEntryBytes = 16 << 10
+)
 
 // ReadPackages returns the packages of an SBOM as [Parse] does, but in bounded memory. It skips the files, which
 // follow the packages and are most of the document. It reads r to its end, so that r can verify a digest.
 func ReadPackages(r io.Reader) ([]Package, error) {
-	var doc document
-	err := decodeField(json.NewDecoder(io.LimitReader(r, maxPackageBytes)), "packages", &doc.Packages)
-	if err == nil {
+	head := &io.LimitedReader{R: r, N: maxListBytes}
+	list, err := decodePackages(json.NewDecoder(head))
+	switch {
+	case err != nil && head.N == 0:
+		err = fmt.Errorf("its packages take more than %d MiB", maxListBytes>>20)
+	case err == nil && len(list) == 0:
+		return nil, errNoPackages
+	case err == nil:
 		_, err = io.Copy(io.Discard, r)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot parse the SBOM: %w", err)
 	}
-	in, err := doc.inventory()
-	if err != nil {
-		return nil, err
-	}
-	return in.Packages, nil
+	return list, nil
 }
 
-// decodeField decodes one field of an object, and reads no further.
-func decodeField(d *json.Decoder, name string, out any) error {
+// decodePackages decodes the packages one at a time, and reads no further.
+func decodePackages(d *json.Decoder) (list []Package, err error) {
+	if found, err := seekField(d, "packages"); !found {
+		return nil, err
+	}
+	if first, err := d.Token(); err != nil || first != json.Delim('[') {
+		return nil, errors.Join(errors.New("want a list of packages"), err)
+	}
+	var text json.RawMessage
+	for n := 0; d.More(); n++ {
+		if err := d.Decode(&text); err != nil {
+			return nil, err
+		}
+		if n == maxEntries || len(text) > maxEntryBytes || !utf8.Valid(text) {
+			return nil, fmt.Errorf("want at most %d packages, each in %d KiB of UTF-8", maxEntries, maxEntryBytes>>10)
+		}
+		var p spdxPackage
+		if err := json.Unmarshal(text, &p); err != nil {
+			return nil, err
+		}
+		if len(p.ExternalRefs) > 0 && !p.isModule() {
+			list = append(list, p.installed())
+		}
+	}
+	_, err = d.Token() // fails if the list is truncated
+	return list, err
+}
+
+// seekField reads an object up to the value of one field.
+func seekField(d *json.Decoder, name string) (found bool, err error) {
 	if first, err := d.Token(); err != nil || first != json.Delim('{') {
-		return errors.Join(errors.New("want a JSON object"), err)
+		return false, errors.Join(errors.New("want a JSON object"), err)
 	}
 	for d.More() {
 		key, err := d.Token()
-		if err != nil {
-			return err
-		}
-		if key == name {
-			return d.Decode(out)
+		if err != nil || key == name {
+			return err == nil, err
 		}
 		if err := d.Decode(new(json.RawMessage)); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return false, nil
 }
