@@ -37,6 +37,8 @@ func TestIdleUpdatePage(t *testing.T) {
 	contains(t, textOf(h, "/updates"), "Opens on Sat 26 Dec at 22:00 UTC, in 6 days", "Window on sat, from 22:00")
 	c.Updates.Window.To = "04:00"
 	contains(t, textOf(h, "/updates"), "Open now")
+	c.TimeZone = "Europe/Nowhere" // a stored zone is not validated
+	contains(t, textOf(h, "/updates"), "No update is running", "Cannot use time zone", "the update window")
 
 	h.answers["GET /v1/releases/"+string(release("2.2.0").Digest)+"/packages"] = api.NotFound.Errorf("it has no SBOM")
 	contains(t, textOf(h, "/updates"), "It has no SBOM. Plan the update")

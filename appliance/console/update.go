@@ -97,7 +97,7 @@ func (u updateView) Took() string {
 // window is the site's update window and download rate, for display.
 type window struct {
 	Lines []string
-	Next  string // whether it is open, or when it opens; empty without a window
+	Next  string // whether it is open, when it opens, or why it cannot; empty without a window
 }
 
 // Window returns when updates may run.
@@ -108,8 +108,11 @@ func (p *page) Window() (*window, error) {
 	}
 	out := &window{Lines: summarizeUpdates(c)}
 	schedule, err := c.UpdateSchedule()
+	if err != nil { // the stored window or zone is invalid
+		out.Next = sentence(err.Error())
+	}
 	if schedule == nil {
-		return out, err
+		return out, nil
 	}
 	if opens, ok := schedule.Next(p.now, 0); ok && opens.After(p.now) {
 		out.Next = "Opens on " + opens.Format("Mon 2 Jan at 15:04 MST") + ", in " + span(opens.Sub(p.now))
