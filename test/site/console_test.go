@@ -62,6 +62,8 @@ func TestConsoleOfARealSite(t *testing.T) {
 		"/hosts/worker-0/hardware": "NUMA node 0", "/hosts/worker-0/logs": "&lt;b&gt;started",
 		"/hosts/worker-0/configuration": "hostname: worker-0", "/hosts/worker-0/follow/all": "Nothing changes now",
 		"/controllers/controller-0/handover": "Blockers", "/releases/prune": "No release can be deleted",
+		"/hosts/worker-0/graphs?period=week": "Graphs of worker-0", "/search?q=worker": `"/hosts/worker-0"`,
+
 		"/staging/discard":     "No release is staged",
 		"/updates/latest/undo": "no host runs the release of an update",
 	} {
@@ -89,6 +91,7 @@ func TestConsoleOfARealSite(t *testing.T) {
 			t.Errorf("there is no %q in the configuration of worker-0: %s", want, out)
 		}
 	}
+	s.useForms(browser, site)
 	for verb, want := range map[string]string{
 		"cpus": "platform", "memory": "GiB", "disks": "system", "interfaces": "NEIGHBOR", "devices": "DRIVER",
 	} {
