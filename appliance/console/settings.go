@@ -268,7 +268,7 @@ func summarizeUpdates(c *spec.SiteConfig) []string {
 	if w := u.Window; w != nil {
 		out = nil
 		for _, p := range append([]spec.Period{{Days: w.Days, From: w.From, To: w.To}}, w.Additional...) {
-			out = append(out, fmt.Sprintf("Window on %s, from %s to %s %s", join(orElse(p.Days, "every day")),
+			out = append(out, fmt.Sprintf("Window on %s, from %s to %s %s", join(orElse(p.Days, "all days")),
 				p.From, p.To, c.WindowZone()))
 		}
 	}
