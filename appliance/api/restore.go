@@ -8,6 +8,8 @@ type RestoreChange struct {
 	Action string        `json:"action" enum:"removed,restored,changed,stays removed,kept"`
 	Detail string        `json:"detail,omitempty"` // human-readable explanation
 	Fields []FieldChange `json:"fields,omitempty"` // settings that change
+	// Further consequences of the changed settings, such as a trial.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Actions of a [RestoreChange].

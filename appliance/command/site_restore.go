@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -108,7 +109,9 @@ func printRestorePlan(c *cobra.Command, plan *api.Restoration, err error) error 
 }
 
 func printRestoreChanges(w io.Writer, changes []api.RestoreChange) {
+	var warnings []string
 	for _, change := range changes {
+		warnings = append(warnings, change.Warnings...)
 		detail := ""
 		if change.Detail != "" {
 			detail = " (" + change.Detail + ")"
@@ -117,6 +120,9 @@ func printRestoreChanges(w io.Writer, changes []api.RestoreChange) {
 		for _, field := range change.Fields {
 			fmt.Fprintf(w, "  %s\n", describe(field))
 		}
+	}
+	for _, text := range slices.Compact(slices.Sorted(slices.Values(warnings))) { // controllers repeat the site's
+		fmt.Fprintln(w, "Warning:", cli.Printable(text))
 	}
 }
 

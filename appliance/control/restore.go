@@ -59,7 +59,9 @@ func (c *Config) merge(
 		if err != nil {
 			return err
 		}
-		configs := config.New(config.Config{Store: restored, Host: first, Initial: c.Config, Log: c.Log})
+		configs := config.New(config.Config{
+			Store: restored, Host: first, Initial: c.Config, Log: c.Log, Trial: trialWarnings,
+		})
 		settings, err := configs.Merge(ctx, now, by)
 		changes = append(changes, settings...)
 		return err

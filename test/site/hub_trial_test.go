@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -221,7 +222,17 @@ func TestHubTrialInPlan(t *testing.T) {
 	m.run("site config set dns=192.0.2.53 ntp=a.example --dry-run", trial, "10 minutes")
 	m.run("host config set controller-0 dns=192.0.2.53 --dry-run", trial)
 	m.omits("site config set ntp=a.example --dry-run", "trial")
+	var backup bytes.Buffer
+	if err := m.admin.Backup(m.ctx, &backup); err != nil {
+		t.Fatal(err)
+	}
+	m.write("lab.backup", backup.String())
+	m.omits("site restore $/lab.backup --dry-run", "trial")
 	m.run("site config set dns=192.0.2.53 --site hub:lab", trial)
+	if out := m.run("site restore $/lab.backup --dry-run"); strings.Count(out, trial) != 1 {
+		t.Error("the plan of a restore does not announce the trial once")
+	}
 	m.run("site join --offline")
 	m.omits("site config set dns=192.0.2.54 --dry-run", "trial")
+	m.omits("site restore $/lab.backup --dry-run", "trial", "dns")
 }

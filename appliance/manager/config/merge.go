@@ -28,19 +28,23 @@ func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) 
 		return nil, err
 	}
 	m.deriveAll(ctx)
-	record := func(kind, name string, before, after any) {
-		if fields := changes(toDocument(before), toDocument(after)); len(fields) > 0 {
-			out = append(out, api.RestoreChange{Kind: kind, Name: name, Action: api.RestoreChanges, Fields: fields})
+	record := func(kind, name string, before, after any, affectsHub bool) {
+		change := api.RestoreChange{Kind: kind, Name: name, Action: api.RestoreChanges}
+		if affectsHub {
+			change.Warnings = m.config.Trial(current, before, after)
+		}
+		if change.Fields = changes(toDocument(before), toDocument(after)); len(change.Fields) > 0 {
+			out = append(out, change)
 		}
 	}
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if next := m.site(tx); now != nil && next != nil {
-			record("site", name, now.Config, next.Config)
+			record("site", name, now.Config, next.Config, true)
 		}
 		for _, h := range store.Hosts().List(tx) {
 			before, after := store.Configs().Get(current, h.ID), store.Configs().Get(tx, h.ID)
 			if before != nil && after != nil {
-				record("host", h.Name, before, after)
+				record("host", h.Name, before, after, h.Personality.RunsControlPlane())
 			}
 		}
 		return nil
