@@ -79,7 +79,7 @@ var routesNotInConsole = map[string]string{
 	"POST /v1/site/restore": files, "POST /v1/site/restore/plan": files,
 	"POST /v1/openstack/restore": files, "POST /v1/openstack/restore/plan": files,
 
-	"PUT /v1/site/membership": signs, "POST /v1/site/membership/order": signs,
+	"PUT /v1/site/membership": signs, "POST /v1/site/membership/order": signs, "POST /v1/site/membership/move": signs,
 	"DELETE /v1/site/membership": "it would cut off a browser that is connected through the hub",
 
 	"POST /v1/site/config/plan": preview, "POST /v1/site/config/revisions/{}/plan": preview,

@@ -31,6 +31,7 @@ var routeClasses = map[string]pathClasses{
 			"fenceHost":                   "host fence --force",
 			"joinFleet":                   "site join --force",
 			"leaveFleet":                  "site leave --yes",
+			"moveToFleet":                 "site join --force", // to withdraw reach or people; otherwise it is a trial
 			"reinstallHost":               "host reinstall --force",
 			"shutDownHost":                "host shutdown --force",
 			"shutDownSite":                "site shutdown --force",

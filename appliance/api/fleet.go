@@ -205,6 +205,10 @@ type FleetMembership struct {
 	Trial []string `json:"trial,omitempty"`
 	// The last change that the site has undone, and why; computed on read.
 	Undone string `json:"undone,omitempty"`
+	// Name of the fleet that the site is trying to move to; computed on read.
+	MovingTo string `json:"movingTo,omitempty"`
+	// Why that move has not succeeded yet, or why the site has given up the last one; computed on read.
+	MoveProblem string `json:"moveProblem,omitempty"`
 }
 
 // Allows reports whether the hub has a permission.

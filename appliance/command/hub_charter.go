@@ -231,8 +231,8 @@ func warnOfSingleKeys(c *cobra.Command, f *charter.Fleet) {
 		fmt.Fprintln(c.ErrOrStderr(), "Warning: the fleet has one admin; add another with roost hub charter --add-admin.")
 	}
 	if f.Spare == "" {
-		fmt.Fprintln(c.ErrOrStderr(), "Warning: a lost fleet key would cost a visit to every site; create a spare one "+
-			"with roost hub charter --spare-key.")
+		fmt.Fprintln(c.ErrOrStderr(), "Warning: a lost fleet key would force all sites into a new fleet; create a "+
+			"spare one with roost hub charter --spare-key.")
 	}
 }
 

@@ -24,6 +24,8 @@ import (
 // joining holds the flags of roost site join.
 type joining struct {
 	name, group, rate string
+	moveTo, fleet     string
+	yes               bool
 	allow             []string
 	heartbeat         cli.Duration
 	offline, force    bool
@@ -34,18 +36,23 @@ func siteJoinCommand() *cobra.Command {
 	var j joining
 	c := &cobra.Command{
 		Use:   "join",
-		Short: "Add the site to your fleet, or change its membership",
+		Short: "Add the site to your fleet, change its membership, or move it",
 		Long: "Sign the site's admission, send it to the hub, and make the site connect. You must be an admin of the " +
 			"site and of the fleet's charter. On a member, it changes only what you name. It waits up to 30 " +
 			"seconds for the link, and warns if there is none.\n\n" +
+			"--move-to moves a member to another fleet, also through its present hub. You must be an admin of the " +
+			"site and of that fleet's charter. The site stays in its fleet until the other hub has served it, and " +
+			"gives up after 10 minutes.\n\n" +
 			"The site always sends reports. --allow lists what else the hub may do:\n\n" +
 			"  update     start a newer signed release of the same recipe\n" +
 			"  configure  deliver orders that an operator has signed\n" +
 			"  people     deliver the signed list of people, who become operators\n" +
 			"  reach      connect people to the API, Kubernetes and SSH\n" +
 			"  backup     store encrypted backups",
-		Example: "  roost site join --site berlin-1 --group shops\n  roost site join --site hub:berlin-1 --allow reach,people",
-		Args:    cli.Exact(0),
+		Example: "  roost site join --site berlin-1 --group shops\n" +
+			"  roost site join --site hub:berlin-1 --allow reach,people\n" +
+			"  roost site join --site hub:berlin-1 --move-to https://hub.example.net --fleet KEY",
+		Args: cli.Exact(0),
 	}
 	format, f := cli.OutputFlag(c), c.Flags()
 	f.StringVar(&j.group, "group", "", "group of the site, which determines who has access")
@@ -55,8 +62,13 @@ func siteJoinCommand() *cobra.Command {
 	f.StringVar(&j.rate, "limit-rate", "", "bandwidth for releases and backups, such as 2Mbit")
 	f.BoolVar(&j.offline, "offline", false, "never connect; orders and reports travel as files")
 	f.BoolVar(&j.force, "force", false, "through the hub, make a change that only direct access can undo")
+	f.StringVar(&j.moveTo, "move-to", "", "URL of the hub of another fleet, to which the site moves")
+	f.StringVar(&j.fleet, "fleet", "", "public key of that fleet, as printed by roost hub charter")
+	f.BoolVar(&j.yes, "yes", false, "do not ask for confirmation of a move")
+	c.MarkFlagsRequiredTogether("move-to", "fleet")
+	c.MarkFlagsMutuallyExclusive("move-to", "offline")
 	j.wait.Define(c, "wait until the site has its link, and fail otherwise")
-	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+	join := withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
 		own, site, err := connectWithContext(c)
 		if err != nil {
 			return err
@@ -73,6 +85,16 @@ func siteJoinCommand() *cobra.Command {
 		}
 		return membershipTable(m).Print(c.OutOrStdout(), *format)
 	})
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !c.Flags().Changed("move-to") {
+			return join(c, args)
+		}
+		m, err := j.move(c) // with direct access, it does not need the present hub
+		if err != nil {
+			return err
+		}
+		return membershipTable(m).Print(c.OutOrStdout(), *format)
+	}
 	return c
 }
 
@@ -88,7 +110,8 @@ func (j *joining) join(
 	case err != nil:
 		return nil, err
 	case !hub.Fleet.HadKey(m.Fleet):
-		return nil, errors.New("cannot join fleet: the site is in another one; leave that with roost site leave")
+		return nil, errors.New("cannot join fleet: the site is in another one; move it with --move-to and --fleet, " +
+			"or leave that with roost site leave")
 	}
 	lockedOut, before := strings.Contains(m.Problem, "it was retired"), *m
 	if j.change(c, m); own.Call != nil && !j.force && before.ClosesPath(m) { // a site of 0.3 does not check it
@@ -137,16 +160,28 @@ func (j *joining) join(
 // linkTimeout is how long roost site join waits for the link, unless --wait is set.
 const linkTimeout = 30 * time.Second
 
-// awaitLink returns the membership once the site has its link. A site may join before its uplink is ready, so only
-// --wait makes the timeout an error.
+func (j *joining) limit() *cli.Wait {
+	if j.wait.On {
+		return &j.wait
+	}
+	return &cli.Wait{Timeout: linkTimeout}
+}
+
+// timedOut returns the error of a timeout with --wait, and otherwise prints it as a warning. A site may join before its
+// uplink is ready.
+func (j *joining) timedOut(c *cobra.Command, err error) error {
+	if j.wait.On {
+		return err
+	}
+	fmt.Fprintln(c.ErrOrStderr(), "Warning:", cli.Printable(err.Error()))
+	return nil
+}
+
+// awaitLink returns the membership once the site has its link, or after the timeout.
 func (j *joining) awaitLink(
 	c *cobra.Command, site *client.Client, m *api.FleetMembership,
 ) (*api.FleetMembership, error) {
-	limit := cli.Wait{Timeout: linkTimeout}
-	if j.wait.On {
-		limit = j.wait
-	}
-	ctx, cancel := limit.WithTimeout(c.Context())
+	ctx, cancel := j.limit().WithTimeout(c.Context())
 	defer cancel()
 	for !m.Connected && sleep.For(ctx, 200*time.Millisecond) {
 		if next, err := site.Membership(ctx); err == nil { // the active controller may be changing
@@ -158,11 +193,7 @@ func (j *joining) awaitLink(
 	}
 	err := fmt.Errorf("the site has joined, but has no link yet: %s; it keeps trying, and roost site membership shows "+
 		"the result", cmp.Or(m.Problem, "it is still connecting"))
-	if j.wait.On {
-		return nil, err
-	}
-	fmt.Fprintln(c.ErrOrStderr(), "Warning:", cli.Printable(err.Error()))
-	return m, nil
+	return m, j.timedOut(c, err)
 }
 
 // retiredAuthorities asks the site for its retired controller CAs. The hub's list may be false.
@@ -193,7 +224,7 @@ func (j *joining) change(c *cobra.Command, m *api.FleetMembership) {
 	if given("offline") {
 		m.Offline = j.offline
 	}
-	m.Connected, m.Problem, m.Trial, m.Undone = false, "", nil, ""
+	m.Connected, m.Problem, m.Trial, m.Undone, m.MovingTo, m.MoveProblem = false, "", nil, "", "", ""
 }
 
 func membershipTable(m *api.FleetMembership) cli.Table {
@@ -213,7 +244,7 @@ func membershipTable(m *api.FleetMembership) cli.Table {
 	}}
 	for _, row := range [][]string{
 		{"former URLs", strings.Join(m.FormerURLs, ", ")}, {"on trial", strings.Join(m.Trial, ", ")},
-		{"undone", m.Undone},
+		{"undone", m.Undone}, {"moving to", m.MovingTo}, {"move", m.MoveProblem},
 	} {
 		if row[1] != "" {
 			t.Rows = append(t.Rows, row)

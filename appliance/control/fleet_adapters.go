@@ -250,6 +250,10 @@ func (f fleetAPI) SetMembership(
 	return f.Join(ctx, fleet.Actor(by), want)
 }
 
+func (f fleetAPI) Move(ctx context.Context, by store.Actor, want *api.FleetMembership) (*api.FleetMembership, error) {
+	return f.Manager.Move(ctx, fleet.Actor(by), want)
+}
+
 func (f fleetAPI) ApplyOrder(ctx context.Context, by store.Actor, d *api.FleetDocuments) (*api.FleetMembership, error) {
 	return f.Manager.ApplyOrder(ctx, fleet.Actor(by), d)
 }

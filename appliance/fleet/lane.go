@@ -125,6 +125,9 @@ func (m *Manager) begin(ctx context.Context, l *lane, id, action string, record 
 	if r.Update.busy() || r.Configure.busy() {
 		return api.Busy.Errorf("another task of the hub is in progress")
 	}
+	if r.Move != nil {
+		return api.Busy.Errorf("the site is moving to another fleet")
+	}
 	s := m.linked()
 	if s == nil {
 		return errNoLink

@@ -58,7 +58,7 @@ type Timing struct {
 	Redial   time.Duration // upper limit of the first delay after a lost link; 10 s
 	Retry    time.Duration // before a failed download or upload, or a refused start, is repeated; 30 s
 	Confirm  time.Duration // for hosts to apply a change, before the link is tested; 2 min
-	Deadline time.Duration // after which a change is undone if that test still fails; 10 min
+	Deadline time.Duration // after which a change is undone if that test still fails, or a move is given up; 10 min
 }
 
 // Kinds of alarm.
@@ -67,6 +67,7 @@ const (
 	refused     = "hub-request-refused"
 	undone      = "change-undone"
 	formerURL   = "hub-url-outdated"
+	moveFailed  = "fleet-move-failed"
 )
 
 // Manager runs on the active controller.
@@ -74,6 +75,7 @@ type Manager struct {
 	config  Config
 	changed signal // the membership was changed
 	report  signal // the report may have changed
+	moving  signal // a move has begun
 	update  lane
 	order   lane
 	trial   trial
@@ -87,6 +89,8 @@ type Manager struct {
 	problem error      // why the link is down
 	refusal error      // why the hub's last documents were refused
 	backup  time.Time  // arrival of the newest backup at the hub
+
+	moveProblem string // why the move on trial has not succeeded yet
 }
 
 // New returns a manager.
@@ -101,7 +105,7 @@ func New(config Config) *Manager {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	m := &Manager{config: config, changed: newSignal(), report: newSignal()}
+	m := &Manager{config: config, changed: newSignal(), report: newSignal(), moving: newSignal()}
 	m.update.wake, m.order.wake = newSignal(), newSignal()
 	return m
 }
@@ -149,6 +153,12 @@ func (m *Manager) serve(ctx context.Context) {
 	loops.Go(func() { m.runLane(serving, &m.order, m.reconcileOrder) })
 	loops.Go(func() { m.watch(serving) })
 	loops.Go(func() { m.dropFormerURLs(serving) })
+	var moved *testedMove
+	loops.Go(func() {
+		if moved = m.awaitMove(serving); moved != nil {
+			m.changed.notify()
+		}
+	})
 	select {
 	case <-m.changed:
 		sleep.For(ctx, min(m.config.Timing.Poll, 2*time.Second)) // the response may travel through the link
@@ -156,6 +166,9 @@ func (m *Manager) serve(ctx context.Context) {
 	}
 	cancel()
 	loops.Wait()
+	if moved != nil {
+		m.warn(ctx, "cannot complete the move to another fleet; retrying", m.completeMove(ctx, moved))
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.problem, m.refusal = nil, nil

@@ -29,6 +29,9 @@ type Record struct {
 	Path       Path    `json:"path,omitzero"`
 	LastUndone *Undone `json:"lastUndone,omitempty"`
 
+	Move       *Move   `json:"move,omitempty"`
+	FailedMove *Undone `json:"failedMove,omitempty"`
+
 	// BackupDue counts the joins, orders and changes of the path that the hub's newest backup does not have.
 	BackupDue int64 `json:"backupDue,omitempty"`
 
@@ -101,8 +104,12 @@ func (r *Record) Describe() string {
 		return ""
 	}
 	v := r.Documents.Versions()
-	return fmt.Sprintf("group %s, allow %s; charter %d, people %d, order %d", r.Admission().Group,
+	text := fmt.Sprintf("group %s, allow %s; charter %d, people %d, order %d", r.Admission().Group,
 		strings.Join(r.Allow, ","), v.Charter.Serial, v.People.Serial, v.Order.Serial)
+	if r.Move != nil {
+		text += fmt.Sprintf("; moving to the fleet with key %s: %s", r.Move.Next.Fleet, r.Move.Next.Describe())
+	}
+	return text
 }
 
 // accept verifies and takes the charter, the people and the admission in d.
@@ -166,12 +173,15 @@ func (m *Manager) Membership(ctx context.Context) (*api.FleetMembership, error) 
 		if err != nil {
 			return nil, err
 		}
-		r.Trial, r.Undone = r.Path.observe(now.Settings, r.Linked).onTrial(now.Active).fields(), r.undone()
+		r.Trial, r.Undone = r.Path.observe(now.Settings, r.Linked).onTrial(now.Active).fields(), r.LastUndone.recent()
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r.Connected = m.session != nil; m.problem != nil {
 		r.Problem = m.problem.Error()
+	}
+	if r.MoveProblem = r.FailedMove.recent(); r.Move != nil {
+		r.MovingTo, r.MoveProblem = r.Move.Next.fleetName(), m.moveProblem
 	}
 	return &r.FleetMembership, nil
 }
@@ -184,27 +194,23 @@ func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership)
 	var out api.FleetMembership
 	err := m.config.Records.Change(ctx, by, "join fleet", func(r *Record) (*Record, error) {
 		if r == nil {
-			r = &Record{Schema: 1}
-			r.Fleet, r.Documents.Charter = want.Fleet, want.Documents.Charter
-			r.Failed = want.Documents.Admission.Version() // the hub may still have orders of an earlier membership
-			r.Failed.Serial--
+			r = newRecord(want)
 		}
 		if f, err := r.Open(); err != nil {
 			return nil, err
 		} else if !f.HadKey(want.Fleet) {
 			return nil, &api.Problem{
 				Kind: api.Conflict, Detail: "cannot join fleet: the site is in another one",
-				Hint: "leave that with roost site leave",
+				Hint: "move it with roost site join --move-to, or leave that with roost site leave",
 			}
 		}
 		if want.Offline && (r.Update.busy() || r.Configure.busy()) {
 			return nil, api.Conflict.Errorf("cannot take the site offline: a task of the hub is in progress")
 		}
-		r.Allow, r.HeartbeatSeconds, r.Rate, r.Offline = want.Allow, want.HeartbeatSeconds, want.Rate, want.Offline
-		if r.BackupDue++; r.Offline { // its changes have no trial
-			r.Path, r.Linked = Path{}, false
+		if want.Offline && r.Move != nil {
+			return nil, api.Conflict.Errorf("cannot take the site offline: a move to another fleet is on trial")
 		}
-		err := r.accept(m.config.Site, want.Documents)
+		err := r.join(m.config.Site, want)
 		out = r.FleetMembership
 		return r, err
 	})
@@ -213,6 +219,24 @@ func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership)
 	}
 	m.changed.notify()
 	return &out, nil
+}
+
+// newRecord returns a record that pins the fleet of a valid request. [Record.join] completes it.
+func newRecord(want *api.FleetMembership) *Record {
+	r := &Record{Schema: 1}
+	r.Fleet, r.Documents.Charter = want.Fleet, want.Documents.Charter
+	r.Failed = want.Documents.Admission.Version() // the hub may still have orders of an earlier membership
+	r.Failed.Serial--
+	return r
+}
+
+// join takes the settings and the documents of a valid request.
+func (r *Record) join(site string, want *api.FleetMembership) error {
+	r.Allow, r.HeartbeatSeconds, r.Rate, r.Offline = want.Allow, want.HeartbeatSeconds, want.Rate, want.Offline
+	if r.BackupDue++; r.Offline { // its changes have no trial
+		r.Path, r.Linked = Path{}, false
+	}
+	return r.accept(site, want.Documents)
 }
 
 func validate(want *api.FleetMembership) error {

@@ -19,6 +19,18 @@ func (m *Manager) Report(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	report, err := m.reportOf(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	report.Update, report.Configure = m.update.status(r.Update), m.order.status(r.Configure)
+	m.mu.Unlock()
+	return encodeReport(report)
+}
+
+// reportOf returns the report for the hub of a membership, without the progress of tasks.
+func (m *Manager) reportOf(ctx context.Context, r *Record) (*api.FleetReport, error) {
 	report, err := m.config.Observe(ctx)
 	if err != nil {
 		return nil, err
@@ -43,9 +55,11 @@ func (m *Manager) Report(ctx context.Context) ([]byte, error) {
 		report.Drift, err = m.drift(ctx, r.Documents.Order)
 		m.warn(ctx, "cannot compare the configuration with its order", err)
 	}
-	m.mu.Lock()
-	report.Update, report.Configure = m.update.status(r.Update), m.order.status(r.Configure)
-	m.mu.Unlock()
+	return report, nil
+}
+
+// encodeReport omits hosts until a report fits.
+func encodeReport(report *api.FleetReport) ([]byte, error) {
 	for {
 		text, err := json.Marshal(report)
 		if err != nil || len(text) <= api.MaxReportBytes || len(report.Hosts) == 0 {
@@ -117,8 +131,11 @@ func (m *Manager) problems(r *Record) map[string]string {
 	if len(r.FormerURLs) > 0 && m.session != nil {
 		out[formerURL] = "the site reaches its hub only at " + strings.Join(r.FormerURLs, " or ")
 	}
-	if text := r.undone(); text != "" {
+	if text := r.LastUndone.recent(); text != "" {
 		out[undone] = text
+	}
+	if text := r.FailedMove.recent(); text != "" {
+		out[moveFailed] = text
 	}
 	for _, err := range []error{m.refusal, m.update.refusal, m.order.refusal} {
 		if err != nil {

@@ -107,23 +107,29 @@ func (m *Manager) acceptDocuments(ctx context.Context, d api.FleetDocuments) err
 	return err
 }
 
+// linkConfig returns the configuration of a link to the hub of a membership.
+func (m *Manager) linkConfig(r *Record) (link.Config, error) {
+	f, err := r.Open()
+	if err != nil {
+		return link.Config{}, err
+	}
+	own, err := m.config.Certificate()
+	config := f.Link(m.config.Route(), own)
+	config.URLs = r.urls()
+	return config, err
+}
+
 // runSession serves one link until it fails. instance lets the hub detect two active controllers of one site.
 func (m *Manager) runSession(ctx context.Context, instance string, pace *pace) error {
 	r, err := m.load(ctx)
 	if err != nil {
 		return err
 	}
-	f, err := r.Open()
+	config, err := m.linkConfig(r)
 	if err != nil {
 		return err
 	}
-	own, err := m.config.Certificate()
-	if err != nil {
-		return err
-	}
-	s := &session{config: f.Link(m.config.Route(), own), slots: make(chan struct{}, api.MaxCalls)}
-	s.config.URLs = r.urls()
-	s.Client = link.NewClient(s.config)
+	s := &session{Client: link.NewClient(config), config: config, slots: make(chan struct{}, api.MaxCalls)}
 	defer s.calls.Wait()
 	defer s.Close()
 	sent, err := m.sendReport(ctx, s, nil)

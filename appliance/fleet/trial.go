@@ -54,12 +54,12 @@ type Undone struct {
 	Time time.Time `json:"time"`
 }
 
-// undone returns the description of a recently undone change, or "".
-func (r *Record) undone() string {
-	if r.LastUndone == nil || time.Since(r.LastUndone.Time) > undoneFor {
+// recent returns the description of a recently undone change, or "". u may be nil.
+func (u *Undone) recent() string {
+	if u == nil || time.Since(u.Time) > undoneFor {
 		return ""
 	}
-	return r.LastUndone.Text
+	return u.Text
 }
 
 // observe records the settings and the state of the link, and returns the record with the snapshot.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/fleet"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
@@ -22,6 +23,7 @@ func (m *model) chooseSteps() []func() {
 	for _, step := range []func(){
 		m.configure, m.commit, m.revert, m.steer, m.label, m.join, m.remove, m.readmit, m.changeURLs, m.moveHub,
 		m.replaceFleetKey, m.replaceHubKey, m.drill, m.restoreSite, m.backUpHub, m.restoreHub, m.interrupt,
+		m.moveSite,
 	} {
 		steps = append(steps, slices.Repeat([]func(){step}, pick(m, 0, 0, 1, 3))...)
 	}
@@ -92,6 +94,19 @@ func (m *model) join() {
 	allow := slices.DeleteFunc(api.HubPermissions(), func(string) bool { return pick(m, true, false, false, false) })
 	m.roost("site join --site hub:"+pick(m, m.shops...).Name,
 		pick(m, "--allow="+strings.Join(allow, ","), "--group="+pick(m, "shops", "mills"), "--offline"))
+}
+
+// moveSite begins a move to a fleet whose hub the site cannot reach.
+func (m *model) moveSite() {
+	s, other := pick(m, m.shops...), must(hubtest.New(m.newName("other"), "https://other.example"))
+	admission := charter.Content[api.Admission](s.Admission)
+	admission.DocumentHeader = other.Charter.Header(api.DocumentVersion{}, time.Now())
+	want := &api.FleetMembership{Fleet: admission.Fleet, Documents: other.Charter.Documents}
+	want.Documents.Admission = must(charter.Sign(&admission, other.Admin))
+	if _, ok := m.roost("site membership --site hub:" + s.Name); ok {
+		_, err := s.Manager.Move(m.t.Context(), fleet.Actor{}, want)
+		m.note("%s begins a move to another fleet: %v", s.Name, err)
+	}
 }
 
 func (m *model) remove()  { m.roost("fleet remove --yes", pick(m, m.shops...).Name) }

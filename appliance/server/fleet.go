@@ -15,6 +15,8 @@ type Fleet interface {
 	Membership(context.Context) (*api.FleetMembership, error)
 	// SetMembership joins a fleet, or leaves it if want is nil.
 	SetMembership(ctx context.Context, by store.Actor, want *api.FleetMembership) (*api.FleetMembership, error)
+	// Move begins a move to another fleet, and returns the present membership.
+	Move(ctx context.Context, by store.Actor, want *api.FleetMembership) (*api.FleetMembership, error)
 	ApplyOrder(context.Context, store.Actor, *api.FleetDocuments) (*api.FleetMembership, error)
 	SignedReport(context.Context) (*api.SignedReport, error)
 }
@@ -34,10 +36,18 @@ func (s *Server) fleetRoutes() []route {
 		}
 		return f.SetMembership(c.ctx, c.by, want)
 	}
+	move := func(c *call, want *api.FleetMembership) (*api.FleetMembership, error) {
+		if err := checkKeepsPath(c, f, want); err != nil {
+			return nil, err
+		}
+		return f.Move(c.ctx, c.by, want)
+	}
 	return []route{
 		on(http.MethodGet, path, reader, "showMembership", list(f.Membership)).activeOnly(),
 		on(http.MethodPut, path, admin, "joinFleet", join).
 			audited("join fleet").reads("force").maxBody(documentsLimit),
+		on(http.MethodPost, path+"/move", admin, "moveToFleet", move).
+			audited("move to fleet").reads("force").maxBody(documentsLimit),
 		on(http.MethodDelete, path, admin, "leaveFleet", leave).audited("leave fleet"),
 		on(http.MethodPost, path+"/order", operator, "applyOrder", submit(f.ApplyOrder)).
 			audited("apply order").maxBody(documentsLimit),
@@ -93,6 +103,10 @@ func (noFleet) Membership(context.Context) (*api.FleetMembership, error) { retur
 func (noFleet) SignedReport(context.Context) (*api.SignedReport, error)  { return nil, errNoFleet }
 
 func (noFleet) SetMembership(context.Context, store.Actor, *api.FleetMembership) (*api.FleetMembership, error) {
+	return nil, errNoFleet
+}
+
+func (noFleet) Move(context.Context, store.Actor, *api.FleetMembership) (*api.FleetMembership, error) {
 	return nil, errNoFleet
 }
 

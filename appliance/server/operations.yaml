@@ -382,10 +382,19 @@ operations:
     tag: Site
     summary: Join a fleet or change the hub's permissions
     description: >-
-      The documents must include the charter and this site's admission. The site pins the fleet key. It must leave
-      a fleet before it joins another. Through the hub, a request that sets `offline`, or drops `reach` or `people`,
+      The documents must include the charter and this site's admission. The site pins the fleet key. It refuses
+      another fleet while it is in one. Through the hub, a request that sets `offline`, or drops `reach` or `people`,
       needs `force`.
     reads: [fleet, documents, allow, heartbeatSeconds, rate, offline]
+    requires: [fleet, documents]
+  moveToFleet:
+    tag: Site
+    summary: Move to another fleet
+    description: >-
+      Begins a trial, and returns the present membership. The documents must include the other fleet's charter and this
+      site's admission, which you must also send to that fleet's hub. The site changes its fleet once that hub has
+      served it, and gives up after 10 minutes. Through the hub, a request that drops `reach` or `people` needs `force`.
+    reads: [fleet, documents, allow, heartbeatSeconds, rate]
     requires: [fleet, documents]
   leaveFleet:
     tag: Site

@@ -260,19 +260,29 @@ func (c *Client) Site(ctx context.Context, name string) (*client.Context, error)
 	}, err
 }
 
-// Admit sets the header and the site ID of an admission, signs it, and sends it to the hub. after is the version of the
-// admission that it replaces, if any.
+// Admit signs an admission, as [Client.SignAdmission] does, and sends it to the hub.
 func (c *Client) Admit(ctx context.Context, a api.Admission, after api.DocumentVersion) (*api.SignedDocument, error) {
+	signed, err := c.SignAdmission(a, after)
+	if err != nil {
+		return nil, err
+	}
+	return signed, c.SendAdmission(ctx, signed)
+}
+
+// SignAdmission sets the header and the site ID of an admission, and signs it. after is the version of the admission
+// that it replaces, if any.
+func (c *Client) SignAdmission(a api.Admission, after api.DocumentVersion) (*api.SignedDocument, error) {
 	id, err := trust.RootFingerprint(a.Root)
 	if err != nil {
 		return nil, err
 	}
 	a.DocumentHeader, a.Site = c.Fleet.Header(after, time.Now()), id.Hex()
-	signed, err := charter.Sign(&a, c.Key)
-	if err != nil {
-		return nil, err
-	}
-	return signed, c.Do(ctx, http.MethodPut, "/v1/documents", api.FleetDocuments{Admission: signed}, nil)
+	return charter.Sign(&a, c.Key)
+}
+
+// SendAdmission adds a site to the hub, or changes its name or group.
+func (c *Client) SendAdmission(ctx context.Context, signed *api.SignedDocument) error {
+	return c.Do(ctx, http.MethodPut, "/v1/documents", api.FleetDocuments{Admission: signed}, nil)
 }
 
 // Publish signs a list of people, and sends it to the hub together with the charter of next, which may be c.Fleet.

@@ -23,6 +23,17 @@
           run: roost audit
       ends: one of these settings changes again, or 7 days have passed
 
+    - id: fleet-move-failed
+      title: Move to another fleet failed
+      entity: site
+      severity: minor
+      means: The hub of the other fleet did not serve the site within 10 minutes after the move began.
+      effect: The site remains in its fleet. The other fleet has no access, but may list the site.
+      remedy:
+        - do: Show the cause, allow the other hub in the site's firewall and proxy, and repeat the move.
+          run: roost site membership
+      ends: another move begins, or 7 days have passed
+
     - id: hub-url-outdated
       title: Site depends on a former hub URL
       entity: site
