@@ -67,18 +67,24 @@ openstack:
 
 func networkBases() (bases []string) {
 	const ip = "dhcp4: true, dhcp4-overrides: {}, nameservers: {}, routes: [{to: 198.51.100.0/24}]"
+	const other = "dhcp4: true, dhcp6: true, dhcp6-overrides: {}, routes: [{to: 198.51.100.0/24, via: 10.77.0.1}]"
 	for _, section := range []string{
 		"ethernets: {a: {match: {}, IP}}",
 		"ethernets: {eno1: {}, eno2: {}}, bonds: {a: {interfaces: [eno1], parameters: {mode: active-backup}, IP}}",
 		"ethernets: {bond0: {mtu: 65535}}, vlans: {a: {id: 1, link: bond0, IP}}",
 		"ethernets: {bond0: {}, up: {dhcp4: true}}, bridges: {a: {parameters: {}, IP}}",
 		"ethernets: {up: {dhcp4: true}}, dummy-devices: {a: {IP}}",
+		"ethernets: {up: {dhcp4: true}}, virtual-ethernets: {a: {peer: patch1, IP}, patch1: {peer: a}}",
 		"ethernets: {bond0: {}}, subnets: {main: {roles: [management], link: bond0, cidr: 10.77.0.0/24, " +
 			"pool: 10.77.0.2-10.77.0.9, routes: [{to: 198.51.100.0/24}]}}",
+		"ethernets: {bond0: {}}, subnets: {main: {roles: [management], link: bond0, cidr: 10.77.0.0/24, " +
+			"pool: 10.77.0.2-10.77.0.9, routes: [{to: 198.51.100.0/24, via: 10.77.0.1}]}}",
 	} {
-		bases = append(bases, "network: {"+strings.Replace(section, "IP", ip, 1)+"}")
+		for _, settings := range []string{ip, other} {
+			bases = append(bases, "network: {"+strings.Replace(section, "IP", settings, 1)+"}")
+		}
 	}
-	return bases
+	return slices.Compact(bases)
 }
 
 func formats(t *testing.T) map[string]format {
@@ -195,6 +201,9 @@ func TestDocumentedValues(t *testing.T) {
 	for name, format := range formats(t) {
 		for _, f := range format.fields() {
 			if name != "host configuration" && strings.HasPrefix(f.Path, "network.") { // only a host has addresses
+				continue
+			}
+			if f.Path == "network.ethernets.NAME.macaddress" { // its description excludes NICs
 				continue
 			}
 			valid, invalid := documentedValues(t, f)
