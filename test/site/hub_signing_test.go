@@ -90,6 +90,7 @@ func TestHubUndoneRemoval(t *testing.T) {
 	m.run("fleet person remove mallory")
 	m.run("site join --offline") // it delivers the list, and keeps the site from returning it
 	m.omits("operator list", "mallory", "fleet:bob")
+	m.awaitOmits("fleet show lab", api.SiteConnected) // until then, the site would dial the restored hub
 
 	m.stopHub()
 	m.run("hub restore $/old $/hub.backup --fleet-key $/fleet.key")
