@@ -23,8 +23,8 @@ func TestSubnets(t *testing.T) {
 	s.InstallPair()
 	s.Step("the site adopts subnets on a bridge; its address and its boot server follow", s.adoptSubnets)
 	s.Step("a machine is approved with a network that does not work", func(ctx context.Context) error {
-		return s.approveWith(ctx, "witness-0", "network: {ethernets: {eth0: {}}, bridges: {br0: {}}}",
-			"--personality", "worker")
+		const network = "network: {ethernets: {eth0: {}}, bridges: {br0: {}}, subnets: {second: {link: eth0}}}"
+		return s.approveWith(ctx, "witness-0", network, "--personality", "worker")
 	})
 	s.Step("a mistake in the site's network cuts only one host off", s.breakSubnets)
 	s.Step("the new machine has fallen back to DHCP, and is corrected", func(ctx context.Context) error {
@@ -103,11 +103,16 @@ func (s *site) adoptSubnets(ctx context.Context) error {
 		s.Script(ctx, s.Worker, "ping -c 1 fd00:78::10"))
 }
 
+// breakSubnets moves the NIC and the second subnet out of the bridge. That is valid, but disconnects the first subnet.
 func (s *site) breakSubnets(ctx context.Context) error {
-	ports := func(list ...string) error {
-		return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Network.Bridges["br0"] = spec.Bridge{Interfaces: list} })
+	connect := func(link string, ports ...string) error {
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+			second := c.Network.Subnets["second"]
+			second.Link = link
+			c.Network.Subnets["second"], c.Network.Bridges["br0"] = second, spec.Bridge{Interfaces: ports}
+		})
 	}
-	if err := errors.Join(ports(), s.awaitRollback(ctx, "worker-0")); err != nil {
+	if err := errors.Join(connect("eth0"), s.awaitRollback(ctx, "worker-0")); err != nil {
 		return err
 	}
 	_, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
@@ -116,5 +121,5 @@ func (s *site) breakSubnets(ctx context.Context) error {
 		}
 		return nil
 	})
-	return errors.Join(err, ports("eth0"), s.awaitLinks(ctx, "worker-0"), s.awaitLinks(ctx, "controller-0"))
+	return errors.Join(err, connect("br0", "eth0"), s.awaitLinks(ctx, "worker-0"), s.awaitLinks(ctx, "controller-0"))
 }
