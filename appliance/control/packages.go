@@ -60,11 +60,11 @@ func readPackages(ctx context.Context, r *depot.Release) (list []api.ReleasePack
 		return nil, err
 	}
 	defer document.Close()
-	packages, err := sbom.ReadPackages(document)
+	inventory, err := sbom.ReadPackages(document)
 	if err != nil {
 		return nil, missing(err.Error())
 	}
-	for _, p := range packages {
+	for _, p := range inventory.Packages {
 		list = append(list,
 			api.ReleasePackage{Name: p.Name, Version: string(p.Version), Source: p.Source, SHA256: p.SHA256})
 	}

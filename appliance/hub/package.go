@@ -2,6 +2,7 @@ package hub
 
 import (
 	"cmp"
+	"context"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/images"
 	"roost/images/debversion"
+	"roost/images/depot"
 	"roost/images/sbom"
 )
 
@@ -22,7 +24,17 @@ type item struct {
 	SourceVersion string `json:"sourceVersion,omitempty"`
 }
 
-func itemsOf(inventory *sbom.Inventory) (out []item) {
+// readItems reads the SBOM of a release in bounded memory. No signature covers it.
+func readItems(ctx context.Context, r *depot.Release) (out []item, err error) {
+	document, err := r.Attachment(ctx, images.MediaTypeSBOM)
+	if err != nil {
+		return nil, err
+	}
+	defer document.Close()
+	inventory, err := sbom.ReadPackages(document)
+	if err != nil {
+		return nil, err
+	}
 	for _, p := range inventory.Packages {
 		source, version := p.Origin()
 		out = append(out, item{p.Name, string(p.Version), cmp.Or(source, p.Name), string(version)})
@@ -30,7 +42,7 @@ func itemsOf(inventory *sbom.Inventory) (out []item) {
 	for _, m := range inventory.Modules {
 		out = append(out, item{Name: m.Path, Version: m.Version})
 	}
-	return out
+	return out, nil
 }
 
 // packageQuery matches a binary package, a source package or a Go module by its name, and optionally by its version.

@@ -1,6 +1,7 @@
 package hub_test
 
 import (
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
@@ -33,5 +34,20 @@ func TestFind(t *testing.T) {
 	b.open("GET", "/releases?q=zlibb", 200, warning)
 	if strings.Contains(b.open("GET", "/releases?q=zlib%3C1", 200), warning) {
 		t.Error("the page warns about a name that a release has")
+	}
+}
+
+// TestOversizedSBOM pushes a release with more packages than the hub reads. It is kept, and cannot be searched.
+func TestOversizedSBOM(t *testing.T) {
+	t.Parallel()
+	f := startHub(t, "")
+	var packages []string
+	for n := range 10_001 {
+		packages = append(packages, fmt.Sprintf("deb/debian p%d 1", n))
+	}
+	f.push("2.0", packages...)
+	releases := get[api.HubPage[api.HubRelease]](f, "/v1/releases").Items
+	if len(releases) != 2 || releases[0].Packages != 0 || releases[1].Packages != 1 {
+		t.Errorf("got %+v, want packages only for release 1.0", releases)
 	}
 }

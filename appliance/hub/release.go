@@ -15,7 +15,6 @@ import (
 	"roost/appliance/manager/software"
 	"roost/images"
 	"roost/images/depot"
-	"roost/images/sbom"
 )
 
 // release is the record of a release. It outlives the release in the depot, because hosts may still have that.
@@ -150,14 +149,8 @@ func (h *Hub) describe(ctx context.Context, digest images.Digest) (*release, err
 	}
 	described := software.Describe(r)
 	out := &release{ReleaseRef: *described.Ref(), Size: described.Size, Created: described.Created}
-	attachments, err := r.Attachments(ctx)
-	if text := attachments[images.MediaTypeSBOM]; len(text) > 0 {
-		var inventory *sbom.Inventory
-		if inventory, err = sbom.Parse(text); err == nil {
-			out.Packages = itemsOf(inventory)
-		}
-	}
-	if err != nil { // searches name the sites that have it
+	out.Packages, err = readItems(ctx, r)
+	if err != nil && !errors.Is(err, depot.ErrNotFound) { // searches name the sites that have it
 		h.config.Log.Warn("cannot read the SBOM of a release", "release", out.String(), "error", err)
 	}
 	return out, nil

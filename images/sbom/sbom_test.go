@@ -5,7 +5,6 @@ import (
 	"io"
 	"reflect"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -37,8 +36,9 @@ func TestParse(t *testing.T) {
 func TestReadPackages(t *testing.T) {
 	doc := sample(t)
 	want, _ := sbom.Parse(doc)
+	want.Files = nil
 	large := string(doc[:len(doc)-1]) + `, "more": "` + strings.Repeat("x", 9<<20) + `"}`
-	if got, err := sbom.ReadPackages(strings.NewReader(large)); err != nil || !slices.Equal(got, want.Packages) {
+	if got, err := sbom.ReadPackages(strings.NewReader(large)); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	corrupt := io.MultiReader(bytes.NewReader(doc), iotest.ErrReader(io.ErrClosedPipe))
@@ -76,7 +76,7 @@ func FuzzParse(f *testing.F) {
 		if in, err := sbom.Parse(data); err == nil && len(in.Packages) == 0 {
 			t.Error("accepted an SBOM without packages")
 		}
-		if list, err := sbom.ReadPackages(bytes.NewReader(data)); err == nil && len(list) == 0 {
+		if in, err := sbom.ReadPackages(bytes.NewReader(data)); err == nil && len(in.Packages) == 0 {
 			t.Error("read an SBOM without packages")
 		}
 	})

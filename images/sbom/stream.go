@@ -16,15 +16,16 @@ const (
 	maxEntryBytes = 16 << 10
 )
 
-// ReadPackages returns the packages of an SBOM as [Parse] does, but in bounded memory. It skips the files, which
-// follow the packages and are most of the document. It reads r to its end, so that r can verify a digest.
-func ReadPackages(r io.Reader) ([]Package, error) {
+// ReadPackages returns the packages and modules of an SBOM as [Parse] does, but in bounded memory. It skips the files,
+// which follow the packages and are most of the document. It reads r to its end, so that r can verify a digest.
+func ReadPackages(r io.Reader) (*Inventory, error) {
 	head := &io.LimitedReader{R: r, N: maxListBytes}
-	list, err := decodePackages(json.NewDecoder(head))
+	in := &Inventory{}
+	err := in.decodePackages(json.NewDecoder(head))
 	switch {
 	case err != nil && head.N == 0:
 		err = fmt.Errorf("its packages take more than %d MiB", maxListBytes>>20)
-	case err == nil && len(list) == 0:
+	case err == nil && len(in.Packages) == 0:
 		return nil, errNoPackages
 	case err == nil:
 		_, err = io.Copy(io.Discard, r)
@@ -32,35 +33,39 @@ func ReadPackages(r io.Reader) ([]Package, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot parse the SBOM: %w", err)
 	}
-	return list, nil
+	return in, nil
 }
 
 // decodePackages decodes the packages one at a time, and reads no further.
-func decodePackages(d *json.Decoder) (list []Package, err error) {
+func (in *Inventory) decodePackages(d *json.Decoder) error {
 	if found, err := seekField(d, "packages"); !found {
-		return nil, err
+		return err
 	}
 	if first, err := d.Token(); err != nil || first != json.Delim('[') {
-		return nil, errors.Join(errors.New("want a list of packages"), err)
+		return errors.Join(errors.New("want a list of packages"), err)
 	}
 	var text json.RawMessage
 	for n := 0; d.More(); n++ {
 		if err := d.Decode(&text); err != nil {
-			return nil, err
+			return err
 		}
 		if n == maxEntries || len(text) > maxEntryBytes || !utf8.Valid(text) {
-			return nil, fmt.Errorf("want at most %d packages, each in %d KiB of UTF-8", maxEntries, maxEntryBytes>>10)
+			return fmt.Errorf("want at most %d packages, each in %d KiB of UTF-8", maxEntries, maxEntryBytes>>10)
 		}
 		var p spdxPackage
 		if err := json.Unmarshal(text, &p); err != nil {
-			return nil, err
+			return err
 		}
-		if len(p.ExternalRefs) > 0 && !p.isModule() {
-			list = append(list, p.installed())
+		switch {
+		case len(p.ExternalRefs) == 0: // the image itself, or its recipe
+		case p.isModule():
+			in.Modules = append(in.Modules, Module{p.Name, p.VersionInfo})
+		default:
+			in.Packages = append(in.Packages, p.installed())
 		}
 	}
-	_, err = d.Token() // fails if the list is truncated
-	return list, err
+	_, err := d.Token() // fails if the list is truncated
+	return err
 }
 
 // seekField reads an object up to the value of one field.
