@@ -42,7 +42,7 @@ func siteJoinCommand() *cobra.Command {
 			"seconds for the link, and warns if there is none.\n\n" +
 			"--move-to moves a member to another fleet, also through its present hub. You must be an admin of the " +
 			"site and of that fleet's charter. The site stays in its fleet until the other hub has served it, and " +
-			"gives up after 10 minutes.\n\n" +
+			"gives up after 10 minutes. A join without --move-to cancels the move.\n\n" +
 			"The site always sends reports. --allow lists what else the hub may do:\n\n" +
 			"  update     start a newer signed release of the same recipe\n" +
 			"  configure  deliver orders that an operator has signed\n" +

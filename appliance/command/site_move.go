@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -49,7 +50,8 @@ func (j *joining) move(c *cobra.Command) (*api.FleetMembership, error) {
 	}
 	// The hub comes second, so that a refusal of the site leaves no entry there.
 	if err := next.SendAdmission(c.Context(), want.Documents.Admission); err != nil {
-		return nil, fmt.Errorf("%w; the site remains in fleet %s; repeat the command", err, cli.Printable(from))
+		return nil, fmt.Errorf("%w; the site remains in fleet %s unless the other hub has stored its admission; "+
+			"repeat the command, or cancel the move with roost site join%s", err, cli.Printable(from), siteFlag(c))
 	}
 	m, err := j.awaitMove(c, next, site, pending, want)
 	if m == want {
@@ -128,19 +130,36 @@ func (j *joining) awaitMove(
 ) (*api.FleetMembership, error) {
 	ctx, cancel := j.limit().WithTimeout(c.Context())
 	defer cancel()
-	path := sitePath(charter.Content[api.Admission](want.Documents.Admission).Name)
 	for sleep.For(ctx, 500*time.Millisecond) {
 		// The move ends the path through the former hub, so an error is expected.
-		if now, err := site.Membership(ctx); err == nil && !next.Fleet.HadKey(now.Fleet) {
+		now, err := site.Membership(ctx)
+		if err == nil && !next.Fleet.HadKey(now.Fleet) {
 			if last = now; now.MovingTo == "" {
-				return nil, errors.New("cannot move site: " + cmp.Or(now.MoveProblem, "it has dropped the move") +
+				return nil, errors.New("cannot move site: " + cmp.Or(now.MoveProblem, "the move was canceled") +
 					"; it remains in its fleet; correct the cause, and repeat the command")
 			}
-		} else if s, err := hubclient.Get[api.FleetSite](ctx, next, path); err == nil && s.State == api.SiteConnected {
+		} else if hasArrived(ctx, next, want, err == nil) {
 			want.Connected = true
 			return want, nil
 		}
 	}
 	return last, j.timedOut(c, fmt.Errorf("the site has not moved yet: %s; it keeps trying for 10 minutes in all, and "+
 		"roost site membership shows the result", cmp.Or(last.MoveProblem, "it is still connecting")))
+}
+
+// hasArrived reports whether a site has its link to the next hub. moved is whether the site itself has reported the
+// move. Otherwise it must answer a call if it allows any, because the hub also lists it as connected during the trial.
+func hasArrived(ctx context.Context, next *hubclient.Client, m *api.FleetMembership, moved bool) bool {
+	path := sitePath(charter.Content[api.Admission](m.Documents.Admission).Name)
+	if s, err := hubclient.Get[api.FleetSite](ctx, next, path); err != nil || s.State != api.SiteConnected {
+		return false
+	}
+	if moved || !m.Allows(api.AllowReach) {
+		return true
+	}
+	conn, err := next.Call(ctx, path+"/calls?target=api")
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
 }

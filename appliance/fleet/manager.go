@@ -80,7 +80,7 @@ type Manager struct {
 	order   lane
 	trial   trial
 
-	working   sync.Mutex      // held while a task begins, and while an order changes the site
+	working   sync.Mutex      // held while a task or a move begins, a move ends, or an order changes the site
 	uploading sync.Mutex      // held while a backup is uploaded
 	outgoing  *outgoingBackup // guarded by uploading; nil unless an upload has failed
 

@@ -150,8 +150,13 @@ func (m *Manager) testMove(ctx context.Context, move *Move) (*testedMove, error)
 		return nil, err
 	}
 	defer stream.Close()
-	if err := json.NewDecoder(io.LimitReader(stream, maxDesired)).Decode(new(api.Desired)); err != nil {
+	var desired api.Desired
+	if err := json.NewDecoder(io.LimitReader(stream, maxDesired)).Decode(&desired); err != nil {
 		return nil, fmt.Errorf("cannot read the hub's desired state: %w", err)
+	}
+	// With the entry of an earlier attempt or membership, a move would succeed although the hub has refused it.
+	if desired.Versions.Admission.Compare(next.Documents.Admission.Version()) < 0 {
+		return nil, errors.New("the hub has only an earlier admission of the site")
 	}
 	return &testedMove{move, now.Settings}, nil
 }
@@ -189,6 +194,8 @@ func (m *Manager) abandonMove(ctx context.Context, move *Move) error {
 // completeMove replaces the membership. No loop may be running, or a task of the former hub could begin under the next
 // membership. If the settings have changed since the test, the move stays on trial.
 func (m *Manager) completeMove(ctx context.Context, tested *testedMove) error {
+	m.working.Lock() // an order from a file would otherwise be recorded in the next membership
+	defer m.working.Unlock()
 	now, err := m.config.Paths.Show(ctx)
 	if err != nil || !maps.Equal(now.Settings, tested.settings) {
 		return err

@@ -186,7 +186,7 @@ func (m *Manager) Membership(ctx context.Context) (*api.FleetMembership, error) 
 	return &r.FleetMembership, nil
 }
 
-// Join creates the membership, or changes it within the same fleet.
+// Join creates the membership, or changes it within the same fleet. It cancels a move, which would discard the change.
 func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership) (*api.FleetMembership, error) {
 	if err := validate(want); err != nil {
 		return nil, api.Invalid.Errorf("cannot join fleet: %v", err)
@@ -207,9 +207,7 @@ func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership)
 		if want.Offline && (r.Update.busy() || r.Configure.busy()) {
 			return nil, api.Conflict.Errorf("cannot take the site offline: a task of the hub is in progress")
 		}
-		if want.Offline && r.Move != nil {
-			return nil, api.Conflict.Errorf("cannot take the site offline: a move to another fleet is on trial")
-		}
+		r.Move = nil
 		err := r.join(m.config.Site, want)
 		out = r.FleetMembership
 		return r, err

@@ -95,6 +95,13 @@ func (s *shop) serveAPI() io.Closer {
 		}
 		return s.Manager.Join(r.Context(), fleet.Actor{}, want)
 	})
+	on("POST /v1/site/membership/move", func(r *http.Request) (any, error) {
+		want := &api.FleetMembership{}
+		if err := json.NewDecoder(r.Body).Decode(want); err != nil {
+			return nil, err
+		}
+		return s.Manager.Move(r.Context(), fleet.Actor{}, want)
+	})
 	on("GET /v1/site/membership/report", func(r *http.Request) (any, error) {
 		report, err := s.Manager.Report(r.Context())
 		return api.SignedReport{Report: report}, err

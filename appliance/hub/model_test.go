@@ -140,24 +140,30 @@ func (m *model) newName(prefix string) string {
 	return fmt.Sprint(prefix, m.files)
 }
 
-// roost runs a command line with further arguments, and returns its output and whether it has succeeded.
-func (m *model) roost(line string, more ...string) (string, bool) {
+// runRoost runs the roost command in this process, and returns its output.
+func runRoost(ctx context.Context, args ...string) (string, error) {
 	root, out := &cobra.Command{Use: "roost", SilenceUsage: true, SilenceErrors: true}, &strings.Builder{}
 	root.AddCommand(command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(), command.Site())
 	root.PersistentFlags().String("site", "", "")
 	root.SetOut(out)
 	root.SetErr(out)
-	args := append(strings.Fields(line), more...)
 	root.SetArgs(args)
+	err := root.ExecuteContext(ctx)
+	return out.String(), err
+}
+
+// roost runs a command line with further arguments, and returns its output and whether it has succeeded.
+func (m *model) roost(line string, more ...string) (string, bool) {
+	args := append(strings.Fields(line), more...)
 	ctx, cancel := context.WithTimeout(m.t.Context(), 10*time.Minute)
 	defer cancel()
 	m.note("roost %s", strings.Join(args, " "))
-	err := root.ExecuteContext(hubclient.WithRoute(ctx, m.network.route("ann", func(string) bool { return true })))
+	out, err := runRoost(hubclient.WithRoute(ctx, m.network.route("ann", func(string) bool { return true })), args...)
 	if err != nil {
 		m.note("    fails: %.200s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	synctest.Wait()
-	return out.String(), err == nil
+	return out, err == nil
 }
 
 // must runs a command line that has to succeed.

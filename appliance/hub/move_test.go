@@ -1,13 +1,21 @@
 package hub_test
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
 	"strings"
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/client"
 	"roost/appliance/fleet"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
+	"roost/appliance/trust"
 )
 
 // membershipIn returns a site's membership in the fleet of a fixture, whose hub does not have the admission yet.
@@ -47,6 +55,74 @@ func TestMoveWaits(t *testing.T) {
 	from.awaitSites("state=silent", 1)
 	await(t, "move", func() (any, bool) { r := site.Record(); return r, r.Fleet == want.Fleet && r.Move == nil })
 	to.awaitSites("state=connected", 1)
+}
+
+// TestMoveNeedsItsAdmission keeps a site in its fleet if the next hub has only an earlier entry, and after a join.
+func TestMoveNeedsItsAdmission(t *testing.T) {
+	t.Parallel()
+	from, to := startHub(t, ""), startHub(t, "")
+	site := from.sites("shops", 1)[0]
+	want, present := membershipIn(to, site), site.Record().FleetMembership
+	check(t, to.admin.SendAdmission(t.Context(), want.Documents.Admission))
+	earlier := charter.Content[api.Admission](want.Documents.Admission)
+	want.Documents.Admission = must(to.admin.SignAdmission(earlier, earlier.Version))
+	must(site.Manager.Move(t.Context(), fleet.Actor{}, want))
+	await(t, "refusal or move", func() (any, bool) {
+		m := must(site.Manager.Membership(t.Context()))
+		return m, m.MovingTo == "" || strings.Contains(m.MoveProblem, "earlier admission")
+	})
+	if site.Record().Fleet != present.Fleet {
+		t.Fatal("the site has moved without its admission")
+	}
+	if must(site.Manager.Join(t.Context(), fleet.Actor{}, &present)); site.Record().Move != nil {
+		t.Error("a join has not canceled the move")
+	}
+}
+
+// TestMoveInterrupted cuts the power of a site while its trial is connected to the next hub. After a reported success,
+// the operator would remove the site from the only fleet that it has.
+func TestMoveInterrupted(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	from, to := startHub(t, ""), startHub(t, "")
+	mover := api.Person{Name: "cat", Key: trust.ShowKey(&to.Admin.PublicKey), Role: "admin"}
+	check(t, from.admin.Publish(t.Context(), from.admin.Fleet, []api.Person{mover}))
+	write(t, must(client.KeyPath()), string(must(trust.EncodeKey(to.Admin))))
+	check(t, hubclient.LoginOf(from.admin.Fleet).Save())
+
+	site := &shop{Site: from.site("shop", "shops")}
+	site.Route.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address != from.address {
+			return nil, errors.New("no route to host")
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	defer site.serveAPI().Close()
+	site.Start()
+	from.awaitSites("state=connected", 1)
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := runRoost(ctx, "site", "join", "--site", "hub:shop", "--yes", "--wait",
+			"--move-to", "https://"+to.address, "--fleet", to.Charter.Charter.Fleet)
+		ended <- err
+	}()
+	to.awaitSites("name=shop", 1)
+	site.Stop()
+	trial := to.asSite(site.Site)
+	check(t, trial.Do(ctx, http.MethodPut, "/v1/link/report", api.FleetReport{}, nil))
+	stream := must(trial.Stream(ctx, http.MethodGet, "/v1/link/desired?instance=trial", nil))
+	defer stream.Close()
+	go func() { // the command has seen the link once it places a call
+		defer interrupt()
+		lines := json.NewDecoder(stream)
+		for d := (api.Desired{}); len(d.Calls) == 0 && lines.Decode(&d) == nil; {
+		}
+	}()
+	if err := <-ended; err == nil || !strings.Contains(err.Error(), "has not moved yet") {
+		t.Errorf("got %v, although the site is in its former fleet", err)
+	}
 }
 
 func TestMoveRefusals(t *testing.T) {

@@ -384,7 +384,7 @@ operations:
     description: >-
       The documents must include the charter and this site's admission. The site pins the fleet key. It refuses
       another fleet while it is in one. Through the hub, a request that sets `offline`, or drops `reach` or `people`,
-      needs `force`.
+      needs `force`. The request cancels a move that is on trial.
     reads: [fleet, documents, allow, heartbeatSeconds, rate, offline]
     requires: [fleet, documents]
   moveToFleet:

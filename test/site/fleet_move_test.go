@@ -63,7 +63,6 @@ func TestFleetMove(t *testing.T) {
 	m.run("! "+move+" --yes --wait=1s", "has not moved yet")
 	m.until("site membership --site hub:lab", "cannot reach the hub")
 	m.showsHub("moves to fleet zenith")
-	m.run("! site join --site hub:lab --offline --force", "move to another fleet is on trial")
 	next.stopHub()
 	restart(time.Nanosecond)
 	m.awaitSiteAlarm("fleet-move-failed")
