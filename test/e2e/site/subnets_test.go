@@ -23,7 +23,8 @@ func TestSubnets(t *testing.T) {
 	s.InstallPair()
 	s.Step("the site adopts subnets on a bridge; its address and its boot server follow", s.adoptSubnets)
 	s.Step("a machine is approved with a network that does not work", func(ctx context.Context) error {
-		const network = "network: {ethernets: {eth0: {}}, bridges: {br0: {}}, subnets: {second: {link: eth0}}}"
+		const network = "network: {ethernets: {eth0: {}}, bridges: {br0: {}},\n" +
+			"  subnets: {main: {link: br0}, second: {link: eth0}}}"
 		return s.approveWith(ctx, "witness-0", network, "--personality", "worker")
 	})
 	s.Step("a mistake in the site's network cuts only one host off", s.breakSubnets)
