@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,5 +45,28 @@ func TestCephHardware(t *testing.T) {
 		if (err == nil) != (test.refusal == "") || !strings.Contains(fmt.Sprint(err), test.refusal) {
 			t.Errorf("case %d: got %v, want %q", i, err, test.refusal)
 		}
+	}
+}
+
+func TestCephHardwareOfHost(t *testing.T) {
+	disks := []spec.CephDisk{{Host: "c", Path: "/dev/sda"}, {Host: "c", Path: "/dev/sdb"}}
+	have := &spec.Config{}
+	have.Ceph = &spec.Ceph{Copies: 1, Disks: disks}
+	o := newTown(t, map[string]*spec.Config{"c": have})
+	o.observe("c", func(h *api.Host) { h.Supports = append(h.Supports, api.CephDisks) })
+	mixed := o.changed("c", func(c *spec.Config) {
+		c.Ceph = &spec.Ceph{Copies: 1, Disks: slices.Clone(disks)}
+		c.Ceph.Disks[0].Class, c.Ceph.Disks[1].Class = "ssd", "hdd"
+	})
+	if _, err := o.Plan(t.Context(), "c", mixed); !strings.Contains(fmt.Sprint(err), "classes hdd and ssd") {
+		t.Errorf("a mix without deviceClass: %v", err)
+	}
+	mixed.Ceph.DeviceClass = "ssd"
+	plan, err := o.Plan(t.Context(), "c", mixed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(fmt.Sprint(plan.Hosts[0].Warnings), "Ceph may copy all data") {
+		t.Errorf("got the warnings %q", plan.Hosts[0].Warnings)
 	}
 }

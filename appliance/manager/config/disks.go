@@ -6,7 +6,13 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
+	"roost/appliance/store"
 )
+
+// inventories returns a lookup of inventories by host ID.
+func inventories(tx *store.Tx) func(string) *api.Inventory {
+	return func(host string) *api.Inventory { return store.Inventories().Peek(tx, host) }
+}
 
 // diskWarnings lists the changes of Ceph's disks that are often mistakes. inventory returns that of the host with an
 // ID, or nil.

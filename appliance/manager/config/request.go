@@ -153,6 +153,9 @@ func (m *Manager) proposeChange(
 	if err := m.checkChange(tx, h, have, next, site); err != nil {
 		return nil, nil, nil, err
 	}
+	if err := checkCephHardware(members(tx), inventories(tx), have.Ceph, next.Ceph); err != nil && !m.undo {
+		return nil, nil, nil, err
+	}
 	if err := checkAddressesFree(tx, h, have, next); err != nil {
 		return nil, nil, nil, err
 	}
@@ -177,7 +180,7 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 		}
 		plan := m.planHost(tx, h, have, next, diff(site, hostSettings(next)), site)
 		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have.Flat(), next.Flat()),
-			next.Problems())
+			diskWarnings(members(tx), inventories(tx), have.Ceph, next.Ceph), next.Problems())
 		if same(next, have) && hasRolledBack(h, have) {
 			plan.Warnings = append(plan.Warnings, "The host rolled this configuration back, and will try it again.")
 		}

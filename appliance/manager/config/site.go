@@ -270,7 +270,7 @@ func (m *Manager) propose(
 		}
 		plan.Hosts = append(plan.Hosts, *host)
 	}
-	inventory := func(host string) *api.Inventory { return store.Inventories().Peek(tx, host) }
+	inventory := inventories(tx)
 	if !same(&next, have.Config) {
 		if err := next.Validate(); err != nil {
 			return nil, nil, nil, api.Invalid.Wrap(err)

@@ -150,10 +150,12 @@ for i in range(90): pool.write("filler%d" % i, b"x", 100 << 20)'`
 // separateClasses gives the second disk a class of its own, and binds the pools to the other three.
 func (s *site) separateClasses(ctx context.Context) error {
 	if err := errors.Join(s.changeCeph(ctx, func(c *spec.Ceph) {
+		c.DeviceClass = spec.AnyClass // a new mix is refused without it
 		for i, class := range []string{"fast", "slow", "fast", "fast"} {
 			c.Disks[i].Class = class
 		}
-	}), s.awaitAlarm(ctx, "ceph-classes-mixed", true)); err != nil {
+	}), s.changeCeph(ctx, func(c *spec.Ceph) { c.DeviceClass = "" }),
+		s.awaitAlarm(ctx, "ceph-classes-mixed", true)); err != nil {
 		return err
 	}
 	if err := s.changeCeph(ctx, func(c *spec.Ceph) { c.DeviceClass = "fast" }); err != nil {
