@@ -33,12 +33,13 @@ func TestBMC(t *testing.T) {
 func (s *site) fenceWorker(ctx context.Context) error {
 	err := s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true, Hosts: []string{"worker-0", "controller-0"}})
 	_, failed := s.AwaitInstance(ctx, "writer", "controller-0")
-	if err := errors.Join(err, failed, s.AwaitFencing(ctx, "worker-0", "unarmed"),
+	if err := errors.Join(err, failed, s.AwaitFencing(ctx, "worker-0", "unarmed"), s.awaitHeartbeats(ctx, "worker-0"),
 		s.Lab.SetSwitch(lab.Bridge, false)); err != nil {
 		return err
 	}
 	sleep.For(ctx, 25*time.Second)
-	if err := errors.Join(s.Lab.SetSwitch(lab.Bridge, true), s.AwaitReport(ctx, "worker-0", time.Now())); err != nil {
+	if err := errors.Join(s.Lab.SetSwitch(lab.Bridge, true), s.AwaitReport(ctx, "worker-0", time.Now()),
+		s.awaitHeartbeats(ctx, "worker-0")); err != nil {
 		return err
 	}
 	var audit []api.Record
@@ -55,6 +56,18 @@ func (s *site) fenceWorker(ctx context.Context) error {
 		err = errors.New("the audit log has no power-off")
 	}
 	return err
+}
+
+// awaitHeartbeats waits until a voter receives a host's heartbeats. Before the first one, the host has time to boot.
+func (s *site) awaitHeartbeats(ctx context.Context, host string) error {
+	return s.Eventually(ctx, func() error {
+		var f api.HostFencing
+		err := s.Query(ctx, &f, "host", "fence", host)
+		if err == nil && (f.Guard == nil || !slices.ContainsFunc(f.Guard.Paths, func(p api.Path) bool { return p.Up })) {
+			return fmt.Errorf("no network carries the heartbeats of %s", host)
+		}
+		return err
+	})
 }
 
 func (s *site) registerBMCs(ctx context.Context) error {
