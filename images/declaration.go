@@ -30,6 +30,8 @@ const (
 	FeatureNetwork = "network"
 	// FeatureNetplan means that hosts apply netplan's defaults, and the link settings that release 0.4 added.
 	FeatureNetplan = "netplan"
+	// FeatureSupplicant means that hosts can authenticate NICs by IEEE 802.1X.
+	FeatureSupplicant = "supplicant"
 	// FeatureHypervisors means that OpenStack can run on several hosts, with disks and databases in Ceph.
 	FeatureHypervisors = "hypervisors"
 	// FeatureCephUpgrade means that the release can take part in an upgrade to a new major version of Ceph. With a
@@ -53,6 +55,9 @@ func Declare(components []Component) *Declaration {
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)
+		}
+		if c.Name == "8021x" { // recipes/parts/8021x.yaml
+			d.Features = append(d.Features, FeatureSupplicant)
 		}
 	}
 	if s := d.Of(Ceph); s != nil && CephName(s.Name) != "" {

@@ -20,6 +20,7 @@ import (
 func TestParts(t *testing.T) {
 	for _, test := range []struct{ part, base, brings string }{
 		{"dpdk", "edge", "librte-net-vhost25"},
+		{"8021x", "edge", "wpasupplicant"},
 		{"gpu", "kubernetes", "firmware-intel-graphics"},
 		{"qat", "kubernetes", "firmware-intel-misc"},
 		{"openstack-dpdk", "openstack-compute", "openvswitch-switch-dpdk"},

@@ -16,6 +16,9 @@ const Networks = images.FeatureNetwork
 // Netplan is the feature of releases that support netplan's defaults, and the link settings of release 0.4.
 const Netplan = images.FeatureNetplan
 
+// Supplicants is the feature of releases that can authenticate NICs by IEEE 802.1X.
+const Supplicants = images.FeatureSupplicant
+
 // Link is the desired or actual state of a network interface.
 type Link struct {
 	Name string `json:"name"` // name in the kernel
@@ -33,7 +36,16 @@ type Link struct {
 	State    string `json:"state,omitempty" enum:"up,down,standby,unaggregated"`
 	Speed    int    `json:"speed,omitempty"`     // actual speed in Mbit/s
 	Neighbor string `json:"neighbour,omitempty"` // LLDP neighbor: system name and port of the switch
+	// State of the authentication by IEEE 802.1X; absent if no supplicant runs, or none is desired.
+	Auth string `json:"auth,omitempty" enum:"authenticated,failed,pending"`
 }
+
+// States of the authentication of a link.
+const (
+	AuthSucceeded = "authenticated"
+	AuthFailed    = "failed"
+	AuthPending   = "pending"
+)
 
 // States of a link.
 const (
@@ -70,6 +82,7 @@ func (l *Link) String() string {
 		}
 	}
 	add(l.State != "", l.State)
+	add(l.Auth != "", "802.1X ", l.Auth)
 	add(l.Speed > 0, l.Speed, " Mbit/s")
 	add(l.Neighbor != "", "connected to ", l.Neighbor)
 	add(l.MTU > 0, "MTU ", l.MTU)
@@ -127,6 +140,9 @@ func (i *Inventory) desiredLinks(c *spec.Config) (list []Link) {
 			Name: kernelName(l), Kind: l.Kind, Mode: l.Bond.Mode, VLAN: l.VLAN, MTU: l.MTU, DHCP: l.DHCP4 || l.DHCP6,
 			MAC: l.MAC,
 		}
+		if l.Auth != nil {
+			link.Auth = AuthSucceeded
+		}
 		for _, name := range l.Lower {
 			link.Lower = append(link.Lower, kernelName(links.Named(name)))
 		}
@@ -150,6 +166,7 @@ func (l *Link) differences(actual *Link) (list []string) {
 	}
 	add(actual.State == LinkDown, "no carrier")
 	add(actual.State == LinkUnaggregated, "not aggregated by LACP")
+	add(l.Auth != "" && l.Auth != actual.Auth && actual.State != LinkDown, "not authenticated by 802.1X")
 	add(l.Topology() != actual.Topology(), "not ", l.Topology())
 	add(l.MTU != 0 && l.MTU != actual.MTU, "MTU is not ", l.MTU)
 	add(l.MAC != "" && l.MAC != actual.MAC, "MAC address is not ", l.MAC)

@@ -39,6 +39,7 @@ type SiteData struct {
 	Cloud     *Cloud                    // see [Placement]
 	Network   bool                      // see [spec.Config.NeedsNetworkSupport]
 	Netplan   bool                      // see [spec.Config.NeedsNetplanSupport]
+	Auth      bool                      // a NIC uses 802.1X
 	CephDisks bool                      // see [spec.Ceph.NeedsDiskSupport]
 	Series    map[string]images.Version // of the stored data, by component
 }
@@ -73,6 +74,13 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 			Detail: "it supports neither netplan's defaults nor the link settings of Roost 0.4, and would change links",
 			Hint: "use a later release; or in the configurations of the site and its hosts, set networkDefaults to " +
 				"legacy, and remove settings such as macaddress and offloads",
+		}
+	}
+	if d.Auth && !release.Declaration.Has(Supplicants) {
+		return &Problem{
+			Kind:   Conflict,
+			Detail: "it has no 802.1X supplicant, and would disconnect a NIC with auth",
+			Hint:   "use a release whose recipe includes roost:parts/8021x.yaml, or first remove auth from the NIC",
 		}
 	}
 	if d.CephDisks && release.Declaration.Of(images.Ceph) != nil && !release.Declaration.Has(CephDisks) {

@@ -45,8 +45,12 @@ func hostLinksCommand() *cobra.Command {
 
 func linkRow(s api.LinkStatus) []string {
 	l := cmp.Or(s.Actual, &api.Link{})
+	state := l.State
+	if l.Auth != "" {
+		state += ", 802.1X " + l.Auth
+	}
 	return linesOf([]string{
-		s.Name, cmp.Or(s.Actual, s.Desired).Topology(), l.State, number(l.Speed), number(l.MTU), l.MAC, l.Neighbor,
+		s.Name, cmp.Or(s.Actual, s.Desired).Topology(), state, number(l.Speed), number(l.MTU), l.MAC, l.Neighbor,
 		strings.Join(l.Addresses, ","), strings.Join(l.Routes, ", "), strings.Join(s.Differences, ", "),
 	}, dash)
 }

@@ -15,6 +15,9 @@ const (
 	SecondBridge  = "roost1"
 )
 
+// Port returns the name of the machine's port on [Bridge], in the lab's namespace.
+func (m *Machine) Port() string { return m.portName() }
+
 // nicPort returns the port of the machine's n-th extra NIC, or of its first NIC if n is 0.
 func (m *Machine) nicPort(n int) string {
 	if n == 0 {

@@ -39,6 +39,7 @@ type Link struct {
 	Bond   BondParameters
 	Bridge BridgeParameters
 	NIC    NICSettings
+	Auth   *Auth  // with its secrets; nil without 802.1X
 	Peer   string // the other end of a veth
 
 	Autoconfigures bool // it accepts router advertisements, although it does not ask for addresses
@@ -161,9 +162,9 @@ func (n *Network) defined() (links Links) {
 		links = append(links, &l)
 	}
 	for name, e := range sorted(n.Ethernets) {
-		link := Link{Kind: KindEthernet, Match: cmp.Or(e.Match, Match{Name: name}), NIC: e.NICSettings}
+		link := Link{Kind: KindEthernet, Match: cmp.Or(e.Match, Match{Name: name}), NIC: e.NICSettings, Auth: e.Auth}
 		if link.Match == (Match{Name: "lo"}) && name == "lo" {
-			link = Link{Name: loopback, Kind: KindDummy}
+			link = Link{Name: loopback, Kind: KindDummy, Auth: e.Auth}
 		}
 		add("ethernets", name, e.LinkSettings, link)
 	}

@@ -132,7 +132,7 @@ func (c *Config) NeedsNetplanSupport() bool {
 func (l *Link) hasNewFields() bool {
 	o := l.DHCP4Overrides
 	o.RouteMetric, o.UseRoutes, o.UseDNS = 0, nil, nil
-	return o != DHCPOverrides{} || l.DHCP6Overrides != DHCPOverrides{} || l.NIC != NICSettings{} ||
+	return o != DHCPOverrides{} || l.DHCP6Overrides != DHCPOverrides{} || l.NIC != NICSettings{} || l.Auth != nil ||
 		l.MAC != "" || l.LinkLocal != nil || l.IgnoreCarrier || l.Kind == KindVeth || l.isLoopback() ||
 		!slices.Contains([]string{"", LACP, ActiveBackup}, l.Bond.Mode) || l.Bond.GratuitousARP != 0 ||
 		slices.ContainsFunc(l.Routes, func(r Route) bool { return r.MTU != 0 || r.AdvertisedMSS != 0 })

@@ -19,7 +19,6 @@ func (LinkSettings) Unsupported(field string) string {
 // Unsupported is like [Network.Unsupported].
 func (e Ethernet) Unsupported(field string) string {
 	return e.LinkSettings.Unsupported(field) + map[string]string{
-		"auth":                   "802.1X: let the switch admit the host by its MAC address, as network boot needs",
 		"infiniband-mode":        "InfiniBand: use an Ethernet port",
 		"link":                   noFunctions,
 		"embedded-switch-mode":   noFunctions,

@@ -48,7 +48,7 @@ func (n *Network) Validate() error {
 	}
 	links := n.defined()
 	err := links.each(links.checkName, links.checkLower, links.checkPeer, (*Link).checkKind, (*Link).checkValues,
-		(*Link).checkOptions)
+		(*Link).checkOptions, (*Link).checkAuth)
 	if err != nil {
 		return err
 	}

@@ -121,6 +121,8 @@ type Ethernet struct {
 	Match Match `json:"match,omitzero"`
 	// SetName is accepted for netplan's files if it is the name that the NIC has. NICs are not renamed.
 	SetName string `json:"set-name,omitempty" example:"eno1"`
+	// Auth authenticates the NIC by IEEE 802.1X. The release needs roost:parts/8021x.yaml. Only an admin can change it.
+	Auth *Auth `json:"auth,omitempty"`
 	LinkSettings
 	NICSettings
 }

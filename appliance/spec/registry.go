@@ -2,6 +2,7 @@ package spec
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -110,7 +111,7 @@ func isPlain(text string) bool {
 // Public returns a configuration without its passwords.
 func (c *Config) Public() *Config {
 	out := *c
-	if out.Proxy = c.Proxy.public(); c.Kubernetes == nil {
+	if out.Proxy, out.Network = c.Proxy.public(), c.Network.public(); c.Kubernetes == nil {
 		return &out
 	}
 	kubernetes := *c.Kubernetes
@@ -124,12 +125,13 @@ func (c *Config) Public() *Config {
 
 // KeepPasswords returns the configuration with omitted passwords taken from have.
 func (c *Config) KeepPasswords(have *Config) (*Config, error) {
+	network := c.Network.keepSecrets(have.Network)
 	proxy, err := c.Proxy.keepPassword(have.Proxy)
-	if err != nil {
+	if err = cmp.Or(err, network.CheckSecrets()); err != nil {
 		return nil, err
 	}
 	out := *c
-	if out.Proxy = proxy; c.Kubernetes == nil {
+	if out.Proxy, out.Network = proxy, network; c.Kubernetes == nil {
 		return &out, nil
 	}
 	kubernetes := *c.Kubernetes

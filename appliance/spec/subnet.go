@@ -259,8 +259,8 @@ func (n *Network) ForSite() *Network {
 	if n == nil || len(n.Subnets) == 0 {
 		return nil
 	}
-	out := *n
-	out.Ethernets, out.Bonds, out.VLANs = unaddressed(n.Ethernets), unaddressed(n.Bonds), unaddressed(n.VLANs)
+	out := *n.withAuths(func(string, Auth) *Auth { return nil }) // the credentials are the host's own
+	out.Ethernets, out.Bonds, out.VLANs = unaddressed(out.Ethernets), unaddressed(n.Bonds), unaddressed(n.VLANs)
 	out.Bridges, out.Dummies, out.Veths = unaddressed(n.Bridges), unaddressed(n.Dummies), unaddressed(n.Veths)
 	return &out
 }

@@ -140,8 +140,12 @@ func (s *System) validateSystem() error {
 }
 
 // TrustedCertificates returns the certificates in CertificateAuthorities.
-func (s *System) TrustedCertificates() (list []*x509.Certificate) {
-	for block, rest := pem.Decode([]byte(s.CertificateAuthorities)); block != nil; block, rest = pem.Decode(rest) {
+func (s *System) TrustedCertificates() []*x509.Certificate {
+	return certificatesIn(s.CertificateAuthorities)
+}
+
+func certificatesIn(text string) (list []*x509.Certificate) {
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 			list = append(list, c)
 		}

@@ -153,6 +153,10 @@ func (f *SiteFile) validate() error {
 		return fmt.Errorf("cannot use site file of %s: it is public; set the proxy's username %q and its password "+
 			"with roost site config, once the first controller runs", f.Name, p.Username)
 	}
+	if len(f.Config.Network.Auths()) > 0 {
+		return fmt.Errorf("cannot use site file of %s: it is public; set auth of a NIC with roost host config, "+
+			"once the first controller runs", f.Name)
+	}
 	if k := f.Config.Kubernetes; k != nil {
 		for _, r := range k.Registries {
 			if r.Username != "" {

@@ -59,6 +59,7 @@ func (d *Diff) checkDocuments(a, b Release) {
 		{images.FeaturePlacement, "runs Kubernetes or Ceph on several controllers"},
 		{images.FeatureNetwork, "configures the section network or IPv6 ranges"},
 		{images.FeatureNetplan, "uses netplan's defaults or the link settings of Roost 0.4"},
+		{images.FeatureSupplicant, "authenticates NICs by 802.1X"},
 		{images.FeatureHypervisors, "runs OpenStack on several hosts"},
 	} {
 		switch had, has := from.Declaration.Has(f.name), to.Declaration.Has(f.name); {

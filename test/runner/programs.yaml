@@ -3,6 +3,7 @@
 #
 #   packages  Debian packages
 #   remove    patterns of large files that no test needs
+8021x: {packages: [hostapd, wpasupplicant]}
 bmc: {packages: [openipmi, redfishtool, python3-sushy]}
 glewlwyd: # its pages link to the files of the libjs and font packages
   packages: [glewlwyd, glewlwyd-common, libjs-jquery, libjs-bootstrap4, libjs-popper.js, fonts-fork-awesome,

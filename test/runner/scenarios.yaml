@@ -20,7 +20,7 @@
   scenarios:
   - {name: packages, tier: test, where: process, limit: 40m,
      needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, python3],
-     programs: [bmc, monitoring, postgresql, proxies, registry, samba, smartmontools],
+     programs: [8021x, bmc, monitoring, postgresql, proxies, registry, samba, smartmontools],
      packages: [./test/site, ./test/quorum, ./...], # the slowest first
      shows: "the tests of all packages, among them those of Redfish and IPMI, notifications and SNMP, certificates,
              backups, the audit log and SBOMs; the power-cut model"}
@@ -138,9 +138,9 @@
 
 - feature: Hosts and BMCs
   scenarios:
-  - {name: hosts, tier: qualify, where: containers, limit: 45m, programs: [servers],
+  - {name: hosts, tier: qualify, where: containers, limit: 50m, programs: [servers, 8021x],
      packages: [./test/e2e/site], tests: [TestHosts],
-     shows: "proxy, CAs, time zone, sysctl, PTP and syslog; power cut, ordered restart, lost store, crashing
+     shows: "proxy, CAs, time zone, sysctl, PTP, syslog and 802.1X; power cut, ordered restart, lost store, crashing
              daemon; names below .local; rollback of a wrong address and MTU, and a change after it"}
   - {name: bmc, tier: qualify, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestBMC],

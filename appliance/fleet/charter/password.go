@@ -46,7 +46,7 @@ func Redact(config patch.Object) (public patch.Object, passwords []string) {
 		case patch.Object:
 			out := patch.Object{}
 			for name, below := range value {
-				if text, _ := below.(string); name == "password" && text != "" {
+				if text, _ := below.(string); patch.IsSecret(name) && text != "" {
 					passwords = append(passwords, path+"="+text)
 				} else {
 					out[name] = redact(path+"."+name, below)

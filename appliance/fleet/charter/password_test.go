@@ -25,17 +25,18 @@ func TestSealedPasswords(t *testing.T) {
 		return &api.SealingKey{Key: public, Signature: signature.Signature, Chain: signature.Chain}
 	}
 	config := must(patch.Parse([]byte(`{"proxy": {"url": "http://a.example", "password": "secret"},
+		"network": {"ethernets": {"eno1": {"auth": {"client-key": "secret", "client-key-password": "secret"}}}},
 		"kubernetes": {"registries": [{"name": "b.example", "password": "secret"}]}}`)))
 	_, passwords := charter.Redact(config)
 	order := &api.SiteOrder{}
 	if err := charter.Seal(order, config, signedBy(controller), site, nil); err != nil {
 		t.Fatal(err)
 	}
-	if bytes.Contains(order.Config, []byte("secret")) || len(passwords) != 2 {
+	if bytes.Contains(order.Config, []byte("secret")) || len(passwords) != 4 {
 		t.Errorf("the hub can read %s", order.Config)
 	}
 	private := must(trust.EncodeKey(key))
-	if text := must(charter.Unseal(order, private)); strings.Count(string(text), "secret") != 2 {
+	if text := must(charter.Unseal(order, private)); strings.Count(string(text), "secret") != 4 {
 		t.Errorf("the site gets %s", text)
 	}
 

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"maps"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -11,7 +12,7 @@ import (
 // requireAdmin refuses a change that could give an operator admin rights, root on a host, or secrets.
 func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Shared) error {
 	setting := cmp.Or(have.Kubernetes.AdminOnly(next.Kubernetes), have.OpenStack.AdminOnly(next.OpenStack),
-		adminOnly(&have.System, &next.System))
+		adminOnly(&have, &next))
 	site := store.Sites().Get(tx, "site")
 	if setting == "" || site == nil {
 		return nil
@@ -30,8 +31,11 @@ func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Shared) error {
 }
 
 // adminOnly returns a changed setting that needs an admin, or "".
-func adminOnly(have, next *spec.System) string {
-	for _, name := range have.ChangedSettings(next) {
+func adminOnly(have, next *spec.Shared) string {
+	if !maps.Equal(have.Network.Auths(), next.Network.Auths()) { // another CA could reveal the stored password
+		return "auth of a NIC"
+	}
+	for _, name := range have.ChangedSettings(&next.System) {
 		if spec.NeedsAdmin(name) {
 			return name
 		}

@@ -28,6 +28,8 @@ type Agent struct {
 	Changed func(context.Context, *spec.Config) error // applies a configuration to the running machine
 	Network Network                                   // nil: any response from the site confirms a network
 	Drivers Drivers                                   // nil: offloads and Wake-on-LAN are not set
+	// Authenticate runs the 802.1X supplicants of exactly these links, keyed by the names of their NICs. It may be nil.
+	Authenticate func(context.Context, map[string]*spec.Link) error
 	// Reconcile receives the complete set of conditions of a source. It is called only if Network is set.
 	Reconcile func(source string, conditions []api.Condition)
 	Hardware  func() (*api.Inventory, error) // with the current state of the links; may be nil
@@ -180,7 +182,9 @@ func (a *Agent) apply(ctx context.Context, c *spec.Config) error {
 	}
 	effective := cmp.Or(a.fallback, c)
 	if cmp.Or(before, c).Network != nil || c.Network != nil {
-		a.setDrivers(c, a.machine()) // reviewNICs reports failures
+		machine := a.machine()
+		a.setDrivers(c, machine) // reviewNICs reports the failures of both
+		a.authenticate(ctx, c, machine)
 	}
 	original, err := a.recordMTUs(a.byMAC(before), a.byMAC(effective), nics)
 	if err = errors.Join(err, a.Changed(ctx, effective)); err == nil {

@@ -141,6 +141,11 @@ func rebase(patch document, from, to *spec.SiteConfig) document {
 			out = without(out, "network.subnets."+name)
 		}
 	}
+	for name := range from.Network.Auths() { // and the 802.1X settings of a NIC
+		if _, kept := to.Network.Auths()[name]; !kept {
+			out = without(out, "network.ethernets."+name+".auth")
+		}
+	}
 	for _, component := range []struct {
 		name    string
 		was, is bool
@@ -214,7 +219,9 @@ func compare(path string, before, after document) (out []api.FieldChange) {
 		case both && ok:
 			out = append(out, compare(path+name+".", wasGroup, isGroup)...)
 		case reflect.DeepEqual(was, is):
-		case name == "password":
+		case patch.IsSecret(name) && is == nil:
+			out = append(out, api.FieldChange{Field: path + name, Before: "(previous)"})
+		case patch.IsSecret(name):
 			out = append(out, api.FieldChange{Field: path + name, Before: "(previous)", After: "(new)"})
 		default:
 			out = append(out, api.FieldChange{Field: path + name, Before: redact(was), After: redact(is)})
@@ -229,7 +236,7 @@ func redact(value any) any {
 	case document:
 		out := document{}
 		for name, below := range value {
-			if name != "password" {
+			if !patch.IsSecret(name) {
 				out[name] = redact(below)
 			}
 		}

@@ -45,7 +45,7 @@ func driverSettings(s spec.NICSettings) []driverSetting {
 // setDrivers reconciles the features of the NICs with c. It returns the settings that did not take effect, by NIC.
 func (a *Agent) setDrivers(c *spec.Config, machine *api.Inventory) (refused map[string][]string) {
 	if a.Drivers == nil {
-		return nil
+		return map[string][]string{}
 	}
 	wanted := map[string]spec.NICSettings{}
 	for _, l := range c.Links() {

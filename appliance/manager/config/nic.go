@@ -122,7 +122,14 @@ const fallbackDelay = 30 * time.Second
 func (a *Agent) reviewNICs(ctx context.Context) {
 	if a.applied.Network != nil {
 		machine := a.machine()
-		a.Reconcile("interfaces", linkAlarms(a.Host, a.applied, machine, a.setDrivers(a.applied, machine)))
+		refused := a.setDrivers(a.applied, machine)
+		if err := a.authenticate(ctx, a.applied, machine); err != nil {
+			for nic := range authenticated(a.applied, machine) {
+				refused[nic] = append(refused[nic], err.Error())
+			}
+		}
+		a.Reconcile("interfaces", append(linkAlarms(a.Host, a.applied, machine, refused),
+			certificateAlarms(a.Host, a.applied, machine)...))
 		return
 	}
 	nics := a.nics()

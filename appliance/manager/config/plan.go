@@ -45,8 +45,9 @@ func (m *Manager) planHost(
 		plan.Links = compareLinks(tx, h, next)
 	}
 	plan.Warnings = slices.Concat(plan.Warnings, networkWarnings(h, have, next), netplanWarnings(h, have, next),
-		macWarnings(store.Inventories().Peek(tx, h.ID), have, next), moveWarnings(store.Placement(tx), have, next))
-	setting := adminOnly(&have.System, &next.System)
+		macWarnings(store.Inventories().Peek(tx, h.ID), have, next), moveWarnings(store.Placement(tx), have, next),
+		authWarnings(h, have, next))
+	setting := adminOnly(&have.Shared, &next.Shared)
 	warn(setting != "", "Only an admin may change "+setting+".")
 	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
 		"No SSH key remains: SSH login is impossible, even to recover a site without quorum.")

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
@@ -119,6 +120,10 @@ func (m *Manager) Connect(tx *store.Tx, h *api.Host, c *spec.Config, own *spec.H
 		c.SubnetAddresses = own.SubnetAddresses
 	}
 	if own != nil && own.Network != nil {
+		if len(own.Network.Auths()) > 0 {
+			return errors.New("every reader can see an approval, so it cannot have auth; " +
+				"set that with roost host config once the host is installed")
+		}
 		if c.Network = new(*own.Network); !c.Network.IsEmpty() && c.Network.Subnets == nil && site.Network != nil {
 			c.Network.Subnets = site.Network.Subnets
 		}

@@ -76,7 +76,7 @@ func TestSystemNeedsAdmin(t *testing.T) {
 			t.Errorf("%s: %v; %v", fields, ofSite, ofHost)
 		}
 	}
-	if adminOnly(&spec.System{CertificateAuthorities: "a"}, &spec.System{}) == "" {
+	if adminOnly(&spec.Shared{System: spec.System{CertificateAuthorities: "a"}}, &spec.Shared{}) == "" {
 		t.Error("an operator can change the CAs")
 	}
 }

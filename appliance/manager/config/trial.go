@@ -78,8 +78,11 @@ func (a *Agent) reviewTrial(ctx context.Context, t *trial) {
 }
 
 // Run enforces the timeouts of trials and probes their addresses until ctx ends. A heartbeat over a broken network
-// takes too long for that.
+// takes too long for that. It first starts the supplicants, without which no heartbeat may succeed.
 func (a *Agent) Run(ctx context.Context) error {
+	a.mu.Lock()
+	a.authenticate(ctx, a.applied, a.machine()) // reviewNICs retries, and reports failures
+	a.mu.Unlock()
 	for sleep.Aligned(ctx, 2*time.Second) {
 		a.mu.Lock()
 		a.expire(ctx)
@@ -92,6 +95,11 @@ func (a *Agent) Run(ctx context.Context) error {
 // expire switches to the other network if the current attempt of a trial has timed out.
 func (a *Agent) expire(ctx context.Context) {
 	if t := a.trial; t != nil && !t.resumed && time.Since(t.since) >= t.timeout {
+		if !t.reverted {
+			if err := a.checkAuthenticated(ctx, t); err != nil {
+				t.cause = err.Error()
+			}
+		}
 		t.reverted, t.since, t.timeout = !t.reverted, time.Now(), trialTimeout
 		a.Log.Warn("network not confirmed; trying the other one", "previous", t.reverted, "cause", t.cause)
 		a.setError(a.apply(ctx, t.current()))
@@ -104,7 +112,7 @@ func (a *Agent) verify(ctx context.Context, t *trial) bool {
 	}
 	probed := make(chan error)
 	go func() { probed <- a.probe(ctx, t) }()
-	err := a.Network.Verify(ctx, t.previous, t.next, t.peers)
+	err := cmp.Or(a.checkAuthenticated(ctx, t), a.Network.Verify(ctx, t.previous, t.next, t.peers))
 	if conflict := <-probed; conflict != nil {
 		err, t.timeout = conflict, 0
 	}

@@ -103,11 +103,21 @@ func checkSeries(tx *store.Tx, release *api.Release, hosts []*api.Host, depot []
 			why.Detail += ", which host " + h.Name + " runs"
 			return why
 		}
+		if why := (api.SiteData{Auth: authenticates(tx, h)}).Check(release, depot); why != nil {
+			why.Detail += " of host " + h.Name
+			return why
+		}
 		if why := skew(h, release, slices.Values(unchanged)); why != "" {
 			return &api.Problem{Kind: api.Conflict, Detail: why, Hint: "include that host in the update"}
 		}
 	}
 	return nil
+}
+
+// authenticates reports whether a NIC of a host uses 802.1X.
+func authenticates(tx *store.Tx, h *api.Host) bool {
+	c := store.Configs().Peek(tx, h.ID)
+	return c != nil && len(c.Network.Auths()) > 0
 }
 
 // without returns the site's hosts except for the given ones.
@@ -162,6 +172,7 @@ func order(u *api.Update, hosts []*api.Host) *api.Problem {
 // checkRollback returns a problem if the site's data or the other hosts rule out a host's fallback release.
 func checkRollback(tx *store.Tx, h *api.Host, others []*api.Host) *api.Problem {
 	to, data := h.Software.Fallback, siteData(tx)
+	data.Auth = authenticates(tx, h)
 	delete(data.Series, images.OpenStack) // the databases return to their snapshot
 	if why := data.Check(to, nil); why != nil {
 		why.Detail = fmt.Sprintf("%s %s cannot run in the site: %s", to.Name, to.Version, why.Detail)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/images"
 )
@@ -60,6 +61,24 @@ func cloudSite(t *testing.T) (*Manager, *store.Store, map[images.Version]*api.Re
 	})
 	active := func(context.Context) Controllers { return Controllers{Active: "c0"} }
 	return New(Config{Store: s, Depot: lookupDepot{depot}, Controllers: active}), s, releases
+}
+
+// TestKeepsSupplicant refuses a release without a supplicant, but only for the host that uses 802.1X.
+func TestKeepsSupplicant(t *testing.T) {
+	m, s, releases := cloudSite(t)
+	write(t, s, func(tx *store.Tx) {
+		network := &spec.Network{Ethernets: map[string]spec.Ethernet{"eno1": {Auth: &spec.Auth{}}}}
+		store.Configs().PutAs(tx, "w0", &spec.Config{Shared: spec.Shared{Network: network}})
+		h := store.Hosts().Get(tx, "w0")
+		if h.Software.Fallback = releases["10"]; checkRollback(tx, h, nil) == nil {
+			t.Error("the host may roll back")
+		}
+	})
+	for host, refused := range map[string]bool{"w0": true, "c1": false} {
+		if got := planOf(t, m, "11", host); strings.Contains(got, "no 802.1X supplicant") != refused {
+			t.Errorf("%s: %s", host, got)
+		}
+	}
 }
 
 // planOf returns the order and the notes of an update, or its refusal.

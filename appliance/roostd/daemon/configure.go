@@ -8,6 +8,7 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/linux/ethtool"
 	"roost/appliance/manager/config"
+	"roost/appliance/manager/config/supplicant"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 )
@@ -28,6 +29,7 @@ func (d *daemon) configuration(id *trust.Identity, site *client.Client, componen
 	if d.root == "/" { // the running kernel's network does not belong to another root
 		agent.Network = &config.Kernel{Site: site, Controller: d.isController, Contained: d.boot.Contained()}
 		agent.Drivers = ethtool.Kernel{}
+		agent.Authenticate = supplicant.Supplicants{Root: d.root, Machine: d.machine}.Apply
 	}
 	agent.Load()
 	return agent

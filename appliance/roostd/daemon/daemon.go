@@ -22,6 +22,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/linux/inventory"
 	"roost/appliance/manager/config"
+	"roost/appliance/manager/config/supplicant"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/journal"
 	"roost/appliance/manager/fault/local"
@@ -207,6 +208,9 @@ func (d *daemon) inventoryWithLinks() (*api.Inventory, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if links, err := inventory.Links(out.NICs); err == nil { // it fails if they change meanwhile
+		for i, l := range links {
+			links[i].Auth = supplicant.State(d.root, l.Name)
+		}
 		d.links = links
 	}
 	out.Links = d.links

@@ -48,10 +48,11 @@ func Unset(out any, path string) error {
 	return edit(out, path, nil)
 }
 
-// isSecret reports whether a field holds a password.
+// isSecret reports whether a field holds a password or a private key.
 func isSecret(name string) bool {
 	name = strings.ToLower(name)
-	return strings.HasSuffix(name, "password") || strings.HasSuffix(name, "secret")
+	return strings.HasSuffix(name, "password") || strings.HasSuffix(name, "secret") ||
+		strings.HasSuffix(name, "client-key")
 }
 
 func hasSecret(root *yaml.Node) (found bool) {

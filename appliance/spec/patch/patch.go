@@ -13,6 +13,11 @@ import (
 // Object is a JSON object. Nested objects have the same type.
 type Object = map[string]any
 
+// IsSecret reports whether a field of a configuration holds a password or a private key.
+func IsSecret(name string) bool {
+	return name == "password" || name == "client-key" || name == "client-key-password"
+}
+
 // Parse decodes an object, and keeps its numbers exact.
 func Parse(text []byte) (out Object, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))

@@ -22,6 +22,7 @@ func TestHosts(t *testing.T) {
 	s.MakeSite(machines)
 	s.InstallPair()
 	(&servers{site: s}).settingsSteps()
+	s.portAuthenticationSteps()
 	s.Step("check units, ports and memory of both hosts", s.lookInside)
 	s.Step("run a container in a container", s.runNested)
 	s.Step("both lose their power, and come back", s.pullPlug)

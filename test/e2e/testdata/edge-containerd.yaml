@@ -1,5 +1,5 @@
-# The release that containers of the lab run in tests: the shipped edge, and containerd and runc to run more in them.
-include: ["roost:edge.yaml"]
+# The release of the scenario hosts: the shipped edge with 802.1X, and containerd and runc to run nested containers.
+include: ["roost:edge.yaml", "roost:parts/8021x.yaml"]
 name: edge
 version: 1.0.0
 packages: [containerd, runc]

@@ -83,3 +83,16 @@
       remedy:
         - do: Request a new certificate from its issuer, and install it.
           run: roost site certificate install CERTIFICATE KEY
+
+    - id: link-certificate-expiring
+      title: 802.1X certificate expires soon
+      entity: host/link
+      severity: minor
+      limit: {value: 30, below: true, unit: days left}
+      worse: {severity: major, limit: 7}
+      means: The client certificate with which a NIC authenticates to its switch port expires soon.
+      effect: After it expires, the switch disconnects the NIC at its next authentication.
+      remedy:
+        - do: Request a new certificate from its issuer, and replace client-certificate and client-key.
+          run: roost host config HOST --edit
+      holds: last

@@ -36,13 +36,14 @@
       entity: host/link
       severity: minor
       after: 2m
-      means: A link has a carrier, but not the configured members, MTU, offloads, addresses or routes, or no DHCP lease.
+      means: A link has a carrier, but not the configured members, MTU, offloads, addresses, routes, DHCP lease or 802.1X authentication.
       effect: Traffic that depends on the missing setting fails.
       remedy:
         - do: Compare the desired and the actual state.
           run: roost host links HOST
         - do: Read why the setting was not applied.
           run: roost host logs HOST --unit systemd-networkd.service
+        - do: If a NIC is not authenticated, read the log of its unit roost-8021x-NIC.service, and that of the authentication server.
       holds: last
 
     - id: network-defaults-legacy
