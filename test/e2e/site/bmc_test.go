@@ -63,7 +63,8 @@ func (s *site) awaitHeartbeats(ctx context.Context, host string) error {
 	return s.Eventually(ctx, func() error {
 		var f api.HostFencing
 		err := s.Query(ctx, &f, "host", "fence", host)
-		if err == nil && (f.Guard == nil || !slices.ContainsFunc(f.Guard.Paths, func(p api.Path) bool { return p.Up })) {
+		up := func(p api.Path) bool { return p.Up }
+		if err == nil && (f.Guard == nil || !slices.ContainsFunc(f.Guard.Paths, up)) {
 			return fmt.Errorf("no network carries the heartbeats of %s", host)
 		}
 		return err
