@@ -38,11 +38,14 @@ func siteHandoverCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if check {
+		switch {
+		case done.Host == done.From:
+			fmt.Fprintf(c.OutOrStdout(), "Nothing changed: controller %s is already active.\n", done.Host)
+		case check:
 			fmt.Fprintf(c.OutOrStdout(), "Controller %s can take over from %s.\n", done.Host, done.From)
-			return nil
+		default:
+			fmt.Fprintf(c.OutOrStdout(), "Controller %s has taken over from %s.\n", done.Host, done.From)
 		}
-		fmt.Fprintf(c.OutOrStdout(), "Controller %s has taken over from %s.\n", done.Host, done.From)
 		return nil
 	}
 	return handover
