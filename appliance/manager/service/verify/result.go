@@ -70,6 +70,9 @@ func judgeFirmware(s *subject) api.CheckResult {
 	f := s.inventory.Firmware
 	detail := strings.Join(strings.Fields(f.Vendor+" "+f.Version+" "+f.Date), " ")
 	detail = cmp.Or(detail, "unknown version") + ", Secure Boot " + cmp.Or(f.SecureBoot, "unknown")
+	if f.SecureBoot == "unsupported" {
+		return warning(check, detail, "Secure Boot needs UEFI firmware that supports it; check the boot mode.")
+	}
 	if f.SecureBoot != "enabled" {
 		return warning(check, detail, "Enroll the release's certificate in the firmware, and enable Secure Boot.")
 	}
