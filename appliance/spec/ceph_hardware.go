@@ -22,7 +22,8 @@ func (c Ceph) OSDMemoryBytes() int64 { return parseSize(c.OSDMemory) }
 
 func (c Ceph) validateHardware() error {
 	if size := c.OSDMemoryBytes(); c.OSDMemory != "" && c.OSDMemory != AutoMemory && (size < 1<<30 || size > 64<<30) {
-		return fmt.Errorf("cannot use osdMemory %q for Ceph: want auto, or a size from 1GiB to 64GiB", c.OSDMemory)
+		return fmt.Errorf("cannot use osdMemory %q for Ceph: want auto, or whole MiB or GiB from 1GiB to 64GiB, "+
+			"such as 1536MiB", c.OSDMemory)
 	}
 	var classes []string
 	if c.DeviceClass != "" && c.DeviceClass != AnyClass {

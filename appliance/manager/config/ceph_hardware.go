@@ -1,12 +1,14 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
+	"roost/appliance/store"
 )
 
 // checkCephHardware refuses new device classes and memory targets that do not suit the hosts. inventory returns that of
@@ -42,6 +44,21 @@ func checkCephHardware(hosts []member, inventory func(string) *api.Inventory, ha
 	return nil
 }
 
+// checkCephOfHost is [checkCephHardware] for the configuration of one host. Whichever host coordinates Ceph applies its
+// own settings to the pools, so they must not differ between hosts.
+func checkCephOfHost(tx *store.Tx, h *api.Host, have, next, site *spec.Ceph) error {
+	samePools := func(other *spec.Ceph) bool {
+		other = cmp.Or(other, &spec.Ceph{})
+		return next.DeviceClass == other.DeviceClass && maps.Equal(next.PoolClasses, other.PoolClasses) &&
+			next.SingleCopyWrites == other.SingleCopyWrites
+	}
+	if next != nil && !samePools(have) && !samePools(site) && len(members(tx)) > 1 {
+		return api.Invalid.Errorf("cannot set deviceClass, poolClasses or singleCopyWrites for host %s alone: "+
+			"they apply to the entire cluster; use roost site config", h.Name)
+	}
+	return checkCephHardware([]member{{Host: h}}, inventories(tx), have, next)
+}
+
 func setsHardware(c *spec.Ceph) bool {
 	return c.OSDMemory != "" || c.DeviceClass != "" ||
 		slices.ContainsFunc(c.Disks, func(d spec.CephDisk) bool { return d.Class != "" })
@@ -68,6 +85,29 @@ func diskClasses(hosts []member, inventory func(string) *api.Inventory, c *spec.
 		}
 	}
 	return slices.Sorted(maps.Keys(classes))
+}
+
+// ineffectiveWarnings lists the changed settings that the disks give no effect.
+func ineffectiveWarnings(hosts []member, inventory func(string) *api.Inventory, have, next *spec.Ceph) (out []string) {
+	classes, before := diskClasses(hosts, inventory, next), poolClasses(have)
+	for _, class := range poolClasses(next) {
+		if len(classes) > 0 && !slices.Contains(classes, class) && !slices.Contains(before, class) {
+			out = append(out, "No disk has the class "+class+", so no pool moves to it; the disks have "+
+				strings.Join(classes, " and ")+".")
+		}
+	}
+	servers := slices.DeleteFunc(slices.Clone(hosts), func(h member) bool { return len(next.On(h.Name)) == 0 })
+	if next.SingleCopyWrites && !have.SingleCopyWrites && len(servers) > 2 {
+		out = append(out, "singleCopyWrites has no effect while more than two hosts have disks.")
+	}
+	return out
+}
+
+// poolClasses returns the device classes that pools are to use.
+func poolClasses(c *spec.Ceph) []string {
+	all := slices.AppendSeq([]string{c.DeviceClass}, maps.Values(c.PoolClasses))
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(class string) bool { return class == "" || class == spec.AnyClass })
 }
 
 // cephHardwareWarnings describes the cost of changed device classes, memory targets and singleCopyWrites.

@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
+	"roost/appliance/store"
 )
 
 func TestCephHardware(t *testing.T) {
@@ -68,5 +69,33 @@ func TestCephHardwareOfHost(t *testing.T) {
 	}
 	if !strings.Contains(fmt.Sprint(plan.Hosts[0].Warnings), "Ceph may copy all data") {
 		t.Errorf("got the warnings %q", plan.Hosts[0].Warnings)
+	}
+	o.update(func(tx *store.Tx) { o.admit(tx, "w", &spec.Config{}) })
+	if _, err := o.Plan(t.Context(), "c", mixed); !strings.Contains(fmt.Sprint(err), "use roost site config") {
+		t.Errorf("a class for one of two hosts: %v", err)
+	}
+}
+
+func TestIneffectiveCephSettings(t *testing.T) {
+	var hosts []member
+	for _, name := range []string{"a", "b", "c"} {
+		hosts = append(hosts, member{Host: &api.Host{Name: name}})
+	}
+	for _, test := range []struct {
+		hosts int
+		next  spec.Ceph
+		want  string
+	}{
+		{2, spec.Ceph{DeviceClass: "ssd", SingleCopyWrites: true}, "[]"},
+		{2, spec.Ceph{DeviceClass: "sdd"}, "No disk has the class sdd"},
+		{2, spec.Ceph{DeviceClass: "ssd", PoolClasses: map[string]string{"a": "hdd"}}, "No disk has the class hdd"},
+		{3, spec.Ceph{SingleCopyWrites: true}, "no effect"},
+	} {
+		test.next.Disks = []spec.CephDisk{{Path: "/dev/sdb", Class: "ssd"}}
+		unknown := func(string) *api.Inventory { return nil }
+		got := fmt.Sprint(ineffectiveWarnings(hosts[:test.hosts], unknown, &spec.Ceph{}, &test.next))
+		if !strings.Contains(got, test.want) {
+			t.Errorf("%+v: got %s, want %s", test.next, got, test.want)
+		}
 	}
 }

@@ -27,6 +27,7 @@ func diskWarnings(hosts []member, inventory func(string) *api.Inventory, have, n
 	var before []spec.CephDisk
 	if have != nil {
 		before, warnings = have.Disks, cephHardwareWarnings(have, next)
+		warnings = append(warnings, ineffectiveWarnings(hosts, inventory, have, next)...)
 	}
 	approved := func(d spec.CephDisk) bool {
 		return d.Host == "" || slices.ContainsFunc(hosts, func(m member) bool { return m.Name == d.Host })

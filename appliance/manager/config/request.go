@@ -153,7 +153,7 @@ func (m *Manager) proposeChange(
 	if err := m.checkChange(tx, h, have, next, site); err != nil {
 		return nil, nil, nil, err
 	}
-	if err := checkCephHardware(members(tx), inventories(tx), have.Ceph, next.Ceph); err != nil && !m.undo {
+	if err := checkCephOfHost(tx, h, have.Ceph, next.Ceph, site.Ceph); err != nil && !m.undo {
 		return nil, nil, nil, err
 	}
 	if err := checkAddressesFree(tx, h, have, next); err != nil {
