@@ -250,8 +250,8 @@
      shows: "service groups move on request, for a lock or a restart, and when a check or a host fails"}
   - {name: services-postgres, tier: soak, where: containers, limit: 60m,
      packages: [./test/e2e/cluster], tests: [TestPostgres],
-     shows: "PostgreSQL on a volume loses no row in two shutdowns of the site, a move, a power cut, a cut cable
-             and a hang"}
+     shows: "PostgreSQL on a volume loses no row in two shutdowns of the site, a move, a power cut, a cut cable,
+             a hang, a stalled system disk and a lost storage link"}
   - {name: fencing, tier: qualify, where: containers, limit: 60m,
      packages: [./test/e2e/site], tests: [TestFencing],
      shows: "an exclusive service moves after each proof, and never runs twice; a switch failure restarts nothing;

@@ -38,7 +38,7 @@ func TestPostgres(t *testing.T) {
 	s.Build("1", "postgres")
 	machines := containers("1")
 	for i := range machines {
-		machines[i].ExtraNICs, machines[i].ExtraBridge = 1, lab.SecondBridge
+		machines[i].ExtraNICs, machines[i].ExtraBridge, machines[i].DiskFaults = 1, lab.SecondBridge, true
 	}
 	s.installThree(machines)
 	s.Step("PostgreSQL starts on a new volume", d.create)
@@ -60,9 +60,12 @@ func TestPostgres(t *testing.T) {
 	d.survives(fault{"host that hangs", func(hosts ...string) error {
 		return s.Script(ctx, s.machines[hosts[0]], "kill -STOP -1")
 	}, returnsByItself})
+	d.survives(fault{"stalled system disk (target 300 s)", func(hosts ...string) error {
+		return s.machines[hosts[0]].SetDiskFault(ctx, 0, lab.DiskStalls)
+	}, d.replaceDisk})
 	d.survives(fault{"cable, with a BMC", func(hosts ...string) error {
 		return errors.Join(s.AddBMC(ctx, hosts[0]), s.setCables(false, hosts...))
-	}, returnsByItself})
+	}, d.awaitReturn})
 	d.storageLinkSteps()
 }
 
@@ -85,7 +88,16 @@ func (d *database) storageLinkSteps() {
 	d.survives(fault{"storage link (target 300 s)", func(hosts ...string) error {
 		return errors.Join(d.Roost(d.T.Context(), "site", "handover", hosts[0]),
 			d.machines[hosts[0]].SetNICCable(1, false))
-	}, func(ctx context.Context, hosts ...string) error { return d.AwaitReturn(ctx, hosts[0]) }})
+	}, d.awaitReturn})
+}
+
+func (d *database) awaitReturn(ctx context.Context, hosts ...string) error {
+	return d.AwaitReturn(ctx, hosts[0])
+}
+
+func (d *database) replaceDisk(ctx context.Context, hosts ...string) error {
+	m := d.machines[hosts[0]]
+	return errors.Join(m.PowerOff(), m.SetDiskFault(ctx, 0, lab.DiskWorks), m.PowerOn(ctx), d.awaitReturn(ctx, hosts...))
 }
 
 // startIntruder starts a process that writes to the volume, and that the guard does not freeze. It logs the time of

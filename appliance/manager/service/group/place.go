@@ -132,6 +132,8 @@ func (p *placer) observe(in *api.ServiceInstance) {
 		release(in, "it failed on "+n.Name)
 	case s.Epoch >= in.Epoch && !s.runs():
 		release(in, n.Name+" stopped it")
+	case in.Exclusive && n.fence.IsProven() && n.fence.BootID == n.BootID:
+		in.State, in.Reason = api.InstanceWaiting, n.Name+" is fenced; its access to storage is being revoked"
 	case n.silent() && in.Exclusive:
 		in.State, in.Reason = api.InstanceWaiting, n.Name+" is silent; it must return or be fenced"
 	case n.silent() && (in.Stop || !p.Paused && p.successor(in) != nil):

@@ -179,8 +179,10 @@ func (g *Guard) holds(lease *api.Lease) bool {
 	return g.majority(lease, func(p *peer) time.Duration { return p.leaseEnd })
 }
 
-// resetDelay is how long a host with a revoked lease has to restart. Without its daemon or its disk, it cannot.
-const resetDelay = 3 * time.Minute
+// resetDelay is how long a host with a revoked lease has to restart. Without its daemon or its disk, it cannot. It is
+// short because a Ceph monitor with a stalled disk still accepts clients, and then blocks them. That can delay the
+// blocklist entry, and so the workloads, until the reset.
+const resetDelay = time.Minute
 
 // needsReset reports whether a majority of the voters have refused the lease for resetDelay.
 func (g *Guard) needsReset(lease *api.Lease) bool {
