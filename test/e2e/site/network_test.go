@@ -81,7 +81,7 @@ func (s *site) readdress(ctx context.Context) error {
 		return err
 	}
 	_, err := s.AwaitHost(ctx, "worker-0", func(h *api.Host) error {
-		if !slices.Contains(h.Addresses, address) || h.Reason != "" {
+		if !slices.Contains(h.Addresses, address) || h.NetworkTrial || h.ConfigError != "" {
 			return fmt.Errorf("it has the addresses %v, and the reason %q", h.Addresses, h.Reason)
 		}
 		return e2e.Serving(h)
