@@ -70,7 +70,8 @@ func comparePorts(text string, ports []images.Port) error {
 		}
 	}
 	for p, sockets := range open {
-		if !p.Local && !slices.ContainsFunc(sockets, func(s socket) bool { return !s.local }) {
+		// A range may be open on some sites only: consoles of VMs use the loopback until a cloud has a second host.
+		if !p.Local && p.Last == 0 && !slices.ContainsFunc(sockets, func(s socket) bool { return !s.local }) {
 			faults = append(faults, fmt.Errorf("%s is declared to be open, and is for the machine only: %s",
 				p, sockets[0].line))
 		}

@@ -10,7 +10,7 @@ import (
 func TestComparePorts(t *testing.T) {
 	declared := []images.Port{
 		{Number: 22, Protocol: "tcp"}, {Number: 53, Protocol: "udp", Local: true}, {Number: 68, Protocol: "udp"},
-		{Number: 7443, Protocol: "tcp"},
+		{Number: 7443, Protocol: "tcp"}, {Number: 5900, Last: 6078, Protocol: "tcp"},
 		{Number: 6800, Last: 7568, Protocol: "tcp"}, {Number: 7480, Protocol: "tcp", Local: true},
 		{Number: 32768, Last: 60999, Protocol: "tcp", Local: true},
 	}
@@ -23,6 +23,7 @@ tcp   LISTEN 0      128           0.0.0.0:22         0.0.0.0:*    users:(("sshd"
 tcp   LISTEN 0      128              [::]:22            [::]:*    users:(("sshd",pid=99,fd=4))
 tcp   LISTEN 0      4096                *:7443             *:*    users:(("roostd",pid=88,fd=20))
 tcp   LISTEN 0      512         10.77.0.2:6804       0.0.0.0:*    users:(("ceph-osd",pid=200,fd=18))
+tcp   LISTEN 0      1           127.0.0.1:5900       0.0.0.0:*    users:(("qemu-system-x86",pid=300,fd=30))
 tcp   LISTEN 0      512             [::1]:7480          [::]:*
 tcp   LISTEN 0      4096        127.0.0.1:41999      0.0.0.0:*    users:(("containerd",pid=77,fd=9))
 `
