@@ -107,7 +107,8 @@ func ineffectiveWarnings(hosts []member, inventory func(string) *api.Inventory, 
 func poolClasses(c *spec.Ceph) []string {
 	all := slices.AppendSeq([]string{c.DeviceClass}, maps.Values(c.PoolClasses))
 	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(class string) bool { return class == "" || class == spec.AnyClass })
+	unbound := func(class string) bool { return class == "" || class == spec.AnyClass }
+	return slices.DeleteFunc(slices.Compact(all), unbound)
 }
 
 // cephHardwareWarnings describes the cost of changed device classes, memory targets and singleCopyWrites.

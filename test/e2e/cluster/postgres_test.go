@@ -97,7 +97,8 @@ func (d *database) awaitReturn(ctx context.Context, hosts ...string) error {
 
 func (d *database) replaceDisk(ctx context.Context, hosts ...string) error {
 	m := d.machines[hosts[0]]
-	return errors.Join(m.PowerOff(), m.SetDiskFault(ctx, 0, lab.DiskWorks), m.PowerOn(ctx), d.awaitReturn(ctx, hosts...))
+	return errors.Join(m.PowerOff(), m.SetDiskFault(ctx, 0, lab.DiskWorks), m.PowerOn(ctx),
+		d.awaitReturn(ctx, hosts...))
 }
 
 // startIntruder starts a process that writes to the volume, and that the guard does not freeze. It logs the time of
