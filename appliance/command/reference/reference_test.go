@@ -121,6 +121,8 @@ func formats(t *testing.T) map[string]format {
 		"host configuration": {host, append(slices.Concat(sharedBases(), networkBases()),
 			"{interfaces: [{mac: '52:54:00:12:34:56', addresses: [10.77.0.3/24]}], provisioning: '52:54:00:12:34:56', "+
 				"pxe: dhcp, range: 10.77.0.50-10.77.0.60}",
+			fmt.Sprintf("network: {ethernets: {a: {dhcp4: true, "+
+				"auth: {key-management: 802.1x, method: peap, identity: a, client-certificate: %q}}}}", newSite.Root),
 			"devices: [{name: a, pci: '0000:01:00.0', for: pods, driver: kernel}]",
 			"devices: [{name: a, pci: '0000:01:00.0', for: vms, physical: a}]",
 		), func(text []byte) error {
