@@ -382,6 +382,10 @@
        tests: [TestCloudUpdate],
        shows: "all components: backups restore OpenStack on one host, on three, and after the loss of its volume;
                an update fails no request, and a VM keeps its TCP stream"}
+    - {name: two-servers, needs: [s3cmd], after: kubernetes-build,
+       tests: [TestTwoServersCloud],
+       shows: "two servers with one disk each and a witness: site verify; VMs and pods write while each machine is
+               lost in turn, and all are updated"}
   - name: cloud-upgrade
     tier: soak
     where: containers

@@ -140,7 +140,8 @@ func (s *site) preparePods(ctx context.Context) error {
 
 // startPods starts the web server, and a writer on each host.
 func (s *site) startPods(ctx context.Context) error {
-	if err := errors.Join(s.preparePods(ctx), s.apply(ctx, "web.yaml"), s.apply(ctx, "writers.yaml")); err != nil {
+	if err := errors.Join(s.preparePods(ctx), s.apply(ctx, "web.yaml"),
+		s.apply(ctx, "writers.yaml", "replicas: 3", fmt.Sprint("replicas: ", s.writers()))); err != nil {
 		return err
 	}
 	s.kinds = append(s.kinds, podVolume, sharedVolume, podService)
@@ -150,6 +151,9 @@ func (s *site) startPods(ctx context.Context) error {
 	}
 	return s.awaitSteady(ctx, time.Now(), s.hosts)
 }
+
+// writers returns the number of writing pods. A witness has none.
+func (s *site) writers() int { return 3 - s.witnesses }
 
 // deleteWriters deletes the StatefulSet of the writers, and waits until its pods have ended.
 func (s *site) deleteWriters(ctx context.Context) error {
@@ -173,7 +177,9 @@ func clientsOf(k kind, hosts []string) (list []client) {
 		return []client{{k, outside}}
 	}
 	for _, name := range hosts {
-		list = append(list, client{k, name})
+		if name != witness {
+			list = append(list, client{k, name})
+		}
 	}
 	return list
 }
@@ -233,7 +239,7 @@ func (s *site) remount(ctx context.Context) error {
 	for _, args := range []string{
 		"scale statefulset/writer --replicas=0",
 		"wait --for=delete pods --selector app=writer " + e2e.KubectlTimeout,
-		"scale statefulset/writer --replicas=3",
+		fmt.Sprint("scale statefulset/writer --replicas=", s.writers()),
 	} {
 		if _, err := s.stock(ctx, "", strings.Fields("kubectl "+args)...); err != nil {
 			return err
@@ -244,7 +250,7 @@ func (s *site) remount(ctx context.Context) error {
 
 // read returns all that the clients of a kind have stored.
 func (s *site) read(ctx context.Context, k kind) (string, error) {
-	const inPods = `for n in $1; do kubectl exec writer-$n -- /usr/bin/bash -c "/usr/bin/cat $2"; done`
+	const inPods = `for n in $(seq 0 $1); do kubectl exec writer-$n -- /usr/bin/bash -c "/usr/bin/cat $2"; done`
 	if k == bucket {
 		return s.readObjects(ctx)
 	}
@@ -253,7 +259,7 @@ func (s *site) read(ctx context.Context, k kind) (string, error) {
 		cephFS:   {"python3", "writer.py", "read-cephfs"},
 		kubernetesAPI: {"kubectl", "get", "configmaps", "--namespace=records", "-o",
 			"jsonpath={range .items[*]}{.data.record}{end}"},
-		podVolume:    {"sh", "-ec", inPods, "sh", "0 1 2", "/volume/records"},
+		podVolume:    {"sh", "-ec", inPods, "sh", fmt.Sprint(s.writers() - 1), "/volume/records"},
 		sharedVolume: {"sh", "-ec", inPods, "sh", "0", "/shared/*"},
 	}[k]...)
 }

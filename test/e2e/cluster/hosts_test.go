@@ -188,7 +188,11 @@ func (s *site) checkHosts(ctx context.Context) error {
 		if i < 0 {
 			return fmt.Errorf("the site has no host %s", name)
 		}
-		if err := e2e.Ready(time.Time{}, s.components()...)(&hosts[i]); err != nil {
+		components := s.components()
+		if name == witness {
+			components = slices.DeleteFunc(components, func(c string) bool { return c == "openstack-compute" })
+		}
+		if err := e2e.Ready(time.Time{}, components...)(&hosts[i]); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/test/e2e"
 )
@@ -42,9 +43,88 @@ func TestTwoServers(t *testing.T) {
 	s.finish()
 }
 
+// TestTwoServersCloud does so while each server runs a VM, and pods with volumes.
+func TestTwoServersCloud(t *testing.T) {
+	s := start(t, "cloud/two-servers")
+	s.kubernetes = true
+	s.Build("1", "all-in-one")
+	s.Build("2", "all-in-one-2")
+	s.installCloud()
+	s.Step("approve a second controller and a witness", func(ctx context.Context) error {
+		return errors.Join(s.joinWitness(ctx), s.addTunnel(ctx, second))
+	})
+	s.Step("with two copies and a third monitor, the cloud becomes redundant", func(ctx context.Context) error {
+		if err := s.mirror(ctx); err != nil {
+			return err
+		}
+		return s.awaitCloud(ctx)
+	})
+	s.Step("site verify passes with a pod, a volume and a VM on each server", s.verifyServers)
+	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
+	s.Step("pods write to volumes, and call a service", s.startPods)
+	var lost, kept *guest
+	s.Step("a VM starts on each server", func(ctx context.Context) (err error) {
+		if lost, err = s.startGuest(ctx, "lost", "--host "+first); err == nil {
+			kept, err = s.startGuest(ctx, "kept", "--boot-from-volume 1 --host "+second)
+		}
+		return err
+	})
+	for _, hosts := range [][2]string{{first, second}, {second, first}} {
+		s.Step(hosts[0]+" loses its power, with a VM and the control plane, and returns",
+			func(ctx context.Context) error { return s.loseServer(ctx, lost, kept, hosts[0], hosts[1]) })
+	}
+	s.Step("the witness loses its power, and returns", func(ctx context.Context) error {
+		return kept.unbroken(ctx, "witness lost: longest pause of a guest's writes", true, func() error {
+			return s.sparing(s.except(witness), "witness lost", func(ctx context.Context) error {
+				return errors.Join(s.powerOff(witness), s.awaitFailover(ctx, witness), s.awaitAPIs(ctx),
+					s.powerOn(ctx, witness), s.awaitHealed(ctx))
+			})(ctx)
+		})
+	})
+	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
+	s.Step("update all hosts: both VMs keep their boot IDs and their TCP streams", func(ctx context.Context) error {
+		return kept.unbroken(ctx, "rolling update: longest pause of a guest's writes to a volume", true, func() error {
+			return lost.unbroken(ctx, "rolling update: longest pause of a guest's writes to its own disk", true,
+				func() error { return s.update(ctx) })
+		})
+	})
+	s.finish()
+}
+
+func (s *site) verifyServers(ctx context.Context) error {
+	want := map[string]api.CheckStatus{}
+	for _, host := range s.except(witness) {
+		for _, check := range []string{"pod", "volume", "vm"} {
+			want[host+" "+check] = api.CheckPassed
+		}
+	}
+	_, err := s.Verify(ctx, want)
+	return err
+}
+
+// loseServer cuts the power of a server that has one guest and the control plane. That guest must start on the other
+// server, where the second guest and the pods continue to write.
+func (s *site) loseServer(ctx context.Context, lost, kept *guest, host, other string) error {
+	if err := errors.Join(s.awaitNova(ctx), lost.migrate(ctx, host), kept.migrate(ctx, other)); err != nil {
+		return err
+	}
+	if owner, err := s.awaitOwner(ctx); err != nil || owner != host {
+		if err := errors.Join(err, s.moveControlPlane(ctx, host)); err != nil {
+			return err
+		}
+	}
+	return kept.unbroken(ctx, host+" lost: longest pause of the writes of a guest on "+other, true, func() error {
+		return s.sparing([]string{other, witness}, "power lost", func(ctx context.Context) error {
+			return errors.Join(lost.loseHost(ctx, host+" lost", host,
+				func(time.Time) error { return s.awaitFailover(ctx, host) }), s.awaitHealed(ctx))
+		})(ctx)
+	})
+}
+
 func (s *site) joinWitness(ctx context.Context) error {
 	m := s.machines[third]
 	s.machines[witness] = m
+	delete(s.machines, third)
 	if err := errors.Join(s.join(ctx, second), m.PowerOn(ctx)); err != nil {
 		return err
 	}
