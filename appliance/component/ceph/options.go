@@ -30,6 +30,8 @@ func (p plan) options(c *cluster) map[string]string {
 		// Clients outside the site read only this database. By default they wait 30 seconds for a dead monitor.
 		"mon_client_ping_interval": "2",
 		"mon_client_ping_timeout":  "8",
+		// With all components, the autoscaler's minimums add up to 257 on each OSD of a small site. Ceph 18 allows 250.
+		"mon_max_pg_per_osd": "500",
 		// Reports are counted by host. Without enough of them, a hung OSD blocks I/O for up to 15 minutes.
 		"mon_osd_min_down_reporters": strconv.Itoa(min(max(len(c.storageHosts())-1, 1), 2)),
 	}

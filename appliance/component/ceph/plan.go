@@ -207,8 +207,7 @@ func (p plan) settings(fsid string) string {
 		fmt.Sprintf("ms_bind_ipv4 = %v", p.address.Is4()),
 		fmt.Sprintf("ms_bind_ipv6 = %v", p.address.Is6()),
 		"auth_allow_insecure_global_id_reclaim = false",
-		// A three-disk site with all Ceph clients has a dozen pools, and an OSD accepts 250 placement groups
-		// (mon_max_pg_per_osd). The autoscaler adds more as a pool fills.
+		// A small site has 15 pools on each OSD. The autoscaler adds placement groups as a pool needs them.
 		"osd_pool_default_pg_num = 8",
 		"# Copies are on different disks; a site of one host has no more to offer.",
 		"osd_crush_chooseleaf_type = 0",
