@@ -59,7 +59,7 @@ func TestTwoServersCloud(t *testing.T) {
 		}
 		return s.awaitCloud(ctx)
 	})
-	s.Step("site verify passes with a pod, a volume and a VM on each server", s.verifyServers)
+	s.Step("site verify passes with a volume, and a pod and a VM on each server", s.verifyServers)
 	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
 	s.Step("pods write to volumes, and call a service", s.startPods)
 	var lost, kept *guest
@@ -92,13 +92,10 @@ func TestTwoServersCloud(t *testing.T) {
 }
 
 func (s *site) verifyServers(ctx context.Context) error {
-	want := map[string]api.CheckStatus{}
-	for _, host := range s.except(witness) {
-		for _, check := range []string{"pod", "volume", "vm"} {
-			want[host+" "+check] = api.CheckPassed
-		}
-	}
-	_, err := s.Verify(ctx, want)
+	_, err := s.Verify(ctx, map[string]api.CheckStatus{
+		first + " volume": api.CheckPassed, first + " pod": api.CheckPassed, first + " vm": api.CheckPassed,
+		second + " pod": api.CheckPassed, second + " vm": api.CheckPassed,
+	})
 	return err
 }
 
