@@ -20,8 +20,12 @@ const groupAddressRule = `table netdev %s {
 }
 `
 
+// A host can correct its clock only after it has authenticated, so a wrong clock must not make it reject the server's
+// certificate. The chain is still verified.
+const ignoreDates = `phase1="tls_disable_time_checks=1"` + "\n"
+
 // render returns the unit of a NIC, and the files that it reads.
-func render(nic string, link *spec.Link) (u component.Unit, files []component.File) {
+func render(nic string, link *spec.Link, session string) (u component.Unit, files []component.File) {
 	a, credentials := link.Auth, "/run/credentials/"+Unit(nic)+"/"
 	u = component.Unit{
 		Name: Unit(nic), Description: "802.1X supplicant of " + nic,
@@ -39,7 +43,9 @@ func render(nic string, link *spec.Link) (u component.Unit, files []component.Fi
 			u.Credentials = append(u.Credentials, [2]string{file, path.Join(runDir, nic, file)})
 		}
 	}
-	config := "ctrl_interface=/run/" + name(nic) + "\nnetwork={\n" + settings(a)
+	u.Reads = []string{path.Join(runDir, nic, sessionFile)}
+	files = append(files, component.File{Path: u.Reads[0], Mode: 0o600, Text: session})
+	config := "ctrl_interface=/run/" + name(nic) + "\nnetwork={\n" + ignoreDates + settings(a)
 	for _, pem := range [][2]string{{"ca_cert", a.CA}, {"client_cert", a.Certificate}, {"private_key", a.Key}} {
 		if add(pem[0], pem[1]); pem[1] != "" {
 			config += pem[0] + `="` + credentials + pem[0] + "\"\n"
