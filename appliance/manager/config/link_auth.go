@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -35,18 +36,22 @@ func (a *Agent) authenticate(ctx context.Context, c *spec.Config, machine *api.I
 // checkAuthenticated fails if a NIC with a carrier has not authenticated with its new settings. A response from the
 // site proves nothing: the switch may admit the host until a session ends, or another NIC may carry the traffic.
 func (a *Agent) checkAuthenticated(ctx context.Context, t *trial) error {
-	before := t.previous.Network.Auths()
-	if maps.Equal(before, t.next.Network.Auths()) {
+	if len(t.next.Network.Auths()) == 0 {
 		return nil
 	}
 	machine := a.machine()
+	before, changed := authenticated(t.previous, machine), authenticated(t.next, machine)
+	maps.DeleteFunc(changed, func(nic string, l *spec.Link) bool {
+		return before[nic] != nil && *before[nic].Auth == *l.Auth
+	})
+	if len(changed) == 0 {
+		return nil
+	}
 	if err := a.authenticate(ctx, t.next, machine); err != nil { // or the state may be that of the previous settings
 		return fmt.Errorf("802.1X authentication failed: %w", err)
 	}
-	links := authenticated(t.next, machine)
 	for _, actual := range machine.Links {
-		l := links[actual.Name]
-		if l == nil || *l.Auth == before[l.Name] || actual.State == api.LinkDown || actual.Auth == api.AuthSucceeded {
+		if changed[actual.Name] == nil || actual.State == api.LinkDown || actual.Auth == api.AuthSucceeded {
 			continue
 		}
 		return fmt.Errorf("802.1X authentication of %s failed (see roost host logs %s --unit %s)",
@@ -89,12 +94,17 @@ func checkAuth(h *api.Host, have, next *spec.Config) error {
 	return next.Network.CheckSecrets()
 }
 
-// authWarnings lists the risks of new 802.1X settings.
+// authWarnings lists the risks of changed 802.1X settings.
 func authWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	before := have.Network.Auths()
 	for _, l := range next.Links() {
 		if l.Auth != nil && *l.Auth != before[l.Name] && l.Auth.CA == "" {
 			warnings = append(warnings, l.Name+" has no ca-certificate, so it authenticates to any server.")
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if _, kept := next.Network.Auths()[name]; !kept {
+			warnings = append(warnings, name+" logs off from 802.1X, so its switch port may close.")
 		}
 	}
 	to := h.Software.Fallback

@@ -194,6 +194,37 @@ func TestAuthOnTrial(t *testing.T) {
 	}
 }
 
+// TestAuthOnOtherNIC moves unchanged settings to a NIC whose port rejects them.
+func TestAuthOnOtherNIC(t *testing.T) {
+	on := func(nic string) *spec.Config {
+		c := withAuth(nil)
+		c.Network.Ethernets["eno1"] = spec.Ethernet{Match: spec.Match{Name: nic}, Auth: peap("p")}
+		return c
+	}
+	a := &Agent{Hardware: func() (*api.Inventory, error) {
+		return &api.Inventory{
+			NICs:  []api.NIC{{Name: "eno1"}, {Name: "eno2"}},
+			Links: []api.Link{{Name: "eno2", State: api.LinkUp, Auth: api.AuthFailed}},
+		}, nil
+	}}
+	for previous, passes := range map[string]bool{"eno1": false, "eno2": true} {
+		err := a.checkAuthenticated(t.Context(), &trial{previous: on(previous), next: on("eno2")})
+		if (err == nil) != passes {
+			t.Errorf("from %s: %v", previous, err)
+		}
+	}
+}
+
+func TestRemovalWarning(t *testing.T) {
+	o := newSecuredRack(t)
+	if _, err := o.Change(t.Context(), ann, "w", withAuth(peap("p"))); err != nil {
+		t.Fatal(err)
+	}
+	if plan, err := o.Plan(t.Context(), "w", withAuth(nil)); !strings.Contains(fmt.Sprint(plan), "eno1 logs off") {
+		t.Errorf("got %v, %v", plan, err)
+	}
+}
+
 func TestCertificateAlarms(t *testing.T) {
 	for a, want := range map[*spec.Auth]api.Severity{
 		peap("p"): "", eapTLS(t, 40): "", eapTLS(t, 20): "minor", eapTLS(t, -1): "major",
