@@ -114,10 +114,12 @@ func checkSeries(tx *store.Tx, release *api.Release, hosts []*api.Host, depot []
 	return nil
 }
 
-// authenticates reports whether a NIC of a host uses 802.1X.
+// authenticates reports whether a NIC of a host uses 802.1X. It still does if the host has rolled back the removal of
+// auth, or has not applied it yet.
 func authenticates(tx *store.Tx, h *api.Host) bool {
-	c := store.Configs().Peek(tx, h.ID)
-	return c != nil && len(c.Network.Auths()) > 0
+	c, machine := store.Configs().Peek(tx, h.ID), store.Inventories().Peek(tx, h.ID)
+	return c != nil && len(c.Network.Auths()) > 0 ||
+		machine != nil && slices.ContainsFunc(machine.Links, func(l api.Link) bool { return l.Auth != "" })
 }
 
 // without returns the site's hosts except for the given ones.

@@ -73,6 +73,11 @@ func TestKeepsSupplicant(t *testing.T) {
 		if h.Software.Fallback = releases["10"]; checkRollback(tx, h, nil) == nil {
 			t.Error("the host may roll back")
 		}
+		store.Configs().PutAs(tx, "w0", &spec.Config{})
+		store.Inventories().PutAs(tx, "w0", &api.Inventory{Links: []api.Link{{Auth: api.AuthSucceeded}}})
+		if checkRollback(tx, h, nil) == nil {
+			t.Error("the host may roll back before it has applied the removal of auth")
+		}
 	})
 	for host, refused := range map[string]bool{"w0": true, "c1": false} {
 		if got := planOf(t, m, "11", host); strings.Contains(got, "no 802.1X supplicant") != refused {
