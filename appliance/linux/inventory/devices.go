@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/vishvananda/netlink"
@@ -45,6 +46,14 @@ func (r reader) nics() []api.NIC {
 		out = append(out, nic)
 	}
 	return out
+}
+
+// NetworkDevices returns the names of the network interfaces that have a device. It is much cheaper than [Read].
+func NetworkDevices(root string) []string {
+	r := reader{root: root}
+	return slices.DeleteFunc(r.names("sys/class/net"), func(name string) bool {
+		return !r.exists("sys/class/net/" + name + "/device")
+	})
 }
 
 func (r reader) resolve(name string) string {

@@ -68,6 +68,7 @@ type daemon struct {
 	mu         sync.Mutex // guards the fields below
 	hardware   *api.Inventory
 	read       time.Time
+	nics       []string // network devices at that time
 	links      []api.Link
 	shownError string // the last control plane error shown on the console
 }
@@ -185,12 +186,14 @@ func (d *daemon) discover(ctx context.Context) error {
 	return agent.Run(ctx)
 }
 
-// inventory reads the hardware, at most once a minute.
+// inventory reads the hardware once a minute, and when a NIC appears or is renamed. Both can happen after the daemon
+// has started, and the host may have no network until that NIC has a supplicant.
 func (d *daemon) inventory() (*api.Inventory, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if now := time.Now(); d.hardware == nil || now.Sub(d.read) > time.Minute {
-		d.hardware, d.read = inventory.Read(d.root), now
+	nics := inventory.NetworkDevices(d.root)
+	if now := time.Now(); d.hardware == nil || now.Sub(d.read) > time.Minute || !slices.Equal(nics, d.nics) {
+		d.hardware, d.read, d.nics = inventory.Read(d.root), now, nics
 		d.boot.Describe(d.hardware)
 	}
 	return d.hardware, nil
