@@ -17,6 +17,8 @@ type Cloud struct {
 	Address string `json:"address,omitempty"`
 
 	Evacuations []Evacuation `json:"evacuations,omitempty"` // hypervisors whose VMs start elsewhere
+	// Names of the hypervisors that are offline, if only one other is online. It takes over their routers' gateways.
+	Absent []string `json:"absent,omitempty"`
 }
 
 // Hypervisors is the feature of a release that can run OpenStack on several hosts.

@@ -121,7 +121,7 @@ func (p *Placement) Clone() *Placement {
 	out.Isolations = slices.Clone(p.Isolations)
 	if p.Cloud != nil {
 		out.Cloud = new(*p.Cloud)
-		out.Cloud.Evacuations = slices.Clone(p.Cloud.Evacuations)
+		out.Cloud.Evacuations, out.Cloud.Absent = slices.Clone(p.Cloud.Evacuations), slices.Clone(p.Cloud.Absent)
 	}
 	return &out
 }

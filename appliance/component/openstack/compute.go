@@ -111,7 +111,7 @@ func (b *computeReconciler) serviceLanes(p *hypervisor, running bool) [][]compon
 	libvirt := []component.Step{b.start(unitGuestLog), b.start(unitLibvirt), b.start(unitGuests)}
 	var awaited []component.Step
 	if b.cloud != nil {
-		network = slices.Insert(network, 0, b.start(unitRelayClient))
+		network = append(slices.Insert(network, 0, b.start(unitRelayClient)), b.start(unitDeregister))
 	}
 	if b.ceph != nil {
 		libvirt = append(libvirt, component.Step{Name: "volume key", Check: b.hasVolumeKey, Apply: b.setVolumeKey})

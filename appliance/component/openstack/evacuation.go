@@ -27,6 +27,7 @@ const (
 type evacuator struct {
 	config   *spec.Config         // nil unless this host runs the control plane
 	finished []api.Evacuation     // see [api.OpenStackStatus]
+	absent   []string             // hosts whose chassis is deleted
 	restored string               // ID of the last restore, which may have undone them
 	tried    map[string]time.Time // by VM ID
 	stranded map[string]stranded  // by VM ID
@@ -60,6 +61,10 @@ func (h *Controller) evacuateAll(ctx context.Context) (err error) {
 	restored := h.placement().Databases.Restored
 	next := evacuator{restored: restored, tried: map[string]time.Time{}, stranded: map[string]stranded{}}
 	if cloud := h.placement().Cloud; cloud != nil && last.config != nil && h.Wanted(last.config) {
+		if last.restored != restored {
+			last.absent = nil
+		}
+		next.absent, err = h.deregister(ctx, cloud.Absent, last.absent)
 		for _, e := range cloud.Evacuations {
 			finished := slices.Contains(last.finished, e) && last.restored == restored
 			if !finished {

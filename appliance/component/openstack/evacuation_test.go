@@ -51,6 +51,24 @@ func TestEvacuation(t *testing.T) {
 	}
 }
 
+// TestAbsentChassis deletes a chassis once for each absence, as soon as the database responds.
+func TestAbsentChassis(t *testing.T) {
+	n, h := newFakeNova(), &Controller{Placed: placed}
+	n.attach(t, &h.Host, "controller-0")
+	h.evacuator.config = controller().Config
+	for i, c := range []struct {
+		absent, broken string
+		deletions      int
+	}{{"a", "ovn-sbctl", 0}, {"a", "", 1}, {"a", "", 1}, {"", "", 1}, {"a", "", 2}} {
+		n.placement.Cloud.Absent, n.broken = strings.Fields(c.absent), c.broken
+		err := h.evacuateAll(t.Context())
+		deletions := strings.Count(strings.Join(n.ran, "\n"), "chassis-del a")
+		if (err != nil) != (c.broken != "") || deletions != c.deletions {
+			t.Errorf("round %d ran %q: %v", i, n.ran, err)
+		}
+	}
+}
+
 // TestSourceFailsAtTheEndOfAMigration leaves the VM on the target, while nova has it on the source.
 func TestSourceFailsAtTheEndOfAMigration(t *testing.T) {
 	n, source, target, c := newFakeNova(), &Compute{}, &Compute{}, controller().Config

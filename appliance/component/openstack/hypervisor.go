@@ -38,15 +38,16 @@ const (
 )
 
 const (
-	switchDir    = "run/openvswitch" // default run directory of Open vSwitch
-	switchSocket = switchDir + "/db.sock"
-	libvirtConf  = runDir + "/libvirtd.conf"
-	qemuConf     = "etc/libvirt/qemu.conf"
-	guestsConf   = "etc/default/libvirt-guests"
-	instancesDir = "/var/lib/nova/instances"
-	libvirtPKI   = runDir + "/libvirt"
-	qemuPKI      = "/run/libvirt/pki-qemu"
-	stubSSHDir   = "/usr/lib/roost/nova"
+	switchDir     = "run/openvswitch" // default run directory of Open vSwitch
+	switchSocket  = switchDir + "/db.sock"
+	chassisSocket = "run/openstack-ovn-controller/ctl"
+	libvirtConf   = runDir + "/libvirtd.conf"
+	qemuConf      = "etc/libvirt/qemu.conf"
+	guestsConf    = "etc/default/libvirt-guests"
+	instancesDir  = "/var/lib/nova/instances"
+	libvirtPKI    = runDir + "/libvirt"
+	qemuPKI       = "/run/libvirt/pki-qemu"
+	stubSSHDir    = "/usr/lib/roost/nova"
 )
 
 // switchUser runs Open vSwitch. Members of its group may use the switch.
@@ -127,7 +128,7 @@ func (p hypervisor) network() []service {
 		{name: unitChassis, description: "OVN, flows of this host", user: switchUser, groups: []string{"neutron"},
 			wants: []string{unitSwitch},
 			exec: []string{"/usr/bin/ovn-controller", "unix:/" + switchSocket,
-				"--unixctl=/run/openstack-ovn-controller/ctl", "-vsyslog:off"},
+				"--unixctl=/" + chassisSocket, "-vsyslog:off"},
 			lines: []string{"Type=exec", "RuntimeDirectory=openstack-ovn-controller", "Environment=OVS_RUNDIR=/" +
 				switchDir, "MemoryDenyWriteExecute=yes"}},
 		// The per-network proxies that it starts, to which VMs connect, drop all privileges.
@@ -141,6 +142,9 @@ func (p hypervisor) network() []service {
 	}
 	if p.dpdk != nil {
 		list[1] = p.dpdk.apply(list[1])
+	}
+	if p.cloud != nil {
+		list = append(list, deregisterUnit())
 	}
 	if functions := p.functionsFor(spec.ForSwitch); len(functions) > 0 {
 		list = append(list, switchDevicesUnit(functions))
@@ -199,7 +203,7 @@ func (p hypervisor) libvirtUnits() []service {
 					"CAP_SYS_PTRACE", "CAP_SYS_RESOURCE")...)},
 		{name: unitGuests, description: "Virtual machines stop before the host does", user: "root", unconfined: true,
 			oneshot: true, wants: []string{unitLibvirt, "virt-guest-shutdown.target"},
-			conditions: []string{"After=" + strings.Join(append(vmDependencies(), unitChassis), " ")},
+			conditions: []string{"After=" + strings.Join(append(vmDependencies(), unitChassis, unitDeregister), " ")},
 			exec:       []string{"/usr/lib/libvirt/libvirt-guests.sh", "start"},
 			lines: []string{"RemainAfterExit=yes", "ExecStop=/usr/lib/libvirt/libvirt-guests.sh stop",
 				"TimeoutStopSec=100s", "CapabilityBoundingSet=CAP_DAC_OVERRIDE"}},

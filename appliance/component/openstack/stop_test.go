@@ -59,6 +59,7 @@ func FuzzGuestName(f *testing.F) {
 // order.
 func TestStopOrder(t *testing.T) {
 	p := fullPlan()
+	p.cloud = &api.Cloud{}
 	after := map[string][]string{}
 	for _, u := range append(p.units(), hypervisor{plan: &p}.units()...) {
 		for line := range strings.Lines(u.unit().File().Text) {
@@ -79,7 +80,7 @@ func TestStopOrder(t *testing.T) {
 	}
 	for _, chain := range [][]string{
 		{unitCompute, unitGuests, unitLibvirt, unitSwitch, unitSwitchDatabase},
-		{unitGuests, unitChassis, unitSwitch},
+		{unitGuests, unitDeregister, unitChassis, unitSwitch}, {unitDeregister, unitRelayClient},
 		{unitGuests, unitDatabase}, {unitGuests, unitQueue}, {unitGuests, unitNorth}, {unitGuests, unitSouth},
 		{unitGuests, unitNorthd},
 		{unitOf("nova"), unitDatabase}, {unitOf("keystone"), unitDatabase}, {unitWorkers, unitQueue},

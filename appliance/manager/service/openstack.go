@@ -88,6 +88,31 @@ func stepCloud(p *api.Placement, f *facts) string {
 	return stepEvacuations(p, f, owner)
 }
 
+// stepAbsent names the offline hypervisors while only one is online. With more, OVN moves the gateways by itself.
+func stepAbsent(p *api.Placement, f *facts) string {
+	var absent []string
+	present := 0
+	for _, h := range f.hosts {
+		switch {
+		case !h.Cloud().Hypervisor || h.Phase != api.InService:
+		case online(h):
+			present++
+		default:
+			absent = append(absent, h.Name)
+		}
+	}
+	if slices.Sort(absent); present != 1 {
+		absent = nil
+	}
+	if p.Cloud == nil || slices.Equal(absent, p.Cloud.Absent) {
+		return ""
+	}
+	if p.Cloud.Absent = absent; absent == nil {
+		return "OVN places the gateways of routers"
+	}
+	return "the last hypervisor takes the gateways of routers from " + strings.Join(absent, ", ")
+}
+
 // siteAddress returns the site's first virtual IP, or "".
 func (f *facts) siteAddress() string {
 	if c := f.configs[f.active]; c != nil && len(c.SiteAddresses) > 0 {

@@ -45,6 +45,24 @@ func TestCloudSpreads(t *testing.T) {
 	}
 }
 
+func TestAbsentHypervisors(t *testing.T) {
+	p, f := cloudSite()
+	p.Cloud = &api.Cloud{}
+	for _, h := range f.hosts {
+		h.OpenStack.Hypervisor = h.ID <= "c"
+	}
+	for _, c := range []struct {
+		host string
+		is   api.State
+		want []string
+	}{{"c", api.Offline, nil}, {"b", api.Offline, []string{"b", "c"}}, {"c", api.Starting, nil}} {
+		f.host(c.host).Availability = c.is
+		if converge(p, f, stepAbsent); !slices.Equal(p.Cloud.Absent, c.want) {
+			t.Errorf("%s is %s: got %v, want %v", c.host, c.is, p.Cloud.Absent, c.want)
+		}
+	}
+}
+
 // TestEvacuationOutlastsTheControlPlanesView fences a host repeatedly, while the control plane acts on placements that
 // arrive late. The host must never be admitted while the control plane may still evacuate it.
 func TestEvacuationOutlastsTheControlPlanesView(t *testing.T) {

@@ -28,7 +28,7 @@ func step(p *api.Placement, f *facts) (change string) {
 	steps := []func(*api.Placement, *facts) string{
 		stepActive, stepFounder, stepIsolations, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses,
 		stepSubnets, stepServers, stepCephSeries, stepInheritedCeph, stepConvertedCeph, stepCephUpgrade, stepCeph,
-		stepFullRatio, stepCephRepair, stepCephStopping, stepCloud, stepDatabases,
+		stepFullRatio, stepCephRepair, stepCephStopping, stepCloud, stepAbsent, stepDatabases,
 	}
 	for _, next := range steps {
 		if change = next(p, f); change != "" {
