@@ -45,6 +45,18 @@ type Kubernetes struct {
 	Domain string `json:"domain,omitempty" default:"cluster.local" example:"harbor.local"`
 	// Registries are the container registries that need mirrors, credentials or TLS settings.
 	Registries []Registry `json:"registries,omitempty"`
+	// PodMTU is the MTU of new pods. They get that of the node's link if it is smaller.
+	PodMTU int `json:"podMTU,omitempty" default:"1500" minimum:"1280" maximum:"9216" example:"9000"`
+	// Disable lists the add-ons that Roost does not run, so that you can install others: dns, ingress, loadBalancer,
+	// metrics and networkPolicy.
+	Disable []string `json:"disable,omitempty" example:"[metrics]"`
+	// ExposeMetrics makes the controller manager, the scheduler and kube-proxy serve their metrics at the node's
+	// address instead of on loopback. Those of kube-proxy need no authentication.
+	ExposeMetrics bool `json:"exposeMetrics,omitempty"`
+	// ProtectHosts reserves memory for the platform, limits the PIDs of each pod, refuses services and pods that take
+	// a port of the hosts, and exempts the upkeep of nodes from admission webhooks. If unset, it is true, except in a
+	// cluster created by a release without this setting.
+	ProtectHosts *bool `json:"protectHosts,omitempty" example:"true"`
 	// Kubelet overrides settings of the kubelet. Names and units are those of kubelet.config.k8s.io/v1beta1.
 	Kubelet *Kubelet `json:"kubelet,omitempty"`
 	// OIDC enables OpenID Connect authentication. Without it, the API server accepts only certificates and its own
@@ -103,7 +115,11 @@ func (k Kubernetes) Validate(interfaces []Interface) error {
 			return fmt.Errorf("cannot use cluster domain %q: want labels of a-z, 0-9 and inner hyphens", k.Domain)
 		}
 	}
+	if k.PodMTU != 0 && (k.PodMTU < 1280 || k.PodMTU > 9216) {
+		return fmt.Errorf("cannot use podMTU %d of Kubernetes: want 1280 to 9216", k.PodMTU)
+	}
 	for _, err := range []error{
+		validateAddons(k.Disable),
 		validateRegistries(k.Registries), k.Kubelet.validate(), k.OIDC.validate(), k.Audit.validate(),
 		validatePodSecurity(k.PodSecurity),
 	} {

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -45,6 +46,8 @@ func (k *Kubernetes) AdminOnly(next *Kubernetes) string {
 	switch {
 	case have.PodSecurity != next.PodSecurity:
 		return "kubernetes.podSecurity"
+	case !have.Disables(AddonNetworkPolicy) && next.Disables(AddonNetworkPolicy):
+		return "networkPolicy in kubernetes.disable"
 	case !reflect.DeepEqual(have.OIDC, next.OIDC):
 		return "kubernetes.oidc"
 	case !reflect.DeepEqual(sources(have), sources(next)):
@@ -76,6 +79,36 @@ type Kubelet struct {
 	// nodefs.available, nodefs.inodesFree, imagefs.available, imagefs.inodesFree and pid.available. Omitted signals
 	// keep Roost's thresholds.
 	EvictionHard map[string]string `json:"evictionHard,omitempty" example:"{memory.available: 500Mi}"`
+	// PodPidsLimit is the maximum number of processes and threads of a new pod. If unset, it is 16384 with
+	// protectHosts, and otherwise unlimited.
+	PodPidsLimit int `json:"podPidsLimit,omitempty" minimum:"100" maximum:"4194304" example:"32768"`
+	// SystemReserved replaces what Roost reserves for the platform.
+	SystemReserved *SystemReserved `json:"systemReserved,omitempty"`
+}
+
+// SystemReserved is the part of a host's resources that pods cannot use.
+type SystemReserved struct {
+	// Memory is the memory for the platform, including Ceph, in Mi or Gi. It is capped at three quarters of the host's
+	// memory, and does not reduce the share of VMs.
+	Memory string `json:"memory,omitempty" example:"3Gi"`
+}
+
+var reservedMemory = regexp.MustCompile(`^([1-9][0-9]{0,5})(Mi|Gi)$`)
+
+// ReservedMemory returns systemReserved.memory in MiB; 0 if it is unset or invalid.
+func (k *Kubelet) ReservedMemory() int {
+	if k == nil || k.SystemReserved == nil {
+		return 0
+	}
+	parts := reservedMemory.FindStringSubmatch(k.SystemReserved.Memory)
+	if parts == nil {
+		return 0
+	}
+	n, _ := strconv.Atoi(parts[1]) // at most six digits
+	if parts[2] == "Gi" {
+		return n << 10
+	}
+	return n
 }
 
 // MaxShutdownGrace is the longest time that a host waits for its pods at shutdown.
@@ -123,6 +156,12 @@ func (k *Kubelet) validate() error {
 				"1s to 3m, because a shutdown waits no longer")
 		}
 	}
+	if k.PodPidsLimit != 0 && (k.PodPidsLimit < 100 || k.PodPidsLimit > 1<<22) {
+		return fail("podPidsLimit", k.PodPidsLimit, "100 to 4194304")
+	}
+	if r := k.SystemReserved; r != nil && r.Memory != "" && k.ReservedMemory() == 0 {
+		return fail("systemReserved.memory", r.Memory, "a whole number of Mi or Gi, such as 1536Mi")
+	}
 	for signal, amount := range k.EvictionHard {
 		if !slices.Contains(evictionSignals, signal) {
 			return fail("evictionHard", signal, "one of "+strings.Join(evictionSignals, ", "))
@@ -148,6 +187,8 @@ type OIDC struct {
 	Groups string `json:"groups,omitempty" default:"groups" example:"roles"`
 	// Prefix is a prefix for user and group names that prevents collisions. It must not begin with system: or roost:.
 	Prefix string `json:"prefix,omitempty" default:"oidc:" example:"corp:"`
+	// UseProxy makes the API server use the site's proxy, for the issuer and for webhooks outside the cluster.
+	UseProxy bool `json:"useProxy,omitempty"`
 }
 
 // Defaults returns the settings with empty fields filled in.

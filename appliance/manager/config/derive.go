@@ -81,6 +81,7 @@ var unknownToFirstRelease = []string{
 	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
 	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness", "ceph.monitor",
 	"proxy", "certificateAuthorities", "timeZone", "sysctl", "modules", "ptp", "syslog", "kernelAddons",
+	"kubernetes.podMTU", "kubernetes.disable", "kubernetes.exposeMetrics", "kubernetes.protectHosts",
 	"openstack.tunnel", "openstack.cpuModel", "devices",
 	"openstack.dedicatedCPUs", "openstack.sriov", "openstack.dpdk",
 	"openstack.flavors.*.devices", "openstack.flavors.*.hugePages", "openstack.flavors.*.dedicated",
