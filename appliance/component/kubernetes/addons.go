@@ -1,12 +1,12 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 )
 
@@ -48,6 +48,7 @@ func (b *reconciler) objects() ([]object, error) {
 		dns: b.dns, domain: b.spec.Domain, coredns: image, upstream: b.upstream(),
 		volumes: b.volumes, shared: b.shared, ingress: b.ingress, confined: b.confines(),
 		clustered: b.placement.Clustered, metrics: b.read(proxyCA + ".crt"),
+		kubelets: b.read(nodeCA + ".crt"), disabled: b.spec.Disable,
 	})
 	if err != nil {
 		return nil, err
@@ -136,24 +137,26 @@ func appliedAnnotations(ctx context.Context, r *apiClient, o object) (map[string
 // object is left alone.
 func foreign(o object, digest string) bool { return o["kind"] == "APIService" && digest == "" }
 
-func (b *reconciler) hasAddons(ctx context.Context) error {
+// hasPolicyAccess returns nil if the network policy enforcer may read the cluster. That is the only add-on that the
+// kubelet waits for, and only a new cluster is without it.
+func (b *reconciler) hasPolicyAccess(ctx context.Context) error {
 	return b.withClient(certRoost, func(r *apiClient) error {
-		list, err := b.outdatedAddons(ctx, r)
-		if len(list) > 0 {
-			return fmt.Errorf("%s %s is missing or outdated", list[0]["kind"], list[0]["metadata"].(object)["name"])
-		}
-		return err
+		return cmp.Or(r.get(ctx, rbacPath+"/clusterroles/"+userPolicy, nil),
+			r.get(ctx, rbacPath+"/clusterrolebindings/"+userPolicy, nil))
 	})
 }
 
+// applyAddons reconciles the add-ons. An object that is refused does not hold up the others.
 func (b *reconciler) applyAddons(ctx context.Context) error {
 	return b.withClient(certRoost, func(r *apiClient) error {
 		list, err := b.outdatedAddons(ctx, r)
 		for _, o := range list {
-			if err := r.apply(ctx, o); err != nil {
-				return err
+			failed := r.apply(ctx, o)
+			if errors.As(failed, new(unavailableError)) { // each further one may take until its timeout
+				return failed
 			}
+			err = cmp.Or(err, failed)
 		}
-		return err
+		return cmp.Or(err, b.removeDisabled(ctx, r))
 	})
 }

@@ -45,6 +45,7 @@ func (Authority) Name() string { return name }
 func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.Time) (added bool, err error) {
 	if have[clusterCA+".key"] == nil { // a new cluster
 		have[defaultSecurity] = []byte(spec.Baseline)
+		have[defaultProtection] = []byte("true")
 	}
 	for _, ca := range []string{clusterCA, proxyCA, nodeCA, storeCA} {
 		if have[ca+".crt"] != nil && have[ca+".key"] != nil {
@@ -164,8 +165,12 @@ func (Authority) Issue(
 		}
 		out.Authorities[kind.ca] = string(have[kind.ca+".crt"])
 	}
+	out.Secrets = map[string][]byte{}
+	if mark := have[defaultProtection]; mark != nil && by.Host != nil {
+		out.Secrets[defaultProtection] = mark
+	}
 	if control {
-		out.Secrets = map[string][]byte{accountKey: have[accountKey], encryptionKey: have[encryptionKey]}
+		out.Secrets[accountKey], out.Secrets[encryptionKey] = have[accountKey], have[encryptionKey]
 		if level := have[defaultSecurity]; level != nil {
 			out.Secrets[defaultSecurity] = level
 		}

@@ -22,6 +22,7 @@ func (h *Host) Checks() []component.Check {
 		{Source: "kubernetes-pods", Find: h.onServer(checkPods)},
 		{Source: "kubernetes-volumes", Find: h.onServer(checkVolumes), Every: time.Minute},
 		{Source: "kubernetes-node", Find: h.findNode},
+		{Source: "kubernetes-limits", Find: h.findFilling},
 		{Source: "kubernetes-security", Find: h.findSecurity},
 		{Source: "kubernetes-drain", Find: h.findDrain},
 		{Source: "kubernetes-certificates", Find: h.findCertificates, Every: 10 * time.Minute},

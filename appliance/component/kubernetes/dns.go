@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 )
 
 const dnsDeployment = "/apis/apps/v1/namespaces/kube-system/deployments/coredns"
@@ -37,6 +38,9 @@ func (b *reconciler) dnsReady(ctx context.Context) error {
 func (b *reconciler) scaleDNS(ctx context.Context) error {
 	if pods, ok := b.Enforcer.cachedPods(); ok {
 		b.observe(func(s *api.KubernetesStatus) { s.DNS = dnsNodes(pods) })
+	}
+	if b.spec.Disables(spec.AddonDNS) {
+		return nil
 	}
 	return b.withClient(certRoost, func(r *apiClient) error {
 		const enough = "?limit=10" // at most a few of them are witnesses

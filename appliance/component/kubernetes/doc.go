@@ -28,6 +28,9 @@
 // New clusters enforce the Pod Security level baseline (podsecurity.go). Operators can then edit only namespaces that
 // allow no escalation to a host (operators.go).
 //
+// Workloads must not stop the platform. The kubelet reserves memory and PIDs for it (protection.go), admission policies
+// protect its ports and exempt it from webhooks (admission.go), and no write to the API delays a node (writes.go).
+//
 // Alarms ([Host.Checks]) use existing data: the enforcer watches all pods, and the kubelet measures volumes. The pods
 // of one Deployment share one alarm, which reports how many fail and why. Each host reports the conditions of its own
 // Node. Every server reports all other faults, and the site merges them, so an alarm outlives any one of its sources.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,10 +13,10 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"roost/appliance/spec"
 	"roost/images/sleep"
 )
 
@@ -58,6 +57,7 @@ type target struct {
 	nodes   *apiClient // authorized to watch nodes
 	node    string
 	network string
+	open    bool   // network policies are left to another controller
 	key     string // identifies the target
 }
 
@@ -168,6 +168,9 @@ func (e *Enforcer) enforce(ctx context.Context, t *target) {
 		if ok != [3]bool{true, true, true} {
 			continue // an incomplete snapshot would allow or block the wrong traffic
 		}
+		if t.open {
+			w.policies = nil
+		}
 		e.exemptPods(w.pods, t.node)
 		// Poll for missing pod addresses only if policies exist. Otherwise a pod that never starts would cost CPU time
 		// on a site that uses none.
@@ -229,7 +232,7 @@ func (b *reconciler) hasPolicies(ctx context.Context) error {
 
 func (b *reconciler) policyKey() string {
 	sum := sha256.Sum256(slices.Concat(b.read(certPolicy+".crt"), b.read(certProxy+".crt")))
-	return strings.Join([]string{b.node, b.spec.Pods, hex.EncodeToString(sum[:])}, " ")
+	return fmt.Sprintf("%s %s %x %v", b.node, b.spec.Pods, sum, b.spec.Disables(spec.AddonNetworkPolicy))
 }
 
 func (b *reconciler) enforcePolicies(context.Context) error {
@@ -243,7 +246,8 @@ func (b *reconciler) enforcePolicies(context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.Enforcer.setTarget(&target{api: r, nodes: nodes, node: b.node, network: b.spec.Pods, key: b.policyKey()})
+	b.Enforcer.setTarget(&target{api: r, nodes: nodes, node: b.node, network: b.spec.Pods, key: b.policyKey(),
+		open: b.spec.Disables(spec.AddonNetworkPolicy)})
 	return nil
 }
 

@@ -83,6 +83,7 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	p := h.configured(c, memory)
 	p.place(h.Placement(), h.ID, h.Store != nil)
 	p.security, p.witness = h.securityLevel(c.Kubernetes), h.Witness
+	p.protected, p.tasks = h.protects(c.Kubernetes), h.maxTasks()
 	address, err := component.Address(c, h.Machine)
 	if err != nil {
 		return p, err
@@ -95,6 +96,7 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 		return p, err
 	}
 	p.ingress, p.aligned = p.control && h.hasHAProxy(), p.aligned && h.canAlign()
+	p.ingress = p.ingress && !p.spec.Disables(spec.AddonIngress)
 	_, err = h.Keys.Read(cpuLayoutFile)
 	p.cpuManaged = p.reservedCPUs != "" || err == nil
 	dns, err := nth(p.spec.Services, 10)
@@ -111,6 +113,7 @@ func (h *Host) configured(c *spec.Config, memory int64) plan {
 		siteAddresses: component.SiteAddresses(c), reservedCPUs: string(c.CPU.Platform),
 		volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files,
 		aligned: len(c.Devices.For(spec.ForPods)) > 0}
+	p.protection, p.egress = h.protectionOf(c, memory), egressEnvironment(c)
 	if machines := string(c.CPU.Machines); c.OpenStack != nil && h.RunsWorkloads && machines != "" {
 		p.reservedCPUs, p.strictCPUs = p.reservedCPUs+","+machines, true
 	}
@@ -120,8 +123,8 @@ func (h *Host) configured(c *spec.Config, memory int64) plan {
 // platformMemory is the memory of the control plane and the system's services without Ceph, in MiB.
 const platformMemory = 1024
 
-// reserve returns the memory in MiB that is not available to pods. Without VMs it is at most half of the total, so
-// that small hosts can run pods too.
+// reserve returns the memory in MiB that is not available to pods, even without protectHosts. Without VMs it is at most
+// half of the total, so that small hosts can run pods too.
 func (h *Host) reserve(c *spec.Config, total int64) int {
 	storage := 0
 	if h.Storage != nil {

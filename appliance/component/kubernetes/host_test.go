@@ -220,10 +220,11 @@ func (d *fakeStore) Open(context.Context) error { d.open = true; return nil }
 type cluster struct {
 	t       *testing.T
 	secrets component.Secrets
-	mu      sync.Mutex // guards objects, changes and down
+	mu      sync.Mutex // guards objects, changes, down and refusal
 	objects map[string]json.RawMessage
 	changes []string // merge patches and deletions
 	down    bool     // it has no store
+	refusal int      // HTTP status of all writes; 0: they succeed
 	leases  leaseAPI
 	server  *httptest.Server
 	gone    <-chan struct{} // closed when nobody is served any more
@@ -262,6 +263,8 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case c.down:
 		w.WriteHeader(http.StatusServiceUnavailable)
+	case c.refusal != 0 && r.Method != http.MethodGet:
+		http.Error(w, "a webhook refuses it", c.refusal)
 	case r.URL.Path == "/readyz":
 	case strings.HasPrefix(r.URL.Path, turnLeases):
 		c.leases.ServeHTTP(w, r)

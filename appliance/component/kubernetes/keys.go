@@ -87,6 +87,12 @@ func (b *reconciler) requestKeys(ctx context.Context) error {
 		}
 		b.security = b.securityLevel(&b.spec)
 	}
+	if mark := material.Secrets[defaultProtection]; mark != nil {
+		if err := b.Keys.Write(defaultProtection, mark); err != nil {
+			return err
+		}
+		b.protected = b.protects(&b.spec)
+	}
 	if b.control {
 		write[accountKey] = material.Secrets[accountKey]
 		if write[encryptionFile], err = encryption(material.Secrets[encryptionKey]); err != nil {

@@ -8,10 +8,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"roost/appliance/spec"
 )
 
 //go:embed manifests/*.yaml
@@ -38,6 +41,8 @@ type addonValues struct {
 	confined  bool     // Pod Security is enforced, and operators are bound for each namespace
 	clustered bool     // no host can roll back to a release without placements
 	metrics   []byte   // CA of the metrics server, PEM
+	kubelets  []byte   // CA of the kubelets, PEM
+	disabled  []string // add-ons that are switched off
 }
 
 // addons returns the objects that Roost maintains in every cluster: RBAC for its users, the cluster DNS and, if
@@ -59,16 +64,19 @@ func addons(a addonValues) ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The values are addresses, a validated domain, the name of one of our images, and base64, so none can inject
-	// YAML.
+	// The values are addresses, a validated domain, the name of one of our images, base64 and a quoted string, so none
+	// can inject YAML.
 	values := strings.NewReplacer(
 		"{{dns}}", a.dns, "{{domain}}", a.domain, "{{coredns}}", a.coredns, "{{forward}}", forward,
 		"{{pool}}", volumesPool, "{{editors}}", editors,
 		"{{metricsPort}}", strconv.Itoa(metricsPort), "{{metricsLabels}}", metricsLabels,
 		"{{metricsAuthority}}", base64.StdEncoding.EncodeToString(a.metrics),
+		"{{kubeletAuthority}}", strconv.Quote(string(a.kubelets)),
 	)
 	absent := map[string]bool{"manifests/volumes.yaml": !a.volumes, "manifests/files.yaml": !a.shared,
 		"manifests/ingress.yaml": !a.ingress}
+	absent["manifests/dns.yaml"] = slices.Contains(a.disabled, spec.AddonDNS)
+	absent["manifests/metrics.yaml"] = slices.Contains(a.disabled, spec.AddonMetrics)
 	var out []object
 	for _, name := range names {
 		if absent[name] {

@@ -61,18 +61,14 @@ func (b *reconciler) hasNetwork(ctx context.Context) error {
 // controlRole is the label of nodes with a control plane. The kubelet may not set it itself.
 const controlRole = "node-role.kubernetes.io/control-plane"
 
-func (b *reconciler) hasRole(ctx context.Context) error {
+func (b *reconciler) setRole(ctx context.Context) error {
 	node, err := b.getNode(ctx)
 	if err != nil {
 		return err
 	}
-	if _, ok := node.Metadata.Labels[controlRole]; !ok {
-		return fmt.Errorf("node %s does not have the role control-plane yet", b.node)
+	if _, ok := node.Metadata.Labels[controlRole]; ok {
+		return nil
 	}
-	return nil
-}
-
-func (b *reconciler) setRole(ctx context.Context) error {
 	return b.withClient(certRoost, func(r *apiClient) error {
 		return r.apply(ctx, object{
 			"apiVersion": "v1", "kind": "Node",
@@ -129,10 +125,13 @@ func (b *reconciler) claimNode(ctx context.Context) error {
 	if current {
 		return nil
 	}
-	return b.withClient(certKubelet, func(r *apiClient) error {
-		return mergePatch(ctx, r, nodePath(b.node),
-			object{"metadata": object{"labels": object{hostLabel: b.ID}, "annotations": want}})
+	b.attempt(ctx, "node name", func(ctx context.Context) error {
+		return b.withClient(certKubelet, func(r *apiClient) error {
+			return mergePatch(ctx, r, nodePath(b.node),
+				object{"metadata": object{"labels": object{hostLabel: b.ID}, "annotations": want}})
+		})
 	})
+	return nil
 }
 
 // formerHosts returns the IDs of the forgotten hosts with this one's name, from the placement and from the node.

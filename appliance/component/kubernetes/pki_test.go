@@ -79,7 +79,7 @@ func TestFound(t *testing.T) {
 			t.Errorf("%s stayed the same: %v", name, same)
 		}
 	}
-	if n := len(have); n != 11 {
+	if n := len(have); n != 12 {
 		t.Errorf("%d secrets", n)
 	}
 }
@@ -229,7 +229,7 @@ func TestIssueRefuses(t *testing.T) {
 	}
 	out, err := (Authority{}).Issue(have, requester("worker"), &api.CredentialRequest{Schema: 1,
 		Requests: map[string]string{certKubelet: good}}, noon())
-	if err != nil || len(out.Secrets) != 0 {
+	if err != nil || len(out.Secrets) != 1 || out.Secrets[defaultProtection] == nil {
 		t.Errorf("a worker gets secrets %v, %v", slices.Collect(maps.Keys(out.Secrets)), err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 // plan has all inputs for rendering this host's files.
 type plan struct {
 	roles
+	protection
 	spec          spec.Kubernetes // with defaults
 	host, node    string          // ID and name of this host
 	address       string          // advertised address of this host
@@ -34,6 +35,7 @@ type plan struct {
 	space    int64 // size of the state partition, bytes
 
 	runtime string // the image's containerd configuration if registry passwords must be added; else empty
+	egress  string // the API server's environment file; empty: it uses no proxy
 }
 
 // Paths on the machine, relative to its root.
@@ -82,6 +84,7 @@ func (p plan) files() []component.File {
 		files = append(files, settings("volumes.conf", kubeconfig(apiPort, clusterCA+".crt", certVolumes)))
 	}
 	files = append(files, p.registryFiles()...)
+	files = append(append(files, p.policyFiles()...), p.egressFiles()...)
 	for _, u := range p.units() {
 		if !u.InImage() {
 			files = append(files, u.File())
@@ -137,9 +140,7 @@ func (p plan) kubelet() object {
 	if p.witness {
 		settings["registerWithTaints"] = []any{object{"key": witnessTaint, "effect": "NoSchedule"}}
 	}
-	if p.reserved > 0 {
-		settings["systemReserved"] = object{"memory": fmt.Sprintf("%dMi", p.reserved)}
-	}
+	p.limitPods(settings)
 	if p.aligned {
 		settings["topologyManagerPolicy"] = alignment
 	}
@@ -163,7 +164,7 @@ func (p plan) proxy() object {
 		"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
 		"mode": "nftables", "clusterCIDR": p.spec.Pods, "hostnameOverride": p.node,
 		"clientConnection":   object{"kubeconfig": "/" + runDir + "/kube-proxy.conf"},
-		"healthzBindAddress": "127.0.0.1:10256", "metricsBindAddress": "127.0.0.1:10249",
+		"healthzBindAddress": "127.0.0.1:10256", "metricsBindAddress": p.metricsAddress() + ":10249",
 		"conntrack": object{"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
 	}
 }
@@ -190,7 +191,7 @@ func (p plan) network(pods string) string {
 		"cniVersion": "1.0.0", "name": networkName,
 		"plugins": []any{
 			object{"type": "ptp", "ipam": object{"type": "host-local", "ranges": []any{[]any{object{"subnet": pods}}},
-				"routes": []any{object{"dst": "0.0.0.0/0"}}}},
+				"routes": []any{object{"dst": "0.0.0.0/0"}}}, "mtu": podMTU(p.spec.PodMTU, p.address)},
 			object{"type": "portmap", "capabilities": object{"portMappings": true}},
 		},
 	})
@@ -217,6 +218,11 @@ func confinement() []string {
 
 func restartLines() []string {
 	return []string{"Restart=always", "RestartSec=1", "LimitNOFILE=1048576"}
+}
+
+// controlLines returns the [Service] lines of the API server, the controller manager and the scheduler.
+func controlLines() []string {
+	return append(append(restartLines(), controlOOMScore), confinement()...)
 }
 
 // units returns the services of this host in dependency order; they are stopped in reverse.
@@ -281,7 +287,7 @@ func (p plan) apiserver() component.Unit {
 	if p.spec.OIDC != nil {
 		keys, more = append(keys, authenticationFile), append(more, "--authentication-config=%d/"+authenticationFile)
 	}
-	return component.Unit{
+	return p.withEgress(component.Unit{
 		Name: "kube-apiserver.service", Description: "Kubernetes API server", Credentials: credentials(keys...),
 		Head: []string{"After=roost-control.service " + proxyUnit, "StartLimitIntervalSec=0"},
 		Program: append([]string{
@@ -310,8 +316,8 @@ func (p plan) apiserver() component.Unit {
 			"--service-account-key-file=%d/" + accountKey, "--service-account-signing-key-file=%d/" + accountKey,
 			"--service-cluster-ip-range=" + p.spec.Services,
 		}, more...),
-		Lines: append(append([]string{"Type=notify", "TimeoutStartSec=10min"}, restartLines()...), confinement()...),
-	}
+		Lines: append([]string{"Type=notify", "TimeoutStartSec=10min"}, controlLines()...),
+	})
 }
 
 // nodeGracePeriod returns how long a node may miss its heartbeats before services stop using its pods. They must do so
@@ -335,7 +341,8 @@ func (p plan) controllerManager() component.Unit {
 		Program: []string{
 			"/usr/bin/kube-controller-manager", "--kubeconfig=%d/controller-manager.conf",
 			"--authentication-kubeconfig=%d/controller-manager.conf",
-			"--authorization-kubeconfig=%d/controller-manager.conf", "--bind-address=127.0.0.1", "--profiling=false",
+			"--authorization-kubeconfig=%d/controller-manager.conf", "--bind-address=" + p.metricsAddress(),
+			"--profiling=false",
 			"--use-service-account-credentials=true",
 			"--root-ca-file=%d/" + clusterCA + ".crt", "--service-account-private-key-file=%d/" + accountKey,
 			"--allocate-node-cidrs=true", "--cluster-cidr=" + p.spec.Pods, "--node-cidr-mask-size=24",
@@ -343,7 +350,7 @@ func (p plan) controllerManager() component.Unit {
 			"--node-monitor-period=2s", "--node-monitor-grace-period=" + p.nodeGracePeriod(),
 			fmt.Sprintf("--leader-elect=%v", p.elect),
 		},
-		Lines: append(restartLines(), confinement()...),
+		Lines: controlLines(),
 	}
 }
 
@@ -355,9 +362,9 @@ func (p plan) scheduler() component.Unit {
 		Program: []string{
 			"/usr/bin/kube-scheduler", "--kubeconfig=%d/scheduler.conf",
 			"--authentication-kubeconfig=%d/scheduler.conf",
-			"--authorization-kubeconfig=%d/scheduler.conf", "--bind-address=127.0.0.1", "--profiling=false",
+			"--authorization-kubeconfig=%d/scheduler.conf", "--bind-address=" + p.metricsAddress(), "--profiling=false",
 			fmt.Sprintf("--leader-elect=%v", p.elect),
 		},
-		Lines: append(restartLines(), confinement()...),
+		Lines: controlLines(),
 	}
 }

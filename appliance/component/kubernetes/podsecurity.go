@@ -31,13 +31,13 @@ func (p plan) confines() bool { return p.security != "" && p.security != spec.Pr
 func (p plan) admission() object {
 	return object{
 		"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration",
-		"plugins": []any{object{"name": "PodSecurity", "configuration": object{
+		"plugins": append([]any{object{"name": "PodSecurity", "configuration": object{
 			"apiVersion": "pod-security.admission.config.k8s.io/v1", "kind": "PodSecurityConfiguration",
 			"defaults": object{
 				"enforce": cmp.Or(p.security, spec.Privileged), "warn": cmp.Or(p.security, spec.Baseline),
 			},
 			"exemptions": object{"namespaces": []string{"kube-system"}},
-		}}},
+		}}}, p.policyPlugins()...),
 	}
 }
 

@@ -17,6 +17,10 @@ func Restarts(
 	if component.AddsSiteAddress(before, after) {
 		next.Files = slices.Insert(next.Files, 0, component.File{Path: keyDir + "/" + certServer + ".crt", Text: "new"})
 	}
+	if was, is := before.Kubernetes, after.Kubernetes; was != nil && is != nil &&
+		(was.ProtectHosts == nil) != (is.ProtectHosts == nil) { // only the host has the cluster's default
+		next.Files = slices.Insert(next.Files, 0, component.File{Path: runDir + "/kubelet.yaml", Text: "new"})
+	}
 	return component.Restarts(name, old, next, func(unit string) string {
 		switch {
 		case after.Kubernetes == nil:

@@ -97,6 +97,8 @@ func (b *reconciler) stopFormerRoles(ctx context.Context) error {
 		if err != nil && !errors.Is(err, errNotFound) {
 			b.Log.Warn("cannot remove the role control-plane from this node", "error", err)
 		}
+	}
+	if !b.ingress {
 		if err := os.RemoveAll(b.path(ingressDir)); err != nil { // it has the TLS keys of all namespaces
 			return err
 		}
@@ -153,7 +155,7 @@ func (h *Host) Report(c *spec.Config, out *api.ServiceStatus) {
 	}
 	own, status := roles{}, h.observed()
 	own.place(h.Placement(), h.ID, true)
-	status.Ingress = own.control && h.hasHAProxy()
+	status.Ingress = own.control && h.hasHAProxy() && (c == nil || !c.Kubernetes.Disables(spec.AddonIngress))
 	if !own.coordinates {
 		status.DNS, status.Removed = nil, nil
 	}

@@ -82,3 +82,11 @@ func defaultAuditRules() []spec.AuditRule {
 		{Level: "Metadata"},
 	}
 }
+
+// metricsAddress returns the address at which the controller manager, the scheduler and kube-proxy serve metrics.
+func (p plan) metricsAddress() string {
+	if p.spec.ExposeMetrics {
+		return p.address
+	}
+	return "127.0.0.1"
+}

@@ -17,6 +17,7 @@ type reconciler struct {
 	*Host
 	plan
 	dnsServers []string
+	failed     []failedWrite
 }
 
 func (b *reconciler) path(name string) string { return filepath.Join("/", b.Root, name) }
@@ -79,7 +80,7 @@ func (b *reconciler) clusterSteps(c *spec.Config) []component.Step {
 		add(true, b.start("kube-controller-manager.service"), b.start("kube-scheduler.service"))
 	}
 	add(b.coordinates,
-		component.Step{Name: "RBAC and DNS", Check: b.hasAddons, Apply: b.applyAddons, Serves: b.runsPods},
+		component.Step{Name: "RBAC and DNS", Check: b.hasPolicyAccess, Apply: b.applyAddons, Serves: b.runsPods},
 		task("departures", b.removeDeparted)) // before this host waits for the removal of its predecessor
 	add(true, b.awaitDevices(c)...)
 	add(true,
@@ -90,19 +91,23 @@ func (b *reconciler) clusterSteps(c *spec.Config) []component.Step {
 		b.start("kubelet.service"), b.start("kube-proxy.service"),
 		component.Step{Name: "service route", Check: b.hasServiceRoute, Apply: b.restoreServiceRoute,
 			Serves: b.runsPods})
-	add(b.coordinates, task("operator access", b.bindOperators))
 	// Pods without volumes can start, and be reached from outside, as soon as the network works.
 	add(true, component.Step{Name: "network", Check: b.hasNetwork, Limit: 2 * time.Minute})
-	add(b.control, component.Step{Name: "node role", Check: b.hasRole, Apply: b.setRole})
+	add(b.coordinates, b.write("add-ons", b.applyAddons), b.write("operator access", b.bindOperators))
+	add(b.control, b.write("node role", b.setRole))
 	if b.ingress {
 		add(true, component.Step{Name: "ingress", Check: b.syncIngresses}, b.start(ingressUnit))
 	}
-	add(b.coordinates, task("DNS replicas", b.scaleDNS), task("certificate requests", b.signRequests),
-		task("load balancers", b.balanceServices))
+	add(b.coordinates, b.write("DNS replicas", b.scaleDNS), b.write("certificate requests", b.signRequests))
+	balances := !b.spec.Disables(spec.AddonLoadBalancer)
+	add(b.coordinates && balances, task("load balancers", b.balanceServices))
+	add(b.coordinates && !balances, b.write("load balancers", b.releaseServices))
 	add(true, b.volumeSteps()...)
 	add(true, component.Step{Name: "node", Check: b.nodeReady, Limit: 3 * time.Minute, Serves: b.servesWithoutKubelet})
+	add(true, component.Step{Name: "cluster objects", Check: b.retryWrites, Limit: time.Minute, Serves: b.runsPods})
 	// With several servers the pods may be on other hosts, whose faults must not fail this host's health gate.
-	add(b.alone, component.Step{Name: "cluster DNS", Check: b.dnsReady, Limit: 3 * time.Minute})
+	add(b.alone && !b.spec.Disables(spec.AddonDNS),
+		component.Step{Name: "cluster DNS", Check: b.dnsReady, Limit: 3 * time.Minute})
 	return steps
 }
 

@@ -63,6 +63,20 @@
       service: minor
       causes: [memory-short, filesystem-full, filesystem-files]
 
+    - id: kubernetes-node-filling
+      title: Pods approach the limit of their node
+      entity: host
+      severity: minor
+      limit: {value: 85, margin: 5, unit: "% of the limit used"}
+      after: 1m
+      quiet: 10m
+      means: The pods of this host use most of the memory or process IDs that the platform leaves them.
+      effect: At the limit, pods are evicted or killed, or cannot start processes.
+      remedy:
+        - do: Find the pods of this host, and delete, move or limit those that use too much.
+          run: roost workload list --host HOST
+      service: minor
+
     - id: kubernetes-node-closed
       title: Node is cordoned
       entity: host

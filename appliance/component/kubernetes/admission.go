@@ -1,0 +1,89 @@
+package kubernetes
+
+import (
+	_ "embed"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"roost/appliance/component"
+	"roost/appliance/spec"
+	"roost/images"
+)
+
+// Roost's admission policies are static manifests of the API server, not objects of the cluster. They apply from its
+// first request, nobody can delete them, and they do not outlive a rollback. It rereads them when they change.
+var (
+	//go:embed admission/validating.yaml
+	validatingPolicies string
+	//go:embed admission/mutating.yaml
+	mutatingPolicies string
+)
+
+const (
+	validatingDir = runDir + "/admission/validating"
+	mutatingDir   = runDir + "/admission/mutating"
+)
+
+// hasStaticPolicies reports whether the release's API server would start with static manifests.
+func (h *Host) hasStaticPolicies() bool {
+	n, err := minor(h.version())
+	return err == nil && n >= 37
+}
+
+// hostPorts returns the ports on which the hosts serve others. Those of components that are switched off are free.
+func (h *Host) hostPorts(c *spec.Config) (list []images.Port) {
+	for _, part := range h.Image {
+		if part.Name == "ceph" && c.Ceph == nil || strings.HasPrefix(part.Name, "openstack") && c.OpenStack == nil ||
+			part.Name == ingressPart && c.Kubernetes.Disables(spec.AddonIngress) {
+			continue
+		}
+		for _, port := range part.Ports {
+			if !port.Local {
+				list = append(list, port)
+			}
+		}
+	}
+	return list
+}
+
+// portRanges returns a CEL map from protocols to the first and last port of each range.
+func portRanges(ports []images.Port) string {
+	ranges := map[string][]string{}
+	for _, p := range ports {
+		first, last := p.Range()
+		ranges[p.Protocol] = append(ranges[p.Protocol], fmt.Sprintf("[%d, %d]", first, last))
+	}
+	return fmt.Sprintf("{'TCP': dyn([%s]), 'UDP': dyn([%s])}",
+		strings.Join(ranges["tcp"], ", "), strings.Join(ranges["udp"], ", "))
+}
+
+// policyFiles returns the static manifests. Without protection they only warn.
+func (p plan) policyFiles() []component.File {
+	if !p.control || !p.staticPolicies {
+		return nil
+	}
+	action := "Warn"
+	if p.protected {
+		action = "Deny"
+	}
+	values := strings.NewReplacer("{{ranges}}", portRanges(p.takenPorts), "{{action}}", action,
+		"{{protected}}", strconv.FormatBool(p.protected))
+	return []component.File{
+		{Path: validatingDir + "/roost.yaml", Mode: 0o644, Text: values.Replace(validatingPolicies)},
+		{Path: mutatingDir + "/roost.yaml", Mode: 0o644, Text: values.Replace(mutatingPolicies)},
+	}
+}
+
+// policyPlugins returns the entries of the admission configuration that load the static manifests.
+func (p plan) policyPlugins() []any {
+	if !p.staticPolicies {
+		return nil
+	}
+	plugin := func(name, dir string) object {
+		return object{"name": name, "configuration": object{
+			"apiVersion": "apiserver.config.k8s.io/v1", "kind": name + "Configuration", "staticManifestsDir": "/" + dir,
+		}}
+	}
+	return []any{plugin("ValidatingAdmissionPolicy", validatingDir), plugin("MutatingAdmissionPolicy", mutatingDir)}
+}

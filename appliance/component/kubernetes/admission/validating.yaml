@@ -1,0 +1,59 @@
+# kube-proxy and the portmap plugin translate a port before the host's own service receives its packets. kube-proxy
+# does so on every node, also for outgoing connections, and hosts get new addresses, so all addresses are refused.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: roost-service-ports.static.k8s.io}
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [services]}]
+  matchConditions:
+    - name: external
+      expression: size(object.spec.?externalIPs.orValue([])) > 0
+    - name: changed # an existing service can still lose its finalizers
+      expression: >-
+        oldObject == null || object.spec.?externalIPs != oldObject.spec.?externalIPs ||
+        object.spec.?ports != oldObject.spec.?ports
+  variables:
+    - {name: ranges, expression: "{{ranges}}"}
+    - name: taken
+      expression: >-
+        object.spec.?ports.orValue([]).filter(p,
+        variables.ranges[?p.protocol].orValue([]).exists(r, r[0] <= p.port && p.port <= r[1]))
+  validations:
+    - expression: size(variables.taken) == 0
+      messageExpression: >-
+        'port ' + string(variables.taken[0].port) + ' is in use by the hosts; choose another port, or remove externalIPs'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: roost-service-ports.static.k8s.io}
+spec: {policyName: roost-service-ports.static.k8s.io, validationActions: ["{{action}}"]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: roost-pod-ports.static.k8s.io}
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}]
+  matchConditions:
+    - name: translated
+      expression: "!object.spec.?hostNetwork.orValue(false)"
+  variables:
+    - {name: ranges, expression: "{{ranges}}"}
+    - name: taken
+      expression: >-
+        (object.spec.containers + object.spec.?initContainers.orValue([])).map(c,
+        c.?ports.orValue([]).filter(p, has(p.hostPort) &&
+        variables.ranges[?p.protocol].orValue([]).exists(r, r[0] <= p.hostPort && p.hostPort <= r[1]))
+        ).filter(ports, size(ports) > 0)
+  validations:
+    - expression: size(variables.taken) == 0
+      messageExpression: >-
+        'port ' + string(variables.taken[0][0].hostPort) + ' is in use by the hosts; choose another hostPort'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: roost-pod-ports.static.k8s.io}
+spec: {policyName: roost-pod-ports.static.k8s.io, validationActions: ["{{action}}"]}

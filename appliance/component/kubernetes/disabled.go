@@ -1,0 +1,76 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+)
+
+// This file removes what an add-on leaves behind when kubernetes.disable switches it off. Its replacement may use the
+// same names, so only Roost's own objects and fields are removed.
+
+// managed is an object with the record of its writers.
+type managed struct {
+	Metadata struct {
+		meta
+		Fields []struct{ Manager, Subresource string } `json:"managedFields"`
+	} `json:"metadata"`
+}
+
+// byRoost reports whether Roost has applied fields of an object, or of one of its subresources.
+func (m *managed) byRoost(subresource string) bool {
+	return slices.Contains(m.Metadata.Fields, struct{ Manager, Subresource string }{"roost", subresource})
+}
+
+// disabledPaths returns the API paths of the objects of disabled add-ons.
+func disabledPaths(a addonValues) (paths []string, err error) {
+	wanted, err := addons(a)
+	if err != nil {
+		return nil, err
+	}
+	a.disabled, a.ingress = nil, true
+	all, err := addons(a)
+	for _, o := range all {
+		path, _ := pathOf(o) // applying it reports the error
+		if !slices.ContainsFunc(wanted, func(w object) bool { other, _ := pathOf(w); return other == path }) {
+			paths = append(paths, path)
+		}
+	}
+	return paths, err
+}
+
+// removeDisabled deletes the objects of disabled add-ons.
+func (b *reconciler) removeDisabled(ctx context.Context, r *apiClient) error {
+	if len(b.spec.Disable) == 0 {
+		return nil
+	}
+	paths, err := disabledPaths(addonValues{disabled: b.spec.Disable, ingress: b.ingress || !b.hasHAProxy()})
+	for _, path := range paths {
+		have := &managed{}
+		failed := r.get(ctx, path, have)
+		if failed == nil && have.byRoost("") {
+			b.Log.Info("deleting an object of a disabled add-on", "path", path)
+			failed = r.do(ctx, http.MethodDelete, path, "", nil, nil)
+		}
+		if err = errors.Join(err, ignoreNotFound(failed)); errors.As(err, new(unavailableError)) {
+			break
+		}
+	}
+	return err
+}
+
+// releaseServices withdraws the addresses and conditions that Roost's load balancer has given to services.
+func (b *reconciler) releaseServices(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
+		services := list[managed]{}
+		err := r.get(ctx, "/api/v1/services", &services)
+		for _, s := range services.Items {
+			if s.byRoost("status") {
+				err = errors.Join(err, ignoreNotFound(r.applyStatus(ctx, object{"apiVersion": "v1", "kind": "Service",
+					"metadata": object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}})))
+			}
+		}
+		return err
+	})
+}

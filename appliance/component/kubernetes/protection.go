@@ -1,0 +1,132 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"roost/appliance/component"
+	"roost/appliance/spec"
+	"roost/images"
+)
+
+const (
+	// defaultProtection exists if protectHosts is true by default. Like [defaultSecurity] it is created with the
+	// cluster's CA, because a reservation could leave the pods of an existing cluster without room.
+	defaultProtection = "protect-hosts"
+
+	controllerMemory = 2048  // MiB for the platform on a controller, with the store and the API server
+	podPIDs          = 16384 // default limit of each pod
+	podsCgroup       = "sys/fs/cgroup/kubepods.slice"
+
+	// If memory runs out, the kernel kills pods first, then the control plane of Kubernetes, and then its store.
+	controlOOMScore = "OOMScoreAdjust=-700"
+)
+
+// protection has the inputs of the limits that keep workloads from stopping the platform.
+type protection struct {
+	protected      bool // kubernetes.protectHosts, or its default
+	memory         int  // MiB of the host
+	platform       int  // MiB that the platform and Ceph need
+	withVMs        bool // the reservation includes the memory of VMs
+	tasks          int  // the kernel's limit of processes and threads; 0: unknown
+	staticPolicies bool // the API server can load admission policies from files
+	takenPorts     []images.Port
+}
+
+// protectionOf returns the part of the protection that depends only on the configuration and the memory in bytes.
+func (h *Host) protectionOf(c *spec.Config, memory int64) protection {
+	p := protection{memory: int(memory >> 20), platform: platformMemory,
+		withVMs: c.OpenStack != nil && h.RunsWorkloads, staticPolicies: h.hasStaticPolicies(),
+		takenPorts: h.hostPorts(c), protected: *cmp.Or(c.Kubernetes.ProtectHosts, new(bool))}
+	if h.Store != nil {
+		p.platform = controllerMemory
+	}
+	if h.Storage != nil {
+		p.platform += int(h.Storage(c, memory) >> 20)
+	}
+	return p
+}
+
+// protects returns kubernetes.protectHosts, or the default of this cluster.
+func (h *Host) protects(k *spec.Kubernetes) bool {
+	if k.ProtectHosts != nil {
+		return *k.ProtectHosts
+	}
+	_, err := h.Keys.Read(defaultProtection) // the step "keys" fails if the directory is unreadable
+	return err == nil
+}
+
+// reservedMemory returns the MiB that are not available to pods.
+func (p plan) reservedMemory() int {
+	set := min(p.spec.Kubelet.ReservedMemory(), p.memory/4*3) // the kubelet does not start with more than there is
+	switch {
+	case p.withVMs:
+		return max(p.reserved, set)
+	case set > 0:
+		return set
+	case p.protected:
+		return min(p.platform, p.memory/2)
+	}
+	return p.reserved
+}
+
+// limitPods adds the limits to the kubelet's configuration. It enforces the reservations on the cgroup of all pods.
+func (p plan) limitPods(settings object) {
+	reserved := object{}
+	if memory := p.reservedMemory(); memory > 0 {
+		reserved["memory"] = fmt.Sprintf("%dMi", memory)
+	}
+	if p.tasks > 0 {
+		reserved["pid"] = strconv.Itoa(p.tasks / 8)
+	}
+	if len(reserved) > 0 {
+		settings["systemReserved"] = reserved
+	}
+	if k := p.spec.Kubelet; k != nil && k.PodPidsLimit > 0 {
+		settings["podPidsLimit"] = k.PodPidsLimit
+	} else if p.protected {
+		settings["podPidsLimit"] = podPIDs
+	}
+}
+
+// maxTasks returns the number of PIDs as the kubelet determines it.
+func (h *Host) maxTasks() int {
+	return int(min(h.number("proc/sys/kernel/pid_max", ""), h.number("proc/sys/kernel/threads-max", "")))
+}
+
+// number returns the number after a prefix in a file of the kernel; 0 if there is none, as for "max".
+func (h *Host) number(path, prefix string) int64 {
+	text, _ := os.ReadFile(filepath.Join("/", h.Root, path)) // a kernel may not have the cgroup controller
+	for line := range strings.Lines(string(text)) {
+		if value, found := strings.CutPrefix(line, prefix); found {
+			n, _ := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+			return n
+		}
+	}
+	return 0
+}
+
+// findFilling reports pods that approach the limits of their common cgroup. The host still has the reserved memory
+// then, so its own alarms stay clear.
+func (h *Host) findFilling(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	read := func(file string) int64 { return h.number(podsCgroup+"/"+file, "") }
+	percent := func(used, limit int64) float64 {
+		if limit == 0 {
+			return 0
+		}
+		return 100 * float64(used) / float64(limit)
+	}
+	workingSet := read("memory.current") - h.number(podsCgroup+"/memory.stat", "inactive_file ") // as for evictions
+	used, resource := percent(workingSet, read("memory.max")), "memory"
+	if pids := percent(read("pids.current"), read("pids.max")); pids > used {
+		used, resource = pids, "process IDs"
+	}
+	f.Measure("kubernetes-node-filling", f.Host, nil, used,
+		fmt.Sprintf("the pods of %s use %.0f %% of their %s", f.Node, used, resource))
+	return nil
+}
