@@ -159,6 +159,23 @@ files:
     content: |
       [Service]
       LimitMEMLOCK=infinity
+  # Containers inherit this limit too. Debian's is 2^30, and programs that size a table by it run out of memory.
+  - path: /usr/lib/systemd/system/containerd.service.d/40-roost-nofile.conf
+    content: |
+      [Service]
+      LimitNOFILE=1048576
+  # Under memory pressure the kernel reclaims the pages of pods before those of the platform. A unit's protection
+  # counts only within that of its slice.
+  - path: /usr/lib/systemd/system/system.slice.d/40-kubernetes.conf
+    content: |
+      [Slice]
+      MemoryLow=1G
+  # The store's heartbeats must not wait for the API server and containerd, which busy pods keep busy.
+  - path: /usr/lib/systemd/system/roost-control.service.d/40-kubernetes.conf
+    content: |
+      [Service]
+      MemoryLow=512M
+      CPUWeight=1000
   # The sockets of the daemon's device plugin. The directory must exist before the daemon's sandbox is set up.
   - path: /usr/lib/tmpfiles.d/roost-device-plugins.conf
     content: |
@@ -175,6 +192,7 @@ files:
         sandbox_image = "roost.local/pause:1.0"
         enable_unprivileged_ports = true
         enable_unprivileged_icmp = true
+        device_ownership_from_security_context = true    # else only root can open a raw block volume
         image_pull_with_sync_fs = true    # else a power cut soon after a pull leaves an image with empty files
         [plugins."io.containerd.grpc.v1.cri".cni]
           bin_dir = "/usr/lib/cni"
