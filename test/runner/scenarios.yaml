@@ -123,7 +123,7 @@
   - {name: realtime, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/kubernetes], tests: [TestRealtime],
      shows: "a VM with the real-time kernel divides its CPUs and memory; a pod has a CPU and huge pages of its
-             own"}
+             own; a pod that fills the memory spares the platform"}
   - name: platforms
     tier: soak
     where: VM
@@ -267,7 +267,8 @@
     parts:
     - {name: single, limit: 30m,
        tests: [TestKubernetes],
-       shows: "a container: service, network policy, metrics, power cut"}
+       shows: "a container: service, network policy, metrics, power cut; the host's ports, a disabled add-on, a
+               webhook that is down"}
     - {name: claims, limit: 50m, needs: [ceph-fuse, curl, s3cmd],
        tests: [TestClaims],
        shows: "a container: claims in Ceph, a shared volume, ordered restarts, a refused version jump, state that a

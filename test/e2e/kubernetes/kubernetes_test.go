@@ -29,12 +29,16 @@ func TestKubernetes(t *testing.T) {
 	s.Step("its first start is no failure", s.CheckQuietStart)
 	s.Step("measure it", s.measureKubernetes)
 	s.Step("an operator cannot reach the host", s.confineOperator)
+	s.Step("services and pods cannot take ports of the host", s.protectPorts)
+	s.Step("containers get a limit of open files, and their devices", s.checkRuntime)
 	s.StartWorkload()
 	s.Step("API server and kubelet restart for a change, without an alarm", s.reconfigure)
 	s.Step("the metrics of node and pods can be read", s.readMetrics)
+	s.Step("the metrics add-on can be switched off for another", s.replaceMetrics)
 	s.Step("pods that crash are one alarm", s.crashPods)
 	s.Step("a kubelet that keeps failing degrades its host", s.crashKubelet)
 	s.Step("the control plane comes back after a power cut", s.restartKubernetes)
+	s.Step("so do the pods while a webhook refuses writes", s.surviveWebhook)
 }
 
 // measureKubernetes records the time from the start of roostd to the first ready pod, and the host's memory.
