@@ -40,6 +40,8 @@ const (
 	// FeatureCephDisks means that the release maintains pools with a device class, and lets one of two servers
 	// continue alone.
 	FeatureCephDisks = "ceph-disks"
+	// FeatureStoreShare means that the site's store can exceed 512 MiB, as kubernetes.storeShare may require.
+	FeatureStoreShare = "store-share"
 )
 
 // Components with a series.
@@ -52,6 +54,7 @@ const (
 // Declare returns the declaration of a release that this version of Roost builds from components.
 func Declare(components []Component) *Declaration {
 	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors, FeatureNetplan}}
+	d.Features = append(d.Features, FeatureStoreShare)
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)

@@ -42,6 +42,8 @@ type SiteData struct {
 	Auth      bool                      // a NIC uses 802.1X
 	CephDisks bool                      // see [spec.Ceph.NeedsDiskSupport]
 	Series    map[string]images.Version // of the stored data, by component
+
+	LargeStore bool // Kubernetes has more than its default share of the store
 }
 
 // Check returns why a release cannot run in the site, or nil. The caller prefixes the action and the release. The hint
@@ -89,6 +91,14 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 			Detail: "it supports neither Ceph's device classes nor singleCopyWrites, and could remove replicas",
 			Hint: "in roost site config --edit, set ceph.deviceClass to any, and remove poolClasses and " +
 				"singleCopyWrites; then wait until roost site status lists no operation",
+		}
+	}
+	if d.LargeStore && !release.Declaration.Has(images.FeatureStoreShare) {
+		return &Problem{
+			Kind:   Conflict,
+			Detail: "it does not support kubernetes.storeShare, and would make a store above 512 MiB read-only",
+			Hint: "use a later release; or delete objects until the store is below 320 MiB, and run " +
+				"roost site config unset kubernetes.storeShare",
 		}
 	}
 	for _, component := range slices.Sorted(maps.Keys(d.Series)) {

@@ -155,6 +155,9 @@ func summarizeKubernetes(k *spec.Kubernetes) []string {
 	if k.PodSecurity != "" {
 		out = append(out, "Pod Security level "+k.PodSecurity)
 	}
+	if k.StoreShare != "" {
+		out = append(out, "Up to "+k.StoreShare+" in the store")
+	}
 	if k.OIDC != nil {
 		out = append(out, "OIDC issuer "+k.OIDC.Issuer)
 	}

@@ -70,6 +70,9 @@ type Kubernetes struct {
 	// EncryptForWitness allows encrypting all objects for a witness, even if controllers then cannot roll back to a
 	// release that is unable to read them.
 	EncryptForWitness bool `json:"encryptForWitness,omitempty"`
+	// StoreShare is the size of the site's store above which Kubernetes cannot create objects, from 320MiB to 2GiB. If
+	// empty, it is 320MiB. A larger share prevents a rollback to release 0.3.
+	StoreShare string `json:"storeShare,omitempty" example:"1GiB"`
 }
 
 // Defaults returns the settings with empty fields filled in.
@@ -121,7 +124,7 @@ func (k Kubernetes) Validate(interfaces []Interface) error {
 	for _, err := range []error{
 		validateAddons(k.Disable),
 		validateRegistries(k.Registries), k.Kubelet.validate(), k.OIDC.validate(), k.Audit.validate(),
-		validatePodSecurity(k.PodSecurity),
+		validatePodSecurity(k.PodSecurity), k.validateStoreShare(),
 	} {
 		if err != nil {
 			return err

@@ -61,6 +61,7 @@ func (d *Diff) checkDocuments(a, b Release) {
 		{images.FeatureNetplan, "uses netplan's defaults or the link settings of Roost 0.4"},
 		{images.FeatureSupplicant, "authenticates NICs by 802.1X"},
 		{images.FeatureHypervisors, "runs OpenStack on several hosts"},
+		{images.FeatureStoreShare, "sets kubernetes.storeShare above 320MiB"},
 	} {
 		switch had, has := from.Declaration.Has(f.name), to.Declaration.Has(f.name); {
 		case had && !has:

@@ -86,6 +86,7 @@ var unknownToFirstRelease = []string{
 	"openstack.dedicatedCPUs", "openstack.sriov", "openstack.dpdk",
 	"openstack.flavors.*.devices", "openstack.flavors.*.hugePages", "openstack.flavors.*.dedicated",
 	"ceph.deviceClass", "ceph.poolClasses", "ceph.osdMemory", "ceph.singleCopyWrites",
+	"kubernetes.storeShare",
 }
 
 // importOverrides returns the overrides of a host whose configuration an earlier release wrote. For fields that the
