@@ -31,7 +31,7 @@ import (
 const (
 	interval = time.Hour
 
-	memoryLimit = 256 << 20 // bytes of a backup that is made in memory; the control plane may use 1 GiB
+	memoryLimit = 256 << 20 // bytes of a backup that is made in memory; the control plane may use 2 GiB
 
 	replacedRetention = 7 * 24 * time.Hour // retention of a store that a restore replaced
 

@@ -17,7 +17,7 @@ import (
 )
 
 // uploadLimit exceeds the maximum size of a store.
-const uploadLimit = 1 << 30
+const uploadLimit = 5 << 30
 
 // Upload receives a backup from an operator and checks it. The caller closes the file.
 func (m *Manager) Upload(r io.Reader) (b *Backup, file *os.File, err error) {

@@ -326,6 +326,7 @@ func (c *Control) listManagers() {
 			watches: []string{"placement", "vote", "host", "config", "fence", "service"},
 			pause:   200 * time.Millisecond, every: 5 * time.Second,
 		})
+		c.managers = append(c.managers, c.watchStoreShare())
 		c.serveIsolations()
 		c.managers = append(c.managers, manager{
 			name: "authorities", reconcile: c.recordAuthorities, every: time.Minute,

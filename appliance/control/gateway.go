@@ -65,10 +65,9 @@ func (k *kubernetesGateway) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The API server watches the compaction key, although it does not compact.
 	return k.control.store.Serve(
 		ctx,
 		listener,
-		store.Gateway{Prefix: kubernetes.StorePrefix, Extra: []string{"compact_rev_key"}, TLS: tls},
+		store.Gateway{Prefix: kubernetes.StorePrefix, CompactionKey: "compact_rev_key", TLS: tls},
 	)
 }

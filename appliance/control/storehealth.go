@@ -72,14 +72,18 @@ func (s *storeHealth) Ensure(ctx context.Context) error {
 		s.kinds, s.revision = kinds, revision
 		c.faults.SetKinds(kinds)
 	}
+	usage, usageErr := c.store.Usage(ctx)
+	if usageErr != nil { // the share is unknown
+		usage.Bytes = 0
+	}
 	site := s.siteConditions(leaderless, epoch, now)
-	own := s.hostConditions(c.store.Used(), s.fsyncP99(now))
+	own := s.hostConditions(100*float64(usage.Bytes)/float64(usage.Limit()), s.fsyncP99(now), memoryUsed())
 	c.faults.Buffer(slices.Concat(site, own))
 	if !c.store.IsLeader() { // the active controller raises these itself
 		own = append(own, s.kinds.RefusedBy(c.config.Self, c.server.Refused())...)
 	}
 	c.storeConditions.Store(&own)
-	return err
+	return errors.Join(err, usageErr)
 }
 
 // siteConditions returns the conditions of the cluster: no active controller, or frequent failovers. The epoch is 0 on
@@ -97,9 +101,9 @@ func (s *storeHealth) siteConditions(leaderless string, epoch int64, now time.Ti
 	return conditions
 }
 
-// hostConditions returns the conditions of the store on this host. used is the percentage of the quota in use, and
-// slowest the 99th percentile of the fsync duration in seconds.
-func (s *storeHealth) hostConditions(used, slowest float64) (conditions []api.Condition) {
+// hostConditions returns the conditions of the store on this host. used is the percentage of its limit in use,
+// slowest the 99th percentile of the fsync duration in seconds, and memory the result of [memoryUsed].
+func (s *storeHealth) hostConditions(used, slowest, memory float64) (conditions []api.Condition) {
 	host := s.control.config.Self
 	for _, m := range []struct {
 		kind  string
@@ -108,6 +112,7 @@ func (s *storeHealth) hostConditions(used, slowest float64) (conditions []api.Co
 	}{
 		{"store-full", used, fmt.Sprintf("the site's store uses %.0f %% of its limit", used)},
 		{"store-slow", slowest, fmt.Sprintf("one in a hundred changes takes over %.2g s to save", slowest)},
+		{"control-plane-memory-high", memory, fmt.Sprintf("the control plane needs %.0f %% of its memory", memory)},
 	} {
 		c, exceeded := s.kinds.Measure(
 			m.kind, "host/"+host.ID, map[string]string{"HOST": host.Name}, m.value, s.severities[m.kind],

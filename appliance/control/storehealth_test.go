@@ -39,17 +39,18 @@ func TestSelf(t *testing.T) {
 		severities: map[string]api.Severity{},
 	}
 	for _, step := range []struct {
-		used, slowest float64
-		want          []string
+		used, slowest, memory float64
+		want                  []string
 	}{
-		{79, 0.128, nil},
-		{81, 0.256, []string{"major store-full", "minor store-slow"}},
-		{71, 0.128, []string{"major store-full", "minor store-slow"}},
-		{96, 2, []string{"critical store-full", "major store-slow"}},
-		{69, 0.064, nil},
+		{79, 0.128, 49, nil},
+		{81, 0.256, 0, []string{"major store-full", "minor store-slow"}},
+		{71, 0.128, 0, []string{"major store-full", "minor store-slow"}},
+		{96, 2, 0, []string{"critical store-full", "major store-slow"}},
+		{69, 0.064, 0, nil},
+		{0, 0, 51, []string{"major control-plane-memory-high"}},
 	} {
 		var got []string
-		for _, c := range s.hostConditions(step.used, step.slowest) {
+		for _, c := range s.hostConditions(step.used, step.slowest, step.memory) {
 			scenario.SawAlarm(t, c.Kind)
 			if got = append(got, string(c.Severity)+" "+c.Kind); c.Entity != "host/a" || c.Text == "" {
 				t.Errorf("a condition is %+v", c)
@@ -84,7 +85,7 @@ func TestOwnLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := s.hostConditions(65, 0); len(got) != 1 || got[0].Severity != api.Minor {
+	if got := s.hostConditions(65, 0, 0); len(got) != 1 || got[0].Severity != api.Minor {
 		t.Errorf("a store of which 65 %% are used, with a limit of 60: %+v", got)
 	}
 }
@@ -181,7 +182,7 @@ func TestOwnStore(t *testing.T) {
 		t.Errorf("saved %d times before a change and %d after it, by %d limits: %v",
 			before[all], after[all], len(after), err)
 	}
-	if used := s.Used(); used <= 0 || used > 5 {
-		t.Errorf("a new store uses %g %% of its limit", used)
+	if u, err := s.Usage(t.Context()); err != nil || u.Bytes <= 0 || u.Bytes > 1<<20 || u.Limit() != 512<<20 {
+		t.Errorf("a new store has the usage %+v: %v", u, err)
 	}
 }

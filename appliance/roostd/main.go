@@ -83,8 +83,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		debug.SetMemoryLimit(128 << 20) // a soft limit, above which the collector runs more often
 		err = daemon.Run(ctx, log)
 	case "control":
-		debug.SetGCPercent(50)
-		debug.SetMemoryLimit(256 << 20)
+		control.LimitMemory()
 		if alone {
 			signal.Ignore(syscall.SIGPIPE) // a lost connection must not leave the control plane stopped
 			err = control.Alone(ctx, os.Stdin, stdout, log)

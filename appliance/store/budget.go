@@ -3,75 +3,79 @@ package store
 import (
 	"bytes"
 	"context"
-	"errors"
-	"sync"
-	"time"
+	"fmt"
+	"strconv"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Percentages of the quota above which a guest may no longer create or update keys. The rest is reserved for the site,
-// because a full store rejects all writes. Updates are allowed for longer, because cleaning up needs them: Kubernetes
-// marks an object before it deletes it, and its components renew their leases.
-const (
-	guestCreates = 60
-	guestChanges = 75
-)
+// shareKey holds the guest's share in bytes while that is not the default. It is not encrypted, because a witness
+// needs it too.
+const shareKey = "/roost/share"
 
-// budget limits the store's guests to their share of the quota.
-type budget struct {
-	store *Store
-	quota int64
-
-	mu        sync.Mutex // guards compacted
-	compacted time.Time  // when the history was last compacted for a guest
+// Usage compares the size of the database with the guest's share.
+type Usage struct {
+	Bytes int64 // in use on this member, including the history and the site's own records
+	Share int64 // size above which the guest may not create keys
 }
 
-// admit rejects a write that exceeds the guest's share. Reads and deletes always pass.
-func (b *budget) admit(ctx context.Context, request any) error {
+// Limit returns the size that the store is planned for. The part above the guest's limits is reserved for the site.
+func (u Usage) Limit() int64 { return u.Share / 5 * 8 }
+
+// Usage returns the usage according to this member's copy. It needs no quorum.
+func (s *Store) Usage(ctx context.Context) (Usage, error) {
+	share, err := readShare(ctx, s.client)
+	if share == 0 {
+		share = s.defaultShare
+	}
+	return Usage{s.bytesInUse(), share}, err
+}
+
+func (s *Store) bytesInUse() int64 { return s.etcd.Server.Backend().SizeInUse() }
+
+func readShare(ctx context.Context, kv clientv3.KV, opts ...clientv3.OpOption) (share int64, err error) {
+	response, err := kv.Get(ctx, shareKey, append(opts, clientv3.WithSerializable())...)
+	if err == nil && len(response.Kvs) > 0 {
+		share, err = strconv.ParseInt(string(response.Kvs[0].Value), 10, 64)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("cannot read %s: %w", shareKey, err)
+	}
+	return share, nil
+}
+
+// RaisedShare returns the guest's share in bytes, or 0 if it is the default. Only then is the database small enough
+// for earlier releases.
+func (tx *Tx) RaisedShare() int64 {
+	share, err := readShare(tx.ctx, tx.client, clientv3.WithRev(tx.revision))
+	if err != nil {
+		tx.fail(err)
+	}
+	return share
+}
+
+// SetRaisedShare sets the guest's share on all members; 0 restores the default. Only later transactions read it.
+func (tx *Tx) SetRaisedShare(share int64) {
+	if tx.writes[shareKey] = nil; share != 0 {
+		tx.writes[shareKey] = strconv.AppendInt(nil, share, 10)
+	}
+}
+
+// BytesInUse returns [Usage.Bytes]. That is the present value, not the one at the transaction's revision.
+func (tx *Tx) BytesInUse() int64 { return tx.bytesInUse() }
+
+// admit rejects a write that exceeds the guest's share. Reads and deletes always pass. Updates may exceed it by a
+// quarter, because cleaning up needs them: Kubernetes marks an object before it deletes it, and renews its leases.
+func (s *Store) admit(ctx context.Context, request any) error {
 	creates, changes := puts(request)
 	if !creates && !changes {
 		return nil
 	}
-	limit := b.quota * guestChanges / 100
-	if creates {
-		limit = b.quota * guestCreates / 100
-	}
-	used := b.store.etcd.Server.Backend().SizeInUse
-	if used() <= limit {
-		return nil
-	}
-	if err := b.compact(ctx); err != nil {
-		return err
-	}
-	if used() <= limit {
-		return nil
-	}
-	return rpctypes.ErrGRPCNoSpace
-}
-
-// compact frees space by compacting the history, at most once per compactBackoff.
-func (b *budget) compact(ctx context.Context) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.compacted.IsZero() && time.Since(b.compacted) < compactBackoff {
-		return nil
-	}
-	b.compacted = time.Now()
-	b.store.log.Warn(
-		"a guest has exhausted its share of the store; compacting the history",
-		"bytes",
-		b.quota*guestCreates/100,
-	)
-	response, err := b.store.client.Get(ctx, guard)
-	if err != nil {
-		return err
-	}
-	_, err = b.store.client.Compact(ctx, response.Header.Revision, clientv3.WithCompactPhysical())
-	if errors.Is(err, rpctypes.ErrCompacted) {
-		return nil
+	u, err := s.Usage(ctx)
+	if err == nil && (creates && u.Bytes > u.Share || u.Bytes > u.Share/4*5) {
+		return rpctypes.ErrGRPCNoSpace
 	}
 	return err
 }

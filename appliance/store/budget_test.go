@@ -11,7 +11,7 @@ import (
 )
 
 // TestGuestLeavesRoom has Kubernetes fill its part with live data: it is refused more, can still change, read and
-// delete what it has, and the site writes on.
+// delete what it has, and the site writes on. A larger share takes effect at once.
 func TestGuestLeavesRoom(t *testing.T) {
 	s, address, config := openGatewayOf(t, Config{Name: "one", Quota: 64 << 20})
 	guest, err := clientv3.New(clientv3.Config{Endpoints: []string{address}, TLS: config})
@@ -46,4 +46,10 @@ func TestGuestLeavesRoom(t *testing.T) {
 		}
 	}
 	put(t, s, "b")
+	if _, err := s.Update(t.Context(), func(tx *Tx) error { tx.SetRaisedShare(50 << 20); return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := guest.Put(t.Context(), key(n), text); err != nil {
+		t.Fatalf("creating with a larger share: %v", err)
+	}
 }

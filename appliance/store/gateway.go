@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
@@ -22,23 +24,29 @@ import (
 // Gateway exposes a part of the store to a local program through etcd's own protocol. Its client is Kubernetes, whose
 // API server supports no other storage.
 //
-// It allows reads, writes and watches of the keys below Prefix and in Extra, and leases. It denies everything else,
-// including compaction, because the history is shared. It also denies new keys once the store is 60 % full: the rest
-// is reserved for the site.
+// It allows reads, writes and watches of the keys below Prefix and of CompactionKey, and leases. It denies everything
+// else, including compaction, because the history is shared. It also limits the guest to its share of the store
+// (budget.go), and slows down large writes (pacing.go).
 //
 // Rejected: etcd's own users and roles. They are enabled for all clients at once, including this process, so an
 // earlier release could not read its store after a rollback. They also do not prevent a user from compacting.
 type Gateway struct {
-	Prefix string      // ends in a slash
-	Extra  []string    // single keys
-	TLS    *tls.Config // authenticates clients
+	Prefix        string      // ends in a slash
+	CompactionKey string      // gets the revision up to which the history is compacted, as a decimal number
+	TLS           *tls.Config // authenticates clients
+
+	rate rate.Limit // of large writes, for tests; guestRate if zero
 }
 
 // Serve serves the gateway on listener until ctx ends. It closes the listener.
 func (s *Store) Serve(ctx context.Context, listener net.Listener, g Gateway) error {
-	limit := &budget{store: s, quota: s.etcd.Server.Cfg.QuotaBackendBytes}
+	defer background(ctx, func(ctx context.Context) { s.announceCompactions(ctx, g.CompactionKey) })()
+	limiter := rate.NewLimiter(cmp.Or(g.rate, guestRate), guestBurst)
 	unary := func(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-		if err := limit.admit(ctx, request); err != nil {
+		if err := s.pace(ctx, limiter, request); err != nil {
+			return nil, err
+		}
+		if err := s.admit(ctx, request); err != nil { // after the wait, during which the store may have grown
 			return nil, err
 		}
 		return next(ctx, request)
@@ -168,12 +176,7 @@ func (g Gateway) admitsTxn(r *pb.TxnRequest) bool {
 // keys.
 func (g Gateway) inside(key, end []byte) bool {
 	if len(end) == 0 {
-		for _, extra := range g.Extra {
-			if string(key) == extra {
-				return true
-			}
-		}
-		return bytes.HasPrefix(key, []byte(g.Prefix))
+		return string(key) == g.CompactionKey || bytes.HasPrefix(key, []byte(g.Prefix))
 	}
 	// The first key after the prefix range: the trailing slash is incremented.
 	past := []byte(g.Prefix)

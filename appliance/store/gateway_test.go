@@ -17,6 +17,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/time/rate"
 
 	"roost/appliance/api"
 )
@@ -89,7 +90,7 @@ func serveGateway(t *testing.T, s *Store) (string, *tls.Config) {
 	}
 	go func() {
 		ended <- s.Serve(ctx, listener,
-			Gateway{Prefix: "/kubernetes/", Extra: []string{"compact_rev_key"}, TLS: server})
+			Gateway{Prefix: "/kubernetes/", CompactionKey: "compact_rev_key", TLS: server, rate: rate.Inf})
 	}()
 	t.Cleanup(func() {
 		cancel()

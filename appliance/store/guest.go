@@ -166,6 +166,9 @@ func (s *Store) encryptValue(ctx context.Context, kv *mvccpb.KeyValue) error {
 		return err
 	}
 	value := key.aead.Seal([]byte(guestEncrypted), nil, kv.Value, nil)
+	if err := s.padLog(ctx, len(value)); err != nil {
+		return err
+	}
 	_, err = s.vault.kv.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(string(kv.Key)), "=", kv.ModRevision)).
 		Then(clientv3.OpPut(string(kv.Key), string(value), clientv3.WithIgnoreLease())).Commit()
 	return err

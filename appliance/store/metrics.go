@@ -7,12 +7,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Used returns the percentage of the quota that is in use.
-func (s *Store) Used() float64 {
-	server := s.etcd.Server
-	return 100 * float64(server.Backend().SizeInUse()) / float64(server.Cfg.QuotaBackendBytes)
-}
-
 // FsyncHistogram returns the cumulative histogram of etcd's WAL fsync durations since the process started. The keys
 // are upper bounds in seconds; infinity holds the total count.
 func (s *Store) FsyncHistogram() (map[float64]uint64, error) {

@@ -294,7 +294,7 @@ func (s *Store) wakeLearners(ctx context.Context) {
 // maintainDatabase defragments and cleans the database, unless etcd is stopping.
 func (s *Store) maintainDatabase(ctx context.Context) {
 	err := whileOpen(ctx, s.etcd.Server, func(ctx context.Context) error {
-		if err := s.defragIfNeeded(); err != nil {
+		if err := s.defragIfNeeded(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot defragment the store", "error", err)
 		}
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -304,16 +304,6 @@ func (s *Store) maintainDatabase(ctx context.Context) {
 	if err != nil && ctx.Err() == nil && !errors.Is(err, rpctypes.ErrStopped) {
 		s.log.Warn("cannot purge plaintext records from the store", "error", err)
 	}
-}
-
-// defragIfNeeded defragments the database if it is near the quota and mostly free pages. The cluster rejects writes
-// while any member is full, and the leader can only defragment itself.
-func (s *Store) defragIfNeeded() error {
-	data := s.etcd.Server.Backend()
-	if data.Size() < s.etcd.Server.Cfg.QuotaBackendBytes*3/4 || data.SizeInUse() > data.Size()/2 {
-		return nil
-	}
-	return data.Defrag()
 }
 
 // advertise updates this member's peer URL in the cluster. A single-member store had none, and addresses can change.

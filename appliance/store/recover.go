@@ -74,9 +74,6 @@ func (c Config) newRecovery(ctx context.Context) (*recovery, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
-	if c.Quota == 0 {
-		c.Quota = quota
-	}
 	rec := &recovery{config: c}
 	return rec, rec.inspect(ctx)
 }

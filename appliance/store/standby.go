@@ -44,6 +44,7 @@ func (s *Store) standBy(ctx context.Context, disk diskState, config Config) erro
 		return err
 	}
 	local := &Store{etcd: s.etcd, peers: s.peers, now: s.now, log: s.log, host: s.host, url: s.url, standby: true}
+	local.defaultShare = s.defaultShare
 	local.connect(config.Unlock)
 	defer local.client.Close()
 	err := local.checkPeers(ctx, disk, 3*peerTimeout)

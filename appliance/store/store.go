@@ -24,8 +24,8 @@
 // A witness votes and stores a copy that it cannot read. Before the first one joins, [Store.EnableEncryption] encrypts
 // all records, and [Store.EnableGuestEncryption] the Kubernetes objects.
 //
-// Records are stored as the JSON of package api. Memory use is small: the store keeps five minutes of history and few
-// log entries, and only controllers and witnesses open one.
+// Records are stored as the JSON of package api. Memory use is small: the history (compactor.go) and the Raft log
+// (pacing.go) are bounded in bytes, and only controllers and witnesses open a store.
 //
 // Rejected: comparing only the keys that a transaction read. That misses objects that appear in or vanish from a
 // listed range, and we do not need the concurrency: a site writes hundreds of times a second at most, and etcd handles
@@ -52,18 +52,18 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/storage/wal"
+
+	"roost/appliance/spec"
 )
 
 const (
 	prefix = "/roost/v1/"
 	guard  = "/roost/guard" // rewritten by every transaction; its value is the transaction's timestamp
 
-	quota          = 512 << 20        // bytes, history included; a site of 200 hosts needs a few MB
+	// quota is the size in bytes at which etcd rejects all writes. It cannot change while a member runs, so it exceeds
+	// the [Usage.Limit] of the largest share. The site's own records need a few MB for 200 hosts.
+	quota          = 4 << 30
 	compactBackoff = 10 * time.Minute // before a store that stayed full is compacted again
-
-	// history is the minimum retention of old revisions, as in Kubernetes. They count as memory, because etcd maps its
-	// database: a busy cluster adds 2.5 MB a minute on every controller.
-	history = "5m"
 
 	retries = 16 // attempts of an update that conflicts with other processes' updates
 )
@@ -80,7 +80,7 @@ type Config struct {
 
 	Peer *Peer // nil: a single-member store without a listener
 
-	Quota int64 // maximum database size in bytes, including history; 512 MiB if zero
+	Quota int64 // for tests: a smaller maximum size of the database in bytes, with a share in proportion
 
 	Existing bool // Dir must contain a store; even if false, a store that once existed is never replaced
 	Trial    bool // the previous release must remain able to open the store
@@ -105,6 +105,9 @@ type Store struct {
 	client *clientv3.Client
 	now    func() time.Time
 	log    *slog.Logger
+
+	defaultShare  int64  // of the guest, in bytes
+	stopCompactor func() // waits for it; nil until the store is open
 
 	host, url string
 	claiming  sync.Mutex // one claim at a time
@@ -138,10 +141,8 @@ func Open(ctx context.Context, config Config) (*Store, error) {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	if config.Quota == 0 {
-		config.Quota = quota
-	}
 	s := &Store{now: config.Now, log: config.Log, host: config.Host, url: config.URL, witness: config.Witness}
+	s.defaultShare = cmp.Or(config.Quota/8*5, spec.DefaultStoreShare)
 	if config.Witness {
 		s.discardOldCopies(config.Dir)
 	}
@@ -211,8 +212,18 @@ func (s *Store) start(ctx context.Context, config Config) error {
 	}
 	if err != nil {
 		s.Close()
+		return err
 	}
-	return err
+	s.stopCompactor = background(context.Background(), s.compactHistory)
+	return nil
+}
+
+// background runs f in a goroutine, and returns a function that cancels it and waits for it.
+func background(ctx context.Context, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { f(ctx) })
+	return func() { cancel(); running.Wait() }
 }
 
 // startMember starts etcd for a member with peers, and serves its peer port.
@@ -273,8 +284,7 @@ func etcdConfig(config Config) *embed.Config {
 	c.InitialCluster = c.Name + "=" + self.String()
 	c.InitialClusterToken = rand.Text() // used only at bootstrap, so that each store has a unique ID
 	c.TickMs, c.ElectionMs = 60, 300    // a single voter waits for one election at every restart
-	c.QuotaBackendBytes = config.Quota
-	c.AutoCompactionMode, c.AutoCompactionRetention = "periodic", history
+	c.QuotaBackendBytes = cmp.Or(config.Quota, quota)
 	c.SnapshotCount, c.SnapshotCatchUpEntries = 5000, 500
 	c.MaxSnapFiles, c.MaxWalFiles = 2, 2
 	c.MaxLearners = 2  // two learners are promoted together: a cluster of two voters tolerates no failure
@@ -286,6 +296,9 @@ func etcdConfig(config Config) *embed.Config {
 
 // Close stops etcd. Watches end first.
 func (s *Store) Close() {
+	if s.stopCompactor != nil {
+		s.stopCompactor()
+	}
 	s.peers.close()
 	s.client.Close()
 	s.closeEtcd()
@@ -445,6 +458,6 @@ func (s *Store) open(ctx context.Context, at head) *Tx {
 	now := s.now().UTC()
 	return &Tx{
 		ctx: ctx, client: s.client, cache: &s.cache, head: at, now: now, timestamp: max(now.UnixNano(), at.before+1),
-		writes: map[string][]byte{}, encrypted: s.vault.key.Load() != nil,
+		writes: map[string][]byte{}, encrypted: s.vault.key.Load() != nil, bytesInUse: s.bytesInUse,
 	}
 }

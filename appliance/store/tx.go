@@ -32,7 +32,8 @@ type Tx struct {
 	writes    map[string][]byte // nil: delete
 	err       error             // first failure of an accessor; fails the transaction
 
-	encrypted bool
+	encrypted  bool
+	bytesInUse func() int64
 }
 
 // head identifies the state of the store that a transaction reads.

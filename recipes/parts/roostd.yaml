@@ -134,7 +134,7 @@ units:
       WatchdogSec=60
       TimeoutStartSec=5min
       OOMScoreAdjust=-800
-      MemoryMax=1G
+      MemoryMax=2G
       # It writes only its own directory, and serves DHCP, TFTP and the API.
       StateDirectory=roost/control
       StateDirectoryMode=0700

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"time"
 
 	"github.com/google/uuid"
@@ -34,8 +33,7 @@ import (
 type controlling struct{ Root string }
 
 func (c *controlling) run(ctx context.Context, stderr io.Writer) error {
-	debug.SetGCPercent(50) // as roostd does
-	debug.SetMemoryLimit(256 << 20)
+	control.LimitMemory()
 	log := slog.New(slog.NewTextHandler(stderr, nil))
 	u := control.NewUnit(c.Root, log)
 	u.Boot = &linux.Boot{Origin: "disk"}

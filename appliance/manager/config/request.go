@@ -156,6 +156,9 @@ func (m *Manager) proposeChange(
 	if err := checkCephOfHost(tx, h, have.Ceph, next.Ceph, site.Ceph); err != nil && !m.undo {
 		return nil, nil, nil, err
 	}
+	if err := checkStoreShareOfHost(h, have.Kubernetes, next.Kubernetes, site.Kubernetes); err != nil && !m.undo {
+		return nil, nil, nil, err
+	}
 	if err := checkAddressesFree(tx, h, have, next); err != nil {
 		return nil, nil, nil, err
 	}

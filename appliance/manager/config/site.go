@@ -278,6 +278,9 @@ func (m *Manager) propose(
 		if err := checkKubernetesChange(have.Config.Kubernetes, next.Kubernetes); err != nil {
 			return nil, nil, nil, err
 		}
+		if err := checkStoreShareOfSite(tx, have.Config.Kubernetes, next.Kubernetes); err != nil && !m.undo {
+			return nil, nil, nil, err
+		}
 		if err := checkSiteAddressesFree(hosts, have.Config, &next); err != nil {
 			return nil, nil, nil, err
 		}

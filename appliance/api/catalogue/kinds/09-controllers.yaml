@@ -48,6 +48,18 @@
       holds: last
       holdsFrom: critical
 
+    - id: control-plane-memory-high
+      title: Control plane needs much memory
+      entity: host
+      severity: major
+      limit: {value: 50, margin: 10, unit: "% of its limit"}
+      means: The data that roost-control.service holds in memory are approaching the limit of that unit.
+      effect: At the limit the control plane restarts, and another controller takes over if there is one.
+      remedy:
+        - do: Stop programs that keep writing or listing large Kubernetes objects.
+        - do: Check whether a voter lags behind, because the leader keeps its log for that voter.
+          run: roost site status
+
     - id: store-slow
       title: Store writes are slow
       entity: host

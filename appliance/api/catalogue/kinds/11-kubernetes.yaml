@@ -32,6 +32,21 @@
       causes: [quorum-lost, store-full, store-damaged, host-offline, host-restart-late, kubernetes-not-ready]
       central: true
 
+    - id: kubernetes-store-full
+      title: Kubernetes is running out of store
+      entity: kubernetes
+      severity: major
+      limit: {value: 80, margin: 10, unit: "% used"}
+      worse: {severity: critical, limit: 95}
+      means: Kubernetes has used most of its share of the site's store.
+      effect: At 100 % no object can be created, so failed pods are not replaced. At 125 % none can be changed.
+      remedy:
+        - do: Find the most numerous objects in apiserver_resource_objects, and delete those that are not needed.
+          run: kubectl get --raw /metrics
+        - do: If the objects are needed, raise the share.
+          run: roost site config set kubernetes.storeShare=1GiB
+      service: critical
+
     - id: kubernetes-node-lost
       title: Kubernetes node is not ready
       entity: host
