@@ -303,7 +303,8 @@ func (p plan) apiserver() component.Unit {
 				strings.TrimSuffix(StorePrefix, "/"),
 			"--etcd-cafile=%d/" + storeCA + ".crt", "--etcd-certfile=%d/" + certToStore + ".crt",
 			"--etcd-keyfile=%d/" + certToStore + ".key",
-			"--etcd-compaction-interval=0", // the site's store compacts itself
+			// The site's store compacts itself. With 0, the API server would not watch for that either.
+			"--etcd-compaction-interval=876000h",
 			"--encryption-provider-config=%d/" + encryptionFile,
 			"--kubelet-certificate-authority=%d/" + nodeCA + ".crt", "--kubelet-client-certificate=%d/" +
 				certToKubelet + ".crt",
