@@ -21,6 +21,7 @@ import (
 	"roost/appliance/api/certificate"
 	"roost/appliance/api/poll"
 	"roost/appliance/component"
+	"roost/appliance/control"
 	"roost/appliance/manager/service/quorum"
 	"roost/appliance/manager/service/reroute"
 	"roost/appliance/spec"
@@ -47,6 +48,7 @@ type errand struct {
 	Name, Dir  string
 	URL, Votes string        // of its peer port; directory of its certificate
 	Socket     string        // answers clients
+	Gateway    string        // socket for Kubernetes, in TestLargeWrites
 	Notes      string        // file of what it believed and did, as JSON of note
 	Clock      time.Duration // how wrong its clock is at the start
 	Join       map[string]string
@@ -152,7 +154,11 @@ func beMember(text string) error {
 	config.Existing = true
 	config.Now = func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) }
 	config.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
-	config.Quota = 64 << 20 // so that it runs full, too
+	if m.Gateway != "" {
+		control.LimitMemory()
+	} else {
+		config.Quota = 64 << 20 // so that it runs full, too
+	}
 	if m.Networks != nil {
 		config.Existing = false
 		if err := m.startAgent(config.Log); err != nil {
@@ -172,6 +178,11 @@ func beMember(text string) error {
 		go m.store.Lead(context.Background(), m.runManager)
 	} else if err := m.control(config.Log); err != nil {
 		return err
+	}
+	if m.Gateway != "" {
+		if err := m.serveGateway(); err != nil {
+			return err
+		}
 	}
 	if err := os.Remove(m.Socket); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

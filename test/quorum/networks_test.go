@@ -94,7 +94,7 @@ func newNetworks(t *testing.T, family, format string) *networks {
 				fmt.Sprintf(" netns /proc/%d/fd/%d", os.Getpid(), int(h.net)))
 			n.ip(h.net, fmt.Sprintf("link set eth%d up", nic), fmt.Sprintf("address add %s dev eth%d", address, nic))
 		}
-		mount(t, base)
+		mount(t, base, room)
 		h.errand = errand{
 			Name: name, Dir: filepath.Join(base, "store"), Votes: votes, Socket: base + ".sock", Notes: base + ".notes",
 			URL:      "https://" + netip.AddrPortFrom(c.Interfaces[0].Prefixes()[0].Addr(), 7444).String(),

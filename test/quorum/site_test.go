@@ -35,6 +35,7 @@ type host struct {
 	errand
 	net  netns.NsHandle
 	disk string
+	room int64 // of the disk, in bytes
 	log  string
 
 	power *gate // shut: the process stays away once it has ended
@@ -51,8 +52,8 @@ type site struct {
 }
 
 // newSite founds a store of three voters, the last of which may be a witness, and starts their hosts. All ends with
-// ctx.
-func newSite(ctx context.Context, t *testing.T, witness bool) *site {
+// ctx. The options change each host first.
+func newSite(ctx context.Context, t *testing.T, witness bool, options ...func(*host)) *site {
 	t.Helper()
 	needRoot(t)
 	s := &site{}
@@ -66,7 +67,11 @@ func newSite(ctx context.Context, t *testing.T, witness bool) *site {
 			Votes: votes, Socket: filepath.Join(dir, name+".sock"), Notes: filepath.Join(dir, name+".notes"),
 			Witness: witness && i == voters-1,
 		}
-		mount(t, h.disk)
+		h.room = room
+		for _, change := range options {
+			change(h)
+		}
+		mount(t, h.disk, h.room)
 		h.net = newNamespace(t)
 		s.hosts[i] = h
 	}
@@ -102,7 +107,7 @@ func needRoot(t *testing.T) {
 	}
 }
 
-func mount(t *testing.T, disk string) {
+func mount(t *testing.T, disk string, room int64) {
 	t.Helper()
 	err := os.Mkdir(disk, 0o700)
 	if err == nil {

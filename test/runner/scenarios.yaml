@@ -182,6 +182,9 @@
     - {name: witness, limit: 40m,
        packages: [./test/quorum], tests: [TestNemesisWithWitness],
        shows: "the same for two controllers and a witness"}
+    - {name: large-writes, limit: 30m,
+       packages: [./test/quorum], tests: [TestLargeWrites],
+       shows: "after 5,000 writes of 1 MB by Kubernetes, three killed controllers return within their memory limits"}
 
 - feature: Networks
   scenarios:
