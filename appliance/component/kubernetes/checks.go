@@ -23,6 +23,7 @@ func (h *Host) Checks() []component.Check {
 		{Source: "kubernetes-volumes", Find: h.onServer(checkVolumes), Every: time.Minute},
 		{Source: "kubernetes-node", Find: h.findNode},
 		{Source: "kubernetes-limits", Find: h.findFilling},
+		{Source: "kubernetes-protection", Find: h.findUnprotected},
 		{Source: "kubernetes-security", Find: h.findSecurity},
 		{Source: "kubernetes-drain", Find: h.findDrain},
 		{Source: "kubernetes-certificates", Find: h.findCertificates, Every: 10 * time.Minute},

@@ -61,6 +61,17 @@ func (h *Host) protects(k *spec.Kubernetes) bool {
 	return err == nil
 }
 
+// findUnprotected reports a cluster for which nobody has decided on protectHosts.
+func (h *Host) findUnprotected(_ context.Context, c *spec.Config, f *component.Faults) error {
+	_, err := h.Keys.Read(accountKey) // arrives together with the default
+	if k := c.Kubernetes; h.Placement().Servers.Members().Has(h.ID) && err == nil && k.ProtectHosts == nil &&
+		!h.protects(k) {
+		f.Add("kubernetes-hosts-unprotected", "kubernetes", nil,
+			"kubernetes.protectHosts is not set, so pods can take the memory and the ports of the platform")
+	}
+	return nil
+}
+
 // reservedMemory returns the MiB that are not available to pods.
 func (p plan) reservedMemory() int {
 	set := min(p.spec.Kubelet.ReservedMemory(), p.memory/4*3) // the kubelet does not start with more than there is

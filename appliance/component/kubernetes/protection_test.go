@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -46,8 +47,13 @@ func TestProtectionByDefault(t *testing.T) {
 				t.Fatal(added, err)
 			}
 		}
-		if err := ensure(t, h, configured(spec.Kubernetes{ProtectHosts: test.setting})); err != nil {
+		config, f := configured(spec.Kubernetes{ProtectHosts: test.setting}), &component.Faults{}
+		if err := errors.Join(ensure(t, h, config), h.findUnprotected(t.Context(), config, f)); err != nil {
 			t.Fatal(err)
+		}
+		alarms := componenttest.Lines(t, f.Conditions())
+		if strings.Contains(alarms, "kubernetes.protectHosts") != (test.old && test.setting == nil) {
+			t.Errorf("%+v: alarms %q", test, alarms)
 		}
 		for path, text := range map[string]string{
 			runDir + "/kubelet.yaml":      `"memory": "2048Mi"`,

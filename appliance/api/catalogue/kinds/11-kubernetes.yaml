@@ -184,6 +184,16 @@
         - do: Before you set baseline, label each namespace that needs privileged pods.
           run: kubectl label ns NAMESPACE pod-security.kubernetes.io/enforce=privileged
 
+    - id: kubernetes-hosts-unprotected
+      title: Hosts are not protected from pods
+      entity: kubernetes
+      severity: warning
+      means: The cluster predates the setting kubernetes.protectHosts.
+      effect: Everything works, but pods can take the memory and the ports that the platform needs.
+      remedy:
+        - do: Once the nodes have room for the reserved memory, turn it on; false accepts the risk.
+          run: roost site config set kubernetes.protectHosts=true
+
     - id: kubernetes-unencrypted
       title: Witness can read Kubernetes objects
       entity: kubernetes
