@@ -48,7 +48,7 @@ type Kubernetes struct {
 	// PodMTU is the MTU of new pods. They get that of the node's link if it is smaller.
 	PodMTU int `json:"podMTU,omitempty" default:"1500" minimum:"1280" maximum:"9216" example:"9000"`
 	// Disable lists the add-ons that Roost does not run, so that you can install others: dns, ingress, loadBalancer,
-	// metrics and networkPolicy.
+	// localVolumes, metrics and networkPolicy.
 	Disable []string `json:"disable,omitempty" example:"[metrics]"`
 	// ExposeMetrics makes the controller manager, the scheduler and kube-proxy serve their metrics at the node's
 	// address instead of on loopback. Those of kube-proxy need no authentication.

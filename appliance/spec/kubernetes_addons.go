@@ -11,6 +11,7 @@ const (
 	AddonDNS           = "dns"
 	AddonIngress       = "ingress"
 	AddonLoadBalancer  = "loadBalancer"
+	AddonLocalVolumes  = "localVolumes"
 	AddonMetrics       = "metrics"
 	AddonNetworkPolicy = "networkPolicy"
 )
@@ -21,7 +22,7 @@ func (k *Kubernetes) Disables(addon string) bool {
 }
 
 func validateAddons(disable []string) error {
-	known := []string{AddonDNS, AddonIngress, AddonLoadBalancer, AddonMetrics, AddonNetworkPolicy}
+	known := []string{AddonDNS, AddonIngress, AddonLoadBalancer, AddonLocalVolumes, AddonMetrics, AddonNetworkPolicy}
 	for _, addon := range disable {
 		if !slices.Contains(known, addon) {
 			return fmt.Errorf("cannot disable add-on %q of Kubernetes: want one of %s", addon,
