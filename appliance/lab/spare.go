@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"roost/appliance/component/volume/local"
 )
 
 // A container has unused loop devices for the volumes of pods: one for each volume, and another for a raw block volume.
@@ -66,8 +69,10 @@ func (m *Machine) clearSpares() {
 		if err != nil {
 			continue // it was removed
 		}
-		// Only a device on a device: one on a file belongs to a program of the host that found no other.
-		if info, err := unix.IoctlLoopGetStatus64(int(device.Fd())); err == nil && info.Rdevice != 0 {
+		// Only a device on a device, or that of a raw local volume: others belong to a program of the host that found
+		// no other.
+		if info, err := unix.IoctlLoopGetStatus64(int(device.Fd())); err == nil &&
+			(info.Rdevice != 0 || bytes.HasPrefix(info.File_name[:], []byte(local.Driver))) {
 			_ = unix.IoctlSetInt(int(device.Fd()), unix.LOOP_CLR_FD, 0) // it fails if the device is detached already
 		}
 		device.Close()

@@ -1,6 +1,7 @@
-// Command volumed is the CSI driver for Ceph volumes on this host. roostd writes the units that start it.
+// Command volumed is the CSI driver for the volumes of this host. roostd writes the units that start it.
 //
-//	volumed serve      serve the CSI API until terminated
+//	volumed serve      serve the CSI API for Ceph volumes until terminated
+//	volumed local      serve it for local volumes
 //	volumed release    unmount and detach all volumes at shutdown
 //	volumed export     provide one image as a loop device; serve starts it on hosts without the kernel's client
 //	volumed mount      mount the volume of a service group's instance
@@ -23,10 +24,12 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component/volume"
 	"roost/appliance/component/volume/health"
+	"roost/appliance/component/volume/local"
 	"roost/appliance/linux"
 )
 
-const usage = "usage: volumed serve | release [flags] | export [flags] POOL/IMAGE MODE | mount | unmount [flags] | repair"
+const usage = "usage: volumed serve | local | release [flags] | export [flags] POOL/IMAGE MODE | " +
+	"mount | unmount [flags] | repair"
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
@@ -34,7 +37,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	log := linux.Log(stderr)
-	verbs := []string{"serve", "release", "export", "mount", "unmount", "repair"}
+	verbs := []string{"serve", "local", "release", "export", "mount", "unmount", "repair"}
 	if len(args) == 0 || !slices.Contains(verbs, args[0]) {
 		fmt.Fprintln(stderr, usage)
 		return 2
@@ -50,6 +53,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	flags.StringVar(&cluster.Keyring, "keyring", "", "file with the user's key")
 	flags.StringVar(&driver.Pool, "pool", "kubernetes", "default pool, for storage classes without one")
 	flags.StringVar(&driver.Node, "node", "", "name of this host in Kubernetes")
+	host := flags.String("host", "", "ID of this host, which pins local volumes")
 	socket := flags.String("socket", "", "socket to serve on")
 	registry := flags.String("registry", "", "plugin registration directory of the kubelet")
 	flags.StringVar(&releaser.Pods, "pods", "", "cgroup of all pods, which are terminated, then killed")
@@ -63,7 +67,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if err := flags.Parse(args[1:]); err != nil {
 		return 2
 	}
-	if args[0] == "export" || !volume.HasKernelClient() {
+	if args[0] == "export" || args[0] != "local" && !volume.HasKernelClient() {
 		useFUSE(cluster)
 	}
 	var err error
@@ -81,9 +85,12 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = repair(ctx, driver, stdout)
 	case args[0] == "release":
 		err = releaser.Release(ctx)
-	case driver.Node == "" || *socket == "":
-		fmt.Fprintln(stderr, "volumed: serve needs -node and -socket")
+	case driver.Node == "" || *socket == "" || args[0] == "local" && *host == "":
+		fmt.Fprintln(stderr, "volumed: serve needs -node and -socket, and local also -host")
 		return 2
+	case args[0] == "local":
+		node := &volume.Local{Node: driver.Node, Host: *host, Pool: local.Pool{Dir: "/" + local.Dir}, Log: log}
+		err = node.Serve(ctx, *socket, *registry)
 	default:
 		err = driver.Serve(ctx, *socket, *registry)
 	}

@@ -20,6 +20,8 @@
 // The driver reports a volume that fails or cannot be mounted to the daemon (fault.go). [Driver.Repair] makes the
 // repairs that can lose files, on request and after a snapshot.
 //
+// [Local] is a second driver, for volumes on the host's own disk (package local).
+//
 // # Moving a volume
 //
 // A host acquires the lock of an image when it attaches it, and keeps it until it detaches it. If another client has

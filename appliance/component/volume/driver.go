@@ -51,23 +51,32 @@ func (d *Driver) Serve(ctx context.Context, socket, registry string) error {
 	if d.Log == nil {
 		d.Log = slog.New(slog.DiscardHandler)
 	}
+	return serveDriver(ctx, Name, socket, registry, d.Log, func(server *grpc.Server) {
+		csi.RegisterIdentityServer(server, d)
+		csi.RegisterControllerServer(server, d)
+		csi.RegisterNodeServer(server, d)
+	})
+}
+
+// serveDriver serves the CSI services that register adds to a server.
+func serveDriver(
+	ctx context.Context, name, socket, registry string, log *slog.Logger, register func(*grpc.Server),
+) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	group, ctx := errgroup.WithContext(ctx)
-	server := grpc.NewServer(grpc.UnaryInterceptor(d.log))
-	csi.RegisterIdentityServer(server, d)
-	csi.RegisterControllerServer(server, d)
-	csi.RegisterNodeServer(server, d)
+	server := grpc.NewServer(grpc.UnaryInterceptor(logFailures(log)))
+	register(server)
 	err := serve(ctx, group, server, socket)
 	if err == nil && registry != "" {
 		// The driver must serve by now: the kubelet calls it as soon as this socket appears.
-		err = serve(ctx, group, newRegistration(socket, d.Log), filepath.Join(registry, Name+"-reg.sock"))
+		err = serve(ctx, group, newRegistration(name, socket, log), filepath.Join(registry, name+"-reg.sock"))
 	}
 	if err != nil {
 		stop()
 		return errors.Join(err, group.Wait())
 	}
-	d.Log.Info("serving volumes", "socket", socket, "pool", d.Pool)
+	log.Info("serving volumes", "driver", name, "socket", socket)
 	return group.Wait()
 }
 
@@ -100,16 +109,16 @@ func serve(ctx context.Context, group *errgroup.Group, server *grpc.Server, sock
 	return nil
 }
 
-// log logs failed calls, except for client errors.
-func (d *Driver) log(
-	ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
-) (any, error) {
-	response, err := next(ctx, request)
-	if code := status.Code(err); code == codes.Internal || code == codes.FailedPrecondition ||
-		code == codes.DeadlineExceeded {
-		d.Log.Warn("call failed", "call", filepath.Base(info.FullMethod), "error", err)
+// logFailures logs failed calls, except for client errors.
+func logFailures(log *slog.Logger) grpc.UnaryServerInterceptor {
+	return func(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+		response, err := next(ctx, request)
+		if code := status.Code(err); code == codes.Internal || code == codes.FailedPrecondition ||
+			code == codes.DeadlineExceeded {
+			log.Warn("call failed", "call", filepath.Base(info.FullMethod), "error", err)
+		}
+		return response, err
 	}
-	return response, err
 }
 
 // GetPluginInfo returns name and version of the driver.

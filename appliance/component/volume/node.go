@@ -358,6 +358,11 @@ func (d *Driver) NodeGetVolumeStats(
 	if err != nil {
 		return nil, err
 	}
+	return volumeStats(device, m)
+}
+
+// volumeStats returns the usage of a mounted volume. A shared volume has no device.
+func volumeStats(device string, m *mount) (*csi.NodeGetVolumeStatsResponse, error) {
 	if m.isDeviceNode() {
 		size, err := deviceSize(device)
 		if err != nil {
@@ -377,7 +382,7 @@ func (d *Driver) NodeGetVolumeStats(
 			Used: int64(s.Blocks-s.Bfree) * block,
 		},
 	}}
-	if !image.shared() { // subvolumes have no inode limit
+	if device != "" { // subvolumes have no inode limit
 		out.Usage = append(out.Usage,
 			&csi.VolumeUsage{Unit: csi.VolumeUsage_INODES, Total: int64(s.Files), Available: int64(s.Ffree),
 				Used: int64(s.Files - s.Ffree)})
@@ -394,6 +399,10 @@ func (d *Driver) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.Nod
 func (d *Driver) NodeGetCapabilities(
 	context.Context, *csi.NodeGetCapabilitiesRequest,
 ) (*csi.NodeGetCapabilitiesResponse, error) {
+	return nodeCapabilities(), nil
+}
+
+func nodeCapabilities() *csi.NodeGetCapabilitiesResponse {
 	out := &csi.NodeGetCapabilitiesResponse{}
 	for _, c := range []csi.NodeServiceCapability_RPC_Type{
 		csi.NodeServiceCapability_RPC_STAGE_UNSTAGE_VOLUME, csi.NodeServiceCapability_RPC_EXPAND_VOLUME,
@@ -402,5 +411,5 @@ func (d *Driver) NodeGetCapabilities(
 		out.Capabilities = append(out.Capabilities, &csi.NodeServiceCapability{
 			Type: &csi.NodeServiceCapability_Rpc{Rpc: &csi.NodeServiceCapability_RPC{Type: c}}})
 	}
-	return out, nil
+	return out
 }

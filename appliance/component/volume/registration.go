@@ -104,7 +104,7 @@ func (codec) Unmarshal(b mem.BufferSlice, v any) error {
 var _ encoding.CodecV2 = codec{}
 
 // newRegistration returns a server that registers the driver at a socket with the kubelet.
-func newRegistration(socket string, log *slog.Logger) *grpc.Server {
+func newRegistration(name, socket string, log *slog.Logger) *grpc.Server {
 	server := grpc.NewServer(grpc.ForceServerCodecV2(codec{}))
 	server.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "pluginregistration.Registration",
@@ -115,7 +115,7 @@ func newRegistration(socket string, log *slog.Logger) *grpc.Server {
 				if err := read(&emptyMessage{}); err != nil {
 					return nil, err
 				}
-				return &pluginInfo{kind: "CSIPlugin", name: Name, endpoint: self.(*registration).socket,
+				return &pluginInfo{kind: "CSIPlugin", name: name, endpoint: self.(*registration).socket,
 					versions: []string{"1.0.0"}}, nil
 			}},
 			{MethodName: "NotifyRegistrationStatus", Handler: func(self any, _ context.Context, read func(any) error,

@@ -23,6 +23,9 @@ func TestSanity(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("cannot build csi-sanity: %v\n%s", err, out)
 	}
+	for _, kind := range []string{"mount", "block"} {
+		t.Run("local-"+kind, func(t *testing.T) { checkLocalSanity(t, program, kind) })
+	}
 	for _, kind := range []string{"mount", "block", "shared"} {
 		t.Run(kind, func(t *testing.T) {
 			kind, parameters := kind, "{}"
