@@ -227,6 +227,8 @@ type ServiceStatus struct {
 	CephInherited images.Version `json:"cephInherited,omitempty"`
 	// Result of the host's last repair of Ceph since its daemon started.
 	CephRepair *CephRepairResult `json:"cephRepair,omitempty"`
+	// Number of Kubernetes volumes whose only copy is on the host's system disk.
+	LocalVolumes int `json:"localVolumes,omitempty"`
 }
 
 // Operation is a long-running change of a component, which resumes after any interruption.

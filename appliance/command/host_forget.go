@@ -22,7 +22,7 @@ func hostForgetCommand() *cobra.Command {
 		Use: "forget HOST", Short: "Remove a host from the site and revoke its access",
 		Long: "Remove a host from the site and revoke its access. Ceph blocklists its addresses, so that its " +
 			"volumes can move. Its Kubernetes node, its Ceph monitor and its OSDs are then removed. Nothing on " +
-			"its disks is erased.\n\n" +
+			"its disks is erased, but the cluster loses the host's local volumes.\n\n" +
 			"Use --drain for a host that still works: the site locks it, moves its data and roles to other hosts, " +
 			"and forgets it afterwards. roost host unlock cancels that. Use --keep-disks to reinstall a host " +
 			"under the same name with its OSDs. roost site status shows the progress.",

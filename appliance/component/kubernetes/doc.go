@@ -35,6 +35,9 @@
 // of one Deployment share one alarm, which reports how many fail and why. Each host reports the conditions of its own
 // Node. Every server reports all other faults, and the site merges them, so an alarm outlives any one of its sources.
 //
+// This daemon provisions local volumes itself (localpool.go). The upstream provisioner would need 70 MB of the image,
+// and on every node a process with the right to create any PersistentVolume.
+//
 // On a server, this daemon serves the metrics API ([MetricsServer]) from the kubelets' statistics.
 //
 // If the release has HAProxy (parts/kubernetes-ingress.yaml), each server serves Ingress objects of the default

@@ -88,7 +88,7 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	if err != nil {
 		return p, err
 	}
-	p.address = address.String()
+	p.address, p.localDriver = address.String(), h.runsLocalDriver(c.Kubernetes)
 	if p.space, err = h.Machine.Space(); err != nil {
 		return p, err
 	}

@@ -31,6 +31,7 @@ type move struct {
 	at      time.Time  // of the last step
 	failing time.Time  // since when the API fails
 	groups  map[string]*replicas
+	volumes map[string]bool // the local volumes of the node, whose pods stay
 }
 
 // replicas are the pods of one controller, such as a ReplicaSet.
@@ -51,7 +52,7 @@ func (h *Host) Move(ctx context.Context, c *spec.Config) (left []string) {
 	if now.Sub(m.at) > moveExpiry {
 		m.failing, m.groups = time.Time{}, map[string]*replicas{}
 	}
-	m.at = now
+	m.at, m.volumes = now, h.usedLocalVolumes()
 	p, err := h.plan(c)
 	if err == nil {
 		b := &reconciler{Host: h, plan: p}
@@ -82,6 +83,9 @@ func (m *move) step(ctx context.Context, node, cluster *apiClient, name string) 
 		return nil, err
 	}
 	local, err := podsOf(ctx, node, name)
+	if err == nil {
+		err = pinPods(ctx, node, local, m.volumes)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +166,8 @@ func (g *replicas) next(pods []nodePod, node string, now time.Time) (evict []nod
 // moves reports whether a controller replaces the pod on another node. The pods of a Job get as much time as possible
 // to complete instead.
 func (g nodePod) moves() bool {
-	return !g.finished() && !slices.Contains([]string{"", "DaemonSet", "Node", "Job"}, g.controller().Kind)
+	return !g.finished() && !g.pinned &&
+		!slices.Contains([]string{"", "DaemonSet", "Node", "Job"}, g.controller().Kind)
 }
 
 // identity distinguishes a pod from its replacement, which has the same name in a StatefulSet.

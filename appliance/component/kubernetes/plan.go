@@ -28,6 +28,7 @@ type plan struct {
 	aligned      bool // pods have devices, which are aligned with their CPUs
 	volumes      bool // pods have volumes on Ceph
 	shared       bool // pods have shared volumes on CephFS
+	localDriver  bool // pods have volumes on this host
 	ingress      bool // this host serves Ingress on ports 80 and 443
 
 	// MiB of memory reserved for VMs, Ceph and the platform; 0: pods may use all free memory
@@ -242,6 +243,7 @@ func (p plan) units() []component.Unit {
 	if p.member {
 		first = append(first, p.controllerManager(), p.scheduler())
 	}
+	first = append(first, p.localUnits()...)
 	list := append(append(first, p.volumeUnits()...), []component.Unit{
 		{Name: "kubelet.service", Description: "Kubernetes node agent",
 			Head: []string{"After=containerd.service " + proxyUnit, "Wants=containerd.service",

@@ -72,6 +72,7 @@ func (p plan) unitsBeyond(other plan) []string {
 // formerUnits returns the installed units of roles that this host no longer has.
 func (b *reconciler) formerUnits() []string {
 	server := b.plan
+	server.localDriver = true
 	server.control, server.member, server.ingress = true, true, true
 	return slices.DeleteFunc(server.unitsBeyond(b.plan), func(unit string) bool {
 		_, err := os.Stat(b.path(unitDir + "/" + unit))
@@ -146,6 +147,7 @@ func (h *Host) observed() api.KubernetesStatus {
 
 // Report adds the node's address, and the state of a controller that can be a server.
 func (h *Host) Report(c *spec.Config, out *api.ServiceStatus) {
+	out.LocalVolumes = len(h.usedLocalVolumes())
 	if c != nil && h.Wanted(c) {
 		h.binding.Report(c, spec.RoleCluster, out)
 	}

@@ -102,6 +102,7 @@ func (b *reconciler) clusterSteps(c *spec.Config) []component.Step {
 	balances := !b.spec.Disables(spec.AddonLoadBalancer)
 	add(b.coordinates && balances, task("load balancers", b.balanceServices))
 	add(b.coordinates && !balances, b.write("load balancers", b.releaseServices))
+	add(true, b.localVolumeSteps()...)
 	add(true, b.volumeSteps()...)
 	add(true, component.Step{Name: "node", Check: b.nodeReady, Limit: 3 * time.Minute, Serves: b.servesWithoutKubelet})
 	add(true, component.Step{Name: "cluster objects", Check: b.retryWrites, Limit: time.Minute, Serves: b.runsPods})

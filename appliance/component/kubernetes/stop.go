@@ -46,6 +46,9 @@ type nodePod struct {
 			EmptyDir *struct {
 				Medium string `json:"medium"`
 			} `json:"emptyDir"`
+			Claim *struct {
+				Name string `json:"claimName"`
+			} `json:"persistentVolumeClaim"`
 		} `json:"volumes"`
 		Tolerations []toleration `json:"tolerations"`
 	} `json:"spec"`
@@ -56,6 +59,8 @@ type nodePod struct {
 			State struct{ Waiting struct{ Reason string } }
 		} `json:"containerStatuses"`
 	} `json:"status"`
+
+	pinned bool // it has a local volume; set by pinPods
 }
 
 // podOwner is an owner reference of a pod.
@@ -75,8 +80,10 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, err
 	b := &reconciler{Host: h, plan: p}
 	var pods []nodePod
 	err = b.withClient(certKubelet, func(r *apiClient) (err error) {
-		pods, err = podsOf(ctx, r, h.Node)
-		return err
+		if pods, err = podsOf(ctx, r, h.Node); err != nil {
+			return err
+		}
+		return pinPods(ctx, r, pods, h.usedLocalVolumes())
 	})
 	if err != nil {
 		return api.RestartImpact{}, errors.Join(errors.New("cannot list the pods of this host"), err)
@@ -98,7 +105,7 @@ func stops(pods []nodePod, onlyControlPlane, movable bool, maxGrace time.Duratio
 	if onlyControlPlane {
 		out.Stops = append(out.Stops, "the Kubernetes API")
 	}
-	var unmanaged, scratch, cutShort []string
+	var unmanaged, scratch, cutShort, pinned []string
 	running, workloads, moving := 0, 0, 0
 	for _, p := range pods {
 		if p.finished() {
@@ -115,6 +122,9 @@ func stops(pods []nodePod, onlyControlPlane, movable bool, maxGrace time.Duratio
 			if v.EmptyDir != nil && v.EmptyDir.Medium == "" && !slices.Contains(scratch, p.Metadata.Namespace) {
 				scratch = append(scratch, p.Metadata.Namespace)
 			}
+		}
+		if p.pinned {
+			pinned = append(pinned, p.String())
 		}
 		if movable && p.moves() {
 			moving++
@@ -134,6 +144,9 @@ func stops(pods []nodePod, onlyControlPlane, movable bool, maxGrace time.Duratio
 	} else {
 		out.Moves = append(out.Moves, "pods of Deployments and StatefulSets that another node can run")
 		out.Stops = append(out.Stops, "pods that cannot move"+gracefully)
+	}
+	if len(pinned) > 0 {
+		out.Stops = append(out.Stops, "pods with local volumes, which keep their data: "+names(pinned))
 	}
 	out.Stays = append(out.Stays, "persistent volumes of pods")
 	if len(cutShort) > 0 {

@@ -77,6 +77,10 @@ func blockers(p *api.Placement, f *facts, h *api.Host, want *api.ForgetRequest) 
 	if !f.mayCluster(p) && (len(rolesOf(p, f, h.ID)) > 0 || want.Drain && ceph) {
 		add(want.Drain, "its roles and data cannot move yet: "+f.clusterBlocker())
 	}
+	if h.LocalVolumes > 0 {
+		add(false, fmt.Sprintf("the data of its local volumes (%d) cannot move, and would be lost; copy it, and delete "+
+			"their claims, which kubectl describe pv shows with the host's ID %s", h.LocalVolumes, h.ID))
+	}
 	if want.Drain {
 		if !online(h) {
 			add(true, "it is offline; roost host forget without --drain removes a dead host")

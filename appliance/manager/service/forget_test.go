@@ -69,6 +69,19 @@ func TestBlockers(t *testing.T) {
 	}
 }
 
+// TestForgetLocalVolumes also covers a reinstallation, which keeps the disks of Ceph.
+func TestForgetLocalVolumes(t *testing.T) {
+	for _, request := range []api.ForgetRequest{{}, {Drain: true}, {KeepDisks: true}} {
+		p, f := storageSite()
+		f.host("d").LocalVolumes = 2
+		if !slices.ContainsFunc(blockers(p, f, f.host("d"), &request), func(b api.Blocker) bool {
+			return !b.Final && strings.Contains(b.Reason, "local volumes (2)")
+		}) {
+			t.Errorf("%+v loses local volumes without --force", request)
+		}
+	}
+}
+
 // TestForgetNeededMonitor has a monitor fail on a host that still votes in the store.
 func TestForgetNeededMonitor(t *testing.T) {
 	s := newCephSite(t, "a", "b", "c")

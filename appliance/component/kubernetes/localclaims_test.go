@@ -1,0 +1,219 @@
+package kubernetes
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"strings"
+	"testing"
+
+	"roost/appliance/component/volume/local"
+)
+
+func decodeLocal[T any](t *testing.T, text string) (v T) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(text), &v); err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	return v
+}
+
+// idleLocalState has a node with 1 GiB of room, the class and its capacity. It needs no change.
+func idleLocalState(t *testing.T) *localState {
+	s := &localState{enabled: true}
+	s.nodes = decodeLocal[[]localNode](t, `[{"metadata":{"name":"one","labels":{"roost/host":"h1"},"annotations":{}},
+		"status":{"conditions":[{"type":"Ready","status":"True"}],"nodeInfo":{"bootID":"b"}}}]`)
+	s.setHost(`{}`, ``)
+	s.classes = decodeLocal[[]storageClass](t, `[{"provisioner":"local.roost.local","reclaimPolicy":"Delete",
+		"metadata":{"name":"roost-local","annotations":{"storageclass.kubernetes.io/is-default-class":"true"}}}]`)
+	created, _ := json.Marshal(provision(s).writes[0].body)
+	s.capacities = append(s.capacities, decodeLocal[storageCapacity](t, string(created)))
+	return s
+}
+
+func (s *localState) setHost(orders, report string) {
+	s.nodes[0].Metadata.Annotations[localOrdersAnnotation] = orders
+	s.nodes[0].Metadata.Annotations[localReportAnnotation] = `{"boot":"b","available":1073741824` + report + `}`
+}
+
+// checkProvision compares the writes and warnings of a pass with one fragment for each.
+func checkProvision(t *testing.T, s *localState, want ...string) {
+	t.Helper()
+	p := provision(s)
+	var got []string
+	for _, w := range p.writes {
+		body, _ := json.Marshal(w.body)
+		got = append(got, fmt.Sprint(w.method, " ", path.Base(w.path), " ", strings.ReplaceAll(string(body), `\`, "")))
+	}
+	for _, w := range p.warnings {
+		got = append(got, w.reason+": "+w.message)
+	}
+	ok := len(got) == len(want)
+	for i := 0; ok && i < len(got); i++ {
+		ok = strings.Contains(got[i], want[i])
+	}
+	if !ok {
+		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+func pendingLocalState(t *testing.T) (*localState, *localClaim) {
+	s := idleLocalState(t)
+	s.claims = decodeLocal[[]localClaim](t, `[{"metadata":{"namespace":"n","name":"data","uid":"u","annotations":{
+		"volume.kubernetes.io/selected-node":"one","volume.kubernetes.io/storage-provisioner":"local.roost.local"}},
+		"spec":{"accessModes":["ReadWriteOnce"],"storageClassName":"roost-local",
+		"resources":{"requests":{"storage":"100M"}}}}]`)
+	return s, &s.claims[0]
+}
+
+const (
+	createOrder = `{"pvc-u":{"size":100663296,"create":true}}`
+	keepOrder   = `{"pvc-u":{"size":100663296}}`
+	allocated   = `,"sizes":{"pvc-u":100663296}`
+)
+
+func boundLocalState(t *testing.T) (*localState, *localClaim, *localVolume) {
+	s, c := pendingLocalState(t)
+	text, _ := json.Marshal(persistentVolume(c, &s.classes[0], "h1"))
+	s.volumes = append(s.volumes, decodeLocal[localVolume](t, string(text)))
+	s.volumes[0].Status.Phase, c.Status.Phase = "Bound", "Bound"
+	c.Spec.VolumeName, c.Status.Capacity.Storage = "pvc-u", "96Mi"
+	s.setHost(keepOrder, allocated)
+	return s, c, &s.volumes[0]
+}
+
+func TestLocalVolumeFollowsAllocation(t *testing.T) {
+	s, _ := pendingLocalState(t)
+	checkProvision(t, s, createOrder)
+	s.setHost(createOrder, ``)
+	checkProvision(t, s)
+	s.setHost(`{}`, allocated) // left from an earlier attempt, and about to be discarded
+	checkProvision(t, s, createOrder)
+	s.setHost(createOrder, allocated)
+	checkProvision(t, s, `{"key":"roost/host","operator":"In","values":["h1"]}`)
+	s, _, _ = boundLocalState(t)
+	checkProvision(t, s)
+	s.setHost(createOrder, allocated)
+	checkProvision(t, s, keepOrder)
+}
+
+func TestLocalClaimIsRescheduled(t *testing.T) {
+	const reschedule = `"volume.kubernetes.io/selected-node":null`
+	s, c := pendingLocalState(t)
+	s.setHost(createOrder, `,"refused":{"pvc-u":{"size":100663296,"reason":"full"}}`)
+	checkProvision(t, s, reschedule, `"roost/volume-orders":"{}"`, "cannot provide the volume: full")
+	s.nodes[0].Status.NodeInfo.BootID = "after a rollback"
+	checkProvision(t, s, reschedule, "DELETE roost-", "its release has no local volumes")
+	c.Metadata.Annotations[selectedNodeAnnotation], s.capacities = "gone", nil
+	checkProvision(t, s, reschedule, "node gone cannot")
+}
+
+func TestLocalClaimWithoutNode(t *testing.T) {
+	s, c := pendingLocalState(t)
+	delete(c.Metadata.Annotations, selectedNodeAnnotation)
+	checkProvision(t, s)
+	s.classes[0].VolumeBindingMode = "Immediate"
+	checkProvision(t, s, `"volume.kubernetes.io/selected-node":"one"`)
+	c.Spec.Resources.Requests.Storage = "2Gi"
+	checkProvision(t, s, "no schedulable node has room for 2048Mi, and the most is 1024Mi")
+}
+
+func TestLocalClaimIsUnsupported(t *testing.T) {
+	for want, change := range map[string]func(*localState, *localClaim){
+		"cannot be ReadWriteMany": func(_ *localState, c *localClaim) { c.Spec.AccessModes[0] = "ReadWriteMany" },
+		"dataSource":              func(_ *localState, c *localClaim) { c.Spec.DataSourceRef = object{} },
+		"fstype: xfs": func(s *localState, _ *localClaim) {
+			s.classes[0].Parameters = map[string]string{fsTypeParameter: "xfs"}
+		},
+	} {
+		s, c := pendingLocalState(t)
+		change(s, c)
+		checkProvision(t, s, want)
+	}
+}
+
+func TestLocalVolumeGrows(t *testing.T) {
+	const order = `{"pvc-u":{"size":209715200}}`
+	s, c, v := boundLocalState(t)
+	c.Spec.Resources.Requests.Storage = "200Mi"
+	checkProvision(t, s, order)
+	s.setHost(order, allocated+`,"refused":{"pvc-u":{"size":209715200,"reason":"full"}}`)
+	checkProvision(t, s, "VolumeResizeFailed")
+	s.setHost(order, `,"sizes":{"pvc-u":209715200}`)
+	checkProvision(t, s, `"capacity":{"storage":"200Mi"}`)
+	v.Spec.Capacity.Storage = "200Mi"
+	checkProvision(t, s, "NodeResizePending")
+	c.Status.AllocatedResources.Storage = "200Mi"
+	checkProvision(t, s)
+}
+
+func TestLocalVolumeIsReclaimed(t *testing.T) {
+	const order = `{"pvc-u":{"delete":true}}`
+	s, c, v := boundLocalState(t)
+	v.Metadata.Deleted = v.Metadata.Deleted.AddDate(2000, 0, 0) // while its claim exists
+	checkProvision(t, s)
+	s.claims, v.Status.Phase, v.Spec.PersistentVolumeReclaimPolicy = nil, "Released", "Retain"
+	checkProvision(t, s, "$deleteFromPrimitiveList/finalizers")
+	v.Metadata.Deleted, v.Spec.PersistentVolumeReclaimPolicy = c.Metadata.Deleted, "Delete"
+	checkProvision(t, s, order)
+	s.setHost(order, allocated)
+	checkProvision(t, s)
+	s.setHost(order, ``)
+	checkProvision(t, s, "DELETE pvc-u")
+}
+
+func TestLocalVolumeIsLost(t *testing.T) {
+	s, _, v := boundLocalState(t)
+	s.setHost(keepOrder, ``)
+	checkProvision(t, s, "no longer has the volume")
+	s.nodes[0].Metadata.Labels[hostLabel], s.capacities = "reinstalled", nil
+	s.setHost(`{}`, ``)
+	checkProvision(t, s, "POST csistoragecapacities", "host h1, which has left the cluster")
+	s.claims, s.nodes, v.Status.Phase = nil, nil, "Released"
+	checkProvision(t, s, "DELETE pvc-u")
+}
+
+func TestLocalClassIsDefaultOnlyAlone(t *testing.T) {
+	const unset, set = `is-default-class":null`, `is-default-class":"true"`
+	s := idleLocalState(t)
+	own := s.classes[0].Metadata.Annotations
+	users := storageClass{Metadata: localMeta{Annotations: maps.Clone(own)}}
+	s.classes = append(s.classes, users)
+	checkProvision(t, s, unset)
+	s.classes, s.ceph = s.classes[:1], true
+	checkProvision(t, s, unset)
+	delete(own, defaultClassAnnotation)
+	checkProvision(t, s)
+	s.ceph = false
+	checkProvision(t, s, set)
+	own[defaultClassAnnotation] = "false"
+	checkProvision(t, s)
+	s.enabled = false
+	checkProvision(t, s, "DELETE roost-", "DELETE roost-local")
+	s.classes[0].Provisioner, s.capacities = "example.com/other", nil
+	checkProvision(t, s)
+	s.classes, s.enabled = nil, true
+	checkProvision(t, s, set)
+	s.classes = []storageClass{users}
+	checkProvision(t, s, `"annotations":{},"name":"roost-local"`)
+	s.classes, s.volumes = nil, []localVolume{{}} // made by hand, without a class
+	checkProvision(t, s, `is-default-class":"false"`)
+}
+
+func TestStorageAmount(t *testing.T) {
+	for text, want := range map[string]int64{
+		"": 0, "1": 1, "1500m": 2, "1k": 1000, "1Ki": 1024, "1536Mi": 3 << 29, "5G": 5e9, "12e6": 12e6, "1E": 1e18,
+		"1E3": 1000, "7Ei": 1 << 60, "1e999999999": 1 << 60,
+	} {
+		if got := (storageAmount{text}).bytes(); got != want {
+			t.Errorf("%q: got %d, want %d", text, got, want)
+		}
+	}
+}
+
+func TestTopologyIsHostLabel(t *testing.T) {
+	if local.TopologyKey != hostLabel {
+		t.Error("volumes are pinned to a label that the kubelet does not set")
+	}
+}

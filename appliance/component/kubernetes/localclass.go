@@ -1,0 +1,102 @@
+package kubernetes
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"roost/appliance/component/volume/local"
+)
+
+// This file decides on the storage class of local volumes, and on the capacity that the scheduler sees.
+
+const (
+	localClass = "roost-local" // clusters with hand-made volumes often have a class "local"
+
+	classesPath    = "/apis/storage.k8s.io/v1/storageclasses"
+	capacitiesPath = "/apis/storage.k8s.io/v1/namespaces/kube-system/csistoragecapacities"
+
+	defaultClassAnnotation = "storageclass.kubernetes.io/is-default-class"
+	capacityLabel          = "csi.storage.k8s.io/drivername"
+)
+
+func (c storageClass) isDefault() bool {
+	return c.Metadata.Annotations[defaultClassAnnotation] == "true" ||
+		c.Metadata.Annotations["storageclass.beta.kubernetes.io/is-default-class"] == "true"
+}
+
+// maintainClass creates or deletes the class, and makes it the default while no other class is. It never changes the
+// value "false", with which an admin opts out.
+func (p *provisioning) maintainClass() {
+	const path = classesPath + "/" + localClass
+	i := slices.IndexFunc(p.classes, func(c storageClass) bool { return c.Metadata.Name == localClass })
+	onlyDefault := !p.ceph && !slices.ContainsFunc(p.classes, func(c storageClass) bool {
+		return c.Metadata.Name != localClass && c.isDefault()
+	})
+	if i < 0 {
+		if p.enabled {
+			p.createClass(onlyDefault)
+		}
+		return
+	}
+	class := p.classes[i]
+	switch value := class.Metadata.Annotations[defaultClassAnnotation]; {
+	case class.Provisioner != local.Driver: // it is the user's
+	case !p.enabled:
+		p.writes = append(p.writes, apiWrite{http.MethodDelete, path, nil})
+	case value == "" && onlyDefault:
+		p.annotate(path, class.Metadata, defaultClassAnnotation, "true")
+	case value == "true" && !onlyDefault:
+		p.annotate(path, class.Metadata, defaultClassAnnotation, nil)
+	}
+}
+
+func (p *provisioning) createClass(isDefault bool) {
+	annotations := object{}
+	if slices.ContainsFunc(p.volumes, func(v localVolume) bool { return v.Spec.StorageClassName == "" }) {
+		annotations[defaultClassAnnotation] = "false" // new claims without a class would no longer bind to those
+	} else if isDefault {
+		annotations[defaultClassAnnotation] = "true"
+	}
+	p.writes = append(p.writes, apiWrite{http.MethodPost, classesPath, object{
+		"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
+		"metadata":    object{"name": localClass, "annotations": annotations},
+		"provisioner": local.Driver, "reclaimPolicy": "Delete", "allowVolumeExpansion": true,
+		"volumeBindingMode": "WaitForFirstConsumer",
+	}})
+}
+
+// publishCapacity maintains a CSIStorageCapacity for each class of the driver and each host that serves it. The
+// scheduler puts a pod with a new claim only where one is large enough.
+func (p *provisioning) publishCapacity() {
+	have := map[string]storageCapacity{}
+	for _, c := range p.capacities {
+		have[c.Metadata.Name] = c
+	}
+	for _, class := range p.classes {
+		for i := range p.nodes {
+			n := &p.nodes[i]
+			report, current := n.report()
+			if class.Provisioner != local.Driver || !current || !p.enabled {
+				continue
+			}
+			name := fmt.Sprintf("roost-%.12x", sha256.Sum256([]byte(class.Metadata.Name+"/"+n.host())))
+			old, exists := have[name]
+			delete(have, name)
+			if capacity := mebibytes(report.Available); !exists {
+				p.writes = append(p.writes, apiWrite{http.MethodPost, capacitiesPath, object{
+					"apiVersion": "storage.k8s.io/v1", "kind": "CSIStorageCapacity",
+					"metadata":         object{"name": name, "labels": object{capacityLabel: local.Driver}},
+					"storageClassName": class.Metadata.Name, "capacity": capacity,
+					"nodeTopology": object{"matchLabels": object{local.TopologyKey: n.host()}},
+				}})
+			} else if (storageAmount{old.Capacity}).bytes() != (storageAmount{capacity}).bytes() {
+				p.patch(capacitiesPath+"/"+name, old.Metadata, object{"capacity": capacity})
+			}
+		}
+	}
+	for _, name := range sortedKeys(have) {
+		p.writes = append(p.writes, apiWrite{http.MethodDelete, capacitiesPath + "/" + name, nil})
+	}
+}

@@ -1,0 +1,216 @@
+package kubernetes
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+
+	"roost/appliance/component"
+	"roost/appliance/component/volume/local"
+	"roost/appliance/spec"
+)
+
+// Pods have volumes on the disk of their host (package volume/local). The coordinator provisions them (localclaims.go),
+// and each host executes its orders. They meet in two annotations of the host's node, so a worker needs no right to
+// create PersistentVolumes, with which it could reach the disks of other hosts.
+
+const (
+	localOrdersAnnotation = "roost/volume-orders" // localOrders; the coordinator writes it
+	localReportAnnotation = "roost/volumes"       // localReport; the host writes it
+
+	localProgram = "/usr/bin/volumed"
+	localUnit    = "volumed-local.service"
+)
+
+// localOrders is the desired state of a host's pool, by volume. A volume without an order is removed only if it was
+// never used: a restored cluster must not delete the data that it does not know.
+type localOrders map[string]localOrder
+
+type localOrder struct {
+	Size int64 `json:"size,omitempty"` // minimum in bytes
+	// Create is set only until the PersistentVolume exists, so a lost volume never returns as an empty one.
+	Create bool `json:"create,omitempty"`
+	Delete bool `json:"delete,omitempty"`
+}
+
+// localReport is the observed state of a host's pool.
+type localReport struct {
+	// Boot is the node's boot ID. The report of an earlier boot may have outlived a rollback to a release without pools.
+	Boot      string                  `json:"boot"`
+	Available int64                   `json:"available"` // bytes for further volumes
+	Sizes     map[string]int64        `json:"sizes,omitempty"`
+	Refused   map[string]localRefusal `json:"refused,omitempty"`
+}
+
+type localRefusal struct {
+	Size   int64  `json:"size"` // of the order
+	Reason string `json:"reason"`
+}
+
+// availableStep is the unit of the reported free space. It keeps each new log line from changing the node.
+const availableStep = 64 << 20
+
+func (h *Host) localPool() local.Pool { return local.Pool{Dir: filepath.Join("/", h.Root, local.Dir)} }
+
+// usedLocalVolumes returns the names of this host's volumes that may have data.
+func (h *Host) usedLocalVolumes() map[string]bool {
+	all, _ := h.localPool().List() // the step "local volumes" logs the error
+	used := map[string]bool{}
+	for name, v := range all {
+		if v.Used {
+			used[name] = true
+		}
+	}
+	return used
+}
+
+// hasLocalDriver reports whether the release has the driver.
+func (h *Host) hasLocalDriver() bool {
+	_, err := os.Stat(filepath.Join("/", h.Root, localProgram))
+	return err == nil
+}
+
+// runsLocalDriver reports whether the driver is needed. Existing volumes keep working after the add-on is disabled.
+func (h *Host) runsLocalDriver(k *spec.Kubernetes) bool {
+	all, err := h.localPool().List()
+	return h.hasLocalDriver() && (!k.Disables(spec.AddonLocalVolumes) || len(all) > 0 || err != nil)
+}
+
+// localUnits returns the unit of the driver. It mounts for the entire host, so it has no private mount namespace.
+func (p plan) localUnits() []component.Unit {
+	if !p.localDriver {
+		return nil
+	}
+	return []component.Unit{{
+		Name: localUnit, Description: "Volumes of pods on this host", Head: []string{"StartLimitIntervalSec=0"},
+		Program: []string{localProgram, "local", "-node=" + p.node, "-host=" + p.host,
+			"-socket=" + kubeletDir + "/plugins/" + local.Driver + "/csi.sock",
+			"-registry=" + kubeletDir + "/plugins_registry"},
+		Lines: append(restartLines(), "OOMScoreAdjust=-900", "NoNewPrivileges=yes", "RestrictSUIDSGID=yes",
+			"RestrictRealtime=yes", "LockPersonality=yes", "MemoryDenyWriteExecute=yes",
+			"RestrictAddressFamilies=AF_UNIX", "SystemCallArchitectures=native"),
+	}}
+}
+
+// localVolumeSteps returns the steps that serve and provision local volumes.
+func (b *reconciler) localVolumeSteps() (steps []component.Step) {
+	if b.localDriver {
+		steps = append(steps, b.start(localUnit))
+	}
+	if b.hasLocalDriver() {
+		steps = append(steps, component.Step{Name: "local volumes", Check: b.syncLocalVolumes})
+	}
+	return steps
+}
+
+// syncLocalVolumes executes this host's orders, and provisions on the coordinator. A failure, such as a webhook that
+// rejects a PersistentVolume, delays only the claims.
+func (b *reconciler) syncLocalVolumes(ctx context.Context) error {
+	for range 4 { // enough to take a claim on this host from its order to its volume
+		changed := false
+		err := b.withClient(certKubelet, func(r *apiClient) error { return b.syncPool(ctx, r) })
+		if b.coordinates {
+			err = errors.Join(err, b.withClient(certRoost, func(r *apiClient) (err error) {
+				changed, err = b.provisionLocal(ctx, r)
+				return err
+			}))
+		}
+		if err != nil && ctx.Err() == nil {
+			_ = b.throttle.Check("log of local volumes", err.Error(), b.Now, func() error { // it cannot fail
+				b.Log.Warn("cannot provision local volumes", "error", err)
+				return nil
+			})
+		}
+		if !changed {
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// syncPool executes the orders in this host's node, and writes the report there.
+func (b *reconciler) syncPool(ctx context.Context, r *apiClient) error {
+	n := localNode{}
+	if err := r.get(ctx, nodePath(b.node), &n); err != nil || n.host() != b.ID {
+		return err
+	}
+	report, err := executeOrders(b.localPool(), n.orders(), !b.spec.Disables(spec.AddonLocalVolumes))
+	if err != nil {
+		return err
+	}
+	report.Boot = n.Status.NodeInfo.BootID
+	text, err := json.Marshal(report)
+	if err != nil || string(text) == n.Metadata.Annotations[localReportAnnotation] {
+		return err
+	}
+	return mergePatch(ctx, r, nodePath(b.node),
+		object{"metadata": object{"uid": n.Metadata.UID, "annotations": object{localReportAnnotation: string(text)}}})
+}
+
+// executeOrders reconciles a pool with orders, which are nil until the coordinator has written any.
+func executeOrders(pool local.Pool, orders localOrders, enabled bool) (localReport, error) {
+	report := localReport{Sizes: map[string]int64{}, Refused: map[string]localRefusal{}}
+	have, err := pool.List()
+	for name, v := range have { // first, to make room
+		switch order, ordered := orders[name]; {
+		case order.Delete:
+			err = errors.Join(err, pool.Delete(name))
+		case !ordered && orders != nil && !v.Used:
+			err = errors.Join(err, pool.Discard(name))
+		case v.Holes > 0:
+			_ = pool.Grow(name, 0) // the next pass retries, and until then the holes are not offered to others
+		}
+	}
+	if err != nil {
+		return report, err
+	}
+	for _, name := range sortedKeys(orders) {
+		var refusal error
+		switch order := orders[name]; {
+		case order.Delete || order.Size <= have[name].Size:
+		case !order.Create:
+			refusal = pool.Grow(name, order.Size)
+		case enabled:
+			refusal = pool.Create(name, order.Size)
+		default:
+			refusal = errors.New("its configuration has localVolumes in kubernetes.disable")
+		}
+		if refusal != nil && !errors.Is(refusal, fs.ErrNotExist) { // a lost volume has no size in the report
+			report.Refused[name] = localRefusal{orders[name].Size, refusal.Error()}
+		}
+	}
+	if have, err = pool.List(); err == nil && enabled {
+		report.Available, err = pool.Available()
+		report.Available -= report.Available % availableStep
+	}
+	for name, v := range have {
+		report.Sizes[name] = v.Size
+	}
+	return report, err
+}
+
+// pinPods marks the pods that have one of this host's local volumes, and so can run on no other node.
+func pinPods(ctx context.Context, r *apiClient, pods []nodePod, volumes map[string]bool) error {
+	for i, p := range pods {
+		for _, v := range p.Spec.Volumes {
+			if v.Claim == nil || len(volumes) == 0 || !pods[i].moves() {
+				continue
+			}
+			c := localClaim{}
+			err := r.get(ctx, claimPath(p.Metadata.Namespace, v.Claim.Name), &c)
+			if err := ignoreNotFound(err); err != nil {
+				return err
+			}
+			pods[i].pinned = volumes[c.Spec.VolumeName]
+		}
+	}
+	return nil
+}
+
+func claimPath(namespace, name string) string {
+	return "/api/v1/namespaces/" + url.PathEscape(namespace) + "/persistentvolumeclaims/" + url.PathEscape(name)
+}

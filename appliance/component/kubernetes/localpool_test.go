@@ -1,0 +1,97 @@
+package kubernetes
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/component/volume/local"
+	"roost/appliance/component/volume/local/localtest"
+	"roost/appliance/spec"
+)
+
+func TestExecuteOrders(t *testing.T) {
+	pool := local.Pool{Dir: filepath.Join(localtest.Mount(t, t.TempDir()).Dir, "volumes")}
+	check := func(orders localOrders, enabled bool, have, refused string) localReport {
+		t.Helper()
+		r, err := executeOrders(pool, orders, enabled)
+		if err != nil || strings.Join(sortedKeys(r.Sizes), "") != have ||
+			strings.Join(sortedKeys(r.Refused), "") != refused {
+			t.Fatalf("got %+v, %v; want %q, and %q refused", r, err, have, refused)
+		}
+		return r
+	}
+	create := localOrder{Size: 128 << 20, Create: true}
+	check(localOrders{"a": create, "b": create, "c": create, "lost": {Size: 1 << 20}}, true, "ab", "c")
+	if _, err := pool.Use("a", func(local.Volume) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	check(nil, true, "ab", "")          // the node has registered again
+	check(localOrders{}, true, "a", "") // the cluster was restored from an older backup
+	r := check(localOrders{"a": {Size: 160 << 20}, "b": create}, false, "a", "b")
+	if r.Available != 0 || r.Sizes["a"] != 160<<20 {
+		t.Errorf("while it is disabled: %+v", r)
+	}
+	check(localOrders{"a": {Delete: true}}, true, "", "")
+}
+
+// addLocalVolume gives a host the driver and a used volume.
+func addLocalVolume(t *testing.T, h *Host, name string) {
+	t.Helper()
+	for _, file := range []string{localProgram, local.Dir + "/" + name} {
+		file = filepath.Join(h.Root, file)
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestLocalDriverOutlastsItsVolumes also shows that a failure of provisioning does not fail the component: this API
+// server has no storage classes.
+func TestLocalDriverOutlastsItsVolumes(t *testing.T) {
+	h, m := newHost(t)
+	follow(t, h)
+	addLocalVolume(t, h, "a")
+	config, status := wanted(), api.ServiceStatus{}
+	config.Kubernetes.Disable = []string{spec.AddonLocalVolumes}
+	if err := ensure(t, h, config); err != nil || !slices.Contains(m.acts, "start "+localUnit) {
+		t.Fatalf("did %q: %v", m.acts, err)
+	}
+	if h.Report(config, &status); status.LocalVolumes != 1 {
+		t.Errorf("the host reports %d volumes", status.LocalVolumes)
+	}
+	if err := h.localPool().Delete("a"); err != nil {
+		t.Fatal(err)
+	}
+	m.acts = nil
+	if err := ensure(t, h, config); err != nil || !slices.Equal(m.acts, []string{"stop " + localUnit}) {
+		t.Errorf("did %q: %v", m.acts, err)
+	}
+}
+
+// TestPinnedPodsDoNotMove keeps a pod running until the shutdown, because no other node could start it.
+func TestPinnedPodsDoNotMove(t *testing.T) {
+	h, _, c := newHostOf(t)
+	follow(t, h)
+	if err := ensure(t, h, wanted()); err != nil {
+		t.Fatal(err)
+	}
+	addLocalVolume(t, h, "pvc-u")
+	c.put(claimPath("n", "data"), `{"spec":{"volumeName":"pvc-u"}}`)
+	c.put("/api/v1/pods", `{"items":[{"metadata":{"namespace":"n","name":"db-0",
+		"ownerReferences":[{"kind":"StatefulSet","uid":"s","controller":true}]},"spec":{"nodeName":"one","volumes":[
+		{"persistentVolumeClaim":{"claimName":"data"}},{"persistentVolumeClaim":{"claimName":"other"}}]}}]}`)
+	if left := h.Move(t.Context(), wanted()); len(left) > 0 || len(h.move.groups) > 0 {
+		t.Errorf("the move waits for %q of %v", left, h.move.groups)
+	}
+	impact, err := h.Stop(t.Context(), wanted())
+	if err != nil || !slices.Contains(impact.Stops, "pods with local volumes, which keep their data: n/db-0") {
+		t.Errorf("got %+v, %v", impact, err)
+	}
+}

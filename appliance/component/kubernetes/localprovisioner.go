@@ -1,0 +1,133 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"roost/appliance/component/volume/local"
+	"roost/appliance/spec"
+)
+
+// provisionLocal runs one pass of provisioning, and reports whether it has changed anything. While nothing is in
+// progress and no claim, volume or class changes, it lists the nodes only once a minute.
+func (b *reconciler) provisionLocal(ctx context.Context, r *apiClient) (changed bool, err error) {
+	const check = "local volumes"
+	s := &localState{enabled: !b.spec.Disables(spec.AddonLocalVolumes), ceph: b.volumes}
+	if err := s.readStorage(ctx, r); err != nil {
+		return false, err
+	}
+	waiting := false
+	err = b.throttle.Check(check, s.versions(), b.Now, func() error {
+		// The nodes must be read before the claims (see sendOrders).
+		if err := cmp.Or(listInto(ctx, r, "/api/v1/nodes", &s.nodes), s.readStorage(ctx, r),
+			listInto(ctx, r, capacitiesPath+"?labelSelector="+url.QueryEscape(capacityLabel+"="+local.Driver),
+				&s.capacities)); err != nil {
+			return err
+		}
+		if err := ensureLocalDriver(ctx, r, s.enabled); err != nil {
+			return err
+		}
+		p := provision(s)
+		changed, waiting = len(p.writes) > 0, p.waiting
+		var errs []error
+		for _, w := range p.writes {
+			errs = append(errs, w.send(ctx, r))
+		}
+		for _, w := range p.warnings {
+			errs = append(errs, w.record(ctx, r, b.Now()))
+		}
+		return errors.Join(errs...)
+	})
+	if changed || waiting {
+		b.throttle.Forget(check)
+	}
+	return changed && err == nil, err
+}
+
+func listInto[T any](ctx context.Context, r *apiClient, path string, items *[]T) error {
+	all := list[T]{}
+	err := r.get(ctx, path, &all)
+	*items = all.Items
+	return err
+}
+
+// readStorage lists the claims before the volumes, so that the volume of each bound claim is listed.
+func (s *localState) readStorage(ctx context.Context, r *apiClient) error {
+	return cmp.Or(listInto(ctx, r, classesPath, &s.classes),
+		listInto(ctx, r, "/api/v1/persistentvolumeclaims", &s.claims), listInto(ctx, r, volumesPath, &s.volumes))
+}
+
+// versions identifies the settings, and the results of readStorage.
+func (s *localState) versions() string {
+	all := []string{fmt.Sprint(s.enabled, s.ceph)}
+	for _, c := range s.classes {
+		all = append(all, c.Metadata.Version)
+	}
+	for _, c := range s.claims {
+		all = append(all, c.Metadata.Version)
+	}
+	for _, v := range s.volumes {
+		all = append(all, v.Metadata.Version)
+	}
+	return strings.Join(all, " ")
+}
+
+// ensureLocalDriver creates the CSIDriver. It is never deleted, because existing volumes need it.
+func ensureLocalDriver(ctx context.Context, r *apiClient, enabled bool) error {
+	err := r.get(ctx, "/apis/storage.k8s.io/v1/csidrivers/"+local.Driver, nil)
+	if !errors.Is(err, errNotFound) || !enabled {
+		return ignoreNotFound(err)
+	}
+	return r.apply(ctx, object{
+		"apiVersion": "storage.k8s.io/v1", "kind": "CSIDriver", "metadata": object{"name": local.Driver},
+		"spec": object{"attachRequired": false, "storageCapacity": true, "fsGroupPolicy": "File"},
+	})
+}
+
+// send sends a request. If the object has changed or is gone, the next pass decides again.
+func (w apiWrite) send(ctx context.Context, r *apiClient) (err error) {
+	var body []byte
+	if w.body != nil {
+		if body, err = json.Marshal(w.body); err != nil {
+			return err
+		}
+	}
+	kind := "application/json"
+	if w.method == http.MethodPatch {
+		kind = "application/strategic-merge-patch+json"
+	}
+	err = r.do(ctx, w.method, w.path, kind, body, nil)
+	if err != nil && strings.Contains(err.Error(), fmt.Sprintf(" in Kubernetes: %d ", http.StatusConflict)) {
+		return nil
+	}
+	return ignoreNotFound(err)
+}
+
+// record creates the event, unless the claim has it.
+func (w claimWarning) record(ctx context.Context, r *apiClient, now time.Time) error {
+	m, at := w.claim.Metadata, now.UTC().Format(time.RFC3339)
+	event := object{
+		"apiVersion": "v1", "kind": "Event",
+		"metadata": object{"name": m.UID + "." + strings.ToLower(w.reason), "namespace": m.Namespace},
+		"involvedObject": object{
+			"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": m.Namespace, "name": m.Name, "uid": m.UID,
+		},
+		"type": "Warning", "reason": w.reason, "message": w.message, "source": object{"component": local.Driver},
+		"firstTimestamp": at, "lastTimestamp": at, "count": 1,
+	}
+	path, err := pathOf(event)
+	if err != nil {
+		return err
+	}
+	if have := (struct{ Message string }{}); r.get(ctx, path, &have) == nil && have.Message == w.message {
+		return nil
+	}
+	return r.apply(ctx, event)
+}
