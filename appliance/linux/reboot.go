@@ -56,7 +56,7 @@ func powerOffSequence() shutdownSequence {
 		systemd: func(ctx context.Context) error { return startTarget(ctx, "poweroff.target") },
 		force:   func() error { return syscall.Kill(1, sigrtmin+14) }, // as forceReboot
 		kernel: func() error {
-			unix.Sync()
+			callWithin(rebootTimeout, unix.Sync)
 			return unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
 		},
 	}
@@ -158,8 +158,21 @@ func forceReboot() error {
 }
 
 func kernelReboot() error {
-	unix.Sync()
+	callWithin(rebootTimeout, unix.Sync)
 	return unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART)
+}
+
+// callWithin abandons a call after limit. sync(2) never returns while data waits for an unreachable NFS server.
+func callWithin(limit time.Duration, call func()) {
+	done := make(chan struct{})
+	go func() {
+		call()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(limit):
+	}
 }
 
 // RebootEarly restarts a machine early in boot, before units and D-Bus have started.

@@ -9,6 +9,18 @@ import (
 	"time"
 )
 
+func TestBlockedSyncIsAbandoned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, start := make(chan struct{}), time.Now()
+		defer close(server)
+		callWithin(time.Minute, func() {})
+		callWithin(time.Minute, func() { <-server })
+		if took := time.Since(start); took != time.Minute {
+			t.Errorf("took %s", took)
+		}
+	})
+}
+
 func TestRebootIsAsKindAsCanBe(t *testing.T) {
 	refused := errors.New("refused")
 	hang := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
