@@ -5,7 +5,10 @@ component: {name: kubernetes, of: kube}
 packages:
   - containerd
   - runc
+recommends:
+  - nfs-common    # mount.nfs, for NFS volumes
 programs:
+  - {name: volumed, package: ./appliance/volumed, target: /usr/bin/volumed}    # the driver of local volumes
   - name: kube
     modules:
       - {path: k8s.io/kubernetes, version: v1.37.1, nested: v0.37.1}
@@ -117,6 +120,7 @@ state:
   - {path: /var/lib/containerd, mode: 0700}
   - {path: /var/lib/kubelet, mode: 0700}
   - {path: /var/lib/cni, mode: 0700}
+  - {path: /var/lib/nfs}
   - {path: /var/log/pods, mode: 0750}
   - {path: /var/log/containers}
 ports:
@@ -206,5 +210,11 @@ files:
   - {path: /etc/cni/net.d, directory: true}
 units:
   enable: [containerd.service]
+  # An NFS client needs no daemon, except for the locks of NFSv3. These would listen on the network.
+  mask: [rpcbind.service, rpcbind.socket, rpc-statd.service, rpc-statd-notify.service]
+remove:
+  - /usr/sbin/start-statd    # mount.nfs calls it, and it runs rpc.statd itself if systemd refuses to
+  - /usr/lib/systemd/system-generators/nfs-server-generator
+  - /usr/lib/systemd/system-generators/rpc-pipefs-generator
 gates:
   - {name: kubernetes, kind: component}
