@@ -120,10 +120,11 @@
      packages: [./test/e2e/boot], tests: [TestAddons],
      shows: "kernel add-ons: a VM with Secure Boot loads signed ones only, and survives a fatal one; a site
              selects them"}
-  - {name: realtime, tier: soak, where: VM, limit: 60m, after: kubernetes-build,
+  - {name: realtime, tier: soak, where: VM, limit: 80m, after: kubernetes-build,
      packages: [./test/e2e/kubernetes], tests: [TestRealtime],
      shows: "a VM with the real-time kernel divides its CPUs and memory; a pod has a CPU and huge pages of its
-             own; a pod that fills the memory spares the platform"}
+             own; a pod that fills the memory spares the platform; NFS and local volumes, and a restart without the
+             NFS server"}
   - name: platforms
     tier: soak
     where: VM
@@ -270,15 +271,15 @@
     parts:
     - {name: single, limit: 30m,
        tests: [TestKubernetes],
-       shows: "a container: service, network policy, metrics, power cut; the host's ports, a disabled add-on, a
-               webhook that is down"}
+       shows: "a container: service, network policy, metrics, local volumes, power cut; the host's ports, a disabled
+               add-on, a webhook that is down"}
     - {name: claims, limit: 50m, needs: [ceph-fuse, curl, s3cmd],
        tests: [TestClaims],
        shows: "a container: claims in Ceph, a shared volume, ordered restarts, a refused version jump, state that a
                rollback restores"}
   - {name: csi-sanity, tier: soak, where: upstream, limit: 20m,
      packages: [./appliance/component/volume], tests: [TestSanity],
-     shows: "the conformance suite of CSI against the volume driver"}
+     shows: "the conformance suite of CSI against the drivers of Ceph's and of local volumes"}
 
 - feature: Ceph
   scenarios:

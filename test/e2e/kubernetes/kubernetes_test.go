@@ -24,7 +24,7 @@ func TestBuild(t *testing.T) { start(t, "kubernetes-build").Build("1", "kubernet
 func TestKubernetes(t *testing.T) {
 	s := start(t, "kubernetes/single")
 	s.Build("1", "kubernetes")
-	s.MakeSingle(lab.Spec{}, "--kubernetes")
+	s.MakeSingle(lab.Spec{DiskFaults: true}, "--kubernetes") // local volumes need room on a file system of its own
 	s.BringUp("kubernetes")
 	s.Step("its first start is no failure", s.CheckQuietStart)
 	s.Step("measure it", s.measureKubernetes)
@@ -37,8 +37,13 @@ func TestKubernetes(t *testing.T) {
 	s.Step("the metrics add-on can be switched off for another", s.replaceMetrics)
 	s.Step("pods that crash are one alarm", s.crashPods)
 	s.Step("a kubelet that keeps failing degrades its host", s.crashKubelet)
+	s.Step("a pod cannot write more than its local volume holds", s.writeLocalVolumes)
+	s.Step("a local volume grows, but not beyond its host's space", s.growLocalVolume)
+	s.Step("another default class takes precedence", s.yieldDefaultClass)
 	s.Step("the control plane comes back after a power cut", s.restartKubernetes)
 	s.Step("so do the pods while a webhook refuses writes", s.surviveWebhook)
+	s.Step("so do the local volumes", s.readLocalVolumes)
+	s.Step("they outlast their class, and are deleted with their claims", s.removeLocalVolumes)
 }
 
 // measureKubernetes records the time from the start of roostd to the first ready pod, and the host's memory.

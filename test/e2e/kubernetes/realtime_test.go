@@ -36,6 +36,7 @@ func TestRealtime(t *testing.T) {
 	s.Step("cyclictest runs in that pod", s.measureLatency)
 	s.Step("the kernel limits the memory, PIDs and open files of pods", s.checkPodLimits)
 	s.Step("a pod that fills the memory raises an alarm, and spares the platform", s.fillMemory)
+	s.nfsSteps()
 }
 
 // checkPartition reads the allocation of CPUs and memory from each place where the kernel has it.
