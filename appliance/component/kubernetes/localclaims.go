@@ -190,7 +190,7 @@ func (p *provisioning) selectNode(c *localClaim, class *storageClass) {
 	var most int64
 	for i := range p.nodes {
 		n := &p.nodes[i]
-		if report, ok := n.report(); ok && report.Available > most && class.allows(n) && !n.Spec.Unschedulable {
+		if report, ok := n.report(); ok && report.Available > most && class.allows(n) && !n.isTainted() {
 			best, most = n, report.Available
 		}
 	}

@@ -117,6 +117,8 @@ func TestLocalClaimWithoutNode(t *testing.T) {
 	checkProvision(t, s, `"volume.kubernetes.io/selected-node":"one"`)
 	c.Spec.Resources.Requests.Storage = "2Gi"
 	checkProvision(t, s, "no schedulable node has room for 2048Mi, and the most is 1024Mi")
+	s.nodes[0].Spec.Taints = []taint{{Key: witnessTaint, Effect: "NoSchedule"}}
+	checkProvision(t, s, "the most is 0Mi")
 }
 
 func TestLocalClaimIsUnsupported(t *testing.T) {

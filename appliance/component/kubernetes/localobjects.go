@@ -22,7 +22,7 @@ type localMeta struct {
 // localNode is a Node.
 type localNode struct {
 	Metadata localMeta
-	Spec     struct{ Unschedulable bool }
+	Spec     struct{ Taints []taint }
 	Status   struct {
 		Conditions []timedCondition
 		NodeInfo   struct{ BootID string }
@@ -30,6 +30,11 @@ type localNode struct {
 }
 
 func (n *localNode) host() string { return n.Metadata.Labels[local.TopologyKey] }
+
+// isTainted reports whether pods need a toleration for the node, as for a witness or a cordoned one.
+func (n *localNode) isTainted() bool {
+	return slices.ContainsFunc(n.Spec.Taints, func(t taint) bool { return t.Effect != "PreferNoSchedule" })
+}
 
 // orders returns nil if the node has no valid orders.
 func (n *localNode) orders() (orders localOrders) {

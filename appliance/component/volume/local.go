@@ -89,7 +89,9 @@ func (l *Local) locked(id, path string, do func() error) error {
 }
 
 // NodeStageVolume attaches a volume to a loop device, and mounts its file system for all pods of the host.
-func (l *Local) NodeStageVolume(_ context.Context, r *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
+func (l *Local) NodeStageVolume(
+	_ context.Context, r *csi.NodeStageVolumeRequest,
+) (*csi.NodeStageVolumeResponse, error) {
 	return &csi.NodeStageVolumeResponse{}, l.locked(r.GetVolumeId(), r.GetStagingTargetPath(), func() error {
 		_, err := l.stage(r.GetVolumeId(), r.GetStagingTargetPath(), r.GetVolumeCapability())
 		return err
