@@ -29,13 +29,30 @@ func (c poolController) DeleteVolume(_ context.Context, r *csi.DeleteVolumeReque
 	return &csi.DeleteVolumeResponse{}, c.pool.Delete(r.GetVolumeId())
 }
 
+func (c poolController) ControllerExpandVolume(
+	_ context.Context, r *csi.ControllerExpandVolumeRequest,
+) (*csi.ControllerExpandVolumeResponse, error) {
+	size := r.GetCapacityRange().GetRequiredBytes()
+	return &csi.ControllerExpandVolumeResponse{CapacityBytes: size, NodeExpansionRequired: true},
+		c.pool.Grow(r.GetVolumeId(), size)
+}
+
 func (poolController) ControllerGetCapabilities(
-	context.Context, *csi.ControllerGetCapabilitiesRequest,
+	ctx context.Context, r *csi.ControllerGetCapabilitiesRequest,
 ) (*csi.ControllerGetCapabilitiesResponse, error) {
-	rpc := &csi.ControllerServiceCapability_RPC{Type: csi.ControllerServiceCapability_RPC_CREATE_DELETE_VOLUME}
-	return &csi.ControllerGetCapabilitiesResponse{
-		Capabilities: []*csi.ControllerServiceCapability{{Type: &csi.ControllerServiceCapability_Rpc{Rpc: rpc}}},
-	}, nil
+	return (&Driver{}).ControllerGetCapabilities(ctx, r)
+}
+
+// withController announces the stand-in, so that csi-sanity has it grow a file first, as the daemon does.
+type withController struct{ *Local }
+
+func (withController) GetPluginCapabilities(
+	ctx context.Context, r *csi.GetPluginCapabilitiesRequest,
+) (*csi.GetPluginCapabilitiesResponse, error) {
+	out, _ := (&Local{}).GetPluginCapabilities(ctx, r) // it cannot fail
+	controller, err := (&Driver{}).GetPluginCapabilities(ctx, r)
+	out.Capabilities = append(out.Capabilities, controller.GetCapabilities()...)
+	return out, err
 }
 
 // checkLocalSanity runs the tests of csi-sanity for the services that the local driver has.
@@ -45,7 +62,7 @@ func checkLocalSanity(t *testing.T, program, kind string) {
 	socket, ended := filepath.Join(dir, "csi.sock"), make(chan error, 1)
 	go func() {
 		ended <- serveDriver(ctx, local.Driver, socket, "", l.Log, func(server *grpc.Server) {
-			csi.RegisterIdentityServer(server, l)
+			csi.RegisterIdentityServer(server, withController{l})
 			csi.RegisterNodeServer(server, l)
 			csi.RegisterControllerServer(server, poolController{pool: l.Pool})
 		})
