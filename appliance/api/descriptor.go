@@ -51,6 +51,10 @@ type Endpoint struct {
 // APIServerUnit is the unit of a Kubernetes API server.
 const APIServerUnit = "kube-apiserver.service"
 
+// PoolIngress is the component of a release whose ingress controller listens only at an address of the load balancers'
+// pool, and so not at those of the site or its hosts.
+const PoolIngress = "kubernetes-ingress-pool"
+
 // Descriptors returns the descriptors of all components. They are shared, and must not be modified.
 func Descriptors() []Descriptor { return descriptors() }
 
@@ -76,13 +80,14 @@ var descriptors = sync.OnceValue(func() []Descriptor {
 
 func kubernetesRoles() []Role {
 	enabled := func(c *spec.Config) bool { return c.Kubernetes != nil }
+	ingress := func(c *spec.Config) bool { return enabled(c) && !c.Kubernetes.Disables(spec.AddonIngress) }
 	return []Role{{
 		Name: "kubernetes-control-plane", Title: "control plane",
 		Instances: func(p *Placement) Instances { return p.Servers },
 		Endpoints: []Endpoint{
 			// Not shared: the host's own proxy, which runs as the same user, has the standby route.
 			{Unit: APIServerUnit, Enabled: enabled, Wildcard: netip.Addr.IsValid},
-			{Unit: "ingress.service", Enabled: enabled, Wildcard: netip.Addr.Is4, Shared: true},
+			{Unit: "ingress.service", Enabled: ingress, Wildcard: netip.Addr.Is4, Shared: true},
 		},
 	}}
 }

@@ -55,7 +55,8 @@ func (c *Config) CheckSiteAddressesUnused(siteAddresses []string) error {
 	return c.CheckVirtualIPsUnused(&SiteConfig{Addresses: siteAddresses})
 }
 
-// CheckVirtualIPsUnused is like CheckSiteAddressesUnused, and includes the addresses of service groups.
+// CheckVirtualIPsUnused is like CheckSiteAddressesUnused, and includes the addresses of service groups and load
+// balancers.
 func (c *Config) CheckVirtualIPsUnused(site *SiteConfig) error {
 	c = c.Flat()
 	for _, text := range site.VirtualIPs() {
@@ -82,7 +83,7 @@ func (c *Config) CheckVirtualIPsUnused(site *SiteConfig) error {
 			return fmt.Errorf("cannot use %s as %s: %s; choose an unused address", address, site.RoleOf(text), taken)
 		}
 	}
-	return nil
+	return c.checkPoolUnused(site)
 }
 
 // HoldsSiteAddress reports whether a static address of the interface is in the subnet of a site address. Addresses

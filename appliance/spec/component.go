@@ -73,6 +73,15 @@ type Kubernetes struct {
 	// StoreShare is the size of the site's store above which Kubernetes cannot create objects, from 320MiB to 2GiB. If
 	// empty, it is 320MiB. A larger share prevents a rollback to release 0.3.
 	StoreShare string `json:"storeShare,omitempty" example:"1GiB"`
+	// LoadBalancerPool is a range FIRST-LAST of at most 32 unused IPv4 addresses in a subnet of the controllers. Each
+	// new LoadBalancer service gets one. If empty, services share the addresses of the nodes and of the site.
+	LoadBalancerPool string `json:"loadBalancerPool,omitempty" example:"10.77.0.40-10.77.0.49"`
+	// NodePortAddresses selects where NodePorts answer: at all addresses of a host, including the site's, or only at
+	// that of its node. If empty, it is all, except in a cluster created by a release without this setting.
+	NodePortAddresses string `json:"nodePortAddresses,omitempty" enum:"all,primary"`
+	// StrictIngress answers 503 for the parts of an Ingress that cannot be served as written, such as those with
+	// access control in annotations. If unset, it is true, except in a cluster created by a release without it.
+	StrictIngress *bool `json:"strictIngress,omitempty" example:"true"`
 }
 
 // Defaults returns the settings with empty fields filled in.
@@ -124,7 +133,7 @@ func (k Kubernetes) Validate(interfaces []Interface) error {
 	for _, err := range []error{
 		validateAddons(k.Disable),
 		validateRegistries(k.Registries), k.Kubelet.validate(), k.OIDC.validate(), k.Audit.validate(),
-		validatePodSecurity(k.PodSecurity), k.validateStoreShare(),
+		validatePodSecurity(k.PodSecurity), k.validateStoreShare(), k.validateExposure(pods, services),
 	} {
 		if err != nil {
 			return err

@@ -84,7 +84,7 @@ func (c *Config) Validate() error {
 	if err := validateSiteAddresses(c.SiteAddresses); err != nil {
 		return err
 	}
-	if err := c.CheckSiteAddressesUnused(c.SiteAddresses); err != nil {
+	if err := c.CheckVirtualIPsUnused(c.Site()); err != nil {
 		return err
 	}
 	if err := c.Components.Validate(c.Interfaces); err != nil {

@@ -142,8 +142,17 @@ func (s *SiteConfig) validateServices() error {
 	return nil
 }
 
-// VirtualIPs returns the addresses of the site and of its service groups, with prefix lengths.
+// VirtualIPs returns the addresses of the site, of its service groups and of its load balancers, with prefix lengths.
 func (s *SiteConfig) VirtualIPs() []string {
+	list := s.groupAddresses()
+	for _, address := range s.Kubernetes.Pool() {
+		list = append(list, netip.PrefixFrom(address, address.BitLen()).String())
+	}
+	return list
+}
+
+// groupAddresses returns the addresses of the site and of its service groups, with prefix lengths.
+func (s *SiteConfig) groupAddresses() []string {
 	list := slices.Clone(s.Addresses)
 	for _, name := range slices.Sorted(maps.Keys(s.Services)) {
 		list = append(list, s.Services[name].Addresses...)
@@ -156,7 +165,10 @@ func (s *SiteConfig) RoleOf(virtualIP string) string {
 	if slices.Contains(s.Addresses, virtualIP) {
 		return "site address (addresses)"
 	}
-	return "address of a service group (services)"
+	if slices.Contains(s.groupAddresses(), virtualIP) {
+		return "address of a service group (services)"
+	}
+	return poolRole
 }
 
 // AddServicePool adds [ServicePool] to Ceph's pools if a service group has a volume.

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -76,7 +77,8 @@ func (s *SiteConfig) Validate() error {
 		return err
 	}
 	_, rate := s.UpdateRate()
-	return errors.Join(s.Host().Validate(), s.Backup.validate(), validateSiteAddresses(s.Addresses),
+	host := cmp.Or(s.Host().Validate(), s.Host().checkPoolUnused(s))
+	return errors.Join(host, s.Backup.validate(), validateSiteAddresses(s.Addresses),
 		s.validateServices(), s.Fencing.validate(), rate)
 }
 

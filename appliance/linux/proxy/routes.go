@@ -95,7 +95,7 @@ func targets(instances api.Instances, self string, port uint16) (list []string) 
 func portsOf(unit string, image []images.Component) (list []uint16) {
 	for _, c := range image {
 		for _, p := range c.Ports {
-			if p.Unit == unit && p.Protocol == "tcp" && !p.Local {
+			if p.Unit == unit && p.Protocol == "tcp" && !p.Local && c.Name != api.PoolIngress {
 				list = append(list, uint16(p.Number))
 			}
 		}

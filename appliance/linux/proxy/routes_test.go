@@ -18,6 +18,7 @@ func TestRoutes(t *testing.T) {
 	image := []images.Component{
 		{Ports: []images.Port{port(6443, "kube-apiserver.service"), port(10250, "kubelet.service")}},
 		{Ports: []images.Port{port(443, "ingress.service")}},
+		{Name: api.PoolIngress, Ports: []images.Port{port(10443, "ingress.service")}},
 		{Ports: []images.Port{port(5000, "openstack-front.service")}},
 		{Ports: []images.Port{port(3300, "ceph-mon@.service"), port(7480, "ceph-radosgw@.service"),
 			port(9283, "ceph-mgr@.service")}},

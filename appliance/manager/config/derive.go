@@ -87,6 +87,7 @@ var unknownToFirstRelease = []string{
 	"openstack.flavors.*.devices", "openstack.flavors.*.hugePages", "openstack.flavors.*.dedicated",
 	"ceph.deviceClass", "ceph.poolClasses", "ceph.osdMemory", "ceph.singleCopyWrites",
 	"kubernetes.storeShare",
+	"kubernetes.loadBalancerPool", "kubernetes.nodePortAddresses", "kubernetes.strictIngress",
 }
 
 // importOverrides returns the overrides of a host whose configuration an earlier release wrote. For fields that the

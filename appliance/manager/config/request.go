@@ -258,7 +258,7 @@ func (m *Manager) checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config
 		return err
 	}
 	return cmp.Or(checkFamily(have, next), checkKeepsIPv6(tx, h, have, next),
-		checkKubernetesChange(have.Kubernetes, next.Kubernetes))
+		checkKubernetesChange(have.Kubernetes, next.Kubernetes), checkLoadBalancerPool(h, have, next, site))
 }
 
 // same reports whether two configurations are equal, ignoring their revisions.

@@ -158,6 +158,45 @@
         - do: Or force the lock, which interrupts the application.
           run: roost host lock HOST --force
 
+    - id: kubernetes-service-unreachable
+      title: LoadBalancer service is unreachable
+      entity: kubernetes
+      severity: minor
+      after: 2m
+      means: A LoadBalancer service has no address, or the active controller cannot deliver its traffic.
+      effect: Its pods keep running, but clients outside the cluster cannot reach them.
+      remedy:
+        - do: Read the service's events, which give the reason.
+          run: kubectl describe service SERVICE --namespace NAMESPACE
+        - do: If the pool is exhausted, enlarge kubernetes.loadBalancerPool, or delete a service.
+          run: roost site config --edit
+      causes: [kubernetes-silent, kubernetes-node-lost, host-offline]
+
+    - id: kubernetes-pool-address-lost
+      title: Load balancer address is not assigned
+      entity: host
+      severity: major
+      after: 10s
+      means: Another machine uses an address of the pool, or the active controller has no interface in its subnet.
+      effect: Clients of a service or ingress with that address cannot connect, or reach the wrong machine.
+      remedy:
+        - do: Give the other machine another address, or correct kubernetes.loadBalancerPool.
+          run: roost site config --edit
+      causes: [control-plane-down]
+
+    - id: kubernetes-ingress-unprotected
+      title: Ingress is served without its protection
+      entity: kubernetes
+      severity: warning
+      after: 5m
+      means: An Ingress has access control in annotations, which Roost ignores, or no usable certificate.
+      effect: The cluster predates kubernetes.strictIngress, so it serves the Ingress to everyone, or over plain HTTP.
+      remedy:
+        - do: Read the events of the Ingress, and correct it.
+          run: kubectl describe ingress NAME --namespace NAMESPACE
+        - do: Set kubernetes.strictIngress to true to answer 503 instead, or to false to accept the risk.
+          run: roost site config --edit
+
     - id: kubernetes-volume-full
       title: Volume is almost full
       entity: kubernetes/volume

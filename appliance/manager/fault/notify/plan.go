@@ -136,6 +136,7 @@ func (p *plan) visible(a *api.Alarm) bool {
 // affect the entire site although a controller reports them.
 var despiteLock = []string{
 	"host-locked-long", "custom", "site-address-lost", "site-port-unavailable", "store-rolled-back",
+	"kubernetes-pool-address-lost",
 }
 
 // concerns reports whether an alarm is relevant to the receiver. A receiver is not notified of its own delivery
