@@ -24,6 +24,7 @@ func (u *Unit) conditions(control *Control, f *services, now time.Time) (all []a
 	self := u.Identity.Assignment
 	all = append(u.status.hangConditions(self.Host, self.Name, now), u.diskConditions()...)
 	all = append(all, conditionOf(self, "site-address-lost", f.addresses.Err())...)
+	all = append(all, conditionOf(self, "kubernetes-pool-address-lost", f.addresses.pool.Err())...)
 	all = append(all, conditionOf(self, "site-port-unavailable", f.proxy.Err())...)
 	all = append(all, conditionOf(self, "depot-incomplete", control.mirror.Err())...)
 	all = append(all, control.bmcs.StandbyConditions(self.Host, self.Name)...)

@@ -36,11 +36,13 @@ func TestTroubleBecomesConditions(t *testing.T) {
 	}
 	defer taken.Close()
 	f := &services{
-		addresses: vip.New(log), proxy: &componentProxy{Forwarder: proxy.New(log)},
-		repaired: &api.Restoration{Time: time.Now()},
+		addresses: &siteAddresses{Holder: vip.New(log), pool: vip.NewPool(log)},
+		proxy:     &componentProxy{Forwarder: proxy.New(log)},
+		repaired:  &api.Restoration{Time: time.Now()},
 	}
 	// No interface is in the range for documentation of IPv6, so nothing is sent.
 	f.addresses.Configure(&spec.Config{SiteAddresses: []string{"2001:db8:29::100/64"}})
+	f.addresses.pool.Configure([]netip.Addr{netip.MustParseAddr("2001:db8:29::101")})
 	f.proxy.Configure([]proxy.Route{{From: netip.MustParseAddrPort(taken.Addr().String()),
 		To: []string{"127.0.0.1:1"}}})
 	ctx, stop := context.WithCancel(t.Context())
@@ -48,6 +50,7 @@ func TestTroubleBecomesConditions(t *testing.T) {
 	defer running.Wait()
 	defer stop()
 	running.Go(func() { _ = f.addresses.Run(ctx) })
+	running.Go(func() { f.addresses.pool.Run(ctx) })
 	running.Go(func() { _ = f.proxy.Run(ctx) })
 	ended, end := context.WithCancel(ctx)
 	end()
@@ -55,7 +58,7 @@ func TestTroubleBecomesConditions(t *testing.T) {
 		t.Fatal("the mirror works without its store")
 	}
 	until(t, func() error {
-		if f.addresses.Err() == nil || f.proxy.Err() == nil {
+		if f.addresses.Err() == nil || f.addresses.pool.Err() == nil || f.proxy.Err() == nil {
 			return errors.New("the address and the port have not failed")
 		}
 		return nil
@@ -67,8 +70,8 @@ func TestTroubleBecomesConditions(t *testing.T) {
 		got = append(got, condition.Kind)
 	}
 	want := []string{
-		"store-disk-full", "site-address-lost", "site-port-unavailable", "depot-incomplete", "store-rolled-back",
-		"control-plane-down",
+		"store-disk-full", "site-address-lost", "kubernetes-pool-address-lost", "site-port-unavailable",
+		"depot-incomplete", "store-rolled-back", "control-plane-down",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the conditions are %q, want %q", got, want)
@@ -87,7 +90,7 @@ func TestOnlyOwnedAddressesAreInherited(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	c := only(t, log)
 	defer c.Close()
-	a := &siteAddresses{Holder: vip.New(log), store: c.store, host: "a", log: log}
+	a := &siteAddresses{Holder: vip.New(log), pool: vip.NewPool(log), store: c.store, host: "a", log: log}
 	address := []netip.Addr{netip.MustParseAddr("10.77.0.50")}
 	expect := func(when string, change func(*store.Tx), want []netip.Addr) {
 		t.Helper()
@@ -111,8 +114,16 @@ func TestOnlyOwnedAddressesAreInherited(t *testing.T) {
 	written := a.record(t.Context(), nil)
 	expect("the previous controller did not hold it", func(*store.Tx) {}, nil)
 	a.Inherit(address)
-	a.record(t.Context(), written)
+	written = a.record(t.Context(), written)
 	expect("it did", func(*store.Tx) {}, address)
+	pool := []netip.Addr{netip.MustParseAddr("10.77.0.60")}
+	a.pool.Inherit(pool)
+	a.record(t.Context(), written)
+	expect("it also held a pool", func(tx *store.Tx) {
+		if got := ownerships().Get(tx, "site").Pool; !slices.Equal(got, pool) {
+			t.Errorf("the recorded pool is %v", got)
+		}
+	}, address)
 }
 
 // TestSpareWitnessIsNotDown: a site with one or three controllers lets its witness wait indefinitely.

@@ -229,7 +229,7 @@ func (u *Unit) serve(ctx context.Context) error {
 	}
 	gateway := newKubernetesGateway(control, u.log)
 	held, repaired := control.store.Held(), control.Repaired(ctx)
-	addresses := &siteAddresses{vip.New(u.log), control.store, control.config.hostID(), u.log}
+	addresses := &siteAddresses{vip.New(u.log), vip.NewPool(u.log), control.store, control.config.hostID(), u.log}
 	components := &componentProxy{Forwarder: proxy.New(u.log), control: control, image: image}
 	control.RunWhileActive(provisioner.run, withGracePeriod(ctx, addresses.run), components.Run, components.follow)
 	group, ctx := errgroup.WithContext(ctx)
@@ -239,7 +239,7 @@ func (u *Unit) serve(ctx context.Context) error {
 		group.Go(func() error { return u.node().WatchRemoval(ctx, control.store) })
 	}
 	group.Go(func() error {
-		return u.follow(ctx, control, &services{held, repaired, provisioner, gateway, addresses.Holder, components})
+		return u.follow(ctx, control, &services{held, repaired, provisioner, gateway, addresses, components})
 	})
 	if err := u.machine.Notify(true, "controls site "+u.Identity.Assignment.Site); err != nil {
 		u.log.Warn("cannot notify systemd", "error", err)
@@ -261,7 +261,7 @@ type services struct {
 	repaired    *api.Restoration // the last automatic repair, or nil
 	provisioner *provisioner
 	gateway     *kubernetesGateway
-	addresses   *vip.Holder
+	addresses   *siteAddresses
 	proxy       *componentProxy
 }
 
@@ -275,6 +275,7 @@ func (u *Unit) follow(ctx context.Context, control *Control, f *services) error 
 		if config != nil {
 			f.provisioner.Configure(config, control.roster.Fixed(config.Flat()))
 			f.addresses.Configure(config)
+			f.addresses.pool.Configure(config.Kubernetes.Pool())
 			f.gateway.Configure(config)
 		}
 		conditions := u.conditions(control, f, time.Now())

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
@@ -17,6 +18,7 @@ import (
 type ownership struct {
 	Schema    int          `json:"schema"` // 1
 	Addresses []netip.Addr `json:"addresses"`
+	Pool      []netip.Addr `json:"pool,omitempty"` // apart, because earlier releases expect one address of each family
 }
 
 func ownerships() store.Table[ownership] { return store.PerHost[ownership]("address-ownership") }
@@ -24,6 +26,7 @@ func ownerships() store.Table[ownership] { return store.PerHost[ownership]("addr
 // siteAddresses holds the site's virtual IPs while this controller is active.
 type siteAddresses struct {
 	*vip.Holder
+	pool  *vip.Pool // addresses of load balancers
 	store *store.Store
 	host  string // this controller's host ID
 	log   *slog.Logger
@@ -31,14 +34,20 @@ type siteAddresses struct {
 
 // run holds the addresses until ctx ends, and keeps the ownership record up to date.
 func (a *siteAddresses) run(ctx context.Context) error {
-	var owned []netip.Addr
-	if err := a.store.LocalView(ctx, func(tx *store.Tx) error { owned = a.inherited(tx); return nil }); err != nil {
+	var owned, pool []netip.Addr
+	err := a.store.LocalView(ctx, func(tx *store.Tx) error {
+		owned, pool = a.inherited(tx), cmp.Or(ownerships().Get(tx, "site"), &ownership{}).Pool
+		return nil
+	})
+	if err != nil {
 		a.log.Warn("cannot read which addresses the site owns; probing them first", "error", err)
 	}
 	a.Inherit(owned)
-	var recording sync.WaitGroup
-	defer recording.Wait()
-	recording.Go(func() {
+	a.pool.Inherit(pool)
+	var group sync.WaitGroup
+	defer group.Wait()
+	group.Go(func() { a.pool.Run(ctx) })
+	group.Go(func() {
 		var written *ownership
 		a.store.Follow(ctx, nil, 0, time.Second, func(ctx context.Context) { written = a.record(ctx, written) })
 	})
@@ -65,8 +74,8 @@ func (a *siteAddresses) inherited(tx *store.Tx) (owned []netip.Addr) {
 
 // record writes the ownership if it differs from written. It returns the stored value, or nil after a failure.
 func (a *siteAddresses) record(ctx context.Context, written *ownership) *ownership {
-	next := &ownership{Schema: 1, Addresses: a.Owned()}
-	if written != nil && slices.Equal(written.Addresses, next.Addresses) {
+	next := &ownership{Schema: 1, Addresses: a.Owned(), Pool: a.pool.Owned()}
+	if written != nil && slices.Equal(written.Addresses, next.Addresses) && slices.Equal(written.Pool, next.Pool) {
 		return written
 	}
 	_, err := a.store.Update(ctx, func(tx *store.Tx) error { ownerships().PutAs(tx, "site", next); return nil })

@@ -1,5 +1,5 @@
 // Package vip holds the site's virtual IPs, at which clients reach whichever controller is active. Operators know them
-// as site addresses.
+// as site addresses. A [Pool] holds the addresses of Kubernetes' load balancers in the same way.
 //
 // The active controller adds them to the interface that has its own address in the same network, and announces them
 // with gratuitous ARP or neighbor advertisements. After a failover the new active controller does the same, and

@@ -19,6 +19,8 @@ type Holder struct {
 	log  *slog.Logger
 	ipv4 family
 	ipv6 family
+	// It holds one address of a [Pool]. There are many of those, so each renewal must be cheap.
+	pooled bool
 }
 
 // New returns a holder that has no addresses yet.
@@ -178,16 +180,23 @@ func (h *Holder) holdWithRetry(ctx context.Context, f *family, prefix netip.Pref
 			probes, pause = fullProbes, conflictDelay
 			f.own(netip.Addr{})
 		}
-		err = fmt.Errorf("cannot hold the site's address %s: %w", prefix.Addr(), err)
+		err = fmt.Errorf("cannot hold %s %s: %w", h.role(), prefix.Addr(), err)
 		f.setError(err)
 		if err.Error() != lastLogged {
 			lastLogged = err.Error()
-			h.log.Warn("the site's address is not held", "error", err)
+			h.log.Warn(h.role()+" is not held", "error", err)
 		}
 		if !sleep.For(ctx, pause) {
 			return
 		}
 	}
+}
+
+func (h *Holder) role() string {
+	if h.pooled {
+		return "the load balancer address"
+	}
+	return "the site's address"
 }
 
 // Timing of a held address.
@@ -225,7 +234,7 @@ func (h *Holder) hold(ctx context.Context, prefix netip.Prefix, probes int, held
 	if err := link.probe(ctx, probes); err != nil || ctx.Err() != nil {
 		return err
 	}
-	b := &binding{address: address, subnet: prefix, nic: nic, link: link, log: h.log}
+	b := &binding{address: address, subnet: prefix, nic: nic, link: link, holder: h}
 	defer b.end()
 	if err := b.begin(); err != nil {
 		return err
@@ -240,10 +249,11 @@ type binding struct {
 	subnet  netip.Prefix
 	nic     *nic
 	link    *link
-	log     *slog.Logger
+	holder  *Holder
 
 	since     time.Time // when it was acquired
 	renewed   time.Time
+	inspected time.Time
 	probed    time.Time
 	disputed  time.Time // when another machine last claimed it
 	announced []time.Duration
@@ -257,13 +267,13 @@ func (b *binding) begin() error {
 	if err := b.renew(b.since); err != nil {
 		return err
 	}
-	b.log.Info("holding the site's address", "address", b.address, "interface", b.nic.name)
+	b.holder.log.Info("holding "+b.holder.role(), "address", b.address, "interface", b.nic.name)
 	return nil
 }
 
 func (b *binding) end() {
 	if err := b.nic.remove(b.address); err != nil {
-		b.log.Warn("the site's address stays until its lifetime ends", "address", b.address, "error", err)
+		b.holder.log.Warn(b.holder.role()+" stays until its lifetime ends", "address", b.address, "error", err)
 	}
 }
 
@@ -309,19 +319,13 @@ func (b *binding) renew(now time.Time) error {
 	if !b.renewed.IsZero() && now.Sub(b.renewed) >= lifetime {
 		return errExpired
 	}
-	if link, err := findInterface(b.subnet); err == nil && link.index != b.nic.index {
-		return fmt.Errorf("its subnet has moved from %s to %s", b.nic.name, link.name)
+	if !b.holder.pooled || now.Sub(b.inspected) >= poolInspection {
+		if err := b.inspect(now); err != nil {
+			return err
+		}
 	}
-	present, err := b.nic.has(b.address)
-	if err == nil {
-		err = b.nic.put(b.address)
-	}
-	if err != nil {
+	if err := b.nic.put(b.address); err != nil {
 		return err
-	}
-	if !present && !b.renewed.IsZero() {
-		b.log.Warn("restoring the site's address, which another process removed", "address", b.address)
-		b.announced, b.from = announcements, now
 	}
 	b.renewed = now
 	if now.Sub(b.probed) >= probeInterval {
@@ -329,6 +333,21 @@ func (b *binding) renew(now time.Time) error {
 		return b.link.sendProbe()
 	}
 	return nil
+}
+
+// inspect detects that the subnet has moved, or that the address is missing. It lists all interfaces, of which each
+// pod has one.
+func (b *binding) inspect(now time.Time) error {
+	b.inspected = now
+	if link, err := findInterface(b.subnet); err == nil && link.index != b.nic.index {
+		return fmt.Errorf("its subnet has moved from %s to %s", b.nic.name, link.name)
+	}
+	present, err := b.nic.has(b.address)
+	if err == nil && !present && !b.renewed.IsZero() {
+		b.holder.log.Warn("restoring "+b.holder.role()+", which another process removed", "address", b.address)
+		b.announced, b.from = announcements, now
+	}
+	return err
 }
 
 // defend responds to another machine's claim to the address. One stray packet is tolerated. If the machine also

@@ -44,6 +44,10 @@ func beHolder(before, addresses []string) int {
 	for _, text := range before {
 		owned = append(owned, netip.MustParsePrefix(text).Addr())
 	}
+	if netip.MustParsePrefix(addresses[0]).IsSingleIP() {
+		bePool(ctx, owned, addresses)
+		return 0
+	}
 	h.Inherit(owned)
 	h.Configure(&spec.Config{SiteAddresses: addresses})
 	go func() {

@@ -18,7 +18,8 @@ type nic struct {
 	own   []net.HardwareAddr // MACs of all interfaces: on a shared network, each answers for all addresses
 }
 
-// findInterface returns the interface that has one of the host's own addresses in the same network.
+// findInterface returns the interface that has one of the host's own addresses in the same network. The network
+// of a single address is the subnet of the host that contains it.
 func findInterface(site netip.Prefix) (*nic, error) {
 	list, err := addresses(nil)
 	if err != nil {
@@ -31,7 +32,8 @@ func findInterface(site netip.Prefix) (*nic, error) {
 	out := &nic{}
 	for _, a := range list {
 		own, ok := netip.AddrFromSlice(a.IP)
-		if own = own.Unmap(); !ok || own == site.Addr() || !site.Contains(own) || a.Flags&unix.IFA_F_DEPRECATED != 0 {
+		near := site.Contains(own.Unmap()) || site.IsSingleIP() && a.Contains(site.Addr().AsSlice())
+		if !ok || own.Unmap() == site.Addr() || !near || a.Flags&unix.IFA_F_DEPRECATED != 0 {
 			continue
 		}
 		for _, i := range all {
@@ -39,6 +41,9 @@ func findInterface(site netip.Prefix) (*nic, error) {
 				out.name, out.index, out.mac = i.Name, i.Index, i.HardwareAddr
 			}
 		}
+	}
+	if out.index == 0 && site.IsSingleIP() {
+		return nil, errors.New("it is in no subnet of this controller")
 	}
 	if out.index == 0 {
 		return nil, fmt.Errorf("no interface of this controller has an address in %s; "+
