@@ -35,7 +35,7 @@ func (h *Host) hasStaticPolicies() bool {
 func (h *Host) hostPorts(c *spec.Config) (list []images.Port) {
 	for _, part := range h.Image {
 		if part.Name == "ceph" && c.Ceph == nil || strings.HasPrefix(part.Name, "openstack") && c.OpenStack == nil ||
-			part.Name == ingressPart && c.Kubernetes.Disables(spec.AddonIngress) {
+			part.Name == ingressPart && c.Kubernetes.Disables(spec.AddonIngress) || part.Name == poolPart {
 			continue
 		}
 		for _, port := range part.Ports {

@@ -21,6 +21,8 @@ func (h *Host) Checks() []component.Check {
 		{Source: "kubernetes-names", Find: h.onServer(checkDNS), ErrorKind: "kubernetes-names-silent"},
 		{Source: "kubernetes-pods", Find: h.onServer(checkPods)},
 		{Source: "kubernetes-volumes", Find: h.onServer(checkVolumes), Every: time.Minute},
+		{Source: "kubernetes-services", Find: h.onServer(checkServices), Every: time.Minute},
+		{Source: "kubernetes-ingress", Find: h.onServer(checkIngresses)},
 		{Source: "kubernetes-node", Find: h.findNode},
 		{Source: "kubernetes-limits", Find: h.findFilling},
 		{Source: "kubernetes-protection", Find: h.findUnprotected},

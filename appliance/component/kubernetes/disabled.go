@@ -42,7 +42,7 @@ func disabledPaths(a addonValues) (paths []string, err error) {
 
 // removeDisabled deletes the objects of disabled add-ons.
 func (b *reconciler) removeDisabled(ctx context.Context, r *apiClient) error {
-	if len(b.spec.Disable) == 0 {
+	if len(b.spec.Disable) == 0 && b.ingress == b.hasHAProxy() { // the ingress also goes with its pool
 		return nil
 	}
 	paths, err := disabledPaths(addonValues{disabled: b.spec.Disable, ingress: b.ingress || !b.hasHAProxy()})

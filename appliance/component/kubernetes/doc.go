@@ -43,6 +43,9 @@
 // If the release has HAProxy (parts/kubernetes-ingress.yaml), each server serves Ingress objects of the default
 // class, roost, on ports 80 and 443. A pure function generates HAProxy's configuration from them.
 //
+// With kubernetes.loadBalancerPool, the coordinator gives each LoadBalancer service an address (pool.go). The active
+// controller holds all of them, like the site's address, and its kube-proxy translates them.
+//
 // If the configuration reserves CPUs for the platform, the kubelet runs on those, and gives pods that request integer
 // CPUs exclusive use of others (static CPU manager policy). The CPU manager's state file is deleted when the
 // reservation changes, because the kubelet would not start with it.

@@ -9,17 +9,20 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/spec"
 	"roost/images"
 )
 
 // HAProxy runs on each server whose release has the component kubernetes-ingress, on ports 80 and 443 of the host.
+// With kubernetes-ingress-pool instead, it serves those ports at the first address of the load balancers' pool.
 // Only controllers may read the certificates of all namespaces.
 
 const (
 	ingressPart  = "kubernetes-ingress" // component of the release
+	poolPart     = api.PoolIngress
 	ingressClass = "roost"
 	ingressDir   = runDir + "/ingress"
 	ingressUnit  = "ingress.service"
@@ -27,8 +30,15 @@ const (
 	ingressList  = ingressDir + "/certificates"
 )
 
-func (h *Host) hasHAProxy() bool {
-	return slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == ingressPart })
+func (h *Host) hasHAProxy() bool { return h.hasPart(ingressPart) || h.hasPart(poolPart) }
+
+func (h *Host) hasPart(name string) bool {
+	return slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
+}
+
+// hasIngress reports whether the servers run HAProxy. k may be nil.
+func (h *Host) hasIngress(k *spec.Kubernetes) bool {
+	return !k.Disables(spec.AddonIngress) && (h.hasPart(ingressPart) || h.hasPart(poolPart) && k.Pool() != nil)
 }
 
 // haproxy returns HAProxy's unit. The master process reads the configuration and keys at every reload; the workers
@@ -59,7 +69,7 @@ func (b *reconciler) syncIngresses(ctx context.Context) error {
 		if err := r.get(ctx, "/apis/networking.k8s.io/v1/ingresses", &ingresses); err != nil {
 			return err
 		}
-		ours := slices.DeleteFunc(ingresses.Items, func(i ingress) bool { return i.Spec.Class != ingressClass })
+		ours := slices.DeleteFunc(ingresses.Items, func(i ingress) bool { return i.class() != ingressClass })
 		if len(ours) > 0 {
 			if err := r.get(ctx, "/api/v1/services", &services); err != nil {
 				return err
@@ -68,7 +78,10 @@ func (b *reconciler) syncIngresses(ctx context.Context) error {
 				return err
 			}
 		}
-		desired := routes(ours, services.Items, pairs.Items, ingressDir)
+		desired := routes(ours, services.Items, pairs.Items, frontend{ingressDir, b.ingressAddress, b.strictIngress})
+		b.mu.Lock()
+		b.exposed = desired.exposed
+		b.mu.Unlock()
 		if err := b.writeRouting(ctx, desired); err != nil || !b.coordinates {
 			return err
 		}
@@ -130,7 +143,7 @@ func (b *reconciler) writeRouting(ctx context.Context, r routing) error {
 // updateIngressStatus publishes the address of an Ingress, and reports parts that are not served.
 func (b *reconciler) updateIngressStatus(ctx context.Context, r *apiClient, i *ingress, refused string) error {
 	metadata := object{"name": i.Metadata.Name, "namespace": i.Metadata.Namespace}
-	address := cmp.Or(b.siteAddress(), b.address)
+	address := cmp.Or(b.ingressAddress, b.siteAddress(), b.address)
 	if have := i.Status.Balancer.Ingress; len(have) != 1 || have[0].IP != address {
 		status := object{"loadBalancer": object{"ingress": []any{object{"ip": address}}}}
 		err := r.applyStatus(ctx, object{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata,
@@ -139,34 +152,5 @@ func (b *reconciler) updateIngressStatus(ctx context.Context, r *apiClient, i *i
 			return err
 		}
 	}
-	return b.recordIngressEvent(ctx, r, i, refused)
-}
-
-// recordIngressEvent records the latest error of an Ingress as an event. It writes the event again after it expires.
-func (b *reconciler) recordIngressEvent(ctx context.Context, r *apiClient, i *ingress, refused string) error {
-	if refused == "" {
-		return nil
-	}
-	event := object{
-		"apiVersion": "v1", "kind": "Event",
-		"metadata": object{"name": i.Metadata.Name + ".ingress", "namespace": i.Metadata.Namespace},
-		"involvedObject": object{
-			"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "name": i.Metadata.Name,
-			"namespace": i.Metadata.Namespace,
-		},
-		"type": "Warning", "reason": "NotRouted", "message": refused, "source": object{"component": "roost"},
-	}
-	path, err := pathOf(event)
-	if err != nil {
-		return err
-	}
-	existing := struct {
-		Message string `json:"message"`
-	}{}
-	if err := r.get(ctx, path, &existing); err == nil && existing.Message == refused {
-		return nil
-	}
-	now := b.Now().UTC().Format(time.RFC3339)
-	event["firstTimestamp"], event["lastTimestamp"], event["count"] = now, now, 1
-	return r.apply(ctx, event)
+	return b.warn(ctx, r, warning{"networking.k8s.io/v1", "Ingress", i.Metadata.meta, "ingress", "NotRouted", refused})
 }

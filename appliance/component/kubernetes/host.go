@@ -65,6 +65,7 @@ type Host struct {
 
 	mu      sync.Mutex // guards the fields below
 	blocked blockedEvictions
+	exposed map[string]string    // see [routing]
 	status  api.KubernetesStatus // as the steps last observed it
 }
 
@@ -95,8 +96,8 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	if p.runtime, err = h.runtimeSettings(p.spec); err != nil {
 		return p, err
 	}
-	p.ingress, p.aligned = p.control && h.hasHAProxy(), p.aligned && h.canAlign()
-	p.ingress = p.ingress && !p.spec.Disables(spec.AddonIngress)
+	p.ingress, p.aligned = p.control && h.hasIngress(c.Kubernetes), p.aligned && h.canAlign()
+	p.exposure = h.exposureOf(c.Kubernetes)
 	_, err = h.Keys.Read(cpuLayoutFile)
 	p.cpuManaged = p.reservedCPUs != "" || err == nil
 	dns, err := nth(p.spec.Services, 10)

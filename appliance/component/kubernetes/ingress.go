@@ -20,7 +20,8 @@ import (
 type ingress struct {
 	Metadata struct {
 		meta
-		Created time.Time `json:"creationTimestamp"`
+		Created     time.Time         `json:"creationTimestamp"`
+		Annotations map[string]string `json:"annotations"`
 	} `json:"metadata"`
 	Spec struct {
 		Class   string   `json:"ingressClassName"`
@@ -86,7 +87,15 @@ type route struct {
 	host    string // *.example.org matches exactly one more label; empty: every host
 	path    string // without a trailing slash; empty: every path
 	exact   bool
+	partial bool // the path may end within a segment, or with a slash
 	backend string
+}
+
+// frontend has the settings of HAProxy that do not come from the cluster.
+type frontend struct {
+	dir     string // directory of its files
+	address string // address from the pool; empty: it listens on ports 80 and 443 of the host
+	strict  bool   // see kubernetes.strictIngress
 }
 
 // routing is the complete input of HAProxy.
@@ -95,6 +104,7 @@ type routing struct {
 	list    string            // crt-list, which maps certificates to hosts
 	certs   map[string]string // PEM chain and key, by file name
 	refused map[string]string // why a part of an Ingress is not served, by namespace/name
+	exposed map[string]string // why an Ingress is served without its protection, by namespace/name
 }
 
 var (
@@ -103,16 +113,16 @@ var (
 )
 
 // routes renders the configuration for all Ingress objects. User input is validated before it is rendered; invalid
-// parts are skipped and reported. If two objects conflict, the older one wins.
-func routes(list []ingress, services []backendService, pairs []keyPair, dir string) routing {
+// parts are reported, and answer 503 if the frontend is strict. If two objects conflict, the older one wins.
+func routes(list []ingress, services []backendService, pairs []keyPair, front frontend) routing {
 	list = slices.Clone(list)
 	slices.SortFunc(list, func(a, b ingress) int {
 		return cmp.Or(a.Metadata.Created.Compare(b.Metadata.Created), cmp.Compare(a.key(), b.key()))
 	})
-	out := routing{certs: map[string]string{}, refused: map[string]string{}}
+	out := routing{certs: map[string]string{}, refused: map[string]string{}, exposed: map[string]string{}}
 	r := router{
-		routing: &out, services: services, pairs: pairs, dir: dir, backends: map[string]string{},
-		secure: map[string]bool{},
+		routing: &out, services: services, pairs: pairs, frontend: front, backends: map[string]string{},
+		secure: map[string]bool{}, uncertified: map[string]bool{}, guarded: map[string]bool{},
 	}
 	for _, i := range list {
 		r.add(i)
@@ -123,57 +133,79 @@ func routes(list []ingress, services []backendService, pairs []keyPair, dir stri
 
 func (i *ingress) key() string { return i.Metadata.Namespace + "/" + i.Metadata.Name }
 
+// class returns the ingress class. Older clients, and cert-manager's solver with the field class, use an annotation.
+func (i *ingress) class() string {
+	return cmp.Or(i.Spec.Class, i.Metadata.Annotations["kubernetes.io/ingress.class"])
+}
+
 // router builds the configuration.
 type router struct {
 	*routing
+	frontend
 	services []backendService
 	pairs    []keyPair
-	dir      string
 	backends map[string]string // server line by backend name
 	routes   []route
 	fallback string          // default backend
 	secure   map[string]bool // hosts with a certificate
+
+	uncertified map[string]bool // hosts that should have a certificate
+	guarded     map[string]bool // hosts with a path that must not be reached
 }
 
 func (r *router) add(i ingress) {
-	refuse := func(format string, args ...any) {
-		if r.refused[i.key()] == "" {
-			r.refused[i.key()] = fmt.Sprintf(format, args...)
+	refuse := func(err error) { r.refused[i.key()] = cmp.Or(r.refused[i.key()], err.Error()) }
+	expose := func(err error) {
+		if refuse(err); !r.strict {
+			r.exposed[i.key()] = cmp.Or(r.exposed[i.key()], err.Error())
 		}
 	}
-	if i.Spec.Default != nil && r.fallback == "" {
-		name, err := r.backend(i.Metadata.Namespace, *i.Spec.Default)
+	closed := false
+	if err := checkAnnotations(i.Metadata.Annotations); err != nil {
+		expose(err)
+		closed = r.strict
+	}
+	resolve := func(b backend) string {
+		name, err := r.backend(i.Metadata.Namespace, b)
 		if err != nil {
-			refuse("%v", err)
+			refuse(err)
 		}
-		r.fallback = name
+		if closed || err != nil && r.strict {
+			return unavailable
+		}
+		return name
+	}
+	if i.Spec.Default != nil && r.fallback == "" {
+		r.fallback = resolve(*i.Spec.Default)
 	}
 	for _, rule := range i.Spec.Rules {
 		if rule.Host != "" && !hostText.MatchString(rule.Host) {
-			refuse("%q is not a host name", rule.Host)
+			refuse(fmt.Errorf("%q is not a host name", rule.Host))
 			continue
 		}
 		for _, p := range rule.HTTP.Paths {
-			path := cmp.Or(p.Path, "/")
-			if !pathText.MatchString(path) {
-				refuse("path %q has characters that are not allowed in URLs", p.Path)
-				continue
+			rt := route{host: rule.Host, path: cmp.Or(p.Path, "/"), exact: p.Kind == "Exact"}
+			valid := pathText.MatchString(rt.path)
+			if valid {
+				rt.backend = resolve(p.Backend)
+			} else {
+				refuse(fmt.Errorf("path %q has characters that are not allowed in URLs", p.Path))
 			}
-			name, err := r.backend(i.Metadata.Namespace, p.Backend)
-			if err != nil {
-				refuse("%v", err)
-				continue
+			if closed || !valid && r.strict {
+				rt, r.guarded[rule.Host] = rt.blocked(), true
 			}
-			exact := p.Kind == "Exact"
-			if !exact {
-				path = strings.TrimRight(path, "/")
+			if !rt.exact && !rt.partial {
+				rt.path = strings.TrimRight(rt.path, "/")
 			}
-			r.routes = append(r.routes, route{rule.Host, path, exact, name})
+			if rt.backend != "" {
+				r.routes = append(r.routes, rt)
+			}
 		}
 	}
 	for _, t := range i.Spec.TLS {
 		if err := r.addCertificate(i.Metadata.Namespace, t.Secret, t.Hosts); err != nil {
-			refuse("%v", err)
+			expose(err)
+			r.requireCertificate(t.Hosts)
 		}
 	}
 }
@@ -295,6 +327,8 @@ func (a route) conditions() string {
 		host = "{ var(txn.host) -m str " + a.host + " } "
 	}
 	switch {
+	case a.partial:
+		return host + "{ path -m beg '" + a.path + "' }"
 	case a.exact:
 		return host + "{ path -m str '" + a.path + "' }"
 	case a.path != "":
@@ -325,8 +359,8 @@ defaults
 	timeout server 1m
 	timeout tunnel 1h
 frontend http
-	bind :80
-	bind :443 ssl strict-sni alpn h2,http/1.1 crt-list /%s/certificates
+	bind %s
+	bind %s ssl strict-sni alpn h2,http/1.1 crt-list /%s/certificates
 	http-request set-var(txn.host) req.hdr(host),host_only,lower
 	http-request set-var(txn.parent) req.hdr(host),host_only,lower,field(2,.,0)
 	http-request set-header X-Forwarded-For %%[src]
@@ -339,11 +373,13 @@ frontend http
 // challenges.
 func (r *router) text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, configHeader, r.dir)
+	plain, secure := r.binds()
+	fmt.Fprintf(&b, configHeader, plain, secure, r.dir)
 	for _, host := range sortedKeys(r.secure) {
 		b.WriteString("\thttp-request redirect scheme https code 308 if !{ ssl_fc } ")
-		fmt.Fprintf(&b, "!{ path -m beg /.well-known/acme-challenge/ } %s\n", route{host: host}.conditions())
+		fmt.Fprintf(&b, "%s %s\n", noChallenge, route{host: host}.conditions())
 	}
+	b.WriteString(r.guards())
 	slices.SortStableFunc(r.routes, route.compare)
 	for _, rt := range r.routes {
 		fmt.Fprintf(&b, "\tuse_backend %s if %s\n", rt.backend, rt.conditions())
@@ -351,6 +387,7 @@ func (r *router) text() string {
 	fmt.Fprintf(&b, "\tdefault_backend %s\n", cmp.Or(r.fallback, "none"))
 	b.WriteString("backend none\n\thttp-request return status 404 ")
 	b.WriteString("content-type text/plain string \"no Ingress is for this address\\n\"\n")
+	b.WriteString(unavailableBackend)
 	for _, name := range sortedKeys(r.backends) {
 		fmt.Fprintf(&b, "backend %s\n\tserver service %s\n", name, r.backends[name])
 	}

@@ -71,7 +71,7 @@ func TestRoutes(t *testing.T) {
 		hostRule("a.site", pathRule("/", "Prefix", "web", `"number":80`)) + `]}}]`
 	dir := t.TempDir()
 	got := routes(parse[ingress](t, asked), parse[backendService](t, sampleServices), parse[keyPair](t, string(secret)),
-		strings.TrimPrefix(dir, "/"))
+		frontend{dir: strings.TrimPrefix(dir, "/"), strict: true})
 	if len(got.refused) > 0 || len(got.certs) != 1 {
 		t.Errorf("refused %v, %d certificates", got.refused, len(got.certs))
 	}
@@ -117,7 +117,7 @@ func TestRefusedRoutes(t *testing.T) {
 		`{"tls":[{"hosts":["a.site"],"secretName":"gone"}]}`: "secret gone of type",
 	} {
 		i := parse[ingress](t, `[{"metadata":{"namespace":"a","name":"one"},"spec":`+spec+`}]`)
-		got := routes(i, parse[backendService](t, sampleServices), nil, ingressDir)
+		got := routes(i, parse[backendService](t, sampleServices), nil, frontend{})
 		if !strings.Contains(got.refused["a/one"], want) || strings.Contains(got.config, "use_backend") ||
 			got.list != "" {
 			t.Errorf("%s: refused for %q, want %q\n%s", spec, got.refused["a/one"], want, got.config)
@@ -163,9 +163,9 @@ func FuzzRoutes(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := routes(parse[ingress](t, string(text)), services, nil, ingressDir)
+		got := routes(parse[ingress](t, string(text)), services, nil, frontend{strict: true})
 		plain := routes(parse[ingress](t, `[{"metadata":{"namespace":"a","name":"one"},"spec":{"rules":[`+
-			hostRule("a.site", pathRule("/", "Prefix", "web", `"number":80`))+`]}}]`), services, nil, ingressDir)
+			hostRule("a.site", pathRule("/", "Prefix", "web", `"number":80`))+`]}}]`), services, nil, frontend{})
 		if more := strings.Count(got.config, "\n") - strings.Count(plain.config, "\n"); more > 0 {
 			t.Errorf("%d lines more:\n%s", more, got.config)
 		}

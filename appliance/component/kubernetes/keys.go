@@ -91,7 +91,7 @@ func (b *reconciler) requestKeys(ctx context.Context) error {
 		if err := b.Keys.Write(defaultProtection, mark); err != nil {
 			return err
 		}
-		b.protected = b.protects(&b.spec)
+		b.protected, b.exposure = b.protects(&b.spec), b.exposureOf(&b.spec)
 	}
 	if b.control {
 		write[accountKey] = material.Secrets[accountKey]

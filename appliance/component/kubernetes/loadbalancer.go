@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -12,9 +13,9 @@ import (
 	"roost/images"
 )
 
-// Services of type LoadBalancer get the node addresses, at which kube-proxy then accepts their traffic. This needs no
-// other program and no additional address. The site's address comes first, because it outlives any host.
-// Each port belongs to one service: its current owner, otherwise the oldest.
+// Without a pool (pool.go), services of type LoadBalancer get the node addresses, at which kube-proxy then accepts
+// their traffic. This needs no other program and no additional address. The site's address comes first, because it
+// outlives any host. Each port belongs to one service: its current owner, otherwise the oldest.
 // Other services, and those that conflict with a port of the host itself, get no address, but an event and a condition
 // with the reason.
 
@@ -27,6 +28,7 @@ type lbService struct {
 	Spec struct {
 		Type    string `json:"type"`
 		Class   string `json:"loadBalancerClass"`
+		Address string `json:"loadBalancerIP"`
 		Traffic string `json:"externalTrafficPolicy"`
 		Ports   []struct {
 			Port     int    `json:"port"`
@@ -55,13 +57,14 @@ func (s *lbService) addresses() (list []string) {
 // portsErrorCondition is the Kubernetes condition type for a service whose ports are in use.
 const portsErrorCondition = "LoadBalancerPortsError"
 
-func (s *lbService) portsError() string {
+// condition returns the condition that Roost has set, of which there is at most one.
+func (s *lbService) condition() condition {
 	for _, c := range s.Status.Conditions {
-		if c.Type == portsErrorCondition && c.Status == "True" {
-			return c.Message
+		if c.Type == portsErrorCondition && c.Status == "True" || c.Type == poolCondition {
+			return c
 		}
 	}
-	return ""
+	return condition{}
 }
 
 // balancerNode is a node that may receive service traffic.
@@ -74,7 +77,7 @@ type balancerNode struct {
 type lbAssignment struct {
 	service   lbService
 	addresses []string
-	refused   string // why the service has no addresses
+	condition condition // its message is why the service cannot be reached
 }
 
 // balancerAddresses are the addresses at which services are reached.
@@ -82,6 +85,10 @@ type balancerAddresses struct {
 	nodes []balancerNode
 	site  string   // the site's address; empty: it is not assigned
 	other []string // further addresses that Roost may have assigned earlier
+
+	pool    []netip.Addr
+	ingress string // the pool's address for the ingress controller, if it has one
+	holder  string // the node that holds the site's address and the pool; empty: unknown
 }
 
 func (a balancerAddresses) has(address string) bool {
@@ -98,7 +105,7 @@ func (a balancerAddresses) of(s *lbService, endpoints []string) (list []string) 
 		}
 	}
 	slices.Sort(list)
-	if a.site != "" && !local { // the active controller may have none of its pods
+	if a.site != "" && (!local || slices.Contains(endpoints, a.holder)) {
 		list = slices.Insert(list, 0, a.site)
 	}
 	return list
@@ -114,11 +121,18 @@ func balance(
 	endpoints map[string][]string,
 	now time.Time,
 ) (out []lbAssignment) {
+	taken := map[string]string{} // services of other load balancers, by address
 	services = slices.DeleteFunc(slices.Clone(services), func(s lbService) bool {
 		have := s.addresses()
-		return s.Spec.Type != "LoadBalancer" || s.Spec.Class != "" ||
-			len(have) > 0 && !slices.ContainsFunc(have, addresses.has) ||
+		foreign := s.Spec.Type != "LoadBalancer" || s.Spec.Class != "" ||
+			len(have) > 0 && !slices.ContainsFunc(have, addresses.has) && s.condition().Type != poolCondition ||
 			len(have) == 0 && now.Sub(s.Metadata.Created) < otherBalancerGrace
+		for _, address := range have {
+			if foreign {
+				taken[address] = "service " + s.key()
+			}
+		}
+		return foreign
 	})
 	slices.SortFunc(services, func(a, b lbService) int {
 		return cmp.Or(
@@ -128,25 +142,35 @@ func balance(
 		)
 	})
 	owners := map[string]string{} // by port
+	var pooled []lbService
 	for _, s := range services {
-		v := lbAssignment{service: s}
+		if addresses.usesPool(&s) {
+			pooled = append(pooled, s)
+			continue
+		}
+		v, refused := lbAssignment{service: s}, ""
 		for _, p := range s.Spec.Ports {
 			port := fmt.Sprintf("%d/%s", p.Port, strings.ToLower(p.Protocol))
 			if owner := owners[port]; owner != "" {
-				v.refused = fmt.Sprintf("port %s of the nodes is taken by service %s", port, owner)
+				refused = fmt.Sprintf("port %s of the nodes is taken by service %s", port, owner)
 			} else if unit, taken := listens(host, p.Port, p.Protocol); taken {
-				v.refused = fmt.Sprintf("port %s is in use by the host (%s)", port, unit)
+				refused = fmt.Sprintf("port %s is in use by the host (%s)", port, unit)
 			}
 		}
-		if v.refused == "" {
+		if refused != "" {
+			v.condition = condition{portsErrorCondition, "True", "PortInUse", refused}
+		} else {
 			for _, p := range s.Spec.Ports {
 				owners[fmt.Sprintf("%d/%s", p.Port, strings.ToLower(p.Protocol))] = s.key()
 			}
 			v.addresses = addresses.of(&s, endpoints[s.key()])
+			if len(v.addresses) == 0 && addresses.pool != nil { // without any, it would move to the pool
+				v.addresses = s.addresses()
+			}
 		}
 		out = append(out, v)
 	}
-	return out
+	return append(out, addresses.allocate(pooled, taken, endpoints)...)
 }
 
 const otherBalancerGrace = 10 * time.Second
@@ -186,15 +210,12 @@ func (b *reconciler) balanceServices(ctx context.Context) error {
 				}
 			}
 		}
-		var host []images.Port
-		for _, c := range b.Image {
-			host = append(host, c.Ports...)
-		}
-		addresses := balancerAddresses{nodes: nodes, site: b.siteAddress(), other: slices.Clone(b.siteAddresses)}
+		addresses := balancerAddresses{nodes: nodes, site: b.siteAddress(), other: slices.Clone(b.siteAddresses),
+			pool: b.spec.Pool(), ingress: b.ingressAddress, holder: b.activeNode()}
 		for _, d := range b.placement.Departures {
 			addresses.other = append(addresses.other, d.Addresses...)
 		}
-		for _, v := range balance(list.Items, addresses, host, endpoints, b.Now()) {
+		for _, v := range balance(list.Items, addresses, b.takenPorts, endpoints, b.Now()) {
 			if err := b.updateServiceStatus(ctx, r, v); err != nil {
 				b.Log.Warn("cannot set addresses of a service", "service", v.service.key(), "error", err)
 			}
@@ -258,36 +279,26 @@ func nodesOf(ctx context.Context, r *apiClient, s *lbService) (nodes []string, e
 	return nodes, nil
 }
 
-// updateServiceStatus writes an assignment if it differs from the service's status.
+// updateServiceStatus writes an assignment if it differs from the service's status, and reports its problem.
 func (b *reconciler) updateServiceStatus(ctx context.Context, r *apiClient, v lbAssignment) error {
-	s := v.service
-	if slices.Equal(s.addresses(), v.addresses) && s.portsError() == v.refused {
-		return nil
+	s, c := v.service, v.condition
+	if !slices.Equal(s.addresses(), v.addresses) || s.condition() != c {
+		metadata := object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}
+		ingress := []any{}
+		for _, address := range v.addresses {
+			ingress = append(ingress, object{"ip": address, "ipMode": "VIP"})
+		}
+		status := object{"loadBalancer": object{"ingress": ingress}}
+		if c.Type != "" {
+			status["conditions"] = []any{object{
+				"type": c.Type, "status": c.Status, "reason": c.Reason, "message": c.Message,
+				"lastTransitionTime": b.Now().UTC().Format(time.RFC3339),
+			}}
+		}
+		err := r.applyStatus(ctx, object{"apiVersion": "v1", "kind": "Service", "metadata": metadata, "status": status})
+		if err != nil {
+			return err
+		}
 	}
-	now := b.Now().UTC().Format(time.RFC3339)
-	metadata := object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}
-	ingress := []any{}
-	for _, address := range v.addresses {
-		ingress = append(ingress, object{"ip": address, "ipMode": "VIP"})
-	}
-	status := object{"loadBalancer": object{"ingress": ingress}}
-	if v.refused != "" {
-		status["conditions"] = []any{object{
-			"type": portsErrorCondition, "status": "True", "reason": "PortInUse", "message": v.refused,
-			"lastTransitionTime": now,
-		}}
-	}
-	err := r.applyStatus(ctx, object{"apiVersion": "v1", "kind": "Service", "metadata": metadata, "status": status})
-	if err != nil || v.refused == "" {
-		return err
-	}
-	return r.apply(ctx, object{
-		"apiVersion": "v1", "kind": "Event",
-		"metadata": object{"name": s.Metadata.Name + ".load-balancer", "namespace": s.Metadata.Namespace},
-		"involvedObject": object{
-			"apiVersion": "v1", "kind": "Service", "name": s.Metadata.Name, "namespace": s.Metadata.Namespace,
-		},
-		"type": "Warning", "reason": "PortInUse", "message": v.refused, "source": object{"component": "roost"},
-		"firstTimestamp": now, "lastTimestamp": now, "count": 1,
-	})
+	return b.warn(ctx, r, warning{"v1", "Service", s.Metadata.meta, "load-balancer", c.Reason, c.Message})
 }

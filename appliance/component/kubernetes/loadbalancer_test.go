@@ -82,7 +82,7 @@ func TestBalance(t *testing.T) {
 		}
 		var got []string
 		for _, v := range balance(list, balancerAddresses{nodes: nodes}, host, endpoints, now) {
-			got = append(got, v.service.Metadata.Name+": "+strings.Join(v.addresses, " ")+v.refused)
+			got = append(got, v.service.Metadata.Name+": "+strings.Join(v.addresses, " ")+v.condition.Message)
 		}
 		if strings.Join(got, "; ") != test.want {
 			t.Errorf("%s: got %s", test.what, strings.Join(got, "; "))

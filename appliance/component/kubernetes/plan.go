@@ -14,6 +14,7 @@ import (
 type plan struct {
 	roles
 	protection
+	exposure
 	spec          spec.Kubernetes // with defaults
 	host, node    string          // ID and name of this host
 	address       string          // advertised address of this host
@@ -161,13 +162,13 @@ func (p plan) spare() string { return fmt.Sprintf("%dMi", max(p.space/100*6, 1<<
 // proxy returns the KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1). The kernel sizes the conntrack table by
 // memory, so kube-proxy's sizing by CPU count is disabled.
 func (p plan) proxy() object {
-	return object{
+	return p.withNodePorts(object{
 		"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
 		"mode": "nftables", "clusterCIDR": p.spec.Pods, "hostnameOverride": p.node,
 		"clientConnection":   object{"kubeconfig": "/" + runDir + "/kube-proxy.conf"},
 		"healthzBindAddress": "127.0.0.1:10256", "metricsBindAddress": p.metricsAddress() + ":10249",
 		"conntrack": object{"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
-	}
+	})
 }
 
 // encryption returns the EncryptionConfiguration for Secrets (apiserver.config.k8s.io/v1). It contains the key.

@@ -50,7 +50,7 @@ func predict(
 	host := &Host{Node: h.Name, RunsWorkloads: h.Personality.RunsWorkloads(), Storage: storage}
 	p := host.configured(c, h.Memory)
 	p.place(placement, h.ID, true)
-	p.security = c.Kubernetes.PodSecurity
+	p.security, p.nodePorts = c.Kubernetes.PodSecurity, c.Kubernetes.NodePortAddresses
 	if address, found := c.RoleAddress(spec.RoleCluster); found {
 		p.address = address.String()
 	} else if addresses := component.ExpectedAddresses(h, c); len(addresses) > 0 {

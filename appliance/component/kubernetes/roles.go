@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,12 +37,21 @@ func (r *roles) place(p *api.Placement, host string, controller bool) {
 }
 
 // siteAddress returns the site's IPv4 address if services and ingresses publish it: it is on this node, and no host can
-// roll back to a release that would take it for the address of another load balancer.
+// roll back to a release that would take it for the address of another load balancer. A site with one server
+// publishes it together with its NodePorts, because its services may have been private so far.
 func (p plan) siteAddress() string {
-	if !p.placement.Clustered || p.placement.Active != p.host {
+	if p.activeNode() != p.node || !p.placement.Clustered && p.nodePorts != spec.AllAddresses {
 		return ""
 	}
 	return firstIPv4(p.siteAddresses)
+}
+
+// activeNode returns the name of the active controller, or "" if that is no server. It is for use on servers.
+func (p plan) activeNode() string {
+	if !p.placement.Clustered || p.placement.Active == p.host {
+		return p.node
+	}
+	return cmp.Or(p.placement.Servers.On(p.placement.Active), &api.Instance{}).Name
 }
 
 // apiReady returns nil if the API is ready: this host's own server, if it has one.
@@ -157,7 +167,7 @@ func (h *Host) Report(c *spec.Config, out *api.ServiceStatus) {
 	}
 	own, status := roles{}, h.observed()
 	own.place(h.Placement(), h.ID, true)
-	status.Ingress = own.control && h.hasHAProxy() && (c == nil || !c.Kubernetes.Disables(spec.AddonIngress))
+	status.Ingress = own.control && h.hasIngress(cmp.Or(c, &spec.Config{}).Kubernetes)
 	if !own.coordinates {
 		status.DNS, status.Removed = nil, nil
 	}

@@ -51,6 +51,7 @@ func (b *reconciler) localSteps(c *spec.Config) []component.Step {
 		component.Step{Name: "leader election", Check: b.enableLeaderElection},
 		component.Step{Name: "registries", Check: b.hasNoOldRegistries, Apply: b.removeOldRegistries},
 		component.Step{Name: "API servers", Check: b.writeProxyRoutes},
+		component.Step{Name: "pool filter", Check: b.loadPoolFilter},
 		b.start("containerd.service"), b.start(proxyUnit))
 	if b.control {
 		store := component.Step{Name: "store", Check: func(context.Context) error { return b.Store.Opened() },

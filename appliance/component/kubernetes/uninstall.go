@@ -39,7 +39,7 @@ func (h *Host) uninstall(ctx context.Context) error {
 		return err
 	}
 	program := ""
-	for _, name := range []string{table, "ip kube-proxy", "ip6 kube-proxy"} {
+	for _, name := range []string{table, poolTable, "ip kube-proxy", "ip6 kube-proxy"} {
 		// kube-proxy does not remove its tables, which affect ports of this host
 		program += "table " + name + " {\n}\ndelete table " + name + "\n"
 	}

@@ -1,0 +1,89 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+// exposure has the settings on how clients outside the cluster reach its services.
+type exposure struct {
+	nodePorts      string // kubernetes.nodePortAddresses, or its default; empty for an old cluster without one
+	strictIngress  bool   // kubernetes.strictIngress, or its default
+	ingressAddress string // the ingress controller's address from the pool, if it has one
+}
+
+// exposureOf applies the defaults of this cluster. Those of an old one neither open a port nor close a path.
+func (h *Host) exposureOf(k *spec.Kubernetes) exposure {
+	_, err := h.Keys.Read(defaultProtection) // marks a cluster that is as new as these settings
+	e := exposure{nodePorts: k.NodePortAddresses, strictIngress: *cmp.Or(k.StrictIngress, new(err == nil))}
+	if err == nil {
+		e.nodePorts = cmp.Or(e.nodePorts, spec.AllAddresses)
+	}
+	if h.hasIngress(k) && !h.hasPart(ingressPart) {
+		e.ingressAddress = k.Pool()[0].String()
+	}
+	return e
+}
+
+// withNodePorts adds nodePortAddresses to kube-proxy's configuration. A list with the site's address would not do:
+// kube-proxy compares it with the host's addresses only once an hour, and so would miss a failover.
+func (e exposure) withNodePorts(settings object) object {
+	switch e.nodePorts {
+	case spec.AllAddresses:
+		settings["nodePortAddresses"] = []string{"0.0.0.0/0"}
+	case spec.PrimaryAddress:
+		settings["nodePortAddresses"] = []string{"primary"}
+	}
+	return settings
+}
+
+// checkServices reports LoadBalancer services that cannot be reached, from the conditions that the coordinator sets.
+func checkServices(ctx context.Context, b *reconciler, f *component.Faults) error {
+	const kind = "kubernetes-service-unreachable"
+	if b.spec.Pool() != nil && b.activeNode() == "" {
+		f.Add(kind, name, nil, "the active controller holds the pool of the load balancers, but does not run "+
+			"Kubernetes").Next = "roost site status"
+		return nil
+	}
+	services, problems := list[lbService]{}, map[string]string{}
+	err := b.withClient(certRoost, func(r *apiClient) error {
+		return r.get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
+	})
+	for _, s := range services.Items {
+		if message := s.condition().Message; message != "" && !b.spec.Disables(spec.AddonLoadBalancer) {
+			problems[s.key()] = message
+		}
+	}
+	reportObjects(f, kind, "service", problems)
+	return err
+}
+
+// checkIngresses reports the ingresses that an old cluster serves without their protection.
+func checkIngresses(_ context.Context, b *reconciler, f *component.Faults) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ingress && b.spec.StrictIngress == nil {
+		reportObjects(f, "kubernetes-ingress-unprotected", "ingress", b.exposed)
+	}
+	return nil
+}
+
+// reportObjects adds one condition for the problems of objects, which are keyed by namespace/name.
+func reportObjects(f *component.Faults, kind, resource string, problems map[string]string) {
+	keys := sortedKeys(problems)
+	if len(keys) == 0 {
+		return
+	}
+	namespace, first, _ := strings.Cut(keys[0], "/")
+	text := fmt.Sprintf("%s %s in %s", resource, first, namespace)
+	if len(keys) > 1 {
+		text += fmt.Sprintf(", and %d more", len(keys)-1)
+	}
+	f.Add(kind, name, component.Names{"NAMESPACE": namespace, "NAME": first, "SERVICE": first},
+		text+": "+problems[keys[0]])
+}

@@ -1,0 +1,69 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"roost/appliance/component"
+)
+
+// The pool's addresses are addresses of the active controller, so each of its services that listens on the wildcard
+// address would answer there: SSH, Roost's API, or OpenStack's dashboard on port 443. A table therefore rejects all
+// connections that no rule has translated, and translates ports 80 and 443 of the ingress address to those of HAProxy.
+
+const (
+	poolTable = "ip roost-pool"
+	poolRules = runDir + "/pool.nft" // copy of the loaded table
+
+	poolHTTPPort, poolHTTPSPort = 10080, 10443 // HAProxy's ports at the ingress address
+)
+
+// binds returns HAProxy's addresses for HTTP and HTTPS. Only the active controller has an address from the pool.
+func (f frontend) binds() (plain, secure string) {
+	if f.address == "" {
+		return ":80", ":443"
+	}
+	bind := func(port int) string { return fmt.Sprintf("%s:%d transparent", f.address, port) }
+	return bind(poolHTTPPort), bind(poolHTTPSPort)
+}
+
+// poolFilter returns the definition of the table, or "" if there is no pool. The translation precedes those of
+// kube-proxy and of host ports.
+func (p plan) poolFilter() string {
+	pool := p.spec.Pool()
+	if pool == nil {
+		return ""
+	}
+	chain := func(hook, kind string, priority int, rules ...string) string {
+		return fmt.Sprintf("\tchain %s {\n\t\ttype %s hook %s priority %d; policy accept;\n\t\t%s\n\t}\n",
+			hook, kind, hook, priority, strings.Join(rules, "\n\t\t"))
+	}
+	chains := chain("input", "filter", 0, fmt.Sprintf(
+		"ip daddr %s-%s meta l4proto != icmp ct state new ct status ! dnat reject", pool[0], pool[len(pool)-1]))
+	if p.ingressAddress != "" {
+		const beforeDNAT = -101
+		translate := func(from, to int) string {
+			return fmt.Sprintf("ip daddr %s tcp dport %d fib daddr type local dnat to :%d", p.ingressAddress, from, to)
+		}
+		for _, hook := range []string{"prerouting", "output"} {
+			chains += chain(hook, "nat", beforeDNAT, translate(80, poolHTTPPort), translate(443, poolHTTPSPort))
+		}
+	}
+	return "table " + poolTable + " {\n" + chains + "}\n"
+}
+
+// loadPoolFilter reconciles the table on a controller. Like [reconciler.signRequests], it acts in the step's check.
+func (b *reconciler) loadPoolFilter(ctx context.Context) error {
+	copied := component.File{Path: poolRules, Mode: 0o644, Text: b.poolFilter()}
+	loaded, _ := os.ReadFile(b.path(poolRules)) // missing: none
+	if b.Store == nil ||
+		string(loaded) == copied.Text && (copied.Text == "" || b.Machine.HasTable(ctx, poolTable) == nil) {
+		return nil
+	}
+	if err := b.Machine.Load(ctx, "table "+poolTable+" {\n}\ndelete table "+poolTable+"\n"+copied.Text); err != nil {
+		return err
+	}
+	return copied.Write(b.Root)
+}
