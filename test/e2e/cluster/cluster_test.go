@@ -32,6 +32,7 @@ func TestCluster(t *testing.T) {
 	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
 	s.Step("pods write to volumes, and call a service", s.startPods)
 	s.Step("ingress serves at the site's address", s.startIngress)
+	s.Step("a service has an address from a pool", s.startPool)
 	s.Step("measure a further controller", s.measureMemory)
 	for _, host := range s.hosts {
 		s.loseHost(s.powerCut(), host)

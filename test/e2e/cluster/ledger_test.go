@@ -20,6 +20,7 @@ const (
 	kubernetesAPI kind = "kubernetes"
 	loadBalancer  kind = "balancer"
 	ingress       kind = "ingress"
+	poolAddress   kind = "pool"
 )
 
 // Clients in pods.
@@ -35,14 +36,16 @@ func (k kind) inPod() bool {
 }
 
 // stores reports whether the client writes records. The others only send requests.
-func (k kind) stores() bool { return k != loadBalancer && k != ingress && k != podService }
+func (k kind) stores() bool {
+	return k != loadBalancer && k != ingress && k != poolAddress && k != podService
+}
 
 func (k kind) String() string {
 	return map[kind]string{
 		rbdImage: "RBD", cephFS: "CephFS", bucket: "S3", kubernetesAPI: "the Kubernetes API",
 		loadBalancer: "a LoadBalancer service", ingress: "ingress", podVolume: "a pod's RBD volume",
 		sharedVolume: "a pod's CephFS volume", movedVolume: "the moved volume",
-		podService: "DNS and a service of two replicas",
+		podService: "DNS and a service of two replicas", poolAddress: "a service at an address of the pool",
 	}[k]
 }
 

@@ -33,6 +33,8 @@ func TestKubernetes(t *testing.T) {
 	s.Step("containers get a limit of open files, and their devices", s.checkRuntime)
 	s.StartWorkload()
 	s.Step("API server and kubelet restart for a change, without an alarm", s.reconfigure)
+	s.Step("a NodePort answers at the site's address", s.reachNodePort)
+	s.Step("services get addresses from a pool, and an exhausted one raises an alarm", s.exhaustPool)
 	s.Step("the metrics of node and pods can be read", s.readMetrics)
 	s.Step("the metrics add-on can be switched off for another", s.replaceMetrics)
 	s.Step("pods that crash are one alarm", s.crashPods)
