@@ -215,6 +215,8 @@ func TestChecks(t *testing.T) {
 		"kubernetes":       "critical kubernetes-silent kubernetes",
 		"kubernetes-names": "major kubernetes-names-silent kubernetes",
 		"kubernetes-node":  "", // the check fails, and raises no second alarm
+
+		"kubernetes-services": "", // likewise
 	}
 	if got := run(); !maps.Equal(got, want) {
 		t.Errorf("without a cluster there is %v", got)
