@@ -175,7 +175,8 @@ func TestFollowReportsConditions(t *testing.T) {
 	}
 	once, end := context.WithCancel(t.Context())
 	end()
-	f := &services{addresses: vip.New(log), proxy: &componentProxy{Forwarder: proxy.New(log)}}
+	f := &services{addresses: &siteAddresses{Holder: vip.New(log), pool: vip.NewPool(log)},
+		proxy: &componentProxy{Forwarder: proxy.New(log)}}
 	if err := u.follow(once, c, f); err != nil {
 		t.Fatal(err)
 	}
