@@ -190,7 +190,7 @@
       severity: warning
       after: 5m
       means: An Ingress has access control in annotations, which Roost ignores, or no usable certificate.
-      effect: The cluster predates kubernetes.strictIngress, so it serves the Ingress to everyone, or over plain HTTP.
+      effect: The cluster predates kubernetes.strictIngress, so it serves the Ingress to everyone, or unencrypted.
       remedy:
         - do: Read the events of the Ingress, and correct it.
           run: kubectl describe ingress NAME --namespace NAMESPACE
