@@ -60,6 +60,17 @@ func (m Machine) ImportContainers(ctx context.Context, archives, names []string)
 	return nil
 }
 
+// UnpinContainers leaves images to the kubelet's garbage collection. They no longer count as present, so a release that
+// includes one of them imports and pins it again.
+func (m Machine) UnpinContainers(ctx context.Context, names []string) error {
+	for _, name := range names {
+		if _, err := m.ctr(ctx, "images", "label", name, completeLabel+"=", pinLabel+"="); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // sameImages returns all names of the images that have one of names. The CRI plugin adds a name by digest to each
 // image, and the files remain while any name does. table is the output of ctr images ls: name, type, digest and more.
 func sameImages(table string, names []string) (all []string) {

@@ -20,6 +20,7 @@ type Machine interface {
 	Reload(ctx context.Context, unit string) error // the unit must be running
 	Containers(ctx context.Context) ([]string, error)
 	ImportContainers(ctx context.Context, archives, names []string) error
+	UnpinContainers(ctx context.Context, names []string) error
 	Memory() (int64, error) // bytes
 	Space() (int64, error)  // size of the state partition, bytes
 }
@@ -49,6 +50,7 @@ type Host struct {
 	RunsWorkloads bool                                     // it runs VMs, if the site has OpenStack
 	Storage       func(c *spec.Config, memory int64) int64 // bytes of memory that Ceph needs on this host; nil: none
 	Image         []images.Component                       // components of the running release
+	RootHash      string                                   // of the running release
 	Now           func() time.Time
 	Log           *slog.Logger
 	// FailoverTimeout is how long a step of a running host waits for an unavailable API before it reports that.

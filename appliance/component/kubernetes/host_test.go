@@ -195,7 +195,7 @@ func (m *fakeMachine) Containers(context.Context) ([]string, error) { return m.i
 
 func (m *fakeMachine) ImportContainers(_ context.Context, archives, names []string) error {
 	m.act("import " + filepath.Base(archives[0]))
-	m.images = names
+	m.images = slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.images, names))))
 	return nil
 }
 

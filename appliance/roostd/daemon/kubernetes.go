@@ -30,6 +30,7 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 		RunsWorkloads: a.Personality.RunsWorkloads(), Witness: a.Personality == "witness",
 		Image: env.image, Now: time.Now, Log: env.log, Join: env.join("kubernetes"), Ceph: env.join("ceph"),
 		Storage: env.storage, EpochOf: env.services.EpochOf, Complete: env.services.Complete,
+		RootHash: env.boot.RootHash,
 	}
 	if !a.Personality.RunsControlPlane() {
 		return host, enforcer.Run, nil
