@@ -56,6 +56,8 @@ var verbsNotInConsole = map[string]string{
 
 	"release push": files, "support": files, "operator export": files, "site metrics": files,
 
+	"registry import": files, "registry proxy": local,
+
 	"release diff": unsigned, "release vulnerabilities": unsigned,
 
 	"console": credentials, "operator renew": credentials, "ceph access": credentials,

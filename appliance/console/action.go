@@ -39,6 +39,7 @@ func actions() []action {
 		hostRestoreAction(),
 		despiteAction(),
 		repairAction(),
+		deleteImageAction(),
 		verifyAction(),
 		undoAction(),
 		fenceAction(),

@@ -73,7 +73,7 @@ func addresses() map[string]string {
 		"force":  "/hosts/controller-0/lock/force",
 		"some":   "/releases/kubernetes-ceph:2.2.0/start?some=yes&host=controller-0",
 		"access": "/access", "help": "/help", "workloads": "/workloads",
-		"failed": "/hosts/worker-0",
+		"failed": "/hosts/worker-0", "images": "/workloads/images",
 
 		"logs": "/hosts/controller-0/logs", "hardware": "/hosts/controller-0/hardware",
 		"degraded": "/hosts/worker-0/hardware", "discovered": "/hosts/new-9c1f03be/hardware",

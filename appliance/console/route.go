@@ -90,6 +90,7 @@ func sections() []section {
 				verb: "roost workload list", call: "/v1/workloads",
 			},
 			repairsRoute(),
+			registryRoute(),
 		}},
 		{Name: "Services", Key: "v", routes: []route{
 			{

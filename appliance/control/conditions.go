@@ -27,6 +27,8 @@ func (u *Unit) conditions(control *Control, f *services, now time.Time) (all []a
 	all = append(all, conditionOf(self, "kubernetes-pool-address-lost", f.addresses.pool.Err())...)
 	all = append(all, conditionOf(self, "site-port-unavailable", f.proxy.Err())...)
 	all = append(all, conditionOf(self, "depot-incomplete", control.mirror.Err())...)
+	all = append(all, conditionOf(self, "registry-full", control.images.Full())...)
+	all = append(all, conditionOf(self, "registry-incomplete", control.images.Incomplete())...)
 	all = append(all, control.bmcs.StandbyConditions(self.Host, self.Name)...)
 	if f.repaired != nil && !f.repaired.Time.After(now) { // if the clock was set back, the alarm would last for years
 		all = append(all, conditionOf(self, "store-rolled-back", dataLoss(f.repaired, now))...)

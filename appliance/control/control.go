@@ -35,6 +35,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/registry"
 	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
 	"roost/appliance/control/member"
@@ -139,6 +140,8 @@ type Control struct {
 	provisioner *provisioner     // nil on a seed
 	fleet       server.Fleet     // nil on a seed
 	calls       net.Listener     // connections from the hub to the API; nil on a seed
+
+	images *registry.Registry // nil on a seed
 
 	topics          map[string]server.Topic
 	storeConditions atomic.Pointer[[]api.Condition] // conditions of this host's store; nil before the first check
@@ -289,6 +292,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addFencing()
 	c.addWorkloads()
 	c.addRepairs()
+	c.addRegistry()
 	c.addVerification()
 	c.addUsage()
 	c.addFleet(registry)
@@ -381,7 +385,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		BMCs: c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage, Repairs: c.repairs,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
-		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier,
+		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,
 		Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
 	})
 }

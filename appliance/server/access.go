@@ -201,6 +201,10 @@ func wrongCertificate(c *call, requirement string) error {
 func (s *Server) registry() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := s.authenticate(r)
+		if s.servesImages(r) {
+			s.serveImages(c, w)
+			return
+		}
 		reads, need := r.Method == http.MethodGet || r.Method == http.MethodHead, operator
 		if reads {
 			need = reader
@@ -238,6 +242,9 @@ func (r *statusRecorder) WriteHeader(status int) {
 	r.status = status
 	r.ResponseWriter.WriteHeader(status)
 }
+
+// Unwrap is for [http.ResponseController].
+func (r *statusRecorder) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
 func (s *Server) audit(c *call, action, subject string, status int) {
 	result := "ok"

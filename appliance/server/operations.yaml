@@ -584,6 +584,16 @@ operations:
     parameters:
       host: {description: "List only the workloads of this host, and those that migrate to or from it."}
       kind: {enum: [vm, pod], description: List only workloads of this kind.}
+  listRegistryImages:
+    tag: Services
+    summary: List container images
+    description: Returns the images in the site's registry, whether pods use them, and the space that they take.
+  deleteRegistryImage:
+    tag: Services
+    summary: Delete a container image
+    description: Deletes an image with all its tags from the site's registry. It fails if a pod uses the image.
+    parameters:
+      image: {description: The `id` of the image.}
   listVolumeRepairs:
     tag: Services
     summary: List the repairs of volumes

@@ -57,6 +57,8 @@ type Kubernetes struct {
 	// a port of the hosts, and exempts the upkeep of nodes from admission webhooks. If unset, it is true, except in a
 	// cluster created by a release without this setting.
 	ProtectHosts *bool `json:"protectHosts,omitempty" example:"true"`
+	// SiteRegistry configures the registry on the controllers, from which nodes pull first.
+	SiteRegistry *SiteRegistry `json:"siteRegistry,omitempty"`
 	// Kubelet overrides settings of the kubelet. Names and units are those of kubelet.config.k8s.io/v1beta1.
 	Kubelet *Kubelet `json:"kubelet,omitempty"`
 	// OIDC enables OpenID Connect authentication. Without it, the API server accepts only certificates and its own
@@ -134,6 +136,7 @@ func (k Kubernetes) Validate(interfaces []Interface) error {
 		validateAddons(k.Disable),
 		validateRegistries(k.Registries), k.Kubelet.validate(), k.OIDC.validate(), k.Audit.validate(),
 		validatePodSecurity(k.PodSecurity), k.validateStoreShare(), k.validateExposure(pods, services),
+		k.SiteRegistry.validate(),
 	} {
 		if err != nil {
 			return err

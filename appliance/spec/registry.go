@@ -155,3 +155,32 @@ func (c *Config) KeepPasswords(have *Config) (*Config, error) {
 	out.Kubernetes = &kubernetes
 	return &out, nil
 }
+
+// SiteRegistry configures the site's own container registry, which caches what nodes pull and stores pushed images.
+type SiteRegistry struct {
+	// Quota is the disk space for images on each controller, in MiB, GiB or TiB. If empty, it is a fifth of the active
+	// controller's state partition.
+	Quota string `json:"quota,omitempty" example:"40GiB"`
+	// Disabled makes nodes pull directly from the upstream registries. Stored images remain until they are deleted.
+	Disabled bool `json:"disabled,omitempty"`
+}
+
+// UsesSiteRegistry reports whether nodes pull from the site's registry. k may be nil.
+func (k *Kubernetes) UsesSiteRegistry() bool {
+	return k != nil && (k.SiteRegistry == nil || !k.SiteRegistry.Disabled)
+}
+
+// QuotaBytes returns the quota, or 0 for the default. r may be nil.
+func (r *SiteRegistry) QuotaBytes() int64 {
+	if r == nil {
+		return 0
+	}
+	return parseSize(r.Quota)
+}
+
+func (r *SiteRegistry) validate() error {
+	if r != nil && r.Quota != "" && r.QuotaBytes() == 0 {
+		return fmt.Errorf("cannot use quota %q of the site's registry: want a size such as 500MiB or 40GiB", r.Quota)
+	}
+	return nil
+}

@@ -131,6 +131,7 @@ ports:
   - {port: 10249, unit: kube-proxy.service, local: true}               # kube-proxy metrics
   - {port: 10250, unit: kubelet.service}                               # kubelet API, for the API servers
   - {port: 10251, unit: roostd.service, local: true}                   # the metrics API, for the API server
+  - {port: 10252, unit: roostd.service, local: true}                   # relay to the site's registry, for containerd
   - {port: 10256, unit: kube-proxy.service, local: true}               # kube-proxy health
   - {port: 10257, unit: kube-controller-manager.service, local: true}  # controller manager
   - {port: 10259, unit: kube-scheduler.service, local: true}           # scheduler

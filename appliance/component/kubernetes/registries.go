@@ -26,10 +26,29 @@ const (
 	passwordsUnit = runtimeExtra + "/passwords.conf"
 )
 
-// registryFiles returns the registry host configuration (hosts.toml of containerd 1.7 and 2).
+// The daemon's relay to the site's registry. The key must exist before any host configuration names it, because
+// containerd would otherwise fail every pull.
+const (
+	RelayAddress = "127.0.0.1:10252"
+	RelayKeyFile = "run/roost/registry-relay.pem"
+)
+
+// relayHost is the host entry of the relay.
+const relayHost = `[host."https://` + RelayAddress + `"]
+  capabilities = ["pull", "resolve"]
+  ca = "/` + RelayKeyFile + `"
+  client = "/` + RelayKeyFile + `"
+`
+
+// registryFiles returns the registry host configuration (hosts.toml of containerd 1.7 and 2). containerd tries the
+// site's registry, the mirrors and the upstream registry, in this order.
 func (p plan) registryFiles() []component.File {
 	var files []component.File
-	for _, r := range p.spec.Registries {
+	registries, relayed := p.spec.Registries, p.spec.UsesSiteRegistry()
+	if relayed && !slices.ContainsFunc(registries, func(r spec.Registry) bool { return r.Name == spec.EveryRegistry }) {
+		registries = append(slices.Clone(registries), spec.Registry{Name: spec.EveryRegistry})
+	}
+	for _, r := range registries {
 		dir := registriesDir + "/" + r.Name
 		if r.Name == spec.EveryRegistry {
 			dir = registriesDir + "/_default"
@@ -43,6 +62,9 @@ func (p plan) registryFiles() []component.File {
 			fmt.Fprintf(&text, "ca = %s\n", quoted("/"+dir+"/ca.crt"))
 		}
 		text.WriteString("[host]\n") // without it, containerd refuses the file
+		if relayed {
+			text.WriteString(relayHost)
+		}
 		for _, mirror := range r.Mirrors {
 			text.WriteString(p.mirror(mirror))
 		}

@@ -67,12 +67,15 @@ func TestRegistriesChange(t *testing.T) {
 		acts  []string
 		files []string // below ours
 	}{
-		{"plain HTTP", all[:1], nil, []string{"10.77.0.1:5000/hosts.toml"}},
+		{"plain HTTP", all[:1], nil, []string{"10.77.0.1:5000/hosts.toml", "_default/hosts.toml"}},
 		{
 			"passwords",
 			all[:2],
 			[]string{"start containerd.service"},
-			[]string{"10.77.0.1:5000/hosts.toml", "registry.site:5001/ca.crt", "registry.site:5001/hosts.toml"},
+			[]string{
+				"10.77.0.1:5000/hosts.toml", "_default/hosts.toml", "registry.site:5001/ca.crt",
+				"registry.site:5001/hosts.toml",
+			},
 		},
 		{
 			"no passwords",
@@ -80,11 +83,13 @@ func TestRegistriesChange(t *testing.T) {
 			[]string{"stop containerd.service", "start containerd.service"},
 			[]string{"_default/hosts.toml"},
 		},
+		{"only the site's registry", nil, nil, []string{"_default/hosts.toml"}},
 		{"none", nil, nil, nil},
 	} {
 		m.acts = nil
 		config := wanted()
 		config.Kubernetes.Registries = test.list
+		config.Kubernetes.SiteRegistry = &spec.SiteRegistry{Disabled: test.what == "none"}
 		if err := ensure(t, h, config); err != nil {
 			t.Fatalf("%s: %v", test.what, err)
 		}

@@ -79,6 +79,13 @@ func (d *daemon) components(
 		(slices.Contains(agent.Image, "ceph") || slices.Contains(agent.Image, "kubernetes")) {
 		loops = append(loops, func(ctx context.Context) error { return d.followIsolations(ctx, id, site) })
 	}
+	if slices.Contains(agent.Image, "kubernetes") {
+		relay, err := d.registryRelay(id, site)
+		if err != nil {
+			return nil, nil, err
+		}
+		loops = append(loops, relay)
+	}
 	loops = append(loops, func(ctx context.Context) error { return d.listWorkloads(ctx, id, site, agent) })
 	loops = append(loops, func(ctx context.Context) error { return d.repairVolumes(ctx, id, site) })
 	loops = append(loops, func(ctx context.Context) error { return d.sendDumps(ctx, id, site, agent) })

@@ -233,6 +233,36 @@
         - do: Once the nodes have room for the reserved memory, turn it on; false accepts the risk.
           run: roost site config set kubernetes.protectHosts=true
 
+    - id: registry-full
+      title: Site registry is nearly full
+      entity: host
+      severity: minor
+      after: 1m
+      means: Pushed images and those in use fill 90 % of the registry, or an image recently did not fit.
+      effect: Running pods continue. Pushes may fail, and nodes pull images that do not fit over the uplink.
+      remedy:
+        - do: List the images, with their sizes and whether pods use them.
+          run: roost registry list
+        - do: Delete pushed images that are no longer needed.
+          run: roost registry delete NAME
+        - do: Or raise kubernetes.siteRegistry.quota, if the controllers' disks have space.
+          run: roost site config --edit
+      causes: [filesystem-full]
+
+    - id: registry-incomplete
+      title: Controller is missing container images
+      entity: host
+      severity: minor
+      after: 15m
+      means: This controller cannot replicate all images of the site's registry from the other controllers.
+      effect: Pods that need one of those images may not start without the uplink or another controller.
+      remedy:
+        - do: Show how many controllers have each image.
+          run: roost registry list
+        - do: Import a pushed image again if no controller has it, as after a restore.
+          run: roost registry import FILE
+      causes: [store-disk-full, filesystem-full, control-plane-down]
+
     - id: kubernetes-unencrypted
       title: Witness can read Kubernetes objects
       entity: kubernetes

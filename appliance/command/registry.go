@@ -1,0 +1,207 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/component/registry"
+	"roost/appliance/component/registry/archive"
+	"roost/appliance/spec"
+	"roost/images/depot"
+)
+
+// Registry returns the roost registry command.
+func Registry() *cobra.Command {
+	return cli.Noun("registry", "Manage the container images in a site's registry",
+		registryListCommand(), registryImportCommand(), registryProxyCommand(), registryDeleteCommand())
+}
+
+func registryListCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List the container images in the site's registry",
+		Long: "List the container images in the site's registry. The source of an image is pushed, cached, or private " +
+			"if it was cached with a pod's pull secret. COPIES counts the controllers that have all of it.",
+		Example: "  roost registry list -o wide",
+		Args:    cli.Exact(0),
+	}
+	format := cli.WideFlag(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		list, err := site.RegistryImages(c.Context())
+		if err != nil {
+			return err
+		}
+		if err := imageTable(list).Print(c.OutOrStdout(), *format); err != nil {
+			return err
+		}
+		if list.Error != "" {
+			fmt.Fprintln(c.ErrOrStderr(), "warning: the images in use are unknown:", cli.Printable(list.Error))
+		}
+		if *format == "table" || *format == "wide" {
+			fmt.Fprintln(c.ErrOrStderr(), registrySummary(list))
+		}
+		return nil
+	}
+	return c
+}
+
+func registrySummary(list *api.RegistryImages) string {
+	if !list.Enabled {
+		return "The site's registry is off."
+	}
+	return fmt.Sprintf("The images take %s of %s; %s cannot be evicted.",
+		mebibytes(list.Used), mebibytes(list.Limit), mebibytes(list.Required))
+}
+
+// mebibytes formats a size in the unit of the registry's quota.
+func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
+
+func imageTable(list *api.RegistryImages) cli.Table {
+	t := cli.Table{
+		Head:  []string{"IMAGE", "SOURCE", "SIZE", "IN USE", "COPIES", "LAST USED", "ID", "DIGEST"},
+		Wide:  []string{"ID", "DIGEST"},
+		Value: list,
+	}
+	for _, i := range list.Items {
+		name, inUse := i.Name(), "no"
+		if len(i.Tags) > 1 {
+			name += "," + strings.Join(i.Tags[1:], ",")
+		}
+		if list.Error != "" {
+			inUse = "unknown"
+		} else if i.InUse {
+			inUse = "yes"
+		}
+		t.Rows = append(t.Rows, []string{
+			name, i.Source, mebibytes(i.Size), inUse, fmt.Sprint(i.Copies), day(i.LastUsed), i.ID, string(i.Digest),
+		})
+	}
+	return t
+}
+
+func registryDeleteCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "delete IMAGE",
+		Aliases: []string{"remove", "rm"},
+		Short:   "Delete a container image from the site's registry",
+		Long: "Delete a container image with all its tags, unless a pod uses it. IMAGE is a name with a tag or digest, " +
+			"or an ID. Cached images need no deletion: the registry evicts unused ones when it needs space.",
+		Example: "  roost registry delete registry.example/shop/web:1.1",
+		Args:    cli.Exact(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := registry.ParseName(args[0])
+			if err != nil {
+				return cli.Usage(c, err)
+			}
+			site, err := connect(c)
+			if err != nil {
+				return err
+			}
+			list, err := site.RegistryImages(c.Context())
+			if err != nil {
+				return err
+			}
+			found := slices.DeleteFunc(list.Items, func(i api.RegistryImage) bool {
+				return i.ID != args[0] &&
+					(i.Repository != name.Repository || i.Digest != name.Digest && !slices.Contains(i.Tags, name.Tag))
+			})
+			if len(found) == 0 {
+				return api.NotFound.Errorf("cannot find %s in the site's registry; run roost registry list", args[0])
+			}
+			for _, i := range found {
+				if err := site.DeleteRegistryImage(c.Context(), i.ID); err != nil {
+					return err
+				}
+				fmt.Fprintf(c.OutOrStdout(), "Deleted %s.\n", cli.Printable(i.Name()))
+			}
+			return nil
+		},
+	}
+}
+
+func registryImportCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "import FILE",
+		Short: "Copy container images from an archive to the site's registry",
+		Long: "Copy container images to the site's registry, from which nodes pull them under their own names. FILE " +
+			"is an OCI archive, an OCI layout directory, or the output of docker save. Layers that the site has are " +
+			"skipped, and an interrupted import resumes where it stopped. The images stay until they are deleted. " +
+			"This needs the role admin.",
+		Example: "  roost registry import shop.tar\n" +
+			"  roost registry import web.tar --name registry.example/shop/web:1.2 --site hub:berlin-1",
+		Args: cli.Exact(1),
+	}
+	name := c.Flags().String("name", "",
+		"name by which pods refer to the only image (default: its name in the archive)")
+	var rate int64
+	c.Flags().Func("limit-rate", "maximum `bandwidth` of the copy to the site, such as 500kbit or 2Mbit",
+		func(text string) (err error) {
+			rate, err = spec.Rate(text).Bytes()
+			return err
+		})
+	c.RunE = func(c *cobra.Command, args []string) error {
+		list, err := archive.Read(args[0], *name)
+		if err != nil {
+			return err
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		return importImages(c, site, list, rate)
+	}
+	return c
+}
+
+func importImages(c *cobra.Command, site *client.Client, list []*archive.Image, rate int64) error {
+	active, status, err := openRegistry(c, site)
+	if err != nil {
+		return err
+	}
+	for _, i := range list {
+		if i.Size > status.Limit {
+			return fmt.Errorf("cannot import %s: it has %s, and the site's registry has space for %s in all; "+
+				"free disk space, or raise kubernetes.siteRegistry.quota",
+				i.Name, mebibytes(i.Size), mebibytes(status.Limit))
+		}
+	}
+	to, err := depot.Open(c.Context(), "docker://"+active.Host,
+		depot.Options{Transport: site.Transport(), Rate: func() int64 { return rate }})
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	for _, i := range list {
+		if err := i.Push(c.Context(), to, copyProgress(c.ErrOrStderr())); err != nil {
+			return err
+		}
+		fmt.Fprintf(c.OutOrStdout(), "%s is in the site's registry: %s\n", i.Name, i.Digest())
+	}
+	return nil
+}
+
+// openRegistry returns the URL of the active controller and its registry's status, if that accepts pushes. A controller
+// without a registry would store images among its releases.
+func openRegistry(c *cobra.Command, site *client.Client) (*url.URL, *api.RegistryImages, error) {
+	status, err := site.RegistryImages(c.Context())
+	if err == nil && !status.Enabled {
+		err = errors.New("cannot push images: the site's registry is off; enable kubernetes, and unset " +
+			"kubernetes.siteRegistry.disabled, with roost site config --edit")
+	}
+	active, invalid := url.Parse(site.URL())
+	return active, status, cmp.Or(err, invalid)
+}

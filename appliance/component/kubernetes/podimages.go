@@ -1,0 +1,60 @@
+package kubernetes
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"roost/appliance/component"
+)
+
+// imageUser is the part of a pod that refers to images.
+type imageUser struct {
+	Metadata meta `json:"metadata"`
+	Spec     struct {
+		Containers, InitContainers, EphemeralContainers []struct{ Image string }
+		Volumes                                         []struct{ Image struct{ Reference string } }
+	} `json:"spec"`
+	Status struct {
+		ContainerStatuses, InitContainerStatuses []struct{ ImageID string }
+	} `json:"status"`
+}
+
+// PodImages returns the images that the cluster's pods name, and the digests that they run. It is for the site's
+// control plane, and queries the API through this host's proxy.
+func PodImages(ctx context.Context, have component.Secrets, now time.Time) ([]string, error) {
+	cert, err := issueToSelf(have, clusterCA, subject{name: userPolicy}, now)
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the images of pods: %w", err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(have[clusterCA+".crt"])
+	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{cert}}
+	cluster := &apiClient{loopbackURL(proxyPort), &http.Client{Transport: &http.Transport{TLSClientConfig: config}}}
+	defer cluster.close()
+	return cluster.podImages(ctx)
+}
+
+func (r *apiClient) podImages(ctx context.Context) (names []string, err error) {
+	pods := &informer[imageUser]{path: "/api/v1/pods", name: func(p *imageUser) meta { return p.Metadata }}
+	if _, err := pods.list(ctx, r); err != nil {
+		return nil, err
+	}
+	for _, p := range pods.items {
+		for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers, p.Spec.EphemeralContainers) {
+			names = append(names, c.Image)
+		}
+		for _, v := range p.Spec.Volumes {
+			names = append(names, v.Image.Reference)
+		}
+		for _, c := range slices.Concat(p.Status.ContainerStatuses, p.Status.InitContainerStatuses) {
+			names = append(names, c.ImageID)
+		}
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" }), nil
+}

@@ -1,0 +1,116 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	gcr "github.com/google/go-containerregistry/pkg/v1"
+
+	"roost/appliance/component/registry"
+	"roost/images"
+	"roost/images/depot"
+	"roost/images/release"
+)
+
+// Image is an image in an archive.
+type Image struct {
+	Name registry.Name
+	Size int64 // bytes of its configurations and layers
+
+	label     string // its name in the archive; may be empty
+	blobs     []blob
+	manifests []manifest // each after those that it lists
+}
+
+type opener = func(ctx context.Context, offset int64) (io.ReadCloser, error)
+
+type blob struct {
+	release.Descriptor
+	open opener
+}
+
+type manifest struct {
+	mediaType string
+	data      []byte
+}
+
+func (m manifest) digest() images.Digest { return images.DigestOf(m.data) }
+
+func (i *Image) root() manifest { return i.manifests[len(i.manifests)-1] }
+
+// Digest returns the digest of the image's manifest or index.
+func (i *Image) Digest() images.Digest { return i.root().digest() }
+
+// addImage adds the manifest of one platform, with its blobs.
+func (i *Image) addImage(m manifest, find func(gcr.Descriptor) (opener, error)) error {
+	parsed, err := gcr.ParseManifest(bytes.NewReader(m.data))
+	if err != nil {
+		return fmt.Errorf("cannot parse manifest %s: %w", m.digest(), err)
+	}
+	for _, d := range append(parsed.Layers, parsed.Config) {
+		digest := images.Digest(d.Digest.String())
+		if len(d.URLs) > 0 || slices.ContainsFunc(i.blobs, func(b blob) bool { return b.Digest == digest }) {
+			continue
+		}
+		open, err := find(d)
+		if err != nil {
+			return err
+		}
+		i.blobs, i.Size = append(i.blobs, blob{release.Descriptor{Digest: digest, Size: d.Size}, open}), i.Size+d.Size
+	}
+	i.manifests = append(i.manifests, m)
+	return nil
+}
+
+// Push copies the image to a site's registry. It skips the blobs that the site has, and resumes an interrupted one.
+func (i *Image) Push(ctx context.Context, site *depot.Depot, progress func(depot.Progress)) error {
+	if err := i.push(ctx, site, progress); err != nil {
+		return fmt.Errorf("cannot import %s: %w", i.Name, err)
+	}
+	return nil
+}
+
+func (i *Image) push(ctx context.Context, site *depot.Depot, progress func(depot.Progress)) error {
+	to, err := site.Repository(ctx, i.Name.Path())
+	if err != nil {
+		return err
+	}
+	report := func(done int64) { progress(depot.Progress{What: i.Name.String(), Done: done, Total: i.Size}) }
+	done := int64(0)
+	for _, b := range i.blobs {
+		err := to.PutBlob(ctx, b.Descriptor, func(ctx context.Context, offset int64) (io.ReadCloser, error) {
+			r, err := b.open(ctx, offset)
+			return readCloser{io.TeeReader(r, &counter{done + offset, report}), r}, err
+		})
+		if err != nil {
+			return err
+		}
+		done += b.Size
+	}
+	report(i.Size)
+	for at, m := range i.manifests {
+		reference := string(m.digest())
+		if at == len(i.manifests)-1 && i.Name.Tag != "" {
+			reference = i.Name.Tag
+		}
+		if err := to.PutManifest(ctx, reference, m.mediaType, m.data); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// counter reports the bytes that have been written to it.
+type counter struct {
+	bytes  int64
+	report func(int64)
+}
+
+func (c *counter) Write(p []byte) (int, error) {
+	c.bytes += int64(len(p))
+	c.report(c.bytes)
+	return len(p), nil
+}

@@ -1,0 +1,150 @@
+package registry
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+	"roost/images"
+	"roost/images/sleep"
+	"roost/images/stall"
+)
+
+// replicaPath lists a controller's blobs, and serves each below it by key. It is no valid repository name.
+const replicaPath = "/v2/_replica/" // frozen: between controllers
+
+const (
+	peerTimeout    = 5 * time.Second  // without data
+	replicaTimeout = 20 * time.Second // for which a push waits for a second copy
+	maxInventory   = 16 << 20         // bytes
+)
+
+var keyPattern = regexp.MustCompile(`^[0-9a-f]{64}(-[0-9a-f]+)?$`)
+
+// IsReplica reports whether a path is one that only controllers may read.
+func IsReplica(path string) bool { return strings.HasPrefix(path, replicaPath) }
+
+// ServeReplica serves another controller. The caller has authenticated it.
+func (r *Registry) ServeReplica(w http.ResponseWriter, request *http.Request) {
+	key := strings.TrimPrefix(request.URL.Path, replicaPath)
+	if key == "" {
+		if sizes, err := r.files.list(); err != nil {
+			fail(w, err)
+		} else {
+			respond(w, http.StatusOK, sizes)
+		}
+		return
+	}
+	if keyPattern.MatchString(key) {
+		if content, err := r.files.open(key); err == nil {
+			serveContent(w, request, images.Digest("sha256:"+key[:64]), "", content)
+			return
+		}
+	}
+	fail(w, refuse(http.StatusNotFound, "BLOB_UNKNOWN", "this controller does not have the blob"))
+}
+
+func (r *Registry) askPeer(ctx context.Context, peer, key string, offset int64) (io.ReadCloser, error) {
+	through := stall.Transport(r.config.Peers, peerTimeout)
+	response, err := send(ctx, through, http.MethodGet, peer+replicaPath+key, offset)
+	if err != nil {
+		return nil, err
+	}
+	return bodyFrom(response, offset)
+}
+
+func (r *Registry) peerSources(peers []string, key string) (list []source) {
+	for _, peer := range peers {
+		list = append(list, func(ctx context.Context, offset int64) (io.ReadCloser, error) {
+			return r.askPeer(ctx, peer, key, offset)
+		})
+	}
+	return list
+}
+
+// inventories returns the blobs of each peer, or nil for one that does not respond or runs a release without a
+// registry.
+func (r *Registry) inventories(ctx context.Context, peers []string) []map[string]int64 {
+	found := make([]map[string]int64, len(peers))
+	var group sync.WaitGroup
+	for at, peer := range peers {
+		group.Go(func() {
+			body, err := r.askPeer(ctx, peer, "", 0)
+			if err != nil {
+				return
+			}
+			defer body.Close()
+			if json.NewDecoder(io.LimitReader(body, maxInventory)).Decode(&found[at]) != nil {
+				found[at] = nil
+			}
+		})
+	}
+	group.Wait()
+	return found
+}
+
+// replicate fetches the blobs that this controller is missing from its peers. A cached image that no controller has
+// is no fault, because the next pull downloads it again.
+func (r *Registry) replicate(ctx context.Context, s *state) error {
+	own, err := r.files.list()
+	if err != nil {
+		return err
+	}
+	inventories := sync.OnceValue(func() []map[string]int64 { return r.inventories(ctx, s.peers) })
+	var failures []error
+	for _, i := range s.images {
+		var failure error
+		for _, b := range i.Blobs {
+			key := i.key(b.Digest)
+			if size, ok := own[key]; b.Pending || ok && size == b.Size {
+				continue
+			}
+			var holders []string
+			for at, files := range inventories() {
+				if _, ok := files[key]; ok {
+					holders = append(holders, s.peers[at])
+				}
+			}
+			if len(holders) == 0 && i.Source == api.ImagePushed {
+				failure = errors.New("no reachable controller has it")
+			} else if len(holders) > 0 && failure == nil {
+				failure = r.files.fetch(ctx, key, b.Size, r.peerSources(holders, key))
+			}
+		}
+		if failure != nil {
+			failures = append(failures, fmt.Errorf("cannot fetch %s: %w", i.name(), failure))
+		}
+	}
+	if len(failures) > 1 {
+		return fmt.Errorf("%d images are missing; %w", len(failures), failures[0])
+	}
+	return errors.Join(failures...)
+}
+
+// awaitReplica waits until a second controller has an image. It gives up after replicaTimeout, because stock clients
+// would not retry, and at once if no other controller responds.
+func (r *Registry) awaitReplica(ctx context.Context, peers []string, i *image) {
+	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
+	defer cancel()
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		var responding []string
+		inventories := r.inventories(ctx, peers)
+		for at, files := range inventories {
+			if files != nil {
+				responding = append(responding, peers[at])
+			}
+		}
+		if peers = responding; len(peers) == 0 || slices.ContainsFunc(inventories, i.isIn) || !sleep.For(ctx, pause) {
+			return
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package control
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component/kubernetes"
+	"roost/appliance/component/registry"
+)
+
+// addRegistry creates this controller's part of the registry of container images.
+func (c *Control) addRegistry() {
+	if !c.config.ownsDepot {
+		return
+	}
+	config := registry.Config{
+		Store: c.store, Dir: filepath.Join(c.config.Dir, "registry"), Host: c.config.hostID(), Egress: c.config.egress,
+		Now: c.config.Now, Log: c.config.Log,
+	}
+	if peers := c.config.peers; peers != nil {
+		config.Self, config.Peers = peers.Self, peers.Transport
+	}
+	if c.config.root != "" {
+		config.InUse = c.podImages
+	}
+	c.images = registry.New(config)
+}
+
+func (c *Control) podImages(ctx context.Context) ([]string, error) {
+	secrets, err := c.components.Secrets(ctx, api.Kubernetes)
+	if err != nil {
+		return nil, err
+	}
+	return kubernetes.PodImages(ctx, secrets, time.Now())
+}

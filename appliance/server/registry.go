@@ -1,0 +1,85 @@
+package server
+
+import (
+	"net/http"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/component/registry"
+	"roost/appliance/store"
+)
+
+func (s *Server) registryRoutes() []route {
+	return []route{
+		on(http.MethodGet, "/v1/registry/images", reader, "listRegistryImages", s.registryImages).activeOnly(),
+		on(http.MethodDelete, "/v1/registry/images/{image}", operator, "deleteRegistryImage", s.deleteRegistryImage).
+			audited("delete image"),
+	}
+}
+
+func (s *Server) registryImages(c *call, _ *nothing) (*api.RegistryImages, error) {
+	if s.config.Images == nil {
+		return nil, errNoBackups
+	}
+	return s.config.Images.List(c.ctx)
+}
+
+func (s *Server) deleteRegistryImage(c *call, _ *nothing) (nothing, error) {
+	if s.config.Images == nil {
+		return nothing{}, errNoBackups
+	}
+	return nothing{}, s.config.Images.Delete(c.ctx, c.by, c.path("image"))
+}
+
+func (s *Server) servesImages(r *http.Request) bool {
+	return s.config.Images != nil && registry.Serves(r.URL.Path)
+}
+
+// serveImages protects the registry of container images: hosts pull, controllers replicate, and admins push. A push
+// needs that role because, like a mirror, it can replace the images of privileged pods.
+func (s *Server) serveImages(c *call, w http.ResponseWriter) {
+	isRead := c.request.Method == http.MethodGet || c.request.Method == http.MethodHead
+	need, isReplica := admin, registry.IsReplica(c.request.URL.Path)
+	if isReplica || c.caller.Kind == "node" {
+		need = node
+	} else if isRead {
+		need = operator // a refused HEAD has no body, so the first write explains the missing role
+	}
+	if !isReplica {
+		if err := s.requireActive(c); err != nil {
+			fail(w, err)
+			return
+		}
+	}
+	defer s.streams.add(c, w, need)()
+	err := s.authorize(c, need)
+	if err == nil && isReplica {
+		err = s.requireController(c)
+	}
+	recorder := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
+	switch {
+	case err != nil:
+		s.recordDenial(c, err)
+		fail(recorder, err)
+	case isReplica:
+		s.config.Images.ServeReplica(w, c.request)
+	case need == node:
+		s.config.Images.ServePull(w, c.request)
+	default:
+		s.config.Images.ServePush(recorder, c.request, c.by)
+	}
+	if recorder.status >= 400 && c.caller.Kind == "operator" && !isRead {
+		if _, record := s.refusals.detail(c.by.Name, "", s.config.Now()); record {
+			s.audit(c, "push image", "registry"+strings.TrimPrefix(c.request.URL.Path, "/v2"), recorder.status)
+		}
+	}
+}
+
+func (s *Server) requireController(c *call) error {
+	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		if h := store.Hosts().Peek(tx, c.caller.ID); h == nil || !h.Personality.RunsControlPlane() {
+			return api.Denied.Errorf("cannot do this as %s: only controllers can", c.by.Name)
+		}
+		return nil
+	})
+}
