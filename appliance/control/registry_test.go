@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -64,12 +63,13 @@ func TestRegistryAlarms(t *testing.T) {
 	f := &services{addresses: vip.New(log), proxy: &componentProxy{Forwarder: proxy.New(log)}}
 	for _, kind := range []string{"registry-incomplete", "registry-full"} {
 		until(t, func() error {
-			all := u.conditions(c, f, time.Now())
-			if !slices.ContainsFunc(all, func(c api.Condition) bool { return c.Kind == kind }) {
-				return errors.New("there is no condition " + kind)
+			for _, condition := range u.conditions(c, f, time.Now()) {
+				if condition.Kind == kind {
+					scenario.SawAlarm(t, condition.Kind)
+					return nil
+				}
 			}
-			return nil
+			return errors.New("there is no condition " + kind)
 		})
-		scenario.SawAlarm(t, kind)
 	}
 }

@@ -36,7 +36,7 @@ func TestRegistry(t *testing.T) {
 	m.saveContext()
 	m.as("ann")
 	index := m.writeArchives()
-	m.run("! registry import $/oci.tar", "registry is off")
+	m.run("! registry import $/docker.tar", "registry is off")
 	m.run("! site config set kubernetes.siteRegistry.quota=lots --yes", "want a size")
 	m.run("site config set kubernetes.siteRegistry.quota=1MiB --yes")
 	m.until("registry list", "of 1.0 MiB")

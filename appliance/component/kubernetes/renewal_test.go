@@ -100,7 +100,7 @@ func usersOf(t *testing.T, root, name string) (users []string) {
 		}
 		return texts
 	}
-	settings := read(runDir + "/*.*")
+	settings := read(runDir + "/*.??*") // without the directory certs.d
 	for unit, text := range read(component.UnitDir + "/*.service") {
 		for range 2 { // kube-proxy's settings name more of them
 			for file, more := range settings {
