@@ -272,7 +272,7 @@
     - {name: single, limit: 30m,
        tests: [TestKubernetes],
        shows: "a container: service, network policy, metrics, local volumes, power cut; the host's ports, a disabled
-               add-on, a webhook that is down; a NodePort, an exhausted address pool"}
+               add-on, a webhook that is down; a NodePort, an exhausted address pool; the site's registry"}
     - {name: claims, limit: 50m, needs: [ceph-fuse, curl, s3cmd],
        tests: [TestClaims],
        shows: "a container: claims in Ceph, a shared volume, ordered restarts, a refused version jump, state that a
@@ -321,7 +321,8 @@
   - {name: cluster, tier: qualify, where: containers, limit: 90m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestCluster],
      shows: "a shutdown, power cuts and pulled cables under writes to volumes, S3 and Kubernetes; a volume moves
-             after a fence, by Ceph's lock and after host forget; a load balancer's pool address fails over"}
+             after a fence, by Ceph's lock and after host forget; a load balancer's pool address fails over; an
+             image crosses the uplink once"}
   - {name: cluster-grow, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestGrow],
      shows: "one host of release 0.2 grows to three, and is forgotten"}

@@ -28,6 +28,7 @@ func TestCluster(t *testing.T) {
 	s.kubernetes = true
 	s.Build("1", "kubernetes-ceph-ingress")
 	s.installThree(containers("1"))
+	uplink := s.RegistrySteps(s.machines)
 	s.fenceSteps()
 	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
 	s.Step("pods write to volumes, and call a service", s.startPods)
@@ -37,6 +38,7 @@ func TestCluster(t *testing.T) {
 	for _, host := range s.hosts {
 		s.loseHost(s.powerCut(), host)
 	}
+	s.Step("pods start from the site's registry without the uplink", uplink.CheckOffline)
 	s.restart(first)
 	s.Step("the API servers get a new setting, and restart in turn", s.sparing(s.hosts, "new setting", s.changeSetting))
 	s.podShutdownSteps()
