@@ -36,7 +36,7 @@ type application struct {
 type fleetPlan struct {
 	orders    []plannedOrder
 	withheld  []string            // sites whose drift prevents a change
-	changes   map[string][]string // names of sites, by the description of their changes
+	changes   map[string][]string // lines of the plan, by name of site
 	campaigns map[string]bool     // IDs of the sites' unfinished campaigns; true if the directory contradicts it
 	// deferred is an error that must not keep a revert from aborting campaigns.
 	deferred error
@@ -45,6 +45,7 @@ type fleetPlan struct {
 type plannedOrder struct {
 	api.SiteOrder
 	site api.FleetSite
+	want patch.Object // with passwords
 }
 
 func fleetApplyCommand() *cobra.Command {
@@ -54,6 +55,7 @@ func fleetApplyCommand() *cobra.Command {
 		Short: "Configure the sites from a directory",
 		Long: "Merge fleet.yaml, groups/GROUP.yaml and sites/NAME.yaml for each site, show how the result differs " +
 			"from the site's last order, sign an order for each site that changes, and start a campaign. " +
+			"Each connected site validates its order, and adds the values that it would lose and its warnings. " +
 			"An unfinished campaign that has another order for one of these sites is aborted first.\n\n" +
 			"An order owns the fields that it names, and the site keeps the others. A site that has changed an " +
 			"owned field is skipped, unless you use --overwrite; the command fails if that withholds a change.",
@@ -65,7 +67,8 @@ func fleetApplyCommand() *cobra.Command {
 	f.BoolVar(&a.yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&a.overwrite, "overwrite", false, "also configure sites that have drifted, and discard their changes")
 	f.BoolVar(&a.skipChecks, "skip-validation", false,
-		"leave validation to the sites, for files that refer to settings which they do not own")
+		"leave validation to the sites when they get their orders, as for files that refer to settings which they "+
+			"do not own")
 	f.StringVar(&a.out, "out", "", "write the orders to this directory for roost site order, and start no campaign")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
 		if err := a.plan(c, hub, args[0], *selector); err != nil {
@@ -187,12 +190,13 @@ func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selecto
 	for _, s := range sites {
 		admission, err := hub.Admission(&s, s.Name) // otherwise the hub could choose the files
 		if err == nil {
-			err = a.planSite(c.Context(), hub, s, admission, files.For(admission.Group, s.Name))
+			err = a.planSite(c.Context(), hub, s, admission, files)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot configure site %s: %w", s.Name, err)
 		}
 	}
+	a.askSites(c.Context(), hub)
 	if sites, err = hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", nil); err != nil {
 		return err
 	}
@@ -207,7 +211,8 @@ func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selecto
 }
 
 func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetSite, admission *api.Admission,
-	want patch.Object) error {
+	files tree.Tree) error {
+	want := files.For(admission.Group, s.Name)
 	last, signer, err := hub.Fleet.Order(s.Documents.Order, admission, api.DocumentVersion{})
 	if err != nil { // a forged one could hide changes, or choose the next serial
 		last = &api.SiteOrder{}
@@ -252,6 +257,11 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		if err := tree.Validate(want); err != nil && !a.skipChecks {
 			return err
 		}
+		warnings, err := files.CheckBareKeys(admission.Group, s.Name, before)
+		if err != nil {
+			return err
+		}
+		lines = append(lines, linesOf(warnings, asWarning)...)
 		config, err := json.Marshal(public)
 		if err != nil {
 			return err
@@ -259,7 +269,7 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		a.orders = append(a.orders, plannedOrder{api.SiteOrder{
 			DocumentHeader: hub.Fleet.Header(last.Version, time.Now()), Site: admission.Site, Config: config,
 			Name: admission.Name, Group: admission.Group, Overwrite: a.overwrite, PasswordTag: tag,
-		}, s})
+		}, s, want})
 		if err := sealPasswords(ctx, hub, &a.orders[len(a.orders)-1].SiteOrder, admission, want); err != nil {
 			a.deferred = fmt.Errorf("cannot configure site %s: %w", s.Name, err)
 		}
@@ -267,11 +277,7 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 	if contradicts {
 		lines = append(lines, "aborts campaign "+s.Campaign+", which has another order")
 	}
-	for i := range lines {
-		lines[i] = cli.Printable(lines[i])
-	}
-	text := strings.Join(lines, "\n")
-	a.changes[text] = append(a.changes[text], s.Name)
+	a.changes[s.Name] = lines
 	return nil
 }
 
@@ -281,9 +287,13 @@ func (a *application) print(w io.Writer, format string) error {
 		Sites   []string `json:"sites"`
 		Changes []string `json:"changes"`
 	}
-	plan := []entry{}
-	for _, text := range slices.Sorted(maps.Keys(a.changes)) {
-		plan = append(plan, entry{a.changes[text], strings.Split(text, "\n")})
+	plan, sites := []entry{}, map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(a.changes)) {
+		text := strings.Join(linesOf(a.changes[name], cli.Printable), "\n")
+		sites[text] = append(sites[text], name)
+	}
+	for _, text := range slices.Sorted(maps.Keys(sites)) {
+		plan = append(plan, entry{sites[text], strings.Split(text, "\n")})
 	}
 	if format != "table" {
 		return cli.Table{Value: plan}.Print(w, format)

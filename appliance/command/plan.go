@@ -34,13 +34,14 @@ func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 	}
 	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Links, describeLink) })
 	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Restarts, api.ConfigRestart.String) })
-	warning := func(text string) string { return "Warning: " + text }
-	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Warnings, warning) })
-	for _, line := range append(linesOf(plan.Warnings, warning), overrideLines(plan)...) {
+	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Warnings, asWarning) })
+	for _, line := range append(linesOf(plan.Warnings, asWarning), overrideLines(plan)...) {
 		fmt.Fprintln(w, line)
 	}
 	return nil
 }
+
+func asWarning(text string) string { return "Warning: " + text }
 
 func describeLink(l api.LinkStatus) string {
 	return fmt.Sprintf("link %s: %s\n    currently %s", cli.Printable(l.Name), cli.Printable(l.Desired.String()),

@@ -26,8 +26,8 @@ type Configs interface {
 
 const maxDrift = 50 // fields
 
-// patched returns a configuration with the patch of an order applied. It refuses unknown fields.
-func patched(have *spec.SiteConfig, config json.RawMessage) (*spec.SiteConfig, error) {
+// Patched returns a configuration with the patch of an order applied. It refuses unknown fields.
+func Patched(have *spec.SiteConfig, config json.RawMessage) (*spec.SiteConfig, error) {
 	changes, err := patch.Parse(config)
 	if err != nil {
 		return nil, api.Invalid.Errorf("cannot read the order's configuration: %v", err)
@@ -85,7 +85,7 @@ func (m *Manager) drift(ctx context.Context, order *api.SignedDocument) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	want, err := patched(have, charter.Readable(new(charter.Content[api.SiteOrder](order))))
+	want, err := Patched(have, charter.Readable(new(charter.Content[api.SiteOrder](order))))
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (m *Manager) apply(
 	if err != nil {
 		return 0, 0, err
 	}
-	want, err := patched(have, config)
+	want, err := Patched(have, config)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -29,7 +29,7 @@ func TestOrderedNetworkDefaults(t *testing.T) {
 		if err := json.Unmarshal([]byte("{"+test.stored+"}"), have); err != nil {
 			t.Fatal(err)
 		}
-		want, err := patched(have, json.RawMessage("{"+test.order+"}"))
+		want, err := Patched(have, json.RawMessage("{"+test.order+"}"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +51,7 @@ func TestOrderRemovesSections(t *testing.T) {
 		Updates: &spec.Updates{Rate: "20Mbit", Window: &spec.Window{From: "22:00", To: "04:00"}},
 	}
 	have.Network = &spec.Network{}
-	want, err := patched(have, json.RawMessage(
+	want, err := Patched(have, json.RawMessage(
 		`{"fencing": null, "network": null, "services": null, "updates": {"window": null}}`))
 	if err != nil {
 		t.Fatal(err)

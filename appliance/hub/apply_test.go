@@ -73,3 +73,18 @@ func TestRevertAfterAbort(t *testing.T) {
 	write(t, "fleet.yaml", "{}\n")
 	f.roost("fleet apply . --dry-run", "ntp: no longer owned")
 }
+
+// TestPlanWithoutSite warns of what only the site could show, and refuses a section that has lost its last field.
+func TestPlanWithoutSite(t *testing.T) {
+	f := startHub(t, "")
+	f.logIn()
+	site := f.sites("shops", 1)[0]
+	write(t, "fleet.yaml", "updates:\n  rate: 10Mbit\n")
+	f.roost("fleet apply . --yes --soak 1s --wait")
+	site.Stop()
+	f.awaitSites("state=silent", 1)
+	write(t, "fleet.yaml", "updates:\n#  rate: 10Mbit\n")
+	f.roost("! fleet apply . --yes", "fleet.yaml, line 1: updates has no value")
+	write(t, "fleet.yaml", "updates: {window: null}\n")
+	f.roost("fleet apply . --dry-run", "cannot be asked", "may start at once")
+}

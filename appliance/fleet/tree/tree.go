@@ -20,6 +20,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 
@@ -30,7 +31,12 @@ import (
 )
 
 // Tree holds the files of a directory by their paths.
-type Tree map[string]patch.Object
+type Tree map[string]file
+
+type file struct {
+	fields patch.Object
+	bare   map[string]int // lines of the keys without a value, by their dotted paths
+}
 
 var (
 	used = regexp.MustCompile(`^(fleet|(groups|sites)/[^/]+)\.yaml$`)
@@ -71,24 +77,25 @@ func Read(dir fs.FS) (Tree, error) {
 	return t, errors.Join(errs...)
 }
 
-func readFile(dir fs.FS, path string) (patch.Object, error) {
+func readFile(dir fs.FS, path string) (file, error) {
 	text, err := fs.ReadFile(dir, path)
 	if err != nil {
-		return nil, err
+		return file{}, err
 	}
 	var config spec.SiteConfig
 	if err := document.ReadStrict(text, &config); err != nil {
-		return nil, err
+		return file{}, err
 	}
+	var root yaml.Node
 	var generic map[string]any
-	if err := yaml.Unmarshal(text, &generic); err != nil {
-		return nil, err
+	if err := errors.Join(yaml.Unmarshal(text, &root), yaml.Unmarshal(text, &generic)); err != nil {
+		return file{}, err
 	}
 	config.Updates = config.Updates.Normalized() // as the site stores it, or it would report a drift
 	named, typed := objectOf(generic), objectOf(config)
 	delete(named, "schema")
 	delete(named, "revision")
-	return withTypes(named, typed), nil
+	return file{withTypes(named, typed), bareKeys(root.Content[0], "")}, nil
 }
 
 func objectOf(value any) patch.Object {
@@ -109,7 +116,9 @@ func withTypes(named, typed patch.Object) patch.Object {
 			out[name] = withTypes(section, below)
 		case value != nil && typed[name] != nil:
 			out[name] = typed[name]
-		case text != "": // only a boolean has such a zero value, as in dhcp4: no
+		case text != "" && unicode.IsDigit(rune(text[0])): // a duration such as 0ms
+			out[name] = json.Number("0")
+		case text != "": // a boolean, as in dhcp4: no
 			out[name] = false
 		default: // null, or a zero value that the configuration omits
 			out[name] = value
@@ -119,8 +128,16 @@ func withTypes(named, typed patch.Object) patch.Object {
 }
 
 // For returns the patch of a site's configuration. It is empty if no file applies to the site.
-func (t Tree) For(group, site string) patch.Object {
-	return patch.Layer(patch.Layer(t["fleet.yaml"], t["groups/"+group+".yaml"]), t["sites/"+site+".yaml"])
+func (t Tree) For(group, site string) (out patch.Object) {
+	for _, name := range layers(group, site) {
+		out = patch.Layer(out, t[name].fields)
+	}
+	return out
+}
+
+// layers returns the paths of a site's files. Later ones take precedence.
+func layers(group, site string) []string {
+	return []string{"fleet.yaml", "groups/" + group + ".yaml", "sites/" + site + ".yaml"}
 }
 
 // Unused returns the files that apply to none of the sites, which are given as names with their groups.
@@ -157,10 +174,6 @@ func Validate(changes patch.Object) error {
 // Changes describes how a patch differs from the one before, with one line for each field.
 func Changes(before, after patch.Object) (lines []string) {
 	was, is := patch.Flatten(before), patch.Flatten(after)
-	show := func(value any) string {
-		text, _ := json.Marshal(value) // it was decoded from JSON
-		return string(text)
-	}
 	for field, value := range is {
 		if old, owned := was[field]; !owned {
 			lines = append(lines, field+": "+show(value))
@@ -168,11 +181,21 @@ func Changes(before, after patch.Object) (lines []string) {
 			lines = append(lines, field+": "+show(old)+" → "+show(value))
 		}
 	}
-	for field := range was {
-		if _, owned := is[field]; !owned {
+	for field, old := range was {
+		if _, owned := is[field]; owned {
+			continue
+		}
+		if section := removedSection(is, field); section != "" {
+			lines = append(lines, field+": "+show(old)+" is removed, with all else in "+section)
+		} else {
 			lines = append(lines, field+": no longer owned; the site keeps its value")
 		}
 	}
 	slices.Sort(lines)
 	return lines
+}
+
+func show(value any) string {
+	text, _ := json.Marshal(value) // it was decoded from JSON
+	return string(text)
 }

@@ -65,3 +65,39 @@ func TestValidateAsSite(t *testing.T) {
 		}
 	}
 }
+
+// TestBareKey keeps the meaning of a key without a value, unless it is what remains of an owned section.
+func TestBareKey(t *testing.T) {
+	read := func(text string) Tree {
+		files, err := Read(fstest.MapFS{"fleet.yaml": {Data: []byte("ntp: [a.example]\n" + text)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return files
+	}
+	const rate = "updates:\n  rate: 10Mbit\n"
+	for _, test := range []struct{ before, after, want string }{
+		{rate, "updates:\n#  rate: 10Mbit\n", "[] cannot use fleet.yaml, line 2: updates has no value"},
+		{rate, "updates: null\n", "[] <nil>"},
+		{rate, "updates:\n  rate:\n", "[fleet.yaml, line 3: updates.rate has no value"},
+		{"", "updates:\n", "[fleet.yaml, line 2: updates has no value"},
+		{"updates:\n", "updates:\n", "[] <nil>"},
+	} {
+		warnings, err := read(test.after).CheckBareKeys("", "", read(test.before).For("", ""))
+		if got := fmt.Sprint(warnings, " ", err); !strings.HasPrefix(got, test.want) {
+			t.Errorf("%q after %q: %s", test.after, test.before, got)
+		}
+	}
+	got := Changes(read(rate).For("", ""), read("updates: null").For("", ""))
+	if fmt.Sprint(got) != `[updates.rate: "10Mbit" is removed, with all else in updates updates: null]` {
+		t.Errorf("the changes are %q", got)
+	}
+}
+
+func TestDurations(t *testing.T) {
+	files, err := Read(fstest.MapFS{"fleet.yaml": {Data: []byte(
+		"network: {bonds: {b: {parameters: {up-delay: 1s, down-delay: 0ms}}}}")}})
+	if got := show(files.For("", "")); err != nil || !strings.Contains(got, `{"down-delay":0,"up-delay":1000}`) {
+		t.Errorf("got %s, %v", got, err)
+	}
+}

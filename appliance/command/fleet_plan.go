@@ -1,0 +1,107 @@
+package command
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/fleet"
+	"roost/appliance/fleet/link"
+	"roost/appliance/fleet/tree"
+	"roost/appliance/hub/hubclient"
+)
+
+const parallelPlans = 32 // sites that are asked at once
+
+// siteRefusal is a site's reason for refusing the configuration of an order.
+type siteRefusal struct{ error }
+
+// askSites adds the sites' own plans of their orders. The hub has neither their configurations nor their hosts'
+// addresses. A site that cannot be asked does not keep the others from their orders.
+func (a *application) askSites(ctx context.Context, hub *hubclient.Client) {
+	lines, errs := make([][]string, len(a.orders)), make([]error, len(a.orders))
+	var group errgroup.Group
+	group.SetLimit(parallelPlans)
+	for i := range a.orders {
+		group.Go(func() error { lines[i], errs[i] = a.orders[i].ask(ctx, hub); return nil })
+	}
+	group.Wait() // the errors are in errs
+	var refused []string
+	var first error
+	for i, o := range a.orders {
+		name := o.site.Name
+		if _, refuses := errs[i].(siteRefusal); refuses {
+			if refused = append(refused, name); first == nil {
+				first = errs[i]
+			}
+			lines[i] = append(lines[i], "refused: "+errs[i].Error())
+		} else if errs[i] != nil {
+			lines[i] = append(lines[i], unaskedWarnings(a.changes[name])...)
+		}
+		a.changes[name] = append(a.changes[name], lines[i]...)
+	}
+	if first != nil && !a.skipChecks && a.deferred == nil {
+		a.deferred = fmt.Errorf("cannot configure %s; %s refuses its order: %s; correct the files, or leave these "+
+			"sites out with --select", someNames(refused), refused[0], cli.Printable(first.Error()))
+	}
+}
+
+// unaskedWarnings returns what a plan with these changes cannot show without the site.
+func unaskedWarnings(changes []string) []string {
+	lines := []string{asWarning("The site cannot be asked for its plan. It validates the order when that arrives.")}
+	if slices.ContainsFunc(changes, func(line string) bool {
+		return strings.HasPrefix(line, "updates: null") || strings.HasPrefix(line, "updates.window")
+	}) {
+		lines = append(lines, asWarning("An update that waits for the site's window may start at once."))
+	}
+	return lines
+}
+
+// ask returns the values that the site would lose, and its restarts and warnings.
+func (o *plannedOrder) ask(ctx context.Context, hub *hubclient.Client) ([]string, error) {
+	if o.site.State != api.SiteConnected {
+		return nil, fmt.Errorf("the site is %s", o.site.State)
+	}
+	ctx, cancel := context.WithTimeout(ctx, link.Timeout)
+	defer cancel()
+	own, err := hub.Site(ctx, o.site.Name)
+	if err != nil {
+		return nil, err
+	}
+	site, err := own.Client()
+	if err != nil {
+		return nil, err
+	}
+	defer site.Close()
+	have, err := site.SiteConfig(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	changes, _ := json.Marshal(o.want) // it was decoded from JSON
+	want, err := fleet.Patched(have, changes)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := site.PlanSite(ctx, want)
+	if u := want.Updates; api.Invalid.In(err) && u != nil && u.Window != nil && reflect.ValueOf(*u.Window).IsZero() {
+		u.Window = nil // release 0.3 refuses an empty window, and removes an omitted one
+		plan, err = site.PlanSite(ctx, want)
+	}
+	lines := tree.Removals(have, o.want)
+	if api.Invalid.In(err) {
+		return lines, siteRefusal{err}
+	} else if err != nil {
+		return lines, err
+	}
+	ofHosts, _ := plan.ByHosts(func(h *api.HostConfigPlan) []string {
+		return append(linesOf(h.Restarts, api.ConfigRestart.String), linesOf(h.Warnings, asWarning)...)
+	})
+	return slices.Concat(lines, ofHosts, linesOf(plan.Warnings, asWarning)), nil
+}
