@@ -72,6 +72,10 @@ func acceptControllers(c *cobra.Command, hub *hubclient.Client, s api.FleetSite,
 	if !refusesMore(s, charter.Content[api.Admission](s.Documents.Admission)) {
 		_, err := fmt.Fprintf(c.OutOrStdout(), "Nothing was changed: site %s is in the fleet, and the hub refuses "+
 			"only the controllers that its admission retires.\n", cli.Printable(s.Name))
+		if err == nil && s.State == api.SiteSilent {
+			_, err = fmt.Fprintf(c.OutOrStdout(), "The site is silent. If it has left the fleet, run roost site join "+
+				"--group %s directly at the site.\n", cli.Printable(s.Group))
+		}
 		return err
 	}
 	err := confirm(c, yes, "The hub will accept controllers that were reported as retired, including any stolen one, "+

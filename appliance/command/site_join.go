@@ -277,18 +277,33 @@ func siteLeaveCommand() *cobra.Command {
 		Use:   "leave",
 		Short: "Take the site out of its fleet",
 		Long: "Close the site's link to its hub, and remove the operators who came from the fleet. Afterwards only its " +
-			"own operators can reach it, and only directly. The hub lists it as silent until roost fleet remove.",
+			"own operators can reach it, and only directly, so the command cannot be undone through the hub. The " +
+			"hub lists it as silent until roost fleet remove.",
 		Args: cli.Exact(0),
 	}
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		own, site, err := connectWithContext(c)
-		if err == nil {
-			err = confirm(c, *yes, "Site "+own.Site+" will no longer be reachable through the hub. Leave the fleet?")
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			_, err = site.LeaveFleet(c.Context())
+		defer site.Close()
+		if own.Call != nil {
+			fmt.Fprintf(c.ErrOrStderr(), "Warning: This closes the path that you are using. Only direct access to "+
+				"site %s can undo it.\n", own.Site)
 		}
+		err = confirm(c, *yes, "Site "+own.Site+" will no longer be reachable through the hub. Leave the fleet?")
+		if err != nil {
+			return err
+		}
+		m, err := site.LeaveFleet(c.Context())
+		if err != nil {
+			return err
+		}
+		a := charter.Content[api.Admission](m.Documents.Admission)
+		_, err = fmt.Fprintf(c.OutOrStdout(), "Site %s has left the fleet. To delete it from the hub, run roost fleet "+
+			"remove %[1]s.\nTo return, run roost site join --group %s directly at the site.\n",
+			cli.Printable(a.Name), cli.Printable(a.Group))
 		return err
 	}
 	return c

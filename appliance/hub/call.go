@@ -91,7 +91,8 @@ func (h *Hub) offerCall(c *call, id string, pending *siteCall) error {
 	case s.link == nil:
 		return &api.Problem{
 			Kind: api.Conflict, Detail: "cannot call site " + s.name + ": it is " + s.state(),
-			Hint: "roost fleet show " + s.name + " shows its last report",
+			Hint: "roost fleet show " + s.name + " shows its last report; if it has left the fleet, run roost site " +
+				"join --group " + s.group + " directly at the site",
 		}
 	}
 	if err := s.checkCalls(c.person); err != nil {

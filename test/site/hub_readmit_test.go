@@ -85,3 +85,18 @@ func TestJoinWithoutLink(t *testing.T) {
 	m.startHub()
 	m.run("! site join --group shops --wait=1s", "has no link yet")
 }
+
+// TestHubLeave leaves through the hub, and follows the advice to return.
+func TestHubLeave(t *testing.T) {
+	const advice = "roost site join --group shops directly at the site"
+	m, _ := newFleet(t)
+	m.startSite()
+	m.run("site join --group shops", "connected")
+	m.until("host list --site hub:lab", "controller-0")
+	m.run("! site leave --site hub:lab", "Only direct access", "nothing was changed")
+	m.run("site leave --site hub:lab --yes", "Only direct access", "has left the fleet", advice)
+	m.until("fleet sites", "silent")
+	m.run("fleet readmit lab", advice)
+	m.run("! site join --site hub:lab", advice)
+	m.run("site join --group shops", "connected")
+}
