@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -128,8 +127,8 @@ func (m *Manager) problems(r *Record) map[string]string {
 	if m.problem != nil { // the cause changes with each attempt, and Membership has it
 		out[unreachable] = "the site cannot connect to its hub"
 	}
-	if len(r.FormerURLs) > 0 && m.session != nil {
-		out[formerURL] = "the site reaches its hub only at " + strings.Join(r.FormerURLs, " or ")
+	if m.session != nil && slices.Contains(r.FormerURLs, m.session.URL()) { // it has tried the charter's URLs first
+		out[formerURL] = "the site reaches its hub only at " + m.session.URL()
 	}
 	if text := r.LastUndone.recent(); text != "" {
 		out[undone] = text

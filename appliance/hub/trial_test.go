@@ -1,6 +1,8 @@
 package hub_test
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"sync/atomic"
 	"testing"
@@ -8,6 +10,7 @@ import (
 
 	"roost/appliance/hub/hubtest"
 	"roost/appliance/spec"
+	"roost/appliance/trust"
 )
 
 // edit changes the configuration of a site, as its own operator does.
@@ -96,5 +99,32 @@ func TestBackupAfterChange(t *testing.T) {
 	edit(site, setDNS)
 	if awaitBackups(2); !withDNS.Load() || f.backups(site)[0].Created.IsZero() {
 		t.Errorf("the backups %+v predate the change, or have no date", f.backups(site))
+	}
+}
+
+// TestUnusedFormerURL raises no alarm for a former URL that the site keeps during a trial, but does not use.
+func TestUnusedFormerURL(t *testing.T) {
+	f, other := newFixture(t, ""), httptest.NewTLSServer(http.NotFoundHandler())
+	defer other.Close()
+	f.moveTo(other.URL, "https://"+f.address)
+	f.start()
+	f.logIn()
+	f.Timing.Deadline, f.Timing.Retry = time.Millisecond, time.Hour
+	site := f.sites("shops", 1)[0]
+	write(t, "fleet.key", string(must(trust.EncodeKey(f.Key))))
+	f.roost("hub charter --fleet-key fleet.key --yes --force --url https://" + f.address)
+	await(t, "former URL", func() (any, bool) { urls := site.Record().FormerURLs; return urls, len(urls) > 0 })
+	site.Stop() // so that the next link has the new charter
+	site.Start()
+	await(t, "link", func() (any, bool) { m := must(site.Manager.Membership(t.Context())); return m, m.Connected })
+	awaitLinked(t, site, true)
+	site.With(func(s *hubtest.State) { s.Blocked = hasDNS })
+	edit(site, setDNS)
+	problems := await(t, "undo", func() (map[string]string, bool) {
+		p := site.State().Problems
+		return p, p["change-undone"] != ""
+	})
+	if text := problems["hub-url-outdated"]; text != "" {
+		t.Error(text)
 	}
 }
