@@ -91,7 +91,7 @@ func (k *Kernel) Peers(ctx context.Context) []netip.AddrPort {
 	routes, _ := netlink.RouteList(nil, netlink.FAMILY_ALL)
 	for _, r := range routes {
 		gateway, ok := netip.AddrFromSlice(r.Gw)
-		if ok && k.Controller && strings.HasSuffix(r.Dst.String(), "/0") && checkGateway(ctx, gateway.Unmap()) == nil {
+		if ok && strings.HasSuffix(r.Dst.String(), "/0") && checkGateway(ctx, gateway.Unmap()) == nil {
 			peers = append(peers, netip.AddrPortFrom(gateway.Unmap(), 0))
 		}
 	}
@@ -101,7 +101,8 @@ func (k *Kernel) Peers(ctx context.Context) []netip.AddrPort {
 // Verify implements [Network]. A response from the site is not sufficient in four cases:
 //   - TCP uses the smaller MTU of its two ends, so a larger MTU is exercised only by peers that have it too.
 //   - The active controller reaches itself over the loopback interface, so it has to reach another host.
-//   - Operators reach a controller through its gateway, which the hosts of the site do not need.
+//   - Operators reach a controller through its gateway, and workloads reach other networks, but heartbeats do not
+//     need it. Other hosts check it only if one answered before, because they may never have had a router.
 //   - Heartbeats use only one of the site's subnets, and the switch may not carry the VLAN of another.
 func (k *Kernel) Verify(ctx context.Context, previous, next *spec.Config, peers []netip.AddrPort) error {
 	limited, cancel := context.WithTimeout(ctx, siteTimeout)
@@ -118,8 +119,8 @@ func (k *Kernel) Verify(ctx context.Context, previous, next *spec.Config, peers 
 	defer cancel()
 	group, limited := errgroup.WithContext(limited)
 	group.SetLimit(parallel)
-	for _, gateway := range gatewaysToCheck(previous, next, peers) {
-		if k.Controller {
+	if k.Controller || slices.ContainsFunc(peers, func(p netip.AddrPort) bool { return p.Port() == 0 }) {
+		for _, gateway := range gatewaysToCheck(previous, next, peers) {
 			group.Go(func() error { return checkGateway(limited, gateway) })
 		}
 	}

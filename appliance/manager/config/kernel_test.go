@@ -210,6 +210,33 @@ func TestVerifyOnActiveController(t *testing.T) {
 	verify("no route to the peer", "no other host")
 }
 
+// TestGatewayOfWorker refuses a silent gateway in place of one that answered.
+func TestGatewayOfWorker(t *testing.T) {
+	w := wire(t)
+	if w == nil {
+		return
+	}
+	w.ip("link set eth0 up", "address add 10.77.0.3/24 dev eth0")
+	kernel := &Kernel{Site: w.controller("peer", "10.77.0.2")}
+	former := &spec.Config{Revision: 1, Interfaces: static(1, "10.77.0.3/24")}
+	next := clone(former)
+	next.Interfaces[0].Gateway = "10.77.0.1"
+	if err := kernel.Verify(t.Context(), former, next, kernel.Peers(t.Context())); err != nil {
+		t.Errorf("without a router: %v", err)
+	}
+	w.ip("route add default via 10.77.0.2")
+	former.Interfaces[0].Gateway = "10.77.0.2"
+	err := kernel.Verify(t.Context(), former, next, kernel.Peers(t.Context()))
+	if !strings.Contains(fmt.Sprint(err), "gateway 10.77.0.1 does not answer") {
+		t.Errorf("with a router: %v", err)
+	}
+	worker := &api.Host{}
+	worker.Personality, worker.Supports = "worker", []string{api.Netplan}
+	if got := fmt.Sprint(networkWarnings(worker, former, next)); !strings.Contains(got, "the gateway 10.77.0.1") {
+		t.Errorf("the plan has %s", got)
+	}
+}
+
 // TestNICs finds the NIC in the controller's subnet, and the port of a bridge.
 func TestNICs(t *testing.T) {
 	w := wire(t)

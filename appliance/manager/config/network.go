@@ -167,6 +167,12 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	}
 	changed, before, after := !have.SameLinks(next), have.Flat(), next.Flat()
 	warn(changed, "The network change is on trial: the host rolls it back after a minute unless it reaches the site.")
+	if gateways := gatewaysToCheck(have, next, nil); len(gateways) > 0 {
+		text := "The host also rolls back if the gateway " + gateways[0].String() + " does not answer"
+		warn(h.Personality.RunsControlPlane(), text+".")
+		warn(!h.Personality.RunsControlPlane() && slices.Contains(h.Supports, api.Netplan), // since release 0.4
+			text+", unless none answers now.")
+	}
 	hasAddress := func(i spec.Interface) bool { return i.DHCP || len(i.Addresses) > 0 }
 	warn(changed && len(next.AllLinks()) > 0 && !slices.ContainsFunc(after.Interfaces, hasAddress),
 		"No interface has an address or uses DHCP: the host will not reach the site. Add addresses, or enable DHCP.")

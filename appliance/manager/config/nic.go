@@ -20,8 +20,8 @@ import (
 type Network interface {
 	NICs() ([]NIC, error)
 	SetMTU(nic NIC, mtu int) error
-	// Peers returns a TCP endpoint for each address of the other hosts that are online. On a controller, it
-	// adds each gateway that answers, with port 0.
+	// Peers returns a TCP endpoint for each address of the other hosts that are online. It adds
+	// each gateway that answers, with port 0.
 	Peers(ctx context.Context) []netip.AddrPort
 	// Probe fails if another machine has one of the addresses. It tests only those in subnets that the host is in.
 	Probe(ctx context.Context, addresses []netip.Addr) error
