@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"roost/appliance/linux"
 	"roost/appliance/spec"
@@ -49,7 +50,11 @@ func writeFiles(root string, c *spec.Config) error {
 		return err
 	}
 	wanted := map[string]bool{}
+	boot, _ := linux.Machine{Root: root}.Boot() // nil if it is unreadable
 	for _, file := range Render(c) {
+		if boot != nil && boot.Contained() { // a veth has no permanent address, and a bond would change its present one
+			file.Text = strings.Replace(file.Text, "PermanentMACAddress="+boot.MAC+"\n", "Name="+boot.Interface+"\n", 1)
+		}
 		path := filepath.Join(root, file.Path)
 		wanted[path] = true
 		if isWritten(path, file) {

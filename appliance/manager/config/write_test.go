@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"roost/appliance/linux"
 	"roost/appliance/spec"
 )
 
@@ -61,5 +62,25 @@ func TestUpdate(t *testing.T) {
 	c.NTP = nil
 	if units, after := update(); units != Networkd+" systemd-timesyncd.service" || !os.SameFile(before, after) {
 		t.Errorf("units %q; the network file is the same: %v", units, os.SameFile(before, after))
+	}
+}
+
+// TestMatchInContainer selects the veth of a lab container by its MAC address.
+func TestMatchInContainer(t *testing.T) {
+	const mac = "52:54:00:00:00:01"
+	c := &spec.Config{}
+	c.Network = &spec.Network{Ethernets: map[string]spec.Ethernet{"up": {
+		Match: spec.Match{MAC: mac}, LinkSettings: spec.LinkSettings{DHCP4: true},
+	}}}
+	for origin, want := range map[string]string{"container": "Name=eth0", "disk": "PermanentMACAddress=" + mac} {
+		root, record := t.TempDir(), `{"origin": "`+origin+`", "interface": "eth0", "mac": "`+mac+`"}`
+		err := linux.Replace(filepath.Join(root, "run/roost/boot.json"), []byte(record), 0o644)
+		if err == nil {
+			err = writeFiles(root, c)
+		}
+		text, _ := os.ReadFile(filepath.Join(root, linkFiles+"up.network"))
+		if err != nil || !strings.HasPrefix(string(text), "[Match]\n"+want+"\nType=ether\n") {
+			t.Errorf("%s: %v\n%s", origin, err, text)
+		}
 	}
 }
