@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +25,12 @@ func Hub(local ...*cobra.Command) *cobra.Command {
 	return cli.Noun("hub", "Create, run and log in to the hub of a fleet", append(verbs, local...)...)
 }
 
-const drillHint = "if you ran roost hub init only as a drill, return to the previous hub with roost hub login --force"
+// oldKeyHint lists the remedies for a server at url that has an earlier hub key. The causes look the same from here.
+func oldKeyHint(url, fleet string) string {
+	return "if the hub was restored from a backup with an earlier hub key, sites refuse it too: run roost hub init " +
+		"DIR --fleet-key FILE, and restore the backup into DIR; if you ran roost hub init only as a drill, return to " +
+		"the previous hub with roost hub login " + url + " --fleet " + fleet + " --force"
+}
 
 // connectHub connects to the hub that the user is logged in to.
 func connectHub(c *cobra.Command) (*hubclient.Client, error) { return dialHub(c, false) }
@@ -46,7 +53,11 @@ func dialHub(c *cobra.Command, unlisted bool) (*hubclient.Client, error) {
 	}
 	hub, newer, err := connect(c.Context(), login, key, hubclient.Route(c.Context()))
 	if errors.Is(err, link.ErrUnknownKey) {
-		return nil, fmt.Errorf("%w; %s", err, drillHint)
+		urls := charter.Content[api.Charter](login.Documents.Charter).URLs
+		refusing := slices.IndexFunc(urls, func(url string) bool {
+			return strings.Contains(err.Error(), url+": "+link.ErrUnknownKey.Error())
+		})
+		return nil, fmt.Errorf("%w; %s", err, oldKeyHint(urls[max(refusing, 0)], login.Fleet))
 	} else if err != nil {
 		return nil, err
 	}
@@ -107,7 +118,7 @@ func hubLoginCommand() *cobra.Command {
 		documents := api.FleetDocuments{Charter: signed}
 		f, err := charter.Open(fleet, documents)
 		if old, none := hubclient.Load(); err == nil && none == nil && old.Shares(f) {
-			f, err = resumeLogin(old, documents, *force)
+			f, err = resumeLogin(old, documents, *force, oldKeyHint(args[0], fleet))
 		}
 		if err == nil {
 			err = saveLogin(f)
@@ -124,7 +135,8 @@ func hubLoginCommand() *cobra.Command {
 }
 
 // resumeLogin returns the fleet of a login with a charter, which may be older than the login's only with force.
-func resumeLogin(old *hubclient.Login, offered api.FleetDocuments, force bool) (*charter.Fleet, error) {
+// hint ends that refusal.
+func resumeLogin(old *hubclient.Login, offered api.FleetDocuments, force bool, hint string) (*charter.Fleet, error) {
 	f, err := old.Open()
 	if err == nil {
 		f, err = f.With(offered)
@@ -133,8 +145,7 @@ func resumeLogin(old *hubclient.Login, offered api.FleetDocuments, force bool) (
 	case !api.Conflict.In(err) && !api.Invalid.In(err): // the charter is valid, so Invalid means an earlier fleet key
 		return f, err
 	case !force:
-		return nil, errors.New("cannot log in: a newer charter replaces that of this hub, which may be stolen; " +
-			drillHint)
+		return nil, errors.New("cannot log in: a newer charter replaces that of this hub, which may be stolen; " + hint)
 	case old.Documents.People.Version().Charter > offered.Charter.Version().Charter: // it would block later lists
 		old.Documents.People, old.Changes = nil, nil
 	}

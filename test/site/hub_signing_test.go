@@ -188,8 +188,8 @@ func TestHubInitAgain(t *testing.T) {
 	m.run("! "+drill, ann, bob, "--yes")
 	m.run("fleet sites")
 	m.omits(drill+" --yes --remove-admin bob", bob, ann)
-	m.run("! fleet sites", "roost hub login --force")
-	m.run("! "+login, "roost hub login --force")
+	m.run("! fleet sites", "roost "+login+" --force", "restored from a backup")
+	m.run("! "+login, "roost "+login+" --force")
 	m.run(login+" --force", "Logged in")
 	m.run("hub charter", bob)
 }

@@ -30,8 +30,7 @@ func (m *Manager) checkSystem(tx *store.Tx, h *api.Host, have, next *spec.Config
 	if zone := next.TimeZone; zone != have.TimeZone && zone != "" && linux.HasTimeZone(root, "UTC") &&
 		!linux.HasTimeZone(root, zone) {
 		errs = append(errs, fmt.Errorf("cannot use time zone %q (timeZone): it is unknown; %s", zone,
-			suggest(path.Base(zone), siblings(filepath.Join(root, linux.ZoneDir, zone)),
-				"want a name such as Europe/Berlin")))
+			suggestZone(filepath.Join(root, linux.ZoneDir), zone)))
 	} else if zone != have.TimeZone {
 		errs = append(errs, next.CheckTimeZone())
 	}
@@ -160,6 +159,23 @@ func siblings(file string) (names []string) {
 		}
 	}
 	return names
+}
+
+// suggestZone proposes the full name of a time zone whose city is misspelled, or whose region is missing or wrong.
+func suggestZone(dir, zone string) string {
+	city := path.Base(zone)
+	regions, _ := os.ReadDir(dir)
+	for _, region := range regions {
+		name := region.Name() + "/" + city
+		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.Mode().IsRegular() {
+			return "did you mean " + name + "?"
+		}
+	}
+	near := path.Join(path.Dir(zone), spelling.Nearest(city, siblings(filepath.Join(dir, zone))))
+	if info, err := os.Stat(filepath.Join(dir, near)); err == nil && info.Mode().IsRegular() {
+		return "did you mean " + near + "?"
+	}
+	return "want a name such as Europe/Berlin"
 }
 
 func suggest(word string, known []string, otherwise string) string {

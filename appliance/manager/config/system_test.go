@@ -44,7 +44,8 @@ func TestSystemNames(t *testing.T) {
 	for _, test := range [][2]string{
 		{`"timeZone": "Europe/Berlin", "modules": [{"name": "vfio_pci"}]`, "<nil>"},
 		{`"sysctl": {"net.ipv4.conf.bond0/7.rp_filter": "2", "net.sctp.rto_min": "1"}`, "<nil>"},
-		{`"timeZone": "Europe/Berlim"`, "did you mean Berlin?"},
+		{`"timeZone": "Europe/Berlim"`, "did you mean Europe/Berlin?"},
+		{`"timeZone": "Berlin"`, "did you mean Europe/Berlin?"},
 		{`"proxy": {"url": "http://p.example", "noProxy": ["r.example:5000"]}`, "all ports; write r.example"},
 		{`"timeZone": "Europe"`, `"Europe"`},
 		{`"sysctl": {"vm.swapiness": "1"}`, `"vm.swapiness": the kernel does not have it; did you mean vm.swappiness?`},

@@ -12,8 +12,9 @@ import (
 )
 
 // Set changes one setting of the struct that out points to. path has the names of fields, keys of mappings and indexes
-// of lists, separated by dots. A string takes text verbatim, a list of strings may be given as items separated by
-// commas, and any other value is YAML. The text is considered public, so it must not be or contain a password.
+// of lists, separated by dots. An item's mac or name may replace its index. A string takes text verbatim, a list of
+// strings may be given as items separated by commas, and any other value is YAML. The text is considered public, so it
+// must not be or contain a password.
 func Set(out any, path, text string) error {
 	return edit(out, path, func(v reflect.Value, name string) error {
 		if isSecret(name) {
@@ -176,6 +177,12 @@ func keyLength(v reflect.Value, steps []string) int {
 // item changes an item of a list. The index after the last one appends an item.
 func (set setter) item(v reflect.Value, name string, steps []string) error {
 	i, err := strconv.Atoi(steps[0])
+	known := fieldsOf(v.Type().Elem())
+	for _, key := range []field{known["mac"], known["name"]} {
+		if err != nil && key.Type != nil && key.Type.Kind() == reflect.String {
+			return set.keyedItem(v, name, key, steps)
+		}
+	}
 	switch {
 	case err != nil || i < 0 || i > v.Len() || i == v.Len() && set == nil:
 		return fmt.Errorf("%s is a list of length %d; want the index of an item, counted from 0, not %q",
@@ -187,4 +194,29 @@ func (set setter) item(v reflect.Value, name string, steps []string) error {
 		v.Set(reflect.Append(v, reflect.Zero(v.Type().Elem())))
 	}
 	return set.descend(v.Index(i), name, steps[1:])
+}
+
+// keyedItem changes the item of a list that has a value in the field key, as plans name it. A new value appends an
+// item. It may contain dots, as in registry.example.
+func (set setter) keyedItem(v reflect.Value, name string, key field, steps []string) error {
+	known := fieldsOf(v.Type().Elem())
+	n := 1
+	for n < len(steps) && known[strings.ToLower(steps[n])].Type == nil {
+		n++
+	}
+	value, i := strings.Join(steps[:n], "."), 0
+	for i < v.Len() && !strings.EqualFold(v.Index(i).FieldByIndex(key.Index).String(), value) {
+		i++
+	}
+	if i == v.Len() && (set == nil || n == len(steps) && n > 1) { // the last step may be a misspelled field
+		return fmt.Errorf("%s has no item with the %s %q; the fields of an item are %s", name, key.Name, value,
+			strings.Join(names(known), ", "))
+	}
+	if err := set.item(v, name, append([]string{strconv.Itoa(i)}, steps[n:]...)); err != nil || set == nil {
+		return err
+	}
+	if own := v.Index(i).FieldByIndex(key.Index); own.IsZero() {
+		own.SetString(value)
+	}
+	return nil
 }

@@ -37,7 +37,7 @@ const showSettings = `date +%Z; sysctl -n net.ipv4.tcp_fin_timeout net.ipv4.conf
 func (s *servers) refuseSettings(ctx context.Context) error {
 	for text, want := range map[string]string{
 		"sysctl: {vm.swapiness: 1}":    "did you mean vm.swappiness?",
-		"timeZone: Asia/Tokio":         "did you mean Tokyo?",
+		"timeZone: Asia/Tokio":         "did you mean Asia/Tokyo?",
 		"modules: [{name: vfio_pcie}]": "did you mean vfio_pci?",
 	} {
 		file := s.Path("refused.yaml")
