@@ -2,6 +2,8 @@ package command
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -46,7 +48,17 @@ func editHostSettings(edit *settingEdit, c *cobra.Command) *cobra.Command {
 			return err
 		}
 		defer change.site.Close()
-		return change.modify(func(want *spec.Config) error { return edit.apply(want) })
+		return change.modify(func(want *spec.Config) error {
+			if err := edit.apply(want); err != nil {
+				return err
+			}
+			if i := slices.IndexFunc(want.Interfaces, func(i spec.Interface) bool { return i.MAC == "" }); i >= 0 {
+				return fmt.Errorf("cannot use interfaces.%d: it names no NIC; also set interfaces.%[1]d.mac=MAC, and "+
+					"interfaces.%[1]d.dhcp=true or its addresses; roost host show %s%s lists the NICs",
+					i, args[0], siteFlag(c))
+			}
+			return nil
+		})
 	}
 	return c
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -121,7 +120,7 @@ func printRestoreChanges(w io.Writer, changes []api.RestoreChange) {
 			fmt.Fprintf(w, "  %s\n", describe(field))
 		}
 	}
-	for _, text := range slices.Compact(slices.Sorted(slices.Values(warnings))) { // controllers repeat the site's
+	for _, text := range warnings {
 		fmt.Fprintln(w, "Warning:", cli.Printable(text))
 	}
 }

@@ -229,7 +229,9 @@ func TestHubTrialInPlan(t *testing.T) {
 	m.write("lab.backup", backup.String())
 	m.omits("site restore $/lab.backup --dry-run", "trial")
 	m.run("site config set dns=192.0.2.53 --site hub:lab", trial)
-	if out := m.run("site restore $/lab.backup --dry-run"); strings.Count(out, trial) != 1 {
+	m.run("host config set controller-0 searchDomains=a.example")
+	out := m.run("site restore $/lab.backup --dry-run", "The change of dns, searchDomains is a trial")
+	if strings.Count(out, "is a trial") != 1 {
 		t.Error("the plan of a restore does not announce the trial once")
 	}
 	m.run("site join --offline")

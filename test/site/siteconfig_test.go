@@ -144,6 +144,7 @@ func TestSetAndUnset(t *testing.T) {
 	s.succeeds("host config set worker-0 ntp=10.0.0.7", "worker-0 keeps its own", "of worker-0 is now revision")
 	s.succeeds("host config unset worker-0 proxy", "--follow proxy")
 	s.succeeds("host config worker-0", "10.0.0.7", "10.0.0.53")
+	refuses("host config set worker-0 interfaces.0.mtu=9000", "also set interfaces.0.mac=MAC")
 	refuses("host config set worker-0 hostname=other", "cannot be renamed")
 	refuses("host config worker-0 set ntp=10.0.0.7", "roost host config set worker-0")
 }

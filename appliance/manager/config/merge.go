@@ -28,27 +28,32 @@ func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) 
 		return nil, err
 	}
 	m.deriveAll(ctx)
-	record := func(kind, name string, before, after any, affectsHub bool) {
-		change := api.RestoreChange{Kind: kind, Name: name, Action: api.RestoreChanges}
-		if affectsHub {
-			change.Warnings = m.config.Trial(current, before, after)
+	was, is := document{}, document{} // a changed value of each field of the site or a controller; all share one trial
+	record := func(kind, name string, before, after document, affectsHub bool) {
+		for field := range diff(before, after) {
+			if affectsHub {
+				was[field], is[field] = before[field], after[field]
+			}
 		}
-		if change.Fields = changes(toDocument(before), toDocument(after)); len(change.Fields) > 0 {
-			out = append(out, change)
+		if fields := changes(before, after); len(fields) > 0 {
+			out = append(out, api.RestoreChange{Kind: kind, Name: name, Action: api.RestoreChanges, Fields: fields})
 		}
 	}
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if next := m.site(tx); now != nil && next != nil {
-			record("site", name, now.Config, next.Config, true)
+			record("site", name, toDocument(now.Config), toDocument(next.Config), true)
 		}
 		for _, h := range store.Hosts().List(tx) {
 			before, after := store.Configs().Get(current, h.ID), store.Configs().Get(tx, h.ID)
 			if before != nil && after != nil {
-				record("host", h.Name, before, after, h.Personality.RunsControlPlane())
+				record("host", h.Name, toDocument(before), toDocument(after), h.Personality.RunsControlPlane())
 			}
 		}
 		return nil
 	})
+	if len(out) > 0 {
+		out[0].Warnings = m.config.Trial(current, was, is)
+	}
 	return out, err
 }
 

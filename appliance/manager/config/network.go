@@ -219,3 +219,14 @@ func (m *Manager) Links(ctx context.Context, host string) (out *api.List[api.Lin
 func compareLinks(tx *store.Tx, h *api.Host, c *spec.Config) []api.LinkStatus {
 	return cmp.Or(store.Inventories().Peek(tx, h.ID), &api.Inventory{}).CompareLinks(c)
 }
+
+// planLinks is compareLinks with the default of a configuration without links, which is DHCP on every NIC.
+func planLinks(tx *store.Tx, h *api.Host, c *spec.Config) []api.LinkStatus {
+	list := compareLinks(tx, h, c)
+	for i, l := range list {
+		if len(c.AllLinks()) == 0 && l.Actual.Kind == spec.KindEthernet {
+			list[i].Desired = &api.Link{Name: l.Name, Kind: spec.KindEthernet, DHCP: true}
+		}
+	}
+	return list
+}

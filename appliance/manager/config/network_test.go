@@ -191,3 +191,20 @@ func TestAddressInDHCPRange(t *testing.T) {
 		}
 	}
 }
+
+// TestPlanOfDefaultLinks shows that a host without links returns to DHCP.
+func TestPlanOfDefaultLinks(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{"c": {}, "w": {Interfaces: static(2, "10.77.0.3/24")}})
+	o.update(func(tx *store.Tx) {
+		store.Inventories().PutAs(tx, "w", &api.Inventory{Links: []api.Link{
+			{Name: "eth0", Kind: spec.KindEthernet}, {Name: "br0", Kind: spec.KindBridge},
+		}})
+	})
+	plan, err := o.Plan(t.Context(), "w", &spec.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if links := plan.Hosts[0].Links; links[0].Desired == nil || !links[0].Desired.DHCP || links[1].Desired != nil {
+		t.Errorf("got %+v", links)
+	}
+}
