@@ -53,6 +53,11 @@ func (c *checker) check(n *yaml.Node, name string, t reflect.Type) error {
 			return typeError(n, name, "a list", t)
 		}
 		for _, item := range n.Content {
+			if name == "addresses" {
+				if err := c.dropAddressOptions(item); err != nil {
+					return err
+				}
+			}
 			if err := c.check(item, name, t.Elem()); err != nil {
 				return err
 			}
@@ -100,6 +105,11 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 func (c *checker) checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 	if n.Tag == "!!null" {
 		return nil
+	}
+	if reflect.Zero(t).CanInt() || reflect.Zero(t).CanUint() {
+		if err := convertDuration(n, name); err != nil {
+			return err
+		}
 	}
 	number := n.Tag == "!!int" || n.Tag == "!!float"
 	switch t.Kind() {
