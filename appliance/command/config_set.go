@@ -17,7 +17,7 @@ import (
 const (
 	pathHelp = "A PATH has the names of fields, keys and list indexes, separated by dots. Indexes count from 0. " +
 		"An item's mac or name may replace its index. "
-	setHelp  = pathHelp + "A text is taken as it is, a list of texts may be separated by commas, and any other " +
+	setHelp = pathHelp + "A text is taken as it is, a list of texts may be separated by commas, and any other " +
 		"VALUE is YAML. A password must come from --from-file."
 	sameAsFile = "The change has the same plan and checks as a file, and is rejected if another change intervenes."
 )
