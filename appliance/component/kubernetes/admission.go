@@ -31,7 +31,27 @@ func (h *Host) hasStaticPolicies() bool {
 	return err == nil && n >= 37
 }
 
-// hostPorts returns the ports on which the hosts serve others. Those of components that are switched off are free.
+// platformPorts returns the ports of every image, which declares only those of its components to the host.
+func platformPorts() (list []images.Port) {
+	for _, n := range []int{22, 7443, 7444, 7446, 8069} {
+		list = append(list, images.Port{Number: n, Protocol: "tcp"})
+	}
+	for _, n := range []int{67, 68, 69, 319, 320, 546, 547, 4011, 7445, 7446} {
+		list = append(list, images.Port{Number: n, Protocol: "udp"})
+	}
+	return list
+}
+
+// balancerPorts returns the ports that a LoadBalancer service cannot have at the hosts' addresses. Release 0.3 gave it
+// those of the platform.
+func (p plan) balancerPorts() []images.Port {
+	if !p.protected {
+		return p.takenPorts
+	}
+	return append(platformPorts(), p.takenPorts...)
+}
+
+// hostPorts returns the ports on which components serve others. Those of components that are switched off are free.
 func (h *Host) hostPorts(c *spec.Config) (list []images.Port) {
 	for _, part := range h.Image {
 		if part.Name == "ceph" && c.Ceph == nil || strings.HasPrefix(part.Name, "openstack") && c.OpenStack == nil ||
@@ -67,8 +87,8 @@ func (p plan) policyFiles() []component.File {
 	if p.protected {
 		action = "Deny"
 	}
-	values := strings.NewReplacer("{{ranges}}", portRanges(p.takenPorts), "{{action}}", action,
-		"{{protected}}", strconv.FormatBool(p.protected))
+	values := strings.NewReplacer("{{ranges}}", portRanges(append(platformPorts(), p.takenPorts...)),
+		"{{action}}", action, "{{protected}}", strconv.FormatBool(p.protected))
 	return []component.File{
 		{Path: validatingDir + "/roost.yaml", Mode: 0o644, Text: values.Replace(validatingPolicies)},
 		{Path: mutatingDir + "/roost.yaml", Mode: 0o644, Text: values.Replace(mutatingPolicies)},

@@ -215,7 +215,7 @@ func (b *reconciler) balanceServices(ctx context.Context) error {
 		for _, d := range b.placement.Departures {
 			addresses.other = append(addresses.other, d.Addresses...)
 		}
-		for _, v := range balance(list.Items, addresses, b.takenPorts, endpoints, b.Now()) {
+		for _, v := range balance(list.Items, addresses, b.balancerPorts(), endpoints, b.Now()) {
 			if err := b.updateServiceStatus(ctx, r, v); err != nil {
 				b.Log.Warn("cannot set addresses of a service", "service", v.service.key(), "error", err)
 			}

@@ -5,13 +5,16 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"roost/appliance/component"
 	"roost/appliance/component/componenttest"
 	"roost/appliance/spec"
+	"roost/builder/recipe"
 	"roost/images"
+	"roost/recipes"
 )
 
 func writeFiles(t *testing.T, root string, files map[string]string) {
@@ -137,7 +140,7 @@ func TestTakenPorts(t *testing.T) {
 		return []images.Port{{Number: first, Last: last, Protocol: "tcp"}}
 	}
 	h.Image = append(h.Image,
-		images.Component{Name: "base", Ports: append(tcp(22, 0), images.Port{Number: 67, Protocol: "udp"},
+		images.Component{Name: "own", Ports: append(tcp(25, 0),
 			images.Port{Number: 2379, Protocol: "tcp", Local: true})},
 		images.Component{Name: "ceph", Ports: tcp(6800, 7568)},
 		images.Component{Name: "openstack-controller", Ports: tcp(5000, 0)},
@@ -145,11 +148,11 @@ func TestTakenPorts(t *testing.T) {
 	all := wanted()
 	all.Ceph, all.OpenStack = &spec.Ceph{}, &spec.OpenStack{}
 	for want, c := range map[string]*spec.Config{
-		"[22, 22], [6800, 7568], [5000, 5000], [80, 80]": all,
-		"[22, 22]": configured(spec.Kubernetes{Disable: []string{spec.AddonIngress}}),
+		"[25, 25], [6800, 7568], [5000, 5000], [80, 80]": all,
+		"[25, 25]": configured(spec.Kubernetes{Disable: []string{spec.AddonIngress}}),
 	} {
 		p, err := h.plan(c)
-		want = `"{'TCP': dyn([` + want + `]), 'UDP': dyn([[67, 67]])}"`
+		want = `[8069, 8069], ` + want + `]), 'UDP': dyn([[67, 67], `
 		if err != nil || !strings.Contains(p.policyFiles()[0].Text, want) {
 			t.Errorf("got %s, %v; want %s", portRanges(p.takenPorts), err, want)
 		}
@@ -157,5 +160,24 @@ func TestTakenPorts(t *testing.T) {
 	h.Image[0].Version = "1.36.2"
 	if p, err := h.plan(all); err != nil || len(p.admission()["plugins"].([]any)) != 1 {
 		t.Errorf("Kubernetes 1.36 gets %v, %v", p.admission(), err)
+	}
+}
+
+// TestPlatformPorts compares them with the ports of the recipe that has no component.
+func TestPlatformPorts(t *testing.T) {
+	r, err := recipe.Loader{Shipped: recipes.FS()}.Load("roost:edge.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want []images.Port
+	for _, p := range r.Ports {
+		for n := p.Number; n <= max(p.Number, p.Last) && !p.Local; n++ {
+			want = append(want, images.Port{Number: n, Protocol: p.Protocol})
+		}
+	}
+	slices.SortStableFunc(want, func(a, b images.Port) int { return strings.Compare(a.Protocol, b.Protocol) })
+	protected := plan{protection: protection{protected: true}}
+	if got := protected.balancerPorts(); !slices.Equal(got, want) || len(plan{}.balancerPorts()) > 0 {
+		t.Errorf("got %v, want %v, and none without protection", got, want)
 	}
 }
