@@ -60,7 +60,8 @@ func TestRegistryAlarms(t *testing.T) {
 
 	u := NewUnit(t.TempDir(), log)
 	u.Identity = &trust.Identity{Assignment: &api.Assignment{Host: "a", Name: "controller-0"}}
-	f := &services{addresses: vip.New(log), proxy: &componentProxy{Forwarder: proxy.New(log)}}
+	f := &services{addresses: &siteAddresses{Holder: vip.New(log), pool: vip.NewPool(log)},
+		proxy: &componentProxy{Forwarder: proxy.New(log)}}
 	for _, kind := range []string{"registry-incomplete", "registry-full"} {
 		until(t, func() error {
 			for _, condition := range u.conditions(c, f, time.Now()) {

@@ -36,7 +36,8 @@ func sharedBases() []string {
 	return []string{`
 kubernetes:
   registries: [{name: a.example, username: a, password: b}]
-  kubelet: {}
+  kubelet: {systemReserved: {}}
+  siteRegistry: {}
   oidc: {issuer: "https://a.example", client: a}
   audit: {rules: [{level: None, resources: [{resources: [pods]}]}]}
 ceph: {deviceClass: ssd, disks: [` + strings.Join(disks, ", ") + `]}
@@ -269,6 +270,7 @@ func TestDefaults(t *testing.T) {
 		"kubernetes.kubelet.maxPods":              110,            // by the kubelet
 		"kubernetes.kubelet.containerLogMaxSize":  "10Mi",         // by the kubelet
 		"kubernetes.kubelet.containerLogMaxFiles": 5,              // by the kubelet
+		"kubernetes.podMTU":                       1500,           // by package kubernetes
 		"openstack.images.NAME.format":            "qcow2",        // by package openstack
 		"backup.s3.region":                        "us-east-1",    // by package backup
 		"devices[].driver":                        "vfio",         // by package device
