@@ -18,9 +18,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/google/go-containerregistry/pkg/name"
 	gcr "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"roost/appliance/component/registry"
 )
@@ -85,6 +83,7 @@ func read(file, rename string) (list []*Image, err error) {
 type archive struct {
 	path    string
 	members map[string]member // nil for a directory
+	links   map[string]string // targets of symbolic links
 }
 
 type member struct {
@@ -102,7 +101,7 @@ func open(file string) (*archive, error) {
 	if err != nil || info.IsDir() {
 		return &archive{path: file}, err
 	}
-	a, end := &archive{file, map[string]member{}}, int64(0)
+	a, end := &archive{file, map[string]member{}, map[string]string{}}, int64(0)
 	for r := tar.NewReader(f); ; {
 		header, err := r.Next()
 		switch {
@@ -119,15 +118,18 @@ func open(file string) (*archive, error) {
 		if err != nil {
 			return nil, err
 		}
-		if end = offset + header.Size; header.Typeflag == tar.TypeReg {
+		switch end = offset + header.Size; header.Typeflag {
+		case tar.TypeReg:
 			a.members[path.Clean(header.Name)] = member{file, offset, header.Size}
+		case tar.TypeSymlink: // docker save links a repeated layer
+			a.links[path.Clean(header.Name)] = path.Join(path.Dir(header.Name), header.Linkname)
 		}
 	}
 }
 
 func (a *archive) member(name string) (member, bool) {
 	if a.members != nil {
-		m, ok := a.members[name]
+		m, ok := a.members[cmp.Or(a.links[name], name)]
 		return m, ok
 	}
 	file := filepath.Join(a.path, name)
@@ -230,68 +232,4 @@ func (a *archive) add(i *Image, d gcr.Descriptor, depth int) error {
 	}
 	i.manifests = append(i.manifests, m)
 	return nil
-}
-
-// dockerImages reads the format of docker save. Its layers are compressed twice: for their digests, and to send them.
-func (a *archive) dockerImages() (list []*Image, err error) {
-	open := func() (io.ReadCloser, error) { return os.Open(a.path) }
-	entries, err := tarball.LoadManifest(open)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read manifest.json: %w", err)
-	}
-	for _, entry := range entries {
-		labels := entry.RepoTags
-		if len(labels) == 0 && len(entries) > 1 {
-			return nil, errors.New("an image in it has no name; save the images by name")
-		}
-		var selector *name.Tag
-		if len(labels) == 0 {
-			labels = []string{""}
-		} else if tag, err := name.NewTag(labels[0]); err == nil {
-			selector = &tag
-		}
-		content, err := dockerImage(open, selector)
-		if err != nil {
-			return nil, fmt.Errorf("cannot read image %s: %w", labels[0], err)
-		}
-		for _, label := range labels {
-			named := *content
-			named.label = label
-			list = append(list, &named)
-		}
-	}
-	return list, nil
-}
-
-func dockerImage(open tarball.Opener, tag *name.Tag) (*Image, error) {
-	source, err := tarball.Image(open, tag)
-	if err != nil {
-		return nil, err
-	}
-	data, err := source.RawManifest()
-	if err != nil {
-		return nil, err
-	}
-	mediaType, err := source.MediaType()
-	if err != nil {
-		return nil, err
-	}
-	i := &Image{}
-	return i, i.addImage(manifest{string(mediaType), data}, func(d gcr.Descriptor) (opener, error) {
-		return func(_ context.Context, offset int64) (io.ReadCloser, error) {
-			if d.MediaType.IsConfig() {
-				config, err := source.RawConfigFile()
-				return io.NopCloser(bytes.NewReader(config[min(offset, int64(len(config))):])), err
-			}
-			layer, err := source.LayerByDigest(d.Digest)
-			if err != nil {
-				return nil, err
-			}
-			r, err := layer.Compressed()
-			if err == nil {
-				_, err = io.CopyN(io.Discard, r, offset)
-			}
-			return r, err
-		}, nil
-	})
 }
