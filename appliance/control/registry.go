@@ -25,6 +25,12 @@ func (c *Control) addRegistry() {
 	if c.config.root != "" {
 		config.InUse = c.podImages
 	}
+	if c.config.root != "/" { // the disk belongs to another computer, so only its free part counts
+		config.Space = func() (size, free int64, err error) {
+			free, err = freeSpace(c.config.Dir)
+			return free, free, err
+		}
+	}
 	c.images = registry.New(config)
 }
 

@@ -33,7 +33,7 @@ type Config struct {
 	// InUse returns the image references of all pods; nil: there are none.
 	InUse  func(context.Context) ([]string, error)
 	Egress *egress.Policy
-	// Dial connects to upstream registries and proxies, and Space measures the disk; both are nil outside of tests.
+	// Dial connects to upstream registries and proxies, and Space measures the disk; both are nil on a real host.
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
 	Space func() (size, free int64, err error)
 	Now   func() time.Time
