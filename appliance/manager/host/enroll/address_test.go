@@ -40,6 +40,11 @@ func TestApprovalChecksAddresses(t *testing.T) {
 
 // A machine is not installed with a release that would set its links up differently.
 func TestApprovalChecksLinkSupport(t *testing.T) {
+	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "one"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
 	m, h := &Manager{}, &api.Host{}
 	h.Approval = &api.Approval{}
 	m.config.Connect = func(*store.Tx, *api.Host, *spec.Config, *spec.HostNetwork) error { return nil }
@@ -56,7 +61,8 @@ func TestApprovalChecksLinkSupport(t *testing.T) {
 		c := &spec.Config{Shared: spec.Shared{NetworkDefaults: test.defaults, Network: &spec.Network{
 			Bridges: map[string]spec.Bridge{"br0": {Parameters: spec.BridgeParameters{ForwardDelay: 4}}},
 		}}}
-		if err := m.connect(nil, h, c, test.release); (err != nil) != test.refused {
+		err := s.View(t.Context(), func(tx *store.Tx) error { return m.connect(tx, h, c, test.release) })
+		if (err != nil) != test.refused {
 			t.Errorf("defaults %q, %+v: %v", test.defaults, test.release.Declaration, err)
 		}
 	}
