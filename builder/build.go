@@ -50,16 +50,12 @@ func (w *Builder) Build(ctx context.Context, o Request) (built *Result, err erro
 	if err := errors.Join(CheckDepot(o.Depot), o.Programs.Check()); err != nil {
 		return nil, err
 	}
-	r, err := w.Load(o.Recipe)
+	r, l, err := w.LoadLocked(o.Recipe)
 	if err != nil {
 		return nil, err
 	}
 	if o.Version != "" {
 		r.Version = o.Version
-	}
-	l, err := w.ReadLock(r)
-	if err != nil {
-		return nil, err
 	}
 	if names := lock.Omitted(r, l); len(names) > 0 {
 		w.log().Warn("the image omits recommended packages that are not in its lock: run \"roost lock "+

@@ -139,6 +139,28 @@ func (w *Builder) ReadLock(r *recipe.Recipe) (*lock.Lock, error) {
 	return l, nil
 }
 
+// LoadLocked reads a recipe and its lock. If the lock predates the recipe's optional includes, it omits them and warns.
+func (w *Builder) LoadLocked(name string) (*recipe.Recipe, *lock.Lock, error) {
+	r, err := w.Load(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	l, stale := w.ReadLock(r)
+	if stale == nil || len(r.OptionalIncludes()) == 0 {
+		return r, l, stale
+	}
+	former, err := recipe.Loader{Shipped: w.Shipped, SkipOptional: true}.Load(name)
+	if err == nil {
+		l, err = w.ReadLock(former)
+	}
+	if err != nil {
+		return nil, nil, stale
+	}
+	w.log().Warn("the image omits files that are newer than its lock: run \"roost lock "+r.Source()+"\" to add them",
+		"files", strings.Join(r.OptionalIncludes(), " "))
+	return former, l, nil
+}
+
 // readFile reads a local or shipped file.
 func (w *Builder) readFile(path string) ([]byte, error) {
 	if name, shipped := strings.CutPrefix(path, recipe.Shipped); shipped {

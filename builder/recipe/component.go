@@ -32,6 +32,8 @@ type Program struct {
 	Stamps   []Setting `json:"stamps,omitempty"` // string variables set by the linker: "import/path.name"
 	Target   string    `json:"target"`           // path in the image; empty if only container images hold it
 	At       Position  `json:"-"`
+
+	Replaces []Package `json:"replaces,omitempty"` // packages that the image has no longer, and provides
 }
 
 // Locked returns the fields of p that its pins in a lock depend on, and whether it has pins. A program built from
@@ -92,6 +94,18 @@ func (c *Container) File() string {
 
 // containersUnit is the unit that imports container images into the runtime.
 const containersUnit = "roost-containers.service"
+
+// replacePackages turns the packages that programs replace into provided ones.
+func (r *Recipe) replacePackages() {
+	for _, program := range r.Programs {
+		for _, old := range program.Replaces {
+			same := func(p Package) bool { return p.Name == old.Name }
+			r.Packages, r.Recommends = slices.DeleteFunc(r.Packages, same), slices.DeleteFunc(r.Recommends, same)
+			r.Provided = mergeByKey(r.Provided, []Provision{{Name: old.Name, At: old.At}},
+				func(p Provision) string { return p.Name })
+		}
+	}
+}
 
 // importContainers adds the unit that imports the recipe's container images, unless the recipe defines it. The runtime
 // skips content that it already has.

@@ -65,6 +65,16 @@ keys:
     example: |
       include: ["roost:parts/base.yaml", "roost:parts/kernel.yaml"]
 
+  - name: optionalIncludes
+    type: string
+    list: true
+    doc: >-
+      Recipe files to merge on top of this one. `roost lock` always reads them. A lock that was written without any of
+      them still builds, without them and with a warning. A shipped part can thus gain programs without invalidating
+      the locks of the recipes that include it.
+    example: |
+      optionalIncludes: ["roost:parts/8021x.yaml"]
+
   - name: name
     type: string
     pattern: name
@@ -533,6 +543,11 @@ keys:
       - name: target
         type: path
         doc: The path of the binary. Only a locked program that an `oci` image contains may omit it.
+      - name: replaces
+        type: string
+        pattern: package
+        list: true
+        doc: Packages that the program replaces. They count as `provided`, also if `packages` lists them.
     example: |
       programs:
         - {name: roostd, package: ./appliance/roostd, target: /usr/bin/roostd}

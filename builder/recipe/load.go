@@ -31,6 +31,8 @@ const (
 type Loader struct {
 	FS      fs.FS // resolves recipe names; nil means the host's file system
 	Shipped fs.FS // resolves names with the prefix "roost:"; may be nil
+
+	SkipOptional bool // ignore optionalIncludes, as a lock does that was written before they were listed
 }
 
 // Load reads the recipe in the file name and everything it includes. Errors in them are returned as an [ErrorList]. A
@@ -127,6 +129,12 @@ func (w *walk) file(name string, from Position, chain []string) {
 	}
 	w.checkPlatform(d, &p, platformPart{name, from, chain})
 	w.recipe.merge(&p, w.relative(name))
+	for _, inc := range p.optionalIncludes {
+		if file := resolvePath(name, inc.name); !w.loader.SkipOptional {
+			w.recipe.optional = append(w.recipe.optional, file)
+			w.file(file, inc.at, append(slices.Clip(chain), name))
+		}
+	}
 }
 
 // missing reports an include that cannot be read, and suggests a file with a similar name.

@@ -188,6 +188,7 @@ func (r *Recipe) finish() {
 	setDefault(&r.Update.Tries, 2)
 	setDefault(&r.Update.GateSeconds, 300)
 	r.importContainers()
+	r.replacePackages()
 	r.Recommends = slices.DeleteFunc(r.Recommends, func(p Package) bool {
 		return slices.ContainsFunc(r.Packages, func(required Package) bool { return required.Name == p.Name }) ||
 			slices.ContainsFunc(r.Exclude, func(e Exclusion) bool { return e.Name == p.Name })

@@ -59,13 +59,15 @@ type part struct {
 	sources  []fileSource
 	updateAt Position
 
-	replaceSuites bool
+	optionalIncludes []include
+	replaceSuites    bool
 }
 
 // read fills p from the top node of a file.
 func (d *decoder) read(n *yaml.Node, p *part) {
 	d.mapping(n, "recipe",
-		field{"include", func(n *yaml.Node) { p.includes = d.includes(n) }},
+		field{"include", func(n *yaml.Node) { p.includes = d.includes(n, "include") }},
+		field{"optionalIncludes", func(n *yaml.Node) { p.optionalIncludes = d.includes(n, "optionalIncludes") }},
 		field{"name", func(n *yaml.Node) {
 			p.Name, _ = d.matching(n, "recipe name", namePattern, "at most 32 of a-z 0-9 -, like \"edge\"")
 		}},
@@ -121,12 +123,12 @@ func (d *decoder) releaseVersion(n *yaml.Node, what string) images.Version {
 	return v
 }
 
-func (d *decoder) includes(n *yaml.Node) (list []include) {
+func (d *decoder) includes(n *yaml.Node, key string) (list []include) {
 	if n.Kind == yaml.ScalarNode {
 		n = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{n}}
 	}
-	d.list(n, "include", func(n *yaml.Node) {
-		if s, ok := d.text(n, "include"); ok {
+	d.list(n, key, func(n *yaml.Node) {
+		if s, ok := d.text(n, key); ok {
 			list = append(list, include{s, d.at(n)})
 		}
 	})

@@ -62,6 +62,7 @@ func (d *decoder) programs(n *yaml.Node) (list []Program) {
 			field{"main", func(n *yaml.Node) { p.Main = d.goSource(n) }},
 			field{"stamps", func(n *yaml.Node) { p.Stamps = d.stamps(n) }},
 			field{"target", func(n *yaml.Node) { p.Target = d.imagePath(n, "target") }},
+			field{"replaces", func(n *yaml.Node) { p.Replaces = d.packageNames(n, "replaces") }},
 		)
 		if d.require(n, seen, "program", "name") && d.checkProgram(n, &p, seen, packageAt) && once(n, p.Name) {
 			list = append(list, p)

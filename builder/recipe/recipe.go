@@ -49,6 +49,7 @@ type Recipe struct {
 	Update     Update        `json:"update"`
 
 	source      string   // the top file as the user named it
+	optional    []string // the files that optionalIncludes names
 	prioritized []string // suites and archives whose priority the recipe sets
 
 	distributionAt Position
@@ -77,6 +78,9 @@ func (r *Recipe) GatePosition(name string) Position {
 
 // Source returns the file that the recipe was loaded from, as the user named it, for use in messages.
 func (r *Recipe) Source() string { return r.source }
+
+// OptionalIncludes returns the files that a recipe with an older lock is built without. See [Loader.SkipOptional].
+func (r *Recipe) OptionalIncludes() []string { return r.optional }
 
 // SetsPriority reports whether the recipe sets the priority of a suite or archive. If not, the release file may set
 // it.

@@ -97,7 +97,9 @@ func (l Loader) Export(name string) ([]byte, error) {
 		return nil, fmt.Errorf("cannot copy recipe %s: it has source files; include it instead", name)
 	}
 	lines := bytes.SplitAfter(text, []byte("\n"))
-	for _, inc := range slices.Backward(p.includes) { // backward, so that earlier columns stay valid
+	includes := slices.SortedFunc(slices.Values(slices.Concat(p.includes, p.optionalIncludes)),
+		func(a, b include) int { return a.at.Column - b.at.Column })
+	for _, inc := range slices.Backward(includes) { // backward, so that earlier columns stay valid
 		line, column := lines[inc.at.Line-1], inc.at.Column-1
 		if line[column] == '"' || line[column] == '\'' {
 			column++
