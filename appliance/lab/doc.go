@@ -24,7 +24,7 @@
 //   - Cgroups: it has a cgroup namespace and a delegated cgroup2 subtree, roost-LAB/MACHINE, in which the kubelet and
 //     containerd nest theirs. It has the controllers of the host's unified hierarchy (cat
 //     /sys/fs/cgroup/cgroup.controllers inside). If the host uses cgroup v1, cpu, memory and pids are missing, and
-//     runc refuses containers with a CPU limit or weight, which the kubelet sets for every pod. A wrapper of runc
+//     runc and crun refuse containers with a CPU limit or weight, which the kubelet sets for every pod. A wrapper
 //     therefore removes those (runtime.go). Without the memory controller the kubelet could not restart, so its unit
 //     gets a drop-in.
 //   - /var is a directory on the host's file system. overlayfs works on it unless that is itself an overlay. All

@@ -91,7 +91,7 @@ func (g *guest) assemble() error {
 		return fmt.Errorf("cannot reset the host name: %v", err)
 	}
 	for _, step := range []func() error{g.mountRoot, g.mountState, g.mountEtc, g.mountKernel, g.mountCgroup,
-		g.makeDevices, g.mountWatchdog, g.wrapRuntime} {
+		g.makeDevices, g.mountWatchdog, g.wrapRuntimes} {
 		if err := step(); err != nil {
 			return err
 		}

@@ -13,52 +13,60 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The path of runc in a release, and its path while the lab's wrapper replaces it.
-const (
-	runtimePath = "usr/sbin/runc"
-	runtimeReal = "run/roost/lab/runc"
-)
+// runtimes are the paths of the OCI runtimes in a release.
+var runtimes = []string{"usr/sbin/runc", "usr/bin/crun"}
 
-// wrapRuntime mounts this program over runc, if the release has one. A lab container has no cpu, memory and pids
-// controllers if the host uses them in cgroup v1, and may not raise its own limits. runc fails on requests for those,
-// and the kubelet cannot be configured to omit them. The wrapper removes them, so pods run without those limits.
-func (g *guest) wrapRuntime() error {
-	if !exists(g.in(runtimePath)) {
-		return nil
-	}
-	self, err := os.Executable()
-	if err == nil {
-		err = os.MkdirAll(filepath.Dir(g.in(runtimeReal)), 0o755)
-	}
-	if err == nil {
-		err = os.WriteFile(g.in(runtimeReal), nil, 0o755)
-	}
-	if err == nil {
-		err = unix.Mount(g.in(runtimePath), g.in(runtimeReal), "", unix.MS_BIND, "")
-	}
-	if err == nil {
-		err = unix.Mount(self, g.in(runtimePath), "", unix.MS_BIND, "")
-	}
-	if err != nil {
-		return fmt.Errorf("cannot wrap runc: %v", err)
+// realRuntime returns the path of a runtime while the lab's wrapper replaces it.
+func realRuntime(path string) string { return "run/roost/lab/" + filepath.Base(path) }
+
+// wrapRuntimes mounts this program over the runtimes of the release. A lab container has no cpu, memory and pids
+// controllers if the host uses them in cgroup v1, and may not raise its own limits. A runtime fails on requests for
+// those, and the kubelet cannot be configured to omit them. The wrapper removes them, so pods run without those limits.
+func (g *guest) wrapRuntimes() error {
+	for _, path := range runtimes {
+		if !exists(g.in(path)) {
+			continue
+		}
+		if err := wrapRuntime(g.in(path), g.in(realRuntime(path))); err != nil {
+			return fmt.Errorf("cannot wrap %s: %v", filepath.Base(path), err)
+		}
 	}
 	return nil
 }
 
-// isRuntime reports whether this process was called as the container's runc.
-func isRuntime(args []string) bool {
-	return filepath.Base(args[0]) == "runc" && exists("/"+runtimeReal)
+func wrapRuntime(path, moved string) error {
+	self, err := os.Executable()
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(moved), 0o755)
+	}
+	if err == nil {
+		err = os.WriteFile(moved, nil, 0o755)
+	}
+	if err == nil {
+		err = unix.Mount(path, moved, "", unix.MS_BIND, "")
+	}
+	if err == nil {
+		err = unix.Mount(self, path, "", unix.MS_BIND, "")
+	}
+	return err
 }
 
-// runRuntime removes unsupported settings from the bundle of a new container, and executes the real runc.
+// isRuntime reports whether this process was called as one of the container's runtimes.
+func isRuntime(args []string) bool {
+	return slices.ContainsFunc(runtimes, func(path string) bool { return realRuntime(path) == realRuntime(args[0]) }) &&
+		exists("/"+realRuntime(args[0]))
+}
+
+// runRuntime removes unsupported settings from the bundle of a new container, and executes the real runtime.
 func runRuntime(args []string) error {
 	if bundle := bundleOf(args); bundle != "" {
 		if err := relaxLimits(filepath.Join(bundle, "config.json")); err != nil {
 			return err
 		}
 	}
-	err := unix.Exec("/"+runtimeReal, append([]string{"runc"}, args[1:]...), os.Environ())
-	return fmt.Errorf("cannot start runc: %v", err)
+	name := filepath.Base(args[0])
+	err := unix.Exec("/"+realRuntime(name), append([]string{name}, args[1:]...), os.Environ())
+	return fmt.Errorf("cannot start %s: %v", name, err)
 }
 
 // bundleOf finds the bundle of "runc … create|run --bundle DIR …"; empty for other commands.

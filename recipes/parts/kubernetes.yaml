@@ -1,9 +1,10 @@
-# Kubernetes with containerd, runc, the CNI plugins, CoreDNS and the pause image. The control plane and node programs
+# Kubernetes with containerd, the CNI plugins, CoreDNS and the pause image. The control plane and node programs
 # are one binary, built from the published Go modules. No image is pulled at run time. roostd writes units, settings
 # and certificates, and starts the services that the site configuration assigns to the host.
 component: {name: kubernetes, of: kube}
+optionalIncludes: [containerd.yaml]
 packages:
-  - containerd
+  - containerd    # only for a lock of release 0.3 or earlier
   - runc
 recommends:
   - nfs-common    # mount.nfs, for NFS volumes
@@ -189,6 +190,7 @@ files:
     content: |
       [Service]
       ReadWritePaths=-/var/lib/kubelet/device-plugins
+  # For containerd 1.7. containerd.yaml replaces it.
   - path: /etc/containerd/config.toml
     content: |
       version = 2
