@@ -39,36 +39,39 @@ func Build(ctx context.Context, out io.Writer) (string, error) {
 		return "", err
 	}
 	image := filepath.Join(cache, "roost-cloudimage", fmt.Sprintf("%.8x.raw", sha256.Sum256([]byte(script))))
-	if _, err := os.Stat(image); err == nil {
-		return image, nil
-	}
-	if err := build(ctx, image, out); err != nil {
+	if err := Make(ctx, image, script, out); err != nil {
 		return "", fmt.Errorf("cannot build the cloud image: %w", err)
 	}
 	return image, nil
 }
 
-func build(ctx context.Context, image string, out io.Writer) error {
+// Make runs a shell script unless target exists. The script writes the file or directory $1, which then becomes target,
+// and gets args as further arguments. Its working directory is temporary, and has a sources.list for mmdebstrap.
+func Make(ctx context.Context, target, script string, out io.Writer, args ...string) error {
+	if _, err := os.Stat(target); err == nil {
+		return nil
+	}
 	dir, err := os.MkdirTemp("", "cloudimage")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	partial := image + "." + filepath.Base(dir)
-	defer os.Remove(partial)
+	partial := target + "." + filepath.Base(dir)
+	defer os.RemoveAll(partial)
 	// apt reads the directory as an unprivileged user.
 	if err := errors.Join(os.Chmod(dir, 0o755), writeSources(dir),
-		os.MkdirAll(filepath.Dir(image), 0o755)); err != nil {
+		os.MkdirAll(filepath.Dir(target), 0o755)); err != nil {
 		return err
 	}
 	// With these namespaces, an interrupted mmdebstrap leaves no processes and no mounts.
 	cmd := exec.CommandContext(ctx, "unshare", "--pid", "--kill-child", "--mount-proc",
 		"sh", "-c", script, "build.sh", partial)
+	cmd.Args = append(cmd.Args, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, out, out
 	if err := cmd.Run(); err != nil {
 		return err
 	}
-	return os.Rename(partial, image)
+	return os.Rename(partial, target)
 }
 
 // writeSources writes a sources.list with the mirror and the archive key that roost build uses.

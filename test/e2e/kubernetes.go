@@ -12,8 +12,8 @@ import (
 // KubectlTimeout lifts the limit of a kubectl command that waits. The step ends it when there is no progress.
 const KubectlTimeout = "--timeout=24h"
 
-// kubeconfig returns the file with the access that the operator gets through roost.
-func (s *Site) kubeconfig(ctx context.Context) (string, error) {
+// Kubeconfig returns the file with the access that the operator gets through roost.
+func (s *Site) Kubeconfig(ctx context.Context) (string, error) {
 	file := s.Path("kubeconfig")
 	if _, err := os.Stat(file); err == nil {
 		return file, nil
@@ -27,7 +27,7 @@ func (s *Site) Kubectl(ctx context.Context, input string, args ...string) (strin
 	if s.Virtual {
 		return s.remoteKubectl(ctx, input, args...)
 	}
-	config, err := s.kubeconfig(ctx)
+	config, err := s.Kubeconfig(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -58,7 +58,7 @@ func (s *Site) KubectlPath(ctx context.Context) (string, error) {
 
 // remoteKubectl runs kubectl of the release on this computer, inside the lab's network.
 func (s *Site) remoteKubectl(ctx context.Context, input string, args ...string) (string, error) {
-	config, err := s.kubeconfig(ctx)
+	config, err := s.Kubeconfig(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -179,6 +179,14 @@ func Since(t time.Time) string { return time.Since(t).Round(100 * time.Milliseco
 // Path returns a path in the scenario's work directory.
 func (s *Site) Path(elem ...string) string { return filepath.Join(s.dir, filepath.Join(elem...)) }
 
+// CreateLog creates a file among the logs of the scenario, which outlive the run.
+func (s *Site) CreateLog(name string) (*os.File, error) {
+	if err := os.MkdirAll(s.logs, 0o755); err != nil {
+		return nil, err
+	}
+	return os.Create(filepath.Join(s.logs, name))
+}
+
 // Testdata returns the path of a file that scenarios share.
 func (s *Site) Testdata(name string) string { return filepath.Join("..", "testdata", name) }
 

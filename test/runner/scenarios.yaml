@@ -277,6 +277,23 @@
        tests: [TestClaims],
        shows: "a container: claims in Ceph, a shared volume, ordered restarts, a refused version jump, state that a
                rollback restores"}
+  - name: conformance
+    tier: qualify
+    where: upstream
+    packages: [./test/e2e/conformance]
+    parts:
+    - {name: build, tier: soak, limit: 90m, tests: [TestBuild],
+       shows: "Kubernetes, its end-to-end suite and the stand-in images build"}
+    - {name: control, limit: 60m, after: conformance/build, tests: [TestControl],
+       shows: "two containers: the conformance tests of the API, controllers, kubectl and the network"}
+    - {name: pods, limit: 60m, after: conformance/build, tests: [TestPods],
+       shows: "two containers: the conformance tests of nodes and storage"}
+    - {name: serial, limit: 60m, after: conformance/build, tests: [TestSerial],
+       shows: "two containers: the serial conformance tests"}
+    - {name: vm, limit: 60m, after: conformance/build, tests: [TestVM],
+       shows: "a node in a VM: the conformance tests that need cgroup limits"}
+    - {name: network-policy, limit: 90m, after: conformance/build, tests: [TestNetworkPolicy],
+       shows: "two containers: the tests of NetworkPolicy, except those of SCTP"}
   - {name: csi-sanity, tier: soak, where: upstream, limit: 20m,
      packages: [./appliance/component/volume], tests: [TestSanity],
      shows: "the conformance suite of CSI against the drivers of Ceph's and of local volumes"}
