@@ -30,6 +30,16 @@ func load(t *testing.T, files map[string]string) *Recipe {
 	return r
 }
 
+func TestProgramReplacesPackage(t *testing.T) {
+	r := load(t, map[string]string{
+		"recipe.yaml": minimal + "packages: [tool, socat]\noptionalIncludes: [tool.yaml]\n",
+		"tool.yaml":   "programs: [{name: tool, package: ./tool, target: /usr/bin/tool, replaces: [tool]}]\n",
+	})
+	if len(r.Packages) != 1 || r.Packages[0].Name != "socat" || len(r.Provided) != 1 || r.Provided[0].Name != "tool" {
+		t.Errorf("packages %v, provided %v", r.Packages, r.Provided)
+	}
+}
+
 // TestComponents reads what a component declares, and what of it a lock depends on.
 func TestComponents(t *testing.T) {
 	files := map[string]string{"recipe.yaml": minimal + "include: [parts/tool.yaml]\n", "parts/tool.pub": "K", "parts/tool.yaml": `

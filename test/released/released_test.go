@@ -36,6 +36,7 @@ import (
 	"roost/appliance/control"
 	"roost/appliance/trust"
 	"roost/builder"
+	"roost/builder/recipe"
 	"roost/images/depot"
 	"roost/images/durable"
 	"roost/images/keys"
@@ -397,6 +398,24 @@ func TestIdentities(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(dir, "worker", "identity", "authority.key")); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
+	}
+}
+
+// TestKubernetesLocks checks that the locks of recipes which include Kubernetes still build. The digests are those in
+// the locks of release 0.3.
+func TestKubernetesLocks(t *testing.T) {
+	for name, want := range map[string]string{
+		"kubernetes":      "sha256:2b972d843ce165b69ff3f3f414592116e56943be6ece89aa110d1f9376d87027",
+		"kubernetes-ceph": "sha256:870e53316926c434706b147cfd201feae1ea6409d1e8e0feb8208c3554297b33",
+		"all-in-one":      "sha256:619e541fe7b0bb0fbe2113b52c6b1150a36c919567b61ab7bc983bee138ccff9",
+	} {
+		r, err := recipe.Loader{Shipped: recipes.FS(), SkipOptional: true}.Load(recipe.Shipped + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := string(r.RequirementsDigest()); got != want {
+			t.Errorf("the requirements of %s have the digest %s, want %s", name, got, want)
+		}
 	}
 }
 
