@@ -44,6 +44,7 @@ type Uplink struct {
 	*Site
 	machines map[string]*lab.Machine // by the name of the host
 	server   *http.Server
+	admin    string       // address on the loopback, which needs no password
 	sent     atomic.Int64 // bytes
 	base     gcr.Image    // the release's pause image
 }
@@ -60,7 +61,49 @@ func (s *Site) RegistrySteps(machines map[string]*lab.Machine) *Uplink {
 	return u
 }
 
-func (u *Uplink) start(ctx context.Context) (admin string, err error) {
+// NewUplink returns an upstream registry that starts with its first use.
+func (s *Site) NewUplink() *Uplink { return &Uplink{Site: s} }
+
+// Deploy returns a step that runs a new image from the upstream registry. The deployment then never pulls again.
+func (u *Uplink) Deploy(deployment string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		image := upstreamRegistry + "/shop/" + deployment + ":1"
+		if err := u.push(ctx, image, 1<<20); err != nil {
+			return err
+		}
+		status := []string{"rollout", "status", "deployment", deployment, KubectlTimeout}
+		for _, args := range [][]string{
+			{"create", "deployment", deployment, "--image", image}, status,
+			{"patch", "deployment", deployment, "--type=json", `--patch=[{"op": "replace", "value": "Never",
+				"path": "/spec/template/spec/containers/0/imagePullPolicy"}]`}, status,
+		} {
+			if _, err := u.Kubectl(ctx, "", args...); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// push adds a new image to the upstream registry.
+func (u *Uplink) push(ctx context.Context, reference string, size int64) error {
+	if u.server == nil {
+		if err := u.start(ctx); err != nil {
+			return err
+		}
+	}
+	image, err := u.newImage(size)
+	if err != nil {
+		return err
+	}
+	ref, err := name.ParseReference(strings.Replace(reference, upstreamRegistry, u.admin, 1))
+	if err != nil {
+		return err
+	}
+	return remote.Write(ref, image, remote.WithContext(ctx))
+}
+
+func (u *Uplink) start(ctx context.Context) error {
 	content := memory.New(memory.Logger(log.New(io.Discard, "", 0)))
 	own := httptest.NewServer(content)
 	u.T.Cleanup(own.Close)
@@ -75,7 +118,7 @@ func (u *Uplink) start(ctx context.Context) (admin string, err error) {
 	})}
 	var listener net.Listener
 	if err := u.Lab.Do(func() (err error) { listener, err = net.Listen("tcp", upstreamRegistry); return }); err != nil {
-		return "", err
+		return err
 	}
 	go u.server.Serve(countingListener{listener, &u.sent})
 	u.T.Cleanup(func() { u.server.Close() })
@@ -83,9 +126,10 @@ func (u *Uplink) start(ctx context.Context) (admin string, err error) {
 		c.Kubernetes.Registries = append(c.Kubernetes.Registries,
 			spec.Registry{Name: upstreamRegistry, PlainHTTP: true})
 	}); err != nil {
-		return "", err
+		return err
 	}
-	return own.Listener.Addr().String(), u.readBase(ctx)
+	u.admin = own.Listener.Addr().String()
+	return u.readBase(ctx)
 }
 
 type countingListener struct {
@@ -143,22 +187,8 @@ func (u *Uplink) newImage(size int64) (gcr.Image, error) {
 }
 
 func (u *Uplink) pullOnce(ctx context.Context) error {
-	admin, err := u.start(ctx)
-	if err != nil {
+	if err := errors.Join(u.push(ctx, publicImage, 32<<20), u.push(ctx, privateImage, 1<<20)); err != nil {
 		return err
-	}
-	for text, size := range map[string]int64{publicImage: 32 << 20, privateImage: 1 << 20} {
-		image, err := u.newImage(size)
-		if err != nil {
-			return err
-		}
-		ref, err := name.ParseReference(strings.Replace(text, upstreamRegistry, admin, 1))
-		if err != nil {
-			return err
-		}
-		if err := remote.Write(ref, image, remote.WithContext(ctx)); err != nil {
-			return err
-		}
 	}
 	if err := u.runEverywhere(ctx, publicImage, ""); err != nil {
 		return err
