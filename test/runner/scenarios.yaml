@@ -110,6 +110,10 @@
     - {name: kubernetes, where: containers, limit: 60m, after: kubernetes-build,
        packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
        shows: "a cluster of release 0.1 is updated, and gets two more controllers"}
+    - {name: runtime, tier: qualify, where: containers, limit: 60m, after: kubernetes-build,
+       packages: [./test/e2e/kubernetes], tests: [TestRuntimeUpgrade],
+       shows: "a host of release 0.3 goes from containerd 1.7 to 2, back and forward again, with its images and a
+               volume"}
     - {name: cluster, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
        packages: [./test/e2e/cluster], tests: [TestUpdate],
        shows: "a rolling update of Kubernetes and Ceph on three hosts fails no request, and loses no write"}
@@ -294,6 +298,14 @@
        shows: "a node in a VM: the conformance tests that need cgroup limits"}
     - {name: network-policy, limit: 90m, after: conformance/build, tests: [TestNetworkPolicy],
        shows: "two containers: the tests of NetworkPolicy, except those of SCTP"}
+    - {name: ceph, limit: 60m, after: conformance/build, tests: [TestCephVolumes],
+       shows: "two containers: csi-sanity against Ceph, and the external storage tests of the class ceph"}
+    - {name: ceph-files, limit: 60m, after: conformance/build, tests: [TestCephFiles],
+       shows: "two containers: the external storage tests of the class ceph-files"}
+    - {name: local, limit: 60m, after: conformance/build, tests: [TestLocalVolumes],
+       shows: "two containers: the external storage tests of the class roost-local"}
+    - {name: growth, limit: 90m, after: conformance/build, tests: [TestGrowingVolumes],
+       shows: "a node in a VM: the external storage tests that grow a mounted file system"}
   - {name: csi-sanity, tier: soak, where: upstream, limit: 20m,
      packages: [./appliance/component/volume], tests: [TestSanity],
      shows: "the conformance suite of CSI against the drivers of Ceph's and of local volumes"}

@@ -19,7 +19,7 @@ mmdebstrap --mode=root --variant=essential --architectures=amd64 --dpkgopt=force
 	trixie debian ./sources.list
 # The tests' scripts are written for BusyBox. Its applets come first in the image busybox, and last in the others.
 mkdir debian/busybox
-chroot debian busybox --install -s /busybox
+chroot debian /usr/bin/busybox --install -s /busybox
 rm -f debian/etc/hostname debian/etc/resolv.conf
 find debian/dev -mindepth 1 -delete
 put debian/pause <<'EOF'

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
@@ -26,7 +23,6 @@ func TestClaims(t *testing.T) {
 	s.MakeSingle(lab.Spec{Disks: []int64{size, size, size}, Memory: 6 << 30},
 		s.CephFlags("--kubernetes", "--ceph-files")...)
 	s.BringUp("ceph", "kubernetes")
-	s.Step("csi-sanity checks the driver's part in Ceph", s.runSanity)
 	s.Step("a claim gets an image in Ceph", s.ClaimVolume)
 	s.Step("the image grows with its claim", s.growVolume)
 	s.Step("the image is deleted with its claim", s.dropVolume)
@@ -79,39 +75,6 @@ func (s *site) refuseJump(ctx context.Context) error {
 		}
 	}
 	return err
-}
-
-// runSanity runs the controller and identity tests of csi-sanity inside the container.
-func (s *site) runSanity(ctx context.Context) error {
-	program := s.Path("csi-sanity")
-	s.AllowIdle(10 * time.Minute) // the compiler is silent
-	module := filepath.Join(s.Fixture.Source, "test", "tools", "sanity")
-	if err := e2e.Compile(ctx, module, "github.com/kubernetes-csi/csi-test/v5/cmd/csi-sanity", program); err != nil {
-		return err
-	}
-	f, err := os.Open(program)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	const script = `cat >/run/csi-sanity; chmod +x /run/csi-sanity
-		exec /run/csi-sanity -csi.endpoint=unix:/var/lib/kubelet/plugins/rbd.roost.local/csi.sock -csi.testvolumesize=16777216 -csi.testvolumeexpandsize=33554432 \
-			-ginkgo.no-color '-ginkgo.focus=Controller|Identity' '-ginkgo.skip=Node Service'`
-	cmd, err := s.Controller.Command(ctx, "sh", "-ec", script)
-	if err != nil {
-		return err
-	}
-	cmd.Stdin = f
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("csi-sanity: %w: %s", err, out)
-	}
-	for line := range strings.Lines(string(out)) {
-		if strings.HasPrefix(line, "Ran ") || strings.HasPrefix(line, "SUCCESS") {
-			fmt.Fprintf(s.Out, "      %s", line)
-		}
-	}
-	return nil
 }
 
 func (s *site) growVolume(ctx context.Context) error {

@@ -1,0 +1,130 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/lab"
+	"roost/test/e2e"
+)
+
+const (
+	externalStorage = `External Storage`
+	// Containers of the lab may lack the capability that a mounted ext4 needs to grow.
+	growsFileSystem = `\(default fs\)\(allowExpansion\)|expansion of pvcs created for ephemeral`
+)
+
+// Disruptive tests restart the kubelet over SSH. The features are snapshots, SELinux, Windows and the like.
+var notForStorage = []string{`\[Disruptive\]`, `\[Feature:`}
+
+// undeclared are the reasons with which a test skips itself because a class does not declare its capability.
+var undeclared = []string{`(?i)driver .* (doesn't|does not) support`}
+
+// runStorage is the step that runs the external storage tests for a class, which testdata describes.
+func (s *site) runStorage(class string, selected selection, processes int) {
+	s.T.Helper()
+	driver, err := filepath.Abs(filepath.Join("testdata", class+".yaml"))
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	selected.skip = append(selected.skip, notForStorage...)
+	s.run(suite{name: "external storage, " + class, selection: selected, processes: processes, maySkip: undeclared,
+		flags: []string{"--storage.testdriver=" + driver}})
+}
+
+// installWithCeph are the steps that make a site whose controller has the only disk of Ceph.
+func (s *site) installWithCeph(worker e2e.Machine) {
+	s.T.Helper()
+	controller := e2e.Container("c1", "1")
+	controller.Disks = []int64{40 << 30} // sparse
+	s.install("kubernetes-ceph", controller, worker, "--ceph", s.Disk(1), "--ceph-copies", "1", "--ceph-files")
+}
+
+// TestCephVolumes checks the class ceph and its driver, through FUSE.
+func TestCephVolumes(t *testing.T) {
+	s := start(t, "conformance/ceph")
+	s.installWithCeph(container())
+	s.Step("csi-sanity checks the driver against Ceph", s.runSanity)
+	s.runStorage("ceph", selection{externalStorage, []string{growsFileSystem}}, 4)
+}
+
+// TestCephFiles checks the class ceph-files, through FUSE.
+func TestCephFiles(t *testing.T) {
+	s := start(t, "conformance/ceph-files")
+	s.installWithCeph(container())
+	s.runStorage("ceph-files", selection{focus: externalStorage}, 4)
+}
+
+// TestLocalVolumes checks the class roost-local.
+func TestLocalVolumes(t *testing.T) {
+	s := start(t, "conformance/local")
+	controller, worker := e2e.Container("c1", "1"), container()
+	controller.DiskFaults, worker.DiskFaults = true, true // the volumes need room on a file system of their own
+	s.install("kubernetes", controller, worker)
+	s.runStorage("roost-local", selection{externalStorage, []string{growsFileSystem}}, 4)
+}
+
+// TestGrowingVolumes runs the remaining storage tests on a node in a VM, which uses the kernel's RBD client.
+func TestGrowingVolumes(t *testing.T) {
+	s := start(t, "conformance/growth")
+	s.installWithCeph(vm())
+	s.Virtual = true
+	s.Step("only the VM takes pods", s.cordonController)
+	for _, class := range []string{"ceph", "roost-local"} {
+		s.runStorage(class, selection{focus: externalStorage + ".*(" + growsFileSystem + ")"}, 1)
+	}
+}
+
+// runSanity runs csi-sanity on the controller: for file systems, raw devices and shared volumes.
+func (s *site) runSanity(ctx context.Context) error {
+	program := s.Path("csi-sanity")
+	s.AllowIdle(10 * time.Minute) // the compiler is silent
+	module := filepath.Join(s.Fixture.Source, "test", "tools", "sanity")
+	if err := e2e.Compile(ctx, module, "github.com/kubernetes-csi/csi-test/v5/cmd/csi-sanity", program); err != nil {
+		return err
+	}
+	for _, kind := range []struct{ name, access, class string }{
+		{"file systems", "mount", "ceph"}, {"raw devices", "block", "ceph"}, {"shared volumes", "mount", "ceph-files"},
+	} {
+		parameters, err := s.Kubectl(ctx, "", "get", "storageclass", kind.class, "-o", "jsonpath={.parameters}")
+		if err != nil {
+			return err
+		}
+		result, err := s.sanity(ctx, s.Controller, program, kind.access, parameters)
+		if err != nil {
+			return fmt.Errorf("csi-sanity, %s: %w", kind.name, err)
+		}
+		s.Figure("csi-sanity, "+kind.name, result)
+	}
+	return nil
+}
+
+func (s *site) sanity(ctx context.Context, m *lab.Machine, program, access, parameters string) (string, error) {
+	f, err := os.Open(program)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	const script = `mkdir -p /var/lib/kubelet/sanity; cd /var/lib/kubelet/sanity
+		cat >program; chmod +x program; echo "$2" >parameters
+		exec ./program -ginkgo.no-color -csi.endpoint=unix:/var/lib/kubelet/plugins/rbd.roost.local/csi.sock \
+			-csi.testvolumesize=16777216 -csi.testvolumeexpandsize=33554432 -csi.testvolumeaccesstype="$1" \
+			-csi.testvolumeparameters=parameters -csi.mountdir="$PWD/pod" -csi.stagingdir="$PWD/staging"`
+	cmd, err := m.Command(ctx, "sh", "-ec", script, "sh", access, parameters)
+	if err != nil {
+		return "", err
+	}
+	cmd.Stdin = f
+	out, err := cmd.CombinedOutput()
+	_, result, passed := strings.Cut(string(out), "SUCCESS! -- ")
+	if err != nil || !passed {
+		return "", fmt.Errorf("%w: %s", err, out)
+	}
+	result, _, _ = strings.Cut(result, "\n")
+	return result, nil
+}
