@@ -14,7 +14,7 @@ const (
 	conformance = `\[Conformance\]`
 	serial      = `\[Serial\]`
 	needsVM     = `Pod InPlace Resize` // they read cgroup limits, which containers of the lab may not have
-	workloads   = `^\[sig-(node|storage)\]`
+	workloads   = `\[sig-(node|storage)\]`
 )
 
 // parts divides the conformance tests into scenarios.
