@@ -20,6 +20,7 @@ mmdebstrap --mode=root --variant=essential --architectures=amd64 --dpkgopt=force
 # The tests' scripts are written for BusyBox. Its applets come first in the image busybox, and last in the others.
 mkdir debian/busybox
 chroot debian /usr/bin/busybox --install -s /busybox
+rm debian/busybox/sh # it drops variables whose names are not identifiers, which the tests set
 rm -f debian/etc/hostname debian/etc/resolv.conf
 find debian/dev -mindepth 1 -delete
 put debian/pause <<'EOF'
