@@ -141,6 +141,18 @@ func TestActiveController(t *testing.T) {
 	electing.want(t, "GET /v1/site/status", "GET /v1/site/status")
 }
 
+// TestHeadFindsTheActiveController: a push begins with HEAD, whose response cannot name the active controller.
+func TestHeadFindsTheActiveController(t *testing.T) {
+	a := newAuthority(t)
+	active := a.controller(site)
+	first := a.controller(refer(active.url))
+	response, err := (&http.Client{Transport: newClient(t, a, first.url).Transport()}).Head(first.url + "/v2/a")
+	if err != nil || response.StatusCode != http.StatusOK {
+		t.Fatalf("got %v, %v", response, err)
+	}
+	active.want(t, "HEAD /v2/a")
+}
+
 // TestStreamsBeginAtTheActiveController: what cannot be sent twice is not sent to a controller that refers to another.
 func TestStreamsBeginAtTheActiveController(t *testing.T) {
 	a := newAuthority(t)

@@ -120,6 +120,10 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		t.retired.observe(response.Header)
 		t.observe(response.Header)
+		if r.Method == http.MethodHead && response.StatusCode == http.StatusMisdirectedRequest {
+			response.Body.Close()
+			response.Body = t.problemOf(r, to)
+		}
 		active, misdirected := redirect(response)
 		switch {
 		case !misdirected:
@@ -154,6 +158,17 @@ func (t *transport) send(r *http.Request, to string, again bool) (*http.Response
 		return t.pools.Load().single.RoundTrip(request)
 	}
 	return t.pools.Load().multiple.RoundTrip(request)
+}
+
+// problemOf returns the body that a controller's refusal of a HEAD request has omitted.
+func (t *transport) problemOf(head *http.Request, to string) io.ReadCloser {
+	get := head.Clone(head.Context())
+	get.Method = http.MethodGet
+	response, err := t.send(get, to, true)
+	if err != nil {
+		return http.NoBody
+	}
+	return response.Body
 }
 
 // repeatable reports whether a request can be sent again, which a streamed body cannot.
