@@ -4,7 +4,8 @@
 // Every controller runs a [Registry]. The active one serves nodes and admins, and writes one record for each image to
 // the store. The others fetch the blobs of those records from their peers, as they do for releases. On each node, a
 // [Relay] connects containerd to the active controller. containerd treats it as a mirror, and so falls back to the
-// upstream registry after any error.
+// upstream registry after any error. Before a host evicts a pod, it asks with [CheckPull] whether another node could
+// pull the pod's images.
 //
 // A repository is named with its upstream registry, as in a pod: docker.io/library/nginx. In a URL, an underscore
 // replaces the colon before a port.

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,6 +26,7 @@ import (
 const (
 	blobDir    = "blobs/sha256"
 	partialDir = "blobs/downloads"
+	uploadDir  = "uploads"
 )
 
 const (
@@ -43,6 +45,7 @@ type files struct {
 	mu        sync.Mutex // guards the fields below
 	downloads map[string]*download
 	held      map[string]time.Time // blobs of pushes in progress
+	swept     bool
 }
 
 func newFiles(config Config, start func(func(context.Context))) *files {
@@ -134,12 +137,22 @@ func (f *files) sweep(list []*image) error {
 	wanted := measure(list).users
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for key, since := range f.held {
-		if f.config.Now().Sub(since).Abs() > holdTime {
-			delete(f.held, key)
+	if !f.swept { // a push may have begun before this process
+		for key, written := range f.times(blobDir) {
+			if _, held := f.held[key]; wanted[key] == 0 && !held {
+				f.held[key] = written
+			}
+		}
+		f.swept = true
+	}
+	isExpired := func(_ string, since time.Time) bool { return f.config.Now().Sub(since).Abs() > holdTime }
+	maps.DeleteFunc(f.held, isExpired)
+	var failures []error
+	for id, written := range f.times(uploadDir) { // package depot removes them only when the next upload begins
+		if filepath.Ext(id) == "" && isExpired(id, written) {
+			failures = append(failures, os.RemoveAll(f.path(uploadDir, id)))
 		}
 	}
-	var failures []error
 	for _, dir := range []string{blobDir, partialDir} {
 		entries, err := os.ReadDir(f.path(dir, ""))
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -153,6 +166,18 @@ func (f *files) sweep(list []*image) error {
 		}
 	}
 	return errors.Join(failures...)
+}
+
+// times returns when each file of a directory was last written.
+func (f *files) times(dir string) map[string]time.Time {
+	entries, _ := os.ReadDir(f.path(dir, "")) // it may not exist yet
+	times := map[string]time.Time{}
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil {
+			times[entry.Name()] = info.ModTime()
+		}
+	}
+	return times
 }
 
 // open returns a stored blob.

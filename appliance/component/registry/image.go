@@ -188,6 +188,8 @@ type manifest struct {
 	data     []byte
 	content  []blob          // of an image
 	children []images.Digest // of an index
+	// The child that a node pulls, by its architecture.
+	platforms map[string]images.Digest
 }
 
 // parseManifest omits layers that clients download from URLs of their own.
@@ -221,10 +223,21 @@ func parseManifest(data []byte, mediaType string) (*manifest, error) {
 		case err != nil || d.Size < 0 || d.Size > maxBlob:
 			return nil, errors.New("the manifest lists a blob without a SHA-256 digest or a valid size")
 		case types.MediaType(mediaType).IsIndex():
-			m.children = append(m.children, digest)
+			m.addChild(digest, d.Platform)
 		case len(d.URLs) == 0:
 			m.content = append(m.content, blob{Digest: digest, Size: d.Size})
 		}
 	}
 	return m, nil
+}
+
+func (m *manifest) addChild(digest images.Digest, p *gcr.Platform) {
+	m.children = append(m.children, digest)
+	if p == nil || p.OS != "linux" || !slices.Contains([]string{"", "v1", "v8"}, p.Variant) {
+		return
+	}
+	if m.platforms == nil {
+		m.platforms = map[string]images.Digest{}
+	}
+	m.platforms[p.Architecture] = cmp.Or(m.platforms[p.Architecture], digest)
 }

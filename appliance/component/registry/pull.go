@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"slices"
 	"time"
@@ -13,17 +12,14 @@ import (
 	"roost/images"
 )
 
-const (
-	useInterval   = time.Hour        // between writes of an image's time of last use
-	retryInterval = 15 * time.Minute // between attempts at downloads that no node waits for
-	retryPeriod   = 24 * time.Hour   // after an image's last use
-)
+const architectureParameter = "architecture" // frozen: from hosts
 
 // pull is a node's request.
 type pull struct {
 	Name
 	*state
-	secret *secret // may be nil
+	secret       *secret // may be nil
+	architecture string  // of the node; may be empty
 }
 
 // ServePull serves a node. The caller has authenticated it.
@@ -51,16 +47,22 @@ func (r *Registry) servePull(w http.ResponseWriter, request *http.Request) error
 	if !s.settings.UsesSiteRegistry() {
 		return unknown(q.endpoint, q.Name)
 	}
-	p := pull{q.Name, s, secretOf(request, q.Repository)}
+	query := request.URL.Query()
+	if query.Has(checkParameter) {
+		respond(w, http.StatusOK, verdict{r.obstacle(ctx, s, q.Name, query.Get(checkParameter) == withSecret)})
+		return nil
+	}
+	p := pull{q.Name, s, secretOf(request, q.Repository), query.Get(architectureParameter)}
 	var i *image
 	if q.endpoint == blobsEndpoint {
 		i, err = p.findBlob()
-	} else if i, err = r.findManifest(ctx, p); err == nil {
-		r.use(p, i)
+	} else {
+		i, err = r.findManifest(ctx, p)
 	}
 	if err != nil {
 		return err
 	}
+	r.use(p, i) // also for a layer, because the pull may have begun at another controller
 	b, _ := i.blob(cmp.Or(p.Digest, i.Digest))
 	content, err := r.files.stream(ctx, i.key(b.Digest), b.Size, r.sources(s, i, b, p.secret))
 	if err != nil {
@@ -126,16 +128,12 @@ func (r *Registry) findManifest(ctx context.Context, p pull) (*image, error) {
 	case p.isNodeLocal():
 		return nil, unknown(manifestsEndpoint, p.Name)
 	}
-	flight := p.Name.String()
-	if p.secret != nil {
-		flight += " " + p.secret.hash()
-	}
-	fresh, err, _ := r.resolves.Do(flight, func() (any, error) { return r.refresh(ctx, p) })
+	fresh, err := r.awaitRefresh(ctx, p, cached != nil || challenge != nil)
 	_, refused := errors.AsType[*refusal](err)
 	denied, unavailable := errors.Is(err, errDenied), errors.Is(err, errUnavailable)
 	switch {
 	case err == nil:
-		return fresh.(*image), nil
+		return fresh, nil
 	case denied && !unavailable:
 		return nil, cmp.Or(r.revoke(ctx, p), p.challenge())
 	case refused: // the node pulls the current image from upstream, rather than an outdated one from here
@@ -150,39 +148,69 @@ func (r *Registry) findManifest(ctx context.Context, p pull) (*image, error) {
 	return nil, err
 }
 
+// awaitRefresh starts or joins the refresh of a name, which outlives the request. If the site has the image, it gives
+// up before containerd does, however many mirrors are silent.
+func (r *Registry) awaitRefresh(ctx context.Context, p pull, isStored bool) (*image, error) {
+	flight := p.Name.String()
+	if p.secret != nil {
+		flight += " " + p.secret.hash()
+	}
+	result := r.resolves.DoChan(flight, func() (fresh any, err error) {
+		done := make(chan struct{})
+		r.start(func(ctx context.Context) {
+			defer close(done)
+			fresh, err = r.refresh(ctx, p, !isStored)
+		})
+		<-done
+		return fresh, err
+	})
+	var expired <-chan time.Time
+	if isStored {
+		expired = time.After(2 * r.resolveTimeout)
+	}
+	select {
+	case got := <-result:
+		return got.Val.(*image), got.Err
+	case <-expired:
+		return nil, errUnavailable
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
 // refresh resolves a name upstream, and records the result. It uses the pull secret only if the site's own access is
 // denied, so that a public image stays public.
-func (r *Registry) refresh(ctx context.Context, p pull) (*image, error) {
+func (r *Registry) refresh(ctx context.Context, p pull, patient bool) (*image, error) {
 	source, servers := api.ImageCached, endpoints(p.settings, p.Name, nil)
-	digest, err := r.resolve(ctx, servers, p.Name)
+	digest, err := r.resolve(ctx, servers, p.Name, patient)
 	if errors.Is(err, errDenied) && p.secret != nil {
 		source, servers = api.ImagePrivate, endpoints(p.settings, p.Name, p.secret)
-		digest, err = r.resolve(ctx, servers, p.Name)
+		digest, err = r.resolve(ctx, servers, p.Name, patient)
 	}
 	if err != nil {
 		return nil, err
 	}
-	var m *manifest
+	var fetched []*manifest
 	if len(holders(p.repository(p.Repository), p.Name, source, digest, false)) == 0 {
-		if m, err = r.fetchManifest(ctx, servers, p.Name); err != nil {
+		if fetched, err = r.fetchManifests(ctx, servers, p); err != nil {
 			return nil, err
 		}
-		digest = m.Digest // the tag may just have moved again
+		digest = fetched[0].Digest // the tag may just have moved again
 	}
 	var found *image
 	c := change{name: p.Name, manifests: map[string][]byte{}}
 	c.apply = func(own repository) error {
-		list := holders(own, p.Name, source, digest, m != nil)
-		if len(list) == 0 && m == nil { // it was evicted meanwhile
+		list := holders(own, p.Name, source, digest, fetched != nil)
+		if len(list) == 0 && fetched == nil { // it was evicted meanwhile
 			return unknown(manifestsEndpoint, p.Name)
 		}
 		if len(list) == 0 {
 			list = append(list, own.ensure(&image{Repository: p.Repository, Digest: digest, Source: source}))
 		}
 		for _, found = range list {
-			if m != nil {
+			for _, m := range fetched {
 				found.add(m)
-				found.LastUsed, c.manifests[found.key(digest)] = r.config.Now().UTC(), m.data
+				found.LastUsed, c.manifests[found.key(m.Digest)] = r.config.Now().UTC(), m.data
 			}
 			if source == api.ImagePrivate {
 				found.accept(p.secret)
@@ -195,6 +223,17 @@ func (r *Registry) refresh(ctx context.Context, p pull) (*image, error) {
 	}
 	_, err = r.update(ctx, c)
 	return found, err
+}
+
+// fetchManifests downloads a manifest and, if it is an index, that of the node's platform. A node that has the latter
+// does not request it, but the next node may need it.
+func (r *Registry) fetchManifests(ctx context.Context, servers []endpoint, p pull) ([]*manifest, error) {
+	m, err := r.fetchManifest(ctx, servers, p.Name)
+	if err != nil || m.platforms[p.architecture] == "" {
+		return []*manifest{m}, err
+	}
+	child, err := r.fetchManifest(ctx, servers, Name{Repository: p.Repository, Digest: m.platforms[p.architecture]})
+	return []*manifest{m, child}, err
 }
 
 // holders returns the records to which a resolved manifest belongs. That of a tag is an image of its own; one that was
@@ -223,82 +262,4 @@ func (r *Registry) revoke(ctx context.Context, p pull) (err error) {
 		}})
 	}
 	return err
-}
-
-// use records a pull, and downloads the rest of the image. A node requests only the layers that it is missing, but the
-// next node may need all.
-func (r *Registry) use(p pull, i *image) {
-	if i.isPending() || r.config.Now().Sub(i.LastUsed).Abs() > useInterval {
-		r.start(func(ctx context.Context) { r.complete(ctx, p.state, i, p.secret, r.config.Now()) })
-	}
-}
-
-// complete downloads the pending blobs of an image, and records that the site has them.
-func (r *Registry) complete(ctx context.Context, s *state, i *image, secret *secret, used time.Time) {
-	var failure error
-	for _, b := range i.Blobs {
-		if b.Pending && failure == nil {
-			failure = r.files.fetch(ctx, i.key(b.Digest), b.Size, r.sources(s, i, b, secret))
-		}
-	}
-	_, err := r.update(ctx, change{name: i.name(), apply: func(own repository) error {
-		if same := own[i.id()]; same != nil && used.Sub(same.LastUsed).Abs() > useInterval {
-			same.LastUsed = used.UTC()
-		}
-		for _, other := range own {
-			for at, b := range other.Blobs {
-				other.Blobs[at].Pending = b.Pending && r.files.size(other.key(b.Digest)) != b.Size
-			}
-		}
-		return nil
-	}})
-	if err = cmp.Or(failure, err); err != nil && ctx.Err() == nil {
-		r.config.Log.Warn("cannot cache an image completely", "image", i.name().String(), "error", err)
-	}
-}
-
-// retryDownloads continues the downloads that an outage or a failover has interrupted. That of a private image
-// continues with its next pull, which supplies the secret.
-func (r *Registry) retryDownloads(s *state) {
-	now := r.config.Now()
-	due := slices.DeleteFunc(slices.Clone(s.images), func(i *image) bool {
-		return i.Source != api.ImageCached || !i.isPending() || now.Sub(i.LastUsed) > retryPeriod
-	})
-	r.mu.Lock()
-	retry := len(due) > 0 && now.Sub(r.retried).Abs() >= retryInterval && s.settings.UsesSiteRegistry()
-	if retry {
-		r.retried = now
-	}
-	r.mu.Unlock()
-	if !retry {
-		return
-	}
-	r.start(func(ctx context.Context) {
-		for _, i := range due {
-			r.complete(ctx, s, i, nil, i.LastUsed)
-		}
-	})
-}
-
-// sources returns where a missing blob can be fetched, nearest first.
-func (r *Registry) sources(s *state, i *image, b blob, secret *secret) (list []source) {
-	if i.Source == api.ImagePrivate { // it may share layers with a public image
-		list = append(list, func(_ context.Context, offset int64) (io.ReadCloser, error) {
-			public, err := r.files.open(b.Digest.Hex())
-			if err != nil {
-				return nil, errNotFound
-			}
-			_, err = public.Seek(offset, io.SeekStart)
-			return public, err
-		})
-	} else {
-		secret = nil
-	}
-	if !b.Pending {
-		list = append(list, r.peerSources(s.peers, i.key(b.Digest))...)
-	}
-	if i.Source != api.ImagePushed {
-		list = append(list, r.upstreamSources(endpoints(s.settings, i.name(), secret), b)...)
-	}
-	return list
 }

@@ -56,7 +56,7 @@ func (r *Registry) servePush(w http.ResponseWriter, request *http.Request, by st
 	return r.servePushed(w, request, s, q)
 }
 
-// servePushed serves only what this controller has, so that a repeated push replaces what is missing.
+// servePushed serves only what the controllers have, so that a repeated push replaces what is missing.
 func (r *Registry) servePushed(w http.ResponseWriter, request *http.Request, s *state, q route) error {
 	b := blob{Digest: q.Digest}
 	if q.endpoint == manifestsEndpoint {
@@ -76,6 +76,9 @@ func (r *Registry) servePushed(w http.ResponseWriter, request *http.Request, s *
 		r.files.hold(b.Digest.Hex())
 	}
 	content, err := r.files.open(b.Digest.Hex())
+	if err != nil {
+		content, err = r.openAtPeer(request.Context(), s.peers, b.Digest.Hex())
+	}
 	if err != nil {
 		return unknown(q.endpoint, q.Name)
 	}
@@ -171,6 +174,7 @@ func (r *Registry) putManifest(w http.ResponseWriter, request *http.Request, s *
 	if err != nil {
 		return refuse(http.StatusBadRequest, "MANIFEST_INVALID", "%v", err)
 	}
+	r.gather(request.Context(), s.peers, m.content)
 	pushed := &image{Repository: n.Repository, Digest: m.Digest, Source: api.ImagePushed}
 	_, err = r.update(request.Context(), change{
 		name: n, manifests: map[string][]byte{m.Digest.Hex(): m.data},

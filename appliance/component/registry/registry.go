@@ -42,11 +42,13 @@ type Config struct {
 
 // Registry is the part of the site's registry on one controller. It serves requests only while [Registry.Run] runs.
 type Registry struct {
-	config   Config
-	files    *files
-	tasks    chan func(context.Context)
-	stopped  chan struct{}
-	resolves singleflight.Group
+	config         Config
+	files          *files
+	tasks          chan func(context.Context)
+	stopped        chan struct{}
+	resolves       singleflight.Group
+	completions    singleflight.Group
+	resolveTimeout time.Duration
 
 	writing sync.Mutex // serializes changes of records with the removal of files
 
@@ -68,7 +70,7 @@ func New(config Config) *Registry {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
 	r := &Registry{config: config, tasks: make(chan func(context.Context)), stopped: make(chan struct{})}
-	r.files = newFiles(config, r.start)
+	r.files, r.resolveTimeout = newFiles(config, r.start), resolveTimeout
 	return r
 }
 

@@ -16,6 +16,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"runtime"
 	"strings"
 	"time"
 
@@ -49,6 +50,7 @@ func NewRelay(keyFile, site string, transport http.RoundTripper, log *slog.Logge
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL, r.Out.Host = &url.URL{Scheme: target.Scheme, Host: target.Host, Path: sitePath(r.In)}, ""
 			if q, _ := parseRoute(sitePath(r.In)); q.endpoint == manifestsEndpoint {
+				r.Out.URL.RawQuery = architectureParameter + "=" + runtime.GOARCH
 				r.Out.Method = http.MethodGet // a standby controller names the active one in the body
 			}
 		},

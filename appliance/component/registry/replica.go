@@ -130,6 +130,29 @@ func (r *Registry) replicate(ctx context.Context, s *state) error {
 	return errors.Join(failures...)
 }
 
+// openAtPeer returns a blob that was pushed before a failover, and copies it to this controller.
+func (r *Registry) openAtPeer(ctx context.Context, peers []string, key string) (io.ReadSeekCloser, error) {
+	for at, files := range r.inventories(ctx, peers) {
+		if size, ok := files[key]; ok {
+			return r.files.stream(ctx, key, size, r.peerSources(peers[at:at+1], key))
+		}
+	}
+	return nil, errNotFound
+}
+
+// gather fetches the blobs of a push that another controller has received. It stops at the first that none has.
+func (r *Registry) gather(ctx context.Context, peers []string, blobs []blob) {
+	for _, b := range blobs {
+		key := b.Digest.Hex()
+		if r.files.size(key) >= 0 {
+			continue
+		}
+		if r.files.hold(key); r.files.fetch(ctx, key, b.Size, r.peerSources(peers, key)) != nil {
+			return
+		}
+	}
+}
+
 // awaitReplica waits until a second controller has an image. It gives up after replicaTimeout, because stock clients
 // would not retry, and at once if no other controller responds.
 func (r *Registry) awaitReplica(ctx context.Context, peers []string, i *image) {

@@ -29,7 +29,8 @@ var (
 	errUnavailable = errors.New("unavailable")
 )
 
-// resolveTimeout is how long each server has to resolve a tag. It delays every pull while the uplink drops packets.
+// resolveTimeout is how long a server has to resolve a tag. It delays every pull while the uplink drops packets. Twice
+// that must be less than the 30 seconds for which containerd waits for a response.
 const resolveTimeout = 10 * time.Second
 
 const acceptedManifests = string(types.OCIImageIndex + "," + types.OCIManifestSchema1 + "," +
@@ -76,11 +77,15 @@ func endpoints(k *spec.Kubernetes, n Name, s *secret) (list []endpoint) {
 }
 
 // resolve returns the digest that a name has upstream, or "" if the server does not state it. It uses HEAD, which
-// Docker Hub does not count as a pull.
-func (r *Registry) resolve(ctx context.Context, list []endpoint, n Name) (images.Digest, error) {
+// Docker Hub does not count as a pull. If patient is set, the last server has as much time as for a download.
+func (r *Registry) resolve(ctx context.Context, list []endpoint, n Name, patient bool) (images.Digest, error) {
 	var failures []error
-	for _, e := range list {
-		limited, cancel := context.WithTimeout(ctx, resolveTimeout)
+	for at, e := range list {
+		timeout := r.resolveTimeout
+		if patient && at == len(list)-1 {
+			timeout = stall.DefaultTimeout
+		}
+		limited, cancel := context.WithTimeout(ctx, timeout)
 		response, err := r.request(limited, e, http.MethodHead, manifestsEndpoint+"/"+n.reference(), 0)
 		cancel()
 		if err != nil {
@@ -216,12 +221,14 @@ func bodyFrom(response *http.Response, offset int64) (io.ReadCloser, error) {
 	return response.Body, nil
 }
 
-// classify omits URLs, because that of a redirect may be signed.
+// classify omits URLs, because that of a redirect may be signed. A refusal of /v2/ itself comes from a firewall or a
+// captive portal, and says nothing about the repository.
 func classify(server string, err error) error {
 	if failure, ok := errors.AsType[*url.Error](err); ok {
 		err = failure.Err
 	}
-	if status, ok := errors.AsType[*transport.Error](err); ok {
+	status, ok := errors.AsType[*transport.Error](err)
+	if ok && (status.Request == nil || status.Request.URL.Path != "/v2/") {
 		switch status.StatusCode {
 		case http.StatusNotFound:
 			return fmt.Errorf("%s: %w", server, errNotFound)
