@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -138,9 +139,9 @@ func registryImportCommand() *cobra.Command {
 		Use:   "import FILE",
 		Short: "Copy container images from an archive to the site's registry",
 		Long: "Copy container images to the site's registry, from which nodes pull them under their own names. FILE " +
-			"is an OCI archive, an OCI layout directory, or the output of docker save. Layers that the site has are " +
-			"skipped, and an interrupted import resumes where it stopped. The images stay until they are deleted. " +
-			"This needs the role admin.",
+			"is an OCI archive, an OCI layout directory, or the output of docker save, and may be compressed. Layers " +
+			"that the site has are skipped, and an interrupted import resumes where it stopped. The images stay " +
+			"until they are deleted. This needs the role admin.",
 		Example: "  roost registry import shop.tar\n" +
 			"  roost registry import web.tar --name registry.example/shop/web:1.2 --site hub:berlin-1",
 		Args: cli.Exact(1),
@@ -179,6 +180,9 @@ func importImages(c *cobra.Command, site *client.Client, list []*archive.Image, 
 				i.Name, mebibytes(i.Size), mebibytes(status.Limit))
 		}
 	}
+	if err := checkPlatforms(c.Context(), site, list); err != nil {
+		return err
+	}
 	to, err := depot.Open(c.Context(), "docker://"+active.Host,
 		depot.Options{Transport: site.Transport(), Rate: func() int64 { return rate }})
 	if err != nil {
@@ -192,6 +196,34 @@ func importImages(c *cobra.Command, site *client.Client, list []*archive.Image, 
 		fmt.Fprintf(c.OutOrStdout(), "%s is in the site's registry: %s\n", i.Name, i.Digest())
 	}
 	return nil
+}
+
+// checkPlatforms refuses an image that no host can run, such as one that was saved on a laptop with another
+// architecture. Its tag would override the upstream image, which runs.
+func checkPlatforms(ctx context.Context, site *client.Client, list []*archive.Image) error {
+	hosts, _, err := site.Hosts(ctx)
+	if err != nil {
+		return err
+	}
+	foreign := slices.DeleteFunc(slices.Clone(list), func(i *archive.Image) bool { return len(i.Platforms) == 0 })
+	platform := ""
+	for at := 0; at < len(hosts) && len(foreign) > 0; at++ {
+		machine, err := site.Inventory(ctx, hosts[at].ID)
+		if err != nil && !api.NotFound.In(err) {
+			return err
+		}
+		if err == nil && machine.CPU.Architecture != "" {
+			platform = "linux/" + machine.CPU.Architecture
+			foreign = slices.DeleteFunc(foreign, func(i *archive.Image) bool {
+				return slices.Contains(i.Platforms, platform)
+			})
+		}
+	}
+	if len(foreign) == 0 || platform == "" {
+		return nil
+	}
+	return fmt.Errorf("cannot import %s: it is for %s, which no host runs; pull or build it with --platform %s, "+
+		"and export it again", foreign[0].Name, cli.Printable(strings.Join(foreign[0].Platforms, ", ")), platform)
 }
 
 // openRegistry returns the URL of the active controller and its registry's status, if that accepts pushes. A controller

@@ -17,12 +17,14 @@ import (
 	gcr "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/random"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
 	"roost/appliance/command"
+	"roost/appliance/component/registry"
 	"roost/appliance/linux/linuxtest"
 	"roost/appliance/manager/host"
 	"roost/appliance/trust"
@@ -44,6 +46,7 @@ func TestRegistry(t *testing.T) {
 	m.run("! registry import $/truncated.tar", "it is truncated")
 	m.run("! registry import $/context.json", "not a tar file")
 	m.run("! registry import $/large.tar", "has space for 1.0 MiB", "siteRegistry.quota")
+	m.run("! registry import $/foreign.tar", "it is for linux/s390x", "--platform linux/")
 	m.run("! registry import $/layout", "--name")
 	m.run("registry import $/layout --name apps.example:5000/web:1", "apps.example:5000/web:1 is in")
 	m.run("registry import $/docker.tar", "docker.io/library/till:2 is in")
@@ -89,6 +92,9 @@ func (m *member) writeArchives() gcr.ImageIndex {
 		m.check(err)
 		m.check(tarball.WriteToFile(filepath.Join(m.dir, file), name.MustParseReference("till:2"), image))
 	}
+	foreign, err := mutate.ConfigFile(empty.Image, &gcr.ConfigFile{OS: "linux", Architecture: "s390x"})
+	m.check(err)
+	m.check(tarball.WriteToFile(filepath.Join(m.dir, "foreign.tar"), name.MustParseReference("till:2"), foreign))
 	return index
 }
 
@@ -147,6 +153,10 @@ func (m *member) pullAsHost(want gcr.ImageIndex) {
 		m.t.Errorf("the import changed the digest to %s", digest)
 	}
 	says(m.t, remote.Put(ref, want, remote.WithTransport(worker.Transport())), "hosts can only pull")
+	obstacle, err := registry.CheckPull(m.ctx, worker.MultiplexedTransport(), worker.URL(), "apps.example/web:2", false)
+	if err != nil || obstacle != "" {
+		m.t.Errorf("the check of an imported image returns %q, %v", obstacle, err)
+	}
 
 	controller, err := host.Connect(m.controller.identity, nil)
 	m.check(err)

@@ -1,12 +1,12 @@
 // Package archive reads container images from files, and pushes them to a site's registry.
 //
-// It accepts an OCI layout as a directory or a tar file, and the older format of docker save. An archive that is
-// truncated or is missing a blob is refused before anything is sent. OCI images keep their digests.
+// It accepts an OCI layout as a directory or a tar file, and the older format of docker save, also compressed. An
+// archive that is truncated or damaged is refused before anything is sent. OCI images keep their digests, except those
+// that docker save has written with uncompressed layers.
 package archive
 
 import (
 	"archive/tar"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -16,7 +16,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	gcr "github.com/google/go-containerregistry/pkg/v1"
 
@@ -31,7 +31,8 @@ const (
 
 var errTruncated = errors.New("it is truncated; copy or export it again")
 
-// Read returns the images in a file or directory. A name, if given, replaces that of its only image.
+// Read returns the images in a file or directory, which stays open for as long as they are reachable. A name, if given,
+// replaces those of its only image.
 func Read(file, rename string) ([]*Image, error) {
 	list, err := read(file, rename)
 	if err != nil {
@@ -48,10 +49,18 @@ func read(file, rename string) (list []*Image, err error) {
 	switch {
 	case a.has("index.json"):
 		list, err = a.ociImages()
+		// Docker's classic store writes both formats. Its index has uncompressed layers, which would take several times
+		// as long on the uplink, and is empty if the image was saved by digest.
+		if err == nil && a.has("manifest.json") && !slices.ContainsFunc(list, (*Image).mustKeepDigest) {
+			list, err = a.dockerImages()
+		}
 	case a.has("manifest.json"):
 		list, err = a.dockerImages()
 	default:
 		err = errors.New("it has neither index.json nor manifest.json; create it with skopeo copy or docker save")
+	}
+	if rename != "" {
+		list = slices.CompactFunc(list, func(a, b *Image) bool { return a.Digest() == b.Digest() })
 	}
 	switch {
 	case err != nil:
@@ -83,10 +92,13 @@ func read(file, rename string) (list []*Image, err error) {
 type archive struct {
 	path    string
 	members map[string]member // nil for a directory
-	links   map[string]string // targets of symbolic links
+	links   map[string]string // targets of links
+
+	verified map[gcr.Hash]bool
 }
 
 type member struct {
+	tar          *os.File // nil in a directory
 	file         string
 	offset, size int64
 }
@@ -96,33 +108,41 @@ func open(file string) (*archive, error) {
 	if err != nil {
 		return nil, errors.Unwrap(err)
 	}
-	defer f.Close()
 	info, err := f.Stat()
 	if err != nil || info.IsDir() {
-		return &archive{path: file}, err
+		return &archive{path: file}, errors.Join(err, f.Close())
 	}
-	a, end := &archive{file, map[string]member{}, map[string]string{}}, int64(0)
-	for r := tar.NewReader(f); ; {
+	if f, err = seekable(f, info); err != nil {
+		return nil, err
+	}
+	if info, err = f.Stat(); err != nil {
+		return nil, err
+	}
+	a, end := &archive{path: file, members: map[string]member{}, links: map[string]string{}}, int64(0)
+	content := io.NewSectionReader(f, 0, info.Size())
+	for r := tar.NewReader(content); ; {
 		header, err := r.Next()
 		switch {
 		case err == io.EOF && end+tarTrailer <= info.Size():
 			return a, nil
 		case err != nil && end == 0:
-			return nil, errors.New("it is not a tar file; decompress it first if it is compressed")
+			return nil, errors.New("it is not a tar file; create it with skopeo copy or docker save")
 		case err == io.EOF, errors.Is(err, io.ErrUnexpectedEOF):
 			return nil, errTruncated
 		case err != nil:
 			return nil, fmt.Errorf("it is damaged after byte %d: %w", end, err)
 		}
-		offset, err := f.Seek(0, io.SeekCurrent)
+		offset, err := content.Seek(0, io.SeekCurrent)
 		if err != nil {
 			return nil, err
 		}
 		switch end = offset + header.Size; header.Typeflag {
 		case tar.TypeReg:
-			a.members[path.Clean(header.Name)] = member{file, offset, header.Size}
+			a.members[path.Clean(header.Name)] = member{f, "", offset, header.Size}
 		case tar.TypeSymlink: // docker save links a repeated layer
 			a.links[path.Clean(header.Name)] = path.Join(path.Dir(header.Name), header.Linkname)
+		case tar.TypeLink:
+			a.links[path.Clean(header.Name)] = path.Clean(header.Linkname)
 		}
 	}
 }
@@ -146,6 +166,9 @@ func (a *archive) has(name string) bool {
 }
 
 func (m member) open(_ context.Context, offset int64) (io.ReadCloser, error) {
+	if m.tar != nil {
+		return io.NopCloser(io.NewSectionReader(m.tar, m.offset+offset, m.size-offset)), nil
+	}
 	f, err := os.Open(m.file)
 	if err != nil {
 		return nil, err
@@ -172,64 +195,4 @@ func (a *archive) document(name string) ([]byte, error) {
 	}
 	defer r.Close()
 	return io.ReadAll(r)
-}
-
-func blobName(d gcr.Descriptor) string { return path.Join("blobs", d.Digest.Algorithm, d.Digest.Hex) }
-
-func (a *archive) ociImages() (list []*Image, err error) {
-	data, err := a.document("index.json")
-	if err != nil {
-		return nil, err
-	}
-	index, err := gcr.ParseIndexManifest(bytes.NewReader(data))
-	if err != nil {
-		return nil, fmt.Errorf("cannot parse index.json: %w", err)
-	}
-	for _, d := range index.Manifests {
-		i := &Image{label: d.Annotations["io.containerd.image.name"]}
-		if label := d.Annotations["org.opencontainers.image.ref.name"]; strings.ContainsAny(label, "/:") {
-			i.label = cmp.Or(i.label, label) // this annotation often has only a tag
-		}
-		if err := a.add(i, d, 0); err != nil {
-			return nil, err
-		}
-		list = append(list, i)
-	}
-	return list, nil
-}
-
-// add adds a manifest to an image, after what it lists. An index may be missing platforms, but not all.
-func (a *archive) add(i *Image, d gcr.Descriptor, depth int) error {
-	data, err := a.document(blobName(d))
-	if err != nil {
-		return err
-	}
-	m, before := manifest{string(d.MediaType), data}, len(i.manifests)
-	if string(m.digest()) != d.Digest.String() || depth > maxDepth {
-		return fmt.Errorf("its manifest %s is damaged; copy or export it again", d.Digest)
-	}
-	if !d.MediaType.IsIndex() {
-		return i.addImage(m, func(d gcr.Descriptor) (opener, error) {
-			if content, ok := a.member(blobName(d)); ok && content.size == d.Size {
-				return content.open, nil
-			}
-			return nil, fmt.Errorf("its blob %s is missing or truncated; copy or export it again", d.Digest)
-		})
-	}
-	index, err := gcr.ParseIndexManifest(bytes.NewReader(data))
-	if err != nil {
-		return fmt.Errorf("cannot parse index %s: %w", d.Digest, err)
-	}
-	for _, child := range index.Manifests {
-		if a.has(blobName(child)) {
-			if err := a.add(i, child, depth+1); err != nil {
-				return err
-			}
-		}
-	}
-	if len(i.manifests) == before {
-		return fmt.Errorf("it has no platform of the index %s; export it again", d.Digest)
-	}
-	i.manifests = append(i.manifests, m)
-	return nil
 }

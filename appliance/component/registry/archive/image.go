@@ -3,11 +3,14 @@ package archive
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	gcr "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"roost/appliance/component/registry"
 	"roost/images"
@@ -19,10 +22,13 @@ import (
 type Image struct {
 	Name registry.Name
 	Size int64 // bytes of its configurations and layers
+	// Platforms has entries such as linux/amd64. It is empty for an artifact, such as a Helm chart.
+	Platforms []string
 
 	label     string // its name in the archive; may be empty
 	blobs     []blob
 	manifests []manifest // each after those that it lists
+	packed    bool       // it has a layer that is not a plain tar file
 }
 
 type opener = func(ctx context.Context, offset int64) (io.ReadCloser, error)
@@ -44,6 +50,23 @@ func (i *Image) root() manifest { return i.manifests[len(i.manifests)-1] }
 // Digest returns the digest of the image's manifest or index.
 func (i *Image) Digest() images.Digest { return i.root().digest() }
 
+// mustKeepDigest reports whether pods may name the image by its digest.
+func (i *Image) mustKeepDigest() bool {
+	return i.packed || len(i.manifests) > 1 || strings.Contains(i.label, "@")
+}
+
+// belongsTo reports whether the image is a platform of another one, or refers to it as a signature does.
+func (i *Image) belongsTo(other *Image) bool {
+	var own struct {
+		Subject struct{ Digest images.Digest }
+	}
+	_ = json.Unmarshal(i.root().data, &own) // it has been parsed before
+	digest := i.Digest()
+	return digest != other.Digest() && slices.ContainsFunc(other.manifests, func(m manifest) bool {
+		return m.digest() == digest || m.digest() == own.Subject.Digest
+	})
+}
+
 // addImage adds the manifest of one platform, with its blobs.
 func (i *Image) addImage(m manifest, find func(gcr.Descriptor) (opener, error)) error {
 	parsed, err := gcr.ParseManifest(bytes.NewReader(m.data))
@@ -60,9 +83,28 @@ func (i *Image) addImage(m manifest, find func(gcr.Descriptor) (opener, error)) 
 			return err
 		}
 		i.blobs, i.Size = append(i.blobs, blob{release.Descriptor{Digest: digest, Size: d.Size}, open}), i.Size+d.Size
+		if d.MediaType.IsConfig() {
+			i.addPlatform(open)
+		} else if d.MediaType != types.OCIUncompressedLayer && d.MediaType != types.DockerUncompressedLayer {
+			i.packed = true
+		}
 	}
 	i.manifests = append(i.manifests, m)
 	return nil
+}
+
+// addPlatform adds the platform that an image configuration states, if any. The push reports a damaged one.
+func (i *Image) addPlatform(open opener) {
+	r, err := open(context.Background(), 0)
+	if err != nil {
+		return
+	}
+	defer r.Close()
+	var config struct{ OS, Architecture string }
+	err = json.NewDecoder(io.LimitReader(r, maxDocument)).Decode(&config)
+	if err == nil && config.OS != "" && config.Architecture != "" && config.OS != "unknown" {
+		i.Platforms = append(i.Platforms, config.OS+"/"+config.Architecture)
+	}
 }
 
 // Push copies the image to a site's registry. It skips the blobs that the site has, and resumes an interrupted one.

@@ -1,0 +1,65 @@
+package archive
+
+import (
+	"bufio"
+	"bytes"
+	"compress/bzip2"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/ulikunitz/xz"
+)
+
+// seekable returns a tar file that can be read in place: f itself, or a temporary copy if f is compressed or a pipe.
+// The copy has no name, so it never outlasts the process.
+func seekable(f *os.File, info fs.FileInfo) (*os.File, error) {
+	raw := bufio.NewReader(f)
+	var content io.Reader = raw
+	var err error
+	switch head, _ := raw.Peek(10); { // a shorter file is no archive
+	case bytes.HasPrefix(head, []byte("\x1f\x8b")):
+		content, err = gzip.NewReader(raw)
+	case bytes.HasPrefix(head, []byte("\x28\xb5\x2f\xfd")), bytes.HasPrefix(head, []byte("\x50\x2a\x4d\x18")): // pzstd
+		content, err = zstd.NewReader(raw, zstd.WithDecoderConcurrency(1)) // so it has no goroutine to end
+	case bytes.HasPrefix(head, []byte("\xfd7zXZ\x00")):
+		content, err = xz.NewReader(raw)
+	case bytes.HasPrefix(head, []byte("BZh")) && bytes.HasSuffix(head, []byte("1AY&SY")):
+		content = bzip2.NewReader(raw)
+	case info.Mode().IsRegular():
+		return f, nil
+	}
+	defer f.Close()
+	var spool *os.File
+	if err == nil {
+		spool, err = spoolOf(content)
+	}
+	_, ofFile := errors.AsType[*fs.PathError](err)
+	switch {
+	case err == nil:
+		return spool, nil
+	case ofFile:
+		return nil, fmt.Errorf("cannot unpack it to a temporary file: %w; set TMPDIR to a directory with space", err)
+	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
+		return nil, errTruncated
+	}
+	return nil, fmt.Errorf("it is damaged: %w; copy or export it again", err)
+}
+
+func spoolOf(content io.Reader) (*os.File, error) {
+	spool, err := os.CreateTemp("", "roost-import-")
+	if err != nil {
+		return nil, err
+	}
+	if err = os.Remove(spool.Name()); err == nil {
+		_, err = io.Copy(struct{ io.Writer }{spool}, content) // File.ReadFrom would blame the file for all errors
+	}
+	if err != nil {
+		return nil, errors.Join(err, spool.Close())
+	}
+	return spool, nil
+}
