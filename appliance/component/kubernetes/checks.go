@@ -284,18 +284,24 @@ type blockedEvictions struct {
 	pods []string // each with the reason
 }
 
+func (b blockedEvictions) summary() string {
+	if more := len(b.pods) - 1; more > 0 {
+		return fmt.Sprintf("%s; and %d more", b.pods[0], more)
+	}
+	return b.pods[0]
+}
+
 const blockedEvictionsTTL = time.Minute // a locked host retries every few seconds
 
 func (h *Host) findDrain(_ context.Context, _ *spec.Config, f *component.Faults) error {
 	h.mu.Lock()
 	last := h.blocked
+	if h.stranded.at.After(last.at) && len(h.stranded.pods) > 0 {
+		last = h.stranded
+	}
 	h.mu.Unlock()
 	if len(last.pods) > 0 && f.Now.Sub(last.at) < blockedEvictionsTTL {
-		text := f.Node + ": " + last.pods[0]
-		if more := len(last.pods) - 1; more > 0 {
-			text += fmt.Sprintf("; and %d more", more)
-		}
-		f.Add("kubernetes-drain-blocked", f.Host, nil, text)
+		f.Add("kubernetes-drain-blocked", f.Host, nil, f.Node+": "+last.summary())
 	}
 	return nil
 }

@@ -17,10 +17,13 @@ import (
 const cordonAnnotation = "roost/locked"
 
 // Drain cordons the node and evicts its pods, like kubectl drain: it respects disruption budgets, and leaves pods
-// without a controller. With force, it deletes them all. The kubelet's certificate is sufficient for its own node.
+// without a controller, as well as stranded ones. With force, it deletes them all. The kubelet's certificate is
+// sufficient for its own node.
 func (h *Host) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
 	err = h.asNode(c, func(r *apiClient) (err error) {
-		left, err = drain(ctx, r, h.Node, force)
+		left, err = drain(ctx, r, h.Node, force, func(pods []nodePod) (map[string]string, error) {
+			return h.findStranded(ctx, c, r, pods)
+		})
 		return err
 	})
 	h.mu.Lock()
@@ -39,7 +42,9 @@ func (h *Host) Uncordon(ctx context.Context, c *spec.Config) error {
 	return h.asNode(c, func(r *apiClient) error { return uncordon(ctx, r, h.Node) })
 }
 
-func drain(ctx context.Context, r *apiClient, name string, force bool) (left []string, err error) {
+func drain(
+	ctx context.Context, r *apiClient, name string, force bool, findStranded func([]nodePod) (map[string]string, error),
+) (left []string, err error) {
 	err = cordonNode(ctx, r, name)
 	if errors.Is(err, errNotFound) {
 		return nil, nil // it has not joined the cluster, so it has no pods
@@ -48,13 +53,23 @@ func drain(ctx context.Context, r *apiClient, name string, force bool) (left []s
 		return nil, err
 	}
 	pods, err := podsOf(ctx, r, name)
+	pods = slices.DeleteFunc(pods, nodePod.skipsDrain)
+	var stranded map[string]string
+	if err == nil && !force {
+		stranded, err = findStranded(pods)
+	}
+	if err != nil {
+		return nil, err
+	}
 	for _, p := range pods {
-		if !p.skipsDrain() {
-			left = append(left, p.evict(ctx, r, force))
+		reason := stranded[p.String()]
+		if reason == "" {
+			reason = p.evict(ctx, r, force)
 		}
+		left = append(left, reason)
 	}
 	slices.Sort(left)
-	return left, err
+	return left, nil
 }
 
 // cordonNode cordons a node, unless it is cordoned already.

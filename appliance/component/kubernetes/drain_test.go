@@ -50,8 +50,9 @@ func TestDrain(t *testing.T) {
 	}))
 	defer server.Close()
 	r := &apiClient{base: server.URL, http: server.Client()}
+	none := func([]nodePod) (map[string]string, error) { return nil, nil }
 
-	left, err := drain(t.Context(), r, "one", false)
+	left, err := drain(t.Context(), r, "one", false, none)
 	want := []string{
 		"pod a/alone has no controller such as a Deployment, so nothing would start it again: delete it, or lock with --force",
 		"pod a/db cannot be evicted: 429 it would violate the pod's disruption budget",
@@ -64,7 +65,7 @@ func TestDrain(t *testing.T) {
 		t.Errorf("the cluster was asked for %q", calls)
 	}
 	calls = nil
-	if _, err := drain(t.Context(), r, "one", true); err != nil ||
+	if _, err := drain(t.Context(), r, "one", true, none); err != nil ||
 		!reflect.DeepEqual(calls, []string{"DELETE web", "DELETE db", "DELETE alone"}) {
 		t.Errorf("forced: %q, %v", calls, err)
 	}
@@ -72,11 +73,11 @@ func TestDrain(t *testing.T) {
 		t.Errorf("uncordoned: %v, %v", node, err)
 	}
 	cordonedByOthers, node = true, nil
-	_, err = drain(t.Context(), r, "one", false)
+	_, err = drain(t.Context(), r, "one", false, none)
 	if again := uncordon(t.Context(), r, "one"); err != nil || again != nil || node != nil {
 		t.Errorf("a node that somebody else cordoned was changed: %v, %v, %v", node, err, again)
 	}
-	if left, err := drain(t.Context(), r, "unknown", false); err != nil || left != nil {
+	if left, err := drain(t.Context(), r, "unknown", false, none); err != nil || left != nil {
 		t.Errorf("a node that is not in the cluster: %v, %v", left, err)
 	}
 }

@@ -55,6 +55,8 @@ type Host struct {
 	Log           *slog.Logger
 	// FailoverTimeout is how long a step of a running host waits for an unavailable API before it reports that.
 	FailoverTimeout time.Duration
+	// CheckPull returns why a node could not pull an image now, or ""; nil: evictions do not depend on images.
+	CheckPull func(ctx context.Context, image string, hasSecret bool) (obstacle string, err error)
 	// Dial connects to the API server; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -69,6 +71,9 @@ type Host struct {
 	blocked blockedEvictions
 	exposed map[string]string    // see [routing]
 	status  api.KubernetesStatus // as the steps last observed it
+
+	stranded blockedEvictions // by the last CheckStop
+	verdicts map[pullRequest]pullVerdict
 }
 
 // Name returns the name of the component.

@@ -49,8 +49,10 @@ type nodePod struct {
 			Claim *struct {
 				Name string `json:"claimName"`
 			} `json:"persistentVolumeClaim"`
+			Image *podImage `json:"image"`
 		} `json:"volumes"`
 		Tolerations []toleration `json:"tolerations"`
+		podNeeds
 	} `json:"spec"`
 	Status struct {
 		Phase      string           `json:"phase"`
@@ -96,7 +98,9 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, err
 		})
 	}
 	grace := p.spec.Kubelet.Grace()
-	return stops(pods, p.alone, movable, grace-criticalGrace(grace)), err
+	impact := stops(pods, p.alone, movable, grace-criticalGrace(grace))
+	impact.Blockers = h.strandedBlockers()
+	return impact, err
 }
 
 // stops returns the effects of a restart on pods. onlyControlPlane is whether the cluster has no other control plane;

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/component"
 	"roost/appliance/component/kubernetes"
+	"roost/appliance/component/registry"
 )
 
 // apiFailoverTimeout covers an election of the store, and a request that was waiting for the lost leader.
@@ -31,6 +32,9 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 		Image: env.image, Now: time.Now, Log: env.log, Join: env.join("kubernetes"), Ceph: env.join("ceph"),
 		Storage: env.storage, EpochOf: env.services.EpochOf, Complete: env.services.Complete,
 		RootHash: env.boot.RootHash,
+		CheckPull: func(ctx context.Context, image string, hasSecret bool) (string, error) {
+			return registry.CheckPull(ctx, env.site.MultiplexedTransport(), env.site.URL(), image, hasSecret)
+		},
 	}
 	if !a.Personality.RunsControlPlane() {
 		return host, enforcer.Run, nil

@@ -153,7 +153,7 @@
       means: The host must be drained for a restart or a lock, but a pod cannot be evicted.
       effect: The restart or lock is delayed. The pod keeps running.
       remedy:
-        - do: Identify the pod, and ask its owner to relax its disruption budget.
+        - do: Identify the pod, and ask its owner to relax its disruption budget or to supply its image.
           run: roost host show HOST
         - do: Or force the lock, which interrupts the application.
           run: roost host lock HOST --force
