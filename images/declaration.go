@@ -42,6 +42,10 @@ const (
 	FeatureCephDisks = "ceph-disks"
 	// FeatureStoreShare means that the site's store can exceed 512 MiB, as kubernetes.storeShare may require.
 	FeatureStoreShare = "store-share"
+	// FeatureLocalVolumes means that pods can mount the volumes on their host's system disk.
+	FeatureLocalVolumes = "local-volumes"
+	// FeatureAddressPool means that the active controller serves kubernetes.loadBalancerPool.
+	FeatureAddressPool = "address-pool"
 )
 
 // Components with a series.
@@ -68,6 +72,9 @@ func Declare(components []Component) *Declaration {
 	}
 	if d.Of(Ceph) != nil {
 		d.Features = append(d.Features, FeatureCephDisks)
+	}
+	if d.Of(Kubernetes) != nil {
+		d.Features = append(d.Features, FeatureLocalVolumes, FeatureAddressPool)
 	}
 	slices.SortFunc(d.Series, func(a, b Series) int { return strings.Compare(a.Component, b.Component) })
 	return d

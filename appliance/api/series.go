@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"roost/appliance/spec"
 	"roost/images"
 )
 
@@ -31,6 +32,24 @@ func (r *Release) SeriesOf(component string) images.Version {
 		return ""
 	}
 	return r.Declaration.Of(component).Name
+}
+
+// Has reports whether the release declares a feature. r may be nil.
+func (r *Release) Has(feature string) bool { return r != nil && r.Declaration.Has(feature) }
+
+// Unserved returns what stops working if the host changes to a release. Unlike [SiteData.Check], it rules out no
+// release, because no data is lost. c is the host's configuration, and may be nil.
+func (h *Host) Unserved(c *spec.Config, to *Release) (list []string) {
+	loses := func(feature string) bool { return h.Software.Running.Has(feature) && !to.Has(feature) }
+	if h.LocalVolumes > 0 && loses(images.FeatureLocalVolumes) {
+		list = append(list, fmt.Sprintf("pods cannot mount the local volumes of %s (%d) until it is updated again, "+
+			"but their data is kept", h.Name, h.LocalVolumes))
+	}
+	if c != nil && c.Kubernetes.Pool() != nil && h.Personality.RunsControlPlane() && loses(images.FeatureAddressPool) {
+		list = append(list, fmt.Sprintf("services and ingresses at %s are unreachable while %s is the active "+
+			"controller, unless you first remove kubernetes.loadBalancerPool", c.Kubernetes.LoadBalancerPool, h.Name))
+	}
+	return list
 }
 
 // SiteData is the state of a site that restricts which releases can run in it.

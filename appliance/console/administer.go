@@ -77,14 +77,19 @@ func (e *effect) checkRisk(p *page, h hostView, request string, force bool) erro
 	for _, v := range status.Store.Members {
 		votes = append(votes, &v)
 	}
-	switch risk := cmp.Or(h.QuorumRisk(hosts, votes), h.DataRisk(hosts)); {
+	e.addRisk(p, cmp.Or(h.QuorumRisk(hosts, votes), h.DataRisk(hosts)), request, force)
+	return nil
+}
+
+// addRisk adds a risk, if there is one, that blocks a request for the page's host unless it is forced.
+func (e *effect) addRisk(p *page, risk, request string, force bool) {
+	switch {
 	case risk == "":
 	case force:
 		e.Warnings = append(e.Warnings, risk)
 	default:
 		e.Blockers, e.ForcePath = append(e.Blockers, risk), p.pathFor("/hosts/%s/", "host")+request+"/force"
 	}
-	return nil
 }
 
 func lockEffect(p *page) (*effect, error) {

@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
+	"roost/images"
 )
 
 // applyReport returns the host updated by its report, or nil if nothing changed.
@@ -23,6 +24,9 @@ func applyReport(h *api.Host, r *api.Report, now time.Time) *api.Host {
 		next.SecureBoot = r.SecureBoot
 	}
 	next.ConfigStatus, next.ServiceStatus = r.ConfigStatus, r.ServiceStatus
+	if !r.Software.Running.Has(images.FeatureLocalVolumes) { // after a rollback they are on its disk, but unreported
+		next.LocalVolumes = max(r.LocalVolumes, h.LocalVolumes)
+	}
 	if r.Addresses != nil {
 		next.Addresses = r.Addresses
 	}

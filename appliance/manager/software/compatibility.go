@@ -208,7 +208,7 @@ func skew(h *api.Host, release *api.Release, others iter.Seq[*api.Host]) (why st
 
 // notes returns what an operator must know before an update starts, the most important first.
 func notes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
-	list = cephNotes(tx, u, hosts)
+	list = append(cephNotes(tx, u, hosts), unserved(tx, &u.Release, hosts...)...)
 	if slices.ContainsFunc(hosts, func(h *api.Host) bool { return direction(h, &u.Release, images.OpenStack) > 0 }) {
 		list = append(list, "the new series of OpenStack migrates its databases; roost update undo returns them to "+
 			"their state before the update, and loses all later changes, such as new VMs, volumes and networks")
@@ -223,6 +223,14 @@ func notes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
 		list = append(list, "controllers go first, because a component changes to a newer series")
 	}
 	return append(list, outages(u, hosts)...)
+}
+
+// unserved returns what stops working if hosts change to a release.
+func unserved(tx *store.Tx, to *api.Release, hosts ...*api.Host) (list []string) {
+	for _, h := range hosts {
+		list = append(list, h.Unserved(store.Configs().Peek(tx, h.ID), to)...)
+	}
+	return list
 }
 
 // outages returns a note for each host whose restart makes a service unavailable.

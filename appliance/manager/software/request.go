@@ -193,6 +193,10 @@ func propose(
 	if err != nil {
 		return nil, err
 	}
+	if stops := unserved(tx, release, hosts...); len(stops) > 0 && !want.Force {
+		return nil, conflict(fmt.Sprintf("cannot start update to %s %s: %s", release.Name, release.Version,
+			strings.Join(stops, "; ")), "--force overrides this")
+	}
 	if err := checkRelease(tx, hosts, release, want.Force); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -12,7 +13,7 @@ import (
 )
 
 // Rollback asks a host to roll back to the release in its other slot. Unless forced, it refuses to break the quorum
-// or to make data unavailable. No flag overrides a release that cannot read the stored data.
+// or to make data or services unavailable. No flag overrides a release that cannot read the stored data.
 func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, force bool) (*api.Host, error) {
 	return m.retarget(ctx, by, ref, "roll back host", func(tx *store.Tx, h *api.Host) (t api.Target, err error) {
 		switch u := store.Updates().Last(tx); {
@@ -36,7 +37,14 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 			why.Detail = fmt.Sprintf("cannot roll back host %s: %s", h.Name, why.Detail)
 			return t, why
 		}
-		err = cmp.Or(h.CheckQuorum("roll back", all, store.Votes().Scan(tx)), h.CheckTurn("roll back", all))
+		votes := store.Votes().Scan(tx)
+		err = cmp.Or(h.CheckQuorum("roll back", all, votes), h.CheckTurn("roll back", all))
+		if stops := unserved(tx, to, h); len(stops) > 0 {
+			if err != nil { // force overrides both
+				stops = append(stops, cmp.Or(h.QuorumRisk(all, votes), h.DataRisk(all)))
+			}
+			err = conflict("cannot roll back host "+h.Name+": "+strings.Join(stops, "; "), "--force overrides this")
+		}
 		if err != nil && !force {
 			return t, err
 		}

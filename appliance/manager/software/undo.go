@@ -132,6 +132,9 @@ func proposeUndo(tx *store.Tx, id string, despite []string, active string) (*api
 			", with the passwords, roles and security groups of that time; its APIs are unavailable meanwhile",
 			"most VMs restart: an earlier Nova accepts no VMs until then, and each VM returns to its host of that time"}
 	}
+	for _, h := range hosts {
+		u.Notes = append(u.Notes, unserved(tx, h.Software.Fallback, h)...)
+	}
 	u.Notes = append(u.Notes, "each host then refuses "+undone.Title()+" until you run roost host clear")
 	u.Notes = append(u.Notes, outages(u, hosts)...)
 	return plan, nil
