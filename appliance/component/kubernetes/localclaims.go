@@ -232,13 +232,13 @@ func persistentVolume(c *localClaim, class *storageClass, host string) object {
 // maintain takes the next step for a volume. Its claim may be nil.
 func (p *provisioning) maintain(v *localVolume, c *localClaim) {
 	n := p.findNode(func(n *localNode) bool { return n.host() == v.host() && v.host() != "" })
-	deleted := !v.Metadata.Deleted.IsZero()
-	if v.Spec.PersistentVolumeReclaimPolicy == "Delete" && c == nil && (v.Status.Phase == "Released" ||
-		deleted && v.Status.Phase != "Bound") {
+	// The policy applies only to a volume that a claim has released. One without a claim may hold data to recover.
+	deletes := v.Spec.PersistentVolumeReclaimPolicy == "Delete" && v.Spec.ClaimRef.UID != ""
+	if deletes && c == nil && v.Status.Phase == "Released" {
 		p.reclaim(v, n)
 		return
 	}
-	if deleted && v.Spec.PersistentVolumeReclaimPolicy != "Delete" {
+	if !deletes && !v.Metadata.Deleted.IsZero() {
 		p.removeFinalizer(v)
 	}
 	const lost = "; to get an empty volume, delete the claim and its pod"

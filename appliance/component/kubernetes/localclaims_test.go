@@ -219,3 +219,14 @@ func TestTopologyIsHostLabel(t *testing.T) {
 		t.Error("volumes are pinned to a label that the kubelet does not set")
 	}
 }
+
+// TestUnclaimedVolumeKeepsItsData deletes a PersistentVolume that an admin has made to recover a volume.
+func TestUnclaimedVolumeKeepsItsData(t *testing.T) {
+	for _, phase := range []string{"Pending", "Available"} {
+		s, _, v := boundLocalState(t)
+		s.claims, v.Status.Phase, v.Metadata.Deleted = nil, phase, faultTime
+		checkProvision(t, s) // Kubernetes is about to release it, because its claim is gone
+		v.Spec.ClaimRef.UID = ""
+		checkProvision(t, s, "$deleteFromPrimitiveList/finalizers")
+	}
+}
