@@ -56,6 +56,16 @@ const availableStep = 64 << 20
 
 func (h *Host) localPool() local.Pool { return local.Pool{Dir: filepath.Join("/", h.Root, local.Dir)} }
 
+// limitedPool is the pool for new and larger volumes. Beside VMs it gets the pods' share of the state partition. Nova
+// has promised as much to the disks of VMs, which take their space only as they fill.
+func (b *reconciler) limitedPool() local.Pool {
+	pool := b.localPool()
+	if b.withVMs {
+		pool.Limit = b.space / 5 * 2
+	}
+	return pool
+}
+
 // usedLocalVolumes returns the names of this host's volumes that may have data.
 func (h *Host) usedLocalVolumes() map[string]bool {
 	all, _ := h.localPool().List() // the step "local volumes" logs the error
@@ -138,7 +148,7 @@ func (b *reconciler) syncPool(ctx context.Context, r *apiClient) error {
 	if err := r.get(ctx, nodePath(b.node), &n); err != nil || n.host() != b.ID {
 		return err
 	}
-	report, err := executeOrders(b.localPool(), n.orders(), !b.spec.Disables(spec.AddonLocalVolumes))
+	report, err := executeOrders(b.limitedPool(), n.orders(), !b.spec.Disables(spec.AddonLocalVolumes))
 	if err != nil {
 		return err
 	}

@@ -95,3 +95,15 @@ func TestPinnedPodsDoNotMove(t *testing.T) {
 		t.Errorf("got %+v, %v", impact, err)
 	}
 }
+
+// TestLocalVolumesLeaveRoomForVMs orders half of a state partition of 256 MiB.
+func TestLocalVolumesLeaveRoomForVMs(t *testing.T) {
+	for _, withVMs := range []bool{false, true} {
+		b := &reconciler{Host: &Host{Root: localtest.Mount(t, t.TempDir()).Dir}}
+		b.space, b.withVMs = 256<<20, withVMs
+		r, err := executeOrders(b.limitedPool(), localOrders{"a": {Size: 128 << 20, Create: true}}, true)
+		if _, refused := r.Refused["a"]; err != nil || refused != withVMs {
+			t.Errorf("with VMs %v: %+v, %v", withVMs, r, err)
+		}
+	}
+}

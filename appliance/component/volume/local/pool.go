@@ -43,7 +43,10 @@ const unusedSuffix = ".unused"
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,199}$`)
 
 // Pool is a directory of volumes. It need not exist.
-type Pool struct{ Dir string }
+type Pool struct {
+	Dir   string
+	Limit int64 // bytes of all volumes together; 0: only the free space limits them
+}
 
 // Volume is a volume in a pool.
 type Volume struct {
@@ -102,8 +105,12 @@ func (p Pool) Available() (int64, error) {
 		return 0, fmt.Errorf("cannot read the free space for local volumes: %w", err)
 	}
 	room := headroom(int64(s.Blocks-s.Bfree)*s.Frsize, int64(s.Bavail)*s.Frsize)
+	left := p.Limit
 	for _, v := range all {
-		room -= v.Holes
+		room, left = room-v.Holes, left-v.Size
+	}
+	if p.Limit > 0 {
+		room = min(room, left)
 	}
 	return max(0, room), nil
 }

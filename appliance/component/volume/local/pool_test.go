@@ -60,6 +60,17 @@ func TestSpaceIsPromisedOnce(t *testing.T) {
 	must(t, p.Create("b", 200*mib))
 }
 
+func TestLimit(t *testing.T) {
+	p := newPool(t)
+	p.Limit = 100 * mib
+	must(t, p.Create("a", 60*mib))
+	if left, err := p.Available(); left != 40*mib || !errors.Is(p.Create("b", 60*mib), ErrNoSpace) {
+		t.Errorf("%d bytes are left: %v", left, err)
+	}
+	p.Limit = 50 * mib
+	must(t, p.Grow("a", 0)) // an existing volume keeps its space
+}
+
 func TestUsedVolumeIsKept(t *testing.T) {
 	p := newPool(t)
 	must(t, p.Delete("a"))
