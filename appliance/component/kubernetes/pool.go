@@ -25,7 +25,8 @@ func (a balancerAddresses) inPool(text string) bool {
 // usesPool reports whether a service is to have an address from the pool. One that has the nodes' addresses keeps them
 // until it asks for another, so that a new pool interrupts nothing.
 func (a balancerAddresses) usesPool(s *lbService) bool {
-	return a.pool != nil && (!slices.ContainsFunc(s.addresses(), a.has) || a.inPool(s.Spec.Address))
+	return a.pool != nil && (!slices.ContainsFunc(s.addresses(), a.has) || a.inPool(s.Spec.Address) ||
+		s.condition().Type == poolCondition)
 }
 
 // allocate assigns the pool to services, which are in order of precedence. A service keeps its address, or else gets
@@ -35,6 +36,9 @@ func (a balancerAddresses) allocate(
 ) []lbAssignment {
 	if a.ingress != "" {
 		owners[a.ingress] = "the ingress controller"
+	}
+	for _, n := range a.nodes { // a foreign DHCP server may have leased it one, whose ports a service would take
+		owners[n.address] = "node " + n.name
 	}
 	out := make([]lbAssignment, len(services))
 	var all []string

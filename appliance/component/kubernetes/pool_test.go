@@ -60,6 +60,8 @@ func TestAllocate(t *testing.T) {
 			"a .41 Assigned; b .42 Assigned"},
 		{"another load balancer has one", testPool, []string{s("a", "10.77.0.41", ""), s("b", "", "")},
 			"b .42 Assigned"},
+		{"a node has leased one", "10.77.0.3-10.77.0.4", []string{s("a", "10.77.0.3+", ""), s("b", "", asks(3))},
+			"a .4 Assigned; b AddressInUse"},
 		{"the pool has moved", testPool, []string{s("a", "10.77.0.60+", "")}, "a .41 Assigned"},
 		{"the pool is gone", "", []string{s("a", "10.77.0.41+", "")}, "a .100 .2 .3"},
 		{"the pool is new", testPool, []string{s("a", "10.77.0.2", ""), s("b", "10.77.0.2", asks(42))},
@@ -173,7 +175,8 @@ func TestNodePorts(t *testing.T) {
 	}
 }
 
-// TestPoolFilter loads the table in a network namespace. The dashboard keeps port 443 of the host's own address.
+// TestPoolFilter loads the table in a network namespace. The dashboard keeps port 443 of the host's own address, even
+// if a DHCP server has leased it one of the pool.
 func TestPoolFilter(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root, for network namespaces")
@@ -183,8 +186,9 @@ func TestPoolFilter(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := plan{spec: spec.Kubernetes{LoadBalancerPool: testPool}, exposure: exposure{ingressAddress: "10.77.0.40"}}
+	p.address = "10.77.0.42"
 	setup := exec.Command("sh", "-ec",
-		"ip link set lo up; for n in 2 40 41; do ip address add 10.77.0.$n/32 dev lo; done; nft -f -")
+		"ip link set lo up; for n in 2 40 41 42; do ip address add 10.77.0.$n/32 dev lo; done; nft -f -")
 	setup.Stdin = strings.NewReader(p.poolFilter())
 	if out, err := setup.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -204,7 +208,7 @@ func TestPoolFilter(t *testing.T) {
 	}
 	for address, want := range map[string]string{
 		"10.77.0.2:443": "dashboard", "10.77.0.2:22": "ssh", "10.77.0.40:443": "ingress",
-		"10.77.0.40:22": "", "10.77.0.40:10443": "", "10.77.0.41:443": "",
+		"10.77.0.40:22": "", "10.77.0.40:10443": "", "10.77.0.41:443": "", "10.77.0.42:22": "ssh",
 	} {
 		var got []byte
 		c, err := net.DialTimeout("tcp4", address, time.Minute)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"roost/appliance/component"
@@ -40,8 +41,13 @@ func (p plan) poolFilter() string {
 		return fmt.Sprintf("\tchain %s {\n\t\ttype %s hook %s priority %d; policy accept;\n\t\t%s\n\t}\n",
 			hook, kind, hook, priority, strings.Join(rules, "\n\t\t"))
 	}
-	chains := chain("input", "filter", 0, fmt.Sprintf(
-		"ip daddr %s-%s meta l4proto != icmp ct state new ct status ! dnat reject", pool[0], pool[len(pool)-1]))
+	rules := []string{fmt.Sprintf(
+		"ip daddr %s-%s meta l4proto != icmp ct state new ct status ! dnat reject", pool[0], pool[len(pool)-1])}
+	// A foreign DHCP server may lease this host an address of the pool, at which it must stay reachable.
+	if (balancerAddresses{pool: pool}).inPool(p.address) {
+		rules = slices.Insert(rules, 0, "ip daddr "+p.address+" accept")
+	}
+	chains := chain("input", "filter", 0, rules...)
 	if p.ingressAddress != "" {
 		const beforeDNAT = -101
 		translate := func(from, to int) string {
