@@ -42,6 +42,11 @@ func platformPorts() (list []images.Port) {
 	return list
 }
 
+// resolverPorts is like [platformPorts], for the loopback interface.
+func resolverPorts() []images.Port {
+	return []images.Port{{Number: 53, Protocol: "tcp"}, {Number: 53, Protocol: "udp"}}
+}
+
 // balancerPorts returns the ports that a LoadBalancer service cannot have at the hosts' addresses. Release 0.3 gave it
 // those of the platform.
 func (p plan) balancerPorts() []images.Port {
@@ -51,8 +56,9 @@ func (p plan) balancerPorts() []images.Port {
 	return append(platformPorts(), p.takenPorts...)
 }
 
-// hostPorts returns the ports on which components serve others. Those of components that are switched off are free.
-func (h *Host) hostPorts(c *spec.Config) (list []images.Port) {
+// hostPorts returns the ports on which components serve others, and the fixed ones on the loopback interface. Those of
+// components that are switched off are free.
+func (h *Host) hostPorts(c *spec.Config) (public, loopback []images.Port) {
 	for _, part := range h.Image {
 		if part.Name == "ceph" && c.Ceph == nil || strings.HasPrefix(part.Name, "openstack") && c.OpenStack == nil ||
 			part.Name == ingressPart && c.Kubernetes.Disables(spec.AddonIngress) || part.Name == poolPart {
@@ -60,11 +66,13 @@ func (h *Host) hostPorts(c *spec.Config) (list []images.Port) {
 		}
 		for _, port := range part.Ports {
 			if !port.Local {
-				list = append(list, port)
+				public = append(public, port)
+			} else if first, last := port.Range(); first == last {
+				loopback = append(loopback, port)
 			}
 		}
 	}
-	return list
+	return public, loopback
 }
 
 // portRanges returns a CEL map from protocols to the first and last port of each range.
@@ -88,6 +96,7 @@ func (p plan) policyFiles() []component.File {
 		action = "Deny"
 	}
 	values := strings.NewReplacer("{{ranges}}", portRanges(append(platformPorts(), p.takenPorts...)),
+		"{{loopback}}", portRanges(append(resolverPorts(), p.loopbackPorts...)),
 		"{{action}}", action, "{{protected}}", strconv.FormatBool(p.protected))
 	return []component.File{
 		{Path: validatingDir + "/roost.yaml", Mode: 0o644, Text: values.Replace(validatingPolicies)},

@@ -36,13 +36,15 @@ type protection struct {
 	tasks          int  // the kernel's limit of processes and threads; 0: unknown
 	staticPolicies bool // the API server can load admission policies from files
 	takenPorts     []images.Port
+	loopbackPorts  []images.Port
 }
 
 // protectionOf returns the part of the protection that depends only on the configuration and the memory in bytes.
 func (h *Host) protectionOf(c *spec.Config, memory int64) protection {
 	p := protection{memory: int(memory >> 20), platform: platformMemory,
 		withVMs: c.OpenStack != nil && h.RunsWorkloads, staticPolicies: h.hasStaticPolicies(),
-		takenPorts: h.hostPorts(c), protected: *cmp.Or(c.Kubernetes.ProtectHosts, new(bool))}
+		protected: *cmp.Or(c.Kubernetes.ProtectHosts, new(bool))}
+	p.takenPorts, p.loopbackPorts = h.hostPorts(c)
 	if h.Store != nil {
 		p.platform = controllerMemory
 	}
@@ -122,22 +124,44 @@ func (h *Host) number(path, prefix string) int64 {
 	return 0
 }
 
-// findFilling reports pods that approach the limits of their common cgroup. The host still has the reserved memory
-// then, so its own alarms stay clear.
+// findFilling reports pods that approach the limits of their common cgroup, or the PID limit of their own. The host
+// still has the reserved memory then, so its own alarms stay clear.
 func (h *Host) findFilling(_ context.Context, _ *spec.Config, f *component.Faults) error {
-	read := func(file string) int64 { return h.number(podsCgroup+"/"+file, "") }
-	percent := func(used, limit int64) float64 {
+	percent := func(cgroup, resource string, reclaimable int64) float64 {
+		limit := h.number(cgroup+"/"+resource+".max", "")
 		if limit == 0 {
 			return 0
 		}
-		return 100 * float64(used) / float64(limit)
+		return 100 * float64(h.number(cgroup+"/"+resource+".current", "")-reclaimable) / float64(limit)
 	}
-	workingSet := read("memory.current") - h.number(podsCgroup+"/memory.stat", "inactive_file ") // as for evictions
-	used, resource := percent(workingSet, read("memory.max")), "memory"
-	if pids := percent(read("pids.current"), read("pids.max")); pids > used {
+	cache := h.number(podsCgroup+"/memory.stat", "inactive_file ") // as for evictions
+	used, resource := percent(podsCgroup, "memory", cache), "memory"
+	if pids := percent(podsCgroup, "pids", 0); pids > used {
 		used, resource = pids, "process IDs"
 	}
-	f.Measure("kubernetes-node-filling", f.Host, nil, used,
-		fmt.Sprintf("the pods of %s use %.0f %% of their %s", f.Node, used, resource))
+	text := fmt.Sprintf("the pods of %s use %.0f %% of their %s", f.Node, used, resource)
+	for name, cgroup := range h.podCgroups {
+		if pids := percent(cgroup, "pids", 0); pids > used {
+			used, text = pids, fmt.Sprintf("pod %s on %s uses %.0f %% of its process IDs", name, f.Node, pids)
+		}
+	}
+	f.Measure("kubernetes-node-filling", f.Host, nil, used, text)
 	return nil
+}
+
+// podCgroups yields the names of this host's pods, each with the cgroup that it would have in each QoS class. It needs
+// no API server, because the kubelet names a pod's log directory NAMESPACE_NAME_UID.
+func (h *Host) podCgroups(yield func(name, cgroup string) bool) {
+	pods, _ := os.ReadDir(filepath.Join("/", h.Root, "var/log/pods")) // missing: no pod has run
+	for _, pod := range pods {
+		namespace, rest, _ := strings.Cut(pod.Name(), "_")
+		name, uid, _ := strings.Cut(rest, "_")
+		for _, class := range []string{
+			"kubepods", "kubepods-burstable.slice/kubepods-burstable", "kubepods-besteffort.slice/kubepods-besteffort",
+		} {
+			if !yield(namespace+"/"+name, podsCgroup+"/"+class+"-pod"+strings.ReplaceAll(uid, "-", "_")+".slice") {
+				return
+			}
+		}
+	}
 }

@@ -133,6 +133,44 @@ func TestFilling(t *testing.T) {
 	}
 }
 
+// TestPodFilling names the pod that approaches its own limit, in each QoS class.
+func TestPodFilling(t *testing.T) {
+	for _, slice := range []string{"kubepods-pod1_a", "kubepods-burstable.slice/kubepods-burstable-pod1_a"} {
+		for pids, want := range map[string]string{"80": "", "90": "pod shop/web-0 on worker-0 uses 90 % of its"} {
+			h, f := &Host{Root: t.TempDir()}, collect()
+			writeFiles(t, h.Root, map[string]string{"var/log/pods/shop_web-0_1-a/web/0.log": ""})
+			writeFiles(t, filepath.Join(h.Root, podsCgroup), map[string]string{
+				"pids.current": "600\n", "pids.max": "1000\n",
+				slice + ".slice/pids.current": pids + "\n", slice + ".slice/pids.max": "100\n",
+				"kubepods-pod2.slice/pids.current": "500\n", "kubepods-pod2.slice/pids.max": "max\n",
+			})
+			err := h.findFilling(t.Context(), nil, f)
+			got := componenttest.Lines(t, f.Conditions())
+			if err != nil || len(f.Conditions()) != min(len(want), 1) || !strings.Contains(got, want) {
+				t.Errorf("%s with %s: got %q, %v", slice, pids, got, err)
+			}
+		}
+	}
+}
+
+// TestLoopbackPorts keeps pods from the ports at which a host reaches its store or its API proxy. Ranges are free,
+// because the kernel chooses from them.
+func TestLoopbackPorts(t *testing.T) {
+	h, _ := newHost(t)
+	h.Image = append(h.Image, images.Component{Name: "own", Ports: []images.Port{
+		{Number: 2379, Protocol: "tcp", Local: true}, {Number: 32768, Last: 60999, Protocol: "tcp", Local: true},
+	}})
+	p, err := h.plan(wanted())
+	if err != nil {
+		t.Fatal(err)
+	}
+	services, pods, _ := strings.Cut(p.policyFiles()[0].Text, "roost-pod-ports")
+	if strings.Contains(services, "2379") || !strings.Contains(pods, "[2379, 2379]") ||
+		strings.Contains(pods, "32768") {
+		t.Errorf("the policies are\n%s%s", services, pods)
+	}
+}
+
 // TestTakenPorts protects the ports of the components that the site runs, and only with an API server that can.
 func TestTakenPorts(t *testing.T) {
 	h, _ := newHost(t)
@@ -169,13 +207,19 @@ func TestPlatformPorts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var want []images.Port
+	var want, loopback []images.Port
 	for _, p := range r.Ports {
+		if p.Local {
+			loopback = append(loopback, images.Port{Number: p.Number, Protocol: p.Protocol})
+		}
 		for n := p.Number; n <= max(p.Number, p.Last) && !p.Local; n++ {
 			want = append(want, images.Port{Number: n, Protocol: p.Protocol})
 		}
 	}
 	slices.SortStableFunc(want, func(a, b images.Port) int { return strings.Compare(a.Protocol, b.Protocol) })
+	if !slices.Equal(resolverPorts(), loopback) {
+		t.Errorf("the loopback interface has the ports %v", loopback)
+	}
 	protected := plan{protection: protection{protected: true}}
 	if got := protected.balancerPorts(); !slices.Equal(got, want) || len(plan{}.balancerPorts()) > 0 {
 		t.Errorf("got %v, want %v, and none without protection", got, want)

@@ -40,10 +40,10 @@
       title: File system is low on inodes
       entity: host/filesystem
       severity: major
-      limit: {value: 95, margin: 5, unit: "% of the inodes used"}
+      limit: {value: 90, margin: 5, unit: "% of the inodes used"}
       worse: {severity: critical, limit: 98}
       means: The file system is close to its maximum number of files.
-      effect: Creating files will soon fail, even if there is free space.
+      effect: Creating files will soon fail, even if there is free space. Pods are evicted at 95 %.
       remedy:
         - do: Find the pod that creates many small files, and delete it.
           run: roost workload list --host HOST

@@ -85,11 +85,13 @@
       limit: {value: 85, margin: 5, unit: "% of the limit used"}
       after: 1m
       quiet: 10m
-      means: The pods of this host use most of the memory or process IDs that the platform leaves them.
+      means: The pods of this host use most of their memory or process IDs, or one approaches its process limit.
       effect: At the limit, pods are evicted or killed, or cannot start processes.
       remedy:
         - do: Find the pods of this host, and delete, move or limit those that use too much.
           run: roost workload list --host HOST
+        - do: If one pod needs more processes, raise kubernetes.kubelet.podPidsLimit, and recreate the pod.
+          run: roost site config --edit
       service: minor
 
     - id: kubernetes-node-closed

@@ -48,10 +48,22 @@ spec:
         c.?ports.orValue([]).filter(p, has(p.hostPort) &&
         variables.ranges[?p.protocol].orValue([]).exists(r, r[0] <= p.hostPort && p.hostPort <= r[1]))
         ).filter(ports, size(ports) > 0)
+    # Without another hostIP, portmap also translates the connections of a host to itself, such as those to its store.
+    - {name: loopback, expression: "{{loopback}}"}
+    - name: diverted
+      expression: >-
+        (object.spec.containers + object.spec.?initContainers.orValue([])).map(c,
+        c.?ports.orValue([]).filter(p, has(p.hostPort) && p.?hostIP.orValue('').matches('^($|0[.]|127[.])') &&
+        variables.loopback[?p.protocol].orValue([]).exists(r, r[0] == p.hostPort))
+        ).filter(ports, size(ports) > 0)
   validations:
     - expression: size(variables.taken) == 0
       messageExpression: >-
         'port ' + string(variables.taken[0][0].hostPort) + ' is in use by the hosts; choose another hostPort'
+    - expression: size(variables.diverted) == 0
+      messageExpression: >-
+        'port ' + string(variables.diverted[0][0].hostPort) +
+        ' is in use on the loopback interface of the hosts; choose another hostPort, or set hostIP'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

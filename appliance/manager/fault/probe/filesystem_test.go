@@ -97,7 +97,7 @@ func TestSpace(t *testing.T) {
 		{81, 10, "major filesystem-full: worker-0: 81 % of /var is used"},
 		{79, 10, ""},
 		{96, 10, "critical filesystem-full: worker-0: 96 % of /var is used"},
-		{50, 96, "major filesystem-files: worker-0: /var uses 96 % of its inodes"},
+		{50, 91, "major filesystem-files: worker-0: /var uses 91 % of its inodes"}, // before the kubelet evicts pods
 	} {
 		if got := use(test.used, test.files); got != test.want {
 			t.Errorf("%+v: %s", test, got)
