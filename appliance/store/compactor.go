@@ -3,11 +3,13 @@ package store
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sys/unix"
 
 	"roost/images/sleep"
 )
@@ -124,7 +126,21 @@ func (s *Store) defragIfNeeded(ctx context.Context) error {
 	}
 	u, err := s.Usage(ctx)
 	if err == nil && (size >= u.Limit()*3/4 && used <= size/2 || size >= u.Limit() && used <= size/8*7) {
-		err = data.Defrag()
+		err = s.defrag()
 	}
 	return err
+}
+
+// defrag rewrites the database, unless the disk has no room for the copy. Each attempt would block the member and fill
+// the disk, and etcd exits if it then cannot write its log.
+func (s *Store) defrag() error {
+	const segment = 64 << 20 // of the log
+	var disk unix.Statfs_t
+	if err := unix.Statfs(s.etcd.Server.Cfg.DataDir, &disk); err != nil {
+		return fmt.Errorf("cannot determine the free disk space: %w", err)
+	}
+	if need := s.bytesInUse()/8*9 + segment; int64(disk.Bavail)*disk.Bsize < need {
+		return fmt.Errorf("a copy of the database needs %d MiB of free disk space", need>>20)
+	}
+	return s.etcd.Server.Backend().Defrag()
 }

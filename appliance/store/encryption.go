@@ -298,7 +298,7 @@ func (s *Store) clean(ctx context.Context) error {
 	own := cleanKey(s.etcd.Server.MemberID().String())
 	response, err := s.client.Get(ctx, own, clientv3.WithSerializable())
 	if err == nil && len(response.Kvs) == 0 {
-		if err = s.etcd.Server.Backend().Defrag(); err == nil {
+		if err = s.defrag(); err == nil {
 			err = s.markClean(ctx, own, l.EncryptedAt)
 		}
 	}

@@ -50,7 +50,7 @@ func (s *Store) reclaimSpace(ctx context.Context, revision int64) error {
 	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return err
 	}
-	if err := s.etcd.Server.Backend().Defrag(); err != nil {
+	if err := s.defrag(); err != nil {
 		return err
 	}
 	return s.disarmNoSpace(ctx)
