@@ -47,6 +47,8 @@ files:
     content: |
       version = 2
       disabled_plugins = ["io.containerd.snapshotter.v1.zfs", "io.containerd.snapshotter.v1.devmapper"]
+      [plugins."io.containerd.cri.v1.images"]
+        use_local_image_pull = true    # the transfer service reads only one directory in config_path
       [plugins."io.containerd.grpc.v1.cri"]
         sandbox_image = "roost.local/pause:1.0"
         device_ownership_from_security_context = true    # else only root can open a raw block volume
