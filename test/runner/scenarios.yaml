@@ -295,7 +295,8 @@
     - {name: serial, limit: 60m, after: conformance/build, tests: [TestSerial],
        shows: "two containers: the serial conformance tests"}
     - {name: vm, limit: 60m, after: conformance/build, tests: [TestVM],
-       shows: "a node in a VM: the conformance tests that need cgroup limits"}
+       shows: "a node in a VM: the conformance tests that need cgroup limits or sysctls; user namespaces and strict
+               supplemental groups"}
     - {name: network-policy, limit: 90m, after: conformance/build, tests: [TestNetworkPolicy],
        shows: "two containers: the tests of NetworkPolicy, except those of SCTP"}
     - {name: ceph, limit: 60m, after: conformance/build, tests: [TestCephVolumes],

@@ -13,8 +13,14 @@ import (
 const (
 	conformance = `\[Conformance\]`
 	serial      = `\[Serial\]`
-	needsVM     = `Pod InPlace Resize` // they read cgroup limits, which containers of the lab may not have
 	workloads   = `\[sig-(node|storage)\]`
+
+	// Containers of the lab may have no cgroup limits, and their sysctls are read-only.
+	needsVM = `(Pod InPlace Resize|should support sysctls)`
+
+	// These are not conformance tests. They check what containerd 2 and crun add.
+	runtimeFeatures = `must create the user namespace if set to false|should mount all volumes with proper permissions|` +
+		`SupplementalGroupsPolicy was set to Strict.*should NOT add`
 )
 
 // parts divides the conformance tests into scenarios.
@@ -61,6 +67,9 @@ func runPart(t *testing.T, name string, worker e2e.Machine) {
 	part := parts[name]
 	part.name = "conformance, " + name
 	s.run(part)
+	if s.Virtual {
+		s.run(suite{name: "features of the runtime", selection: selection{focus: runtimeFeatures}, processes: 1})
+	}
 	s.Step("both hosts are still ready", s.awaitNodes)
 }
 

@@ -69,7 +69,7 @@ type standIn struct {
 // standIns has the images that the selected tests use, by the last element of their repository.
 var standIns = map[string]standIn{
 	"agnhost":           {layers: []string{"agnhost"}, entrypoint: []string{"/agnhost"}, cmd: []string{"pause"}},
-	"busybox":           {cmd: []string{"sh"}, pathPrefix: "/busybox:"},
+	"busybox":           {layers: []string{"busybox"}, cmd: []string{"sh"}, pathPrefix: "/busybox:"},
 	"etcd":              {layers: []string{"etcd"}, cmd: []string{"/usr/local/bin/etcd"}},
 	"glibc-dns-testing": {cmd: []string{"bash"}},
 	"kitten":            webServer("kitten"),

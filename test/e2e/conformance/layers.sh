@@ -20,7 +20,10 @@ mmdebstrap --mode=root --variant=essential --architectures=amd64 --dpkgopt=force
 # The tests' scripts are written for BusyBox. Its applets come first in the image busybox, and last in the others.
 mkdir debian/busybox
 chroot debian /usr/bin/busybox --install -s /busybox
-rm debian/busybox/sh # it drops variables whose names are not identifiers, which the tests set
+# One test expects a message of ash from /bin/sh. Others give "sh" variables such as data-1, which Debian's ash drops.
+ln -sf /usr/bin/bash debian/busybox/sh
+mkdir -p busybox/usr/bin
+ln -s busybox busybox/usr/bin/sh
 rm -f debian/etc/hostname debian/etc/resolv.conf
 find debian/dev -mindepth 1 -delete
 put debian/pause <<'EOF'
@@ -62,6 +65,6 @@ install -D "$programs/sample-apiserver" sample-apiserver/sample-apiserver
 mmdebstrap --mode=root --variant=extract --architectures=amd64 --include=etcd-server trixie packages ./sources.list
 install -D packages/usr/bin/etcd etcd/usr/local/bin/etcd
 
-for layer in debian agnhost nautilus kitten nonewprivs sample-apiserver etcd; do
+for layer in debian busybox agnhost nautilus kitten nonewprivs sample-apiserver etcd; do
 	tar --numeric-owner -C $layer -c . | gzip -1 >"$out/$layer.tar.gz"
 done
