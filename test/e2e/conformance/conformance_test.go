@@ -3,10 +3,14 @@ package conformance
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"roost/appliance/lab"
+	"roost/builder/recipe"
+	"roost/recipes"
 	"roost/test/e2e"
 )
 
@@ -29,6 +33,22 @@ var parts = map[string]suite{
 	"pods":    {selection: selection{workloads + ".*" + conformance, []string{serial, needsVM}}, processes: 6},
 	"serial":  {selection: selection{conformance + ".*" + serial, nil}, processes: 1},
 	"vm":      {selection: selection{needsVM + ".*" + conformance, nil}, processes: 1},
+}
+
+// TestVersion checks that the suite is that of the shipped Kubernetes.
+func TestVersion(t *testing.T) {
+	r, err := recipe.Loader{Shipped: recipes.FS()}.Load("kubernetes")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pins, err := os.ReadFile("../../tools/conformance/go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kube := r.Programs[slices.IndexFunc(r.Programs, func(p recipe.Program) bool { return p.Name == "kube" })].Modules[0]
+	if want := "require " + kube.Path + " " + kube.Version + "\n"; !strings.Contains(string(pins), want) {
+		t.Errorf("test/tools/conformance/go.mod needs the line %q", want)
+	}
 }
 
 // TestBuild builds the suite, its images and the release, which are then cached.
