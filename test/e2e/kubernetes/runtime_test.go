@@ -30,6 +30,9 @@ func TestRuntimeUpgrade(t *testing.T) {
 	s.Step("it pulls another image", upstream.Deploy("new"))
 	s.Step("roll the host back", s.RollBackComponents("ceph", "kubernetes"))
 	s.Step("containerd 1.7 has both images and the volume", s.checkRuntimeKeeps("1.7.", "old", "new"))
+	s.Step("allow the release again", func(ctx context.Context) error {
+		return s.Roost(ctx, "host", "clear", "controller-0")
+	})
 	s.Step("update the host again", s.UpdateComponents("ceph", "kubernetes"))
 	s.Step("containerd 2 has them too", s.checkRuntimeKeeps("2.", "old", "new"))
 }
