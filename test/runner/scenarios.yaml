@@ -299,6 +299,8 @@
                supplemental groups"}
     - {name: network-policy, limit: 90m, after: conformance/build, tests: [TestNetworkPolicy],
        shows: "two containers: the tests of NetworkPolicy, except those of SCTP"}
+    - {name: sctp, limit: 60m, after: conformance/build, tests: [TestSCTP],
+       shows: "a node in a VM: the tests of NetworkPolicy with SCTP"}
     - {name: ceph, limit: 60m, after: conformance/build, tests: [TestCephVolumes],
        shows: "two containers: csi-sanity against Ceph, and the external storage tests of the class ceph"}
     - {name: ceph-files, limit: 60m, after: conformance/build, tests: [TestCephFiles],

@@ -8,10 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"roost/appliance/lab"
 	"roost/builder/recipe"
 	"roost/recipes"
-	"roost/test/e2e"
 )
 
 const (
@@ -76,39 +74,43 @@ func (s *site) checkParts(ctx context.Context) error {
 	return nil
 }
 
-func runPart(t *testing.T, name string, worker e2e.Machine) {
-	s := start(t, "conformance/"+name)
+// runPart are the steps that run a part of the conformance tests.
+func (s *site) runPart(name string) {
+	s.T.Helper()
 	s.Step("each conformance test is in one part", s.checkParts)
-	s.Virtual = worker.Kind != lab.Container
-	s.install("kubernetes", e2e.Container("c1", "1"), worker)
-	if s.Virtual {
-		s.Step("only the VM takes pods", s.cordonController)
-	}
 	part := parts[name]
 	part.name = "conformance, " + name
 	s.run(part)
-	if s.Virtual {
-		s.run(suite{name: "features of the runtime", selection: selection{focus: runtimeFeatures}, processes: 1})
-	}
 	s.Step("both hosts are still ready", s.awaitNodes)
 }
 
-func (s *site) cordonController(ctx context.Context) error {
-	_, err := s.Kubectl(ctx, "", "cordon", "controller-0")
-	return err
+func runInContainers(t *testing.T, part string) {
+	s := start(t, "conformance/"+part)
+	s.install("kubernetes", controller(), worker())
+	s.runPart(part)
 }
 
-func container() e2e.Machine { return e2e.Container("c2", "1") }
-func vm() e2e.Machine        { return e2e.VM(lab.Spec{Name: "m2", CPUs: 2, Memory: 5 << 30}) }
+func TestControl(t *testing.T) { runInContainers(t, "control") }
+func TestPods(t *testing.T)    { runInContainers(t, "pods") }
+func TestSerial(t *testing.T)  { runInContainers(t, "serial") }
 
-func TestControl(t *testing.T) { runPart(t, "control", container()) }
-func TestPods(t *testing.T)    { runPart(t, "pods", container()) }
-func TestSerial(t *testing.T)  { runPart(t, "serial", container()) }
-func TestVM(t *testing.T)      { runPart(t, "vm", vm()) }
+func TestVM(t *testing.T) {
+	s := start(t, "conformance/vm")
+	s.installVM("kubernetes", controller())
+	s.runPart("vm")
+	s.run(suite{name: "features of the runtime", selection: selection{focus: runtimeFeatures}, processes: 1})
+}
 
 // TestNetworkPolicy runs the tests of NetworkPolicy, with pods on two nodes.
 func TestNetworkPolicy(t *testing.T) {
 	s := start(t, "conformance/network-policy")
-	s.install("kubernetes", e2e.Container("c1", "1"), container())
+	s.install("kubernetes", controller(), worker())
 	s.run(suite{name: "NetworkPolicy", selection: selection{"Netpol", []string{"SCTP"}}, processes: 2})
+}
+
+// TestSCTP runs the remaining tests of NetworkPolicy in a VM, because the computer's kernel may not have SCTP.
+func TestSCTP(t *testing.T) {
+	s := start(t, "conformance/sctp")
+	s.installVM("kubernetes", controller())
+	s.run(suite{name: "NetworkPolicy with SCTP", selection: selection{focus: "Netpol.*SCTP"}, processes: 1})
 }

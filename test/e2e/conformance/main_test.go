@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
 )
 
@@ -41,6 +42,20 @@ func (s *site) install(recipe string, controller, worker e2e.Machine, flags ...s
 	s.AddWorker()
 	s.Step("both hosts are nodes", s.awaitNodes)
 }
+
+// installVM is [site.install] with a worker in a VM, which gets all pods.
+func (s *site) installVM(recipe string, controller e2e.Machine, flags ...string) {
+	s.T.Helper()
+	s.Virtual = true
+	s.install(recipe, controller, e2e.VM(lab.Spec{Name: "m2", CPUs: 2, Memory: 5 << 30}), flags...)
+	s.Step("cordon the controller", func(ctx context.Context) error {
+		_, err := s.Kubectl(ctx, "", "cordon", "controller-0")
+		return err
+	})
+}
+
+func controller() e2e.Machine { return e2e.Container("c1", "1") }
+func worker() e2e.Machine     { return e2e.Container("c2", "1") }
 
 func (s *site) awaitNodes(ctx context.Context) error {
 	for _, name := range []string{"controller-0", "worker-0"} {

@@ -37,18 +37,24 @@ func (s *site) runStorage(class string, selected selection, processes int) {
 		flags: []string{"--storage.testdriver=" + driver}})
 }
 
-// installWithCeph are the steps that make a site whose controller has the only disk of Ceph.
-func (s *site) installWithCeph(worker e2e.Machine) {
+// cephController returns a controller with the only disk of Ceph, and the flags of roost site init for it.
+func (s *site) cephController() (e2e.Machine, []string) {
+	m := controller()
+	m.Disks = []int64{40 << 30} // sparse
+	disk := fmt.Sprintf("/dev/disk/by-id/roost-%s-c1-disk1", s.Name)
+	return m, []string{"--ceph", disk, "--ceph-copies", "1", "--ceph-files"}
+}
+
+func (s *site) installWithCeph() {
 	s.T.Helper()
-	controller := e2e.Container("c1", "1")
-	controller.Disks = []int64{40 << 30} // sparse
-	s.install("kubernetes-ceph", controller, worker, "--ceph", s.Disk(1), "--ceph-copies", "1", "--ceph-files")
+	m, flags := s.cephController()
+	s.install("kubernetes-ceph", m, worker(), flags...)
 }
 
 // TestCephVolumes checks the class ceph and its driver, through FUSE.
 func TestCephVolumes(t *testing.T) {
 	s := start(t, "conformance/ceph")
-	s.installWithCeph(container())
+	s.installWithCeph()
 	s.Step("csi-sanity checks the driver against Ceph", s.runSanity)
 	s.runStorage("ceph", selection{externalStorage, []string{growsFileSystem}}, 4)
 }
@@ -56,25 +62,24 @@ func TestCephVolumes(t *testing.T) {
 // TestCephFiles checks the class ceph-files, through FUSE.
 func TestCephFiles(t *testing.T) {
 	s := start(t, "conformance/ceph-files")
-	s.installWithCeph(container())
+	s.installWithCeph()
 	s.runStorage("ceph-files", selection{focus: externalStorage}, 4)
 }
 
 // TestLocalVolumes checks the class roost-local.
 func TestLocalVolumes(t *testing.T) {
 	s := start(t, "conformance/local")
-	controller, worker := e2e.Container("c1", "1"), container()
-	controller.DiskFaults, worker.DiskFaults = true, true // the volumes need room on a file system of their own
-	s.install("kubernetes", controller, worker)
+	first, second := controller(), worker()
+	first.DiskFaults, second.DiskFaults = true, true // the volumes need room on a file system of their own
+	s.install("kubernetes", first, second)
 	s.runStorage("roost-local", selection{externalStorage, []string{growsFileSystem}}, 4)
 }
 
 // TestGrowingVolumes runs the remaining storage tests on a node in a VM, which uses the kernel's RBD client.
 func TestGrowingVolumes(t *testing.T) {
 	s := start(t, "conformance/growth")
-	s.installWithCeph(vm())
-	s.Virtual = true
-	s.Step("only the VM takes pods", s.cordonController)
+	m, flags := s.cephController()
+	s.installVM("kubernetes-ceph", m, flags...)
 	for _, class := range []string{"ceph", "roost-local"} {
 		s.runStorage(class, selection{focus: externalStorage + ".*(" + growsFileSystem + ")"}, 1)
 	}
