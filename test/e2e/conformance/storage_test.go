@@ -96,7 +96,7 @@ func (s *site) runSanity(ctx context.Context) error {
 	for _, kind := range []struct{ name, access, class string }{
 		{"file systems", "mount", "ceph"}, {"raw devices", "block", "ceph"}, {"shared volumes", "mount", "ceph-files"},
 	} {
-		parameters, err := s.Kubectl(ctx, "", "get", "storageclass", kind.class, "-o", "jsonpath={.parameters}")
+		parameters, err := s.Kubectl(ctx, "", "get", "sc", kind.class, "-o", "jsonpath=pool: {.parameters.pool}")
 		if err != nil {
 			return err
 		}
