@@ -19,11 +19,18 @@ const (
 	growsFileSystem = `\(default fs\)\(allowExpansion\)|expansion of pvcs created for ephemeral`
 )
 
-// Disruptive tests restart the kubelet over SSH. The features are snapshots, SELinux, Windows and the like.
-var notForStorage = []string{`\[Disruptive\]`, `\[Feature:`}
+var excludedStorage = []string{
+	`\[Disruptive\]`,         // they restart the kubelet over SSH
+	`\[Feature:`,             // snapshots, SELinux, Windows and the like
+	`any volume data source`, // its images are not built from Kubernetes' sources
+}
 
-// undeclared are the reasons with which a test skips itself because a class does not declare its capability.
-var undeclared = []string{`(?i)driver .* (doesn't|does not) support`}
+// inapplicable are the reasons with which a test skips itself for a class or a volume mode. Too few nodes are none.
+var inapplicable = []string{
+	`(?i)driver .*(does not|doesn't|didn't|only supports)`,
+	`(?i)block (volume|mode)`,
+	`(?i)(immediate binding|VolumeBindingMode immediate|WaitForFirstConsumer)`,
+}
 
 // runStorage is the step that runs the external storage tests for a class, which testdata describes.
 func (s *site) runStorage(class string, selected selection, processes int) {
@@ -32,8 +39,8 @@ func (s *site) runStorage(class string, selected selection, processes int) {
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	selected.skip = append(selected.skip, notForStorage...)
-	s.run(suite{name: "external storage, " + class, selection: selected, processes: processes, maySkip: undeclared,
+	selected.skip = append(selected.skip, excludedStorage...)
+	s.run(suite{name: "external storage, " + class, selection: selected, processes: processes, maySkip: inapplicable,
 		flags: []string{"--storage.testdriver=" + driver}})
 }
 
