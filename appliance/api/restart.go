@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // RestartImpact is the current impact of a planned restart, as the host reports it. Each text is a sentence without a
 // period.
@@ -17,6 +20,19 @@ type RestartImpact struct {
 
 	Workloads   []string `json:"loads,omitempty"`       // workloads that move or stop when the host is locked
 	Unreachable []string `json:"unreachable,omitempty"` // data that is inaccessible until the host is back
+}
+
+// LocalVolumePods begins the entry of Stops that names the pods with local volumes.
+const LocalVolumePods = "pods with local volumes"
+
+// Pinned returns the entries of Stops that a lock evicts and no other host can run.
+func (s RestartImpact) Pinned() (list []string) {
+	for _, stop := range s.Stops {
+		if strings.HasPrefix(stop, LocalVolumePods) {
+			list = append(list, stop)
+		}
+	}
+	return list
 }
 
 // Add returns the combined impact of two parts of a host.

@@ -40,6 +40,9 @@ func hostLockCommand() *cobra.Command {
 				for _, workload := range h.Stop.Moves {
 					rows = append(rows, []string{h.Name, "moves", workload})
 				}
+				for _, workload := range h.Stop.Pinned() {
+					rows = append(rows, []string{h.Name, "stops until the unlock", workload})
+				}
 			}
 			return rows
 		},

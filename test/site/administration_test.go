@@ -95,7 +95,7 @@ func TestAdministration(t *testing.T) {
 			t.Error(err)
 		}
 		tells := host.Facts(func(_ context.Context, r *api.Report) error {
-			r.Stop = &api.RestartImpact{Workloads: []string{"1 pods"}}
+			r.Stop = &api.RestartImpact{Workloads: []string{"1 pods"}, Stops: []string{api.LocalVolumePods + ": a/db"}}
 			return nil
 		})
 		node.Parts = append(node.Parts, locks, restarts, tells)
@@ -120,7 +120,8 @@ func TestAdministration(t *testing.T) {
 	pods.set("pod a/web is ending")
 	s.expects([]string{"no other host can run its workloads meanwhile: 1 pods", "--force overrides this"},
 		"host", "lock", "worker-0")
-	s.prints([]string{"must leave", "1 pods", "needs --force"}, "host", "lock", "worker-0", "--dry-run")
+	s.prints([]string{"must leave", "1 pods", "stops until the unlock", "a/db", "needs --force"},
+		"host", "lock", "worker-0", "--dry-run")
 	s.prints([]string{"overridden by --force: no other host", "worker-0", "locked"}, "host", "lock", "worker-0",
 		"--force", "--wait=10m")
 	s.prints([]string{"worker-0"}, "host", "unlock", "worker-0")

@@ -150,7 +150,7 @@ func stops(pods []nodePod, onlyControlPlane, movable bool, maxGrace time.Duratio
 		out.Stops = append(out.Stops, "pods that cannot move"+gracefully)
 	}
 	if len(pinned) > 0 {
-		out.Stops = append(out.Stops, "pods with local volumes, which keep their data: "+names(pinned))
+		out.Stops = append(out.Stops, api.LocalVolumePods+", which keep their data: "+names(pinned))
 	}
 	out.Stays = append(out.Stays, "persistent volumes of pods")
 	if len(cutShort) > 0 {
