@@ -127,7 +127,11 @@ func registryDeleteCommand() *cobra.Command {
 				if err := site.DeleteRegistryImage(c.Context(), i.ID); err != nil {
 					return err
 				}
-				fmt.Fprintf(c.OutOrStdout(), "Deleted %s.\n", cli.Printable(i.Name()))
+				deleted := i.Name()
+				for _, tag := range i.Tags[min(1, len(i.Tags)):] {
+					deleted += ", " + i.Repository + ":" + tag
+				}
+				fmt.Fprintf(c.OutOrStdout(), "Deleted %s.\n", cli.Printable(deleted))
 			}
 			return nil
 		},

@@ -50,7 +50,7 @@ func TestRegistry(t *testing.T) {
 	m.run("! registry import $/layout", "--name")
 	m.run("registry import $/layout --name apps.example:5000/web:1", "apps.example:5000/web:1 is in")
 	m.run("registry import $/docker.tar", "docker.io/library/till:2 is in")
-	m.run("! registry import $/second.tar", "no space for docker.io/library/till", "roost registry delete")
+	m.run("! registry import $/second.tar", ":2: the site's registry has no space", "roost registry delete")
 	m.run("operator add bob --role operator --file $/bob.json")
 	m.run("! registry import $/docker.tar --site $/bob.json", "needs the role admin")
 	m.run("registry delete till:2 --site $/bob.json", "Deleted docker.io/library/till:2")

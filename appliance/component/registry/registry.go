@@ -311,8 +311,9 @@ func (r *Registry) Delete(ctx context.Context, by store.Actor, id string) error 
 		}
 	case inUse.use(i):
 		return &api.Problem{
-			Kind: api.Conflict, Detail: fmt.Sprintf("cannot delete %s: pods use it", i.name()),
-			Hint: "update or delete their workloads first",
+			Kind:   api.Conflict,
+			Detail: fmt.Sprintf("cannot delete %s@%s: pods use it, under any of its names", i.Repository, i.Digest),
+			Hint:   "find that digest in kubectl describe pods --all-namespaces, and update or delete those workloads",
 		}
 	}
 	_, err = r.update(ctx, change{

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	gcr "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"roost/appliance/component/registry"
@@ -109,7 +111,11 @@ func (i *Image) addPlatform(open opener) {
 
 // Push copies the image to a site's registry. It skips the blobs that the site has, and resumes an interrupted one.
 func (i *Image) Push(ctx context.Context, site *depot.Depot, progress func(depot.Progress)) error {
-	if err := i.push(ctx, site, progress); err != nil {
+	err := i.push(ctx, site, progress)
+	if refusal, ok := errors.AsType[*transport.Error](err); ok && len(refusal.Errors) > 0 {
+		err = errors.New(refusal.Errors[0].Message) // its status would make a full registry read as a denial
+	}
+	if err != nil {
 		return fmt.Errorf("cannot import %s: %w", i.Name, err)
 	}
 	return nil
