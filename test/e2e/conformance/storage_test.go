@@ -19,10 +19,9 @@ const (
 	growsFileSystem = `\(default fs\)\(allowExpansion\)|expansion of pvcs created for ephemeral`
 )
 
+// excludedStorage are the tests that never run. docs/workloads/conformance.md has the reasons.
 var excludedStorage = []string{
-	`\[Disruptive\]`,         // they restart the kubelet over SSH
-	`\[Feature:`,             // snapshots, SELinux, Windows and the like
-	`any volume data source`, // its images are not built from Kubernetes' sources
+	`\[Disruptive\]`, `\[Feature:(SELinux|VolumeAttributesClass|VolumeSnapshotDataSource)\]`, `any volume data source`,
 }
 
 // inapplicable are the reasons with which a test skips itself for a class or a volume mode. Too few nodes are none.
