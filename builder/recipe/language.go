@@ -58,7 +58,7 @@ func Reference() ([]byte, error) {
 	b.WriteString(l.Introduction + "\n## Keys\n\n")
 	links := make([]string, len(l.Keys))
 	for i, k := range l.Keys {
-		links[i] = fmt.Sprintf("[`%s`](#%[1]s)", k.Name)
+		links[i] = fmt.Sprintf("[`%s`](#%s)", k.Name, strings.ToLower(k.Name))
 	}
 	b.WriteString(strings.Join(links, ", ") + "\n")
 	for _, k := range l.Keys {

@@ -559,6 +559,7 @@ keys:
           commands: [go.example.org/tool/cmd/a, go.example.org/tool/cmd/b]
           stamps: {go.example.org/tool/version.Version: v1.2.0}
           target: /usr/bin/tool
+          replaces: [tool]
         - name: hello
           main: |
             package main

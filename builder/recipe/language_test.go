@@ -75,7 +75,7 @@ func TestExamples(t *testing.T) {
 			t.Fatal(err)
 		}
 		check(k, valuesOf(k.Name, []any{example}))
-		if k.Name != "include" { // this test has no shipped parts
+		if k.Name != "include" && k.Name != "optionalIncludes" { // this test has no shipped parts
 			all += k.Example
 		}
 	}
