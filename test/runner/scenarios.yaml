@@ -309,9 +309,8 @@
        shows: "two containers: the external storage tests of the class roost-local"}
     - {name: growth, limit: 90m, after: conformance/build, tests: [TestGrowingVolumes],
        shows: "a node in a VM: the external storage tests that grow a mounted file system"}
-  - {name: csi-sanity, tier: soak, where: upstream, limit: 20m,
-     packages: [./appliance/component/volume], tests: [TestSanity],
-     shows: "the conformance suite of CSI against the drivers of Ceph's and of local volumes"}
+    - {name: csi-sanity, limit: 20m, packages: [./appliance/component/volume], tests: [TestSanity],
+       shows: "csi-sanity against the driver of local volumes, and against that of Ceph with a fake cluster"}
 
 - feature: Ceph
   scenarios:

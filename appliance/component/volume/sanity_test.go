@@ -13,7 +13,7 @@ import (
 // TestSanity has the suite of the Container Storage Interface itself judge the driver, with file systems, raw devices
 // and shared volumes.
 func TestSanity(t *testing.T) {
-	scenario.Require(t, "csi-sanity")
+	scenario.Require(t, "conformance/csi-sanity")
 	needDevices(t)
 	program := filepath.Join(t.TempDir(), "csi-sanity")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", program,

@@ -84,15 +84,15 @@ func (s *site) runPart(name string) {
 	s.Step("both hosts are still ready", s.awaitNodes)
 }
 
-func runInContainers(t *testing.T, part string) {
-	s := start(t, "conformance/"+part)
+func (s *site) runInContainers(part string) {
+	s.T.Helper()
 	s.install("kubernetes", controller(), worker())
 	s.runPart(part)
 }
 
-func TestControl(t *testing.T) { runInContainers(t, "control") }
-func TestPods(t *testing.T)    { runInContainers(t, "pods") }
-func TestSerial(t *testing.T)  { runInContainers(t, "serial") }
+func TestControl(t *testing.T) { start(t, "conformance/control").runInContainers("control") }
+func TestPods(t *testing.T)    { start(t, "conformance/pods").runInContainers("pods") }
+func TestSerial(t *testing.T)  { start(t, "conformance/serial").runInContainers("serial") }
 
 func TestVM(t *testing.T) {
 	s := start(t, "conformance/vm")

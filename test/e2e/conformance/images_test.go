@@ -81,7 +81,9 @@ var standIns = map[string]standIn{
 }
 
 func webServer(pages string) standIn {
-	return standIn{layers: []string{"agnhost", pages}, entrypoint: []string{"/agnhost"}, cmd: []string{"test-webserver"}}
+	return standIn{
+		layers: []string{"agnhost", pages}, entrypoint: []string{"/agnhost"}, cmd: []string{"test-webserver"},
+	}
 }
 
 // image returns the stand-in for a reference, which a label distinguishes from those of other tags.

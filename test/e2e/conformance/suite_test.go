@@ -59,7 +59,8 @@ func readReport(file string) ([]test, error) {
 func (s *site) list(ctx context.Context, selected selection) (names []string, err error) {
 	report := s.Path("list.json")
 	args := append(selected.flags("--ginkgo."), "--ginkgo.dry-run", "--ginkgo.json-report="+report)
-	if out, err := exec.CommandContext(ctx, filepath.Join(s.programs, "e2e.test"), args...).CombinedOutput(); err != nil {
+	out, err := exec.CommandContext(ctx, filepath.Join(s.programs, "e2e.test"), args...).CombinedOutput()
+	if err != nil {
 		return nil, fmt.Errorf("cannot list the tests: %w: %s", err, out)
 	}
 	tests, err := readReport(report)
