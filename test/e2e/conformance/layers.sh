@@ -24,6 +24,7 @@ chroot debian /usr/bin/busybox --install -s /busybox
 ln -sf /usr/bin/bash debian/busybox/sh
 mkdir -p busybox/usr/bin
 ln -s busybox busybox/usr/bin/sh
+ln -s busybox busybox/usr/bin/sysctl # Debian has it in sbin
 rm -f debian/etc/hostname debian/etc/resolv.conf
 find debian/dev -mindepth 1 -delete
 put debian/pause <<'EOF'
