@@ -302,7 +302,8 @@
     - {name: sctp, limit: 60m, after: conformance/build, tests: [TestSCTP],
        shows: "a node in a VM: the tests of NetworkPolicy with SCTP"}
     - {name: ceph, limit: 60m, after: conformance/build, tests: [TestCephVolumes],
-       shows: "two containers: csi-sanity against Ceph, and the external storage tests of the class ceph"}
+       shows: "two containers: csi-sanity against Ceph, and the external storage tests of the class ceph, with
+               ext4, XFS and raw volumes"}
     - {name: ceph-files, limit: 60m, after: conformance/build, tests: [TestCephFiles],
        shows: "two containers: the external storage tests of the class ceph-files"}
     - {name: local, limit: 60m, after: conformance/build, tests: [TestLocalVolumes],
