@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -28,7 +29,9 @@ func TestCluster(t *testing.T) {
 	s.kubernetes = true
 	s.Build("1", "kubernetes-ceph-ingress")
 	s.installThree(containers("1"))
-	uplink := s.RegistrySteps(s.machines)
+	joined := maps.Clone(s.machines)
+	delete(joined, fourth)
+	uplink := s.RegistrySteps(joined)
 	s.fenceSteps()
 	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
 	s.Step("pods write to volumes, and call a service", s.startPods)
