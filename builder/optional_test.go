@@ -53,6 +53,6 @@ func TestOptionalIncludes(t *testing.T) {
 	}
 	lock()
 	if !hasPart() || warned != "" {
-		t.Errorf("with a new lock the recipe lacks the part, or has the warning %q", warned)
+		t.Errorf("with a new lock the part is missing, or there is the warning %q", warned)
 	}
 }
