@@ -16,9 +16,7 @@ const (
 
 	noChallenge = "!{ path -m beg /.well-known/acme-challenge/ }"
 
-	// ambiguousPath matches paths that a backend may normalize to others (RFC 3986 section 6.2.2): those with empty or
-	// dot segments, parameters or backslashes, and those that encode a separator or an unreserved character.
-	ambiguousPath = `{ path -m reg -i '//|/\.\.?(/|$)|[;\\]|%(2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5[cf]|7e)' }`
+	ambiguousPath = "ambiguous_path" // see [ambiguousPathACL]
 )
 
 var (
@@ -81,5 +79,25 @@ func (r *router) guards() string {
 	for _, host := range sortedKeys(r.guarded) {
 		block(host, ambiguousPath)
 	}
-	return b.String()
+	if b.Len() == 0 {
+		return ""
+	}
+	return ambiguousPathACL() + b.String()
+}
+
+// ambiguousPathACL defines the paths that a backend may normalize to others (RFC 3986 section 6.2.2): those with empty
+// or dot segments, parameters or backslashes, and those that encode a separator or an unreserved character.
+//
+// It is not a regular expression: HAProxy compiles those to machine code, which its sandbox forbids.
+func ambiguousPathACL() string {
+	const acl = "\tacl " + ambiguousPath + " path -m "
+	text := acl + "end /. /..\n" + acl + `sub // /./ /../ ; '\'` + "\n"
+	for _, characters := range []string{`-./\_~0123456789`, "ABCDEFGHIJKLMNOPQRSTUVWXYZ", "abcdefghijklmnopqrstuvwxyz"} {
+		text += acl + "sub -i" // a line has at most 64 words
+		for _, c := range characters {
+			text += fmt.Sprintf(" %%%x", c)
+		}
+		text += "\n"
+	}
+	return text
 }

@@ -55,5 +55,7 @@ func (s *site) checkIngress(ctx context.Context) error {
 		s.AwaitStatus(ctx, "https"+page, "shop.example", http.StatusOK),
 		s.AwaitStatus(ctx, "http"+page, "admin.example", http.StatusServiceUnavailable),
 		s.CheckStatus(ctx, "http"+page, "plain.example", http.StatusServiceUnavailable),
+		s.CheckStatus(ctx, "http://"+e2e.PoolFirst+"/.well-known/acme-challenge/%2E%2E/%2e%2e/health", "plain.example",
+			http.StatusServiceUnavailable),
 		s.AwaitStatus(ctx, "https://"+lab.Controller+"/auth/login/", "", http.StatusOK))
 }
