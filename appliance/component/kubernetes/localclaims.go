@@ -257,8 +257,10 @@ func (p *provisioning) maintain(v *localVolume, c *localClaim) {
 	case report.Sizes[name] == 0:
 		p.warn(c, "VolumeLost", "node %s no longer has the volume"+lost, n.Metadata.Name)
 	case want == size:
-		p.requestNodeExpansion(c, v)
+		p.requestNodeExpansion(c, v.Spec.Capacity)
 	case report.Sizes[name] >= want:
+		// The claim is first, or a client could take the larger volume for the end of the resize.
+		p.requestNodeExpansion(c, storageAmount{mebibytes(want)})
 		p.patch(v.path(), v.Metadata, object{"spec": object{"capacity": object{"storage": mebibytes(want)}}})
 	case report.Refused[name].Size == want:
 		p.warn(c, "VolumeResizeFailed", "node %s cannot grow the volume: %s; request less, or delete other claims",
@@ -269,13 +271,13 @@ func (p *provisioning) maintain(v *localVolume, c *localClaim) {
 }
 
 // requestNodeExpansion makes the kubelet grow the file system of a volume that is larger than its claim's status.
-func (p *provisioning) requestNodeExpansion(c *localClaim, v *localVolume) {
+func (p *provisioning) requestNodeExpansion(c *localClaim, size storageAmount) {
 	if c == nil || c.Status.Phase != "Bound" || c.Status.AllocatedResourceStatuses.Storage == "NodeResizeInProgress" ||
-		max(c.Status.Capacity.bytes(), c.Status.AllocatedResources.bytes()) >= v.Spec.Capacity.bytes() {
+		max(c.Status.Capacity.bytes(), c.Status.AllocatedResources.bytes()) >= size.bytes() {
 		return
 	}
 	p.patch(c.path()+"/status", c.Metadata, object{"status": object{
-		"allocatedResources":        object{"storage": v.Spec.Capacity.Storage},
+		"allocatedResources":        object{"storage": size.Storage},
 		"allocatedResourceStatuses": object{"storage": "NodeResizePending"},
 		"conditions": []object{{"type": "FileSystemResizePending", "status": "True",
 			"message": "The kubelet grows the file system when a pod uses the volume."}},

@@ -143,7 +143,7 @@ func TestLocalVolumeGrows(t *testing.T) {
 	s.setHost(order, allocated+`,"refused":{"pvc-u":{"size":209715200,"reason":"full"}}`)
 	checkProvision(t, s, "VolumeResizeFailed")
 	s.setHost(order, `,"sizes":{"pvc-u":209715200}`)
-	checkProvision(t, s, `"capacity":{"storage":"200Mi"}`)
+	checkProvision(t, s, "NodeResizePending", `"capacity":{"storage":"200Mi"}`)
 	v.Spec.Capacity.Storage = "200Mi"
 	checkProvision(t, s, "NodeResizePending")
 	c.Status.AllocatedResources.Storage = "200Mi"
