@@ -46,6 +46,8 @@ const (
 	FeatureLocalVolumes = "local-volumes"
 	// FeatureAddressPool means that the active controller serves kubernetes.loadBalancerPool.
 	FeatureAddressPool = "address-pool"
+	// FeatureAccounts means that operators have personal accounts in Ceph and OpenStack, and shared ones can be retired.
+	FeatureAccounts = "accounts"
 )
 
 // Components with a series.
@@ -58,7 +60,7 @@ const (
 // Declare returns the declaration of a release that this version of Roost builds from components.
 func Declare(components []Component) *Declaration {
 	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors, FeatureNetplan}}
-	d.Features = append(d.Features, FeatureStoreShare)
+	d.Features = append(d.Features, FeatureStoreShare, FeatureAccounts)
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)

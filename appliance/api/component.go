@@ -33,6 +33,8 @@ type CredentialRequest struct {
 	Schema   int               `json:"schema"`             // format version, always 1
 	Requests map[string]string `json:"requests,omitempty"` // certificate signing requests by certificate name, PEM
 	Seconds  int64             `json:"seconds,omitempty"`  // requested lifetime of an operator's certificate
+	// Request the operator's personal credentials for Ceph or OpenStack, even if the site still has shared ones.
+	Personal bool `json:"personal,omitempty"`
 }
 
 // Credentials gives a host or an operator access to a component.
@@ -43,6 +45,8 @@ type Credentials struct {
 	Certificates map[string]string `json:"certificates,omitempty"` // a certificate for each request, by name, PEM
 	Authorities  map[string]string `json:"authorities,omitempty"`  // CA certificates by purpose, PEM
 	Secrets      map[string][]byte `json:"secrets,omitempty"`      // shared secrets of the component, by name
+	// The secrets are the operator's own, and end when the operator is removed.
+	Personal bool `json:"personal,omitempty"`
 }
 
 // Component returns the status of the named component, or nil if the host does not report it.

@@ -51,6 +51,9 @@ type Placement struct {
 	// Major version of Ceph; absent for a cluster that has always had version 18.
 	Ceph CephVersion `json:"cephVersion,omitzero"`
 
+	// Operators' access to Ceph and OpenStack; absent until a release with personal accounts has led the site.
+	Accounts *Accounts `json:"accounts,omitempty"`
+
 	Departures []Departure `json:"departures,omitempty"` // hosts that are leaving the site, or have left it
 	Isolations []Isolation `json:"isolations,omitempty"` // hosts that are fenced, or recently were
 }

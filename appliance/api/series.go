@@ -63,6 +63,7 @@ type SiteData struct {
 	Series    map[string]images.Version // of the stored data, by component
 
 	LargeStore bool // Kubernetes has more than its default share of the store
+	Retired    bool // see [Accounts]
 }
 
 // Check returns why a release cannot run in the site, or nil. The caller prefixes the action and the release. The hint
@@ -118,6 +119,13 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 			Detail: "it does not support kubernetes.storeShare, and would make a store above 512 MiB read-only",
 			Hint: "use a later release; or delete objects until the store is below 320 MiB, and run " +
 				"roost site config unset kubernetes.storeShare",
+		}
+	}
+	if d.Retired && !release.Declaration.Has(images.FeatureAccounts) {
+		return &Problem{
+			Kind:   Conflict,
+			Detail: "it needs the shared credentials of Ceph and OpenStack, which the site has retired",
+			Hint:   "use a release that was built with this version of roost, or a later one",
 		}
 	}
 	for _, component := range slices.Sorted(maps.Keys(d.Series)) {

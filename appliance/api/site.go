@@ -51,6 +51,8 @@ type Operator struct {
 	// Expiry of their certificate, if the site issued it; access does not end with it.
 	Expires     time.Time    `json:"expires,omitzero"`
 	Credentials []Credential `json:"credentials,omitempty"` // component credentials that they were issued
+	// Time at which their personal credentials for Ceph and OpenStack were last replaced.
+	Rotated time.Time `json:"rotated,omitzero"`
 
 	// Public key as printed by roost operator key; required to add an operator.
 	Key string `json:"key,omitempty"`
@@ -60,8 +62,8 @@ type Operator struct {
 	Certificate string `json:"certificate,omitempty"`
 }
 
-// Credential records that an operator was issued credentials for a component. They stay valid if the operator is
-// removed. Those of Kubernetes expire; those of Ceph and OpenStack do not.
+// Credential records that an operator was issued credentials that stay valid if the operator is removed. Those of
+// Kubernetes expire; the shared ones of Ceph and OpenStack last until an admin retires them.
 type Credential struct {
 	Component string    `json:"component"`        // name of the component
 	Issued    time.Time `json:"issued"`           // time of issue

@@ -30,6 +30,20 @@ func (c *Client) RemoveOperator(ctx context.Context, key images.Digest) (*api.Op
 	return out, err
 }
 
+// RotateCredentials replaces an operator's personal credentials for Ceph and OpenStack.
+func (c *Client) RotateCredentials(ctx context.Context, key images.Digest) (*api.Operator, error) {
+	out := &api.Operator{}
+	_, err := c.call(ctx, http.MethodPost, operatorPath(key)+"/rotate", nil, out)
+	return out, err
+}
+
+// RetireSharedCredentials invalidates the credentials for Ceph and OpenStack that all operators of a role share.
+func (c *Client) RetireSharedCredentials(ctx context.Context) (*api.Accounts, error) {
+	out := &api.Accounts{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/site/retire-shared-credentials", nil, out)
+	return out, err
+}
+
 // RenewOperator returns a new PEM certificate chain for the key of this connection.
 func (c *Client) RenewOperator(ctx context.Context) (string, error) {
 	response := struct {

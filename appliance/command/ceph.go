@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/component/ceph"
 )
@@ -20,26 +19,30 @@ func Ceph() *cobra.Command {
 		Use:     "access [DIR]",
 		Aliases: []string{"credentials"},
 		Short:   "Get credentials for ceph, rados, rbd and S3 clients",
-		Long: "Write ceph.conf and the keyrings of the Ceph users that your role may use:\n\n" +
-			"  admin     client.admin, with full access\n" +
-			"  operator  client.volumes for block device pools, client.files for CephFS\n" +
-			"  reader    client.reader, read-only\n\n" +
-			"If the site has an S3 gateway, s3.env contains the keys of its first user as shell variables, and " +
-			"ca.crt contains the CA certificate of the gateway. The keys do not expire; they are valid until the " +
-			"Ceph cluster is recreated.",
+		Long: "Write ceph.conf, the keyring of your personal Ceph user, and ceph.env, which selects both in a shell. " +
+			"Your role determines the access:\n\n" +
+			"  admin     everything\n" +
+			"  operator  the block device pools and CephFS\n" +
+			"  reader    status only\n\n" +
+			"If the site has an S3 gateway, s3.env contains your keys of its first user as shell variables, and " +
+			"ca.crt contains the CA certificate of the gateway.\n\n" +
+			"The keys end when you are removed, your role changes, or you rotate them. A site that ran Ceph or " +
+			"OpenStack before release 0.4 returns the keys that all operators of a role share, until an admin " +
+			"retires them: client.admin, client.volumes and client.files, or client.reader.",
 		Example: "  roost ceph access edge-ceph\n" +
-			"  ceph --conf edge-ceph/ceph.conf --keyring edge-ceph/ceph.client.admin.keyring status\n" +
+			"  . edge-ceph/ceph.env && ceph status\n" +
 			"  . edge-ceph/s3.env && aws s3 ls",
 		Args: cli.PathArg("dir", &dir),
 	}
 	access.Flags().StringVar(&dir, "dir", ".", "output directory, same as DIR; the keys are readable only by you")
+	personal := access.Flags().Bool("personal", false, personalUsage)
 	access.RunE = func(c *cobra.Command, _ []string) error {
 		site, err := connect(c)
 		if err != nil {
 			return err
 		}
 		defer site.Close()
-		credentials, err := site.Access(c.Context(), "ceph", api.CredentialRequest{Schema: 1})
+		credentials, err := requestAccess(c, site, "ceph", *personal)
 		if err != nil {
 			return err
 		}

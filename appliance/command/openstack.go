@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/component/openstack"
 	"roost/images/durable"
@@ -14,6 +13,7 @@ import (
 
 // OpenStack returns the roost openstack command.
 func OpenStack() *cobra.Command {
+	var personal bool
 	credentials := &cobra.Command{
 		Use:   "credentials DIR",
 		Short: "Get credentials for the site's OpenStack cloud",
@@ -23,7 +23,9 @@ func OpenStack() *cobra.Command {
 			"  admin     full access\n" +
 			"  operator  member\n" +
 			"  reader    reader\n\n" +
-			"The credentials do not expire, and all operators of a role share them.",
+			"The credentials are personal, and end when you are removed, your role changes, or you rotate them. A " +
+			"site that ran Ceph or OpenStack before release 0.4 returns those that all operators of a role share, " +
+			"until an admin retires them.",
 		Example: "  roost openstack credentials ~/edge\n  cd ~/edge && OS_CLOUD=edge openstack server list",
 		Args:    cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -36,7 +38,7 @@ func OpenStack() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			issued, err := site.Access(c.Context(), openstack.Name, api.CredentialRequest{Schema: 1})
+			issued, err := requestAccess(c, site, openstack.Name, personal)
 			if err != nil {
 				return err
 			}
@@ -51,6 +53,7 @@ func OpenStack() *cobra.Command {
 			return saveCredentials(dir, access)
 		},
 	}
+	credentials.Flags().BoolVar(&personal, "personal", false, personalUsage)
 	return cli.Noun("openstack", "Access and restore the site's OpenStack cloud",
 		credentials, openstackRestoreCommand())
 }

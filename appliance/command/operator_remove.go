@@ -18,9 +18,9 @@ func operatorRemoveCommand() *cobra.Command {
 		Short:   "Revoke an operator's access and close their connections",
 		Long: "Revoke an operator's access and close their connections. OPERATOR is a name, or the first digits of " +
 			"a key fingerprint. The last admin cannot be removed.\n\n" +
-			"Component credentials that were issued to them remain valid, and the command lists them. A kubeconfig " +
-			"expires after one day. Credentials for Ceph and OpenStack do not expire, and all operators of a role " +
-			"share them.",
+			"Their personal users in Ceph and OpenStack are deleted. The command lists the credentials that remain " +
+			"valid: a kubeconfig, which expires after one day, and shared credentials of a site that has not run " +
+			"roost operator retire-shared.",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeOperators),
 	}

@@ -41,7 +41,8 @@ type Requester struct {
 	Host     *api.Host
 	Config   *spec.Config // the host's configuration; for an operator, a controller's
 	Operator string
-	Role     string // the operator's role: admin, operator or reader
+	Role     string       // the operator's role: admin, operator or reader
+	Account  *api.Account // the operator's, if they get personal credentials instead of shared ones
 	Site     *api.Site
 
 	Placement *api.Placement

@@ -81,10 +81,10 @@ func TestManager(t *testing.T) {
 			return m.Join(t.Context(), store.Actor{Name: "host/h1"}, "vault", &api.CredentialRequest{})
 		}, api.Invalid},
 		"administrator": {func() (*api.Credentials, error) {
-			return m.Access(t.Context(), by, "admin", "vault", join)
+			return m.Access(t.Context(), by, Caller{Role: "admin"}, "vault", join)
 		}, ""},
 		"reader": {func() (*api.Credentials, error) {
-			return m.Access(t.Context(), by, "reader", "vault", join)
+			return m.Access(t.Context(), by, Caller{Role: "reader"}, "vault", join)
 		}, api.Denied},
 	} {
 		out, err := test.do()

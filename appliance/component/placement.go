@@ -77,7 +77,7 @@ func viewOf(p *api.Placement, host string) *api.Placement {
 		view.Repair = nil
 	}
 	if !slices.ContainsFunc(p.Roles(), func(role *api.Instances) bool { return role.Has(host) }) {
-		view.Active, view.Isolations = "", nil
+		view.Active, view.Isolations, view.Accounts = "", nil, nil
 		if own := p.Isolation(host); own != nil {
 			view.Isolations = []api.Isolation{*own}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 const maxRequests = 32 // certificates per request; a Kubernetes control plane needs about ten
@@ -26,12 +27,27 @@ func (m *Manager) Join(
 	})
 }
 
+// Caller is the operator who requests credentials.
+type Caller struct {
+	Key  images.Digest // fingerprint of their key
+	Role string        // their role in this request
+}
+
 // Access issues credentials of a component to an operator.
 func (m *Manager) Access(
-	ctx context.Context, by store.Actor, role, component string, request *api.CredentialRequest,
+	ctx context.Context, by store.Actor, caller Caller, component string, request *api.CredentialRequest,
 ) (*api.Credentials, error) {
 	return m.issue(ctx, component, request, by, func(tx *store.Tx) (Requester, error) {
-		return Requester{Operator: strings.TrimPrefix(by.Name, "operator/"), Role: role, Config: m.config.Site(tx)}, nil
+		out := Requester{Operator: strings.TrimPrefix(by.Name, "operator/"), Role: caller.Role, Config: m.config.Site(tx)}
+		if !request.Personal && !store.Placement(tx).Accounts.Personal() {
+			return out, nil
+		}
+		o := store.Operator(tx, store.Sites().Get(tx, "site"), caller.Key)
+		if o == nil || o.Role != caller.Role { // a browser session may have a lower role
+			return out, api.Denied.Errorf("cannot issue credentials of %s: request them with your own key", component)
+		}
+		out.Account = new(o.Account())
+		return out, nil
 	})
 }
 

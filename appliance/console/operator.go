@@ -28,6 +28,19 @@ func (p *page) Operator() (api.Operator, error) {
 	return api.Operator{}, api.NotFound.Errorf("cannot find this operator; the Access page lists all")
 }
 
+// HasAccounts reports whether operators have personal accounts in Ceph or OpenStack.
+func (p *page) HasAccounts() bool {
+	at := p.status().Placement
+	return at != nil && at.Accounts != nil && len(at.Accounts.Users) > 0
+}
+
+// SharesCredentials reports whether they also have shared credentials.
+func (p *page) SharesCredentials() bool {
+	return p.HasAccounts() && p.status().Placement.Accounts.Shared
+}
+
+const accountEnds = "their personal credentials for Ceph and OpenStack end"
+
 func operatorActions() []action {
 	const one, back = "/v1/site/operators/{fingerprint}", "/access"
 	return []action{
@@ -42,7 +55,7 @@ func operatorActions() []action {
 			effect: func(p *page) (*effect, error) {
 				o, err := p.Operator()
 				return &effect{
-					Effects: []string{"the API checks the new role from the next request on"},
+					Effects: []string{"the API checks the new role from the next request on", accountEnds},
 					Stays:   append([]string{"their key"}, credentialsOf(o, p.now)...),
 					Undo:    "An admin can change it back to " + o.Role + ".",
 				}, err
@@ -54,13 +67,37 @@ func operatorActions() []action {
 			effect: func(p *page) (*effect, error) {
 				o, err := p.Operator()
 				e := &effect{
-					Effects: []string{"their key loses access, and their connections and browser sessions end"},
-					Stays:   credentialsOf(o, p.now), Undo: "Add them again with roost operator add.",
+					Effects: []string{"their key loses access, and their connections and browser sessions end",
+						accountEnds},
+					Stays: credentialsOf(o, p.now), Undo: "Add them again with roost operator add.",
 				}
 				if o.Fingerprint == p.session.Key {
 					e.Warnings = []string{"this is your own key"}
 				}
 				return e, err
+			},
+		},
+		{
+			path: "/operators/{fingerprint}/rotate", title: "Rotate the credentials of {operator}", back: back,
+			verb: "roost operator rotate {operator}", call: one + "/rotate", role: "admin",
+			effect: func(p *page) (*effect, error) {
+				o, err := p.Operator()
+				return &effect{
+					Effects: []string{accountEnds}, Stays: append([]string{"their key"}, credentialsOf(o, p.now)...),
+					Undo: "They get new ones with roost ceph access and roost openstack credentials.",
+				}, err
+			},
+		},
+		{
+			path: "/access/retire-shared", title: "Retire the shared credentials", back: back,
+			verb: "roost operator retire-shared", call: "/v1/site/retire-shared-credentials", role: "admin",
+			effect: func(*page) (*effect, error) {
+				return &effect{
+					Compare: []string{"no program uses the shared credentials for Ceph, S3 or OpenStack any more"},
+					Effects: []string{"the shared credentials stop working", "the site refuses a rollback to release 0.3"},
+					Stays:   []string{"personal credentials", "VMs, pods, volumes and buckets"},
+					Undo:    "This cannot be undone.",
+				}, nil
 			},
 		},
 	}

@@ -198,7 +198,7 @@ func accessSteps() map[string][]instruction {
 			{"List the nodes:", "kubectl --kubeconfig {site}.kubeconfig get nodes", ""},
 		},
 		"ceph": {
-			{"Get the settings and keys for ceph, rados, rbd and S3 clients. They do not expire, so keep them safe:",
+			{"Get the settings and keys for ceph, rados, rbd and S3 clients, with the rights of your role:",
 				"roost ceph access {site}-ceph", ""},
 		},
 		"openstack": {

@@ -17,8 +17,9 @@ func (c *Config) services(
 ) *service.Manager {
 	return service.New(service.Config{
 		Store: s, Host: c.Self.ID, URL: c.Registry, Site: site,
-		HasCephKeys: func(tx *store.Tx) bool { return component.HasSecrets(tx, "ceph") },
-		Addresses:   component.OwnAddresses, Removable: removable, Remove: enroll.Remove,
+		HasCephKeys:  func(tx *store.Tx) bool { return component.HasSecrets(tx, "ceph") },
+		HasCloudKeys: func(tx *store.Tx) bool { return component.HasSecrets(tx, "openstack") },
+		Addresses:    component.OwnAddresses, Removable: removable, Remove: enroll.Remove,
 	})
 }
 

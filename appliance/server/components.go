@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component"
 	"roost/appliance/store"
 )
 
@@ -67,11 +68,12 @@ func (s *Server) upgradeCeph(c *call, in *api.CephUpgradeRequest) (*api.CephVers
 	return s.config.Ceph.UpgradeCeph(c.ctx, c.by, *in)
 }
 
-// accessComponent issues an operator's credentials for a component, and records their expiry.
+// accessComponent issues an operator's credentials for a component, and records those that outlast a removal.
 func (s *Server) accessComponent(c *call, in *api.CredentialRequest) (*api.Credentials, error) {
-	credentials, err := s.config.Components.Access(c.ctx, c.by, string(c.role), c.path("component"), in)
-	if err != nil {
-		return nil, err
+	caller := component.Caller{Key: c.caller.Fingerprint, Role: string(c.role)}
+	credentials, err := s.config.Components.Access(c.ctx, c.by, caller, c.path("component"), in)
+	if err != nil || credentials.Personal {
+		return credentials, err
 	}
 	credential := api.Credential{Component: c.path("component"), Expires: lastExpiry(credentials)}
 	return credentials, s.config.Trust.RecordCredential(c.ctx, c.caller.Fingerprint, credential)

@@ -77,13 +77,12 @@ func (m *Manager) Operators(ctx context.Context) (*api.List[*api.Operator], erro
 	return out, err
 }
 
-// operatorRecord merges the site record's entry with the operator's own record.
+// operatorRecord returns an existing operator, without the shared credentials that were retired.
 func operatorRecord(tx *store.Tx, site *api.Site, key images.Digest) *api.Operator {
-	out := store.Operators().Get(tx, key.Hex())
-	if out == nil {
-		out = &api.Operator{Schema: 1, Fingerprint: key}
+	out := cmp.Or(store.Operator(tx, site, key), &api.Operator{Schema: 1, Fingerprint: key})
+	if store.Placement(tx).Accounts.IsRetired() {
+		out.Credentials = slices.DeleteFunc(out.Credentials, func(c api.Credential) bool { return c.Expires.IsZero() })
 	}
-	out.Name, out.Role, _ = OperatorOf(site, key)
 	return out
 }
 
@@ -218,8 +217,7 @@ func (m *Manager) certify(o *api.Operator, public crypto.PublicKey, now time.Tim
 	return chain, nil
 }
 
-// RemoveOperator revokes a key. It returns the operator's record, because their component credentials stay valid until
-// they expire.
+// RemoveOperator revokes a key. It returns the operator's record, because some component credentials stay valid.
 func (m *Manager) RemoveOperator(
 	ctx context.Context, by store.Actor, key images.Digest,
 ) (out *api.Operator, err error) {
@@ -227,11 +225,7 @@ func (m *Manager) RemoveOperator(
 		site := store.Sites().Get(tx, "site")
 		name, role, ok := OperatorOf(site, key)
 		if !ok {
-			return &api.Problem{
-				Kind:   api.NotFound,
-				Detail: fmt.Sprintf("cannot remove operator: no operator has the key %s", key),
-				Hint:   "roost operator list shows all operators",
-			}
+			return unknownOperator("remove operator", key)
 		}
 		if isFromFleet(name) {
 			return api.Conflict.Errorf("cannot remove operator %s: the fleet adds them; use roost fleet person remove, "+
@@ -246,6 +240,32 @@ func (m *Manager) RemoveOperator(
 		store.Operators().Delete(tx, key.Hex())
 		endSessions(tx, key)
 		tx.Audit(by, "remove operator", "operator/"+name, fmt.Sprintf("role %s, key %s", role, Show(key)))
+		return nil
+	})
+	return out, err
+}
+
+func unknownOperator(action string, key images.Digest) error {
+	return &api.Problem{
+		Kind:   api.NotFound,
+		Detail: fmt.Sprintf("cannot %s: no operator has the key %s", action, key),
+		Hint:   "roost operator list shows all operators",
+	}
+}
+
+// RotateCredentials gives an operator a new [api.Account].
+func (m *Manager) RotateCredentials(
+	ctx context.Context, by store.Actor, key images.Digest,
+) (out *api.Operator, err error) {
+	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
+		site := store.Sites().Get(tx, "site")
+		if _, _, ok := OperatorOf(site, key); !ok {
+			return unknownOperator("rotate credentials", key)
+		}
+		out = operatorRecord(tx, site, key)
+		out.Rotated = tx.Now()
+		store.Operators().Put(tx, out)
+		tx.Audit(by, "rotate credentials", "operator/"+out.Name, "user "+out.Account().User)
 		return nil
 	})
 	return out, err

@@ -62,6 +62,7 @@ func (d *Diff) checkDocuments(a, b Release) {
 		{images.FeatureSupplicant, "authenticates NICs by 802.1X"},
 		{images.FeatureHypervisors, "runs OpenStack on several hosts"},
 		{images.FeatureStoreShare, "sets kubernetes.storeShare above 320MiB"},
+		{images.FeatureAccounts, "has retired its shared credentials"},
 	} {
 		switch had, has := from.Declaration.Has(f.name), to.Declaration.Has(f.name); {
 		case had && !has:

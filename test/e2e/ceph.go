@@ -25,6 +25,34 @@ func (s *Site) CheckCeph(ctx context.Context) error {
 	return err
 }
 
+// FetchCeph writes the admin's access to Ceph into the directory access. On a site with personal keys, it uses theirs
+// to export that of client.admin, which Ceph's libraries use by default.
+func (s *Site) FetchCeph(ctx context.Context) error {
+	if err := s.Roost(ctx, "ceph", "access", "--dir", s.Path("access")); err != nil {
+		return err
+	}
+	const export = `[ -s ceph.client.admin.keyring ] && exit
+		. ./ceph.env
+		key=$(ceph --connect-timeout 15 auth get client.admin)
+		echo "$key" >ceph.client.admin.keyring`
+	return s.Eventually(ctx, func() error { return s.StockScript(ctx, export) })
+}
+
+// StockScript runs a script with [Site.Stock]. It can source the files that roost wrote below the directory access.
+func (s *Site) StockScript(ctx context.Context, script string) error {
+	relocate := `. () { eval "$(sed "s|` + s.Path("access") + `|/tmp|" "$1")"; }; `
+	cmd, err := s.Stock(ctx, "bash", "-ec", relocate+script)
+	if err != nil {
+		return err
+	}
+	var out strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := s.Run(cmd); err != nil {
+		return fmt.Errorf("%s: %w: %s", script, err, out.String())
+	}
+	return nil
+}
+
 // WithCephFS mounts the file system for a script, as a user whose keyring is in the directory access. ceph-fuse
 // remounts what it has mounted, which the kernel refuses where mount uses the new system calls.
 func (s *Site) WithCephFS(ctx context.Context, user, script string) error {

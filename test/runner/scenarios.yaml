@@ -113,7 +113,7 @@
     - {name: runtime, tier: qualify, where: containers, limit: 60m, after: kubernetes-build,
        packages: [./test/e2e/kubernetes], tests: [TestRuntimeUpgrade],
        shows: "a host of release 0.3 goes from containerd 1.7 to 2, back and forward again, with its images and a
-               volume"}
+               volume; then it retires the shared keys of Ceph"}
     - {name: cluster, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
        packages: [./test/e2e/cluster], tests: [TestUpdate],
        shows: "a rolling update of Kubernetes and Ceph on three hosts fails no request, and loses no write"}
@@ -376,7 +376,7 @@
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
-             site verify; an ingress beside Horizon; power cut, update, rollback"}
+             site verify; an ingress beside Horizon; a removed operator; power cut, update, rollback"}
 
 - feature: The cloud on its own kernel
   scenarios:

@@ -46,7 +46,8 @@ func TestAccessOfSite(t *testing.T) {
 		by := store.Actor{Name: "operator/ann"}
 		endpoint := func(when, want string) {
 			t.Helper()
-			out, err := m.Access(t.Context(), by, "admin", "ceph", &api.CredentialRequest{Schema: 1})
+			out, err := m.Access(t.Context(), by, component.Caller{Role: "admin"}, "ceph",
+				&api.CredentialRequest{Schema: 1})
 			if err != nil || string(out.Secrets["objects.endpoint"]) != want {
 				t.Errorf("%s, beside host %s: %+v, %v", when, worker, out, err)
 			}

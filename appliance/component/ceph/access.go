@@ -11,8 +11,8 @@ import (
 
 // Access has the files that standard clients need to use a site's Ceph.
 type Access struct {
-	Users []string // client.admin, client.volumes, client.files or client.reader
-	// content by file name: ceph.conf and one ceph.USER.keyring per user; with a gateway also s3.env and ca.crt
+	Users []string // the operator's personal user, or the shared ones of their role
+	// content by file name: ceph.conf, ceph.env and a keyring per user; with a gateway also s3.env and ca.crt
 	Files map[string]string
 }
 
@@ -29,6 +29,9 @@ func NewAccess(material *api.Credentials, dir string) (*Access, error) {
 	if len(out.Users) == 0 || material.Address == "" || material.Secrets[secretFSID] == nil {
 		return nil, errors.New("cannot use Ceph: the site's response has no address, cluster ID or key")
 	}
+	user := out.Users[len(out.Users)-1] // client.volumes rather than client.files
+	out.Files["ceph.env"] = export("CEPH_CONF", path.Join(dir, "ceph.conf")) + export("CEPH_ARGS", "--name "+user) +
+		export("CEPH_KEYRING", path.Join(dir, "ceph."+user+".keyring"))
 	if endpoint := material.Secrets[secretEndpoint]; endpoint != nil {
 		out.Files["ca.crt"] = material.Authorities["site"]
 		out.Files["s3.env"] = environment(string(endpoint), material, path.Join(dir, "ca.crt"))
@@ -41,7 +44,11 @@ func environment(endpoint string, material *api.Credentials, ca string) (text st
 	for _, pair := range [][2]string{{"ENDPOINT_URL", endpoint}, {"REGION", "default"},
 		{"ACCESS_KEY_ID", string(material.Secrets[secretAccess])},
 		{"SECRET_ACCESS_KEY", string(material.Secrets[secretSecret])}, {"CA_BUNDLE", ca}} {
-		text += fmt.Sprintf("export AWS_%s='%s'\n", pair[0], strings.ReplaceAll(pair[1], "'", `'\''`))
+		text += export("AWS_"+pair[0], pair[1])
 	}
 	return text
+}
+
+func export(name, value string) string {
+	return fmt.Sprintf("export %s='%s'\n", name, strings.ReplaceAll(value, "'", `'\''`))
 }

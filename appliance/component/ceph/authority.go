@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"net"
 	"slices"
@@ -152,12 +151,30 @@ func (a Authority) Issue(
 		return nil, &api.Problem{Kind: api.Conflict, Detail: "cannot access Ceph: the site has no monitor",
 			Hint: "restore the monitors with roost ceph rebuild"}
 	}
+	master, objects := keyOf(have[secretSeed], accountKeys), by.Config.Ceph != nil && by.Config.Ceph.Objects
+	if objects = objects && (manages(by) || usesObjects(by.Role)); objects {
+		out.Authorities = map[string]string{"site": a.Signer.RootPEM()}
+		out.Secrets[secretEndpoint] = []byte(endpointOf(by))
+	}
+	if by.Account != nil {
+		key, access, secret := accountSecrets(master, *by.Account)
+		if out.Personal, out.Secrets[accountPrefix+by.Account.User] = true, []byte(key); objects {
+			out.Secrets[secretAccess], out.Secrets[secretSecret] = []byte(access), []byte(secret)
+		}
+		return out, a.certify(out, by, join, now)
+	}
 	users, err := usersOf(by)
 	if err != nil {
 		return nil, err
 	}
 	for _, user := range users {
 		out.Secrets[user] = []byte(keyOf(have[secretSeed], user))
+		if by.Host != nil && slices.Contains(sharedSecrets(), user) {
+			out.Secrets[user+retiredSuffix] = []byte(keyOf(have[secretSeed], user+retiredSuffix))
+		}
+	}
+	if manages(by) {
+		out.Secrets[accountKeys] = []byte(master)
 	}
 	// A successor must not have the keys of a forgotten host. Earlier releases can run only on the first controller.
 	if manages(by) && by.Host.Later {
@@ -169,13 +186,10 @@ func (a Authority) Issue(
 		out.Secrets[diskKey] = derive(have[secretSeed], diskKey+" of "+by.Host.Name)
 		out.Secrets[osdKeys] = []byte(keyOf(have[secretSeed], osdKeys))
 	}
-	if by.Config.Ceph != nil && by.Config.Ceph.Objects && (manages(by) || by.Role == "admin" || by.Role == "operator") {
-		out.Authorities = map[string]string{"site": a.Signer.RootPEM()}
-		out.Secrets[secretEndpoint] = []byte(endpointOf(by))
-		out.Secrets[secretAccess] = []byte(
-			strings.ToUpper(hex.EncodeToString(derive(have[secretSeed], secretAccess)[:10])))
-		out.Secrets[secretSecret] = []byte(base64.RawURLEncoding.EncodeToString(
-			derive(have[secretSeed], secretSecret)[:30]))
+	for _, suffix := range []string{"", retiredSuffix} {
+		if access, secret := objectKeys(have[secretSeed], suffix); objects && (suffix == "" || by.Host != nil) {
+			out.Secrets[secretAccess+suffix], out.Secrets[secretSecret+suffix] = []byte(access), []byte(secret)
+		}
 	}
 	if err := a.certify(out, by, join, now); err != nil {
 		return nil, err

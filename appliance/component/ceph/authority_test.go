@@ -86,6 +86,14 @@ func TestAuthority(t *testing.T) {
 			"client.admin fsid objects.access objects.endpoint objects.secret",
 		},
 		"operator of objects": {component.Requester{Operator: "bob", Role: "operator", Config: objects}, "client.files client.volumes fsid objects.access objects.endpoint objects.secret"},
+		"personal operator of objects": {
+			component.Requester{Role: "operator", Account: &api.Account{User: "bob-1"}, Config: objects},
+			"client.operator.bob-1 fsid objects.access objects.endpoint objects.secret",
+		},
+		"personal reader of objects": {
+			component.Requester{Role: "reader", Account: &api.Account{User: "cem-1"}, Config: objects},
+			"client.operator.cem-1 fsid",
+		},
 		"reader of objects": {
 			component.Requester{Operator: "cem", Role: "reader", Config: objects}, "client.reader fsid",
 		},
@@ -105,7 +113,13 @@ func TestAuthority(t *testing.T) {
 			}
 			continue
 		}
-		if got := strings.Join(sorted(out.Secrets), " "); got != test.want ||
+		names := sorted(out.Secrets)
+		if test.by.Host != nil && manages(test.by) { // no other requester gets these
+			names = slices.DeleteFunc(names, func(name string) bool {
+				return name == accountKeys || strings.HasSuffix(name, retiredSuffix)
+			})
+		}
+		if got := strings.Join(names, " "); got != test.want ||
 			out.Address != "[v2:10.77.0.2:3300/0,v1:10.77.0.2:6789/0],[v2:10.77.0.4:3300/0,v1:10.77.0.4:6789/0]" {
 			t.Errorf("%s: got %s at %s", name, got, out.Address)
 		}

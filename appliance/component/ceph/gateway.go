@@ -160,27 +160,26 @@ func (b *reconciler) hasGatewayUser(ctx context.Context) error {
 	return err
 }
 
-// createGatewayUser creates the first user. The secret is passed on standard input, so other processes cannot see it.
+// createGatewayUser creates the first user.
 func (b *reconciler) createGatewayUser(ctx context.Context) error {
 	keys, err := b.keys()
 	if err != nil {
 		return err
 	}
-	type pair struct {
-		User   string `json:"user"`
-		Access string `json:"access_key"`
-		Secret string `json:"secret_key"`
-	}
-	text, err := json.Marshal(map[string]any{"key": "user:" + gatewayUser, "data": map[string]any{
+	return b.putGatewayUser(ctx, map[string]any{
 		"user_id": gatewayUser, "display_name": "operators of the site", "max_buckets": 0,
-		"op_mask": "read, write, delete", "type": "rgw",
-		"keys": []pair{{gatewayUser, keys[secretAccess], keys[secretSecret]}},
-	}})
+		"op_mask": "read, write, delete", "type": "rgw", "keys": b.gatewayKeys(keys),
+	})
+}
+
+// putGatewayUser writes the first user. Its secrets are passed on standard input, so other processes cannot see them.
+func (b *reconciler) putGatewayUser(ctx context.Context, data any) error {
+	text, err := json.Marshal(map[string]any{"key": "user:" + gatewayUser, "data": data})
 	if err != nil {
 		return err
 	}
 	if _, err := b.Machine.Run(ctx, text, "radosgw-admin", "metadata", "put", "user:"+gatewayUser); err != nil {
-		return fmt.Errorf("cannot create the user of the object gateway: %w", err)
+		return fmt.Errorf("cannot write the user of the object gateway: %w", err)
 	}
 	return nil
 }

@@ -119,11 +119,19 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	case h.upgrades(p.placement):
 		return append(steps, b.upgradeSteps()...)
 	}
-	steps = slices.Concat(steps, b.monitorSteps(), b.moveSteps())
+	steps = slices.Concat(steps, b.monitorSteps())
 	if p.manages {
-		steps = slices.Concat(steps, b.optionSteps(), b.aroundOSDs(b.osdSteps(b.tolerate)), b.poolSteps())
+		steps = append(steps, b.sharedKeysStep())
+	}
+	steps = append(steps, b.moveSteps()...)
+	if p.manages {
+		steps = slices.Concat(steps, b.optionSteps(), b.aroundOSDs(b.osdSteps(b.tolerate)), b.poolSteps(),
+			b.accountStep("operators", b.syncAccounts))
 		if lanes := b.services(); len(lanes) > 0 {
 			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
+		}
+		if p.spec.Objects {
+			steps = append(steps, b.accountStep("S3 keys", b.syncGatewayKeys)...)
 		}
 		steps = append(steps, b.metricsStep())
 		steps = append(steps, h.bound.management.Steps(c, p.own.String())...)

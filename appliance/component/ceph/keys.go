@@ -25,6 +25,9 @@ func (b *reconciler) keys() (map[string]string, error) {
 	if !found {
 		return nil, errors.New("the site has not issued keys of Ceph to this host yet")
 	}
+	if b.placement.Accounts.IsRetired() {
+		useReplacements(keys)
+	}
 	return keys, nil
 }
 
@@ -48,6 +51,9 @@ func (b *reconciler) hasKeys(context.Context) error {
 	}
 	if b.administers() && slices.Contains(b.spec.Pools, spec.ServicePool) {
 		need = append(need, userServices)
+	}
+	if b.manages && b.placement.Accounts != nil {
+		need = append(need, accountKeys)
 	}
 	for _, name := range need {
 		if keys[name] == "" {

@@ -60,6 +60,8 @@ type observations struct {
 	rebuild   rebuildProgress
 	events    []string             // see [observations.remember]
 	confirmed map[string]time.Time // by step, the start of the unit for which it has succeeded; see [reconciler.once]
+
+	accounts sync.Map // by step, the state that it has applied; see [reconciler.accountStep]
 }
 
 // WatchMonitor keeps the observations of [Host.Report] current until ctx is canceled.

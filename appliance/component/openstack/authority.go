@@ -86,8 +86,8 @@ func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.
 // certServer is the certificate of the APIs.
 const certServer = "server"
 
-// Issue returns all passwords to the controller that runs OpenStack, those of nova to hypervisors, and that of their
-// role to operators. Hosts also get certificates.
+// Issue returns all passwords to the controller that runs OpenStack, those of nova to hypervisors, and their own or
+// that of their role to operators. Hosts also get certificates.
 func (a Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
@@ -103,6 +103,11 @@ func (a Authority) Issue(
 		}
 		if operatorUsers()[by.Role] == "" {
 			return nil, api.Denied.Errorf("cannot issue credentials of OpenStack: role %q has no access", by.Role)
+		}
+		if out.Personal = by.Account != nil; out.Personal {
+			password := derivedPassword(string(have[credentialKeys()[0]]), by.Account.User)
+			out.Secrets[userSecret(by.Account.User)] = []byte(password)
+			return out, nil
 		}
 		name := userSecret(by.Role)
 		out.Secrets[name] = have[name]

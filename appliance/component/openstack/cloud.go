@@ -18,14 +18,17 @@ import (
 // cloud is an authenticated client of the site's OpenStack.
 type cloud struct {
 	plan     plan
-	key      string // identifies the endpoint and CA of the session
+	key      string // identifies the user, endpoint and CA of the session
 	provider *gophercloud.ProviderClient
 	act      bool // create and change resources; otherwise report the first difference
 }
 
-// connect returns an authenticated client. It reuses the session while the endpoint and CA are unchanged.
+// connect returns an authenticated client. It reuses the session while its user, endpoint and CA are unchanged.
 func (b *reconciler) connect(ctx context.Context, act bool) (*cloud, error) {
 	key := b.keystone() + string(b.read("ca.crt"))
+	if b.user == ownUser { // the session of admin ends with the retirement of shared credentials
+		key += b.user
+	}
 	b.mu.Lock()
 	cached := b.session
 	b.mu.Unlock()
@@ -54,7 +57,7 @@ func (b *reconciler) logIn(ctx context.Context) (*gophercloud.ProviderClient, er
 	provider.HTTPClient = http.Client{Transport: transport}
 	provider.UserAgent.Prepend("roost")
 	err = openstack.Authenticate(ctx, provider, gophercloud.AuthOptions{
-		IdentityEndpoint: b.keystone(), Username: b.user, Password: b.secrets[userSecret(b.user)],
+		IdentityEndpoint: b.keystone(), Username: b.user, Password: b.password(b.user),
 		DomainName: "Default",
 		Scope:      &gophercloud.AuthScope{ProjectName: b.project, DomainName: "Default"}, AllowReauth: true,
 	})
@@ -147,7 +150,7 @@ func (c *cloud) catalog(ctx context.Context) error {
 			return err
 		}
 	}
-	for name, role := range operatorUsers() {
+	for name, role := range c.plan.sharedUsers() {
 		if err := c.user(ctx, identity, name, admin, role); err != nil {
 			return err
 		}
@@ -299,23 +302,23 @@ func (c *cloud) grant(
 			continue
 		}
 		err := c.ensure("role "+role+" of "+name, func() error {
-			page, err := roles.List(identity, roles.ListOpts{Name: role}).AllPages(ctx)
-			if err != nil {
-				return err
-			}
-			existing, err := roles.ExtractRoles(page)
-			if err != nil {
-				return err
-			}
-			if len(existing) == 0 {
-				return errors.New("keystone has no such role")
-			}
-			return roles.Assign(ctx, identity, existing[0].ID, roles.AssignOpts{UserID: user,
-				ProjectID: project}).ExtractErr()
+			return assign(ctx, identity, role, roles.AssignOpts{UserID: user, ProjectID: project})
 		})
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// assign assigns the role with a name.
+func assign(ctx context.Context, identity *gophercloud.ServiceClient, role string, to roles.AssignOpts) error {
+	existing, err := listAll(ctx, roles.List(identity, roles.ListOpts{Name: role}), roles.ExtractRoles)
+	if err != nil {
+		return err
+	}
+	if len(existing) == 0 {
+		return errors.New("keystone has no such role")
+	}
+	return roles.Assign(ctx, identity, existing[0].ID, to).ExtractErr()
 }

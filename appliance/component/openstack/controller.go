@@ -93,6 +93,7 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 	}...)
 	return append(append(steps, b.storageSteps()...),
 		b.throttled(component.Step{Name: "nova", Check: b.novaIsUp, Limit: 2 * time.Minute}),
+		b.accountStep(),
 		b.throttled(component.Step{Name: "declared resources", Check: b.hasResources, Apply: b.ensureResources,
 			Limit:  2 * time.Minute,
 			Serves: component.Always})) // all APIs work by then
@@ -135,7 +136,7 @@ func (h *Controller) newReconciler(c *spec.Config) (*controlReconciler, error) {
 		p.ceph = &cephAccess{}
 	}
 	b := &controlReconciler{
-		reconciler: reconciler{Host: &h.Host, plan: p, user: "admin", project: "admin"},
+		reconciler: reconciler{Host: &h.Host, plan: p, user: p.administrator(), project: "admin"},
 		controller: h,
 	}
 	b.deploy(&b.plan)

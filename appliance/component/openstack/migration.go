@@ -139,7 +139,7 @@ func (b *controlReconciler) hasCells(ctx context.Context) error {
 // password.
 func (b *controlReconciler) hasAdministrator(ctx context.Context) error {
 	return b.withDatabase(func(ctx context.Context, db Database) error {
-		names, err := db.Query(ctx, "SELECT l.name FROM keystone.local_user l JOIN keystone.assignment a ON a.actor_id = l.user_id JOIN keystone.endpoint e WHERE l.name = 'admin'")
+		names, err := db.Query(ctx, "SELECT l.name FROM keystone.local_user l JOIN keystone.assignment a ON a.actor_id = l.user_id JOIN keystone.endpoint e WHERE l.name = '"+b.user+"'")
 		if err == nil && len(names) == 0 {
 			err = errors.New("keystone has no administrator yet")
 		}

@@ -21,6 +21,8 @@ type plan struct {
 	secrets map[string]string
 	ceph    *cephAccess // nil: images are files, and there are no volumes
 
+	accounts *api.Accounts // of operators; may be nil
+
 	cloud  *api.Cloud // nil: all of OpenStack is on this host
 	owner  string     // address of the control plane's host; empty if that is this one
 	volume bool       // the control plane runs in its service group

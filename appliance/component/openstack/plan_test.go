@@ -103,6 +103,13 @@ func TestIssue(t *testing.T) {
 	if err != nil || string(out.Secrets["user.reader"]) != string(have["user.reader"]) {
 		t.Errorf("a reader does not get the reader's password: %v", err)
 	}
+	out, err = a.Issue(have, component.Requester{Role: "reader", Account: &api.Account{User: "bob-1"},
+		Placement: placement()}, &api.CredentialRequest{}, time.Now())
+	host := plan{secrets: map[string]string{credentialKeys()[0]: string(have[credentialKeys()[0]])}}
+	if err != nil || len(out.Secrets) != 1 || string(out.Secrets["user.bob-1"]) != host.password("bob-1") ||
+		host.password("bob-1") == host.password("bob-2") {
+		t.Errorf("a reader does not get only the password that the controller sets for them: %v", err)
+	}
 }
 
 // TestSecrets finds no secret where others than root can read, nor in a unit, where every program could.

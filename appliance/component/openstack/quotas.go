@@ -50,7 +50,7 @@ func (c *cloud) tenant(ctx context.Context, name string, desired map[string]int)
 	if err != nil {
 		return err
 	}
-	for user, role := range operatorUsers() {
+	for user, role := range c.plan.sharedUsers() {
 		if err := c.user(ctx, identity, user, id, role); err != nil {
 			return err
 		}

@@ -47,7 +47,7 @@ func (p plan) files() []component.File {
 	list = append(list, p.cephFiles()...)
 	list = append(list, p.dashboard(), p.frontFile(),
 		component.File{Path: bootEnv, Mode: 0o600, Text: "OS_BOOTSTRAP_PASSWORD=" +
-			p.secrets[userSecret("admin")] + "\n"})
+			p.password(p.administrator()) + "\n"})
 	if p.cloud != nil {
 		list = append(list, relayFile(unitRelayServer, Relay{Server: true,
 			Routes: map[string]string{":" + portQueue: localQueue, ":" + portSouth: "/" + ovnSocket("sb")}}))
@@ -78,6 +78,7 @@ func (p plan) access(name, user string, more ...string) section {
 func (p plan) tokens(user, kind string) section {
 	return p.access("keystone_authtoken", user, "www_authenticate_uri", p.keystone(), "service_type", kind,
 		"service_token_roles_required", "true",
+		"token_cache_time", "30", // a removed operator's token works this much longer
 		"memcached_servers", "unix:/"+cacheSocket, "memcache_security_strategy", "ENCRYPT", "memcache_secret_key",
 		p.secrets[secretCache])
 }

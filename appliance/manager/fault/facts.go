@@ -21,6 +21,7 @@ type Facts struct {
 	Site      *api.Site
 	Hosts     []*api.Host
 	Operators []*api.Operator
+	Accounts  *api.Accounts     // may be nil
 	Update    *api.Update       // most recent update; nil if there is none
 	Store     *api.StoreStatus  // nil if currently unknown
 	Backup    *api.BackupStatus // nil if currently unknown
@@ -207,6 +208,10 @@ func (f *collector) site() {
 			f.add(fromRecords, "administrator-single", "site", nil,
 				name+" is the only administrator of the site")
 		}
+	}
+	if a := f.facts.Accounts; a != nil && a.Shared && len(a.Users) > 0 {
+		f.add(fromRecords, "credentials-shared", "site", nil,
+			"operators of a role share credentials for Ceph or OpenStack, until roost operator retire-shared")
 	}
 	end, subject := expiryOf(site.Root), "the site's root CA"
 	for _, a := range f.facts.Authorities {

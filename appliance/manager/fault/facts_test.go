@@ -71,6 +71,9 @@ func TestConditions(t *testing.T) {
 				Fallback: &api.Release{Version: "2.1"},
 				Failures: []api.Failure{{Release: "sha256:12", Version: "2.0"}}}
 		}, nil},
+		{"operators share credentials", func(f *Facts, _ *api.Host) {
+			f.Accounts = &api.Accounts{Shared: true, Users: []api.Account{{User: "ann", Role: "admin"}}}
+		}, []string{"warning credentials-shared site: roost ceph access --personal"}},
 		{"an update is paused", func(f *Facts, _ *api.Host) { f.Update = &api.Update{ID: "u1", State: api.Paused} },
 			[]string{"major update-paused update/u1: roost update status u1"}},
 		{"hosts differ", func(f *Facts, h *api.Host) {

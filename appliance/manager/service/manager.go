@@ -16,6 +16,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -34,6 +35,8 @@ type Config struct {
 	Site func(*store.Tx) *spec.Config
 	// HasCephKeys reports whether the site has ever issued keys of Ceph, without which no cluster can exist.
 	HasCephKeys func(*store.Tx) bool
+	// HasCloudKeys reports whether it has ever issued secrets of OpenStack.
+	HasCloudKeys func(*store.Tx) bool
 	// Addresses returns the IP addresses that belong to a host alone.
 	Addresses func(*store.Tx, *api.Host) []string
 	// Removable returns an error if the quorum needs the vote of the host with the given ID.
@@ -90,6 +93,7 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 		return true
 	}
 	change := step(next, f)
+	change = cmp.Or(change, m.reconcileAccounts(tx, next, f))
 	if change == "" {
 		return false
 	}
@@ -98,7 +102,7 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 		m.config.Remove(tx, actor(), h)
 	}
 	store.Placements().Put(tx, next)
-	if change != newActive && change != firstPlacement {
+	if change != newActive && change != firstPlacement && change != newAccounts {
 		tx.Audit(actor(), "change placement", "placement/site", change)
 	}
 	return true

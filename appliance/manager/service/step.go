@@ -12,6 +12,7 @@ import (
 const (
 	firstPlacement = "all roles are on the first controller"
 	newActive      = "another controller is active"
+	newAccounts    = "the operators have changed"
 )
 
 // step makes at most one change to a placement, and returns its description, or "" if none is due.

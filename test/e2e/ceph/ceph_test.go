@@ -64,7 +64,7 @@ func (s *site) measureCeph(ctx context.Context) error {
 
 // useCeph gives the container the operator's access, and nothing else, and writes and reads with it.
 func (s *site) useCeph(ctx context.Context) error {
-	if err := s.Roost(ctx, "ceph", "access", "--dir", s.Path("access")); err != nil {
+	if err := s.FetchCeph(ctx); err != nil {
 		return err
 	}
 	for _, name := range []string{"ceph.conf", "ceph.client.admin.keyring"} {

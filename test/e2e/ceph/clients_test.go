@@ -48,7 +48,7 @@ func (s *site) readFigures(ctx context.Context) error {
 // useFiles mounts the file system through libcephfs as the user of files, who may do that and nothing else, and writes
 // there.
 func (s *site) useFiles(ctx context.Context) error {
-	if err := s.Roost(ctx, "ceph", "access", "--dir", s.Path("access")); err != nil {
+	if err := s.FetchCeph(ctx); err != nil {
 		return err
 	}
 	keyring, err := s.Exec(ctx, s.Controller, "ceph auth get client.files 2>/dev/null")

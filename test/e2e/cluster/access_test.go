@@ -34,7 +34,7 @@ type endpoint struct {
 
 // fetchAccess gets ceph.conf, keyrings, S3 keys and a kubeconfig, as an operator does.
 func (s *site) fetchAccess(ctx context.Context) error {
-	if err := s.Roost(ctx, "ceph", "access", "--dir", s.Path("access")); err != nil {
+	if err := s.FetchCeph(ctx); err != nil {
 		return err
 	}
 	out, err := s.Client(ctx, `. ./s3.env; echo $AWS_ENDPOINT_URL $AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY; cat ca.crt`)

@@ -144,7 +144,7 @@ func (s *site) declareSecondNetwork(ctx context.Context) error {
 	}
 	return errors.Join(s.awaitHost(ctx, first, e2e.Ready(began, "openstack-controller")),
 		s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-compute")),
-		s.fetchCloud(ctx), s.Roost(ctx, "ceph", "access", "--dir", s.Path("access")),
+		s.fetchCloud(ctx), s.FetchCeph(ctx),
 		s.await(ctx, func() error { return s.openstack(ctx, nil, "router show edge") }))
 }
 

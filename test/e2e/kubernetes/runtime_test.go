@@ -35,6 +35,25 @@ func TestRuntimeUpgrade(t *testing.T) {
 	})
 	s.Step("update the host again", s.UpdateComponents("ceph", "kubernetes"))
 	s.Step("containerd 2 has them too", s.checkRuntimeKeeps("2.", "old", "new"))
+	s.Step("the shared keys of Ceph are retired, which ends rollbacks", s.retireSharedKeys)
+	s.Step("the pod still has its volume", s.checkRuntimeKeeps("2.", "old"))
+}
+
+func (s *site) retireSharedKeys(ctx context.Context) error {
+	if err := errors.Join(s.Roost(ctx, "ceph", "access", s.Path("access", "shared")),
+		s.Roost(ctx, "ceph", "access", s.Path("access", "own"), "--personal"),
+		s.StockScript(ctx, ". shared/ceph.env; ceph status"),
+		s.Roost(ctx, "operator", "retire-shared", "--yes"),
+		s.Eventually(ctx, func() error {
+			return s.StockScript(ctx, ". shared/ceph.env; ceph status 2>&1 | grep -i 'permission denied'")
+		}),
+		s.StockScript(ctx, ". own/ceph.env; ceph status"), s.CheckCeph(ctx)); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "rollback", "controller-0"); !strings.Contains(fmt.Sprint(err), "has retired") {
+		return fmt.Errorf("a rollback to 0.3 is not refused for the retirement: %w", err)
+	}
+	return nil
 }
 
 // checkRuntimeKeeps returns a step that replaces the pods of deployments which never pull, and reads the volume.

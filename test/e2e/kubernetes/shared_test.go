@@ -69,7 +69,7 @@ func (s *site) dropShared(ctx context.Context) error {
 	if _, err := s.Kubectl(ctx, "", "delete", "statefulset/writer", "pvc/shared", e2e.KubectlTimeout); err != nil {
 		return err
 	}
-	if err := s.Roost(ctx, "ceph", "access", "--dir", s.Path("access")); err != nil {
+	if err := s.FetchCeph(ctx); err != nil {
 		return err
 	}
 	return s.WithCephFS(ctx, "admin", `until [ -z "$(find mounted/volumes -mindepth 2)" ]; do sleep 1; done`)

@@ -27,6 +27,7 @@ func TestAllInOne(t *testing.T) {
 	s.Step("the ingress has port 443 of a pool address, and Horizon that of the host", s.startIngress)
 	s.guestSteps()
 	deleteStorage := s.storageSteps()
+	s.Step("a removed operator loses Ceph and OpenStack", s.removeOperator)
 	s.Step("pods and the virtual machine are back after a power cut", s.restartAll)
 	s.Step("so are the ingress and Horizon", s.checkIngress)
 	s.Step("the volumes are intact, and can be cloned", s.checkVolumes)

@@ -63,6 +63,20 @@
         - do: Add a second administrator.
           run: roost operator add NAME --role admin
 
+    - id: credentials-shared
+      title: Operators share credentials for Ceph or OpenStack
+      entity: site
+      severity: warning
+      means: The site ran Ceph or OpenStack before it had personal accounts, and its shared credentials are still valid.
+      effect: A removed operator keeps access to volumes, buckets and VMs.
+      remedy:
+        - do: Move each script and client of Ceph to personal credentials, or to a user of its own.
+          run: roost ceph access --personal
+        - do: Do the same for OpenStack.
+          run: roost openstack credentials cloud --personal
+        - do: Invalidate the shared credentials, after which the site refuses a rollback to release 0.3.
+          run: roost operator retire-shared
+
     - id: release-for-development
       title: Host runs a debug release
       entity: host

@@ -47,7 +47,7 @@ func (m *Manager) connect(tx *store.Tx, h *api.Host, config *spec.Config, releas
 	}
 	needs := api.SiteData{
 		Network: config.Network != nil, Netplan: config.NeedsNetplanSupport(), Auth: len(config.Network.Auths()) > 0,
-		LargeStore: tx.RaisedShare() > 0,
+		LargeStore: tx.RaisedShare() > 0, Retired: store.Placement(tx).Accounts.IsRetired(),
 	}
 	if why := needs.Check(release, nil); why != nil {
 		why.Detail = fmt.Sprintf("cannot approve host %s with %s %s: %s",

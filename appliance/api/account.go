@@ -1,0 +1,47 @@
+package api
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+)
+
+// Accounts describes the operators' access to Ceph and OpenStack.
+type Accounts struct {
+	// Operators get the credentials that all of their role share, unless they request personal ones.
+	Shared bool `json:"shared,omitempty"`
+	// The site had shared credentials, and an admin has retired them.
+	Retired bool `json:"retired,omitempty"`
+	// The personal accounts, sorted by user; absent on a site without Ceph and OpenStack.
+	Users []Account `json:"users,omitempty"`
+}
+
+// Account is the personal user of an operator in Ceph and OpenStack.
+type Account struct {
+	User string `json:"user"` // name of the user in Keystone; in Ceph it follows "client.operator."
+	// Role of the operator.
+	Role string `json:"role" enum:"reader,operator,admin"`
+}
+
+// Personal reports whether only personal credentials are valid. a is nil until this release has led the site.
+func (a *Accounts) Personal() bool { return a != nil && !a.Shared }
+
+// IsRetired reports whether the shared credentials were retired. a may be nil.
+func (a *Accounts) IsRetired() bool { return a != nil && a.Retired }
+
+// Account returns the operator's account. Its secrets derive from the name of its user, so that name changes with
+// everything that must end them. Its suffix also separates names that Keystone would confuse, such as Ann and ann.
+func (o *Operator) Account() Account {
+	sum := sha256.Sum256(fmt.Append(nil, o.Fingerprint, "\n", o.Name, "\n", o.Role, "\n", o.Added.UnixMicro(), "\n",
+		o.Rotated.UnixMicro()))
+	name := strings.Map(func(r rune) rune {
+		if 'a' <= r && r <= 'z' || '0' <= r && r <= '9' {
+			return r
+		}
+		return '-'
+	}, strings.ToLower(o.Name))
+	if name = strings.Trim(name, "-"); name == "" {
+		name = "user"
+	}
+	return Account{User: fmt.Sprintf("%s-%x", name, sum[:4]), Role: o.Role}
+}

@@ -1,0 +1,235 @@
+package ceph
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+)
+
+// Each operator has a personal Ceph user, and a personal key of the gateway's first user. The site and the hosts of
+// managers derive them from one master key, which is not stored in Ceph.
+const (
+	accountKeys         = "accounts"         // the master key
+	accountPrefix       = "client.operator." // of the users
+	accountAccessPrefix = "ROOST"            // of the S3 access keys; the shared one is hexadecimal
+
+	// retiredSuffix follows the name of a shared secret in the name of its replacement, which only hosts get.
+	retiredSuffix = " after retirement"
+	// retiredFile exists once this host has seen the cluster accept the replacements.
+	retiredFile = "shared.retired"
+	otherFile   = "other.keyring"
+)
+
+// sharedSecrets returns the names of the secrets that all operators of a role got before personal accounts.
+func sharedSecrets() []string {
+	return []string{userAdmin, userVolumes, userFiles, userReader, secretAccess, secretSecret}
+}
+
+// accountCaps returns the capabilities of a personal user: those of the shared users of its role.
+func accountCaps(role string, pools []string) [][2]string {
+	switch role {
+	case "admin":
+		return capsOf(userAdmin, nil)
+	case "operator":
+		list, files := rbdCaps(pools...), capsOf(userFiles, nil)
+		list[1][1] += ", " + files[1][1]
+		list[2][1] += ", " + files[2][1]
+		return append(list, files[0])
+	}
+	return capsOf(userReader, nil)
+}
+
+func usesObjects(role string) bool { return role == "admin" || role == "operator" }
+
+// objectKeys returns the S3 access key and secret key for a purpose.
+func objectKeys(seed []byte, purpose string) (access, secret string) {
+	return strings.ToUpper(hex.EncodeToString(derive(seed, secretAccess+purpose)[:10])),
+		base64.RawURLEncoding.EncodeToString(derive(seed, secretSecret+purpose)[:30])
+}
+
+// accountSecrets returns the Ceph key and the S3 keys of an account.
+func accountSecrets(master string, a api.Account) (key, access, secret string) {
+	access, secret = objectKeys([]byte(master), " of "+a.User)
+	return keyOf([]byte(master), accountPrefix+a.User), accountAccessPrefix + access[len(accountAccessPrefix):], secret
+}
+
+// useReplacements exchanges the shared secrets with their replacements.
+func useReplacements(keys map[string]string) {
+	for _, name := range sharedSecrets() {
+		keys[name], keys[name+retiredSuffix] = keys[name+retiredSuffix], keys[name]
+	}
+}
+
+// sharedKeysStep returns the step that gives the shared users the keys that the placement selects. It must precede
+// every other use of client.admin. A restore can take the site back to the former keys.
+func (b *reconciler) sharedKeysStep() component.Step {
+	want := ""
+	if b.placement.Accounts.IsRetired() {
+		want = "yes\n"
+	}
+	check := func(context.Context) error {
+		if string(b.read(retiredFile)) != want {
+			return errors.New("the keys of the shared users are not replaced yet")
+		}
+		return nil
+	}
+	return component.Step{Name: "shared keys", Check: check, Serves: component.Always,
+		Apply: func(ctx context.Context) error {
+			keys, err := b.keys()
+			if err != nil {
+				return err
+			}
+			if err := b.Keys.Write(otherFile, []byte(keyring(userAdmin, keys[userAdmin+retiredSuffix], nil))); err != nil {
+				return err
+			}
+			users := []byte(b.clients(keys) + keyring(userReader, keys[userReader], capsOf(userReader, nil)) +
+				keyring(userAdmin, keys[userAdmin], capsOf(userAdmin, nil)))
+			_, err = b.ceph(ctx, users, "--keyring", b.path(keyDir+"/"+otherFile), "auth", "import", "--in-file", "-")
+			if err != nil { // another host was first
+				_, err = b.ceph(ctx, users, "auth", "import", "--in-file", "-")
+			}
+			if err != nil {
+				return err
+			}
+			return b.Keys.Write(retiredFile, []byte(want))
+		}}
+}
+
+// accountStep returns a step that runs apply once for each placement, so that an idle site makes no requests.
+func (b *reconciler) accountStep(name string, apply func(context.Context) error) []component.Step {
+	if !b.coordinates || b.placement.Accounts == nil {
+		return nil
+	}
+	state := fmt.Sprint(b.placement.Revision, b.spec.Pools, b.spec.Objects)
+	check := func(context.Context) error {
+		if applied, _ := b.seen.accounts.Load(name); applied != state {
+			return errors.New("the operators have changed")
+		}
+		return nil
+	}
+	return []component.Step{{Name: name, Check: check, Serves: component.Always,
+		Apply: func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+			defer cancel()
+			err := apply(ctx)
+			if err == nil {
+				b.seen.accounts.Store(name, state)
+			}
+			return err
+		}}}
+}
+
+// syncAccounts removes the users of former accounts, and creates or updates those of the current ones.
+func (b *reconciler) syncAccounts(ctx context.Context) error {
+	keys, err := b.keys()
+	if err != nil {
+		return err
+	}
+	var have struct {
+		Users []struct {
+			Entity, Key string
+			Caps        map[string]string
+		} `json:"auth_dump"`
+	}
+	if err := b.query(ctx, &have, "auth", "ls"); err != nil {
+		return err
+	}
+	missing := map[string]string{} // entries of a keyring, by user
+	for _, a := range b.placement.Accounts.Users {
+		key, _, _ := accountSecrets(keys[accountKeys], a)
+		caps := accountCaps(a.Role, b.spec.Pools)
+		slices.SortFunc(caps, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
+		missing[accountPrefix+a.User] = keyring(accountPrefix+a.User, key, caps)
+	}
+	for _, u := range have.Users {
+		var caps [][2]string
+		for _, daemon := range sorted(u.Caps) {
+			caps = append(caps, [2]string{daemon, u.Caps[daemon]})
+		}
+		switch entry, wanted := missing[u.Entity]; {
+		case entry == keyring(u.Entity, u.Key, caps):
+			delete(missing, u.Entity)
+		case !wanted && isAccount(u.Entity):
+			if _, err := b.ceph(ctx, nil, "auth", "rm", u.Entity); err != nil {
+				return err
+			}
+		}
+	}
+	text := ""
+	for _, user := range sorted(missing) {
+		text += missing[user]
+	}
+	if text != "" {
+		_, err = b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-")
+	}
+	return err
+}
+
+// isAccount reports whether a user is a personal one, and not one that an admin has created with the same prefix.
+func isAccount(user string) bool {
+	suffix := user[strings.LastIndex(user, "-")+1:]
+	_, err := hex.DecodeString(suffix)
+	return strings.HasPrefix(user, accountPrefix) && len(suffix) == 8 && err == nil
+}
+
+// objectKey is a key of a user of the gateway.
+type objectKey struct {
+	User   string `json:"user"`
+	Access string `json:"access_key"`
+	Secret string `json:"secret_key"`
+}
+
+// gatewayKeys returns the keys that Roost gives the gateway's first user, sorted as the gateway lists them.
+func (b *reconciler) gatewayKeys(keys map[string]string, foreign ...objectKey) []objectKey {
+	list := append(foreign, objectKey{gatewayUser, keys[secretAccess], keys[secretSecret]})
+	if b.placement.Accounts != nil {
+		for _, a := range b.placement.Accounts.Users {
+			if _, access, secret := accountSecrets(keys[accountKeys], a); usesObjects(a.Role) {
+				list = append(list, objectKey{gatewayUser, access, secret})
+			}
+		}
+	}
+	slices.SortFunc(list, func(a, b objectKey) int { return strings.Compare(a.Access, b.Access) })
+	return list
+}
+
+// syncGatewayKeys updates Roost's keys of the gateway's first user. It keeps other keys, and the user's settings.
+func (b *reconciler) syncGatewayKeys(ctx context.Context) error {
+	keys, err := b.keys()
+	if err != nil {
+		return err
+	}
+	var user struct {
+		Data map[string]json.RawMessage `json:"data"`
+	}
+	var have []objectKey
+	text, err := b.Machine.Run(ctx, nil, "radosgw-admin", "metadata", "get", "user:"+gatewayUser)
+	if err == nil {
+		err = json.Unmarshal(text, &user)
+	}
+	if err == nil {
+		err = json.Unmarshal(user.Data["keys"], &have)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot read the user of the object gateway: %w", err)
+	}
+	want := b.gatewayKeys(keys, slices.DeleteFunc(slices.Clone(have), func(k objectKey) bool {
+		return strings.HasPrefix(k.Access, accountAccessPrefix) && len(k.Access) == len(keys[secretAccess]) ||
+			k.Access == keys[secretAccess] || k.Access == keys[secretAccess+retiredSuffix]
+	})...)
+	if slices.Equal(have, want) {
+		return nil
+	}
+	if user.Data["keys"], err = json.Marshal(want); err != nil {
+		return err
+	}
+	return b.putGatewayUser(ctx, user.Data)
+}
