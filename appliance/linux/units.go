@@ -51,11 +51,13 @@ func (m Machine) UnitExists(ctx context.Context, unit string) (bool, error) {
 	return err == nil && state != "not-found", err
 }
 
-// FailedUnits returns the sorted names of the failed units. It omits those of service groups, whose failures are not
-// the host's.
+// FailedUnits returns the sorted names of the failed units. It omits those of service groups and of containers, whose
+// failures are not the host's.
 func (m Machine) FailedUnits(ctx context.Context) ([]string, error) {
 	names, err := m.unitsIn(ctx, "failed")
-	return slices.DeleteFunc(names, func(unit string) bool { return Exists(m.path(GroupDropIn(unit))) }), err
+	return slices.DeleteFunc(names, func(unit string) bool {
+		return strings.HasPrefix(unit, "cri-containerd-") || Exists(m.path(GroupDropIn(unit)))
+	}), err
 }
 
 // RestartingUnits returns the sorted names of the services that are waiting for an automatic restart.
