@@ -46,6 +46,8 @@ type AdminResult struct {
 	Blockers []Blocker `json:"objections,omitempty"`
 	// The lock, unlock or shutdown was in effect or in progress already.
 	Unchanged bool `json:"unchanged,omitempty"`
+	// Space and time that a move of disks needs; absent for other requests.
+	Forecast *DiskForecast `json:"forecast,omitempty"`
 }
 
 // Blocker is a failed precheck: a reason not to lock, shut down or forget a host.
@@ -65,6 +67,9 @@ type Lock struct {
 	Forget bool `json:"forget,omitempty"` // the site forgets the host once its workloads, data and roles have moved
 	// Time until which the machine may boot from the network, and is reinstalled without another approval.
 	Reinstall time.Time `json:"reinstall,omitzero"`
+
+	MoveDisks bool `json:"moveDisks,omitempty"` // the host copies the local disks of its VMs to Ceph
+	Temporary bool `json:"temporary,omitempty"` // the site unlocks the host once those disks have moved
 }
 
 // Refusal returns the error for the blockers of a request that force does not override, or nil.

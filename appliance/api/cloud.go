@@ -19,6 +19,8 @@ type Cloud struct {
 	Evacuations []Evacuation `json:"evacuations,omitempty"` // hypervisors whose VMs start elsewhere
 	// Names of the hypervisors that are offline, if only one other is online. It takes over their routers' gateways.
 	Absent []string `json:"absent,omitempty"`
+	// A hypervisor has KVM, so those without it get no further VMs.
+	KVM bool `json:"kvm,omitempty"`
 }
 
 // Hypervisors is the feature of a release that can run OpenStack on several hosts.
@@ -82,6 +84,11 @@ type OpenStackStatus struct {
 	Ceph       bool `json:"ceph,omitempty"`       // its release has the control plane with Ceph's drivers
 	Guests     bool `json:"guests,omitempty"`     // VMs are running
 	Migrates   bool `json:"migrates,omitempty"`   // a drain needs the control plane for VMs that can move
+
+	KVM       bool     `json:"kvm,omitempty"`       // its VMs use KVM, and are not emulated
+	CPUModels []string `json:"cpuModels,omitempty"` // sorted CPU models that its VMs can have; absent if unknown
+	// Disks of VMs that are on its system disk, although the cloud has its disks in Ceph.
+	LocalDisks LocalDisks `json:"localDisks,omitzero"`
 
 	Movable  bool         `json:"movable,omitempty"`  // it has the control plane's local files, and they fit the volume
 	Moved    bool         `json:"moved,omitempty"`    // it has copied them to the volume

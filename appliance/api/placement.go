@@ -48,6 +48,8 @@ type Placement struct {
 	CephStopping string `json:"cephStopping,omitempty"`
 	// The setting ceph.osdMemory defaults to auto; absent on a site that is older than the setting.
 	AutoOSDMemory bool `json:"autoOSDMemory,omitempty"`
+	// The setting openstack.memoryOverhead defaults to auto; absent on a site that is older than the setting.
+	AutoMemoryOverhead bool `json:"autoMemoryOverhead,omitempty"`
 	// Major version of Ceph; absent for a cluster that has always had version 18.
 	Ceph CephVersion `json:"cephVersion,omitzero"`
 
@@ -229,6 +231,8 @@ type ServiceStatus struct {
 	CephRepair *CephRepairResult `json:"cephRepair,omitempty"`
 	// Number of Kubernetes volumes whose only copy is on the host's system disk.
 	LocalVolumes int `json:"localVolumes,omitempty"`
+	// The host accepts no workloads because of a lock or a planned restart, or has yet to resume after one.
+	Cordoned bool `json:"cordoned,omitempty"`
 }
 
 // Operation is a long-running change of a component, which resumes after any interruption.

@@ -42,6 +42,10 @@ type OpenStack struct {
 	// CPUModel is the QEMU model of the CPUs of VMs. Choose one that all hypervisors support, so that VMs can migrate
 	// between them. If empty, a VM gets all features of the host on which it starts.
 	CPUModel string `json:"cpuModel,omitempty" example:"Broadwell-noTSX-IBRS"`
+	// MemoryOverhead is the part of each host's memory for VMs that nova does not offer, because QEMU and the control
+	// plane need it: a size in MiB or GiB, or auto to follow the size of the host. If empty, it is auto, except on a
+	// site created by a release without this setting: there it is 0MiB.
+	MemoryOverhead string `json:"memoryOverhead,omitempty" example:"6GiB"`
 	// DedicatedCPUs are taken from the CPUs of VMs, for flavors with dedicated CPUs. Other VMs share the
 	// rest. Experimental.
 	DedicatedCPUs CPUs `json:"dedicatedCPUs,omitempty" title:"Dedicated CPUs" example:"4-7"`
@@ -200,7 +204,7 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 	if err := o.validatePhysical(interfaces); err != nil {
 		return err
 	}
-	return cmp.Or(o.validateTunnel(), o.validateRouters())
+	return cmp.Or(o.validateTunnel(), o.validateRouters(), o.validateOverhead())
 }
 
 func (o OpenStack) validateTunnel() error {

@@ -42,6 +42,33 @@ func (m Memory) Shares(total, storage int) (machines, pods int) {
 	return machines, free - machines
 }
 
+// The automatic overhead: the MiB that the control planes need beyond platformMemory, and the part of the memory of
+// VMs that QEMU and librbd take. The latter is 186 MiB for a VM of 2 GiB.
+const (
+	controlPlaneMemory = 2048
+	emulatorDivisor    = 12
+)
+
+// Overhead returns the MiB of a host's share for VMs that nova must not offer. A small controller gives up at most a
+// quarter for the control plane, so that it can still run VMs. An empty setting counts as auto.
+func (o OpenStack) Overhead(share int, controller bool) (overhead int) {
+	if sizeSyntax.MatchString(o.MemoryOverhead) {
+		return min(int(parseSize(o.MemoryOverhead)>>20), share)
+	}
+	if controller {
+		overhead = min(controlPlaneMemory, share/4)
+	}
+	return overhead + (share-overhead)/emulatorDivisor
+}
+
+func (o OpenStack) validateOverhead() error {
+	if size := o.MemoryOverhead; size != "" && size != AutoMemory && !sizeSyntax.MatchString(size) {
+		return fmt.Errorf("cannot use memoryOverhead %q for OpenStack: want auto, or whole MiB or GiB, such as 6GiB",
+			size)
+	}
+	return nil
+}
+
 // CPUAllocation assigns a host's logical CPUs to the platform and to VMs.
 type CPUAllocation struct {
 	// Platform is the CPU list for system services and interrupts, which then stay off all other CPUs. It must include
