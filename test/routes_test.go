@@ -51,6 +51,7 @@ var routeClasses = map[string]pathClasses{
 			restartHost restartServiceGroup restoreOpenStack resumeServiceGroup rollBackHost sendJournal setOperator
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
 			deleteRegistryImage
+			moveDisksOfHost
 			undoUpdate unlockHost unshelveAlarm upgradeCeph uploadOpenStackDump verifySite writeToTheEventLog`,
 	},
 	"hub-openapi.json": {

@@ -18,6 +18,11 @@ func (c *Client) Unlock(ctx context.Context, host string, want api.AdminRequest)
 	return c.administer(ctx, host, "unlock", want)
 }
 
+// MoveDisks moves the local disks of a host's VMs to Ceph.
+func (c *Client) MoveDisks(ctx context.Context, host string, want api.AdminRequest) (*api.AdminResult, error) {
+	return c.administer(ctx, host, "move-disks", want)
+}
+
 // Shutdown requests a graceful shutdown of a host.
 func (c *Client) Shutdown(ctx context.Context, host string, want api.AdminRequest) (*api.AdminResult, error) {
 	return c.administer(ctx, host, "shutdown", want)

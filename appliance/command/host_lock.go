@@ -26,26 +26,8 @@ func hostLockCommand() *cobra.Command {
 		already: "locked, or being locked",
 		force: "override blockers and delete pods immediately, ignoring disruption budgets; pods without a " +
 			"controller are lost",
-		wait: "wait until the host is drained",
-		effects: func(h *api.Host) [][]string {
-			var rows [][]string
-			if h.Stop != nil {
-				for _, workload := range h.Stop.Workloads {
-					effect := "must leave"
-					if strings.HasPrefix(workload, "virtual machines ") { // those that can migrate are in Moves
-						effect = "shuts down"
-					}
-					rows = append(rows, []string{h.Name, effect, workload})
-				}
-				for _, workload := range h.Stop.Moves {
-					rows = append(rows, []string{h.Name, "moves", workload})
-				}
-				for _, workload := range h.Stop.Pinned() {
-					rows = append(rows, []string{h.Name, "stops until the unlock", workload})
-				}
-			}
-			return rows
-		},
+		wait:     "wait until the host is drained",
+		effects:  lockEffects,
 		accepted: func(h *api.Host) string { return "Host " + h.Name + " is being locked." },
 		done: func(h *api.Host) error {
 			switch {
@@ -57,4 +39,25 @@ func hostLockCommand() *cobra.Command {
 			return nil
 		},
 	}.command()
+}
+
+// lockEffects returns the impact of a lock as table rows.
+func lockEffects(h *api.Host) [][]string {
+	var rows [][]string
+	if h.Stop != nil {
+		for _, workload := range h.Stop.Workloads {
+			effect := "must leave"
+			if strings.HasPrefix(workload, "virtual machines ") { // those that can migrate are in Moves
+				effect = "shuts down"
+			}
+			rows = append(rows, []string{h.Name, effect, workload})
+		}
+		for _, workload := range h.Stop.Moves {
+			rows = append(rows, []string{h.Name, "moves", workload})
+		}
+		for _, workload := range h.Stop.Pinned() {
+			rows = append(rows, []string{h.Name, "stops until the unlock", workload})
+		}
+	}
+	return rows
 }

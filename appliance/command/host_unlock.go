@@ -17,12 +17,18 @@ func hostUnlockCommand() *cobra.Command {
 		example: "  roost host unlock worker-0",
 		request: (*client.Client).Unlock,
 		already: "unlocked",
-		wait:    "wait until the host is available",
-		done: func(h *api.Host) error {
-			if h.Availability != api.Available {
-				return errors.New("not yet")
-			}
-			return nil
-		},
+		wait:    "wait until the host is available, and accepts pods and VMs",
+		done:    resumed,
 	}.command()
+}
+
+// resumed returns nil once an unlocked host accepts workloads. A locked host is available too.
+func resumed(h *api.Host) error {
+	switch {
+	case h.Lock != nil:
+		return &permanentError{errors.New("host " + h.Name + " was locked while waiting")}
+	case h.Availability != api.Available || h.Cordoned:
+		return errors.New("not yet")
+	}
+	return nil
 }

@@ -52,7 +52,7 @@ func OpenStack() *cobra.Command {
 		},
 	}
 	return cli.Noun("openstack", "Access and restore the site's OpenStack cloud",
-		credentials, openstackRestoreCommand())
+		credentials, openstackRestoreCommand(), openstackMoveDisksCommand())
 }
 
 func saveCredentials(dir string, access *openstack.Credentials) error {

@@ -36,6 +36,8 @@ func (s *Server) hostRoutes() []route {
 			audited("lock host").optionalBody(),
 		on(post, "/v1/hosts/{host}/unlock", operator, "unlockHost", change("host", hosts.Unlock)).
 			audited("unlock host").optionalBody(),
+		on(post, "/v1/hosts/{host}/move-disks", operator, "moveDisksOfHost", change("host", hosts.MoveDisks)).
+			audited("move the disks of host").optionalBody(),
 		on(post, "/v1/hosts/{host}/shutdown", operator, "shutDownHost", change("host", hosts.Shutdown)).
 			audited("shut down host").optionalBody(),
 		on(post, "/v1/hosts/{host}/clear", operator, "clearFailuresOfHost", s.clear).

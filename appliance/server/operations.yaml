@@ -201,6 +201,14 @@ operations:
     summary: Unlock a host
     description: Lets a host run workloads again. It also cancels a lock that is still draining.
     reads: [force, dryRun]
+  moveDisksOfHost:
+    tag: Hosts
+    summary: Move the local disks of VMs to Ceph
+    description: >-
+      Locks a hypervisor, copies the local disks of its VMs to Ceph, and unlocks it unless it was locked before. Those
+      VMs are down meanwhile, and an unlock cancels the copy. With `dryRun`, only the forecast and the blockers are
+      returned.
+    reads: [force, dryRun]
   restartHost:
     tag: Hosts
     summary: Restart a host

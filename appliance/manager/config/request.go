@@ -250,7 +250,7 @@ func (m *Manager) checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config
 		return err
 	}
 	err := cmp.Or(m.checkSystem(tx, h, have, next), checkAddons(h, have, next), checkProxy(h, have, next),
-		checkDevices(tx, h, have, next), checkSystemDisk(tx, h, have, next))
+		checkDevices(tx, h, have, next), checkSystemDisk(tx, h, have, next), checkCPUModel(h, have, next))
 	if err != nil {
 		return err
 	}

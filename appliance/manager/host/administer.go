@@ -16,8 +16,10 @@ func (m *Manager) Lock(
 	return m.administer(ctx, by, ref, want, administration{
 		verb:     "lock",
 		precheck: precheckLock,
-		done:     func(h *api.Host) bool { return h.Lock != nil && (h.Lock.Force || !want.Force) },
-		apply:    func(tx *store.Tx, h *api.Host) { setLock(tx, h, by, want.Force, false) },
+		done: func(h *api.Host) bool {
+			return h.Lock != nil && !h.Lock.Temporary && (h.Lock.Force || !want.Force)
+		},
+		apply: func(tx *store.Tx, h *api.Host) { setLock(tx, h, by, want.Force, false) },
 	})
 }
 
@@ -44,6 +46,7 @@ func setLock(tx *store.Tx, h *api.Host, by store.Actor, force, forget bool) {
 	if lock.Force, lock.Forget = lock.Force || force, lock.Forget || forget; force {
 		h.Administrative = api.Locked
 	}
+	lock.Temporary = false
 	h.Lock = &lock
 	h.Reason = lockReason(h, "")
 }

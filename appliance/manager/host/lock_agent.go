@@ -29,6 +29,8 @@ type lockRecord struct {
 	ID       string `json:"id,omitempty"` // empty: not locked
 	Force    bool   `json:"force,omitempty"`
 	Cordoned bool   `json:"cordoned,omitempty"` // the host has not been uncordoned since it was locked or drained
+
+	MoveDisks bool `json:"moveDisks,omitempty"`
 }
 
 // Locks is the [Part] that keeps this host drained while an operator has locked it, including across restarts. It
@@ -78,11 +80,19 @@ func (l *Locks) Cordoned() bool {
 	return l.record.Cordoned
 }
 
+// MovesDisks reports whether the host is locked in order to move the local disks of VMs to Ceph.
+func (l *Locks) MovesDisks() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.record.MoveDisks
+}
+
 // Report adds the lock in effect and the remaining workloads.
 func (l *Locks) Report(_ context.Context, r *api.Report) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r.Supports = append(r.Supports, api.Locks)
+	r.Supports = append(r.Supports, api.Locks, api.DiskMoves)
+	r.Cordoned = r.Cordoned || l.record.Cordoned
 	if l.record.ID != "" && l.drained == l.record.ID {
 		r.Locked, r.Left = l.drained, l.left
 	}
@@ -95,7 +105,8 @@ func (l *Locks) Apply(_ context.Context, orders *api.Orders) error {
 	defer l.mu.Unlock()
 	next := lockRecord{Cordoned: l.record.Cordoned}
 	if orders.Lock != nil {
-		next = lockRecord{ID: orders.Lock.ID, Force: orders.Lock.Force, Cordoned: true}
+		next = lockRecord{ID: orders.Lock.ID, Force: orders.Lock.Force, Cordoned: true,
+			MoveDisks: orders.Lock.MoveDisks}
 	}
 	return l.saveLocked(next)
 }

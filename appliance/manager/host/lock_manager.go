@@ -7,7 +7,8 @@ import (
 	"roost/appliance/api"
 )
 
-// updateLock updates the progress of a lock. Once locked, a host stays locked until an operator unlocks it.
+// updateLock updates the progress of a lock. Once locked, a host stays locked until an operator unlocks it,
+// or the move of disks that has locked it ends.
 func updateLock(h *api.Host, r *api.Report) {
 	if h.Lock == nil {
 		return
@@ -15,6 +16,12 @@ func updateLock(h *api.Host, r *api.Report) {
 	if r.Locked == h.Lock.ID {
 		lock := *h.Lock
 		lock.Left = r.Left
+		if cloud := h.Cloud(); lock.MoveDisks && cloud.Hypervisor && cloud.LocalDisks.Count == 0 {
+			if lock.MoveDisks = false; lock.Temporary {
+				h.Lock, h.Administrative = nil, api.Unlocked
+				return
+			}
+		}
 		h.Lock = &lock
 		if len(lock.Left) == 0 {
 			h.Administrative = api.Locked
@@ -38,6 +45,9 @@ func lockReason(h *api.Host, reason string) string {
 		text = fmt.Sprintf("locking, %d workloads remain: %s", len(h.Lock.Left), left)
 	default:
 		text = "locking"
+	}
+	if h.Lock.MoveDisks {
+		text = "moving the disks of VMs to Ceph, " + text
 	}
 	if h.Lock.Forget {
 		text = "leaving the site, " + text

@@ -113,6 +113,18 @@ func stepAbsent(p *api.Placement, f *facts) string {
 	return "the last hypervisor takes the gateways of routers from " + strings.Join(absent, ", ")
 }
 
+// stepKVM records whether a hypervisor has KVM.
+func stepKVM(p *api.Placement, f *facts) string {
+	kvm := slices.ContainsFunc(f.hosts, func(h *api.Host) bool { return h.Cloud().KVM })
+	if p.Cloud == nil || p.Cloud.KVM == kvm {
+		return ""
+	}
+	if p.Cloud.KVM = kvm; kvm {
+		return "only hypervisors with KVM get further VMs"
+	}
+	return "no hypervisor has KVM, so VMs are emulated"
+}
+
 // siteAddress returns the site's first virtual IP, or "".
 func (f *facts) siteAddress() string {
 	if c := f.configs[f.active]; c != nil && len(c.SiteAddresses) > 0 {

@@ -45,6 +45,29 @@ func TestCloudSpreads(t *testing.T) {
 	}
 }
 
+func TestMemoryOverheadOnlyOnNewSites(t *testing.T) {
+	for _, isNew := range []bool{false, true} {
+		p, f := cloudSite()
+		if p.Revision = 0; isNew {
+			f.host("a").Components = nil
+		}
+		if step(p, f); p.AutoMemoryOverhead != isNew {
+			t.Errorf("a new site: %v, but the overhead is automatic: %v", isNew, p.AutoMemoryOverhead)
+		}
+	}
+}
+
+func TestKVM(t *testing.T) {
+	p, f := cloudSite()
+	p.Cloud = &api.Cloud{}
+	for _, kvm := range []bool{true, false} {
+		f.host("b").OpenStack.KVM = kvm
+		if converge(p, f, stepKVM); p.Cloud.KVM != kvm {
+			t.Errorf("a host has KVM: %v, but the placement has %v", kvm, p.Cloud.KVM)
+		}
+	}
+}
+
 func TestAbsentHypervisors(t *testing.T) {
 	p, f := cloudSite()
 	p.Cloud = &api.Cloud{}

@@ -23,12 +23,15 @@ func step(p *api.Placement, f *facts) (change string) {
 				p.Founder, p.Monitors[0] = p.Monitors[0].Host, f.monitor(p, p.Monitors[0])
 			}
 		}
+		p.AutoMemoryOverhead = !slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
+			return h.Component("openstack-controller") != nil
+		})
 		return firstPlacement
 	}
 	steps := []func(*api.Placement, *facts) string{
 		stepActive, stepFounder, stepIsolations, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses,
 		stepSubnets, stepServers, stepCephSeries, stepInheritedCeph, stepConvertedCeph, stepCephUpgrade, stepCeph,
-		stepFullRatio, stepCephRepair, stepCephStopping, stepCloud, stepAbsent, stepDatabases,
+		stepFullRatio, stepCephRepair, stepCephStopping, stepCloud, stepAbsent, stepKVM, stepDatabases,
 	}
 	for _, next := range steps {
 		if change = next(p, f); change != "" {

@@ -1,0 +1,18 @@
+package command
+
+import (
+	"testing"
+
+	"roost/appliance/api"
+)
+
+// TestUnlockWaitsForWorkloads: a host is available throughout a lock, so that alone shows nothing.
+func TestUnlockWaitsForWorkloads(t *testing.T) {
+	h := &api.Host{Availability: api.Available}
+	if h.Cordoned = true; resumed(h) == nil || disksMoved(h) == nil {
+		t.Error("the wait ends before the host has followed the unlock")
+	}
+	if h.Cordoned = false; resumed(h) != nil || disksMoved(h) != nil {
+		t.Error("the wait does not end")
+	}
+}
