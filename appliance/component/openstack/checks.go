@@ -25,6 +25,7 @@ func (h *Controller) Checks() []component.Check {
 		{Source: "openstack-queue", Find: h.findQueue, Every: 30 * time.Second},
 		{Source: "openstack-stranded", Find: h.findStranded},
 		{Source: "openstack-capacity", Find: h.findCapacity, Every: time.Minute},
+		{Source: "openstack-volume", Find: h.findFullVolume, Every: time.Minute},
 		{Source: "openstack-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
 	}
 }
@@ -104,6 +105,8 @@ func (h *Compute) Checks() []component.Check {
 			(*computeReconciler).hasNetwork, unitSwitchDatabase, unitSwitch, unitChassis, unitMetadata)},
 		{Source: "openstack-uplinks", Find: h.findUplinks},
 		{Source: "openstack-disks", Find: h.findLocalDisks},
+		{Source: "openstack-memory", Find: h.findOvercommitted, Every: 5 * time.Minute},
+		{Source: "openstack-kvm", Find: h.findEmulation, Every: time.Minute},
 	}
 }
 

@@ -28,6 +28,17 @@ type Compute struct {
 	// Functions returns the PCI functions of an owner. It fails until the host has processed the devices.
 	Functions func(*spec.Config, spec.Owner) ([]Function, error)
 
+	RunsControlPlane bool        // the host's personality is that of a controller
+	MovesDisks       func() bool // reports whether the host is locked to move its local disks to Ceph; nil: never
+	OnTrial          func() bool // reports whether the running release is not committed yet; nil: it is
+	Restart          func()      // runs the steps again at once, as a planned start; may be nil
+
+	// The host's mutex guards these.
+	resuming    bool      // it was uncordoned, and nova does not schedule VMs here yet
+	serving     time.Time // start of the nova-compute that has taken requests
+	silentSince time.Time // start of an outage of the APIs, as the forecasts of a restart see it
+	cpuModels   *cpuModels
+
 	rounds sync.Mutex // serializes changes of the compute service
 	drain  *drain     // nil: none has begun; the host's mutex guards it
 }
@@ -51,7 +62,7 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 	defer cancel()
 	running := h.runsCompute(ctx)
 	if h.drained() || h.Locked != nil && h.Locked() && (h.placement().Cloud == nil || !running && !h.hasGuests()) {
-		return []component.Step{h.lockStep()}
+		return append([]component.Step{h.lockStep()}, h.diskMoveSteps(c)...)
 	}
 	b, err := h.newReconciler(c)
 	if err != nil {
@@ -61,6 +72,9 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 		return []component.Step{component.Impossible("DPDK", err)}
 	}
 	p, err := b.hypervisor(c)
+	if err == nil {
+		p.reserved, err = h.withOverhead(c, p.reserved)
+	}
 	if err != nil {
 		return []component.Step{component.Impossible("allocation", err)}
 	}
@@ -70,6 +84,9 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 		b.peerSteps(hypervisorCertificates())...)
 	if b.ceph != nil {
 		steps = append(steps, component.Step{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess})
+	}
+	if b.cloud.HasCeph() && !p.sharedDisks {
+		steps = append(steps, b.cancelMoveStep())
 	}
 	if len(c.Devices) > 0 {
 		steps = append(steps, h.devicesStep(b, c, running))
@@ -127,7 +144,7 @@ func (b *computeReconciler) serviceLanes(p *hypervisor, running bool) [][]compon
 		}
 	}
 	if p.sharedDisks {
-		awaited = append(awaited, b.convertStep())
+		awaited = append(awaited, b.convertStep(false))
 	}
 	return [][]component.Step{network, libvirt, awaited}
 }
@@ -148,8 +165,10 @@ func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component
 	}
 	if b.cloud != nil {
 		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.cloud.Ceph && !p.sharedDisks), compute[1])
-		lanes = append(lanes, []component.Step{b.strayStep()})
+		lanes = append(lanes, []component.Step{b.strayStep()}, []component.Step{b.partialDisksStep()})
 	}
+	started := slices.IndexFunc(compute, func(s component.Step) bool { return s.Name == b.start(unitCompute).Name })
+	compute = slices.Insert(slices.Insert(compute, started+1, h.requestsStep(b)), 0, h.cpuModelStep(b))
 	return slices.Insert(lanes, 0, slices.Concat(b.restoreSteps(), compute, []component.Step{b.returnedStep()}))
 }
 

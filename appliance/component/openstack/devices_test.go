@@ -113,7 +113,7 @@ device_spec = {"address":"0000:02:10.1","managed":"no","physical_network":"plant
 func TestNoDevices(t *testing.T) {
 	p := someHypervisor()
 	for _, f := range append(p.files(), p.plan.files()...) {
-		for _, word := range []string{"[pci]", "filter_scheduler", "workarounds", "sriov", "rpc_",
+		for _, word := range []string{"[pci]", "filter_scheduler", "pcpu_query", "sriov", "rpc_",
 			"vhost_sock", "huge", "dpdk"} {
 			if strings.Contains(f.Path+f.Text, word) {
 				t.Errorf("/%s has %q", f.Path, word)

@@ -1,16 +1,22 @@
 package openstack
 
 import (
+	"cmp"
 	"context"
 	_ "embed" // of a script
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
 )
@@ -18,12 +24,14 @@ import (
 // In a cloud with Ceph, nova keeps the disks that it creates from images as UUID_disk in cinder's pool, to which
 // hypervisors have the key anyway. That setting holds for an entire host, and nova would silently recreate a disk that
 // it does not find there. A host with local disks therefore gets no further VMs until it has converted them.
+// That can take hours and fill Ceph, so it needs an operator's request, which comes with a lock.
 
 //go:embed convert.py
 var convertScript string
 
 const (
 	unitConvert       = "openstack-convert-disks.service"
+	unitDiscard       = "openstack-discard-disks.service"
 	convertScriptPath = runDir + "/convert.py"
 	hypervisorConf    = runDir + "/hypervisor-ceph.conf"
 	hypervisorKeyring = runDir + "/hypervisor.keyring"
@@ -91,6 +99,12 @@ func (b *reconciler) rbd(ctx context.Context, args ...string) ([]byte, error) {
 // upload, must not switch it back.
 const convertedFile = "disks-in-ceph"
 
+// Files of convert.py. Until all copies are complete, the local disks remain valid, so a move can be canceled.
+const (
+	partialFile  = instancesDir + "/.partial-disks"  // lists the copies in Ceph that may have to be deleted
+	completeFile = instancesDir + "/.disks-complete" // the copies are replacing the local disks
+)
+
 func (h *Host) isConverted() bool {
 	_, err := h.Keys.Read(convertedFile)
 	return err == nil
@@ -107,20 +121,98 @@ func (h *Host) localDisks() []string {
 	})
 }
 
-// keepsLocalDisks reports whether this host has local disks that it cannot convert now. libvirt has their paths for a
-// VM that runs or is suspended, and nova for a resize that can be reverted.
-func (h *Host) keepsLocalDisks() bool {
-	disks := h.localDisks()
-	if len(disks) == 0 {
-		return false
+// keepsLocalDisks reports whether VMs of this host use local disks.
+func (h *Host) keepsLocalDisks() bool { return !h.hasFile(completeFile) && len(h.localDisks()) > 0 }
+
+// diskBlocker returns why the local disks cannot move even after a shutdown of their VMs, or "". libvirt has their
+// paths for a VM that is suspended, and nova for a resize that can be reverted.
+func (h *Host) diskBlocker() string {
+	if saved, _ := filepath.Glob(filepath.Join("/", h.Root, "var/lib/libvirt/qemu/save/*.save")); len(saved) > 0 {
+		return "a VM is suspended; resume it with openstack server resume"
 	}
-	suspended, _ := filepath.Glob(filepath.Join("/", h.Root, "var/lib/libvirt/qemu/save/*.save"))
-	return h.hasGuests() || len(suspended) > 0 ||
-		slices.ContainsFunc(disks, func(file string) bool { return strings.HasSuffix(filepath.Dir(file), "_resize") })
+	resized := func(file string) bool { return strings.HasSuffix(filepath.Dir(file), "_resize") }
+	if slices.ContainsFunc(h.localDisks(), resized) {
+		return "the resize of a VM is unconfirmed; run openstack server resize confirm"
+	}
+	return ""
 }
 
-// convertStep returns the step that moves local disks to Ceph while no VM can start.
-func (b *computeReconciler) convertStep() component.Step {
+// reportLocalDisks describes the disks that can move to Ceph. Their size is rounded, so that it seldom changes.
+func (h *Host) reportLocalDisks() (out api.LocalDisks) {
+	if !h.placement().Cloud.HasCeph() {
+		return out
+	}
+	for _, file := range h.localDisks() {
+		out.Count, out.Bytes = out.Count+1, out.Bytes+h.dataOf(file)
+	}
+	if out.Count > 0 {
+		out.Bytes, out.Blocker = (out.Bytes+1<<30-1)>>30<<30, h.diskBlocker()
+	}
+	return out
+}
+
+// dataOf returns an upper bound of the bytes that a disk takes in Ceph. There, an overlay also has the data of its
+// image, which its header names (QEMU's docs/interop/qcow2).
+func (h *Host) dataOf(disk string) int64 {
+	size := allocated(disk)
+	file, err := os.Open(disk)
+	if err != nil {
+		return size
+	}
+	defer file.Close()
+	var header struct {
+		Magic, Version uint32
+		NameAt         int64
+		NameSize       uint32
+	}
+	if binary.Read(file, binary.BigEndian, &header) != nil || header.Magic != 0x514649fb || header.NameSize == 0 {
+		return size
+	}
+	name := make([]byte, min(header.NameSize, 1023))
+	if _, err := file.ReadAt(name, header.NameAt); err != nil {
+		return size
+	}
+	return size + allocated(filepath.Join("/", h.Root, instancesDir, "_base", filepath.Base(string(name))))
+}
+
+// allocated returns the bytes that a sparse file occupies, or 0 if it has been deleted.
+func allocated(file string) int64 {
+	var s unix.Stat_t
+	if unix.Stat(file, &s) != nil {
+		return 0
+	}
+	return s.Blocks * 512
+}
+
+// movesDisks reports whether this host is to copy its local disks now. A trial would not outlast the copy.
+func (h *Compute) movesDisks() bool {
+	return h.MovesDisks != nil && h.MovesDisks() && (h.OnTrial == nil || !h.OnTrial()) &&
+		h.placement().Cloud.HasCeph() && len(h.localDisks()) > 0
+}
+
+// diskMoveSteps returns the steps that move the local disks of a locked host, if an operator has requested that.
+func (h *Compute) diskMoveSteps(c *spec.Config) []component.Step {
+	if !h.movesDisks() || !h.hasCeph(c) {
+		return nil
+	}
+	b, err := h.newReconciler(c)
+	if err != nil {
+		return []component.Step{component.Impossible("plan", err)}
+	}
+	convert := b.convertStep(true)
+	convert.Serves = component.Always
+	return []component.Step{
+		{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess},
+		component.Settings(b.Root, func() ([]component.File, error) {
+			return append(hypervisor{plan: &b.plan}.cephFiles(), convertUnit().unit().File()), nil
+		}),
+		convert,
+	}
+}
+
+// convertStep returns the step that switches this host to Ceph while no VM can start. Unless it may copy disks, it
+// only completes a move whose copies are done.
+func (b *computeReconciler) convertStep(mayCopy bool) component.Step {
 	check := func(context.Context) error {
 		if !b.isConverted() {
 			return fmt.Errorf("%d disks of VMs are being copied to Ceph", len(b.localDisks()))
@@ -128,16 +220,65 @@ func (b *computeReconciler) convertStep() component.Step {
 		return nil
 	}
 	return component.Step{Name: "disks in Ceph", Check: check, Apply: func(ctx context.Context) error {
-		if err := b.Machine.StopUnit(ctx, unitCompute); err != nil {
+		if err := errors.Join(b.Machine.StopUnit(ctx, unitCompute), b.Machine.StopUnit(ctx, unitDiscard)); err != nil {
 			return err
 		}
-		if b.keepsLocalDisks() {
+		switch blocker := b.diskBlocker(); {
+		case !b.keepsLocalDisks():
+		case !mayCopy || b.hasGuests():
 			return errors.New("a VM with a local disk has just started")
+		case blocker != "":
+			return fmt.Errorf("cannot move the disks to Ceph; unlock the host, because %s", blocker)
 		}
-		if err := b.Machine.RunUnit(ctx, unitConvert); err != nil {
+		if err := b.runToEnd(ctx, unitConvert); err != nil {
 			return err
 		}
 		return b.Keys.Write(convertedFile, nil)
+	}}
+}
+
+// runToEnd runs a unit that outlasts a cancellation. It resets a failed one, which would fail the host's health gate.
+func (b *computeReconciler) runToEnd(ctx context.Context, unit string) error {
+	err := b.Machine.RunUnit(ctx, unit)
+	if err != nil && ctx.Err() == nil {
+		return errors.Join(err, b.Machine.StopUnit(ctx, unit))
+	}
+	return err
+}
+
+// cancelMoveStep returns the step that ends a copy before VMs start from their local disks again.
+func (b *computeReconciler) cancelMoveStep() component.Step {
+	check := func(ctx context.Context) error {
+		switch state, err := b.Machine.UnitState(ctx, unitConvert); {
+		case err != nil:
+			return err
+		case state != "inactive":
+			return errors.New("the copy of the disks to Ceph is being canceled")
+		case !b.keepsLocalDisks():
+			return errors.New("the disks have just moved to Ceph") // the next steps have the settings for that
+		}
+		return nil
+	}
+	return component.Step{Name: "local disks", Check: check, Apply: func(ctx context.Context) error {
+		return cmp.Or(b.Machine.StopUnit(ctx, unitConvert), check(ctx))
+	}}
+}
+
+// partialDisksStep returns the step that deletes the copies of a canceled move from Ceph.
+func (b *computeReconciler) partialDisksStep() component.Step {
+	return component.Step{Name: "partial disks", Check: func(context.Context) error {
+		if b.ceph != nil && b.hasFile(partialFile) {
+			return errors.New("the copies of a canceled move of disks are being deleted")
+		}
+		return nil
+	}, Apply: func(ctx context.Context) error {
+		u := convertUnit()
+		u.name, u.description = unitDiscard, "OpenStack, once: delete partial copies of disks"
+		u.exec = append(u.exec, "--discard")
+		if err := u.unit().File().Write(b.Root); err != nil {
+			return err
+		}
+		return b.runToEnd(ctx, unitDiscard)
 	}}
 }
 

@@ -21,6 +21,7 @@ const (
 	cordonRestart = cordonPrefix + "the host is restarting"
 	cordonLock    = cordonPrefix + "the host is locked"
 	cordonDisks   = cordonPrefix + "the host has VMs with local disks"
+	cordonKVM     = cordonPrefix + "the host has no KVM"
 )
 
 const (
@@ -28,6 +29,7 @@ const (
 	attemptPause = 20 * time.Second // from the start of one to that of the next
 	failurePause = 5 * time.Minute  // likewise once it has failed
 	pollPause    = 2 * time.Second  // between queries of a drain
+	outageLimit  = 30 * time.Minute // of the APIs, after which a restart shuts the VMs down
 )
 
 // drain is the progress of moving the VMs off this host.
@@ -90,7 +92,11 @@ func (b *computeReconciler) survey(ctx context.Context, c *cloud) ([]departure, 
 // Stop reports which virtual machines a restart of this host migrates, and which it stops.
 func (h *Compute) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpact, err error) {
 	running, err := h.guests()
+	if h.movesDisks() {
+		out.Blockers = []string{"the disks of virtual machines are being copied to Ceph"}
+	}
 	if err != nil || len(running) == 0 {
+		h.recordOutage(false)
 		return out, err
 	}
 	var moves, stops []string
@@ -101,7 +107,7 @@ func (h *Compute) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpa
 			}
 			stops = append(stops, g.name)
 		}
-	} else if moves, stops = h.predict(ctx, c, &out); len(moves) > 0 {
+	} else if moves, stops = h.predict(ctx, c, running, &out); len(moves) > 0 {
 		out.Moves = []string{"virtual machines " + listed(moves)}
 	}
 	if len(stops) > 0 {
@@ -115,16 +121,27 @@ func (h *Compute) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpa
 
 // predict returns the VMs that would migrate, and those that would stop. It adds the reasons to wait: a VM that was
 // announced to migrate is never shut down without an operator.
-func (h *Compute) predict(ctx context.Context, c *spec.Config, out *api.RestartImpact) (moves, stops []string) {
+func (h *Compute) predict(
+	ctx context.Context, c *spec.Config, running []guest, out *api.RestartImpact,
+) (moves, stops []string) {
 	var list []departure
 	var nodes []node
 	b, client, err := h.logIn(ctx, c)
 	if err == nil {
 		list, nodes, err = b.survey(ctx, client)
 	}
-	if err != nil {
+	if outage := h.recordOutage(err != nil); err != nil {
 		out.Wait = []string{"OpenStack's APIs do not respond, so VMs cannot migrate"}
-		return nil, nil
+		// That wait counts from the request of the restart, so it may be over. Until the outage itself is that long,
+		// each VM that is not pinned still counts as one to migrate.
+		list, nodes = nil, nil
+		for _, g := range running {
+			d := departure{server{ID: g.id, Name: g.name}, g.pinned}
+			if outage >= outageLimit {
+				d.stays = cmp.Or(d.stays, "the APIs do not respond")
+			}
+			list = append(list, d)
+		}
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -149,6 +166,20 @@ func (h *Compute) predict(ctx context.Context, c *spec.Config, out *api.RestartI
 		}
 	}
 	return moves, stops
+}
+
+// recordOutage records whether the APIs are down, and returns for how long they have been.
+func (h *Compute) recordOutage(down bool) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !down {
+		h.silentSince = time.Time{}
+		return 0
+	}
+	if h.silentSince.IsZero() {
+		h.silentSince = h.Now()
+	}
+	return h.Now().Sub(h.silentSince)
 }
 
 // Move migrates the next VM before a restart, and returns those that it is waiting for.
@@ -177,10 +208,15 @@ func (h *Compute) Drain(ctx context.Context, c *spec.Config, force bool) (left [
 
 // Uncordon ends a drain. The steps then start everything, and enable the compute service.
 func (h *Compute) Uncordon(context.Context, *spec.Config) error {
+	stopped := h.drained()
 	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.drain = nil
+	h.drain, h.resuming = nil, true
+	h.mu.Unlock()
 	h.throttle.Forget(stepScheduling)
+	h.throttle.Forget(stepCordon)
+	if stopped && h.Restart != nil {
+		h.Restart()
+	}
 	return nil
 }
 
@@ -303,7 +339,10 @@ func (b *computeReconciler) cordon(ctx context.Context, c *cloud, reason string)
 	return c.updateService(ctx, s, object{"status": "disabled", "disabled_reason": reason})
 }
 
-const stepScheduling = "scheduling"
+const (
+	stepScheduling = "scheduling"
+	stepCordon     = "cordon"
+)
 
 // schedulingStep returns the step that lets nova schedule VMs here again after a drain or an evacuation.
 func (h *Compute) schedulingStep(b *computeReconciler, local bool) component.Step {
@@ -323,19 +362,33 @@ func (h *Compute) schedulingStep(b *computeReconciler, local bool) component.Ste
 		}
 		h.rounds.Lock()
 		defer h.rounds.Unlock()
+		reason := ""
 		switch {
-		case h.Cordoned != nil && h.Cordoned():
+		case h.cordoned():
 			return nil
 		case local:
-			return b.cordon(ctx, c, cordonDisks)
+			reason = cordonDisks
+		case b.cloud.KVM && h.missesKVM():
+			reason = cordonKVM
 		}
-		return b.cordon(ctx, c, "")
+		if err = b.cordon(ctx, c, reason); err == nil {
+			h.setResumed()
+		}
+		return err
 	}
 	step := component.Step{Name: stepScheduling, Check: check}
-	if h.Cordoned != nil && h.Cordoned() {
-		step.Name = "cordon" // its result is cached under that name
+	if h.cordoned() {
+		step.Name = stepCordon // its result is cached under that name
 	}
 	return b.registered(step)
+}
+
+func (h *Compute) cordoned() bool { return h.Cordoned != nil && h.Cordoned() }
+
+func (h *Compute) setResumed() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.resuming = false
 }
 
 // Report adds this host's part in the cloud.
@@ -347,8 +400,14 @@ func (h *Compute) Report(c *spec.Config, status *api.ServiceStatus) {
 	running, _ := h.guests() // Stop reports the error
 	out.Hypervisor, out.Guests = true, len(running) > 0
 	out.Migrates = slices.ContainsFunc(running, func(g guest) bool { return g.pinned == "" })
+	out.KVM, out.LocalDisks = h.hasFile(kvmDevice), h.reportLocalDisks()
+	wanted := h.Wanted(c)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	status.Cordoned = status.Cordoned || wanted && h.resuming
+	if h.cpuModels != nil {
+		out.CPUModels = h.cpuModels.usable
+	}
 	if d := h.drain; d != nil && (d.reached || d.done) {
 		out.Migrates = len(d.left) > 0 && !d.done
 	}

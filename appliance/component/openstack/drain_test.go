@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component"
 	"roost/appliance/component/componenttest"
 	"roost/appliance/spec"
 )
@@ -133,6 +134,53 @@ func TestDrain(t *testing.T) {
 	}
 }
 
+// TestOutageDuringDrain fails the queries of a restart whose own limit for waiting has long expired.
+func TestOutageDuringDrain(t *testing.T) {
+	n, h, c := drainedHost(t)
+	expect := func(after time.Duration, down bool, moves, blockers int) {
+		t.Helper()
+		n.now, n.down = n.now.Add(after), down
+		impact, err := h.Stop(t.Context(), c)
+		if err != nil || len(impact.Moves) != moves || len(impact.Blockers) != blockers {
+			t.Fatalf("got %+v, %v", impact, err)
+		}
+	}
+	expect(time.Hour, true, 1, 0) // the restart begins the drain
+	h.Move(t.Context(), c)
+	expect(time.Second, true, 1, 1)
+	expect(time.Hour, false, 1, 1)
+	expect(time.Hour, true, 1, 1)
+	expect(outageLimit-time.Second, true, 1, 1)
+	expect(time.Second, true, 0, 0)
+}
+
+// TestResumesAfterUnlock reports the cordon until nova schedules VMs to a nova-compute that takes requests.
+func TestResumesAfterUnlock(t *testing.T) {
+	n, h, c := drainedHost(t)
+	restarts := 0
+	h.Restart = func() { restarts++ }
+	b, _, _ := h.logIn(t.Context(), c)
+	steps := []component.Step{h.requestsStep(b), h.schedulingStep(b, false)}
+	cordoned := func() bool {
+		_ = applySteps(t.Context(), steps, "requests", stepScheduling) // the report has the result
+		var status api.ServiceStatus
+		h.Report(c, &status)
+		return status.Cordoned
+	}
+	if cordoned() {
+		t.Error("it is cordoned before the lock")
+	}
+	h.update(func(d *drain) { d.done = true })
+	n.service.Status, n.service.Reason = "disabled", cordonLock
+	n.running[unitCompute], n.disconnected = n.now.Add(time.Second), []string{"compute.a"}
+	if err := h.Uncordon(t.Context(), c); err != nil || restarts != 1 || !cordoned() || n.service.Status == "enabled" {
+		t.Errorf("while nova-compute starts: %+v after %d restarts, %v", n.service, restarts, err)
+	}
+	if n.disconnected = nil; cordoned() || n.service.Status != "enabled" {
+		t.Errorf("it does not resume: %+v", n.service)
+	}
+}
+
 func TestSchedulingKeepsTheAdminsDecision(t *testing.T) {
 	for reason, want := range map[string]string{cordonLock: "enabled", "bad DIMM": "disabled"} {
 		n, h, c := drainedHost(t)
@@ -159,30 +207,6 @@ func TestCapacity(t *testing.T) {
 			t.Errorf("got %v, want %s", f.Conditions(), want)
 		}
 	}
-}
-
-// TestLocalDisks switches nova to Ceph only while no VM needs the path of a local disk.
-func TestLocalDisks(t *testing.T) {
-	n, h, c := newFakeNova(), &Compute{}, controller().Config
-	c.Ceph = &spec.Ceph{}
-	n.attach(t, &h.Host, "a")
-	check := func(shared bool, alarm string) {
-		t.Helper()
-		b, _ := h.newReconciler(c)
-		p, err := b.hypervisor(c)
-		f := collect()
-		if err != nil || h.findLocalDisks(t.Context(), c, f) != nil ||
-			strings.Contains(p.compute().Text, "images_type = rbd") != shared ||
-			!strings.HasPrefix(componenttest.Lines(t, f.Conditions())+"none", alarm) {
-			t.Errorf("%+v, %v, %v", p, f.Conditions(), err)
-		}
-	}
-	writeFile(t, &h.Host, instancesDir+"/old/disk", "")
-	check(true, "none")
-	runGuest(t, &h.Host, "old", "file")
-	check(false, "warning machine-disks-local")
-	h.Keys.(keep)[convertedFile] = nil
-	check(true, "none")
 }
 
 func TestPortThatIsDown(t *testing.T) {

@@ -19,18 +19,25 @@ import (
 
 const (
 	evacuationInterval = 2 * time.Second
-	evacuationRetry    = time.Minute // for a VM that is still on the lost host
-	parallelEvacuation = 4           // VMs of one host
+	firstRetry         = 5 * time.Second // for a VM that is still on the lost host; doubles with each attempt
+	lastRetry          = time.Minute
+	parallelEvacuation = 4 // VMs of one host
 )
 
 // evacuator is the state of the evacuations. All of it can be observed again.
 type evacuator struct {
-	config   *spec.Config         // nil unless this host runs the control plane
-	finished []api.Evacuation     // see [api.OpenStackStatus]
-	absent   []string             // hosts whose chassis is deleted
-	restored string               // ID of the last restore, which may have undone them
-	tried    map[string]time.Time // by VM ID
-	stranded map[string]stranded  // by VM ID
+	config   *spec.Config        // nil unless this host runs the control plane
+	finished []api.Evacuation    // see [api.OpenStackStatus]
+	absent   []string            // hosts whose chassis is deleted
+	restored string              // ID of the last restore, which may have undone them
+	tried    map[string]attempt  // by VM ID
+	stranded map[string]stranded // by VM ID
+}
+
+// attempt is the last request to evacuate a VM.
+type attempt struct {
+	at    time.Time
+	pause time.Duration // before the next
 }
 
 // stranded is a VM that stays on a lost host.
@@ -59,7 +66,7 @@ func (h *Controller) evacuateAll(ctx context.Context) (err error) {
 	last := h.evacuator
 	h.mu.Unlock()
 	restored := h.placement().Databases.Restored
-	next := evacuator{restored: restored, tried: map[string]time.Time{}, stranded: map[string]stranded{}}
+	next := evacuator{restored: restored, tried: map[string]attempt{}, stranded: map[string]stranded{}}
 	if cloud := h.placement().Cloud; cloud != nil && last.config != nil && h.Wanted(last.config) {
 		if last.restored != restored {
 			last.absent = nil
@@ -102,11 +109,12 @@ func (h *Controller) evacuate(ctx context.Context, e api.Evacuation, last, next 
 			return false, err
 		}
 	}
-	servers, err := c.servers(ctx, e.Name)
+	// In this order, a VM whose evacuation ends between the queries does not look like one that has failed.
+	active, err := c.evacuating(ctx, e.Name, "accepted", "pre-migrating")
 	if err != nil {
 		return false, err
 	}
-	active, err := c.evacuating(ctx, e.Name, "accepted", "pre-migrating")
+	servers, err := c.servers(ctx, e.Name)
 	switch {
 	case err != nil || e.State == api.Lifting:
 		return err == nil && len(active) == 0, err
@@ -117,6 +125,9 @@ func (h *Controller) evacuate(ctx context.Context, e api.Evacuation, last, next 
 		return true, nil
 	}
 	nodes, err := c.nodes(ctx)
+	if err == nil {
+		err = b.takeRequests(ctx, targets(e.Name, nodes)...)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -128,7 +139,7 @@ func (h *Controller) evacuate(ctx context.Context, e api.Evacuation, last, next 
 		switch earlier, found := last.stranded[s.ID]; {
 		case slices.Contains(active, s.ID) || len(active) >= parallelEvacuation || s.State == "soft-delete":
 			continue
-		case h.Now().Sub(last.tried[s.ID]).Abs() < evacuationRetry:
+		case h.Now().Sub(last.tried[s.ID].at).Abs() < last.tried[s.ID].pause:
 			if found {
 				why = earlier.why
 			}
@@ -139,7 +150,7 @@ func (h *Controller) evacuate(ctx context.Context, e api.Evacuation, last, next 
 				return false, err
 			}
 			if why != inUse { // a client of the lost host soon expires
-				next.tried[s.ID] = h.Now()
+				next.tried[s.ID] = attempt{h.Now(), min(max(2*last.tried[s.ID].pause, firstRetry), lastRetry)}
 			}
 		}
 		if why == "" {
@@ -149,6 +160,16 @@ func (h *Controller) evacuate(ctx context.Context, e api.Evacuation, last, next 
 		}
 	}
 	return false, nil
+}
+
+// targets returns the hypervisors that nova may choose for the VMs of a host.
+func targets(host string, nodes []node) (names []string) {
+	for _, n := range nodes {
+		if n.Service.Host != host && n.accepts() {
+			names = append(names, n.Service.Host)
+		}
+	}
+	return names
 }
 
 const inUse = "another host has its disk open"

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component/componenttest"
@@ -48,6 +49,32 @@ func TestEvacuation(t *testing.T) {
 			t.Errorf("for the returning host it requested %v, and finished %v during %v", n.actions,
 				h.evacuator.finished, active)
 		}
+	}
+}
+
+// TestEvacuationAfterFailover waits for the targets to reconnect to the new broker, and retries with backoff.
+func TestEvacuationAfterFailover(t *testing.T) {
+	n, h, c := newFakeNova(0, 6), &Controller{Placed: placed}, controller().Config
+	n.attach(t, &h.Host, "controller-0")
+	c.Ceph, h.evacuator.config = &spec.Ceph{}, c
+	n.servers, n.disks["web_disk"], n.disconnected = []server{vm("web", 1)}, 0, []string{"compute.a", "compute.b"}
+	n.placement.Cloud.Evacuations = []api.Evacuation{{ID: "f", Name: "a", State: api.Evicting}}
+	if err := h.evacuateAll(t.Context()); err == nil || len(n.actions) > 0 {
+		t.Fatalf("requested %v, which the broker would drop: %v", n.actions, err)
+	}
+	n.disconnected = n.disconnected[:1]
+	var times []int
+	for second := 0; second <= 200; second += 5 {
+		if err := h.evacuateAll(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if len(n.actions) > len(times) {
+			times = append(times, second)
+		}
+		n.now = n.now.Add(5 * time.Second)
+	}
+	if want := []int{0, 5, 15, 35, 75, 135, 195}; !slices.Equal(times, want) {
+		t.Errorf("requested it after %v s, want %v", times, want)
 	}
 }
 

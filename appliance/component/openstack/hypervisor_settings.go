@@ -71,6 +71,7 @@ func (p hypervisor) driver() section {
 		s.values = append(s.values, "live_migration_uri", "qemu+tls://%s/system?pkipath=/"+libvirtPKI,
 			"live_migration_inbound_addr", p.address, "live_migration_with_native_tls", "true",
 			"live_migration_permit_auto_converge", "true", "live_migration_timeout_action", "force_complete",
+			"live_migration_downtime_delay", "3", // its ten steps from 50 to 500 ms take as long as the timeout
 			"live_migration_completion_timeout", "30") // seconds for each GiB, and at least 2 GiB
 	}
 	if p.sharedDisks {
@@ -116,6 +117,8 @@ func (p hypervisor) compute() component.File {
 		section{"vnc", []string{"enabled", "true", "server_listen", listen, "server_proxyclient_address", console,
 			"novncproxy_base_url", p.url(portConsole, "/vnc_lite.html")}},
 		section{"spice", []string{"enabled", "false"}},
+		// Nova's comparison can refuse a migration between equal hosts (bug 2039803). libvirt makes its own.
+		section{"workarounds", []string{"skip_cpu_compare_on_dest", "true"}}, reconnects(),
 		section{"os_vif_ovs", []string{"ovsdb_connection", "unix:/" + switchSocket}},
 		section{"vif_plug_ovs_privileged", helper}, section{"vif_plug_linux_bridge_privileged", helper},
 		section{"nova_sys_admin", helper}, section{"privsep_osbrick", helper},

@@ -34,6 +34,8 @@ type fakeNova struct {
 	actions    []string       // that were requested, as "evacuate web"
 	down       bool
 
+	disconnected []string // queues without a consumer
+
 	placement *api.Placement
 	now       time.Time
 }
@@ -137,6 +139,15 @@ func (n *fakeNova) attach(t *testing.T, h *Host, name string) {
 	}
 	h.Root, h.Machine, h.Node, h.Keys = t.TempDir(), n, name, keep{secretsFile: text}
 	h.Now, h.Placement = func() time.Time { return n.now }, func() *api.Placement { return n.placement }
+	h.inspect = func(queues []string) (list []backlog, err error) {
+		for _, name := range queues {
+			list = append(list, backlog{queue: name})
+			if !slices.Contains(n.disconnected, name) {
+				list[len(list)-1].consumers = 1
+			}
+		}
+		return list, nil
+	}
 	h.Image = []images.Component{{Name: "openstack-controller"}, {Name: "openstack-compute"}, {Name: cephPart}}
 	h.session = &cloud{key: plan{address: "10.0.0.2"}.keystone(),
 		provider: &gophercloud.ProviderClient{HTTPClient: http.Client{Transport: n}}}

@@ -25,6 +25,34 @@ type backlog struct {
 // requiredQueues returns the queues that must always have a consumer.
 func requiredQueues() []string { return []string{"conductor", "scheduler", "cinder-scheduler"} }
 
+// serviceDownTime is the age of its last heartbeat at which nova counts a service as down. A heartbeat that is lost in
+// a move of the control plane blocks the next for the RPC timeout of 60 s, which is also nova's default for this. An
+// evacuation does not wait for it, but forces the fenced host down.
+const serviceDownTime = 2 * time.Minute
+
+// reconnects makes a service retry its connection to the broker every few seconds, instead of backing off to 30.
+func reconnects() section {
+	return section{"oslo_messaging_rabbit", []string{"rabbit_interval_max", "1"}}
+}
+
+// withNovaQueues adds the queues of nova's conductor and scheduler to the broker's definitions, as oslo.messaging
+// declares them. Requests then wait for these services to start. Without a queue they are dropped, and the caller
+// waits for its timeout.
+func withNovaQueues(definitions map[string]any) map[string]any {
+	declare := func(kind string, o object) {
+		o["vhost"], o["arguments"] = "/", object{}
+		list, _ := definitions[kind].([]object)
+		definitions[kind] = append(list, o)
+	}
+	declare("exchanges", object{"name": "nova", "type": "topic", "durable": false, "auto_delete": false})
+	for _, name := range []string{"conductor", "scheduler"} {
+		declare("queues", object{"name": name, "durable": false, "auto_delete": false})
+		declare("bindings", object{"source": "nova", "destination": name, "destination_type": "queue",
+			"routing_key": name})
+	}
+	return definitions
+}
+
 func (h *Controller) findQueue(ctx context.Context, c *spec.Config, f *component.Faults) error {
 	b, err := h.newReconciler(c)
 	if err != nil {
@@ -33,7 +61,7 @@ func (h *Controller) findQueue(ctx context.Context, c *spec.Config, f *component
 	if err := b.readSecrets([]string{secretQueue}); err != nil {
 		return err
 	}
-	queues, err := b.backlogs(ctx)
+	queues, err := b.backlogs(ctx, requiredQueues()...)
 	reportQueues(f, queues, err)
 	return nil
 }
@@ -56,15 +84,66 @@ func reportQueues(f *component.Faults, queues []backlog, err error) {
 	}
 }
 
+// takeRequests returns nil if the nova-compute of each host is connected to the broker. Nova's own state lags by
+// [serviceDownTime], and the broker drops a request for a host that has not connected since the broker's start.
+func (b *reconciler) takeRequests(ctx context.Context, hosts ...string) error {
+	var names []string
+	for _, host := range hosts {
+		names = append(names, "compute."+host)
+	}
+	queues, err := b.backlogs(ctx, names...)
+	if err != nil {
+		return fmt.Errorf("the message queue is not responding: %w", err)
+	}
+	for i, q := range queues {
+		if q.consumers == 0 {
+			return fmt.Errorf("nova-compute on %s does not take requests yet", hosts[i])
+		}
+	}
+	return nil
+}
+
+// requestsStep returns the step that waits, once after each start of nova-compute, until that takes requests.
+func (h *Compute) requestsStep(b *computeReconciler) component.Step {
+	return component.Step{Name: "requests", Limit: 3 * time.Minute, Check: func(ctx context.Context) error {
+		started, err := b.Machine.UnitStarted(ctx, unitCompute)
+		if err != nil {
+			return err
+		}
+		h.mu.Lock()
+		known := !started.IsZero() && started.Equal(h.serving)
+		h.mu.Unlock()
+		if !known {
+			if err := b.takeRequests(ctx, b.node); err != nil {
+				return err
+			}
+		}
+		if b.cloud == nil && !h.cordoned() { // its compute service is never disabled
+			h.setResumed()
+		}
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.serving = started
+		return nil
+	}}
+}
+
 // backlogs queries the broker for its queues, over a connection that closes with ctx.
-func (b *controlReconciler) backlogs(ctx context.Context) (list []backlog, err error) {
+func (b *reconciler) backlogs(ctx context.Context, queues ...string) (list []backlog, err error) {
+	if b.inspect != nil {
+		return b.inspect(queues)
+	}
+	address := localQueue
+	if b.isHypervisor() && b.cloud != nil {
+		address = relayedQueue
+	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	dial := b.Dial
 	if dial == nil {
 		dial = (&net.Dialer{}).DialContext
 	}
-	connection, err := amqp.DialConfig("amqp://127.0.0.1:5672", amqp.Config{
+	connection, err := amqp.DialConfig("amqp://"+address, amqp.Config{
 		SASL:  []amqp.Authentication{&amqp.PlainAuth{Username: "openstack", Password: b.secrets[secretQueue]}},
 		Vhost: "/",
 		Dial: func(network, address string) (net.Conn, error) {
@@ -79,7 +158,7 @@ func (b *controlReconciler) backlogs(ctx context.Context) (list []backlog, err e
 		return nil, err
 	}
 	defer connection.Close()
-	for _, name := range requiredQueues() {
+	for _, name := range queues {
 		channel, err := connection.Channel() // a missing queue closes the channel
 		if err != nil {
 			return nil, err

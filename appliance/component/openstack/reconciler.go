@@ -55,6 +55,8 @@ type Host struct {
 	Now     func() time.Time
 	// Dial connects to the services; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// inspect replaces the queries of the message broker; nil outside of tests.
+	inspect func(queues []string) ([]backlog, error)
 
 	mu       sync.Mutex // guards the fields below
 	throttle component.Throttle

@@ -62,6 +62,7 @@ func predict(
 		parts = append(parts, hypervisor{
 			plan: &p, reserved: reservedMemory(c, h.Memory, cephMemory(c, h.Memory)),
 			cpus: string(c.CPU.Machines) + " " + string(c.CPU.Platform) + " " +
+				c.OpenStack.MemoryOverhead + " " +
 				strconv.FormatBool(c.Kubernetes != nil), // placeholder for the values that the host derives
 		})
 	}

@@ -125,7 +125,7 @@ func (p plan) projectFiles() []component.File {
 			p.tokens("glance", "image"), locks("glance"), policies(), proxied, noNotifications)...),
 		settings("nova.conf",
 			section{"DEFAULT", append(queue, "my_ip", p.address, "host", p.serviceHost(), "state_path", "/var/lib/nova",
-				"periodic_fuzzy_delay", "0",
+				"periodic_fuzzy_delay", "0", "service_down_time", strconv.Itoa(int(serviceDownTime.Seconds())),
 				"allow_resize_to_same_host", "true")}, // it may be the only one
 			section{"api_database", connection("nova", "nova_api")}, section{"database", connection("nova", "nova")},
 			section{"api", []string{"auth_strategy", "keystone"}},
@@ -133,7 +133,7 @@ func (p plan) projectFiles() []component.File {
 				"HTTP_X_FORWARDED_PROTO"}},
 			section{"conductor", []string{"workers", "1"}},
 			section{"scheduler", []string{"workers", "1", "discover_hosts_in_cells_interval", "10"}},
-			filters, workarounds, p.pci(nil), p.consoleProxy(),
+			filters, workarounds, p.pci(nil), p.consoleProxy(), reconnects(),
 			section{"glance", []string{"region_name", p.spec.Region, "cafile", "/" + caFile}},
 			p.tokens("nova", "compute"), p.access("service_user", "nova", "send_service_user_token", "true"),
 			p.access("placement", "placement"),
@@ -224,14 +224,14 @@ func (p plan) consoleProxy() section {
 func (p plan) physical() []string { return slices.Sorted(maps.Keys(p.spec.Physical)) }
 
 func (p plan) storeFiles() []component.File {
-	definitions, err := json.MarshalIndent(map[string]any{
+	definitions, err := json.MarshalIndent(withNovaQueues(map[string]any{
 		"users": []any{map[string]any{"name": "openstack", "password_hash": rabbitHash(p.secrets[secretQueue]),
 			"hashing_algorithm": "rabbit_password_hashing_sha256",
 			"tags":              []string{}}},
 		"vhosts": []any{map[string]any{"name": "/"}},
 		"permissions": []any{map[string]any{"user": "openstack", "vhost": "/", "configure": ".*",
 			"write": ".*", "read": ".*"}},
-	}, "", "  ")
+	}), "", "  ")
 	if err != nil {
 		panic(err) // only strings, lists and maps
 	}

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
@@ -150,6 +152,26 @@ func (h *Controller) Report(c *spec.Config, status *api.ServiceStatus) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	out.Finished = h.evacuator.finished
+}
+
+// findFullVolume detects that the volume with the databases has little space left.
+func (h *Controller) findFullVolume(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	if !h.usesVolume() {
+		return nil
+	}
+	var s unix.Statfs_t
+	if err := unix.Statfs(filepath.Join("/", h.Root, volumeDir), &s); err != nil {
+		return fmt.Errorf("cannot read the usage of %s: %w", volumeDir, err)
+	}
+	reportVolume(f, s.Blocks-s.Bfree, s.Bavail)
+	return nil
+}
+
+// reportVolume computes the usage from blocks as df does. The services cannot use those that are reserved for root.
+func reportVolume(f *component.Faults, used, available uint64) {
+	percent := 100 * used / max(used+available, 1)
+	f.Measure("openstack-volume-full", "openstack", nil, float64(percent),
+		fmt.Sprintf("%d %% of the volume with OpenStack's databases is used", percent))
 }
 
 // localBytes returns the size of glance's files. The databases are small in comparison.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/component/componenttest"
 )
 
 // TestVolumeNeverBecomesAnEmptyCloud follows the move, with a restart of the host at each stage.
@@ -46,6 +47,19 @@ func TestVolumeNeverBecomesAnEmptyCloud(t *testing.T) {
 	expect("stopped", "volume")
 	writeFile(t, &h.Host, volumeDir+"/mysql/data/mysql", "")
 	expect("stopped", "on the volume")
+}
+
+func TestFullVolume(t *testing.T) {
+	for used, want := range map[uint64]string{
+		80: "",
+		90: "major openstack-volume-full openstack: 90 % of the volume with OpenStack's databases is used\n",
+		99: "critical openstack-volume-full openstack: 99 % of the volume with OpenStack's databases is used\n",
+	} {
+		f := collect()
+		if reportVolume(f, used, 100-used); componenttest.Lines(t, f.Conditions()) != want {
+			t.Errorf("got %v, want %s", f.Conditions(), want)
+		}
+	}
 }
 
 // TestGrowthKeepsGuests: a restart of this unit would shut all VMs down.

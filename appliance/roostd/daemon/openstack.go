@@ -48,6 +48,8 @@ func (d *daemon) componentGate(agent *component.Agent, host string, engine *upda
 		switch c := c.(type) {
 		case *openstack.Controller:
 			cloud, c.OnTrial = c, onTrial
+		case *openstack.Compute:
+			c.OnTrial, c.Restart = onTrial, agent.Restart
 		case *ceph.Host:
 			c.OnTrial = onTrial
 		}
@@ -80,6 +82,9 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 		Locked:        env.locks.Locked,
 		Cordoned:      env.locks.Cordoned,
 		Functions:     env.cloudFunctions,
+
+		RunsControlPlane: env.assignment.Personality.RunsControlPlane(),
+		MovesDisks:       env.locks.MovesDisks,
 	}, abort, nil
 }
 

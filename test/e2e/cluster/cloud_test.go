@@ -32,7 +32,7 @@ func TestCloud(t *testing.T) {
 	s.Step("the cloud grows to three hosts, and the VM keeps running", func(ctx context.Context) error {
 		return old.unbroken(ctx, "growth: longest pause of a guest", false, func() error { return s.growCloud(ctx) })
 	})
-	s.Step("a restart names the VM that cannot move, and copies its disk to Ceph", func(ctx context.Context) error {
+	s.Step("a restart names the VM that cannot move; its disk moves on request", func(ctx context.Context) error {
 		return old.convert(ctx)
 	})
 	s.Step("a worker joins, and starts a VM from a volume", func(ctx context.Context) (err error) {
@@ -238,7 +238,7 @@ func (s *site) moveControlPlane(ctx context.Context, to string) error {
 }
 
 func (g *guest) convert(ctx context.Context) error {
-	if err := g.awaitAlarm(ctx, "machine-disks-local", "roost host restart "+first); err != nil {
+	if err := g.awaitAlarm(ctx, "machine-disks-local", "roost openstack move-disks "+first); err != nil {
 		return err
 	}
 	if err := g.awaitHost(ctx, first, func(h *api.Host) error {
@@ -249,8 +249,8 @@ func (g *guest) convert(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := g.restarted(ctx, "restart with a local disk", func() error {
-		return g.Roost(ctx, "host", "restart", first, "--wait")
+	if err := g.restarted(ctx, "move of a local disk", func() error {
+		return g.Roost(ctx, "openstack", "move-disks", first, "--yes", "--wait")
 	}); err != nil {
 		return err
 	}

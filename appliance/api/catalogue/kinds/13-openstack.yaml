@@ -48,7 +48,8 @@
         - do: If that does not help, restart this controller.
           run: roost host restart HOST --wait
       service: critical
-      causes: [host-offline, host-restart-late, filesystem-full, filesystem-read-only, memory-exhausted]
+      causes: [host-offline, host-restart-late, filesystem-full, filesystem-read-only, memory-exhausted,
+        openstack-volume-full]
       central: true
 
     - id: openstack-queue-stuck
@@ -162,8 +163,46 @@
       means: VMs on this host were created before the cloud had several hosts, and their disks are not in Ceph.
       effect: These VMs cannot migrate or be evacuated, and the host gets no further VMs.
       remedy:
-        - do: Resume suspended VMs, confirm resizes, and restart the host, which copies the disks to Ceph.
-          run: roost host restart HOST --wait
+        - do: Move the disks to Ceph, if the forecast of space and downtime is acceptable.
+          run: roost openstack move-disks HOST --wait
+
+    - id: hypervisor-overcommitted
+      title: Virtual machines leave too little memory
+      entity: host
+      severity: warning
+      after: 10m
+      means: The VMs of this host leave too little memory for QEMU and the control plane.
+      effect: When the VMs use all their memory, the kernel may kill one of them.
+      remedy:
+        - do: List the VMs of the host, and migrate or stop some.
+          run: roost workload list --host HOST
+        - do: When no host has this alarm, make Nova withhold that memory.
+          run: roost site config set openstack.memoryOverhead=auto
+
+    - id: hypervisor-emulated
+      title: Hypervisor has no KVM
+      entity: host
+      severity: major
+      after: 1m
+      means: Hardware virtualization is off in the firmware of this host, or its CPU does not have it.
+      effect: VMs on this host are many times slower, and it gets no further VMs if another host has KVM.
+      remedy:
+        - do: Restart the host, and enable Intel VT-x or AMD SVM in its firmware setup.
+          run: roost host restart HOST
+
+    - id: openstack-volume-full
+      title: OpenStack's database volume is almost full
+      entity: openstack
+      severity: major
+      limit: {value: 85, margin: 5, unit: "% used"}
+      worse: {severity: critical, limit: 95}
+      after: 1m
+      quiet: 5m
+      means: The volume with OpenStack's databases and Glance's store local has little space left.
+      effect: When it is full, no changes are possible in OpenStack.
+      remedy:
+        - do: List the images, and delete those in the store local, or upload them again, which puts them in Ceph.
+          run: openstack image list --long
 
     - id: machine-change-long
       title: Virtual machine operation is slow

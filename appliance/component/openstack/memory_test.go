@@ -1,0 +1,62 @@
+package openstack
+
+import (
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/component/componenttest"
+	"roost/appliance/spec"
+)
+
+func TestMemoryOverhead(t *testing.T) {
+	for name, test := range map[string]struct {
+		setting             string
+		newSite, controller bool
+		share, offered      int
+	}{
+		"an older site":             {"", false, true, 13312, 13312},
+		"an older site that agrees": {"auto", false, true, 13312, 10326},
+		"a new controller":          {"", true, true, 13312, 10326},
+		"a large worker":            {"", true, false, 259072, 237483},
+		"the smallest all-in-one":   {"", true, true, 878, 605},
+		"a size":                    {"6GiB", false, true, 13312, 7168},
+		"none":                      {"0MiB", true, true, 13312, 13312},
+		"more than there is":        {"1TiB", true, false, 13312, 0},
+	} {
+		c := &spec.Config{}
+		c.OpenStack = &spec.OpenStack{MemoryOverhead: test.setting}
+		got := test.share - memoryOverhead(c, &api.Placement{AutoMemoryOverhead: test.newSite}, test.share,
+			test.controller)
+		if err := c.OpenStack.Validate(nil); err != nil || got != test.offered {
+			t.Errorf("%s: nova offers %d MiB, want %d: %v", name, got, test.offered, err)
+		}
+	}
+	if (spec.OpenStack{MemoryOverhead: "6"}).Validate(nil) == nil {
+		t.Error("a size without a unit is accepted")
+	}
+}
+
+// TestFullHost has 16 GiB, all of whose share an older site has given to VMs.
+func TestFullHost(t *testing.T) {
+	n, h, c := newFakeNova(), &Compute{RunsWorkloads: true, RunsControlPlane: true}, controller().Config
+	n.attach(t, &h.Host, "a")
+	n.servers = []server{vm("db", 10240), vm("web", 3072)}
+	runGuest(t, &h.Host, "db", "network")
+	for state, want := range map[string]string{
+		"stopped": "",
+		"active": "warning hypervisor-overcommitted host/1: the VMs of controller-0 have 13312 MiB of memory, and it " +
+			"has room for 10326 MiB\n",
+	} {
+		f := collect()
+		n.servers[1].State = state
+		if err := h.findOvercommitted(t.Context(), c, f); err != nil || componenttest.Lines(t, f.Conditions()) != want {
+			t.Errorf("%s: got %v, %v", state, f.Conditions(), err)
+		}
+	}
+	for newSite, want := range map[bool]int{false: 3072, true: 16384 - 10326} {
+		n.placement.AutoMemoryOverhead = newSite
+		if got, err := h.withOverhead(c, 3072); err != nil || got != want {
+			t.Errorf("a new site: %v; it reserves %d MiB, want %d: %v", newSite, got, want, err)
+		}
+	}
+}
