@@ -73,6 +73,7 @@ files:
     content: |
       #!/usr/bin/python3
       """Runs nova-conductor and nova-scheduler in one process: what both load is in memory once."""
+      import os
       import sys
 
       import nova.monkey_patch  # before whatever else has locks
@@ -90,7 +91,7 @@ files:
       launcher = ServiceLauncher(nova.conf.CONF, restart_method="mutate")
       for binary, topic in ("nova-conductor", CONDUCTOR), ("nova-scheduler", SCHEDULER):
           launcher.launch_service(service.Service.create(binary=binary, topic=topic))
-      sys.exit(launcher.wait())
+      os._exit(launcher.wait() or 0)  # a move of the control plane would wait for the cleanup of the interpreter
   - path: /usr/lib/roost/openstack/neutron-maintenance
     mode: 0755
     content: |

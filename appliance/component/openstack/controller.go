@@ -169,8 +169,12 @@ func (b *controlReconciler) lanes() (lanes [][]component.Step) {
 			lane = append(lane, component.Step{Name: "schema nova",
 				Check: b.hasSchema(schema{"nova", "nova/db/main/migrations/versions"}), Limit: 5 * time.Minute})
 		}
-		lane = append(lane, b.start(unitOf(x.name)), component.Step{Name: x.name, Check: b.probeAPI(x),
-			Limit: 3 * time.Minute})
+		lane = append(lane, b.start(unitOf(x.name)))
+		if x.name == "nova" && b.volume {
+			// An evacuation waits for the conductor. In a new cloud, that exits until keystone has nova's users.
+			lane = append(lane, b.start(unitWorkers))
+		}
+		lane = append(lane, component.Step{Name: x.name, Check: b.probeAPI(x), Limit: 3 * time.Minute})
 		if x.name == "keystone" {
 			lane = append(lane, b.throttled(component.Step{Name: "catalogue", Check: b.hasCatalog,
 				Apply: b.ensureCatalog, Limit: time.Minute}))

@@ -85,6 +85,7 @@ func TestStopOrder(t *testing.T) {
 		{unitGuests, unitNorthd},
 		{unitOf("nova"), unitDatabase}, {unitOf("keystone"), unitDatabase}, {unitWorkers, unitQueue},
 		{unitWorkers, unitDatabase},
+		{unitWorkers, unitOf("placement")}, {unitWorkers, unitFront}, {unitWorkers, unitRelayServer},
 	} {
 		for i := range chain[1:] {
 			if !before(chain[i], chain[i+1], 0) {

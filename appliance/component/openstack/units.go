@@ -57,6 +57,9 @@ func (p plan) units() []service {
 		list = append(list, orderAfter(u, unitDatabase))
 	}
 	for _, u := range p.workers() {
+		if u.name == unitWorkers {
+			u = orderAfter(u, conductorDependencies()...)
+		}
 		list = append(list, orderAfter(u, unitDatabase, unitQueue))
 	}
 	list = slices.DeleteFunc(append(list, p.oneshots()...), func(u service) bool {
@@ -65,10 +68,35 @@ func (p plan) units() []service {
 	if p.cloud != nil {
 		list = append(list, relayUnit(unitRelayServer, keyDir))
 	}
-	for i := 0; p.volume && i < len(list); i++ {
-		list[i] = inGroup(list[i])
+	for i := range list {
+		if list[i].lines = slices.Concat(list[i].lines, stopLines(list[i])); p.volume {
+			list[i] = inGroup(list[i])
+		}
 	}
 	return list
+}
+
+// conductorDependencies lists the services that keep serving while nova's conductor finishes its operations. The APIs
+// that would give it new ones stop at once.
+func conductorDependencies() []string {
+	return []string{unitOf("keystone"), unitOf("placement"), unitOf("glance"), unitOf("neutron"), unitFront, unitCache,
+		unitRelayServer, unitNorth, unitSouth, unitNorthd}
+}
+
+// stopLines returns how a service of the control plane stops. The APIs are down until the last one has, so only the
+// databases may take their time. A service with nothing to finish is killed: Python takes a second of CPU time to exit,
+// and waits for threads that may be blocked on a service that has stopped.
+func stopLines(u service) []string {
+	isAPI := slices.ContainsFunc(allProjects(), func(x project) bool { return unitOf(x.name) == u.name })
+	switch {
+	case u.oneshot, u.name == unitDatabase, u.name == unitNorth, u.name == unitSouth:
+		return nil
+	case isAPI, u.name == unitMaintenance, u.name == unitConsole: // uwsgi never waits for requests in progress
+		return []string{"KillSignal=SIGKILL", "SuccessExitStatus=SIGKILL"}
+	case u.name == unitWorkers, u.name == unitFront:
+		return []string{"TimeoutStopSec=12s"}
+	}
+	return []string{"TimeoutStopSec=5s"}
 }
 
 // stores returns the services that hold the control plane's state.
@@ -85,6 +113,7 @@ func (p plan) stores() []service {
 		// It is a single, local node. Busy-waiting schedulers would take a CPU from other services.
 		`Environment="RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1} +sbwt none +sbwtdcpu none +sbwtdio none"`,
 		"SuccessExitStatus=143",
+		"Nice=-5", // its start takes the most CPU time, and nova's conductor waits for it
 	}
 	create := []string{unitMakeDatabase}
 	if p.volume {
@@ -179,7 +208,6 @@ func (p plan) api(x project) service {
 			"--wsgi-file", script,
 		}, x.args),
 		lines: []string{"Type=exec", "RuntimeDirectory=" + path.Base(dir), "WorkingDirectory=" + homeOf(x.user),
-			"KillSignal=SIGINT", "SuccessExitStatus=30 SIGABRT", // how uwsgi ends on that signal
 			"LimitNOFILE=65536", lowMemoryEnv,
 			"Environment=OS_OSLO_MESSAGING_RABBIT__PROCESSNAME=" + x.name},
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 func TestCPUModel(t *testing.T) {
-	o := newTown(t, map[string]*spec.Config{"new": {}, "old": {}})
-	for host, models := range map[string][]string{"new": {"Haswell", "Nehalem"}, "old": {"Nehalem"}} {
+	o := newTown(t, map[string]*spec.Config{"c": {}, "old": {}})
+	for host, models := range map[string][]string{"c": {"Haswell", "Nehalem"}, "old": {"Nehalem"}} {
 		o.observe(host, func(h *api.Host) { h.OpenStack = &api.OpenStackStatus{CPUModels: models} })
 	}
 	for model, want := range map[string]string{
