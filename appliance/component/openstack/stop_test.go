@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -119,5 +120,16 @@ func TestMachinesGoFirst(t *testing.T) {
 	}
 	if want := []string{unitCompute, unitGuests, unitLibvirt}; !slices.Equal(m.stopped[:3], want) {
 		t.Errorf("stopped %v, want %v", m.stopped, want)
+	}
+}
+
+// TestStopIsBounded: the APIs are down until the slowest service has stopped.
+func TestStopIsBounded(t *testing.T) {
+	for _, u := range fullPlan().units() {
+		text := u.unit().File().Text
+		bounded := regexp.MustCompile(`KillSignal=SIGKILL|TimeoutStopSec=1?[0-9]s`).MatchString(text)
+		if mayWait := u.oneshot || len(u.writes) > 0 && slices.Contains(Databases(), u.writes[0]); bounded == mayWait {
+			t.Errorf("%s may wait: %v\n%s", u.name, mayWait, text)
+		}
 	}
 }

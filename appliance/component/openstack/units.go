@@ -91,6 +91,8 @@ func stopLines(u service) []string {
 	switch {
 	case u.oneshot, u.name == unitDatabase, u.name == unitNorth, u.name == unitSouth:
 		return nil
+	case u.name == unitOf("neutron"): // it leaves OVN's hash ring, and uwsgi then ends in one of these ways
+		return []string{"KillSignal=SIGINT", "SuccessExitStatus=30 SIGABRT", "TimeoutStopSec=5s"}
 	case isAPI, u.name == unitMaintenance, u.name == unitConsole: // uwsgi never waits for requests in progress
 		return []string{"KillSignal=SIGKILL", "SuccessExitStatus=SIGKILL"}
 	case u.name == unitWorkers, u.name == unitFront:
