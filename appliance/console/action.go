@@ -74,6 +74,17 @@ func actions() []action {
 		},
 		{path: "/hosts/{host}/unlock", verb: "roost host unlock {host}", back: "/hosts/{host}", body: emptyBody},
 		{
+			path: "/hosts/{host}/move-disks", title: "Move the disks of {host} to Ceph",
+			verb: "roost openstack move-disks {host}", back: "/hosts/{host}", body: emptyBody,
+			effect: func(p *page) (*effect, error) { return diskMoveEffect(p, false) },
+		},
+		{
+			path: "/hosts/{host}/move-disks/force", title: "Force the move of the disks of {host}",
+			verb: "roost openstack move-disks {host} --force", back: "/hosts/{host}",
+			call: "/v1/hosts/{host}/move-disks", typed: true, body: forced,
+			effect: func(p *page) (*effect, error) { return diskMoveEffect(p, true) },
+		},
+		{
 			path: "/hosts/{host}/shutdown", title: "Shut down {host}", verb: "roost host shutdown {host}",
 			back: "/hosts/{host}", body: emptyBody,
 			effect: func(p *page) (*effect, error) { return shutdownEffect(p, false) },

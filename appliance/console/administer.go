@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -122,6 +123,31 @@ func forceLockEffect(p *page) (*effect, error) {
 	}
 	e.addEvictions(h)
 	return e, e.precheck(p, "lock", true)
+}
+
+// diskMoveEffect describes the move of a host's local disks to Ceph, with its forecast.
+func diskMoveEffect(p *page, force bool) (*effect, error) {
+	h, err := p.Host()
+	if err != nil {
+		return nil, err
+	}
+	var answer api.AdminResult
+	path, dry := p.pathFor("/v1/hosts/%s/move-disks", "host"), api.AdminRequest{DryRun: true}
+	if err := p.console.config.API.Call(p.ctx, p.session, http.MethodPost, path, dry, &answer); err != nil {
+		return nil, err
+	}
+	e := &effect{
+		Effects: []string{h.Name + " is locked during the copy, and its VMs with local disks are down"},
+		Undo:    "Unlock it to cancel the copy. Disks that have moved do not move back.",
+	}
+	if f := answer.Forecast; f != nil {
+		e.Effects = append(e.Effects,
+			fmt.Sprintf("the disks need up to %d GiB, and Ceph has room for %d GiB", f.Bytes>>30, f.Free>>30),
+			fmt.Sprintf("the copy takes about %d min at 100 MB/s", f.Seconds/60+1))
+	}
+	e.addEvictions(h)
+	e.addBlockers(p, "move-disks", answer.Blockers, force)
+	return e, nil
 }
 
 // addEvictions adds the workloads that a lock evicts.

@@ -322,6 +322,8 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 			Guard: &api.Guard{Paths: []api.Path{{Network: "10.0.0.0/24", Up: true}}},
 		}
 		h.answers[do+"/forget"] = &api.AdminResult{Host: host}
+		h.answers[do+"/move-disks"] = &api.AdminResult{Host: host,
+			Forecast: &api.DiskForecast{Disks: 2, Bytes: 20 << 30, Free: 300 << 30, Seconds: 214}}
 		h.answers[do+"/lock"], h.answers[do+"/shutdown"] = &api.AdminResult{Host: host}, &api.AdminResult{Host: host}
 		h.answers[at] = host
 		h.answers[do+"/power"] = &api.PowerResult{Host: host}
