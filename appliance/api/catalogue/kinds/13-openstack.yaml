@@ -171,7 +171,7 @@
       entity: host
       severity: warning
       after: 10m
-      means: The VMs of this host leave too little memory for QEMU and the control plane.
+      means: The VMs of this host leave too little memory for the hypervisor and the control plane.
       effect: When the VMs use all their memory, the kernel may kill one of them.
       remedy:
         - do: List the VMs of the host, and migrate or stop some.
@@ -180,14 +180,14 @@
           run: roost site config set openstack.memoryOverhead=auto
 
     - id: hypervisor-emulated
-      title: Hypervisor has no KVM
+      title: Hardware virtualization is off
       entity: host
       severity: major
       after: 1m
       means: Hardware virtualization is off in the firmware of this host, or its CPU does not have it.
-      effect: VMs on this host are many times slower, and it gets no further VMs if another host has KVM.
+      effect: VMs on this host are many times slower, and it gets no further VMs if another host has hardware virtualization.
       remedy:
-        - do: Restart the host, and enable Intel VT-x or AMD SVM in its firmware setup.
+        - do: Restart the host, and enable virtualization in its firmware setup.
           run: roost host restart HOST
 
     - id: openstack-volume-full
