@@ -8,7 +8,8 @@ import (
 
 // TestUnlockWaitsForWorkloads: a host is available throughout a lock, so that alone shows nothing.
 func TestUnlockWaitsForWorkloads(t *testing.T) {
-	h := &api.Host{Availability: api.Available}
+	h := &api.Host{}
+	h.Availability = api.Available
 	if h.Cordoned = true; resumed(h) == nil || disksMoved(h) == nil {
 		t.Error("the wait ends before the host has followed the unlock")
 	}
