@@ -55,7 +55,7 @@ func OpenStack() *cobra.Command {
 	}
 	credentials.Flags().BoolVar(&personal, "personal", false, personalUsage)
 	return cli.Noun("openstack", "Access and restore the site's OpenStack cloud",
-		credentials, openstackRestoreCommand())
+		credentials, openstackRestoreCommand(), openstackMoveDisksCommand())
 }
 
 func saveCredentials(dir string, access *openstack.Credentials) error {
