@@ -94,7 +94,7 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 			Kind:   Conflict,
 			Detail: "it supports neither netplan's defaults nor the link settings of Roost 0.4, and would change links",
 			Hint: "use a later release; or in the configurations of the site and its hosts, set networkDefaults to " +
-				"legacy, and remove settings such as macaddress and offloads",
+				"legacy, and remove settings such as macaddress, offloads, bridge and dhcp: external",
 		}
 	}
 	if d.Auth && !release.Declaration.Has(Supplicants) {

@@ -136,6 +136,9 @@ func fitNetwork(stderr io.Writer, c *spec.Config, release *images.Declaration) e
 	if release.Has(images.FeatureNetplan) {
 		return nil
 	}
+	if c.RemoveLAN() {
+		fmt.Fprintln(stderr, "Warning: The release cannot put VMs on the hosts' LAN, so the site has no network lan.")
+	}
 	differs := c.NeedsNetplanSupport()
 	if c.NetworkDefaults = ""; c.NeedsNetplanSupport() {
 		return errors.New("it does not support the link settings of Roost 0.4, such as macaddress and offloads; " +

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/spec"
@@ -55,7 +56,7 @@ func siteInitCommand() *cobra.Command {
 				file.Config.Kubernetes = &spec.Kubernetes{}
 			}
 			if withOpenStack {
-				file.Config.OpenStack = &spec.OpenStack{}
+				useOpenStack(&file)
 			}
 			if slices.Contains(storage.disks, file.First.Disk) {
 				return cli.Usage(c, errors.New("--disk and --ceph name the same disk; Ceph needs one of its own"))
@@ -91,6 +92,7 @@ func siteInitCommand() *cobra.Command {
 				fmt.Fprintf(c.OutOrStdout(), "Machines that boot from its network get %s; change this with --range.\n",
 					file.Config.Range)
 			}
+			describeLAN(c, file.Config.OpenStack)
 			fmt.Fprintf(c.OutOrStdout(),
 				"Next, power on the first controller, and on a computer in its network run:\n\n    roost pxe serve --seed %s\n",
 				filepath.Join(args[0], "site.yaml"))
@@ -127,7 +129,7 @@ func siteInitCommand() *cobra.Command {
 	resourceOptions.define(create)
 	storage.define(create)
 	f.BoolVar(&withOpenStack, "openstack", false,
-		"run OpenStack on the hosts of the site; their release must include it")
+		"run OpenStack on the hosts of the site, with VMs on their LAN; their release must include it")
 	f.StringVar(&operator, "operator", "admin", "your operator name, as shown in the audit log")
 	f.BoolVar(
 		&replace,
@@ -200,6 +202,29 @@ func useNetwork(c *cobra.Command, config *spec.Config, address netip.Prefix, fil
 		}
 		return cmp.Or(chooseRange(config, address), config.Validate())
 	})
+}
+
+// useOpenStack enables OpenStack with VMs on the LAN. The first controller gets the bridge if it runs VMs, or if other
+// hosts inherit its links.
+func useOpenStack(file *trust.SiteFile) {
+	c := &file.Config
+	c.OpenStack = spec.NewOpenStack()
+	if api.Personality(file.First.Personality).RunsWorkloads() || c.Network.ForSite() != nil {
+		c.BridgeLAN(nil, func(m spec.Match) string {
+			if len(c.Network.Ethernets) == 1 {
+				return file.First.MAC
+			}
+			return m.MAC
+		})
+	}
+}
+
+// describeLAN prints the network of a new site's VMs. o is nil without OpenStack.
+func describeLAN(c *cobra.Command, o *spec.OpenStack) {
+	if o != nil {
+		fmt.Fprintf(c.OutOrStdout(), "VMs share the hosts' link through the bridge %s, as the network %s.\n",
+			o.Physical[spec.LAN], spec.LAN)
+	}
 }
 
 // fillSite completes a site file from the flags, and returns the controller's address.

@@ -3,9 +3,14 @@ package command
 import (
 	"bytes"
 	"fmt"
+	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"roost/appliance/trust"
+	"roost/images"
 )
 
 // TestInitNetwork refuses a network on which the first controller cannot work, and chooses a DHCP range that fits.
@@ -40,5 +45,27 @@ func TestInitNetwork(t *testing.T) {
 		if got := fmt.Sprint(c.Execute(), &out); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %q", network, got, want)
 		}
+	}
+}
+
+// TestInitLAN puts the VMs of a new site on its LAN, unless its release is too old for that.
+func TestInitLAN(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	c, dir := siteInitCommand(), t.TempDir()
+	c.SetOut(io.Discard)
+	c.SetArgs(append(strings.Fields("--name s --address 10.77.0.2/24 --mac 52:54:00:aa:bb:cc --openstack "+
+		"--personality all-in-one"), dir))
+	if err := c.Execute(); err != nil {
+		t.Fatal(err)
+	}
+	text, _ := os.ReadFile(filepath.Join(dir, "site.yaml"))
+	file, err := trust.ParseSite(text)
+	if err != nil || file.Config.Interfaces[0].Bridge != "br-lan" || !file.Config.OpenStack.HasExternalDHCP() {
+		t.Fatalf("%v\n%s", err, text)
+	}
+	var out strings.Builder
+	if err := fitNetwork(&out, &file.Config, &images.Declaration{}); err != nil || file.Config.Validate() != nil ||
+		!strings.Contains(out.String(), "no network lan") {
+		t.Errorf("with an earlier release: %v, %s", err, &out)
 	}
 }

@@ -28,6 +28,7 @@ type bootPolicy struct {
 
 	mu      sync.Mutex // guards the fields below
 	loaded  bool
+	cloud   bool                     // the site runs OpenStack
 	current map[string]images.Digest // the release for new machines, by architecture
 	blocked map[string]string        // reason for refusing a machine, by MAC address
 	fixed   map[string]netip.Addr    // the hosts' static IPv4 addresses, by MAC address
@@ -36,7 +37,7 @@ type bootPolicy struct {
 
 // Assign selects the release for a machine that boots from the network. An unknown or not yet installed machine gets
 // the site's release for its architecture. A host in service gets nothing, so that a lost disk never causes a silent
-// reinstallation.
+// reinstallation. Nor does a VM on the site's LAN, which would boot into discovery instead of its own system.
 func (r *bootPolicy) Assign(_ context.Context, c pxe.Client) pxe.Verdict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -44,6 +45,8 @@ func (r *bootPolicy) Assign(_ context.Context, c pxe.Client) pxe.Verdict {
 	switch reason, blocked := r.blocked[strings.ToLower(c.MAC.String())]; {
 	case !r.loaded:
 		return pxe.Verdict{Refuse: "the site's records are not read yet"}
+	case r.cloud && strings.HasPrefix(c.MAC.String(), spec.GuestMACPrefix):
+		return pxe.Verdict{Refuse: "it is a virtual machine of OpenStack", FromDisk: true}
 	case blocked:
 		return pxe.Verdict{Refuse: reason, FromDisk: true}
 	case release == "":
@@ -64,6 +67,7 @@ func (r *bootPolicy) Ensure(ctx context.Context) error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.loaded, r.blocked, r.fixed, r.fixed6, r.current = true, blocked, fixed, fixed6, current
+		r.cloud = slices.ContainsFunc(configs, func(c *spec.Config) bool { return c.OpenStack != nil })
 		return nil
 	})
 }

@@ -2,9 +2,11 @@ package control
 
 import (
 	"fmt"
+	"net"
 	"testing"
 
 	"roost/appliance/api"
+	"roost/images"
 	"roost/pxe"
 )
 
@@ -27,5 +29,16 @@ func TestRosterBars(t *testing.T) {
 	unread := &bootPolicy{}
 	if v := unread.Assign(t.Context(), pxe.Client{}); v.Refuse == "" {
 		t.Error("a roster that has read nothing lets machines boot")
+	}
+}
+
+func TestGuestsDoNotBoot(t *testing.T) {
+	policy := &bootPolicy{loaded: true, cloud: true, current: map[string]images.Digest{"amd64": "sha256:1"}}
+	for text, refused := range map[string]bool{"fa:16:52:00:00:01": true, "fa:16:3e:00:00:01": false} {
+		mac, _ := net.ParseMAC(text)
+		v := policy.Assign(t.Context(), pxe.Client{MAC: mac})
+		if v.FromDisk != refused || (v.Release == "") != refused {
+			t.Errorf("%s: got %+v", text, v)
+		}
 	}
 }

@@ -98,6 +98,9 @@ func (p *provisioner) Configure(c *spec.Config, fixed map[string]netip.Addr) {
 		spec.Config{Provisioning: flat.Provisioning, PXE: flat.PXE, Range: flat.Range, Interfaces: flat.Interfaces},
 		fixed, api.ProvisioningURL(c),
 	}
+	if c.OpenStack.HasExternalDHCP() { // unlike hosts, VMs have no other source of name servers
+		next.DNS = c.DNS
+	}
 	if reflect.DeepEqual(next, p.desired) {
 		return
 	}
@@ -189,6 +192,12 @@ func bootInterface(c *provisioning) (*pxe.Interface, error) {
 		address = c.Interfaces[n].Addresses[0] // a bond, its members and its VLANs share their MAC address
 		out.MAC, out.Name = "", linux.LinkWith(address)
 	}
+	for _, i := range c.Interfaces {
+		if i.Bridge != "" && len(i.Addresses) > 0 && strings.EqualFold(i.MAC, c.Provisioning) {
+			address = i.Addresses[0] // likewise a NIC and its bridge
+			out.MAC, out.Name = "", linux.LinkWith(address)
+		}
+	}
 	if out.Name == "" {
 		return nil, fmt.Errorf("cannot find provisioning interface: no interface has the address %s", address)
 	}
@@ -213,6 +222,11 @@ func bootInterface(c *provisioning) (*pxe.Interface, error) {
 		return out, nil
 	}
 	out.Mode = pxe.Own
+	for _, server := range c.DNS {
+		if a, _ := netip.ParseAddr(server); a.Is4() && a.IsGlobalUnicast() {
+			out.Network.DNS = append(out.Network.DNS, a)
+		}
+	}
 	out.Network.Reservations = map[string]netip.Addr{}
 	for mac, address := range c.fixed {
 		if out.Network.Prefix.Contains(address) {

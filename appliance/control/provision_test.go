@@ -133,3 +133,20 @@ func TestBootInterface(t *testing.T) {
 		}
 	}
 }
+
+// TestBootBridge serves the link that has the address, and offers VMs the site's name servers.
+func TestBootBridge(t *testing.T) {
+	const mac = "52:54:00:00:00:0a"
+	p := &provisioner{}
+	p.Configure(&spec.Config{
+		PXE: "dhcp", Provisioning: mac, Range: "127.0.0.10-127.0.0.20",
+		Interfaces: []spec.Interface{{MAC: mac, Bridge: "lo", Addresses: []string{"127.0.0.1/8"}}},
+		Shared: spec.Shared{
+			DNS: []string{"127.0.0.1", "192.0.2.53"}, Components: spec.Components{OpenStack: spec.NewOpenStack()},
+		},
+	}, nil)
+	got, err := bootInterface(&p.desired)
+	if err != nil || got.Name != "lo" || got.MAC != "" || fmt.Sprint(got.Network.DNS) != "[192.0.2.53]" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

@@ -58,6 +58,9 @@ type Interface struct {
 	MTU int `json:"mtu,omitempty" minimum:"576" maximum:"65535" example:"9000"`
 	// Kept allows the static addresses to be inside a controller's DHCP range, and reserves them for this interface.
 	Kept bool `json:"kept,omitempty"`
+	// Bridge makes the NIC the port of a bridge of this name, which has its MAC address and all its settings. VMs share
+	// the NIC if openstack.physical names the bridge.
+	Bridge string `json:"bridge,omitempty" example:"br-lan"`
 
 	// Tentative enables duplicate address detection. A host sets it on the substitute for a missing NIC.
 	Tentative bool `json:"-"`
@@ -133,7 +136,10 @@ func (c *Config) validateInterfaces() error {
 		if listed[mac] {
 			return fmt.Errorf("cannot use interface %s twice: put all its addresses into one entry of interfaces", i.MAC)
 		}
-		listed[mac] = true
+		if listed["bridge "+i.Bridge] && i.Bridge != "" {
+			return fmt.Errorf("cannot use bridge %s for two interfaces: they could form a loop; use a bond in network", i.Bridge)
+		}
+		listed[mac], listed["bridge "+i.Bridge] = true, true
 		for _, a := range i.Addresses {
 			address := netip.MustParsePrefix(a).Addr() // validated above
 			if other, ok := taken[address]; ok {
@@ -167,6 +173,9 @@ func (i *Interface) validate() error {
 	}
 	if i.Gateway != "" && !isAddress(i.Gateway) {
 		return fmt.Errorf("cannot use gateway %q of interface %s: want an address", i.Gateway, i.MAC)
+	}
+	if i.Bridge != "" && (!linkName.MatchString(i.Bridge) || reservedLink.MatchString(i.Bridge)) {
+		return fmt.Errorf("cannot use bridge %q of interface %s: want a name such as %s", i.Bridge, i.MAC, LANBridge)
 	}
 	if i.MTU < 0 || i.MTU > 65535 || i.MTU > 0 && i.MTU < 576 {
 		return fmt.Errorf("cannot use MTU %d of interface %s: want 576 to 65535", i.MTU, i.MAC)

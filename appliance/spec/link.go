@@ -121,7 +121,8 @@ func (l Links) inheritOrLeaseMTUs() {
 	}
 }
 
-// AllLinks is like [Config.Links], but without a network section it returns a link for each entry of interfaces.
+// AllLinks is like [Config.Links], but without a network section it returns a link for each entry of interfaces, and
+// one for its bridge.
 func (c *Config) AllLinks() (links Links) {
 	if c.Network != nil {
 		return c.Links()
@@ -131,7 +132,13 @@ func (c *Config) AllLinks() (links Links) {
 		if i.Gateway != "" {
 			s.Routes = []Route{{To: "default", Via: i.Gateway}}
 		}
-		links = append(links, &Link{Name: i.MAC, Kind: KindEthernet, Match: Match{MAC: i.MAC}, LinkSettings: s})
+		nic := &Link{Name: i.MAC, Kind: KindEthernet, Match: Match{MAC: i.MAC}, Master: i.Bridge, LinkSettings: s}
+		if links = append(links, nic); i.Bridge != "" {
+			nic.LinkSettings, s.MAC = LinkSettings{MTU: i.MTU}, i.MAC
+			bridge := &Link{Name: i.Bridge, Kind: KindBridge, Lower: []string{i.MAC}, LinkSettings: s}
+			bridge.normalize()
+			links = append(links, bridge)
+		}
 	}
 	return links
 }

@@ -121,11 +121,12 @@ func (s *LinkSettings) usesLeaseMTU() bool {
 	return s.DHCP4 && *cmp.Or(s.DHCP4Overrides.UseMTU, new(false))
 }
 
-// NeedsNetplanSupport reports whether release 0.3 would reject the links of a valid configuration, or set them up
-// differently.
+// NeedsNetplanSupport reports whether release 0.3 would reject the links of a valid configuration or the networks of
+// its VMs, or set them up differently.
 func (c *Config) NeedsNetplanSupport() bool {
 	return c.NetworkDefaults == NetplanDefaults && len(c.Deviations()) > 0 ||
-		slices.ContainsFunc(c.links(false), (*Link).hasNewFields)
+		slices.ContainsFunc(c.links(false), (*Link).hasNewFields) || c.OpenStack.HasExternalDHCP() ||
+		c.Network == nil && slices.ContainsFunc(c.Interfaces, func(i Interface) bool { return i.Bridge != "" })
 }
 
 // hasNewFields reports whether a link with the legacy defaults uses anything that release 0.3 does not have.

@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -34,7 +35,8 @@ type OpenStack struct {
 	// Routers are the routers by name. Interfaces added through the OpenStack API are left alone.
 	Routers map[string]cloudRouter `json:"routers,omitempty"`
 	// Physical maps the name of each physical network (up to 11 characters) to the name or MAC address of the host's
-	// interface that is dedicated to it. An empty value creates a bridge without an uplink.
+	// interface that is dedicated to it, or to the name of a bridge that the host shares with it. An empty value gives
+	// it no uplink.
 	Physical map[string]string `json:"physical,omitempty" example:"{outside: '52:54:00:12:34:57'}"`
 	// Tunnel gives a host's tunnels an address on a physical network, instead of the host's own. Open vSwitch needs
 	// that if the kernel does not have its datapath. Set it in the configuration of each hypervisor.
@@ -83,13 +85,17 @@ type cloudFlavor struct {
 	Dedicated bool `json:"dedicated,omitempty"`
 }
 
-// CloudNetwork is a VM network with one subnet.
+// CloudNetwork is a VM network with one subnet, or with a DHCP server of its own.
 type CloudNetwork struct {
-	// Subnet is the subnet in CIDR notation.
-	Subnet string `json:"subnet" example:"192.0.2.0/24"`
+	// Subnet is the subnet in CIDR notation. It is required, unless dhcp is set.
+	Subnet string `json:"subnet,omitempty" example:"192.0.2.0/24"`
+	// DHCP leaves the addresses of VMs to the physical network's own DHCP server. Such a network has only the fields
+	// physical and vlan, and no security groups.
+	DHCP string `json:"dhcp,omitempty" enum:"external"`
 	// Gateway is the address of the gateway. If empty, it is the first address of the subnet.
 	Gateway string `json:"gateway,omitempty" example:"192.0.2.254"`
-	// Range is the allocation pool, as FIRST-LAST. If empty, it is the entire subnet.
+	// Range is the allocation pool, as FIRST-LAST. If empty, it is the entire subnet. On a physical network, it must
+	// not include addresses of the site.
 	Range string `json:"range,omitempty" example:"192.0.2.100-192.0.2.199"`
 	// DNS lists the name servers for VMs.
 	DNS []string `json:"dns,omitempty" example:"[192.0.2.53]"`
@@ -238,7 +244,7 @@ func (o OpenStack) validatePhysical(interfaces []Interface) error {
 		taken[strings.ToLower(mac)] = name
 		for _, i := range interfaces {
 			if strings.EqualFold(i.MAC, mac) && (i.DHCP || len(i.Addresses) > 0) {
-				return fmt.Errorf("cannot attach physical network %s to interface %s: it has the host's own address, and the host would be cut off; name another interface, or none", name, mac)
+				return fmt.Errorf("cannot attach physical network %s to interface %s: it has the host's own address, and the host would be cut off; name another interface, or a bridge on this one", name, mac)
 			}
 		}
 	}
@@ -252,6 +258,10 @@ func (o OpenStack) validateRouters() error {
 				name, r.External)
 		}
 		for _, network := range r.Networks {
+			if o.Networks[network].DHCP != "" {
+				return fmt.Errorf("cannot use router %s of OpenStack: network %s has no subnet; remove it from the router",
+					name, network)
+			}
 			if _, ok := o.Networks[network]; !ok || network == r.External {
 				return fmt.Errorf("cannot use router %s of OpenStack: the configuration has no internal network %q", name, network)
 			}
@@ -261,6 +271,23 @@ func (o OpenStack) validateRouters() error {
 }
 
 func (n CloudNetwork) validate() error {
+	switch {
+	case n.VLAN < 0 || n.VLAN > 4094 || n.VLAN > 0 && n.Physical == "":
+		return fmt.Errorf("VLAN %d needs a physical network and a number up to 4094", n.VLAN)
+	case n.DHCP == "":
+		return n.validateSubnet()
+	case n.DHCP != ExternalDHCP:
+		return fmt.Errorf("dhcp is %q; want external, or a subnet instead", n.DHCP)
+	case n.Physical == "":
+		return errors.New("an external DHCP server needs a physical network; set physical")
+	case n.Subnet+n.Gateway+n.Range != "" || len(n.DNS) > 0 || n.External:
+		return errors.New("with an external DHCP server it has no subnet; remove dhcp, " +
+			"or subnet, gateway, range, dns and external")
+	}
+	return nil
+}
+
+func (n CloudNetwork) validateSubnet() error {
 	subnet, err := netip.ParsePrefix(n.Subnet)
 	if err != nil || subnet.Masked() != subnet {
 		return fmt.Errorf("subnet %q is not ADDRESS/LENGTH of a network", n.Subnet)
@@ -276,9 +303,6 @@ func (n CloudNetwork) validate() error {
 	if first, last, err := n.Pool(); n.Range != "" &&
 		(err != nil || !subnet.Contains(first) || !subnet.Contains(last) || last.Less(first)) {
 		return fmt.Errorf("range %q is not FIRST-LAST of addresses in %s", n.Range, subnet)
-	}
-	if n.VLAN < 0 || n.VLAN > 4094 || n.VLAN > 0 && n.Physical == "" {
-		return fmt.Errorf("VLAN %d needs a physical network and a number up to 4094", n.VLAN)
 	}
 	return nil
 }

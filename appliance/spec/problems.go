@@ -27,7 +27,7 @@ func (c *Config) Problems() (problems []string) {
 		add(i.checkGateway(), "gateway %s (interfaces)", i.Gateway)
 		add(i.checkMTU(), "MTU %d of interface %s", i.MTU, i.MAC)
 	}
-	problems = append(problems, c.linkProblems()...)
+	problems = slices.Concat(problems, c.linkProblems(), c.cloudProblems())
 	for _, server := range c.DNS {
 		add(checkNameServer(server), "name server %q (dns)", server)
 	}
@@ -82,7 +82,7 @@ func (c *Config) Warnings() (warnings []string) {
 				"a new machine may get that address.", flat.Range, server))
 		}
 	}
-	return warnings
+	return append(warnings, c.cloudWarnings()...)
 }
 
 // Prefixes returns the static addresses of an interface.

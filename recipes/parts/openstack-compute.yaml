@@ -62,6 +62,20 @@ edits:
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/config.py
     old: dev.set("managed", "yes")
     new: dev.set("managed", "no")
+  # Nova omits a port without a subnet from network_data.json, and cloud-init then configures no NIC for it. Such a port
+  # is on a network with its own DHCP server.
+  - path: /usr/lib/python3/dist-packages/nova/virt/netutils.py
+    old: |2
+              if not vif.get('network') or not vif['network'].get('subnets'):
+    new: |2
+              if vif.get('network') and not vif['network'].get('subnets'):
+                  ifc_num += 1
+                  net_num += 1
+                  links.append(_get_eth_link(vif, ifc_num))
+                  nets.append({'id': 'network%d' % net_num, 'type': 'ipv4_dhcp',
+                               'link': links[-1]['id'],
+                               'network_id': vif['network']['id']})
+              if not vif.get('network') or not vif['network'].get('subnets'):
 state:
   - {path: /var/lib/iscsi, mode: 0700}
   - {path: /var/lib/libvirt}

@@ -54,7 +54,7 @@ modules: [{name: a}]
 ptp: {interface: a}
 syslog: {server: a.example}
 alarms: {cpu-busy: {}}
-`, "kubernetes: {audit: {rules: [{level: None}]}}",
+`, "kubernetes: {audit: {rules: [{level: None}]}}", "openstack: {networks: {a: {physical: a}}}",
 		"openstack: {physical: {outside: eth1}, tunnel: {physical: outside, address: 10.99.0.2/24}}", `
 processors: {platform: 0, machines: 1-7}
 hugePages: [{size: 1Gi, count: 1}]
@@ -330,7 +330,7 @@ func TestSchemasDecode(t *testing.T) {
 func TestHelp(t *testing.T) {
 	for help, want := range map[string]string{
 		SiteConfigHelp(): "  addresses: list of strings\n",
-		HostConfigHelp(): "      Fields: mac, dhcp, addresses, gateway, mtu, kept\n",
+		HostConfigHelp(): "      Fields: mac, dhcp, addresses, gateway, mtu, kept, bridge\n",
 	} {
 		if !strings.Contains(help, want) {
 			t.Errorf("no %q in\n%s", want, help)

@@ -152,7 +152,9 @@ func (h *Compute) findDown(
 // link is a network interface of the host.
 type link struct {
 	name, mac string
+	master    string // the bridge or bond of which it is a member
 	carrier   bool
+	bridge    bool
 }
 
 func (h *Host) links() (list []link) {
@@ -162,35 +164,43 @@ func (h *Host) links() (list []link) {
 			text, _ := os.ReadFile(filepath.Join(dir, file)) // reading the carrier of a down interface fails
 			return strings.TrimSpace(string(text))
 		}
-		list = append(list, link{filepath.Base(dir), read("address"), read("carrier") == "1"})
+		master, _ := os.Readlink(filepath.Join(dir, "master")) // most have none
+		list = append(list, link{filepath.Base(dir), read("address"), filepath.Base(master), read("carrier") == "1",
+			read("bridge/bridge_id") != ""})
 	}
 	return list
 }
 
 // findUplinks detects physical networks whose NIC has no carrier.
 func (h *Compute) findUplinks(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	links := h.links()
-	for _, network := range slices.Sorted(maps.Keys(c.OpenStack.Physical)) {
-		mac := c.OpenStack.Physical[network]
+	cut := h.cutUplinks(ctx, c)
+	for _, network := range slices.Sorted(maps.Keys(cut)) {
+		f.Add("provider-network-cut", "openstack/network/"+network, nil, cut[network])
+	}
+	return nil
+}
+
+// cutUplinks returns the physical networks whose uplink is down, each with the cause.
+func (h *Compute) cutUplinks(ctx context.Context, c *spec.Config) map[string]string {
+	cut, links := map[string]string{}, h.links()
+	for network, mac := range c.OpenStack.Physical {
 		i := slices.IndexFunc(links, func(l link) bool {
 			return (l.name == mac || strings.EqualFold(l.mac, mac)) && !strings.HasPrefix(l.name, uplinkPrefix)
 		})
 		switch d := c.Devices.Uplink(network); {
 		case d != nil:
 			if problem := h.dpdkLink(ctx, c, *d); problem != "" {
-				f.Add("provider-network-cut", "openstack/network/"+network, nil,
-					fmt.Sprintf("device %s of %s, the uplink of physical network %s, %s",
-						d.Name, f.Node, network, problem))
+				cut[network] = fmt.Sprintf("device %s of %s, the uplink of physical network %s, %s",
+					d.Name, h.Node, network, problem)
 			}
 		case mac == "":
 		case i < 0:
-			f.Add("provider-network-cut", "openstack/network/"+network, nil,
-				fmt.Sprintf("%s has no interface %s, the uplink of physical network %s", f.Node, mac, network))
-		case !links[i].carrier:
-			f.Add("provider-network-cut", "openstack/network/"+network, nil,
-				fmt.Sprintf("interface %s of %s, the uplink of physical network %s, has no carrier",
-					links[i].name, f.Node, network))
+			cut[network] = fmt.Sprintf("%s has no interface %s, the uplink of physical network %s",
+				h.Node, mac, network)
+		case !links[i].carrier || links[i].bridge && !bridgeCarrier(links[i].name, links):
+			cut[network] = fmt.Sprintf("interface %s of %s, the uplink of physical network %s, has no carrier",
+				links[i].name, h.Node, network)
 		}
 	}
-	return nil
+	return cut
 }

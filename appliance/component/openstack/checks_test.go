@@ -170,7 +170,7 @@ minor machines-together openstack/group/8: virtual machines a, b of group apart 
 
 // TestUplinks pulls the cable of a physical network.
 func TestUplinksCut(t *testing.T) {
-	h := &Compute{Host: Host{Root: t.TempDir()}}
+	h := &Compute{Host: Host{Root: t.TempDir(), Node: "controller-0"}}
 	for name, files := range map[string]map[string]string{
 		"phy-outside": {"address": "52:54:00:00:00:0b\n", "carrier": "1\n"}, // the switch that Roost makes of it
 		"eth1":        {"address": "52:54:00:00:00:0b\n", "carrier": "0\n"},

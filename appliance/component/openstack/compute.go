@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -28,6 +29,8 @@ type Compute struct {
 	// Functions returns the PCI functions of an owner. It fails until the host has processed the devices.
 	Functions func(*spec.Config, spec.Owner) ([]Function, error)
 
+	config atomic.Pointer[spec.Config] // of the last steps
+
 	rounds sync.Mutex // serializes changes of the compute service
 	drain  *drain     // nil: none has begun; the host's mutex guards it
 }
@@ -43,6 +46,7 @@ func (h *Compute) Wanted(c *spec.Config) bool {
 
 // Steps returns the steps that install the compute services on this host, or remove them.
 func (h *Compute) Steps(c *spec.Config) []component.Step {
+	h.config.Store(c)
 	if !h.Wanted(c) {
 		all := fullPlan()
 		return h.uninstallSteps(hypervisor{plan: &all, sharedDisks: true})

@@ -14,7 +14,7 @@
 // Network: ML2/OVN. It needs no DHCP or L3 agents, and neutron's RPC server only for SR-IOV ports; its databases
 // and ovn-northd take 20 MB. A physical network in the configuration is an Open vSwitch bridge with one NIC of the
 // host as its port, or none. That NIC is dedicated to the network: one with a host address is rejected, because the
-// switch would take its packets.
+// switch would take its packets. A network shares a NIC with the host through a Linux bridge.
 //
 // Storage: if the site runs Ceph, glance and cinder each have a pool, and keys for that pool only. Volumes are clones
 // of raw images or copies of other images, and belong to the site, not to the controller that created them. Without

@@ -170,7 +170,7 @@ func (p hypervisor) switchSettings() (list []string) {
 		{"system-id", p.node}, {"hostname", p.node}, {"ovn-remote", p.south()},
 		{"ovn-encap-type", "geneve"}, {"ovn-encap-ip", endpoint},
 		{"ovn-bridge", "br-int"}, {"ovn-bridge-datapath-type", datapath(p.kernelDatapath)},
-		{"ovn-cms-options", "enable-chassis-as-gw"},
+		{"ovn-cms-options", optionGateway},
 	} {
 		list = append(list, `external_ids:`+pair[0]+`=\"`+pair[1]+`\"`)
 	}

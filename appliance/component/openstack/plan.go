@@ -18,6 +18,7 @@ type plan struct {
 	node    string         // name of this host
 	address string         // advertised address of this host
 	dns     []string       // name servers in its configuration
+	mtus    mtus           // of the links in its configuration
 	secrets map[string]string
 	ceph    *cephAccess // nil: images are files, and there are no volumes
 

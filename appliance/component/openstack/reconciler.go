@@ -91,7 +91,7 @@ func (h *Host) has(name string) bool {
 // newPlan returns a plan without secrets.
 func (h *Host) newPlan(c *spec.Config) (p plan, err error) {
 	placement := h.placement()
-	p = plan{spec: c.OpenStack.Defaults(), node: h.Node, dns: c.DNS, cloud: placement.Cloud}
+	p = plan{spec: c.OpenStack.Defaults(), node: h.Node, dns: c.DNS, mtus: mtusOf(c), cloud: placement.Cloud}
 	if p.cloud != nil && len(placement.OpenStack) > 0 && placement.OpenStack[0].Name != h.Node {
 		p.owner = placement.OpenStack[0].Address
 	}

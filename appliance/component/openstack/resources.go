@@ -21,6 +21,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/external"
+	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/mtu"
+	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/portsecurity"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/provider"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/networks"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
@@ -128,7 +130,7 @@ func (c *cloud) flavors(ctx context.Context) error {
 // networkIDs identifies a declared network in neutron.
 type networkIDs struct{ network, subnet string }
 
-// networks ensures the declared networks and their subnets, one for each.
+// networks ensures the declared networks and their subnets. It returns the IDs of those that have one.
 func (c *cloud) networks(ctx context.Context) (map[string]networkIDs, error) {
 	client := c.service("network")
 	page, err := networks.List(client, networks.ListOpts{}).AllPages(ctx)
@@ -167,7 +169,7 @@ func (c *cloud) networks(ctx context.Context) (map[string]networkIDs, error) {
 		}
 		if id == "" {
 			err := c.ensure("network "+name, func() error {
-				created, err := networks.Create(ctx, client, networkOpts(name, desired)).Extract()
+				created, err := networks.Create(ctx, client, c.networkOpts(name, desired)).Extract()
 				if err == nil {
 					id = created.ID
 				}
@@ -176,6 +178,9 @@ func (c *cloud) networks(ctx context.Context) (map[string]networkIDs, error) {
 			if err != nil {
 				return nil, err
 			}
+		}
+		if desired.DHCP == spec.ExternalDHCP {
+			continue
 		}
 		subnet, err := c.subnet(ctx, client, id, name, desired)
 		if err != nil {
@@ -201,7 +206,7 @@ func checkSegment(name string, desired spec.CloudNetwork, have provider.NetworkP
 		have.PhysicalNetwork, vlan)
 }
 
-func networkOpts(name string, n spec.CloudNetwork) networks.CreateOptsBuilder {
+func (c *cloud) networkOpts(name string, n spec.CloudNetwork) networks.CreateOptsBuilder {
 	yes := true
 	var opts networks.CreateOptsBuilder = networks.CreateOpts{Name: name, AdminStateUp: &yes, Shared: &yes}
 	if n.Physical != "" {
@@ -210,6 +215,11 @@ func networkOpts(name string, n spec.CloudNetwork) networks.CreateOptsBuilder {
 			segment.NetworkType, segment.SegmentationID = "vlan", n.VLAN
 		}
 		opts = provider.CreateOptsExt{CreateOptsBuilder: opts, Segments: []provider.Segment{segment}}
+		// A link with jumbo frames may have them for only some of its VLANs.
+		opts = mtu.CreateOptsExt{CreateOptsBuilder: opts, MTU: min(c.plan.mtus.of(n.Physical), spec.EthernetMTU)}
+	}
+	if n.DHCP == spec.ExternalDHCP { // port security would drop all addresses that neutron has not assigned
+		opts = portsecurity.NetworkCreateOptsExt{CreateOptsBuilder: opts, PortSecurityEnabled: new(false)}
 	}
 	if n.External {
 		opts = external.CreateOptsExt{CreateOptsBuilder: opts, External: &yes}

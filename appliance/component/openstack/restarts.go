@@ -46,7 +46,7 @@ func predict(
 	if c.OpenStack == nil {
 		return out
 	}
-	p := plan{spec: c.OpenStack.Defaults(), node: h.Name, dns: c.DNS, devices: c.Devices}
+	p := plan{spec: c.OpenStack.Defaults(), node: h.Name, dns: c.DNS, mtus: mtusOf(c), devices: c.Devices}
 	if c.Ceph != nil {
 		p.ceph = &cephAccess{}
 	}

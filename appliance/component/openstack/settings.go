@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"roost/appliance/component"
+	"roost/appliance/spec"
 )
 
 // section is a section of an oslo.config file. values alternates keys and values. The zero value is omitted.
@@ -172,14 +173,18 @@ func (p plan) neutron() (general, ml2 section) {
 	general = section{"DEFAULT", []string{"transport_url", p.queue(localQueue), "core_plugin", "ml2",
 		"service_plugins", "ovn-router", "auth_strategy", "keystone", "state_path", "/var/lib/neutron",
 		"api_paste_config", "/etc/neutron/api-paste.ini", "notify_nova_on_port_status_changes", "true",
-		"notify_nova_on_port_data_changes", "true", "host", p.serviceHost()}}
+		"notify_nova_on_port_data_changes", "true", "host", p.serviceHost(),
+		"base_mac", spec.GuestMACPrefix + ":00:00:00"}}
+	largest, links := p.mtus.settings(p.spec.Physical)
+	general.values = append(general.values, largest...)
 	drivers := "ovn"
 	if p.spec.SRIOV { // one worker also takes the agents' reports
 		drivers += ",sriovnicswitch"
 		general.values = append(general.values, "rpc_workers", "1", "rpc_state_report_workers", "0")
 	}
-	return general, section{"ml2", []string{"mechanism_drivers", drivers, "type_drivers", "local,flat,vlan,geneve",
-		"tenant_network_types", "geneve", "extension_drivers", "port_security"}}
+	return general, section{"ml2", append([]string{"mechanism_drivers", drivers,
+		"type_drivers", "local,flat,vlan,geneve", "tenant_network_types", "geneve",
+		"extension_drivers", "port_security"}, links...)}
 }
 
 // ovn returns the settings of neutron's OVN driver.
@@ -189,6 +194,9 @@ func (p plan) ovn() section {
 		// At the end of a live migration, a distributed address is not active on the target yet. The gateway would
 		// send the VM's packets from the router's address, and the peers would reset their connections.
 		"enable_distributed_floating_ip", strconv.FormatBool(p.cloud == nil)}}
+	if p.spec.HasExternalDHCP() { // or every port without port security gets the other VMs' frames to the LAN
+		s.values = append(s.values, "localnet_learn_fdb", "true", "fdb_age_threshold", "300")
+	}
 	if p.spec.HasHugePages() { // only then can a hypervisor use DPDK
 		s.values = append(s.values, "vhost_sock_dir", vhostDir)
 	}

@@ -22,12 +22,16 @@ type nic struct {
 	Name      string `json:"ifname"`
 	MAC       string `json:"address"`
 	Permanent string `json:"permaddr"` // set if it differs from MAC
+	Master    string // the bridge or bond of which it is a member
+	MTU       int
 	Flags     []string
 	Addresses []struct{ Local, Scope string } `json:"addr_info"`
 	Info      struct {
 		Kind string `json:"info_kind"`
 	} `json:"linkinfo"`
 }
+
+func (c *nic) isBridge() bool { return c.Info.Kind == spec.KindBridge }
 
 // hasUplinks returns nil if the physical networks are connected.
 func (b *computeReconciler) hasUplinks(ctx context.Context) error {
@@ -64,6 +68,10 @@ func (b *computeReconciler) uplinks(ctx context.Context) ([][]string, error) {
 		return nil, err
 	}
 	w := &wiring{}
+	if w.nics, err = b.nics(ctx); err != nil {
+		return nil, err
+	}
+	b.removeVeths(w)
 	for _, bridge := range bridges {
 		name, ours := strings.CutPrefix(bridge, uplinkPrefix)
 		if _, wanted := b.spec.Physical[name]; ours && !wanted {
@@ -91,27 +99,25 @@ func (b *computeReconciler) uplinks(ctx context.Context) ([][]string, error) {
 	if changes := append(w.removals, w.additions...); len(changes) > 0 {
 		w.commands = append(w.commands, append([]string{"ovs-vsctl", "--timeout=20"}, changes...))
 	}
-	tunnel, err := b.tunnelCommands(ctx)
-	return append(w.commands, tunnel...), err
+	return append(w.commands, b.tunnelCommands(w.nics)...), nil
 }
 
 // tunnelCommands returns the remaining commands until the bridge of the tunnels has their address.
-func (b *computeReconciler) tunnelCommands(ctx context.Context) ([][]string, error) {
+func (b *computeReconciler) tunnelCommands(all []nic) [][]string {
 	t := b.spec.Tunnel
 	if t == nil {
-		return nil, nil
+		return nil
 	}
-	all, err := b.nics(ctx)
 	bridge, address := uplinkPrefix+t.Physical, netip.MustParsePrefix(t.Address).Addr().String() // validated
 	for _, c := range all {
 		for _, a := range c.Addresses {
 			if c.Name == bridge && a.Local == address && slices.Contains(c.Flags, "UP") {
-				return nil, nil
+				return nil
 			}
 		}
 	}
 	return [][]string{{"ip", "-4", "address", "flush", "dev", bridge},
-		{"ip", "address", "add", t.Address, "dev", bridge}, {"ip", "link", "set", "dev", bridge, "up"}}, err
+		{"ip", "address", "add", t.Address, "dev", bridge}, {"ip", "link", "set", "dev", bridge, "up"}}
 }
 
 func (b *computeReconciler) nics(ctx context.Context) (all []nic, err error) {
@@ -127,13 +133,16 @@ func (b *computeReconciler) nics(ctx context.Context) (all []nic, err error) {
 
 // wiring collects the remaining commands, and the parts of one transaction of Open vSwitch.
 type wiring struct {
+	nics                []nic // of the host, before any command
 	commands            [][]string
 	removals, additions []string
 }
 
+func (w *wiring) run(command ...string) { w.commands = append(w.commands, command) }
+
 // uplink adds the missing changes for one physical network. exists is whether its bridge exists.
 func (b *computeReconciler) uplink(ctx context.Context, w *wiring, name string, exists bool) error {
-	bridge, port := uplinkPrefix+name, ""
+	bridge, port, shared := uplinkPrefix+name, "", false
 	var options []string
 	if d := b.devices.Uplink(name); d != nil {
 		if b.dpdk == nil && exists {
@@ -141,12 +150,14 @@ func (b *computeReconciler) uplink(ctx context.Context, w *wiring, name string, 
 		}
 		port, options = b.dpdkPort(*d)
 	} else if mac := b.spec.Physical[name]; mac != "" {
-		c, err := b.findNIC(ctx, name, mac)
+		c, err := b.findNIC(w.nics, name, mac)
 		if err != nil {
 			return err
 		}
-		if port = c.Name; !slices.Contains(c.Flags, "UP") {
-			w.commands = append(w.commands, []string{"ip", "link", "set", "dev", port, "up"})
+		if port, shared = c.Name, c.isBridge(); shared {
+			port = b.shareBridge(w, name, c)
+		} else if !slices.Contains(c.Flags, "UP") {
+			w.run("ip", "link", "set", "dev", port, "up")
 		}
 	}
 	var ports []string
@@ -167,6 +178,9 @@ func (b *computeReconciler) uplink(ctx context.Context, w *wiring, name string, 
 	}
 	if port != "" && !slices.Contains(ports, port) {
 		w.additions = slices.Concat(w.additions, []string{"--", "add-port", bridge, port}, options)
+	}
+	if shared {
+		return b.filterVLANs(ctx, w, name, port, slices.Contains(ports, port))
 	}
 	return nil
 }
@@ -189,13 +203,9 @@ func (b *computeReconciler) vsctl(ctx context.Context, args ...string) ([]string
 	return strings.Fields(string(out)), err
 }
 
-// findNIC returns the NIC of a physical network. It rejects one with a host address, because the switch would take its
-// packets and the host would become unreachable.
-func (b *computeReconciler) findNIC(ctx context.Context, network, mac string) (*nic, error) {
-	all, err := b.nics(ctx)
-	if err != nil {
-		return nil, err
-	}
+// findNIC returns the NIC or the bridge of a physical network. It rejects a NIC that the host uses, because the switch
+// would take its packets and the host would become unreachable.
+func (b *computeReconciler) findNIC(all []nic, network, mac string) (*nic, error) {
 	for _, c := range all {
 		// Virtual interfaces on top of a NIC, such as our bridge, have the same MAC address. In a container, all NICs
 		// are of kind veth.
@@ -203,14 +213,18 @@ func (b *computeReconciler) findNIC(ctx context.Context, network, mac string) (*
 			(!strings.EqualFold(mac, cmp.Or(c.Permanent, c.MAC)) || c.Info.Kind != "" && c.Info.Kind != "veth") {
 			continue
 		}
+		if c.Master != "" && c.Master != "ovs-system" {
+			return nil, fmt.Errorf("cannot connect interface %s to physical network %s: it is a member of %s; "+
+				"name that in openstack.physical", c.Name, network, c.Master)
+		}
 		for _, a := range c.Addresses {
-			if a.Scope == "global" {
+			if a.Scope == "global" && !c.isBridge() {
 				return nil, fmt.Errorf("cannot connect interface %s (%s) to physical network %s: it has address %s of the host, which would become unreachable. "+
-					"Use another interface, or list the host's own interfaces in its configuration, so that this one gets no address by DHCP", c.Name, mac, network, a.Local)
+					"Use another interface or a bridge on this one, or list the host's own interfaces in its configuration, so that this one gets no address by DHCP", c.Name, mac, network, a.Local)
 			}
 		}
 		return &c, nil
 	}
 	return nil, fmt.Errorf("this host has no interface %s, which the configuration names for physical network %s; "+
-		"set its own in openstack.physical with roost host config %s --edit", mac, network, b.node)
+		"add that bridge, or set its own interface in openstack.physical, with roost host config %s --edit", mac, network, b.node)
 }

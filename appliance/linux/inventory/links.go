@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -26,6 +27,9 @@ func Links(nics []api.NIC) (list []api.Link, err error) {
 	if err := errors.Join(linksErr, addressesErr, routesErr); err != nil {
 		return nil, fmt.Errorf("cannot read the state of links: %w", err)
 	}
+	links = slices.DeleteFunc(links, func(l netlink.Link) bool { // no configuration lists the ports of VMs
+		return strings.HasPrefix(l.Attrs().Name, spec.GuestPortPrefix)
+	})
 	virtual := []string{spec.KindBond, spec.KindVLAN, spec.KindBridge, spec.KindDummy}
 	for _, link := range links {
 		a := link.Attrs()

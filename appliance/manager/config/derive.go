@@ -85,6 +85,7 @@ var unknownToFirstRelease = []string{
 	"openstack.tunnel", "openstack.cpuModel", "devices",
 	"kubernetes.siteRegistry",
 	"openstack.dedicatedCPUs", "openstack.sriov", "openstack.dpdk",
+	"openstack.networks.*.dhcp",
 	"openstack.flavors.*.devices", "openstack.flavors.*.hugePages", "openstack.flavors.*.dedicated",
 	"ceph.deviceClass", "ceph.poolClasses", "ceph.osdMemory", "ceph.singleCopyWrites",
 	"kubernetes.storeShare",

@@ -60,7 +60,7 @@ func (k *Kernel) NICs() (nics []NIC, err error) {
 			Name:  link.Attrs().Name,
 			Index: a.Index, MAC: cmp.Or(a.PermHWAddr.String(), a.HardwareAddr.String()), MTU: a.MTU,
 			Carrier: a.RawFlags&unix.IFF_LOWER_UP != 0, Port: a.MasterIndex != 0,
-			Site: k.siteSubnets(addresses, a.Index),
+			Site: k.siteSubnets(addresses, cmp.Or(a.MasterIndex, a.Index)),
 		})
 	}
 	return nics, nil

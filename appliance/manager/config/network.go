@@ -48,9 +48,6 @@ func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec
 			return err
 		}
 	}
-	if next.Network == nil {
-		return nil
-	}
 	if err := checkAuth(h, have, next); err != nil {
 		return err
 	}
@@ -58,6 +55,9 @@ func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec
 		if err := checkSupport(tx, h, api.Netplan, "netplan's defaults or a link setting of release 0.4"); err != nil {
 			return err
 		}
+	}
+	if next.Network == nil {
+		return nil
 	}
 	if len(next.Interfaces) > 0 && h.Phase == api.InService && !reflect.DeepEqual(have.Interfaces, next.Interfaces) {
 		return errors.New("cannot use interfaces: the section network replaces it; make the change there")
@@ -188,6 +188,8 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 		"The site stops serving DHCP; to keep it, give the provisioning subnet a range.")
 	warn(next.Ceph != nil && onlyIPv6(next, spec.RoleStorage), "Ceph is not supported without IPv4.")
 	warn(next.OpenStack != nil && onlyIPv6(next, spec.RoleCluster), "OpenStack is not supported without IPv4.")
+	warn(next.NeedsLANBridge() && h.Personality.RunsWorkloads(), "VMs need the bridge br-lan, which the host does not "+
+		"have; with roost host config, set bridge in an entry of interfaces, or define it in network.bridges.")
 	former := maps.Collect(have.Network.AllSubnets())
 	for name, s := range next.Network.AllSubnets() {
 		warn(former[name].CIDR == s.CIDR && former[name].VLAN != s.VLAN, "Subnet "+name+" changes its VLAN: the "+

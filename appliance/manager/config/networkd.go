@@ -31,14 +31,16 @@ func (u *unitText) set(key string, value any) {
 	}
 }
 
-// renderLinks returns the files of systemd-networkd for a network section.
+// renderLinks returns the files of systemd-networkd for a network section, and the definitions of all virtual links.
 func renderLinks(c *spec.Config) (files []File) {
-	links := c.Links()
+	links := c.AllLinks()
 	for _, l := range links {
 		if l.Kind != spec.KindEthernet && (l.Peer == "" || l.Name < l.Peer) { // one file defines both ends of a veth
 			files = append(files, File{linkFiles + l.Name + ".netdev", 0o644, netdev(l, links)})
 		}
-		files = append(files, File{linkFiles + l.Name + ".network", 0o644, linkNetwork(l, links, c.SiteAddresses)})
+		if c.Network != nil {
+			files = append(files, File{linkFiles + l.Name + ".network", 0o644, linkNetwork(l, links, c.SiteAddresses)})
+		}
 	}
 	return files
 }

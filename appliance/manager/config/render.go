@@ -35,8 +35,11 @@ func Render(c *spec.Config) []File {
 		if c.Network != nil {
 			break
 		}
-		files = append(files,
-			File{fmt.Sprintf("etc/systemd/network/10-roost-%02d.network", n), 0o644, network(&i, c.SiteAddresses)})
+		text := network(&i, c.SiteAddresses)
+		if i.Bridge != "" {
+			files, text = append(files, File{linkFiles + i.Bridge + ".network", 0o644, text}), bridgePort(&i)
+		}
+		files = append(files, File{fmt.Sprintf("etc/systemd/network/10-roost-%02d.network", n), 0o644, text})
 	}
 	if len(c.DNS)+len(c.SearchDomains) > 0 {
 		var u unitText
@@ -115,13 +118,25 @@ const dhcpSection = "[DHCPv4]\nClientIdentifier=mac\n"
 // control plane adds its addresses again.
 const keepSiteAddress = "KeepConfiguration=dhcp\n"
 
+// bridgePort returns the settings of an interface whose addresses are on its bridge.
+func bridgePort(i *spec.Interface) string {
+	return network(&spec.Interface{MAC: i.MAC, MTU: i.MTU}, nil) + "Bridge=" + i.Bridge + "\n"
+}
+
+// network returns the settings of an interface, or of its bridge.
 func network(i *spec.Interface, siteAddresses []string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "[Match]\nPermanentMACAddress=%s\n\n", strings.ToLower(i.MAC))
+	if i.Bridge != "" {
+		fmt.Fprintf(&b, "[Match]\nName=%s\nKind=bridge\n\n", i.Bridge)
+	} else {
+		fmt.Fprintf(&b, "[Match]\nPermanentMACAddress=%s\n\n", strings.ToLower(i.MAC))
+	}
 	if i.MTU > 0 {
 		fmt.Fprintf(&b, "[Link]\nMTUBytes=%d\n\n", i.MTU)
 	}
-	b.WriteString("[Network]\nLLDP=yes\n")
+	if b.WriteString("[Network]\n"); i.Bridge == "" {
+		b.WriteString("LLDP=yes\n")
+	}
 	if i.DHCP {
 		b.WriteString("DHCP=yes\n" + localRouting)
 	}

@@ -128,3 +128,24 @@ func TestLocalDomain(t *testing.T) {
 		}
 	}
 }
+
+// TestInterfaceBridge gives a bridge the MAC address and the settings of its NIC, and deletes it when it is removed.
+func TestInterfaceBridge(t *testing.T) {
+	c := &spec.Config{Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:0A", DHCP: true, Bridge: "br-lan"}}}
+	for _, want := range []string{
+		"20-roost-br-lan.netdev --\n[NetDev]\nName=br-lan\nKind=bridge\nMACAddress=52:54:00:00:00:0a\n",
+		"20-roost-br-lan.network --\n[Match]\nName=br-lan\nKind=bridge\n\n[Network]\nDHCP=yes\n",
+		"10-roost-00.network --\n[Match]\nPermanentMACAddress=52:54:00:00:00:0a\n\n[Network]\nLLDP=yes\nBridge=br-lan\n",
+	} {
+		if got := text(Render(c)); !strings.Contains(got, want) {
+			t.Errorf("%q is missing in\n%s", want, got)
+		}
+	}
+	root := t.TempDir()
+	if err := writeFiles(root, c); err != nil || len(StaleLinks(root, c)) > 0 {
+		t.Fatalf("stale links %v, %v", StaleLinks(root, c), err)
+	}
+	if c.Interfaces[0].Bridge = ""; !slices.Equal(StaleLinks(root, c), []string{"br-lan"}) {
+		t.Errorf("stale links %v", StaleLinks(root, c))
+	}
+}

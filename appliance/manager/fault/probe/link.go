@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -84,7 +85,7 @@ func (f *result) staticAddresses(nics []link) map[string][]string {
 	for _, w := range f.config.Flat().Interfaces {
 		for _, l := range nics {
 			if w.Name == "" && strings.EqualFold(w.MAC, l.mac) {
-				out[l.name] = w.Addresses
+				out[cmp.Or(w.Bridge, l.name)] = w.Addresses
 			}
 		}
 		if w.Name != "" && len(w.Addresses) > 0 {

@@ -2,6 +2,8 @@ package enroll
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -55,6 +57,28 @@ func (m *Manager) connect(tx *store.Tx, h *api.Host, config *spec.Config, releas
 		return why
 	}
 	return nil
+}
+
+// bridgeLAN shares the link of a new hypervisor with its VMs, if the site has them on the LAN. A host without links in
+// its configuration would use DHCP on every NIC; it keeps that on the NICs that have a lease.
+func bridgeLAN(config *spec.Config, h *api.Host, machine *api.Inventory) {
+	if !h.Personality.RunsWorkloads() {
+		return
+	}
+	var leased []spec.Interface
+	for _, nic := range machine.NICs {
+		if i := (spec.Interface{MAC: nic.MAC, DHCP: true}); strings.EqualFold(nic.MAC, h.BootMAC) {
+			leased = slices.Insert(leased, 0, i)
+		} else if len(nic.Addresses) > 0 {
+			leased = append(leased, i)
+		}
+	}
+	config.BridgeLAN(leased, func(m spec.Match) string {
+		if nics := machine.Select(m); len(nics) == 1 {
+			return nics[0].MAC
+		}
+		return ""
+	})
 }
 
 // provisioningURL returns this controller's URL in a separate provisioning subnet, or "" if there is none.

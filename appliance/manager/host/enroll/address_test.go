@@ -1,6 +1,7 @@
 package enroll
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -64,6 +65,20 @@ func TestApprovalChecksLinkSupport(t *testing.T) {
 		err := s.View(t.Context(), func(tx *store.Tx) error { return m.connect(tx, h, c, test.release) })
 		if (err != nil) != test.refused {
 			t.Errorf("defaults %q, %+v: %v", test.defaults, test.release.Declaration, err)
+		}
+	}
+}
+
+func TestApprovalBridgesLAN(t *testing.T) {
+	machine := &api.Inventory{NICs: []api.NIC{{MAC: "a", Addresses: []string{"10.1.0.9/24"}}, {MAC: "b"}, {MAC: "c"}}}
+	for personality, want := range map[api.Personality][]spec.Interface{
+		"worker":  {{MAC: "c", DHCP: true, Bridge: spec.LANBridge}, {MAC: "a", DHCP: true}},
+		"storage": nil,
+	} {
+		c, h := &spec.Config{}, &api.Host{Personality: personality}
+		c.OpenStack, h.BootMAC = spec.NewOpenStack(), "c"
+		if bridgeLAN(c, h, machine); !reflect.DeepEqual(c.Interfaces, want) {
+			t.Errorf("%s: got %+v", personality, c.Interfaces)
 		}
 	}
 }

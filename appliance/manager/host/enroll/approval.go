@@ -285,6 +285,7 @@ func (m *Manager) assign(
 		!m.config.Authority.IsRoot() {
 		configureVoter(config, store.Configs().Get(tx, m.config.Authority.Host()), h)
 	}
+	bridgeLAN(config, h, inventory)
 	if a.Resources != nil {
 		config.Resources = *a.Resources
 	}
