@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
@@ -33,7 +35,12 @@ func newOpenStack(env *componentEnv) (component.Component, func(context.Context)
 	if !slices.ContainsFunc(env.image, func(part images.Component) bool { return part.Name == c.Name() }) {
 		return c, nil, nil
 	}
-	return c, func(ctx context.Context) error { return c.Run(ctx, env.log) }, nil
+	return c, func(ctx context.Context) error {
+		group, ctx := errgroup.WithContext(ctx)
+		group.Go(func() error { return c.Run(ctx, env.log) })
+		group.Go(func() error { return c.PlaceGateways(ctx, env.log) })
+		return group.Wait()
+	}, nil
 }
 
 // componentGate returns the health gate of the components, which includes the trial of OpenStack's control plane.
@@ -69,18 +76,24 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 	if err != nil {
 		return nil, nil, err
 	}
-	var abort func(context.Context) error // OpenStack's services call each other at the site's address
-	if images.Declare(env.image).Of(images.OpenStack) != nil {
-		abort = func(ctx context.Context) error { return vip.AbortConnections(ctx, env.log) }
-	}
-	return &openstack.Compute{
+	c := &openstack.Compute{
 		Host:          openstackHost(env, keys),
 		Placed:        env.hasOpenStack,
 		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
 		Locked:        env.locks.Locked,
 		Cordoned:      env.locks.Cordoned,
 		Functions:     env.cloudFunctions,
-	}, abort, nil
+	}
+	if images.Declare(env.image).Of(images.OpenStack) == nil {
+		return c, nil, nil
+	}
+	return c, func(ctx context.Context) error {
+		group, ctx := errgroup.WithContext(ctx)
+		// OpenStack's services call each other at the site's address.
+		group.Go(func() error { return vip.AbortConnections(ctx, env.log) })
+		group.Go(func() error { return c.PublishGateway(ctx) })
+		return group.Wait()
+	}, nil
 }
 
 func (env *componentEnv) cloudFunctions(c *spec.Config, owner spec.Owner) (list []openstack.Function, err error) {
