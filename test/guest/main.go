@@ -58,13 +58,15 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	address, err := connect()
+	lease, err := connect()
 	if err != nil {
 		return err
 	}
-	name, err := whoAmI()
-	if err != nil {
-		return err
+	name, address := "unnamed", lease.YourIPAddr
+	if len(lease.ClasslessStaticRoute()) > 0 { // only OpenStack's DHCP leads to the metadata service
+		if name, err = whoAmI(); err != nil {
+			return err
+		}
 	}
 	say := fmt.Sprintf("%s at %s, start %d", name, address, start)
 	if err := serveRecords("/dev/vda"); err != nil {
@@ -149,7 +151,7 @@ func count(disk string) (uint64, error) {
 }
 
 // connect takes an address with its routes.
-func connect() (net.IP, error) {
+func connect() (*dhcpv4.DHCPv4, error) {
 	link, err := await("network card", func() (netlink.Link, error) { return netlink.LinkByName(card) })
 	if err != nil {
 		return nil, err
@@ -184,7 +186,7 @@ func connect() (net.IP, error) {
 			return nil, fmt.Errorf("route to %s: %w", r.Dest, err)
 		}
 	}
-	return ack.YourIPAddr, nil
+	return ack, nil
 }
 
 // finishChecksums has the kernel finish checksums itself (ethtool's ETHTOOL_STXCSUM): a switch outside of the kernel

@@ -376,7 +376,7 @@
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
-             site verify; an ingress beside Horizon; power cut, update, rollback"}
+             a VM on the host's LAN; site verify; an ingress beside Horizon; power cut, update, rollback"}
 
 - feature: The cloud on its own kernel
   scenarios:
@@ -402,7 +402,8 @@
                boot; no unit has hit its memory limit or sandbox in any boot"}
   - {name: hypervisor, tier: qualify, where: VM, limit: 90m,
      packages: [./test/e2e/cluster], tests: [TestHypervisor],
-     shows: "a hypervisor on its own kernel runs a Debian guest: KVM, vhost-net, Geneve, an OSD, a volume, a power cut"}
+     shows: "a hypervisor on its own kernel runs a Debian guest: KVM, vhost-net, Geneve, an OSD, a volume, a power cut,
+             the host's LAN"}
 
 - feature: OpenStack on three hosts
   scenarios:
@@ -415,7 +416,7 @@
     - {name: failover,
        tests: [TestCloud],
        shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated; the control
-               plane fails over"}
+               plane and a router's gateway fail over"}
     - {name: update, needs: [s3cmd], after: kubernetes-build,
        tests: [TestCloudUpdate],
        shows: "all components: backups restore OpenStack on one host, on three, and after the loss of its volume;

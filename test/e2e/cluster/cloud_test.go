@@ -46,19 +46,18 @@ func TestCloud(t *testing.T) {
 	})
 	s.Step("a lock migrates the VMs of a host", func(ctx context.Context) error { return g.lockHost(ctx) })
 	s.Step("a VM is resized onto another host", func(ctx context.Context) error { return old.resize(ctx) })
-	var gateway string
-	s.Step("the control plane moves on request, to the host of the gateway", func(ctx context.Context) (err error) {
-		if gateway, err = s.gateway(ctx); err != nil {
-			return err
-		}
-		return errors.Join(s.moveControlPlane(ctx, gateway), old.checkConsole(ctx))
+	s.Step("the gateway's host loses its power", func(ctx context.Context) error { return g.loseGateway(ctx, old) })
+	var owner string
+	s.Step("the control plane moves on request, and the gateway avoids it", func(ctx context.Context) (err error) {
+		owner, err = s.displaceGateway(ctx)
+		return errors.Join(err, old.checkConsole(ctx))
 	})
 	s.Step("that host loses its power, with one VM; the other keeps its connection", func(ctx context.Context) error {
-		if err := errors.Join(old.migrate(ctx, gateway), g.migrate(ctx, worker)); err != nil {
+		if err := errors.Join(old.migrate(ctx, owner), g.migrate(ctx, worker)); err != nil {
 			return err
 		}
-		return g.unbroken(ctx, "gateway lost: longest pause of a guest elsewhere", false,
-			func() error { return old.loseOwner(ctx, gateway) })
+		return g.unbroken(ctx, "control plane lost: longest pause of a guest elsewhere", false,
+			func() error { return old.loseOwner(ctx, owner) })
 	})
 	s.Step("the site shuts down, and returns by itself", func(ctx context.Context) error { return g.coldStart(ctx) })
 }
@@ -115,7 +114,7 @@ func (s *site) installOpenStack(machines []e2e.Machine) {
 			"physical": {"plant": %q},
 			"flavors": {"guest": {"cpus": 1, "memory": 320, "disk": 1}, "more": {"cpus": 1, "memory": 384, "disk": 1}},
 			"networks": {
-				"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.200-10.77.0.219", "physical": "plant",
+				"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.100-10.77.0.119", "physical": "plant",
 					"external": true},
 				"inner": {"subnet": "192.168.7.0/24"}
 			},

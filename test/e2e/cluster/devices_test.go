@@ -154,7 +154,7 @@ func (s *site) installLocalCloud(settings string, more ...e2e.Machine) {
 		if err := json.Unmarshal(fmt.Appendf(nil, `{%s,
 			"physical": {"plant": ""},
 			"networks": {
-				"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.200-10.77.0.219", "physical": "plant",
+				"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.100-10.77.0.119", "physical": "plant",
 					"external": true},
 				"inner": {"subnet": "192.168.7.0/24"}
 			},

@@ -62,6 +62,7 @@ func (s *site) prepareGuests(ctx context.Context) error {
 			parts[0].ID, parts[1].ID)),
 		s.openstack(ctx, nil, "security group create guests"),
 		s.openstack(ctx, nil, "security group rule create guests --protocol tcp --dst-port 80:81"),
+		s.openstack(ctx, nil, "security group rule create guests --protocol icmp"),
 		s.await(ctx, func() error { return s.openstack(ctx, nil, "router show edge") }), s.awaitHost(ctx, first, ready))
 }
 

@@ -87,6 +87,7 @@ func TestHypervisor(t *testing.T) {
 		return errors.Join(g.checkAcceleration(ctx), g.checkDisks(ctx), s.awaitKernelDatapath(ctx))
 	})
 	s.Step("no unit has hit a limit after the power cut", checkLimits)
+	s.Step("the guest gets a lease on the LAN, through the hypervisor's own NIC", g.joinLAN)
 }
 
 // makeHypervisorSite is the step that creates a container and a VM, each with a data disk and a second NIC.
@@ -120,12 +121,13 @@ func (s *site) serveDNS(ctx context.Context) error {
 func (s *site) declareSecondNetwork(ctx context.Context) error {
 	var declared spec.OpenStack
 	if err := json.Unmarshal(fmt.Appendf(nil, `{
-		"physical": {"plant": "eth1"},
+		"physical": {"plant": "eth1", "lan": "br-lan"},
 		"flavors": {"guest": {"cpus": 1, "memory": 768, "disk": 1}},
 		"networks": {
 			"outside": {"subnet": %q, "gateway": %q, "range": "10.78.0.200-10.78.0.219", "physical": "plant",
 				"external": true},
-			"inner": {"subnet": "192.168.7.0/24"}
+			"inner": {"subnet": "192.168.7.0/24"},
+			"lan": {"physical": "lan", "dhcp": "external"}
 		},
 		"routers": {"edge": {"external": "outside", "networks": ["inner"]}}
 	}`, lab.SecondSubnet, lab.SecondGateway), &declared); err != nil {

@@ -22,6 +22,7 @@ func (s *site) guestSteps() {
 	s.Step("it has an address and its name, and responds", s.reachGuest("stored", 1))
 	s.Step("its volume is in Ceph", s.checkBootVolume)
 	s.Step("its VNC console responds", s.checkVNC)
+	s.Step("another one gets a lease on the host's LAN, and responds there", s.useLAN)
 	s.Step("the configuration adds a physical network on the second NIC, and a router", s.openOutside("stored"))
 	s.Step("the virtual machine responds at a floating IP", s.reachOutside("stored", 1))
 }
@@ -141,7 +142,7 @@ func (s *site) openOutside(name string) func(context.Context) error {
 		desired := fmt.Sprintf(`{
 			"physical": {"plant": %q},
 			"networks": {
-				"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.200-10.77.0.219", "physical": "plant", "external": true},
+				"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.100-10.77.0.119", "physical": "plant", "external": true},
 				"yard":    {"subnet": "192.168.9.0/24"}
 			},
 			"routers":  {"edge": {"external": "outside", "networks": ["yard"]}}

@@ -1,0 +1,92 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"golang.org/x/net/icmp"
+	"golang.org/x/net/ipv4"
+
+	"roost/images/sleep"
+	"roost/test/e2e"
+)
+
+// displaceGateway moves the control plane to the host of the gateway, unless that is the worker, and returns its new
+// host. The gateway must then be on another one.
+func (s *site) displaceGateway(ctx context.Context) (owner string, err error) {
+	if owner, err = s.gateway(ctx); owner == worker {
+		owner = second
+	}
+	if err != nil {
+		return "", err
+	}
+	return owner, errors.Join(s.moveControlPlane(ctx, owner), s.awaitGatewayLeaves(ctx, owner))
+}
+
+func (s *site) awaitGatewayLeaves(ctx context.Context, host string) error {
+	return s.await(ctx, func() error {
+		gateway, err := s.gateway(ctx)
+		if err == nil && (gateway == host || gateway == "") {
+			err = fmt.Errorf("the gateway is on %q", gateway)
+		}
+		return err
+	})
+}
+
+// loseGateway cuts the power of the gateway's host, once both guests are elsewhere, and measures the outage by ping.
+func (g *guest) loseGateway(ctx context.Context, other *guest) error {
+	owner, err := g.awaitOwner(ctx)
+	if err := errors.Join(err, g.awaitGatewayLeaves(ctx, owner)); err != nil {
+		return err
+	}
+	gateway, err := g.gateway(ctx)
+	if err := errors.Join(err, g.migrate(ctx, owner), other.migrate(ctx, owner), g.awaitPing(ctx)); err != nil {
+		return err
+	}
+	if err := g.unbroken(ctx, "gateway lost: longest pause of a TCP stream", false, func() error {
+		began := time.Now()
+		err := errors.Join(g.powerOff(gateway), g.awaitPing(ctx))
+		g.Figure("gateway lost: until a guest responds to ping (target 5 s)", e2e.Since(began))
+		return err
+	}); err != nil {
+		return err
+	}
+	began := time.Now()
+	return errors.Join(g.powerOn(ctx, gateway), g.awaitHost(ctx, gateway, e2e.Ready(began, "openstack-compute")),
+		g.awaitHealthy(ctx))
+}
+
+// awaitPing sends the guest ten echo requests a second, until it responds.
+func (g *guest) awaitPing(ctx context.Context) error {
+	conn, err := g.Dial(ctx, "ip4:icmp", g.address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	request, err := (&icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{ID: 1}}).Marshal(nil)
+	if err != nil {
+		return err
+	}
+	replied := make(chan struct{})
+	go func() {
+		for reply := make([]byte, 128); ; { // an unreachable host is an error too
+			n, _, err := conn.(*net.IPConn).ReadFrom(reply)
+			if errors.Is(err, net.ErrClosed) || n > 0 && reply[0] == byte(ipv4.ICMPTypeEchoReply) {
+				close(replied)
+				return
+			}
+		}
+	}()
+	for sleep.For(ctx, 100*time.Millisecond) {
+		select {
+		case <-replied:
+			return nil
+		default:
+			_, _ = conn.Write(request) // likewise
+		}
+	}
+	return fmt.Errorf("%s does not respond to ping: %w", g.address, ctx.Err())
+}
