@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -39,6 +40,8 @@ type Compute struct {
 	silentSince time.Time // start of an outage of the APIs, as the forecasts of a restart see it
 	cpuModels   *cpuModels
 
+	config atomic.Pointer[spec.Config] // of the last steps
+
 	rounds sync.Mutex // serializes changes of the compute service
 	drain  *drain     // nil: none has begun; the host's mutex guards it
 }
@@ -54,6 +57,7 @@ func (h *Compute) Wanted(c *spec.Config) bool {
 
 // Steps returns the steps that install the compute services on this host, or remove them.
 func (h *Compute) Steps(c *spec.Config) []component.Step {
+	h.config.Store(c)
 	if !h.Wanted(c) {
 		all := fullPlan()
 		return h.uninstallSteps(hypervisor{plan: &all, sharedDisks: true})
