@@ -50,6 +50,7 @@ var routeClasses = map[string]pathClasses{
 			reportTheHost'sStatusAndGetItsOrders reportWhatProgramsOnTheHostLogged reportWhatTheHostFindsWrong
 			restartHost restartServiceGroup restoreOpenStack resumeServiceGroup rollBackHost sendJournal setOperator
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
+			claimVMs
 			deleteRegistryImage
 			undoUpdate unlockHost unshelveAlarm upgradeCeph uploadOpenStackDump verifySite writeToTheEventLog`,
 	},

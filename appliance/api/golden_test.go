@@ -32,6 +32,8 @@ func TestGolden(t *testing.T) {
 		"BMC":                 &BMC{},
 		"BMCOrders":           &BMCOrders{},
 		"BMCReport":           &BMCReport{},
+		"Claim":               &Claim{},
+		"ClaimResult":         &ClaimResult{},
 		"ConfigPlan":          &ConfigPlan{},
 		"ConsoleCertificate":  &ConsoleCertificate{},
 		"ControllerAuthority": &ControllerAuthority{},

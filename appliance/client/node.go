@@ -48,6 +48,13 @@ func (c *Client) Join(ctx context.Context, component string, join api.Credential
 	return out, err
 }
 
+// Claim sends the VMs that this host holds, and returns the site's decision.
+func (c *Client) Claim(ctx context.Context, claim api.Claim) (*api.ClaimResult, error) {
+	out := &api.ClaimResult{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/node/claim", claim, out)
+	return out, err
+}
+
 // Renew returns a new certificate chain for a certificate request; both are PEM.
 func (c *Client) Renew(ctx context.Context, request string) (string, error) {
 	response := struct {

@@ -15,6 +15,8 @@
 //	roostd poweroff TIME  cut the power after TIME, in case a shutdown is blocked
 //	roostd front FILE     terminate TLS for OpenStack's services, with the routes in FILE
 //	roostd proxy FILE     forward connections to the API servers of Kubernetes, with the routes in FILE
+//	roostd vm-hook OP     decide, as libvirt's hook, whether a VM may start
+//	roostd stop-vms       shut the VMs of this host down
 //
 // When invoked as roost, it provides the verbs with which users and scripts on a host raise alarms and log events.
 package main
@@ -39,7 +41,7 @@ import (
 )
 
 const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | " +
-	"latency | poweroff TIME | front FILE | proxy FILE | relay FILE"
+	"latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms"
 
 func main() {
 	if filepath.Base(os.Args[0]) == "roost" {
@@ -71,7 +73,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 	defer stop()
 	log := linux.Log(stderr)
 	alone := slices.Equal(args, []string{"control", "alone"})
-	withArgument := len(args) == 2 && slices.Contains([]string{"front", "proxy", "relay", "poweroff"}, args[0])
+	withArgument := len(args) == 2 &&
+		slices.Contains([]string{"front", "proxy", "relay", "poweroff", "vm-hook"}, args[0])
 	if len(args) != 1 && !alone && !withArgument {
 		fmt.Fprintln(stderr, usage)
 		return 2
@@ -110,6 +113,13 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = daemon.Address(ctx, log)
 	case "poweroff":
 		err = daemon.PowerOffAfter(ctx, args[len(args)-1])
+	case "vm-hook":
+		if err := daemon.VMHook(ctx, args[len(args)-1], os.Stdin); err != nil { // also if it was interrupted
+			fmt.Fprintln(stderr, err)
+			return 1
+		}
+	case "stop-vms":
+		err = daemon.StopVMs(ctx)
 	case "front":
 		err = errors.New("front needs a file of routes")
 		if len(args) == 2 {

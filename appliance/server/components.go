@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack"
 	"roost/appliance/store"
 )
 
@@ -36,7 +37,13 @@ func (s *Server) componentRoutes() []route {
 		on(http.MethodPost, "/v1/node/components/{component}", node, "joinComponent",
 			change("component", s.config.Components.Join)).
 			audited("join component").maxBody(inventoryLimit),
+		on(http.MethodPost, "/v1/node/claim", node, "claimVMs", s.claimVMs).
+			audited("claim VMs").maxBody(inventoryLimit).leniently(),
 	}
+}
+
+func (s *Server) claimVMs(c *call, in *api.Claim) (*api.ClaimResult, error) {
+	return openstack.Grant(c.ctx, s.config.Store, c.by, in)
 }
 
 func (s *Server) rebuildCeph(c *call, in *api.RebuildRequest) (*api.Rebuild, error) {

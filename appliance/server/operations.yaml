@@ -829,6 +829,10 @@ operations:
     tag: Node
     summary: Join a component
     description: Issues the credentials with which the host runs its part of a component.
+  claimVMs:
+    tag: Node
+    summary: Claim VMs
+    description: Replaces the set of VMs that the host holds, and grants a further one unless another host holds it.
   reportWhatTheHostFindsWrong:
     tag: Node
     summary: Report conditions

@@ -51,6 +51,9 @@ type OpenStack struct {
 	// DPDK runs a hypervisor's Open vSwitch on DPDK; {} selects the defaults. It needs tunnel, 1 GiB of huge pages,
 	// and the part openstack-dpdk. A change takes effect at the next boot. Experimental.
 	DPDK *DPDK `json:"dpdk,omitempty" title:"DPDK"`
+	// ShutdownGracePeriod is the time for VMs to shut down when their host stops them, from 1s to 5m. Those that still
+	// run are then powered off.
+	ShutdownGracePeriod string `json:"shutdownGracePeriod,omitempty" default:"3m" example:"45s"`
 }
 
 // DPDK configures the DPDK datapath of Open vSwitch.
@@ -196,6 +199,9 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 		if !cloudResourceName.MatchString(name) {
 			return fmt.Errorf("cannot use name %q in OpenStack: want letters, digits, and inner . _ -, at most 63", name)
 		}
+	}
+	if err := o.validateGrace(); err != nil {
+		return err
 	}
 	if err := o.validatePhysical(interfaces); err != nil {
 		return err

@@ -23,6 +23,9 @@ func TestValidateOpenStack(t *testing.T) {
 	}{
 		"nothing":            {OpenStack{}, true},
 		"quotas":             {OpenStack{Projects: map[string]map[string]int{"lab": {"cores": 8, "ram": -1}}}, true},
+		"grace period":       {OpenStack{ShutdownGracePeriod: "5m"}, true},
+		"grace too long":     {OpenStack{ShutdownGracePeriod: "301s"}, false},
+		"grace of no unit":   {OpenStack{ShutdownGracePeriod: "180"}, false},
 		"quota below none":   {OpenStack{Projects: map[string]map[string]int{"lab": {"cores": -2}}}, false},
 		"project of its own": {OpenStack{Projects: map[string]map[string]int{"service": nil}}, false},
 		"name of two lines":  {OpenStack{Region: "a\nb"}, false},

@@ -87,11 +87,11 @@ ports:
 sysctl:
   fs.aio-max-nr: 1048576
 files:
-  # VMs get a minute to shut down, and databases stop after them.
+  # VMs get up to five minutes to shut down, and databases stop after them.
   - path: /usr/lib/systemd/system/reboot.target.d/60-openstack.conf
     content: |
       [Unit]
-      JobTimeoutSec=5min
+      JobTimeoutSec=9min
   # If the host also runs Ceph, VMs stop before the storage that holds their disks.
   - path: /usr/lib/systemd/system/ceph-mon@.service.d/50-openstack.conf
     content: |

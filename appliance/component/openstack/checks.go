@@ -104,6 +104,7 @@ func (h *Compute) Checks() []component.Check {
 			(*computeReconciler).hasNetwork, unitSwitchDatabase, unitSwitch, unitChassis, unitMetadata)},
 		{Source: "openstack-uplinks", Find: h.findUplinks},
 		{Source: "openstack-disks", Find: h.findLocalDisks},
+		{Source: "openstack-guests", Find: h.findGuests},
 	}
 }
 

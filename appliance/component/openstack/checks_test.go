@@ -84,78 +84,38 @@ func (r records) Query(_ context.Context, query string) (list []string, err erro
 	return list, nil
 }
 
-// ended is a machine whose libvirt says how a virtual machine ended.
-type ended struct {
-	machine
-	asked int
-}
-
-func (e *ended) Run(_ context.Context, _ []byte, program string, args ...string) ([]byte, error) {
-	e.asked++
-	switch id := args[len(args)-1]; {
-	case program == "virsh" && (id == "6" || id == "11"):
-		return []byte("shut off (crashed)\n\n"), nil
-	case program == "virsh" && id == "4":
-		return []byte("paused (I/O error)\n\n"), nil
-	case program == "virsh" && id == "9":
-		return []byte("running (booted)\n\n"), nil
-	}
-	return []byte("shut off (shutdown)\n\n"), nil
-}
-
 // TestMachines judges rows of nova's tables.
 func TestMachines(t *testing.T) {
 	db := records{
 		"FROM nova.instances": {
-			`{"id": "1", "name": "web", "state": "error", "task": null, "power": 0,
+			`{"id": "1", "name": "web", "state": "error", "task": null,
 				"fault": "No valid host was found.", "began": "2026-12-20T11:00:00Z"}`,
-			`{"id": "2", "name": "db", "state": "active", "task": "migrating", "power": 1,
+			`{"id": "2", "name": "db", "state": "active", "task": "migrating",
 				"fault": null, "began": "2026-12-20T11:01:00Z"}`,
-			`{"id": "3", "name": "big", "state": "resized", "task": null, "power": 1,
+			`{"id": "3", "name": "big", "state": "resized", "task": null,
 				"fault": null, "began": "2026-12-20T11:02:00Z"}`,
-			`{"id": "4", "name": "full", "state": "active", "task": null, "power": 3,
-				"fault": null, "began": null}`,
-			`{"id": "5", "name": "off", "state": "stopped", "task": null, "power": 4,
-				"fault": null, "began": "2026-12-20T11:03:00Z"}`,
-			`{"id": "6", "name": "dead", "state": "stopped", "task": null, "power": 4,
-				"fault": null, "began": "2026-12-20T11:04:00Z"}`,
-			`{"id": "9", "name": "restarted", "state": "active", "task": null, "power": 4,
-				"fault": null, "began": "2026-12-20T11:05:00Z"}`,
-			`{"id": "10", "name": "waits", "state": "active", "task": null, "power": 4,
-				"fault": null, "began": "2026-12-20T11:06:00Z"}`,
-			`{"id": "11", "name": "ended", "state": "active", "task": null, "power": 4,
-				"fault": null, "began": "2026-12-20T11:07:00Z"}`,
 		},
-		"FROM nova_cell0.instances": {`{"id": "7", "name": "homeless", "state": "error", "task": null, "power": 0,
+		"FROM nova_cell0.instances": {`{"id": "7", "name": "homeless", "state": "error", "task": null,
 				"fault": null, "began": null}`},
 		"FROM nova_api.instance_group_policy": {
 			`{"id": "8", "name": "apart", "host": "controller-0", "machines": "a, b"}`,
 		},
 	}
-	m := &ended{}
-	h := &Controller{Host: Host{Root: t.TempDir(), Machine: m, Node: "controller-0", Now: time.Now}, Placed: placed}
+	h := &Controller{Host: Host{Root: t.TempDir(), Machine: &machine{}, Now: time.Now}, Placed: placed}
 	h.Open = func(string) (Database, error) { return db, nil }
 	config := &spec.Config{Shared: spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}}}
 	const want = `major machine-failed openstack/machine/1: virtual machine web failed: No valid host was found
 minor machine-change-long openstack/machine/2: virtual machine db is not ready: migrating since 11:01:00
 warning machine-unconfirmed openstack/machine/3: virtual machine big was resized or migrated, and awaits confirmation since 11:02:00
-major machine-failed openstack/machine/4: virtual machine full paused unexpectedly; its disk may have failed or be full
-major machine-failed openstack/machine/6: virtual machine dead stopped unexpectedly
-major machine-failed openstack/machine/11: virtual machine ended stopped unexpectedly
 major machine-failed openstack/machine/7: virtual machine homeless failed
 minor machines-together openstack/group/8: virtual machines a, b of group apart all run on controller-0
 `
-	for range 2 {
-		f := collect()
-		if err := h.findInstances(t.Context(), config, f); err != nil {
-			t.Fatal(err)
-		}
-		if got := componenttest.Lines(t, f.Conditions()); got != want {
-			t.Errorf("got\n%s\nwant\n%s", got, want)
-		}
+	f := collect()
+	if err := h.findInstances(t.Context(), config, f); err != nil {
+		t.Fatal(err)
 	}
-	if m.asked != 10 {
-		t.Errorf("libvirt was asked %d times, want once about each of two that are off, and twice about four others", m.asked)
+	if got := componenttest.Lines(t, f.Conditions()); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	db = nil
 	checks := h.Checks()

@@ -28,6 +28,11 @@ type Compute struct {
 	// Functions returns the PCI functions of an owner. It fails until the host has processed the devices.
 	Functions func(*spec.Config, spec.Owner) ([]Function, error)
 
+	BootID string
+	Claim  func(context.Context, api.Claim) (*api.ClaimResult, error) // sends a claim to the site
+	Notify func(context.Context, api.Notice) error                    // writes to the site's event log
+
+	vms    supervisor
 	rounds sync.Mutex // serializes changes of the compute service
 	drain  *drain     // nil: none has begun; the host's mutex guards it
 }
@@ -43,7 +48,7 @@ func (h *Compute) Wanted(c *spec.Config) bool {
 
 // Steps returns the steps that install the compute services on this host, or remove them.
 func (h *Compute) Steps(c *spec.Config) []component.Step {
-	if !h.Wanted(c) {
+	if h.supervise(c); !h.Wanted(c) {
 		all := fullPlan()
 		return h.uninstallSteps(hypervisor{plan: &all, sharedDisks: true})
 	}
@@ -79,7 +84,7 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 			p.libvirtKeys[i] = string(b.read(name))
 		}
 		return b.all()
-	}), component.Step{Name: "services", Parallel: b.serviceLanes(p, running),
+	}), component.Step{Name: "services", Parallel: b.serviceLanes(p, running, h.resumeStep(b, p, c, running)),
 		Serves: func(context.Context) bool { return restoring }})
 	// These load many Python modules, and would slow the APIs down if they started earlier.
 	return append(steps, component.Step{Name: "workers", Parallel: h.workerLanes(b, p),
@@ -106,7 +111,7 @@ func (b *computeReconciler) hypervisor(c *spec.Config) (*hypervisor, error) {
 }
 
 // serviceLanes returns the steps that precede nova-compute. Once that runs, it waits for the control plane itself.
-func (b *computeReconciler) serviceLanes(p *hypervisor, running bool) [][]component.Step {
+func (b *computeReconciler) serviceLanes(p *hypervisor, running bool, resume component.Step) [][]component.Step {
 	network := []component.Step{b.start(unitSwitchDatabase), b.start(unitSwitch), b.start(unitChassis)}
 	libvirt := []component.Step{b.start(unitGuestLog), b.start(unitLibvirt), b.start(unitGuests)}
 	var awaited []component.Step
@@ -129,7 +134,7 @@ func (b *computeReconciler) serviceLanes(p *hypervisor, running bool) [][]compon
 	if p.sharedDisks {
 		awaited = append(awaited, b.convertStep())
 	}
-	return [][]component.Step{network, libvirt, awaited}
+	return [][]component.Step{{{Name: "host", Parallel: [][]component.Step{network, libvirt}}, resume}, awaited}
 }
 
 func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component.Step {
@@ -148,7 +153,6 @@ func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component
 	}
 	if b.cloud != nil {
 		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.cloud.Ceph && !p.sharedDisks), compute[1])
-		lanes = append(lanes, []component.Step{b.strayStep()})
 	}
 	return slices.Insert(lanes, 0, slices.Concat(b.restoreSteps(), compute, []component.Step{b.returnedStep()}))
 }

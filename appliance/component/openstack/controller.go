@@ -27,11 +27,10 @@ type Controller struct {
 	Fetch func(ctx context.Context, restore string, to io.Writer) error
 
 	// The host's mutex guards these.
-	marks        marks               // of the databases, while this host has them
-	failed       api.CloudRestore    // last restore that has failed here
-	heads        map[string][]string // Alembic heads of the image, which do not change
-	domainStates map[string]string   // libvirt states of stopped VMs
-	evacuator    evacuator
+	marks     marks               // of the databases, while this host has them
+	failed    api.CloudRestore    // last restore that has failed here
+	heads     map[string][]string // Alembic heads of the image, which do not change
+	evacuator evacuator
 }
 
 // Name returns the name of the component in the image.

@@ -26,14 +26,14 @@
 // /run: OVN, libvirt and the units populate it at each start, so no stale VM ports remain after a power cut, and no
 // release has to read another's schema. Programs get privileges as capabilities; there is no sudo. Libvirt and the
 // metadata agent share the host's mount namespace, because other programs use their mounts. At shutdown nova-compute
-// stops first, then the VMs are shut down; nova resumes those that were running. If the host also runs pods, its
-// memory is divided between both.
+// stops first, then the VMs are shut down (shutdown.go). The host resumes those that were running (resume.go), and
+// restarts those that crash (crashes.go). If it also runs pods, its memory is divided between both.
 //
 // Devices (devices.go, dpdk.go): the host binds PCI functions, and nova and libvirt never rebind them. A flavor selects
 // them by name. A site that uses none of this gets none of its settings.
 //
 // Several hosts ([api.Cloud]): hypervisors reach the control plane through a [Relay]. Each drains itself through nova's
-// API, and the control plane's host evacuates those that are fenced. ownership.go keeps a VM from running twice. The
+// API, and the control plane's host evacuates those that are fenced. claims.go keeps a VM from running twice. The
 // control plane runs once, and fails over as a service group with its databases on a volume (volume.go).
 //
 // Only keystone users and the message queue have passwords. The database identifies each service by its Unix user,

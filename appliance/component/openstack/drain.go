@@ -106,7 +106,7 @@ func (h *Compute) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpa
 	}
 	if len(stops) > 0 {
 		out.Stops = []string{
-			"virtual machines, which get a minute to shut down and start again with the host: " + listed(stops),
+			"virtual machines, which shut down and start again with the host: " + listed(stops),
 		}
 		out.Stays, out.Workloads = []string{"disks of virtual machines"}, []string{"virtual machines " + listed(stops)}
 	}

@@ -79,7 +79,7 @@ func TestSourceFailsAtTheEndOfAMigration(t *testing.T) {
 	n.servers[0].Task = "migrating"
 	runGuest(t, &target.Host, "web", "network")
 	from, _, _ := source.logIn(t.Context(), c)
-	to, _, _ := target.logIn(t.Context(), c)
+	target.Notify = func(context.Context, api.Notice) error { return nil }
 	if err := from.admission(t.Context()); err == nil {
 		t.Error("the source starts the VM a second time")
 	}
@@ -87,9 +87,9 @@ func TestSourceFailsAtTheEndOfAMigration(t *testing.T) {
 		if n.service.State, n.evacuating = stage, nil; stage == "evacuating" {
 			n.service.State, n.evacuating = "down", []string{"web"}
 		}
-		err := to.strayStep().Check(t.Context())
+		err := target.compareWithNova(t.Context(), c)
 		destroyed := slices.ContainsFunc(n.ran, func(c string) bool { return strings.HasSuffix(c, "destroy web") })
-		if err != nil || destroyed != (stage == "down") {
+		if err != errUnsettled || destroyed != (stage == "down") {
 			t.Errorf("the source is %s, and the target ran %v: %v", stage, n.ran, err)
 		}
 	}

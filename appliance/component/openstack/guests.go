@@ -16,7 +16,15 @@ const guestsDir = "run/libvirt/qemu"
 type guest struct {
 	id, name string
 	pinned   string // why it cannot leave this host; empty if it can
+	paused   bool
+	job      string // long operation of libvirt that is in progress, if any
 }
+
+// Jobs of a live migration.
+const (
+	jobOutgoing = "migration out"
+	jobIncoming = "migration in"
+)
 
 const hasDevice = "it has a PCI device"
 
@@ -51,6 +59,10 @@ func parseGuest(text []byte) guest {
 		Type string `xml:"type,attr"`
 	}
 	var status struct {
+		State string `xml:"state,attr"`
+		Job   struct {
+			Async string `xml:"async,attr"`
+		} `xml:"job"`
 		Domain struct {
 			Name       string   `xml:"name"`
 			UUID       string   `xml:"uuid"`
@@ -64,7 +76,10 @@ func parseGuest(text []byte) guest {
 		return guest{}
 	}
 	d := status.Domain
-	g := guest{id: d.UUID, name: cmp.Or(d.Nova, d.Name)}
+	g := guest{id: d.UUID, name: cmp.Or(d.Nova, d.Name), paused: status.State == "paused"}
+	if status.Job.Async != "none" {
+		g.job = status.Job.Async
+	}
 	switch {
 	case len(d.Devices) > 0 || slices.Contains(d.Interfaces, device{"hostdev"}):
 		g.pinned = hasDevice

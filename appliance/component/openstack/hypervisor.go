@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"roost/appliance/spec"
 )
@@ -43,7 +44,6 @@ const (
 	chassisSocket = "run/openstack-ovn-controller/ctl"
 	libvirtConf   = runDir + "/libvirtd.conf"
 	qemuConf      = "etc/libvirt/qemu.conf"
-	guestsConf    = "etc/default/libvirt-guests"
 	instancesDir  = "/var/lib/nova/instances"
 	libvirtPKI    = runDir + "/libvirt"
 	qemuPKI       = "/run/libvirt/pki-qemu"
@@ -177,9 +177,9 @@ func (p hypervisor) switchSettings() (list []string) {
 	return append(list, p.dpdk.switchSettings()...)
 }
 
-// libvirtUnits returns libvirtd, virtlogd, which rotates VM logs, and libvirt-guests, which shuts VMs down with the
-// host. That happens after nova-compute has stopped, which would otherwise record that their owners stopped them. The
-// unit of libvirt-guests must not depend on the plan, because its restart would do the same.
+// libvirtUnits returns libvirtd, virtlogd, which rotates VM logs, and the unit that shuts VMs down with the
+// host. That happens after nova-compute has stopped, which would otherwise record that their owners stopped them. That
+// unit must not depend on the plan, because its restart would do the same.
 func (p hypervisor) libvirtUnits() []service {
 	home := []string{"RuntimeDirectory=libvirt", "RuntimeDirectoryPreserve=yes"}
 	list := []service{
@@ -191,7 +191,7 @@ func (p hypervisor) libvirtUnits() []service {
 			wants:      []string{unitGuestLog, unitSwitch},
 			conditions: []string{"After=dbus.service"}, // it exits with D-Bus, and could then not shut VMs down
 			exec:       []string{"/usr/sbin/libvirtd", "--config", "/" + libvirtConf},
-			uses:       []string{libvirtConf, qemuConf},
+			uses:       []string{libvirtConf, qemuConf, hookScript},
 			// VMs outlive libvirtd. For one with a PCI device, it raises QEMU's limit of locked memory, which needs
 			// CAP_SYS_RESOURCE, and adds the device to its cgroup and its /dev.
 			lines: append(append(home, "Type=notify", "UMask=0022", "KillMode=process", "Delegate=yes",
@@ -204,9 +204,10 @@ func (p hypervisor) libvirtUnits() []service {
 		{name: unitGuests, description: "Virtual machines stop before the host does", user: "root", unconfined: true,
 			oneshot: true, wants: []string{unitLibvirt, "virt-guest-shutdown.target"},
 			conditions: []string{"After=" + strings.Join(append(vmDependencies(), unitChassis, unitDeregister), " ")},
-			exec:       []string{"/usr/lib/libvirt/libvirt-guests.sh", "start"},
-			lines: []string{"RemainAfterExit=yes", "ExecStop=/usr/lib/libvirt/libvirt-guests.sh stop",
-				"TimeoutStopSec=100s", "CapabilityBoundingSet=CAP_DAC_OVERRIDE"}},
+			exec:       []string{"/usr/bin/true"},
+			lines: []string{"RemainAfterExit=yes", "ExecStop=/usr/bin/roostd stop-vms",
+				fmt.Sprintf("TimeoutStopSec=%.0fs", (spec.MaxVMGrace + time.Minute).Seconds()),
+				"CapabilityBoundingSet=CAP_DAC_OVERRIDE"}},
 	}
 	if p.spec.HasHugePages() { // libvirtd looks for the mounts when it starts
 		list[1].wants = append(list[1].wants, "dev-hugepages.mount", "dev-hugepages1G.mount")

@@ -12,9 +12,8 @@ import (
 
 // files returns the configuration and units of a compute host, except the CA certificate.
 func (p hypervisor) files() []component.File {
-	list := append([]component.File{p.compute(), p.metadata(), {
-		Path: guestsConf, Mode: 0o644,
-		Text: lines("ON_BOOT=ignore", "ON_SHUTDOWN=shutdown", "PARALLEL_SHUTDOWN=8", "SHUTDOWN_TIMEOUT=60"),
+	list := append([]component.File{p.compute(), p.metadata(), hookFile(), {
+		Path: graceFile, Mode: 0o644, Text: lines(p.spec.Grace().String()),
 	}}, append(p.libvirtFiles(), p.cephFiles()...)...)
 	if owner := cmp.Or(p.owner, p.address); p.cloud != nil {
 		list = append(list, relayFile(unitRelayClient, Relay{Routes: map[string]string{
@@ -90,10 +89,7 @@ func (p hypervisor) transportURL() string {
 
 // compute returns nova-compute's configuration.
 func (p hypervisor) compute() component.File {
-	listen, console, reserved := "127.0.0.1", "127.0.0.1", p.space
-	if p.cloud != nil {
-		listen, console = p.address, p.address
-	}
+	listen, console, reserved := p.consoleAddress(), p.consoleAddress(), p.space
 	if p.sharedDisks {
 		reserved = 0
 	}

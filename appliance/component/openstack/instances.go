@@ -7,15 +7,14 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"roost/appliance/component"
 	"roost/appliance/spec"
 )
 
-// Instances are read from nova's tables: the API would spend a second of Python on a thousand of them, and cannot
-// filter for those that stopped unexpectedly.
+// Instances are read from nova's tables: the API would spend a second of Python on a thousand of them. Each
+// hypervisor reports its own VMs that have crashed or are paused.
 
 // instance is a VM in an abnormal or transitional state (nova/db/main/models.py).
 type instance struct {
@@ -23,31 +22,24 @@ type instance struct {
 	Name  string    `json:"name"`
 	State string    `json:"state"` // vm_state
 	Task  string    `json:"task"`  // task_state
-	Power int       `json:"power"` // power_state in libvirt (nova/compute/power_state.py)
 	Fault string    `json:"fault"` // message of the last fault
 	Began time.Time `json:"began"` // start of the last action
 }
 
-const (
-	powerPaused  = 3
-	maxInstances = 300
-)
+const maxInstances = 300
 
-// instancesIn returns the query for such instances in one cell. The last condition matches those that nova found
-// stopped: no user requested that action. An instance's last row is selected by MAX(id); with ORDER BY and LIMIT,
-// MariaDB would scan the table backwards for each instance.
+// instancesIn returns the query for such instances in one cell. An instance's last row is selected by MAX(id); with
+// ORDER BY and LIMIT, MariaDB would scan the table backwards for each instance.
 func instancesIn(cell string) string {
 	return strings.NewReplacer("CELL", cell, "MOST", strconv.Itoa(maxInstances)).Replace(
 		`SELECT JSON_OBJECT('id', i.uuid, 'name', i.display_name, 'state', i.vm_state, 'task', i.task_state,
-	'power', i.power_state, 'fault', f.message, 'began', DATE_FORMAT(a.start_time, '%Y-%m-%dT%H:%i:%sZ'))
+	'fault', f.message, 'began', DATE_FORMAT(a.start_time, '%Y-%m-%dT%H:%i:%sZ'))
 FROM CELL.instances i
 LEFT JOIN CELL.instance_faults f
 	ON f.id = (SELECT MAX(id) FROM CELL.instance_faults WHERE instance_uuid = i.uuid)
 LEFT JOIN CELL.instance_actions a
 	ON a.id = (SELECT MAX(id) FROM CELL.instance_actions WHERE instance_uuid = i.uuid)
-WHERE i.deleted = 0 AND (i.vm_state IN ('error', 'resized', 'building') OR i.task_state IS NOT NULL
-	OR i.vm_state = 'active' AND i.power_state IN (3, 4, 6)
-	OR i.vm_state = 'stopped' AND a.action = 'stop' AND a.user_id IS NULL)
+WHERE i.deleted = 0 AND (i.vm_state IN ('error', 'resized', 'building') OR i.task_state IS NOT NULL)
 ORDER BY i.uuid LIMIT MOST`)
 }
 
@@ -93,7 +85,7 @@ func (h *Controller) findInstances(ctx context.Context, c *spec.Config, f *compo
 		return err
 	}
 	for _, m := range instances {
-		m.report(f, sync.OnceValue(func() string { return b.domain(ctx, m) }))
+		m.report(f)
 	}
 	for _, g := range groups {
 		f.Add("machines-together", "openstack/group/"+g.ID, component.Names{"GROUP": g.ID},
@@ -117,50 +109,22 @@ func rows[T any](ctx context.Context, db Database, query string) ([]T, error) {
 	return list, nil
 }
 
-// report adds the conditions of an instance. domain returns its state in libvirt, such as "shut off (crashed)": nova
-// can be ten minutes behind, for example after a restart of the VM or of its host.
-func (m *instance) report(f *component.Faults, domain func() string) {
+// report adds the conditions of an instance.
+func (m *instance) report(f *component.Faults) {
 	entity, names, subject := "openstack/machine/"+m.ID, component.Names{"SERVER": m.ID}, "virtual machine "+m.Name
-	fail := func(text, next string) {
-		f.Add("machine-failed", entity, names, subject+" "+text).Next = "openstack server " + next + " " + m.ID
+	fail := func(text string) {
+		f.Add("machine-failed", entity, names, subject+" "+text).Next = "openstack server show " + m.ID
 	}
 	switch {
 	case m.State == "error" && m.Fault != "":
-		fail("failed: "+strings.TrimSuffix(m.Fault, "."), "show")
+		fail("failed: " + strings.TrimSuffix(m.Fault, "."))
 	case m.State == "error":
-		fail("failed", "show")
+		fail("failed")
 	case m.Task != "" || m.State == "building":
 		task := cmp.Or(strings.ReplaceAll(m.Task, "_", " "), m.State)
 		f.Add("machine-change-long", entity, names, subject+" is not ready: "+task).Since = m.Began
 	case m.State == "resized":
 		c := f.Add("machine-unconfirmed", entity, names, subject+" was resized or migrated, and awaits confirmation")
 		c.Since = m.Began
-	case m.State == "active" && m.Power == powerPaused && strings.HasPrefix(domain(), "paused"):
-		fail("paused unexpectedly; its disk may have failed or be full", "reboot --hard")
-	case strings.Contains(domain(), "crashed") || strings.Contains(domain(), "failed"):
-		fail("stopped unexpectedly", "start")
 	}
-}
-
-// domain returns the state of an instance in libvirt, cached while the instance is stopped. It is empty if unknown.
-func (b *controlReconciler) domain(ctx context.Context, m instance) string {
-	h := b.controller
-	key := m.ID + m.Began.String()
-	h.mu.Lock()
-	cached := h.domainStates[key]
-	h.mu.Unlock()
-	if cached != "" && m.State == "stopped" {
-		return cached
-	}
-	out, err := b.Machine.Run(ctx, nil, "virsh", "--connect", "qemu:///system", "domstate", "--reason", m.ID)
-	if err != nil {
-		return "" // libvirt is down, which raises its own alarm
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.domainStates == nil || len(h.domainStates) > maxInstances {
-		h.domainStates = map[string]string{}
-	}
-	h.domainStates[key] = strings.TrimSpace(string(out))
-	return h.domainStates[key]
 }

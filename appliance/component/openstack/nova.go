@@ -22,6 +22,7 @@ type server struct {
 	State    string `json:"OS-EXT-STS:vm_state"`
 	Task     string `json:"OS-EXT-STS:task_state"`
 	Progress int
+	Metadata map[string]string
 	Flavor   struct{ RAM, Ephemeral int }
 	Image    any                   // "" if it boots from a volume
 	Volumes  []struct{ ID string } `json:"os-extended-volumes:volumes_attached"`

@@ -100,6 +100,10 @@ func (n *fakeNova) RoundTrip(r *http.Request) (*http.Response, error) {
 		for action := range in {
 			n.actions = append(n.actions, action+" "+n.servers[i].Name)
 		}
+	case strings.HasPrefix(path, "servers/") && r.Method == http.MethodGet:
+		w := httptest.NewRecorder()
+		http.Error(w, `{"itemNotFound": {"message": "Instance could not be found."}}`, http.StatusNotFound)
+		return w.Result(), nil
 	default:
 		return nil, fmt.Errorf("unexpected request %s %s", r.Method, r.URL)
 	}

@@ -10,10 +10,12 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/spec"
 )
 
 // No VM may run twice. Nova starts all VMs that it has on record for a host when that host's nova-compute starts. The
 // record is about to change during an evacuation, and is wrong if the source of a live migration failed at its end.
+// libvirt's hook refuses such a start (hook.go). This file avoids the attempt, and repairs the cause.
 
 // admission is the name of the request with which a hypervisor asks the site whether it may start nova-compute.
 const admission = "admission"
@@ -64,12 +66,41 @@ func (b *computeReconciler) admission(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := b.migrationsHaveEnded(ctx, c); err != nil {
+		return err
+	}
 	return b.claim(ctx, c, func(s server) error {
 		if s.Task != "migrating" {
 			return nil
 		}
 		return b.disksAreFree(ctx, s)
 	})
+}
+
+// migrationsHaveEnded returns nil unless a start of nova-compute would lose track of a live migration. libvirt would
+// complete that alone, so one that nova-compute has left behind is aborted.
+func (b *computeReconciler) migrationsHaveEnded(ctx context.Context, c *cloud) error {
+	running, err := b.guests()
+	state, stateErr := b.Machine.UnitState(ctx, unitCompute)
+	if err := errors.Join(err, stateErr); err != nil {
+		return err
+	}
+	for _, g := range running {
+		if g.job == jobOutgoing && state != "active" {
+			_, _ = b.virsh(ctx, "", "domjobabort", g.id) // it fails if the migration has just ended
+		}
+		if g.job == jobOutgoing || g.job == jobIncoming && state == "active" {
+			return fmt.Errorf("VM %s is migrating", g.name)
+		}
+	}
+	if state != "active" {
+		return nil
+	}
+	left, err := c.finishing(ctx, b.node)
+	if len(left) > 0 {
+		return errors.New(left[0])
+	}
+	return err
 }
 
 // claim returns nil if each VM of this host runs here or is free, and adopts nova's ID of this host.
@@ -95,41 +126,84 @@ func (b *computeReconciler) claim(ctx context.Context, c *cloud, free func(serve
 	return os.RemoveAll(b.at(identityFile))
 }
 
-// strayStep returns the step that destroys the VMs that nova has on record for a host that is down. They have arrived
-// by a migration that nova will never complete, and it starts them again elsewhere.
-func (b *computeReconciler) strayStep() component.Step {
-	return component.Step{Name: "stray VMs", Serves: component.Always, Check: func(ctx context.Context) error {
-		running, err := b.guests()
-		if err != nil || len(running) == 0 || b.restoring() {
-			return err
-		}
-		ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-		defer cancel()
-		strays, _ := b.strays(ctx, running) // the control plane has its own alarms
-		for _, id := range strays {
-			if _, err := b.virsh(ctx, "", "destroy", id); err != nil {
-				return err
-			}
-		}
-		return nil
-	}}
-}
-
-func (b *computeReconciler) strays(ctx context.Context, running []guest) (ids []string, err error) {
-	c, err := b.connect(ctx, false)
+// compareWithNova copies nova's record of the running VMs into the roster, and looks after those that it has elsewhere.
+func (h *Compute) compareWithNova(ctx context.Context, config *spec.Config) error {
+	running, err := h.guests()
+	if err != nil || len(running) == 0 {
+		h.setMisplaced(nil)
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	b, c, err := h.logIn(ctx, config)
+	if err != nil || b.restoring() {
+		return errUnsettled // the control plane has its own alarms
+	}
+	servers, err := c.servers(ctx, h.Node)
+	if err != nil {
+		return errUnsettled
+	}
+	misplaced, settled := map[string]server{}, true
 	for _, g := range running {
-		if err != nil || b.isOwned(g.id) {
+		i := slices.IndexFunc(servers, func(s server) bool { return s.ID == g.id })
+		if i >= 0 {
+			settled = settled && servers[i].Task == ""
 			continue
 		}
-		switch s, err := c.server(ctx, g.id); {
-		case err != nil: // nova-compute removes deleted ones
-		case s.Host == b.node && s.Task == "":
-			b.setOwned(running, g.id)
-		case s.Host != b.node && c.isStray(ctx, s):
-			ids = append(ids, g.id)
+		s, failure := c.server(ctx, g.id)
+		switch {
+		case isNotFound(failure) && !h.roster()[g.id].Unverified: // it is not nova's, or nova-compute removes it
+			continue
+		case isNotFound(failure), failure == nil && s.Host != h.Node && c.mustYield(ctx, s):
+			err = errors.Join(err, h.destroyStray(ctx, g))
+		case failure != nil:
+			return errUnsettled
+		case s.Host != h.Node:
+			misplaced[g.id] = s
 		}
+		settled = false
 	}
-	return ids, err
+	h.setMisplaced(misplaced)
+	err = errors.Join(err, h.editRoster(func(r roster) {
+		for _, g := range running {
+			if _, found := r[g.id]; !found && h.runs(g.id) {
+				r[g.id] = resident{Name: g.name}
+			}
+		}
+		for _, s := range servers {
+			r.follow(s)
+		}
+		for id := range misplaced {
+			r.edit(id, func(vm *resident) { vm.Active = false })
+		}
+	}))
+	if err == nil && !settled {
+		return errUnsettled
+	}
+	return err
+}
+
+func (h *Compute) setMisplaced(list map[string]server) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.vms.misplaced = list
+}
+
+// destroyStray powers off a VM that nova has deleted, or starts on another host.
+func (h *Compute) destroyStray(ctx context.Context, g guest) error {
+	if _, err := h.virsh(ctx, "", "destroy", g.id); err != nil {
+		return err
+	}
+	_ = h.event(ctx, api.Minor, "Virtual machine powered off",
+		"virtual machine "+g.name+" was powered off on "+h.Node+", because Nova does not have it there")
+	return h.discharge(g.id)
+}
+
+// mustYield reports whether a VM that nova has on another host is about to start there or elsewhere. It has arrived
+// here by a migration that nova will never complete.
+func (c *cloud) mustYield(ctx context.Context, s server) bool {
+	starts := []string{"rebooting_hard", "reboot_pending_hard", "reboot_started_hard", "powering-on"}
+	return s.Host != "" && (slices.Contains(starts, s.Task) || c.isStray(ctx, s))
 }
 
 // isStray reports whether a VM's host is down, and the VM is not arriving from there. An evacuation records the new
@@ -143,21 +217,4 @@ func (c *cloud) isStray(ctx context.Context, s server) bool {
 	now, err := c.server(ctx, s.ID)
 	return listErr == nil && err == nil && !slices.Contains(arriving, s.ID) && now.Host == s.Host &&
 		(now.Task == "migrating" || now.Task == "")
-}
-
-func (h *Host) isOwned(id string) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.Now().Before(h.owned[id])
-}
-
-// setOwned records that nova has a running VM on this host, which spares it further queries for a while.
-func (h *Host) setOwned(running []guest, id string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	next := map[string]time.Time{}
-	for _, g := range running {
-		next[g.id] = h.owned[g.id]
-	}
-	next[id], h.owned = h.Now().Add(10*time.Minute), next
 }

@@ -61,7 +61,6 @@ type Host struct {
 	session  *cloud
 
 	responded map[string]time.Time // time of the last response of each API
-	owned     map[string]time.Time // see setOwned
 
 	sanRenewal component.SANRenewal
 	wasUp      atomic.Bool // nova has had this hypervisor up, in a cloud on several hosts
@@ -302,7 +301,7 @@ func (b *reconciler) transport() (*http.Transport, error) {
 func (h *Host) forgetResponses() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.session, h.owned = nil, nil
+	h.session = nil
 	h.throttle.Reset()
 }
 

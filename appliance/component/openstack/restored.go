@@ -6,7 +6,6 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 
 	"roost/appliance/component"
-	"roost/images/sleep"
 )
 
 // Restored databases have no record of the VMs that were created, moved or given a volume since. Each hypervisor
@@ -22,9 +20,8 @@ import (
 // host runs a VM that nova has on record for it. No disk is deleted.
 
 const (
-	restoredFile  = "restored" // has the ID of the last restore that this host has followed
-	returnedFile  = "returned" // has the IDs of the VMs that must start here after it
-	shutdownGrace = time.Minute
+	restoredFile = "restored" // has the ID of the last restore that this host has followed
+	returnedFile = "returned" // has the IDs of the VMs that must start here after it
 )
 
 // restoring reports whether the databases are being restored, or this host has yet to follow a restore.
@@ -80,7 +77,7 @@ func (b *computeReconciler) followRestore(ctx context.Context, c *cloud) error {
 	var foreign []string
 	for id := range strings.FieldsSeq(domains) {
 		s, err := c.server(ctx, id)
-		if refused := (refusal{}); err != nil && (!errors.As(err, &refused) || refused.status != http.StatusNotFound) {
+		if err != nil && !isNotFound(err) {
 			return fmt.Errorf("cannot read VM %s: %w", id, err)
 		}
 		definition, err := b.virsh(ctx, "", "dumpxml", id)
@@ -173,21 +170,8 @@ func hasVolumes(definition string, s server) bool {
 
 // removeDomains shuts VMs down, and frees their names in libvirt, which nova gives out again.
 func (b *computeReconciler) removeDomains(ctx context.Context, ids []string) error {
-	running := func() []string {
-		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !b.runs(id) })
-	}
-	for _, id := range running() {
-		_, _ = b.virsh(ctx, "", "shutdown", id) // a paused VM refuses, and is destroyed
-	}
-	for end := b.Now().Add(shutdownGrace); len(running()) > 0 && b.Now().Before(end); {
-		if !sleep.For(ctx, time.Second) {
-			return ctx.Err()
-		}
-	}
-	for _, id := range running() {
-		if _, err := b.virsh(ctx, "", "destroy", id); err != nil {
-			return err
-		}
+	if err := b.shutDown(ctx, b.spec.Grace(), func(g guest) bool { return slices.Contains(ids, g.id) }); err != nil {
+		return err
 	}
 	for _, id := range ids {
 		if _, err := b.virsh(ctx, "", "undefine", "--managed-save", "--keep-nvram", id); err != nil {

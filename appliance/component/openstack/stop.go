@@ -91,17 +91,13 @@ func (h *Host) stopVMs(ctx context.Context) error {
 	return nil
 }
 
-// destroyGuests powers off the VMs that have not shut down in time. They would outlive libvirt.
+// destroyGuests powers off the VMs that their unit has left running. They would outlive libvirt.
 func (h *Host) destroyGuests(ctx context.Context) error {
 	running, err := h.guests()
 	if len(running) > 0 {
 		err = h.Machine.RunUnit(ctx, unitLibvirt)
 	}
-	for _, g := range running {
-		_, failure := h.virsh(ctx, "", "destroy", g.id)
-		err = errors.Join(err, failure)
-	}
-	return err
+	return errors.Join(err, h.powerOff(ctx, running))
 }
 
 // lockStep returns the step that keeps VMs stopped on a locked host. Nova schedules none to a host whose nova-compute

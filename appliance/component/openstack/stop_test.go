@@ -41,7 +41,7 @@ func TestWhichMachinesStop(t *testing.T) {
 	want := api.RestartImpact{Stays: []string{"disks of virtual machines"},
 		Workloads: []string{"virtual machines by-hand, web"},
 		Stops: []string{
-			"virtual machines, which get a minute to shut down and start again with the host: by-hand, web",
+			"virtual machines, which shut down and start again with the host: by-hand, web",
 		}}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)

@@ -19,7 +19,7 @@ func TestWorkloads(t *testing.T) {
 			"task": null, "cpus": 1, "memory": 0, "type": null, "source": null, "target": null, "status": null,
 			"started": null, "memoryTotal": null, "memoryProcessed": null, "memoryRemaining": null}`},
 	}
-	h := &Controller{Host: Host{Root: t.TempDir(), Machine: &ended{}, Node: "a", Now: time.Now}, Placed: placed}
+	h := &Controller{Host: Host{Root: t.TempDir(), Machine: &machine{}, Node: "a", Now: time.Now}, Placed: placed}
 	h.Open = func(string) (Database, error) { return db, nil }
 	config := &spec.Config{Shared: spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}}}
 	want := []api.Workload{{

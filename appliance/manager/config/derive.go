@@ -83,6 +83,7 @@ var unknownToFirstRelease = []string{
 	"proxy", "certificateAuthorities", "timeZone", "sysctl", "modules", "ptp", "syslog", "kernelAddons",
 	"kubernetes.podMTU", "kubernetes.disable", "kubernetes.exposeMetrics", "kubernetes.protectHosts",
 	"openstack.tunnel", "openstack.cpuModel", "devices",
+	"openstack.shutdownGracePeriod",
 	"kubernetes.siteRegistry",
 	"openstack.dedicatedCPUs", "openstack.sriov", "openstack.dpdk",
 	"openstack.flavors.*.devices", "openstack.flavors.*.hugePages", "openstack.flavors.*.dedicated",

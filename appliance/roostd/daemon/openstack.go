@@ -2,11 +2,18 @@ package daemon
 
 import (
 	"context"
+	"io"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
 	"roost/appliance/backup/dump"
+	"roost/appliance/client"
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
 	"roost/appliance/component/openstack"
@@ -15,6 +22,7 @@ import (
 	"roost/appliance/linux/vip"
 	"roost/appliance/spec"
 	"roost/images"
+	"roost/images/durable"
 	"roost/updater"
 )
 
@@ -64,23 +72,64 @@ func (d *daemon) componentGate(agent *component.Agent, host string, engine *upda
 	}
 }
 
+const computeKeys = "openstack-compute"
+
 func newCompute(env *componentEnv) (component.Component, func(context.Context) error, error) {
-	keys, err := env.keys("openstack-compute")
+	keys, err := env.keys(computeKeys)
 	if err != nil {
 		return nil, nil, err
 	}
-	var abort func(context.Context) error // OpenStack's services call each other at the site's address
-	if images.Declare(env.image).Of(images.OpenStack) != nil {
-		abort = func(ctx context.Context) error { return vip.AbortConnections(ctx, env.log) }
-	}
-	return &openstack.Compute{
+	local := client.Local{Socket: filepath.Join(env.root, api.NoticeSocket)}
+	c := &openstack.Compute{
 		Host:          openstackHost(env, keys),
 		Placed:        env.hasOpenStack,
 		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
 		Locked:        env.locks.Locked,
 		Cordoned:      env.locks.Cordoned,
 		Functions:     env.cloudFunctions,
-	}, abort, nil
+		BootID:        env.bootID,
+		Claim:         env.site.Claim,
+		Notify:        func(ctx context.Context, n api.Notice) error { _, err := local.Notify(ctx, n); return err },
+	}
+	if images.Declare(env.image).Of(images.OpenStack) == nil {
+		return c, nil, nil
+	}
+	return c, func(ctx context.Context) error {
+		group, ctx := errgroup.WithContext(ctx)
+		// OpenStack's services call each other at the site's address.
+		group.Go(func() error { return vip.AbortConnections(ctx, env.log) })
+		if slices.ContainsFunc(env.image, func(part images.Component) bool { return part.Name == c.Name() }) {
+			group.Go(func() error { return c.Run(ctx, env.log) })
+		}
+		return group.Wait()
+	}, nil
+}
+
+// VMHook asks the daemon whether libvirt may perform an operation on the domain whose XML it reads.
+func VMHook(ctx context.Context, operation string, domain io.Reader) error {
+	return openstack.Hook(ctx, "/", operation, domain)
+}
+
+// StopVMs shuts the VMs of this host down. It also works after the daemon has stopped.
+func StopVMs(ctx context.Context) error {
+	keys := lateDir(filepath.Join("/", linux.StateDir, computeKeys))
+	h := &openstack.Host{Root: "/", Machine: linux.Machine{Root: "/"}, Keys: keys, Now: time.Now}
+	return h.ShutDownGuests(ctx)
+}
+
+// lateDir is a directory that is opened only for a write, so that a failed disk cannot keep VMs from shutting down.
+type lateDir string
+
+func (d lateDir) Read(name string) ([]byte, error) {
+	return os.ReadFile(filepath.Join(string(d), name))
+}
+
+func (d lateDir) Write(name string, b []byte) error {
+	dir, err := durable.Open(string(d), 0o600)
+	if err != nil {
+		return err
+	}
+	return dir.Write(name, b)
 }
 
 func (env *componentEnv) cloudFunctions(c *spec.Config, owner spec.Owner) (list []openstack.Function, err error) {

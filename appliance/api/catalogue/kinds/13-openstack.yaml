@@ -123,10 +123,26 @@
       remedy:
         - do: Start the VM again.
           run: openstack server start SERVER
+        - do: If it is paused, repair its storage, and then restart it.
+          run: openstack server reboot --hard SERVER
         - do: If it fails again, show its fault.
           run: openstack server show SERVER
       service: major
       causes: [host-offline, host-restart-late, hypervisor-down, ceph-stopped, memory-exhausted]
+
+    - id: machine-misplaced
+      title: Virtual machine runs on the wrong host
+      entity: openstack/machine
+      severity: major
+      after: 3m
+      means: The VM runs on another host than Nova has on record, usually after an interrupted live migration.
+      effect: Nova cannot manage the VM, and Roost does not migrate, evacuate or restart it.
+      remedy:
+        - do: Shut the guest down if you can, and restart it on the host of Nova's record.
+          run: openstack server reboot --hard SERVER
+        - do: If Nova refuses because the VM is migrating, reset its state first.
+          run: openstack server set --state error SERVER
+      service: minor
 
     - id: machine-stranded
       title: Virtual machine has no host

@@ -1,0 +1,171 @@
+package openstack
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/store"
+)
+
+// The site records which VMs each hypervisor holds, and grants a start only while no other host holds the VM. Source
+// and target of a live migration both hold it, and QEMU runs it on one of them.
+//
+// A host holds a VM until it sends a claim without it, reports another boot, or is fenced or forgotten. Rejected: a
+// lease, because an outage of the site must not stop VMs; RBD's exclusive lock, which passes between live clients.
+
+// holding is the record of one hypervisor: its last claim, as far as it was granted.
+type holding struct {
+	Host   string   `json:"host"` // host ID
+	BootID string   `json:"bootID"`
+	Serial int64    `json:"serial"`
+	Held   []string `json:"held,omitempty"`
+	Own    []string `json:"own,omitempty"` // see [api.ClaimResult]; another host may take these
+}
+
+func holdings() store.Table[holding] { return store.PerHost[holding]("vm-holding") }
+
+func (r *holding) has(vm string) bool {
+	return slices.Contains(r.Held, vm) || slices.Contains(r.Own, vm)
+}
+
+// Grant decides on the claim of a host, and records it in the same transaction.
+func Grant(ctx context.Context, s *store.Store, by store.Actor, c *api.Claim) (result *api.ClaimResult, err error) {
+	if c.BootID == "" {
+		return nil, api.Invalid.Errorf("cannot claim VMs: the request has no bootID")
+	}
+	_, err = s.Update(ctx, func(tx *store.Tx) error {
+		site := ledger{hosts: store.Hosts().Scan(tx), placement: store.Placement(tx), records: holdings().List(tx)}
+		h := site.host(strings.TrimPrefix(by.Name, "host/"))
+		if h == nil {
+			return api.Gone.Errorf("cannot claim VMs: %s is no longer part of this site", by.Name)
+		}
+		var changed []*holding
+		result, changed = site.decide(h, c)
+		for _, r := range changed {
+			holdings().PutAs(tx, r.Host, r)
+		}
+		for _, r := range site.records {
+			if site.host(r.Host) == nil && !site.mayRun(r) {
+				holdings().Delete(tx, r.Host)
+			}
+		}
+		if c.Start != "" && result.Refusal == "" {
+			tx.Audit(by, "claim VM", api.VMEntity+api.Sanitize(c.Start, 64), "")
+		}
+		return nil
+	})
+	return result, err
+}
+
+// ledger has the inputs of the decision on a claim.
+type ledger struct {
+	hosts     []*api.Host
+	placement *api.Placement
+	records   []*holding
+}
+
+func (l ledger) host(id string) *api.Host {
+	if i := slices.IndexFunc(l.hosts, func(h *api.Host) bool { return h.ID == id }); i >= 0 {
+		return l.hosts[i]
+	}
+	return nil
+}
+
+// mayRun reports whether the boot of a record may still run VMs.
+func (l ledger) mayRun(r *holding) bool {
+	h := l.host(r.Host)
+	if h == nil {
+		d := l.placement.Departure(r.Host)
+		return d != nil && d.State != api.Removing && d.State != api.Removed
+	}
+	i := l.placement.Isolation(r.Host)
+	fenced := i.InForce() && i.State != api.Blocklisting && i.BootID == r.BootID
+	return h.BootID == r.BootID && !fenced
+}
+
+// decide returns the result of a claim, and the records that it changes.
+func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, changed []*holding) {
+	old, others := &holding{}, slices.Clone(l.records)
+	if i := slices.IndexFunc(others, func(r *holding) bool { return r.Host == h.ID }); i >= 0 {
+		old = others[i]
+		others = slices.Delete(others, i, i+1)
+	}
+	switch {
+	case c.BootID != h.BootID: // boot IDs have no order, so the heartbeat decides which is current
+		return &api.ClaimResult{Refusal: "the site has no heartbeat from this boot of " + h.Name}, nil
+	case c.BootID == old.BootID && c.Serial <= old.Serial:
+		return &api.ClaimResult{Refusal: "the site has a later claim from " + h.Name}, nil
+	}
+	next := &holding{Host: h.ID, BootID: c.BootID, Serial: c.Serial, Held: slices.Clone(c.Held)}
+	result = &api.ClaimResult{Refusal: l.refusal(h, c, others)}
+	granted := c.Start != "" && result.Refusal == ""
+	if granted {
+		next.Held, changed = append(next.Held, c.Start), l.withdraw(c.Start, others)
+	}
+	slices.Sort(next.Held)
+	next.Held = slices.Compact(next.Held)
+	if l.keepsVMs(h, old, c.Restored) {
+		next.Own = slices.DeleteFunc(slices.Clone(c.Resume), func(vm string) bool {
+			return !old.has(vm) || slices.Contains(next.Held, vm) ||
+				slices.ContainsFunc(others, func(r *holding) bool { return r.has(vm) })
+		})
+	}
+	result.Own = next.Own
+	// A grant always stores its serial, which an earlier claim without that VM then cannot pass.
+	if granted || next.BootID != old.BootID || !slices.Equal(next.Held, old.Held) || !slices.Equal(next.Own, old.Own) {
+		changed = append(changed, next)
+	}
+	return result, changed
+}
+
+// refusal returns why a host must not start the VM of its claim, or "".
+func (l ledger) refusal(h *api.Host, c *api.Claim, others []*holding) string {
+	if c.Start == "" {
+		return ""
+	}
+	if l.placement.Isolation(h.ID).InForce() {
+		return h.Name + " is fenced"
+	}
+	for _, r := range others {
+		if c.Incoming || !slices.Contains(r.Held, c.Start) || !l.mayRun(r) {
+			continue
+		}
+		switch holder := l.host(r.Host); {
+		case holder == nil:
+			return "it may still run on a forgotten host, which Ceph has yet to blocklist"
+		case holder.Availability == api.Offline:
+			return fmt.Sprintf("it may still run on %s, which is offline; if that host is powered off, "+
+				"run roost host fence %[1]s --is-off", holder.Name)
+		default:
+			return "it runs on " + holder.Name
+		}
+	}
+	return ""
+}
+
+// withdraw removes a VM from the records of the hosts that no longer run it, and returns those that have changed.
+func (l ledger) withdraw(vm string, records []*holding) (changed []*holding) {
+	without := func(list []string) []string {
+		return slices.DeleteFunc(slices.Clone(list), func(id string) bool { return id == vm })
+	}
+	for _, r := range records {
+		if r.has(vm) && !(slices.Contains(r.Held, vm) && l.mayRun(r)) {
+			next := *r
+			next.Held, next.Own = without(r.Held), without(r.Own)
+			changed = append(changed, &next)
+		}
+	}
+	return changed
+}
+
+// keepsVMs reports whether nova has had no reason to move the VMs of a host's record. An evacuation or a restore can do
+// that without a claim.
+func (l ledger) keepsVMs(h *api.Host, old *holding, restored string) bool {
+	i := l.placement.Isolation(h.ID)
+	return (i == nil || i.BootID != old.BootID) &&
+		admit(component.Requester{Host: h, Placement: l.placement}, restored) == nil
+}

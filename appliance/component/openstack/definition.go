@@ -1,0 +1,121 @@
+package openstack
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// definition is the XML of a domain, as nova has written it for libvirt.
+type definition struct {
+	ID    string `xml:"uuid"`
+	Name  string `xml:"name"` // of the domain, such as instance-00000001
+	Ports []struct {
+		ID string `xml:"uuid,attr"`
+	} `xml:"metadata>instance>ports>port"`
+	Disks []struct {
+		Source struct {
+			Protocol string `xml:"protocol,attr"`
+			Name     string `xml:"name,attr"`
+		} `xml:"source"`
+		ReadOnly  *struct{} `xml:"readonly"`
+		Shareable *struct{} `xml:"shareable"`
+	} `xml:"devices>disk"`
+	Interfaces []definedInterface `xml:"devices>interface"`
+	Devices    []struct{}         `xml:"devices>hostdev"`
+	Console    struct {
+		Address string `xml:"listen,attr"`
+	} `xml:"devices>graphics"`
+}
+
+type definedInterface struct {
+	Type string `xml:"type,attr"`
+	MAC  struct {
+		Address string `xml:"address,attr"`
+	} `xml:"mac"`
+	Target struct {
+		Device string `xml:"dev,attr"`
+	} `xml:"target"`
+	MTU struct {
+		Size string `xml:"size,attr"`
+	} `xml:"mtu"`
+}
+
+func parseDefinition(text string) (*definition, error) {
+	d := &definition{}
+	if err := xml.Unmarshal([]byte(text), d); err != nil {
+		return nil, fmt.Errorf("cannot read its definition: %w", err)
+	}
+	if d.ID == "" || d.Name == "" {
+		return nil, errors.New("its definition has no UUID or no name")
+	}
+	return d, nil
+}
+
+func (h *Host) definition(ctx context.Context, id string) (*definition, error) {
+	text, err := h.virsh(ctx, "", "dumpxml", id)
+	if err != nil {
+		return nil, err
+	}
+	return parseDefinition(text)
+}
+
+// images returns the disks in Ceph that only this VM may write, as POOL/NAME.
+func (d *definition) images() (list []string) {
+	for _, disk := range d.Disks {
+		if disk.Source.Protocol == "rbd" && disk.ReadOnly == nil && disk.Shareable == nil {
+			list = append(list, disk.Source.Name)
+		}
+	}
+	return list
+}
+
+// port returns neutron's ID of an interface that is a tap device, or "". The device's name has the start of it.
+func (d *definition) port(i definedInterface) string {
+	start, isTap := strings.CutPrefix(i.Target.Device, "tap")
+	for _, p := range d.Ports {
+		if i.Type == "ethernet" && isTap && strings.HasPrefix(p.ID, start) {
+			return p.ID
+		}
+	}
+	return ""
+}
+
+// needsNova reports whether only nova can prepare a device of the VM after a boot.
+func (d *definition) needsNova() bool {
+	return len(d.Devices) > 0 ||
+		slices.ContainsFunc(d.Interfaces, func(i definedInterface) bool { return d.port(i) == "" })
+}
+
+// startDomain starts a VM without nova, and connects its taps to the switch as os-vif does. It replaces an existing
+// port, because the userspace datapath would not read from the new device.
+func (b *computeReconciler) startDomain(ctx context.Context, d *definition) error {
+	if _, err := b.virsh(ctx, "", "start", d.ID); err != nil {
+		return err
+	}
+	for _, i := range d.Interfaces {
+		tap, port := i.Target.Device, d.port(i)
+		if port == "" {
+			continue
+		}
+		add := []string{"add-port", "br-int", tap, "--", "set", "interface", tap, "external_ids:iface-id=" + port,
+			"external_ids:iface-status=active", `external_ids:attached-mac="` + i.MAC.Address + `"`,
+			"external_ids:vm-uuid=" + d.ID}
+		if i.MTU.Size != "" {
+			add = append(add, "mtu_request="+i.MTU.Size)
+		}
+		// ovn-controller creates the same bridge, but may have only just started.
+		bridge := []string{"--may-exist", "add-br", "br-int", "--", "set", "bridge", "br-int", "fail_mode=secure",
+			"other_config:disable-in-band=true", "datapath_type=" + datapath(b.hasKernelDatapath()),
+			"--", "--if-exists", "del-port", tap}
+		for _, command := range [][]string{bridge, add} {
+			if _, err := b.vsctl(ctx, command...); err != nil {
+				return fmt.Errorf("cannot connect its network: %w", err)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,247 @@
+package openstack
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/images/sleep"
+)
+
+// libvirt runs a hook before each start of a VM, whoever requests it. The hook asks the daemon, which claims the VM
+// from the site (claims.go). libvirt has locked the domain meanwhile, so nothing here may call libvirt.
+
+const (
+	hookScript = "etc/libvirt/hooks/qemu"
+	hookSocket = runDir + "/hook/socket"
+	// startingDir has a file with the ID of each VM that has passed the hook, under the name of its domain. It covers
+	// the time until libvirt lists the VM as running.
+	startingDir = runDir + "/hook/starting"
+
+	startWait    = 90 * time.Second // for the site, and for another host to release the VM
+	claimTimeout = 10 * time.Second
+	startExpiry  = 10 * time.Minute // of a file in startingDir, which a crash of libvirtd can leave behind
+	// arrivalExpiry limits the time between the two calls for an incoming migration. If it fails in between, libvirt
+	// does not report that.
+	arrivalExpiry = 20 * time.Second
+)
+
+func hookFile() component.File {
+	return component.File{Path: hookScript, Mode: 0o755, Text: lines("#!/bin/sh", "case $2 in",
+		`migrate | prepare) exec /usr/bin/roostd vm-hook "$2" ;;`,
+		`release) exec rm -f "/`+startingDir+`/$1" ;;`, "esac")}
+}
+
+// Hook passes an operation of libvirt and the XML of its domain to the daemon. It returns nil if libvirt may proceed.
+func Hook(ctx context.Context, root, operation string, domain io.Reader) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*startWait)
+	defer cancel()
+	path := filepath.Join("/", root, hookSocket)
+	conn, err := net.Dial("unix", path)
+	for end := time.Now().Add(startWait / 2); err != nil && time.Now().Before(end) && sleep.For(ctx, time.Second); {
+		conn, err = net.Dial("unix", path) // the daemon may be restarting
+	}
+	if err != nil {
+		return fmt.Errorf("cannot start the VM: roostd does not run on its host: %w", err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	_, err = io.Copy(conn, io.MultiReader(strings.NewReader(operation+"\n"), domain))
+	var response []byte
+	if err = cmp.Or(err, conn.(*net.UnixConn).CloseWrite()); err == nil {
+		response, err = io.ReadAll(conn)
+	}
+	switch {
+	case err != nil || len(response) == 0:
+		return fmt.Errorf("cannot start the VM: roostd has not responded: %w", cmp.Or(err, io.EOF))
+	case string(response) != "OK":
+		return errors.New(string(response))
+	}
+	return nil
+}
+
+// listenForHook opens the socket, in a directory that only root can enter.
+func (h *Compute) listenForHook() (net.Listener, error) {
+	path := filepath.Join("/", h.Root, hookSocket)
+	if err := errors.Join(os.MkdirAll(filepath.Join("/", h.Root, runDir), 0o755),
+		os.MkdirAll(filepath.Dir(path), 0o700), os.RemoveAll(path)); err != nil {
+		return nil, fmt.Errorf("cannot listen for libvirt's hook: %w", err)
+	}
+	return net.Listen("unix", path)
+}
+
+// serveHook responds to the hook until ctx ends.
+func (h *Compute) serveHook(ctx context.Context, listener net.Listener) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	context.AfterFunc(ctx, func() { listener.Close() })
+	for ctx.Err() == nil {
+		conn, err := listener.Accept()
+		if err != nil {
+			sleep.For(ctx, time.Second)
+			continue
+		}
+		calls.Go(func() {
+			defer conn.Close()
+			defer context.AfterFunc(ctx, func() { conn.Close() })()
+			request, err := io.ReadAll(io.LimitReader(conn, 16<<20))
+			if operation, domain, _ := strings.Cut(string(request), "\n"); err == nil {
+				err = h.hook(ctx, operation, domain)
+			}
+			response := "OK"
+			if err != nil {
+				response = "cannot start the VM: " + err.Error()
+			}
+			_, _ = io.WriteString(conn, response) // without it the start fails, and libvirt releases the VM
+		})
+	}
+}
+
+func (h *Compute) hook(ctx context.Context, operation, domain string) error {
+	d, err := parseDefinition(domain)
+	if err != nil {
+		return err
+	}
+	incoming := h.noteArrival(d.ID, operation == "migrate")
+	if operation == "migrate" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, startWait)
+	defer cancel()
+	err = h.take(ctx, d, incoming)
+	for err != nil && sleep.For(ctx, time.Second) {
+		if next := h.take(ctx, d, incoming); next == nil || ctx.Err() == nil {
+			err = next
+		}
+	}
+	return err
+}
+
+// noteArrival records whether the next start of a VM is an incoming migration, and returns what was recorded before.
+func (h *Compute) noteArrival(id string, arriving bool) (before bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	since, found := h.vms.arriving[id]
+	if delete(h.vms.arriving, id); arriving {
+		if h.vms.arriving == nil {
+			h.vms.arriving = map[string]time.Time{}
+		}
+		h.vms.arriving[id] = h.Now()
+	}
+	return found && h.Now().Sub(since).Abs() < arrivalExpiry
+}
+
+// isShared reports whether another host could run a VM from the same disks.
+func (h *Host) isShared(d *definition) bool {
+	return len(d.images()) > 0 && h.placement().Cloud.HasCeph()
+}
+
+// take makes this host a holder of a VM, or returns why the VM must not start now.
+func (h *Compute) take(ctx context.Context, d *definition, incoming bool) error {
+	if h.isShared(d) && !incoming {
+		if err := h.isClosedElsewhere(ctx, d); err != nil {
+			return err
+		}
+	}
+	h.vms.claiming.Lock()
+	defer h.vms.claiming.Unlock()
+	if h.isShared(d) {
+		if _, err := h.sendClaim(ctx, api.Claim{Start: d.ID, Incoming: incoming}); err != nil {
+			return err
+		}
+	}
+	return component.File{Path: startingDir + "/" + filepath.Base(d.Name), Mode: 0o600, Text: d.ID}.Write(h.Root)
+}
+
+// isClosedElsewhere returns nil if no other host has a disk of a VM open. That finds the VMs of which the site has no
+// record: on a host of release 0.3, or after a restore of the site. A crashed QEMU of this host stays listed a while.
+func (h *Compute) isClosedElsewhere(ctx context.Context, d *definition) error {
+	b := &reconciler{Host: &h.Host, user: "nova"}
+	for _, image := range d.images() {
+		var status struct{ Watchers []struct{ Address string } }
+		out, err := b.rbd(ctx, "status", image)
+		if err == nil {
+			err = json.Unmarshal(out, &status)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot check its disk in Ceph: %w", err)
+		}
+		for _, w := range status.Watchers {
+			endpoint, _, _ := strings.Cut(w.Address, "/")
+			client, _ := netip.ParseAddrPort(endpoint) // one that is invalid counts as another host's
+			if !slices.Contains(h.Machine.Addresses(), client.Addr().String()) {
+				return fmt.Errorf("%w, from %s; roost alarm list shows VMs on the wrong host", errDiskOpen, w.Address)
+			}
+		}
+	}
+	return nil
+}
+
+// reportVMs sends the VMs that this host holds, and returns the stopped ones that the site confirms as its own.
+func (h *Compute) reportVMs(ctx context.Context) (own []string, err error) {
+	h.vms.claiming.Lock()
+	defer h.vms.claiming.Unlock()
+	return h.sendClaim(ctx, api.Claim{})
+}
+
+// sendClaim completes a claim and sends it. The caller holds the mutex claiming.
+func (h *Compute) sendClaim(ctx context.Context, c api.Claim) (own []string, err error) {
+	var now unix.Timespec // unlike a counter, it continues after a restart of the daemon
+	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &now); err != nil {
+		return nil, fmt.Errorf("cannot read the clock: %w", err)
+	}
+	h.vms.serial = max(h.vms.serial+1, now.Nano()/1000)
+	restored, _ := h.Keys.Read(restoredFile) // it is missing until the first restore
+	c.BootID, c.Serial, c.Restored, c.Resume = h.BootID, h.vms.serial, string(restored), h.roster().resumable()
+	if c.Held, err = h.held(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+	defer cancel()
+	switch result, err := h.Claim(ctx, c); {
+	case api.NotFound.In(err): // the active controller runs release 0.3
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("the site has not confirmed the VMs of %s; see roost site status: %w", h.Node, err)
+	case result.Refusal != "":
+		return nil, errors.New(result.Refusal)
+	default:
+		return result.Own, nil
+	}
+}
+
+// held returns the IDs of the VMs that are starting or running. It reads them in that order, so that it misses none.
+func (h *Host) held() (ids []string, err error) {
+	files, _ := filepath.Glob(filepath.Join("/", h.Root, startingDir, "*")) // the pattern is well-formed
+	for _, file := range files {
+		id, readErr := os.ReadFile(file)
+		info, statErr := os.Stat(file)
+		switch err := cmp.Or(readErr, statErr); {
+		case os.IsNotExist(err):
+		case err != nil:
+			return nil, fmt.Errorf("cannot list starting virtual machines: %w", err)
+		case time.Since(info.ModTime()) < startExpiry:
+			ids = append(ids, string(id))
+		}
+	}
+	running, err := h.guests()
+	for _, g := range running {
+		ids = append(ids, g.id)
+	}
+	return ids, err
+}
