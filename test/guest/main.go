@@ -120,9 +120,9 @@ func load(name string) error {
 	return nil
 }
 
-// await tries until it works, for three minutes.
+// await tries until it works, for 15 minutes: after a power cut, the guest starts before the metadata service.
 func await[T any](what string, try func() (T, error)) (value T, err error) {
-	for range 1800 {
+	for range 9000 {
 		if value, err = try(); err == nil {
 			return value, nil
 		}

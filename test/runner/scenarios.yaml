@@ -376,7 +376,7 @@
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
-             site verify; an ingress beside Horizon; power cut, update, rollback"}
+             site verify; an ingress beside Horizon; power cut, update, rollback; a killed QEMU"}
 
 - feature: The cloud on its own kernel
   scenarios:
@@ -432,7 +432,8 @@
     parts:
     - {name: faults, needs: [chromium, libnss3-tools],
        tests: [TestCloudFaults],
-       shows: "a cloud of release 0.2 grows through power cuts; migrations that stall or lose a host; a full Ceph"}
+       shows: "a cloud of release 0.2 grows through power cuts; migrations that stall, or lose a host, the control
+               plane or all power; a full Ceph"}
     - {name: undo,
        tests: [TestCloudUndo],
        shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series

@@ -29,6 +29,7 @@ func TestAllInOne(t *testing.T) {
 	deleteStorage := s.storageSteps()
 	s.Step("pods and the virtual machine are back after a power cut", s.restartAll)
 	s.Step("so are the ingress and Horizon", s.checkIngress)
+	s.Step("the virtual machine has not waited for OpenStack", s.checkEarlyStart)
 	s.Step("the volumes are intact, and can be cloned", s.checkVolumes)
 	s.Step("deleted images and volumes are gone from Ceph", deleteStorage)
 	s.Step("all components come back on release 2", s.UpdateComponents(allComponents()...))
@@ -37,6 +38,7 @@ func TestAllInOne(t *testing.T) {
 	s.Step("all components come back on release 1", s.RollBackComponents(allComponents()...))
 	s.Step("pods and the virtual machine run again", s.useAll(4))
 	s.Step("OpenStack, Kubernetes and Ceph kept their data", s.checkCreated)
+	s.Step("a killed QEMU restarts", s.killGuest(5))
 }
 
 func allComponents() []string { return append(cloudComponents(), "ceph", "kubernetes") }

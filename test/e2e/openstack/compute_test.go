@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -24,6 +25,35 @@ func (s *site) guestSteps() {
 	s.Step("its VNC console responds", s.checkVNC)
 	s.Step("the configuration adds a physical network on the second NIC, and a router", s.openOutside("stored"))
 	s.Step("the virtual machine responds at a floating IP", s.reachOutside("stored", 1))
+}
+
+// killGuest kills the QEMU of the virtual machine "stored", which must come back in its boot n, with an event.
+func (s *site) killGuest(n int) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := s.Script(ctx, s.Controller, "kill -9 $(cat /run/libvirt/qemu/instance-*.pid)"); err != nil {
+			return err
+		}
+		if err := errors.Join(s.reachGuest("stored", n)(ctx), s.reachOutside("stored", n)(ctx)); err != nil {
+			return err
+		}
+		var events json.RawMessage
+		err := s.Query(ctx, &events, "event", "list")
+		if err == nil && !strings.Contains(string(events), "restart 1 of 3 of virtual machine stored") {
+			err = errors.New("the event log has no restart")
+		}
+		return err
+	}
+}
+
+// checkEarlyStart checks that the virtual machine has started before nova-compute in this boot.
+func (s *site) checkEarlyStart(ctx context.Context) error {
+	lead, err := s.Number(ctx, `compute=$(systemctl show --value -p ExecMainStartTimestamp openstack-nova-compute)
+		echo $(($(date +%s -d "$compute") - $(stat -c %Y /run/libvirt/qemu/instance-*.pid)))`)
+	if err == nil && lead < 0 {
+		err = errors.New("the virtual machine has waited for nova-compute")
+	}
+	s.Figure("start of the virtual machine before that of nova-compute", fmt.Sprint(lead, " s"))
+	return err
 }
 
 func cloudComponents() []string { return []string{"openstack-controller", "openstack-compute"} }
