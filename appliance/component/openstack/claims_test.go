@@ -81,8 +81,10 @@ func TestOwnAfterBoot(t *testing.T) {
 		own   bool
 	}{
 		"power cut": {func(*ledger) {}, true},
-		"lock":      {func(l *ledger) { l.commit("a", api.Claim{BootID: "1", Serial: 2, Resume: []string{"web"}}) }, true},
-		"stopped":   {func(l *ledger) { l.commit("a", api.Claim{BootID: "1", Serial: 2}) }, false},
+		"lock": {func(l *ledger) {
+			l.commit("a", api.Claim{BootID: "1", Serial: 2, Resume: []string{"web"}})
+		}, true},
+		"stopped": {func(l *ledger) { l.commit("a", api.Claim{BootID: "1", Serial: 2}) }, false},
 		"in mid-migration": {func(l *ledger) {
 			l.commit("b", api.Claim{BootID: "1", Serial: 1, Start: "web", Incoming: true})
 		}, false},
@@ -94,8 +96,10 @@ func TestOwnAfterBoot(t *testing.T) {
 		"fenced": {func(l *ledger) {
 			l.placement.Isolations = []api.Isolation{{Host: "a", BootID: "1", State: api.Undone}}
 		}, false},
-		"evacuated": {func(l *ledger) { l.placement.Cloud = &api.Cloud{Evacuations: []api.Evacuation{{Name: "a"}}} }, false},
-		"restored":  {func(l *ledger) { l.placement.Databases.Restored = "r" }, false},
+		"evacuated": {func(l *ledger) {
+			l.placement.Cloud = &api.Cloud{Evacuations: []api.Evacuation{{Name: "a"}}}
+		}, false},
+		"restored": {func(l *ledger) { l.placement.Databases.Restored = "r" }, false},
 	} {
 		l := newLedger("a", "b")
 		l.commit("a", api.Claim{BootID: "1", Serial: 1, Start: "web"})
