@@ -20,6 +20,7 @@ const (
 	maxRestarts   = 3 // of a VM within restartWindow
 	restartWindow = time.Hour
 	restartPause  = 10 * time.Second // between two of them
+	rebootTimeout = time.Minute      // after which a reboot that has not begun is requested again
 	novaTimeout   = 5 * time.Second  // after which a VM starts without nova
 )
 
@@ -90,8 +91,11 @@ func (h *Compute) handleStop(ctx context.Context, c *spec.Config, id string, vm 
 // restartVM restarts a crashed VM. It prefers nova, which would otherwise record the VM as stopped meanwhile.
 func (h *Compute) restartVM(ctx context.Context, c *spec.Config, id string, vm resident) error {
 	recent := h.recentRestarts(id)
-	frozen := guarded.Registry{Root: h.Root}.Frozen()
-	if frozen || len(recent) > 0 && h.Now().Sub(recent[len(recent)-1]) < restartPause {
+	since := restartWindow
+	if len(recent) > 0 {
+		since = h.Now().Sub(recent[len(recent)-1])
+	}
+	if since < restartPause || (guarded.Registry{Root: h.Root}).Frozen() {
 		return errUnsettled
 	}
 	b, err := h.newReconciler(c)
@@ -99,8 +103,10 @@ func (h *Compute) restartVM(ctx context.Context, c *spec.Config, id string, vm r
 		return err
 	}
 	client, s, err := h.askNova(ctx, c, id)
+	// nova-compute changes this task at once. The queue drops the request if it has just started.
+	lost := s.Task == "rebooting_hard" && since >= rebootTimeout
 	switch responds := err == nil; {
-	case b.restoring() || responds && s.Task != "" || h.runs(id):
+	case b.restoring() || s.Task != "" && !lost || h.runs(id):
 		return errUnsettled
 	case isNotFound(err) || responds && s.Host != h.Node:
 		return h.discharge(id)

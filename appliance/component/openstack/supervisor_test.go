@@ -182,6 +182,22 @@ func TestCrashedVMRestarts(t *testing.T) {
 	}
 }
 
+// TestLostReboot repeats a request that the message queue has dropped, and waits for one that is in progress.
+func TestLostReboot(t *testing.T) {
+	for task, want := range map[string]int{"rebooting_hard": 2, "reboot_started_hard": 1} {
+		f, h := newFakeHypervisor(t, newLedger("a"))
+		f.launch(t, h, "web")
+		noError(t, f.stop("web", "crashed"))
+		for range 4 {
+			f.settle(t, h)
+			f.servers[0].Task, f.now = task, f.now.Add(rebootTimeout/2)
+		}
+		if len(f.actions) != want {
+			t.Errorf("%s: nova got %v", task, f.actions)
+		}
+	}
+}
+
 func TestPausedVM(t *testing.T) {
 	f, h := newFakeHypervisor(t, newLedger("a"))
 	f.launch(t, h, "full", "moving", "wanted")
