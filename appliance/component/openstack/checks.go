@@ -107,6 +107,7 @@ func (h *Compute) Checks() []component.Check {
 		{Source: "openstack-disks", Find: h.findLocalDisks},
 		{Source: "openstack-memory", Find: h.findOvercommitted, Every: 5 * time.Minute},
 		{Source: "openstack-kvm", Find: h.findEmulation, Every: time.Minute},
+		{Source: "openstack-guests", Find: h.findGuests},
 	}
 }
 

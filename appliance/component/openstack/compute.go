@@ -34,6 +34,10 @@ type Compute struct {
 	OnTrial          func() bool // reports whether the running release is not committed yet; nil: it is
 	Restart          func()      // runs the steps again at once, as a planned start; may be nil
 
+	BootID string
+	Claim  func(context.Context, api.Claim) (*api.ClaimResult, error) // sends a claim to the site
+	Notify func(context.Context, api.Notice) error                    // writes to the site's event log
+
 	// The host's mutex guards these.
 	resuming    bool      // it was uncordoned, and nova does not schedule VMs here yet
 	serving     time.Time // start of the nova-compute that has taken requests
@@ -42,6 +46,7 @@ type Compute struct {
 
 	config atomic.Pointer[spec.Config] // of the last steps
 
+	vms    supervisor
 	rounds sync.Mutex // serializes changes of the compute service
 	drain  *drain     // nil: none has begun; the host's mutex guards it
 }
@@ -58,7 +63,7 @@ func (h *Compute) Wanted(c *spec.Config) bool {
 // Steps returns the steps that install the compute services on this host, or remove them.
 func (h *Compute) Steps(c *spec.Config) []component.Step {
 	h.config.Store(c)
-	if !h.Wanted(c) {
+	if h.supervise(c); !h.Wanted(c) {
 		all := fullPlan()
 		return h.uninstallSteps(hypervisor{plan: &all, sharedDisks: true})
 	}
@@ -100,7 +105,7 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 			p.libvirtKeys[i] = string(b.read(name))
 		}
 		return b.all()
-	}), component.Step{Name: "services", Parallel: b.serviceLanes(p, running),
+	}), component.Step{Name: "services", Parallel: b.serviceLanes(p, running, h.resumeStep(b, p, c, running)),
 		Serves: func(context.Context) bool { return restoring }})
 	// These load many Python modules, and would slow the APIs down if they started earlier.
 	return append(steps, component.Step{Name: "workers", Parallel: h.workerLanes(b, p),
@@ -127,7 +132,7 @@ func (b *computeReconciler) hypervisor(c *spec.Config) (*hypervisor, error) {
 }
 
 // serviceLanes returns the steps that precede nova-compute. Once that runs, it waits for the control plane itself.
-func (b *computeReconciler) serviceLanes(p *hypervisor, running bool) [][]component.Step {
+func (b *computeReconciler) serviceLanes(p *hypervisor, running bool, resume component.Step) [][]component.Step {
 	network := []component.Step{b.start(unitSwitchDatabase), b.start(unitSwitch), b.start(unitChassis)}
 	libvirt := []component.Step{b.start(unitGuestLog), b.start(unitLibvirt), b.start(unitGuests)}
 	var awaited []component.Step
@@ -150,7 +155,7 @@ func (b *computeReconciler) serviceLanes(p *hypervisor, running bool) [][]compon
 	if p.sharedDisks {
 		awaited = append(awaited, b.convertStep(false))
 	}
-	return [][]component.Step{network, libvirt, awaited}
+	return [][]component.Step{{{Name: "host", Parallel: [][]component.Step{network, libvirt}}, resume}, awaited}
 }
 
 func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component.Step {
@@ -169,7 +174,7 @@ func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component
 	}
 	if b.cloud != nil {
 		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.cloud.Ceph && !p.sharedDisks), compute[1])
-		lanes = append(lanes, []component.Step{b.strayStep()}, []component.Step{b.partialDisksStep()})
+		lanes = append(lanes, []component.Step{b.partialDisksStep()})
 	}
 	started := slices.IndexFunc(compute, func(s component.Step) bool { return s.Name == b.start(unitCompute).Name })
 	compute = slices.Insert(slices.Insert(compute, started+1, h.requestsStep(b)), 0, h.cpuModelStep(b))

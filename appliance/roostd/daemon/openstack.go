@@ -2,13 +2,18 @@ package daemon
 
 import (
 	"context"
+	"io"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"roost/appliance/api"
 	"roost/appliance/backup/dump"
+	"roost/appliance/client"
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
 	"roost/appliance/component/openstack"
@@ -17,6 +22,7 @@ import (
 	"roost/appliance/linux/vip"
 	"roost/appliance/spec"
 	"roost/images"
+	"roost/images/durable"
 	"roost/updater"
 )
 
@@ -73,11 +79,14 @@ func (d *daemon) componentGate(agent *component.Agent, host string, engine *upda
 	}
 }
 
+const computeKeys = "openstack-compute"
+
 func newCompute(env *componentEnv) (component.Component, func(context.Context) error, error) {
-	keys, err := env.keys("openstack-compute")
+	keys, err := env.keys(computeKeys)
 	if err != nil {
 		return nil, nil, err
 	}
+	local := client.Local{Socket: filepath.Join(env.root, api.NoticeSocket)}
 	c := &openstack.Compute{
 		Host:          openstackHost(env, keys),
 		Placed:        env.hasOpenStack,
@@ -88,6 +97,9 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 
 		RunsControlPlane: env.assignment.Personality.RunsControlPlane(),
 		MovesDisks:       env.locks.MovesDisks,
+		BootID:           env.bootID,
+		Claim:            env.site.Claim,
+		Notify:           func(ctx context.Context, n api.Notice) error { _, err := local.Notify(ctx, n); return err },
 	}
 	if images.Declare(env.image).Of(images.OpenStack) == nil {
 		return c, nil, nil
@@ -97,8 +109,38 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 		// OpenStack's services call each other at the site's address.
 		group.Go(func() error { return vip.AbortConnections(ctx, env.log) })
 		group.Go(func() error { return c.PublishGateway(ctx) })
+		if slices.ContainsFunc(env.image, func(part images.Component) bool { return part.Name == c.Name() }) {
+			group.Go(func() error { return c.Run(ctx, env.log) })
+		}
 		return group.Wait()
 	}, nil
+}
+
+// VMHook asks the daemon whether libvirt may perform an operation on the domain whose XML it reads.
+func VMHook(ctx context.Context, operation string, domain io.Reader) error {
+	return openstack.Hook(ctx, "/", operation, domain)
+}
+
+// StopVMs shuts the VMs of this host down. It also works after the daemon has stopped.
+func StopVMs(ctx context.Context) error {
+	keys := lateDir(filepath.Join("/", linux.StateDir, computeKeys))
+	h := &openstack.Host{Root: "/", Machine: linux.Machine{Root: "/"}, Keys: keys, Now: time.Now}
+	return h.ShutDownGuests(ctx)
+}
+
+// lateDir is a directory that is opened only for a write, so that a failed disk cannot keep VMs from shutting down.
+type lateDir string
+
+func (d lateDir) Read(name string) ([]byte, error) {
+	return os.ReadFile(filepath.Join(string(d), name))
+}
+
+func (d lateDir) Write(name string, b []byte) error {
+	dir, err := durable.Open(string(d), 0o600)
+	if err != nil {
+		return err
+	}
+	return dir.Write(name, b)
 }
 
 func (env *componentEnv) cloudFunctions(c *spec.Config, owner spec.Owner) (list []openstack.Function, err error) {
