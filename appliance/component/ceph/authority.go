@@ -39,8 +39,8 @@ const (
 	userVolumes   = "client.volumes" // may use the RBD pools
 	userReader    = "client.reader"  // read-only
 	userBootstrap = "client.bootstrap-osd"
-	// Each of these users may use only its own pool: pod volumes, Cinder volumes, Glance images. Cinder volumes are
-	// clones of images, so cinder may also read those. Hypervisors authenticate as cinder too.
+	// Each of these users may use only its own pool: pod volumes, Cinder volumes, Glance images. Hypervisors
+	// authenticate as cinder too, and clone snapshots of VMs into images, so cinder may also use that pool.
 	userKubernetes = "client.kubernetes"
 	userCinder     = "client.cinder"
 	userGlance     = "client.glance"
@@ -83,9 +83,7 @@ func capsOf(user string, pools []string) [][2]string {
 	case user == userGlance:
 		return rbdCaps(poolGlance)
 	case user == userCinder:
-		list := rbdCaps(poolCinder)
-		list[2][1] += ", profile rbd-read-only pool=" + poolGlance
-		return list
+		return rbdCaps(poolCinder, poolGlance)
 	case user == userVolumes:
 		return rbdCaps(pools...)
 	case user == userFiles:

@@ -225,13 +225,13 @@ func TestPools(t *testing.T) {
 	}
 }
 
-// TestRights lets each user of pools into its own alone, and cinder read the images that volumes are cloned from.
+// TestRights lets each user of pools into its own alone, and cinder also into that of images.
 func TestRights(t *testing.T) {
 	pools := []string{poolKubernetes, poolCinder, poolGlance, "volumes"}
 	for user, want := range map[string]string{
 		userKubernetes: "profile rbd pool=kubernetes, allow rw pool=cephfs.data namespace=fsvolumens_*",
 		userGlance:     "profile rbd pool=glance",
-		userCinder:     "profile rbd pool=cinder, profile rbd-read-only pool=glance",
+		userCinder:     "profile rbd pool=cinder, profile rbd pool=glance",
 	} {
 		if got := capsOf(user, pools); !strings.HasPrefix(got[1][1], "profile rbd") ||
 			got[2] != [2]string{"osd", want} {

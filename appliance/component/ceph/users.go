@@ -30,6 +30,28 @@ func (b *reconciler) importUser(ctx context.Context, user string) error {
 	return b.Keys.Write(file, []byte(digest))
 }
 
+// hasCloudCaps returns nil if the capabilities of cinder have been updated since the daemon started. Release 0.3 grants
+// fewer, also again after a rollback.
+func (b *reconciler) hasCloudCaps(context.Context) error {
+	if slices.Contains(b.spec.Pools, poolGlance) && !b.seen.remembers("update "+userCinder) {
+		return fmt.Errorf("the capabilities of %s have not been updated yet", userCinder)
+	}
+	return nil
+}
+
+func (b *reconciler) updateCloudCaps(ctx context.Context) error {
+	keys, err := b.keys()
+	if err != nil {
+		return err
+	}
+	text := keyring(userCinder, keys[userCinder], capsOf(userCinder, nil))
+	if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
+		return err
+	}
+	b.seen.remember("update " + userCinder)
+	return nil
+}
+
 // isMember reports whether the site responds, and issues keys to this host.
 func (b *reconciler) isMember(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
