@@ -62,6 +62,56 @@ edits:
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/config.py
     old: dev.set("managed", "yes")
     new: dev.set("managed", "no")
+  # Nova deletes a VM's UEFI variables whenever it undefines the domain, as it does for each start and each snapshot of
+  # a local disk (nova bug 1633447). Delete them only with the disks, or when the VM has left this host.
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/guest.py
+    old: "def delete_configuration(self):"
+    new: "def delete_configuration(self, keep_nvram=True):"
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/guest.py
+    old: |2
+                  flags |= libvirt.VIR_DOMAIN_UNDEFINE_NVRAM
+    new: |2
+                  flags |= (libvirt.VIR_DOMAIN_UNDEFINE_KEEP_NVRAM if keep_nvram
+                            else libvirt.VIR_DOMAIN_UNDEFINE_NVRAM)
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/driver.py
+    old: |2
+          def _undefine_domain(self, instance):
+              try:
+                  guest = self._host.get_guest(instance)
+                  try:
+                      guest.delete_configuration()
+    new: |2
+          def _undefine_domain(self, instance, keep_nvram=False):
+              try:
+                  guest = self._host.get_guest(instance)
+                  try:
+                      guest.delete_configuration(keep_nvram)
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/driver.py
+    old: |2
+                          context, instance, block_device_info)
+
+              self._undefine_domain(instance)
+    new: |2
+                          context, instance, block_device_info)
+
+              self._undefine_domain(
+                  instance, not cleanup_instance_disks and instance.host == CONF.host)
+  # For a snapshot in Ceph, nova infers glance's pool from the VM's image. If that was deleted or is a file, nova would
+  # suspend the VM and copy its disk.
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/imagebackend.py
+    old: |2
+              if not parent_pool:
+    new: |2
+              parent_pool = parent_pool or 'glance'
+              if not parent_pool:
+  # Nova refuses a raw image with a hybrid MBR, which it accepts as qcow2 (nova bug 2091114). The host never reads the
+  # partition table.
+  - path: /usr/lib/python3/dist-packages/nova/virt/images.py
+    old: |2
+              inspector.safety_check()
+    new: |2
+              if str(inspector) != 'gpt':
+                  inspector.safety_check()
 state:
   - {path: /var/lib/iscsi, mode: 0700}
   - {path: /var/lib/libvirt}

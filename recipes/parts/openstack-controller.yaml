@@ -31,6 +31,18 @@ remove:
   - /etc/nova/nova.conf
   - /etc/placement/placement.conf
   - /usr/share/openstack-dashboard/static    # a link to /var
+edits:
+  # The installer ISOs of most distributions also have a partition table. Glance refuses them because it detects two
+  # formats (glance bug 2127789).
+  - path: /usr/lib/python3/dist-packages/glance/location.py
+    old: |2
+                  inspector = data.format
+    new: |2
+                  found = {str(i): i for i in data.formats or ()}
+                  if self.image.disk_format == 'iso' and set(found) == {'iso', 'gpt'}:
+                      inspector = found['iso']
+                  else:
+                      inspector = data.format
 moves:
   - {from: /var/lib/openstack-dashboard/static, to: /usr/share/openstack-dashboard/static}
 state:
