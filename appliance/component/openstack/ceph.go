@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"time"
 
@@ -34,6 +35,7 @@ const (
 	volumeHost  = "site"       // backend_host, so that volumes belong to no controller
 	probeObject = "roost-open" // object that is written to test a pool
 	stubSudoDir = "/usr/lib/roost/cinder"
+	imagePolicy = runDir + "/glance-policy.yaml"
 )
 
 // cephAccess is the site's Ceph.
@@ -41,6 +43,8 @@ type cephAccess struct {
 	Address string            `json:"address"` // monitor addresses
 	FSID    string            `json:"fsid"`
 	Keys    map[string]string `json:"keys"` // by user
+
+	onlyStore bool // glance has no images in files
 }
 
 // poolUsers returns the services that have a Ceph pool and user with their name.
@@ -102,6 +106,12 @@ func (b *reconciler) loadCephAccess(context.Context) error {
 	if b.Monitors != nil {
 		stored.Address = cmp.Or(b.Monitors(), stored.Address)
 	}
+	dir := imagesDir
+	if b.volume {
+		dir = onVolume(dir)
+	}
+	files, err := os.ReadDir(b.at(dir))
+	stored.onlyStore = err == nil && len(files) == 0
 	*b.ceph = stored
 	return stored.complete(b.cephUsers())
 }
@@ -141,6 +151,8 @@ func (p plan) cephFiles() []component.File {
 		list,
 		component.File{Path: cephConf, Mode: 0o644, Text: text},
 		component.File{Path: orphanScriptPath, Mode: 0o644, Text: orphanScript},
+		// With a location, a user could read or delete the image of another project (OSSN-0065).
+		component.File{Path: imagePolicy, Mode: 0o644, Text: "set_image_location: service_roles:service\n"},
 	)
 }
 
@@ -154,19 +166,25 @@ func (p plan) useCeph(u service, user string) service {
 }
 
 // imageStores returns glance's stores. Images in the file store stay there when Ceph is added; new ones go to Ceph.
-// Cinder can clone an image only if glance exposes its location (show_image_direct_url).
+// Glance cannot make a store read-only, and this one may share a small volume with the databases, so it is removed once
+// it is empty.
 func (p plan) imageStores() []section {
 	backends, first := "local:file", "local"
-	list := []section{{"local", []string{"filesystem_store_datadir", "/var/lib/glance/images"}}}
-	directURL := "false"
+	list := []section{{"local", []string{"filesystem_store_datadir", imagesDir,
+		"filesystem_thin_provisioning", "true"}}}
 	if p.ceph != nil {
-		backends, first, directURL = backends+","+cephBackend+":rbd", cephBackend, "true"
+		backends, first = backends+","+cephBackend+":rbd", cephBackend
+		if p.ceph.onlyStore {
+			backends, list = cephBackend+":rbd", nil
+		}
 		list = append(list, section{cephBackend, []string{"rbd_store_pool", "glance", "rbd_store_user", "glance",
 			"rbd_store_ceph_conf", "/" + cephConf,
-			"rbd_thin_provisioning", "true"}})
+			"rbd_thin_provisioning", "true"}},
+			// Cinder clones an image from its location. Nova sets that of a snapshot, or suspends the VM for a copy.
+			section{"DEFAULT", []string{"show_image_direct_url", "true", "show_multiple_locations", "true"}},
+			section{"oslo_policy", []string{"policy_file", "/" + imagePolicy}})
 	}
-	return append(list, section{"DEFAULT", []string{"enabled_backends", backends, "show_image_direct_url", directURL,
-		"bind_host", "127.0.0.1"}},
+	return append(list, section{"DEFAULT", []string{"enabled_backends", backends, "bind_host", "127.0.0.1"}},
 		section{"glance_store", []string{"default_backend", first}})
 }
 

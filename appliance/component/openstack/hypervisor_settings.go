@@ -63,6 +63,7 @@ func (p hypervisor) driver() section {
 	if p.kvm {
 		s.values[1] = "kvm"
 	}
+	s.values = append(s.values, "hw_disk_discard", "unmap") // guests return unused space
 	if p.spec.CPUModel != "" {
 		s.values = append(s.values, "cpu_mode", "custom", "cpu_models", p.spec.CPUModel)
 	}
@@ -116,6 +117,8 @@ func (p hypervisor) compute() component.File {
 		section{"vnc", []string{"enabled", "true", "server_listen", listen, "server_proxyclient_address", console,
 			"novncproxy_base_url", p.url(portConsole, "/vnc_lite.html")}},
 		section{"spice", []string{"enabled", "false"}},
+		// Wait an hour instead of 3 minutes for a boot volume, because cinder copies an image that is not raw.
+		section{"DEFAULT", []string{"block_device_allocate_retries", "1200"}},
 		section{"os_vif_ovs", []string{"ovsdb_connection", "unix:/" + switchSocket}},
 		section{"vif_plug_ovs_privileged", helper}, section{"vif_plug_linux_bridge_privileged", helper},
 		section{"nova_sys_admin", helper}, section{"privsep_osbrick", helper},

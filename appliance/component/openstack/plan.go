@@ -78,6 +78,8 @@ func allProjects() []project {
 			schemas: []schema{{"placement", "placement/db/sqlalchemy/alembic/versions"}}},
 		{name: "glance", env: "OS_GLANCE_CONFIG_DIR=%d", kind: "image", title: "glance", user: "glance", port: 9292,
 			script: "glance-wsgi-api", health: "/healthcheck",
+			// By default, uwsgi aborts a transfer that stalls for 4 s.
+			args:    []string{"--socket-timeout", "300", "--chunked-input-timeout", "300"},
 			schemas: []schema{{"glance", "glance/db/sqlalchemy/alembic_migrations/versions"}}},
 		{name: "neutron", env: "OS_NEUTRON_CONFIG_FILES=%d/neutron.conf", kind: "network", title: "neutron",
 			user: "neutron", port: 9696, script: "neutron-api", health: "/healthcheck",

@@ -120,6 +120,10 @@ func (p plan) projectFiles() []component.File {
 		settings("glance-api.conf", append(p.imageStores(),
 			section{"os_glance_staging_store", []string{"filesystem_store_datadir", "/var/lib/glance/staging"}},
 			section{"os_glance_tasks_store", []string{"filesystem_store_datadir", "/var/lib/glance/tasks"}},
+			// Some systems have a hybrid MBR, which glance would refuse in a raw image but not in a qcow2 one.
+			section{"image_format", []string{"gpt_safety_checks_nonfatal", "mbr"}},
+			section{"cors", []string{"allowed_origin", p.dashboardOrigins(),
+				"allow_headers", "X-Auth-Token,X-Requested-With"}},
 			section{"database", connection("glance", "glance")},
 			section{"paste_deploy", []string{"flavor", "keystone", "config_file", "/etc/glance/glance-api-paste.ini"}},
 			p.tokens("glance", "image"), locks("glance"), policies(), proxied, noNotifications)...),
@@ -293,9 +297,19 @@ func (p plan) dashboard() component.File {
 			"SESSION_COOKIE_SECURE = True",
 			"SESSION_COOKIE_HTTPONLY = True",
 			"WEBROOT = '/'",
+			"HORIZON_IMAGES_UPLOAD_MODE = 'direct'", // otherwise it spools each upload in memory, in /tmp
 			"LOGGING = {'version': 1, 'disable_existing_loggers': False, 'handlers': {'console': {'class': 'logging.StreamHandler', 'level': 'INFO'}}, 'root': {'handlers': ['console'], 'level': 'INFO'}}",
 			"",
 		}, "\n")}
+}
+
+// dashboardOrigins returns the origins of horizon's pages, which upload images directly to glance.
+func (p plan) dashboardOrigins() string {
+	var list []string
+	for _, host := range []string{p.address, p.endpoint(), p.node, "localhost"} {
+		list = append(list, strings.TrimSuffix(plan{address: host}.url(443, ""), ":443"))
+	}
+	return strings.Join(slices.Compact(list), ",")
 }
 
 // frontFile returns the routes of the TLS proxy.
