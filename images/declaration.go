@@ -40,6 +40,8 @@ const (
 	// FeatureCephDisks means that the release maintains pools with a device class, and lets one of two servers
 	// continue alone.
 	FeatureCephDisks = "ceph-disks"
+	// FeatureVMImages means that the release accepts declared images in the formats iso, vmdk and vhdx.
+	FeatureVMImages = "vm-images"
 	// FeatureStoreShare means that the site's store can exceed 512 MiB, as kubernetes.storeShare may require.
 	FeatureStoreShare = "store-share"
 	// FeatureLocalVolumes means that pods can mount the volumes on their host's system disk.
@@ -72,6 +74,9 @@ func Declare(components []Component) *Declaration {
 	}
 	if d.Of(Ceph) != nil {
 		d.Features = append(d.Features, FeatureCephDisks)
+	}
+	if d.Of(OpenStack) != nil {
+		d.Features = append(d.Features, FeatureVMImages)
 	}
 	if d.Of(Kubernetes) != nil {
 		d.Features = append(d.Features, FeatureLocalVolumes, FeatureAddressPool)

@@ -63,6 +63,7 @@ type SiteData struct {
 	Series    map[string]images.Version // of the stored data, by component
 
 	LargeStore bool // Kubernetes has more than its default share of the store
+	VMImages   bool // see [spec.Config.NeedsImageSupport]
 }
 
 // Check returns why a release cannot run in the site, or nil. The caller prefixes the action and the release. The hint
@@ -110,6 +111,14 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 			Detail: "it supports neither Ceph's device classes nor singleCopyWrites, and could remove replicas",
 			Hint: "in roost site config --edit, set ceph.deviceClass to any, and remove poolClasses and " +
 				"singleCopyWrites; then wait until roost site status lists no operation",
+		}
+	}
+	if d.VMImages && release.Declaration.Of(images.OpenStack) != nil &&
+		!release.Declaration.Has(images.FeatureVMImages) {
+		return &Problem{
+			Kind:   Conflict,
+			Detail: "it supports only the formats qcow2 and raw in openstack.images",
+			Hint:   "remove the other formats with roost site config --edit; the images remain",
 		}
 	}
 	if d.LargeStore && !release.Declaration.Has(images.FeatureStoreShare) {

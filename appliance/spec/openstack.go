@@ -115,8 +115,10 @@ type cloudImage struct {
 	URL string `json:"url" example:"https://images.example/debian.qcow2"`
 	// SHA256 is the SHA-256 digest of the file, as 64 hexadecimal digits.
 	SHA256 string `json:"sha256" example:"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"`
-	// Format is the disk format.
-	Format string `json:"format,omitempty" enum:"qcow2,raw" default:"qcow2"`
+	// Format is the format of the file. If empty, it is detected.
+	Format string `json:"format,omitempty" enum:"qcow2,raw,iso,vmdk,vhdx"`
+	// Properties are properties of the image in glance, whose names begin with hw_, os_, img_ or trait:.
+	Properties map[string]string `json:"properties,omitempty" example:"{hw_firmware_type: uefi}"`
 }
 
 // AdminOnly returns the name of an image that next adds from a file on the controller, or "" if there is none. Images
@@ -188,8 +190,8 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 		if sum, err := hex.DecodeString(i.SHA256); err != nil || len(sum) != 32 {
 			return fmt.Errorf("cannot use image %s of OpenStack: want its SHA-256 as 64 hexadecimal digits", name)
 		}
-		if i.Format != "" && i.Format != "qcow2" && i.Format != "raw" {
-			return fmt.Errorf("cannot use image %s of OpenStack: format %q is not qcow2 or raw", name, i.Format)
+		if err := i.validate(); err != nil {
+			return fmt.Errorf("cannot use image %s of OpenStack: %w", name, err)
 		}
 	}
 	for _, name := range names {

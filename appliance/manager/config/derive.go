@@ -88,6 +88,7 @@ var unknownToFirstRelease = []string{
 	"openstack.flavors.*.devices", "openstack.flavors.*.hugePages", "openstack.flavors.*.dedicated",
 	"ceph.deviceClass", "ceph.poolClasses", "ceph.osdMemory", "ceph.singleCopyWrites",
 	"kubernetes.storeShare",
+	"openstack.images.*.properties",
 	"kubernetes.loadBalancerPool", "kubernetes.nodePortAddresses", "kubernetes.strictIngress",
 }
 

@@ -33,6 +33,7 @@ func siteData(tx *store.Tx) api.SiteData {
 	data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: map[string]images.Version{}}
 	data.Network = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetworkSupport)
 	data.Netplan = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetplanSupport)
+	data.VMImages = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsImageSupport)
 	data.LargeStore = tx.RaisedShare() > 0
 	if last := store.SiteRevisions().Last(tx); last != nil {
 		data.CephDisks = last.Config.Ceph.NeedsDiskSupport()
