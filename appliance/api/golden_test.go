@@ -85,6 +85,8 @@ func TestGolden(t *testing.T) {
 		"UndoPlan":            &UndoPlan{},
 		"UndoRequest":         &UndoRequest{},
 		"Update":              &Update{},
+		"VMImage":             &VMImage{},
+		"VMImageRequest":      &VMImageRequest{},
 		"Vote":                &Member{},
 		"VoteRequest":         &MemberRequest{},
 		"Config":              &spec.Config{},

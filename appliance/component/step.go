@@ -64,6 +64,15 @@ const (
 
 var errTimeout = errors.New("timed out")
 
+type progressKey struct{}
+
+// ReportProgress replaces the reason that the host's status shows for a step. ctx is that of its Apply.
+func ReportProgress(ctx context.Context, text string) {
+	if report, ok := ctx.Value(progressKey{}).(func(error)); ok {
+		report(errors.New(text))
+	}
+}
+
 // runSteps runs the steps in order and stops at the first failure. It reports each step that it has to apply.
 func runSteps(ctx context.Context, steps []Step, report func(n int, cause error)) (n int, err error) {
 	for n, step := range steps {
@@ -82,7 +91,8 @@ func runSteps(ctx context.Context, steps []Step, report func(n int, cause error)
 		}
 		report(n, err)
 		if step.Apply != nil {
-			if err := step.Apply(ctx); err != nil {
+			progress := func(cause error) { report(n, cause) }
+			if err := step.Apply(context.WithValue(ctx, progressKey{}, progress)); err != nil {
 				return n, err
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/component"
+	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/linux/guarded"
 	"roost/appliance/spec"
 )
@@ -25,6 +26,8 @@ type Controller struct {
 	OnTrial  func() bool // reports whether the running release is not committed yet; nil: it is
 	// Fetch downloads the dump of a restore from the site.
 	Fetch func(ctx context.Context, restore string, to io.Writer) error
+	// Images imports the declared images.
+	Images *vmimage.Importer
 
 	// The host's mutex guards these.
 	marks        marks               // of the databases, while this host has them
@@ -47,6 +50,7 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 	h.mu.Lock()
 	h.evacuator.config = c
 	h.mu.Unlock()
+	h.Images.Retain(declaredImages(c.OpenStack))
 	if h.usesVolume() && (guarded.Registry{Root: h.Root}).Frozen() { // systemd hangs on a job in a frozen slice
 		return []component.Step{component.Impossible("lease", guarded.ErrFrozen)}
 	}

@@ -16,10 +16,10 @@
 // host as its port, or none. That NIC is dedicated to the network: one with a host address is rejected, because the
 // switch would take its packets.
 //
-// Storage: if the site runs Ceph, glance and cinder each have a pool, and keys for that pool only. Volumes are clones
-// of raw images or copies of other images, and belong to the site, not to the controller that created them. Without
-// Ceph, images are files on the controller, and there are no volumes, because volumes must survive the loss of its
-// disk.
+// Storage: if the site runs Ceph, glance and cinder each have a pool and its key; cinder's also writes snapshots of VMs
+// to glance's pool. Package vmimage imports images as raw. Volumes are clones of raw images or copies of other images,
+// and belong to the site, not to the controller that created them. Without Ceph, images are files on the controller,
+// and there are no volumes, because volumes must survive the loss of its disk.
 //
 // Compute hosts run nova-compute, libvirt, QEMU, Open vSwitch and ovn-controller, also as our units. They use KVM and
 // the kernel datapath if available, otherwise emulation and the userspace datapath. The Open vSwitch database is in

@@ -2,31 +2,24 @@ package openstack
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/netip"
-	"net/url"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/flavors"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/services"
-	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/external"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/provider"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/networks"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 
+	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/spec"
-	"roost/images/stall"
 )
 
 func (b *controlReconciler) hasResources(ctx context.Context) error { return b.resources(ctx, false) }
@@ -54,7 +47,7 @@ func (b *controlReconciler) resources(ctx context.Context, act bool) error {
 	if err := c.routers(ctx, ids); err != nil {
 		return err
 	}
-	return c.images(ctx)
+	return c.images(ctx, b.controller.Images)
 }
 
 // novaIsUp returns nil if nova's conductor and scheduler are up.
@@ -264,58 +257,6 @@ func (c *cloud) subnet(
 	})
 }
 
-// sumProperty is the property of an image in glance with the SHA-256 of its file.
-const sumProperty = "roost_sha256"
-
-// images ensures the declared images. If the file of one changes, the new image is created before the old one is
-// deleted. Existing VMs keep their disks.
-func (c *cloud) images(ctx context.Context) error {
-	client := c.service("image")
-	for _, name := range slices.Sorted(maps.Keys(c.plan.spec.Images)) {
-		desired := c.plan.spec.Images[name]
-		page, err := images.List(client, images.ListOpts{Name: name, Visibility: images.ImageVisibilityPublic}).
-			AllPages(ctx)
-		if err != nil {
-			return fmt.Errorf("cannot read images: %w", err)
-		}
-		list, err := images.ExtractImages(page)
-		if err != nil {
-			return fmt.Errorf("cannot read images: %w", err)
-		}
-		have := func(i images.Image) bool {
-			sum, _ := i.Properties[sumProperty].(string)
-			return i.Status == images.ImageStatusActive && strings.EqualFold(sum, desired.SHA256)
-		}
-		current := slices.IndexFunc(list, have)
-		old := slices.Clone(list)
-		if current >= 0 {
-			old = slices.Delete(old, current, current+1)
-		}
-		// Keep images that users created.
-		old = slices.DeleteFunc(old, func(i images.Image) bool { return i.Properties[sumProperty] == nil })
-		if current >= 0 && len(old) == 0 {
-			continue
-		}
-		err = c.ensure("image "+name, func() error {
-			if current < 0 {
-				if err := c.upload(ctx, client, name, desired.URL, desired.SHA256, desired.Format); err != nil {
-					return err
-				}
-			}
-			for _, i := range old {
-				if err := retire(ctx, client, i.ID); err != nil {
-					return err
-				}
-			}
-			return clearHidden(ctx, client, name)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // clearHidden deletes former images of a name that are no longer in use. The others are tried again at the next
 // change.
 func clearHidden(ctx context.Context, client *gophercloud.ServiceClient, name string) error {
@@ -328,7 +269,7 @@ func clearHidden(ctx context.Context, client *gophercloud.ServiceClient, name st
 		return fmt.Errorf("cannot read hidden images: %w", err)
 	}
 	for _, i := range list {
-		if i.Properties[sumProperty] == nil || !i.Hidden {
+		if i.Properties[vmimage.DeclaredProperty] == nil || !i.Hidden {
 			continue // created by a user
 		}
 		if err := images.Delete(ctx, client, i.ID).ExtractErr(); err != nil &&
@@ -346,63 +287,4 @@ func retire(ctx context.Context, client *gophercloud.ServiceClient, id string) e
 		err = images.Update(ctx, client, id, images.UpdateOpts{images.ReplaceImageHidden{NewHidden: true}}).Err
 	}
 	return err
-}
-
-// upload creates an image while it downloads the file. It deletes the image if the file has another checksum than
-// declared.
-func (c *cloud) upload(
-	ctx context.Context, client *gophercloud.ServiceClient, name, source, wanted, format string,
-) error {
-	from, err := openImage(ctx, source)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	if format == "" {
-		format = "qcow2"
-	}
-	public := images.ImageVisibilityPublic
-	created, err := images.Create(ctx, client, images.CreateOpts{Name: name, DiskFormat: format,
-		ContainerFormat: "bare", Visibility: &public,
-		Properties: map[string]string{sumProperty: wanted}}).Extract()
-	if err != nil {
-		return err
-	}
-	sum := sha256.New()
-	err = imagedata.Upload(ctx, client, created.ID, io.TeeReader(from, sum)).ExtractErr()
-	if got := hex.EncodeToString(sum.Sum(nil)); err == nil && !strings.EqualFold(got, wanted) {
-		err = fmt.Errorf("%s has SHA-256 %s instead of %s", source, got, wanted)
-	}
-	if err == nil {
-		return nil
-	}
-	if deleteErr := images.Delete(context.WithoutCancel(ctx), client, created.ID).ExtractErr(); deleteErr != nil {
-		err = fmt.Errorf("%w; cannot remove the partial image either: %w", err, deleteErr)
-	}
-	return err
-}
-
-// openImage opens a file by its URL.
-func openImage(ctx context.Context, from string) (io.ReadCloser, error) {
-	u, err := url.Parse(from)
-	if err != nil {
-		return nil, fmt.Errorf("cannot fetch %s: %w", from, err)
-	}
-	if u.Scheme == "file" {
-		return os.Open(u.Path)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, from, nil)
-	if err != nil {
-		return nil, fmt.Errorf("cannot fetch %s: %w", from, err)
-	}
-	client := http.Client{Transport: stall.Transport(nil, stall.DefaultTimeout)}
-	response, err := client.Do(request)
-	if err != nil {
-		return nil, fmt.Errorf("cannot fetch image: %w", err)
-	}
-	if response.StatusCode != http.StatusOK {
-		response.Body.Close()
-		return nil, fmt.Errorf("cannot fetch %s: %s", from, response.Status)
-	}
-	return response.Body, nil
 }

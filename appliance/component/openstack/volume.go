@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
@@ -159,7 +160,7 @@ func (h *Controller) localBytes() (sum int64) {
 			return nil // an image was just deleted
 		}
 		if info, err := entry.Info(); err == nil {
-			sum += info.Size()
+			sum += info.Sys().(*syscall.Stat_t).Blocks * 512 // raw images are sparse
 		}
 		return nil
 	})

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -10,8 +11,10 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
 	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/linux"
 	"roost/appliance/linux/device"
+	"roost/appliance/linux/egress"
 	"roost/appliance/linux/vip"
 	"roost/appliance/spec"
 	"roost/images"
@@ -29,6 +32,11 @@ func newOpenStack(env *componentEnv) (component.Component, func(context.Context)
 		Host: openstackHost(env, keys), Placed: env.hasOpenStack,
 		HasGroup: func() bool { return env.groups.Active(spec.CloudGroup) },
 		BootID:   env.bootID, Fetch: env.site.DownloadDump,
+		Images: &vmimage.Importer{
+			Dir: filepath.Join("/", env.root, linux.StateDir, "vm-images"), TryDirect: true,
+			Egress: &egress.Policy{Root: env.root,
+				Config: func() (*spec.Config, error) { return env.inUse.Load(), nil }},
+		},
 	}
 	if !slices.ContainsFunc(env.image, func(part images.Component) bool { return part.Name == c.Name() }) {
 		return c, nil, nil

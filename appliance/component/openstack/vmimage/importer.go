@@ -1,0 +1,112 @@
+package vmimage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+
+	"roost/appliance/api"
+	"roost/appliance/linux/egress"
+)
+
+// Importer stages files and writes them to glance. Dir is required.
+type Importer struct {
+	Dir        string                          // for staged files; it belongs to this importer alone
+	Egress     *egress.Policy                  // proxy and CAs for downloads; may be nil
+	TryDirect  bool                            // if the proxy fails, try without it, as release 0.3 did
+	Allow      func(netip.Addr) error          // checks an address before a connection to it; nil: any
+	Space      func(dir string) (int64, error) // returns the bytes available to staged files; nil outside of tests
+	Unconfined bool                            // run QEMU's tools without systemd's sandbox; only for tests
+
+	once     sync.Once
+	storing  *semaphore.Weighted // one image at a time
+	failures sync.Map            // backoff of declared images, by key
+}
+
+// store verifies the staged file of a source, and creates its image.
+func (im *Importer) store(ctx context.Context, c *Cloud, s Source, report progress) (*api.VMImage, error) {
+	report(api.VMImageStoring, 0, 0)
+	im.once.Do(func() { im.storing = semaphore.NewWeighted(1) })
+	if err := im.storing.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer im.storing.Release(1)
+	path, fileSize := im.path(s), im.staged(s)
+	s, err := im.verify(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if s.Format, err = formatOf(file, s.Format); err != nil {
+		return nil, err
+	}
+	content, total, data := io.ReaderAt(file), fileSize, fileSize
+	if s.Format != "raw" && s.Format != "iso" {
+		if total, data, err = im.inspect(ctx, path, s.Format, fileSize); err != nil {
+			return nil, err
+		}
+		disk, err := im.openDisk(ctx, path, s.Format)
+		if err != nil {
+			return nil, err
+		}
+		defer disk.stop()
+		content, s.Format = disk, "raw"
+	}
+	if err := c.checkSpace(ctx, data, im.checkSpace); err != nil {
+		return nil, err
+	}
+	return c.create(ctx, s, total, func(w io.Writer) error {
+		buffer := make([]byte, chunkSize)
+		for done := int64(0); done < total; {
+			n, err := content.ReadAt(buffer[:min(chunkSize, total-done)], done)
+			if err == nil {
+				_, err = w.Write(buffer[:n])
+			}
+			if err != nil {
+				return err
+			}
+			done += int64(n)
+			report(api.VMImageStoring, done, total)
+		}
+		return nil
+	})
+}
+
+// formatOf returns the format of a file, which must be the expected one unless that is empty. A raw disk may begin with
+// anything, so it is not refused for its content.
+func formatOf(file io.ReaderAt, expected string) (string, error) {
+	format, err := Detect(file)
+	switch {
+	case expected == "raw" && (isRefusal(err) || format == "iso"):
+		return cmp.Or(format, expected), nil
+	case err == nil && expected != "" && format != expected:
+		return "", refuse("the file has the format %s instead of %s; correct or remove the format", format, expected)
+	}
+	return format, err
+}
+
+// finish deletes the staged file of an import that has ended, unless another attempt can use it.
+func (im *Importer) finish(s Source, err error) {
+	if err == nil || isRefusal(err) || errors.Is(err, errNoSpace) || s.SHA256 == "" && s.SHA512 == "" {
+		im.discard(s)
+	}
+}
+
+// Describe returns the state of an import and its progress, such as "downloading, 40%".
+func Describe(state string, done, total int64) string {
+	if total <= 0 {
+		return state
+	}
+	return fmt.Sprintf("%s, %d%%", state, 100*done/total)
+}
