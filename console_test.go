@@ -78,6 +78,8 @@ var routesNotInConsole = map[string]string{
 	"POST /v1/components/{}/access": credentials, "POST /v1/operator/certificate": credentials,
 	"POST /v1/operator/ticket": credentials, "PUT /v1/site/authorities/{}": rootKey,
 	"PUT /v1/site/certificate": ownTLS, "DELETE /v1/site/certificate": ownTLS,
+	"PUT /v1/vm-images/{}/file": files,
+
 	"POST /v1/site/restore": files, "POST /v1/site/restore/plan": files,
 	"POST /v1/openstack/restore": files, "POST /v1/openstack/restore/plan": files,
 

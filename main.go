@@ -98,7 +98,8 @@ func commands(stdout io.Writer) *cobra.Command {
 	cli.Group(root, "Monitor", command.Console(), command.Alarm(), command.Event(), command.Receiver(),
 		command.Support())
 	cli.Group(root, "Workloads", command.Workload(), command.Kubernetes(), command.OpenStack(), command.Ceph(),
-		command.Service(), command.Volume(), command.Registry())
+		command.Service(), command.Volume(), command.Registry(),
+		cli.Noun("vm", "Manage virtual machines", command.VMImage()))
 	cli.Group(root, "Access", command.Operator(), command.Session(), command.Audit())
 	cli.Group(root, "Fleet", command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign())
 	cli.Group(root, "Lab", labcommand.Lab())

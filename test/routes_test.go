@@ -50,7 +50,7 @@ var routeClasses = map[string]pathClasses{
 			reportTheHost'sStatusAndGetItsOrders reportWhatProgramsOnTheHostLogged reportWhatTheHostFindsWrong
 			restartHost restartServiceGroup restoreOpenStack resumeServiceGroup rollBackHost sendJournal setOperator
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
-			deleteRegistryImage
+			deleteRegistryImage addVMImage removeVMImage writeVMImage
 			undoUpdate unlockHost unshelveAlarm upgradeCeph uploadOpenStackDump verifySite writeToTheEventLog`,
 	},
 	"hub-openapi.json": {

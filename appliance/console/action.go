@@ -33,7 +33,7 @@ type action struct {
 
 func actions() []action {
 	groups := slices.Concat(forgetActions(), powerActions(), bmcActions(), groupActions(), followActions(),
-		receiverActions(), operatorActions(), releaseActions(), skipActions(), stageActions())
+		receiverActions(), operatorActions(), releaseActions(), skipActions(), stageActions(), vmImageActions())
 	return append(groups, []action{
 		handoverAction(),
 		hostRestoreAction(),

@@ -91,6 +91,7 @@ func sections() []section {
 			},
 			repairsRoute(),
 			registryRoute(),
+			vmImagesRoute(),
 		}},
 		{Name: "Services", Key: "v", routes: []route{
 			{

@@ -35,6 +35,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/registry"
 	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
@@ -87,6 +88,9 @@ type Config struct {
 	Fleet      fleet.Timing           // intervals of the link to the hub; the zero value has the defaults
 	Now        func() time.Time
 	Log        *slog.Logger
+
+	// Glance replaces the login to the site's OpenStack for the images of VMs; nil outside of tests.
+	Glance func(context.Context) (*vmimage.Cloud, error)
 
 	dissolve   func(context.Context) error // removes the other members from the cluster; nil on a seed
 	peers      *software.Peers             // the other controllers' depots; nil on a seed
@@ -141,7 +145,8 @@ type Control struct {
 	fleet       server.Fleet     // nil on a seed
 	calls       net.Listener     // connections from the hub to the API; nil on a seed
 
-	images *registry.Registry // nil on a seed
+	images   *registry.Registry // nil on a seed
+	vmImages *vmimage.Manager
 
 	topics          map[string]server.Topic
 	storeConditions atomic.Pointer[[]api.Condition] // conditions of this host's store; nil before the first check
@@ -293,6 +298,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addWorkloads()
 	c.addRepairs()
 	c.addRegistry()
+	c.addVMImages()
 	c.addVerification()
 	c.addUsage()
 	c.addFleet(registry)
@@ -386,7 +392,8 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,
-		Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
+		VMImages: c.vmImages,
+		Fleet:    c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
 	})
 }
 

@@ -95,6 +95,7 @@ func (c *Control) Run(ctx context.Context, listener net.Listener) error {
 	if c.config.ownsDepot {
 		group.Go(func() error { return c.usage.Replicate(ctx) })
 		group.Go(func() error { return c.images.Run(ctx) })
+		group.Go(func() error { return c.vmImages.Prune(ctx) })
 	}
 	group.Go(func() error { return c.lead(ctx) })
 	return group.Wait()

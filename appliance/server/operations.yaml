@@ -594,6 +594,37 @@ operations:
     description: Deletes an image with all its tags from the site's registry. It fails if a pod uses the image.
     parameters:
       image: {description: The `id` of the image.}
+  listVMImages:
+    tag: Services
+    summary: List the images of VMs
+    description: Returns glance's public images, those of the project admin, and the imports that have not succeeded.
+  addVMImage:
+    tag: Services
+    summary: Add an image for VMs
+    description: >-
+      Starts an import, and returns it. If an identical import or image exists, it returns that, so a client can repeat
+      the request to resume. Send the file while the state is `receiving`, then poll until it is `ready` or `failed`.
+  showVMImage:
+    tag: Services
+    summary: Show an image or an import
+    description: Returns an image, or an import with its progress.
+    parameters:
+      image: {description: The ID or name of the image or import.}
+  removeVMImage:
+    tag: Services
+    summary: Remove an image for VMs
+    description: >-
+      Deletes an image, or cancels an import and deletes its data. It fails if disks are clones of the image, or the
+      configuration declares it.
+    parameters:
+      image: {description: The ID or name of the image or import.}
+  writeVMImage:
+    tag: Services
+    summary: Send a part of an image's file
+    description: Appends up to 16 MiB to the file of an import. The last part starts the conversion.
+    parameters:
+      image: {description: The ID of the import.}
+      offset: {description: "The position of the part in the file, which must equal the import's `done`."}
   listVolumeRepairs:
     tag: Services
     summary: List the repairs of volumes

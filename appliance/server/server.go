@@ -42,6 +42,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/registry"
 	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
@@ -86,6 +87,7 @@ type Config struct {
 	Workloads  *workload.Manager
 	Repairs    *repair.Manager
 	Images     *registry.Registry // nil on a seed
+	VMImages   *vmimage.Manager
 	Verifier   *verify.Manager
 	Usage      *usage.Manager
 	Faults     *fault.Manager

@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command"
 	"roost/appliance/control"
@@ -57,7 +58,8 @@ func (m *member) as(person string) { m.t.Setenv("XDG_CONFIG_HOME", filepath.Join
 func (m *member) try(line string) (string, error) {
 	root := &cobra.Command{Use: "roost", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(), command.Site(),
-		command.Host(), command.Operator(), command.Update(), command.Audit(), command.Console(), command.Registry())
+		command.Host(), command.Operator(), command.Update(), command.Audit(), command.Console(), command.Registry(),
+		cli.Noun("vm", "", command.VMImage()))
 	root.PersistentFlags().String("site", filepath.Join(m.dir, "context.json"), "")
 	var b bytes.Buffer
 	root.SetOut(&b)

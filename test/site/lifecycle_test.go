@@ -30,7 +30,7 @@ func (l *lab) startController(m *machine) {
 	config.Keys, config.Enroll.Limits = []*ecdsa.PublicKey{&l.key.PublicKey}, l.limits
 	config.Heartbeat, config.Now, config.Log, config.Allow = l.beat, l.now, l.log, l.allow
 	config.Offline, config.Fleet = l.offline, fleetTiming()
-	config.Fleet.Deadline = l.trial
+	config.Fleet.Deadline, config.Glance = l.trial, l.glance
 	c, err := control.Open(context.Background(), config)
 	if err != nil {
 		l.t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/control"
 	"roost/appliance/linux"
 	"roost/appliance/linux/linuxtest"
@@ -61,6 +62,8 @@ type lab struct {
 	stop    func()
 	control *control.Control // of the installed controller
 	admin   *client.Client
+
+	glance func(context.Context) (*vmimage.Cloud, error) // nil: the site's own
 }
 
 func newLab(t *testing.T) *lab {

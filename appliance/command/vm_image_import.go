@@ -1,0 +1,199 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/component/openstack/vmimage"
+	"roost/images/depot"
+	"roost/images/sleep"
+)
+
+const (
+	minImagePart     = 64 << 10
+	imageTimeout     = 2 * time.Minute  // of one request
+	imageRetryPeriod = 10 * time.Minute // without progress; it covers a failover of the controller and of OpenStack
+)
+
+type vmImageOptions struct {
+	api.VMImageRequest
+	rate int64 // bytes per second; 0 is unlimited
+}
+
+func inCatalog(name string) bool { return slices.Contains(vmimage.Catalog(), name) }
+
+// ensureVMImage returns a ready image. source is the name or ID of an existing one, a name from the catalog, a URL or
+// a file. A new image is named after its file, and uefi applies only to that.
+func ensureVMImage(c *cobra.Command, site *client.Client, source string, uefi bool) (*api.VMImage, error) {
+	o := vmImageOptions{VMImageRequest: api.VMImageRequest{Name: source, Source: source, UEFI: uefi}}
+	if !strings.Contains(source, "/") {
+		i, err := site.VMImage(c.Context(), source)
+		_, notFile := os.Stat(source)
+		switch {
+		case err == nil && i.State == api.VMImageReady, err != nil && !api.NotFound.In(err):
+			return i, err
+		case inCatalog(source):
+			return addVMImage(c, site, o)
+		case notFile != nil && err == nil:
+			return nil, fmt.Errorf("cannot use image %s: its state is %s; see roost vm image list", i.Name, i.State)
+		case notFile != nil:
+			return nil, fmt.Errorf("%w, or give a file, a URL, or %s", err, cli.Either(vmimage.Catalog()))
+		}
+	}
+	o.Name = vmImageName(source)
+	return addVMImage(c, site, o)
+}
+
+// vmImageName returns a valid name for the image of a file or URL.
+func vmImageName(source string) string {
+	if u, err := url.Parse(source); err == nil && u.Host != "" {
+		source = u.Path
+	}
+	name := strings.TrimSuffix(path.Base(source), path.Ext(source))
+	name = strings.TrimLeft(regexp.MustCompile(`[^A-Za-z0-9._-]+`).ReplaceAllString(name, "-"), "._-")
+	if name == "" {
+		return "image"
+	}
+	return name[:min(len(name), 63)]
+}
+
+// addVMImage imports an image and waits until it is ready.
+func addVMImage(c *cobra.Command, site *client.Client, o vmImageOptions) (i *api.VMImage, err error) {
+	t := &imageTransfer{site: site, options: &o, part: minImagePart, stderr: c.ErrOrStderr()}
+	switch {
+	case inCatalog(o.Source):
+	case !strings.Contains(o.Source, "://"):
+		if t.file, err = os.Open(o.Source); err == nil {
+			defer t.file.Close()
+			err = o.describeFile(c.Context(), t.file)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cannot add image %s: %w", o.Name, err)
+		}
+	case vmimage.IsURL(o.Source) && o.SHA256 == "" && o.SHA512 == "":
+		fmt.Fprintln(t.stderr, "warning: without a checksum, the download is not verified")
+	}
+	if i, err = site.AddVMImage(c.Context(), &o.VMImageRequest); err != nil {
+		return nil, err
+	}
+	if i.State == api.VMImageReceiving && i.Done > 0 {
+		fmt.Fprintf(t.stderr, "Resuming after %s.\n", cli.Size(i.Done))
+	}
+	if i, err = t.await(c.Context(), i); c.Context().Err() != nil {
+		fmt.Fprintf(t.stderr, "Run the command again to continue, or cancel with roost vm image remove %s.\n", o.Name)
+	}
+	return i, err
+}
+
+// describeFile completes the request for a file. It refuses what the site would refuse only after the transfer.
+func (o *vmImageOptions) describeFile(ctx context.Context, file *os.File) (err error) {
+	if _, err := vmimage.Detect(file); err != nil {
+		return err
+	}
+	if o.Size, err = file.Seek(0, io.SeekEnd); err != nil || o.Size > api.MaxVMImageSize {
+		return errors.Join(err, errors.New("want a file of at most 1 TiB"))
+	}
+	o.Source = filepath.Base(o.Source)
+	o.SHA256, _, err = vmimage.Verify(ctx, io.NewSectionReader(file, 0, o.Size), o.SHA256, o.SHA512)
+	o.SHA512 = "" // the same file then resumes the same import
+	return err
+}
+
+// imageTransfer follows an import, and sends its file.
+type imageTransfer struct {
+	site    *client.Client
+	options *vmImageOptions
+	file    *os.File // nil: the site downloads it
+	part    int64    // size of the next part, which adapts to the link
+	stderr  io.Writer
+}
+
+func (t *imageTransfer) await(ctx context.Context, i *api.VMImage) (*api.VMImage, error) {
+	show, succeeded := copyProgress(t.stderr), time.Now()
+	defer show(depot.Progress{})
+	for i.State != api.VMImageReady {
+		if i.State == api.VMImageFailed {
+			return nil, t.failure(ctx, i)
+		}
+		if i.Done > 0 {
+			show(depot.Progress{What: i.State, Done: i.Done, Total: max(i.Total, i.Done+1)})
+		}
+		next, err := t.step(ctx, i)
+		if err == nil {
+			succeeded = time.Now()
+		} else if next, err = t.resume(ctx, err, succeeded.Add(imageRetryPeriod)); err != nil {
+			return nil, err
+		}
+		i = next
+	}
+	return i, nil
+}
+
+// step sends the next part of the file, or polls the import.
+func (t *imageTransfer) step(ctx context.Context, i *api.VMImage) (*api.VMImage, error) {
+	ctx, cancel := context.WithTimeout(ctx, imageTimeout)
+	defer cancel()
+	if i.State != api.VMImageReceiving {
+		sleep.For(ctx, 250*time.Millisecond)
+		return t.site.VMImage(ctx, i.ID)
+	}
+	start, part := time.Now(), make([]byte, min(t.part, i.Total-i.Done))
+	if _, err := t.file.ReadAt(part, i.Done); err != nil {
+		return nil, api.Invalid.Errorf("cannot read %s: %v", t.file.Name(), err)
+	}
+	next, err := t.site.WriteVMImage(ctx, i.ID, i.Done, part)
+	if rate := t.options.rate; rate > 0 {
+		sleep.For(ctx, time.Duration(len(part))*time.Second/time.Duration(rate)-time.Since(start))
+	}
+	if elapsed := time.Since(start); elapsed < 2*time.Second {
+		t.part = min(2*t.part, vmimage.MaxPart)
+	} else if elapsed > 10*time.Second {
+		t.part = max(t.part/2, minImagePart)
+	}
+	return next, err
+}
+
+// resume repeats the request after a step has failed. That returns the import as the site has it now, or starts it on
+// another controller.
+func (t *imageTransfer) resume(ctx context.Context, err error, deadline time.Time) (i *api.VMImage, _ error) {
+	t.part = minImagePart
+	for first := true; ; first = false {
+		final := api.Invalid.In(err) || api.Denied.In(err) || api.Conflict.In(err) && !first
+		if final || time.Now().After(deadline) || !sleep.For(ctx, time.Second) {
+			return nil, err
+		}
+		if first {
+			fmt.Fprintf(t.stderr, "warning: %s; retrying\n", cli.Printable(err.Error()))
+		}
+		within, cancel := context.WithTimeout(ctx, imageTimeout)
+		i, err = t.site.AddVMImage(within, &t.options.VMImageRequest)
+		if cancel(); err == nil {
+			return i, nil
+		}
+	}
+}
+
+// failure returns the error of a failed import, and removes the import unless it can be resumed.
+func (t *imageTransfer) failure(ctx context.Context, i *api.VMImage) error {
+	err := fmt.Errorf("cannot add image %s: %s", i.Name, cli.Printable(i.Error))
+	if i.Done > 0 {
+		return fmt.Errorf("%w; the site keeps %s for a day, so run the command again to resume", err, cli.Size(i.Done))
+	}
+	_ = t.site.RemoveVMImage(ctx, i.ID) // otherwise it expires
+	return err
+}

@@ -1,0 +1,75 @@
+package control
+
+import (
+	"context"
+	"path/filepath"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/manager/fault/notify"
+	"roost/appliance/store"
+)
+
+// addVMImages creates the manager of the images of VMs.
+func (c *Control) addVMImages() {
+	config := vmimage.Config{
+		Importer: &vmimage.Importer{
+			Dir: filepath.Join(c.config.Dir, "vm-images"), Egress: c.config.egress, Allow: c.config.Allow,
+		},
+		Connect: c.config.Glance, Declares: c.declaresImage, Audit: c.auditImage, Log: c.config.Log,
+	}
+	if config.Importer.Allow == nil {
+		config.Importer.Allow = notify.RequireRemote
+	}
+	if config.Connect == nil {
+		sessions := &openstack.Sessions{
+			Signer: c.config.Authority,
+			Secrets: func(ctx context.Context) (component.Secrets, error) {
+				return c.components.Secrets(ctx, openstack.Name)
+			},
+		}
+		config.Connect = func(ctx context.Context) (*vmimage.Cloud, error) { return c.connectGlance(ctx, sessions) }
+	}
+	c.vmImages = vmimage.New(config)
+	c.RunWhileActive(c.vmImages.Run)
+}
+
+func (c *Control) connectGlance(ctx context.Context, sessions *openstack.Sessions) (*vmimage.Cloud, error) {
+	var address string
+	err := c.store.View(ctx, func(tx *store.Tx) error {
+		config, p := c.configs.Components(tx), store.Placement(tx)
+		if config == nil || config.OpenStack == nil || len(p.OpenStack) == 0 {
+			return api.Conflict.Errorf("the site does not run OpenStack; enable it with roost site config --edit")
+		}
+		address = p.CloudAddress()
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	s, err := sessions.SignIn(ctx, address, "")
+	if err != nil {
+		return nil, err
+	}
+	return &vmimage.Cloud{Glance: s.Service("image"), Cinder: s.Service("volumev3"), Project: s.Project}, nil
+}
+
+func (c *Control) declaresImage(ctx context.Context, name string) (declared bool, err error) {
+	err = c.store.View(ctx, func(tx *store.Tx) error {
+		if config := c.configs.Components(tx); config != nil && config.OpenStack != nil {
+			_, declared = config.OpenStack.Images[name]
+		}
+		return nil
+	})
+	return declared, err
+}
+
+func (c *Control) auditImage(ctx context.Context, by store.Actor, action, name, result, detail string) error {
+	_, err := c.store.Update(ctx, func(tx *store.Tx) error {
+		tx.AuditResult(by, action, "vm-images/"+name, result, detail)
+		return nil
+	})
+	return err
+}

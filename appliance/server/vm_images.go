@@ -1,0 +1,48 @@
+package server
+
+import (
+	"encoding/json"
+	"net/http"
+	"reflect"
+	"strconv"
+
+	"roost/appliance/api"
+)
+
+func (s *Server) vmImageRoutes() []route {
+	const all, one = "/v1/vm-images", "/v1/vm-images/{image}"
+	m := s.config.VMImages
+	write := route{
+		method: http.MethodPut, path: one + "/file", access: operator, id: "writeVMImage", query: []string{"offset"},
+		action: "write vm image", consumes: "application/octet-stream", out: reflect.TypeFor[api.VMImage](),
+	}
+	write.stream = func(c *call, w http.ResponseWriter) error {
+		image, err := s.writeVMImage(c)
+		if err != nil {
+			s.refuse(c, write, w, err)
+			return nil
+		}
+		w.Header().Set("Content-Type", "application/json")
+		json.NewEncoder(w).Encode(image) // the client is gone if this fails
+		return nil
+	}
+	return []route{
+		on(http.MethodGet, all, reader, "listVMImages", list(m.List)).activeOnly(),
+		on(http.MethodPost, all, operator, "addVMImage", submit(m.Add)).audited("add vm image"),
+		on(http.MethodGet, one, reader, "showVMImage", show("image", m.Get)).activeOnly(),
+		on(http.MethodDelete, one, operator, "removeVMImage", s.removeVMImage).audited("remove vm image"),
+		write,
+	}
+}
+
+func (s *Server) writeVMImage(c *call) (*api.VMImage, error) {
+	offset, err := strconv.ParseInt(c.request.URL.Query().Get("offset"), 10, 64)
+	if err != nil {
+		return nil, api.Invalid.Errorf("cannot read request: the query parameter offset must be a number of bytes")
+	}
+	return s.config.VMImages.Write(c.path("image"), offset, c.request.Body)
+}
+
+func (s *Server) removeVMImage(c *call, _ *nothing) (nothing, error) {
+	return nothing{}, s.config.VMImages.Remove(c.ctx, c.by, c.path("image"))
+}
