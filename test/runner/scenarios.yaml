@@ -372,7 +372,8 @@
     - {name: controller, limit: 50m, needs: [chromium, libnss3-tools], tests: [TestOpenStack],
        shows: "a container: the control plane and its dashboard"}
     - {name: ceph, limit: 30m, tests: [TestStorage],
-       shows: "a container with the recipe openstack-ceph stores images and volumes in Ceph"}
+       shows: "a container with the recipe openstack-ceph stores images and volumes in Ceph; roost vm image converts
+               qcow2, VMDK and VHDX, accepts a hybrid ISO, and refuses unsafe images"}
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;

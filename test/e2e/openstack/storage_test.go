@@ -2,8 +2,11 @@ package openstack
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +24,87 @@ func TestStorage(t *testing.T) {
 	s.Step("an image is stored in Ceph", s.storeImage)
 	s.Step("a volume is its clone", s.cloneVolume)
 	s.Step("a volume of a qcow2 image has its contents", s.convertVolume)
+	s.Step("roost converts qcow2, VMDK and VHDX to raw images", s.importImages)
+	s.Step("it accepts an ISO that has a partition table", s.importISO)
+	s.Step("it refuses unsafe images, and leaves nothing behind", s.refuseImages)
+	s.Step("hypervisors may write snapshots, and glance has no file store", s.checkImageAccess)
+}
+
+// shell runs a script on this computer, in the site's directory.
+func (s *site) shell(ctx context.Context, script string) error {
+	cmd := exec.CommandContext(ctx, "sh", "-ec", script)
+	cmd.Dir = s.Path()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", script, err, out)
+	}
+	return nil
+}
+
+// importImage adds and removes an image, and checks its format and its contents in Ceph.
+func (s *site) importImage(ctx context.Context, file, format, contents string) error {
+	want, err := os.ReadFile(s.Path(contents))
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "vm", "image", "add", "imported", s.Path(file)); err != nil {
+		return err
+	}
+	var image struct {
+		ID     string
+		Format string `json:"disk_format"`
+	}
+	if err := s.openstack(ctx, &image, "image", "show", "imported"); err != nil {
+		return err
+	}
+	sum, err := s.Exec(ctx, s.Controller, "rbd export glance/"+image.ID+" - 2>/dev/null | sha256sum")
+	if err == nil && (image.Format != format || !strings.HasPrefix(sum, fmt.Sprintf("%x", sha256.Sum256(want)))) {
+		err = fmt.Errorf("the image of %s is %s with SHA-256 %s", file, image.Format, sum)
+	}
+	return errors.Join(err, s.Roost(ctx, "vm", "image", "remove", "imported"))
+}
+
+func (s *site) importImages(ctx context.Context) error {
+	err := s.shell(ctx, "head -c 8M /dev/urandom >disk.raw; truncate -s 64M disk.raw")
+	for _, format := range []string{"qcow2", "vmdk", "vhdx"} {
+		if err == nil {
+			err = s.shell(ctx, "qemu-img convert -f raw -O "+format+" disk.raw disk."+format)
+		}
+		if err == nil {
+			err = s.importImage(ctx, "disk."+format, "raw", "disk.raw")
+		}
+	}
+	return err
+}
+
+func (s *site) importISO(ctx context.Context) error {
+	err := s.shell(ctx, "xorriso -as mkisofs -o hybrid.iso -append_partition 2 0xef disk.qcow2 disk.qcow2")
+	if err != nil {
+		return err
+	}
+	return s.importImage(ctx, "hybrid.iso", "iso", "hybrid.iso")
+}
+
+func (s *site) refuseImages(ctx context.Context) error {
+	for want, args := range map[string]string{
+		"backing file": "-F raw -b disk.raw bad", "data file": "-o data_file=data bad 1M", "1 TiB": "bad 2T",
+	} {
+		if err := s.shell(ctx, "qemu-img create -f qcow2 "+args); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "vm", "image", "add", "bad", s.Path("bad")); !strings.Contains(fmt.Sprint(err), want) {
+			return fmt.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+	if err := s.Roost(ctx, "vm", "image", "remove", "bad"); !strings.Contains(fmt.Sprint(err), "cannot find") {
+		return fmt.Errorf("the refused image remains: %v", err)
+	}
+	return s.Script(ctx, s.Controller, `test -z "$(ls /var/lib/roost/control/vm-images)"`)
+}
+
+func (s *site) checkImageAccess(ctx context.Context) error {
+	return s.Script(ctx, s.Controller, `cd /run/roost/openstack &&
+		rados --conf ceph.conf --id cinder --keyring cinder.keyring --pool glance touch roost-open &&
+		grep -qx 'enabled_backends = ceph:rbd' glance-api.conf`)
 }
 
 // storageSteps create images and volumes beside those of the virtual machine, and check them in Ceph. They return the
