@@ -125,7 +125,9 @@ type imageTransfer struct {
 
 func (t *imageTransfer) await(ctx context.Context, i *api.VMImage) (*api.VMImage, error) {
 	show, succeeded := copyProgress(t.stderr), time.Now()
-	defer show(depot.Progress{})
+	if cli.TerminalWidth(t.stderr) > 0 {
+		defer show(depot.Progress{}) // clears the line
+	}
 	for i.State != api.VMImageReady {
 		if i.State == api.VMImageFailed {
 			return nil, t.failure(ctx, i)

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -96,7 +97,7 @@ func (c *Cloud) checkSpace(ctx context.Context, n int64, local func(int64) error
 	var stats struct {
 		Pools []struct {
 			Capabilities struct {
-				Free any `json:"free_capacity_gb"` // GiB, or "unknown"
+				Free json.RawMessage `json:"free_capacity_gb"` // GiB, or "unknown"
 			}
 		}
 	}
@@ -105,8 +106,8 @@ func (c *Cloud) checkSpace(ctx context.Context, n int64, local func(int64) error
 		return unavailable(err)
 	}
 	for _, pool := range stats.Pools {
-		free, known := pool.Capabilities.Free.(float64)
-		if spare := int64(free * 0.9 * (1 << 30)); known && n > spare { // a full Ceph stops all VMs
+		free, unknown := strconv.ParseFloat(string(pool.Capabilities.Free), 64)
+		if spare := int64(free * 0.9 * (1 << 30)); unknown == nil && n > spare { // a full Ceph stops all VMs
 			return fmt.Errorf("%w in Ceph: it needs %s, and %s are available; remove images or volumes, or add a disk",
 				errNoSpace, size(n), size(spare))
 		}
