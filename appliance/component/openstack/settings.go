@@ -122,8 +122,6 @@ func (p plan) projectFiles() []component.File {
 			section{"os_glance_tasks_store", []string{"filesystem_store_datadir", "/var/lib/glance/tasks"}},
 			// Some systems have a hybrid MBR, which glance would refuse in a raw image but not in a qcow2 one.
 			section{"image_format", []string{"gpt_safety_checks_nonfatal", "mbr"}},
-			section{"cors", []string{"allowed_origin", p.dashboardOrigins(),
-				"allow_headers", "X-Auth-Token,X-Requested-With"}},
 			section{"database", connection("glance", "glance")},
 			section{"paste_deploy", []string{"flavor", "keystone", "config_file", "/etc/glance/glance-api-paste.ini"}},
 			p.tokens("glance", "image"), locks("glance"), policies(), proxied, noNotifications)...),

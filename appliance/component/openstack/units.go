@@ -186,6 +186,10 @@ func (p plan) api(x project) service {
 	if x.env != "" {
 		u.lines = append(u.lines, "Environment="+x.env)
 	}
+	if x.name == "glance" { // its CORS filter does not read the service's configuration file
+		u.lines = append(u.lines, "Environment=OS_CORS__ALLOWED_ORIGIN="+p.dashboardOrigins(),
+			"Environment=OS_CORS__ALLOW_HEADERS=X-Auth-Token,X-Requested-With")
+	}
 	if x.name == "keystone" {
 		u.before, u.lines = installFernet(), append(u.lines, "RuntimeDirectoryPreserve=yes")
 	}
