@@ -50,9 +50,8 @@ var routeClasses = map[string]pathClasses{
 			reportTheHost'sStatusAndGetItsOrders reportWhatProgramsOnTheHostLogged reportWhatTheHostFindsWrong
 			restartHost restartServiceGroup restoreOpenStack resumeServiceGroup rollBackHost sendJournal setOperator
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
-			claimVMs
-			deleteRegistryImage
-			moveDisksOfHost
+			claimVMs moveDisksOfHost retireSharedCredentials rotateCredentials
+			deleteRegistryImage addVMImage removeVMImage writeVMImage
 			undoUpdate unlockHost unshelveAlarm upgradeCeph uploadOpenStackDump verifySite writeToTheEventLog`,
 	},
 	"hub-openapi.json": {

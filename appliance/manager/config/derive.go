@@ -91,6 +91,7 @@ var unknownToFirstRelease = []string{
 	"ceph.deviceClass", "ceph.poolClasses", "ceph.osdMemory", "ceph.singleCopyWrites",
 	"kubernetes.storeShare",
 	"openstack.memoryOverhead",
+	"openstack.images.*.properties",
 	"kubernetes.loadBalancerPool", "kubernetes.nodePortAddresses", "kubernetes.strictIngress",
 }
 

@@ -34,6 +34,7 @@ func siteData(tx *store.Tx) api.SiteData {
 	data.Network = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetworkSupport)
 	data.Netplan = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetplanSupport)
 	data.LargeStore, data.Retired = tx.RaisedShare() > 0, p.Accounts.IsRetired()
+	data.VMImages = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsImageSupport)
 	if last := store.SiteRevisions().Last(tx); last != nil {
 		data.CephDisks = last.Config.Ceph.NeedsDiskSupport()
 	}
