@@ -97,8 +97,8 @@ func commands(stdout io.Writer) *cobra.Command {
 	cli.Group(root, "Site", command.Site(), command.PXE(), command.Host(), command.Release(), command.Update())
 	cli.Group(root, "Monitor", command.Console(), command.Alarm(), command.Event(), command.Receiver(),
 		command.Support())
-	cli.Group(root, "Workloads", command.Workload(), command.Kubernetes(), command.OpenStack(), command.Ceph(),
-		command.Service(), command.Volume(), command.Registry())
+	cli.Group(root, "Workloads", command.Workload(), command.VM(), command.Kubernetes(), command.OpenStack(),
+		command.Ceph(), command.Service(), command.Volume(), command.Registry())
 	cli.Group(root, "Access", command.Operator(), command.Session(), command.Audit())
 	cli.Group(root, "Fleet", command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign())
 	cli.Group(root, "Lab", labcommand.Lab())
