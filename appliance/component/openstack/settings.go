@@ -170,7 +170,8 @@ func (p plan) projectFiles() []component.File {
 // neutron returns its general settings, and those of its core plugin.
 func (p plan) neutron() (general, ml2 section) {
 	general = section{"DEFAULT", []string{"transport_url", p.queue(localQueue), "core_plugin", "ml2",
-		"service_plugins", "ovn-router", "auth_strategy", "keystone", "state_path", "/var/lib/neutron",
+		// Nova accepts a port without addresses only by its field ip_allocation, which the segments plugin adds.
+		"service_plugins", "ovn-router,segments", "auth_strategy", "keystone", "state_path", "/var/lib/neutron",
 		"api_paste_config", "/etc/neutron/api-paste.ini", "notify_nova_on_port_status_changes", "true",
 		"notify_nova_on_port_data_changes", "true", "host", p.serviceHost()}}
 	drivers := "ovn"
