@@ -43,6 +43,26 @@ func quotas() []quotaSet {
 	}
 }
 
+// liftQuotas removes the limits on the VMs of the default project in a new cloud. That is one without flavors, which
+// are created next. Operators can set quotas afterwards, and those of older clouds remain.
+func (c *cloud) liftQuotas(ctx context.Context) error {
+	var page struct{ Flavors []struct{} }
+	if err := c.nova(ctx, http.MethodGet, "flavors?is_public=None&limit=1", nil, &page); err != nil {
+		return fmt.Errorf("cannot read flavors: %w", err)
+	}
+	if len(page.Flavors) > 0 {
+		return nil
+	}
+	desired := map[string]int{}
+	for _, name := range []string{
+		"cores", "instances", "ram", "key-pairs", "ports", "floating-ips", "gigabytes", "snapshots", "volumes",
+	} {
+		desired[name] = -1
+	}
+	maps.Copy(desired, c.plan.spec.Projects["admin"])
+	return c.tenant(ctx, "admin", desired)
+}
+
 // tenant ensures a project with the operators' roles and its quotas.
 func (c *cloud) tenant(ctx context.Context, name string, desired map[string]int) error {
 	identity := c.service("identity")

@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -51,6 +52,32 @@ func TestQuotas(t *testing.T) {
 	}
 	if err := look(false); err != nil || puts != 1 {
 		t.Errorf("after %d changes: %v", puts, err)
+	}
+}
+
+// TestLiftQuotas checks that only a new cloud loses its quotas, and not the declared ones.
+func TestLiftQuotas(t *testing.T) {
+	for flavors, want := range map[string]string{
+		"[]": `{"quota_set":{"cores":8,"instances":-1,"key_pairs":-1,"ram":-1}}`, "[{}]": "",
+	} {
+		var got []byte
+		client := serveCloud(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPut && r.URL.Path == "/v2.1/os-quota-sets/p" {
+				got, _ = io.ReadAll(r.Body)
+			}
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, cmp.Or(map[string]string{
+				"/v2.1/flavors": `{"flavors": ` + flavors + `}`, "/v3/projects": `{"projects": [{"id": "p"}]}`,
+				"/v3/users": `{"users": [{"id": "u"}]}`,
+				"/v3/role_assignments": `{"role_assignments": [{"role": {"name": "admin"}},
+					{"role": {"name": "member"}}, {"role": {"name": "reader"}}]}`,
+			}[r.URL.Path], "{}"))
+		})
+		declared := spec.OpenStack{Projects: map[string]map[string]int{"admin": {"cores": 8}}}
+		c := &cloud{plan: plan{spec: declared, address: "10.0.0.2"}, provider: client, act: true}
+		if err := c.liftQuotas(t.Context()); err != nil || string(got) != want {
+			t.Errorf("with the flavors %s: got %s, %v", flavors, got, err)
+		}
 	}
 }
 

@@ -39,6 +39,9 @@ func (b *controlReconciler) resources(ctx context.Context, act bool) error {
 	if err != nil {
 		return err
 	}
+	if err := c.liftQuotas(ctx); err != nil {
+		return err
+	}
 	for _, name := range slices.Sorted(maps.Keys(b.spec.Projects)) {
 		if err := c.tenant(ctx, name, b.spec.Projects[name]); err != nil {
 			return err
