@@ -43,6 +43,7 @@ const (
 	unsigned    = "it parses entire SBOMs and data from the internet, which is left to the operator's computer"
 	atHub       = "it works on a hub, which has its own pages"
 	signs       = "it needs a document that the person's own key has signed"
+	noPagesYet  = "the console has no pages for VMs yet; Horizon has"
 	preview     = "the console calls it to show a plan"
 )
 
@@ -55,6 +56,8 @@ var verbsNotInConsole = map[string]string{
 	"completion":    local, "help": local,
 
 	"release push": files, "support": files, "operator export": files, "site metrics": files,
+
+	"vm": noPagesYet,
 
 	"registry import": files, "registry proxy": local,
 
@@ -87,6 +90,14 @@ var routesNotInConsole = map[string]string{
 	"POST /v1/site/config/plan": preview, "POST /v1/site/config/revisions/{}/plan": preview,
 	"POST /v1/hosts/{}/config/plan": preview, "POST /v1/hosts/{}/config/follow/plan": preview,
 	"POST /v1/hosts/{}/config/revisions/{}/plan": preview,
+
+	"POST /v1/vms": noPagesYet, "DELETE /v1/vms/{}": noPagesYet, "POST /v1/vms/{}/console": noPagesYet,
+	"POST /v1/vms/{}/start": noPagesYet, "POST /v1/vms/{}/stop": noPagesYet, "POST /v1/vms/{}/restart": noPagesYet,
+	"POST /v1/vms/{}/resize": noPagesYet, "POST /v1/vms/{}/migrate": noPagesYet,
+	"POST /v1/vms/{}/disks": noPagesYet, "DELETE /v1/vms/{}/disks/{}": noPagesYet,
+	"POST /v1/vms/{}/nics": noPagesYet, "DELETE /v1/vms/{}/nics/{}": noPagesYet,
+	"POST /v1/vms/{}/snapshots": noPagesYet, "DELETE /v1/vms/{}/snapshots/{}": noPagesYet,
+	"POST /v1/vms/{}/snapshots/{}/revert": noPagesYet, "POST /v1/vm-operations/{}/cancel": noPagesYet,
 
 	"DELETE /v1/hosts/{}": "the console uses POST /v1/hosts/{host}/forget, which does the same",
 }

@@ -51,6 +51,8 @@ var routeClasses = map[string]pathClasses{
 			restartHost restartServiceGroup restoreOpenStack resumeServiceGroup rollBackHost sendJournal setOperator
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
 			deleteRegistryImage
+			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM openConsoleOfVM
+			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM
 			undoUpdate unlockHost unshelveAlarm upgradeCeph uploadOpenStackDump verifySite writeToTheEventLog`,
 	},
 	"hub-openapi.json": {

@@ -91,6 +91,8 @@ func TestGolden(t *testing.T) {
 		"Difference":          &spec.Difference{},
 		"SiteConfig":          &spec.SiteConfig{},
 		"SiteRevision":        &spec.SiteRevision{},
+		"VM":                  &VM{},
+		"VMRequest":           &VMRequest{},
 		"Workloads":           &Workloads{},
 	}
 	for name, v := range values {

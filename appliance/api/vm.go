@@ -134,6 +134,8 @@ func (r *VMRequest) Validate() error {
 		return Invalid.Errorf("there is no profile %q; want one of %s", r.OS, strings.Join(VMProfiles(), ", "))
 	case r.Firmware != "" && r.Firmware != "bios" && r.Firmware != "uefi":
 		return Invalid.Errorf("there is no firmware %q; want bios or uefi", r.Firmware)
+	case r.SSHKey != "" && !IsSSHKey(r.SSHKey): // it is not quoted, because it may be a private key
+		return Invalid.Errorf("its SSH key must be one public key, such as the content of id_ed25519.pub")
 	case len(r.UserData) > maxUserData:
 		return Invalid.Errorf("its user data has %d bytes, and the limit is %d", len(r.UserData), maxUserData)
 	}
@@ -141,7 +143,13 @@ func (r *VMRequest) Validate() error {
 		(&VMResizeRequest{CPUs: r.CPUs, Memory: r.Memory, Disk: r.Disk}).Validate())
 }
 
-var vmName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+var (
+	vmName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+	sshKey = regexp.MustCompile(`^(ssh|ecdsa|sk)-\S+ AAAA[A-Za-z0-9+/=]+( .*)?$`)
+)
+
+// IsSSHKey reports whether a text has the form of one public key of OpenSSH.
+func IsSSHKey(text string) bool { return sshKey.MatchString(strings.TrimSpace(text)) }
 
 // ValidateVMName checks the name of a new VM or snapshot.
 func ValidateVMName(name string) error {
@@ -243,6 +251,13 @@ type VMOperation struct {
 	Started time.Time `json:"started"`         // time of the request
 	Ended   time.Time `json:"ended,omitzero"`  // time at which it ended
 }
+
+const (
+	// VMCreation is the action of an operation that creates a VM.
+	VMCreation = "create VM"
+	// VMCanceled is the error of a creation that was canceled and undone.
+	VMCanceled = "it was canceled"
+)
 
 // FormatVMSize formats a size of memory or of a disk.
 func FormatVMSize(bytes int64) string {

@@ -1,12 +1,133 @@
 package command
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
 	"github.com/spf13/cobra"
 
+	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/images/sleep"
 )
 
 // VM returns the roost vm command.
 func VM() *cobra.Command {
-	return cli.Noun("vm", "Create and manage virtual machines")
+	return cli.Noun("vm", "Create and manage virtual machines",
+		vmCreateCommand(), vmListCommand(), vmShowCommand(), vmConsoleCommand(), vmDeleteCommand(),
+		vmStartCommand(), vmStopCommand(), vmRestartCommand(), vmResizeCommand(), vmMigrateCommand(),
+		vmDiskCommand(), vmNICCommand(), vmSnapshotCommand(),
+	)
+}
+
+// onVM makes a command call run with the site. Its first argument is a VM.
+func onVM(c *cobra.Command, run func(site *client.Client, args []string) error) *cobra.Command {
+	c.ValidArgsFunction = cli.FirstArg(completeVMs)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		for _, arg := range args {
+			if strings.Trim(arg, ".") == "" { // it would change the path of the request
+				return cli.Usage(c, fmt.Errorf("cannot use %q as a name", arg))
+			}
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		return explainOldSite(run(site, args))
+	}
+	return c
+}
+
+// changeVM makes a command start an operation, wait for its end, and print the result, in which %s is the VM.
+func changeVM(
+	c *cobra.Command, result string, begin func(site *client.Client, args []string) (*api.VMOperation, error),
+) *cobra.Command {
+	return onVM(c, func(site *client.Client, args []string) error {
+		op, err := begin(site, args)
+		if err == nil {
+			op, err = awaitVMOperation(c.Context(), c, site, op)
+		}
+		if err == nil {
+			fmt.Fprintln(c.ErrOrStderr(), cli.Printable(fmt.Sprintf(result, op.Name)))
+		} else if op != nil && op.State == api.Running && c.Context().Err() != nil {
+			fmt.Fprintf(c.ErrOrStderr(), "The operation continues; roost vm show %s%s has its progress.\n",
+				cli.Printable(op.Name), siteFlag(c))
+		}
+		return err
+	})
+}
+
+func explainOldSite(err error) error {
+	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
+		return errors.New("cannot manage VMs: the site runs Roost 0.3 or earlier; update it, or use the openstack " +
+			"command with roost openstack credentials")
+	}
+	return err
+}
+
+// awaitVMOperation prints the steps of an operation until it has ended, and returns an error if it has failed.
+func awaitVMOperation(
+	ctx context.Context, c *cobra.Command, site *client.Client, op *api.VMOperation,
+) (*api.VMOperation, error) {
+	for shown := ""; op.State == api.Running; {
+		if op.Step != shown {
+			shown = op.Step
+			fmt.Fprintln(c.ErrOrStderr(), cli.Printable(op.Name+": "+shown))
+		}
+		if !sleep.For(ctx, time.Second) {
+			return op, ctx.Err()
+		}
+		next, err := retryUntilResponse(ctx, c, func() (*api.VMOperation, error) {
+			return site.VMOperation(ctx, op.ID)
+		})
+		if err != nil {
+			return op, err
+		}
+		op = next
+	}
+	if op.State != api.Done {
+		return op, fmt.Errorf("cannot %s %s: %s", op.Action, op.Name, op.Error)
+	}
+	return op, nil
+}
+
+func completeVMs(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return querySite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
+		all, err := site.VMs(ctx)
+		for _, vm := range all.Items {
+			names = append(names, vm.Name)
+		}
+		return names, err
+	}), cobra.ShellCompDirectiveNoFileComp
+}
+
+// vmSize is a flag for a size in bytes, with a binary unit.
+type vmSize int64
+
+var vmSizeSyntax = regexp.MustCompile(`^([1-9][0-9]{0,5})(?i:([MGT])(i?B|i)?)$`)
+
+func (s *vmSize) Type() string { return "size" }
+
+func (s *vmSize) String() string {
+	if *s == 0 {
+		return ""
+	}
+	return api.FormatVMSize(int64(*s))
+}
+
+func (s *vmSize) Set(text string) error {
+	match := vmSizeSyntax.FindStringSubmatch(text)
+	if match == nil {
+		return errors.New("want a whole number and a unit, such as 512M, 4G or 2T")
+	}
+	n, _ := strconv.ParseInt(match[1], 10, 64) // it has only digits
+	*s = vmSize(n << (20 + 10*strings.Index("MGT", strings.ToUpper(match[2]))))
+	return nil
 }

@@ -35,6 +35,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/registry"
 	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
@@ -123,6 +124,7 @@ type Control struct {
 	components  *component.Manager
 	groups      *group.Manager
 	workloads   *workload.Manager
+	vms         *vm.Manager
 	repairs     *repair.Manager
 	verifier    *verify.Manager
 	usage       *usage.Manager
@@ -291,6 +293,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addGroups()
 	c.addFencing()
 	c.addWorkloads()
+	c.addVMs()
 	c.addRepairs()
 	c.addRegistry()
 	c.addVerification()
@@ -386,7 +389,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,
-		Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
+		VMs: c.vms, Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
 	})
 }
 

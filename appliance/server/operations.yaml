@@ -21,6 +21,7 @@ tags:
   - {name: Hosts, description: "Hosts from discovery to removal: approval, health, hardware, logs, lock and restart."}
   - {name: Configuration, description: "The site configuration, its revisions, and the overrides of each host."}
   - {name: Services, description: "Service groups: their placement, moves and restarts."}
+  - {name: VMs, description: "Virtual machines in OpenStack's project `admin`, and the operations that change them."}
   - {name: Updates, description: "Releases in the site's depot, and their rollout to hosts."}
   - {name: Alarms, description: "Alarms, their catalog, and the receivers that are notified of them."}
   - {name: Monitoring, description: "The event log, the audit log, workloads, graphs, changes, and metrics."}
@@ -44,6 +45,9 @@ parameters:
   digest: {description: "The manifest digest of the release: `sha256:` and 64 hexadecimal digits."}
   receiver: {description: "The name of the receiver: lowercase letters, digits and inner hyphens."}
   service: {description: The name of the service group.}
+  vm: {description: The name or UUID of the VM.}
+  operation: {description: The ID of the operation.}
+  snapshot: {description: The name of the snapshot.}
   session: {description: The ID of the session.}
   component: {description: "The name of the component, such as `kubernetes`, `ceph` or `openstack`."}
   period: {enum: [hour, day, week, month, year], description: The period that ends now. The default is `hour`.}
@@ -584,6 +588,102 @@ operations:
     parameters:
       host: {description: "List only the workloads of this host, and those that migrate to or from it."}
       kind: {enum: [vm, pod], description: List only workloads of this kind.}
+  listVMs:
+    tag: VMs
+    summary: List VMs
+    description: Returns the VMs with their NICs and their operations in progress, without disks and snapshots.
+  createVM:
+    tag: VMs
+    summary: Create a VM
+    description: >-
+      Checks the image, the network and the free room, and starts the creation. Like every change of a VM, it returns
+      an operation; poll that until it has ended. A creation that fails, is canceled, or is interrupted by a failover
+      removes its VM, disks, port and floating IP.
+    requires: [name]
+  showVM:
+    tag: VMs
+    summary: Show a VM
+    description: Returns a VM with its NICs, disks and snapshots.
+  deleteVM:
+    tag: VMs
+    summary: Delete a VM
+    description: Deletes a VM with its snapshots, ports, floating IPs, and the disks that are not marked `keep`.
+  startVM:
+    tag: VMs
+    summary: Start a VM
+    description: Starts a VM that is stopped, paused or suspended.
+  stopVM:
+    tag: VMs
+    summary: Stop a VM
+    description: Asks the guest to shut down, and powers it off after a timeout.
+  restartVM:
+    tag: VMs
+    summary: Restart a VM
+    description: Shuts a VM down and starts it again, or resets it.
+  resizeVM:
+    tag: VMs
+    summary: Resize a VM
+    description: Changes the CPUs or the memory, which restarts a running VM, or grows a disk.
+  migrateVM:
+    tag: VMs
+    summary: Migrate a VM
+    description: >-
+      Moves a VM to another hypervisor: live if it runs, and cold if it is stopped.
+  showLogOfVM:
+    tag: VMs
+    summary: Get the serial log of a VM
+    description: Returns the end of the guest's output on its first serial port.
+  openConsoleOfVM:
+    tag: VMs
+    summary: Open the console of a VM
+    description: Returns the URL of a page with the screen and the keyboard of a VM.
+  addDiskToVM:
+    tag: VMs
+    summary: Add a disk to a VM
+    description: Creates an empty volume in Ceph, and attaches it.
+    requires: [size]
+  removeDiskOfVM:
+    tag: VMs
+    summary: Remove a disk of a VM
+    description: Detaches a disk or CD-ROM, and deletes its volume unless that is marked `keep`.
+    parameters:
+      disk: {description: "The name of the disk, or the UUID of its volume."}
+  addNICToVM:
+    tag: VMs
+    summary: Add a NIC to a VM
+    description: Creates a port, with a floating IP if its network is behind a router, and attaches it.
+  removeNICOfVM:
+    tag: VMs
+    summary: Remove a NIC of a VM
+    description: Detaches a port, and deletes it if Roost has created it.
+    parameters:
+      nic: {description: "The MAC address of the NIC, or the UUID of its port."}
+  takeSnapshotOfVM:
+    tag: VMs
+    summary: Take a snapshot of a VM
+    description: Takes a snapshot of all volumes of a VM, or of its local root disk.
+  deleteSnapshotOfVM:
+    tag: VMs
+    summary: Delete a snapshot of a VM
+    description: Deletes a snapshot. The disks of the VM do not change.
+  revertVM:
+    tag: VMs
+    summary: Revert a VM
+    description: Returns the disks of a stopped VM to a snapshot. For volumes, it must be the newest one.
+  listVMOperations:
+    tag: VMs
+    summary: List operations on VMs
+    description: Returns the operations in progress, and the last 200 that have ended.
+    parameters:
+      vm: {description: List only the operations on the VM with this name or UUID.}
+  showVMOperation:
+    tag: VMs
+    summary: Show an operation on a VM
+    description: Returns the progress or the result of an operation.
+  cancelVMOperation:
+    tag: VMs
+    summary: Cancel the creation of a VM
+    description: Has a creation undone. The operation then fails, unless the VM was complete already.
   listRegistryImages:
     tag: Services
     summary: List container images

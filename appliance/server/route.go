@@ -69,6 +69,7 @@ func (s *Server) table() []route {
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
 		s.recordRoutes(), s.usageRoutes(), s.dumpRoutes(), s.fleetRoutes(), s.volumeRoutes(), s.verificationRoutes(),
 		s.registryRoutes(),
+		s.vmRoutes(),
 		[]route{s.workloadRoute(), s.pollRoute(), describe},
 	)
 }

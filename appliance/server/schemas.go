@@ -77,6 +77,8 @@ func siteSchemaExceptions() map[reflect.Type]string {
 		reflect.TypeFor[api.RestartImpact]():   "Stop",
 		reflect.TypeFor[api.StateSnapshot]():   "KeptState",
 		reflect.TypeFor[api.SystemInfo]():      "",
+		reflect.TypeFor[api.VMOperations]():    "VMOperationList",
+		reflect.TypeFor[api.VMs]():             "VMList",
 		reflect.TypeFor[api.Workloads]():       "WorkloadList",
 		reflect.TypeFor[images.Declaration]():  "ReleaseDeclaration",
 		reflect.TypeFor[images.Series]():       "ComponentSeries",

@@ -42,6 +42,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/registry"
 	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
@@ -84,6 +85,7 @@ type Config struct {
 	BMCs       *bmc.Manager
 	Groups     *group.Manager // nil: service groups are read-only
 	Workloads  *workload.Manager
+	VMs        *vm.Manager
 	Repairs    *repair.Manager
 	Images     *registry.Registry // nil on a seed
 	Verifier   *verify.Manager

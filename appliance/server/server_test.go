@@ -17,6 +17,7 @@ import (
 
 	"roost/appliance/api"
 	certs "roost/appliance/api/certificate"
+	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
 	"roost/appliance/manager/config"
@@ -121,7 +122,7 @@ func newOffice(t *testing.T) *office {
 		Messages: notify.New(notify.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 
-		Workloads: workload.New(s), Repairs: repair.New(s),
+		Workloads: workload.New(s), Repairs: repair.New(s), VMs: vm.New(vm.Config{Store: s}),
 		Usage: usage.New(usage.Config{Store: s}), Verifier: verify.New(verify.Config{Store: s}),
 	})
 	o.handler = o.server.Handler()

@@ -1,0 +1,86 @@
+package openstack
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2"
+	"github.com/gophercloud/gophercloud/v2/openstack"
+	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
+
+	"roost/appliance/component"
+)
+
+// Session is a user's access to the default project.
+type Session struct {
+	Project string // its ID
+	// Service returns the client of an API by its type in the catalog.
+	Service func(kind string) *gophercloud.ServiceClient
+}
+
+// Sessions signs the site's control plane in to OpenStack, from any controller, and keeps the tokens.
+type Sessions struct {
+	Secrets func(context.Context) (component.Secrets, error)
+	Signer  component.Signer
+
+	mu     sync.Mutex // guards signed
+	signed map[string]*cloud
+}
+
+// SignIn returns a session with the APIs at an address. It acts for an operator, or for the site itself, with the role
+// admin, if operator is empty.
+func (s *Sessions) SignIn(ctx context.Context, address, operator string) (*Session, error) {
+	secrets, err := s.Secrets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	user := "admin" // for all operators: the site's API checks their roles, and audits their changes
+	password, root := string(secrets[userSecret(user)]), s.Signer.RootPEM()
+	s.mu.Lock()
+	c := s.signed[user]
+	s.mu.Unlock()
+	if key := address + password + root; c == nil || c.key != key {
+		c = &cloud{plan: plan{address: address}, key: key}
+		if c.provider, err = authenticate(ctx, c.plan.keystone(), root, user, password); err != nil {
+			return nil, fmt.Errorf("cannot log in to OpenStack: %w", err)
+		}
+		s.mu.Lock()
+		if s.signed == nil {
+			s.signed = map[string]*cloud{}
+		}
+		s.signed[user] = c
+		s.mu.Unlock()
+	}
+	token, _ := c.provider.GetAuthResult().(tokens.CreateResult)
+	project, err := token.ExtractProject()
+	if err != nil || project == nil {
+		return nil, errors.New("cannot log in to OpenStack: the token has no project")
+	}
+	return &Session{Project: project.ID, Service: c.service}, nil
+}
+
+func authenticate(ctx context.Context, keystone, root, user, password string) (*gophercloud.ProviderClient, error) {
+	provider, err := openstack.NewClient(keystone)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(root)) // otherwise the handshake fails
+	provider.HTTPClient.Transport = &http.Transport{
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
+		DialContext:     (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		IdleConnTimeout: 30 * time.Second, TLSHandshakeTimeout: 10 * time.Second,
+	}
+	provider.UserAgent.Prepend("roost")
+	return provider, openstack.Authenticate(ctx, provider, gophercloud.AuthOptions{
+		IdentityEndpoint: keystone, Username: user, Password: password, DomainName: "Default",
+		Scope: &gophercloud.AuthScope{ProjectName: "admin", DomainName: "Default"}, AllowReauth: true,
+	})
+}

@@ -1,0 +1,121 @@
+package vm
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+)
+
+const (
+	markPrefix = "roost:operation="
+	markKey    = "roost_operation" // in the metadata of a volume
+	// incomplete is the description of a server until its creation has ended. Unlike a tag, it can change in any state.
+	incomplete = "Roost is creating this VM."
+)
+
+// mark returns the tag of this operation's servers and images, which is also the description of its ports.
+func (c *cloud) mark() string { return markPrefix + c.operation }
+
+// cleanUp removes what an operation has left, whichever of its steps have run. It returns the ID of the VM that it has
+// completed, if there is one. OpenStack ignores some unknown filters, so each mark is compared again here.
+func (c *cloud) cleanUp(ctx context.Context, op *api.VMOperation) (complete string, err error) {
+	switch op.Action {
+	case ActionCreate:
+		if complete, err = c.sweepServers(ctx, op); err == nil {
+			err = c.sweepImages(ctx)
+		}
+	case ActionDelete, ActionAddDisk, ActionRemoveDisk, ActionAddNIC, ActionRemoveNIC:
+		_, err = c.awaitIdle(ctx, op.VM)
+		err = ignore(http.StatusNotFound, err)
+	case ActionResize, ActionMigrate:
+		return "", ignore(http.StatusNotFound, c.confirm(ctx, op.VM))
+	case ActionRevert:
+		return "", ignore(http.StatusNotFound, c.endRevert(ctx, op.VM))
+	default:
+		return "", nil
+	}
+	if err != nil {
+		return complete, err
+	}
+	return complete, cmp.Or(c.sweepPorts(ctx), c.sweepVolumes(ctx))
+}
+
+func (c *cloud) sweepServers(ctx context.Context, op *api.VMOperation) (complete string, err error) {
+	servers, err := c.servers(ctx, "tags="+url.QueryEscape(c.mark()))
+	for _, s := range servers {
+		switch {
+		case !s.has(op):
+		case s.Description == incomplete:
+			err = cmp.Or(err, c.deleteServer(ctx, s))
+		default:
+			complete = s.ID
+		}
+	}
+	return complete, err
+}
+
+func (c *cloud) sweepImages(ctx context.Context) error {
+	images, err := c.images(ctx, "os_hidden=true&tag="+url.QueryEscape(c.mark()))
+	for _, i := range images {
+		if slices.Contains(i.Tags, c.mark()) {
+			// Ceph refuses while a disk is a clone of it, as on a site that got Ceph during the creation.
+			err = cmp.Or(err, ignore(http.StatusConflict, c.remove(ctx, glance, "images/"+i.ID)))
+		}
+	}
+	return err
+}
+
+// sweepPorts removes the marked ports that no VM has, with the floating IPs that Roost has allocated for them.
+func (c *cloud) sweepPorts(ctx context.Context) error {
+	ports, err := c.ports(ctx, "description="+url.QueryEscape(c.mark()))
+	for _, p := range ports {
+		if p.Description != c.mark() || p.Device != "" {
+			continue
+		}
+		addresses, err := c.floatingIPs(ctx, "port_id="+p.ID)
+		for _, f := range addresses {
+			if f.Port == p.ID && strings.HasPrefix(f.Description, markPrefix) {
+				err = cmp.Or(err, c.remove(ctx, neutron, "floatingips/"+f.ID))
+			}
+		}
+		if err == nil {
+			err = c.remove(ctx, neutron, "ports/"+p.ID)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot remove port %s: %w", p.ID, err)
+		}
+	}
+	return err
+}
+
+// sweepVolumes removes the marked volumes that no VM has. Cinder deletes none that it is still working on.
+func (c *cloud) sweepVolumes(ctx context.Context) error {
+	if !c.volumes {
+		return nil
+	}
+	filter := url.QueryEscape(fmt.Sprintf("{%q: %q}", markKey, c.operation))
+	return c.await(ctx, func() (done bool, err error) {
+		var page struct{ Volumes []volume }
+		done, err = true, c.get(ctx, cinder, "volumes/detail?metadata="+filter, &page)
+		for _, v := range page.Volumes {
+			switch {
+			case v.Metadata[markKey] != c.operation || len(v.Attachments) > 0 && v.Status != "detaching":
+				continue
+			case v.Status == "error_deleting":
+				return false, fmt.Errorf("cinder cannot delete volume %s", v.ID)
+			case v.Status == "available" || v.Status == "error":
+				if err := c.remove(ctx, cinder, "volumes/"+v.ID); err != nil {
+					return false, fmt.Errorf("cannot remove volume %s: %w", v.ID, err)
+				}
+			}
+			done = false
+		}
+		return done, err
+	})
+}

@@ -1,0 +1,216 @@
+package vm
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// Create checks a request against the site's images, networks and free room, and starts the creation of its VM.
+func (m *Manager) Create(ctx context.Context, by store.Actor, in *api.VMRequest) (op *api.VMOperation, err error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	defer func() { err = cannot(ActionCreate+" "+api.Sanitize(in.Name, maxName), err) }()
+	if err := in.Validate(); err != nil {
+		return nil, err
+	}
+	c, err := m.connect(ctx, operatorOf(by))
+	if err != nil {
+		return nil, err
+	}
+	n := &creation{job: newJob(c), request: in, server: object{}}
+	if err := n.check(ctx); err != nil {
+		return nil, err
+	}
+	n.addSteps()
+	op = &api.VMOperation{Action: ActionCreate, Name: in.Name}
+	return op, m.begin(ctx, by, op, n.job)
+}
+
+// creation is the job that creates a VM.
+type creation struct {
+	*job
+	request *api.VMRequest
+
+	// check sets these.
+	sources  []*image // the image, or the ISOs
+	size     size
+	hardware map[string]string
+	network  *network
+
+	// The steps set these.
+	server  object // the request to nova
+	devices []object
+	created server
+}
+
+func (n *creation) check(ctx context.Context) (err error) {
+	in := n.request
+	if others, err := n.named(ctx, in.Name); err != nil || len(others) > 0 {
+		return cmp.Or(err, conflict("choose another name", "a VM with this name exists"))
+	}
+	if len(in.ISOs) > 1 && !n.volumes {
+		return conflict("add Ceph to the site", "a VM with a local disk can have only one ISO")
+	}
+	refs := in.ISOs
+	if in.Image != "" {
+		refs = []string{in.Image}
+	}
+	for _, ref := range refs {
+		i, err := n.findImage(ctx, ref, in.Image == "")
+		if err != nil {
+			return err
+		}
+		n.sources = append(n.sources, i)
+	}
+	if n.size, err = sizeFor(in, n.sources[0]); err != nil {
+		return err
+	}
+	if n.network, err = n.findNetwork(ctx, &in.NIC); err != nil {
+		return err
+	}
+	n.hardware = hardwareFor(in, n.sources[0])
+	n.detail = fmt.Sprintf("from %s on network %s, with %s", n.sources[0].Name, n.network.Name, n.size)
+	if !n.volumes && in.Image == "" { // nova waits that long for the empty VM to shut down before it boots the ISO
+		n.hardware["os_shutdown_timeout"] = "60"
+	}
+	if !n.volumes {
+		return n.checkRoom(ctx, n.size, anyHost)
+	}
+	// A default size may exceed a small Ceph, because a volume takes only the space that is written.
+	if err := n.checkPool(ctx, cmp.Or(int(in.Disk>>30), n.sources[0].gibibytes())); err != nil {
+		return err
+	}
+	return n.checkRoom(ctx, n.size.withoutDisk(), anyHost)
+}
+
+// sizeFor returns the requested size with its defaults.
+func sizeFor(in *api.VMRequest, source *image) (size, error) {
+	out := size{CPUs: cmp.Or(in.CPUs, 2), Memory: 2048, Disk: 20}
+	if in.IsWindows() {
+		out.Memory, out.Disk = 4096, 64
+	}
+	out.Memory = cmp.Or(int(in.Memory>>20), max(out.Memory, source.MinMemory))
+	least := source.MinDisk
+	if in.Image != "" {
+		least = source.gibibytes()
+	}
+	out.Disk = cmp.Or(int(in.Disk>>30), max(out.Disk, least))
+	switch {
+	case out.Disk < least:
+		return out, api.Invalid.Errorf("the image %s needs a disk of at least %d GiB", source.Name, least)
+	case out.Memory < source.MinMemory:
+		return out, api.Invalid.Errorf("the image %s needs at least %d MiB of memory", source.Name, source.MinMemory)
+	}
+	return out, nil
+}
+
+func (n *creation) addSteps() {
+	in := n.request
+	n.add("connecting to network "+n.network.Name, func(ctx context.Context) error {
+		port, err := n.createPort(ctx, in.Name, n.network)
+		n.server["networks"] = []object{{"port": port}}
+		return err
+	})
+	if !n.volumes {
+		n.add("preparing the image", func(ctx context.Context) (err error) {
+			n.server["imageRef"], err = n.imageWith(ctx, n.hardware, n.root())
+			return err
+		})
+	} else {
+		n.add("creating the disk", n.createRoot)
+		for _, iso := range n.sources[:len(in.ISOs)] {
+			n.add("inserting "+iso.Name, func(ctx context.Context) error { return n.createCDROM(ctx, iso) })
+		}
+	}
+	n.add("starting", n.createServer)
+	if !n.volumes && in.Image == "" {
+		n.add("booting from "+n.sources[0].Name, func(ctx context.Context) error {
+			return n.rescue(ctx, &n.created, n.sources[0])
+		})
+	}
+	n.add("finishing", func(ctx context.Context) error {
+		return n.send(ctx, nova, http.MethodPut, n.created.path(), object{"server": object{"description": nil}}, nil)
+	})
+}
+
+// root returns the image of the root disk, or nil if that is empty.
+func (n *creation) root() *image {
+	if n.request.Image == "" {
+		return nil
+	}
+	return n.sources[0]
+}
+
+// createRoot creates the root volume. Nova takes the VM's hardware from its image metadata.
+func (n *creation) createRoot(ctx context.Context) error {
+	id, err := n.createVolume(ctx, n.request.Name, n.size.Disk, n.root())
+	if err != nil {
+		return err
+	}
+	n.addDevice(id, "disk", n.hardware["hw_disk_bus"])
+	return cmp.Or(n.volumeAction(ctx, id, "os-set_bootable", object{"bootable": true}),
+		n.volumeAction(ctx, id, "os-set_image_metadata", object{"metadata": n.hardware}))
+}
+
+// createCDROM creates a volume that follows the root disk in the boot order. The firmware skips that disk while it is
+// empty.
+func (n *creation) createCDROM(ctx context.Context, iso *image) error {
+	id, err := n.createVolume(ctx, n.request.Name+"-"+iso.Name, iso.gibibytes(), iso)
+	n.addDevice(id, "cdrom", n.hardware["hw_cdrom_bus"])
+	return err
+}
+
+func (n *creation) addDevice(volume, kind, bus string) {
+	n.devices = append(n.devices, object{
+		"uuid": volume, "source_type": "volume", "destination_type": "volume", "delete_on_termination": true,
+		"boot_index": len(n.devices), "device_type": kind, "disk_bus": bus,
+	})
+}
+
+func (n *creation) createServer(ctx context.Context) (err error) {
+	in, s, flavor := n.request, n.server, n.size
+	metadata := map[string]string{keyOS: cmp.Or(in.OS, "linux")}
+	if in.Image != "" {
+		metadata[keyImage], s["config_drive"] = n.sources[0].Name, true // it needs no route to the metadata service
+	} else {
+		metadata[keyISO] = n.sources[0].Name
+	}
+	if in.StartOrder != nil {
+		metadata[api.VMStartOrderKey] = strconv.Itoa(*in.StartOrder)
+	}
+	if len(in.UserData) > 0 {
+		s["user_data"] = in.UserData
+	}
+	if n.volumes {
+		s["block_device_mapping_v2"], flavor = n.devices, flavor.withoutDisk()
+	}
+	s["name"], s["description"], s["tags"], s["metadata"] = in.Name, incomplete, []string{n.mark()}, metadata
+	if in.SSHKey != "" {
+		if s["key_name"], err = n.ensureKeyPair(ctx, strings.TrimSpace(in.SSHKey)); err != nil {
+			return err
+		}
+	}
+	if s["flavorRef"], err = n.ensureFlavor(ctx, flavor); err != nil {
+		return err
+	}
+	if err := n.post(ctx, nova, "servers", object{"server": s}, &struct{ Server *server }{&n.created}); err != nil {
+		return err
+	}
+	return n.awaitState(ctx, n.created.ID, "active")
+}
+
+// ensureKeyPair imports a public key, and returns the name of its key pair.
+func (c *cloud) ensureKeyPair(ctx context.Context, key string) (name string, err error) {
+	sum := sha256.Sum256([]byte(key))
+	name = fmt.Sprintf("roost-%x", sum[:16])
+	err = c.post(ctx, nova, "os-keypairs", object{"keypair": object{"name": name, "public_key": key}}, nil)
+	return name, ignore(http.StatusConflict, err)
+}

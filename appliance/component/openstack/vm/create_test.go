@@ -1,0 +1,191 @@
+package vm
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// TestInterruptedCreation interrupts a creation after each of its changes. It must be complete, or leave nothing.
+func TestInterruptedCreation(t *testing.T) {
+	for _, test := range []struct {
+		ceph     bool
+		request  api.VMRequest
+		complete string
+	}{
+		{true, api.VMRequest{Image: "debian"}, "2 servers, 2 volumes, 3 ports, 2 floatingips, 3 images"},
+		{true, api.VMRequest{ISOs: []string{"setup"}}, "2 servers, 3 volumes, 3 ports, 2 floatingips, 3 images"},
+		{false, api.VMRequest{Image: "debian"}, "2 servers, 1 volumes, 3 ports, 2 floatingips, 3 images"},
+		{false, api.VMRequest{ISOs: []string{"setup"}}, "2 servers, 1 volumes, 3 ports, 2 floatingips, 3 images"},
+	} {
+		s := newSite(t, test.ceph)
+		empty := s.inventory()
+		test.request.Name = "web"
+		for fault, want := range map[string]string{
+			"error": ": It broke", "cancel": api.VMCanceled, "failover": errInterrupted.Error(),
+		} {
+			for n := 1; ; n++ {
+				op := s.interrupt(&test.request, fault, n)
+				if op.State == api.Done {
+					if got := s.inventory(); n < 5 || got != test.complete || op.VM == "" {
+						t.Errorf("%+v, %s after change %d: %s", test, fault, n, got)
+					}
+					break
+				}
+				if got := s.inventory(); got != empty || !strings.HasSuffix(op.Error, want) {
+					t.Fatalf("%+v, %s after change %d: %s: %s", test, fault, n, got, op.Error)
+				}
+			}
+		}
+	}
+}
+
+// interrupt creates a VM in an empty cloud, with a fault after the nth change.
+func (s *site) interrupt(in *api.VMRequest, fault string, n int) *api.VMOperation {
+	s.reset()
+	reached, resume := make(chan struct{}), make(chan struct{})
+	s.onChange(func(change int) bool {
+		if change == n {
+			close(reached)
+			<-resume
+		}
+		return change == n && fault == "error"
+	})
+	op, err := s.Create(s.t.Context(), alice, in)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	switch <-reached; fault {
+	case "cancel":
+		_, err = s.Cancel(s.t.Context(), alice, op.ID)
+	case "failover":
+		s.stop()
+		s.start()
+	}
+	close(resume)
+	return s.await(op, err)
+}
+
+func TestCompleteVM(t *testing.T) {
+	s, ctx := newSite(t, true), t.Context()
+	empty := s.inventory()
+	op := s.await(s.Create(ctx, alice, &api.VMRequest{Name: "web", Image: "debian", StartOrder: new(0)}))
+	complete := s.inventory()
+
+	// A backup from the time of the creation is restored.
+	s.stop()
+	op.State, op.VM = api.Running, ""
+	_, err := s.config.Store.Update(ctx, func(tx *store.Tx) error { records().PutAs(tx, op.ID, op); return nil })
+	_, busy := s.Stop(ctx, alice, "web")
+	if s.start(); s.await(op, err).State != api.Done || s.inventory() != complete || !api.Conflict.In(busy) {
+		t.Errorf("after a restore: %s; meanwhile: %v", s.inventory(), busy)
+	}
+
+	vm, err := s.Show(ctx, "web")
+	if err != nil || vm.State != api.VMRunning || vm.StartOrder == nil ||
+		strings.Join(vm.Addresses(), " ") != "192.0.2.5 10.0.0.5" {
+		t.Errorf("%+v: %v", vm, err)
+	}
+	if op := s.await(s.Delete(ctx, alice, "web")); op.State != api.Done || s.inventory() != empty {
+		t.Errorf("%+v leaves %s", op, s.inventory())
+	}
+}
+
+// TestHungOperation has nova lose the message for a stop.
+func TestHungOperation(t *testing.T) {
+	s, ctx := newSite(t, true), t.Context()
+	id := s.await(s.Create(ctx, alice, &api.VMRequest{Name: "web", Image: "debian"})).VM
+	requested, changes := make(chan struct{}), s.changes
+	s.onChange(func(n int) bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.find("servers", id)["OS-EXT-STS:task_state"] = nil; n == changes+1 {
+			s.find("servers", id)["OS-EXT-STS:task_state"] = "powering-off"
+			close(requested)
+		}
+		return false
+	})
+	stop, err := s.Stop(ctx, alice, "web")
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-requested
+	if _, err := s.Restart(ctx, alice, "web", &api.VMRestartRequest{}); !api.Conflict.In(err) {
+		t.Errorf("a restart that is not forced: %v", err)
+	}
+	reset := s.await(s.Restart(ctx, alice, "web", &api.VMRestartRequest{Force: true}))
+	if stop = s.await(stop, nil); reset.State != api.Done || !strings.HasPrefix(stop.Error, "it is running") {
+		t.Errorf("%+v, %+v", reset, stop)
+	}
+}
+
+func TestRefusedCreation(t *testing.T) {
+	s := newSite(t, true)
+	for want, in := range map[string]api.VMRequest{
+		`the name "<b>" is invalid`:                      {Name: "<b>"},
+		"a VM with this name exists":                     {Name: "other"},
+		`there is no image "secret"`:                     {Image: "secret"},
+		"is an ISO (use --iso)":                          {Image: "setup"},
+		"needs a disk of at least 3 GiB":                 {Disk: 2 << 30},
+		"Ceph has 50 GiB free":                           {Disk: 51 << 30},
+		"c1 has the most with 4096":                      {Memory: 5 << 30},
+		"5 CPUs, and c1 has the most with 4":             {CPUs: 5},
+		"no network has VLAN 20; its networks are priva": {NIC: api.VMNICRequest{VLAN: 20}},
+		"must be one public key":                         {SSHKey: "-----BEGIN OPENSSH PRIVATE KEY-----"},
+	} {
+		in.Name, in.Image = cmp.Or(in.Name, "web"), cmp.Or(in.Image, "debian")
+		_, err := s.Create(t.Context(), alice, &in)
+		if err == nil || !strings.HasPrefix(err.Error(), "cannot create VM ") || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+	if s.changes > 0 {
+		t.Errorf("refused requests have made %d changes", s.changes)
+	}
+}
+
+func TestChooseNetwork(t *testing.T) {
+	lan, tagged := &network{Name: "lan", Type: "flat"}, &network{Name: "shop", Type: "vlan", Segment: 20}
+	private := &network{Name: "private", Type: "geneve", Segment: 20, Subnets: []string{"s"}}
+	public, bare := &network{Name: "public", External: true, Subnets: []string{"s"}}, &network{Name: "bare"}
+	for _, test := range []struct {
+		all  []*network
+		vlan int
+		want *network
+	}{
+		{[]*network{private, lan, tagged}, 0, lan},
+		{[]*network{private, lan, tagged}, 20, tagged},
+		{[]*network{public, bare, private}, 0, private},
+		{[]*network{public, bare}, 0, public},
+		{[]*network{private, tagged}, 0, nil},
+		{[]*network{bare}, 0, nil},
+	} {
+		if got, err := chooseNetwork(test.all, &api.VMNICRequest{VLAN: test.vlan}); got != test.want {
+			t.Errorf("%s, VLAN %d: got %v, %v", networkNames(test.all), test.vlan, got, err)
+		}
+	}
+}
+
+func TestHardware(t *testing.T) {
+	uefi := &image{properties: map[string]any{"hw_firmware_type": "uefi", "hw_disk_bus": "virtio"}}
+	for _, test := range []struct {
+		in     api.VMRequest
+		source *image
+		want   string
+	}{
+		{api.VMRequest{Image: "a"}, &image{}, "bios scsi virtio "},
+		{api.VMRequest{Image: "a"}, uefi, "uefi virtio virtio "},
+		{api.VMRequest{Image: "a", Firmware: "bios"}, uefi, "bios virtio virtio "},
+		{api.VMRequest{ISOs: []string{"a"}, OS: "windows-2025"}, &image{}, "uefi sata e1000e required"},
+		{api.VMRequest{ISOs: []string{"a", "b"}, OS: "windows-10", Firmware: "bios"}, &image{}, "bios scsi virtio "},
+	} {
+		h := hardwareFor(&test.in, test.source)
+		got := h["hw_firmware_type"] + " " + h["hw_disk_bus"] + " " + h["hw_vif_model"] + " " + h["os_secure_boot"]
+		if got != test.want {
+			t.Errorf("%+v: got %q, want %q", test.in, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,17 @@
+// Package vm creates and changes the virtual machines of a site's default project, through the APIs of OpenStack.
+//
+// Nova has the only definition of a VM, so Horizon and the openstack command see and change the same ones. The store
+// has only operations. The [Manager] checks a request, records its operation, and returns. The active controller then
+// runs the operation's steps, and clients poll the record.
+//
+// Each server, port, volume and image that an operation creates or removes carries a mark with its ID. At the end of an
+// operation, also a failed, canceled or interrupted one, the marked resources that belong to no complete VM are
+// removed. Only then does the record end.
+//
+// Promises: a creation either completes or leaves no VM, disk, port or floating IP; a complete VM is never removed by
+// a cleanup, not even after the restore of an old store; user data is never stored or logged; a VM has one operation
+// at a time, but a hung one keeps nobody from deleting it. Shared flavors, key pairs and security groups remain.
+//
+// Rejected: a request that lasts until the VM runs (the link to a remote site would have to last as long); resuming a
+// creation after a failover (the user data would have to be in the store); a record of each VM (a second definition).
+package vm

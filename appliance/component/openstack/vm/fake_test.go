@@ -1,0 +1,227 @@
+package vm
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2"
+
+	"roost/appliance/api"
+	"roost/appliance/component/openstack"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// seed has resources of other users, which no cleanup may remove.
+const seed = `{
+"servers": [{"id": "other", "name": "other", "description": "Roost is creating this VM."}],
+"volumes": [{"id": "spare", "status": "available"}],
+"ports": [{"id": "spare"},
+	{"id": "gateway", "device_owner": "network:router_interface", "device_id": "r", "fixed_ips": [{"subnet_id": "s"}]}],
+"floatingips": [{"id": "spare", "description": "roost:operation=other"}],
+"images": [{"id": "i", "name": "debian", "status": "active", "visibility": "public", "size": 3221225472},
+	{"id": "j", "name": "setup", "status": "active", "visibility": "public", "disk_format": "iso"},
+	{"id": "k", "name": "secret", "status": "active", "visibility": "private", "owner": "another"}],
+"networks": [{"id": "n", "name": "private", "shared": true, "subnets": ["s"]}],
+"routers": [{"id": "r", "external_gateway_info": {"network_id": "public"}}],
+"hypervisors": [{"state": "up", "status": "enabled", "service": {"host": "c1"}, "vcpus": 4, "memory_mb": 8192,
+	"memory_mb_used": 4096, "local_gb": 100}],
+"pools": [{"capabilities": {"free_capacity_gb": 50.5}}]
+}`
+
+// site is a manager with a fake of OpenStack, which completes each action at once and ignores most filters.
+type site struct {
+	*Manager
+	t    *testing.T
+	stop func()
+
+	mu        sync.Mutex
+	resources map[string][]object
+	changes   int
+	// afterChange is called once a request has taken effect. If it returns true, the response is an error.
+	afterChange func(n int) bool
+}
+
+var alice = store.Actor{Name: "operator/alice"}
+
+func newSite(t *testing.T, ceph bool) *site {
+	t.Helper()
+	records, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(records.Close)
+	s := &site{t: t}
+	s.reset()
+	server := httptest.NewServer(s)
+	t.Cleanup(server.Close)
+	session := &openstack.Session{Project: "p", Service: func(string) *gophercloud.ServiceClient {
+		return &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: server.URL + "/"}
+	}}
+	s.Manager = New(Config{
+		Store: records, Pause: time.Millisecond,
+		SignIn: func(context.Context, string, string) (*openstack.Session, error) { return session, nil },
+	})
+	if _, err := records.Update(t.Context(), func(tx *store.Tx) error {
+		c := &spec.Config{}
+		c.OpenStack, c.Ceph = &spec.OpenStack{}, &spec.Ceph{}
+		store.Configs().PutAs(tx, "c1", c)
+		p := &api.Placement{OpenStack: api.Instances{{Host: "c1"}}, Cloud: &api.Cloud{Ceph: ceph}}
+		store.Placements().Put(tx, p)
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	s.start()
+	return s
+}
+
+// start makes the controller active.
+func (s *site) start() {
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var group sync.WaitGroup
+	group.Go(func() { s.Run(ctx) })
+	s.stop = func() { cancel(); group.Wait() }
+	s.t.Cleanup(s.stop)
+}
+
+func (s *site) reset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.resources, s.changes, s.afterChange = nil, 0, nil
+	if err := json.Unmarshal([]byte(seed), &s.resources); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *site) onChange(f func(n int) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.afterChange = f
+}
+
+// inventory counts the resources that belong to single VMs.
+func (s *site) inventory() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var counts []string
+	for _, kind := range []string{"servers", "volumes", "ports", "floatingips", "images"} {
+		counts = append(counts, fmt.Sprint(len(s.resources[kind]), " ", kind))
+	}
+	return strings.Join(counts, ", ")
+}
+
+// await returns an operation once it has ended.
+func (s *site) await(op *api.VMOperation, err error) *api.VMOperation {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	defer cancel()
+	if err == nil {
+		s.config.Store.Follow(ctx, []string{kind}, 0, time.Minute, func(context.Context) {
+			if op, err = s.Operation(s.t.Context(), op.ID); err != nil || hasEnded(op) {
+				cancel()
+			}
+		})
+	}
+	if err != nil || !hasEnded(op) {
+		s.t.Fatalf("%+v: %v", op, err)
+	}
+	return op
+}
+
+func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var body object
+	_ = json.NewDecoder(r.Body).Decode(&body) // not all requests have JSON
+	s.mu.Lock()
+	status, out := s.serve(r, body)
+	text, _ := json.Marshal(out)
+	n, hook := s.changes+1, s.afterChange
+	if r.Method != http.MethodGet {
+		s.changes++
+	}
+	s.mu.Unlock()
+	if r.Method != http.MethodGet && hook != nil && hook(n) {
+		status, text = http.StatusInternalServerError, []byte(`{"computeFault": {"message": "It broke."}}`)
+	}
+	w.WriteHeader(status)
+	w.Write(text)
+}
+
+func (s *site) find(kind string, id any) object {
+	for _, item := range s.resources[kind] {
+		if item["id"] == id {
+			return item
+		}
+	}
+	return nil
+}
+
+func (s *site) drop(kind string, matches func(object) bool) {
+	s.resources[kind] = slices.DeleteFunc(s.resources[kind], matches)
+}
+
+func (s *site) serve(r *http.Request, body object) (status int, out any) {
+	path := strings.NewReplacer("/detail", "", "os-hyp", "hyp", "scheduler-stats/get_", "").Replace(r.URL.Path)
+	parts := append(strings.Split(path, "/")[1:], "", "")
+	kind, id, part := parts[0], parts[1], parts[2]
+	one, item := strings.TrimSuffix(kind, "s"), s.find(kind, id)
+	fields, _ := body[one].(map[string]any)
+	switch {
+	case id == "" && r.Method == http.MethodGet:
+		return http.StatusOK, object{kind: slices.DeleteFunc(slices.Clone(s.resources[kind]), func(item object) bool {
+			return slices.ContainsFunc([]string{"device_owner", "device_id"}, func(key string) bool {
+				return r.URL.Query().Has(key) && item[key] != r.URL.Query().Get(key)
+			})
+		})}
+	case id == "" && kind == "images":
+		return http.StatusCreated, s.create(kind, body)
+	case id == "" && fields != nil:
+		return http.StatusCreated, object{one: s.create(kind, fields)}
+	case id == "" || part != "":
+		if body["rescue"] != nil {
+			item["OS-EXT-STS:vm_state"] = "rescued"
+		}
+		return http.StatusOK, object{}
+	case item == nil:
+		return http.StatusNotFound, nil
+	case r.Method == http.MethodDelete:
+		s.drop(kind, func(item object) bool { return item["id"] == id })
+		s.drop("volumes", func(v object) bool { return v["server"] == id })
+		for _, p := range s.resources["ports"] {
+			if p["device_id"] == id {
+				p["device_id"] = ""
+			}
+		}
+	}
+	maps.Copy(item, fields)
+	return http.StatusOK, object{one: item}
+}
+
+func (s *site) create(kind string, item object) object {
+	item["id"], item["status"] = fmt.Sprint(kind, s.changes), "available"
+	switch kind {
+	case "ports":
+		item["fixed_ips"] = []object{{"subnet_id": "s", "ip_address": "10.0.0.5"}}
+	case "floatingips":
+		item["floating_ip_address"] = "192.0.2.5"
+	case "servers":
+		item["OS-EXT-STS:vm_state"] = "active"
+		s.find("ports", item["networks"].([]any)[0].(map[string]any)["port"])["device_id"] = item["id"]
+		devices, _ := item["block_device_mapping_v2"].([]any)
+		for _, d := range devices {
+			maps.Copy(s.find("volumes", d.(map[string]any)["uuid"]),
+				object{"status": "in-use", "server": item["id"], "attachments": []object{{}}})
+		}
+	}
+	s.resources[kind] = append(s.resources[kind], item)
+	return item
+}

@@ -1,0 +1,157 @@
+package vm
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2"
+
+	"roost/appliance/api"
+)
+
+// image is an image in glance's API.
+type image struct {
+	ID, Name, Status string
+	Tags             []string
+	Size             int64
+	VirtualSize      int64     `json:"virtual_size"`
+	Format           string    `json:"disk_format"`
+	MinDisk          int       `json:"min_disk"` // GiB
+	MinMemory        int       `json:"min_ram"`  // MiB
+	Created          time.Time `json:"created_at"`
+
+	// A snapshot has these.
+	Snapshot string `json:"roost_snapshot"`
+	VM       string `json:"roost_snapshot_of"`
+	Devices  string `json:"block_device_mapping"` // JSON
+
+	properties map[string]any
+}
+
+// gibibytes returns the size of the smallest disk that takes the image.
+func (i *image) gibibytes() int {
+	return max(1, i.MinDisk, int((max(i.Size, i.VirtualSize)+1<<30-1)>>30))
+}
+
+// images returns the images that match a query, the oldest first.
+func (c *cloud) images(ctx context.Context, query string) (list []*image, err error) {
+	var page struct{ Images []json.RawMessage }
+	if err := c.get(ctx, glance, "images?limit=1000&sort=created_at:asc&"+query, &page); err != nil {
+		return nil, err
+	}
+	for _, text := range page.Images {
+		i := &image{}
+		if json.Unmarshal(text, i) == nil && json.Unmarshal(text, &i.properties) == nil {
+			i.Name, list = api.Sanitize(i.Name, maxName), append(list, i)
+		}
+	}
+	return list, nil
+}
+
+// findImage returns the image with a name or UUID. The private images of other projects are not found.
+func (c *cloud) findImage(ctx context.Context, ref string, iso bool) (*image, error) {
+	query := "name=" + url.QueryEscape(ref)
+	if uuid.MatchString(ref) {
+		query = "id=" + ref
+	}
+	list, err := c.images(ctx, query)
+	list = slices.DeleteFunc(list, func(i *image) bool {
+		return i.properties["name"] != ref && i.ID != ref ||
+			i.properties["visibility"] != "public" && i.properties["owner"] != c.site.Project
+	})
+	active := slices.DeleteFunc(slices.Clone(list), func(i *image) bool { return i.Status != "active" })
+	if len(active) > 0 { // its replacement may be on its way
+		list = active
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(list) == 0:
+		return nil, conflict("run openstack image list", "there is no image %.100q", ref)
+	case len(list) > 1:
+		return nil, conflict("use an ID from openstack image list", "%d images are named %s", len(list), list[0].Name)
+	case list[0].Status != "active":
+		return nil, conflict("", "the image %s is not ready: it is %s", list[0].Name, list[0].Status)
+	case iso && list[0].Format != "iso":
+		return nil, conflict("use --image", "the image %s is not an ISO", list[0].Name)
+	case !iso && list[0].Format == "iso":
+		return nil, conflict("use --iso", "the image %s is an ISO", list[0].Name)
+	}
+	return list[0], nil
+}
+
+// imageWith returns the ID of an image for a local disk with the given hardware, which nova takes only from images. If
+// the source has other properties, that is a temporary copy. Without a source, it is empty.
+func (c *cloud) imageWith(ctx context.Context, hardware map[string]string, source *image) (id string, err error) {
+	request := object{"disk_format": "raw", "container_format": "bare"}
+	var content io.Reader = bytes.NewReader(make([]byte, 1<<20))
+	if source != nil {
+		differs := false
+		for key, value := range hardware {
+			differs = differs || source.properties[key] != value
+		}
+		if !differs {
+			return source.ID, nil
+		}
+		body, err := c.request(ctx, glance, http.MethodGet, "images/"+source.ID+"/file",
+			&gophercloud.RequestOpts{KeepResponseBody: true})
+		if err != nil {
+			return "", err
+		}
+		defer body.Close()
+		content, request["disk_format"] = body, source.Format
+		for key, value := range source.properties {
+			if isGuestProperty(key) {
+				request[key] = value
+			}
+		}
+	}
+	for key, value := range hardware {
+		request[key] = value
+	}
+	request["name"], request["tags"], request["os_hidden"] = "roost-"+c.operation, []string{c.mark()}, true
+	var created struct{ ID string }
+	if err := c.post(ctx, glance, "images", request, &created); err != nil {
+		return "", err
+	}
+	_, err = c.request(ctx, glance, http.MethodPut, "images/"+created.ID+"/file", &gophercloud.RequestOpts{
+		RawBody: content, MoreHeaders: map[string]string{"Content-Type": "application/octet-stream"},
+	})
+	return created.ID, err
+}
+
+// isGuestProperty reports whether a property of an image describes its guest, and not the file.
+func isGuestProperty(key string) bool {
+	has := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
+	return slices.ContainsFunc([]string{"hw_", "os_", "img_", "trait:", "kernel_id", "ramdisk_id"}, has) &&
+		!slices.ContainsFunc([]string{"os_hash", "os_glance", "img_signature"}, has)
+}
+
+// rescueDisk is the name of the CD-ROM of a VM with a local disk.
+const rescueDisk = "cdrom"
+
+// rescue boots a VM with a local disk from an ISO. Without volumes, nova has no other way to add a CD-ROM.
+func (c *cloud) rescue(ctx context.Context, s *server, iso *image) error {
+	var patch []object
+	for key, value := range map[string]string{"hw_rescue_device": "cdrom", "hw_rescue_bus": "usb"} {
+		if iso.properties[key] == nil {
+			patch = append(patch, object{"op": "add", "path": "/" + key, "value": value})
+		}
+	}
+	if len(patch) > 0 {
+		if _, err := c.asSite().request(ctx, glance, http.MethodPatch, "images/"+iso.ID, &gophercloud.RequestOpts{
+			JSONBody:    patch,
+			MoreHeaders: map[string]string{"Content-Type": "application/openstack-images-v2.1-json-patch"},
+		}); err != nil {
+			return err
+		}
+	}
+	return c.act(ctx, s, object{"rescue": object{"rescue_image_ref": iso.ID}}, "rescued")
+}

@@ -1,0 +1,225 @@
+package vm
+
+import (
+	"context"
+	"crypto/rand"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component/openstack"
+	"roost/appliance/store"
+)
+
+// Config configures a [Manager]. Store and SignIn are required.
+type Config struct {
+	Store *store.Store
+	// SignIn is [openstack.Sessions.SignIn].
+	SignIn func(ctx context.Context, address, operator string) (*openstack.Session, error)
+	Pause  time.Duration // between the queries of a wait; 0: two seconds
+}
+
+// Manager serves the requests for VMs, and runs their operations.
+type Manager struct {
+	config  Config
+	pending sync.Map // by ID, the *job of each operation that this process has recorded and not started yet
+}
+
+// New returns a manager.
+func New(config Config) *Manager {
+	if config.Pause == 0 {
+		config.Pause = 2 * time.Second
+	}
+	return &Manager{config: config}
+}
+
+// checkTimeout limits a read, or the checks of a request.
+const checkTimeout = time.Minute
+
+// connect returns the access of an operator, or of the site if operator is empty.
+func (m *Manager) connect(ctx context.Context, operator string) (*cloud, error) {
+	c := &cloud{pause: m.config.Pause}
+	var address string
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		p := store.Placement(tx)
+		for _, in := range p.OpenStack {
+			if config := store.Configs().Get(tx, in.Host); config != nil && config.OpenStack != nil {
+				address, c.shared = p.CloudAddress(), p.Cloud.HasCeph()
+				hasDrivers := store.Hosts().Get(tx, in.Host).Cloud().Ceph
+				c.volumes = config.Ceph != nil && (c.shared || p.Cloud == nil && hasDrivers)
+				return nil
+			}
+		}
+		return conflict("add openstack: {} with roost site config --edit", "the site does not run OpenStack")
+	})
+	if err != nil {
+		return nil, err
+	}
+	if c.site, err = m.config.SignIn(ctx, address, ""); err == nil {
+		c.user, err = m.config.SignIn(ctx, address, operator)
+	}
+	if err != nil {
+		return nil, outage{err}
+	}
+	return c, nil
+}
+
+func operatorOf(by store.Actor) string { return strings.TrimPrefix(by.Name, "operator/") }
+
+// List returns all VMs.
+func (m *Manager) List(ctx context.Context) (out *api.VMs, err error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	defer func() { err = cannot("list VMs", err) }()
+	running, err := m.running(ctx) // first, so that a creation that ends meanwhile is not missed
+	if err != nil {
+		return nil, err
+	}
+	c, err := m.connect(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	servers, err := c.servers(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	nics, err := c.nics(ctx, "project_id="+c.site.Project)
+	if err != nil {
+		return nil, err
+	}
+	out = &api.VMs{Items: []api.VM{}}
+	for _, s := range servers {
+		out.Items = append(out.Items, s.view(nics[s.ID], running))
+	}
+	for _, op := range running {
+		if op.Action == ActionCreate && !slices.ContainsFunc(servers, func(s *server) bool { return s.has(op) }) {
+			out.Items = append(out.Items, planned(op))
+		}
+	}
+	slices.SortStableFunc(out.Items, func(a, b api.VM) int { return strings.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+// planned returns the VM of a creation that has no server yet.
+func planned(op *api.VMOperation) api.VM {
+	return api.VM{Name: op.Name, State: api.VMCreating, Created: op.Started, Operation: op}
+}
+
+// Show returns a VM with its disks and snapshots. Here and in the other methods, ref is its name or UUID.
+func (m *Manager) Show(ctx context.Context, ref string) (out *api.VM, err error) {
+	running, err := m.running(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = m.with(ctx, "", "show VM", ref, func(ctx context.Context, c *cloud, s *server) error {
+		nics, err := c.nics(ctx, "device_id="+s.ID)
+		out = new(s.view(nics[s.ID], running))
+		if err == nil {
+			out.Disks, err = c.disks(ctx, s)
+		}
+		if err != nil {
+			return err
+		}
+		snapshots, err := c.snapshots(ctx, s)
+		for _, i := range snapshots {
+			out.Snapshots = append(out.Snapshots, api.VMSnapshot{Name: i.Snapshot, Image: i.ID, Created: i.Created})
+		}
+		return err
+	})
+	for _, op := range running {
+		if api.NotFound.In(err) && op.Action == ActionCreate && op.Name == ref {
+			return new(planned(op)), nil
+		}
+	}
+	return out, err
+}
+
+// Log returns the end of a VM's serial log.
+func (m *Manager) Log(ctx context.Context, ref string) (*api.VMLog, error) {
+	var response struct{ Output string }
+	err := m.with(ctx, "", "read the log of VM", ref, func(ctx context.Context, c *cloud, s *server) error {
+		return c.post(ctx, nova, s.path("action"), object{"os-getConsoleOutput": object{}}, &response)
+	})
+	return &api.VMLog{Text: response.Output}, err
+}
+
+// Console gives an operator access to the screen of a VM.
+func (m *Manager) Console(ctx context.Context, by store.Actor, ref string) (*api.VMConsole, error) {
+	var response struct {
+		Console api.VMConsole `json:"remote_console"`
+	}
+	err := m.with(ctx, operatorOf(by), ActionConsole, ref, func(ctx context.Context, c *cloud, s *server) error {
+		if s.State == "stopped" {
+			return conflict("run roost vm start "+ref, "it is stopped")
+		}
+		request := object{"remote_console": object{"protocol": "vnc", "type": "novnc"}}
+		if err := c.send(ctx, nova, http.MethodPost, s.path("remote-consoles"), request, &response); err != nil {
+			return err
+		}
+		_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+			tx.AuditAccess(by, ActionConsole, subject(s.name()), s.ID)
+			return nil
+		})
+		return err
+	})
+	return &response.Console, err
+}
+
+// with calls f with a VM.
+func (m *Manager) with(
+	ctx context.Context, operator, action, ref string, f func(context.Context, *cloud, *server) error,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	var s *server
+	c, err := m.connect(ctx, operator)
+	if err == nil {
+		s, err = c.find(ctx, ref)
+	}
+	if err == nil {
+		err = f(ctx, c, s)
+	}
+	return cannot(action+" "+api.Sanitize(ref, maxName), err)
+}
+
+// change starts an operation on an existing VM. prepare checks the request, and adds the steps to the job.
+func (m *Manager) change(
+	ctx context.Context, by store.Actor, action, ref string, prepare func(context.Context, *job, *server) error,
+) (op *api.VMOperation, err error) {
+	err = m.with(ctx, operatorOf(by), action, ref, func(ctx context.Context, c *cloud, s *server) error {
+		op = &api.VMOperation{Action: action, Name: s.name(), VM: s.ID}
+		if err := m.config.Store.View(ctx, func(tx *store.Tx) error { return checkIdle(tx, op) }); err != nil {
+			return err // before the errors that the other operation would cause
+		}
+		j := newJob(c)
+		if err := prepare(ctx, j, s); err != nil {
+			return err
+		}
+		return m.begin(ctx, by, op, j)
+	})
+	return op, err
+}
+
+// job is the work of an operation.
+type job struct {
+	*cloud
+	detail string // for the audit log
+	steps  []step
+}
+
+type step struct {
+	name string
+	run  func(context.Context) error
+}
+
+func newJob(c *cloud) *job {
+	c.operation = strings.ToLower(rand.Text()[:16])
+	return &job{cloud: c}
+}
+
+func (j *job) add(name string, run func(context.Context) error) {
+	j.steps = append(j.steps, step{name, run})
+}

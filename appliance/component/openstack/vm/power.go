@@ -1,0 +1,107 @@
+package vm
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// checkState returns an error unless a VM is running or stopped, and nova has no task for it.
+func checkState(s *server) error {
+	switch name := s.name(); {
+	case s.Task != "":
+		return conflict("roost vm show "+name+" has its progress", "it is busy: %s",
+			strings.ReplaceAll(s.Task, "_", " "))
+	case s.State == "active" || s.State == "stopped":
+		return nil
+	case s.state() == api.VMInstalling:
+		return conflict("after the installation, run roost vm disk remove "+name+" "+rescueDisk,
+			"it runs the installer from its ISO")
+	case s.State == "error":
+		return conflict("run roost vm restart "+name+" --force", "it has failed")
+	}
+	return conflict("change that with the openstack command", "it is %s", s.state())
+}
+
+// addAction adds the step for one action of nova, after which the VM has the vm_state want.
+func (j *job) addAction(name string, s *server, request object, want string) {
+	j.add(name, func(ctx context.Context) error { return j.act(ctx, s, request, want) })
+}
+
+func reboot(kind string) object { return object{"reboot": object{"type": kind}} }
+
+// Start starts a VM, unless it runs.
+func (m *Manager) Start(ctx context.Context, by store.Actor, ref string) (*api.VMOperation, error) {
+	return m.change(ctx, by, ActionStart, ref, func(_ context.Context, j *job, s *server) error {
+		action := map[string]string{"stopped": "os-start", "paused": "unpause", "suspended": "resume"}[s.State]
+		switch {
+		case action != "":
+			j.addAction("starting", s, object{action: nil}, "active")
+		case s.State == "active" && s.Task == "" && s.state() != api.VMRunning: // nova would refuse a start
+			j.addAction("starting", s, reboot("HARD"), "active")
+		default:
+			return checkState(s)
+		}
+		return nil
+	})
+}
+
+// Stop shuts a VM down, and powers it off if the guest does not follow in time.
+func (m *Manager) Stop(ctx context.Context, by store.Actor, ref string) (*api.VMOperation, error) {
+	return m.change(ctx, by, ActionStop, ref, func(_ context.Context, j *job, s *server) error {
+		if s.State != "active" && s.State != "error" {
+			return checkState(s)
+		}
+		j.addAction("shutting down", s, object{"os-stop": nil}, "stopped")
+		return nil
+	})
+}
+
+// Restart restarts a VM.
+func (m *Manager) Restart(
+	ctx context.Context, by store.Actor, ref string, in *api.VMRestartRequest,
+) (*api.VMOperation, error) {
+	return m.change(ctx, by, ActionRestart, ref, func(_ context.Context, j *job, s *server) error {
+		switch {
+		case in.Force && s.State != "rescued":
+			j.detail = "forced"
+			j.addAction("resetting", s, reboot("HARD"), "active")
+			return nil
+		case s.State == "stopped":
+			return conflict("run roost vm start "+s.name(), "it is stopped")
+		}
+		j.addAction("restarting", s, reboot("SOFT"), "active")
+		return checkState(s)
+	})
+}
+
+// Delete deletes a VM with its snapshots, disks, ports and floating IPs. Volumes and ports that other clients of
+// OpenStack have attached remain, as in nova.
+func (m *Manager) Delete(ctx context.Context, by store.Actor, ref string) (*api.VMOperation, error) {
+	return m.change(ctx, by, ActionDelete, ref, func(ctx context.Context, j *job, s *server) error {
+		if s.Locked {
+			return conflict("run openstack server unlock "+s.ID, "it is locked")
+		}
+		snapshots, err := j.snapshots(ctx, s)
+		for _, i := range snapshots {
+			if s.bootsFromVolume() { // they keep cinder from deleting the volumes
+				j.addSnapshotRemoval(i)
+			}
+		}
+		j.add("deleting", func(ctx context.Context) error {
+			if err := cmp.Or(j.markPorts(ctx, s), j.markDisks(ctx, s)); err != nil {
+				return err
+			}
+			return j.deleteServer(ctx, s)
+		})
+		for _, i := range snapshots {
+			if !s.bootsFromVolume() { // in Ceph, the disk is a clone of the one to which it was reverted
+				j.addSnapshotRemoval(i)
+			}
+		}
+		return err
+	})
+}

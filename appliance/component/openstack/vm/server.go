@@ -1,0 +1,202 @@
+package vm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+)
+
+// Keys in the metadata of a server.
+const (
+	keyImage = "roost:image"
+	keyISO   = "roost:iso"
+	keyOS    = "roost:os"
+)
+
+const maxName = 100 // bytes of a name that a user of OpenStack has chosen
+
+var uuid = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+// server is a VM in nova's API.
+type server struct {
+	ID, Name, Description string
+	Project               string `json:"tenant_id"`
+	Host                  string `json:"OS-EXT-SRV-ATTR:host"`
+	RootDevice            string `json:"OS-EXT-SRV-ATTR:root_device_name"`
+	State                 string `json:"OS-EXT-STS:vm_state"`
+	Task                  string `json:"OS-EXT-STS:task_state"`
+	Power                 int    `json:"OS-EXT-STS:power_state"`
+	LockReason            string `json:"locked_reason"`
+	Locked                bool
+	Created               time.Time
+	Image                 any // "" if it boots from a volume
+	Fault                 struct{ Message string }
+	Metadata              map[string]string
+	Tags                  []string
+	Flavor                struct {
+		size
+		Ephemeral, Swap int
+		ExtraSpecs      map[string]string `json:"extra_specs"`
+	}
+}
+
+func (s *server) path(parts ...string) string {
+	return strings.Join(append([]string{"servers", s.ID}, parts...), "/")
+}
+
+func (s *server) name() string { return api.Sanitize(s.Name, maxName) }
+
+func (s *server) bootsFromVolume() bool { return s.Image == "" }
+
+// has reports whether an operation concerns the server.
+func (s *server) has(op *api.VMOperation) bool {
+	return op.VM == s.ID || slices.Contains(s.Tags, markPrefix+op.ID)
+}
+
+// state returns [api.VM.State]. Nova keeps a VM active for up to ten minutes after its hypervisor has reported another
+// power state (nova/compute/power_state.py).
+func (s *server) state() string {
+	switch {
+	case s.State == "active":
+		return cmp.Or(map[int]string{3: "paused", 4: api.VMStopped, 6: "crashed"}[s.Power], api.VMRunning)
+	case s.State == "rescued" && s.Metadata[keyISO] != "":
+		return api.VMInstalling
+	}
+	return cmp.Or(map[string]string{"building": api.VMCreating, "error": api.VMFailed}[s.State], s.State)
+}
+
+func (s *server) view(nics []api.VMNIC, running []*api.VMOperation) api.VM {
+	v := api.VM{
+		ID: s.ID, Name: s.name(), State: s.state(), Task: s.Task, Fault: sentence(s.Fault.Message), Host: s.Host,
+		Created: s.Created, CPUs: s.Flavor.CPUs, Memory: int64(s.Flavor.Memory) << 20, NICs: nics,
+		Image: api.Sanitize(cmp.Or(s.Metadata[keyImage], s.Metadata[keyISO]), maxName),
+		OS:    api.Sanitize(s.Metadata[keyOS], maxName),
+	}
+	if order, err := strconv.Atoi(s.Metadata[api.VMStartOrderKey]); err == nil {
+		v.StartOrder = &order
+	}
+	for _, op := range running {
+		if s.has(op) {
+			v.Operation = op
+		}
+	}
+	if v.Operation != nil && v.Operation.Action == ActionCreate {
+		v.State = api.VMCreating
+	}
+	return v
+}
+
+// servers returns the VMs of the default project that match a query.
+func (c *cloud) servers(ctx context.Context, query string) (list []*server, err error) {
+	const pageSize = 1000 // nova's limit
+	for marker := ""; ; marker = "&marker=" + list[len(list)-1].ID {
+		var page struct{ Servers []*server }
+		if err := c.get(ctx, nova, "servers/detail?"+query+marker, &page); err != nil {
+			return nil, err
+		}
+		if list = append(list, page.Servers...); len(page.Servers) < pageSize {
+			return list, nil
+		}
+	}
+}
+
+// named returns the VMs with a name. Nova's filter is a regular expression that ignores case.
+func (c *cloud) named(ctx context.Context, name string) ([]*server, error) {
+	list, err := c.servers(ctx, "name="+url.QueryEscape("^"+regexp.QuoteMeta(name)+"$"))
+	return slices.DeleteFunc(list, func(s *server) bool { return s.Name != name }), err
+}
+
+func (c *cloud) server(ctx context.Context, id string) (*server, error) {
+	var response struct{ Server server }
+	return &response.Server, c.get(ctx, nova, "servers/"+id, &response)
+}
+
+// find returns the VM with a name or UUID.
+func (c *cloud) find(ctx context.Context, ref string) (*server, error) {
+	if uuid.MatchString(ref) {
+		if s, err := c.server(ctx, ref); ignore(http.StatusNotFound, err) != nil || s.Project == c.site.Project {
+			return s, err
+		}
+	}
+	list, err := c.named(ctx, ref)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(list) == 0:
+		return nil, &api.Problem{Kind: api.NotFound, Detail: "there is no such VM", Hint: "run roost vm list"}
+	case len(list) > 1:
+		return nil, conflict("use an ID from roost vm list -o wide", "%d VMs have this name", len(list))
+	}
+	return list[0], nil
+}
+
+// awaitIdle waits until nova has no task for a VM.
+func (c *cloud) awaitIdle(ctx context.Context, id string) (s *server, err error) {
+	err = c.await(ctx, func() (bool, error) {
+		s, err = c.server(ctx, id)
+		return s.Task == "" && s.State != "building", err
+	})
+	return s, err
+}
+
+// act requests an action, waits for its end, and checks that the VM then has a vm_state. Nova sets the task before it
+// responds.
+func (c *cloud) act(ctx context.Context, s *server, request object, want string) error {
+	if err := c.post(ctx, nova, s.path("action"), request, nil); err != nil {
+		return err
+	}
+	return c.awaitState(ctx, s.ID, want)
+}
+
+func (c *cloud) awaitState(ctx context.Context, id, want string) error {
+	s, err := c.awaitIdle(ctx, id)
+	if err != nil || s.State == want {
+		return err
+	}
+	return c.failure(ctx, s, "it is "+s.state())
+}
+
+// failure returns the reason why nova's last action on a VM has failed, or else an error with the observed result.
+func (c *cloud) failure(ctx context.Context, s *server, result string) error {
+	if s.Fault.Message != "" {
+		return errors.New("nova: " + sentence(s.Fault.Message))
+	}
+	var response struct {
+		InstanceActions []struct {
+			Request string `json:"request_id"`
+		} // the newest first
+		InstanceAction struct{ Events []struct{ Details string } }
+	}
+	if c.get(ctx, nova, s.path("os-instance-actions?limit=1"), &response) == nil && len(response.InstanceActions) > 0 {
+		_ = c.get(ctx, nova, s.path("os-instance-actions", response.InstanceActions[0].Request), &response) // optional
+	}
+	for _, event := range response.InstanceAction.Events {
+		if event.Details != "" {
+			return fmt.Errorf("%s; nova: %s", result, sentence(event.Details))
+		}
+	}
+	return fmt.Errorf("%s; see openstack server event list %s", result, s.ID)
+}
+
+func (c *cloud) deleteServer(ctx context.Context, s *server) error {
+	if err := c.remove(ctx, nova, s.path()); err != nil {
+		return err
+	}
+	return ignore(http.StatusNotFound, c.await(ctx, func() (bool, error) {
+		now, err := c.server(ctx, s.ID)
+		if err == nil && now.State == "error" && now.Task == "" {
+			err = c.failure(ctx, now, "it still exists")
+		}
+		return false, err
+	}))
+}

@@ -1,0 +1,110 @@
+package vm
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+)
+
+// size is the resources of a VM, as in a flavor.
+type size struct {
+	CPUs   int `json:"vcpus"`
+	Memory int `json:"ram"`  // MiB
+	Disk   int `json:"disk"` // GiB
+}
+
+func (s size) withoutDisk() size { return size{CPUs: s.CPUs, Memory: s.Memory} }
+
+func (s size) String() string {
+	return fmt.Sprintf("%d CPUs, %d MiB of memory and a disk of %d GiB", s.CPUs, s.Memory, s.Disk)
+}
+
+// ensureFlavor returns the ID of the private flavor with a size.
+func (c *cloud) ensureFlavor(ctx context.Context, s size) (id string, err error) {
+	id, site := fmt.Sprintf("roost.%dc.%dm.%dg", s.CPUs, s.Memory, s.Disk), c.asSite()
+	if err := ignore(http.StatusConflict, site.post(ctx, nova, "flavors", object{"flavor": object{
+		"id": id, "name": id, "vcpus": s.CPUs, "ram": s.Memory, "disk": s.Disk, "os-flavor-access:is_public": false,
+	}}, nil)); err != nil {
+		return "", err
+	}
+	access := object{"addTenantAccess": object{"tenant": c.site.Project}}
+	return id, ignore(http.StatusConflict, site.post(ctx, nova, "flavors/"+id+"/action", access, nil))
+}
+
+// hypervisor is a host in nova's API. Its used resources include the reserved ones.
+type hypervisor struct {
+	State, Status string
+	Service       struct{ Host string }
+	CPUs          int `json:"vcpus"`
+	Memory        int `json:"memory_mb"`
+	MemoryUsed    int `json:"memory_mb_used"`
+	Disk          int `json:"local_gb"`
+	DiskUsed      int `json:"local_gb_used"`
+}
+
+func anyHost(string) bool { return true }
+
+// checkRoom returns an error unless one of the eligible hypervisors has room for a VM. Nova's scheduler decides later,
+// but gives no reason.
+func (c *cloud) checkRoom(ctx context.Context, s size, eligible func(host string) bool) error {
+	var page struct{ Hypervisors []hypervisor }
+	if err := c.get(ctx, nova, "os-hypervisors/detail", &page); err != nil {
+		return err
+	}
+	hosts := slices.DeleteFunc(page.Hypervisors, func(h hypervisor) bool {
+		return h.State != "up" || h.Status != "enabled" || !eligible(h.Service.Host)
+	})
+	if len(hosts) == 0 {
+		return conflict("run roost host list", "no hypervisor is available for it")
+	}
+	for _, resource := range []struct {
+		unit, hint string
+		need       int
+		free       func(hypervisor) int
+	}{
+		{"CPUs", "choose fewer", s.CPUs, func(h hypervisor) int { return h.CPUs }},
+		{"MiB of free memory", "choose less, or delete or shrink another VM", s.Memory,
+			func(h hypervisor) int { return max(0, h.Memory-h.MemoryUsed) }},
+		{"GiB of free disk space", "choose a smaller disk", s.Disk,
+			func(h hypervisor) int { return max(0, h.Disk-h.DiskUsed) }},
+	} {
+		best := slices.MaxFunc(hosts, func(a, b hypervisor) int { return resource.free(a) - resource.free(b) })
+		if resource.free(best) < resource.need {
+			return conflict(resource.hint, "it needs a hypervisor with %d %s, and %s has the most with %d",
+				resource.need, resource.unit, best.Service.Host, resource.free(best))
+		}
+		hosts = slices.DeleteFunc(hosts, func(h hypervisor) bool { return resource.free(h) < resource.need })
+	}
+	return nil
+}
+
+// checkPool returns an error unless Ceph has room for a full disk of a size in GiB.
+func (c *cloud) checkPool(ctx context.Context, disk int) error {
+	var page struct {
+		Pools []struct {
+			Capabilities struct {
+				Free any `json:"free_capacity_gb"` // or "unknown"
+			}
+		}
+	}
+	if err := c.get(ctx, cinder, "scheduler-stats/get_pools?detail=True", &page); err != nil {
+		return err
+	}
+	most := -1.0
+	for _, pool := range page.Pools {
+		free, err := strconv.ParseFloat(fmt.Sprint(pool.Capabilities.Free), 64)
+		if err != nil {
+			return nil
+		}
+		most = max(most, free)
+	}
+	switch {
+	case most < 0:
+		return conflict("run roost site status", "cinder has no storage yet")
+	case most < float64(disk):
+		return conflict("choose a smaller disk", "it needs %d GiB, and Ceph has %d GiB free", disk, int(most))
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package server
+
+import (
+	"context"
+	"net/http"
+
+	"roost/appliance/api"
+	"roost/appliance/component/openstack/vm"
+	"roost/appliance/store"
+)
+
+func (s *Server) vmRoutes() []route {
+	const (
+		get, post, remove = http.MethodGet, http.MethodPost, http.MethodDelete
+		one, operations   = "/v1/vms/{vm}", "/v1/vm-operations"
+	)
+	m := s.config.VMs
+	history := func(c *call, _ *nothing) (*api.VMOperations, error) {
+		return m.Operations(c.ctx, c.request.URL.Query().Get("vm"))
+	}
+	return []route{
+		// A standby controller could not generate the secrets of OpenStack.
+		on(get, "/v1/vms", reader, "listVMs", list(m.List)).activeOnly(),
+		on(get, one, reader, "showVM", show("vm", m.Show)).activeOnly(),
+		on(get, one+"/log", operator, "showLogOfVM", show("vm", m.Log)).activeOnly(), // guests print passwords
+		on(post, one+"/console", operator, "openConsoleOfVM", act("vm", m.Console)).audited(vm.ActionConsole),
+
+		on(post, "/v1/vms", operator, "createVM", submit(m.Create)).audited(vm.ActionCreate).maxBody(2 * bodyLimit),
+		on(remove, one, operator, "deleteVM", act("vm", m.Delete)).audited(vm.ActionDelete),
+		on(post, one+"/start", operator, "startVM", act("vm", m.Start)).audited(vm.ActionStart),
+		on(post, one+"/stop", operator, "stopVM", act("vm", m.Stop)).audited(vm.ActionStop),
+		on(post, one+"/restart", operator, "restartVM", change("vm", m.Restart)).
+			audited(vm.ActionRestart).optionalBody(),
+		on(post, one+"/resize", operator, "resizeVM", change("vm", m.Resize)).audited(vm.ActionResize),
+		on(post, one+"/migrate", operator, "migrateVM", change("vm", m.Migrate)).
+			audited(vm.ActionMigrate).optionalBody(),
+
+		on(post, one+"/disks", operator, "addDiskToVM", change("vm", m.AddDisk)).audited(vm.ActionAddDisk),
+		on(remove, one+"/disks/{disk}", operator, "removeDiskOfVM", onPartOfVM("disk", m.RemoveDisk)).
+			audited(vm.ActionRemoveDisk),
+		on(post, one+"/nics", operator, "addNICToVM", change("vm", m.AddNIC)).audited(vm.ActionAddNIC).optionalBody(),
+		on(remove, one+"/nics/{nic}", operator, "removeNICOfVM", onPartOfVM("nic", m.RemoveNIC)).
+			audited(vm.ActionRemoveNIC),
+
+		on(post, one+"/snapshots", operator, "takeSnapshotOfVM", change("vm", m.Snapshot)).
+			audited(vm.ActionSnapshot).optionalBody(),
+		on(remove, one+"/snapshots/{snapshot}", operator, "deleteSnapshotOfVM",
+			onPartOfVM("snapshot", m.DeleteSnapshot)).audited(vm.ActionDeleteSnapshot),
+		on(post, one+"/snapshots/{snapshot}/revert", operator, "revertVM", onPartOfVM("snapshot", m.Revert)).
+			audited(vm.ActionRevert),
+
+		on(get, operations, reader, "listVMOperations", history).reads("vm"),
+		on(get, operations+"/{operation}", reader, "showVMOperation", show("operation", m.Operation)),
+		on(post, operations+"/{operation}/cancel", operator, "cancelVMOperation", act("operation", m.Cancel)).
+			audited(vm.ActionCancel),
+	}
+}
+
+// onPartOfVM adapts a method that takes a VM and the path parameter of one of its parts.
+func onPartOfVM(
+	part string, method func(context.Context, store.Actor, string, string) (*api.VMOperation, error),
+) func(*call, *nothing) (*api.VMOperation, error) {
+	return func(c *call, _ *nothing) (*api.VMOperation, error) {
+		return method(c.ctx, c.by, c.path("vm"), c.path(part))
+	}
+}
