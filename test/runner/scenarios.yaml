@@ -376,7 +376,7 @@
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
-             site verify; an ingress beside Horizon; power cut, update, rollback"}
+             site verify; an ingress beside Horizon; power cut, update, rollback; the verbs of roost vm"}
 
 - feature: The cloud on its own kernel
   scenarios:

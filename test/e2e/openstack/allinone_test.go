@@ -37,6 +37,7 @@ func TestAllInOne(t *testing.T) {
 	s.Step("all components come back on release 1", s.RollBackComponents(allComponents()...))
 	s.Step("pods and the virtual machine run again", s.useAll(4))
 	s.Step("OpenStack, Kubernetes and Ceph kept their data", s.checkCreated)
+	s.vmSteps()
 }
 
 func allComponents() []string { return append(cloudComponents(), "ceph", "kubernetes") }
