@@ -71,27 +71,32 @@ func (c *cloud) sweepImages(ctx context.Context) error {
 	return err
 }
 
-// sweepPorts removes the marked ports that no VM has, with the floating IPs that Roost has allocated for them.
+// sweepPorts removes the marked ports that no VM has, until neutron lists none.
 func (c *cloud) sweepPorts(ctx context.Context) error {
-	ports, err := c.ports(ctx, "description="+url.QueryEscape(c.mark()))
-	for _, p := range ports {
-		if p.Description != c.mark() || p.Device != "" {
-			continue
-		}
-		addresses, err := c.floatingIPs(ctx, "port_id="+p.ID)
-		for _, f := range addresses {
-			if f.Port == p.ID && strings.HasPrefix(f.Description, markPrefix) {
-				err = cmp.Or(err, c.remove(ctx, neutron, "floatingips/"+f.ID))
+	return c.await(ctx, func() (bool, error) {
+		ports, err := c.ports(ctx, "description="+url.QueryEscape(c.mark()))
+		ports = slices.DeleteFunc(ports, func(p *port) bool { return p.Description != c.mark() || p.Device != "" })
+		for _, p := range ports {
+			if err := c.removePort(ctx, p.ID); err != nil {
+				return false, fmt.Errorf("cannot remove port %s: %w", p.ID, err)
 			}
 		}
-		if err == nil {
-			err = c.remove(ctx, neutron, "ports/"+p.ID)
-		}
-		if err != nil {
-			return fmt.Errorf("cannot remove port %s: %w", p.ID, err)
+		return len(ports) == 0, err
+	})
+}
+
+// removePort deletes a port with the floating IPs that Roost has allocated for it.
+func (c *cloud) removePort(ctx context.Context, id string) error {
+	addresses, err := c.floatingIPs(ctx, "port_id="+id)
+	for _, f := range addresses {
+		if f.Port == id && strings.HasPrefix(f.Description, markPrefix) {
+			err = cmp.Or(err, c.remove(ctx, neutron, "floatingips/"+f.ID))
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.remove(ctx, neutron, "ports/"+id)
 }
 
 // sweepVolumes removes the marked volumes that no VM has. Cinder deletes none that it is still working on.
