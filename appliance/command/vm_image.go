@@ -13,8 +13,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// VMImage returns the roost vm image command.
-func VMImage() *cobra.Command {
+// vmImageCommand returns the roost vm image command.
+func vmImageCommand() *cobra.Command {
 	return cli.Noun("image", "Manage the disk images and ISOs from which VMs are created",
 		vmImageAddCommand(), vmImageListCommand(), vmImageRemoveCommand())
 }

@@ -35,6 +35,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/registry"
 	"roost/appliance/component/volume/repair"
@@ -127,6 +128,7 @@ type Control struct {
 	components  *component.Manager
 	groups      *group.Manager
 	workloads   *workload.Manager
+	vms         *vm.Manager
 	repairs     *repair.Manager
 	verifier    *verify.Manager
 	usage       *usage.Manager
@@ -296,9 +298,9 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addGroups()
 	c.addFencing()
 	c.addWorkloads()
+	c.addVMs()
 	c.addRepairs()
 	c.addRegistry()
-	c.addVMImages()
 	c.addVerification()
 	c.addUsage()
 	c.addFleet(registry)
@@ -394,7 +396,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,
 		Accounts: accounts, Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
-		VMImages: c.vmImages,
+		VMs: c.vms, VMImages: c.vmImages,
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 
 	"roost/appliance/api"
-	"roost/appliance/component"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/manager/fault/notify"
@@ -13,7 +12,7 @@ import (
 )
 
 // addVMImages creates the manager of the images of VMs.
-func (c *Control) addVMImages() {
+func (c *Control) addVMImages(sessions *openstack.Sessions) {
 	config := vmimage.Config{
 		Importer: &vmimage.Importer{
 			Dir: filepath.Join(c.config.Dir, "vm-images"), Egress: c.config.egress, Allow: c.config.Allow,
@@ -24,12 +23,6 @@ func (c *Control) addVMImages() {
 		config.Importer.Allow = notify.RequireRemote
 	}
 	if config.Connect == nil {
-		sessions := &openstack.Sessions{
-			Signer: c.config.Authority,
-			Secrets: func(ctx context.Context) (component.Secrets, error) {
-				return c.components.Secrets(ctx, openstack.Name)
-			},
-		}
 		config.Connect = func(ctx context.Context) (*vmimage.Cloud, error) { return c.connectGlance(ctx, sessions) }
 	}
 	c.vmImages = vmimage.New(config)
@@ -49,7 +42,7 @@ func (c *Control) connectGlance(ctx context.Context, sessions *openstack.Session
 	if err != nil {
 		return nil, err
 	}
-	s, err := sessions.SignIn(ctx, address, "")
+	s, err := sessions.SignIn(ctx, address)
 	if err != nil {
 		return nil, err
 	}

@@ -42,6 +42,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/registry"
 	"roost/appliance/component/volume/repair"
@@ -85,6 +86,7 @@ type Config struct {
 	BMCs       *bmc.Manager
 	Groups     *group.Manager // nil: service groups are read-only
 	Workloads  *workload.Manager
+	VMs        *vm.Manager
 	Repairs    *repair.Manager
 	Images     *registry.Registry // nil on a seed
 	VMImages   *vmimage.Manager

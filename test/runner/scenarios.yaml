@@ -378,7 +378,7 @@
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
              a VM on the host's LAN; site verify; an ingress beside Horizon; a removed operator;
-             power cut, update, rollback; a killed QEMU"}
+             power cut, update, rollback; a killed QEMU; the verbs of roost vm"}
 
 - feature: The cloud on its own kernel
   scenarios:

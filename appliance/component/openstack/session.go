@@ -15,6 +15,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 
+	"roost/appliance/api"
 	"roost/appliance/component"
 )
 
@@ -25,26 +26,30 @@ type Session struct {
 	Service func(kind string) *gophercloud.ServiceClient
 }
 
-// Sessions signs the site's control plane in to OpenStack, from any controller, and keeps the tokens.
+// Sessions signs the site's control plane in to OpenStack, from any controller, and keeps the token.
 type Sessions struct {
-	Secrets func(context.Context) (component.Secrets, error)
+	Secrets func(context.Context) (component.Secrets, *api.Accounts, error)
 	Signer  component.Signer
 
 	mu     sync.Mutex // guards signed
-	signed map[string]*cloud
+	signed *cloud
 }
 
-// SignIn returns a session with the APIs at an address. It acts for an operator, or for the site itself, with the role
-// admin, if operator is empty.
-func (s *Sessions) SignIn(ctx context.Context, address, operator string) (*Session, error) {
-	secrets, err := s.Secrets(ctx)
+// SignIn returns a session of roostd's own user with the APIs at an address. The site's API checks the roles of
+// operators, and audits their changes.
+func (s *Sessions) SignIn(ctx context.Context, address string) (*Session, error) {
+	secrets, accounts, err := s.Secrets(ctx)
 	if err != nil {
 		return nil, err
 	}
-	user := "admin" // for all operators: the site's API checks their roles, and audits their changes
-	password, root := string(secrets[userSecret(user)]), s.Signer.RootPEM()
+	p := plan{accounts: accounts, secrets: map[string]string{}}
+	for name, secret := range secrets {
+		p.secrets[name] = string(secret)
+	}
+	user, root := p.administrator(), s.Signer.RootPEM()
+	password := p.password(user)
 	s.mu.Lock()
-	c := s.signed[user]
+	c := s.signed
 	s.mu.Unlock()
 	if key := address + password + root; c == nil || c.key != key {
 		c = &cloud{plan: plan{address: address}, key: key}
@@ -52,10 +57,7 @@ func (s *Sessions) SignIn(ctx context.Context, address, operator string) (*Sessi
 			return nil, fmt.Errorf("cannot log in to OpenStack: %w", err)
 		}
 		s.mu.Lock()
-		if s.signed == nil {
-			s.signed = map[string]*cloud{}
-		}
-		s.signed[user] = c
+		s.signed = c
 		s.mu.Unlock()
 	}
 	token, _ := c.provider.GetAuthResult().(tokens.CreateResult)
