@@ -61,7 +61,7 @@ func vmCreateCommand() *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		if err := importImages(c, site, &in); err != nil {
+		if err := importVMImages(c, site, &in); err != nil {
 			return explainOldSite(err)
 		}
 		return explainOldSite(createVM(c, site, in, !*noWait))
@@ -69,8 +69,8 @@ func vmCreateCommand() *cobra.Command {
 	return c
 }
 
-// importImages imports the images of a request that are files, URLs or in the catalog, and gives it their names.
-func importImages(c *cobra.Command, site *client.Client, in *api.VMRequest) error {
+// importVMImages imports the files, URLs and catalog entries of a request, and replaces them with their names.
+func importVMImages(c *cobra.Command, site *client.Client, in *api.VMRequest) error {
 	sources := []*string{&in.Image}
 	for i := range in.ISOs {
 		sources = append(sources, &in.ISOs[i])

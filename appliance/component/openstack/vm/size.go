@@ -23,7 +23,7 @@ func (s size) String() string {
 
 // ensureFlavor returns the ID of the private flavor with a size.
 func (c *cloud) ensureFlavor(ctx context.Context, s size) (id string, err error) {
-	id := fmt.Sprintf("roost.%dc.%dm.%dg", s.CPUs, s.Memory, s.Disk)
+	id = fmt.Sprintf("roost.%dc.%dm.%dg", s.CPUs, s.Memory, s.Disk)
 	if err := ignore(http.StatusConflict, c.post(ctx, nova, "flavors", object{"flavor": object{
 		"id": id, "name": id, "vcpus": s.CPUs, "ram": s.Memory, "disk": s.Disk, "os-flavor-access:is_public": false,
 	}}, nil)); err != nil {
