@@ -108,7 +108,8 @@ func (r *Recipe) replacePackages() {
 }
 
 // importContainers adds the unit that imports the recipe's container images, unless the recipe defines it. The runtime
-// skips content that it already has.
+// skips content that it already has. Without --local, containerd 2 would drop the labels of an existing image, and
+// roostd would then delete it as incomplete.
 func (r *Recipe) importContainers() {
 	if len(r.Containers) == 0 || slices.ContainsFunc(r.Units.Define,
 		func(u UnitFile) bool { return u.Name == containersUnit }) {
@@ -119,7 +120,7 @@ func (r *Recipe) importContainers() {
 		"[Unit]\nDescription=Give the image's container images to containerd\nRequires=containerd.service\nAfter=containerd.service\n" +
 			"[Service]\nType=oneshot\nRemainAfterExit=yes\n")
 	for _, c := range r.Containers {
-		fmt.Fprintf(&b, "ExecStart=/usr/bin/ctr --namespace=k8s.io images import %s\n", c.File())
+		fmt.Fprintf(&b, "ExecStart=/usr/bin/ctr --namespace=k8s.io images import --local %s\n", c.File())
 	}
 	b.WriteString("[Install]\nWantedBy=multi-user.target\n")
 	r.Units.Define = append(r.Units.Define, UnitFile{Name: containersUnit, Content: b.String(), At: r.Containers[0].At})
