@@ -48,7 +48,7 @@ const (
 	FeatureLocalVolumes = "local-volumes"
 	// FeatureAddressPool means that the active controller serves kubernetes.loadBalancerPool.
 	FeatureAddressPool = "address-pool"
-	// FeatureAccounts means that operators have personal accounts in Ceph and OpenStack, and shared ones can be retired.
+	// FeatureAccounts means that operators have personal accounts in Ceph and OpenStack.
 	FeatureAccounts = "accounts"
 )
 

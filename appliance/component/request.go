@@ -38,7 +38,8 @@ func (m *Manager) Access(
 	ctx context.Context, by store.Actor, caller Caller, component string, request *api.CredentialRequest,
 ) (*api.Credentials, error) {
 	return m.issue(ctx, component, request, by, func(tx *store.Tx) (Requester, error) {
-		out := Requester{Operator: strings.TrimPrefix(by.Name, "operator/"), Role: caller.Role, Config: m.config.Site(tx)}
+		out := Requester{Operator: strings.TrimPrefix(by.Name, "operator/"), Role: caller.Role}
+		out.Config = m.config.Site(tx)
 		if !request.Personal && !store.Placement(tx).Accounts.Personal() {
 			return out, nil
 		}

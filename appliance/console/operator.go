@@ -94,7 +94,7 @@ func operatorActions() []action {
 			effect: func(*page) (*effect, error) {
 				return &effect{
 					Compare: []string{"no program uses the shared credentials for Ceph, S3 or OpenStack any more"},
-					Effects: []string{"the shared credentials stop working", "the site refuses a rollback to release 0.3"},
+					Effects: []string{"the shared credentials stop working", "the site refuses a rollback to 0.3"},
 					Stays:   []string{"personal credentials", "VMs, pods, volumes and buckets"},
 					Undo:    "This cannot be undone.",
 				}, nil

@@ -57,7 +57,8 @@ func TestAccountEnds(t *testing.T) {
 		}
 	}
 	lowered := component.Caller{Key: "sha256:a", Role: "reader"} // a browser session of an admin
-	if _, err := r.components.Access(t.Context(), r.ann, lowered, "ceph", &api.CredentialRequest{Schema: 1}); err == nil {
+	_, err := r.components.Access(t.Context(), r.ann, lowered, "ceph", &api.CredentialRequest{Schema: 1})
+	if !api.Denied.In(err) {
 		t.Error("a caller with a lower role gets the credentials of an admin")
 	}
 }
@@ -70,7 +71,8 @@ func TestRetireSharedCredentials(t *testing.T) {
 		store.Placements().Put(tx, p)
 	})
 	ann := component.Caller{Key: "sha256:a", Role: "admin"}
-	if a, users := r.placement().Accounts, r.cephAccess(ann, false); !a.Shared || fmt.Sprint(users) != "[client.admin]" {
+	a, users := r.placement().Accounts, r.cephAccess(ann, false)
+	if !a.Shared || fmt.Sprint(users) != "[client.admin]" {
 		t.Fatalf("an existing site has %+v, and issues %q", a, users)
 	}
 	own := r.cephAccess(ann, true)

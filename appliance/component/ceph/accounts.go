@@ -87,7 +87,8 @@ func (b *reconciler) sharedKeysStep() component.Step {
 			if err != nil {
 				return err
 			}
-			if err := b.Keys.Write(otherFile, []byte(keyring(userAdmin, keys[userAdmin+retiredSuffix], nil))); err != nil {
+			other := keyring(userAdmin, keys[userAdmin+retiredSuffix], nil)
+			if err := b.Keys.Write(otherFile, []byte(other)); err != nil {
 				return err
 			}
 			users := []byte(b.clients(keys) + keyring(userReader, keys[userReader], capsOf(userReader, nil)) +

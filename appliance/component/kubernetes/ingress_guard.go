@@ -92,7 +92,8 @@ func (r *router) guards() string {
 func ambiguousPathACL() string {
 	const acl = "\tacl " + ambiguousPath + " path -m "
 	text := acl + "end /. /..\n" + acl + `sub // /./ /../ ; '\'` + "\n"
-	for _, characters := range []string{`-./\_~0123456789`, "ABCDEFGHIJKLMNOPQRSTUVWXYZ", "abcdefghijklmnopqrstuvwxyz"} {
+	const letters = "abcdefghijklmnopqrstuvwxyz"
+	for _, characters := range []string{`-./\_~0123456789`, strings.ToUpper(letters), letters} {
 		text += acl + "sub -i" // a line has at most 64 words
 		for _, c := range characters {
 			text += fmt.Sprintf(" %%%x", c)

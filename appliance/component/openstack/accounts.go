@@ -35,7 +35,7 @@ const (
 // keystone has, so that sites need no new secret, which a controller of release 0.3 could not issue.
 func derivedPassword(credentialKey, user string) string {
 	mac := hmac.New(sha256.New, []byte(credentialKey))
-	mac.Write([]byte("roost openstack password of " + user))
+	mac.Write([]byte("password of keystone user " + user))
 	return hex.EncodeToString(mac.Sum(nil))
 }
 
@@ -82,7 +82,9 @@ func (b *controlReconciler) accountStep() component.Step {
 }
 
 // listAll returns all items of a list.
-func listAll[T any](ctx context.Context, list pagination.Pager, extract func(pagination.Page) ([]T, error)) ([]T, error) {
+func listAll[T any](
+	ctx context.Context, list pagination.Pager, extract func(pagination.Page) ([]T, error),
+) ([]T, error) {
 	page, err := list.AllPages(ctx)
 	if err != nil {
 		return nil, err
