@@ -16,8 +16,7 @@ func operatorRotateCommand() *cobra.Command {
 		Use: "rotate OPERATOR", Short: "Replace an operator's personal credentials for Ceph and OpenStack",
 		Long: "Replace an operator's personal credentials for Ceph and OpenStack, for example after a leak. Their " +
 			"key for Roost does not change. Their Keystone user is deleted, with its application credentials and " +
-			"key pairs; VMs, volumes and buckets remain. Anyone can rotate their own credentials, and an admin " +
-			"those of others.",
+			"key pairs; VMs, volumes and buckets remain. It needs the role admin.",
 		Example: "  roost operator rotate bob", Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeOperators),
 		RunE: func(c *cobra.Command, args []string) error {
 			site, err := connect(c)

@@ -809,8 +809,18 @@ operations:
     tag: Access
     summary: Remove an operator
     description: >-
-      Revokes the key at once, and ends its sessions and open streams. Credentials for components stay valid, and the
-      response lists them. Those of Kubernetes expire; those of Ceph and OpenStack do not.
+      Revokes the key at once, and ends its sessions and open streams. The hosts delete the operator's users in Ceph and
+      OpenStack. The response lists the credentials that stay valid: those of Kubernetes, and shared ones.
+  rotateCredentials:
+    tag: Access
+    summary: Rotate an operator's credentials
+    description: Replaces the operator's personal users in Ceph and OpenStack, which ends the former credentials.
+  retireSharedCredentials:
+    tag: Access
+    summary: Retire the shared credentials
+    description: >-
+      Invalidates the credentials for Ceph and OpenStack that all operators of a role share. It cannot be undone, and
+      the site then refuses release 0.3. It is refused until all hosts have committed a later release.
   renewOwnCertificate:
     tag: Access
     summary: Renew the caller's certificate

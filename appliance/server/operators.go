@@ -15,7 +15,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/store"
 	"roost/appliance/trust"
-	"roost/images"
 )
 
 func (s *Server) operatorRoutes() []route {
@@ -27,7 +26,8 @@ func (s *Server) operatorRoutes() []route {
 			audited("set operator").orRoot(),
 		on(del, one, admin, "removeOperator", act("fingerprint", s.config.Trust.RemoveOperator)).
 			audited("remove operator").orRoot(),
-		on(post, one+"/rotate", reader, "rotateCredentials", s.rotateCredentials).audited("rotate credentials"),
+		on(post, one+"/rotate", admin, "rotateCredentials", act("fingerprint", s.config.Trust.RotateCredentials)).
+			audited("rotate credentials").orRoot(),
 		on(post, "/v1/site/retire-shared-credentials", admin, "retireSharedCredentials", s.retireShared).
 			audited("retire shared credentials"),
 		on(post, "/v1/operator/certificate", reader, "renewOwnCertificate", s.renewOperator).
@@ -48,14 +48,6 @@ func (s *Server) retireShared(c *call, _ *nothing) (*api.Accounts, error) {
 		return nil, api.Conflict.Errorf("cannot retire the shared credentials: the site has no controller yet")
 	}
 	return s.config.Accounts.RetireSharedCredentials(c.ctx, c.by)
-}
-
-func (s *Server) rotateCredentials(c *call, _ *nothing) (*api.Operator, error) {
-	key := images.Digest(c.path("fingerprint"))
-	if key != c.caller.Fingerprint && c.role != admin {
-		return nil, api.Denied.Errorf("cannot rotate the credentials of another operator: that needs the role admin")
-	}
-	return s.config.Trust.RotateCredentials(c.ctx, c.by, key)
 }
 
 func (s *Server) renewOperator(c *call, _ *nothing) (certificate, error) {

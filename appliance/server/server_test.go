@@ -18,6 +18,7 @@ import (
 	"roost/appliance/api"
 	certs "roost/appliance/api/certificate"
 	"roost/appliance/component/openstack/vm"
+	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
 	"roost/appliance/manager/config"
@@ -123,6 +124,12 @@ func newOffice(t *testing.T) *office {
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 
 		Workloads: workload.New(s), Repairs: repair.New(s), VMs: vm.New(vm.Config{Store: s}),
+		VMImages: vmimage.New(vmimage.Config{
+			Importer: &vmimage.Importer{Dir: t.TempDir()},
+			Connect: func(context.Context) (*vmimage.Cloud, error) {
+				return nil, api.Conflict.Errorf("the site does not run OpenStack")
+			},
+		}),
 		Usage: usage.New(usage.Config{Store: s}), Verifier: verify.New(verify.Config{Store: s}),
 	})
 	o.handler = o.server.Handler()

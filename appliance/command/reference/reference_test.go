@@ -266,12 +266,13 @@ func TestDefaults(t *testing.T) {
 		"fencing.silence":  new(spec.Fencing).SilenceLimit().String(),
 		"fencing.bootTime": strings.TrimSuffix(new(spec.Fencing).BootLimit().String(), "0s"),
 
+		"openstack.shutdownGracePeriod": strings.TrimSuffix(spec.OpenStack{}.Grace().String(), "0s"),
+
 		// These are applied elsewhere.
 		"kubernetes.kubelet.maxPods":              110,            // by the kubelet
 		"kubernetes.kubelet.containerLogMaxSize":  "10Mi",         // by the kubelet
 		"kubernetes.kubelet.containerLogMaxFiles": 5,              // by the kubelet
 		"kubernetes.podMTU":                       1500,           // by package kubernetes
-		"openstack.images.NAME.format":            "qcow2",        // by package openstack
 		"backup.s3.region":                        "us-east-1",    // by package backup
 		"devices[].driver":                        "vfio",         // by package device
 		"devices[].shares":                        1,              // by package plugin
