@@ -13,23 +13,21 @@ import (
 	"roost/images"
 )
 
-// cephAccess returns the names of the Ceph users that an operator gets.
-func (r *restoreRig) cephAccess(caller component.Caller, personal bool) (users []string) {
+// cloudAccess returns the names of the Keystone users that an operator gets.
+func (r *restoreRig) cloudAccess(caller component.Caller, personal bool) (users []string) {
 	r.t.Helper()
-	issued, err := r.components.Access(r.t.Context(), r.ann, caller, "ceph",
+	issued, err := r.components.Access(r.t.Context(), r.ann, caller, "openstack",
 		&api.CredentialRequest{Schema: 1, Personal: personal})
 	r.check(err)
 	for name := range issued.Secrets {
-		if name != "fsid" {
-			users = append(users, name)
-		}
+		users = append(users, strings.TrimPrefix(name, "user."))
 	}
 	return users
 }
 
-func (r *restoreRig) hasAccount(cephUser string) bool {
+func (r *restoreRig) hasAccount(user string) bool {
 	return slices.ContainsFunc(r.placement().Accounts.Users,
-		func(a api.Account) bool { return "client.operator."+a.User == cephUser })
+		func(a api.Account) bool { return a.User == user })
 }
 
 func TestAccountEnds(t *testing.T) {
@@ -46,7 +44,7 @@ func TestAccountEnds(t *testing.T) {
 		}},
 		{"removal", func() (*api.Operator, error) { return r.trust.RemoveOperator(t.Context(), r.ann, ed.Key) }},
 	} {
-		users, backup := r.cephAccess(ed, false), r.placement().Accounts
+		users, backup := r.cloudAccess(ed, false), r.placement().Accounts
 		if len(users) != 1 || !r.hasAccount(users[0]) {
 			t.Fatalf("before the %s, a new site issues %q, and has %+v", change.name, users, backup)
 		}
@@ -57,7 +55,7 @@ func TestAccountEnds(t *testing.T) {
 		}
 	}
 	lowered := component.Caller{Key: "sha256:a", Role: "reader"} // a browser session of an admin
-	_, err := r.components.Access(t.Context(), r.ann, lowered, "ceph", &api.CredentialRequest{Schema: 1})
+	_, err := r.components.Access(t.Context(), r.ann, lowered, "openstack", &api.CredentialRequest{Schema: 1})
 	if !api.Denied.In(err) {
 		t.Error("a caller with a lower role gets the credentials of an admin")
 	}
@@ -71,11 +69,11 @@ func TestRetireSharedCredentials(t *testing.T) {
 		store.Placements().Put(tx, p)
 	})
 	ann := component.Caller{Key: "sha256:a", Role: "admin"}
-	a, users := r.placement().Accounts, r.cephAccess(ann, false)
-	if !a.Shared || fmt.Sprint(users) != "[client.admin]" {
+	a, users := r.placement().Accounts, r.cloudAccess(ann, false)
+	if !a.Shared || fmt.Sprint(users) != "[admin]" {
 		t.Fatalf("an existing site has %+v, and issues %q", a, users)
 	}
-	own := r.cephAccess(ann, true)
+	own := r.cloudAccess(ann, true)
 	commit := func(id string) {
 		r.update(func(tx *store.Tx) {
 			h := store.Hosts().Get(tx, id)
@@ -90,7 +88,7 @@ func TestRetireSharedCredentials(t *testing.T) {
 	commit("w")
 	_, err := r.services.RetireSharedCredentials(t.Context(), r.ann)
 	r.check(err)
-	if users := r.cephAccess(ann, false); !r.placement().Accounts.Retired || !slices.Equal(users, own) {
+	if users := r.cloudAccess(ann, false); !r.placement().Accounts.Retired || !slices.Equal(users, own) {
 		t.Errorf("after the retirement, the site issues %q, want %q", users, own)
 	}
 	if why := (api.SiteData{Retired: true}).Check(&api.Release{}, nil); why == nil {
