@@ -86,7 +86,7 @@ func TestGrowingVolumes(t *testing.T) {
 	s := start(t, "conformance/growth")
 	m, flags := s.cephController()
 	s.installVM("kubernetes-ceph", m, flags...)
-	for _, class := range []string{"ceph", "roost-local"} {
+	for _, class := range []string{"roost-local", "ceph"} {
 		s.runStorage(class, selection{focus: externalStorage + ".*(" + growsFileSystem + ")"}, 1)
 	}
 }
