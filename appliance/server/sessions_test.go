@@ -108,8 +108,8 @@ func TestDangerousRoutesExist(t *testing.T) {
 			n++
 		}
 	}
-	if n != 24 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 24", n)
+	if n != 31 {
+		t.Errorf("%d routes are dangerous whatever they are given, want 31", n)
 	}
 }
 

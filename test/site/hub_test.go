@@ -20,7 +20,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
-	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command"
 	"roost/appliance/control"
