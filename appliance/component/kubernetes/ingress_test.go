@@ -166,7 +166,8 @@ func FuzzRoutes(f *testing.F) {
 		got := routes(parse[ingress](t, string(text)), services, nil, frontend{strict: true})
 		plain := routes(parse[ingress](t, `[{"metadata":{"namespace":"a","name":"one"},"spec":{"rules":[`+
 			hostRule("a.site", pathRule("/", "Prefix", "web", `"number":80`))+`]}}]`), services, nil, frontend{})
-		if more := strings.Count(got.config, "\n") - strings.Count(plain.config, "\n"); more > 0 {
+		variable := strings.Replace(got.config, ambiguousPathACL(), "", 1)
+		if more := strings.Count(variable, "\n") - strings.Count(plain.config, "\n"); more > 0 {
 			t.Errorf("%d lines more:\n%s", more, got.config)
 		}
 	})
