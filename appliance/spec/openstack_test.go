@@ -41,7 +41,7 @@ func TestValidateOpenStack(t *testing.T) {
 		"image":              {image(cloudImage{URL: "https://x.example/a.qcow2", SHA256: sum}), true},
 		"image of no sum":    {image(cloudImage{URL: "https://x.example/a.qcow2"}), false},
 		"image by ftp":       {image(cloudImage{URL: "ftp://x.example/a", SHA256: sum}), false},
-		"image format":       {image(cloudImage{URL: "file:///a", SHA256: sum, Format: "vmdk"}), false},
+		"image format":       {image(cloudImage{URL: "file:///a", SHA256: sum, Format: "vdi"}), false},
 		"range":              {network(CloudNetwork{Subnet: "10.1.0.0/24", Range: "10.1.0.100-10.1.0.199"}), true},
 		"range elsewhere":    {network(CloudNetwork{Subnet: "10.1.0.0/24", Range: "10.1.0.100-10.1.1.1"}), false},
 		"range backwards":    {network(CloudNetwork{Subnet: "10.1.0.0/24", Range: "10.1.0.9-10.1.0.1"}), false},
