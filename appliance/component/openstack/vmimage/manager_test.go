@@ -69,8 +69,10 @@ func TestUploadResumesAfterRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	j := m.job(i.ID)
-	j.working.Lock() // until it has ended
-	j.working.Unlock()
+	func() { // wait until it has ended
+		j.working.Lock()
+		defer j.working.Unlock()
+	}()
 	if i, err = m.Add(ctx, by, r); err != nil || i.ID != "0" || i.State != api.VMImageReady || !i.UEFI {
 		t.Errorf("the same request returns %+v, %v", i, err)
 	}
