@@ -54,7 +54,11 @@ func TestBadReleases(t *testing.T) {
 			await(t, "hung update", func() (int, bool) { n := countUpdates(sites[:1]); return n, n == 3 })
 			sites[0].Stop()
 			f.awaitSites("name=shops-0,state=silent", 1)
-			f.ahead.Add(int64(31 * time.Minute))
+			// The hub may handle the site's last report after a step of the clock, so the clock keeps running.
+			f.awaitCampaign("over", func(c *api.Campaign) bool {
+				f.ahead.Add(int64(11 * time.Minute))
+				return c.State != api.Running
+			})
 		}
 		c := f.awaitState(api.Stopped)
 		if want := []string{"gate web", "gate hub:link", "silent"}[i]; !strings.HasPrefix(c.Reason,
