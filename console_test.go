@@ -24,7 +24,7 @@ var shownOnPage = map[string]string{
 	"host interfaces": "/hosts/{host}/hardware", "host sensors": "/hosts/{host}/hardware",
 	"service list": "/services", "session list": "/access", "site config history": "/configuration",
 	"ceph restart-osd": "/services/ceph/repair", "ceph reset-monitor": "/services/ceph/repair",
-	"ceph prune": "/services/ceph/repair",
+	"ceph prune": "/services/ceph/repair", "vm top": "/workloads/vms/{vm}",
 
 	"site config set": "/configuration/edit", "site config unset": "/configuration/edit",
 	"host config set": "/hosts/{host}/configuration/edit", "host config unset": "/hosts/{host}/configuration/edit",
@@ -43,7 +43,6 @@ const (
 	unsigned    = "it parses entire SBOMs and data from the internet, which is left to the operator's computer"
 	atHub       = "it works on a hub, which has its own pages"
 	signs       = "it needs a document that the person's own key has signed"
-	noPagesYet  = "the console has no pages for VMs yet; Horizon has"
 	preview     = "the console calls it to show a plan"
 )
 
@@ -56,8 +55,6 @@ var verbsNotInConsole = map[string]string{
 	"completion":    local, "help": local,
 
 	"release push": files, "support": files, "operator export": files, "site metrics": files,
-
-	"vm": noPagesYet,
 
 	"registry import": files, "registry proxy": local,
 
@@ -92,14 +89,6 @@ var routesNotInConsole = map[string]string{
 	"POST /v1/site/config/plan": preview, "POST /v1/site/config/revisions/{}/plan": preview,
 	"POST /v1/hosts/{}/config/plan": preview, "POST /v1/hosts/{}/config/follow/plan": preview,
 	"POST /v1/hosts/{}/config/revisions/{}/plan": preview,
-
-	"POST /v1/vms": noPagesYet, "DELETE /v1/vms/{}": noPagesYet, "POST /v1/vms/{}/console": noPagesYet,
-	"POST /v1/vms/{}/start": noPagesYet, "POST /v1/vms/{}/stop": noPagesYet, "POST /v1/vms/{}/restart": noPagesYet,
-	"POST /v1/vms/{}/resize": noPagesYet, "POST /v1/vms/{}/migrate": noPagesYet,
-	"POST /v1/vms/{}/disks": noPagesYet, "DELETE /v1/vms/{}/disks/{}": noPagesYet,
-	"POST /v1/vms/{}/nics": noPagesYet, "DELETE /v1/vms/{}/nics/{}": noPagesYet,
-	"POST /v1/vms/{}/snapshots": noPagesYet, "DELETE /v1/vms/{}/snapshots/{}": noPagesYet,
-	"POST /v1/vms/{}/snapshots/{}/revert": noPagesYet, "POST /v1/vm-operations/{}/cancel": noPagesYet,
 
 	"DELETE /v1/hosts/{}": "the console uses POST /v1/hosts/{host}/forget, which does the same",
 }

@@ -52,7 +52,7 @@ var routeClasses = map[string]pathClasses{
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
 			claimVMs moveDisksOfHost retireSharedCredentials rotateCredentials
 			deleteRegistryImage addVMImage removeVMImage writeVMImage
-			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM openConsoleOfVM
+			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM
 			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM
 			undoUpdate unlockHost unshelveAlarm upgradeCeph uploadOpenStackDump verifySite writeToTheEventLog`,
 	},

@@ -104,6 +104,8 @@ type Report struct {
 	Software   Software    `json:"software"`             // observed status; a target in it is ignored
 	Components []Component `json:"components,omitempty"` // status of the cloud components that the host runs
 	Usage      Usage       `json:"usage,omitempty"`      // current values of the host's gauges, by name
+	// Values of the gauges of its VMs, by UUID. Each measurement is sent once.
+	VMUsage map[string]Usage `json:"vmUsage,omitempty"`
 }
 
 // HostReport is the host manager's section of a [Report].

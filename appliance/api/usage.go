@@ -93,6 +93,15 @@ func CephGauges() []Gauge {
 	return []Gauge{{GaugeStored, "Stored", Bytes}, {GaugeCapacity, "Capacity", Bytes}}
 }
 
+// VMGauges returns the gauges of a VM. The stored history depends on their order.
+func VMGauges() []Gauge {
+	return []Gauge{
+		{GaugeCPU, "CPU", Ratio}, {GaugeMemory, "Memory", Ratio},
+		{GaugeDiskRead, "Read", BytesPerSecond}, {GaugeDiskWrite, "Written", BytesPerSecond},
+		{GaugeReceive, "Received", BytesPerSecond}, {GaugeTransmit, "Sent", BytesPerSecond},
+	}
+}
+
 // Periods returns the names of the periods that graphs cover, the shortest first.
 func Periods() []string { return []string{"hour", "day", "week", "month", "year"} }
 
@@ -117,7 +126,7 @@ type HostUsage struct {
 	Usage Usage `json:"usage,omitempty"`
 }
 
-// Graphs is the usage of a host or of Ceph during one period.
+// Graphs is the usage of a host, of a VM or of Ceph during one period.
 type Graphs struct {
 	// Period that the graphs cover.
 	Period string       `json:"period" enum:"hour,day,week,month,year"`

@@ -225,10 +225,11 @@ type VMLog struct {
 	Text string `json:"text"` // the last 100 KiB; it comes from the guest, and may contain control characters
 }
 
-// VMConsole is access to the screen of a VM.
-type VMConsole struct {
-	URL string `json:"url"` // page of OpenStack's console proxy, with a token that is valid for ten minutes
-}
+// colors matches carriage returns and ANSI control sequences, whose escape character nova may have removed.
+var colors = regexp.MustCompile(`\r|\x1b\[[0-9;?=!]*[A-Za-z]|\[[0-9;]+m`)
+
+// Plain returns the text without colors and cursor movements. Other control characters remain.
+func (l *VMLog) Plain() string { return colors.ReplaceAllString(l.Text, "") }
 
 // VMOperations is the recent operations on VMs.
 type VMOperations struct {

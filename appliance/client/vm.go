@@ -40,9 +40,9 @@ func (c *Client) VMLog(ctx context.Context, vm string) (*api.VMLog, error) {
 	return callVMs[api.VMLog](ctx, c, http.MethodGet, vmPath(vm, "log"), nil)
 }
 
-// OpenVMConsole returns access to the screen of a VM.
-func (c *Client) OpenVMConsole(ctx context.Context, vm string) (*api.VMConsole, error) {
-	return callVMs[api.VMConsole](ctx, c, http.MethodPost, vmPath(vm, "console"), nil)
+// VMGraphs returns the usage of a VM during one of [api.Periods].
+func (c *Client) VMGraphs(ctx context.Context, vm, period string) (*api.Graphs, error) {
+	return callVMs[api.Graphs](ctx, c, http.MethodGet, vmPath(vm, "graphs")+"?period="+url.QueryEscape(period), nil)
 }
 
 // CreateVM creates and starts a VM.

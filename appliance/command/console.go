@@ -33,8 +33,7 @@ type consoleLink struct {
 
 // Console returns the roost console command.
 func Console() *cobra.Command {
-	var role, root string
-	var code, device bool
+	var o linkOptions
 	c := &cobra.Command{
 		Use:   "console",
 		Short: "Print a sign-in link for the site's web console",
@@ -53,56 +52,70 @@ func Console() *cobra.Command {
 	}
 	format := cli.OutputFlag(c)
 	f := c.Flags()
-	f.VarP(cli.Choice(&role, []string{"admin", "operator", "reader"}), "role", "",
+	f.VarP(cli.Choice(&o.role, []string{"admin", "operator", "reader"}), "role", "",
 		"limit the session to this role: admin, operator or reader (default: your role)")
 	cli.Offer(c, "role",
 		cobra.FixedCompletions([]string{"admin", "operator", "reader"}, cobra.ShellCompDirectiveNoFileComp))
-	f.BoolVar(&code, "qr", false, "also print the link as a QR code")
-	f.BoolVar(&device, "device", false, "enroll a personal device, such as a phone, for 90 days")
+	f.BoolVar(&o.code, "qr", false, "also print the link as a QR code")
+	f.BoolVar(&o.device, "device", false, "enroll a personal device, such as a phone, for 90 days")
 	f.StringVar(
-		&root,
+		&o.root,
 		"root-certificate",
 		"",
 		"also write the site's root certificate to this file, for browsers to import",
 	)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		own, site, err := connectWithContext(c)
-		if err != nil {
-			return err
-		}
-		if own.Call != nil && (code || device) {
-			return errors.New("cannot sign in a phone through the hub: that link works only on this computer; omit " +
-				"--qr and --device")
-		}
-		if root != "" {
-			if err := os.WriteFile(root, []byte(own.Root), 0o644); err != nil {
-				return fmt.Errorf("cannot save root certificate: %w", err)
-			}
-		}
-		ticket, address, err := site.Ticket(c.Context(), api.Ticket{Role: role, Device: device})
-		if device && api.Invalid.In(err) {
-			return fmt.Errorf("cannot enroll device: the site's release may be too old: %w", err)
-		}
-		if err != nil {
-			return err
-		}
-		if own.Call != nil {
-			site.Close()
-			return proxyConsole(c, own, ticket, *format)
-		}
-		link := consoleLink{URL: address, Expires: ticket.Expires, Certificate: ticket.Certificate, Device: device}
-		if ticket.Name != "" {
-			link.Named = withHost(address, ticket.Name)
-		}
-		if ticket.VirtualIP != "" {
-			link.Floating = withHost(address, ticket.VirtualIP)
-		}
-		if *format != "table" {
-			return cli.Table{Value: link}.Print(c.OutOrStdout(), *format)
-		}
-		return link.print(c.OutOrStdout(), code)
+		o.format = *format
+		return o.run(c)
 	}
 	return c
+}
+
+// linkOptions describes a sign-in link, and how to print it.
+type linkOptions struct {
+	role, root, format string
+	code, device       bool
+	query              string // of the link, with its question mark; it selects the first page
+}
+
+// run prints a new link. Through the hub, it then serves the console until it is interrupted.
+func (o linkOptions) run(c *cobra.Command) error {
+	own, site, err := connectWithContext(c)
+	if err != nil {
+		return err
+	}
+	if own.Call != nil && (o.code || o.device) {
+		return errors.New("cannot sign in a phone through the hub: that link works only on this computer; omit " +
+			"--qr and --device")
+	}
+	if o.root != "" {
+		if err := os.WriteFile(o.root, []byte(own.Root), 0o644); err != nil {
+			return fmt.Errorf("cannot save root certificate: %w", err)
+		}
+	}
+	ticket, address, err := site.Ticket(c.Context(), api.Ticket{Role: o.role, Device: o.device})
+	if o.device && api.Invalid.In(err) {
+		return fmt.Errorf("cannot enroll device: the site's release may be too old: %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	if own.Call != nil {
+		site.Close()
+		return proxyConsole(c, own, ticket, o)
+	}
+	address += o.query
+	link := consoleLink{URL: address, Expires: ticket.Expires, Certificate: ticket.Certificate, Device: o.device}
+	if ticket.Name != "" {
+		link.Named = withHost(address, ticket.Name)
+	}
+	if ticket.VirtualIP != "" {
+		link.Floating = withHost(address, ticket.VirtualIP)
+	}
+	if o.format != "table" {
+		return cli.Table{Value: link}.Print(c.OutOrStdout(), o.format)
+	}
+	return link.print(c.OutOrStdout(), o.code)
 }
 
 // withHost replaces the host of a URL and keeps its port.

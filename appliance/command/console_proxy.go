@@ -23,7 +23,7 @@ import (
 //
 // This process verifies the site's certificate, and the browser uses plain HTTP, which it treats as secure on
 // localhost. With TLS the browser would always warn, so its user would also accept a stolen hub's certificate.
-func proxyConsole(c *cobra.Command, own *client.Context, ticket *api.Ticket, format string) error {
+func proxyConsole(c *cobra.Command, own *client.Context, ticket *api.Ticket, o linkOptions) error {
 	// Without the operator's key, because each user of this computer can connect to the port.
 	site, err := own.Client(func(config *client.Config) { config.Certificate = nil })
 	if err != nil {
@@ -37,10 +37,11 @@ func proxyConsole(c *cobra.Command, own *client.Context, ticket *api.Ticket, for
 	defer listener.Close()
 	host := fmt.Sprintf("%s.localhost:%d", own.Site, listener.Addr().(*net.TCPAddr).Port)
 	shown := consoleLink{
-		URL: "http://" + host + "/enter/" + ticket.Ticket, Expires: ticket.Expires, Certificate: ticket.Certificate,
+		URL: "http://" + host + "/enter/" + ticket.Ticket + o.query, Expires: ticket.Expires,
+		Certificate: ticket.Certificate,
 	}
-	if format != "table" {
-		err = cli.Table{Value: shown}.Print(c.OutOrStdout(), format)
+	if o.format != "table" {
+		err = cli.Table{Value: shown}.Print(c.OutOrStdout(), o.format)
 	} else {
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n\nThe link works once, within 5 minutes.\n", shown.URL)
 	}
@@ -66,9 +67,18 @@ func consoleProxy(site *client.Client, host string) http.Handler {
 			http.Error(w, "cannot reach the site: "+err.Error(), http.StatusBadGateway)
 		},
 	}
+	sockets := *proxy
+	sockets.Transport = site.Transport() // HTTP/2 cannot upgrade
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Host != host {
 			http.Error(w, "cannot serve this host name; use the link of roost console", http.StatusMisdirectedRequest)
+			return
+		}
+		if r.Header.Get("Upgrade") != "" {
+			if r.Header.Get("Origin") == "http://"+host { // the site refuses any origin but its own
+				r.Header.Del("Origin")
+			}
+			sockets.ServeHTTP(w, r)
 			return
 		}
 		proxy.ServeHTTP(w, r)

@@ -1,10 +1,14 @@
 package command
 
 import (
+	"crypto/tls"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"time"
+
+	"github.com/coder/websocket"
 
 	"roost/appliance/api/certificate"
 	"roost/appliance/client"
@@ -37,6 +41,49 @@ func TestConsoleProxyWithFalseSite(t *testing.T) {
 		request := httptest.NewRequest(http.MethodPost, "http://"+host+"/enter/ticket", nil)
 		if consoleProxy(site, "shop.localhost:1").ServeHTTP(response, request); response.Code != want {
 			t.Errorf("%s: got %d, want %d: %s", host, response.Code, want, response.Body)
+		}
+	}
+}
+
+// TestConsoleProxyPassesWebSockets checks that only the console's own pages can open the screen of a VM.
+func TestConsoleProxyPassesWebSockets(t *testing.T) {
+	key, err := certificate.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	authority, err := trust.NewRoot("shop", key, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, err := authority.Server([]net.IP{net.IPv4(127, 0, 0, 1)}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if conn, err := websocket.Accept(w, r, nil); err == nil {
+			conn.CloseNow()
+		}
+	}))
+	server.EnableHTTP2 = true
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{*cert}, NextProtos: []string{"h2", "http/1.1"}}
+	server.StartTLS()
+	defer server.Close()
+	site, err := client.New(client.Config{URL: server.URL, Root: []byte(authority.RootPEM())})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer site.Close()
+	proxy := httptest.NewServer(consoleProxy(site, "shop.localhost:1"))
+	defer proxy.Close()
+	for origin, want := range map[string]bool{"http://shop.localhost:1": true, "http://other.localhost:1": false} {
+		conn, _, err := websocket.Dial(t.Context(), proxy.URL, &websocket.DialOptions{
+			Host: "shop.localhost:1", HTTPHeader: http.Header{"Origin": {origin}},
+		})
+		if (err == nil) != want {
+			t.Errorf("%s: %v", origin, err)
+		}
+		if err == nil {
+			conn.CloseNow()
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 // VM returns the roost vm command.
 func VM() *cobra.Command {
 	return cli.Noun("vm", "Create and manage virtual machines",
-		vmCreateCommand(), vmListCommand(), vmShowCommand(), vmConsoleCommand(), vmDeleteCommand(),
+		vmCreateCommand(), vmListCommand(), vmShowCommand(), vmConsoleCommand(), vmTopCommand(), vmDeleteCommand(),
 		vmStartCommand(), vmStopCommand(), vmRestartCommand(), vmResizeCommand(), vmMigrateCommand(),
 		vmDiskCommand(), vmNICCommand(), vmSnapshotCommand(), vmImageCommand(),
 	)

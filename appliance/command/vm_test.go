@@ -45,7 +45,8 @@ func TestDefaultSSHKey(t *testing.T) {
 }
 
 func TestPlainLog(t *testing.T) {
-	if got := plainLog("[\x1b[0;32mOK\x1b[0m]\r\n\x1b]0;title\a"); got != "[OK]\n\\x1b]0;title\\a\n" {
+	log := &api.VMLog{Text: "[\x1b[0;32mOK\x1b[0m]\r\n\x1b]0;title\a"}
+	if got := plainLog(log); got != "[OK]\n\\x1b]0;title\\a\n" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -24,7 +24,7 @@ type action struct {
 	method string // API method; empty: POST
 	form   string // template of the form fields; may be empty
 	role   string // role that it needs; empty: operator
-	typed  bool   // the action is destructive, so the user must type the name of the host or site
+	typed  bool   // the action is destructive, so the user must type the name of the VM, host or site
 
 	body   func(*page) any
 	check  func(*page) error            // validates the form before the call; may be nil
@@ -33,7 +33,7 @@ type action struct {
 
 func actions() []action {
 	groups := slices.Concat(forgetActions(), powerActions(), bmcActions(), groupActions(), followActions(),
-		receiverActions(), operatorActions(), releaseActions(), skipActions(), stageActions(), vmImageActions())
+		receiverActions(), operatorActions(), releaseActions(), skipActions(), stageActions(), vmActions())
 	return append(groups, []action{
 		handoverAction(),
 		hostRestoreAction(),
@@ -256,7 +256,7 @@ func (c *Console) perform(a action) http.Handler {
 		if who == nil {
 			return
 		}
-		r.Body = http.MaxBytesReader(w, r.Body, 16<<10)
+		r.Body = http.MaxBytesReader(w, r.Body, 192<<10) // for the encoded user data of a VM
 		p := c.page(r, who, a.route())
 		if role := cmp.Or(a.role, "operator"); !p.May(role) {
 			c.fail(w, r, who, p.denied(role))

@@ -15,7 +15,10 @@ func forced(*page) any { return api.AdminRequest{Force: true} }
 
 // typed returns the name that confirms a destructive action, and the user's input without the spaces that phones add.
 func (p *page) typed() (want, got string) {
-	if p.request.PathValue("host") == "" {
+	if p.request.PathValue("vm") != "" {
+		vm, _ := p.VM() // after an error, the effect has failed too
+		want = vm.Name
+	} else if p.request.PathValue("host") == "" {
 		want = p.SiteName()
 	} else if h, err := p.Host(); err == nil { // otherwise the effect has failed too
 		want = h.Name

@@ -74,6 +74,7 @@ func addresses() map[string]string {
 		"some":   "/releases/kubernetes-ceph:2.2.0/start?some=yes&host=controller-0",
 		"access": "/access", "help": "/help", "workloads": "/workloads",
 		"failed": "/hosts/worker-0", "images": "/workloads/images",
+		"vms": "/workloads/vms", "vm": "/workloads/vms/web", "create": "/vms/create",
 
 		"logs": "/hosts/controller-0/logs", "hardware": "/hosts/controller-0/hardware",
 		"degraded": "/hosts/worker-0/hardware", "discovered": "/hosts/new-9c1f03be/hardware",

@@ -10,9 +10,9 @@
 // An action shows its effects first. A destructive one requires typing the host name. A change of the site's
 // or a host's configuration shows its plan, and never undoes a concurrent change by another user.
 //
-// Promises: every page works without scripts, loads nothing from other origins, and escapes all data that machines
-// report. With scripts, a panel reloads when a record of its kind changes. If one panel fails, it shows the error and
-// the others still render.
+// Promises: every page but the screen of a VM works without scripts, loads nothing from other origins, and escapes all
+// data that machines report. With scripts, a panel reloads when a record of its kind changes. If one panel fails, it
+// shows the error and the others still render.
 //
 // Pages use html/template, which escapes by context. Components with generated code were rejected: they need a
 // generator and its library, and escape no better. The scripts are htmx (static/htmx.min.js, version 4.0.1), which
@@ -43,6 +43,8 @@ type API interface {
 	Call(ctx context.Context, who *api.Session, method, path string, in, out any) error
 	// Stream is like Call, but writes a successful response to w as it arrives.
 	Stream(ctx context.Context, who *api.Session, method, path string, in any, w http.ResponseWriter) error
+	// Upgrade passes a browser's request for a WebSocket to a path, and returns when that has closed.
+	Upgrade(who *api.Session, path string, w http.ResponseWriter, r *http.Request) error
 	// Permits returns an error if the session is too old for a call. It has no side effects.
 	Permits(who *api.Session, method, path string, in any) error
 	// Follow calls send with the changes after a revision, or from now on if it is 0, until send fails or ctx ends.
@@ -64,11 +66,12 @@ type Sessions interface {
 	EndSession(ctx context.Context, secret string) error
 }
 
-// Config configures a [Console]. All fields but Log are required.
+// Config configures a [Console]. All fields but NoVNC and Log are required.
 type Config struct {
 	API      API
 	Sessions Sessions
 	Unknown  http.Handler // serves unknown paths for clients other than browsers
+	NoVNC    fs.FS        // the files of noVNC, which images with OpenStack have
 	Now      func() time.Time
 	Log      *slog.Logger
 }
@@ -104,6 +107,8 @@ func New(config Config) *Console {
 	c.mux.HandleFunc("POST /configuration/edit", c.configure)
 	c.mux.HandleFunc("POST "+hostEditRoute().path, c.configureHost)
 	c.mux.HandleFunc("GET /hosts/{host}/logs/stream", c.followLogs)
+	c.mux.HandleFunc("GET "+vmScreenRoute().path+"/socket", c.relayScreen)
+	c.mux.HandleFunc("GET /novnc/{file...}", c.serveNoVNC)
 	c.mux.HandleFunc("POST /backups/download", c.downloadBackup)
 	c.mux.HandleFunc("GET /enter/{ticket}", c.confirmSignIn)
 	c.mux.HandleFunc("POST /enter/{ticket}", c.signIn)

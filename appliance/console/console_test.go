@@ -39,7 +39,7 @@ func TestSizes(t *testing.T) {
 	}
 	sum := 0
 	for name, text := range readFiles().gzipped {
-		if name != "LICENCES.txt" { // no page loads it
+		if name != "LICENCES.txt" && name != "screen.js" { // other pages do not load them
 			sum += len(text)
 		}
 	}

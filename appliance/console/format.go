@@ -23,7 +23,7 @@ func templateFuncs(build string, now func() time.Time) template.FuncMap {
 		"since": func(t time.Time) template.HTML { return relativeTime(t, now(), "for %s", "for") },
 		"at":    func(t time.Time) string { return shortTime(t, now()) },
 		"zoned": func(t time.Time) string { return zonedTime(t, now()) },
-		"bytes": memorySize, "disk": diskSize,
+		"bytes": memorySize, "disk": diskSize, "vmSize": api.FormatVMSize, "escape": escape, "vmPage": pageOfVM,
 		"displayName": displayName, "serviceOf": serviceOf, "actor": actorName, "updateBadge": updateBadge,
 		"linkBadge": linkBadge, "sensorBadge": sensorBadge, "severe": severe,
 		"first":    func(n int, alarms []alarmView) []alarmView { return alarms[:min(n, len(alarms))] },

@@ -90,6 +90,9 @@ func (c *Console) show(at route) http.Handler {
 			c.fail(w, r, who, err)
 			return
 		}
+		if at.template == vmScreenRoute().template {
+			allowInlineImages(w.Header())
+		}
 		c.write(w, r, http.StatusOK, p, at.template+".html")
 	})
 }
@@ -161,6 +164,15 @@ func panels() map[string]string {
 
 		"repairs/list":   "alarm workload",
 		"workloads/list": "alarm workload", // workloads are not records; console.js polls them
+
+		"vms/list":       "workload",
+		"vms/failures":   "workload",
+		"vm/state":       "workload",
+		"vm/failures":    "workload",
+		"vm/graphs":      "usage",
+		"vm/events":      "event audit",
+		"vmscreen/state": "workload",
+		"vmlog/text":     "usage",
 
 		"host/graphs": "usage", // not a record either
 		"site/ceph":   "usage",
@@ -271,6 +283,14 @@ func (p *page) loadSubject() error {
 		g, err := p.Group()
 		p.route.title = g.Name
 		return err
+	case "vm", "vmlog":
+		return p.loadVM()
+	case "vmscreen":
+		return p.loadScreen()
+	case "vms":
+		if _, err := p.VMs(); api.Misdirected.In(err) {
+			return err
+		}
 	case "workloads":
 		if _, err := p.workloads(); api.Misdirected.In(err) {
 			return err // the error page links to the active controller
@@ -406,7 +426,7 @@ func escape(text string) string   { return url.PathEscape(text) }
 func (p *page) fill(text string, escape func(string) string) string {
 	for _, name := range []string{
 		"host", "service", "alarm", "update", "release", "revision", "field", "receiver", "operator", "fingerprint",
-		"kind", "pool", "image", "digest",
+		"kind", "pool", "image", "digest", "vm", "disk", "nic", "snapshot", "operation",
 	} {
 		text = strings.ReplaceAll(text, "{"+name+"}", escape(p.request.PathValue(name)))
 	}

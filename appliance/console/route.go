@@ -84,15 +84,14 @@ func sections() []section {
 			},
 			hostEditRoute(),
 		}},
-		{Name: "Workloads", Key: "w", routes: []route{
+		{Name: "Workloads", Key: "w", routes: append([]route{
 			{
 				path: "/workloads", title: "Workloads", template: "workloads",
 				verb: "roost workload list", call: "/v1/workloads",
 			},
 			repairsRoute(),
 			registryRoute(),
-			vmImagesRoute(),
-		}},
+		}, vmRoutes()...)},
 		{Name: "Services", Key: "v", routes: []route{
 			{
 				path: "/services", title: "Services", template: "services",

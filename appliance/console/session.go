@@ -118,7 +118,11 @@ func (c *Console) signIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	setCookie(w, secret, int(s.Expires.Sub(s.Begun).Seconds()))
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	first := "/"
+	if vm := r.URL.Query().Get("screen"); vm != "" { // a link of roost vm console
+		first = strings.Replace(vmScreenRoute().path, "{vm}", escape(vm), 1)
+	}
+	http.Redirect(w, r, first, http.StatusSeeOther)
 }
 
 // extend extends the session. Scripts call it in the background and receive the new expiry.

@@ -50,11 +50,25 @@ func (a consoleAPI) Stream(
 			return err
 		}
 	}
-	ctx = context.WithValue(ctx, sessionKey{}, session)
 	r, err := http.NewRequestWithContext(ctx, method, path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
+	return a.serve(session, w, r)
+}
+
+// Upgrade implements [console.API].
+func (a consoleAPI) Upgrade(session *api.Session, path string, w http.ResponseWriter, browser *http.Request) error {
+	r, err := http.NewRequestWithContext(browser.Context(), http.MethodGet, path, http.NoBody)
+	if err != nil {
+		return err
+	}
+	r.Host, r.Header = browser.Host, browser.Header
+	return a.serve(session, w, r)
+}
+
+func (a consoleAPI) serve(session *api.Session, w http.ResponseWriter, r *http.Request) error {
+	r = r.WithContext(context.WithValue(r.Context(), sessionKey{}, session))
 	r.RemoteAddr = net.JoinHostPort(session.Source, "0")
 	response := &problemFilter{ResponseWriter: w}
 	a.mux.ServeHTTP(response, r)

@@ -225,6 +225,27 @@ func TestConsoleStreamsNeedTheRole(t *testing.T) {
 	}
 }
 
+// TestScreenGuards: only an operator opens the screen of a VM, and only from the console's own pages.
+func TestScreenGuards(t *testing.T) {
+	o := newOffice(t)
+	for _, c := range []struct{ caller, origin, want string }{
+		{"reader", "https://example.com", "it needs the role operator"},
+		{"operator", "https://example.com:6080", "ross-origin requests are not allowed"},
+		{"operator", "null", "ross-origin requests are not allowed"},
+		{"operator", "https://example.com", "the site does not run OpenStack"},
+	} {
+		w := o.browse(http.MethodGet, "/workloads/vms/web/screen/socket", o.signIn(c.caller, ""),
+			"Upgrade", "websocket", "Origin", c.origin)
+		if !strings.Contains(w.Body.String(), c.want) {
+			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
+		}
+	}
+	w := o.browse(http.MethodPost, o.ticket("operator", "")+"?screen=//example.org/a", "")
+	if got := w.Header().Get("Location"); got != "/workloads/vms/%2F%2Fexample.org%2Fa/screen" {
+		t.Errorf("the link leads to %s", got)
+	}
+}
+
 // TestEveryFormIsProtected submits each form of the console without a session, from another site, and with too low a
 // role for its API route.
 func TestEveryFormIsProtected(t *testing.T) {

@@ -60,6 +60,7 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 	}
 	s.config.Host.RecordContact(c.caller.ID, c.caller.Cert.NotAfter, in)
 	s.config.Usage.Observe(c.caller.ID, in.Usage)
+	s.config.Usage.ObserveVMs(in.VMUsage)
 	orders.Epoch, orders.Renew = epoch, certs.Renewable(c.caller.Cert, s.config.Now())
 	return orders, nil
 }

@@ -254,6 +254,8 @@ func (m *apiModel) success(r route) (status string, _ response) {
 		return "200", response{Description: description, Content: content{media: {s}}}
 	}
 	switch {
+	case r.produces == webSocket:
+		return "101", response{Description: "The connection is now a WebSocket."}
 	case r.produces == mediaZip:
 		return ok("A backup of the site.", r.produces, nil)
 	case r.produces == mediaBytes:

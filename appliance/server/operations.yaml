@@ -641,10 +641,16 @@ operations:
     tag: VMs
     summary: Get the serial log of a VM
     description: Returns the end of the guest's output on its first serial port.
-  openConsoleOfVM:
+  showGraphsOfVM:
     tag: VMs
-    summary: Open the console of a VM
-    description: Returns the URL of a page with the screen and the keyboard of a VM.
+    summary: Get the graphs of a VM
+    description: Returns the usage of CPU, memory, disks and network, as the VM's hypervisors have measured it.
+  openScreenOfVM:
+    tag: VMs
+    summary: Open the screen of a VM
+    description: >-
+      Opens a WebSocket whose binary messages carry VNC (RFC 6143), as noVNC expects. It needs HTTP/1.1, is audited,
+      and closes when the VM stops or migrates.
   addDiskToVM:
     tag: VMs
     summary: Add a disk to a VM

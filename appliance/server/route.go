@@ -28,6 +28,7 @@ const (
 	mediaZip         = "application/zip"
 	mediaTSV         = "text/tab-separated-values"
 	mediaMetrics     = "text/plain; version=0.0.4"
+	webSocket        = "websocket" // no content type: the connection changes its protocol
 )
 
 // route is one entry of the route table.

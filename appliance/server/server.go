@@ -31,6 +31,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -246,7 +247,7 @@ func (s *Server) Handler() http.Handler {
 	mux.HandleFunc("/v1/", unknown)
 	mux.Handle("/", console.New(console.Config{
 		API: consoleAPI{s, mux}, Sessions: staleSessions{s.config.Trust, s}, Unknown: unknown, Now: s.config.Now,
-		Log: s.config.Log,
+		NoVNC: os.DirFS("/usr/share/novnc"), Log: s.config.Log,
 	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if headers := s.headers.Load(); headers != nil {

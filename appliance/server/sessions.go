@@ -59,7 +59,7 @@ func dangerous(r route, in any) bool {
 		"PUT /v1/site/membership", "DELETE /v1/site/membership", "POST /v1/site/membership/order",
 		"GET /v1/site/backup", "PUT /v1/receivers/{receiver}", "DELETE /v1/receivers/{receiver}",
 		"DELETE /v1/vms/{vm}", "DELETE /v1/vms/{vm}/disks/{disk}", "DELETE /v1/vms/{vm}/snapshots/{snapshot}",
-		"POST /v1/vms/{vm}/snapshots/{snapshot}/revert", "POST /v1/vms/{vm}/console",
+		"POST /v1/vms/{vm}/snapshots/{snapshot}/revert", "GET /v1/vms/{vm}/screen",
 		// A configuration contains the SSH keys of the hosts and the disks to wipe.
 		"PUT /v1/site/config", "POST /v1/site/config/revisions/{revision}/restore", "PUT /v1/hosts/{host}/config",
 		"POST /v1/hosts/{host}/config/follow", "POST /v1/hosts/{host}/config/revisions/{revision}/restore":

@@ -15,6 +15,8 @@ import (
 )
 
 // reportUsage sends the report of a host that has every gauge and coordinates a full Ceph cluster, and records it.
+const exampleVM = "11111111-2222-3333-4444-555555555555"
+
 func reportUsage(o *office) {
 	o.t.Helper()
 	r := api.Report{Schema: 1, Phase: api.InService, Usage: api.Usage{
@@ -22,6 +24,7 @@ func reportUsage(o *office) {
 		"networkTransmit": 4, "temperature": 48, "ofALaterRelease": 1,
 		"ioWait": 0.05, "load1": 3, "load5": 2, "load15": 1, "uptime": 60, "diskSize": 1000,
 	}}
+	r.VMUsage = map[string]api.Usage{exampleVM: {"cpu": 0.75}}
 	r.BootID, r.Origin, r.Healthy = "1", "disk", true
 	r.Data = &api.DataStatus{OSDs: 2, Capacity: 2000, Stored: 980, Replicas: 2, Hosts: []string{"host"}}
 	body, _ := json.Marshal(r)
@@ -43,6 +46,7 @@ func TestUsage(t *testing.T) {
 		"/v1/hosts/host/graphs?period=year": `"step":86400`,
 		"/v1/hosts/host/graphs?period=week": `"step":14400`,
 		"/v1/hosts/host/graphs?period=ever": "is not hour, day, week, month or year",
+		"/v1/vms/" + exampleVM + "/graphs":  `"peak":{"cpu":0.75}`,
 		"/v1/hosts/none/graphs":             "cannot find host",
 		"/v1/ceph/graphs?period=month":      `"peak":{"capacity":1000,"stored":980}}],"marks":[],"full":`,
 		"/metrics":                          "\nroost_ceph_full_timestamp_seconds ",

@@ -23,7 +23,11 @@ func (s *Server) vmRoutes() []route {
 		on(get, "/v1/vms", reader, "listVMs", list(m.List)).activeOnly(),
 		on(get, one, reader, "showVM", show("vm", m.Show)).activeOnly(),
 		on(get, one+"/log", operator, "showLogOfVM", show("vm", m.Log)).activeOnly(), // guests print passwords
-		on(post, one+"/console", operator, "openConsoleOfVM", act("vm", m.Console)).audited(vm.ActionConsole),
+		on(get, one+"/graphs", reader, "showGraphsOfVM", s.vmGraphs).reads("period").activeOnly(),
+		{
+			method: get, path: one + "/screen", access: operator, id: "openScreenOfVM", active: true,
+			stream: s.vmScreen, produces: webSocket,
+		},
 
 		on(post, "/v1/vms", operator, "createVM", submit(m.Create)).audited(vm.ActionCreate).maxBody(2 * bodyLimit),
 		on(remove, one, operator, "deleteVM", act("vm", m.Delete)).audited(vm.ActionDelete),
@@ -54,6 +58,14 @@ func (s *Server) vmRoutes() []route {
 		on(post, operations+"/{operation}/cancel", operator, "cancelVMOperation", act("operation", m.Cancel)).
 			audited(vm.ActionCancel),
 	}
+}
+
+func (s *Server) vmGraphs(c *call, _ *nothing) (*api.Graphs, error) {
+	id, err := s.config.VMs.ID(c.ctx, c.path("vm"))
+	if err != nil {
+		return nil, err
+	}
+	return s.config.Usage.VMGraphs(id, c.request.URL.Query().Get("period"))
 }
 
 // onPartOfVM adapts a method that takes a VM and the path parameter of one of its parts.

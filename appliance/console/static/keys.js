@@ -4,7 +4,7 @@
 {
   const links = [...document.querySelectorAll('nav a[data-key]')];
   const pages = Object.fromEntries(links.map(a => [a.dataset.key, a.href]));
-  const typing = 'input:not([type=checkbox]), textarea, select';
+  const typing = 'input:not([type=checkbox]), textarea, select, canvas';
   let prefixAt = 0; // time when g was pressed
 
   const find = id => {

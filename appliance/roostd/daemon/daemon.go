@@ -383,6 +383,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		d.programs(id, p.site).Run,
 		probes.Run,
 		gauges.Run,
+		func(ctx context.Context) error { return measureGuests(ctx, components, gauges) },
 		(&bmc.Agent{Site: p.site, Hardware: d.inventory}).Run,
 		settings.Run,
 		logs.Run,

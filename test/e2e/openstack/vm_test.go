@@ -24,6 +24,8 @@ func (s *site) vmSteps() {
 		return err
 	})
 	s.Step("roost vm create starts a VM with a floating IP", s.createVM)
+	s.Step("Chromium types at its screen, which returns after a reset", s.typeAtScreen)
+	s.Step("its page has graphs and events; the form creates another VM", s.useVMPages)
 	s.Step("it refuses a VM for which there is no room", func(ctx context.Context) error {
 		return s.Refused(ctx, []string{"MiB of free memory"}, words("vm create big --image sector --network yard "+
 			"--disk 1G --cpus 1 --memory 9T")...)
@@ -33,7 +35,7 @@ func (s *site) vmSteps() {
 	s.Step("an ISO installs to an empty disk, which then boots", s.installVM)
 	s.Step("an interrupted creation is undone", s.interruptCreation)
 	s.Step("nothing remains of deleted VMs", func(ctx context.Context) error {
-		err := s.verbs(ctx, "delete web --yes", "delete till --yes")
+		err := s.verbs(ctx, "delete web --yes", "delete till --yes", "delete form --yes")
 		after, failed := s.cloudInventory(ctx)
 		if after != before {
 			err = errors.Join(err, fmt.Errorf("the cloud has\n%s\nwant\n%s", after, before))
@@ -55,6 +57,7 @@ func (s *site) verbs(ctx context.Context, lines ...string) error {
 }
 
 // bootSector returns a boot sector that counts its boots on its disk, and prints "boot N" on the first serial port.
+// Then it copies the keyboard to that port.
 func bootSector() []byte {
 	const text = 0x40 // offset of the line
 	sector := make([]byte, 512)
@@ -66,7 +69,7 @@ func bootSector() []byte {
 		0xba, 0xfd, 0x03, // next: mov dx, line status register
 		0xec, 0xa8, 0x20, 0x74, 0xfb, // busy: in al, dx; test al, transmitter empty; jz busy
 		0xb2, 0xf8, 0x6e, 0xe2, 0xf3, // mov dl, data register; outsb; loop next
-		0xfa, 0xf4, // cli; hlt
+		0x30, 0xe4, 0xcd, 0x16, 0xee, 0xeb, 0xf9, // key: xor ah, ah; int 16h; out dx, al; jmp key
 	})
 	copy(sector[text:], "boot 0\n")
 	copy(sector[446:], []byte{0x80, 0, 2, 0, 0x83, 0xfe, 0xff, 0xff, 1, 0, 0, 0, 0xff, 7}) // glance wants a partition
@@ -115,12 +118,16 @@ func (s *site) cloudInventory(ctx context.Context) (all string, err error) {
 
 // awaitBoot waits until the last line in a VM's serial log has a count of boots.
 func (s *site) awaitBoot(ctx context.Context, name string, n int) error {
+	return s.awaitLog(ctx, name, fmt.Sprintf("boot %d\n", n))
+}
+
+func (s *site) awaitLog(ctx context.Context, name, end string) error {
 	return s.Eventually(ctx, func() error {
 		var out strings.Builder
 		cmd := s.Command(ctx, "vm", "console", name, "--log")
 		cmd.Stdout = &out
-		if err := s.Run(cmd); err != nil || !strings.HasSuffix(out.String(), fmt.Sprintf("boot %d\n", n)) {
-			return errors.Join(err, fmt.Errorf("the log of %s is %q, want boot %d", name, out.String(), n))
+		if err := s.Run(cmd); err != nil || !strings.HasSuffix(out.String(), end) {
+			return errors.Join(err, fmt.Errorf("the log of %s is %q, want %q", name, out.String(), end))
 		}
 		return nil
 	})
@@ -143,9 +150,9 @@ func (s *site) revertVM(ctx context.Context) error {
 		verbs []string
 		boot  int
 	}{
-		{[]string{"snapshot web first", "restart web --force"}, 2},
-		{[]string{"restart web --force"}, 3},
-		{[]string{"stop web", "snapshot web first --revert --yes", "start web"}, 2},
+		{[]string{"snapshot web first", "restart web --force"}, 3},
+		{[]string{"restart web --force"}, 4},
+		{[]string{"stop web", "snapshot web first --revert --yes", "start web"}, 3},
 	} {
 		if err := s.verbs(ctx, stage.verbs...); err != nil {
 			return err
@@ -170,7 +177,7 @@ func (s *site) growVM(ctx context.Context) error {
 }
 
 func (s *site) installVM(ctx context.Context) error {
-	if err := s.verbs(ctx, "create till --iso setup"+smallVM, "console till"); err != nil {
+	if err := s.verbs(ctx, "create till --iso setup"+smallVM); err != nil {
 		return err
 	}
 	if err := s.awaitBoot(ctx, "till", 1); err != nil {

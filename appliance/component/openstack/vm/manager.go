@@ -3,7 +3,6 @@ package vm
 import (
 	"context"
 	"crypto/rand"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -143,26 +142,16 @@ func (m *Manager) Log(ctx context.Context, ref string) (*api.VMLog, error) {
 	return &api.VMLog{Text: response.Output}, err
 }
 
-// Console gives an operator access to the screen of a VM.
-func (m *Manager) Console(ctx context.Context, by store.Actor, ref string) (*api.VMConsole, error) {
-	var response struct {
-		Console api.VMConsole `json:"remote_console"`
+// ID returns the UUID of a VM. It does not query nova if ref is one.
+func (m *Manager) ID(ctx context.Context, ref string) (id string, err error) {
+	if uuid.MatchString(ref) {
+		return ref, nil
 	}
-	err := m.with(ctx, ActionConsole, ref, func(ctx context.Context, c *cloud, s *server) error {
-		if s.State == "stopped" {
-			return conflict("run roost vm start "+ref, "it is stopped")
-		}
-		request := object{"remote_console": object{"protocol": "vnc", "type": "novnc"}}
-		if err := c.send(ctx, nova, http.MethodPost, s.path("remote-consoles"), request, &response); err != nil {
-			return err
-		}
-		_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-			tx.AuditAccess(by, ActionConsole, subject(s.name()), s.ID)
-			return nil
-		})
-		return err
+	err = m.with(ctx, "find VM", ref, func(_ context.Context, _ *cloud, s *server) error {
+		id = s.ID
+		return nil
 	})
-	return &response.Console, err
+	return id, err
 }
 
 // with calls f with a VM.

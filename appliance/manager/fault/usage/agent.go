@@ -2,6 +2,8 @@ package usage
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +17,7 @@ type Agent struct {
 	Hardware func() (*api.Inventory, error) // names the disks and NICs
 
 	last atomic.Pointer[measurement]
+	vms  atomic.Pointer[map[string]api.Usage] // nil once it is reported
 }
 
 // measurement is the usage between two readings.
@@ -42,10 +45,21 @@ func (a *Agent) read() *reading {
 	return read(a.Root, hardware)
 }
 
+// AddVMs adds the usage of the host's VMs, by UUID, to the next report.
+func (a *Agent) AddVMs(vms map[string]api.Usage) {
+	for _, id := range slices.Sorted(maps.Keys(vms))[min(len(vms), maxVMs):] {
+		delete(vms, id)
+	}
+	a.vms.Store(&vms)
+}
+
 // Report adds the last measurement to a report, unless it is too old.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	if last := a.last.Load(); last != nil && time.Since(last.at) <= maxSampleAge {
 		r.Usage = last.usage
+	}
+	if vms := a.vms.Swap(nil); vms != nil {
+		r.VMUsage = *vms
 	}
 	return nil
 }

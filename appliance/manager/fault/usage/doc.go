@@ -1,4 +1,4 @@
-// Package usage measures what hosts use, and keeps a year of graphs of them and of Ceph's capacity.
+// Package usage measures what hosts use, and keeps a year of graphs of them, of VMs and of Ceph's capacity.
 //
 // A host's [Agent] turns the kernel's counters into rates and adds them to its heartbeat, so restarts, counter resets
 // and the host's clock never reach the site. Every ten seconds, the [Manager] on the active controller adds the latest

@@ -38,7 +38,7 @@ type Manager struct {
 	synchronized time.Time // by the wall clock; only for [Manager.Replicate]
 
 	mu      sync.Mutex        // guards samples
-	samples map[string]sample // by host ID
+	samples map[string]sample // by subject
 }
 
 // sample is the last usage that a host reported.
@@ -129,6 +129,7 @@ func (m *Manager) Record(ctx context.Context) error {
 			ceph, hasCeph = ceph.union(update), true
 		}
 	}
+	history.addVMs(samples, now)
 	if u := cephUsage(hosts); u != nil {
 		history.add(cephSubject, now, new(valuesOf(api.CephGauges(), u)), ceph)
 	} else if hasCeph {

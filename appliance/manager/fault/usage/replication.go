@@ -87,6 +87,9 @@ func (m *Manager) synchronize(ctx context.Context, cursors map[string]*string) {
 	if err != nil {
 		return
 	}
+	for _, vm := range h.newestVMs() {
+		known[vm] = true
+	}
 	h.retain(func(subject string) bool { return known[subject] })
 	var pulls sync.WaitGroup
 	defer pulls.Wait()

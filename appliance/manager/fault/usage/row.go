@@ -121,7 +121,7 @@ func (r *row) merge(other *row) bool {
 
 // record is a row with its place in the history.
 type record struct {
-	subject string // host ID, or cephSubject
+	subject string // host ID, entity of a VM, or cephSubject
 	period  int    // index into periods
 	row
 }

@@ -1,0 +1,170 @@
+package console
+
+import (
+	"net/http"
+	"slices"
+
+	"roost/appliance/api"
+)
+
+func vmActions() []action {
+	return slices.Concat(vmLifecycleActions(), vmDeviceActions(), vmSnapshotActions(), vmImageActions())
+}
+
+// vmAction returns an action on the page's VM. Without describe, it has no confirmation.
+func vmAction(path, title, verb string, describe func(*page, vmView) *effect) action {
+	a := action{path: "/vms/{vm}/" + path, title: title, verb: "roost vm " + verb, back: vmPage}
+	if describe != nil {
+		a.effect = func(p *page) (*effect, error) {
+			vm, err := p.VM()
+			if err != nil {
+				return nil, err
+			}
+			return describe(p, vm), nil
+		}
+	}
+	return a
+}
+
+// always describes an action whose effect does not depend on the VM.
+func always(e effect) func(*page, vmView) *effect { return func(*page, vmView) *effect { return &e } }
+
+// deleting returns the action as a DELETE request below the VM.
+func (a action) deleting(path string) action {
+	a.method, a.call = http.MethodDelete, "/v1/vms/{vm}"+path
+	return a
+}
+
+func vmLifecycleActions() []action {
+	create := action{
+		path: "/vms/create", title: "Create a VM", verb: "roost vm create NAME --image IMAGE", back: vmsPage,
+		call: "/v1/vms", effect: createVMEffect,
+	}
+	cancel := action{
+		path: "/vm-operations/{operation}/cancel", title: "Cancel the creation", verb: "roost vm delete NAME",
+		back: vmsPage, effect: func(*page) (*effect, error) {
+			return &effect{Effects: []string{"the site removes the VM and its disks, unless it is complete"}}, nil
+		},
+	}
+	reset := vmAction("reset", "Reset {vm}", "restart {vm} --force", always(effect{
+		Effects: []string{"it boots again without a shutdown"}, Lost: []string{"data that the guest has not written"},
+	}))
+	reset.call, reset.body = "/v1/vms/{vm}/restart", func(*page) any { return api.VMRestartRequest{Force: true} }
+	remove := vmAction("delete", "Delete {vm}", "delete {vm}", deleteVMEffect).deleting("")
+	remove.typed, remove.back = true, vmsPage
+	return []action{
+		create.withForm("vm-create", (*vmForm).creation), cancel, reset, remove,
+		vmAction("start", "", "start {vm}", nil),
+		vmAction("stop", "Stop {vm}", "stop {vm}", always(effect{
+			Effects: []string{"the guest shuts down, or is powered off after its timeout"}, Undo: "Start it.",
+		})),
+		vmAction("restart", "Restart {vm}", "restart {vm}", always(effect{
+			Effects: []string{"the guest shuts down and boots again"},
+		})),
+		vmAction("resize", "Resize {vm}", "resize {vm} --cpus 4 --memory 8G", func(_ *page, vm vmView) *effect {
+			return &effect{Effects: []string{"it has " + vm.Size() + " now", "a running VM restarts with the new size"}}
+		}).withForm("vm-resize", func(f *vmForm) any {
+			return api.VMResizeRequest{CPUs: int(f.number("cpus")), Memory: f.size("memory")}
+		}),
+		vmAction("migrate", "Migrate {vm}", "migrate {vm}", func(_ *page, vm vmView) *effect {
+			return &effect{Effects: []string{"it leaves " + vm.Host + "; a running VM keeps running"}}
+		}).withForm("vm-migrate", func(f *vmForm) any { return api.VMMigrateRequest{Host: f.text("host")} }),
+	}
+}
+
+func createVMEffect(p *page) (*effect, error) {
+	sources, err := p.VMSources()
+	if err == nil && len(sources) == 0 {
+		return &effect{Blockers: []string{"the site has no image yet; add one on the page VM images"}}, nil
+	}
+	return &effect{Effects: []string{"the site creates the VM and starts it"}}, err
+}
+
+func deleteVMEffect(_ *page, vm vmView) *effect {
+	e := &effect{Lost: []string{"the VM " + vm.ID + " with its addresses"}}
+	for _, disk := range vm.Disks {
+		e.addRemoval(disk)
+	}
+	for _, snapshot := range vm.Snapshots {
+		e.Lost = append(e.Lost, "the snapshot "+snapshot.Name)
+	}
+	return e
+}
+
+// addRemoval adds the consequence of removing a disk from its VM.
+func (e *effect) addRemoval(disk api.VMDisk) {
+	switch {
+	case disk.ISO != "":
+		e.Stays = append(e.Stays, "the image "+disk.ISO)
+	case disk.Keep:
+		e.Stays = append(e.Stays, "the volume "+disk.Volume+" of the disk "+disk.Name)
+	default:
+		e.Lost = append(e.Lost, "the data on the disk "+disk.Name+" of "+api.FormatVMSize(disk.Size))
+	}
+}
+
+// onDisk describes an action on the page's disk.
+func onDisk(describe func(*effect, vmView, api.VMDisk)) func(*page, vmView) *effect {
+	return func(p *page, vm vmView) *effect {
+		i := slices.IndexFunc(vm.Disks, func(d api.VMDisk) bool { return d.Name == p.request.PathValue("disk") })
+		if i < 0 {
+			return &effect{Blockers: []string{"the VM has no such disk"}}
+		}
+		e := &effect{}
+		describe(e, vm, vm.Disks[i])
+		return e
+	}
+}
+
+func vmDeviceActions() []action {
+	grow := vmAction("disks/{disk}/grow", "Grow {disk} of {vm}", "resize {vm} --device {disk} --disk 80G",
+		onDisk(func(e *effect, _ vmView, disk api.VMDisk) {
+			e.Effects, e.Undo = []string{"it has " + api.FormatVMSize(disk.Size) + " now"}, "A disk cannot shrink."
+			if disk.Volume == "" {
+				e.Effects = append(e.Effects, "a running VM restarts, because the disk is local")
+			}
+		}))
+	grow.call = "/v1/vms/{vm}/resize"
+	remove := vmAction("disks/{disk}/remove", "Remove {disk} of {vm}", "disk remove {vm} {disk}",
+		onDisk(func(e *effect, vm vmView, disk api.VMDisk) {
+			if e.addRemoval(disk); vm.State == api.VMInstalling {
+				e.Effects = []string{"the VM restarts from its disk"}
+			}
+		})).deleting("/disks/{disk}")
+	remove.typed = true
+	return []action{
+		remove,
+		grow.withForm("vm-disk", func(f *vmForm) any {
+			return api.VMResizeRequest{Device: f.request.PathValue("disk"), Disk: f.size("disk")}
+		}),
+		vmAction("disks", "Add a disk to {vm}", "disk add {vm} --size 200G", always(effect{
+			Effects: []string{"it gets an empty volume in Ceph"},
+		})).withForm("vm-disk", func(f *vmForm) any { return api.VMDiskRequest{Size: f.size("disk")} }),
+		vmAction("nics", "Add a NIC to {vm}", "nic add {vm}", always(effect{
+			Effects: []string{"it gets a network interface, which the guest must configure"},
+		})).withForm("vm-nic", func(f *vmForm) any { return f.nic() }),
+		vmAction("nics/{nic}/remove", "Remove {nic} of {vm}", "nic remove {vm} {nic}", always(effect{
+			Lost: []string{"the addresses of the interface, and its floating IP"},
+		})).deleting("/nics/{nic}"),
+	}
+}
+
+func vmSnapshotActions() []action {
+	revert := vmAction("snapshots/{snapshot}/revert", "Revert {vm} to {snapshot}", "snapshot {vm} {snapshot} --revert",
+		func(_ *page, vm vmView) *effect {
+			if vm.State != api.VMStopped {
+				return &effect{Blockers: []string{"the VM is " + vm.State + "; stop it first"}}
+			}
+			return &effect{Lost: []string{"all changes to its disks since the snapshot"}}
+		})
+	revert.typed = true
+	return []action{
+		revert,
+		vmAction("snapshots", "Take a snapshot of {vm}", "snapshot {vm} NAME", always(effect{
+			Effects: []string{"the site keeps the state of all disks, but not that of the memory"},
+		})).withForm("vm-snapshot", func(f *vmForm) any { return api.VMSnapshotRequest{Name: f.text("name")} }),
+		vmAction("snapshots/{snapshot}/delete", "Delete {snapshot} of {vm}", "snapshot {vm} {snapshot} --delete",
+			always(effect{Lost: []string{"the snapshot"}, Stays: []string{"the current disks"}}),
+		).deleting("/snapshots/{snapshot}"),
+	}
+}

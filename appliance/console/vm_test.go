@@ -1,0 +1,116 @@
+package console
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"roost/appliance/api"
+)
+
+const webID = "11111111-2222-3333-4444-555555555555"
+
+func answerVMs(h *harbour) {
+	web := api.VM{
+		ID: webID, Name: "web", State: api.VMRunning, Host: "worker-0", CPUs: 2, Memory: 4 << 30, Image: "debian-13",
+		Created: before(time.Hour), Snapshots: []api.VMSnapshot{{Name: "first", Created: before(time.Minute)}},
+		NICs:  []api.VMNIC{{MAC: "fa:16:3e:00:00:01", Network: "lan", Addresses: []string{"192.0.2.7"}}},
+		Disks: []api.VMDisk{{Name: "sda", Volume: "v1", Size: 40 << 30, Root: true}, {Name: "sdb", ISO: "setup"}},
+	}
+	hostile := api.VM{ID: "other", Name: "<img src=x>/..", State: api.VMFailed, Fault: "<script>"}
+	h.answers["GET /v1/vms"] = &api.VMs{Items: []api.VM{hostile, web}}
+	h.answers["GET /v1/vms/web"], h.answers["GET /v1/vms/other"] = &web, &hostile
+	h.answers["GET /v1/vms/web/log"] = &api.VMLog{Text: "\x1b[0;32m<b>login:"}
+	h.answers["GET /v1/vms/"+webID+"/graphs"] = &api.Graphs{
+		Period: "hour", From: before(time.Hour), To: today, Step: 60, Gauges: api.VMGauges(),
+		Points: []api.GraphPoint{{Time: before(time.Minute), Mean: api.Usage{"cpu": 0.37}, Peak: api.Usage{"cpu": 1}}},
+	}
+	failure := func(name string, age time.Duration) api.VMOperation {
+		return api.VMOperation{
+			Action: api.VMCreation, Name: name, State: api.Failed, Error: "no room for " + name, Ended: before(age),
+		}
+	}
+	h.answers["GET /v1/vm-operations"] = &api.VMOperations{Items: []api.VMOperation{
+		failure("old", 2*time.Hour), failure("web", time.Minute), failure("till", time.Minute),
+		{Action: api.VMCreation, Name: "web", State: api.Done},
+	}}
+}
+
+func (h *harbour) Upgrade(_ *api.Session, path string, _ http.ResponseWriter, _ *http.Request) error {
+	return api.NotFound.Errorf("cannot find %s", path)
+}
+
+func TestVMPages(t *testing.T) {
+	h := healthy()
+	list := ask(h, vmsPage).Body.String()
+	contains(t, list, `href="/workloads/vms/other"`, `href="/workloads/vms/web"`, "192.0.2.7", "No room for till")
+	contains(t, ask(h, vmsPage+"/web").Body.String(), "2 CPUs, 4 GiB", "CD-ROM with setup", "37 %",
+		"/vms/web/snapshots/first/revert")
+	contains(t, ask(h, vmsPage+"/web/log").Body.String(), ">&lt;b&gt;login:")
+	for _, text := range []string{"<img", "<script>", "room for old", "room for web"} {
+		if strings.Contains(list+ask(h, vmsPage+"/other?panel=state").Body.String(), text) {
+			t.Errorf("the pages have %s", text)
+		}
+	}
+}
+
+func TestVMActions(t *testing.T) {
+	for _, c := range []struct{ path, form, call string }{
+		{"create", "name=a&image=i1&memory=0.5&network=20&order=0&data=a%0D%0Ab", `POST /v1/vms {"name":"a",` +
+			`"image":"i1","memory":536870912,"nic":{"vlan":20},"userData":"YQpi","startOrder":0}`},
+		{"create", "name=a&image=i2&drivers=i2", `POST /v1/vms {"name":"a","isos":["i2","i2"]}`},
+		{"create", "name=a&image=i1&cpus=1.5", ""},
+		{"web/reset", "", `POST /v1/vms/web/restart {"force":true}`},
+		{"web/resize", "cpus=4", `POST /v1/vms/web/resize {"cpus":4}`},
+		{"web/migrate", "host=worker-1", `POST /v1/vms/web/migrate {"host":"worker-1"}`},
+		{"web/disks", "disk=1", `POST /v1/vms/web/disks {"size":1073741824}`},
+		{"web/disks/sda/grow", "disk=64", `POST /v1/vms/web/resize {"disk":68719476736,"device":"sda"}`},
+		{"web/disks/sdb/remove", "typed=web", "DELETE /v1/vms/web/disks/sdb null"},
+		{"web/nics", "network=yard", `POST /v1/vms/web/nics {"network":"yard"}`},
+		{"web/snapshots", "name=second", `POST /v1/vms/web/snapshots {"name":"second"}`},
+		{"web/delete", "typed=wbe", ""},
+		{"web/delete", "typed=web", "DELETE /v1/vms/web null"},
+	} {
+		h, path := healthy(), "/vms/"+c.path
+		images := h.answers["GET /v1/vm-images"].(*api.List[api.VMImage])
+		images.Items = append(images.Items, api.VMImage{ID: "i2", State: api.VMImageReady, Format: "iso"})
+		form, _ := url.ParseQuery(c.form)
+		form["seal"] = regexp.MustCompile(`name="seal" value="(\w+)"`).FindStringSubmatch(ask(h, path).Body.String())[1:]
+		press(h, path, form)
+		if got := strings.Join(h.calls, "\n"); got != c.call {
+			t.Errorf("%s with %s calls %s, want %s", path, c.form, got, c.call)
+		}
+	}
+}
+
+func TestScreenPage(t *testing.T) {
+	h := healthy()
+	c := New(Config{API: h, Sessions: h, Now: clockOfTests, NoVNC: fstest.MapFS{
+		"core/rfb.js": {Data: []byte("export default 1")}, "vnc.html": {},
+	}})
+	request := func(path, etag string) *httptest.ResponseRecorder {
+		r, w := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder()
+		r.RemoteAddr = "127.0.0.1:1234"
+		r.Header.Set("If-None-Match", etag)
+		r.AddCookie(&http.Cookie{Name: cookie, Value: "secret"})
+		c.ServeHTTP(w, r)
+		return w
+	}
+	const page = vmsPage + "/web/screen"
+	contains(t, request(page, "").Header().Get("Content-Security-Policy"), "img-src 'self' data:")
+	contains(t, ask(h, page).Body.String(), "has no noVNC")
+	module := request("/novnc/core/rfb.js", "")
+	codes := []int{module.Code, request("/novnc/core/rfb.js", module.Header().Get("ETag")).Code,
+		request("/novnc/vnc.html", "").Code}
+	if want := []int{http.StatusOK, http.StatusNotModified, http.StatusNotFound}; !slices.Equal(codes, want) {
+		t.Errorf("got %v, want %v", codes, want)
+	}
+	h.role = "reader"
+	contains(t, request(page, "").Body.String(), "this needs the role operator")
+}
