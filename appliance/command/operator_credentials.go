@@ -24,11 +24,7 @@ func operatorRotateCommand() *cobra.Command {
 				return err
 			}
 			defer site.Close()
-			operators, err := site.Operators(c.Context())
-			if err != nil {
-				return err
-			}
-			o, err := findOperator(operators, args[0])
+			o, err := findOperator(c.Context(), site, args[0])
 			if err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/client"
 )
 
 func operatorRemoveCommand() *cobra.Command {
@@ -31,11 +33,7 @@ func operatorRemoveCommand() *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		operators, err := site.Operators(c.Context())
-		if err != nil {
-			return err
-		}
-		o, err := findOperator(operators, args[0])
+		o, err := findOperator(c.Context(), site, args[0])
 		if err != nil {
 			return err
 		}
@@ -49,7 +47,12 @@ func operatorRemoveCommand() *cobra.Command {
 	return remove
 }
 
-func findOperator(operators []api.Operator, name string) (found *api.Operator, err error) {
+// findOperator returns the operator of a site with a name, or with the first digits of a key fingerprint.
+func findOperator(ctx context.Context, site *client.Client, name string) (found *api.Operator, err error) {
+	operators, err := site.Operators(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for i, o := range operators {
 		byKey := string(o.Fingerprint) == name || len(name) >= 8 && strings.HasPrefix(o.Fingerprint.Hex(), name)
 		if o.Name != name && !byKey {
