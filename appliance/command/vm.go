@@ -56,12 +56,20 @@ func changeVM(
 		}
 		if err == nil {
 			fmt.Fprintln(c.ErrOrStderr(), cli.Printable(fmt.Sprintf(result, op.Name)))
-		} else if op != nil && op.State == api.Running && c.Context().Err() != nil {
-			fmt.Fprintf(c.ErrOrStderr(), "The operation continues; roost vm show %s%s has its progress.\n",
-				cli.Printable(op.Name), siteFlag(c))
+		} else {
+			noteIfRunning(c, op)
 		}
 		return err
 	})
+}
+
+// noteIfRunning explains that an operation outlasts the command, as after Ctrl-C or once the hub has lost the site. op
+// may be nil.
+func noteIfRunning(c *cobra.Command, op *api.VMOperation) {
+	if op != nil && op.State == api.Running {
+		fmt.Fprintf(c.ErrOrStderr(), "The operation continues; roost vm show %s%s has its progress.\n",
+			cli.Printable(op.Name), siteFlag(c))
+	}
 }
 
 func explainOldSite(err error) error {

@@ -138,6 +138,7 @@ func createVM(c *cobra.Command, site *client.Client, in api.VMRequest, wait bool
 	if op, err = awaitVMOperation(c.Context(), c, site, op); c.Context().Err() != nil {
 		return undoCreation(c, site, op)
 	} else if err != nil {
+		noteIfRunning(c, op)
 		return err
 	}
 	if in.Image == "" {
