@@ -43,7 +43,7 @@ func (c *cloud) cleanUp(ctx context.Context, op *api.VMOperation) (complete stri
 	if err != nil {
 		return complete, err
 	}
-	return complete, cmp.Or(c.sweepPorts(ctx), c.sweepVolumes(ctx))
+	return complete, cmp.Or(c.sweepPorts(ctx), c.sweepFloatingIPs(ctx), c.sweepVolumes(ctx))
 }
 
 func (c *cloud) sweepServers(ctx context.Context, op *api.VMOperation) (complete string, err error) {
@@ -71,18 +71,47 @@ func (c *cloud) sweepImages(ctx context.Context) error {
 	return err
 }
 
-// sweepPorts removes the marked ports that no VM has, until neutron lists none.
+// isDeleted reports whether nova has no server with an ID. Its ports and volumes may still name it: nova only logs a
+// failure to release them, and does not try if it deletes a VM that has no host yet.
+func (c *cloud) isDeleted(ctx context.Context, id string) (bool, error) {
+	_, err := c.server(ctx, id)
+	return hasStatus(err, http.StatusNotFound), ignore(http.StatusNotFound, err)
+}
+
+// sweepPorts removes the marked ports that no VM has.
 func (c *cloud) sweepPorts(ctx context.Context) error {
-	return c.await(ctx, func() (bool, error) {
-		ports, err := c.ports(ctx, "description="+url.QueryEscape(c.mark()))
-		ports = slices.DeleteFunc(ports, func(p *port) bool { return p.Description != c.mark() || p.Device != "" })
-		for _, p := range ports {
-			if err := c.removePort(ctx, p.ID); err != nil {
-				return false, fmt.Errorf("cannot remove port %s: %w", p.ID, err)
-			}
+	ports, err := c.ports(ctx, "description="+url.QueryEscape(c.mark()))
+	if err != nil {
+		return err
+	}
+	for _, p := range ports {
+		if p.Description != c.mark() {
+			continue
 		}
-		return len(ports) == 0, err
-	})
+		unused := p.Device == ""
+		if !unused && strings.HasPrefix(p.Owner, "compute:") {
+			unused, err = c.isDeleted(ctx, p.Device)
+		}
+		if unused {
+			err = c.removePort(ctx, p.ID)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot remove port %s: %w", p.ID, err)
+		}
+	}
+	return nil
+}
+
+// sweepFloatingIPs removes the marked floating IPs that have no port. Nova deletes a port with its VM if it has not yet
+// recorded that the port existed before.
+func (c *cloud) sweepFloatingIPs(ctx context.Context) error {
+	addresses, err := c.floatingIPs(ctx, "description="+url.QueryEscape(c.mark()))
+	for _, f := range addresses {
+		if f.Description == c.mark() && f.Port == "" {
+			err = cmp.Or(err, c.remove(ctx, neutron, "floatingips/"+f.ID))
+		}
+	}
+	return err
 }
 
 // removePort deletes a port with the floating IPs that Roost has allocated for it.
@@ -109,8 +138,14 @@ func (c *cloud) sweepVolumes(ctx context.Context) error {
 		var page struct{ Volumes []volume }
 		done, err = true, c.get(ctx, cinder, "volumes/detail?metadata="+filter, &page)
 		for _, v := range page.Volumes {
-			switch {
-			case v.Metadata[markKey] != c.operation || len(v.Attachments) > 0 && v.Status != "detaching":
+			if v.Metadata[markKey] != c.operation {
+				continue
+			}
+			switch released, err := c.releaseVolume(ctx, v.ID); {
+			case err != nil:
+				return false, err
+			case released: // the next round has its new status
+			case len(v.Attachments) > 0 && v.Status != "detaching":
 				continue
 			case v.Status == "error_deleting":
 				return false, fmt.Errorf("cinder cannot delete volume %s", v.ID)
@@ -123,4 +158,31 @@ func (c *cloud) sweepVolumes(ctx context.Context) error {
 		}
 		return done, err
 	})
+}
+
+// releaseVolume removes the attachments of a volume to deleted VMs, also those that nova has only reserved. It reports
+// whether there were any.
+func (c *cloud) releaseVolume(ctx context.Context, id string) (released bool, err error) {
+	var page struct {
+		Attachments []struct {
+			ID, Instance string
+			Volume       string `json:"volume_id"`
+		}
+	}
+	if err := c.get(ctx, cinder, "attachments?volume_id="+id, &page); err != nil {
+		return false, err
+	}
+	for _, a := range page.Attachments {
+		if a.Volume != id || a.Instance == "" {
+			continue
+		}
+		deleted, err := c.isDeleted(ctx, a.Instance)
+		if deleted {
+			released, err = true, c.remove(ctx, cinder, "attachments/"+a.ID)
+		}
+		if err != nil {
+			return false, fmt.Errorf("cannot detach volume %s: %w", id, err)
+		}
+	}
+	return released, nil
 }

@@ -70,7 +70,11 @@ func (n *creation) check(ctx context.Context) (err error) {
 		}
 		n.sources = append(n.sources, i)
 	}
-	if n.size, err = sizeFor(in, n.sources[0]); err != nil {
+	least, err := n.leastDisk(ctx, n.sources[0])
+	if err != nil {
+		return err
+	}
+	if n.size, err = sizeFor(in, n.sources[0], least); err != nil {
 		return err
 	}
 	if n.network, err = n.findNetwork(ctx, &in.NIC); err != nil {
@@ -91,17 +95,27 @@ func (n *creation) check(ctx context.Context) (err error) {
 	return n.checkRoom(ctx, n.size.withoutDisk(), anyHost)
 }
 
-// sizeFor returns the requested size with its defaults.
-func sizeFor(in *api.VMRequest, source *image) (size, error) {
+// leastDisk returns the size in GiB of the smallest root disk for an image or ISO. The image of a snapshot in Ceph is
+// empty, and only cinder has its size.
+func (c *cloud) leastDisk(ctx context.Context, source *image) (int, error) {
+	if source.Format == "iso" {
+		return source.MinDisk, nil
+	}
+	parts := source.parts()
+	if len(parts) == 0 {
+		return source.gibibytes(), nil
+	}
+	root, err := c.awaitPart(ctx, parts[0])
+	return max(source.gibibytes(), int(root.Size)), err
+}
+
+// sizeFor returns the requested size with its defaults. Its disk has at least least GiB.
+func sizeFor(in *api.VMRequest, source *image, least int) (size, error) {
 	out := size{CPUs: cmp.Or(in.CPUs, 2), Memory: 2048, Disk: 20}
 	if in.IsWindows() {
 		out.Memory, out.Disk = 4096, 64
 	}
 	out.Memory = cmp.Or(int(in.Memory>>20), max(out.Memory, source.MinMemory))
-	least := source.MinDisk
-	if in.Image != "" {
-		least = source.gibibytes()
-	}
 	out.Disk = cmp.Or(int(in.Disk>>30), max(out.Disk, least))
 	switch {
 	case out.Disk < least:

@@ -97,13 +97,10 @@ func TestCompleteVM(t *testing.T) {
 // TestHungOperation has nova lose the message for a stop.
 func TestHungOperation(t *testing.T) {
 	s, ctx := newSite(t, true), t.Context()
-	id := s.await(s.Create(ctx, alice, &api.VMRequest{Name: "web", Image: "debian"})).VM
+	s.await(s.Create(ctx, alice, &api.VMRequest{Name: "web", Image: "debian"}))
 	requested, changes := make(chan struct{}), s.changes
 	s.onChange(func(n int) bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.find("servers", id)["OS-EXT-STS:task_state"] = nil; n == changes+1 {
-			s.find("servers", id)["OS-EXT-STS:task_state"] = "powering-off"
+		if n == changes+1 {
 			close(requested)
 		}
 		return false
@@ -117,8 +114,25 @@ func TestHungOperation(t *testing.T) {
 		t.Errorf("a restart that is not forced: %v", err)
 	}
 	reset := s.await(s.Restart(ctx, alice, "web", &api.VMRestartRequest{Force: true}))
-	if stop = s.await(stop, nil); reset.State != api.Done || !strings.HasPrefix(stop.Error, "it is running") {
-		t.Errorf("%+v, %+v", reset, stop)
+	if reset.State != api.Done {
+		t.Fatalf("%+v", reset)
+	}
+	if stop = s.await(stop, nil); !strings.HasPrefix(stop.Error, "it is running") {
+		t.Errorf("%+v", stop)
+	}
+}
+
+func TestCreationFromSnapshot(t *testing.T) {
+	const data, root = "00000000-0000-0000-0000-000000000001", "00000000-0000-0000-0000-000000000002"
+	s := newSite(t, true)
+	s.resources["snapshots"] = []object{
+		{"id": data, "status": "available", "size": 200}, {"id": root, "status": "available", "size": 64},
+	}
+	s.find("images", "i")["block_device_mapping"] = `[{"snapshot_id": "` + data + `", "boot_index": null},
+		{"snapshot_id": "` + root + `", "boot_index": 0}]`
+	op := s.await(s.Create(t.Context(), alice, &api.VMRequest{Name: "web", Image: "debian"}))
+	if disk := s.resources["volumes"][1]; op.State != api.Done || disk["size"] != 64.0 {
+		t.Errorf("%+v has the disk %v", op, disk)
 	}
 }
 

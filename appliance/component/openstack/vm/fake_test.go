@@ -47,6 +47,8 @@ type site struct {
 	mu        sync.Mutex
 	resources map[string][]object
 	changes   int
+	// releasesNothing has nova leave the ports and volumes of a deleted server as they are.
+	releasesNothing bool
 	// afterChange is called once a request has taken effect. If it returns true, the response is an error.
 	afterChange func(n int) bool
 }
@@ -187,23 +189,40 @@ func (s *site) serve(r *http.Request, body object) (status int, out any) {
 	case id == "" && fields != nil:
 		return http.StatusCreated, object{one: s.create(kind, fields)}
 	case id == "" || part != "":
-		if body["rescue"] != nil {
+		_, stops := body["os-stop"]
+		switch {
+		case body["rescue"] != nil:
 			item["OS-EXT-STS:vm_state"] = "rescued"
+		case stops: // its message is lost
+			item["OS-EXT-STS:task_state"] = "powering-off"
+		case body["os-resetState"] != nil:
+			item["OS-EXT-STS:task_state"] = nil
+		case body["reboot"] != nil && item["OS-EXT-STS:task_state"] != nil:
+			return http.StatusConflict, nil
 		}
 		return http.StatusOK, object{}
 	case item == nil:
 		return http.StatusNotFound, nil
 	case r.Method == http.MethodDelete:
 		s.drop(kind, func(item object) bool { return item["id"] == id })
-		s.drop("volumes", func(v object) bool { return v["server"] == id })
-		for _, p := range s.resources["ports"] {
-			if p["device_id"] == id {
-				p["device_id"] = ""
-			}
+		if kind == "attachments" {
+			maps.Copy(s.find("volumes", item["volume_id"]), object{"status": "available", "attachments": nil})
+		} else if kind == "servers" && !s.releasesNothing {
+			s.release(id)
 		}
 	}
 	maps.Copy(item, fields)
 	return http.StatusOK, object{one: item}
+}
+
+// release deletes the volumes of a deleted server, and unbinds its ports.
+func (s *site) release(id string) {
+	s.drop("volumes", func(v object) bool { return v["server"] == id })
+	for _, p := range s.resources["ports"] {
+		if p["device_id"] == id {
+			p["device_id"], p["device_owner"] = "", ""
+		}
+	}
 }
 
 func (s *site) create(kind string, item object) object {
@@ -215,11 +234,15 @@ func (s *site) create(kind string, item object) object {
 		item["floating_ip_address"] = "192.0.2.5"
 	case "servers":
 		item["OS-EXT-STS:vm_state"] = "active"
-		s.find("ports", item["networks"].([]any)[0].(map[string]any)["port"])["device_id"] = item["id"]
+		maps.Copy(s.find("ports", item["networks"].([]any)[0].(map[string]any)["port"]),
+			object{"device_id": item["id"], "device_owner": "compute:nova"})
 		devices, _ := item["block_device_mapping_v2"].([]any)
 		for _, d := range devices {
-			maps.Copy(s.find("volumes", d.(map[string]any)["uuid"]),
+			id := d.(map[string]any)["uuid"]
+			maps.Copy(s.find("volumes", id),
 				object{"status": "in-use", "server": item["id"], "attachments": []object{{}}})
+			s.resources["attachments"] = append(s.resources["attachments"],
+				object{"id": id, "volume_id": id, "instance": item["id"]})
 		}
 	}
 	s.resources[kind] = append(s.resources[kind], item)

@@ -19,6 +19,7 @@ type port struct {
 	ID, Description string
 	Network         string        `json:"network_id"`
 	Device          string        `json:"device_id"`
+	Owner           string        `json:"device_owner"`
 	MAC             string        `json:"mac_address"`
 	Addresses       []portAddress `json:"fixed_ips"`
 	Created         time.Time     `json:"created_at"`

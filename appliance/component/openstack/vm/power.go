@@ -3,6 +3,7 @@ package vm
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"roost/appliance/api"
@@ -60,6 +61,12 @@ func (m *Manager) Stop(ctx context.Context, by store.Actor, ref string) (*api.VM
 	})
 }
 
+// blocksReset reports whether a task is part of a start, stop or restart during which nova refuses a hard reboot
+// (ALLOW_REBOOT in nova/compute/task_states.py).
+func blocksReset(task string) bool {
+	return slices.Contains([]string{"powering-on", "powering-off", "reboot_pending_hard", "reboot_started_hard"}, task)
+}
+
 // Restart restarts a VM.
 func (m *Manager) Restart(
 	ctx context.Context, by store.Actor, ref string, in *api.VMRestartRequest,
@@ -67,7 +74,11 @@ func (m *Manager) Restart(
 	return m.change(ctx, by, ActionRestart, ref, func(_ context.Context, j *job, s *server) error {
 		switch {
 		case in.Force && s.State != "rescued":
-			j.detail = "forced"
+			if j.detail = "forced"; blocksReset(s.Task) {
+				j.add("canceling the task", func(ctx context.Context) error {
+					return j.post(ctx, nova, s.path("action"), object{"os-resetState": object{"state": "active"}}, nil)
+				})
+			}
 			j.addAction("resetting", s, reboot("HARD"), "active")
 			return nil
 		case s.State == "stopped":

@@ -52,14 +52,19 @@ func (c *cloud) volumeSnapshots(ctx context.Context, volume string) ([]volumeSna
 	return page.Snapshots, err
 }
 
-// parts returns the IDs of the snapshots in cinder to which an image refers.
+// parts returns the IDs of the snapshots in cinder to which an image refers, that of the root disk first.
 func (i *image) parts() (ids []string) {
 	var devices []struct {
-		Snapshot string `json:"snapshot_id"`
+		Snapshot  string `json:"snapshot_id"`
+		BootIndex any    `json:"boot_index"`
 	}
 	_ = json.Unmarshal([]byte(i.Devices), &devices) // it is empty for a local disk
 	for _, d := range devices {
-		if uuid.MatchString(d.Snapshot) {
+		switch {
+		case !uuid.MatchString(d.Snapshot):
+		case d.BootIndex == 0.0:
+			ids = slices.Insert(ids, 0, d.Snapshot)
+		default:
 			ids = append(ids, d.Snapshot)
 		}
 	}
