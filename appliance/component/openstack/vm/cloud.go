@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
@@ -40,6 +41,7 @@ type cloud struct {
 	volumes bool               // cinder has Ceph
 	shared  bool               // the cloud has several hosts, and their disks are in Ceph
 	pause   time.Duration      // between the queries of a wait
+	copying *sync.Mutex        // see [Manager]
 
 	operation string                      // its ID
 	canceled  func(context.Context) error // ends a wait with an error; nil: nothing does

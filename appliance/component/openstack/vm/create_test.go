@@ -136,6 +136,26 @@ func TestCreationFromSnapshot(t *testing.T) {
 	}
 }
 
+func TestOneImageCopyAtATime(t *testing.T) {
+	s := newSite(t, false)
+	s.stop()
+	var all []*api.VMOperation
+	for _, name := range []string{"a", "b", "c", "d"} {
+		op, err := s.Create(t.Context(), alice, &api.VMRequest{Name: name, Image: "debian"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, op)
+	}
+	s.start()
+	for _, op := range all {
+		s.await(op, nil)
+	}
+	if got := strings.Join(s.transfers, ""); got != strings.Repeat("GETPUT", len(all)) {
+		t.Errorf("the transfers are %v", s.transfers)
+	}
+}
+
 func TestRefusedCreation(t *testing.T) {
 	s := newSite(t, true)
 	for want, in := range map[string]api.VMRequest{

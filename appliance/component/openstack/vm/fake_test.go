@@ -47,6 +47,7 @@ type site struct {
 	mu        sync.Mutex
 	resources map[string][]object
 	changes   int
+	transfers []string // the methods of the requests for the data of images
 	// releasesNothing has nova leave the ports and volumes of a deleted server as they are.
 	releasesNothing bool
 	// afterChange is called once a request has taken effect. If it returns true, the response is an error.
@@ -177,6 +178,9 @@ func (s *site) serve(r *http.Request, body object) (status int, out any) {
 	kind, id, part := parts[0], parts[1], parts[2]
 	one, item := strings.TrimSuffix(kind, "s"), s.find(kind, id)
 	fields, _ := body[one].(map[string]any)
+	if part == "file" {
+		s.transfers = append(s.transfers, r.Method)
+	}
 	switch {
 	case id == "" && r.Method == http.MethodGet:
 		return http.StatusOK, object{kind: slices.DeleteFunc(slices.Clone(s.resources[kind]), func(item object) bool {

@@ -100,6 +100,10 @@ func (c *cloud) imageWith(ctx context.Context, hardware map[string]string, sourc
 		if !differs {
 			return source.ID, nil
 		}
+		if err := c.await(ctx, func() (bool, error) { return c.copying.TryLock(), nil }); err != nil {
+			return "", err
+		}
+		defer c.copying.Unlock()
 		body, err := c.request(ctx, glance, http.MethodGet, "images/"+source.ID+"/file",
 			&gophercloud.RequestOpts{KeepResponseBody: true})
 		if err != nil {

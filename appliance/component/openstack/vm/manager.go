@@ -25,6 +25,9 @@ type Config struct {
 type Manager struct {
 	config  Config
 	pending sync.Map // by ID, the *job of each operation that this process has recorded and not started yet
+	// copying is held during the copy of an image. Each takes two of glance's four threads, so that several would
+	// wait for each other.
+	copying sync.Mutex
 }
 
 // New returns a manager.
@@ -40,7 +43,7 @@ const checkTimeout = time.Minute
 
 // connect returns a client of the site's OpenStack.
 func (m *Manager) connect(ctx context.Context) (*cloud, error) {
-	c := &cloud{pause: m.config.Pause}
+	c := &cloud{pause: m.config.Pause, copying: &m.copying}
 	var address string
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		p := store.Placement(tx)
