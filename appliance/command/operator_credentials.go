@@ -42,9 +42,9 @@ func operatorRotateCommand() *cobra.Command {
 func operatorRetireSharedCommand() *cobra.Command {
 	retire := &cobra.Command{
 		Use: "retire-shared", Short: "Invalidate the credentials for Ceph and OpenStack that operators share",
-		Long: "Invalidate the keys of Ceph's client.admin, client.volumes, client.files and client.reader, the shared " +
-			"S3 key, and the Keystone users admin, operator and reader. Sites that ran Ceph or OpenStack before " +
-			"release 0.4 have them, and removing an operator does not end that access.\n\n" +
+		Long: "Invalidate the keys of Ceph's client.admin, client.volumes, client.files and client.reader, the " +
+			"shared S3 key, and the Keystone users admin, operator and reader. Sites that ran Ceph or OpenStack " +
+			"before release 0.4 have them, and removing an operator does not end that access.\n\n" +
 			"First give every program that uses them other credentials. VMs, pods and their volumes do not depend " +
 			"on them. The command needs the role admin. It cannot be undone, and the site then refuses a rollback " +
 			"to release 0.3.",
