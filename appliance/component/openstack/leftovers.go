@@ -26,26 +26,43 @@ func (b *reconciler) removeLeftovers(ctx context.Context, s server) error {
 
 // removeInactiveBindings deletes the bindings that a migration has prepared on its target.
 func (c *cloud) removeInactiveBindings(ctx context.Context, s server) error {
+	list, err := c.inactiveBindings(ctx, s)
+	if err != nil {
+		return err
+	}
+	return c.deleteBindings(ctx, list)
+}
+
+// binding connects a port to a host.
+type binding struct{ port, host string }
+
+func (c *cloud) inactiveBindings(ctx context.Context, s server) (inactive []binding, err error) {
 	network := c.service("network")
 	var list struct{ Ports []struct{ ID string } }
 	if _, err := network.Get(ctx, network.ServiceURL("ports")+"?device_id="+s.ID, &list, nil); err != nil {
-		return fmt.Errorf("cannot list the ports of VM %s: %w", s.Name, err)
+		return nil, fmt.Errorf("cannot list the ports of VM %s: %w", s.Name, err)
 	}
 	for _, port := range list.Ports {
 		var have struct {
 			Bindings []struct{ Host, Status string }
 		}
 		if _, err := network.Get(ctx, network.ServiceURL("ports", port.ID, "bindings"), &have, nil); err != nil {
-			return fmt.Errorf("cannot list the bindings of port %s: %w", port.ID, err)
+			return nil, fmt.Errorf("cannot list the bindings of port %s: %w", port.ID, err)
 		}
 		for _, b := range have.Bindings {
-			if b.Status != "INACTIVE" {
-				continue
+			if b.Status == "INACTIVE" {
+				inactive = append(inactive, binding{port.ID, b.Host})
 			}
-			binding := network.ServiceURL("ports", port.ID, "bindings", b.Host)
-			if _, err := network.Delete(ctx, binding, nil); err != nil {
-				return fmt.Errorf("cannot delete a binding of port %s: %w", port.ID, err)
-			}
+		}
+	}
+	return inactive, nil
+}
+
+func (c *cloud) deleteBindings(ctx context.Context, list []binding) error {
+	network := c.service("network")
+	for _, b := range list {
+		if _, err := network.Delete(ctx, network.ServiceURL("ports", b.port, "bindings", b.host), nil); err != nil {
+			return fmt.Errorf("cannot delete a binding of port %s: %w", b.port, err)
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -19,7 +20,12 @@ type cannedAPIs struct {
 func (a *cannedAPIs) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	if r.Method != http.MethodGet {
-		if a.changes = append(a.changes, r.Method+" "+r.URL.Path); r.URL.Port() == "9696" {
+		change := r.Method + " " + r.URL.Path
+		if r.Body != nil {
+			body, _ := io.ReadAll(r.Body) // it is in memory
+			change += " " + string(body)
+		}
+		if a.changes = append(a.changes, change); r.Method != http.MethodPut && r.URL.Port() != "8776" {
 			w.WriteHeader(http.StatusNoContent)
 			return w.Result(), nil
 		}

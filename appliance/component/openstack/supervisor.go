@@ -27,7 +27,8 @@ type supervisor struct {
 	claiming sync.Mutex // serializes claims, and guards serial
 	serial   int64
 
-	restarts map[string][]time.Time // recent ones, by VM ID; only restartCrashed uses it
+	restarts   map[string][]time.Time // recent ones, by VM ID; only restartCrashed uses it
+	rolledBack []string               // IDs of migrations; only rollBackMigrations uses it
 
 	// The host's mutex guards these.
 	config    *spec.Config         // nil unless this host runs VMs
@@ -50,6 +51,7 @@ func (h *Compute) Run(ctx context.Context, log *slog.Logger) error {
 		{"claim VMs", guestPoll, time.Minute, h.syncClaim},
 		{"restart VMs", guestPoll, time.Minute, h.restartCrashed},
 		{"compare VMs with nova", 10 * time.Second, 2 * time.Minute, h.compareWithNova},
+		{"roll back migrations", 10 * time.Second, 2 * time.Minute, h.rollBackMigrations},
 		{"log VMs that were powered off", guestPoll, time.Minute, h.logPowerOffs},
 	} {
 		loops.Go(func() { h.watch(ctx, log, w) })
