@@ -208,14 +208,15 @@ func (s *site) awaitAPIs(ctx context.Context) error {
 	})
 }
 
-// gateway returns the host on which OVN has the router's gateway.
+// gateway returns the host on which OVN has the router's gateway, or "" while that moves.
 func (s *site) gateway(ctx context.Context) (string, error) {
 	owner, err := s.awaitOwner(ctx)
 	if err != nil {
 		return "", err
 	}
 	return s.Exec(ctx, s.machines[owner], `export OVN_SB_DB=unix:/run/openstack-ovn-sb/db.sock
-		ovn-sbctl --bare --columns name list chassis $(ovn-sbctl --bare --columns chassis find port_binding type=chassisredirect)`)
+		chassis=$(ovn-sbctl --bare --columns chassis find port_binding type=chassisredirect)
+		[ -z "$chassis" ] || ovn-sbctl --bare --columns name list chassis $chassis`)
 }
 
 func (s *site) moveControlPlane(ctx context.Context, to string) error {

@@ -10,8 +10,7 @@ import (
 	"roost/test/e2e"
 )
 
-// migrateSlowly returns while the VM is migrating to the nth other host. An interrupted migration leaves a port binding
-// on its target, so the next needs another one.
+// migrateSlowly returns while the VM is migrating to the nth other host.
 func (g *guest) migrateSlowly(ctx context.Context, n int) (from, to string, err error) {
 	if from, err = g.host(ctx); err != nil {
 		return "", "", err
@@ -27,27 +26,32 @@ func (g *guest) killControlPlane(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	from, to, err := g.migrateSlowly(ctx, 0)
-	if err != nil {
-		return err
-	}
-	source := g.machines[from]
-	if err := errors.Join(
-		g.Script(ctx, source, "systemctl kill --signal=STOP openstack-nova-compute; "+
-			"virsh dumpxml --inactive $(virsh list --name) >/run/domain.xml"),
-		g.Script(ctx, g.machines[owner], "systemctl kill --signal=KILL openstack-nova-workers openstack-queue"),
-		g.limitMigration(ctx, from, 1000),
-		g.await(ctx, func() error {
-			if hosts := g.runningOn(ctx); !slices.Equal(hosts, []string{to}) {
-				return fmt.Errorf("the VM runs on %v", hosts)
-			}
-			return nil
-		}),
-		g.Script(ctx, source, "virsh create /run/domain.xml 2>&1 | grep 'cannot start the VM'"),
-	); err != nil {
-		return err
-	}
 	return g.restarted(ctx, "migration without nova", func() error {
+		from, to, err := g.migrateSlowly(ctx, 0)
+		if err != nil {
+			return err
+		}
+		source := g.machines[from]
+		if err := errors.Join(
+			g.Script(ctx, source, "systemctl kill --signal=STOP openstack-nova-compute; "+
+				"virsh dumpxml --inactive $(virsh list --name) >/run/domain.xml"),
+			g.Script(ctx, g.machines[owner], "systemctl kill --signal=KILL openstack-nova-workers openstack-queue"),
+			g.limitMigration(ctx, from, 1000),
+			g.await(ctx, func() error {
+				if hosts := g.runningOn(ctx); !slices.Equal(hosts, []string{to}) {
+					return fmt.Errorf("the VM runs on %v", hosts)
+				}
+				return nil
+			}),
+		); err != nil {
+			return err
+		}
+		// The target powers its copy off once nova counts the source as down, which can be while the start waits.
+		err = g.Script(ctx, source,
+			"virsh create --paused --autodestroy /run/domain.xml 2>&1 | grep 'cannot start the VM'")
+		if err != nil && slices.Contains(g.runningOn(ctx), to) {
+			return err
+		}
 		return errors.Join(g.Script(ctx, source, "systemctl kill --signal=KILL openstack-nova-compute"),
 			g.awaitAPIs(ctx))
 	})
