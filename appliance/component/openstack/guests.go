@@ -18,6 +18,7 @@ type guest struct {
 	pinned   string // why it cannot leave this host; empty if it can
 	paused   bool
 	job      string // long operation of libvirt that is in progress, if any
+	nvram    string // file with its UEFI variables; empty with BIOS
 }
 
 // Jobs of a live migration.
@@ -26,7 +27,10 @@ const (
 	jobIncoming = "migration in"
 )
 
-const hasDevice = "it has a PCI device"
+const (
+	hasDevice    = "it has a PCI device"
+	hasLocalDisk = "it has a local disk"
+)
 
 // guests lists the running VMs, sorted by their display names.
 func (h *Host) guests() (list []guest, err error) {
@@ -64,12 +68,13 @@ func parseGuest(text []byte) guest {
 			Async string `xml:"async,attr"`
 		} `xml:"job"`
 		Domain struct {
-			Name       string   `xml:"name"`
-			UUID       string   `xml:"uuid"`
-			Nova       string   `xml:"metadata>instance>name"`
-			Disks      []device `xml:"devices>disk"`
-			Devices    []device `xml:"devices>hostdev"`
-			Interfaces []device `xml:"devices>interface"`
+			Name       string    `xml:"name"`
+			UUID       string    `xml:"uuid"`
+			Nova       string    `xml:"metadata>instance>name"`
+			NVRAM      *struct{} `xml:"os>nvram"`
+			Disks      []device  `xml:"devices>disk"`
+			Devices    []device  `xml:"devices>hostdev"`
+			Interfaces []device  `xml:"devices>interface"`
 		} `xml:"domain"`
 	}
 	if xml.Unmarshal(text, &status) != nil {
@@ -80,11 +85,14 @@ func parseGuest(text []byte) guest {
 	if status.Job.Async != "none" {
 		g.job = status.Job.Async
 	}
+	if d.NVRAM != nil {
+		g.nvram = nvramFile(d.Name)
+	}
 	switch {
 	case len(d.Devices) > 0 || slices.Contains(d.Interfaces, device{"hostdev"}):
 		g.pinned = hasDevice
 	case slices.ContainsFunc(d.Disks, func(disk device) bool { return disk.Type != "network" }):
-		g.pinned = "it has a local disk"
+		g.pinned = hasLocalDisk
 	}
 	return g
 }

@@ -44,35 +44,64 @@ const (
 func hookFile() component.File {
 	return component.File{Path: hookScript, Mode: 0o755, Text: lines("#!/bin/sh", "case $2 in",
 		`migrate | prepare) exec /usr/bin/roostd vm-hook "$2" ;;`,
-		`release) exec rm -f "/`+startingDir+`/$1" ;;`, "esac")}
+		`release) [ ! -e "/`+nvramFile("${1}")+`" ] || /usr/bin/roostd vm-hook release`,
+		`  exec rm -f "/`+startingDir+`/$1" ;;`, "esac")}
 }
 
 // Hook passes an operation of libvirt and the XML of its domain to the daemon. It returns nil if libvirt may proceed.
 func Hook(ctx context.Context, root, operation string, domain io.Reader) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*startWait)
-	defer cancel()
-	path := filepath.Join("/", root, hookSocket)
-	conn, err := net.Dial("unix", path)
-	for end := time.Now().Add(startWait / 2); err != nil && time.Now().Before(end) && sleep.For(ctx, time.Second); {
-		conn, err = net.Dial("unix", path) // the daemon may be restarting
+	text, err := io.ReadAll(domain)
+	if err != nil {
+		return fmt.Errorf("cannot start the VM: cannot read its definition: %w", err)
+	}
+	wait := startWait / 2 // the daemon may be restarting
+	if operation == "release" {
+		wait = 0 // the host may be shutting down
+	}
+	response, err := askDaemon(ctx, filepath.Join("/", root, hookSocket), operation+"\n"+string(text), wait)
+	if err != nil {
+		return fmt.Errorf("cannot start the VM: %w", err)
+	}
+	variables, granted := strings.CutPrefix(response, "OK")
+	if !granted {
+		return errors.New(response)
+	}
+	if variables == "" {
+		return nil
+	}
+	// The daemon's sandbox excludes libvirt's files. libvirt gives this one to QEMU's user.
+	d, err := parseDefinition(string(text))
+	if err == nil {
+		err = component.File{Path: nvramFile(d.Name), Mode: 0o600, Text: variables}.Write(root)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot start the VM: roostd does not run on its host: %w", err)
+		return fmt.Errorf("cannot start the VM: cannot restore its UEFI variables: %w", err)
+	}
+	return nil
+}
+
+// askDaemon returns the response to a request. wait is the time that the daemon has to open its socket.
+func askDaemon(ctx context.Context, socket, request string, wait time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*startWait)
+	defer cancel()
+	conn, err := net.Dial("unix", socket)
+	for end := time.Now().Add(wait); err != nil && time.Now().Before(end) && sleep.For(ctx, time.Second); {
+		conn, err = net.Dial("unix", socket)
+	}
+	if err != nil {
+		return "", fmt.Errorf("roostd does not run on its host: %w", err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	_, err = io.Copy(conn, io.MultiReader(strings.NewReader(operation+"\n"), domain))
+	_, err = io.WriteString(conn, request)
 	var response []byte
 	if err = cmp.Or(err, conn.(*net.UnixConn).CloseWrite()); err == nil {
 		response, err = io.ReadAll(conn)
 	}
-	switch {
-	case err != nil || len(response) == 0:
-		return fmt.Errorf("cannot start the VM: roostd has not responded: %w", cmp.Or(err, io.EOF))
-	case string(response) != "OK":
-		return errors.New(string(response))
+	if err != nil || len(response) == 0 {
+		return "", fmt.Errorf("roostd has not responded: %w", cmp.Or(err, io.EOF))
 	}
-	return nil
+	return string(response), nil
 }
 
 // listenForHook opens the socket, in a directory that only root can enter.
@@ -100,10 +129,11 @@ func (h *Compute) serveHook(ctx context.Context, listener net.Listener) {
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
 			request, err := io.ReadAll(io.LimitReader(conn, 16<<20))
+			var variables []byte
 			if operation, domain, _ := strings.Cut(string(request), "\n"); err == nil {
-				err = h.hook(ctx, operation, domain)
+				variables, err = h.hook(ctx, operation, domain)
 			}
-			response := "OK"
+			response := "OK" + string(variables)
 			if err != nil {
 				response = "cannot start the VM: " + err.Error()
 			}
@@ -112,24 +142,39 @@ func (h *Compute) serveHook(ctx context.Context, listener net.Listener) {
 	}
 }
 
-func (h *Compute) hook(ctx context.Context, operation, domain string) error {
+// hook decides on an operation, and returns the UEFI variables that must replace the local ones, if any.
+func (h *Compute) hook(ctx context.Context, operation, domain string) (variables []byte, err error) {
 	d, err := parseDefinition(domain)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	if operation == "release" {
+		if err := h.copyLastNVRAM(ctx, d); err != nil { // libvirt ignores the result
+			ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+			defer cancel()
+			_ = h.event(ctx, api.Warning, "UEFI variables not copied", err.Error())
+		}
+		return nil, nil
 	}
 	incoming := h.noteArrival(d.ID, operation == "migrate")
 	if operation == "migrate" {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
-	err = h.take(ctx, d, incoming)
+	prepare := func() (err error) {
+		if err = h.take(ctx, d, incoming); err == nil && !incoming { // a migration includes the variables
+			variables, err = h.loadNVRAM(ctx, d)
+		}
+		return err
+	}
+	err = prepare()
 	for err != nil && sleep.For(ctx, time.Second) {
-		if next := h.take(ctx, d, incoming); next == nil || ctx.Err() == nil {
+		if next := prepare(); next == nil || ctx.Err() == nil {
 			err = next
 		}
 	}
-	return err
+	return variables, err
 }
 
 // noteArrival records whether the next start of a VM is an incoming migration, and returns what was recorded before.

@@ -97,7 +97,7 @@ func TestHookWaits(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f, h := newFakeHypervisor(t, newLedger("a", "b"))
 			test.prepare(f, h)
-			err := h.hook(t.Context(), "prepare", domainXML("web"))
+			_, err := h.hook(t.Context(), "prepare", domainXML("web"))
 			held, _ := h.held()
 			if (err == nil) != (test.refusal == "") || !strings.Contains(fmt.Sprint(err), test.refusal) ||
 				(err == nil) != (len(held) == 1) {

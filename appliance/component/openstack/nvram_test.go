@@ -1,0 +1,157 @@
+package openstack
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// fakePool is a hypervisor whose program rbd has images with data.
+type fakePool struct {
+	*fakeHypervisor
+	images map[string][]byte // shared by the hosts
+	fails  string            // commands
+}
+
+func (p *fakePool) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
+	words := strings.Fields(strings.NewReplacer("--format json", "", "--no-progress", "", "cinder/", "").
+		Replace(strings.Join(args[8:], " ")))
+	if strings.Contains(p.fails, words[0]) {
+		return nil, errors.New("timed out")
+	}
+	switch words[0] {
+	case "ls":
+		return json.Marshal(slices.Collect(maps.Keys(p.images)))
+	case "export":
+		return p.images[words[1]], nil
+	case "rm":
+		delete(p.images, words[1])
+	case "import", "rename":
+		if p.images[words[2]] != nil {
+			return nil, errors.New("file exists")
+		}
+		if p.images[words[2]] = input; words[0] == "rename" {
+			p.images[words[2]] = p.images[words[1]]
+			delete(p.images, words[1])
+		}
+	default:
+		return p.fakeHypervisor.Run(ctx, input, program, args...)
+	}
+	return nil, nil
+}
+
+func uefiXML() string {
+	return strings.Replace(domainXML("web"), "<devices>", "<os><nvram template='VARS.fd'/></os><devices>", 1)
+}
+
+// uefiHost is a host with the UEFI VM "web".
+type uefiHost struct {
+	*Compute
+	t    *testing.T
+	pool *fakePool
+}
+
+func newUEFIHost(t *testing.T, name string, images map[string][]byte) uefiHost {
+	f, h := newFakeHypervisor(t, newLedger("a"))
+	pool := &fakePool{fakeHypervisor: f, images: images}
+	h.Node, h.Machine = name, pool
+	return uefiHost{h, t, pool}
+}
+
+// set changes the local variables, as QEMU does.
+func (h uefiHost) set(variables string) {
+	writeFile(h.t, &h.Host, nvramFile("web"), variables)
+	h.pool.now = h.pool.now.Add(time.Second)
+	noError(h.t, os.Chtimes(filepath.Join(h.Root, nvramFile("web")), h.pool.now, h.pool.now))
+}
+
+// poll runs the watcher while the domain has a state.
+func (h uefiHost) poll(state, job string) error {
+	writeFile(h.t, &h.Host, guestsDir+"/web.xml",
+		"<domstatus state='"+state+"'><job async='"+job+"'/>"+uefiXML()+"</domstatus>")
+	return h.copyNVRAM(h.t.Context(), nil)
+}
+
+// call runs the hook through its socket.
+func (h uefiHost) call(operation string) {
+	listener, err := h.listenForHook()
+	noError(h.t, err)
+	var serving sync.WaitGroup
+	ctx, cancel := context.WithCancel(h.t.Context())
+	defer serving.Wait()
+	defer cancel()
+	serving.Go(func() { h.serveHook(ctx, listener) })
+	noError(h.t, Hook(ctx, h.Root, operation, strings.NewReader(uefiXML())))
+}
+
+func (h uefiHost) startsWith(want, event string) {
+	h.t.Helper()
+	h.call("prepare")
+	if got, _ := os.ReadFile(filepath.Join(h.Root, nvramFile("web"))); string(got) != want {
+		h.t.Errorf("%s: the VM starts on %s with %q; want %q", event, h.Node, got, want)
+	}
+}
+
+func TestUEFIVariablesFollowTheVM(t *testing.T) {
+	images := map[string][]byte{}
+	a, b := newUEFIHost(t, "a", images), newUEFIHost(t, "b", images)
+	a.startsWith("", "first start")
+	a.set("1")
+	noError(t, a.poll("running", "none"))
+	a.set("2")
+	a.startsWith("2", "power cut before the copy")
+	b.startsWith("1", "evacuation")
+
+	noError(t, b.poll("running", "none"))
+	b.set("3")
+	b.call("release")
+	a.startsWith("3", "cold migration to a host with an outdated file")
+
+	noError(t, a.poll("running", "none"))
+	b.set("0")
+	noError(t, errors.Join(a.poll("running", jobOutgoing), b.poll("paused", jobIncoming)))
+	b.call("release")
+	a.startsWith("3", "failed live migration")
+	b.set("4")
+	noError(t, b.poll("running", "none"))
+	a.call("release")
+	a.startsWith("4", "evacuation after a live migration")
+	if len(images) != 1 || images["web_nvram"] == nil {
+		t.Errorf("Ceph has %v", slices.Collect(maps.Keys(images)))
+	}
+
+	b.set("5")
+	if b.pool.fails = "rename"; b.poll("running", "none") == nil {
+		t.Error("a failed copy has no error")
+	}
+	a.startsWith("5", "failure before the rename")
+	b.pool.fails = ""
+	noError(t, b.poll("running", "none"))
+	images["web_nvram.new"] = images["web_nvram"][:20]
+	a.set("0")
+	a.startsWith("5", "partial copy")
+}
+
+// TestUnreadableUEFIVariables refuses to start a VM with empty ones, which would replace the copy.
+func TestUnreadableUEFIVariables(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newUEFIHost(t, "a", map[string][]byte{"web_nvram": {1}})
+		h.pool.fails = "export"
+		if _, err := h.hook(t.Context(), "prepare", uefiXML()); err == nil {
+			t.Error("a UEFI VM starts")
+		}
+		h.pool.fails = "ls export"
+		if _, err := h.hook(t.Context(), "prepare", domainXML("web")); err != nil {
+			t.Errorf("a BIOS VM does not start: %v", err)
+		}
+	})
+}
