@@ -60,6 +60,7 @@ func TestCloud(t *testing.T) {
 			func() error { return old.loseOwner(ctx, owner) })
 	})
 	s.Step("the site shuts down, and returns by itself", func(ctx context.Context) error { return g.coldStart(ctx) })
+	s.Step("UEFI variables follow a VM to another host, and are deleted with it", s.moveUEFIVariables)
 }
 
 // TestCloudUpdate restores OpenStack on a site with all components, and then updates its three hosts while a VM and
