@@ -299,8 +299,6 @@
                supplemental groups"}
     - {name: network-policy, limit: 90m, after: conformance/build, tests: [TestNetworkPolicy],
        shows: "two containers: the tests of NetworkPolicy, except those of SCTP"}
-    - {name: sctp, limit: 60m, after: conformance/build, tests: [TestSCTP],
-       shows: "a node in a VM: the tests of NetworkPolicy with SCTP"}
     - {name: ceph, limit: 60m, after: conformance/build, tests: [TestCephVolumes],
        shows: "two containers: csi-sanity against Ceph, and the external storage tests of the class ceph, with
                ext4, XFS and raw volumes"}
@@ -308,8 +306,9 @@
        shows: "two containers: the external storage tests of the class ceph-files"}
     - {name: local, limit: 60m, after: conformance/build, tests: [TestLocalVolumes],
        shows: "two containers: the external storage tests of the class roost-local"}
-    - {name: growth, limit: 90m, after: conformance/build, tests: [TestGrowingVolumes],
-       shows: "a node in a VM: the external storage tests that grow a mounted file system"}
+    - {name: kernel, limit: 90m, after: conformance/build, tests: [TestKernelFeatures],
+       shows: "a node in a VM: the tests of NetworkPolicy with SCTP, and the external storage tests that grow a
+               mounted file system"}
     - {name: csi-sanity, limit: 20m, packages: [./appliance/component/volume], tests: [TestSanity],
        shows: "csi-sanity against the driver of local volumes, and against that of Ceph with a fake cluster"}
 

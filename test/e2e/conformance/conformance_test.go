@@ -107,10 +107,3 @@ func TestNetworkPolicy(t *testing.T) {
 	s.install("kubernetes", controller(), worker())
 	s.run(suite{name: "NetworkPolicy", selection: selection{"Netpol", []string{"SCTP"}}, processes: 2})
 }
-
-// TestSCTP runs the remaining tests of NetworkPolicy in a VM, because the computer's kernel may not have SCTP.
-func TestSCTP(t *testing.T) {
-	s := start(t, "conformance/sctp")
-	s.installVM("kubernetes", controller())
-	s.run(suite{name: "NetworkPolicy with SCTP", selection: selection{focus: "Netpol.*SCTP"}, processes: 1})
-}

@@ -81,11 +81,13 @@ func TestLocalVolumes(t *testing.T) {
 	s.runStorage("roost-local", selection{externalStorage, []string{growsFileSystem}}, 4)
 }
 
-// TestGrowingVolumes runs the remaining storage tests on a node in a VM, which uses the kernel's RBD client.
-func TestGrowingVolumes(t *testing.T) {
-	s := start(t, "conformance/growth")
+// TestKernelFeatures runs the tests of NetworkPolicy and storage that need a node in a VM: the computer's kernel may
+// have no SCTP, and a container may not grow a mounted file system.
+func TestKernelFeatures(t *testing.T) {
+	s := start(t, "conformance/kernel")
 	m, flags := s.cephController()
 	s.installVM("kubernetes-ceph", m, flags...)
+	s.run(suite{name: "NetworkPolicy with SCTP", selection: selection{focus: "Netpol.*SCTP"}, processes: 1})
 	for _, class := range []string{"roost-local", "ceph"} {
 		s.runStorage(class, selection{focus: externalStorage + ".*(" + growsFileSystem + ")"}, 1)
 	}
