@@ -52,7 +52,7 @@ LoginGraceTime 0
 PerSourcePenalties no
 EOF
 put etc/cloud/cloud.cfg.d/99-openstack.cfg <<EOF
-datasource_list: [OpenStack]
+datasource_list: [ConfigDrive, OpenStack]
 datasource:
   OpenStack: {max_wait: 900, timeout: 120, retries: 10}
 network: {config: disabled}

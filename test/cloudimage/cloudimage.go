@@ -1,8 +1,8 @@
 // Package cloudimage builds the disk of an ordinary Debian 13 guest for OpenStack: GPT, UEFI, GRUB, the cloud kernel
 // with an initramfs, cloud-init, the QEMU guest agent and sshd.
 //
-// The image has no password and no key, so a login proves that the metadata service works. Its timeouts suit a guest
-// that is nested in an emulated hypervisor, where it is up to 40 times slower.
+// The image has no password and no key, so a login proves that the config drive or the metadata service works. Its
+// timeouts suit a guest that is nested in an emulated hypervisor, where it is up to 40 times slower.
 //
 // Rejected: Debian's own cloud images (tests need only a package mirror), and grub-install on a loop device (the
 // computer's kernel may not support FAT).

@@ -373,11 +373,15 @@
     - {name: ceph, limit: 30m, tests: [TestStorage],
        shows: "a container with the recipe openstack-ceph stores images and volumes in Ceph; roost vm image converts
                qcow2, VMDK and VHDX, accepts a hybrid ISO, and refuses unsafe images"}
+    - {name: vms, limit: 60m, needs: [chromium, libnss3-tools, dosfstools, e2fsprogs, gdisk, mmdebstrap, mtools],
+       tests: [TestVMs],
+       shows: "a container: the verbs and pages of VMs; Chromium types at a screen; an ISO installs; one command starts
+               Debian with SSH on the LAN"}
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
              a VM on the host's LAN; site verify; an ingress beside Horizon; a removed operator;
-             power cut, update, rollback; a killed QEMU; the verbs of roost vm"}
+             power cut, update, rollback; a killed QEMU"}
 
 - feature: The cloud on its own kernel
   scenarios:

@@ -40,7 +40,6 @@ func TestAllInOne(t *testing.T) {
 	s.Step("pods and the virtual machine run again", s.useAll(4))
 	s.Step("OpenStack, Kubernetes and Ceph kept their data", s.checkCreated)
 	s.Step("a killed QEMU restarts", s.killGuest(5))
-	s.vmSteps()
 }
 
 func allComponents() []string { return append(cloudComponents(), "ceph", "kubernetes") }

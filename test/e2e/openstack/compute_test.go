@@ -160,31 +160,37 @@ func (s *site) reachGuest(name string, start int) func(context.Context) error {
 	}
 }
 
-// openOutside returns the step that declares an external network on the second NIC, and gives the virtual machine a
-// floating IP in it.
+// declareOutside declares an external network on the second NIC, and the network yard with a router to it.
+func (s *site) declareOutside(ctx context.Context) error {
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { // both NICs are on one switch
+		c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
+	}); err != nil {
+		return err
+	}
+	desired := fmt.Sprintf(`{
+		"physical": {"plant": %q, "lan": "br-lan"},
+		"networks": {
+			"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.100-10.77.0.119", "physical": "plant", "external": true},
+			"lan":     {"physical": "lan", "dhcp": "external"},
+			"yard":    {"subnet": "192.168.9.0/24"}
+		},
+		"routers":  {"edge": {"external": "outside", "networks": ["yard"]}}
+	}`, s.Controller.ExtraMAC(1), lab.Subnet, lab.Gateway)
+	if err := s.configureOpenStack(ctx, desired); err != nil {
+		return err
+	}
+	hasRouter := func() error { return s.openstack(ctx, nil, "router", "show", "edge") }
+	if err := s.Eventually(ctx, hasRouter); err != nil {
+		return err
+	}
+	_, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, cloudComponents()...))
+	return err
+}
+
+// openOutside returns the step that gives the virtual machine a floating IP in a new external network.
 func (s *site) openOutside(name string) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { // both NICs are on one switch
-			c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
-		}); err != nil {
-			return err
-		}
-		desired := fmt.Sprintf(`{
-			"physical": {"plant": %q},
-			"networks": {
-				"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.100-10.77.0.119", "physical": "plant", "external": true},
-				"yard":    {"subnet": "192.168.9.0/24"}
-			},
-			"routers":  {"edge": {"external": "outside", "networks": ["yard"]}}
-		}`, s.Controller.ExtraMAC(1), lab.Subnet, lab.Gateway)
-		if err := s.configureOpenStack(ctx, desired); err != nil {
-			return err
-		}
-		hasRouter := func() error { return s.openstack(ctx, nil, "router", "show", "edge") }
-		if err := s.Eventually(ctx, hasRouter); err != nil {
-			return err
-		}
-		if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, cloudComponents()...)); err != nil {
+		if err := s.declareOutside(ctx); err != nil {
 			return err
 		}
 		var floating struct {

@@ -8,14 +8,21 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/test/e2e"
 )
 
-// vmSteps use the verbs of roost vm. They need the network yard and its router.
-func (s *site) vmSteps() {
-	s.T.Helper()
+// TestVMs uses the verbs of roost vm and the console's pages. Its guests are a boot sector, and at last Debian.
+func TestVMs(t *testing.T) {
+	s := start(t, "openstack/vms")
+	s.Build("1", "cloud-ceph")
+	s.MakeSingle(lab.Spec{Disks: []int64{20 << 30}, ExtraNICs: 1},
+		"--personality", "all-in-one", "--openstack", "--ceph", s.Disk(1), "--ceph-copies", "1")
+	s.BringUp(append(cloudComponents(), "ceph")...)
+	s.Step("declare a network with a router", s.declareOutside)
 	var before string
 	s.Step("glance gets a disk and an installer", func(ctx context.Context) (err error) {
 		if err = s.addBootImages(ctx); err == nil {
@@ -42,6 +49,7 @@ func (s *site) vmSteps() {
 		}
 		return errors.Join(err, failed)
 	})
+	s.debianSteps()
 }
 
 func words(line string) []string { return strings.Fields(line) }

@@ -1,0 +1,107 @@
+package openstack
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"roost/appliance/api"
+	"roost/test/cloudimage"
+	"roost/test/e2e"
+)
+
+// debianSteps create an ordinary guest on the LAN.
+func (s *site) debianSteps() {
+	s.T.Helper()
+	var image string
+	var guest *ssh.Client
+	s.Step("build a cloud image of Debian", func(ctx context.Context) (err error) {
+		image, err = cloudimage.Build(ctx, s.Output())
+		return errors.Join(err, os.WriteFile(s.Path("login.pub"), []byte(s.AuthorizedKey()), 0o644))
+	})
+	s.Step("one command makes a VM of it that accepts SSH", func(ctx context.Context) (err error) {
+		s.AllowIdle(15 * time.Minute) // the guest is emulated
+		began := time.Now()
+		if err := s.verbs(ctx, "create debian --firmware uefi --cpus 1 --memory 768M --disk 2G --image "+image+
+			" --ssh-key "+s.Path("login.pub")); err != nil {
+			return err
+		}
+		guest, err = s.logIn(ctx, "debian")
+		s.Figure("roost vm create with a file until SSH, emulated", e2e.Since(began))
+		return err
+	})
+	defer func() {
+		if guest != nil {
+			guest.Close()
+		}
+	}()
+	s.Step("it has UEFI, its name, and its disk's size", func(context.Context) error {
+		session, err := guest.NewSession()
+		if err != nil {
+			return err
+		}
+		out, err := session.CombinedOutput("test -d /sys/firmware/efi && hostname && lsblk -dno SIZE /dev/sda")
+		if got := strings.Join(words(string(out)), " "); got != "debian 2G" {
+			return errors.Join(err, fmt.Errorf("the guest prints %q", got))
+		}
+		return err
+	})
+	s.Step("its agent freezes it for a snapshot", func(ctx context.Context) error { return s.timeSnapshot(ctx, guest) })
+}
+
+// logIn connects to the address that a VM has reported.
+func (s *site) logIn(ctx context.Context, name string) (guest *ssh.Client, err error) {
+	err = s.Poll(ctx, 5*time.Second, func() error {
+		var vm api.VM
+		if err := s.Query(ctx, &vm, "vm", "show", name); err != nil || len(vm.Addresses()) == 0 {
+			return errors.Join(err, errors.New("the VM has no address"))
+		}
+		guest, err = s.SSH(ctx, cloudimage.User, vm.Addresses()[0])
+		return err
+	})
+	return guest, err
+}
+
+// timeSnapshot records the longest time that a write of the guest takes during a snapshot.
+func (s *site) timeSnapshot(ctx context.Context, guest *ssh.Client) error {
+	session, err := guest.NewSession()
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	in, _ := session.StdinPipe() // they fail only after the start
+	out, _ := session.StdoutPipe()
+	if err := session.Start(`while read -r line; do echo "$line" >written; echo; done`); err != nil {
+		return err
+	}
+	replies := bufio.NewReader(out)
+	write := func() (time.Duration, error) {
+		began := time.Now()
+		_, err := fmt.Fprintln(in, "record")
+		_, failed := replies.ReadByte()
+		return time.Since(began), errors.Join(err, failed)
+	}
+	if _, err := write(); err != nil { // the shell has started
+		return err
+	}
+	taken := make(chan error, 1)
+	go func() { taken <- s.verbs(ctx, "snapshot debian frozen") }()
+	var longest time.Duration
+	for tick := time.Tick(100 * time.Millisecond); len(taken) == 0; <-tick {
+		took, err := write()
+		if longest = max(longest, took); err != nil {
+			return errors.Join(err, <-taken)
+		}
+	}
+	s.Figure("longest write of a guest during a snapshot (target 2 s)", longest.Round(10*time.Millisecond).String())
+	if session, err = guest.NewSession(); err != nil {
+		return err
+	}
+	return errors.Join(<-taken, session.Run("sudo journalctl -b | grep guest-fsfreeze"))
+}
