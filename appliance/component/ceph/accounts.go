@@ -104,15 +104,17 @@ func (b *reconciler) sharedKeysStep() component.Step {
 		}}
 }
 
-// accountStep returns a step that runs apply once for each placement, so that an idle site makes no requests.
+// accountStep returns a step that runs apply when the accounts or the coordinator change, and after a rebuild of the
+// monitors. Other changes of the placement follow failures, during which its requests would time out.
 func (b *reconciler) accountStep(name string, apply func(context.Context) error) []component.Step {
 	if !b.coordinates || b.placement.Accounts == nil {
+		b.seen.accounts.Delete(name)
 		return nil
 	}
-	state := fmt.Sprint(b.placement.Revision, b.spec.Pools, b.spec.Objects)
+	state := fmt.Sprint(*b.placement.Accounts, b.placement.Generation, b.spec.Pools, b.spec.Objects)
 	check := func(context.Context) error {
 		if applied, _ := b.seen.accounts.Load(name); applied != state {
-			return errors.New("the operators have changed")
+			return errors.New("the operators' keys have not been checked yet")
 		}
 		return nil
 	}
