@@ -61,6 +61,7 @@ func TestVMPages(t *testing.T) {
 }
 
 func TestVMActions(t *testing.T) {
+	seal := regexp.MustCompile(`name="seal" value="(\w+)"`)
 	for _, c := range []struct{ path, form, call string }{
 		{"create", "name=a&image=i1&memory=0.5&network=20&order=0&data=a%0D%0Ab", `POST /v1/vms {"name":"a",` +
 			`"image":"i1","memory":536870912,"nic":{"vlan":20},"userData":"YQpi","startOrder":0}`},
@@ -81,7 +82,7 @@ func TestVMActions(t *testing.T) {
 		images := h.answers["GET /v1/vm-images"].(*api.List[api.VMImage])
 		images.Items = append(images.Items, api.VMImage{ID: "i2", State: api.VMImageReady, Format: "iso"})
 		form, _ := url.ParseQuery(c.form)
-		form["seal"] = regexp.MustCompile(`name="seal" value="(\w+)"`).FindStringSubmatch(ask(h, path).Body.String())[1:]
+		form["seal"] = seal.FindStringSubmatch(ask(h, path).Body.String())[1:]
 		press(h, path, form)
 		if got := strings.Join(h.calls, "\n"); got != c.call {
 			t.Errorf("%s with %s calls %s, want %s", path, c.form, got, c.call)

@@ -24,7 +24,8 @@ func TestAccountStep(t *testing.T) {
 		{"its return", 6, 1, "ben", true, true},
 	} {
 		b.coordinates, b.placement = c.coordinates, &api.Placement{
-			Revision: c.revision, Generation: c.generation, Accounts: &api.Accounts{Users: []api.Account{{User: c.user}}},
+			Revision: c.revision, Generation: c.generation,
+			Accounts: &api.Accounts{Users: []api.Account{{User: c.user}}},
 		}
 		applied := false
 		for _, step := range b.accountStep("operators", func(context.Context) error { applied = true; return nil }) {
