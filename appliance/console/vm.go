@@ -155,6 +155,7 @@ func (p *page) VMEvents() (out []line, err error) {
 			return nil, err
 		}
 		for _, e := range entries.Items {
+			e.Text = strings.TrimSpace(strings.TrimPrefix(e.Text, vm.ID)) // the audit log repeats it
 			shown := eventLine(e)
 			shown.When, shown.Subject = shortTime(e.Time, p.now), ""
 			out = append(out, shown)
