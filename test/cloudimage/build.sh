@@ -26,7 +26,8 @@ MODULES=list
 FSTYPE=ext4
 RESUME=none
 EOF
-printf '%s\n' virtio_pci virtio_blk virtio_scsi sd_mod ext4 | put etc/initramfs-tools/modules
+# cloud-init looks for a config drive before udev starts, so sr_mod is here, as in Debian's own images.
+printf '%s\n' virtio_pci virtio_blk virtio_scsi sd_mod sr_mod ext4 | put etc/initramfs-tools/modules
 put boot/grub/grub.cfg <<EOF
 echo GRUB is loading Linux
 linux /vmlinuz root=LABEL=root ro console=ttyS0,115200 mitigations=off cryptomgr.notests nowatchdog \
