@@ -189,8 +189,8 @@ func connect() (*dhcpv4.DHCPv4, error) {
 	return ack, nil
 }
 
-// finishChecksums has the kernel finish checksums itself (ethtool's ETHTOOL_STXCSUM): a switch outside of the kernel
-// passes packets on as they are.
+// finishChecksums has the kernel finish checksums itself (ethtool's ETHTOOL_STXCSUM): the userspace datapath of
+// release 0.3 and earlier passes packets on as they are.
 func finishChecksums() error {
 	s, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
 	if err != nil {

@@ -79,7 +79,7 @@ func TestFacts(t *testing.T) {
 		plan hypervisor
 		has  []string
 	}{
-		{poor, []string{"virt_type = qemu\n", `ovn-bridge-datapath-type=\"netdev\"`}},
+		{poor, []string{"virt_type = qemu\n", `ovn-bridge-datapath-type=\"netdev\"`, "tso-enable=true"}},
 		{rich, []string{"virt_type = kvm\n", `ovn-bridge-datapath-type=\"system\"`}},
 	} {
 		for _, want := range test.has {

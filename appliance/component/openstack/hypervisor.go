@@ -174,6 +174,9 @@ func (p hypervisor) switchSettings() (list []string) {
 	} {
 		list = append(list, `external_ids:`+pair[0]+`=\"`+pair[1]+`\"`)
 	}
+	if !p.kernelDatapath && p.dpdk == nil { // guests leave checksums and segmentation to the switch behind their tap
+		list = append(list, "other_config:userspace-tso-enable=true")
+	}
 	return append(list, p.dpdk.switchSettings()...)
 }
 
