@@ -15,12 +15,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// TestConsoleProxyWithFalseSite has a hub that answers a call itself. It must not get the sign-in ticket.
-func TestConsoleProxyWithFalseSite(t *testing.T) {
-	impostor := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		t.Errorf("the impostor has received %s", r.URL)
-	}))
-	defer impostor.Close()
+func newShopAuthority(t *testing.T) *trust.Authority {
+	t.Helper()
 	key, err := certificate.NewKey()
 	if err != nil {
 		t.Fatal(err)
@@ -29,6 +25,16 @@ func TestConsoleProxyWithFalseSite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return authority
+}
+
+// TestConsoleProxyWithFalseSite has a hub that answers a call itself. It must not get the sign-in ticket.
+func TestConsoleProxyWithFalseSite(t *testing.T) {
+	impostor := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("the impostor has received %s", r.URL)
+	}))
+	defer impostor.Close()
+	authority := newShopAuthority(t)
 	site, err := client.New(client.Config{URL: impostor.URL, Root: []byte(authority.RootPEM())})
 	if err != nil {
 		t.Fatal(err)
@@ -47,14 +53,7 @@ func TestConsoleProxyWithFalseSite(t *testing.T) {
 
 // TestConsoleProxyPassesWebSockets checks that only the console's own pages can open the screen of a VM.
 func TestConsoleProxyPassesWebSockets(t *testing.T) {
-	key, err := certificate.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	authority, err := trust.NewRoot("shop", key, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	authority := newShopAuthority(t)
 	cert, err := authority.Server([]net.IP{net.IPv4(127, 0, 0, 1)}, time.Now())
 	if err != nil {
 		t.Fatal(err)
