@@ -420,8 +420,9 @@
     parts:
     - {name: failover,
        tests: [TestCloud],
-       shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated; the control
-               plane and a router's gateway fail over"}
+       shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated, with their UEFI
+               variables; the control plane and a router's gateway fail over, and a controller during a creation; VMs
+               start in order after a power cut, and run once after interrupted migrations"}
     - {name: update, needs: [s3cmd], after: kubernetes-build,
        tests: [TestCloudUpdate],
        shows: "all components: backups restore OpenStack on one host, on three, and after the loss of its volume;
@@ -438,8 +439,7 @@
     parts:
     - {name: faults, needs: [chromium, libnss3-tools],
        tests: [TestCloudFaults],
-       shows: "a cloud of release 0.2 grows through power cuts; migrations that stall, or lose a host, the control
-               plane or all power; a full Ceph"}
+       shows: "a cloud of release 0.2 grows through power cuts; migrations that stall or lose a host; a full Ceph"}
     - {name: undo,
        tests: [TestCloudUndo],
        shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series

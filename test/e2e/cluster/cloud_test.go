@@ -59,8 +59,20 @@ func TestCloud(t *testing.T) {
 		return g.unbroken(ctx, "control plane lost: longest pause of a guest elsewhere", false,
 			func() error { return old.loseOwner(ctx, owner) })
 	})
+	s.Step("all power is cut, and the VMs start in their order", func(ctx context.Context) error {
+		return errors.Join(g.startBefore(ctx, old), s.vm(ctx, "delete old --yes"))
+	})
+	s.Step("the control plane is killed in mid-migration, and the VM runs once", func(ctx context.Context) error {
+		return g.killControlPlane(ctx)
+	})
+	s.Step("all power is cut in mid-migration, and the VM runs once", func(ctx context.Context) error {
+		return g.cutAllPower(ctx, "power cut in mid-migration", func() error {
+			_, _, err := g.migrateSlowly(ctx, 1)
+			return err
+		})
+	})
+	s.uefiSteps()
 	s.Step("the site shuts down, and returns by itself", func(ctx context.Context) error { return g.coldStart(ctx) })
-	s.Step("UEFI variables follow a VM to another host, and are deleted with it", s.moveUEFIVariables)
 }
 
 // TestCloudUpdate restores OpenStack on a site with all components, and then updates its three hosts while a VM and
@@ -287,9 +299,7 @@ func (g *guest) loseHost(ctx context.Context, event, host string, meanwhile ...f
 	}); err != nil {
 		return err
 	}
-	began := time.Now()
-	return errors.Join(g.powerOn(ctx, host), g.awaitHost(ctx, host, e2e.Ready(began, "openstack-compute")),
-		g.awaitHealthy(ctx), g.runsOnce(ctx))
+	return errors.Join(g.returnHypervisor(ctx, host), g.runsOnce(ctx))
 }
 
 func (g *guest) lockHost(ctx context.Context) error {
@@ -343,14 +353,13 @@ func (g *guest) checkConsole(ctx context.Context) error {
 	return err
 }
 
-// migrate moves the VM to a host, as an admin does.
+// migrate moves the VM to a host.
 func (g *guest) migrate(ctx context.Context, to string) error {
 	if host, err := g.host(ctx); err != nil || host == to {
 		return err
 	}
 	return g.unbroken(ctx, "live migration of "+g.name+" to "+to+": longest pause", false, func() error {
-		return g.openstack(ctx, nil,
-			"--os-compute-api-version 2.30 server migrate --live-migration --wait --host "+to+" "+g.name)
+		return g.vm(ctx, "migrate "+g.name+" --to "+to)
 	})
 }
 

@@ -51,12 +51,6 @@ func TestCloudFaults(t *testing.T) {
 	})
 	s.Step("a lock migrates a VM that never converges", func(ctx context.Context) error { return g.churn(ctx) })
 	s.Step("in a full Ceph, a VM can be deleted", func(ctx context.Context) error { return g.fillCeph(ctx) })
-	s.Step("the control plane is killed in mid-migration, and the VM runs once", func(ctx context.Context) error {
-		return g.killControlPlane(ctx)
-	})
-	s.Step("all power is cut in mid-migration, and the VM runs once", func(ctx context.Context) error {
-		return g.cutAllPower(ctx)
-	})
 }
 
 // lockReleased writes the recipe cloud-released, with a version before that of cloud-ceph.

@@ -57,17 +57,38 @@ func (g *guest) killControlPlane(ctx context.Context) error {
 	})
 }
 
-// cutAllPower cuts the power of all hosts during a migration.
-func (g *guest) cutAllPower(ctx context.Context) error {
-	return g.restarted(ctx, "power cut in mid-migration", func() error {
-		if _, _, err := g.migrateSlowly(ctx, 1); err != nil {
+// startBefore orders the start of the VM before that of an older one on the same host, and cuts all power.
+func (g *guest) startBefore(ctx context.Context, older *guest) error {
+	host, err := g.host(ctx)
+	if err := errors.Join(err, g.awaitNova(ctx),
+		g.openstack(ctx, nil, "server set --property roost:start-order=1 "+g.name),
+		g.openstack(ctx, nil, "server set --property roost:start-order=2 "+older.name),
+		older.migrate(ctx, host)); err != nil {
+		return err
+	}
+	if err := g.await(ctx, func() error {
+		return g.Script(ctx, g.machines[host],
+			`grep '"order":"1"' /var/lib/roost/openstack-compute/vms.json | grep '"order":"2"'`)
+	}); err != nil {
+		return err
+	}
+	if err := older.restarted(ctx, "power cut, second VM", func() error {
+		return g.cutAllPower(ctx, "power cut", func() error { return nil })
+	}); err != nil {
+		return err
+	}
+	return g.Script(ctx, g.machines[host], "virsh dumpxml 1 | grep '<nova:name>"+g.name+"<'") // IDs count the starts
+}
+
+// cutAllPower cuts the power of all hosts once prepare has returned.
+func (g *guest) cutAllPower(ctx context.Context, event string, prepare func() error) error {
+	return g.restarted(ctx, event, func() error {
+		all := slices.Concat(g.hosts, g.workers)
+		if err := prepare(); err != nil {
 			return err
 		}
-		all := g.except()
-		for _, host := range all {
-			if err := g.powerOff(host); err != nil {
-				return err
-			}
+		if err := g.powerOff(all...); err != nil {
+			return err
 		}
 		began := time.Now()
 		err := errors.Join(g.powerOn(ctx, all...), g.await(ctx, func() error {
@@ -80,7 +101,11 @@ func (g *guest) cutAllPower(ctx context.Context) error {
 			}
 			return nil
 		}))
-		g.Figure("power cut in mid-migration: until the VM starts", e2e.Since(began))
-		return errors.Join(err, g.awaitAPIs(ctx), g.awaitHealthy(ctx))
+		g.Figure(event+": until the VM starts", e2e.Since(began))
+		err = errors.Join(err, g.awaitPing(ctx))
+		g.Figure(event+": until the guest responds to ping", e2e.Since(began))
+		err = errors.Join(err, g.awaitAPIs(ctx))
+		g.Figure(event+": until all APIs respond too", e2e.Since(began))
+		return errors.Join(err, g.awaitHealthy(ctx))
 	})
 }

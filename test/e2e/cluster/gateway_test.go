@@ -54,9 +54,7 @@ func (g *guest) loseGateway(ctx context.Context, other *guest) error {
 	}); err != nil {
 		return err
 	}
-	began := time.Now()
-	return errors.Join(g.powerOn(ctx, gateway), g.awaitHost(ctx, gateway, e2e.Ready(began, "openstack-compute")),
-		g.awaitHealthy(ctx))
+	return g.returnHypervisor(ctx, gateway)
 }
 
 // awaitPing sends the guest ten echo requests a second, until it responds.

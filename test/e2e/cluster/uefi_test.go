@@ -4,51 +4,156 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/test/e2e"
 )
 
-// moveUEFIVariables marks the variables of a running UEFI VM, migrates that cold, and deletes it. An evacuation
-// restores the same copy. The VM has no operating system, so the mark is in a block that the firmware does not use.
-func (s *site) moveUEFIVariables(ctx context.Context) error {
+const (
+	blankVM = " --image blank --network inner --cpus 1 --memory 256M --disk 1G --ssh-key "
+	novaRBD = "cd /run/roost/openstack; rbd --conf hypervisor-ceph.conf --id cinder --keyring hypervisor.keyring "
+)
+
+// uefiSteps move a VM of roost vm create, which has a config drive, in each possible way. It has no operating system,
+// so the test marks its UEFI variables in a block that the firmware does not use.
+func (s *site) uefiSteps() {
+	s.T.Helper()
 	g := &guest{site: s, name: "uefi"}
-	onHost := func(script string) (string, error) {
-		host, err := g.host(ctx)
-		if err != nil {
-			return "", err
+	var before, active string
+	s.Step("roost vm creates a VM with UEFI on the active controller", func(ctx context.Context) (err error) {
+		if err := errors.Join(os.WriteFile(s.Path("login.pub"), []byte(s.AuthorizedKey()), 0o644), s.awaitNova(ctx),
+			s.openstack(ctx, nil, "image create blank --disk-format raw --file raw --property os_shutdown_timeout=1"),
+		); err != nil {
+			return err
 		}
-		return host, s.Script(ctx, s.machines[host],
-			`domain=$(basename $(grep -l '<nova:name>uefi<' /run/libvirt/qemu/*.xml) .xml)
-			file=/var/lib/libvirt/qemu/nvram/${domain}_VARS.fd; test -s $file; `+script)
-	}
-	if err := errors.Join(s.awaitNova(ctx), s.awaitHealthy(ctx),
-		s.openstack(ctx, nil, "image create uefi --disk-format raw --file raw --property hw_firmware_type=uefi "+
-			"--property hw_machine_type=q35 --property os_shutdown_timeout=1"),
-		s.openstack(ctx, nil, "--os-compute-api-version 2.74 server create uefi --flavor guest --image uefi "+
-			"--nic none --wait")); err != nil {
+		if before, err = s.vmResources(ctx); err == nil {
+			active, err = s.Active(ctx)
+		}
+		if err := errors.Join(err, s.vm(ctx, "create uefi --firmware uefi"+blankVM+s.Path("login.pub"))); err != nil {
+			return err
+		}
+		if host, err := g.host(ctx); err != nil || host == active {
+			return err
+		}
+		return s.vm(ctx, "migrate uefi --to "+active)
+	})
+	s.Step("that host loses its power while it creates another VM", func(ctx context.Context) error {
+		if err := errors.Join(g.markVariables(ctx), s.AwaitFencing(ctx, active, "armed")); err != nil {
+			return err
+		}
+		return s.interruptCreation(ctx, active)
+	})
+	s.Step("the first VM is evacuated with its UEFI variables", func(ctx context.Context) error {
+		return errors.Join(g.awaitVariables(ctx, active), s.returnHypervisor(ctx, active))
+	})
+	s.Step("they follow it in a live and a cold migration", func(ctx context.Context) error {
+		for _, verbs := range [][]string{{"migrate uefi"}, {"stop uefi", "migrate uefi", "start uefi"}} {
+			from, err := g.host(ctx)
+			if err := errors.Join(err, s.vm(ctx, verbs...)); err != nil {
+				return err
+			}
+			if err := g.awaitVariables(ctx, from); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	s.Step("nothing remains of either VM", func(ctx context.Context) error {
+		if err := s.vm(ctx, "delete uefi --yes"); err != nil {
+			return err
+		}
+		after, err := s.vmResources(ctx)
+		if err == nil && after != before {
+			err = fmt.Errorf("the cloud has\n%s\nwant\n%s", after, before)
+		}
 		return err
+	})
+}
+
+// vm runs verbs of roost vm until one fails.
+func (s *site) vm(ctx context.Context, lines ...string) error {
+	for _, line := range lines {
+		if err := s.Roost(ctx, strings.Fields("vm "+line)...); err != nil {
+			return err
+		}
 	}
-	from, err := onHost("printf roost-mark | dd of=$file bs=1k seek=256 conv=notrunc")
+	return nil
+}
+
+// vmResources lists the RBD images and the resources of OpenStack that belong to single VMs.
+func (s *site) vmResources(ctx context.Context) (string, error) {
+	all, err := s.Exec(ctx, s.machines[first], novaRBD+"ls cinder")
+	for _, kind := range []string{"server", "volume", "port", "floating ip"} {
+		var list []struct{ ID string }
+		err = errors.Join(err, s.openstack(ctx, &list, kind+" list --sort-column ID"))
+		all += fmt.Sprint("\n", kind, list)
+	}
+	return all, err
+}
+
+// interruptCreation cuts the power of the active controller once nova has a new VM.
+func (s *site) interruptCreation(ctx context.Context, active string) error {
+	ended := make(chan error, 1)
+	go func() {
+		ended <- s.Refused(ctx, []string{"failed over"}, strings.Fields("vm create gone"+blankVM+s.Path("login.pub"))...)
+	}()
+	err := s.Eventually(ctx, func() error {
+		var all api.VMs
+		err := s.Query(ctx, &all, "vm", "list")
+		if len(ended) > 0 || slices.ContainsFunc(all.Items, func(vm api.VM) bool {
+			return vm.Name == "gone" && vm.ID != ""
+		}) {
+			return nil
+		}
+		return errors.Join(err, errors.New("nova does not have the VM"))
+	})
+	s.AllowIdle(10 * time.Minute)
+	return errors.Join(err, s.powerOff(active), <-ended)
+}
+
+// returnHypervisor powers a host on, and waits until the site has recovered.
+func (s *site) returnHypervisor(ctx context.Context, host string) error {
+	began := time.Now()
+	return errors.Join(s.powerOn(ctx, host), s.awaitHost(ctx, host, e2e.Ready(began, "openstack-compute")),
+		s.awaitHealthy(ctx))
+}
+
+// withVariables runs a script on a host of the VM. $file has its UEFI variables.
+func (g *guest) withVariables(ctx context.Context, host, script string) error {
+	return g.Script(ctx, g.machines[host],
+		`domain=$(basename $(grep -l '<nova:name>`+g.name+`<' /run/libvirt/qemu/*.xml) .xml)
+		file=/var/lib/libvirt/qemu/nvram/${domain}_VARS.fd; test -s $file; `+script)
+}
+
+// markVariables returns when Ceph has the mark.
+func (g *guest) markVariables(ctx context.Context) error {
+	host, err := g.host(ctx)
+	if err == nil {
+		err = g.withVariables(ctx, host, "printf roost-mark | dd of=$file bs=1k seek=256 conv=notrunc")
+	}
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.openstack(ctx, nil, "server migrate --wait uefi"),
-		s.openstack(ctx, nil, "server resize confirm uefi")); err != nil {
+	return g.await(ctx, func() error {
+		return g.withVariables(ctx, host,
+			novaRBD+"export --no-progress cinder/$(virsh domuuid $domain)_nvram - | gunzip | grep -q roost-mark")
+	})
+}
+
+// awaitVariables waits until the VM has left a host, and checks that it has the mark.
+func (g *guest) awaitVariables(ctx context.Context, left string) error {
+	var host string
+	if err := g.await(ctx, func() (err error) {
+		if host, err = g.host(ctx); err == nil && host == left {
+			err = fmt.Errorf("the VM is still on %s", left)
+		}
+		return err
+	}); err != nil {
 		return err
 	}
-	if err := s.await(ctx, func() error { _, err := g.host(ctx); return err }); err != nil {
-		return err
-	}
-	to, err := onHost("grep -q roost-mark $file")
-	if err == nil && to == from {
-		err = fmt.Errorf("the VM has stayed on %s", from)
-	}
-	if err := errors.Join(err, s.openstack(ctx, nil, "server delete --wait uefi")); err != nil {
-		return err
-	}
-	images, err := s.Exec(ctx, s.machines[to], "cd /run/roost/openstack; "+
-		"rbd --conf hypervisor-ceph.conf --id cinder --keyring hypervisor.keyring ls cinder")
-	if strings.Contains(images, "_nvram") {
-		err = fmt.Errorf("the copy of a deleted VM's variables remains: %s", images)
-	}
-	return err
+	return g.withVariables(ctx, host, "grep -q roost-mark $file")
 }
