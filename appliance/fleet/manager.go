@@ -161,7 +161,9 @@ func (m *Manager) serve(ctx context.Context) {
 	})
 	select {
 	case <-m.changed:
-		sleep.For(ctx, min(m.config.Timing.Poll, 2*time.Second)) // the response may travel through the link
+		if s := m.linked(); s != nil {
+			s.drain(ctx) // the response to the change may travel through the link
+		}
 	case <-ctx.Done():
 	}
 	cancel()

@@ -81,7 +81,7 @@ func (m *Manager) sendReport(ctx context.Context, s *session, last []byte) ([]by
 // cannot read its own state becomes silent.
 func (m *Manager) keepReporting(ctx context.Context, s *session, sent []byte, interval time.Duration) (err error) {
 	for due := time.Now().Add(interval); m.report.wait(ctx, min(m.config.Timing.Poll, time.Until(due))); {
-		if sent, err = m.sendReport(ctx, s, sent); err != nil {
+		if sent, err = m.sendReport(ctx, s, sent); endsSession(err) {
 			return err
 		}
 		if time.Now().Before(due) {

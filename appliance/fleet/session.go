@@ -25,8 +25,9 @@ import (
 const (
 	maxRedial   = 5 * time.Minute
 	sessionTime = 24 * time.Hour // after which the site dials again, to follow DNS
-	maxDesired  = 4 << 20        // bytes
-	maxTask     = 64 << 10       // bytes of a task, without its order
+	drainTime   = 10 * time.Second
+	maxDesired  = 4 << 20  // bytes
+	maxTask     = 64 << 10 // bytes of a task, without its order
 )
 
 // session is one link to the hub.
@@ -38,6 +39,23 @@ type session struct {
 	slots    chan struct{} // one element for each open call
 	answered []string      // IDs of the calls in the last desired state
 }
+
+// drain declines further calls, and gives the open ones some time to end.
+func (s *session) drain(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, drainTime)
+	defer cancel()
+	for range cap(s.slots) {
+		select {
+		case s.slots <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// endsSession reports whether an error closes the link at once. After a site has left its fleet, [Manager.serve]
+// drains the link first.
+func endsSession(err error) bool { return err != nil && !errors.Is(err, errNoMembership) }
 
 var errRedial = errors.New("the link is being renewed")
 
@@ -176,7 +194,7 @@ func (m *Manager) follow(ctx context.Context, s *session, instance string, diale
 		if isOversized(d.Update) || isOversized(d.Configure) {
 			return fmt.Errorf("cannot read the hub's desired state: a task is larger than %d bytes", maxTask)
 		}
-		if err := m.reconcile(ctx, s, &d, dialed); err != nil {
+		if err := m.reconcile(ctx, s, &d, dialed); endsSession(err) {
 			return err
 		}
 	}
