@@ -32,6 +32,7 @@ type VM struct {
 	Memory int64  `json:"memory,omitempty"` // memory in bytes
 	Image  string `json:"image,omitempty"`  // name of the image or ISO from which Roost created it
 	OS     string `json:"os,omitempty"`     // profile with which Roost created it
+	TPM    bool   `json:"tpm,omitempty"`    // it has an emulated TPM 2.0
 	// Position in the order in which VMs start after a power cut, the lowest first; absent if none is set.
 	StartOrder *int `json:"startOrder,omitempty"`
 
@@ -104,6 +105,8 @@ type VMRequest struct {
 	OS string `json:"os,omitempty" enum:"linux,windows-10,windows-11,windows-2019,windows-2022,windows-2025"`
 	// Firmware. The default is that of the image, or else uefi for Windows and bios for Linux.
 	Firmware string `json:"firmware,omitempty" enum:"bios,uefi"`
+	// Whether to add an emulated TPM 2.0. The profile windows-11 always has one.
+	TPM bool `json:"tpm,omitempty"`
 
 	NIC        VMNICRequest `json:"nic,omitzero"`         // its network interface
 	SSHKey     string       `json:"sshKey,omitempty"`     // public key for the image's default user

@@ -38,6 +38,7 @@ func vmCreateCommand() *cobra.Command {
 	f.Var((*vmSize)(&in.Disk), "disk", "size of the disk (default: 20G; 64G for Windows)")
 	f.StringVar(&in.OS, "os", "", "hardware profile: "+cli.Either(api.VMProfiles())+" (default: linux)")
 	f.StringVar(&in.Firmware, "firmware", "", "bios or uefi (default: that of the image; uefi for Windows)")
+	f.BoolVar(&in.TPM, "tpm", false, "add an emulated TPM 2.0; windows-11 always has one")
 	networkFlags(c, &in.NIC)
 	key := f.String("ssh-key", "", "`file` with your public key (default: id_ed25519.pub, id_ecdsa.pub or id_rsa.pub "+
 		"in ~/.ssh)")
@@ -127,9 +128,6 @@ func createVM(c *cobra.Command, site *client.Client, in api.VMRequest, wait bool
 	}
 	if in.Image != "" && in.SSHKey == "" && len(in.UserData) == 0 {
 		fmt.Fprintln(c.ErrOrStderr(), "Warning: the VM gets no SSH key, because ~/.ssh has none; see --ssh-key.")
-	}
-	if in.OS == "windows-11" {
-		fmt.Fprintln(c.ErrOrStderr(), "Warning: the VM has no TPM, which most editions of Windows 11 require.")
 	}
 	if !wait && c.Context().Err() == nil {
 		fmt.Fprintf(c.ErrOrStderr(), "roost vm show %s%s has the progress.\n", in.Name, siteFlag(c))

@@ -106,6 +106,9 @@ func printVM(w io.Writer, vm *api.VM, last *api.VMOperation) {
 	}
 	line("Image", vm.Image)
 	line("Profile", vm.OS)
+	if vm.TPM {
+		line("TPM", "2.0")
+	}
 	if vm.StartOrder != nil {
 		line("Start order", fmt.Sprint(*vm.StartOrder))
 	}

@@ -41,6 +41,7 @@ func (f *vmForm) creation() any {
 	r := &api.VMRequest{
 		Name: f.text("name"), Image: f.text("image"), OS: f.text("os"), Firmware: f.text("firmware"), NIC: f.nic(),
 		CPUs: int(f.number("cpus")), Memory: f.size("memory"), Disk: f.size("disk"), SSHKey: f.text("key"),
+		TPM: f.text("tpm") != "",
 	}
 	if f.text("data") != "" {
 		r.UserData = []byte(strings.ReplaceAll(f.Entered("data"), "\r\n", "\n")) // CRLF would break a script

@@ -77,7 +77,8 @@ edits:
                                'network_id': vif['network']['id']})
               if not vif.get('network') or not vif['network'].get('subnets'):
   # Nova deletes a VM's UEFI variables whenever it undefines the domain, as it does for each start and each snapshot of
-  # a local disk (nova bug 1633447). Delete them only with the disks, or when the VM has left this host.
+  # a local disk (nova bug 1633447). Delete them and the TPM only with the VM, or when that has left this host. A
+  # rebuild keeps them, because it reverts a local disk to its snapshot.
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/guest.py
     old: "def delete_configuration(self):"
     new: "def delete_configuration(self, keep_nvram=True):"
@@ -86,7 +87,8 @@ edits:
                   flags |= libvirt.VIR_DOMAIN_UNDEFINE_NVRAM
     new: |2
                   flags |= (libvirt.VIR_DOMAIN_UNDEFINE_KEEP_NVRAM if keep_nvram
-                            else libvirt.VIR_DOMAIN_UNDEFINE_NVRAM)
+                            else libvirt.VIR_DOMAIN_UNDEFINE_NVRAM |
+                            libvirt.VIR_DOMAIN_UNDEFINE_TPM)
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/driver.py
     old: |2
           def _undefine_domain(self, instance):
@@ -108,8 +110,26 @@ edits:
     new: |2
                           context, instance, block_device_info)
 
-              self._undefine_domain(
-                  instance, not cleanup_instance_disks and instance.host == CONF.host)
+              self._undefine_domain(instance, instance.host == CONF.host and (
+                  not cleanup_instance_disks or
+                  instance.task_state == task_states.REBUILDING))
+  # Nova's own TPM needs a key manager at each start, and rules out live migration, evacuation and rescue. The property
+  # roost:tpm adds one whose state is stored like the UEFI variables.
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/driver.py
+    old: |2
+              # Enable virtual tpm support if required in the flavor or image.
+    new: |2
+              if instance.metadata.get('roost:tpm') == '2.0':
+                  return guest.add_device(vconfig.LibvirtConfigGuestVTPM(
+                      hardware.VTPMConfig('2.0', 'tpm-crb'), None))
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/config.py
+    old: |2
+              #         <encryption secret='$secret_uuid'/>
+    new: |2
+              if self.secret_uuid is None:
+                  back.set("persistent_state", "yes")
+                  dev.append(back)
+                  return dev
   # For a snapshot in Ceph, nova infers glance's pool from the VM's image. If that was deleted or is a file, nova would
   # suspend the VM and copy its disk.
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/imagebackend.py
@@ -140,6 +160,7 @@ state:
   - {path: /var/lib/neutron, owner: neutron, mode: 0750}
   - {path: /var/lib/nova, owner: nova, mode: 0755}
   - {path: /var/lib/nova/instances, owner: nova, mode: 0711}
+  - {path: /var/lib/swtpm-localca, owner: tss, mode: 0750} # signs the endorsement keys of TPMs
 users:
   - {name: openvswitch}
 ports:

@@ -421,8 +421,8 @@
     - {name: failover,
        tests: [TestCloud],
        shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated, with their UEFI
-               variables; the control plane and a router's gateway fail over, and a controller during a creation; VMs
-               start in order after a power cut, and run once after interrupted migrations"}
+               variables and TPM; the control plane and a router's gateway fail over, and a controller during a
+               creation; VMs start in order after a power cut, and run once after interrupted migrations"}
     - {name: update, needs: [s3cmd], after: kubernetes-build,
        tests: [TestCloudUpdate],
        shows: "all components: backups restore OpenStack on one host, on three, and after the loss of its volume;

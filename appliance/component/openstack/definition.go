@@ -11,9 +11,7 @@ import (
 
 // definition is the XML of a domain, as nova has written it for libvirt.
 type definition struct {
-	ID    string    `xml:"uuid"`
-	Name  string    `xml:"name"`     // of the domain, such as instance-00000001
-	NVRAM *struct{} `xml:"os>nvram"` // nil with BIOS
+	firmware
 	Ports []struct {
 		ID string `xml:"uuid,attr"`
 	} `xml:"metadata>instance>ports>port"`

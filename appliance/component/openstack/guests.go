@@ -18,7 +18,7 @@ type guest struct {
 	pinned   string // why it cannot leave this host; empty if it can
 	paused   bool
 	job      string // long operation of libvirt that is in progress, if any
-	nvram    string // file with its UEFI variables; empty with BIOS
+	nvram    []nvram
 }
 
 // Jobs of a live migration.
@@ -68,25 +68,20 @@ func parseGuest(text []byte) guest {
 			Async string `xml:"async,attr"`
 		} `xml:"job"`
 		Domain struct {
-			Name       string    `xml:"name"`
-			UUID       string    `xml:"uuid"`
-			Nova       string    `xml:"metadata>instance>name"`
-			NVRAM      *struct{} `xml:"os>nvram"`
-			Disks      []device  `xml:"devices>disk"`
-			Devices    []device  `xml:"devices>hostdev"`
-			Interfaces []device  `xml:"devices>interface"`
+			firmware
+			Nova       string   `xml:"metadata>instance>name"`
+			Disks      []device `xml:"devices>disk"`
+			Devices    []device `xml:"devices>hostdev"`
+			Interfaces []device `xml:"devices>interface"`
 		} `xml:"domain"`
 	}
 	if xml.Unmarshal(text, &status) != nil {
 		return guest{}
 	}
 	d := status.Domain
-	g := guest{id: d.UUID, name: cmp.Or(d.Nova, d.Name), paused: status.State == "paused"}
+	g := guest{id: d.ID, name: cmp.Or(d.Nova, d.Name), paused: status.State == "paused", nvram: d.nvram()}
 	if status.Job.Async != "none" {
 		g.job = status.Job.Async
-	}
-	if d.NVRAM != nil {
-		g.nvram = nvramFile(d.Name)
 	}
 	switch {
 	case len(d.Devices) > 0 || slices.Contains(d.Interfaces, device{"hostdev"}):

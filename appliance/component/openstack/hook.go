@@ -44,7 +44,7 @@ const (
 func hookFile() component.File {
 	return component.File{Path: hookScript, Mode: 0o755, Text: lines("#!/bin/sh", "case $2 in",
 		`migrate | prepare) exec /usr/bin/roostd vm-hook "$2" ;;`,
-		`release) [ ! -e "/`+nvramFile("${1}")+`" ] || /usr/bin/roostd vm-hook release`,
+		`release) /usr/bin/roostd vm-hook release`,
 		`  exec rm -f "/`+startingDir+`/$1" ;;`, "esac")}
 }
 
@@ -62,20 +62,18 @@ func Hook(ctx context.Context, root, operation string, domain io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("cannot start the VM: %w", err)
 	}
-	variables, granted := strings.CutPrefix(response, "OK")
+	encoded, granted := strings.CutPrefix(response, "OK")
 	if !granted {
 		return errors.New(response)
 	}
-	if variables == "" {
-		return nil
-	}
-	// The daemon's sandbox excludes libvirt's files. libvirt gives this one to QEMU's user.
-	d, err := parseDefinition(string(text))
-	if err == nil {
-		err = component.File{Path: nvramFile(d.Name), Mode: 0o600, Text: variables}.Write(root)
+	// The daemon's sandbox excludes libvirt's files. libvirt gives them to the users of QEMU and swtpm.
+	var files map[string][]byte
+	err = json.Unmarshal([]byte(encoded), &files)
+	for path, content := range files {
+		err = errors.Join(err, component.File{Path: path, Mode: 0o600, Text: string(content)}.Write(root))
 	}
 	if err != nil {
-		return fmt.Errorf("cannot start the VM: cannot restore its UEFI variables: %w", err)
+		return fmt.Errorf("cannot start the VM: cannot restore its UEFI variables or its TPM: %w", err)
 	}
 	return nil
 }
@@ -129,11 +127,12 @@ func (h *Compute) serveHook(ctx context.Context, listener net.Listener) {
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
 			request, err := io.ReadAll(io.LimitReader(conn, 16<<20))
-			var variables []byte
+			var files map[string][]byte
 			if operation, domain, _ := strings.Cut(string(request), "\n"); err == nil {
-				variables, err = h.hook(ctx, operation, domain)
+				files, err = h.hook(ctx, operation, domain)
 			}
-			response := "OK" + string(variables)
+			encoded, _ := json.Marshal(files) // only bytes
+			response := "OK" + string(encoded)
 			if err != nil {
 				response = "cannot start the VM: " + err.Error()
 			}
@@ -142,8 +141,8 @@ func (h *Compute) serveHook(ctx context.Context, listener net.Listener) {
 	}
 }
 
-// hook decides on an operation, and returns the UEFI variables that must replace the local ones, if any.
-func (h *Compute) hook(ctx context.Context, operation, domain string) (variables []byte, err error) {
+// hook decides on an operation, and returns the files of nvram.go that must replace the local ones.
+func (h *Compute) hook(ctx context.Context, operation, domain string) (files map[string][]byte, err error) {
 	d, err := parseDefinition(domain)
 	if err != nil {
 		return nil, err
@@ -152,7 +151,7 @@ func (h *Compute) hook(ctx context.Context, operation, domain string) (variables
 		if err := h.copyLastNVRAM(ctx, d); err != nil { // libvirt ignores the result
 			ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 			defer cancel()
-			_ = h.event(ctx, api.Warning, "UEFI variables not copied", err.Error())
+			_ = h.event(ctx, api.Warning, "UEFI variables or TPM not copied", err.Error())
 		}
 		return nil, nil
 	}
@@ -163,8 +162,8 @@ func (h *Compute) hook(ctx context.Context, operation, domain string) (variables
 	ctx, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
 	prepare := func() (err error) {
-		if err = h.take(ctx, d, incoming); err == nil && !incoming { // a migration includes the variables
-			variables, err = h.loadNVRAM(ctx, d)
+		if err = h.take(ctx, d, incoming); err == nil && !incoming { // a migration includes them
+			files, err = h.loadNVRAM(ctx, d)
 		}
 		return err
 	}
@@ -174,7 +173,7 @@ func (h *Compute) hook(ctx context.Context, operation, domain string) (variables
 			err = next
 		}
 	}
-	return variables, err
+	return files, err
 }
 
 // noteArrival records whether the next start of a VM is an incoming migration, and returns what was recorded before.

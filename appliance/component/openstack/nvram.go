@@ -15,45 +15,69 @@ import (
 	"roost/appliance/spec"
 )
 
-// libvirt keeps the UEFI variables of a VM in a local file, which only a live migration includes. The VM's host
-// therefore copies that file to Ceph, and libvirt's hook restores the copy on another host.
+// libvirt keeps the UEFI variables of a VM and the state of its TPM in local files, which only a live migration
+// includes. The VM's host therefore copies each file to Ceph, and libvirt's hook restores the copy on another host.
 //
-// The copy is the image ID_nvram, because nova deletes all images that begin with a VM's ID together with its disks.
+// A copy is the image ID_nvram or ID_tpm, because nova deletes all images that begin with a VM's ID with its disks.
 // It is in gzip's format, whose checksum reveals a partial copy, and whose header names the host that made it.
 // Rejected: libvirt's variables on a network disk, which nova cannot configure.
 
 const (
 	nvramDir    = "var/lib/libvirt/qemu/nvram"
 	nvramSuffix = "_VARS.fd" // follows the name of the domain
+	tpmDir      = "var/lib/libvirt/swtpm"
 
-	copySuffix  = "_nvram"
-	nextSuffix  = "_nvram.new" // until it has replaced the previous copy
+	nextSuffix  = ".new" // until it has replaced the previous copy
 	copyTimeout = 20 * time.Second
 )
 
+// nvram is a file with non-volatile memory of a VM.
+type nvram struct{ what, file, image string }
+
 func nvramFile(domain string) string { return nvramDir + "/" + filepath.Base(domain) + nvramSuffix }
 
-// copyNVRAM copies the variables of the running VMs that have changed.
+// firmware is the part of a domain's XML that determines its non-volatile memory.
+type firmware struct {
+	ID   string    `xml:"uuid"`
+	Name string    `xml:"name"` // of the domain, such as instance-00000001
+	UEFI *struct{} `xml:"os>nvram"`
+	TPM  *struct{} `xml:"devices>tpm"`
+}
+
+func (f firmware) nvram() (list []nvram) {
+	if f.UEFI != nil {
+		list = append(list, nvram{"UEFI variables", nvramFile(f.Name), f.ID + "_nvram"})
+	}
+	if f.TPM != nil {
+		list = append(list, nvram{"TPM state", tpmDir + "/" + filepath.Base(f.ID) + "/tpm2/tpm2-00.permall",
+			f.ID + "_tpm"})
+	}
+	return list
+}
+
+// copyNVRAM copies the files of the running VMs that have changed.
 func (h *Compute) copyNVRAM(ctx context.Context, _ *spec.Config) error {
 	running, err := h.guests()
 	if err != nil || !h.placement().Cloud.HasCeph() {
 		return err
 	}
 	for _, g := range running {
-		if g.nvram != "" && g.pinned != hasLocalDisk {
-			err = errors.Join(err, h.copyRunningNVRAM(ctx, g))
+		for _, n := range g.nvram {
+			if g.pinned != hasLocalDisk {
+				err = errors.Join(err, h.copyRunningNVRAM(ctx, g, n))
+			}
 		}
 	}
 	return err
 }
 
-func (h *Compute) copyRunningNVRAM(ctx context.Context, g guest) error {
+func (h *Compute) copyRunningNVRAM(ctx context.Context, g guest, n nvram) error {
 	h.vms.copying.Lock()
 	defer h.vms.copying.Unlock()
-	_, known := h.vms.copied[g.id]
+	_, known := h.vms.copied[n.image]
 	switch {
 	case g.job == jobOutgoing: // the target takes over
-		delete(h.vms.copied, g.id)
+		delete(h.vms.copied, n.image)
 		return nil
 	case known:
 	case g.paused || !h.runs(g.id): // after a migration, QEMU writes the file only when the guest continues
@@ -62,95 +86,115 @@ func (h *Compute) copyRunningNVRAM(ctx context.Context, g guest) error {
 		if h.vms.copied == nil {
 			h.vms.copied = map[string]time.Time{}
 		}
-		h.vms.copied[g.id] = time.Time{}
+		h.vms.copied[n.image] = time.Time{}
 	}
-	return h.saveNVRAM(ctx, g.id, g.nvram)
+	return h.saveNVRAM(ctx, g.id, n)
 }
 
-// copyLastNVRAM copies the last changes of a VM that has stopped. One that has not run here may have an outdated file.
-func (h *Compute) copyLastNVRAM(ctx context.Context, d *definition) error {
+// copyLastNVRAM copies the last changes of a VM that has stopped. One that has not run here may have outdated files.
+func (h *Compute) copyLastNVRAM(ctx context.Context, d *definition) (err error) {
+	if len(d.nvram()) == 0 {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout) // including the wait, because the VM may then start elsewhere
 	defer cancel()
 	h.vms.copying.Lock()
 	defer h.vms.copying.Unlock()
-	if _, known := h.vms.copied[d.ID]; !known {
-		return nil
+	for _, n := range d.nvram() {
+		if _, known := h.vms.copied[n.image]; known {
+			err = errors.Join(err, h.saveNVRAM(ctx, d.ID, n))
+			delete(h.vms.copied, n.image)
+		}
 	}
-	defer delete(h.vms.copied, d.ID)
-	return h.saveNVRAM(ctx, d.ID, nvramFile(d.Name))
+	return err
 }
 
 // saveNVRAM replaces the copy of a VM's file, if that has changed. The caller holds the mutex copying.
-func (h *Compute) saveNVRAM(ctx context.Context, id, file string) error {
-	path := filepath.Join("/", h.Root, file)
+func (h *Compute) saveNVRAM(ctx context.Context, id string, n nvram) error {
+	path := filepath.Join("/", h.Root, n.file)
 	info, err := os.Stat(path)
-	if err == nil && info.ModTime().Equal(h.vms.copied[id]) {
+	if err == nil && info.ModTime().Equal(h.vms.copied[n.image]) {
 		return nil
 	}
-	variables, readErr := os.ReadFile(path)
+	content, readErr := os.ReadFile(path)
 	if err != nil || readErr != nil {
-		return fmt.Errorf("cannot read the UEFI variables of VM %s: %w", id, errors.Join(err, readErr))
+		return fmt.Errorf("cannot read the %s of VM %s: %w", n.what, id, errors.Join(err, readErr))
 	}
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	w.Name = h.Node
-	_, err = w.Write(variables)
+	_, err = w.Write(content)
 	if err := errors.Join(err, w.Close()); err != nil {
-		return fmt.Errorf("cannot compress the UEFI variables of VM %s: %w", id, err)
+		return fmt.Errorf("cannot compress the %s of VM %s: %w", n.what, id, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	// An image to remove may be missing. If it remains, the next command fails.
-	_, _ = h.runRBD(ctx, nil, "rm", "--no-progress", id+nextSuffix)
-	if _, err = h.runRBD(ctx, packed.Bytes(), "import", "--no-progress", "-", id+nextSuffix); err == nil {
-		_, _ = h.runRBD(ctx, nil, "rm", "--no-progress", id+copySuffix)
-		_, err = h.runRBD(ctx, nil, "rename", id+nextSuffix, "cinder/"+id+copySuffix)
+	_, _ = h.runRBD(ctx, nil, "rm", "--no-progress", n.image+nextSuffix)
+	if _, err = h.runRBD(ctx, packed.Bytes(), "import", "--no-progress", "-", n.image+nextSuffix); err == nil {
+		_, _ = h.runRBD(ctx, nil, "rm", "--no-progress", n.image)
+		_, err = h.runRBD(ctx, nil, "rename", n.image+nextSuffix, "cinder/"+n.image)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot copy the UEFI variables of VM %s to Ceph: %w", id, err)
+		return fmt.Errorf("cannot copy the %s of VM %s to Ceph: %w", n.what, id, err)
 	}
-	h.vms.copied[id] = info.ModTime()
+	h.vms.copied[n.image] = info.ModTime()
 	return nil
 }
 
-// loadNVRAM returns the variables with which a VM must start, or nil if libvirt's own are right.
-func (h *Compute) loadNVRAM(ctx context.Context, d *definition) ([]byte, error) {
-	if d.NVRAM == nil || !h.isShared(d) {
+// loadNVRAM returns the contents with which a VM must start, by file. It omits the files that are right already.
+func (h *Compute) loadNVRAM(ctx context.Context, d *definition) (map[string][]byte, error) {
+	if len(d.nvram()) == 0 || !h.isShared(d) {
 		return nil, nil
 	}
 	images, err := (&reconciler{Host: &h.Host, user: "nova"}).images(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, image := range []string{d.ID + nextSuffix, d.ID + copySuffix} {
+	files := map[string][]byte{}
+	for _, n := range d.nvram() {
+		content, err := h.loadCopy(ctx, n, images)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read its %s from Ceph: %w", n.what, err)
+		}
+		if len(content) > 0 {
+			files[n.file] = content
+		}
+	}
+	return files, nil
+}
+
+// loadCopy returns the newest complete copy among the images, unless the local file is at least as new.
+func (h *Compute) loadCopy(ctx context.Context, n nvram, images []string) ([]byte, error) {
+	for _, image := range []string{n.image + nextSuffix, n.image} {
 		if !slices.Contains(images, image) {
 			continue
 		}
 		packed, err := h.runRBD(ctx, nil, "export", "--no-progress", image, "-")
 		if err != nil {
-			return nil, fmt.Errorf("cannot read its UEFI variables from Ceph: %w", err)
+			return nil, err
 		}
-		variables, host, err := unpackNVRAM(packed)
+		content, host, err := unpackNVRAM(packed)
 		if err != nil {
 			continue // its host failed during the copy
 		}
-		local, err := os.Stat(filepath.Join("/", h.Root, nvramFile(d.Name)))
-		if host == h.Node && err == nil && local.Size() == int64(len(variables)) {
-			return nil, nil // the VM last ran here, so the file is at least as new
+		local, err := os.Stat(filepath.Join("/", h.Root, n.file))
+		if host == h.Node && err == nil && local.Size() > 0 {
+			return nil, nil // the VM last ran here
 		}
-		return variables, nil
+		return content, nil
 	}
 	return nil, nil
 }
 
-func unpackNVRAM(packed []byte) (variables []byte, host string, err error) {
+func unpackNVRAM(packed []byte) (content []byte, host string, err error) {
 	r, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil {
 		return nil, "", err
 	}
 	r.Multistream(false) // the image may be longer
-	variables, err = io.ReadAll(r)
-	return variables, r.Name, err
+	content, err = io.ReadAll(r)
+	return content, r.Name, err
 }
 
 // runRBD runs a command of rbd that has no output in JSON.

@@ -27,8 +27,8 @@ type supervisor struct {
 	claiming sync.Mutex // serializes claims, and guards serial
 	serial   int64
 
-	copying sync.Mutex           // serializes copies of UEFI variables, and guards copied
-	copied  map[string]time.Time // modification time of the file at its last copy, by the ID of a VM that runs here
+	copying sync.Mutex           // serializes the copies of nvram.go, and guards copied
+	copied  map[string]time.Time // modification time of a running VM's file at its last copy, by image
 
 	restarts   map[string][]time.Time // recent ones, by VM ID; only restartCrashed uses it
 	rolledBack []string               // IDs of migrations; only rollBackMigrations uses it
@@ -55,7 +55,7 @@ func (h *Compute) Run(ctx context.Context, log *slog.Logger) error {
 		{"restart VMs", guestPoll, time.Minute, h.restartCrashed},
 		{"compare VMs with nova", 10 * time.Second, 2 * time.Minute, h.compareWithNova},
 		{"roll back migrations", 10 * time.Second, 2 * time.Minute, h.rollBackMigrations},
-		{"copy UEFI variables", guestPoll, 10 * time.Second, h.copyNVRAM},
+		{"copy UEFI variables and TPM state", guestPoll, 10 * time.Second, h.copyNVRAM},
 		{"log VMs that were powered off", guestPoll, time.Minute, h.logPowerOffs},
 	} {
 		loops.Go(func() { h.watch(ctx, log, w) })

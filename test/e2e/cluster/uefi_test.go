@@ -18,11 +18,17 @@ const (
 	novaRBD = "cd /run/roost/openstack; rbd --conf hypervisor-ceph.conf --id cinder --keyring hypervisor.keyring "
 )
 
+// uefiGuest is a VM with UEFI and a TPM.
+type uefiGuest struct {
+	guest
+	endorsed string // when its TPM was created, as in the certificate of that
+}
+
 // uefiSteps move a VM of roost vm create, which has a config drive, in each possible way. It has no operating system,
 // so the test marks its UEFI variables in a block that the firmware does not use.
 func (s *site) uefiSteps() {
 	s.T.Helper()
-	g := &guest{site: s, name: "uefi"}
+	g := &uefiGuest{guest: guest{site: s, name: "uefi"}}
 	var before, active string
 	s.Step("roost vm creates a VM with UEFI on the active controller", func(ctx context.Context) (err error) {
 		if err := errors.Join(os.WriteFile(s.Path("login.pub"), []byte(s.AuthorizedKey()), 0o644), s.awaitNova(ctx),
@@ -33,7 +39,8 @@ func (s *site) uefiSteps() {
 		if before, err = s.vmResources(ctx); err == nil {
 			active, err = s.Active(ctx)
 		}
-		if err := errors.Join(err, s.vm(ctx, "create uefi --firmware uefi"+blankVM+s.Path("login.pub"))); err != nil {
+		if err := errors.Join(err, s.vm(ctx, "create uefi --firmware uefi --tpm"+blankVM+
+			s.Path("login.pub"))); err != nil {
 			return err
 		}
 		if host, err := g.host(ctx); err != nil || host == active {
@@ -47,7 +54,7 @@ func (s *site) uefiSteps() {
 		}
 		return s.interruptCreation(ctx, active)
 	})
-	s.Step("the first VM is evacuated with its UEFI variables", func(ctx context.Context) error {
+	s.Step("the first VM is evacuated with its UEFI variables and TPM", func(ctx context.Context) error {
 		return errors.Join(g.awaitVariables(ctx, active), s.returnHypervisor(ctx, active))
 	})
 	s.Step("they follow it in a live and a cold migration", func(ctx context.Context) error {
@@ -122,30 +129,33 @@ func (s *site) returnHypervisor(ctx context.Context, host string) error {
 		s.awaitHealthy(ctx))
 }
 
-// withVariables runs a script on a host of the VM. $file has its UEFI variables.
-func (g *guest) withVariables(ctx context.Context, host, script string) error {
-	return g.Script(ctx, g.machines[host],
+// withVariables runs a script on a host of the VM. $file has its UEFI variables, and $tpm the state of its TPM.
+func (g *uefiGuest) withVariables(ctx context.Context, host, script string) (string, error) {
+	return g.Exec(ctx, g.machines[host],
 		`domain=$(basename $(grep -l '<nova:name>`+g.name+`<' /run/libvirt/qemu/*.xml) .xml)
+		id=$(virsh domuuid $domain); tpm=/var/lib/libvirt/swtpm/$id/tpm2/tpm2-00.permall
 		file=/var/lib/libvirt/qemu/nvram/${domain}_VARS.fd; test -s $file; `+script)
 }
 
-// markVariables returns when Ceph has the mark.
-func (g *guest) markVariables(ctx context.Context) error {
+// markVariables returns when Ceph has the mark, and the TPM.
+func (g *uefiGuest) markVariables(ctx context.Context) error {
 	host, err := g.host(ctx)
 	if err == nil {
-		err = g.withVariables(ctx, host, "printf roost-mark | dd of=$file bs=1k seek=256 conv=notrunc")
+		g.endorsed, err = g.withVariables(ctx, host, `printf roost-mark | dd of=$file bs=1k seek=256 conv=notrunc
+			grep -aoP '\x17\x0d\K\d{12}Z' $tpm | grep -m 1 Z`)
 	}
 	if err != nil {
 		return err
 	}
 	return g.await(ctx, func() error {
-		return g.withVariables(ctx, host,
-			novaRBD+"export --no-progress cinder/$(virsh domuuid $domain)_nvram - | gunzip | grep -q roost-mark")
+		_, err := g.withVariables(ctx, host, novaRBD+"info cinder/${id}_tpm; "+
+			novaRBD+"export --no-progress cinder/${id}_nvram - | gunzip | grep -q roost-mark")
+		return err
 	})
 }
 
-// awaitVariables waits until the VM has left a host, and checks that it has the mark.
-func (g *guest) awaitVariables(ctx context.Context, left string) error {
+// awaitVariables waits until the VM has left a host, and checks that it has the mark and the same TPM.
+func (g *uefiGuest) awaitVariables(ctx context.Context, left string) error {
 	var host string
 	if err := g.await(ctx, func() (err error) {
 		if host, err = g.host(ctx); err == nil && host == left {
@@ -155,5 +165,6 @@ func (g *guest) awaitVariables(ctx context.Context, left string) error {
 	}); err != nil {
 		return err
 	}
-	return g.withVariables(ctx, host, "grep -q roost-mark $file")
+	_, err := g.withVariables(ctx, host, "grep -q roost-mark $file; grep -q "+g.endorsed+" $tpm")
+	return err
 }

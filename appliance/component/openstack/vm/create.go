@@ -197,6 +197,9 @@ func (n *creation) createServer(ctx context.Context) (err error) {
 	} else {
 		metadata[keyISO] = n.sources[0].Name
 	}
+	if in.TPM || in.OS == "windows-11" {
+		metadata[keyTPM] = "2.0"
+	}
 	if in.StartOrder != nil {
 		metadata[api.VMStartOrderKey] = strconv.Itoa(*in.StartOrder)
 	}

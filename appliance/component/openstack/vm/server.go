@@ -21,6 +21,7 @@ const (
 	keyImage = "roost:image"
 	keyISO   = "roost:iso"
 	keyOS    = "roost:os"
+	keyTPM   = "roost:tpm" // the recipe makes nova read it
 )
 
 const maxName = 100 // bytes of a name that a user of OpenStack has chosen
@@ -80,7 +81,7 @@ func (s *server) view(nics []api.VMNIC, running []*api.VMOperation) api.VM {
 		ID: s.ID, Name: s.name(), State: s.state(), Task: s.Task, Fault: sentence(s.Fault.Message), Host: s.Host,
 		Created: s.Created, CPUs: s.Flavor.CPUs, Memory: int64(s.Flavor.Memory) << 20, NICs: nics,
 		Image: api.Sanitize(cmp.Or(s.Metadata[keyImage], s.Metadata[keyISO]), maxName),
-		OS:    api.Sanitize(s.Metadata[keyOS], maxName),
+		OS:    api.Sanitize(s.Metadata[keyOS], maxName), TPM: s.Metadata[keyTPM] == "2.0",
 	}
 	if order, err := strconv.Atoi(s.Metadata[api.VMStartOrderKey]); err == nil {
 		v.StartOrder = &order
