@@ -82,7 +82,7 @@ EOF
 mmdebstrap --mode=root --variant=apt --architectures=amd64 --dpkgopt=force-unsafe-io \
 	--include=linux-image-cloud-amd64,initramfs-tools,zstd,grub-efi-amd64-bin,e2fsprogs \
 	--include=systemd-sysv,systemd-resolved,udev,dbus,login,iproute2,iputils-ping \
-	--include=cloud-init,qemu-guest-agent,openssh-server,sudo \
+	--include=cloud-init,qemu-guest-agent,openssh-server,sudo,tpm2-tools \
 	--setup-hook='cp -r files/. "$1"' --customize-hook='chroot "$1" sh -e <customize' \
 	trixie root ./sources.list
 

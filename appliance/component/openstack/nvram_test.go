@@ -50,7 +50,13 @@ func (p *fakePool) Run(ctx context.Context, input []byte, program string, args .
 }
 
 func uefiXML() string {
-	return strings.Replace(domainXML("web"), "<devices>", "<os><nvram template='VARS.fd'/></os><devices>", 1)
+	return strings.Replace(domainXML("web"), "<devices>",
+		"<os><nvram template='VARS.fd'/></os><devices><tpm model='tpm-crb'/>", 1)
+}
+
+// nvramFiles has the files of that domain, each with a text that ends its content.
+var nvramFiles = map[string]string{
+	"var/lib/libvirt/qemu/nvram/web_VARS.fd": "\xff", "var/lib/libvirt/swtpm/web/tpm2/tpm2-00.permall": "\x00",
 }
 
 // uefiHost is a host with the UEFI VM "web".
@@ -67,11 +73,13 @@ func newUEFIHost(t *testing.T, name string, images map[string][]byte) uefiHost {
 	return uefiHost{h, t, pool}
 }
 
-// set changes the local variables, as QEMU does.
-func (h uefiHost) set(variables string) {
-	writeFile(h.t, &h.Host, nvramFile("web"), variables)
+// set changes the local files, as QEMU and swtpm do.
+func (h uefiHost) set(content string) {
 	h.pool.now = h.pool.now.Add(time.Second)
-	noError(h.t, os.Chtimes(filepath.Join(h.Root, nvramFile("web")), h.pool.now, h.pool.now))
+	for file, end := range nvramFiles {
+		writeFile(h.t, &h.Host, file, content+end)
+		noError(h.t, os.Chtimes(filepath.Join(h.Root, file), h.pool.now, h.pool.now))
+	}
 }
 
 // poll runs the watcher while the domain has a state.
@@ -96,12 +104,14 @@ func (h uefiHost) call(operation string) {
 func (h uefiHost) startsWith(want, event string) {
 	h.t.Helper()
 	h.call("prepare")
-	if got, _ := os.ReadFile(filepath.Join(h.Root, nvramFile("web"))); string(got) != want {
-		h.t.Errorf("%s: the VM starts on %s with %q; want %q", event, h.Node, got, want)
+	for file, end := range nvramFiles {
+		if got, _ := os.ReadFile(filepath.Join(h.Root, file)); strings.TrimSuffix(string(got), end) != want {
+			h.t.Errorf("%s: the VM starts on %s with %q in %s; want %q", event, h.Node, got, file, want)
+		}
 	}
 }
 
-func TestUEFIVariablesFollowTheVM(t *testing.T) {
+func TestNVRAMFollowsTheVM(t *testing.T) {
 	images := map[string][]byte{}
 	a, b := newUEFIHost(t, "a", images), newUEFIHost(t, "b", images)
 	a.startsWith("", "first start")
@@ -125,7 +135,7 @@ func TestUEFIVariablesFollowTheVM(t *testing.T) {
 	noError(t, b.poll("running", "none"))
 	a.call("release")
 	a.startsWith("4", "evacuation after a live migration")
-	if len(images) != 1 || images["web_nvram"] == nil {
+	if len(images) != 2 || images["web_tpm"] == nil || images["web_nvram"] == nil {
 		t.Errorf("Ceph has %v", slices.Collect(maps.Keys(images)))
 	}
 

@@ -28,7 +28,7 @@ func (s *site) debianSteps() {
 	s.Step("one command makes a VM of it that accepts SSH", func(ctx context.Context) (err error) {
 		s.AllowIdle(15 * time.Minute) // the guest is emulated
 		began := time.Now()
-		if err := s.verbs(ctx, "create debian --firmware uefi --cpus 1 --memory 768M --disk 2G --image "+image+
+		if err := s.verbs(ctx, "create debian --firmware uefi --tpm --cpus 1 --memory 768M --disk 2G --image "+image+
 			" --ssh-key "+s.Path("login.pub")); err != nil {
 			return err
 		}
@@ -42,17 +42,45 @@ func (s *site) debianSteps() {
 		}
 	}()
 	s.Step("it has UEFI, its name, and its disk's size", func(context.Context) error {
-		session, err := guest.NewSession()
-		if err != nil {
-			return err
-		}
-		out, err := session.CombinedOutput("test -d /sys/firmware/efi && hostname && lsblk -dno SIZE /dev/sda")
-		if got := strings.Join(words(string(out)), " "); got != "debian 2G" {
-			return errors.Join(err, fmt.Errorf("the guest prints %q", got))
-		}
-		return err
+		return expect(guest, "test -d /sys/firmware/efi && hostname && lsblk -dno SIZE /dev/sda", "debian 2G")
 	})
 	s.Step("its agent freezes it for a snapshot", func(ctx context.Context) error { return s.timeSnapshot(ctx, guest) })
+	s.Step("it seals a secret with its TPM", func(context.Context) error {
+		return expect(guest, "echo sesame | sudo systemd-creds encrypt --with-key=tpm2 --tpm2-pcrs=7 - sealed", "")
+	})
+	s.Step("it unseals that after a stop, and a restart of its host", func(ctx context.Context) (err error) {
+		s.AllowIdle(15 * time.Minute)
+		for _, commands := range [][]string{{"vm stop debian", "vm start debian"}, {"host restart controller-0 --wait"}} {
+			guest.Close()
+			for _, command := range commands {
+				if err := s.Roost(ctx, words(command)...); err != nil {
+					return err
+				}
+			}
+			if guest, err = s.logIn(ctx, "debian"); err != nil {
+				return err
+			}
+			if err := expect(guest, "sudo mkdir /run/new-boot && sudo systemd-creds decrypt sealed", "sesame"); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// expect runs a script in a guest, which must print these words.
+func expect(guest *ssh.Client, script, want string) error {
+	session, err := guest.NewSession()
+	if err != nil {
+		return err
+	}
+	var stderr strings.Builder
+	session.Stderr = &stderr
+	out, err := session.Output(script)
+	if got := strings.Join(words(string(out)), " "); err != nil || got != want {
+		return errors.Join(err, fmt.Errorf("the guest prints %q, want %q: %s", got, want, &stderr))
+	}
+	return nil
 }
 
 // logIn connects to the address that a VM has reported.
