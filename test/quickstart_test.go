@@ -8,14 +8,14 @@ import (
 	"testing"
 )
 
-// TestQuickStart checks that the scenario first-hour types exactly the commands of the quick start's first lab. The
-// scenario cluster-quickstart reads those of the second from the page.
+// TestQuickStart checks that quickstart/package types exactly the commands of the quick start's first lab. The
+// other parts of that scenario read theirs from the page.
 func TestQuickStart(t *testing.T) {
 	page, err := os.ReadFile("../docs/start/quickstart.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, _, _ := strings.Cut(string(page), "\n## Break a cloud of three hosts\n")
+	first, _, _ := strings.Cut(string(page), "\n## Run a VM\n")
 	var shown, typed []string
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(first, -1) {
 		for line := range strings.Lines(block[1]) {

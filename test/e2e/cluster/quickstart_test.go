@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -14,18 +13,44 @@ import (
 	"testing"
 	"time"
 
+	"roost/test/cloudimage"
 	"roost/test/e2e"
 )
 
-// TestQuickStart types the commands of the quick start's cloud, in a directory of its own. The page names the default
-// lab, so no other lab of that name may be up.
+// TestQuickStart types the commands of the quick start's cloud.
 func TestQuickStart(t *testing.T) {
-	s := start(t, "quickstart/cloud")
+	out := start(t, "quickstart/cloud").typeSection("Break a cloud of three hosts")
+	if writers := regexp.MustCompile(`(?m)^\d\d:\d\d:\d\d c\d$`).FindAllString(out, -1); len(writers) != 3 {
+		t.Errorf("the volume was written by %q, want three hosts in turn", writers)
+	}
+}
+
+// TestQuickStartVM types the commands of the quick start's VM. An image from Debian's packages replaces the download.
+func TestQuickStartVM(t *testing.T) {
+	s := start(t, "quickstart/vm")
+	s.Step("build a cloud image of Debian", func(ctx context.Context) error {
+		image, err := cloudimage.Build(ctx, s.Output())
+		if err != nil {
+			return err
+		}
+		return e2e.Tool(ctx, "qemu-img", "convert", "-O", "qcow2", image, s.Path("debian.qcow2"))
+	})
+	if out := s.typeSection("Run a VM"); !strings.HasSuffix(out, "Linux web\n") {
+		t.Errorf("the guest has not printed its name:\n%s", out)
+	}
+}
+
+// typeSection are the steps that type a section of the quick start, except its downloads, in a directory of its own.
+// It returns the output in the lab's shell. The page names the default lab, so no other lab of that name may be up.
+func (s *site) typeSection(title string) (out string) {
+	t := s.T
+	t.Helper()
 	page, err := os.ReadFile(filepath.Join(s.Fixture.Source, "docs", "start", "quickstart.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Break a cloud of three hosts\n")
+	_, section, _ := strings.Cut(string(page), "\n## "+title+"\n")
+	section, _, _ = strings.Cut(strings.ReplaceAll(section, "\ncurl ", "\n# curl "), "\n## ")
 	var script string
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
 		script += strings.ReplaceAll(block[1], `sudo env PATH="$PATH" `, "") // the test is root
@@ -49,15 +74,12 @@ func TestQuickStart(t *testing.T) {
 		_, err := s.typeIn(ctx, "bash", "-exc", "roost keys init\n"+before)
 		return err
 	})
-	s.Step("install three hosts, and break them under a pod with a volume", func(ctx context.Context) error {
+	s.Step("type the commands in the lab", func(ctx context.Context) (err error) {
 		s.AllowIdle(10 * time.Minute) // the loops of the page print the same lines
-		out, err := s.typeIn(ctx, roost, "lab", "exec", "--", "bash", "-exc", inside)
-		writers := regexp.MustCompile(`(?m)^\d\d:\d\d:\d\d c\d$`).FindAllString(out, -1)
-		if err == nil && len(writers) != 3 {
-			return fmt.Errorf("the volume was written by %q, want three hosts in turn", writers)
-		}
+		out, err = s.typeIn(ctx, roost, "lab", "exec", "--", "bash", "-exc", inside)
 		return err
 	})
+	return out
 }
 
 // typeIn runs a command as a newcomer, and returns its standard output.
