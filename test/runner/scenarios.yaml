@@ -376,7 +376,15 @@
     - {name: vms, limit: 60m, needs: [chromium, libnss3-tools, dosfstools, e2fsprogs, gdisk, mmdebstrap, mtools],
        tests: [TestVMs],
        shows: "a container: the verbs and pages of VMs; Chromium types at a screen; an ISO installs; one command starts
-               Debian with SSH on the LAN"}
+               Debian with SSH on the LAN; its TPM unseals a secret after a stop and a restart of the host"}
+    - {name: tempest, tier: qualify, limit: 45m, needs: &tempest [fdisk, syslinux], tests: [TestTempest],
+       shows: "a container with Ceph: Tempest's smoke tests, with SSH validation"}
+    - {name: tempest-apis, limit: 90m, needs: *tempest, tests: [TestTempestAPIs],
+       shows: "a container with Ceph: Tempest's tests of the image, network and volume APIs"}
+    - {name: tempest-compute, limit: 90m, needs: *tempest, tests: [TestTempestCompute],
+       shows: "a container with Ceph: Tempest's tests of the compute API, except its package servers"}
+    - {name: tempest-servers, limit: 90m, needs: *tempest, tests: [TestTempestServers],
+       shows: "a container with Ceph: Tempest's tests of the compute API in its package servers"}
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
@@ -518,6 +526,9 @@
     - {name: package, tier: qualify, limit: 60m,
        packages: [./test/bare], tests: [TestFirstHour],
        shows: "the quick start with the Debian package, on a bare Debian 12 and 13"}
+    - {name: vm, tier: qualify, limit: 40m, needs: [openssh-client],
+       packages: [./test/e2e/cluster], tests: [TestQuickStartVM],
+       shows: "the quick start's VM, typed as the page shows it: a host without Ceph, and Debian with SSH on the LAN"}
     - {name: cloud, tier: soak, limit: 40m, after: kubernetes-build,
        packages: [./test/e2e/cluster], tests: [TestQuickStart],
        shows: "the quick start's cloud of three hosts, typed as the page shows it"}
