@@ -130,6 +130,10 @@ edits:
                   back.set("persistent_state", "yes")
                   dev.append(back)
                   return dev
+  # For a resize or a cold migration, nova moves the state of any TPM away, but restores only that of its own.
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/utils.py
+    old: "if not os.path.exists(vtpm_dir):"
+    new: "if not CONF.libvirt.swtpm_enabled or not os.path.exists(vtpm_dir):"
   # For a snapshot in Ceph, nova infers glance's pool from the VM's image. If that was deleted or is a file, nova would
   # suspend the VM and copy its disk.
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/imagebackend.py
