@@ -112,7 +112,14 @@ edits:
 
               self._undefine_domain(instance, instance.host == CONF.host and (
                   not cleanup_instance_disks or
-                  instance.task_state == task_states.REBUILDING))
+                  instance.task_state in task_states.rebuild_states))
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/driver.py
+    old: |2
+                  filter_fn = lambda disk: disk.startswith(instance.uuid)
+    new: |2
+                  filter_fn = lambda disk: disk.startswith(instance.uuid) and not (
+                      instance.task_state in task_states.rebuild_states and
+                      disk.startswith(('_nvram', '_tpm'), len(instance.uuid)))
   # Nova's own TPM needs a key manager at each start, and rules out live migration, evacuation and rescue. The property
   # roost:tpm adds one whose state is stored like the UEFI variables.
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/driver.py
