@@ -157,6 +157,19 @@ edits:
     new: |2
               if str(inspector) != 'gpt':
                   inspector.safety_check()
+  # For a local disk, it checks the cached image twice more. That is raw, whichever format it has in glance.
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/imagebackend.py
+    old: |2
+                      inspector.safety_check()
+    new: |2
+                      if str(inspector) != 'gpt':
+                          inspector.safety_check()
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/utils.py
+    old: |2
+                      inspector.safety_check()
+    new: |2
+                      if str(inspector) != 'gpt':
+                          inspector.safety_check()
 state:
   - {path: /var/lib/iscsi, mode: 0700}
   - {path: /var/lib/libvirt}
