@@ -17,6 +17,9 @@ const (
 	markKey    = "roost_operation" // in the metadata of a volume
 	// incomplete is the description of a server until its creation has ended. Unlike a tag, it can change in any state.
 	incomplete = "Roost is creating this VM."
+	// stalledPolls is the number of queries, three minutes' worth, after which a deletion is forced. A failover of the
+	// control plane loses RabbitMQ's messages, and neither nova nor cinder sends them again.
+	stalledPolls = 90
 )
 
 // mark returns the tag of this operation's servers and images, which is also the description of its ports.
@@ -31,7 +34,12 @@ func (c *cloud) cleanUp(ctx context.Context, op *api.VMOperation) (complete stri
 			err = c.sweepImages(ctx)
 		}
 	case ActionDelete, ActionAddDisk, ActionRemoveDisk, ActionAddNIC, ActionRemoveNIC:
-		_, err = c.awaitIdle(ctx, op.VM)
+		var s *server
+		if s, err = c.server(ctx, op.VM); s.Task == "deleting" {
+			err = c.deleteServer(ctx, s)
+		} else if err == nil {
+			_, err = c.awaitIdle(ctx, op.VM)
+		}
 		err = ignore(http.StatusNotFound, err)
 	case ActionResize, ActionMigrate:
 		return "", ignore(http.StatusNotFound, c.confirm(ctx, op.VM))
@@ -128,12 +136,14 @@ func (c *cloud) removePort(ctx context.Context, id string) error {
 	return c.remove(ctx, neutron, "ports/"+id)
 }
 
-// sweepVolumes removes the marked volumes that no VM has. Cinder deletes none that it is still working on.
+// sweepVolumes removes the marked volumes that no VM has. It first waits for those that cinder is working on, because a
+// forced deletion during a copy could leave the data in Ceph.
 func (c *cloud) sweepVolumes(ctx context.Context) error {
 	if !c.volumes {
 		return nil
 	}
 	filter := url.QueryEscape(fmt.Sprintf("{%q: %q}", markKey, c.operation))
+	polls := map[string]int{} // by volume
 	return c.await(ctx, func() (done bool, err error) {
 		var page struct{ Volumes []volume }
 		done, err = true, c.get(ctx, cinder, "volumes/detail?metadata="+filter, &page)
@@ -141,6 +151,8 @@ func (c *cloud) sweepVolumes(ctx context.Context) error {
 			if v.Metadata[markKey] != c.operation {
 				continue
 			}
+			polls[v.ID]++
+			stalled := polls[v.ID]%stalledPolls == 0 && (v.Status == "creating" || v.Status == "deleting")
 			switch released, err := c.releaseVolume(ctx, v.ID); {
 			case err != nil:
 				return false, err
@@ -149,8 +161,8 @@ func (c *cloud) sweepVolumes(ctx context.Context) error {
 				continue
 			case v.Status == "error_deleting":
 				return false, fmt.Errorf("cinder cannot delete volume %s", v.ID)
-			case v.Status == "available" || v.Status == "error":
-				if err := c.remove(ctx, cinder, "volumes/"+v.ID); err != nil {
+			case v.Status == "available" || v.Status == "error" || stalled:
+				if err := c.remove(ctx, cinder, fmt.Sprintf("volumes/%s?force=%t", v.ID, stalled)); err != nil {
 					return false, fmt.Errorf("cannot remove volume %s: %w", v.ID, err)
 				}
 			}

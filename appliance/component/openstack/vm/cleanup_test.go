@@ -1,7 +1,9 @@
 package vm
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 )
@@ -28,6 +30,29 @@ func TestUnreleasedDevices(t *testing.T) {
 			op := s.await(s.Create(t.Context(), alice, &api.VMRequest{Name: "web", ISOs: []string{"setup"}}))
 			if op.Error != "nova: It broke" || s.inventory() != empty {
 				t.Errorf("%+v leaves %s", op, s.inventory())
+			}
+		})
+	}
+}
+
+// TestLostMessages cleans up a server and volumes whose tasks never end.
+func TestLostMessages(t *testing.T) {
+	for _, op := range []*api.VMOperation{{ID: "x", Action: ActionCreate}, {ID: "x", Action: ActionDelete, VM: "web"}} {
+		t.Run(op.Action, func(t *testing.T) {
+			s := newSite(t, true)
+			empty := s.inventory()
+			s.resources["servers"] = append(s.resources["servers"], object{
+				"id": "web", "description": incomplete, "tags": []string{markPrefix + op.ID},
+				"OS-EXT-STS:vm_state": "building", "OS-EXT-STS:task_state": "deleting",
+			})
+			for _, status := range []string{"creating", "deleting"} {
+				s.resources["volumes"] = append(s.resources["volumes"],
+					object{"id": status, "status": status, "metadata": object{markKey: op.ID}})
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if _, err := s.cleanUp(ctx, op); err != nil || s.inventory() != empty {
+				t.Errorf("the cleanup leaves %s: %v", s.inventory(), err)
 			}
 		})
 	}

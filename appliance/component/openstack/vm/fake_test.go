@@ -207,6 +207,10 @@ func (s *site) serve(r *http.Request, body object) (status int, out any) {
 		return http.StatusOK, object{}
 	case item == nil:
 		return http.StatusNotFound, nil
+	case r.Method == http.MethodDelete && item["OS-EXT-STS:task_state"] == "deleting": // nova ignores it
+	case r.Method == http.MethodDelete && kind == "volumes" && item["status"] != "available" &&
+		r.URL.Query().Get("force") != "true":
+		return http.StatusBadRequest, nil
 	case r.Method == http.MethodDelete:
 		s.drop(kind, func(item object) bool { return item["id"] == id })
 		if kind == "attachments" {

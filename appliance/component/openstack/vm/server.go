@@ -193,10 +193,16 @@ func (c *cloud) deleteServer(ctx context.Context, s *server) error {
 	if err := c.remove(ctx, nova, s.path()); err != nil {
 		return err
 	}
+	polls := 0
 	return ignore(http.StatusNotFound, c.await(ctx, func() (bool, error) {
 		now, err := c.server(ctx, s.ID)
-		if err == nil && now.State == "error" && now.Task == "" {
+		switch polls++; {
+		case err != nil:
+		case now.State == "error" && now.Task == "":
 			err = c.failure(ctx, now, "it still exists")
+		case polls >= stalledPolls: // nova ignores another deletion while the VM has the task of the first
+			reset := object{"os-resetState": object{"state": "error"}}
+			polls, err = 0, cmp.Or(c.post(ctx, nova, s.path("action"), reset, nil), c.remove(ctx, nova, s.path()))
 		}
 		return false, err
 	}))
