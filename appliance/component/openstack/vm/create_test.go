@@ -136,6 +136,15 @@ func TestCreationFromSnapshot(t *testing.T) {
 	}
 }
 
+func TestISOWithoutCeph(t *testing.T) {
+	s := newSite(t, false)
+	op := s.await(s.Create(t.Context(), alice, &api.VMRequest{Name: "web", ISOs: []string{"setup"}}))
+	iso := s.find("images", "j")
+	if op.State != api.Done || iso["hw_rescue_device"] != "cdrom" || iso["hw_rescue_bus"] != "sata" {
+		t.Errorf("%+v boots from %v", op, iso)
+	}
+}
+
 func TestOneImageCopyAtATime(t *testing.T) {
 	s := newSite(t, false)
 	s.stop()

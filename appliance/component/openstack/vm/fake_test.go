@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -143,8 +144,13 @@ func (s *site) await(op *api.VMOperation, err error) *api.VMOperation {
 
 func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var body object
-	_ = json.NewDecoder(r.Body).Decode(&body) // not all requests have JSON
+	var patch []struct{ Path, Value string }
+	content, _ := io.ReadAll(r.Body)
+	_, _ = json.Unmarshal(content, &body), json.Unmarshal(content, &patch) // at most one fits
 	s.mu.Lock()
+	for _, p := range patch {
+		s.find("images", strings.TrimPrefix(r.URL.Path, "/images/"))[p.Path[1:]] = p.Value
+	}
 	status, out := s.serve(r, body)
 	text, _ := json.Marshal(out)
 	n, hook := s.changes+1, s.afterChange

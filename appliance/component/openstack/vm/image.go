@@ -141,10 +141,11 @@ func isGuestProperty(key string) bool {
 // rescueDisk is the name of the CD-ROM of a VM with a local disk.
 const rescueDisk = "cdrom"
 
-// rescue boots a VM with a local disk from an ISO. Without volumes, nova has no other way to add a CD-ROM.
+// rescue boots a VM with a local disk from an ISO. Without volumes, nova has no other way to add a CD-ROM. On USB,
+// libvirt before 11.5 would present it as a disk, for which only hybrid ISOs are made.
 func (c *cloud) rescue(ctx context.Context, s *server, iso *image) error {
 	var patch []object
-	for key, value := range map[string]string{"hw_rescue_device": "cdrom", "hw_rescue_bus": "usb"} {
+	for key, value := range map[string]string{"hw_rescue_device": "cdrom", "hw_rescue_bus": "sata"} {
 		if iso.properties[key] == nil {
 			patch = append(patch, object{"op": "add", "path": "/" + key, "value": value})
 		}
