@@ -18,7 +18,7 @@ type guest struct {
 	pinned   string // why it cannot leave this host; empty if it can
 	paused   bool
 	job      string // long operation of libvirt that is in progress, if any
-	nvram    []nvram
+	firmware firmware
 }
 
 // Jobs of a live migration.
@@ -79,7 +79,7 @@ func parseGuest(text []byte) guest {
 		return guest{}
 	}
 	d := status.Domain
-	g := guest{id: d.ID, name: cmp.Or(d.Nova, d.Name), paused: status.State == "paused", nvram: d.nvram()}
+	g := guest{id: d.ID, name: cmp.Or(d.Nova, d.Name), paused: status.State == "paused", firmware: d.firmware}
 	if status.Job.Async != "none" {
 		g.job = status.Job.Async
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"roost/appliance/spec"
@@ -23,9 +24,10 @@ import (
 // Rejected: libvirt's variables on a network disk, which nova cannot configure.
 
 const (
-	nvramDir    = "var/lib/libvirt/qemu/nvram"
-	nvramSuffix = "_VARS.fd" // follows the name of the domain
-	tpmDir      = "var/lib/libvirt/swtpm"
+	nvramDir       = "var/lib/libvirt/qemu/nvram"
+	nvramSuffix    = "_VARS.fd" // follows the name of the domain
+	tpmDir         = "var/lib/libvirt/swtpm"
+	definitionsDir = "var/lib/libvirt/etc/qemu"
 
 	nextSuffix  = ".new" // until it has replaced the previous copy
 	copyTimeout = 20 * time.Second
@@ -62,19 +64,53 @@ func (h *Compute) copyNVRAM(ctx context.Context, _ *spec.Config) error {
 		return err
 	}
 	for _, g := range running {
-		for _, n := range g.nvram {
+		for _, n := range g.firmware.nvram() {
 			if g.pinned != hasLocalDisk {
 				err = errors.Join(err, h.copyRunningNVRAM(ctx, g, n))
 			}
 		}
 	}
-	return err
+	return errors.Join(err, h.copyStoppedNVRAM(ctx))
 }
 
-func (h *Compute) copyRunningNVRAM(ctx context.Context, g guest, n nvram) error {
+// copyStoppedNVRAM makes the first copies for VMs that have not run since they could move to other hosts. It does that
+// once, and again when the host's disks have moved to Ceph.
+func (h *Compute) copyStoppedNVRAM(ctx context.Context) error {
 	h.vms.copying.Lock()
 	defer h.vms.copying.Unlock()
-	_, known := h.vms.copied[n.image]
+	converted := h.isConverted()
+	if last := h.vms.copiedStopped; last != nil && *last == converted {
+		return nil
+	}
+	listImages := sync.OnceValues(func() ([]string, error) {
+		return (&reconciler{Host: &h.Host, user: "nova"}).images(ctx)
+	})
+	files, _ := filepath.Glob(filepath.Join("/", h.Root, definitionsDir, "*.xml")) // the pattern is well-formed
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // the VM may just have been deleted
+		d, err := parseDefinition(string(text))
+		if err != nil || h.runs(d.ID) || !converted && !h.isShared(d) {
+			continue
+		}
+		for _, n := range d.nvram() {
+			images, err := listImages()
+			if err == nil && h.hasFile(n.file) && !slices.Contains(images, n.image) &&
+				!slices.Contains(images, n.image+nextSuffix) {
+				_, err = h.saveNVRAM(ctx, d.ID, n, time.Time{})
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	h.vms.copiedStopped = &converted
+	return nil
+}
+
+func (h *Compute) copyRunningNVRAM(ctx context.Context, g guest, n nvram) (err error) {
+	h.vms.copying.Lock()
+	defer h.vms.copying.Unlock()
+	last, known := h.vms.copied[n.image]
 	switch {
 	case g.job == jobOutgoing: // the target takes over
 		delete(h.vms.copied, n.image)
@@ -82,13 +118,11 @@ func (h *Compute) copyRunningNVRAM(ctx context.Context, g guest, n nvram) error 
 	case known:
 	case g.paused || !h.runs(g.id): // after a migration, QEMU writes the file only when the guest continues
 		return nil
-	default:
-		if h.vms.copied == nil {
-			h.vms.copied = map[string]time.Time{}
-		}
-		h.vms.copied[n.image] = time.Time{}
+	case h.vms.copied == nil:
+		h.vms.copied = map[string]time.Time{}
 	}
-	return h.saveNVRAM(ctx, g.id, n)
+	h.vms.copied[n.image], err = h.saveNVRAM(ctx, g.id, n, last)
+	return err
 }
 
 // copyLastNVRAM copies the last changes of a VM that has stopped. One that has not run here may have outdated files.
@@ -101,31 +135,33 @@ func (h *Compute) copyLastNVRAM(ctx context.Context, d *definition) (err error) 
 	h.vms.copying.Lock()
 	defer h.vms.copying.Unlock()
 	for _, n := range d.nvram() {
-		if _, known := h.vms.copied[n.image]; known {
-			err = errors.Join(err, h.saveNVRAM(ctx, d.ID, n))
+		if last, known := h.vms.copied[n.image]; known {
+			_, failed := h.saveNVRAM(ctx, d.ID, n, last)
+			err = errors.Join(err, failed)
 			delete(h.vms.copied, n.image)
 		}
 	}
 	return err
 }
 
-// saveNVRAM replaces the copy of a VM's file, if that has changed. The caller holds the mutex copying.
-func (h *Compute) saveNVRAM(ctx context.Context, id string, n nvram) error {
+// saveNVRAM replaces the copy of a VM's file, unless its modification time is last, and returns the time that is
+// copied now. The caller holds the mutex copying.
+func (h *Compute) saveNVRAM(ctx context.Context, id string, n nvram, last time.Time) (time.Time, error) {
 	path := filepath.Join("/", h.Root, n.file)
 	info, err := os.Stat(path)
-	if err == nil && info.ModTime().Equal(h.vms.copied[n.image]) {
-		return nil
+	if err == nil && info.ModTime().Equal(last) {
+		return last, nil
 	}
 	content, readErr := os.ReadFile(path)
 	if err != nil || readErr != nil {
-		return fmt.Errorf("cannot read the %s of VM %s: %w", n.what, id, errors.Join(err, readErr))
+		return last, fmt.Errorf("cannot read the %s of VM %s: %w", n.what, id, errors.Join(err, readErr))
 	}
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	w.Name = h.Node
 	_, err = w.Write(content)
 	if err := errors.Join(err, w.Close()); err != nil {
-		return fmt.Errorf("cannot compress the %s of VM %s: %w", n.what, id, err)
+		return last, fmt.Errorf("cannot compress the %s of VM %s: %w", n.what, id, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
@@ -136,10 +172,9 @@ func (h *Compute) saveNVRAM(ctx context.Context, id string, n nvram) error {
 		_, err = h.runRBD(ctx, nil, "rename", n.image+nextSuffix, "cinder/"+n.image)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot copy the %s of VM %s to Ceph: %w", n.what, id, err)
+		return last, fmt.Errorf("cannot copy the %s of VM %s to Ceph: %w", n.what, id, err)
 	}
-	h.vms.copied[n.image] = info.ModTime()
-	return nil
+	return info.ModTime(), nil
 }
 
 // loadNVRAM returns the contents with which a VM must start, by file. It omits the files that are right already.

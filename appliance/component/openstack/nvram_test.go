@@ -151,6 +151,18 @@ func TestNVRAMFollowsTheVM(t *testing.T) {
 	a.startsWith("5", "partial copy")
 }
 
+// TestNVRAMOfStoppedVM moves a VM that has not run since its host became one of several.
+func TestNVRAMOfStoppedVM(t *testing.T) {
+	images := map[string][]byte{}
+	for _, name := range []string{"last", "earlier"} {
+		h := newUEFIHost(t, name, images)
+		h.set(name)
+		writeFile(t, &h.Host, definitionsDir+"/web.xml", uefiXML())
+		noError(t, h.copyNVRAM(t.Context(), nil))
+		newUEFIHost(t, "next", images).startsWith("last", "cold migration")
+	}
+}
+
 // TestUnreadableUEFIVariables refuses to start a VM with empty ones, which would replace the copy.
 func TestUnreadableUEFIVariables(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -54,7 +53,7 @@ func TestHypervisorFollowsRestore(t *testing.T) {
 	if err := b.followRestore(t.Context(), c); err == nil || !strings.Contains(err.Error(), "VM left") {
 		t.Errorf("while another host runs one of its VMs: %v", err)
 	}
-	if running, _ := h.guests(); len(l.domains) != 1 || !slices.Equal(running, []guest{{id: "same", name: "same"}}) {
+	if running, _ := h.guests(); len(l.domains) != 1 || len(running) != 1 || running[0].id != "same" {
 		t.Errorf("it has %v, and runs %v", l.domains, running)
 	}
 	n.disks["left_disk"] = 0

@@ -27,8 +27,10 @@ type supervisor struct {
 	claiming sync.Mutex // serializes claims, and guards serial
 	serial   int64
 
-	copying sync.Mutex           // serializes the copies of nvram.go, and guards copied
+	copying sync.Mutex           // serializes the copies of nvram.go, and guards the fields below
 	copied  map[string]time.Time // modification time of a running VM's file at its last copy, by image
+	// Whether the disks were in Ceph when the files of stopped VMs were copied; nil before that.
+	copiedStopped *bool
 
 	restarts   map[string][]time.Time // recent ones, by VM ID; only restartCrashed uses it
 	rolledBack []string               // IDs of migrations; only rollBackMigrations uses it

@@ -48,9 +48,12 @@ func (s *site) debianSteps() {
 	s.Step("it seals a secret with its TPM", func(context.Context) error {
 		return expect(guest, "echo sesame | sudo systemd-creds encrypt --with-key=tpm2 --tpm2-pcrs=7 - sealed", "")
 	})
-	s.Step("it unseals that after a stop, and a restart of its host", func(ctx context.Context) (err error) {
+	s.Step("it unseals that after a stop, a resize, and a restart of its host", func(ctx context.Context) (err error) {
 		s.AllowIdle(15 * time.Minute)
-		for _, commands := range [][]string{{"vm stop debian", "vm start debian"}, {"host restart controller-0 --wait"}} {
+		for _, commands := range [][]string{
+			{"vm stop debian", "vm resize debian --memory 800M --yes", "vm start debian"},
+			{"host restart controller-0 --wait"},
+		} {
 			guest.Close()
 			for _, command := range commands {
 				if err := s.Roost(ctx, words(command)...); err != nil {
