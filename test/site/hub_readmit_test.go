@@ -5,8 +5,10 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/client"
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/linux/linuxtest"
@@ -39,8 +41,8 @@ func TestHubReadmit(t *testing.T) {
 	m.run("site join --site hub:lab --allow update,backup --force")
 }
 
-// TestClosePathByAPI closes the path in use without the command, as a script does.
-func TestClosePathByAPI(t *testing.T) {
+// joinAndCall starts a site in a fleet, and returns ann's client for it through the hub.
+func joinAndCall(t *testing.T) (*member, *client.Client) {
 	m, _ := newFleet(t)
 	m.startSite()
 	m.run("site join --group shops", "connected")
@@ -51,13 +53,34 @@ func TestClosePathByAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer hub.Close()
+	t.Cleanup(func() { hub.Close() })
 	through, err := hub.Site(m.ctx, "lab")
 	if err != nil {
 		t.Fatal(err)
 	}
 	site, _ := through.Client()
-	defer site.Close()
+	t.Cleanup(func() { site.Close() })
+	return m, site
+}
+
+// TestLeaveDrainsCalls keeps a call open while the site polls the membership that it no longer has.
+func TestLeaveDrainsCalls(t *testing.T) {
+	m, site := joinAndCall(t)
+	if _, err := site.LeaveFleet(m.ctx); err != nil {
+		t.Fatal(err)
+	}
+	polls := time.Tick(fleetTiming().Poll)
+	for range 4 {
+		<-polls
+		if _, err := site.Membership(m.ctx); !api.Denied.In(err) {
+			t.Fatalf("got %v, want the site to refuse the fleet's operator", err)
+		}
+	}
+}
+
+// TestClosePathByAPI closes the path in use without the command, as a script does.
+func TestClosePathByAPI(t *testing.T) {
+	m, site := joinAndCall(t)
 	have, err := site.Membership(m.ctx)
 	if err != nil {
 		t.Fatal(err)
