@@ -102,10 +102,16 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 			Serves: component.Always})) // all APIs work by then
 }
 
-// workerLanes returns the steps that start the daemons other than APIs.
+// workerLanes returns the steps that start the daemons other than the APIs in the catalog. The start is bound by the
+// CPUs, and an evacuation needs only those.
 func (b *controlReconciler) workerLanes() [][]component.Step {
 	lanes := [][]component.Step{{b.start(unitWorkers)}, {b.start(unitMaintenance)}, {b.start(unitVolumeScheduler)},
 		b.volumeLane(), {b.startIf(b.spec.SRIOV, unitRPC)}}
+	for _, x := range allProjects() {
+		if x.kind == "" {
+			lanes = append(lanes, []component.Step{b.start(unitOf(x.name)), b.probeStep(x)})
+		}
+	}
 	for _, user := range maintainedProjects() {
 		lanes = append(lanes, []component.Step{b.start(maintenanceUnitOf(user))})
 	}
@@ -146,9 +152,12 @@ func (h *Controller) newReconciler(c *spec.Config) (*controlReconciler, error) {
 	return b, err
 }
 
-// lanes returns the steps of each project: its schemas, its API, and their prerequisites and follow-ups.
+// lanes returns the steps of each API in the catalog: its schemas, its start, and their prerequisites and follow-ups.
 func (b *controlReconciler) lanes() (lanes [][]component.Step) {
 	for _, x := range allProjects() {
+		if x.kind == "" {
+			continue
+		}
 		var lane []component.Step
 		for _, s := range x.schemas {
 			if s.name == "nova_cell0" {
@@ -169,16 +178,13 @@ func (b *controlReconciler) lanes() (lanes [][]component.Step) {
 			if b.ceph != nil {
 				lane = append(lane, b.pool("glance")) // glance disables a store that is unreachable at its start
 			}
-		case "nova-metadata":
-			lane = append(lane, component.Step{Name: "schema nova",
-				Check: b.hasSchema(schema{"nova", "nova/db/main/migrations/versions"}), Limit: 5 * time.Minute})
 		}
 		lane = append(lane, b.start(unitOf(x.name)))
 		if x.name == "nova" && b.volume {
 			// An evacuation waits for the conductor. In a new cloud, that exits until keystone has nova's users.
 			lane = append(lane, b.start(unitWorkers))
 		}
-		lane = append(lane, component.Step{Name: x.name, Check: b.probeAPI(x), Limit: 3 * time.Minute})
+		lane = append(lane, b.probeStep(x))
 		if x.name == "keystone" {
 			lane = append(lane, b.throttled(component.Step{Name: "catalogue", Check: b.hasCatalog,
 				Apply: b.ensureCatalog, Limit: time.Minute}))
@@ -186,6 +192,10 @@ func (b *controlReconciler) lanes() (lanes [][]component.Step) {
 		lanes = append(lanes, lane)
 	}
 	return lanes
+}
+
+func (b *controlReconciler) probeStep(x project) component.Step {
+	return component.Step{Name: x.name, Check: b.probeAPI(x), Limit: 3 * time.Minute}
 }
 
 // controlReconciler implements the steps of the control plane.
