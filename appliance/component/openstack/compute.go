@@ -407,10 +407,10 @@ func (b *computeReconciler) hasVolumeKey(ctx context.Context) error {
 	want := b.ceph.Keys["cinder"]
 	return b.throttle.Check("volume key", fmt.Sprint(started, b.ceph.FSID, want), b.Now, func() error {
 		key, err := b.virsh(ctx, "", "secret-get-value", b.ceph.FSID)
-		if err == nil && key != want {
-			err = errors.New("libvirt has an outdated key for volumes")
+		if err != nil || key != want { // setVolumeKey reports a fault of libvirt
+			return errors.New("libvirt does not have the current key for volumes yet")
 		}
-		return err
+		return nil
 	})
 }
 
