@@ -43,6 +43,9 @@ func (h *Compute) hasResumed(ctx context.Context) bool {
 
 // resume starts the VMs one after another. It returns an error while the site or Ceph does not respond.
 func (h *Compute) resume(ctx context.Context, b *computeReconciler, c *spec.Config) error {
+	if b.hasUplinks(ctx) != nil { // also without VMs, because this host may be the gateway of others
+		_ = b.ensureUplinks(ctx) // a later step reports the error
+	}
 	if len(h.roster().resumable()) == 0 {
 		return nil
 	}
@@ -53,9 +56,6 @@ func (h *Compute) resume(ctx context.Context, b *computeReconciler, c *spec.Conf
 		}
 	}); err != nil {
 		return nil // a full disk must not keep nova-compute from starting
-	}
-	if b.hasUplinks(ctx) != nil {
-		_ = b.ensureUplinks(ctx) // a later step reports the error
 	}
 	vms := h.roster()
 	for _, id := range vms.resumable() {
