@@ -178,6 +178,7 @@ func (p plan) neutron() (general, ml2 section) {
 		"service_plugins", "ovn-router,segments", "auth_strategy", "keystone", "state_path", "/var/lib/neutron",
 		"api_paste_config", "/etc/neutron/api-paste.ini", "notify_nova_on_port_status_changes", "true",
 		"notify_nova_on_port_data_changes", "true", "host", p.serviceHost(),
+		"dhcp_agent_notification", "false", // OVN needs no such agent, and neutron would look for one at each change
 		"base_mac", spec.GuestMACPrefix + ":00:00:00"}}
 	largest, links := p.mtus.settings(p.spec.Physical)
 	general.values = append(general.values, largest...)
