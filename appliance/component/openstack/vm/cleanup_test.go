@@ -57,3 +57,22 @@ func TestLostMessages(t *testing.T) {
 		})
 	}
 }
+
+// TestWaitAfterOutage gives up a creation whose message may be lost, but no other slow operation.
+func TestWaitAfterOutage(t *testing.T) {
+	for _, c := range []struct {
+		undoable, outage bool
+		want             error
+	}{{true, true, errLost}, {true, false, nil}, {false, true, nil}} {
+		polls := 0
+		err := (&cloud{undoable: c.undoable}).await(t.Context(), func() (bool, error) {
+			if polls++; polls == 2 && c.outage {
+				return false, outage{context.DeadlineExceeded}
+			}
+			return polls == 10*stalledPolls, nil
+		})
+		if err != c.want {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}

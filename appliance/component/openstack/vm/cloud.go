@@ -45,6 +45,7 @@ type cloud struct {
 
 	operation string                      // its ID
 	canceled  func(context.Context) error // ends a wait with an error; nil: nothing does
+	undoable  bool                        // its cleanup reverts it entirely, so it may fail on a suspicion
 }
 
 // object is the body of a request.
@@ -134,16 +135,22 @@ func sentence(message string) string {
 	return strings.TrimSuffix(strings.TrimSpace(api.Sanitize(message, maxMessage)), ".")
 }
 
+var errLost = errors.New("OpenStack has not completed it since an outage of its APIs; try again")
+
 // await polls until done returns true or an error.
 func (c *cloud) await(ctx context.Context, done func() (bool, error)) error {
+	interrupted, polls := false, 0 // since the last outage
 	for reached := time.Now(); ; {
 		ok, err := done()
 		switch {
 		case errors.As(err, &outage{}) && time.Since(reached) < outageTimeout:
+			interrupted, polls = true, 0
 		case ok || err != nil:
 			return err
+		case c.undoable && interrupted && polls == 2*stalledPolls:
+			return errLost
 		default:
-			reached = time.Now()
+			reached, polls = time.Now(), polls+1
 		}
 		if c.canceled != nil {
 			if err := c.canceled(ctx); err != nil {

@@ -25,6 +25,7 @@ func (m *Manager) Create(ctx context.Context, by store.Actor, in *api.VMRequest)
 	if err != nil {
 		return nil, err
 	}
+	c.undoable = true
 	n := &creation{job: newJob(c), request: in, server: object{}}
 	if err := n.check(ctx); err != nil {
 		return nil, err
