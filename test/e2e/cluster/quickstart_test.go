@@ -19,7 +19,7 @@ import (
 
 // TestQuickStart types the commands of the quick start's cloud.
 func TestQuickStart(t *testing.T) {
-	out := start(t, "quickstart/cloud").typeSection("Break a cloud of three hosts")
+	out := startQuickStart(t, "quickstart/cloud").typeSection("Break a cloud of three hosts")
 	if writers := regexp.MustCompile(`(?m)^\d\d:\d\d:\d\d c\d$`).FindAllString(out, -1); len(writers) != 3 {
 		t.Errorf("the volume was written by %q, want three hosts in turn", writers)
 	}
@@ -27,7 +27,7 @@ func TestQuickStart(t *testing.T) {
 
 // TestQuickStartVM types the commands of the quick start's VM. An image from Debian's packages replaces the download.
 func TestQuickStartVM(t *testing.T) {
-	s := start(t, "quickstart/vm")
+	s := startQuickStart(t, "quickstart/vm")
 	s.Step("build a cloud image of Debian", func(ctx context.Context) error {
 		image, err := cloudimage.Build(ctx, s.Output())
 		if err != nil {
@@ -38,6 +38,20 @@ func TestQuickStartVM(t *testing.T) {
 	if out := s.typeSection("Run a VM"); !strings.HasSuffix(out, "Linux web\n") {
 		t.Errorf("the guest has not printed its name:\n%s", out)
 	}
+}
+
+// startQuickStart starts a scenario, and removes the lab of the page after that has ended and is no longer held.
+func startQuickStart(t *testing.T, scenario string) (s *site) {
+	t.Helper()
+	t.Cleanup(func() {
+		if s == nil { // another scenario is selected
+			return
+		}
+		if _, err := s.typeIn(context.Background(), s.Path("bin", "roost"), "lab", "down"); err != nil {
+			t.Error(err)
+		}
+	})
+	return start(t, scenario)
 }
 
 // typeSection are the steps that type a section of the quick start, except its downloads, in a directory of its own.
@@ -63,11 +77,6 @@ func (s *site) typeSection(title string) (out string) {
 	s.Step("compile roost", func(ctx context.Context) error {
 		s.AllowIdle(25 * time.Minute) // the compiler is silent
 		return errors.Join(os.Mkdir(s.Path("bin"), 0o755), e2e.Compile(ctx, s.Fixture.Source, ".", roost))
-	})
-	t.Cleanup(func() {
-		if _, err := s.typeIn(context.Background(), roost, "lab", "down"); err != nil {
-			t.Error(err)
-		}
 	})
 	s.Step("build the release, and start the lab", func(ctx context.Context) error {
 		before = strings.Replace(before, "roost build ", "roost build --source '"+s.Fixture.Source+"' ", 1)
