@@ -139,6 +139,7 @@ type stream struct {
 
 	mu      sync.Mutex // guards the fields below
 	last    reply      // that was received
+	sent    time.Time  // of its request
 	longest time.Duration
 	err     error // that ended it
 }
@@ -165,7 +166,7 @@ func (g *guest) openStream(ctx context.Context, writes bool) (*stream, error) {
 			next, err := exchange(conn, reader, line, 3*time.Minute)
 			st.mu.Lock()
 			if st.err = err; err == nil {
-				last, st.last, st.longest = next, next, max(st.longest, time.Since(began))
+				last, st.last, st.sent, st.longest = next, next, began, max(st.longest, time.Since(began))
 			}
 			if st.mu.Unlock(); err != nil {
 				return
@@ -183,6 +184,17 @@ func (g *guest) unbroken(ctx context.Context, figure string, writes bool, action
 	}
 	defer st.stop()
 	if err := action(); err != nil {
+		return err
+	}
+	ended := time.Now()
+	if err := g.Eventually(ctx, func() error { // a retransmission may end the pause much later
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		if st.err == nil && st.sent.Before(ended) {
+			return errors.New("the stream has not continued")
+		}
+		return nil
+	}); err != nil {
 		return err
 	}
 	now, err := g.ask(ctx, "read")
