@@ -57,6 +57,10 @@ func vmCreateCommand() *cobra.Command {
 		if err := in.Validate(); err != nil {
 			return cli.Usage(c, fmt.Errorf("cannot create VM: %w", err))
 		}
+		if isHeaderless(in.UserData) {
+			fmt.Fprintln(c.ErrOrStderr(), "Warning: cloud-init ignores user data without a first line such as "+
+				"#cloud-config or #!/bin/sh.")
+		}
 		site, err := connect(c)
 		if err != nil {
 			return err
@@ -105,15 +109,16 @@ func readGuestFiles(in *api.VMRequest, key, userData string) (err error) {
 	}
 	if key != "" {
 		text, err := os.ReadFile(key)
-		if in.SSHKey = string(text); err == nil && !api.IsSSHKey(in.SSHKey) { // a private key must not be sent
-			err = fmt.Errorf("%s is not one public SSH key; use a file such as id_ed25519.pub", key)
+		if in.SSHKey = string(toUTF8(text)); err == nil && !api.IsSSHKey(in.SSHKey) { // never send a private key
+			err = fmt.Errorf("%s is not one public SSH key; use a file such as id_ed25519.pub, or convert "+
+				"that of PuTTY with ssh-keygen -i", key)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	if userData != "" {
-		in.UserData, err = os.ReadFile(userData)
+		in.UserData, err = readUserData(userData)
 	}
 	return err
 }

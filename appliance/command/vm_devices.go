@@ -29,11 +29,13 @@ func vmDiskRemoveCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove VM DISK", Aliases: []string{"rm"}, Short: "Remove a disk or an ISO from a VM",
 		Long: "Remove a disk or an ISO from a VM. DISK is a name from roost vm show. A disk is deleted with its data, " +
-			"unless it is a volume that outlasts the VM. The image of an ISO remains.",
+			"unless it is a volume that outlasts the VM. The image of an ISO remains. Without Ceph, the removal of an " +
+			"ISO restarts the VM.",
 		Example: "  roost vm disk remove web sdb", Args: cli.Exact(2),
 	}
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
-	return changeVM(c, "VM %s no longer has it.", func(site *client.Client, args []string) (*api.VMOperation, error) {
+	const done = "The disk is removed from VM %s."
+	return changeVM(c, done, func(site *client.Client, args []string) (*api.VMOperation, error) {
 		vm, err := site.VM(c.Context(), args[0])
 		for _, d := range vm.Disks {
 			if (d.Name == args[1] || d.Volume == args[1]) && d.ISO == "" && !d.Keep && !d.Root {
@@ -61,7 +63,8 @@ func vmNICCommand() *cobra.Command {
 		Use: "remove VM MAC", Aliases: []string{"rm"}, Short: "Remove a network interface from a VM",
 		Example: "  roost vm nic remove web fa:16:3e:12:34:56", Args: cli.Exact(2),
 	}
-	changeVM(remove, "VM %s no longer has it.", func(site *client.Client, args []string) (*api.VMOperation, error) {
+	const done = "The NIC is removed from VM %s."
+	changeVM(remove, done, func(site *client.Client, args []string) (*api.VMOperation, error) {
 		return site.RemoveVMNIC(remove.Context(), args[0], args[1])
 	})
 	return cli.Noun("nic", "Add and remove the network interfaces of a VM", add, remove)

@@ -168,16 +168,16 @@ func TestOneImageCopyAtATime(t *testing.T) {
 func TestRefusedCreation(t *testing.T) {
 	s := newSite(t, true)
 	for want, in := range map[string]api.VMRequest{
-		`the name "<b>" is invalid`:                      {Name: "<b>"},
-		"a VM with this name exists":                     {Name: "other"},
-		`there is no image "secret"`:                     {Image: "secret"},
-		"is an ISO (use --iso)":                          {Image: "setup"},
-		"needs a disk of at least 3 GiB":                 {Disk: 2 << 30},
-		"Ceph has 50 GiB free":                           {Disk: 51 << 30},
-		"c1 has the most with 4096":                      {Memory: 5 << 30},
-		"5 CPUs, and c1 has the most with 4":             {CPUs: 5},
-		"no network has VLAN 20; its networks are priva": {NIC: api.VMNICRequest{VLAN: 20}},
-		"must be one public key":                         {SSHKey: "-----BEGIN OPENSSH PRIVATE KEY-----"},
+		`the name "<b>" is invalid`:                  {Name: "<b>"},
+		"a VM with this name exists":                 {Name: "other"},
+		`there is no image "secret"`:                 {Image: "secret"},
+		"is an ISO (use --iso)":                      {Image: "setup"},
+		"needs a disk of at least 3 GiB":             {Disk: 2 << 30},
+		"Ceph has 50 GiB free":                       {Disk: 51 << 30},
+		"c1 has the most with 4096":                  {Memory: 5 << 30},
+		"5 CPUs, and c1 has the most with 4":         {CPUs: 5},
+		"no network has VLAN 20; the site has priva": {NIC: api.VMNICRequest{VLAN: 20}},
+		"must be one public key":                     {SSHKey: "-----BEGIN OPENSSH PRIVATE KEY-----"},
 	} {
 		in.Name, in.Image = cmp.Or(in.Name, "web"), cmp.Or(in.Image, "debian")
 		_, err := s.Create(t.Context(), alice, &in)

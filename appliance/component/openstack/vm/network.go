@@ -73,7 +73,7 @@ func chooseNetwork(all []*network, in *api.VMNICRequest) (*network, error) {
 	case len(found) > 1:
 		return nil, conflict("choose one with --network", "several networks fit: %s", networkNames(found))
 	case len(all) > 0:
-		missing += "; its networks are " + networkNames(all)
+		missing += "; the site has " + networkNames(all)
 	}
 	return nil, conflict("declare one in openstack.networks with roost site config --edit", "%s", missing)
 }
