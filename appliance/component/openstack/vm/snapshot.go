@@ -163,7 +163,7 @@ func (m *Manager) Revert(ctx context.Context, by store.Actor, ref, name string) 
 			return conflict("run openstack server unlock "+s.ID, "it is locked")
 		}
 		if j.detail = "to " + name; !s.bootsFromVolume() {
-			j.addAction("reverting", s, object{"rebuild": object{"imageRef": i.ID}}, "stopped")
+			j.add("reverting", func(ctx context.Context) error { return j.rebuild(ctx, s, i) })
 			return nil
 		}
 		j.addAction("locking", s, object{"lock": object{"locked_reason": revertLock}}, "stopped")
@@ -234,4 +234,21 @@ func (c *cloud) endRevert(ctx context.Context, id string) error {
 		return err
 	}
 	return c.post(ctx, nova, s.path("action"), object{"unlock": nil}, nil)
+}
+
+// rebuild replaces the local disk of a stopped VM. Nova starts the VM for that, and briefly records it as active and
+// idle before it powers it off.
+func (c *cloud) rebuild(ctx context.Context, s *server, i *image) error {
+	if err := c.post(ctx, nova, s.path("action"), object{"rebuild": object{"imageRef": i.ID}}, nil); err != nil {
+		return err
+	}
+	polls := 0
+	if err := c.await(ctx, func() (bool, error) {
+		now, err := c.awaitIdle(ctx, s.ID)
+		polls++
+		return now.State != "active" || polls == stalledPolls, err
+	}); err != nil {
+		return err
+	}
+	return c.awaitState(ctx, s.ID, "stopped")
 }
