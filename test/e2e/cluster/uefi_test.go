@@ -105,9 +105,8 @@ func (s *site) vmResources(ctx context.Context) (string, error) {
 // interruptCreation cuts the power of the active controller once nova has a new VM.
 func (s *site) interruptCreation(ctx context.Context, active string) error {
 	ended := make(chan error, 1)
-	go func() {
-		ended <- s.Refused(ctx, []string{"failed over"}, strings.Fields("vm create gone"+blankVM+s.Path("login.pub"))...)
-	}()
+	create := strings.Fields("vm create gone" + blankVM + s.Path("login.pub"))
+	go func() { ended <- s.Refused(ctx, []string{"failed over"}, create...) }()
 	err := s.Eventually(ctx, func() error {
 		var all api.VMs
 		err := s.Query(ctx, &all, "vm", "list")

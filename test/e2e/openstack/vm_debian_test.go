@@ -63,7 +63,8 @@ func (s *site) debianSteps() {
 			if guest, err = s.logIn(ctx, "debian"); err != nil {
 				return err
 			}
-			if err := expect(guest, "sudo mkdir /run/new-boot && sudo systemd-creds decrypt sealed", "sesame"); err != nil {
+			const unseal = "sudo mkdir /run/new-boot && sudo systemd-creds decrypt sealed"
+			if err := expect(guest, unseal, "sesame"); err != nil {
 				return err
 			}
 		}
