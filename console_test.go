@@ -85,7 +85,8 @@ var routesNotInConsole = map[string]string{
 
 	"POST /v1/vm-imports": files, "PUT /v1/vm-imports/{}/disks/{}": files, "POST /v1/vm-imports/{}/commit": files,
 
-	"POST /v1/backups": noPage, "POST /v1/backups/verify": noPage, "POST /v1/backups/{}/restore": noPage,
+	"POST /v1/backups": noPage, "POST /v1/backups/verify": noPage, "POST /v1/backups/restores": noPage,
+	"POST /v1/backups/cancel": noPage,
 
 	"POST /v1/site/restore": files, "POST /v1/site/restore/plan": files,
 	"POST /v1/openstack/restore": files, "POST /v1/openstack/restore/plan": files,

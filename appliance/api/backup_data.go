@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"roost/appliance/spec"
 )
 
 // Values of [DataBackup.Consistency].
@@ -14,18 +16,21 @@ const (
 	ConsistencyStopped = "stopped"
 )
 
-// DataBackup is a backup of one VM, volume or image.
+// DataBackup is a backup of one item, such as a VM.
 type DataBackup struct {
-	ID   string    `json:"id"`                          // ID of the backup
-	Kind string    `json:"kind" enum:"vm,volume,image"` // kind of the item
-	Item string    `json:"item"`                        // UUID of the item
-	Name string    `json:"name,omitempty"`              // name of the item at that time
-	Time time.Time `json:"time"`                        // time of its snapshots
-	// State of the disks. frozen: the guest agent had frozen the file systems. paused and crash: as after a power cut,
+	ID string `json:"id"` // ID of the backup
+	// Kind of the item. vm, volume and image are OpenStack's; claim is the volume of a pod, and service that of a service
+	// group; rbd is another image in Ceph; files is CephFS; bucket is an S3 bucket; site is the site's own backup.
+	Kind string    `json:"kind" enum:"vm,volume,image,claim,service,rbd,files,bucket,site"`
+	Item string    `json:"item"`           // identifies the item among those of its kind, such as by its UUID
+	Name string    `json:"name,omitempty"` // name of the item at that time
+	Time time.Time `json:"time"`           // time of its snapshots
+	// State of the disks. frozen: their file systems were frozen. paused and crash: as after a power cut,
 	// and the VM was paused for it or was not. stopped: nothing was using them.
 	Consistency string           `json:"consistency" enum:"frozen,paused,crash,stopped"`
 	Disks       []DataBackupDisk `json:"disks"`           // disks; a VM boots from the first
 	Files       []string         `json:"files,omitempty"` // names of further files, such as the item's definition
+	Size        int64            `json:"size"`            // bytes of its disks, files or objects
 	Read        int64            `json:"read"`            // bytes that were read from the disks for this backup
 }
 
@@ -58,11 +63,13 @@ func (l *DataBackups) Find(ref string) (*DataBackup, error) {
 	return &l.Items[i], nil
 }
 
-// BackupJob is a run or a verification of the backups of data.
+// BackupJob is a run, a verification or a restore of backups of data.
 type BackupJob struct {
-	ID     string `json:"id"`               // ID of the job
-	By     string `json:"by"`               // operator/NAME, or manager/backup for the schedule
-	Backup string `json:"backup,omitempty"` // the only backup to verify
+	ID      string              `json:"id"`                // ID of the job
+	By      string              `json:"by"`                // operator/NAME, or manager/backup for the schedule
+	Backup  string              `json:"backup,omitempty"`  // the only backup to verify or to restore
+	Sample  bool                `json:"sample,omitempty"`  // it is the weekly test, which verifies one item
+	Restore *DataRestoreRequest `json:"restore,omitempty"` // request of a restore, without its credentials
 
 	State   State     `json:"state" enum:"running,done,failed"` // a job fails if any of its items does
 	Step    string    `json:"step,omitempty"`                   // current activity
@@ -72,19 +79,23 @@ type BackupJob struct {
 	Succeeded int      `json:"succeeded"`          // number of items
 	Failed    int      `json:"failed"`             // number of items
 	Failures  []string `json:"failures,omitempty"` // reasons for the first ten
+	Notes     []string `json:"notes,omitempty"`    // up to ten remarks, such as items that were skipped
 	Error     string   `json:"error,omitempty"`    // failure of the job itself, such as an unreachable target
 }
 
 // DataBackupStatus is the status of the backups of data.
 type DataBackupStatus struct {
-	Target   string     `json:"target"`            // location, without credentials
-	Since    time.Time  `json:"since"`             // time at which it became the target
-	Created  bool       `json:"created,omitempty"` // it has had a repository, so a missing one is an error
-	Complete time.Time  `json:"complete,omitzero"` // start of the last run without any failure
-	Failure  string     `json:"failure,omitempty"` // reason why the last run that has ended was not complete
-	Run      *BackupJob `json:"run,omitempty"`     // last run
-	Verify   *BackupJob `json:"verify,omitempty"`  // last verification
-	Unsaved  []string   `json:"unsaved,omitempty"` // data in OpenStack that the last run could not cover
+	Target    string     `json:"target"`              // location, without credentials
+	Since     time.Time  `json:"since"`               // time at which it became the target
+	Created   bool       `json:"created,omitempty"`   // it has had a repository, so a missing one is an error
+	Complete  time.Time  `json:"complete,omitzero"`   // start of the last run without any failure
+	Failure   string     `json:"failure,omitempty"`   // reason why the last run that has ended was not complete
+	Run       *BackupJob `json:"run,omitempty"`       // last run
+	Verify    *BackupJob `json:"verify,omitempty"`    // last verification
+	Unsaved   []string   `json:"unsaved,omitempty"`   // data that the last run could not cover
+	ReadOnly  bool       `json:"readOnly,omitempty"`  // as in the setting
+	Tested    time.Time  `json:"tested,omitzero"`     // start of the last weekly test
+	Recovered int64      `json:"recovered,omitempty"` // last value of the placement's cephEmptied that needs no restore any more
 }
 
 // BackupVerification is a request to read backups of data, and to check their content.
@@ -92,9 +103,26 @@ type BackupVerification struct {
 	Backup string `json:"backup,omitempty"` // ID of a backup, or an item; the default is the newest of each item
 }
 
-// DataRestoreRequest is a request to create a VM or a volume from a backup.
+// DataRestoreRequest is a request to restore data. It has either backup or all.
 type DataRestoreRequest struct {
-	Name      string `json:"name"`                // name of the new VM or volume
+	Backup string `json:"backup,omitempty"` // ID of a backup, or an item for its newest one
+	All    bool   `json:"all,omitempty"`    // restore each item whose data the site has lost, and change no other
+	// Name of the new item. With replace it names an existing item, by default the one that the backup is of.
+	Name      string `json:"name,omitempty"`
+	Replace   bool   `json:"replace,omitempty"`   // replace the data of an item, which must not be in use
 	Disk      string `json:"disk,omitempty"`      // restore only this disk of a VM, as a volume
 	NoNetwork bool   `json:"noNetwork,omitempty"` // create the VM without NICs
+	// Repository to read instead of that of backup.data, such as another site's. It is not stored, and never changed.
+	From *DataRepository `json:"from,omitempty"`
+}
+
+// DataRepository is the location of backups of data, with their password.
+type DataRepository struct {
+	Target   spec.BackupTarget `json:"target"`             // directory, s3 or smb
+	Password string            `json:"password,omitempty"` // as roost backup export --show-password prints it
+}
+
+// DataRestores lists the recent restores of data.
+type DataRestores struct {
+	Items []BackupJob `json:"items"` // the oldest first; they run in this order
 }

@@ -40,6 +40,7 @@ func TestGolden(t *testing.T) {
 		"CredentialRequest":   &CredentialRequest{},
 		"Credentials":         &Credentials{},
 		"DataBackups":         &DataBackups{},
+		"DataRestores":        &DataRestores{},
 		"DataBackupStatus":    &DataBackupStatus{},
 		"Despite":             &AlarmOverride{},
 		"CephUpgradeRequest":  &CephUpgradeRequest{},

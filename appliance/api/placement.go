@@ -40,6 +40,8 @@ type Placement struct {
 	Rebuild       *Rebuild  `json:"rebuild,omitempty"` // restoration of the monitors that is in progress
 	// ID of the last rebuild. The monitors' key depends on it, so that former monitors cannot reach the new ones.
 	Generation int64 `json:"cephGeneration,omitempty"`
+	// ID of the last rebuild that has started an empty cluster.
+	Emptied int64 `json:"cephEmptied,omitempty"`
 	// Request to raise Ceph's full ratio; absent once it has expired.
 	FullRatio *RaisedFullRatio `json:"cephFullRatio,omitempty"`
 	// Repair of Ceph on a host that is in progress.

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"net/http"
-	"net/url"
 
 	"roost/appliance/api"
 )
@@ -28,7 +27,17 @@ func (c *Client) VerifyDataBackups(ctx context.Context, in api.BackupVerificatio
 	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/verify", in)
 }
 
-// RestoreData starts the creation of a VM or a volume from a backup, which ref selects as in [api.DataBackups.Find].
-func (c *Client) RestoreData(ctx context.Context, ref string, in api.DataRestoreRequest) (*api.VMOperation, error) {
-	return callVMs[api.VMOperation](ctx, c, http.MethodPost, "/v1/backups/"+url.PathEscape(ref)+"/restore", in)
+// RestoreData starts a restore.
+func (c *Client) RestoreData(ctx context.Context, in api.DataRestoreRequest) (*api.BackupJob, error) {
+	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/restores", in)
+}
+
+// DataRestores lists the recent restores.
+func (c *Client) DataRestores(ctx context.Context) (*api.DataRestores, error) {
+	return callVMs[api.DataRestores](ctx, c, http.MethodGet, "/v1/backups/restores", nil)
+}
+
+// CancelBackupJob ends the backup, verification or restore that is in progress, and returns it.
+func (c *Client) CancelBackupJob(ctx context.Context) (*api.BackupJob, error) {
+	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/cancel", nil)
 }

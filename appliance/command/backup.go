@@ -1,6 +1,8 @@
 package command
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -18,9 +20,9 @@ import (
 
 // Backup returns the roost backup command.
 func Backup(reader BackupReader) *cobra.Command {
-	return cli.Noun("backup", "Back up and restore VMs, volumes and images",
-		backupListCommand(), backupRunCommand(), backupVerifyCommand(), backupRestoreCommand(),
-		backupExportCommand(reader))
+	return cli.Noun("backup", "Back up and restore VMs, volumes, files and buckets",
+		backupListCommand(), backupRunCommand(), backupVerifyCommand(), backupRestoreCommand(reader),
+		backupCancelCommand(), backupExportCommand(reader))
 }
 
 // onBackups makes a command call run with the site.
@@ -42,7 +44,7 @@ func onBackups(c *cobra.Command, run func(site *client.Client, args []string) er
 
 func backupListCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "list [ITEM]", Aliases: []string{"ls"}, Short: "List the backups of VMs, volumes and images",
+		Use: "list [ITEM]", Aliases: []string{"ls"}, Short: "List the backups of data",
 		Long: "List the backups at the target of backup.data, or only those of the item with a name or UUID. The " +
 			"result of the last run goes to standard error. roost site status shows the backups of the site itself.",
 		Example: "  roost backup list\n  roost backup list vm/web -o wide", Args: cli.AtMostOne,
@@ -55,6 +57,9 @@ func backupListCommand() *cobra.Command {
 		}
 		printBackupJob(c.ErrOrStderr(), "Last run", status.Run)
 		printBackupJob(c.ErrOrStderr(), "Last verification", status.Verify)
+		if restores, err := site.DataRestores(c.Context()); err == nil && len(restores.Items) > 0 {
+			printBackupJob(c.ErrOrStderr(), "Last restore", &restores.Items[len(restores.Items)-1])
+		}
 		all, err := site.DataBackups(c.Context())
 		if err != nil {
 			return err
@@ -72,13 +77,13 @@ func dataBackupTable(all *api.DataBackups) cli.Table {
 		Wide: []string{"DISKS", "UUID"}, Value: all,
 	}
 	for _, b := range all.Items {
-		size, disks := int64(0), []string{}
+		var disks []string
 		for _, d := range b.Disks {
-			size, disks = size+d.Size, append(disks, d.Name)
+			disks = append(disks, d.Name)
 		}
 		t.Rows = append(t.Rows, []string{
 			short(b.ID), b.Kind + "/" + dash(b.Name), b.Time.Local().Format("2006-01-02 15:04"), b.Consistency,
-			cli.Size(size), cli.Size(b.Read), strings.Join(disks, ","), b.Item,
+			cli.Size(b.Size), cli.Size(b.Read), dash(strings.Join(disks, ",")), b.Item,
 		})
 	}
 	return t
@@ -92,7 +97,7 @@ func printBackupJob(w io.Writer, title string, job *api.BackupJob) {
 	state := strings.TrimSuffix(string(job.State)+", "+job.Step, ", ")
 	fmt.Fprintln(w, cli.Printable(fmt.Sprintf("%s: %s; items: %d succeeded, %d failed; started %s",
 		title, state, job.Succeeded, job.Failed, job.Started.Local().Format("2006-01-02 15:04"))))
-	for _, text := range append(job.Failures, job.Error) {
+	for _, text := range slices.Concat(job.Failures, job.Notes, []string{job.Error}) {
 		if text != "" {
 			fmt.Fprintln(w, " ", cli.Printable(text))
 		}
@@ -101,7 +106,7 @@ func printBackupJob(w io.Writer, title string, job *api.BackupJob) {
 
 func backupRunCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "run", Short: "Back up all VMs, volumes and images now",
+		Use: "run", Short: "Back up all data now",
 		Long: "Back up everything that backup.data does not exclude, delete the expired backups, and wait for the " +
 			"result. The job continues if the command is interrupted.",
 		Example: "  roost backup run", Args: cli.Exact(0),
@@ -118,8 +123,8 @@ func backupRunCommand() *cobra.Command {
 func backupVerifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify [BACKUP]", Short: "Read backups from the target and check their content",
-		Long: "Read and authenticate all content of a backup, or of the newest backup of each item. The next run " +
-			"replaces damaged chunks that the site still has.",
+		Long: "Read and authenticate all content of a backup, or of the newest backup of each item, and compare " +
+			"it with its snapshots if Ceph still has them. The next run replaces damaged chunks that the site still has.",
 		Example: "  roost backup verify\n  roost backup verify vm/web", Args: cli.AtMostOne,
 	}
 	return onBackups(c, func(site *client.Client, args []string) error {
@@ -142,18 +147,9 @@ func awaitBackupJob(c *cobra.Command, site *client.Client, job *api.BackupJob) e
 		if !sleep.For(ctx, time.Second) {
 			return ctx.Err()
 		}
-		status, err := retryUntilResponse(ctx, c, func() (*api.DataBackupStatus, error) {
-			return site.DataBackupStatus(ctx)
-		})
-		switch {
-		case err != nil:
-			return err
-		case status.Run != nil && status.Run.ID == job.ID:
-			job = status.Run
-		case status.Verify != nil && status.Verify.ID == job.ID:
-			job = status.Verify
-		default:
-			return errors.New("cannot follow the job: another one has replaced it; see roost backup list")
+		next, err := retryUntilResponse(ctx, c, func() (*api.BackupJob, error) { return findBackupJob(ctx, site, job) })
+		if job = next; job == nil {
+			return cmp.Or(err, errors.New("cannot follow the job: another one has replaced it; see roost backup list"))
 		}
 	}
 	if printBackupJob(c.ErrOrStderr(), "Result", job); job.State != api.Done {
@@ -162,36 +158,38 @@ func awaitBackupJob(c *cobra.Command, site *client.Client, job *api.BackupJob) e
 	return nil
 }
 
-func backupRestoreCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use: "restore BACKUP NAME", Short: "Create a new VM or volume from a backup",
-		Long: "Create a VM or a volume with a name in OpenStack's project admin. The original is not changed. BACKUP " +
-			"is the ID of a backup, or an item for its newest one.\n\n" +
-			"A VM starts at once, on the networks of the original. It gets new MAC and IP addresses if those are " +
-			"still in use. Its UEFI variables and its TPM start empty.",
-		Example: "  roost backup restore vm/web web-restored\n  roost backup restore 3f9c1a7e52b0 old-data --disk sdb",
-		Args:    cli.Exact(2),
+// findBackupJob returns the present state of a job, or nil.
+func findBackupJob(ctx context.Context, site *client.Client, job *api.BackupJob) (*api.BackupJob, error) {
+	var all []api.BackupJob
+	if job.Restore != nil {
+		restores, err := site.DataRestores(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = restores.Items
+	} else {
+		status, err := site.DataBackupStatus(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = []api.BackupJob{*cmp.Or(status.Run, &api.BackupJob{}), *cmp.Or(status.Verify, &api.BackupJob{})}
 	}
-	var in api.DataRestoreRequest
-	c.Flags().StringVar(&in.Disk, "disk", "", "restore only this disk of a VM, as a volume")
-	c.Flags().BoolVar(&in.NoNetwork, "no-network", false, "create the VM without network interfaces")
-	return onBackups(c, func(site *client.Client, args []string) error {
-		all, err := site.DataBackups(c.Context())
-		if err != nil {
-			return err
-		}
-		b, err := all.Find(args[0])
-		if err != nil {
-			return err
-		}
-		in.Name = args[1]
-		op, err := site.RestoreData(c.Context(), b.ID, in)
+	if i := slices.IndexFunc(all, func(other api.BackupJob) bool { return other.ID == job.ID }); i >= 0 {
+		return &all[i], nil
+	}
+	return nil, nil
+}
+
+func backupCancelCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "cancel", Short: "Cancel the backup, verification or restore in progress",
+		Long:    "End the job that is running. Items that are complete remain, and the current one is discarded.",
+		Example: "  roost backup cancel", Args: cli.Exact(0),
+	}
+	return onBackups(c, func(site *client.Client, _ []string) error {
+		job, err := site.CancelBackupJob(c.Context())
 		if err == nil {
-			_, err = awaitVMOperation(c.Context(), c, site, op)
-		}
-		if err == nil {
-			fmt.Fprintf(c.ErrOrStderr(), "%s: restored from the backup of %s\n", in.Name,
-				b.Time.Local().Format("2006-01-02 15:04"))
+			printBackupJob(c.ErrOrStderr(), "Result", job)
 		}
 		return err
 	})

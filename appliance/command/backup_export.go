@@ -38,18 +38,12 @@ func backupExportCommand(reader BackupReader) *cobra.Command {
 		if len(args) == 2 || *keyFile == "" {
 			return cli.Usage(c, errors.New("cannot export: want --root-key, and a directory after a backup"))
 		}
-		key, _, err := readRootKey(*keyFile)
+		from, err := unlockRepository(c, reader, args[0], *keyFile)
 		if err != nil {
 			return err
 		}
-		target, err := readDataTarget(c, args[0])
-		if err != nil {
-			return err
-		}
-		password, err := reader.Password(c.Context(), target, key)
+		target, password := &from.Target, from.Password
 		switch {
-		case err != nil:
-			return err
 		case *show:
 			_, err := fmt.Fprintln(c.OutOrStdout(), cli.Printable(password))
 			return err
@@ -63,6 +57,20 @@ func backupExportCommand(reader BackupReader) *cobra.Command {
 		return dataBackupTable(all).Print(c.OutOrStdout(), "table")
 	}
 	return c
+}
+
+// unlockRepository returns the repository in a directory or a site configuration file, with its password.
+func unlockRepository(c *cobra.Command, reader BackupReader, path, keyFile string) (*api.DataRepository, error) {
+	key, _, err := readRootKey(keyFile)
+	if err != nil {
+		return nil, err
+	}
+	target, err := readDataTarget(c, path)
+	if err != nil {
+		return nil, err
+	}
+	password, err := reader.Password(c.Context(), target, key)
+	return &api.DataRepository{Target: *target, Password: password}, err
 }
 
 func readDataTarget(c *cobra.Command, path string) (target *spec.BackupTarget, err error) {

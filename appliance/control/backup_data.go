@@ -1,14 +1,22 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
+	"errors"
+	"slices"
+	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/backup"
 	"roost/appliance/backup/data"
-	"roost/appliance/backup/rbd"
 	"roost/appliance/backup/worker"
+	"roost/appliance/component"
 	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/rbd"
+	"roost/appliance/component/kubernetes"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
@@ -16,7 +24,10 @@ import (
 func (c *Control) addDataBackups() {
 	c.data = data.New(data.Config{
 		Store: c.store, Site: c.configs.Site, Cloud: c.vms, Start: c.startBackupWorker, Dir: c.config.Dir,
-		Log: c.config.Log,
+		Log: c.config.Log, Name: c.config.Authority.Site(), BackUpSite: c.backUpSite,
+		Cluster: kubernetes.Claims{Secrets: func(ctx context.Context) (component.Secrets, error) {
+			return c.components.Secrets(ctx, kubernetes.Authority{}.Name())
+		}},
 	})
 	if c.config.ownsDepot {
 		c.topics[data.Topic] = c.data.Polls
@@ -24,23 +35,42 @@ func (c *Control) addDataBackups() {
 	}
 }
 
+// backUpSite creates a backup of the site, and returns its path.
+func (c *Control) backUpSite(ctx context.Context) (string, error) {
+	if err := c.backups.Create(ctx, "with the backup of data"); err != nil {
+		return "", err
+	}
+	copies, err := c.backups.Copies()
+	i := slices.IndexFunc(copies, func(c backup.Copy) bool { return time.Until(c.Time) < time.Minute })
+	if i < 0 {
+		return "", cmp.Or(err, errors.New("cannot find the site's backup: the clock has changed"))
+	}
+	return copies[i].Path, nil
+}
+
 // startBackupWorker adds the site's secrets to a configuration, and starts backupd with it.
 func (c *Control) startBackupWorker(ctx context.Context, config worker.Config, useCeph bool) (data.Worker, error) {
 	var placement *api.Placement
-	if err := c.store.View(ctx, func(tx *store.Tx) error { placement = store.Placement(tx); return nil }); err != nil {
+	var site *spec.SiteRevision
+	err := c.store.View(ctx, func(tx *store.Tx) error {
+		placement, site = store.Placement(tx), c.configs.Site(tx)
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	secrets, err := c.components.Secrets(ctx, ceph.Authority{}.Name())
 	if err != nil {
 		return nil, err
 	}
-	config.Site, config.Password = c.config.Authority.Site(), ceph.BackupPassword(secrets)
+	config.Site, config.Password = c.config.Authority.Site(), cmp.Or(config.Password, ceph.BackupPassword(secrets))
 	if root, ok := c.config.Authority.Root().PublicKey.(*ecdsa.PublicKey); ok {
 		config.Root, _ = root.Bytes() // backupd refuses a missing key
 	}
 	if useCeph {
 		config.Ceph = &rbd.Access{Monitors: placement.MonHost()}
-		if config.Ceph.User, config.Ceph.Key, err = ceph.EnsureBackupUser(ctx, secrets, placement); err != nil {
+		config.Ceph.User, config.Ceph.Key, err = ceph.EnsureBackupUser(ctx, secrets, placement, site.Config.Host())
+		if err != nil {
 			return nil, err
 		}
 	}

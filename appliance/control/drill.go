@@ -15,7 +15,7 @@ import (
 
 // isolate removes from a restored store everything through which a copy could disturb the running site: it would
 // retire the live controllers at the hub and in the operator's context, prune the backup target, send false alarms, and
-// fence hosts by their BMCs.
+// fence hosts by their BMCs. The backups of data remain readable.
 func (c *Config) isolate(ctx context.Context, restored *store.Store) error {
 	by := store.Actor{Name: "manager/site"}
 	var site *spec.SiteRevision
@@ -33,7 +33,10 @@ func (c *Config) isolate(ctx context.Context, restored *store.Store) error {
 	})
 	if err == nil && site != nil && site.Config.Backup != nil {
 		next := *site.Config
-		next.Backup = nil
+		if next.Backup = nil; site.Config.DataBackup() != nil {
+			readOnly := *site.Config.DataBackup()
+			readOnly.ReadOnly, next.Backup = true, &spec.BackupTarget{Data: &readOnly}
+		}
 		configs := config.New(config.Config{Store: restored, Host: c.Self.ID, Initial: c.Config, Log: c.Log})
 		_, err = configs.ChangeSite(ctx, by, &next)
 	}

@@ -947,20 +947,25 @@ operations:
   backUpData:
     tag: Backup
     summary: Back up data
-    description: Starts a job that saves all VMs, volumes and images, and deletes the expired backups.
+    description: Starts a job that saves all data that is not excluded, and deletes the expired backups.
   verifyDataBackups:
     tag: Backup
     summary: Verify backups of data
     description: Starts a job that reads and authenticates all content of one backup, or of the newest of each item.
+  listDataRestores:
+    tag: Backup
+    summary: List the restores of data
+    description: Returns the last 20 restores. Poll it to follow one.
   restoreData:
     tag: Backup
-    summary: Restore a VM or a volume
+    summary: Restore data
     description: >-
-      Starts an operation that creates a VM or a volume in the project `admin`. Poll it like any operation on a VM. The
-      original is not changed.
-    requires: [name]
-    parameters:
-      backup: {description: "The ID of a backup, or the name or UUID of an item for its newest one."}
+      Starts a job that restores one item under a new name or in place, or all items whose data the site has lost. It
+      waits for earlier restores, and interrupts a backup, which continues afterwards.
+  cancelBackupJob:
+    tag: Backup
+    summary: Cancel the job in progress
+    description: Ends the backup, verification or restore of data that is running. Items that are complete remain.
   backUpSite:
     tag: Backup
     summary: Download a backup

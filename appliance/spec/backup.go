@@ -25,7 +25,7 @@ type BackupTarget struct {
 	S3 *S3Bucket `json:"s3,omitempty"`
 	// SMB is a share on a Windows or Samba server, such as a NAS.
 	SMB *SMBShare `json:"smb,omitempty"`
-	// Data enables backups of VMs, volumes and images, to another target.
+	// Data enables backups of VMs, volumes, files and buckets, to another target.
 	Data *DataBackup `json:"data,omitempty"`
 }
 
@@ -71,6 +71,11 @@ type S3Bucket struct {
 	Password string `json:"password,omitempty" writeOnly:"true" example:"SECRET"`
 }
 
+// OnlyReads reports whether the section has nothing but read-only backups of data, as in a restore drill.
+func (t *BackupTarget) OnlyReads() bool {
+	return t != nil && t.Data != nil && t.Data.ReadOnly && *t == BackupTarget{Data: t.Data}
+}
+
 // String returns the location of the target, without credentials.
 func (t *BackupTarget) String() string {
 	if t.S3 != nil {
@@ -100,7 +105,7 @@ var (
 
 func (t *BackupTarget) validate() error {
 	switch {
-	case t == nil:
+	case t == nil || t.OnlyReads():
 		return nil
 	case t.SMB != nil && t.S3 == nil && (t.Directory == "" || t.Directory == smbPlaceholder):
 		return t.SMB.validate()
@@ -117,7 +122,7 @@ func (t *BackupTarget) validate() error {
 // problems lists the values of a valid target that cannot work. Earlier releases accepted them, so validate does too.
 func (t *BackupTarget) problems() []string {
 	switch {
-	case t == nil || t.SMB != nil:
+	case t == nil || t.SMB != nil || t.OnlyReads():
 	case t.S3 != nil:
 		if name := t.S3.Prefix + "name"; path.Clean(name) != name {
 			return []string{

@@ -10,6 +10,19 @@ import (
 	"time"
 )
 
+// Kinds of items that have backups of data.
+const (
+	DataVM      = "vm"
+	DataVolume  = "volume"
+	DataImage   = "image"
+	DataClaim   = "claim"
+	DataService = "service"
+	DataRBD     = "rbd"
+	DataFiles   = "files"
+	DataBucket  = "bucket"
+	DataSite    = "site" // it cannot be excluded
+)
+
 // DataBackup configures the daily backups of data. They have a target of their own; exactly one of directory, s3 and
 // smb is set.
 type DataBackup struct {
@@ -26,9 +39,11 @@ type DataBackup struct {
 	Keep *BackupRetention `json:"keep,omitempty"`
 	// Limit is the bandwidth that backups and their verification may use, such as 100Mbit. The default is no limit.
 	Limit Rate `json:"limit,omitempty" example:"100Mbit"`
-	// Exclude lists what needs no backup: vm/NAME, volume/NAME and image/NAME, where NAME may be a UUID or contain *,
-	// and the words pods, services, files, buckets and pools.
-	Exclude []string `json:"exclude,omitempty" example:"[vm/test-*, buckets]"`
+	// Exclude lists what needs no backup, as KIND or KIND/NAME. The kinds are vm, volume, image, claim, service, rbd,
+	// files and bucket. NAME may be a UUID or contain *, and claim/NAMESPACE excludes all claims of a namespace.
+	Exclude []string `json:"exclude,omitempty" example:"[vm/test-*, claim/ci, bucket]"`
+	// ReadOnly lets the site list and restore the backups, but never change them. A restore drill sets it.
+	ReadOnly bool `json:"readOnly,omitempty"`
 }
 
 // BackupRetention is the number of periods whose last backup is kept. The newest backup is always kept.
@@ -73,11 +88,13 @@ func (d *DataBackup) LastStart(now time.Time) time.Time {
 	}
 }
 
-// Excludes reports whether an entry of Exclude matches one of the names of an item.
+// Excludes reports whether an entry of Exclude matches one of the names of an item, or its leading parts.
 func (d *DataBackup) Excludes(names ...string) bool {
 	return slices.ContainsFunc(d.Exclude, func(pattern string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {
-			matches, _ := path.Match(pattern, name) // it has been validated
+			parts := strings.Split(name, "/")
+			parts = parts[:min(len(parts), strings.Count(pattern, "/")+1)]
+			matches, _ := path.Match(pattern, strings.Join(parts, "/")) // it has been validated
 			return matches
 		})
 	})
@@ -124,16 +141,23 @@ func (d *DataBackup) validate(site *BackupTarget) error {
 }
 
 func checkExclusion(entry string) error {
-	kind, name, _ := strings.Cut(entry, "/")
-	_, err := path.Match(entry, "")
-	if slices.Contains([]string{"pods", "services", "files", "buckets", "pools"}, entry) ||
-		err == nil && name != "" && slices.Contains([]string{"vm", "volume", "image"}, kind) {
-		return nil
+	kinds := []string{DataVM, DataVolume, DataImage, DataClaim, DataService, DataRBD, DataFiles, DataBucket}
+	kind, _, _ := strings.Cut(entry, "/")
+	if _, err := path.Match(entry, ""); err != nil || !slices.Contains(kinds, kind) || strings.HasSuffix(entry, "/") {
+		return fmt.Errorf("want KIND or KIND/NAME, not %q; the kinds are %s", entry, strings.Join(kinds, ", "))
 	}
-	return fmt.Errorf("want vm/NAME, volume/NAME, image/NAME, pods, services, files, buckets or pools, not %q", entry)
+	return nil
 }
 
 func (b *S3Bucket) overlaps(other *S3Bucket) bool {
 	return strings.TrimSuffix(b.Endpoint, "/") == strings.TrimSuffix(other.Endpoint, "/") && b.Bucket == other.Bucket &&
 		(strings.HasPrefix(b.Prefix, other.Prefix) || strings.HasPrefix(other.Prefix, b.Prefix))
 }
+
+// ValidateSource checks a target from which backups of data are to be restored.
+func (t *BackupTarget) ValidateSource() error {
+	return (&DataBackup{Directory: t.Directory, S3: t.S3, SMB: t.SMB}).validate(&BackupTarget{})
+}
+
+// WithoutPassword returns a copy that may be shown.
+func (t *BackupTarget) WithoutPassword() *BackupTarget { return t.public() }

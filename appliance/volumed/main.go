@@ -6,6 +6,8 @@
 //	volumed export     provide one image as a loop device; serve starts it on hosts without the kernel's client
 //	volumed mount      mount the volume of a service group's instance
 //	volumed unmount    unmount and detach it
+//	volumed freeze     freeze the file system of a volume until terminated, for at most 10 seconds
+//	volumed thaw       thaw it, if that process was killed
 //	volumed repair     run the repair of a volume that roostd has requested
 package main
 
@@ -29,7 +31,7 @@ import (
 )
 
 const usage = "usage: volumed serve | local | release [flags] | export [flags] POOL/IMAGE MODE | " +
-	"mount | unmount [flags] | repair"
+	"mount | unmount | freeze | thaw [flags] | repair"
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
@@ -37,7 +39,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	log := linux.Log(stderr)
-	verbs := []string{"serve", "local", "release", "export", "mount", "unmount", "repair"}
+	verbs := []string{"serve", "local", "release", "export", "mount", "unmount", "freeze", "thaw", "repair"}
 	if len(args) == 0 || !slices.Contains(verbs, args[0]) {
 		fmt.Fprintln(stderr, usage)
 		return 2
@@ -60,7 +62,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	flags.DurationVar(&releaser.GracePeriod, "patience", 25*time.Second, // frozen: name of a flag
 		"grace period of pods after SIGTERM")
 	var service volume.ServiceVolume
-	flags.StringVar(&service.ID, "volume", "", "volume to mount or unmount, as POOL/IMAGE")
+	flags.StringVar(&service.ID, "volume", "", "volume to mount, unmount, freeze or thaw, as POOL/IMAGE")
 	flags.Int64Var(&service.Size, "size", 0, "its size in bytes")
 	flags.StringVar(&service.Path, "path", "", "its mount point")
 	flags.StringVar(&service.Owner, "owner", "root:root", "its owner")
@@ -81,6 +83,12 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = driver.MountService(ctx, service)
 	case args[0] == "unmount":
 		err = driver.UnmountService(ctx, service)
+	case args[0] == "freeze":
+		err = cluster.Freeze(ctx, service.ID, func() error { return linux.Machine{}.Notify(true, "frozen") })
+	case args[0] == "thaw":
+		if code := os.Getenv("EXIT_CODE"); code == "killed" || code == "dumped" { // a freeze of others remains
+			err = cluster.Thaw(ctx, service.ID)
+		}
 	case args[0] == "repair":
 		err = repair(ctx, driver, stdout)
 	case args[0] == "release":

@@ -1,5 +1,6 @@
 # Ceph: monitor, manager, OSD, file system and S3 daemons, and ceph-volume to prepare disks. roostd writes /etc/ceph
 # and starts the instances that the host should run.
+include: [backup.yaml]
 component: {name: ceph, of: ceph-mon}
 packages:
   - ceph-common

@@ -1,6 +1,7 @@
 # Kubernetes with containerd, the CNI plugins, CoreDNS and the pause image. The control plane and node programs
 # are one binary, built from the published Go modules. No image is pulled at run time. roostd writes units, settings
 # and certificates, and starts the services that the site configuration assigns to the host.
+include: [backup.yaml]
 component: {name: kubernetes, of: kube}
 optionalIncludes: [containerd.yaml]
 packages:

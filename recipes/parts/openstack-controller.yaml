@@ -1,5 +1,5 @@
 # The OpenStack 2025.1 control plane with its database and message queue.
-include: [openstack.yaml]
+include: [openstack.yaml, backup.yaml]
 component: {name: openstack-controller, of: nova-api}
 packages:
   - cinder-api

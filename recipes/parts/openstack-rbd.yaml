@@ -8,8 +8,6 @@ packages:
   - python3-rados
   - python3-rbd
   - qemu-utils     # converts images in other formats to volumes
-programs:
-  - {name: backupd, package: ./appliance/backupd, target: /usr/bin/backupd}    # for backup.data
 edits:
   # Cinder keeps a cloned volume until its clones are gone, and then never deletes it, which would leak its data.
   - path: /usr/lib/python3/dist-packages/cinder/volume/drivers/rbd.py

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,8 +18,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
 	"roost/appliance/backup/worker"
-	"roost/appliance/component/openstack"
-	"roost/appliance/component/openstack/vm"
 	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -29,21 +28,15 @@ const (
 	ActionRun     = "back up data"
 	ActionVerify  = "verify backups of data"
 	ActionRestore = "restore data"
+	ActionCancel  = "cancel job of backups"
 )
 
 const (
-	kind           = "data-backup"
-	definitionFile = "openstack.json" // frozen: backups contain it
-	maxError       = 400              // bytes
-	listTimeout    = 2 * time.Minute
+	kind        = store.DataBackupKind
+	restoreKind = "data-restore"
+	maxError    = 400 // bytes
+	listTimeout = 2 * time.Minute
 )
-
-// Cloud is OpenStack; [vm.Manager] implements it.
-type Cloud interface {
-	Sources(context.Context) ([]vm.Source, error)
-	Describe(context.Context, *vm.Source) (exists bool, err error)
-	Restore(context.Context, store.Actor, *vm.Restoration) (*api.VMOperation, error)
-}
 
 // Worker is a [worker.Process].
 type Worker interface {
@@ -53,9 +46,13 @@ type Worker interface {
 
 // Config configures a [Manager]. All but Log are required.
 type Config struct {
-	Store *store.Store
-	Site  func(*store.Tx) *spec.SiteRevision // returns nil on a seed
-	Cloud Cloud
+	Store   *store.Store
+	Site    func(*store.Tx) *spec.SiteRevision // returns nil on a seed
+	Name    string                             // of the site
+	Cloud   Cloud
+	Cluster Cluster
+	// BackUpSite creates a backup of the site, and returns its path.
+	BackUpSite func(context.Context) (string, error)
 	// Start adds the site's secrets to a configuration, and starts a worker with it.
 	Start func(ctx context.Context, config worker.Config, useCeph bool) (Worker, error)
 	Dir   string // a directory on the controller's own disk
@@ -64,25 +61,28 @@ type Config struct {
 
 // Manager serves the requests for backups of data, and runs their jobs.
 type Manager struct {
-	Polls *poll.Server[captured, openstack.CaptureOrder] // serves [Topic]
+	Polls *poll.Server[result, order] // serves [Topic]
 
 	config  Config
 	reading chan struct{} // limits the workers of requests, whose memory counts as the control plane's
+	foreign sync.Map      // *api.DataRepository by the ID of a restore that has not started
 }
 
 // New returns a manager.
 func New(config Config) *Manager {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	return &Manager{
-		Polls: poll.NewServer[captured, openstack.CaptureOrder](), config: config, reading: make(chan struct{}, 2),
+		Polls: poll.NewServer[result, order](), config: config, reading: make(chan struct{}, 2),
 	}
 }
 
-// statuses has the one record, whose ID is its kind. It exists while volumes may have snapshots of backups.
-func statuses() store.Table[api.DataBackupStatus] { return store.PerHost[api.DataBackupStatus](kind) }
-
-// Forget removes the record from the store of a drill, which must not remove the snapshots of the running site.
-func Forget(tx *store.Tx) { statuses().Delete(tx, kind) }
+// Forget removes the jobs from the store of a drill.
+func Forget(tx *store.Tx) {
+	store.DataBackups().Delete(tx, kind)
+	for _, id := range restores().IDs(tx) {
+		restores().Delete(tx, id)
+	}
+}
 
 var errNotConfigured error = &api.Problem{
 	Kind: api.Conflict, Detail: "cannot use backups of data: the site has no target for them",
@@ -95,12 +95,18 @@ func (m *Manager) load(tx *store.Tx) (*spec.SiteConfig, *api.DataBackupStatus, e
 	if site == nil || site.Config.DataBackup() == nil {
 		return nil, nil, errNotConfigured
 	}
-	status, target := statuses().Get(tx, kind), site.Config.DataBackup().Target().String()
+	status, target := store.DataBackups().Get(tx, kind), site.Config.DataBackup().Target().String()
 	if s3 := site.Config.DataBackup().S3; s3 != nil {
 		target += " at " + s3.Endpoint
 	}
-	if status == nil || status.Target != target {
-		status = &api.DataBackupStatus{Target: target, Since: tx.Now()}
+	if status == nil {
+		status = &api.DataBackupStatus{Recovered: store.Placement(tx).Emptied}
+	}
+	if status.Target != target {
+		status = &api.DataBackupStatus{Target: target, Since: tx.Now(), Recovered: status.Recovered}
+	}
+	if status.ReadOnly = site.Config.DataBackup().ReadOnly; status.ReadOnly && status.Run != nil {
+		status.Run, status.Failure = nil, ""
 	}
 	return site.Config, status, nil
 }
@@ -138,12 +144,17 @@ func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup stri
 		if err != nil {
 			return err
 		}
-		if other := running(status); other != nil {
+		switch other, _ := next(tx, status); {
+		case other != nil:
 			return api.Conflict.Errorf("cannot %s: a job of %s is in progress; roost backup list shows it",
 				action, other.By)
+		case action == ActionRun && status.ReadOnly:
+			return api.Conflict.Errorf("cannot %s: backup.data has the setting readOnly", action)
+		case action == ActionRun && store.AwaitsData(tx):
+			return api.Conflict.Errorf("cannot %s: Ceph has lost its data; run roost backup restore --all", action)
 		}
 		job = addJob(tx, status, by, action, backup)
-		statuses().PutAs(tx, kind, status)
+		store.DataBackups().PutAs(tx, kind, status)
 		return nil
 	})
 	return job, err
@@ -161,32 +172,62 @@ func addJob(tx *store.Tx, to *api.DataBackupStatus, by store.Actor, action, back
 
 func randomID() string { return strings.ToLower(rand.Text()[:16]) }
 
-// running returns the job that is in progress, or nil.
-func running(status *api.DataBackupStatus) *api.BackupJob {
-	for _, job := range []*api.BackupJob{status.Run, status.Verify} {
-		if job != nil && job.State == api.Running {
-			return job
-		}
+// next returns the job to run now and its action, or nil. Restores precede the others.
+func next(tx *store.Tx, status *api.DataBackupStatus) (*api.BackupJob, string) {
+	isRunning := func(job *api.BackupJob) bool { return job != nil && job.State == api.Running }
+	switch all := restores().List(tx); {
+	case slices.ContainsFunc(all, isRunning):
+		return all[slices.IndexFunc(all, isRunning)], ActionRestore
+	case isRunning(status.Run):
+		return status.Run, ActionRun
+	case isRunning(status.Verify):
+		return status.Verify, ActionVerify
 	}
-	return nil
+	return nil, ""
 }
 
-// start starts a worker for the site's target. One that may write gets the rate limit.
-func (m *Manager) start(ctx context.Context, write, useCeph bool) (Worker, error) {
-	var config worker.Config
+var errCanceled = errors.New("it was canceled")
+
+// Cancel ends the job that is in progress. The items that it has completed remain.
+func (m *Manager) Cancel(ctx context.Context, by store.Actor) (out *api.BackupJob, err error) {
+	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		change(tx, func(status *api.DataBackupStatus, job *api.BackupJob, action string) {
+			out = job
+			tx.Audit(by, ActionCancel, "site", action)
+			finish(tx, status, job, action, errCanceled)
+			m.foreign.Delete(job.ID)
+		})
+		if out == nil {
+			return api.Conflict.Errorf("cannot cancel: no backup, verification or restore of data is in progress")
+		}
+		return nil
+	})
+	return out, err
+}
+
+// start starts a worker for a repository, by default the site's. One that may write gets the rate limit.
+func (m *Manager) start(ctx context.Context, from *api.DataRepository, write, useCeph bool) (Worker, error) {
+	config := worker.Config{ReadOnly: true}
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		site, status, err := m.load(tx)
-		if err != nil {
+		switch {
+		case from != nil && m.config.Site(tx) != nil:
+			site, config.Target, config.Password = m.config.Site(tx).Config, &from.Target, from.Password
+		case err != nil:
 			return err
-		}
-		config = worker.Config{Target: site.DataBackup().Target(), ReadOnly: !write, Create: !status.Created}
-		if write {
+		case write && !status.ReadOnly:
+			config = worker.Config{Target: site.DataBackup().Target(), Create: !status.Created}
 			config.Limit, _ = site.DataBackup().Limit.Bytes() // it has been validated
+		default:
+			config.Target = site.DataBackup().Target()
 		}
 		if proxy := egress.Environment(site.Host()); proxy.HTTPSProxy != "" {
 			config.Env = []string{
 				"HTTP_PROXY=" + proxy.HTTPProxy, "HTTPS_PROXY=" + proxy.HTTPSProxy, "NO_PROXY=" + proxy.NoProxy,
 			}
+		}
+		if config.ReadOnly {
+			return nil
 		}
 		return checkBucket(config.Target.S3, append(store.Placement(tx).Managers.Addresses(), site.Addresses...))
 	})
@@ -225,66 +266,26 @@ func (m *Manager) checkMounted(dir string) error {
 	return nil
 }
 
-// read calls use with a worker that only reads the repository.
-func (m *Manager) read(ctx context.Context, useCeph bool, use func(Worker) error) error {
-	w, err := m.start(ctx, false, useCeph)
-	if err != nil {
-		return err
-	}
-	defer w.Close()
-	return use(w)
-}
+// List returns the backups at the target.
+func (m *Manager) List(ctx context.Context) (*api.DataBackups, error) { return m.list(ctx, nil) }
 
-// inspect is read for a request, and passes the list of backups.
-func (m *Manager) inspect(ctx context.Context, use func(Worker, *api.DataBackups) error) error {
+func (m *Manager) list(ctx context.Context, from *api.DataRepository) (*api.DataBackups, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	select {
 	case m.reading <- struct{}{}:
 		defer func() { <-m.reading }()
 	case <-ctx.Done():
-		return api.Busy.Errorf("cannot list backups: other requests are still waiting for the target")
+		return nil, api.Busy.Errorf("cannot list backups: other requests are still waiting for the target")
 	}
-	err := m.read(ctx, false, func(w Worker) error {
-		response, err := w.Call(worker.Request{List: true})
-		if err != nil {
-			return err
-		}
-		return use(w, &response.Backups)
-	})
-	if problem := new(api.Problem); err == nil || errors.As(err, &problem) {
-		return err
+	response := &worker.Response{}
+	w, err := m.start(ctx, from, false, false)
+	if err == nil {
+		defer w.Close()
+		response, err = w.Call(worker.Request{List: true})
 	}
-	return api.Conflict.Wrap(err)
-}
-
-// List returns the backups at the target.
-func (m *Manager) List(ctx context.Context) (out *api.DataBackups, err error) {
-	err = m.inspect(ctx, func(_ Worker, all *api.DataBackups) error { out = all; return nil })
-	return out, err
-}
-
-// Restore starts the creation of a VM or a volume from the backup that ref selects.
-func (m *Manager) Restore(
-	ctx context.Context, by store.Actor, ref string, in *api.DataRestoreRequest,
-) (*api.VMOperation, error) {
-	r := &vm.Restoration{DataRestoreRequest: *in}
-	err := m.inspect(ctx, func(w Worker, all *api.DataBackups) (err error) {
-		if r.Backup, err = all.Find(ref); err != nil {
-			return err
-		}
-		response, err := w.Call(worker.Request{File: &worker.Part{Backup: r.Backup.ID, Name: definitionFile}})
-		r.Definition = response.Data
-		return err
-	})
-	if err != nil {
-		return nil, err
+	if problem := new(api.Problem); err != nil && !errors.As(err, &problem) {
+		err = api.Conflict.Wrap(err)
 	}
-	r.Fill = func(ctx context.Context, disk, image string) error {
-		return m.read(ctx, true, func(w Worker) error {
-			_, err := w.Call(worker.Request{Restore: &worker.Part{Backup: r.Backup.ID, Name: disk, Image: image}})
-			return err
-		})
-	}
-	return m.config.Cloud.Restore(ctx, by, r)
+	return &response.Backups, err
 }

@@ -3,26 +3,23 @@ package data
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/api/catalogue"
-	"roost/appliance/backup/worker"
-	"roost/appliance/component/openstack/vm"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
 const (
-	retryPause = time.Hour      // after a run that saved nothing
-	maxAge     = 48 * time.Hour // of the last complete run
-	scheduler  = "manager/backup"
+	retryPause   = time.Hour      // after a run that saved nothing but the site
+	maxAge       = 48 * time.Hour // of the last complete run
+	testInterval = 7 * 24 * time.Hour
+	scheduler    = "manager/backup"
 )
 
 // Run starts the scheduled jobs, runs all jobs, and reports the alarms, while this controller is active.
@@ -37,10 +34,10 @@ func (m *Manager) Run(ctx context.Context) error {
 	defer group.Wait()
 	var current *run
 	stop := func() {}
-	m.config.Store.Follow(ctx, []string{kind, "siteconfig"}, 0, time.Minute, func(context.Context) {
+	m.config.Store.Follow(ctx, []string{kind, restoreKind, "siteconfig", "placement"}, 0, time.Minute, func(context.Context) {
 		next, err := m.reconcile(ctx)
-		if err != nil || next != nil && current != nil && next.id == current.id &&
-			reflect.DeepEqual(next.settings, current.settings) {
+		if err != nil || next != nil && current != nil && next.job.ID == current.job.ID &&
+			(next.action == ActionRestore || reflect.DeepEqual(next.site.DataBackup(), current.site.DataBackup())) {
 			return // after an error, another controller takes over, or the next call succeeds
 		}
 		stop() // a job starts again with changed settings
@@ -72,46 +69,68 @@ func (m *Manager) reconcile(ctx context.Context) (next *run, err error) {
 }
 
 func (m *Manager) step(tx *store.Tx) *run {
-	stored := statuses().Get(tx, kind)
-	site, status, err := m.load(tx)
-	if err != nil {
-		if tx.Reconcile(kind, "site", nil); stored != nil {
-			return &run{Manager: m} // it removes the snapshots
-		}
+	revision, stored := m.config.Site(tx), store.DataBackups().Get(tx, kind)
+	if revision == nil {
 		return nil
 	}
+	r := &run{Manager: m, site: revision.Config, placement: store.Placement(tx)}
+	_, status, err := m.load(tx)
+	if err != nil {
+		status = &api.DataBackupStatus{}
+		tx.Reconcile(kind, "site", nil)
+	} else {
+		if schedule(tx, r.site, status); !reflect.DeepEqual(status, stored) {
+			store.DataBackups().PutAs(tx, kind, status)
+		}
+		tx.Reconcile(kind, "site", conditions(r.site, status, store.AwaitsData(tx), tx.Now()))
+	}
+	switch job, action := next(tx, status); {
+	case job != nil:
+		r.job, r.action = *job, action
+		return r
+	case err != nil && stored != nil && stored.ReadOnly:
+		store.DataBackups().Delete(tx, kind)
+	case err != nil && stored != nil:
+		return r // it removes the snapshots
+	}
+	return nil
+}
+
+// schedule adds a job that is due. It ends a run that would save an empty site, such as one in a restored store.
+func schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus) {
 	zone, err := time.LoadLocation(site.TimeZone)
 	if err != nil {
 		zone = time.UTC
 	}
-	if isDue(site.DataBackup(), status, tx.Now().In(zone)) {
-		addJob(tx, status, store.Actor{Name: scheduler}, ActionRun, "")
-		statuses().PutAs(tx, kind, status)
-	}
-	tx.Reconcile(kind, "site", conditions(site, status, tx.Now()))
-	if job := running(status); job != nil {
-		return &run{
-			Manager: m, id: job.ID, verifies: job == status.Verify, only: job.Backup, settings: site.DataBackup(),
+	by := store.Actor{Name: scheduler}
+	switch job, _ := next(tx, status); {
+	case store.AwaitsData(tx):
+		if status.Run != nil && status.Run.State == api.Running {
+			status.Run = nil
 		}
+	case job != nil || status.ReadOnly:
+	case isDue(site.DataBackup(), status, tx.Now().In(zone)):
+		addJob(tx, status, by, ActionRun, "")
+	case status.Run.Succeeded > 0 && tx.Now().Sub(cmp.Or(status.Tested, status.Since)).Abs() >= testInterval:
+		failed := status.Verify != nil && status.Verify.State == api.Failed // a sample must not clear its alarm
+		addJob(tx, status, by, ActionVerify, "").Sample, status.Tested = !failed, tx.Now()
 	}
-	return nil
 }
 
 // isDue reports whether a run must start. The first one starts at once, so that the operator sees whether it works.
 // Items that have failed wait for the next day, because each run freezes all VMs.
 func isDue(settings *spec.DataBackup, status *api.DataBackupStatus, now time.Time) bool {
 	last := status.Run
-	switch {
-	case running(status) != nil:
-		return false
-	case last == nil || last.Started.Before(settings.LastStart(now)) || last.Started.After(now.Add(time.Hour)):
+	if last == nil || last.Started.Before(settings.LastStart(now)) || last.Started.After(now.Add(time.Hour)) {
 		return true
 	}
-	return last.Error != "" && last.Succeeded == 0 && now.Sub(last.Ended) >= retryPause
+	return last.Error != "" && last.Error != errCanceled.Error() && last.Succeeded <= 1 && now.Sub(last.Ended) >= retryPause
 }
 
 // conditions returns the alarms of a site that has the setting.
-func conditions(site *spec.SiteConfig, status *api.DataBackupStatus, now time.Time) (out []api.Condition) {
+func conditions(
+	site *spec.SiteConfig, status *api.DataBackupStatus, awaits bool, now time.Time,
+) (out []api.Condition) {
 	add := func(id, text string) {
 		k, _ := catalogue.Of(site.Alarms, id)
 		out = append(out, api.Condition{
@@ -120,15 +139,17 @@ func conditions(site *spec.SiteConfig, status *api.DataBackupStatus, now time.Ti
 	}
 	const failed = "data-backup-failed"
 	switch last := cmp.Or(status.Complete, status.Since); {
+	case awaits:
+		add("data-restore-needed", "Ceph has started empty; service groups and backups wait for the restore of its data")
 	case status.Failure != "":
 		add(failed, "the last backup of data has failed: "+status.Failure)
-	case now.Sub(last) > maxAge:
+	case now.Sub(last) > maxAge && !status.ReadOnly:
 		add(failed, "no backup of data has completed since "+last.UTC().Format(time.DateOnly))
 	case status.Verify != nil && status.Verify.State == api.Failed:
 		add(failed, "the last verification of the backups has failed: "+reason(status.Verify))
 	}
-	if missing := append(unsupported(site), status.Unsaved...); len(missing) > 0 {
-		add("data-backup-incomplete", "backups do not contain "+strings.Join(missing, ", "))
+	if len(status.Unsaved) > 0 {
+		add("data-backup-incomplete", "backups do not contain "+strings.Join(status.Unsaved, ", "))
 	}
 	return out
 }
@@ -142,49 +163,4 @@ func reason(job *api.BackupJob) string {
 		return job.Failures[0]
 	}
 	return job.Error
-}
-
-// unsupported names the kinds of data that a site may have, and that are neither saved nor excluded.
-func unsupported(site *spec.SiteConfig) (out []string) {
-	ceph := cmp.Or(site.Ceph, &spec.Ceph{})
-	pools := slices.ContainsFunc(ceph.Pools, func(pool string) bool {
-		return !slices.Contains([]string{vm.Pool, "glance", "kubernetes", spec.ServicePool}, pool)
-	})
-	for _, k := range []struct {
-		word, text string
-		present    bool
-	}{
-		{"pods", "volumes of pods", site.Kubernetes != nil},
-		{"services", "volumes of service groups", len(site.Services) > 0},
-		{"files", "CephFS", ceph.Files},
-		{"buckets", "S3 buckets", ceph.Objects},
-		{"pools", "images in Ceph's other pools", pools || site.Ceph != nil && len(ceph.Pools) == 0},
-	} {
-		if k.present && !site.DataBackup().Excludes(k.word) {
-			out = append(out, k.text)
-		}
-	}
-	return out
-}
-
-// retire removes all snapshots and then the record, after the setting was removed.
-func (m *Manager) retire(ctx context.Context) error {
-	inUse := false
-	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		site := m.config.Site(tx)
-		inUse = site != nil && site.Config.Ceph != nil && site.Config.OpenStack != nil
-		return nil
-	})
-	if err == nil && inUse {
-		var w Worker
-		if w, err = m.config.Start(ctx, worker.Config{}, true); err == nil {
-			_, err = w.Call(worker.Request{Sweep: &worker.Sweep{Pool: vm.Pool}})
-			w.Close()
-		}
-	}
-	if err != nil && !errors.Is(err, worker.ErrMissing) {
-		return err
-	}
-	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error { Forget(tx); return nil })
-	return err
 }

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/backup/rbd"
+	"roost/appliance/component/ceph/rbd"
 	"roost/appliance/spec"
 )
 
@@ -37,13 +37,20 @@ type Config struct {
 
 // Request has exactly one field that is set. The first request that needs the repository opens it.
 type Request struct {
-	List    bool
-	Save    *Item
-	Verify  string // ID of a backup
-	File    *Part  // returns a file of a backup
-	Restore *Part  // writes a disk of a backup to an empty image
-	Sweep   *Sweep
-	Prune   *spec.BackupRetention
+	List   bool
+	Save   *Item
+	Verify string // ID of a backup
+	File   *Part  // returns a file of a backup
+	Prune  *spec.BackupRetention
+
+	Images   string // a pool, whose images it lists
+	Describe string // POOL/NAME
+	Remove   string // POOL/NAME
+	Snapshot *Disk  // takes its snapshot
+	Fill     *Part  // writes a disk of a backup to an empty image
+	Restore  *Restoration
+	Compare  *Part // compares a disk of a backup with its snapshot, if the image still has that
+	Sweep    *Sweep
 }
 
 // Item is something to back up.
@@ -52,6 +59,7 @@ type Item struct {
 	Consistency    string
 	Disks          []Disk
 	Files          map[string][]byte
+	Paths          map[string]string // further files, on this host
 }
 
 // Disk is a disk in Ceph.
@@ -59,7 +67,6 @@ type Disk struct {
 	Name     string
 	Image    string // POOL/NAME
 	Snapshot string
-	Create   bool // the snapshot does not exist yet
 }
 
 // Part is a file or disk of a backup.
@@ -68,9 +75,25 @@ type Part struct {
 	Image        string // POOL/NAME to which a disk is written
 }
 
-// Sweep removes the snapshots in a pool that the next backups of some items do not need.
+// Restoration creates images from the disks of a backup. They get their names only when all are complete.
+type Restoration struct {
+	Backup  string
+	Images  []Image
+	Replace bool // an image may exist already; it must not be in use
+}
+
+// Image is an image to restore.
+type Image struct {
+	rbd.Settings
+	Disk     string // name in the backup
+	Name     string // POOL/NAME
+	MinSize  int64  // bytes
+	Snapshot string // a protected one to create; may be empty
+}
+
+// Sweep removes the snapshots in some pools that the next backups of some items do not need.
 type Sweep struct {
-	Pool  string
+	Pools []string
 	Items []string // KIND/ID
 	Blind bool     // the items are unknown, so each image keeps its oldest snapshot
 }
@@ -80,10 +103,13 @@ type Response struct {
 	Error   string
 	Backups api.DataBackups // of List
 	Data    []byte          // of File
+	Image   *rbd.Image      // of Describe; nil: it does not exist
+
+	Images, Namespaces []string // of Images
 }
 
 // ErrMissing reports that the release does not contain backupd.
-var ErrMissing = errors.New("the controller's release has no backupd; it needs the part openstack-rbd.yaml")
+var ErrMissing = errors.New("the controller's release has no backupd; its recipe needs the part backup.yaml")
 
 // ErrStopped reports that backupd has exited.
 var ErrStopped = errors.New("backupd has stopped; the journal of roost-control.service has the reason")

@@ -12,9 +12,10 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/spec"
 )
 
-// userBackup may read images, and take snapshots of volumes and restore them. Only the active controller has its key.
+// userBackup may take snapshots of images, read them and restore them. Only the active controller has its key.
 const userBackup = "client.backup"
 
 // BackupPassword returns the password of the site's backups of data. It is derived from the seed, so that a site still
@@ -25,7 +26,9 @@ func BackupPassword(have component.Secrets) string {
 
 // EnsureBackupUser creates the user of backupd, and returns its name and key. Hosts create all other users, but their
 // configuration does not show whether the site backs up its data.
-func EnsureBackupUser(ctx context.Context, have component.Secrets, p *api.Placement) (user, key string, err error) {
+func EnsureBackupUser(
+	ctx context.Context, have component.Secrets, p *api.Placement, c *spec.Config,
+) (user, key string, err error) {
 	admin := userAdmin
 	if p.Accounts.IsRetired() && slices.Contains(sharedSecrets(), userAdmin) {
 		admin += retiredSuffix
@@ -36,10 +39,7 @@ func EnsureBackupUser(ctx context.Context, have component.Secrets, p *api.Placem
 	command := exec.CommandContext(ctx, "ceph", "--conf=/dev/null", "--name="+userAdmin, "--mon-host="+p.MonHost(),
 		"--keyring=/dev/null", "--connect-timeout=30", "auth", "import", "--in-file", "-")
 	command.Env = append(os.Environ(), "CEPH_ARGS=--key="+keyOf(have[secretSeed], admin)) // arguments are public
-	command.Stdin = strings.NewReader(keyring(userBackup, key, [][2]string{
-		{"mon", "profile rbd"},
-		{"osd", "profile rbd pool=" + poolCinder + ", profile rbd-read-only pool=" + poolGlance},
-	}))
+	command.Stdin = strings.NewReader(keyring(userBackup, key, rbdCaps(Pools(c, p.Cloud)...)))
 	if out, err := command.CombinedOutput(); err != nil {
 		return "", "", fmt.Errorf("cannot create the Ceph user %s: %w: %s", userBackup, err,
 			api.Sanitize(strings.TrimSpace(string(out)), 200))

@@ -19,15 +19,30 @@ func poolsOf(c *spec.Config, cloud *api.Cloud) []string {
 			list = append(list, pool)
 		}
 	}
-	if c.Kubernetes != nil {
-		add(poolKubernetes)
-	}
-	if c.OpenStack != nil {
-		add(poolCinder)
-		add(poolGlance)
+	for _, pool := range ComponentPools(c) {
+		add(pool)
 	}
 	if cloud.HasVolume() {
 		add(spec.ServicePool)
+	}
+	return list
+}
+
+// Pools returns the pools of images. A site without Ceph has none.
+func Pools(c *spec.Config, cloud *api.Cloud) []string {
+	if c.Ceph == nil {
+		return nil
+	}
+	return poolsOf(c, cloud)
+}
+
+// ComponentPools returns the pools whose images belong to Kubernetes or OpenStack.
+func ComponentPools(c *spec.Config) (list []string) {
+	if c.Kubernetes != nil {
+		list = append(list, poolKubernetes)
+	}
+	if c.OpenStack != nil {
+		list = append(list, poolCinder, poolGlance)
 	}
 	return list
 }

@@ -14,6 +14,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"roost/appliance/component"
 )
 
 // apiClient is a minimal Kubernetes API client. client-go would add 30 MB to every roostd.
@@ -51,6 +53,18 @@ func newAPIClient(
 		TLSHandshakeTimeout: 10 * time.Second,
 	}
 	return &apiClient{base: base, http: &http.Client{Transport: transport}}, nil
+}
+
+// connectAs connects the site's control plane to the API, through this host's proxy.
+func connectAs(user string, have component.Secrets, now time.Time) (*apiClient, error) {
+	cert, err := issueToSelf(have, clusterCA, subject{name: user}, now)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(have[clusterCA+".crt"])
+	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{cert}}
+	return &apiClient{loopbackURL(proxyPort), &http.Client{Transport: &http.Transport{TLSClientConfig: config}}}, nil
 }
 
 // api connects to the API through the local proxy, with one of the host's certificates.

@@ -2,10 +2,7 @@ package kubernetes
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -25,16 +22,12 @@ type imageUser struct {
 }
 
 // PodImages returns the images that the cluster's pods name, and the digests that they run. It is for the site's
-// control plane, and queries the API through this host's proxy.
+// control plane.
 func PodImages(ctx context.Context, have component.Secrets, now time.Time) ([]string, error) {
-	cert, err := issueToSelf(have, clusterCA, subject{name: userPolicy}, now)
+	cluster, err := connectAs(userPolicy, have, now)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the images of pods: %w", err)
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(have[clusterCA+".crt"])
-	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{cert}}
-	cluster := &apiClient{loopbackURL(proxyPort), &http.Client{Transport: &http.Transport{TLSClientConfig: config}}}
 	defer cluster.close()
 	return cluster.podImages(ctx)
 }

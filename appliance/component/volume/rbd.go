@@ -187,7 +187,7 @@ func (c *Cluster) remove(ctx context.Context, i image) error {
 	defer cancel()
 	_, err := c.run(ctx, "rm", i.String(), "--no-progress")
 	if failed(err, syscall.ENOTEMPTY) {
-		if err = c.removeRepairSnapshots(ctx, i); err == nil {
+		if err = c.removeOwnSnapshots(ctx, i); err == nil {
 			_, err = c.run(ctx, "rm", i.String(), "--no-progress")
 		}
 	}

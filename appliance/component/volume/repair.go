@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/ceph/rbd"
 	"roost/appliance/component/volume/health"
 )
 
@@ -138,8 +139,8 @@ func repairXFS(device, point string, out io.Writer) error {
 	return nil
 }
 
-// removeRepairSnapshots removes the snapshots that repairs took, and no others.
-func (c *Cluster) removeRepairSnapshots(ctx context.Context, i image) error {
+// removeOwnSnapshots removes the snapshots that repairs and backups took, and no others.
+func (c *Cluster) removeOwnSnapshots(ctx context.Context, i image) error {
 	out, err := c.run(ctx, "snap", "list", i.String(), "--format", "json")
 	if err != nil {
 		return err
@@ -149,7 +150,7 @@ func (c *Cluster) removeRepairSnapshots(ctx context.Context, i image) error {
 		return fmt.Errorf("cannot read the snapshots of an image: rbd printed %.200q", out)
 	}
 	for _, s := range snapshots {
-		if err == nil && strings.HasPrefix(s.Name, health.SnapshotPrefix) {
+		if err == nil && (strings.HasPrefix(s.Name, health.SnapshotPrefix) || strings.HasPrefix(s.Name, rbd.SnapshotPrefix)) {
 			_, err = c.run(ctx, "snap", "rm", i.String()+"@"+s.Name, "--no-progress")
 		}
 	}

@@ -255,7 +255,7 @@ func (m *Manager) Progress(tx *store.Tx, h *api.Host) (applied, holding bool) {
 
 // BackupTarget returns the off-site destination of backups, or nil.
 func (m *Manager) BackupTarget(tx *store.Tx) *spec.BackupTarget {
-	if last := store.SiteRevisions().Last(tx); last != nil {
+	if last := store.SiteRevisions().Last(tx); last != nil && !last.Config.Backup.OnlyReads() {
 		return last.Config.Backup
 	}
 	return nil

@@ -190,7 +190,7 @@ func chooseSource(p *api.Placement, f *facts, hosts []*api.Host) string {
 	p.Monitors, p.Generation = api.Instances{in}, r.ID
 	r.State, r.Since, r.Source = api.Restoring, f.now, best.kind
 	if p.Rebuild = &r; empty {
-		r.Source = api.FromNothing
+		r.Source, p.Emptied = api.FromNothing, r.ID
 		return "host " + best.Name + " starts an empty Ceph cluster"
 	}
 	return "host " + best.Name + " restores Ceph's monitor from its " +

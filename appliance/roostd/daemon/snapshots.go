@@ -2,19 +2,28 @@ package daemon
 
 import (
 	"context"
+	"path/filepath"
 
 	"roost/appliance/backup/data"
 	"roost/appliance/client"
 	"roost/appliance/component"
+	"roost/appliance/component/volume/freeze"
+	"roost/appliance/linux"
 	"roost/appliance/trust"
 )
 
-// takeSnapshots takes the snapshots of VMs that the site orders for its backups, if the release can run VMs.
+// takeSnapshots executes the orders for backups of data, if the release can run VMs or has volumes.
 func (d *daemon) takeSnapshots(
 	ctx context.Context, id *trust.Identity, sibling *client.Client, components *component.Agent,
 ) error {
-	compute := hypervisor(components)
-	if compute == nil {
+	agent := &data.Agent{}
+	if compute := hypervisor(components); compute != nil {
+		agent.Capture = compute.Capture
+	}
+	if linux.Exists(filepath.Join(d.root, "usr/bin/volumed")) {
+		agent.Freeze = freeze.Host{Run: d.machine.Run}.Freeze
+	}
+	if agent.Capture == nil && agent.Freeze == nil {
 		return nil
 	}
 	site, err := d.poller(id, sibling)
@@ -22,5 +31,6 @@ func (d *daemon) takeSnapshots(
 		return err
 	}
 	defer site.Site.Close()
-	return (&data.Agent{Site: site, Capture: compute.Capture}).Run(ctx)
+	agent.Site = site
+	return agent.Run(ctx)
 }

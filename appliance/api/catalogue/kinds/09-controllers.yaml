@@ -159,6 +159,16 @@
         - do: Back it up in another way, and then add it to backup.data.exclude.
           run: roost site config --edit
 
+    - id: data-restore-needed
+      title: Data must be restored
+      entity: site
+      severity: major
+      means: Ceph was rebuilt without its data, and the site has backups of data.
+      effect: Service groups with a volume do not start, other workloads have no data, and no backup is made.
+      remedy:
+        - do: Restore the data once Ceph is ready. Exclude the items that fail, to continue without them.
+          run: roost backup restore --all
+
     - id: daemon-stuck
       title: Roost daemon hung
       entity: host

@@ -11,14 +11,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/backup/rbd"
 	"roost/appliance/backup/repository"
 	"roost/appliance/backup/worker"
+	"roost/appliance/component/ceph/rbd"
 )
 
 // Labels of a backup. frozen: part of the format
@@ -29,7 +30,8 @@ const fileLimit = 16 << 20 // bytes
 type server struct {
 	config     worker.Config
 	repository *repository.Repository // nil until it is needed
-	ceph       *rbd.Cluster           // nil if the configuration has none
+	backups    []*repository.Backup   // of the last listing
+	ceph       *rbd.Cluster           // nil until it is needed
 }
 
 // Serve serves requests until in ends, which also cancels the one in progress.
@@ -80,14 +82,19 @@ func (s *server) open(ctx context.Context) (err error) {
 	return err
 }
 
-func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Response) (err error) {
-	if s.ceph == nil && (r.Save != nil || r.Restore != nil || r.Sweep != nil) {
-		if s.ceph, err = rbd.Connect(ctx, *cmp.Or(s.config.Ceph, &rbd.Access{})); err != nil {
-			return err
+func (s *server) connect(ctx context.Context) (err error) {
+	if s.ceph == nil {
+		if s.config.Ceph == nil {
+			return errors.New("the site has no Ceph")
 		}
+		s.ceph, err = rbd.Connect(ctx, *s.config.Ceph)
 	}
-	if r.Sweep != nil {
-		return s.sweep(ctx, r.Sweep)
+	return err
+}
+
+func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Response) (err error) {
+	if r.Images != "" || r.Describe != "" || r.Remove != "" || r.Snapshot != nil || r.Sweep != nil {
+		return s.serveCeph(ctx, r, out)
 	}
 	switch err := s.open(ctx); {
 	case err != nil:
@@ -96,30 +103,50 @@ func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Respon
 		return s.save(ctx, r.Save)
 	case r.Prune != nil:
 		return s.repository.Prune(ctx, repository.Retention(*r.Prune))
-	}
-	all, err := s.repository.List(ctx, "")
-	if err != nil || r.List {
-		out.Backups = *Describe(all)
+	case r.List:
+		s.backups, err = s.repository.List(ctx, "")
+		out.Backups = *Describe(s.backups)
 		return err
-	}
-	part := cmp.Or(r.File, r.Restore, &worker.Part{Backup: r.Verify})
-	i := slices.IndexFunc(all, func(b *repository.Backup) bool { return b.ID == part.Backup })
-	switch {
-	case i < 0:
-		return fmt.Errorf("backup %s has expired", part.Backup)
+	case r.Fill != nil:
+		return s.fill(ctx, r.Fill)
 	case r.Restore != nil:
-		image := rbd.Writer{Cluster: s.ceph, Image: part.Image}
-		return cmp.Or(s.repository.ReadDisk(ctx, all[i], part.Name, image), image.Close())
+		return s.restore(ctx, r.Restore)
+	case r.Compare != nil:
+		return s.compare(ctx, r.Compare)
 	case r.File != nil:
-		file, err := s.repository.OpenFile(ctx, all[i], part.Name)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		out.Data, err = io.ReadAll(io.LimitReader(file, fileLimit))
+		out.Data, err = s.readFile(ctx, r.File)
 		return err
 	}
-	return s.repository.Verify(ctx, all[i])
+	b, err := s.find(ctx, r.Verify)
+	if err != nil {
+		return err
+	}
+	return s.repository.Verify(ctx, b)
+}
+
+// find returns a backup of the last listing. It lists again if that does not have it.
+func (s *server) find(ctx context.Context, id string) (_ *repository.Backup, err error) {
+	matches := func(b *repository.Backup) bool { return b.ID == id }
+	if !slices.ContainsFunc(s.backups, matches) {
+		s.backups, err = s.repository.List(ctx, "")
+	}
+	if i := slices.IndexFunc(s.backups, matches); i >= 0 {
+		return s.backups[i], nil
+	}
+	return nil, cmp.Or(err, fmt.Errorf("backup %s has expired", id))
+}
+
+func (s *server) readFile(ctx context.Context, part *worker.Part) ([]byte, error) {
+	b, err := s.find(ctx, part.Backup)
+	if err != nil {
+		return nil, err
+	}
+	file, err := s.repository.OpenFile(ctx, b, part.Name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return io.ReadAll(io.LimitReader(file, fileLimit))
 }
 
 // Describe returns backups in the form of the API.
@@ -128,11 +155,12 @@ func Describe(backups []*repository.Backup) *api.DataBackups {
 	for _, b := range backups {
 		d := api.DataBackup{
 			ID: b.ID, Name: b.Labels[labelName], Time: b.Time, Consistency: b.Labels[labelConsistency],
-			Files: b.Files, Read: b.Read,
+			Files: b.Files, Read: b.Read, Disks: []api.DataBackupDisk{},
 		}
 		d.Kind, d.Item, _ = strings.Cut(b.Item, "/")
 		for _, disk := range b.Disks {
 			d.Disks = append(d.Disks, api.DataBackupDisk{Name: disk.Name, Size: disk.Size})
+			d.Size += disk.Size
 		}
 		out.Items = append(out.Items, d)
 	}
@@ -147,67 +175,21 @@ func (s *server) save(ctx context.Context, in *worker.Item) error {
 	for name, data := range in.Files {
 		item.Files[name] = io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
 	}
-	var snapshots []*rbd.Snapshot
-	for _, d := range in.Disks {
-		if d.Create {
-			if err := s.ceph.CreateSnapshot(d.Image, d.Snapshot); err != nil {
-				return err
-			}
-		}
-		snapshot, err := s.ceph.Snapshot(d.Image, d.Snapshot)
+	for name, path := range in.Paths {
+		file, err := os.Open(path)
 		if err != nil {
 			return err
 		}
-		snapshots, item.Disks = append(snapshots, snapshot), append(item.Disks, diskOf(d.Name, snapshot))
-	}
-	item.Confirm = func(context.Context) (err error) {
-		for _, snapshot := range snapshots {
-			err = cmp.Or(err, snapshot.Confirm())
+		defer file.Close()
+		size, err := file.Seek(0, io.SeekEnd)
+		if err != nil {
+			return err
 		}
-		return err
+		item.Files[name] = io.NewSectionReader(file, 0, size)
 	}
-	_, err := s.repository.Save(ctx, item)
+	err := s.addDisks(ctx, item, in.Disks)
+	if err == nil {
+		_, err = s.repository.Save(ctx, item)
+	}
 	return err
-}
-
-func diskOf(name string, snapshot *rbd.Snapshot) repository.Disk {
-	changes := func(_ context.Context, since string, report func(offset, length int64)) error {
-		known, err := snapshot.Changes(since, report)
-		if err == nil && !known {
-			err = repository.ErrUnknownVersion
-		}
-		return err
-	}
-	return repository.Disk{Name: name, Size: snapshot.Size, Data: snapshot, Version: snapshot.Version, Changes: changes}
-}
-
-// sweep keeps the snapshots of the items' newest backups. It also works without the target.
-func (s *server) sweep(ctx context.Context, in *worker.Sweep) error {
-	keep := []string{}
-	if in.Blind {
-		keep = nil
-	} else if len(in.Items) > 0 {
-		keep = s.newestVersions(ctx, in.Items)
-	}
-	return s.ceph.Sweep(in.Pool, keep)
-}
-
-// newestVersions returns nil if it cannot read the repository.
-func (s *server) newestVersions(ctx context.Context, items []string) []string {
-	if s.open(ctx) != nil {
-		return nil
-	}
-	all, err := s.repository.List(ctx, "")
-	if err != nil {
-		return nil
-	}
-	out := []string{}
-	for i, b := range all {
-		if (i == 0 || all[i-1].Item != b.Item) && slices.Contains(items, b.Item) {
-			for _, d := range b.Disks {
-				out = append(out, d.Version)
-			}
-		}
-	}
-	return out
 }

@@ -39,3 +39,18 @@ kind: ClusterRoleBinding
 metadata: {name: "roost:policy"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "roost:policy"}
 subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: "roost:policy"}]
+---
+# The active controller, for backups of data.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: "roost:backup"}
+rules:
+  - {apiGroups: [""], resources: [persistentvolumes, persistentvolumeclaims], verbs: [get, list, create, patch]}
+  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - {apiGroups: [""], resources: [namespaces], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "roost:backup"}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "roost:backup"}
+subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: "roost:backup"}]

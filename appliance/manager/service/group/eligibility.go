@@ -18,7 +18,8 @@ type facts struct {
 	nodes []*node
 	load  map[string]int // instances of all groups, by host ID
 
-	shutdown bool // the site is shutting down
+	shutdown   bool // the site is shutting down
+	awaitsData bool // Ceph has lost the volumes, and backups have them
 }
 
 // node is a host with everything that the site has about its current boot.

@@ -82,7 +82,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.config.Store.Follow(ctx, kinds, 50*time.Millisecond, every, func(context.Context) { signal(m.changed) })
 		})
 	}
-	watch(time.Hour, "siteconfig", "placement")
+	watch(time.Hour, "siteconfig", "placement", store.DataBackupKind)
 	watchHosts := sync.OnceFunc(func() { watch(reconcileInterval, "service", "host", "guard", "fence") })
 	for retry := (<-chan time.Time)(nil); ; {
 		select {
@@ -135,6 +135,7 @@ func (m *Manager) read(tx *store.Tx, t *term) *facts {
 	f := &facts{now: tx.Now(), epoch: t.epoch, early: time.Since(t.since) < statusLifetime, load: map[string]int{}}
 	f.shutdown = tx.Shutdown() != nil
 	statuses, byID := m.polls.Statuses(), map[string]*node{}
+	f.awaitsData = store.AwaitsData(tx)
 	for _, h := range store.Hosts().Scan(tx) {
 		n := &node{Host: h}
 		if s, ok := statuses[h.ID]; ok && s.BootID == h.BootID && time.Since(s.At) < statusLifetime {

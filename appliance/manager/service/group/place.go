@@ -167,6 +167,12 @@ func (p *placer) surplus(in *api.ServiceInstance) bool {
 	return p.Spec == nil || p.spec.Active != spec.AllHosts && in.Index >= p.spec.Instances()
 }
 
+// awaitsRestore reports whether an instance would create an empty volume in place of one that a backup has. OpenStack
+// restores its databases by itself.
+func (p *placer) awaitsRestore() bool {
+	return p.awaitsData && p.spec.Volume != "" && p.Name != spec.CloudGroup
+}
+
 // evict orders the stop of an instance that has to leave its host.
 func (p *placer) evict(in *api.ServiceInstance) {
 	switch n := p.node(in.Host); {
@@ -177,6 +183,8 @@ func (p *placer) evict(in *api.ServiceInstance) {
 		orderStop(in, n.Name, "an operator stopped it")
 	case p.shutdown:
 		orderStop(in, n.Name, "the site was shut down")
+	case p.awaitsRestore():
+		orderStop(in, n.Name, "its volume must be restored")
 	case p.Paused && (n.Lock == nil || !n.Lock.Force), p.holdsCloud(in, n):
 	case in.Address != p.spec.Address(in.Index) || in.Exclusive != p.spec.IsExclusive() ||
 		(in.Volume > 0) != (p.spec.Volume != ""):
@@ -222,6 +230,8 @@ func (p *placer) assign(in *api.ServiceInstance) {
 		in.Cause = "an operator started it"
 	case p.shutdown:
 		in.State, in.Reason = api.InstanceStopped, "the site is shutting down"
+	case p.awaitsRestore():
+		in.State, in.Reason = api.InstanceWaiting, "Ceph has lost its volume; run roost backup restore --all"
 	case p.Paused:
 		in.State, in.Reason = api.InstanceUnplaced, "the group is paused"
 	case p.spec.IsExclusive() && len(p.Unconfirmed) > 0:

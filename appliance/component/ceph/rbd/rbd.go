@@ -1,4 +1,4 @@
-// Package rbd reads the snapshots of images in Ceph for backups, and writes images for restores.
+// Package rbd takes and reads snapshots of images in Ceph, also of mounted ones, and writes images for restores.
 //
 // It uses librbd through Ceph's Python binding, in a child process. Go's binding needs cgo; the program rbd cannot read
 // single chunks; and the kernel's client needs privileges that the control plane does not have.
@@ -15,7 +15,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -36,6 +38,8 @@ type Access struct {
 	Monitors string `json:"monitors"` // value for mon_host
 	User     string `json:"user"`     // such as client.backup
 	Key      string `json:"key"`
+
+	Config, Keyring string // paths of files, in place of Monitors and Key
 }
 
 // Cluster is a connection to Ceph. Its methods name an image as POOL/NAME.
@@ -63,7 +67,9 @@ func Connect(ctx context.Context, to Access) (*Cluster, error) {
 	if err := c.command.Start(); err != nil {
 		return nil, fmt.Errorf("cannot connect to Ceph: %w", err)
 	}
-	access := arguments{"monitors": to.Monitors, "user": to.User, "key": to.Key}
+	access := arguments{
+		"monitors": to.Monitors, "user": to.User, "key": to.Key, "config": to.Config, "keyring": to.Keyring,
+	}
 	if err := c.call("connect", access, nil, nil); err != nil {
 		c.Close() // err has the cause
 		return nil, err
@@ -95,6 +101,7 @@ func (c *Cluster) call(method string, args arguments, data []byte, result any) (
 	}
 	var response struct {
 		Error  string
+		Errno  syscall.Errno
 		Length int
 		Result any
 	}
@@ -105,9 +112,9 @@ func (c *Cluster) call(method string, args arguments, data []byte, result any) (
 	line, err := c.out.ReadBytes('\n')
 	switch {
 	case err != nil || json.Unmarshal(line, &response) != nil:
-		return errors.New("the client has stopped; the journal of roost-control.service has the reason")
+		return errors.New("the client has stopped; the journal has the reason")
 	case response.Error != "":
-		return errors.New(response.Error)
+		return &failure{response.Error, response.Errno}
 	case response.Length != len(buffer):
 		_, _ = c.out.Discard(response.Length) // the next call fails if this does
 		return io.ErrUnexpectedEOF
@@ -116,13 +123,28 @@ func (c *Cluster) call(method string, args arguments, data []byte, result any) (
 	return err
 }
 
-// CreateSnapshot takes a snapshot of an image.
+// failure is an error of librbd or librados. It matches its errno, such as [syscall.ENOENT].
+type failure struct {
+	text  string
+	errno syscall.Errno
+}
+
+func (f *failure) Error() string { return f.text }
+func (f *failure) Unwrap() error { return f.errno }
+
+// CreateSnapshot takes a snapshot of an image, as after a power cut. The image may be mapped with krbd's exclusive.
 func (c *Cluster) CreateSnapshot(image, name string) error {
 	return c.call("snapshot", arguments{"image": image, "snapshot": name}, nil, nil)
 }
 
+// RemoveSnapshot removes a snapshot.
+func (c *Cluster) RemoveSnapshot(image, name string) error {
+	return c.call("remove_snapshot", arguments{"image": image, "snapshot": name}, nil, nil)
+}
+
 // Sweep removes the snapshots with [SnapshotPrefix] from a pool, except the versions in keep. If that is nil, it keeps
-// the oldest of each image. It keeps none in a nearly full pool, and none that would block the deletion of its image.
+// the oldest of each image. It keeps none in a nearly full pool, and none that would block the deletion of its image
+// by OpenStack. It also removes the images of interrupted restores, and those that were replaced a week ago.
 func (c *Cluster) Sweep(pool string, keep []string) error {
 	return c.call("sweep", arguments{"pool": pool, "prefix": SnapshotPrefix, "keep": keep}, nil, nil)
 }
@@ -180,19 +202,11 @@ func (s *Snapshot) Changes(since string, report func(offset, length int64)) (kno
 	return true, nil
 }
 
-// Writer writes to an image.
-type Writer struct {
-	Cluster *Cluster
-	Image   string
-}
-
-// WriteAt writes a range that is within the image.
-func (w Writer) WriteAt(p []byte, offset int64) (int, error) {
-	if err := w.Cluster.call("write", arguments{"image": w.Image, "offset": offset}, p, nil); err != nil {
-		return 0, err
+// Version returns the snapshot that has a version, or nil if Ceph no longer has it.
+func (c *Cluster) Version(image, version string) (*Snapshot, error) {
+	s, err := c.Snapshot(image, path.Base(version))
+	if errors.Is(err, syscall.ENOENT) || err == nil && s.Version != version {
+		return nil, nil
 	}
-	return len(p), nil
+	return s, err
 }
-
-// Close makes the writes durable, and releases the image.
-func (w Writer) Close() error { return w.Cluster.call("flush", arguments{"image": w.Image}, nil, nil) }

@@ -1,0 +1,74 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"roost/appliance/api"
+	"roost/appliance/api/poll"
+	"roost/appliance/component/openstack"
+)
+
+// Agent executes the orders of the active controller on a host. A function is nil if the release does not need it.
+type Agent struct {
+	Site    poll.Site
+	Capture func(context.Context, openstack.CaptureOrder) (*openstack.Capture, error)
+	// Freeze freezes the file system of a volume for at most 10 seconds. thaw fails if that time has passed.
+	Freeze func(ctx context.Context, volume string) (thaw func() error, err error)
+
+	turn   sync.Mutex // the release of one order must not end the freeze of the next
+	thawed string     // ID of the last order to freeze that has lasted until the next one
+}
+
+// Run serves orders until ctx ends.
+func (a *Agent) Run(ctx context.Context) error {
+	var status atomic.Pointer[result]
+	var running sync.WaitGroup
+	defer running.Wait()
+	supersede := func() {}
+	loop := &poll.Loop[*result, order]{Site: a.Site, Topic: Topic, Status: status.Load}
+	loop.Apply = func(o order) {
+		supersede()
+		if status.Store(nil); o.ID == "" {
+			return
+		}
+		var current context.Context
+		current, supersede = context.WithTimeout(ctx, orderTimeout)
+		running.Go(func() {
+			a.turn.Lock()
+			defer a.turn.Unlock()
+			a.execute(current, o, func(out *result, err error) {
+				if out.ID = o.ID; err != nil {
+					out.Error = api.Sanitize(err.Error(), maxError)
+				}
+				status.Store(out)
+				loop.Wake()
+			})
+		})
+	}
+	return loop.Run(ctx)
+}
+
+// execute calls report once. ctx ends with the next order.
+func (a *Agent) execute(ctx context.Context, o order, report func(*result, error)) {
+	switch {
+	case o.Capture != nil && a.Capture != nil:
+		capture, err := a.Capture(ctx, *o.Capture)
+		report(&result{Capture: capture}, err)
+	case o.Freeze != "" && a.Freeze != nil:
+		thaw, err := a.Freeze(ctx, o.Freeze)
+		if report(&result{}, err); err == nil {
+			if <-ctx.Done(); thaw() == nil {
+				a.thawed = o.ID
+			}
+		}
+	case o.Thaw != "" && o.Thaw == a.thawed:
+		report(&result{}, nil)
+	case o.Thaw != "":
+		report(&result{}, errors.New("the freeze has ended before the snapshot"))
+	default:
+		report(&result{}, errors.New("its release does not support this order"))
+	}
+}

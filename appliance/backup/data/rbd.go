@@ -1,0 +1,193 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/backup/worker"
+	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/rbd"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+const (
+	imagesFile = "rbd.json" // frozen: backups contain it
+	onlyDisk   = "disk"     // frozen: name of the disk of an item that has one
+)
+
+// savedImage is the value for a disk in [imagesFile].
+type savedImage struct {
+	rbd.Settings
+	Image string `json:"image"` // POOL/NAME
+}
+
+func snapshotName() string { return rbd.SnapshotPrefix + randomID() }
+
+var errNoImage = errors.New("Ceph does not have its image; restore it with roost backup restore --all, or exclude it")
+
+// describeDisks adds [imagesFile] to an item. It must precede the snapshots, so that no blank volume is saved with the
+// marks of a formatted one.
+func (r *run) describeDisks(to *worker.Item) error {
+	saved := map[string]savedImage{}
+	for _, d := range to.Disks {
+		response, err := r.worker.Call(worker.Request{Describe: d.Image})
+		if response.Image == nil {
+			return cmp.Or(err, errNoImage)
+		}
+		// With this mark, the volume driver would format the restored volume.
+		maps.DeleteFunc(response.Image.Metadata, func(k, v string) bool { return k == "roost.filesystem" && v == "making" })
+		saved[d.Name] = savedImage{response.Image.Settings, d.Image}
+	}
+	if to.Files == nil {
+		to.Files = map[string][]byte{}
+	}
+	to.Files[imagesFile], _ = json.Marshal(saved) // these types always encode
+	return nil
+}
+
+// savedImages returns the content of a backup's [imagesFile], by the name of the disk. It may have none.
+func (r *run) savedImages(b *api.DataBackup) (saved map[string]savedImage, err error) {
+	if slices.Contains(b.Files, imagesFile) {
+		err = r.readJSON(b, imagesFile, &saved)
+	}
+	return saved, err
+}
+
+// saveImage saves an item that is one image. The host with a name freezes its file system, if it has mounted one.
+func (r *run) saveImage(ctx context.Context, to *worker.Item, image, host string) error {
+	to.Disks = []worker.Disk{{Name: onlyDisk, Image: image, Snapshot: snapshotName()}}
+	if err := r.describeDisks(to); err != nil {
+		return err
+	}
+	frozen, err := r.whileFrozen(ctx, host, image, func() error {
+		_, err := r.worker.Call(worker.Request{Snapshot: &to.Disks[0]})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	response, err := r.worker.Call(worker.Request{Describe: image})
+	switch to.Consistency = api.ConsistencyCrash; {
+	case response.Image == nil:
+		return cmp.Or(err, errNoImage)
+	case frozen:
+		to.Consistency = api.ConsistencyFrozen
+	case host == "" && len(response.Image.Users) == 0:
+		to.Consistency = api.ConsistencyStopped
+	}
+	_, err = r.worker.Call(worker.Request{Save: to})
+	return err
+}
+
+// isImageLost reports whether one of the images is missing.
+func (r *run) isImageLost(images ...string) (bool, error) {
+	for _, image := range images {
+		if response, err := r.worker.Call(worker.Request{Describe: image}); response.Image == nil {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// restoreImages creates or replaces images, with the settings that a backup has for their disks.
+func (r *run) restoreImages(b *api.DataBackup, replace bool, images ...worker.Image) error {
+	saved, err := r.savedImages(b)
+	if err != nil {
+		return err
+	}
+	for i := range images {
+		images[i].Settings = saved[images[i].Disk].Settings
+	}
+	_, err = r.worker.Call(worker.Request{Restore: &worker.Restoration{Backup: b.ID, Images: images, Replace: replace}})
+	return err
+}
+
+// pools returns all pools of images, and those of ceph.pools that no component uses.
+func (r *run) pools() (all, own []string) {
+	all = ceph.Pools(r.site.Host(), r.placement.Cloud)
+	return all, slices.DeleteFunc(slices.Clone(all), func(pool string) bool {
+		return slices.Contains(ceph.ComponentPools(r.site.Host()), pool)
+	})
+}
+
+// listImages lists the volumes of service groups, and the images that operators have created.
+func (r *run) listImages(context.Context) (all []*item, err error) {
+	_, pools := r.pools()
+	for _, pool := range pools {
+		response, err := r.worker.Call(worker.Request{Images: pool})
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range response.Images {
+			if pool != spec.ServicePool || name != spec.CloudGroup+"-0" { // the site's backup has a dump of that
+				all = append(all, r.imageItem(pool+"/"+name))
+			}
+		}
+		for _, name := range response.Namespaces {
+			all = append(all, &item{kind: spec.DataRBD, id: pool + "/" + name, unsaved: "the namespace"})
+		}
+	}
+	return all, nil
+}
+
+func (r *run) imageItem(image string) *item {
+	i := &item{kind: spec.DataRBD, id: image, name: image}
+	if pool, name := path.Split(image); pool == spec.ServicePool+"/" {
+		i.kind, i.id, i.name = spec.DataService, name, name
+	}
+	i.isLost = func(context.Context) (bool, error) { return r.isImageLost(image) }
+	i.replace = func(_ context.Context, b *api.DataBackup) error {
+		return r.restoreImages(b, true, worker.Image{Disk: onlyDisk, Name: image})
+	}
+	i.save = func(ctx context.Context) error {
+		err := r.saveImage(ctx, &worker.Item{Kind: i.kind, ID: i.id, Name: i.name}, image, r.hostOfService(ctx, image))
+		if err != nil {
+			if deleted, _ := r.isImageLost(image); deleted {
+				return nil
+			}
+		}
+		return err
+	}
+	return i
+}
+
+// hostOfService returns the name of the host that runs the instance with a volume, or "".
+func (r *run) hostOfService(ctx context.Context, image string) (host string) {
+	_ = r.config.Store.View(ctx, func(tx *store.Tx) error { // without a host, the volume is not frozen
+		for _, g := range store.ServiceGroups().Scan(tx) {
+			for _, in := range g.Instances {
+				if image == fmt.Sprintf("%s/%s-%d", spec.ServicePool, g.Name, in.Index) {
+					host = in.HostName
+				}
+			}
+		}
+		return nil
+	})
+	return host
+}
+
+var (
+	imageName   = regexp.MustCompile(`^[^/@]+/[^/@]+$`)
+	serviceName = regexp.MustCompile(`^[a-z][a-z0-9-]*-\d+$`)
+)
+
+// createImage creates the image POOL/NAME, or the volume of the instance GROUP-INDEX.
+func (r *run) createImage(_ context.Context, b *api.DataBackup, name string) error {
+	if serviceName.MatchString(name) {
+		name = spec.ServicePool + "/" + name
+	}
+	if _, pools := r.pools(); !imageName.MatchString(name) || !slices.Contains(pools, path.Dir(name)) {
+		return fmt.Errorf("want POOL/IMAGE with one of the pools %v, or GROUP-INDEX for a service group, not %.80q",
+			pools, name)
+	}
+	return r.restoreImages(b, false, worker.Image{Disk: onlyDisk, Name: name})
+}

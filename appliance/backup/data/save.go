@@ -1,0 +1,103 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"roost/appliance/api"
+	"roost/appliance/backup/worker"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// Files of the site's item. frozen: backups contain them
+const (
+	siteFile  = "site.backup"
+	itemsFile = "items.json" // keys of the items of the run; null if they are unknown
+)
+
+// backUp saves all items unless the target has failed, and then removes what is obsolete.
+func (r *run) backUp(ctx context.Context, err error) error {
+	sweep := &worker.Sweep{Blind: true}
+	if err == nil {
+		err = r.saveAll(ctx, sweep)
+	}
+	_ = r.announce(ctx, "removing snapshots and expired backups") // the end of the job has the same error
+	if err = cmp.Or(err, r.sweep(sweep)); err == nil {
+		_, err = r.worker.Call(worker.Request{Prune: new(r.site.DataBackup().Retention())})
+	}
+	return err
+}
+
+func (r *run) sweep(in *worker.Sweep) (err error) {
+	if in.Pools, _ = r.pools(); r.site.Ceph != nil {
+		_, err = r.worker.Call(worker.Request{Sweep: in})
+	}
+	return err
+}
+
+// saveAll saves the items that are not excluded, and adds them to a sweep.
+func (r *run) saveAll(ctx context.Context, sweep *worker.Sweep) error {
+	items, complete, err := r.listItems(ctx)
+	if err != nil {
+		return err
+	}
+	var unsaved []string
+	for _, i := range items {
+		if i.unsaved != "" {
+			unsaved = append(unsaved, i.unsaved+" of "+i.String())
+		}
+		if i.save != nil {
+			sweep.Items = append(sweep.Items, i.key())
+		}
+	}
+	if sweep.Blind = !complete; len(unsaved) > maxListed {
+		unsaved = append(unsaved[:maxListed], fmt.Sprintf("and %d more", len(unsaved)-maxListed))
+	}
+	err = r.update(ctx, func(_ *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) { status.Unsaved = unsaved })
+	if err == nil {
+		err = r.attempt(ctx, "saving", "the site", func() error { return r.saveSite(ctx, sweep) })
+	}
+	for _, i := range items {
+		if err == nil && i.save != nil {
+			err = r.attempt(ctx, "saving", i.String(), func() error { return i.save(ctx) })
+		}
+	}
+	return err
+}
+
+// saveSite saves the site's own backup, which a restore of the run's items needs for longer than its target keeps it.
+func (r *run) saveSite(ctx context.Context, sweep *worker.Sweep) error {
+	path, err := r.config.BackUpSite(ctx)
+	if err != nil {
+		return err
+	}
+	var keys []string
+	if !sweep.Blind {
+		keys = append([]string{}, sweep.Items...)
+	}
+	list, _ := json.Marshal(keys) // strings always encode
+	_, err = r.worker.Call(worker.Request{Save: &worker.Item{
+		Kind: spec.DataSite, ID: spec.DataSite, Name: r.config.Name, Consistency: api.ConsistencyStopped,
+		Files: map[string][]byte{itemsFile: list}, Paths: map[string]string{siteFile: path},
+	}})
+	return err
+}
+
+// retire removes all snapshots and then the record, after the setting was removed.
+func (r *run) retire(ctx context.Context) (err error) {
+	if r.site != nil && r.site.Ceph != nil {
+		if r.worker, err = r.config.Start(ctx, worker.Config{}, true); err == nil {
+			err = r.sweep(&worker.Sweep{})
+			r.worker.Close()
+		}
+	}
+	if err != nil && !errors.Is(err, worker.ErrMissing) {
+		return err
+	}
+	_, err = r.config.Store.Update(ctx, func(tx *store.Tx) error { store.DataBackups().Delete(tx, kind); return nil })
+	return err
+}

@@ -1,0 +1,85 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// source is a component with data.
+type source struct {
+	name  string   // for messages
+	kinds []string // of its items
+	// Its items are nothing but their data, so those that were lost are missing from the list.
+	listsData bool
+	list      func(*run, context.Context) ([]*item, error)
+	// create creates a new item with a name from a backup. It leaves nothing behind if it fails, and may run twice.
+	create func(r *run, ctx context.Context, from *api.DataBackup, name string) error
+}
+
+// sources returns the sources, in the order in which they are saved and restored.
+func sources() []source {
+	return []source{
+		{"Ceph's pools", []string{spec.DataService, spec.DataRBD}, true, (*run).listImages, (*run).createImage},
+		{"Kubernetes", []string{spec.DataClaim}, false, (*run).listClaims, (*run).createClaim},
+		{
+			"OpenStack", []string{spec.DataVM, spec.DataVolume, spec.DataImage}, false, (*run).listCloud,
+			(*run).createInCloud,
+		},
+	}
+}
+
+func sourceOf(kind string) (source, bool) {
+	i := slices.IndexFunc(sources(), func(s source) bool { return slices.Contains(s.kinds, kind) })
+	return sources()[max(i, 0)], i >= 0
+}
+
+// item is something that has backups. Its functions are nil if it can have none.
+type item struct {
+	kind, id, name string
+	unsaved        string // the part of its data that no backup has, such as "the ephemeral disk"
+
+	// save saves it. It is no failure if the item has been deleted meanwhile.
+	save func(context.Context) error
+	// isLost reports whether its data is missing, as after a rebuild of Ceph.
+	isLost func(context.Context) (bool, error)
+	// replace replaces its data, which may be lost. Nothing can use the new data before it is complete. It may run twice.
+	replace func(context.Context, *api.DataBackup) error
+}
+
+// key identifies an item in the repository.
+func (i *item) key() string { return i.kind + "/" + i.id }
+
+func (i *item) String() string { return i.kind + "/" + cmp.Or(i.name, i.id) }
+
+// itemOf returns the item of a backup, without its functions.
+func itemOf(b *api.DataBackup) *item { return &item{kind: b.Kind, id: b.Item, name: b.Name} }
+
+func (r *run) excludes(i *item) bool {
+	settings := r.site.DataBackup()
+	return settings != nil && settings.Excludes(i.String(), i.key())
+}
+
+// listItems returns the items that are not excluded. A source that cannot be listed counts as a failed item.
+func (r *run) listItems(ctx context.Context) (all []*item, complete bool, err error) {
+	complete = true
+	for _, s := range sources() {
+		if !slices.ContainsFunc(s.kinds, func(kind string) bool { return !r.excludes(&item{kind: kind, id: "\x00"}) }) {
+			continue
+		}
+		items, failure := s.list(r, ctx)
+		if failure != nil {
+			items, complete = nil, false
+			err = r.attempt(ctx, "listing", s.name, func() error { return fmt.Errorf("cannot list its data: %w", failure) })
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		all = append(all, slices.DeleteFunc(items, r.excludes)...)
+	}
+	return all, complete, nil
+}

@@ -1,0 +1,59 @@
+package data
+
+import (
+	"context"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/backup/worker"
+)
+
+// verify verifies the backup of the job, a sample, or the newest backup of each item.
+func (r *run) verify(ctx context.Context) error {
+	wanted := r.newest()
+	if r.job.Backup != "" {
+		b, err := r.backups.Find(r.job.Backup)
+		if err != nil {
+			return err
+		}
+		wanted = []*api.DataBackup{b}
+	} else if r.job.Sample {
+		wanted = sample(wanted, r.job)
+	}
+	for _, b := range wanted {
+		if err := r.attempt(ctx, "verifying", itemOf(b).String(), func() error { return r.verifyBackup(b) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sample returns the backups for a weekly test: those of the site, and of the next item in turn that still exists.
+func sample(newest []*api.DataBackup, job api.BackupJob) (out []*api.DataBackup) {
+	var current []*api.DataBackup
+	for _, b := range newest {
+		if slices.Contains(b.Files, siteFile) {
+			out = append(out, b)
+		} else if job.Started.Sub(b.Time) < testInterval {
+			current = append(current, b)
+		}
+	}
+	if len(current) > 0 {
+		out = append(out, current[int(job.Started.UnixNano()/int64(testInterval))%len(current)])
+	}
+	return out
+}
+
+// verifyBackup authenticates all content, and compares each disk with its snapshot if Ceph still has that.
+func (r *run) verifyBackup(b *api.DataBackup) error {
+	if _, err := r.worker.Call(worker.Request{Verify: b.ID}); err != nil || r.site.Ceph == nil {
+		return err
+	}
+	images, err := r.savedImages(b)
+	for disk, saved := range images {
+		if err == nil {
+			_, err = r.worker.Call(worker.Request{Compare: &worker.Part{Backup: b.ID, Name: disk, Image: saved.Image}})
+		}
+	}
+	return err
+}

@@ -1,0 +1,81 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+)
+
+func backupRestoreCommand(reader BackupReader) *cobra.Command {
+	c := &cobra.Command{
+		Use: "restore [BACKUP [NAME]]", Short: "Restore an item, or all data that the site has lost",
+		Long: "Create a new item with a name from a backup. BACKUP is the ID of a backup, or an item for its newest " +
+			"one. The job continues if the command is interrupted.\n\n" +
+			"With --replace, replace the data of the original, or of the item NAME. It must not be in use. With " +
+			"--all, restore each item whose data is missing, and change no other.\n\n" +
+			"With --from, read the backups of another site. FILE is its site configuration with backup.data and the " +
+			"password of the target. The root key stays on this computer.",
+		Example: "  roost backup restore vm/web web-restored\n  roost backup restore 3f9c1a7e52b0 old-data --disk sdb\n" +
+			"  roost backup restore claim/shop/data-db-0 --replace\n  roost backup restore --all\n" +
+			"  roost backup restore vm/web web --from harbour.yaml --root-key harbour.key",
+		Args: cli.Between(0, 2),
+	}
+	var in api.DataRestoreRequest
+	c.Flags().BoolVar(&in.All, "all", false, "restore all items whose data is missing")
+	c.Flags().BoolVar(&in.Replace, "replace", false, "replace the data of an existing item")
+	c.Flags().StringVar(&in.Disk, "disk", "", "restore only this disk of a VM, as a volume")
+	c.Flags().BoolVar(&in.NoNetwork, "no-network", false, "create the VM without network interfaces")
+	from := c.Flags().String("from", "", "`FILE` with the target of another site")
+	keyFile := c.Flags().String("root-key", "", "file with the root key of that site")
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	return onBackups(c, func(site *client.Client, args []string) (err error) {
+		in.Backup, in.Name = append(args, "")[0], append(args, "", "")[1]
+		switch {
+		case in.All == (in.Backup != "") || !in.All && in.Name == "" && !in.Replace:
+			return cli.Usage(c, errors.New("cannot restore: want BACKUP NAME, BACKUP --replace, or --all"))
+		case (*from == "") != (*keyFile == ""):
+			return cli.Usage(c, errors.New("cannot restore: --from and --root-key need each other"))
+		case *from != "":
+			in.From, err = unlockRepository(c, reader, *from, *keyFile)
+		}
+		if err == nil && in.Replace {
+			err = confirmReplacement(c, site, reader, &in, *yes)
+		}
+		if err != nil {
+			return err
+		}
+		job, err := site.RestoreData(c.Context(), in)
+		if err != nil {
+			return err
+		}
+		return awaitBackupJob(c, site, job)
+	})
+}
+
+// confirmReplacement asks with the time of the backup, and makes the request name exactly that one.
+func confirmReplacement(
+	c *cobra.Command, site *client.Client, reader BackupReader, in *api.DataRestoreRequest, yes bool,
+) (err error) {
+	var all *api.DataBackups
+	if in.From != nil {
+		all, err = reader.List(c.Context(), &in.From.Target, in.From.Password)
+	} else {
+		all, err = site.DataBackups(c.Context())
+	}
+	if err != nil {
+		return err
+	}
+	b, err := all.Find(in.Backup)
+	if err != nil {
+		return err
+	}
+	in.Backup = b.ID
+	return confirm(c, yes, cli.Printable(fmt.Sprintf("Replace the data of %s/%s with the backup of %s?", b.Kind,
+		cmp.Or(in.Name, b.Name, b.Item), b.Time.Local().Format("2006-01-02 15:04"))))
+}

@@ -1,0 +1,233 @@
+"""Serves the requests of rbd.go. Each request and response is a line of JSON, which may be followed by data."""
+
+import datetime
+import errno
+import json
+import struct
+import sys
+import time
+
+import rados
+import rbd
+
+CHUNK = 4 << 20
+NEARLY_FULL = 0.8  # of a pool; Ceph warns at 0.85
+TOO_FULL = 0.9  # for a restore; Ceph blocks all writes at 0.95
+STAGING = ".roost-restore"
+REPLACED = ".roost-replaced"  # ends the name of an image in the trash
+TRASH_SECONDS = 7 * 24 * 3600
+FEATURES = (rbd.RBD_FEATURE_LAYERING | rbd.RBD_FEATURE_EXCLUSIVE_LOCK | rbd.RBD_FEATURE_OBJECT_MAP |
+            rbd.RBD_FEATURE_FAST_DIFF | rbd.RBD_FEATURE_DEEP_FLATTEN)  # those that need no further arguments
+
+
+class Refusal(Exception):
+    errno = errno.EBUSY
+
+
+class Server:
+    def connect(self, monitors, user, key, config, keyring):
+        conf = {"keyring": keyring or "/dev/null", "rbd_cache": "false",
+                "client_mount_timeout": "60", "rados_mon_op_timeout": "60", "rados_osd_op_timeout": "300"}
+        if not config:
+            conf.update(mon_host=monitors, key=key)
+        self.cluster = rados.Rados(name=user, conffile=config or "/dev/null", conf=conf)
+        self.cluster.connect()
+        self.pools, self.checked = {}, 0
+
+    def pool(self, name):
+        if name not in self.pools:
+            self.pools[name] = self.cluster.open_ioctx(name)
+        return self.pools[name]
+
+    def close(self):
+        if self.current:
+            image, self.current = self.current[1], None
+            image.close()
+
+    def open(self, image, snapshot=None):
+        """Keeps one image open. A snapshot gets no watch, which would keep others from deleting its image."""
+        if not self.current or self.current[0] != (image, snapshot):
+            self.close()
+            pool, name = image.split("/", 1)
+            opened = rbd.Image(self.pool(pool), name, snapshot=snapshot, read_only=snapshot is not None)
+            self.current = (image, snapshot), opened
+        return self.current[1]
+
+    def versions(self, image):
+        """Returns the snapshots of an open image by their versions, the oldest first."""
+        snapshots = sorted(image.list_snaps(), key=lambda s: s["id"])
+        return {f"{self.cluster.get_fsid()}/{image.id()}/{s['id']}/{s['name']}": s["name"] for s in snapshots}
+
+    def stat(self, image, snapshot):
+        self.close()
+        opened = self.open(image, snapshot)
+        try:
+            parent = opened.parent_id()
+        except rbd.ImageNotFound:
+            parent = ""
+        version = next(v for v, name in self.versions(opened).items() if name == snapshot)
+        return {"size": opened.size(), "version": version, "parent": parent}
+
+    def snapshot(self, image, snapshot):
+        try:
+            self.open(image).create_snap(snapshot)
+        except rbd.ReadOnlyImage:  # the kernel has the lock, and neither releases it nor takes the snapshot
+            self.add_to_header(image, snapshot)
+        self.close()
+
+    def add_to_header(self, image, snapshot):
+        """Takes a snapshot as librbd does for an image without a lock (SnapshotCreateRequest.cc)."""
+        opened, pool, name = self.open(image), self.pool(image.split("/")[0]), snapshot.encode()
+        if opened.features() & (rbd.RBD_FEATURE_OBJECT_MAP | rbd.RBD_FEATURE_JOURNALING):
+            raise Refusal("it is mapped exclusively, and has an object map; restart its pod or service group")
+        header, number = "rbd_header." + opened.id(), pool.create_self_managed_snap()
+        self.close()  # only the other clients must acknowledge
+        user_namespace = struct.pack("<BBII", 1, 1, 4, 0)
+        pool.execute(header, "rbd", "snapshot_add",
+                     struct.pack("<I", len(name)) + name + struct.pack("<Q", number) + user_namespace)
+        try:
+            pool.notify(header, "", 5000)  # each client reads the header again before it responds
+        except rados.Error as e:  # its later writes would change the snapshot
+            self.remove_snapshot(image, snapshot)
+            raise Refusal("the host that has mapped it does not respond") from e
+
+    def remove_snapshot(self, image, snapshot):
+        self.open(image).remove_snap(snapshot)
+        self.close()
+
+    def list(self, pool):
+        names = [name for name in rbd.RBD().list(self.pool(pool)) if not name.endswith((STAGING, REPLACED))]
+        return [names, rbd.RBD().namespace_list(self.pool(pool))]
+
+    def describe(self, image, prefix):
+        self.close()
+        pool, name = image.split("/", 1)
+        context = self.pool(pool)
+        try:
+            with rbd.Image(context, name, read_only=True) as i:
+                return {"size": i.size(), "features": i.features() & FEATURES, "metadata": dict(i.metadata_list()),
+                        "users": [w["addr"] for w in i.watchers_list()],
+                        "snapshots": [s["name"] for s in i.list_snaps() if not s["name"].startswith(prefix)]}
+        except rbd.ImageNotFound:
+            return None
+
+    def remove(self, image):
+        self.close()
+        pool, name = image.split("/", 1)
+        try:
+            with rbd.Image(self.pool(pool), name) as i:
+                for s in list(i.list_snaps()) if name.endswith(STAGING) else []:
+                    i.remove_snap2(s["name"], rbd.RBD_SNAP_REMOVE_UNPROTECT)
+        except rbd.ImageNotFound:
+            pass  # its creation or removal may have been interrupted
+        try:
+            rbd.RBD().remove(self.pool(pool), name)
+        except rbd.ImageNotFound:
+            pass
+
+    def create(self, image, size, features, metadata):
+        self.remove(image)
+        pool, name = image.split("/", 1)
+        rbd.RBD().create(self.pool(pool), name, size, old_format=False, features=features & FEATURES or None)
+        for key, value in (metadata or {}).items():
+            self.open(image).metadata_set(key, value)
+
+    def commit(self, image, snapshot, prefix):
+        pool, name = image.split("/", 1)
+        if snapshot:
+            self.open(image + STAGING).create_snap(snapshot)
+            self.open(image + STAGING).protect_snap(snapshot)
+        old, aside = self.describe(image, prefix), f"{name}.{int(time.time())}{REPLACED}"
+        if old and (old["users"] or old["snapshots"]):
+            raise Refusal("it is in use, or has got a snapshot")
+        if old:
+            for version in self.versions(self.open(image)).values():
+                self.remove_snapshot(image, version)
+            self.close()
+            rbd.RBD().rename(self.pool(pool), name, aside)
+        rbd.RBD().rename(self.pool(pool), name + STAGING, name)
+        if old:
+            rbd.RBD().trash_move(self.pool(pool), aside, TRASH_SECONDS)
+
+    def diff(self, image, snapshot, since, offset, length):
+        opened, chunks = self.open(image, snapshot), set()
+        versions = self.versions(opened)
+        names, base = list(versions.values()), versions.get(since)
+        if since and (base is None or names.index(base) > names.index(snapshot)):
+            return None
+        if base != snapshot:
+            # With whole_object, librbd uses the object map, and misses the changes of a rollback.
+            opened.diff_iterate(offset, length, base, lambda start, size, _: chunks.update(
+                range(start // CHUNK, (start + size + CHUNK - 1) // CHUNK)), include_parent=True, whole_object=False)
+        return sorted(chunks)
+
+    def read(self, image, snapshot, offset, length):
+        return self.open(image, snapshot).read(offset, length, rados.LIBRADOS_OP_FLAG_FADVISE_NOCACHE)
+
+    def write(self, image, offset, data):
+        if time.monotonic() > self.checked + 5:
+            self.checked = time.monotonic()
+            if self.usage(image.split("/")[0]) > TOO_FULL:
+                raise Refusal("its pool is more than 90 % full; add disks or delete data")
+        self.open(image).write(data, offset)
+
+    def flush(self, image):
+        self.open(image).flush()
+        self.close()
+
+    def usage(self, pool):
+        _, out, _ = self.cluster.mon_command(json.dumps({"prefix": "df", "format": "json"}), b"")
+        return sum(p["stats"]["percent_used"] for p in json.loads(out)["pools"] if p["name"] == pool)
+
+    def sweep(self, pool, prefix, keep):
+        self.close()
+        full, failure = self.usage(pool) > NEARLY_FULL, None
+        for name in rbd.RBD().list(self.pool(pool)):
+            try:
+                if name.endswith(STAGING):
+                    self.remove(f"{pool}/{name}")
+                elif name.endswith(REPLACED):
+                    rbd.RBD().trash_move(self.pool(pool), name, TRASH_SECONDS)
+                else:
+                    blocks = pool == "cinder" and (not name.startswith("volume-") or name.endswith(".deleted"))
+                    self.sweep_image(pool, name, prefix, [] if full or blocks else keep)
+            except rbd.ImageNotFound:
+                pass  # it has just been deleted
+            except rbd.Error as e:
+                failure = e
+        now = datetime.datetime.now(datetime.timezone.utc).replace(tzinfo=None)
+        for entry in list(rbd.RBD().trash_list(self.pool(pool))):
+            if entry["name"].endswith(REPLACED) and (full or entry["deferment_end_time"].replace(tzinfo=None) < now):
+                rbd.RBD().trash_remove(self.pool(pool), entry["id"], force=True)
+        if failure:
+            raise failure
+
+    def sweep_image(self, pool, name, prefix, keep):
+        with rbd.Image(self.pool(pool), name, read_only=True) as image:
+            own = {v: s for v, s in self.versions(image).items() if s.startswith(prefix)}
+        for version, snapshot in own.items():
+            if version not in (list(own)[:1] if keep is None else keep):
+                self.remove_snapshot(f"{pool}/{name}", snapshot)
+
+
+def main():
+    server, source, sink = Server(), sys.stdin.buffer, sys.stdout.buffer
+    server.current = None
+    for line in source:
+        request, data = json.loads(line), b""
+        if request["length"]:
+            request["args"]["data"] = source.read(request["length"])
+        try:
+            result = getattr(server, request["method"])(**request["args"])
+            if isinstance(result, bytes):
+                result, data = None, result
+            response = {"result": result, "length": len(data)}
+        except (rados.Error, rbd.Error, Refusal) as e:
+            response = {"error": str(e), "errno": abs(getattr(e, "errno", None) or errno.EIO)}
+        sink.write(json.dumps(response).encode() + b"\n")
+        sink.write(data)
+        sink.flush()
+    server.close()
+
+
+main()

@@ -1,0 +1,273 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"roost/appliance/component"
+	"roost/appliance/component/volume/local"
+)
+
+const userBackup = "roost:backup"
+
+// Storage is the place of a persistent volume's data.
+type Storage string
+
+// Places of data. Volumes of other drivers have none.
+const (
+	InRBD    Storage = "rbd"
+	InCephFS Storage = "cephfs"
+	OnHost   Storage = "local"
+)
+
+// Claim is a persistent volume with its claim, as the source or the destination of a backup.
+type Claim struct {
+	Namespace, Name string // of the claim, which may have been deleted; empty if the volume has never had one
+	Volume          string // name of the persistent volume
+	Storage         Storage
+	Handle          string // ID of the volume in its driver
+	Format          string // Block, or the type of its file system
+	Size            int64  // bytes
+	Host            string // node of a pod that uses it, or empty
+	Definition      []byte // JSON, for [ParseClaim]
+
+	objects claimObjects
+}
+
+// claimObjects are the objects as Kubernetes returns them. frozen: backups contain them
+type claimObjects struct {
+	Volume json.RawMessage `json:"persistentVolume"`
+	Claim  json.RawMessage `json:"persistentVolumeClaim,omitempty"`
+}
+
+func (c *Claim) String() string { return cmp.Or(path.Join(c.Namespace, c.Name), c.Volume) }
+
+// ParseClaim returns the claim that has a definition.
+func ParseClaim(definition []byte) (*Claim, error) {
+	c := &Claim{Definition: definition}
+	var pv struct {
+		Metadata meta
+		Spec     struct {
+			Capacity   storageAmount
+			ClaimRef   struct{ Namespace, Name string }
+			CSI        struct{ Driver, VolumeHandle, FSType string }
+			VolumeMode string
+		}
+	}
+	err := json.Unmarshal(definition, &c.objects)
+	if err = cmp.Or(err, json.Unmarshal(c.objects.Volume, &pv)); err != nil {
+		return nil, fmt.Errorf("cannot read the definition of a persistent volume: %w", err)
+	}
+	c.Namespace, c.Name, c.Volume = pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name, pv.Metadata.Name
+	c.Handle, c.Format = pv.Spec.CSI.VolumeHandle, cmp.Or(pv.Spec.CSI.FSType, "ext4")
+	c.Size = pv.Spec.Capacity.bytes()
+	if pv.Spec.VolumeMode == "Block" {
+		c.Format = "Block"
+	}
+	switch driver := pv.Spec.CSI.Driver; {
+	case driver == local.Driver:
+		c.Storage = OnHost
+	case driver == driverName && strings.HasPrefix(c.Handle, "cephfs.data/"):
+		c.Storage = InCephFS
+	case driver == driverName:
+		c.Storage = InRBD
+	}
+	return c, nil
+}
+
+// Rename makes a claim describe a new one, with a new volume in the same pool.
+func (c *Claim) Rename(namespace, name, volume string) {
+	c.Namespace, c.Name, c.Volume, c.Handle = namespace, name, volume, path.Join(path.Dir(c.Handle), volume)
+}
+
+// Claims is the access of the site's control plane to the cluster's persistent volumes.
+type Claims struct {
+	Secrets func(context.Context) (component.Secrets, error)
+}
+
+func (c Claims) with(ctx context.Context, do func(*apiClient) error) error {
+	secrets, err := c.Secrets(ctx)
+	if err != nil {
+		return err
+	}
+	cluster, err := connectAs(userBackup, secrets, time.Now())
+	if err != nil {
+		return err
+	}
+	defer cluster.close()
+	return do(cluster)
+}
+
+// List returns the persistent volumes that are not about to be deleted.
+func (c Claims) List(ctx context.Context) (all []Claim, err error) {
+	err = c.with(ctx, func(r *apiClient) error { all, err = r.listClaims(ctx); return err })
+	return all, err
+}
+
+// claimUser is the part of a pod that refers to claims.
+type claimUser struct {
+	Metadata meta `json:"metadata"`
+	Spec     struct {
+		NodeName string
+		Volumes  []struct {
+			Name                  string
+			PersistentVolumeClaim struct{ ClaimName string }
+			Ephemeral             *struct{}
+		}
+	} `json:"spec"`
+	Status struct{ Phase string } `json:"status"`
+}
+
+func (r *apiClient) listRaw(ctx context.Context, path string) (map[string]json.RawMessage, error) {
+	all := &informer[json.RawMessage]{path: path, name: func(raw *json.RawMessage) meta {
+		var o struct{ Metadata meta }
+		_ = json.Unmarshal(*raw, &o) // the API server has encoded it
+		return o.Metadata
+	}}
+	_, err := all.list(ctx, r)
+	return all.items, err
+}
+
+func (r *apiClient) listClaims(ctx context.Context) (all []Claim, err error) {
+	volumes, volumesErr := r.listRaw(ctx, "/api/v1/persistentvolumes")
+	claims, claimsErr := r.listRaw(ctx, "/api/v1/persistentvolumeclaims")
+	pods := &informer[claimUser]{path: "/api/v1/pods", name: func(p *claimUser) meta { return p.Metadata }}
+	if _, err := pods.list(ctx, r); cmp.Or(volumesErr, claimsErr, err) != nil {
+		return nil, cmp.Or(volumesErr, claimsErr, err)
+	}
+	hosts := hostsOfClaims(pods.items)
+	for _, key := range slices.Sorted(maps.Keys(volumes)) {
+		var pv struct {
+			Spec struct {
+				ClaimRef struct{ Namespace, Name string }
+				Policy   string `json:"persistentVolumeReclaimPolicy"`
+			}
+			Status struct{ Phase string }
+		}
+		_ = json.Unmarshal(volumes[key], &pv) // ParseClaim reports it
+		name, objects := pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name, claimObjects{Volume: volumes[key]}
+		if pv.Status.Phase == "Bound" {
+			objects.Claim = claims[name]
+		} else if pv.Status.Phase == "Released" && pv.Spec.Policy == "Delete" {
+			continue
+		}
+		definition, _ := json.MarshalIndent(objects, "", " ") // it is JSON already
+		c, err := ParseClaim(definition)
+		if err != nil {
+			return nil, err
+		}
+		if objects.Claim != nil {
+			c.Host = hosts[name]
+		}
+		all = append(all, *c)
+	}
+	return all, nil
+}
+
+// hostsOfClaims returns a node for each claim that a pod uses. It prefers that of a running pod.
+func hostsOfClaims(pods map[string]claimUser) map[string]string {
+	hosts := map[string]string{}
+	for _, p := range pods {
+		for _, v := range p.Spec.Volumes {
+			name := p.Metadata.Namespace + "/" + v.PersistentVolumeClaim.ClaimName
+			if v.Ephemeral != nil {
+				name += p.Metadata.Name + "-" + v.Name
+			}
+			if p.Status.Phase == "Running" || p.Status.Phase == "Pending" && hosts[name] == "" {
+				hosts[name] = p.Spec.NodeName
+			}
+		}
+	}
+	return hosts
+}
+
+// ErrRefused reports that Kubernetes has refused a new claim, and has no object that refers to its volume.
+var ErrRefused = errors.New("Kubernetes refuses the claim")
+
+// CheckFree returns nil if Kubernetes would accept a new claim, or has accepted exactly this one.
+func (c Claims) CheckFree(ctx context.Context, claim *Claim) error {
+	return c.with(ctx, func(r *apiClient) error { return r.createClaim(ctx, claim, "?dryRun=All") })
+}
+
+// Create creates a claim and its persistent volume. The driver's volume must exist, and is deleted with the claim.
+func (c Claims) Create(ctx context.Context, claim *Claim) error {
+	return c.with(ctx, func(r *apiClient) error {
+		if err := r.createClaim(ctx, claim, ""); err != nil {
+			return err
+		}
+		volume, _ := claim.newObjects()
+		return r.apply(ctx, volume)
+	})
+}
+
+func (r *apiClient) createClaim(ctx context.Context, c *Claim, query string) error {
+	if strings.Trim(c.Namespace, ".") == "" || strings.Trim(c.Name, ".") == "" {
+		return fmt.Errorf("%w: want NAMESPACE/NAME", ErrRefused)
+	}
+	claims := "/api/v1/namespaces/" + url.PathEscape(c.Namespace) + "/persistentvolumeclaims"
+	var have struct{ Spec struct{ VolumeName string } }
+	switch err := r.get(ctx, claims+"/"+url.PathEscape(c.Name), &have); {
+	case err == nil && have.Spec.VolumeName == c.Volume:
+		return nil
+	case err == nil:
+		return fmt.Errorf("%w: %s exists already; choose another name, or use --replace", ErrRefused, c)
+	case !errors.Is(err, errNotFound):
+		return err
+	}
+	_, claim := c.newObjects()
+	body, _ := json.Marshal(claim) // it was decoded from JSON
+	switch err := r.do(ctx, http.MethodPost, claims+query, "application/json", body, nil); {
+	case errors.Is(err, errNotFound):
+		return fmt.Errorf("%w: create the namespace %s first", ErrRefused, c.Namespace)
+	case err != nil && !errors.As(err, &unavailableError{}):
+		return fmt.Errorf("%w: %v", ErrRefused, err)
+	default:
+		return err
+	}
+}
+
+// newObjects returns a persistent volume and a claim that are bound to each other, with the saved settings.
+func (c *Claim) newObjects() (volume, claim object) {
+	var saved struct {
+		Metadata meta
+		Spec     object
+	}
+	_ = json.Unmarshal(c.objects.Volume, &saved) // ParseClaim has read it
+	size, pv := object{"storage": formatSize(c.Size)}, object{}
+	maps.Copy(pv, saved.Spec)
+	csi, _ := pv["csi"].(object)
+	pv["csi"] = object{"driver": csi["driver"], "fsType": csi["fsType"], "volumeHandle": c.Handle}
+	pv["capacity"], pv["claimRef"] = size, object{"namespace": c.Namespace, "name": c.Name}
+	volume = object{"apiVersion": "v1", "kind": "PersistentVolume", "spec": pv, "metadata": object{
+		"name": c.Volume, "annotations": object{"pv.kubernetes.io/provisioned-by": csi["driver"]},
+	}}
+	saved.Metadata, saved.Spec = meta{}, nil
+	_ = json.Unmarshal(c.objects.Claim, &saved) // the volume may have had none
+	claim = object{
+		"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+		"metadata": object{"namespace": c.Namespace, "name": c.Name, "labels": saved.Metadata.Labels},
+		"spec": object{
+			"accessModes": pv["accessModes"], "volumeMode": pv["volumeMode"], "volumeName": c.Volume,
+			"storageClassName": cmp.Or(pv["storageClassName"], any("")), "resources": object{"requests": size},
+		},
+	}
+	return volume, claim
+}
+
+func formatSize(bytes int64) string {
+	if bytes%(1<<20) == 0 {
+		return strconv.FormatInt(bytes>>20, 10) + "Mi"
+	}
+	return strconv.FormatInt(bytes, 10)
+}

@@ -1,0 +1,52 @@
+// Package freeze freezes the file systems of volumes for the daemon, whose sandbox cannot.
+//
+// A transient unit runs volumed, which holds the freeze. If that process is killed or hangs, systemd has the file
+// system thawed; if the daemon fails, the process ends by itself.
+package freeze
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"regexp"
+	"time"
+)
+
+// Limit is the longest time for which a file system is frozen.
+const Limit = 9 * time.Second
+
+const program = "/usr/bin/volumed"
+
+var validID = regexp.MustCompile(`^\w[\w./-]*$`) // systemd expands other characters
+
+// Host freezes the volumes of this host.
+type Host struct {
+	Run func(ctx context.Context, input []byte, name string, args ...string) ([]byte, error)
+}
+
+// Freeze freezes the mounted file system of a volume. thaw fails if the freeze has ended before.
+func (h Host) Freeze(ctx context.Context, volume string) (thaw func() error, err error) {
+	if !validID.MatchString(volume) {
+		return nil, fmt.Errorf("cannot freeze volume %.100q: invalid ID", volume)
+	}
+	unit := "roost-freeze-" + rand.Text() + ".service"
+	systemctl := func(verb string) error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Limit)
+		defer cancel()
+		_, err := h.Run(ctx, nil, "systemctl", verb, unit)
+		return err
+	}
+	_, err = h.Run(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+unit, "--service-type=notify",
+		"--property=TimeoutStartSec=1min", "--property=RuntimeMaxSec="+Limit.String(),
+		"--property=ExecStopPost="+program+" thaw -volume="+volume, program, "freeze", "-volume="+volume)
+	if err != nil {
+		_ = systemctl("stop") // it may never have started
+		return nil, fmt.Errorf("cannot freeze volume %s; the journal of %s has the reason: %w", volume, unit, err)
+	}
+	return func() error {
+		if err := systemctl("is-active"); err != nil {
+			return err
+		}
+		return systemctl("stop")
+	}, nil
+}
