@@ -281,6 +281,10 @@
        tests: [TestClaims],
        shows: "a container: claims in Ceph, a shared volume, ordered restarts, a refused version jump, state that a
                rollback restores"}
+    - {name: backups, limit: 50m,
+       tests: [TestBackups],
+       shows: "PostgreSQL commits in a pod and a service group during backups to Ceph's S3; restores beside and in
+               place; a killed freeze; the destroyed site returns on a blank host with every record"}
   - name: conformance
     tier: qualify
     where: upstream

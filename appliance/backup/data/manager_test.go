@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
+	"roost/appliance/component/ceph/rbd"
+	"roost/appliance/component/kubernetes"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/spec"
@@ -30,7 +33,10 @@ type site struct {
 	mu       sync.Mutex
 	requests []string
 	onSave   func(ctx context.Context, item *worker.Item) error
-	target   error // of every request that needs the target
+	backups  []api.DataBackup
+	thaw     error
+	lost     []string // images
+	target   error    // of every request that needs the target
 }
 
 func (s *site) Sources(context.Context) ([]vm.Source, error) {
@@ -51,14 +57,33 @@ func (s *site) Restore(context.Context, store.Actor, *vm.Restoration) (*api.VMOp
 	return nil, errors.ErrUnsupported
 }
 
+func (s *site) Operation(context.Context, string) (*api.VMOperation, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// cluster is Kubernetes with a claim in Ceph and one of another driver.
+type cluster struct{ Cluster }
+
+func (cluster) List(context.Context) ([]kubernetes.Claim, error) {
+	return []kubernetes.Claim{
+		{Namespace: "shop", Name: "db", Volume: "pv", Storage: kubernetes.InRBD, Handle: "kubernetes/pv", Host: "c1",
+			Format: "ext4"},
+		{Namespace: "shop", Name: "nfs", Volume: "other"},
+	}, nil
+}
+
 func (s *site) Poll(ctx context.Context, _ string, in *api.Poll) (*api.PollResponse, error) {
 	return s.Polls.Serve(ctx, "id-1", in)
 }
 
-type fakeWorker func(worker.Request) error
+type fakeWorker func(worker.Request, *worker.Response) error
 
-func (f fakeWorker) Call(r worker.Request) (*worker.Response, error) { return &worker.Response{}, f(r) }
-func (f fakeWorker) Close()                                          {}
+func (f fakeWorker) Close() {}
+
+func (f fakeWorker) Call(r worker.Request) (*worker.Response, error) {
+	out := &worker.Response{}
+	return out, f(r, out)
+}
 
 func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (Worker, error) {
 	for s.Polls.Statuses()["id-1"].At.IsZero() && ctx.Err() == nil {
@@ -68,19 +93,33 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 		}
 	}
 	s.record(fmt.Sprint("start create=", config.Create))
-	return fakeWorker(func(r worker.Request) error {
+	return fakeWorker(func(r worker.Request, out *worker.Response) error {
 		s.mu.Lock()
-		onSave, target := s.onSave, s.target
+		onSave, target, backups, lost := s.onSave, s.target, slices.Clone(s.backups), slices.Clone(s.lost)
 		s.mu.Unlock()
 		switch {
 		case r.Sweep != nil:
 			s.record(fmt.Sprint("sweep ", r.Sweep.Items, " blind=", r.Sweep.Blind))
+		case r.Describe != "" && !slices.Contains(lost, r.Describe):
+			out.Image = &rbd.Image{}
+		case r.Snapshot != nil:
+			s.record("snapshot " + r.Snapshot.Image)
 		case target != nil:
 			return target
+		case r.List:
+			out.Backups.Items = backups
+		case r.File != nil && r.File.Name == itemsFile:
+			out.Data = []byte(`["rbd/volumes/kept", "claim/newer"]`)
+		case r.File != nil:
+			out.Data = []byte(`{"persistentVolume": {"spec": {"csi": {"driver": "rbd.roost.local"}}}}`)
+		case r.Restore != nil:
+			s.record(fmt.Sprint("restore ", r.Restore.Backup, " to ", r.Restore.Images[0].Name))
+		case r.Verify != "":
+			s.record("verify " + r.Verify)
 		case r.Save != nil && onSave != nil:
 			return onSave(ctx, r.Save)
 		case r.Save != nil:
-			s.record(fmt.Sprint("save ", r.Save.ID, " ", r.Save.Consistency, " create=", r.Save.Disks[0].Create))
+			s.record(fmt.Sprint("save ", r.Save.ID, " ", r.Save.Consistency))
 		case r.Prune != nil:
 			s.record(fmt.Sprint("prune ", *r.Prune))
 		}
@@ -103,7 +142,10 @@ func newSite(t *testing.T) *site {
 	}
 	t.Cleanup(records.Close)
 	s := &site{t: t}
-	s.Manager = New(Config{Store: records, Site: store.SiteRevisions().Last, Cloud: s, Start: s.startWorker})
+	s.Manager = New(Config{
+		Store: records, Site: store.SiteRevisions().Last, Cloud: s, Cluster: cluster{}, Start: s.startWorker,
+		BackUpSite: func(context.Context) (string, error) { return "site.backup", nil },
+	})
 	s.update(func(tx *store.Tx) { store.Hosts().Put(tx, &api.Host{ID: "id-1", Name: "c1"}) })
 	s.configure(nil)
 	s.activate()
@@ -117,6 +159,14 @@ func (s *site) activate() {
 	agent := &Agent{Site: s, Capture: func(context.Context, openstack.CaptureOrder) (*openstack.Capture, error) {
 		return &openstack.Capture{Consistency: api.ConsistencyFrozen}, nil
 	}}
+	agent.Freeze = func(_ context.Context, volume string) (func() error, error) {
+		s.record("freeze " + volume)
+		return func() (err error) {
+			s.record("thaw")
+			s.with(func() { err = s.thaw })
+			return err
+		}, nil
+	}
 	group.Go(func() { agent.Run(ctx) })
 	s.stop = func() { cancel(); group.Wait() }
 	s.t.Cleanup(s.stop)
@@ -131,24 +181,24 @@ func (s *site) update(change func(*store.Tx)) {
 
 func (s *site) configure(data *spec.DataBackup) {
 	config := &spec.SiteConfig{Backup: &spec.BackupTarget{Data: data}}
-	config.OpenStack, config.Ceph, config.Kubernetes = &spec.OpenStack{}, &spec.Ceph{Files: true}, &spec.Kubernetes{}
+	config.OpenStack, config.Ceph, config.Kubernetes = &spec.OpenStack{}, &spec.Ceph{}, &spec.Kubernetes{}
 	s.update(func(tx *store.Tx) {
 		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: tx.Revision() + 1, Config: config})
 	})
 }
 
 func settings() *spec.DataBackup {
-	return &spec.DataBackup{SMB: &spec.SMBShare{Server: "nas"}, Exclude: []string{"vm/test-*", "pools", "files"}}
+	return &spec.DataBackup{SMB: &spec.SMBShare{Server: "nas"}, Exclude: []string{"vm/test-*"}}
 }
 
 // await waits for a state of the record, which may be nil, and returns the requests since the last call.
-func (s *site) await(done func(*api.DataBackupStatus) bool) (requests string) {
+func (s *site) await(done func(*store.Tx, *api.DataBackupStatus) bool) (requests string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
-	s.config.Store.Follow(ctx, []string{kind}, 0, time.Minute, func(context.Context) {
+	s.config.Store.Follow(ctx, []string{kind, restoreKind}, 0, time.Minute, func(context.Context) {
 		s.config.Store.View(ctx, func(tx *store.Tx) error {
-			if done(statuses().Get(tx, kind)) {
+			if done(tx, store.DataBackups().Get(tx, kind)) {
 				cancel()
 			}
 			return nil
@@ -161,7 +211,10 @@ func (s *site) await(done func(*api.DataBackupStatus) bool) (requests string) {
 	return requests
 }
 
-func ended(status *api.DataBackupStatus) bool { return status != nil && running(status) == nil }
+func ended(tx *store.Tx, status *api.DataBackupStatus) bool {
+	job, _ := next(tx, cmp.Or(status, &api.DataBackupStatus{}))
+	return status != nil && job == nil
+}
 
 func (s *site) runAgain() string {
 	s.t.Helper()
@@ -177,7 +230,7 @@ func (s *site) wantAlarms(after time.Duration, want ...string) {
 	var got []string
 	s.config.Store.View(s.t.Context(), func(tx *store.Tx) error {
 		config, status, _ := s.load(tx)
-		for _, c := range conditions(config, status, tx.Now().Add(after)) {
+		for _, c := range conditions(config, status, store.AwaitsData(tx), tx.Now().Add(after)) {
 			scenario.SawAlarm(s.t, c.Kind)
 			got = append(got, c.Text)
 		}
@@ -188,7 +241,7 @@ func (s *site) wantAlarms(after time.Duration, want ...string) {
 	}
 }
 
-const incomplete = "backups do not contain volumes of pods, the local disk of vm/old"
+const incomplete = "backups do not contain the volume of claim/shop/nfs, the local disk of vm/old"
 
 func TestRun(t *testing.T) {
 	s := newSite(t)
@@ -199,13 +252,19 @@ func TestRun(t *testing.T) {
 		t.Error(err)
 	}
 	s.configure(settings())
-	want := "start create=true; save 1 frozen create=false; save 5 stopped create=true; save 6 crash create=true; " +
-		"sweep [vm/1 volume/4 volume/5 vm/6] blind=false; prune {7 4 6}"
+	want := "start create=true; save site stopped; freeze kubernetes/pv; snapshot kubernetes/pv; thaw; save pv frozen; " +
+		"save 1 frozen; snapshot cinder/volume-5; save 5 stopped; snapshot cinder/volume-6; save 6 crash; " +
+		"sweep [claim/pv vm/1 volume/4 volume/5 vm/6] blind=false; prune {7 4 6}"
 	if got := s.await(ended); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	s.wantAlarms(0, incomplete)
 	s.wantAlarms(maxAge, "no backup of data has completed since", incomplete)
+
+	s.with(func() { s.thaw = errors.New("too late") })
+	if got := s.runAgain(); !strings.Contains(got, "save pv crash") {
+		t.Error(got)
+	}
 
 	s.with(func() { s.target = errors.New("no route to host") })
 	if got := s.runAgain(); got != "start create=false; sweep [] blind=true" {
@@ -214,7 +273,7 @@ func TestRun(t *testing.T) {
 	s.wantAlarms(0, "the last backup of data has failed: no route to host", incomplete)
 
 	s.configure(nil)
-	if got := s.await(func(status *api.DataBackupStatus) bool { return status == nil }); !strings.HasSuffix(
+	if got := s.await(func(_ *store.Tx, status *api.DataBackupStatus) bool { return status == nil }); !strings.HasSuffix(
 		got, "sweep [] blind=false") {
 		t.Error(got)
 	}
@@ -228,7 +287,7 @@ func TestFailedItem(t *testing.T) {
 	s.configure(settings())
 	s.await(ended)
 	s.wantAlarms(0, "the last backup of data has failed: vm/web: I/O error", incomplete)
-	if status, _ := s.Status(t.Context()); status.Run.Succeeded != 3 || !status.Complete.IsZero() {
+	if status, _ := s.Status(t.Context()); status.Run.Succeeded != 5 || !status.Complete.IsZero() {
 		t.Errorf("%+v", status.Run)
 	}
 	s.with(func() { s.onSave = nil })
@@ -266,7 +325,7 @@ func TestIsDue(t *testing.T) {
 	}{
 		"today":             {api.BackupJob{Started: ago(10)}, false},
 		"missed":            {api.BackupJob{Started: ago(11)}, true},
-		"still running":     {api.BackupJob{Started: ago(30), State: api.Running}, false},
+		"canceled":          {api.BackupJob{Started: ago(1), Ended: ago(1), Error: errCanceled.Error()}, false},
 		"a clock went back": {api.BackupJob{Started: ago(-9000)}, true},
 		"just failed":       {api.BackupJob{Started: ago(1), Ended: now, Error: "down"}, false},
 		"failed":            {api.BackupJob{Started: ago(1), Ended: ago(1), Error: "down"}, true},

@@ -1,0 +1,119 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+const s3Address, s3Key, s3Secret = "10.77.0.1:9000", "backups", "lab-only"
+
+func backupTarget() *spec.BackupTarget {
+	bucket := func(prefix string) *spec.S3Bucket {
+		return &spec.S3Bucket{
+			Endpoint: "http://" + s3Address, Bucket: "backups", Prefix: prefix, AccessKey: s3Key, Password: s3Secret,
+		}
+	}
+	return &spec.BackupTarget{S3: bucket("site/"), Data: &spec.DataBackup{S3: bucket("data/")}}
+}
+
+// StartS3 starts an S3 server outside the site, with the programs of release 1, which needs Ceph.
+func (s *Site) StartS3(ctx context.Context) error {
+	script, err := os.ReadFile(s.Testdata("s3.sh"))
+	if err = cmp.Or(err, os.MkdirAll(s.Path("access"), 0o700)); err != nil {
+		return err
+	}
+	cmd, err := s.Stock(s.T.Context(), "sh", "-c", string(script), "s3", s3Address, s3Key, s3Secret)
+	if err != nil {
+		return err
+	}
+	cmd.Args = append([]string{"unshare", "--pid", "--kill-child"}, cmd.Args[1:]...) // its daemons end with it
+	log, err := s.CreateLog("s3")
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := s.Lab.Start(cmd); err != nil {
+		return err
+	}
+	s.T.Cleanup(func() { _ = cmd.Wait() }) // the end of the test has killed it
+	client, err := minio.New(s3Address, &minio.Options{
+		Creds: credentials.NewStaticV4(s3Key, s3Secret, ""), Region: "us-east-1", MaxRetries: 1,
+		Transport: &http.Transport{DialContext: s.Dial},
+	})
+	if err != nil {
+		return err
+	}
+	return s.Eventually(ctx, func() error { return client.MakeBucket(ctx, "backups", minio.MakeBucketOptions{}) })
+}
+
+// EnableBackups sends the site's backups and those of its data to the server of [Site.StartS3], and waits for a run.
+func (s *Site) EnableBackups(ctx context.Context) error {
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = backupTarget() }); err != nil {
+		return err
+	}
+	return s.BackUpData(ctx)
+}
+
+// BackUpData runs a backup of data, once any scheduled one has ended.
+func (s *Site) BackUpData(ctx context.Context) error {
+	var failure error
+	err := s.Eventually(ctx, func() error {
+		if failure = s.Roost(ctx, "backup", "run"); failure != nil && strings.Contains(failure.Error(), "in progress") {
+			return failure
+		}
+		return nil
+	})
+	return cmp.Or(err, failure)
+}
+
+// NewestBackup returns the newest backup of an item.
+func (s *Site) NewestBackup(ctx context.Context, item string) (*api.DataBackup, error) {
+	var list api.DataBackups
+	if err := s.Query(ctx, &list, "backup", "list", item); err != nil {
+		return nil, err
+	}
+	return list.Find(item)
+}
+
+// DestroyAndReinstall replaces the only host with a blank one. It restores the site with nothing but the target of its
+// data and its root key, and starts an empty Ceph.
+func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
+	if err := errors.Join(s.Controller.PowerOff(), s.Controller.Remove()); err != nil {
+		return err
+	}
+	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
+		return err
+	}
+	config, err := json.Marshal(map[string]any{"backup": backupTarget()})
+	if err = cmp.Or(err, os.WriteFile(s.Path("target.yaml"), config, 0o600)); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "backup", "export", s.Path("target.yaml"), "site/"+SiteName, s.Path("exported"),
+		"--root-key", s.Path("site", "root.key")); err != nil {
+		return err
+	}
+	start := time.Now()
+	if err := s.SeedController(ctx, "--restore", s.Path("exported", "site.backup")); err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error { return s.Roost(ctx, "ceph", "rebuild", "--force") }); err != nil {
+		return err
+	}
+	if _, err := s.AwaitHost(ctx, "controller-0", Ready(start, "ceph")); err != nil {
+		return err
+	}
+	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return HasAlarm(list, "data-restore-needed") })
+}

@@ -1,0 +1,252 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component/volume/freeze"
+	"roost/appliance/lab"
+	"roost/appliance/spec"
+	"roost/test/e2e"
+)
+
+const (
+	psql        = "/usr/lib/postgresql/17/bin/psql"
+	podItem     = "claim/default/data-database-0"
+	serviceItem = "service/db-0"
+)
+
+// databases has PostgreSQL in a pod and in a service group. In each, a client commits numbered rows.
+type databases struct {
+	*site
+	saved map[string]int // by item: rows that were acknowledged before its last backup began
+}
+
+// TestBackups backs up two databases under load, restores them in every way, and loses the site.
+func TestBackups(t *testing.T) {
+	const size = 5 << 30 // sparse
+	s := start(t, "kubernetes/backups")
+	d := &databases{s, map[string]int{}}
+	s.Build("1", "kubernetes-postgres")
+	s.MakeSingle(lab.Spec{Disks: []int64{size}, Memory: 6 << 30}, "--ceph", s.Disk(1), "--kubernetes")
+	s.BringUp("ceph", "kubernetes")
+	s.Step("an S3 server starts outside the site", s.StartS3)
+	s.Step("PostgreSQL commits in a pod and in a service group", d.create)
+	s.Step("the first backups start", s.EnableBackups)
+	s.Step("the next ones are frozen, and read only the changes", d.backUp)
+	s.Step("they equal their snapshots", func(ctx context.Context) error { return s.Roost(ctx, "backup", "verify") })
+	s.Step("a freeze ends in time although its process is stopped or killed", d.abandonFreeze)
+	s.Step("a claim is restored beside the original, and deleted with its image", d.restoreBeside)
+	s.Step("a claim is restored in place, but not while it is in use", d.restoreInPlace)
+	s.Step("a last backup", d.backUp)
+	s.Step("the site is destroyed, and installed on a blank host", s.DestroyAndReinstall)
+	s.Step("nothing starts without its data, and one command restores every record", d.restoreAll)
+	s.Step("backups continue in the same repository", s.BackUpData)
+}
+
+func (d *databases) query(ctx context.Context, item, sql string) (string, error) {
+	if item == podItem {
+		return d.Kubectl(ctx, "", "exec", "database-0", "--", psql, "-XAtq", "-h", "127.0.0.1", "-U", "postgres", "-c", sql)
+	}
+	return d.Exec(ctx, d.Controller, psql+` -XAtq -U postgres -c "`+sql+`"`)
+}
+
+func (d *databases) create(ctx context.Context) error {
+	if err := cmp.Or(d.Apply(ctx, "database.yaml"), d.ConfigureService(ctx, "db", spec.Service{Volume: "512MiB"})); err != nil {
+		return err
+	}
+	for _, item := range []string{podItem, serviceItem} {
+		err := d.Eventually(ctx, func() error {
+			_, err := d.query(ctx, item, "create table ledger (n serial, at timestamptz default clock_timestamp())")
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// load starts the clients, which commit 20 rows a second until stop is called.
+func (d *databases) load(ctx context.Context) (stop func() error, err error) {
+	const insert = `printf '%s\n' 'insert into ledger default values \watch 0.05' | ` + psql + " -Xq -U postgres"
+	_, err = d.Kubectl(ctx, "", "exec", "database-0", "--", "/usr/bin/bash", "-c",
+		"("+insert+" -h 127.0.0.1) >/dev/null 2>&1 &")
+	err = cmp.Or(err, d.Script(ctx, d.Controller, `systemd-run --quiet bash -c "`+insert+`"`))
+	return func() error {
+		const end = "select pg_terminate_backend(pid) from pg_stat_activity where query like 'insert%'"
+		_, pod := d.query(ctx, podItem, end)
+		_, service := d.query(ctx, serviceItem, end)
+		return errors.Join(pod, service)
+	}, err
+}
+
+// count returns the number of rows, once the database responds with at least so many.
+func (d *databases) count(ctx context.Context, item string, least int) (rows int, err error) {
+	err = d.Eventually(ctx, func() error {
+		out, err := d.query(ctx, item, "select count(*) from ledger")
+		if rows, _ = strconv.Atoi(strings.TrimSpace(out)); err == nil && rows < least {
+			err = fmt.Errorf("%s has %d rows, want %d", item, rows, least)
+		}
+		return err
+	})
+	return rows, err
+}
+
+func (d *databases) backUp(ctx context.Context) error {
+	start := time.Now().UTC().Format(time.RFC3339Nano)
+	stop, err := d.load(ctx)
+	for _, item := range []string{podItem, serviceItem} {
+		if err == nil {
+			d.saved[item], err = d.count(ctx, item, d.saved[item]+100)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(d.BackUpData(ctx), stop()); err != nil {
+		return err
+	}
+	for item := range d.saved {
+		b, err := d.NewestBackup(ctx, item)
+		if err != nil {
+			return err
+		}
+		if b.Consistency != api.ConsistencyFrozen || b.Read == 0 || b.Read > 40<<20 {
+			return fmt.Errorf("the backup is %+v, want a frozen increment", b)
+		}
+		pause, err := d.query(ctx, item, "select max(pause) from (select at - lag(at) over (order by n) as pause "+
+			"from ledger where at > '"+start+"') as pauses")
+		if err != nil {
+			return err
+		}
+		d.Figure("longest pause between commits of "+item+" (target 2 s)", strings.TrimSpace(pause))
+	}
+	return nil
+}
+
+// abandonFreeze freezes a volume as the daemon does, and nobody thaws it.
+func (d *databases) abandonFreeze(ctx context.Context) error {
+	host := freeze.Host{Run: func(ctx context.Context, _ []byte, name string, args ...string) ([]byte, error) {
+		cmd, err := d.Controller.Command(ctx, append([]string{name}, args...)...)
+		if err != nil {
+			return nil, err
+		}
+		return cmd.CombinedOutput()
+	}}
+	for _, signal := range []string{"STOP", "KILL"} {
+		thaw, err := host.Freeze(ctx, spec.ServicePool+"/db-0")
+		if err != nil {
+			return err
+		}
+		start := time.Now()
+		if err := d.Script(ctx, d.Controller, "systemctl kill --kill-whom=main --signal="+signal+" 'roost-freeze-*'; "+
+			"touch /var/lib/postgresql/thawed"); err != nil {
+			return err
+		}
+		if d.Figure("a write waits after SIG"+signal+" (target 10 s)", e2e.Since(start)); thaw() == nil {
+			return errors.New("the early end of the freeze is not reported")
+		}
+	}
+	return nil
+}
+
+func (d *databases) restoreBeside(ctx context.Context) error {
+	before, err := d.ImageSizes(ctx)
+	if err = cmp.Or(err,
+		d.Refused(ctx, []string{"exists already"}, "backup", "restore", podItem, "data-database-0"),
+		d.Refused(ctx, []string{"create the namespace"}, "backup", "restore", podItem, "absent/copy"),
+		d.Roost(ctx, "backup", "restore", podItem, "data-database-1")); err != nil {
+		return err
+	}
+	if err := d.scale(ctx, 2); err != nil {
+		return err
+	}
+	if err := d.checkRows(ctx, podItem, func(sql string) (string, error) {
+		return d.Kubectl(ctx, "", "exec", "database-1", "--", psql, "-XAtq", "-h", "127.0.0.1", "-U", "postgres", "-c", sql)
+	}); err != nil {
+		return err
+	}
+	if err := cmp.Or(d.BackUpData(ctx), d.scale(ctx, 1)); err != nil { // the copy now has the snapshot of a backup
+		return err
+	}
+	if _, err := d.Kubectl(ctx, "", "delete", "pvc", "data-database-1", e2e.KubectlTimeout); err != nil {
+		return err
+	}
+	return d.Eventually(ctx, func() error {
+		after, err := d.ImageSizes(ctx)
+		if err == nil && len(after) != len(before) {
+			err = fmt.Errorf("the images have the sizes %v, want %v", after, before)
+		}
+		return err
+	})
+}
+
+func (d *databases) scale(ctx context.Context, replicas int) error {
+	_, err := d.Kubectl(ctx, "", "scale", "statefulset/database", fmt.Sprint("--replicas=", replicas))
+	return err
+}
+
+// checkRows waits for a database, which must have every row that was acknowledged before its backup.
+func (d *databases) checkRows(ctx context.Context, item string, query func(sql string) (string, error)) error {
+	if query == nil {
+		query = func(sql string) (string, error) { return d.query(ctx, item, sql) }
+	}
+	var out string
+	if err := d.Eventually(ctx, func() (err error) { out, err = query("select 1"); return err }); err != nil {
+		return err
+	}
+	out, err := query("select count(*) from ledger")
+	if rows, _ := strconv.Atoi(strings.TrimSpace(out)); err == nil && rows < d.saved[item] {
+		err = fmt.Errorf("%s has %d rows, and %d were acknowledged", item, rows, d.saved[item])
+	}
+	d.Figure("rows of "+item+": acknowledged before the backup, restored",
+		fmt.Sprint(d.saved[item], ", ", strings.TrimSpace(out)))
+	return err
+}
+
+func (d *databases) restoreInPlace(ctx context.Context) error {
+	if _, err := d.query(ctx, podItem, "drop table ledger"); err != nil {
+		return err
+	}
+	restore := []string{"backup", "restore", podItem, "--replace", "--yes"}
+	if err := cmp.Or(d.Refused(ctx, []string{"is in use"}, restore...), d.scale(ctx, 0)); err != nil {
+		return err
+	}
+	if _, err := d.Kubectl(ctx, "", "wait", "--for=delete", "pod/database-0", e2e.KubectlTimeout); err != nil {
+		return err
+	}
+	// The kubelet detaches the volume after the pod has gone.
+	if err := d.Eventually(ctx, func() error {
+		return d.Script(ctx, d.Controller, "test -z \"$(ls /run/volumed | grep kubernetes@)\"")
+	}); err != nil {
+		return err
+	}
+	return cmp.Or(d.Roost(ctx, restore...), d.scale(ctx, 1), d.checkRows(ctx, podItem, nil))
+}
+
+func (d *databases) restoreAll(ctx context.Context) error {
+	start := time.Now()
+	if _, err := d.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, "ceph", "kubernetes")); err != nil {
+		return err
+	}
+	for item := range d.saved {
+		if _, err := d.query(ctx, item, "select 1"); err == nil {
+			return fmt.Errorf("%s has started without its data", item)
+		}
+	}
+	if err := cmp.Or(d.Refused(ctx, []string{"restore --all"}, "backup", "run"),
+		d.Roost(ctx, "backup", "restore", "--all")); err != nil {
+		return err
+	}
+	err := errors.Join(d.checkRows(ctx, serviceItem, nil), d.checkRows(ctx, podItem, nil))
+	d.Figure("from an empty Ceph to both databases", e2e.Since(start))
+	return cmp.Or(err, d.AwaitAlarms(ctx, func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "data-restore-needed") }))
+}
