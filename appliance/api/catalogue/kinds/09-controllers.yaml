@@ -166,8 +166,10 @@
       means: Ceph was rebuilt without its data, and the site has backups of data.
       effect: Service groups with a volume do not start, other workloads have no data, and no backup is made.
       remedy:
-        - do: Restore the data once Ceph is ready. Exclude the items that fail, to continue without them.
+        - do: Restore the data once Ceph is ready.
           run: roost backup restore --all
+        - do: To continue without items that fail, add them to backup.data.exclude, and repeat the restore.
+          run: roost site config --edit
 
     - id: daemon-stuck
       title: Roost daemon hung
