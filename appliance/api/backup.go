@@ -36,6 +36,13 @@ type BackupStatus struct {
 	// Dump of OpenStack's databases that backups contain. It is empty if there is none, and absent without OpenStack.
 	OpenStack      *CloudDump `json:"openstack,omitempty"`
 	OpenStackError string     `json:"openstackError,omitempty"` // why the last backup has no new dump
+
+	Data *DataBackupSummary `json:"data,omitempty"` // backups of data; absent without the setting backup.data
+}
+
+// DataBackupSummary is the age of a site's backups of data.
+type DataBackupSummary struct {
+	Complete time.Time `json:"complete,omitzero"` // start of the last run without any failure; absent if there is none
 }
 
 // CloudDump describes a dump of OpenStack's databases.

@@ -30,6 +30,8 @@ type FleetSite struct {
 	Active   map[Severity]int `json:"active,omitempty"`   // number of the site's active alarms by severity
 	Drift    []string         `json:"drift,omitempty"`    // fields that differ from the last order
 	Charter  int64            `json:"charter,omitempty"`  // serial of the site's charter
+	// Backups of data; absent unless the site reports a target for them.
+	DataBackup *DataBackupSummary `json:"dataBackup,omitempty"`
 
 	Report  *FleetReport  `json:"report,omitempty"`  // last report; omitted in lists
 	Backups []FleetBackup `json:"backups,omitempty"` // backups at the hub, newest first; omitted in lists

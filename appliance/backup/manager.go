@@ -412,7 +412,7 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 		if target := m.config.Target(tx); target != nil {
 			out.Backup.Target = target.String()
 		}
-		out.Restored = restorations().Get(tx, last)
+		out.Restored, out.Backup.Data = restorations().Get(tx, last), store.DataBackupSummary(tx)
 		for _, id := range []string{fetched, sent} {
 			c := offsite().Get(tx, id)
 			if c != nil && !c.Time.After(now) && (out.Backup.Offsite == nil || c.Time.After(out.Backup.Offsite.Time)) {

@@ -110,7 +110,9 @@ func fleetSitesCommand() *cobra.Command {
 
 func fleetSitesTable(value any, sites ...api.FleetSite) cli.Table {
 	t := cli.Table{
-		Head: []string{"NAME", "GROUP", "STATE", "RELEASE", "ALARMS", "LAST SEEN", "HOSTS", "LABELS", "DRIFT"},
+		Head: []string{
+			"NAME", "GROUP", "STATE", "RELEASE", "ALARMS", "LAST SEEN", "DATA BACKUP", "HOSTS", "LABELS", "DRIFT",
+		},
 		Wide: []string{"HOSTS", "LABELS", "DRIFT"}, Value: value,
 	}
 	for _, s := range sites {
@@ -127,7 +129,8 @@ func fleetSitesTable(value any, sites ...api.FleetSite) cli.Table {
 		}
 		t.Rows = append(t.Rows, []string{
 			s.Name, s.Group, s.State, dash(strings.Join(releases, ", ")), dash(alarms), ago(s.LastSeen),
-			strconv.Itoa(s.Hosts), dash(strings.Join(labels, ",")), dash(strings.Join(s.Drift, ",")),
+			dataBackupAge(s.DataBackup), strconv.Itoa(s.Hosts), dash(strings.Join(labels, ",")),
+			dash(strings.Join(s.Drift, ",")),
 		})
 	}
 	return t
@@ -201,7 +204,7 @@ func fleetLabelCommand() *cobra.Command {
 			return err
 		}
 		t := fleetSitesTable(s, s)
-		t.Wide = []string{"RELEASE", "ALARMS", "LAST SEEN", "HOSTS", "DRIFT"}
+		t.Wide = []string{"RELEASE", "ALARMS", "LAST SEEN", "DATA BACKUP", "HOSTS", "DRIFT"}
 		return t.Print(c.OutOrStdout(), *format)
 	})
 	return c

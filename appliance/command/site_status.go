@@ -51,6 +51,7 @@ func siteStatusCommand() *cobra.Command {
 		if err := t.Print(c.OutOrStdout(), *format); err != nil || *format != "table" {
 			return err
 		}
+		printDataBackup(c.OutOrStdout(), status)
 		printCloudStatus(c.OutOrStdout(), status)
 		printReceivers(c.OutOrStdout(), status)
 		if err := printControllers(c.OutOrStdout(), status); err != nil {
@@ -84,6 +85,20 @@ func statusTable(sites []*api.SiteStatus) cli.Table {
 		t.Rows = append(t.Rows, []string{s.Site, fmt.Sprint(s.Backup.Kept), newest, offSite, restored})
 	}
 	return t
+}
+
+// dataBackupAge returns the age of the last complete backup of data, or a dash without a target.
+func dataBackupAge(b *api.DataBackupSummary) string {
+	if b == nil {
+		return "-"
+	}
+	return ago(b.Complete)
+}
+
+func printDataBackup(w io.Writer, status *api.SiteStatus) {
+	if b := status.Backup.Data; b != nil {
+		fmt.Fprintf(w, "\nLast complete backup of data: %s; roost backup list has the details.\n", dataBackupAge(b))
+	}
 }
 
 // printReceivers warns if the site has no alarm receiver or no heartbeat monitor.

@@ -139,7 +139,7 @@ func CheckUplink(ctx context.Context, dir string, policy *egress.Policy, trial b
 // observe returns the hosts, controllers first, and the active alarms that no other alarm has caused.
 func (c *Control) observe(ctx context.Context) (out *api.FleetReport, err error) {
 	err = c.store.View(ctx, func(tx *store.Tx) error {
-		out = &api.FleetReport{}
+		out = &api.FleetReport{DataBackup: store.DataBackupSummary(tx)}
 		var workers []api.FleetHost
 		for _, h := range store.Hosts().Scan(tx) {
 			host := api.FleetHost{

@@ -56,6 +56,11 @@ func sanitize(site string, r *api.FleetReport) error {
 			delete(r.Active, severity)
 		}
 	}
+	if b := r.DataBackup; b != nil {
+		if b.Complete = b.Complete.UTC(); b.Complete.Year() < 1970 || b.Complete.Year() > 9000 {
+			b.Complete = time.Time{}
+		}
+	}
 	for i, field := range r.Drift {
 		r.Drift[i] = api.Sanitize(field, maxName)
 	}

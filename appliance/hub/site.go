@@ -196,7 +196,7 @@ func (s *site) show() api.FleetSite {
 	}
 	if r := s.Report; r != nil {
 		out.Hosts, out.Releases, out.Active, out.Drift = len(r.Hosts), r.Releases(), r.Active, r.Drift
-		out.Charter = r.Versions.Charter.Serial
+		out.Charter, out.DataBackup = r.Versions.Charter.Serial, r.DataBackup
 	}
 	return out
 }

@@ -87,9 +87,13 @@ func compareReleases(a, b api.ReleaseRef) int {
 // metrics writes gauges in the Prometheus text format. No label has a value that a site chooses.
 func (h *Hub) metrics(c *call, w http.ResponseWriter) error {
 	sites, alarms, campaigns := map[string]int{}, map[string]int{}, map[string]int{}
+	backups := map[string]int{}
 	h.mu.Lock()
 	for _, s := range h.matching(c.person, nil) {
 		sites[fmt.Sprintf("group=%q,state=%q", s.group, s.state())]++
+		if r := s.Report; r != nil && r.DataBackup != nil {
+			backups[fmt.Sprintf("group=%q,site=%q", s.group, s.name)] = int(max(r.DataBackup.Complete.Unix(), 0))
+		}
 	}
 	for _, a := range h.activeAlarms(c.person, nil) {
 		alarms[fmt.Sprintf("severity=%q", a.Severity)]++
@@ -110,5 +114,7 @@ func (h *Hub) metrics(c *call, w http.ResponseWriter) error {
 	gauge("roost_hub_sites", "Number of sites.", sites)
 	gauge("roost_hub_alarms", "Number of active alarms, including shelved ones.", alarms)
 	gauge("roost_hub_campaigns", "Number of open campaigns.", campaigns)
+	gauge("roost_hub_data_backup_timestamp_seconds",
+		"Unix time of a site's last complete backup of data, or 0; absent without a target.", backups)
 	return nil
 }

@@ -42,6 +42,8 @@ func siteMetrics() []metric {
 		{"roost_bmc_sensor_value", "host sensor kind unit", "Last reading of a sensor; on the active controller."},
 		{"roost_bmc_up", "host", "Whether the last check of a host's BMC succeeded."},
 		{"roost_ceph_full_timestamp_seconds", "", "Unix time at which Ceph will be full; absent without a trend."},
+		{"roost_data_backup_timestamp_seconds", "",
+			"Unix time of the last complete backup of data, or 0; absent without the setting backup.data."},
 		{"roost_host_release_info", "host release version", "Release that a host in service runs; always 1."},
 		{"roost_host_up", "host", "Whether a host in service sends heartbeats."},
 		{"roost_hosts", "phase availability", "Number of hosts."},
@@ -174,6 +176,9 @@ func (s *Server) collectStore(c *call, g gauges) error {
 	}
 	if outside := backups.Backup.Offsite; outside != nil {
 		g.add("roost_backup_timestamp_seconds", float64(outside.Time.Unix()), "outside")
+	}
+	if data := backups.Backup.Data; data != nil {
+		g.add("roost_data_backup_timestamp_seconds", float64(max(data.Complete.Unix(), 0)))
 	}
 	return nil
 }

@@ -135,6 +135,19 @@
         - do: Then back up the site.
           run: roost site backup FILE
 
+    - id: data-backup-missing
+      title: Data has no backups
+      entity: site
+      severity: minor
+      after: 24h
+      means: The site can have VMs, volumes, files or buckets, but its configuration has no backup.data.
+      effect: If this data is deleted or the site is destroyed, Roost cannot restore it.
+      remedy:
+        - do: Add a target for the backups as backup.data.
+          run: roost site config --edit
+        - do: If the data needs no backups, or has others, disable this alarm.
+          run: roost alarm disable data-backup-missing --reason unneeded
+
     - id: data-backup-failed
       title: Backup of data failed
       entity: site
