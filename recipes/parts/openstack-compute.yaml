@@ -141,6 +141,24 @@ edits:
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/utils.py
     old: "if not os.path.exists(vtpm_dir):"
     new: "if not CONF.libvirt.swtpm_enabled or not os.path.exists(vtpm_dir):"
+  # No backup has config drives, and nova creates one only with its VM. Create a missing one at each start, too.
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/driver.py
+    old: |2
+              instance.device_metadata = self._build_device_metadata(context,
+                                                                     instance)
+              if configdrive.required_by(instance):
+    new: |2
+              if self.instance_exists(instance):
+                  instance.device_metadata = self._build_device_metadata(
+                      context, instance)
+              if configdrive.required_by(instance):
+  - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/driver.py
+    old: |2
+              # NOTE(vish): This could generate the wrong device_format if we are
+    new: |2
+              self._create_configdrive(context, instance, InjectionInfo(
+                  network_info=network_info, files=None, admin_pass=None))
+              # NOTE(vish): This could generate the wrong device_format if we are
   # For a snapshot in Ceph, nova infers glance's pool from the VM's image. If that was deleted or is a file, nova would
   # suspend the VM and copy its disk.
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/imagebackend.py

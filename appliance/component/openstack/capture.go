@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -39,7 +40,7 @@ type Capture struct {
 // Capture takes the snapshots of a VM of this host. Meanwhile its guest agent freezes its file systems. Without one, a
 // VM with several disks is paused. The host does all of this, so that no network is needed to release the VM.
 func (h *Compute) Capture(ctx context.Context, order CaptureOrder) (*Capture, error) {
-	d, err := h.definition(ctx, order.VM)
+	d, err := h.definitionIfAny(ctx, order.VM)
 	if err != nil {
 		return nil, err
 	}
@@ -65,10 +66,26 @@ func (h *Compute) Capture(ctx context.Context, order CaptureOrder) (*Capture, er
 	default:
 		out.Consistency, err = h.snapshotRunning(ctx, d, order)
 	}
+	var newer map[string][]byte
+	if err == nil && i < 0 { // it may have last run elsewhere, or have been restored since
+		newer, err = h.loadNVRAM(ctx, d)
+	}
 	if err == nil {
-		out.Files, err = h.packNVRAM(d)
+		out.Files, err = h.packNVRAM(d, newer)
 	}
 	return out, err
+}
+
+// definitionIfAny returns an empty definition for a VM that has not started since this host was reinstalled.
+func (h *Compute) definitionIfAny(ctx context.Context, id string) (*definition, error) {
+	d, err := h.definition(ctx, id)
+	if err != nil {
+		defined, failure := h.virsh(ctx, "", "list", "--all", "--uuid")
+		if failure == nil && !strings.Contains(defined, id) {
+			return &definition{}, nil
+		}
+	}
+	return d, err
 }
 
 // errNotHeld reports that a VM could not be frozen or paused, so that no snapshot was taken.
@@ -128,12 +145,15 @@ func (h *Compute) snapshot(ctx context.Context, order CaptureOrder) error {
 	return group.Wait()
 }
 
-// packNVRAM returns the UEFI variables and the TPM state of a VM. One that has never run has none.
-func (h *Compute) packNVRAM(d *definition) (map[string][]byte, error) {
+// packNVRAM returns the UEFI variables and the TPM state of a VM. One that has never run has none. newer has the
+// contents that take the place of local files.
+func (h *Compute) packNVRAM(d *definition, newer map[string][]byte) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, n := range d.nvram() {
 		content, err := os.ReadFile(filepath.Join("/", h.Root, n.file))
-		if os.IsNotExist(err) {
+		if newer[n.file] != nil {
+			content = newer[n.file]
+		} else if os.IsNotExist(err) {
 			continue
 		} else if err != nil {
 			return nil, fmt.Errorf("cannot read its %s: %w", n.what, err)
@@ -142,7 +162,7 @@ func (h *Compute) packNVRAM(d *definition) (map[string][]byte, error) {
 		w := gzip.NewWriter(&packed)
 		w.Write(content) // a buffer does not fail
 		w.Close()
-		files[n.image[len(d.ID+"_"):]+".gz"] = packed.Bytes()
+		files[n.backupFile()] = packed.Bytes()
 	}
 	return files, nil
 }

@@ -39,6 +39,7 @@ func Grant(ctx context.Context, s *store.Store, by store.Actor, c *api.Claim) (r
 	}
 	_, err = s.Update(ctx, func(tx *store.Tx) error {
 		site := ledger{hosts: store.Hosts().Scan(tx), placement: store.Placement(tx), records: holdings().List(tx)}
+		site.awaitsData = store.AwaitsData(tx)
 		h := site.host(strings.TrimPrefix(by.Name, "host/"))
 		if h == nil {
 			return api.Gone.Errorf("cannot claim VMs: %s is no longer part of this site", by.Name)
@@ -66,6 +67,8 @@ type ledger struct {
 	hosts     []*api.Host
 	placement *api.Placement
 	records   []*holding
+
+	awaitsData bool // see recovery.go
 }
 
 func (l ledger) host(id string) *api.Host {
@@ -122,8 +125,11 @@ func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, chan
 	return result, changed
 }
 
-// refusal returns why a host must not start the VM of its claim, or "".
+// refusal returns why a host must not start the VM of its claim or resume any, or "".
 func (l ledger) refusal(h *api.Host, c *api.Claim, others []*holding) string {
+	if l.awaitsData {
+		return "Ceph has lost the disks of VMs; run roost backup restore --all"
+	}
 	if c.Start == "" {
 		return ""
 	}

@@ -178,7 +178,7 @@ func (h *Compute) workerLanes(b *computeReconciler, p *hypervisor) [][]component
 	}
 	started := slices.IndexFunc(compute, func(s component.Step) bool { return s.Name == b.start(unitCompute).Name })
 	compute = slices.Insert(slices.Insert(compute, started+1, h.requestsStep(b)), 0, h.cpuModelStep(b))
-	return slices.Insert(lanes, 0, slices.Concat(b.restoreSteps(), compute, []component.Step{b.returnedStep()}))
+	return slices.Insert(lanes, 0, slices.Concat(b.restoreSteps(h), compute, []component.Step{b.returnedStep()}))
 }
 
 // registered wraps a step that queries the control plane about this host. Once the hypervisor has been up, an outage of

@@ -15,20 +15,26 @@ type definition struct {
 	Ports []struct {
 		ID string `xml:"uuid,attr"`
 	} `xml:"metadata>instance>ports>port"`
-	Disks []struct {
-		Source struct {
-			Protocol string `xml:"protocol,attr"`
-			Name     string `xml:"name,attr"`
-		} `xml:"source"`
-		ReadOnly  *struct{} `xml:"readonly"`
-		Shareable *struct{} `xml:"shareable"`
-	} `xml:"devices>disk"`
+	Disks      []disk             `xml:"devices>disk"`
 	Interfaces []definedInterface `xml:"devices>interface"`
 	Devices    []struct{}         `xml:"devices>hostdev"`
 	Channels   []channel          `xml:"devices>channel>target"`
 	Console    struct {
 		Address string `xml:"listen,attr"`
 	} `xml:"devices>graphics"`
+}
+
+type disk struct {
+	Type   string `xml:"type,attr"`
+	Source struct {
+		Protocol string `xml:"protocol,attr"`
+		Name     string `xml:"name,attr"`
+	} `xml:"source"`
+	Target struct {
+		Device string `xml:"dev,attr"`
+	} `xml:"target"`
+	ReadOnly  *struct{} `xml:"readonly"`
+	Shareable *struct{} `xml:"shareable"`
 }
 
 // channel is the guest's end of a channel to the host.

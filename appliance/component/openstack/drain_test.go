@@ -32,7 +32,7 @@ func TestDeparturesFit(t *testing.T) {
 		free := roomFor("a", nodes, false)
 		list := departures("a", running, servers, nodes, true)
 		for _, d := range list {
-			pinned := slices.Contains(running, guest{id: d.ID, pinned: "pinned"})
+			pinned := slices.ContainsFunc(running, func(g guest) bool { return g.id == d.ID && g.pinned != "" })
 			if pinned != (d.stays == "pinned") || !pinned && free.take(d.Flavor.RAM) != (d.stays == "") {
 				t.Fatalf("seed %d: %+v with %v left", seed, d, free)
 			}

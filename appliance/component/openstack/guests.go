@@ -19,6 +19,7 @@ type guest struct {
 	paused   bool
 	job      string // long operation of libvirt that is in progress, if any
 	firmware firmware
+	disks    []disk
 }
 
 // Jobs of a live migration.
@@ -70,7 +71,7 @@ func parseGuest(text []byte) guest {
 		Domain struct {
 			firmware
 			Nova       string   `xml:"metadata>instance>name"`
-			Disks      []device `xml:"devices>disk"`
+			Disks      []disk   `xml:"devices>disk"`
 			Devices    []device `xml:"devices>hostdev"`
 			Interfaces []device `xml:"devices>interface"`
 		} `xml:"domain"`
@@ -80,13 +81,13 @@ func parseGuest(text []byte) guest {
 	}
 	d := status.Domain
 	g := guest{id: d.ID, name: cmp.Or(d.Nova, d.Name), paused: status.State == "paused", firmware: d.firmware}
-	if status.Job.Async != "none" {
+	if g.disks = d.Disks; status.Job.Async != "none" {
 		g.job = status.Job.Async
 	}
 	switch {
 	case len(d.Devices) > 0 || slices.Contains(d.Interfaces, device{"hostdev"}):
 		g.pinned = hasDevice
-	case slices.ContainsFunc(d.Disks, func(disk device) bool { return disk.Type != "network" }):
+	case slices.ContainsFunc(d.Disks, func(d disk) bool { return d.Type != "network" }):
 		g.pinned = hasLocalDisk
 	}
 	return g

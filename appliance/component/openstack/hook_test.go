@@ -19,7 +19,7 @@ func domainXML(name string) string {
 <metadata><nova:instance xmlns:nova="http://openstack.org/xmlns/libvirt/nova/1.1"><nova:ports>
   <nova:port uuid="0a1b2c3d-4e5f-%[1]s"/></nova:ports></nova:instance></metadata>
 <devices>
-  <disk type='network'><source protocol='rbd' name='cinder/%[1]s_disk'/></disk>
+  <disk type='network'><source protocol='rbd' name='cinder/%[1]s_disk'/><target dev='vda'/></disk>
   <disk type='network'><source protocol='rbd' name='cinder/volume-shared'/><shareable/></disk>
   <interface type='ethernet'><mac address='fa:16:3e:00:00:01'/><target dev='tap0a1b2c3d-4e'/><mtu size='1442'/></interface>
   <graphics type='vnc' listen='10.0.0.2'/>

@@ -62,15 +62,24 @@ func (f firmware) nvram() (list []nvram) {
 // copyNVRAM copies the files of the running VMs that have changed.
 func (h *Compute) copyNVRAM(ctx context.Context, _ *spec.Config) error {
 	running, err := h.guests()
-	if err != nil || !h.placement().Cloud.HasCeph() {
+	if err != nil {
 		return err
 	}
+	shared := h.placement().Cloud.HasCeph()
 	for _, g := range running {
+		var failure error
 		for _, n := range g.firmware.nvram() {
-			if g.pinned != hasLocalDisk {
-				err = errors.Join(err, h.copyRunningNVRAM(ctx, g, n))
+			if shared && g.pinned != hasLocalDisk {
+				failure = errors.Join(failure, h.copyRunningNVRAM(ctx, g, n))
 			}
 		}
+		if failure == nil && !g.paused && g.job == "" { // otherwise another host could not find the new copies
+			failure = h.removeRestoredNVRAM(ctx, g)
+		}
+		err = errors.Join(err, failure)
+	}
+	if !shared {
+		return err
 	}
 	return errors.Join(err, h.copyStoppedNVRAM(ctx))
 }
@@ -181,24 +190,33 @@ func (h *Compute) saveNVRAM(ctx context.Context, id string, n nvram, last time.T
 
 // loadNVRAM returns the contents with which a VM must start, by file. It omits the files that are right already.
 func (h *Compute) loadNVRAM(ctx context.Context, d *definition) (map[string][]byte, error) {
-	if len(d.nvram()) == 0 || !h.isShared(d) {
+	if len(d.nvram()) == 0 {
 		return nil, nil
 	}
+	files := map[string][]byte{}
+	if h.isShared(d) {
+		if err := h.loadCopies(ctx, d, files); err != nil {
+			return nil, err
+		}
+	}
+	return files, h.loadRestoredNVRAM(ctx, d, files)
+}
+
+func (h *Compute) loadCopies(ctx context.Context, d *definition, files map[string][]byte) error {
 	images, err := (&reconciler{Host: &h.Host, user: "nova"}).images(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	files := map[string][]byte{}
 	for _, n := range d.nvram() {
 		content, err := h.loadCopy(ctx, n, images)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read its %s from Ceph: %w", n.what, err)
+			return fmt.Errorf("cannot read its %s from Ceph: %w", n.what, err)
 		}
 		if len(content) > 0 {
 			files[n.file] = content
 		}
 	}
-	return files, nil
+	return nil
 }
 
 // loadCopy returns the newest complete copy among the images, unless the local file is at least as new.

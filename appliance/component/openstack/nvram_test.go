@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -14,6 +15,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"roost/appliance/api"
 )
 
 // fakePool is a hypervisor whose program rbd has images with data.
@@ -37,6 +40,18 @@ func (p *fakePool) Run(ctx context.Context, input []byte, program string, args .
 			return nil, exitStatus(syscall.ENOENT)
 		}
 		return p.images[words[1]], nil
+	case "image-meta": // each key is an entry of images
+		if words[1] == "remove" {
+			delete(p.images, words[3])
+			break
+		}
+		metadata := map[string]string{}
+		for _, file := range FirmwareFiles() {
+			if value := p.images[RestoredKey(file)]; value != nil {
+				metadata[RestoredKey(file)] = base64.StdEncoding.EncodeToString(value)
+			}
+		}
+		return json.Marshal(metadata)
 	case "rm":
 		delete(p.images, words[1])
 	case "import", "rename":
@@ -158,6 +173,30 @@ func TestNVRAMFollowsTheVM(t *testing.T) {
 	images["web_nvram.new"] = images["web_nvram"][:20]
 	a.set("0")
 	a.startsWith("5", "partial copy")
+}
+
+func TestRestoredNVRAM(t *testing.T) {
+	for _, cloud := range []*api.Cloud{nil, {Ceph: true}} {
+		images := map[string][]byte{}
+		h := newUEFIHost(t, "a", images)
+		h.pool.placement.Cloud = cloud
+		d, _ := parseDefinition(uefiXML())
+		h.set("saved")
+		saved, err := h.packNVRAM(d, nil)
+		h.set("later")
+		noError(t, errors.Join(err, h.poll("running", "none")))
+		h.call("release")
+		for file, content := range saved {
+			images[RestoredKey(file)] = content
+		}
+		h.startsWith("saved", "restore")
+		if cloud != nil {
+			newUEFIHost(t, "b", images).startsWith("saved", "restore, and a start that has failed")
+		}
+		noError(t, h.poll("running", "none"))
+		h.set("changed")
+		h.startsWith("changed", "second start after a restore")
+	}
 }
 
 // TestNVRAMOfStoppedVM moves a VM that has not run since its host became one of several.

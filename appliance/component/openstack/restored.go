@@ -24,14 +24,15 @@ const (
 	returnedFile = "returned" // has the IDs of the VMs that must start here after it
 )
 
-// restoring reports whether the databases are being restored, or this host has yet to follow a restore.
+// restoring reports whether the databases are being restored, or this host has yet to follow a restore of them or
+// of the data in Ceph.
 func (b *computeReconciler) restoring() bool {
 	d := b.placement().Databases
-	return d.Restore.Pending() || d.Restored != "" && d.Restored != string(b.read(restoredFile))
+	return d.Restore.Pending() || d.Restored != "" && d.Restored != string(b.read(restoredFile)) || b.awaitsData()
 }
 
 // restoreSteps returns the steps that precede nova-compute.
-func (b *computeReconciler) restoreSteps() []component.Step {
+func (b *computeReconciler) restoreSteps(h *Compute) []component.Step {
 	stopped := func(ctx context.Context) error {
 		if !b.restoring() {
 			return nil
@@ -50,21 +51,28 @@ func (b *computeReconciler) restoreSteps() []component.Step {
 			if !b.restoring() {
 				return nil
 			}
-			d := b.placement().Databases
+			d, emptied := b.placement().Databases, b.placement().Emptied
 			if d.Restore.Pending() {
 				return errors.New("OpenStack's databases are being restored")
 			}
 			ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 			defer cancel()
+			if err := stopped(ctx); err != nil { // it would record a VM that is powered off as stopped
+				return err
+			}
+			if err := h.checkData(ctx); err != nil {
+				return err
+			}
 			b.forgetResponses()
 			c, err := b.connect(ctx, false)
-			if err := errors.Join(err, stopped(ctx)); err != nil {
+			if err != nil {
 				return err
 			}
 			if err := b.followRestore(ctx, c); err != nil {
 				return err
 			}
-			return b.Keys.Write(restoredFile, []byte(d.Restored))
+			return cmp.Or(b.Keys.Write(restoredFile, []byte(d.Restored)),
+				b.Keys.Write(recoveredFile, fmt.Append(nil, emptied)))
 		}},
 	}
 }

@@ -32,6 +32,8 @@ type supervisor struct {
 	// Whether the disks were in Ceph when the files of stopped VMs were copied; nil before that.
 	copiedStopped *bool
 
+	current sync.Map // has the IDs of the VMs whose root disks have no restored UEFI variables or TPM state
+
 	restarts   map[string][]time.Time // recent ones, by VM ID; only restartCrashed uses it
 	rolledBack []string               // IDs of migrations; only rollBackMigrations uses it
 

@@ -1,0 +1,31 @@
+package openstack
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+)
+
+func TestHypervisorAwaitsData(t *testing.T) {
+	site := newLedger("a")
+	f, h := newFakeHypervisor(t, site)
+	b := &computeReconciler{reconciler{Host: &h.Host}}
+	noError(t, f.boot("web", "running", ""))
+	if noError(t, h.checkData(t.Context())); b.restoring() || !h.runs("web") {
+		t.Fatal("the host waits although Ceph has its data")
+	}
+	f.placement.Emptied, site.awaitsData = 7, true
+	if err := h.checkData(t.Context()); !strings.Contains(fmt.Sprint(err), "restore --all") || h.runs("web") {
+		t.Errorf("without the data: %v, after %v", err, f.commands)
+	}
+	if site.commit("a", api.Claim{BootID: "1", Serial: 1 << 62, Start: "web"}).Refusal == "" || !b.restoring() {
+		t.Error("a VM may start without its data")
+	}
+	f.site = newLedger("a")
+	noError(t, h.checkData(t.Context()))
+	if noError(t, h.Keys.Write(recoveredFile, []byte("7"))); b.restoring() {
+		t.Error("the host still waits")
+	}
+}
