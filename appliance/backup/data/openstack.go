@@ -5,14 +5,16 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"time"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/store"
-	"roost/images/sleep"
 )
 
 const definitionFile = "openstack.json" // frozen: backups contain it
@@ -22,30 +24,53 @@ type Cloud interface {
 	Sources(context.Context) ([]vm.Source, error)
 	Describe(context.Context, *vm.Source) (exists bool, err error)
 	Restore(context.Context, store.Actor, *vm.Restoration) (*api.VMOperation, error)
-	Operation(ctx context.Context, id string) (*api.VMOperation, error)
 }
 
 func (r *run) listCloud(ctx context.Context) (all []*item, err error) {
 	if r.site.OpenStack == nil {
 		return nil, nil
 	}
+	if r.placement.Databases.Restore.Pending() { // the present ones may have none of the lost items
+		return nil, errors.New("its databases are being restored; wait until roost site status no longer shows that")
+	}
 	listed, err := r.config.Cloud.Sources(ctx)
+	index := sync.OnceValues(r.savedDisks)
 	for _, s := range listed {
 		i := &item{kind: s.Kind, id: s.ID, name: s.Name, unsaved: s.Unsaved}
 		if all = append(all, i); s.Outside {
 			continue
 		}
 		i.save = func(ctx context.Context) error { return r.saveInCloud(ctx, s) }
-		i.isLost = func(ctx context.Context) (bool, error) {
-			now := s
-			if exists, err := r.config.Cloud.Describe(ctx, &now); !exists {
-				return false, err
-			}
-			return r.isImageLost(imagesOf(&now)...)
-		}
-		i.replace = func(context.Context, *api.DataBackup) error { return errors.ErrUnsupported }
+		i.restoreLost = func(ctx context.Context) error { return r.restoreLostDisks(ctx, s, index) }
+		i.replace = func(ctx context.Context, b *api.DataBackup) error { return r.replaceInCloud(ctx, s, b) }
 	}
 	return all, err
+}
+
+var errDeleted = errors.New("it has just been deleted")
+
+// describeInCloud completes a source with its present state and all its disks. It returns false if it has been deleted.
+func (r *run) describeInCloud(ctx context.Context, s *vm.Source) (exists bool, err error) {
+	if exists, err = r.config.Cloud.Describe(ctx, s); !exists || err != nil || !s.Scratch {
+		return exists && err == nil, err
+	}
+	response, err := r.worker.Call(worker.Request{Images: vm.Pool})
+	for _, name := range response.Images {
+		addScratchDisks(s, []string{vm.Pool + "/" + name})
+	}
+	return err == nil, err
+}
+
+var scratchDisk = regexp.MustCompile(`^(eph\d+|local|swap)$`)
+
+// addScratchDisks adds the images that are ephemeral or swap disks of a VM. Nova's API does not list those.
+func addScratchDisks(s *vm.Source, images []string) {
+	for _, image := range images {
+		name, _ := strings.CutPrefix(image, vm.Pool+"/"+s.ID+"_disk.")
+		if s.Scratch && scratchDisk.MatchString(name) && !slices.Contains(imagesOf(s), image) {
+			s.Disks = append(s.Disks, vm.SourceDisk{Name: name, Image: image})
+		}
+	}
 }
 
 func imagesOf(s *vm.Source) (images []string) {
@@ -57,7 +82,7 @@ func imagesOf(s *vm.Source) (images []string) {
 
 func (r *run) saveInCloud(ctx context.Context, listed vm.Source) error {
 	s := listed
-	if exists, err := r.config.Cloud.Describe(ctx, &s); !exists {
+	if exists, err := r.describeInCloud(ctx, &s); !exists {
 		return err
 	}
 	item, err := r.snapshotInCloud(ctx, &s)
@@ -106,31 +131,4 @@ func (r *run) snapshotInCloud(ctx context.Context, s *vm.Source) (*worker.Item, 
 		}
 	}
 	return item, nil
-}
-
-// createInCloud creates a VM or a volume with an operation of package vm, and waits for that.
-func (r *run) createInCloud(ctx context.Context, b *api.DataBackup, name string) (err error) {
-	in := &vm.Restoration{DataRestoreRequest: *r.job.Restore, Backup: b}
-	in.Name = name
-	if in.Definition, err = r.readFile(b, definitionFile); err != nil {
-		return err
-	}
-	in.Fill = func(filling context.Context, disk, image string) error {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		_, err := r.worker.Call(worker.Request{Fill: &worker.Part{Backup: b.ID, Name: disk, Image: image}})
-		return cmp.Or(err, filling.Err())
-	}
-	op, err := r.config.Cloud.Restore(ctx, store.Actor{Name: r.job.By}, in)
-	for err == nil && op.State == api.Running {
-		if !sleep.For(ctx, time.Second) {
-			return ctx.Err()
-		}
-		op, err = r.config.Cloud.Operation(ctx, op.ID)
-	}
-	if err == nil && op.State != api.Done {
-		err = errors.New(op.Error)
-	}
-	return err
 }

@@ -105,7 +105,10 @@ func (r *run) restoreImages(b *api.DataBackup, replace bool, images ...worker.Im
 		return err
 	}
 	for i := range images {
-		images[i].Settings = saved[images[i].Disk].Settings
+		settings, metadata := saved[images[i].Disk].Settings, map[string]string{}
+		maps.Copy(metadata, images[i].Metadata)
+		maps.Copy(metadata, settings.Metadata)
+		images[i].Settings = rbd.Settings{Features: settings.Features, Metadata: metadata}
 	}
 	_, err = r.worker.Call(worker.Request{Restore: &worker.Restoration{Backup: b.ID, Images: images, Replace: replace}})
 	return err

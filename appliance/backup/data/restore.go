@@ -174,7 +174,9 @@ func (r *run) restoreLost(ctx context.Context) error {
 		}
 	}
 	for _, i := range items {
-		if err == nil && i.isLost != nil {
+		if err == nil && i.restoreLost != nil {
+			err = i.restoreLost(ctx)
+		} else if err == nil && i.isLost != nil {
 			err = r.restoreIfLost(ctx, i, byKey[i.key()])
 		}
 	}

@@ -43,11 +43,13 @@ type Request struct {
 	File   *Part  // returns a file of a backup
 	Prune  *spec.BackupRetention
 
+	Read *Part       // writes the chunks of a disk that are not all zeros, in ascending order
+	To   io.WriterAt `json:"-"` // destination of Read
+
 	Images   string // a pool, whose images it lists
 	Describe string // POOL/NAME
 	Remove   string // POOL/NAME
 	Snapshot *Disk  // takes its snapshot
-	Fill     *Part  // writes a disk of a backup to an empty image
 	Restore  *Restoration
 	Compare  *Part // compares a disk of a backup with its snapshot, if the image still has that
 	Sweep    *Sweep
@@ -106,6 +108,8 @@ type Response struct {
 	Image   *rbd.Image      // of Describe; nil: it does not exist
 
 	Images, Namespaces []string // of Images
+
+	Offset *int64 // of Data, if this is a chunk of Read; further responses follow
 }
 
 // ErrMissing reports that the release does not contain backupd.
@@ -148,10 +152,19 @@ func (p *Process) Call(request Request) (*Response, error) {
 	if json.NewEncoder(p.in).Encode(request) != nil || p.out.Decode(out) != nil {
 		return out, ErrStopped
 	}
+	var err error
+	for out.Offset != nil {
+		if err == nil { // otherwise the remaining chunks are skipped
+			_, err = request.To.WriteAt(out.Data, *out.Offset)
+		}
+		if out = (&Response{}); p.out.Decode(out) != nil {
+			return out, ErrStopped
+		}
+	}
 	if out.Error != "" {
 		return out, errors.New(out.Error)
 	}
-	return out, nil
+	return out, err
 }
 
 // Close ends the process.

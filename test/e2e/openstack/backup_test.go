@@ -23,7 +23,7 @@ func (s *site) restoreVM(ctx context.Context) error {
 	}
 	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 		c.Backup = &spec.BackupTarget{Directory: target, Data: &spec.DataBackup{
-			Directory: target + "/data", Exclude: []string{"image/*", "pools"},
+			Directory: target + "/data", Exclude: []string{"image/*", "rbd"},
 		}}
 	}); err != nil {
 		return err

@@ -114,13 +114,14 @@ func (s *server) restore(ctx context.Context, in *worker.Restoration) (err error
 			return err
 		}
 	}
-	err = s.checkReplaceable(in)
+	snapshots := map[string]string{}
 	for _, image := range in.Images {
-		if err == nil {
-			err = s.ceph.Commit(image.Name, image.Snapshot)
-		}
+		snapshots[image.Name] = image.Snapshot
 	}
-	return err
+	if err := s.checkReplaceable(in); err != nil {
+		return err
+	}
+	return s.ceph.Commit(snapshots)
 }
 
 // checkReplaceable also keeps each image from shrinking, because its owner has recorded the size.

@@ -29,6 +29,7 @@ const fileLimit = 16 << 20 // bytes
 
 type server struct {
 	config     worker.Config
+	out        *json.Encoder
 	repository *repository.Repository // nil until it is needed
 	backups    []*repository.Backup   // of the last listing
 	ceph       *rbd.Cluster           // nil until it is needed
@@ -36,7 +37,7 @@ type server struct {
 
 // Serve serves requests until in ends, which also cancels the one in progress.
 func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
-	s, decoder := &server{}, json.NewDecoder(in)
+	s, decoder := &server{out: json.NewEncoder(out)}, json.NewDecoder(in)
 	if err := decoder.Decode(&s.config); err != nil {
 		return errors.New("cannot read the configuration") // the cause could quote a secret
 	}
@@ -55,7 +56,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		if err := s.serve(ctx, r, &response); err != nil {
 			response.Error = err.Error()
 		}
-		if err := json.NewEncoder(out).Encode(response); err != nil {
+		if err := s.out.Encode(response); err != nil {
 			return err
 		}
 	}
@@ -107,8 +108,8 @@ func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Respon
 		s.backups, err = s.repository.List(ctx, "")
 		out.Backups = *Describe(s.backups)
 		return err
-	case r.Fill != nil:
-		return s.fill(ctx, r.Fill)
+	case r.Read != nil:
+		return s.readDisk(ctx, r.Read)
 	case r.Restore != nil:
 		return s.restore(ctx, r.Restore)
 	case r.Compare != nil:
@@ -147,6 +148,21 @@ func (s *server) readFile(ctx context.Context, part *worker.Part) ([]byte, error
 	}
 	defer file.Close()
 	return io.ReadAll(io.LimitReader(file, fileLimit))
+}
+
+func (s *server) readDisk(ctx context.Context, part *worker.Part) error {
+	b, err := s.find(ctx, part.Backup)
+	if err != nil {
+		return err
+	}
+	return s.repository.ReadDisk(ctx, b, part.Name, chunkSender{s.out})
+}
+
+// chunkSender sends each write as a response.
+type chunkSender struct{ out *json.Encoder }
+
+func (c chunkSender) WriteAt(p []byte, offset int64) (int, error) {
+	return len(p), c.out.Encode(worker.Response{Data: p, Offset: &offset})
 }
 
 // Describe returns backups in the form of the API.

@@ -48,10 +48,11 @@ func (c *Cluster) Stage(image string, size int64, with Settings) (string, error)
 	return image + stagingSuffix, c.call("create", args, nil, nil)
 }
 
-// Commit gives a staged image its name, and a protected snapshot unless that is empty. An image that has the name moves
-// to the pool's trash. It must have no users, and no snapshots but those of backups.
-func (c *Cluster) Commit(image, snapshot string) error {
-	return c.call("commit", arguments{"image": image, "snapshot": snapshot, "prefix": SnapshotPrefix}, nil, nil)
+// Commit gives staged images their names. Each key is a name, and its value a protected snapshot to create, or empty.
+// Images that have the names move to the pool's trash. They must have no users, and no snapshots but those of backups.
+// At no time does one name have its old image and another its new one.
+func (c *Cluster) Commit(images map[string]string) error {
+	return c.call("commit", arguments{"images": images, "prefix": SnapshotPrefix}, nil, nil)
 }
 
 // Writer writes to an image.

@@ -132,22 +132,37 @@ class Server:
         for key, value in (metadata or {}).items():
             self.open(image).metadata_set(key, value)
 
-    def commit(self, image, snapshot, prefix):
+    def rename(self, image, before, after):
+        """Changes the suffix of an image's name."""
+        self.close()
         pool, name = image.split("/", 1)
-        if snapshot:
-            self.open(image + STAGING).create_snap(snapshot)
-            self.open(image + STAGING).protect_snap(snapshot)
-        old, aside = self.describe(image, prefix), f"{name}.{int(time.time())}{REPLACED}"
-        if old and (old["users"] or old["snapshots"]):
-            raise Refusal("it is in use, or has got a snapshot")
-        if old:
-            for version in self.versions(self.open(image)).values():
-                self.remove_snapshot(image, version)
-            self.close()
-            rbd.RBD().rename(self.pool(pool), name, aside)
-        rbd.RBD().rename(self.pool(pool), name + STAGING, name)
-        if old:
-            rbd.RBD().trash_move(self.pool(pool), aside, TRASH_SECONDS)
+        rbd.RBD().rename(self.pool(pool), name + before, name + after)
+
+    def commit(self, images, prefix):
+        suffix, aside = f".{int(time.time())}{REPLACED}", []
+        for image, snapshot in images.items():
+            if snapshot:
+                self.open(image + STAGING).create_snap(snapshot)
+                self.open(image + STAGING).protect_snap(snapshot)
+        try:
+            for image in [image for image in images if self.describe(image, prefix)]:
+                for version in self.versions(self.open(image)).values():
+                    if version.startswith(prefix):
+                        self.remove_snapshot(image, version)
+                self.rename(image, "", suffix)
+                aside.append(image)
+                old = self.describe(image + suffix, prefix)  # no further client finds it
+                if old["users"] or old["snapshots"]:
+                    raise Refusal("it is in use, or has got a snapshot")
+        except (rados.Error, rbd.Error, Refusal):
+            for image in aside:
+                self.rename(image, suffix, "")
+            raise
+        for image in images:
+            self.rename(image, STAGING, "")
+        for image in aside:
+            pool, name = image.split("/", 1)
+            rbd.RBD().trash_move(self.pool(pool), name + suffix, TRASH_SECONDS)
 
     def diff(self, image, snapshot, since, offset, length):
         opened, chunks = self.open(image, snapshot), set()

@@ -43,6 +43,8 @@ func (c *cloud) cleanUp(ctx context.Context, op *api.VMOperation) (complete stri
 		err = ignore(http.StatusNotFound, err)
 	case ActionRestoreVolume:
 		return "", c.sweepVolumes(ctx)
+	case ActionRestoreImage:
+		return "", c.sweepImages(ctx)
 	case ActionResize, ActionMigrate:
 		return "", ignore(http.StatusNotFound, c.confirm(ctx, op.VM))
 	case ActionRevert:

@@ -200,7 +200,8 @@ func (s *site) drop(kind string, matches func(object) bool) {
 }
 
 func (s *site) serve(r *http.Request, body object) (status int, out any) {
-	path := strings.NewReplacer("/detail", "", "os-hyp", "hyp", "scheduler-stats/get_", "").Replace(r.URL.Path)
+	path := strings.NewReplacer("/detail", "", "os-hyp", "hyp", "scheduler-stats/get_", "", "y-groups", "y_groups").
+		Replace(r.URL.Path)
 	parts := append(strings.Split(path, "/")[1:], "", "")
 	kind, id, part := parts[0], parts[1], parts[2]
 	one, item := strings.TrimSuffix(kind, "s"), s.find(kind, id)

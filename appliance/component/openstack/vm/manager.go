@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -207,6 +208,8 @@ type job struct {
 
 	timeout time.Duration       // 0: that of its action
 	release func(failure error) // is called after its last step, and before the cleanup; may be nil
+
+	abandoned atomic.Bool // cancels it without a change of its record
 }
 
 type step struct {

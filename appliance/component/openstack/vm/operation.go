@@ -36,6 +36,8 @@ const (
 	ActionRevert         = "revert VM"
 	ActionDeleteSnapshot = "delete snapshot of VM"
 	ActionRestoreVolume  = "restore volume"
+	ActionRestoreImage   = "restore image"
+	ActionRestoreDisks   = "restore disks in place"
 )
 
 const (
@@ -50,7 +52,8 @@ const (
 )
 
 var (
-	errCanceled    = errors.New(api.VMCanceled)
+	// ErrCanceled ends an operation that was canceled.
+	ErrCanceled    = errors.New(api.VMCanceled)
 	errInterrupted = errors.New("the controller restarted or failed over meanwhile")
 )
 
@@ -114,7 +117,7 @@ func (m *Manager) Cancel(ctx context.Context, by store.Actor, id string) (op *ap
 		case op.Action != ActionCreate:
 			return api.Conflict.Errorf("cannot cancel operation %s: only a creation can be canceled", id)
 		case op.State == api.Running && op.Error == "":
-			op.Error = errCanceled.Error()
+			op.Error = ErrCanceled.Error()
 			records().PutAs(tx, id, op)
 			tx.Audit(by, ActionCancel, subject(op.Name), "")
 		}
@@ -220,8 +223,8 @@ func (m *Manager) execute(ctx context.Context, op *api.VMOperation) (err error) 
 		defer func() { j.release(err) }()
 	}
 	j.canceled = func(ctx context.Context) error {
-		if op, err := m.Operation(ctx, id); err == nil && op.Error != "" {
-			return errCanceled
+		if op, err := m.Operation(ctx, id); err == nil && op.Error != "" || j.abandoned.Load() {
+			return ErrCanceled
 		}
 		return nil
 	}

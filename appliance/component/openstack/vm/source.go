@@ -26,6 +26,7 @@ type Source struct {
 	// [Manager.Describe] sets these.
 	Host       string // name of a VM's hypervisor
 	Idle       bool   // nothing writes to its disks
+	Scratch    bool   // nova has created ephemeral or swap disks in Ceph, which are missing from Disks
 	Disks      []SourceDisk
 	Definition []byte // JSON, for [Manager.Restore]
 }
@@ -34,6 +35,7 @@ type Source struct {
 type SourceDisk struct {
 	Name     string
 	Image    string // POOL/NAME
+	Size     int64  // bytes that OpenStack has on record; 0: none
 	Snapshot string // of an image, which never changes
 }
 
@@ -43,10 +45,15 @@ type definition struct {
 	Ports   []json.RawMessage          `json:"ports,omitempty"`
 	Volumes map[string]json.RawMessage `json:"volumes,omitempty"` // by the name of the disk
 	Image   json.RawMessage            `json:"image,omitempty"`   // that of a VM only if it does not boot from a volume
+
+	Names map[string]string `json:"names,omitempty"` // of the networks and security groups of the ports, by ID
 }
 
 // VolumeImage returns the image in Ceph of a volume, as POOL/NAME.
 func VolumeImage(id string) string { return Pool + "/volume-" + id }
+
+// GlanceImage returns the image in Ceph of an image in glance, as POOL/NAME.
+func GlanceImage(id string) string { return "glance/" + id }
 
 // listed has the fields of servers, volumes and images that select the sources.
 type listed struct {
@@ -100,7 +107,7 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 		}
 		if s := add(KindVM, l); l.Image != "" && !c.shared {
 			s.Unsaved, s.Outside, covered[l.ID] = "the local disk", true, false
-		} else if l.Flavor.Ephemeral > 0 {
+		} else if l.Flavor.Ephemeral > 0 && !c.shared {
 			s.Unsaved = "the ephemeral disk"
 		}
 	}
@@ -127,7 +134,8 @@ func (m *Manager) Describe(ctx context.Context, s *Source) (exists bool, err err
 	if err != nil {
 		return false, err
 	}
-	d := &definition{Volumes: map[string]json.RawMessage{}}
+	d := &definition{Volumes: map[string]json.RawMessage{}, Names: map[string]string{}}
+	s.Disks = nil
 	switch s.Kind {
 	case KindVM:
 		err = c.describeServer(ctx, s, d)
@@ -138,7 +146,7 @@ func (m *Manager) Describe(ctx context.Context, s *Source) (exists bool, err err
 		}
 		s.Idle = len(v.Attachments) == 0
 	default:
-		s.Idle, s.Disks = true, []SourceDisk{{Name: "disk", Image: "glance/" + s.ID, Snapshot: "snap"}}
+		s.Idle, s.Disks = true, []SourceDisk{{Name: "disk", Image: GlanceImage(s.ID), Snapshot: "snap"}}
 		err = c.get(ctx, glance, "images/"+s.ID, &d.Image)
 	}
 	if hasStatus(err, http.StatusNotFound) && (s.Kind != KindVM || d.Server == nil) {
@@ -153,7 +161,12 @@ func (m *Manager) Describe(ctx context.Context, s *Source) (exists bool, err err
 func (c *cloud) describeVolume(ctx context.Context, s *Source, d *definition, name, id string) error {
 	var response struct{ Volume json.RawMessage }
 	err := c.get(ctx, cinder, "volumes/"+id, &response)
-	d.Volumes[name], s.Disks = response.Volume, append(s.Disks, SourceDisk{Name: name, Image: VolumeImage(id)})
+	var v volume
+	if err == nil {
+		err = json.Unmarshal(response.Volume, &v)
+	}
+	d.Volumes[name] = response.Volume
+	s.Disks = append(s.Disks, SourceDisk{Name: name, Image: VolumeImage(id), Size: v.Size << 30})
 	return err
 }
 
@@ -166,19 +179,20 @@ func (c *cloud) describeServer(ctx context.Context, s *Source, d *definition) er
 		return err
 	}
 	s.Host, s.Idle = found.Host, found.Task == "" && (found.State == "stopped" || found.Host == "")
+	s.Scratch = c.shared && found.Flavor.Ephemeral+found.Flavor.Swap > 0
 	disks, err := c.disks(ctx, &found)
 	if i := slices.IndexFunc(disks, func(d api.VMDisk) bool { return d.Root }); i > 0 {
 		disks = slices.Concat(disks[i:i+1], disks[:i], disks[i+1:])
 	}
 	for _, disk := range disks {
 		switch image, _ := found.Image.(map[string]any); {
-		case disk.ISO != "" && !disk.Root: // its image has a backup
-		case disk.Volume != "":
+		case disk.Volume != "": // also a CD-ROM, without which the VM would not start
 			err = cmp.Or(err, c.describeVolume(ctx, s, d, disk.Name, disk.Volume))
+		case !disk.Root: // the ISO of an installation has its own backup
 		case found.Host == "":
 			return conflict("unshelve or exclude it", "it is on no host, so it has no root disk")
 		default:
-			s.Disks = append(s.Disks, SourceDisk{Name: disk.Name, Image: Pool + "/" + s.ID + "_disk"})
+			s.Disks = append(s.Disks, SourceDisk{Name: disk.Name, Image: Pool + "/" + s.ID + "_disk", Size: disk.Size})
 			id, _ := image["id"].(string)
 			err = cmp.Or(err, ignore(http.StatusNotFound, c.get(ctx, glance, "images/"+id, &d.Image)))
 		}
@@ -186,5 +200,27 @@ func (c *cloud) describeServer(ctx context.Context, s *Source, d *definition) er
 	if err == nil && (len(disks) == 0 || !disks[0].Root) {
 		return conflict("repair or exclude it", "it has no root disk")
 	}
-	return cmp.Or(err, c.get(ctx, neutron, "ports?device_id="+s.ID, d))
+	return cmp.Or(err, c.describePorts(ctx, s, d))
+}
+
+func (c *cloud) describePorts(ctx context.Context, s *Source, d *definition) error {
+	err := c.get(ctx, neutron, "ports?device_id="+s.ID, d)
+	name := func(path, id string) {
+		var response map[string]struct{ Name string }
+		if err == nil && d.Names[id] == "" {
+			err = ignore(http.StatusNotFound, c.get(ctx, neutron, path+id+"?fields=name", &response))
+		}
+		for _, resource := range response {
+			d.Names[id] = resource.Name
+		}
+	}
+	for _, text := range d.Ports {
+		var p savedPort
+		err = cmp.Or(err, json.Unmarshal(text, &p))
+		name("networks/", p.Network)
+		for _, group := range p.Groups {
+			name("security-groups/", group)
+		}
+	}
+	return err
 }

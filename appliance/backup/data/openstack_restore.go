@@ -1,0 +1,292 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"roost/appliance/api"
+	"roost/appliance/backup/worker"
+	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/vm"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// createInCloud creates a VM, a volume or an image.
+func (r *run) createInCloud(ctx context.Context, b *api.DataBackup, name string) (err error) {
+	in, shared := r.restoration(ctx, b, name)
+	defer shared.end()
+	if in.Definition, err = r.readFile(b, definitionFile); err != nil {
+		return err
+	}
+	in.Fill = func(step context.Context, disk, image string) error {
+		return shared.use(step, func() error {
+			return r.restoreDisks(b, []vm.SourceDisk{{Name: disk, Image: image}}, in.Disk == "")
+		})
+	}
+	in.Read = func(step context.Context, disk string, to io.WriterAt) error {
+		return shared.use(step, func() error {
+			_, err := r.worker.Call(worker.Request{Read: &worker.Part{Backup: b.ID, Name: disk}, To: to})
+			return err
+		})
+	}
+	_, err = r.config.Cloud.Restore(ctx, store.Actor{Name: r.job.By}, in)
+	return err
+}
+
+// restoration returns the request for an operation of package vm. The caller ends the shared worker.
+func (r *run) restoration(ctx context.Context, b *api.DataBackup, name string) (*vm.Restoration, *sharedWorker) {
+	in := &vm.Restoration{DataRestoreRequest: *r.job.Restore, Job: r.job.ID, Backup: b}
+	in.Name = name
+	in.Note = func(text string) { _ = r.note(ctx, text) } // the end of the job has the same error
+	return in, &sharedWorker{cancel: func() {
+		_ = r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) { // likewise
+			finish(tx, status, job, r.action, errCanceled)
+		})
+	}}
+}
+
+// sharedWorker lets the steps of an operation use the job's worker while the job waits for them.
+type sharedWorker struct {
+	cancel func() // cancels the job, which is the only way to interrupt its worker
+
+	mu    sync.Mutex
+	ended bool
+}
+
+func (w *sharedWorker) use(step context.Context, do func() error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.ended {
+		return vm.ErrCanceled
+	}
+	defer context.AfterFunc(step, func() {
+		if context.Cause(step) == vm.ErrCanceled {
+			w.cancel()
+		}
+	})()
+	return do()
+}
+
+// end waits for a step that uses the worker, and refuses further ones.
+func (w *sharedWorker) end() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ended = true
+}
+
+// restoreDisks creates or replaces images. Each has the name of its disk in the backup. With firmware, the root disk
+// also takes the UEFI variables and the TPM state.
+func (r *run) restoreDisks(b *api.DataBackup, disks []vm.SourceDisk, firmware bool) (err error) {
+	var images []worker.Image
+	for _, d := range disks {
+		image := worker.Image{Disk: d.Name, Name: d.Image, MinSize: d.Size, Snapshot: d.Snapshot}
+		if firmware && d.Name == b.Disks[0].Name {
+			if image.Metadata, err = r.savedFirmware(b); err != nil {
+				return err
+			}
+		}
+		images = append(images, image)
+	}
+	return r.restoreImages(b, true, images...)
+}
+
+// savedFirmware returns the metadata for the root disk of a VM. A backup has no such state if the VM's host did not
+// respond, so an earlier one is then the source.
+func (r *run) savedFirmware(b *api.DataBackup) (map[string]string, error) {
+	out := map[string]string{}
+	for _, file := range openstack.FirmwareFiles() {
+		i := slices.IndexFunc(r.backups.Items, func(o api.DataBackup) bool {
+			return itemOf(&o).key() == itemOf(b).key() && !o.Time.After(b.Time) && slices.Contains(o.Files, file)
+		})
+		if i < 0 {
+			continue
+		}
+		content, err := r.readFile(&r.backups.Items[i], file)
+		if err != nil {
+			return nil, err
+		}
+		out[openstack.RestoredKey(file)] = base64.StdEncoding.EncodeToString(content)
+	}
+	return out, nil
+}
+
+// replaceInCloud replaces the disks of a VM or a volume. The content of an image is only restored if it is lost.
+func (r *run) replaceInCloud(ctx context.Context, s vm.Source, b *api.DataBackup) error {
+	i := &item{kind: s.Kind, id: s.ID, name: s.Name}
+	if exists, err := r.describeInCloud(ctx, &s); !exists {
+		return cmp.Or(err, errDeleted)
+	}
+	if s.Kind == vm.KindImage {
+		return r.replaceImage(ctx, i, &s, b)
+	}
+	saved, err := r.savedImages(b)
+	if err != nil {
+		return err
+	}
+	if s.ID == b.Item { // an interrupted replacement may have left them missing
+		addScratchDisks(&s, imagesIn(saved))
+	}
+	disks, notes, err := matchDisks(&s, b, saved)
+	if err != nil {
+		return err
+	}
+	in, shared := r.restoration(ctx, b, s.Name)
+	defer shared.end()
+	in.Replaced = &s
+	in.Overwrite = func(step context.Context) error {
+		return shared.use(step, func() error { return r.restoreDisks(b, disks, true) })
+	}
+	if _, err = r.config.Cloud.Restore(ctx, store.Actor{Name: r.job.By}, in); err != nil {
+		return err
+	}
+	for _, text := range notes {
+		in.Note(i.String() + ": " + text)
+	}
+	return nil
+}
+
+func (r *run) replaceImage(ctx context.Context, i *item, s *vm.Source, b *api.DataBackup) error {
+	if s.ID != b.Item {
+		return fmt.Errorf("the backup is of another image, and the content of %s cannot change; give a new name "+
+			"instead of --replace", i)
+	}
+	if lost, err := r.isImageLost(imagesOf(s)...); !lost {
+		return cmp.Or(err, r.note(ctx, i.String()+" has its content, which never changes"))
+	}
+	return r.restoreDisks(b, s.Disks, false)
+}
+
+func imagesIn(saved map[string]savedImage) (images []string) {
+	for _, disk := range slices.Sorted(maps.Keys(saved)) {
+		images = append(images, saved[disk].Image)
+	}
+	return images
+}
+
+// matchDisks returns the disks of a source that a backup replaces, with their names in that backup, and a note for each
+// other disk of both. The root disks always match. Others match by their images, or by their names if the backup is of
+// another VM: a name such as sdb passes from a removed disk to the next.
+func matchDisks(
+	s *vm.Source, b *api.DataBackup, saved map[string]savedImage,
+) (matched []vm.SourceDisk, notes []string, err error) {
+	left := slices.Clone(b.Disks)
+	for n, d := range s.Disks {
+		i := slices.IndexFunc(left, func(was api.DataBackupDisk) bool {
+			return n == 0 || s.ID == b.Item && saved[was.Name].Image == d.Image || s.ID != b.Item && was.Name == d.Name
+		})
+		if i < 0 {
+			notes = append(notes, "its disk "+d.Name+" is not in the backup, and remains as it is")
+			continue
+		}
+		if d.Size > 0 && left[i].Size > d.Size {
+			return nil, nil, fmt.Errorf("%s has %d MiB in the backup; enlarge it to that first", d.Name, left[i].Size>>20)
+		}
+		d.Name = left[i].Name
+		matched, left = append(matched, d), slices.Delete(left, i, i+1)
+	}
+	for _, d := range left {
+		notes = append(notes, fmt.Sprintf("it does not have the disk %s of the backup; restore that with --disk %[1]s",
+			d.Name))
+	}
+	return matched, notes, nil
+}
+
+// savedDisk is a disk in a backup.
+type savedDisk struct {
+	backup *api.DataBackup
+	name   string
+}
+
+// savedDisks returns the newest copy of each image of OpenStack. A volume may have been attached or detached since its
+// backup, which is then that of another item.
+func (r *run) savedDisks() (map[string]savedDisk, error) {
+	out := map[string]savedDisk{}
+	for _, b := range r.newest() {
+		if b.Kind == spec.DataImage {
+			out[vm.GlanceImage(b.Item)] = savedDisk{b, onlyDisk}
+		}
+		if b.Kind != spec.DataVM && b.Kind != spec.DataVolume || r.excludes(itemOf(b)) {
+			continue
+		}
+		saved, err := r.savedImages(b)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the backup of %s; exclude that item to continue: %w", itemOf(b), err)
+		}
+		for name, disk := range saved {
+			if other, found := out[disk.Image]; !found || other.backup.Time.Before(b.Time) {
+				out[disk.Image] = savedDisk{b, name}
+			}
+		}
+	}
+	return out, nil
+}
+
+// restoreLostDisks restores the missing images of a source, and changes no other. It never creates an empty one, so a VM
+// cannot start while a disk is missing.
+func (r *run) restoreLostDisks(ctx context.Context, s vm.Source, index func() (map[string]savedDisk, error)) error {
+	i := &item{kind: s.Kind, id: s.ID, name: s.Name}
+	lost, notes, err := r.findLostDisks(ctx, &s, index)
+	switch {
+	case err != nil:
+		return r.attempt(ctx, "checking", i.String(), func() error { return err })
+	case len(lost) > 0:
+		err = r.attempt(ctx, "restoring", i.String(), func() (err error) {
+			for b, disks := range lost {
+				if err == nil {
+					err = r.restoreDisks(b, disks, b.Item == s.ID)
+				}
+			}
+			return err
+		})
+	}
+	for _, text := range notes {
+		err = cmp.Or(err, r.note(ctx, i.String()+text))
+	}
+	return err
+}
+
+// findLostDisks returns the missing disks of a source by the backups that have them, with their names there.
+func (r *run) findLostDisks(
+	ctx context.Context, s *vm.Source, index func() (map[string]savedDisk, error),
+) (lost map[*api.DataBackup][]vm.SourceDisk, notes []string, err error) {
+	if exists, err := r.config.Cloud.Describe(ctx, s); api.Conflict.In(err) { // so it has no backup in this state
+		return nil, []string{" is skipped: " + err.Error()}, nil
+	} else if !exists || err != nil {
+		return nil, nil, err
+	}
+	saved, err := index()
+	if err != nil {
+		return nil, nil, err
+	}
+	addScratchDisks(s, slices.Sorted(maps.Keys(saved)))
+	lost = map[*api.DataBackup][]vm.SourceDisk{}
+	var kept []string
+	for _, d := range s.Disks {
+		missing, err := r.isImageLost(d.Image)
+		switch from, found := saved[d.Image]; {
+		case err != nil:
+			return nil, nil, err
+		case !missing:
+			kept = append(kept, d.Name)
+		case !found && len(s.Disks) == 1:
+			notes = append(notes, " is lost, and has no backup")
+		case !found:
+			notes = append(notes, " cannot start: its disk "+d.Name+" is lost, and has no backup")
+		default:
+			d.Name = from.name
+			lost[from.backup] = append(lost[from.backup], d)
+		}
+	}
+	if len(lost) > 0 && len(kept) > 0 {
+		notes = append(notes, " keeps the disks that were not lost, which may be newer: "+strings.Join(kept, ", "))
+	}
+	return lost, notes, nil
+}
