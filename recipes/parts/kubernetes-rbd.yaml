@@ -2,6 +2,7 @@
 # volumes. roostd starts them if the site configuration enables both Kubernetes and Ceph.
 include: [volumes.yaml]
 component: {name: kubernetes-rbd, of: csi}
+optionalIncludes: [kubernetes-snapshots.yaml]
 packages:
   - ceph-common
   - e2fsprogs
