@@ -44,13 +44,15 @@ func (b *reconciler) cephFSSteps() []component.Step {
 	return steps
 }
 
-// withSubvolumeCaps extends RBD capabilities with those to create, resize, remove and use subvolumes. Each subvolume
+// withSubvolumeCaps extends RBD capabilities with those to manage and use subvolumes and their snapshots. Each subvolume
 // has its own RADOS namespace in the data pool (--namespace-isolated), so the user cannot read other files.
 func withSubvolumeCaps(list [][2]string) [][2]string {
 	own := " with vol_name=" + fileSystem + " group_name=" + sharedGroup
-	for _, verb := range []string{"create", "info", "resize", "rm"} {
+	for _, verb := range []string{"create", "info", "resize", "rm", "snapshot create", "snapshot rm"} {
 		list[0][1] += ", allow command 'fs subvolume " + verb + "'" + own
 	}
+	list[0][1] += ", allow command 'fs subvolume snapshot clone'" + own + " target_group_name=" + sharedGroup +
+		", allow command 'fs clone status'" + own
 	list[1][1] += ", allow r fsname=" + fileSystem
 	list[2][1] += ", allow rw pool=" + poolFiles + " namespace=fsvolumens_*"
 	return list

@@ -102,7 +102,7 @@ func (b *reconciler) poolSteps() []component.Step {
 	}
 	return []component.Step{
 		{Name: "pools", Check: b.hasPools, Apply: b.ensurePools, Limit: time.Minute, Serves: resizing},
-		{Name: "capabilities", Check: b.hasCloudCaps, Apply: b.updateCloudCaps, Serves: component.Always},
+		{Name: "capabilities", Check: b.hasCurrentCaps, Apply: b.updateCaps, Serves: component.Always},
 	}
 }
 

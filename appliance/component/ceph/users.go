@@ -30,25 +30,37 @@ func (b *reconciler) importUser(ctx context.Context, user string) error {
 	return b.Keys.Write(file, []byte(digest))
 }
 
-// hasCloudCaps returns nil if the capabilities of cinder have been updated since the daemon started. Release 0.3 grants
-// fewer, also again after a rollback.
-func (b *reconciler) hasCloudCaps(context.Context) error {
-	if slices.Contains(b.spec.Pools, poolGlance) && !b.seen.remembers("update "+userCinder) {
-		return fmt.Errorf("the capabilities of %s have not been updated yet", userCinder)
+// outdatedUsers returns the users whose capabilities have not been updated since the daemon started. Release 0.3 grants
+// them fewer, also again after a rollback.
+func (b *reconciler) outdatedUsers() (users []string) {
+	if slices.Contains(b.spec.Pools, poolGlance) {
+		users = append(users, userCinder)
+	}
+	if slices.Contains(b.spec.Pools, poolKubernetes) {
+		users = append(users, userKubernetes)
+	}
+	return slices.DeleteFunc(users, func(user string) bool { return b.seen.remembers("update " + user) })
+}
+
+func (b *reconciler) hasCurrentCaps(context.Context) error {
+	if users := b.outdatedUsers(); len(users) > 0 {
+		return fmt.Errorf("the capabilities of %s have not been updated yet", users[0])
 	}
 	return nil
 }
 
-func (b *reconciler) updateCloudCaps(ctx context.Context) error {
+func (b *reconciler) updateCaps(ctx context.Context) error {
 	keys, err := b.keys()
 	if err != nil {
 		return err
 	}
-	text := keyring(userCinder, keys[userCinder], capsOf(userCinder, nil))
-	if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
-		return err
+	for _, user := range b.outdatedUsers() {
+		text := keyring(user, keys[user], capsOf(user, nil))
+		if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
+			return err
+		}
+		b.seen.remember("update " + user)
 	}
-	b.seen.remember("update " + userCinder)
 	return nil
 }
 

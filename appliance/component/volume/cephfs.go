@@ -67,6 +67,10 @@ func (c *Cluster) subvolumeInfo(ctx context.Context, i image) (subvolume, error)
 	if err != nil {
 		return subvolume{}, err
 	}
+	if bytes.Contains(out, []byte(`"snapshot-retained"`)) { // its state
+		return subvolume{}, &failure{program: "ceph", verb: "find " + i.String(), errno: syscall.ENOENT,
+			stderr: "only its snapshots remain"}
+	}
 	return parseSubvolume(out)
 }
 

@@ -75,10 +75,9 @@ func validCapabilities(i image, list []*csi.VolumeCapability) error {
 // poolParameter is the parameter of a storage class that names a pool.
 const poolParameter = "pool"
 
-// target returns the image for a CreateVolume request. Names that Ceph accepts are used unchanged, so that operators
-// can find them.
+// target returns the image for a CreateVolume request.
 func (d *Driver) target(name string, parameters map[string]string) (image, error) {
-	out := image{d.Pool, name}
+	out := image{d.Pool, cephName(name)}
 	for key, value := range parameters {
 		if key != poolParameter {
 			return out, status.Errorf(codes.InvalidArgument, "unknown parameter %q; only pool is supported", key)
@@ -88,12 +87,18 @@ func (d *Driver) target(name string, parameters map[string]string) (image, error
 	if !isName(out.pool) {
 		return out, status.Errorf(codes.InvalidArgument, "%q is not a valid pool name", out.pool)
 	}
-	const long = "name-"
-	if !isName(name) || strings.HasPrefix(name, long) {
-		sum := sha256.Sum256([]byte(name))
-		out.name = long + hex.EncodeToString(sum[:])
-	}
 	return out, nil
+}
+
+// cephName returns the name in Ceph for that of a request. Names that Ceph accepts are used unchanged, so that
+// operators can find them.
+func cephName(name string) string {
+	const long = "name-"
+	if isName(name) && !strings.HasPrefix(name, long) {
+		return name
+	}
+	sum := sha256.Sum256([]byte(name))
+	return long + hex.EncodeToString(sum[:])
 }
 
 // requestedSize returns the size in bytes for a capacity range, a multiple of 1 MiB.
@@ -116,14 +121,13 @@ func requestedSize(r *csi.CapacityRange) (int64, error) {
 	return size, nil
 }
 
-// CreateVolume creates an image, or returns the existing one.
+// CreateVolume creates a volume, empty or from a snapshot or another volume, or returns the existing one.
 func (d *Driver) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
 	if r.GetName() == "" {
 		return nil, status.Error(codes.InvalidArgument, "the request has no name")
 	}
-	if r.GetVolumeContentSource() != nil || len(r.GetMutableParameters()) > 0 {
-		return nil, status.Error(codes.InvalidArgument,
-			"volumes cannot be created from other volumes, nor with mutable parameters")
+	if len(r.GetMutableParameters()) > 0 {
+		return nil, status.Error(codes.InvalidArgument, "volumes have no mutable parameters")
 	}
 	image, err := d.target(r.GetName(), r.GetParameters())
 	if err == nil {
@@ -141,8 +145,9 @@ func (d *Driver) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) (
 		return nil, err
 	}
 	defer release()
-	err = d.Cluster.create(ctx, image, size)
-	if failed(err, syscall.EEXIST) {
+	if r.GetVolumeContentSource() != nil {
+		size, err = d.createFrom(ctx, r, image)
+	} else if err = d.Cluster.create(ctx, image, size); failed(err, syscall.EEXIST) {
 		if size, err = d.Cluster.size(ctx, image); err == nil && !fits(size, r.GetCapacityRange()) {
 			return nil, status.Errorf(codes.AlreadyExists, "volume %s exists with another size, %d bytes", image, size)
 		}
@@ -150,7 +155,8 @@ func (d *Driver) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) (
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	return &csi.CreateVolumeResponse{Volume: &csi.Volume{VolumeId: image.String(), CapacityBytes: size}}, nil
+	return &csi.CreateVolumeResponse{Volume: &csi.Volume{VolumeId: image.String(), CapacityBytes: size,
+		ContentSource: r.GetVolumeContentSource()}}, nil
 }
 
 func fits(size int64, r *csi.CapacityRange) bool {
@@ -170,7 +176,7 @@ func toStatus(err error) error {
 	return status.Error(codes.Internal, err.Error())
 }
 
-// DeleteVolume removes an image, if it exists.
+// DeleteVolume removes a volume, if it exists. Its snapshots and clones remain.
 func (d *Driver) DeleteVolume(ctx context.Context, r *csi.DeleteVolumeRequest) (*csi.DeleteVolumeResponse, error) {
 	image, release, err := d.acquire(r.GetVolumeId())
 	if status.Code(err) == codes.NotFound {
@@ -187,6 +193,7 @@ func (d *Driver) DeleteVolume(ctx context.Context, r *csi.DeleteVolumeRequest) (
 	if err != nil && !failed(err, syscall.ENOENT) {
 		return nil, toStatus(err)
 	}
+	d.purge(ctx, image)
 	return &csi.DeleteVolumeResponse{}, nil
 }
 
@@ -291,7 +298,8 @@ func (d *Driver) ControllerGetCapabilities(
 	out := &csi.ControllerGetCapabilitiesResponse{}
 	for _, c := range []csi.ControllerServiceCapability_RPC_Type{
 		csi.ControllerServiceCapability_RPC_CREATE_DELETE_VOLUME, csi.ControllerServiceCapability_RPC_EXPAND_VOLUME,
-		csi.ControllerServiceCapability_RPC_SINGLE_NODE_MULTI_WRITER,
+		csi.ControllerServiceCapability_RPC_SINGLE_NODE_MULTI_WRITER, csi.ControllerServiceCapability_RPC_CLONE_VOLUME,
+		csi.ControllerServiceCapability_RPC_CREATE_DELETE_SNAPSHOT, csi.ControllerServiceCapability_RPC_LIST_SNAPSHOTS,
 	} {
 		out.Capabilities = append(out.Capabilities, &csi.ControllerServiceCapability{
 			Type: &csi.ControllerServiceCapability_Rpc{Rpc: &csi.ControllerServiceCapability_RPC{Type: c}}})

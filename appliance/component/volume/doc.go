@@ -3,7 +3,7 @@
 //
 // [Driver] serves the three CSI services on one socket and registers with the kubelet. It creates, resizes and deletes
 // volumes with the release's rbd program, and attaches them with the kernel's clients. A host without those, such as a
-// lab's container, uses [FUSE]. The upstream external-provisioner and external-resizer sidecars forward requests from
+// lab's container, uses [FUSE]. The upstream provisioner, resizer and snapshotter sidecars forward requests from
 // Kubernetes. [Releaser.Release] unmounts all volumes of the host before Ceph and the network stop at shutdown.
 //
 // Promises: every call is idempotent, also after a crash; only one host at a time writes to a volume, which Ceph's
@@ -11,8 +11,7 @@
 // before and after mkfs, and one without a mark must be blank; keys are never passed as arguments, rbd reads them from
 // a file.
 //
-// A volume ID is POOL/IMAGE; shared volumes use the CephFS data pool. No volume records a monitor. Snapshots and clones
-// are not supported yet.
+// A volume ID is POOL/IMAGE; shared volumes use the CephFS data pool. No volume records a monitor.
 //
 // A shared volume is a CephFS subvolume with a quota. The Ceph manager creates and deletes it. The driver's Ceph user
 // can access only these subvolumes and their objects.
@@ -21,6 +20,19 @@
 // repairs that can lose files, on request and after a snapshot.
 //
 // [Local] is a second driver, for volumes on the host's own disk (package local).
+//
+// # Snapshots and clones
+//
+// A snapshot ID is POOL/VOLUME@NAME. A snapshot is crash-consistent, and exists once it is in the catalog (catalog.go).
+// Volumes, snapshots and clones can be deleted in any order.
+//
+// A snapshot of an RBD volume is a clone that nothing writes to (clone.go). A new volume is cloned under a temporary
+// name, and flattened if it would have eight ancestors. Its first mount grows the file system (prepare.go). A deleted
+// image that has clones waits in the pool's trash; each deletion removes those that have none left. librbd can do that
+// itself (rbd_move_parent_to_trash_on_remove), but misses images after a crash, and Ceph 18's Python binding cannot
+// list such a trash.
+//
+// A snapshot of a shared volume is one of its subvolume, and a clone is a copy (cephfs_clone.go).
 //
 // # Moving a volume
 //

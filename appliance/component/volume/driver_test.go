@@ -35,7 +35,7 @@ func cluster(t *testing.T) *Cluster {
 	}
 	t.Setenv(volumetest.Dir, t.TempDir())
 	return &Cluster{Program: program, Rados: program, Ceph: program, Mount: program, User: "kubernetes",
-		Keyring: "/nowhere"}
+		Keyring: "/nowhere", Library: volumetest.Library{}}
 }
 
 func driver(t *testing.T) *Driver {

@@ -50,6 +50,9 @@ func (d *Driver) stage(
 	if err == nil && i.shared() {
 		return "", d.stageShared(ctx, i, point, desired.GetMountFlags())
 	}
+	if err == nil && desired != nil {
+		device, err = d.prepareClone(ctx, mapped{i, device}, point, desired.GetFsType())
+	}
 	if err == nil && device == "" {
 		device, err = d.attach(ctx, i, mode)
 	}

@@ -85,8 +85,8 @@ func FuzzAnswers(f *testing.F) {
 		if v, err := parseSubvolume(b); err == nil && (v.size < 0 || !strings.HasPrefix(v.path, sharedRoot)) {
 			t.Errorf("shared volume %+v", v)
 		}
-		if note, err := parseMeta(b, metaFileSystem); err == nil && note != "" && !bytes.Contains(b, []byte(":")) {
-			t.Errorf("note %q", note)
+		if meta, err := parseMeta(b); err == nil && len(meta) > 0 && !bytes.Contains(b, []byte(":")) {
+			t.Errorf("metadata %q", meta)
 		}
 	})
 }

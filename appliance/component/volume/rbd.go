@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"roost/appliance/component/ceph/rbd"
 )
 
 // Cluster is a Ceph cluster, accessed through Ceph's command-line tools.
@@ -25,6 +27,8 @@ type Cluster struct {
 	User    string // without "client."; admin when empty
 	Keyring string // file with the user's key
 	FUSE    *FUSE  // attaches volumes; the kernel's clients do when nil
+
+	Library Library // a new connection for each use when nil
 }
 
 // failure is a failed call of rbd or ceph, whose exit status is an errno.
@@ -121,13 +125,14 @@ func isName(s string) bool {
 
 const mib = 1 << 20
 
+const imageFeatures = "layering,exclusive-lock,deep-flatten" // see dropObjectMap
+
 // create creates an image of size bytes, a multiple of 1 MiB. It fails with EEXIST if the image exists.
 func (c *Cluster) create(ctx context.Context, i image, size int64) error {
 	if i.shared() {
 		return c.createShared(ctx, i, size)
 	}
-	_, err := c.run(ctx, "create", i.String(), "--size", megabytes(size),
-		"--rbd_default_features=layering,exclusive-lock,deep-flatten") // see dropObjectMap
+	_, err := c.run(ctx, "create", i.String(), "--size", megabytes(size), "--rbd_default_features="+imageFeatures)
 	return err
 }
 
@@ -148,6 +153,8 @@ type imageInfo struct {
 	ID       string   `json:"id"`
 	Size     int64    `json:"size"` // bytes
 	Features []string `json:"features"`
+
+	Snapshots int `json:"snapshot_count"` // including the removed ones that clones still need
 }
 
 func (i imageInfo) hasObjectMap() bool { return slices.Contains(i.Features, "object-map") }
@@ -177,40 +184,54 @@ func (c *Cluster) grow(ctx context.Context, i image, size int64) error {
 	return err
 }
 
+// remove removes a volume. Ceph keeps the data that its snapshots and clones need.
 func (c *Cluster) remove(ctx context.Context, i image) error {
 	if i.shared() {
-		_, err := c.subvolume(ctx, "rm", i)
+		_, err := c.subvolume(ctx, "rm", i, "--retain-snapshots")
 		return err
 	}
 	// A large image can take longer than a call may, and an interrupted removal starts again from the beginning.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Hour)
 	defer cancel()
 	_, err := c.run(ctx, "rm", i.String(), "--no-progress")
-	if failed(err, syscall.ENOTEMPTY) {
-		if err = c.removeOwnSnapshots(ctx, i); err == nil {
-			_, err = c.run(ctx, "rm", i.String(), "--no-progress")
-		}
+	if !failed(err, syscall.ENOTEMPTY) {
+		return err
+	}
+	if others, failure := c.removeOwnSnapshots(ctx, i); others || failure != nil {
+		return cmp.Or(failure, err)
+	}
+	if _, err = c.run(ctx, "rm", i.String(), "--no-progress"); !failed(err, syscall.ENOTEMPTY) {
+		return err
+	}
+	// It has clones, and no users: librbd checks those first (PreRemoveRequest.cc).
+	info, err := c.info(ctx, i)
+	if err == nil {
+		_, err = c.run(ctx, "rename", i.String(), image{i.pool, info.ID + rbd.DeletedSuffix}.String())
 	}
 	return err
 }
 
 // meta returns a metadata value of an image; empty if it is not set.
 func (c *Cluster) meta(ctx context.Context, i image, key string) (string, error) {
+	values, err := c.allMeta(ctx, i)
+	return values[key], err
+}
+
+func (c *Cluster) allMeta(ctx context.Context, i image) (map[string]string, error) {
 	out, err := c.run(ctx, "image-meta", "list", i.String(), "--format", "json")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return parseMeta(out, key)
+	return parseMeta(out)
 }
 
 // parseMeta parses the output of rbd image-meta list, which is empty if there is no metadata.
-func parseMeta(out []byte, key string) (string, error) {
-	values := map[string]string{}
-	if len(bytes.TrimSpace(out)) == 0 {
-		return "", nil
+func parseMeta(out []byte) (values map[string]string, err error) {
+	if len(bytes.TrimSpace(out)) > 0 && json.Unmarshal(out, &values) != nil {
+		return nil, fmt.Errorf("cannot read the metadata of an image: rbd printed %.200q", out)
 	}
-	if err := json.Unmarshal(out, &values); err != nil {
-		return "", fmt.Errorf("cannot read the metadata of an image: rbd printed %.200q", out)
+	if values == nil {
+		values = map[string]string{}
 	}
-	return values[key], nil
+	return values, nil
 }

@@ -139,20 +139,23 @@ func repairXFS(device, point string, out io.Writer) error {
 	return nil
 }
 
-// removeOwnSnapshots removes the snapshots that repairs and backups took, and no others.
-func (c *Cluster) removeOwnSnapshots(ctx context.Context, i image) error {
+// removeOwnSnapshots removes the snapshots that repairs, backups and clones took, and reports whether others remain.
+func (c *Cluster) removeOwnSnapshots(ctx context.Context, i image) (others bool, err error) {
 	out, err := c.run(ctx, "snap", "list", i.String(), "--format", "json")
 	if err != nil {
-		return err
+		return false, err
 	}
 	var snapshots []struct{ Name string }
 	if json.Unmarshal(out, &snapshots) != nil {
-		return fmt.Errorf("cannot read the snapshots of an image: rbd printed %.200q", out)
+		return false, fmt.Errorf("cannot read the snapshots of an image: rbd printed %.200q", out)
 	}
 	for _, s := range snapshots {
-		if err == nil && (strings.HasPrefix(s.Name, health.SnapshotPrefix) || strings.HasPrefix(s.Name, rbd.SnapshotPrefix)) {
+		begins := func(prefix string) bool { return strings.HasPrefix(s.Name, prefix) }
+		if !begins(health.SnapshotPrefix) && !begins(rbd.SnapshotPrefix) && !begins(clonePrefix) {
+			others = true
+		} else if err == nil {
 			_, err = c.run(ctx, "snap", "rm", i.String()+"@"+s.Name, "--no-progress")
 		}
 	}
-	return err
+	return others, err
 }

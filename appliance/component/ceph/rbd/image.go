@@ -42,6 +42,12 @@ func (c *Cluster) Remove(image string) error {
 	return c.call("remove", arguments{"image": image}, nil, nil)
 }
 
+// DeletedSuffix ends the name of an image that is kept only for its clones.
+const DeletedSuffix = "+deleted" // frozen; as in the script
+
+// Purge moves the images with [DeletedSuffix] to the trash of their pool, and removes those that have no clones.
+func (c *Cluster) Purge(pool string) error { return c.call("purge", arguments{"pool": pool}, nil, nil) }
+
 // Stage creates an empty image under a temporary name, for [Cluster.Commit], and returns that name.
 func (c *Cluster) Stage(image string, size int64, with Settings) (string, error) {
 	args := arguments{"image": image + stagingSuffix, "size": size, "features": with.Features, "metadata": with.Metadata}

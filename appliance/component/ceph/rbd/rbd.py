@@ -1,5 +1,6 @@
 """Serves the requests of rbd.go. Each request and response is a line of JSON, which may be followed by data."""
 
+import contextlib
 import datetime
 import errno
 import json
@@ -15,6 +16,7 @@ NEARLY_FULL = 0.8  # of a pool; Ceph warns at 0.85
 TOO_FULL = 0.9  # for a restore; Ceph blocks all writes at 0.95
 STAGING = ".roost-restore"
 REPLACED = ".roost-replaced"  # ends the name of an image in the trash
+DELETED = "+deleted"
 TRASH_SECONDS = 7 * 24 * 3600
 FEATURES = (rbd.RBD_FEATURE_LAYERING | rbd.RBD_FEATURE_EXCLUSIVE_LOCK | rbd.RBD_FEATURE_OBJECT_MAP |
             rbd.RBD_FEATURE_FAST_DIFF | rbd.RBD_FEATURE_DEEP_FLATTEN)  # those that need no further arguments
@@ -22,6 +24,11 @@ FEATURES = (rbd.RBD_FEATURE_LAYERING | rbd.RBD_FEATURE_EXCLUSIVE_LOCK | rbd.RBD_
 
 class Refusal(Exception):
     errno = errno.EBUSY
+
+
+def named_snapshots(image):
+    """Returns the snapshots of an open image, without the removed ones that Ceph keeps for their clones."""
+    return [s for s in image.list_snaps() if s["namespace"] != rbd.RBD_SNAP_NAMESPACE_TYPE_TRASH]
 
 
 class Server:
@@ -55,7 +62,7 @@ class Server:
 
     def versions(self, image):
         """Returns the snapshots of an open image by their versions, the oldest first."""
-        snapshots = sorted(image.list_snaps(), key=lambda s: s["id"])
+        snapshots = sorted(named_snapshots(image), key=lambda s: s["id"])
         return {f"{self.cluster.get_fsid()}/{image.id()}/{s['id']}/{s['name']}": s["name"] for s in snapshots}
 
     def stat(self, image, snapshot):
@@ -107,7 +114,7 @@ class Server:
             with rbd.Image(context, name, read_only=True) as i:
                 return {"size": i.size(), "features": i.features() & FEATURES, "metadata": dict(i.metadata_list()),
                         "users": [w["addr"] for w in i.watchers_list()],
-                        "snapshots": [s["name"] for s in i.list_snaps() if not s["name"].startswith(prefix)]}
+                        "snapshots": [s["name"] for s in named_snapshots(i) if not s["name"].startswith(prefix)]}
         except rbd.ImageNotFound:
             return None
 
@@ -213,9 +220,26 @@ class Server:
         now = datetime.datetime.now(datetime.timezone.utc).replace(tzinfo=None)
         for entry in list(rbd.RBD().trash_list(self.pool(pool))):
             if entry["name"].endswith(REPLACED) and (full or entry["deferment_end_time"].replace(tzinfo=None) < now):
-                rbd.RBD().trash_remove(self.pool(pool), entry["id"], force=True)
+                self.remove_from_trash(pool, entry["id"])
         if failure:
             raise failure
+
+    def remove_from_trash(self, pool, image_id):
+        """Returns False if the image has clones, or if another client is removing it."""
+        try:
+            rbd.RBD().trash_remove(self.pool(pool), image_id, force=True)
+        except (rbd.ImageHasSnapshots, rbd.ImageBusy, rbd.ImageNotFound):
+            return False
+        return True
+
+    def purge(self, pool):
+        for name in rbd.RBD().list(self.pool(pool)):
+            if name.endswith(DELETED):
+                with contextlib.suppress(rbd.ImageNotFound, rbd.ImageBusy, rbd.ImageExists):  # another client moves it
+                    rbd.RBD().trash_move(self.pool(pool), name, 0)
+        left = [entry["id"] for entry in rbd.RBD().trash_list(self.pool(pool)) if entry["name"].endswith(DELETED)]
+        while removed := [image_id for image_id in left if self.remove_from_trash(pool, image_id)]:
+            left = [image_id for image_id in left if image_id not in removed]
 
     def sweep_image(self, pool, name, prefix, keep):
         with rbd.Image(self.pool(pool), name, read_only=True) as image:

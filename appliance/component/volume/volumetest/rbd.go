@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -50,9 +51,16 @@ type rbd struct{ dir string }
 // state persists between calls.
 type state struct {
 	Meta    map[string]map[string]string // metadata by image
-	Shared  map[string]string            // sizes of shared volumes
+	Shared  map[string]string            // sizes of shared volumes and their snapshots
 	Devices map[string]string            // device to image
 	Locks   map[string]Lock              // locks of other hosts, by image
+
+	Parents map[string]string // by clone
+	Clones  map[string]string // by shared volume: its snapshot until it is complete, then ""
+	Keys    []string          // of an omap
+
+	Calls  *int // until they fail
+	Failed bool
 
 	Blocklist map[string]string // expiry in seconds, by client
 }
@@ -62,7 +70,8 @@ func (r *rbd) split(args []string) (words []string, options map[string]string) {
 	options = map[string]string{}
 	for i := 0; i < len(args); i++ {
 		switch a := args[i]; {
-		case slices.Contains([]string{"--no-progress", "--read-only", "--no_shrink", "--namespace-isolated"}, a):
+		case slices.Contains([]string{"--no-progress", "--read-only", "--no_shrink", "--namespace-isolated",
+			"--retain-snapshots"}, a):
 			options[a] = "yes"
 		case strings.HasPrefix(a, "--") && strings.Contains(a, "="):
 			name, value, _ := strings.Cut(a, "=")
@@ -79,7 +88,7 @@ func (r *rbd) split(args []string) (words []string, options map[string]string) {
 
 func (r *rbd) run(args []string) error {
 	words, options := r.split(args)
-	return update(r.dir, func(s *state) error { return r.do(s, words, options) })
+	return r.counted(func(s *state) error { return r.do(s, words, options) })
 }
 
 // update changes the state in a directory.
@@ -93,7 +102,8 @@ func update(dir string, change func(*state) error) error {
 		return err
 	}
 	s := state{Meta: map[string]map[string]string{}, Shared: map[string]string{}, Devices: map[string]string{},
-		Locks: map[string]Lock{}, Blocklist: map[string]string{}}
+		Locks: map[string]Lock{}, Blocklist: map[string]string{}, Parents: map[string]string{},
+		Clones: map[string]string{}}
 	if b, err := os.ReadFile(filepath.Join(dir, "state.json")); err == nil {
 		if err := json.Unmarshal(b, &s); err != nil {
 			return err
@@ -117,7 +127,9 @@ func (r *rbd) do(s *state, words []string, options map[string]string) error {
 	case strings.Contains(words[0], "@"):
 		return mount(words[0], words[1])
 	case words[0] == "fs":
-		return r.subvolume(s, words[2:], options)
+		return s.cephFS(words[1:], options)
+	case strings.Contains(words[0], "omap") && !strings.HasPrefix(words[1], "rbd_header."):
+		return omap(s, words)
 	}
 	switch words[0] {
 	case "create":
@@ -130,27 +142,26 @@ func (r *rbd) do(s *state, words []string, options map[string]string) error {
 		if err != nil {
 			return syscall.ENOENT
 		}
-		fmt.Printf(`{"id":%q,"size":%d}`+"\n", strings.Replace(words[1], "/", "_", 1), info.Size())
+		id := strings.Replace(words[1], "/", "_", 1)
+		if strings.Contains(id, "+") { // no host maps it, so setMeta does not need its name
+			id = fmt.Sprint(info.Sys().(*syscall.Stat_t).Ino)
+		}
+		fmt.Printf(`{"id":%q,"size":%d,"snapshot_count":%d}`+"\n", id, info.Size(), s.children(words[1]))
 		return nil
 	case "resize":
 		return r.resize(words[1], options["--size"])
 	case "snap":
 		return r.snap(s, words[1], words[2])
 	case "rm":
-		if len(r.snapshots(words[1])) > 0 {
-			return syscall.ENOTEMPTY
-		}
-		for _, image := range s.Devices {
-			if image == words[1] {
-				return syscall.EBUSY
-			}
-		}
-		if err := os.Remove(r.file(words[1])); err != nil {
-			return syscall.ENOENT
-		}
-		delete(s.Meta, words[1])
-		return nil
+		return r.remove(s, words[1])
+	case "clone":
+		return r.clone(s, words[1], words[2])
+	case "flatten", "rename":
+		return r.change(s, words[0], words[1], words[2:])
 	case "image-meta":
+		if words[1] == "set" {
+			return r.change(s, words[1], words[2], words[3:])
+		}
 		return json.NewEncoder(os.Stdout).Encode(s.Meta[words[2]])
 	case "setomapval":
 		return setMeta(s, words[1], words[2])
@@ -158,6 +169,21 @@ func (r *rbd) do(s *state, words []string, options map[string]string) error {
 		return locks(s, words, options)
 	}
 	return syscall.EINVAL
+}
+
+// remove fakes rbd rm.
+func (r *rbd) remove(s *state, image string) error {
+	switch {
+	case slices.Contains(slices.Collect(maps.Values(s.Devices)), image):
+		return syscall.EBUSY
+	case len(r.snapshots(image)) > 0 || s.children(image) > 0:
+		return syscall.ENOTEMPTY
+	case os.Remove(r.file(image)) != nil:
+		return syscall.ENOENT
+	}
+	delete(s.Meta, image)
+	delete(s.Parents, image)
+	return nil
 }
 
 // setMeta fakes rados setomapval for the metadata in the header of an image.

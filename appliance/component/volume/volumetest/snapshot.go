@@ -22,15 +22,20 @@ func (r *rbd) snapshots(image string) (list []map[string]string) {
 // snap fakes rbd snap.
 func (r *rbd) snap(s *state, verb, name string) error {
 	image, _, _ := strings.Cut(name, "@")
-	switch _, err := os.Stat(r.file(name)); {
+	switch {
 	case verb == "list":
 		return json.NewEncoder(os.Stdout).Encode(r.snapshots(image))
-	case slices.Contains(slices.Collect(maps.Values(s.Devices)), image):
-		return syscall.EROFS
 	case verb == "rm":
 		return os.Remove(r.file(name))
-	case err == nil:
+	case slices.Contains(slices.Collect(maps.Values(s.Devices)), image):
+		return syscall.EROFS
+	}
+	return r.createSnapshot(image, name)
+}
+
+func (r *rbd) createSnapshot(image, snapshot string) error {
+	if _, err := os.Stat(r.file(snapshot)); err == nil {
 		return syscall.EEXIST
 	}
-	return command("cp", r.file(image), r.file(name)).Run()
+	return command("cp", r.file(image), r.file(snapshot)).Run()
 }
