@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"io/fs"
 )
 
 const (
@@ -22,8 +21,7 @@ func (h *Host) addonRevision() string {
 	image, _ := h.container("coredns") // applying the add-ons reports a missing image
 	sum := sha256.New()
 	sum.Write([]byte(image))
-	names, _ := fs.Glob(manifests, "manifests/*.yaml") // the pattern is well-formed
-	for _, name := range names {
+	for _, name := range manifestNames() {
 		text, _ := manifests.ReadFile(name) // embedded
 		sum.Write(text)
 	}
@@ -46,7 +44,7 @@ func (b *reconciler) objects() ([]object, error) {
 	}
 	list, err := addons(addonValues{
 		dns: b.dns, domain: b.spec.Domain, coredns: image, upstream: b.upstream(),
-		volumes: b.volumes, shared: b.shared, ingress: b.ingress, confined: b.confines(),
+		volumes: b.volumes, shared: b.shared, snapshots: b.snapshots, ingress: b.ingress, confined: b.confines(),
 		clustered: b.placement.Clustered, metrics: b.read(proxyCA + ".crt"),
 		kubelets: b.read(nodeCA + ".crt"), disabled: b.spec.Disable,
 	})
@@ -77,14 +75,15 @@ func (b *reconciler) outdatedAddons(ctx context.Context, r *apiClient) (outdated
 	}
 	var others map[string]bool // read when first needed
 	for _, o := range list {
-		applied, err := appliedAnnotations(ctx, r, o)
+		have, err := readInstalled(ctx, r, o)
+		applied := have.Metadata.Annotations
 		switch {
 		case errors.Is(err, errNotFound):
 			outdated = append(outdated, o)
 			continue
 		case err != nil:
 			return nil, err
-		case applied[digestAnnotation] == annotationsOf(o)[digestAnnotation] || foreign(o, applied[digestAnnotation]):
+		case applied[digestAnnotation] == annotationsOf(o)[digestAnnotation] || have.isForeign(o):
 			continue
 		case others == nil:
 			if others, err = b.otherRevisions(ctx, r); err != nil {
@@ -118,24 +117,36 @@ func (b *reconciler) otherRevisions(ctx context.Context, r *apiClient) (map[stri
 	return found, nil
 }
 
-// appliedAnnotations returns the annotations of an object in the cluster.
-func appliedAnnotations(ctx context.Context, r *apiClient, o object) (map[string]string, error) {
-	path, err := pathOf(o)
-	if err != nil {
-		return nil, err
-	}
-	have := struct {
-		Metadata struct {
-			Annotations map[string]string `json:"annotations"`
-		} `json:"metadata"`
-	}{}
-	err = r.get(ctx, path, &have)
-	return have.Metadata.Annotations, err
+// installed is an object of the add-ons as it is in the cluster.
+type installed struct {
+	Metadata struct {
+		Annotations map[string]string `json:"annotations"`
+		Writers     []writer          `json:"managedFields"`
+	} `json:"metadata"`
 }
 
-// foreign reports whether an APIService belongs to software that a user installed, such as metrics-server. Such an
-// object is left alone.
-func foreign(o object, digest string) bool { return o["kind"] == "APIService" && digest == "" }
+// writer is a client that has set fields of an object.
+type writer struct {
+	Manager, Subresource string
+	Fields               struct {
+		Spec *struct{} `json:"f:spec"`
+	} `json:"fieldsV1"`
+}
+
+func readInstalled(ctx context.Context, r *apiClient, o object) (have installed, err error) {
+	path, err := pathOf(o)
+	if err == nil {
+		err = r.get(ctx, path, &have)
+	}
+	return have, err
+}
+
+// isForeign reports whether an object belongs to software that a user installed, such as metrics-server or a snapshot
+// controller. Such an object is left alone.
+func (o *installed) isForeign(wanted object) bool {
+	return wanted["kind"] == "APIService" && o.Metadata.Annotations[digestAnnotation] == "" ||
+		wanted["kind"] == "CustomResourceDefinition" && o.isUsersCRD()
+}
 
 // hasPolicyAccess returns nil if the network policy enforcer may read the cluster. That is the only add-on that the
 // kubelet waits for, and only a new cluster is without it.
@@ -152,6 +163,9 @@ func (b *reconciler) applyAddons(ctx context.Context) error {
 		list, err := b.outdatedAddons(ctx, r)
 		for _, o := range list {
 			failed := r.apply(ctx, o)
+			if o["kind"] == "VolumeSnapshotClass" { // its CRD is not served yet, or is a user's without this version
+				failed = ignoreNotFound(failed)
+			}
 			if errors.As(failed, new(unavailableError)) { // each further one may take until its timeout
 				return failed
 			}

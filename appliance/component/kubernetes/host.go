@@ -120,7 +120,7 @@ func (h *Host) configured(c *spec.Config, memory int64) plan {
 	p := plan{spec: c.Kubernetes.Defaults(), host: h.ID, node: h.Node, reserved: h.reserve(c, memory),
 		siteAddresses: component.SiteAddresses(c), reservedCPUs: string(c.CPU.Platform),
 		volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files,
-		aligned: len(c.Devices.For(spec.ForPods)) > 0}
+		snapshots: h.hasVolumes(c) && h.hasPart(snapshotsPart), aligned: len(c.Devices.For(spec.ForPods)) > 0}
 	p.protection, p.egress = h.protectionOf(c, memory), egressEnvironment(c)
 	if machines := string(c.CPU.Machines); c.OpenStack != nil && h.RunsWorkloads && machines != "" {
 		p.reservedCPUs, p.strictCPUs = p.reservedCPUs+","+machines, true

@@ -39,7 +39,7 @@ func TestFiles(t *testing.T) {
 	for name, change := range map[string]func(*plan){
 		"controller": func(*plan) {}, "worker": func(p *plan) { p.roles, p.witness = roles{}, true },
 		"divided": func(p *plan) { p.roles, p.reservedCPUs, p.cpuManaged = roles{}, "0-1,8", true },
-		"volumes": func(p *plan) { p.volumes, p.elect = true, true },
+		"volumes": func(p *plan) { p.volumes, p.snapshots, p.elect = true, true, true },
 		"ingress": func(p *plan) { p.ingress = true },
 		"settings": func(p *plan) {
 			p.spec.Kubelet = &spec.Kubelet{
@@ -78,7 +78,7 @@ func TestAddons(t *testing.T) {
 	for _, upstream := range [][]string{nil, {"10.0.0.53", "10.0.0.54"}} {
 		list, err := addons(addonValues{
 			dns: "10.96.0.10", domain: "cluster.local", coredns: "roost.local/coredns:1", upstream: upstream,
-			volumes: true, shared: true, ingress: true,
+			volumes: true, shared: true, snapshots: true, ingress: true,
 			metrics: []byte("PEM"),
 		})
 		if err != nil {

@@ -17,8 +17,15 @@ import (
 	"roost/appliance/spec"
 )
 
-//go:embed manifests/*.yaml
+//go:embed manifests
 var manifests embed.FS
+
+// manifestNames lists the manifests in the order in which they are applied.
+func manifestNames() []string {
+	crds, _ := fs.Glob(manifests, "manifests/crds/*.yaml") // the patterns are well-formed
+	others, _ := fs.Glob(manifests, "manifests/*.yaml")
+	return append(crds, others...)
+}
 
 // Roost's users in the cluster. The manifests define their permissions.
 const (
@@ -37,6 +44,7 @@ type addonValues struct {
 	upstream  []string // DNS servers for other names
 	volumes   bool     // pods have volumes on Ceph
 	shared    bool     // pods have shared volumes on CephFS
+	snapshots bool     // volumes on Ceph have snapshots
 	ingress   bool     // the release has HAProxy
 	confined  bool     // Pod Security is enforced, and operators are bound for each namespace
 	clustered bool     // no host can roll back to a release without placements
@@ -60,10 +68,6 @@ func addons(a addonValues) ([]object, error) {
 	if a.clustered {
 		metricsLabels = "{roost/managed: always}"
 	}
-	names, err := fs.Glob(manifests, "manifests/*.yaml")
-	if err != nil {
-		return nil, err
-	}
 	// The values are addresses, a validated domain, the name of one of our images, base64 and a quoted string, so none
 	// can inject YAML.
 	values := strings.NewReplacer(
@@ -74,12 +78,12 @@ func addons(a addonValues) ([]object, error) {
 		"{{kubeletAuthority}}", strconv.Quote(string(a.kubelets)),
 	)
 	absent := map[string]bool{"manifests/volumes.yaml": !a.volumes, "manifests/files.yaml": !a.shared,
-		"manifests/ingress.yaml": !a.ingress}
+		"manifests/ingress.yaml": !a.ingress, "manifests/snapshots.yaml": !a.snapshots}
 	absent["manifests/dns.yaml"] = slices.Contains(a.disabled, spec.AddonDNS)
 	absent["manifests/metrics.yaml"] = slices.Contains(a.disabled, spec.AddonMetrics)
 	var out []object
-	for _, name := range names {
-		if absent[name] {
+	for _, name := range manifestNames() {
+		if absent[name] || !a.snapshots && strings.HasPrefix(name, "manifests/crds/volumesnapshot") {
 			continue
 		}
 		text, err := fs.ReadFile(manifests, name)

@@ -29,6 +29,7 @@ type plan struct {
 	aligned      bool // pods have devices, which are aligned with their CPUs
 	volumes      bool // pods have volumes on Ceph
 	shared       bool // pods have shared volumes on CephFS
+	snapshots    bool // volumes on Ceph have snapshots
 	localDriver  bool // pods have volumes on this host
 	ingress      bool // this host serves Ingress on ports 80 and 443
 

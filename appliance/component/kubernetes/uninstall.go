@@ -28,7 +28,7 @@ func (h *Host) uninstall(ctx context.Context) error {
 	if h.Metrics != nil {
 		h.Metrics.setTarget(nil)
 	}
-	everything := plan{roles: roles{control: true, member: true}, volumes: true, ingress: true}
+	everything := plan{roles: roles{control: true, member: true}, volumes: true, snapshots: true, ingress: true}
 	everything.localDriver = h.hasLocalDriver()
 	for _, u := range slices.Backward(everything.units()) {
 		if err := h.removeUnit(ctx, u.Name); err != nil {

@@ -48,7 +48,11 @@ func (b *reconciler) volumeSteps() []component.Step {
 		{Name: "Ceph monitors", Check: b.followMonitors},
 		{Name: "Ceph blocklist", Check: b.isNotBlocklisted, Limit: 10 * time.Minute}}
 	for _, u := range b.volumeUnits() {
-		steps = append(steps, b.start(u.Name))
+		if u.Name == snapshotController {
+			steps = append(steps, b.snapshotControllerStep())
+		} else {
+			steps = append(steps, b.start(u.Name))
+		}
 	}
 	return append(steps, component.Step{Name: "volumes", Check: b.volumesServed, Limit: 2 * time.Minute})
 }
@@ -163,6 +167,7 @@ func (p plan) volumeUnits() []component.Unit {
 	if p.member {
 		units = append(units, p.sidecar("csi-provisioner", "Volumes on request", "--timeout=2m",
 			"--default-fstype=ext4"), p.sidecar("csi-resizer", "Larger volumes on request", "--timeout=2m"))
+		units = append(units, p.snapshotUnits()...)
 	}
 	return units
 }
@@ -172,12 +177,16 @@ func (p plan) volumeUnits() []component.Unit {
 func (p plan) sidecar(program, description string, args ...string) component.Unit {
 	confined := slices.DeleteFunc(confinement(),
 		func(line string) bool { return strings.HasPrefix(line, "DynamicUser=") })
+	return p.volumeClient(program, description, confined, append(args, "--csi-address="+driverSocket)...)
+}
+
+// volumeClient returns the unit of an upstream program that uses the API as the user roost:volumes.
+func (p plan) volumeClient(program, description string, confined []string, args ...string) component.Unit {
 	return component.Unit{
 		Name: program + ".service", Description: description, Head: []string{"After=volumed.service",
 			"StartLimitIntervalSec=0"},
 		Credentials: credentials(append([]string{clusterCA + ".crt", "volumes.conf"}, pair(certVolumes)...)...),
-		Program: append([]string{"/usr/bin/" + program, "--csi-address=" + driverSocket,
-			"--kubeconfig=%d/volumes.conf", "--retry-interval-max=30s",
+		Program: append([]string{"/usr/bin/" + program, "--kubeconfig=%d/volumes.conf", "--retry-interval-max=30s",
 			fmt.Sprintf("--leader-election=%v", p.elect),
 			"--leader-election-namespace=kube-system"}, args...),
 		Lines: append(restartLines(), confined...),

@@ -68,7 +68,8 @@ func TestVolumes(t *testing.T) {
 	if err := ensure(t, h, &spec.Config{}); err != nil {
 		t.Fatal(err)
 	}
-	want = []string{"stop kubelet.service", "stop csi-resizer.service", "stop csi-provisioner.service",
+	want = []string{"stop kubelet.service", "stop snapshot-controller.service", "stop csi-snapshotter.service",
+		"stop csi-resizer.service", "stop csi-provisioner.service",
 		"stop volumed.service", "stop volumes.service", "stop kube-scheduler.service"}
 	if i := slices.Index(m.acts, want[0]); i < 0 || !slices.Equal(m.acts[i:i+len(want)], want) {
 		t.Errorf("did %q", m.acts)
