@@ -21,7 +21,7 @@ const (
 
 // excludedStorage are the tests that never run. docs/workloads/conformance.md has the reasons.
 var excludedStorage = []string{
-	`\[Disruptive\]`, `\[Feature:(SELinux|VolumeAttributesClass|VolumeSnapshotDataSource)\]`, `any volume data source`,
+	`\[Disruptive\]`, `\[Feature:(SELinux|VolumeAttributesClass)\]`, `any volume data source`,
 }
 
 // inapplicable are the reasons with which a test skips itself for a class or a volume mode. Too few nodes are none.
