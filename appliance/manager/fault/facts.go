@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/redundancy"
+	"roost/appliance/spec"
 	"roost/images"
 )
 
@@ -50,6 +51,7 @@ type Facts struct {
 	site  *api.Topology     // nil: only the hosts are known
 	model *redundancy.Model // of site; built on first use
 
+	config   *spec.SiteConfig    // nil on a seed
 	problems map[string][]string // validation errors of stored configurations, by entity
 
 	// Current is the severity of each current alarm, by kind and entity. It provides hysteresis at thresholds.
@@ -103,6 +105,7 @@ func (f *Facts) Conditions() map[Scope][]api.Condition {
 	found.conditions[Scope{fromRecords, "site"}] = nil
 	found.site()
 	found.invalidConfigurations()
+	found.dataWithoutBackups()
 	for _, g := range f.Groups {
 		found.serviceGroup(g)
 	}

@@ -195,6 +195,9 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Hosts, f.Operators, f.Update = store.Hosts().Scan(tx), store.Operators().Scan(tx), store.Updates().Last(tx)
 	f.Groups, f.Accounts = store.ServiceGroups().Scan(tx), store.Placement(tx).Accounts
 	f.Configs, f.problems = revisions(tx), configProblems(tx)
+	if site := store.SiteRevisions().Last(tx); site != nil {
+		f.config = site.Config
+	}
 	f.site, f.model = store.Topology(tx), nil
 	f.Current = map[string]api.Severity{}
 	for _, a := range alarms {

@@ -1,0 +1,67 @@
+package fault
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/api/catalogue"
+	"roost/appliance/spec"
+	"roost/test/scenario"
+)
+
+const missingDataBackup = "data-backup-missing"
+
+func TestDataWithoutBackups(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*spec.SiteConfig)
+		want   string
+	}{
+		"no component": {func(*spec.SiteConfig) {}, ""},
+		"no volume":    {func(s *spec.SiteConfig) { s.Services = map[string]spec.Service{"a": {}} }, ""},
+		"volume": {
+			func(s *spec.SiteConfig) { s.Services = map[string]spec.Service{"a": {Volume: "1GiB"}} }, "service groups",
+		},
+		"pods": {func(s *spec.SiteConfig) { s.Kubernetes = &spec.Kubernetes{} }, "Kubernetes"},
+		"VMs":  {func(s *spec.SiteConfig) { s.OpenStack, s.Ceph = &spec.OpenStack{}, &spec.Ceph{} }, "OpenStack, Ceph"},
+		"the site's own target": {func(s *spec.SiteConfig) {
+			s.Ceph, s.Backup = &spec.Ceph{}, &spec.BackupTarget{Directory: "/a"}
+		}, "Ceph"},
+		"a target": {func(s *spec.SiteConfig) {
+			s.Ceph, s.Backup = &spec.Ceph{}, &spec.BackupTarget{Data: &spec.DataBackup{Directory: "/a"}}
+		}, ""},
+	} {
+		facts, got := &Facts{config: &spec.SiteConfig{}}, ""
+		c.change(facts.config)
+		for _, condition := range facts.Conditions()[Scope{fromRecords, "site"}] {
+			if condition.Kind == missingDataBackup {
+				got = condition.Text
+				scenario.SawAlarm(t, condition.Kind)
+			}
+		}
+		if (got == "") != (c.want == "") || got != "" && !strings.HasSuffix(got, "of "+c.want+" has no backups") {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// TestMissingDataBackupIsHarmless checks that the alarm spares a new site, stops no update, and can be disabled.
+func TestMissingDataBackupIsHarmless(t *testing.T) {
+	const day = 24 * time.Hour
+	pending := &api.Alarm{Condition: NewCondition(missingDataBackup, "site", nil, "text"), State: api.Pending}
+	after := func(age time.Duration, overrides spec.Alarms) *api.Alarm {
+		kind, _ := catalogue.Of(overrides, missingDataBackup)
+		next, _ := advance(pending, kind, age, start)
+		return next
+	}
+	if a := after(day-time.Second, nil); a.State != api.Pending {
+		t.Errorf("on the first day it is %s", a.State)
+	}
+	if a := after(day, nil); a.State != api.Active || a.Holds != "" || a.Severity.Rank() >= api.Major.Rank() {
+		t.Errorf("after a day it is %+v; a major alarm fails a campaign", a)
+	}
+	if a := after(1000*day, spec.Alarms{missingDataBackup: {Off: "unneeded"}}); a.State != api.Pending {
+		t.Errorf("although disabled, it is %s", a.State)
+	}
+}
