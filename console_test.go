@@ -43,7 +43,6 @@ const (
 	unsigned    = "it parses entire SBOMs and data from the internet, which is left to the operator's computer"
 	atHub       = "it works on a hub, which has its own pages"
 	signs       = "it needs a document that the person's own key has signed"
-	noPage      = "the console has no page for backups of data yet"
 	preview     = "the console calls it to show a plan"
 )
 
@@ -57,9 +56,7 @@ var verbsNotInConsole = map[string]string{
 
 	"release push": files, "support": files, "operator export": files, "site metrics": files,
 
-	"registry import": files, "registry proxy": local, "vm import": files,
-
-	"backup": noPage,
+	"registry import": files, "registry proxy": local, "vm import": files, "backup export": files,
 
 	"release diff": unsigned, "release vulnerabilities": unsigned,
 
@@ -84,9 +81,6 @@ var routesNotInConsole = map[string]string{
 	"PUT /v1/vm-images/{}/file": files,
 
 	"POST /v1/vm-imports": files, "PUT /v1/vm-imports/{}/disks/{}": files, "POST /v1/vm-imports/{}/commit": files,
-
-	"POST /v1/backups": noPage, "POST /v1/backups/verify": noPage, "POST /v1/backups/restores": noPage,
-	"POST /v1/backups/cancel": noPage,
 
 	"POST /v1/site/restore": files, "POST /v1/site/restore/plan": files,
 	"POST /v1/openstack/restore": files, "POST /v1/openstack/restore/plan": files,

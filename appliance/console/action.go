@@ -24,7 +24,7 @@ type action struct {
 	method string // API method; empty: POST
 	form   string // template of the form fields; may be empty
 	role   string // role that it needs; empty: operator
-	typed  bool   // the action is destructive, so the user must type the name of the VM, host or site
+	typed  bool   // the action is destructive, so the user must type the name of the VM, item, host or site
 
 	body   func(*page) any
 	check  func(*page) error            // validates the form before the call; may be nil
@@ -33,7 +33,8 @@ type action struct {
 
 func actions() []action {
 	groups := slices.Concat(forgetActions(), powerActions(), bmcActions(), groupActions(), followActions(),
-		receiverActions(), operatorActions(), releaseActions(), skipActions(), stageActions(), vmActions())
+		receiverActions(), operatorActions(), releaseActions(), skipActions(), stageActions(), vmActions(),
+		dataBackupActions())
 	return append(groups, []action{
 		handoverAction(),
 		hostRestoreAction(),

@@ -18,6 +18,10 @@ func (p *page) typed() (want, got string) {
 	if p.request.PathValue("vm") != "" {
 		vm, _ := p.VM() // after an error, the effect has failed too
 		want = vm.Name
+	} else if p.request.PathValue("backup") != "" {
+		if b, err := p.DataBackup(); err == nil { // otherwise the effect has failed too
+			want = b.ItemName()
+		}
 	} else if p.request.PathValue("host") == "" {
 		want = p.SiteName()
 	} else if h, err := p.Host(); err == nil { // otherwise the effect has failed too

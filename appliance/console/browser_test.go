@@ -87,6 +87,9 @@ func addresses() map[string]string {
 		"receivers": "/receivers", "receiver": "/receivers/add", "role": "/operators/" + keyOf("bert") + "/role",
 		"hub": "/hub", "verification": "/verification",
 
+		"data": "/data-backups?show=backups", "item": backupsOfWeb + "&show=backups",
+		"restore": "/data-backups/11110/restore", "replace": "/data-backups/11110/replace",
+
 		"graphs": "/hosts/controller-0/graphs", "search": "/search?q=e", "proxy": "/configuration/edit?setting=proxy",
 		"window": "/configuration/edit?setting=updates", "fencing": "/configuration/edit?setting=fencing",
 		"subnets": "/configuration/edit?setting=network", "packages": "/releases/kubernetes-ceph:2.2.0/packages",

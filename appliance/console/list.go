@@ -75,6 +75,8 @@ func (p *page) Suggestions() []string {
 	switch p.route.template {
 	case "packages":
 		return nil
+	case "databackups":
+		return []string{"kind:vm", "kind:volume", "kind:claim", "since:1d"}
 	case "hosts":
 		suggestions = []string{"state:offline", "-state:available"}
 	case "workloads":
@@ -97,6 +99,7 @@ func (p *page) Example() string {
 	return map[string]string{
 		"hosts": "state:offline -host:worker-0", "alarms": "host:worker-0 -kind:disk-slow",
 		"events": "host:worker-0 since:2d", "workloads": "host:worker-0 kind:vm", "packages": "openssl",
+		"databackups": "kind:vm web",
 	}[p.route.template]
 }
 

@@ -162,6 +162,8 @@ func panels() map[string]string {
 
 		"verification/report": "audit usage", // its steps are not watched, so it is polled with the usage
 
+		"databackups/state": "audit workload", // the steps of a job are polled
+
 		"repairs/list":   "alarm workload",
 		"workloads/list": "alarm workload", // workloads are not records; console.js polls them
 
@@ -426,7 +428,7 @@ func escape(text string) string   { return url.PathEscape(text) }
 func (p *page) fill(text string, escape func(string) string) string {
 	for _, name := range []string{
 		"host", "service", "alarm", "update", "release", "revision", "field", "receiver", "operator", "fingerprint",
-		"kind", "pool", "image", "digest", "vm", "disk", "nic", "snapshot", "operation",
+		"kind", "pool", "image", "digest", "vm", "disk", "nic", "snapshot", "operation", "backup",
 	} {
 		text = strings.ReplaceAll(text, "{"+name+"}", escape(p.request.PathValue(name)))
 	}

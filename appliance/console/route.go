@@ -46,6 +46,7 @@ func sections() []section {
 				path: "/backups", title: "Backups", tab: "Backups", template: "backups",
 				verb: "roost site status", call: "/v1/site/status",
 			},
+			dataBackupsRoute(),
 			verificationRoute(),
 			{
 				path: "/receivers", title: "Receivers", tab: "Receivers", template: "receivers",

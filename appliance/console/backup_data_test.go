@@ -1,0 +1,198 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"roost/appliance/api"
+	"roost/appliance/console/consoletest"
+)
+
+const backupsOfWeb = dataBackupsPage + "?item=vm%2F" + webID
+
+// answerDataBackups gives the site a week of backups of some items. With faults, the last run has failed.
+func (h *harbour) answerDataBackups(faults bool) {
+	const day = 24 * time.Hour
+	all := &api.DataBackups{}
+	for _, b := range []api.DataBackup{
+		{Kind: "claim", Item: "pvc-1", Name: "shop/data-db-0"}, {Kind: "site", Item: "site", Name: "harbour"},
+		{Kind: "vm", Item: webID, Name: "web", Disks: []api.DataBackupDisk{{Name: "sda"}}},
+		{Kind: "vm", Item: "other", Name: "<img src=x>/.."},
+	} {
+		for i := range 7 {
+			b.ID, b.Time = fmt.Sprintf("%.4s%d", b.Item, i), before(time.Hour+time.Duration(i)*day)
+			b.Size, b.Consistency = 40<<30, api.ConsistencyFrozen
+			all.Items = append(all.Items, b)
+		}
+	}
+	job := api.BackupJob{By: "manager/backup", State: api.Done, Started: before(time.Hour), Ended: today, Succeeded: 4}
+	status := &api.DataBackupStatus{
+		Target: "s3://backups/harbour/ at https://s3.example", Complete: job.Started, Tested: before(3 * day), Run: &job,
+	}
+	restores := &api.DataRestores{}
+	if faults {
+		status.Complete, status.Failure = before(2*day), "vm/<img src=x>/..: cannot read its disk"
+		job.State, job.Failed, job.Failures = api.Failed, 1, []string{status.Failure}
+		restores.Items = []api.BackupJob{{
+			By: "operator/anna", State: api.Failed, Started: before(day), Error: "it was canceled",
+			Restore: &api.DataRestoreRequest{Backup: "claim/shop/data-db-0", Replace: true},
+		}, {
+			By: "operator/anna", State: api.Running, Started: before(time.Minute), Step: "restoring vm/web",
+			Restore: &api.DataRestoreRequest{Backup: "vm/web", Name: "web-2"},
+		}}
+	}
+	h.answers["GET /v1/backups"], h.answers["GET /v1/backups/status"] = all, status
+	h.answers["GET /v1/backups/restores"] = restores
+}
+
+func TestDataBackupPages(t *testing.T) {
+	h := broken()
+	all := ""
+	for path, want := range map[string][]string{
+		dataBackupsPage:                               {"is not complete", "Restore of vm/web as web-2", "restoring vm/web", "It was canceled"},
+		dataBackupsPage + "?show=backups":             {"shop/data-db-0", "7 backups", `href="` + backupsOfWeb},
+		dataBackupsPage + "?panel=backups&q=kind:rbd": {"No item matches"},
+		backupsOfWeb + "&panel=backups":               {"vm/web", "/data-backups/11116/verify"},
+		vmsPage + "/web?panel=backups":                {"/data-backups/11114/verify", "All 7 backups"},
+	} {
+		page := ask(h, path).Body.String()
+		contains(t, page, want...)
+		all += page
+	}
+	if strings.Contains(all, "<img") {
+		t.Error("a name is not escaped")
+	}
+	h.answers["GET /v1/backups/status"] = api.Conflict.Errorf("cannot use backups of data")
+	contains(t, ask(h, dataBackupsPage).Body.String(), "Add <code>backup.data</code>", "restoring vm/web")
+	contains(t, ask(h, vmsPage+"/web").Body.String(), "It has no backups, because")
+}
+
+func TestDataBackupRoles(t *testing.T) {
+	offered := regexp.MustCompile(`"/data-backups/(?:11110/)?([a-z]+)"`)
+	for role, want := range map[string]string{
+		"reader": "", "operator": "run verify verify ", "admin": "run verify restore cancel restore verify restore replace ",
+	} {
+		idle, busy := healthy(), broken()
+		idle.role, busy.role = role, role
+		pages := ask(idle, dataBackupsPage).Body.String() + ask(busy, dataBackupsPage).Body.String() +
+			ask(idle, vmsPage+"/web?panel=backups").Body.String()
+		got := ""
+		for _, match := range offered.FindAllStringSubmatch(pages, -1) {
+			got += match[1] + " "
+		}
+		if got != want {
+			t.Errorf("the role %s is offered %q, want %q", role, got, want)
+		}
+	}
+}
+
+func TestDataBackupActions(t *testing.T) {
+	seal := regexp.MustCompile(`name="seal" value="(\w+)"`)
+	const restore = "POST /v1/backups/restores "
+	for _, c := range []struct{ role, path, form, call string }{
+		{"operator", "run", "", "POST /v1/backups null"},
+		{"reader", "run", "", ""},
+		{"operator", "verify", "", "POST /v1/backups/verify {}"},
+		{"operator", "11112/verify", "", `POST /v1/backups/verify {"backup":"11112"}`},
+		{"admin", "cancel", "", "POST /v1/backups/cancel null"},
+		{"admin", "restore", "", restore + `{"all":true}`},
+		{"admin", "11112/restore", "name=a&isolated=true", restore + `{"backup":"11112","name":"a","noNetwork":true}`},
+		{"admin", "11112/restore", "name=a&disk=sda", restore + `{"backup":"11112","name":"a","disk":"sda"}`},
+		{"operator", "11112/restore", "name=a", ""},
+		{"admin", "11112/replace", "typed=web", restore + `{"backup":"11112","replace":true}`},
+		{"admin", "11112/replace", "typed=harbour", ""},
+		{"admin", "web/replace", "typed=web", ""}, // it would be whichever backup is the newest by then
+	} {
+		h, path := broken(), dataBackupsPage+"/"+c.path
+		h.role = c.role
+		form, _ := url.ParseQuery(c.form)
+		if match := seal.FindStringSubmatch(ask(h, path).Body.String()); match != nil {
+			form.Set("seal", match[1])
+		}
+		press(h, path, form)
+		if got := strings.Join(h.calls, "\n"); got != c.call {
+			t.Errorf("%s of %s with %s calls %s, want %s", path, c.role, c.form, got, c.call)
+		}
+	}
+}
+
+func TestThousandsOfDataBackups(t *testing.T) {
+	h, all := healthy(), &api.DataBackups{}
+	for i := range 2000 * 17 {
+		name := fmt.Sprint("ci/job-", i/17)
+		all.Items = append(all.Items, api.DataBackup{ID: fmt.Sprint(i), Kind: "claim", Item: name, Name: name})
+	}
+	h.answers["GET /v1/backups"] = all
+	page := ask(h, dataBackupsPage+"?panel=backups&from=100").Body.String()
+	if contains(t, page, "101 to 200 of 2000", "17 backups", "ci/job-199<"); len(page) > 64<<10 {
+		t.Errorf("the list has %d bytes", len(page))
+	}
+	contains(t, ask(h, dataBackupsPage+"?panel=backups&q=job-1999").Body.String(), "ci/job-1999<")
+}
+
+// silentTarget is a site whose target of backups never responds.
+type silentTarget struct{ *harbour }
+
+func (s silentTarget) Call(ctx context.Context, who *api.Session, method, path string, in, out any) error {
+	if path == dataBackupsCall {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return s.harbour.Call(ctx, who, method, path, in, out)
+}
+
+func TestSilentTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := silentTarget{healthy()}
+		c := New(Config{API: h, Sessions: h, Now: clockOfTests})
+		for path, want := range map[string]time.Duration{
+			dataBackupsPage: 0, dataBackupsPage + "?q=web": 0, dataBackupsPage + "?panel=state": 0, backupsOfWeb: 0,
+			vmsPage + "/web": 0, dataBackupsPage + "?panel=backups": targetTimeout,
+		} {
+			r, w, start := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder(), time.Now()
+			r.RemoteAddr = "127.0.0.1:1234"
+			r.AddCookie(&http.Cookie{Name: cookie, Value: "secret"})
+			c.ServeHTTP(w, r)
+			failed := strings.Contains(w.Body.String(), "the target has not responded")
+			if took := time.Since(start); w.Code != http.StatusOK || took != want || failed != (want > 0) {
+				t.Errorf("%s takes %s: %d %s", path, took, w.Code, w.Body)
+			}
+		}
+	})
+}
+
+// TestDataBackupsLoad checks that the list loads by itself, and again after a run, but not with each change of a job.
+func TestDataBackupsLoad(t *testing.T) {
+	h := healthy()
+	site := serve(t, h)
+	b := open(t, browser(t), site.URL)
+	b.Do(chromedp.Navigate(site.URL + dataBackupsPage))
+	b.Shows(time.Minute, "shop/data-db-0")
+	<-h.followed()
+	h.change("GET /v1/backups", "none", &api.DataBackups{Items: []api.DataBackup{{Kind: "vm", Name: "latest"}}})
+	status := func(ended time.Time, note string) {
+		run := &api.BackupJob{State: api.Done, Ended: ended, Notes: []string{note}}
+		h.change("GET /v1/backups/status", "audit", &api.DataBackupStatus{Run: run})
+		b.Shows(time.Minute, note)
+	}
+	status(today, "first note")
+	status(today, "second note")
+	if consoletest.Eval[bool](b, `document.body.innerText.includes('latest')`) {
+		t.Error("a change of a job has read the target")
+	}
+	status(today.Add(time.Hour), "third note")
+	b.Shows(time.Minute, "latest")
+	b.Clean(dataBackupsPage)
+	b.Do(chromedp.Navigate(site.URL + vmsPage + "/web"))
+	b.Shows(time.Minute, "The next backup of data saves it")
+}
