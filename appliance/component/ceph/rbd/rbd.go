@@ -5,20 +5,15 @@
 package rbd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	_ "embed"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
 	"path"
-	"sync"
 	"syscall"
-	"time"
+
+	"roost/appliance/component/ceph/script"
 )
 
 // SnapshotPrefix begins the names of the snapshots for backups. Cinder takes those for the snapshots of its own backup
@@ -31,7 +26,7 @@ const (
 )
 
 //go:embed rbd.py
-var script string
+var source string
 
 // Access is the address of a cluster, with a user.
 type Access struct {
@@ -43,94 +38,30 @@ type Access struct {
 }
 
 // Cluster is a connection to Ceph. Its methods name an image as POOL/NAME.
-type Cluster struct {
-	command *exec.Cmd
+type Cluster struct{ process *script.Process }
 
-	mu  sync.Mutex // one request at a time
-	in  io.WriteCloser
-	out *bufio.Reader
-}
-
-type arguments map[string]any
+type arguments = script.Arguments
 
 // Connect connects to a cluster. The end of ctx ends the connection and its calls.
 func Connect(ctx context.Context, to Access) (*Cluster, error) {
-	c := &Cluster{command: exec.CommandContext(ctx, "python3", "-I", "-c", script)}
-	in, inErr := c.command.StdinPipe()
-	out, outErr := c.command.StdoutPipe()
-	if err := cmp.Or(inErr, outErr); err != nil {
-		return nil, err
-	}
-	c.in, c.out = in, bufio.NewReader(out)
-	// At the end of its input, the script releases its image. After a kill, nobody could delete that for 30 seconds.
-	c.command.Stderr, c.command.Cancel, c.command.WaitDelay = os.Stderr, in.Close, 5*time.Second
-	if err := c.command.Start(); err != nil {
-		return nil, fmt.Errorf("cannot connect to Ceph: %w", err)
-	}
-	access := arguments{
+	process, err := script.Start(ctx, source, arguments{
 		"monitors": to.Monitors, "user": to.User, "key": to.Key, "config": to.Config, "keyring": to.Keyring,
-	}
-	if err := c.call("connect", access, nil, nil); err != nil {
-		c.Close() // err has the cause
+	})
+	if err != nil {
 		return nil, err
 	}
-	return c, nil
+	return &Cluster{process}, nil
 }
 
 // Close ends the connection.
-func (c *Cluster) Close() error {
-	c.in.Close()
-	return c.command.Wait()
-}
+func (c *Cluster) Close() error { return c.process.Close() }
 
-// call sends a request with its data. A result of the type []byte is filled with the data of the response.
-func (c *Cluster) call(method string, args arguments, data []byte, result any) (err error) {
-	defer func() {
-		if err != nil {
-			subject := cmp.Or(args["image"], args["pool"], args["user"])
-			err = fmt.Errorf("cannot use Ceph: %s %v: %w", method, subject, err)
-		}
-	}()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := json.NewEncoder(c.in).Encode(arguments{"method": method, "args": args, "length": len(data)}); err != nil {
-		return err
+func (c *Cluster) call(method string, args arguments, data []byte, result any) error {
+	if err := c.process.Call(method, args, data, result); err != nil {
+		return fmt.Errorf("cannot use Ceph: %s %v: %w", method, cmp.Or(args["image"], args["pool"]), err)
 	}
-	if _, err := c.in.Write(data); err != nil {
-		return err
-	}
-	var response struct {
-		Error  string
-		Errno  syscall.Errno
-		Length int
-		Result any
-	}
-	buffer, wantsData := result.([]byte)
-	if !wantsData {
-		response.Result = result
-	}
-	line, err := c.out.ReadBytes('\n')
-	switch {
-	case err != nil || json.Unmarshal(line, &response) != nil:
-		return errors.New("the client has stopped; the journal has the reason")
-	case response.Error != "":
-		return &failure{response.Error, response.Errno}
-	case response.Length != len(buffer):
-		_, _ = c.out.Discard(response.Length) // the next call fails if this does
-		return io.ErrUnexpectedEOF
-	}
-	_, err = io.ReadFull(c.out, buffer)
-	return err
+	return nil
 }
-
-// failure is an error of librbd or librados. It matches its errno, such as [syscall.ENOENT].
-type failure struct {
-	text  string
-	errno syscall.Errno
-}
-
-func (f *failure) Error() string { return f.text }
-func (f *failure) Unwrap() error { return f.errno }
 
 // CreateSnapshot takes a snapshot of an image, as after a power cut. The image may be mapped with krbd's exclusive.
 func (c *Cluster) CreateSnapshot(image, name string) error {

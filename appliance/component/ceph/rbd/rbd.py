@@ -1,11 +1,9 @@
-"""Serves the requests of rbd.go. Each request and response is a line of JSON, which may be followed by data."""
+"""Serves the requests of rbd.go. Package script provides serve and Refusal."""
 
 import contextlib
 import datetime
-import errno
 import json
 import struct
-import sys
 import time
 
 import rados
@@ -22,16 +20,14 @@ FEATURES = (rbd.RBD_FEATURE_LAYERING | rbd.RBD_FEATURE_EXCLUSIVE_LOCK | rbd.RBD_
             rbd.RBD_FEATURE_FAST_DIFF | rbd.RBD_FEATURE_DEEP_FLATTEN)  # those that need no further arguments
 
 
-class Refusal(Exception):
-    errno = errno.EBUSY
-
-
 def named_snapshots(image):
     """Returns the snapshots of an open image, without the removed ones that Ceph keeps for their clones."""
     return [s for s in image.list_snaps() if s["namespace"] != rbd.RBD_SNAP_NAMESPACE_TYPE_TRASH]
 
 
 class Server:
+    current = None  # the open image
+
     def connect(self, monitors, user, key, config, keyring):
         conf = {"keyring": keyring or "/dev/null", "rbd_cache": "false",
                 "client_mount_timeout": "60", "rados_mon_op_timeout": "60", "rados_osd_op_timeout": "300"}
@@ -249,24 +245,4 @@ class Server:
                 self.remove_snapshot(f"{pool}/{name}", snapshot)
 
 
-def main():
-    server, source, sink = Server(), sys.stdin.buffer, sys.stdout.buffer
-    server.current = None
-    for line in source:
-        request, data = json.loads(line), b""
-        if request["length"]:
-            request["args"]["data"] = source.read(request["length"])
-        try:
-            result = getattr(server, request["method"])(**request["args"])
-            if isinstance(result, bytes):
-                result, data = None, result
-            response = {"result": result, "length": len(data)}
-        except (rados.Error, rbd.Error, Refusal) as e:
-            response = {"error": str(e), "errno": abs(getattr(e, "errno", None) or errno.EIO)}
-        sink.write(json.dumps(response).encode() + b"\n")
-        sink.write(data)
-        sink.flush()
-    server.close()
-
-
-main()
+serve(Server(), rados.Error, rbd.Error)
