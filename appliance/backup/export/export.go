@@ -61,7 +61,7 @@ func (Reader) Export(ctx context.Context, target *spec.BackupTarget, password, r
 	return nil
 }
 
-// writeFiles writes the files and disks of a backup. Each gets its name once it is complete.
+// writeFiles writes the tree, files and disks of a backup. Each gets its name once it is complete.
 func writeFiles(ctx context.Context, r *repository.Repository, b *repository.Backup, path string) error {
 	dir, err := os.OpenRoot(path) // the names come from the target
 	if err != nil {
@@ -78,7 +78,11 @@ func writeFiles(ctx context.Context, r *repository.Repository, b *repository.Bac
 		}
 		return dir.Rename(name+".partial", name)
 	}
-	for _, name := range b.Files {
+	names := b.Files
+	if b.Tree != nil {
+		names, err = append(slices.Clone(names), repository.IndexFile), writeTree(ctx, r, b, dir)
+	}
+	for _, name := range names {
 		err = errors.Join(err, write(name, func(file *os.File) error {
 			content, err := r.OpenFile(ctx, b, name)
 			if err != nil {

@@ -36,7 +36,8 @@ type Backup struct {
 	ChunkSize int64             `json:"chunkSize"`
 	Disks     []SavedDisk       `json:"disks,omitempty"`
 	Files     []string          `json:"files,omitempty"` // names
-	Read      int64             `json:"read"`            // bytes that were read from the disks
+	Tree      *SavedTree        `json:"tree,omitempty"`
+	Read      int64             `json:"read"` // bytes that were read from the disks and the tree
 
 	root object.ID
 }

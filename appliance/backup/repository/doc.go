@@ -1,20 +1,26 @@
-// Package repository stores backups of disks and files in a kopia repository: deduplicated, compressed and encrypted.
+// Package repository stores backups of disks, files and trees in a kopia repository: deduplicated, compressed and encrypted.
 //
 // A backup is a kopia snapshot of one item, such as a VM. Its root has the item's files, and a directory for each disk.
 // A disk consists of chunks of 4 MiB. Chunk N is the file N/256 / N, both with eight decimal digits, and a chunk of
 // zeros has no file. The snapshot's description is a [Backup] in JSON. The program kopia reads all of this; for it, a
 // repository on an SMB share is one in a file system.
 //
+// A tree of files or objects is the ordinary directory tree, and the file tree.jsonl, which lists each [Entry]. Kopia's
+// entries have no extended attributes, hard links or special files, and their names are UTF-8, so restores use that list.
+//
 // Promises:
 //   - A backup exists entirely or not at all, and needs no other backup. A failed one harms no earlier one.
 //   - A chunk is taken from the previous backup only if the disk's source can list the changes since exactly that
 //     version. Otherwise the disk is read in full.
+//   - A file is taken from the previous backup only if its source reports the same version, whatever its times are.
 //   - The target and the site's root key suffice to read it; see [Unlock].
 //   - Reads return the saved bytes or an error. Error correction repairs flipped bits. Larger damage that
 //     [Repository.Verify] has found is replaced by the next backup that contains the same data.
-//   - Disks are streamed. Only kopia's index grows with the data, by about 10 MB for each TiB in the repository.
+//   - Disks and trees are streamed. Only kopia's index grows with the data, by about 10 MB for each TiB in the
+//     repository, and 40 bytes for each file. A restore also keeps one path of each file with several hard links.
 //
 // Rejected: restic, which reads an entire disk each time; files of rbd export-diff, whose chains and pruning would be a
-// format of our own; kopia's uploader, which would have to infer the changed chunks from invented modification times;
-// and kopia's retention, which counts back from the latest date, so that one wrong clock expires all other backups.
+// format of our own; kopia's uploader, which would have to infer the changed chunks from invented modification times,
+// and misses a changed file whose time was preserved; and kopia's retention, which counts back from the latest date, so
+// that one wrong clock expires all other backups.
 package repository

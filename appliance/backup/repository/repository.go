@@ -46,8 +46,9 @@ type Repository struct {
 	target  *target
 	scratch string // directory of kopia's configuration
 
-	chunkSize int64 // of new backups
-	safety    maintenance.SafetyParameters
+	chunkSize  int64 // of new backups
+	maxEntries int   // of a directory in new backups
+	safety     maintenance.SafetyParameters
 }
 
 // wrap adds the failed action to an error.
@@ -69,6 +70,7 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 		return nil, err
 	}
 	r := &Repository{target: &target{Storage: storage}, chunkSize: ChunkSize, safety: maintenance.SafetyFull}
+	r.maxEntries = maxEntries
 	if c.Limit > 0 {
 		r.target.limiter = rate.NewLimiter(rate.Limit(c.Limit), burst)
 	}

@@ -34,6 +34,7 @@ type Item struct {
 	Name   string            // identifies it over time, such as vm/UUID
 	Time   time.Time         // at which it had this content
 	Labels map[string]string // are listed with the backup
+	Tree   *Tree             // may be nil
 	Disks  []Disk
 	Files  map[string]*io.SectionReader // by name, which no disk has; they are read in full
 
@@ -90,7 +91,7 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 	m := &snapshot.Manifest{Source: sourceOf(item.Name), StartTime: s.time}
 	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) (err error) {
 		s.writer = w
-		if m.RootEntry, err = s.saveItem(ctx, item); err == nil && item.Confirm != nil {
+		if m.RootEntry, err = s.saveItem(ctx, item, b); err == nil && item.Confirm != nil {
 			err = item.Confirm(ctx)
 		}
 		if err != nil {
@@ -139,7 +140,7 @@ func (item *Item) validate() error {
 	return nil
 }
 
-func (s *saver) saveItem(ctx context.Context, item *Item) (*snapshot.DirEntry, error) {
+func (s *saver) saveItem(ctx context.Context, item *Item, b *Backup) (*snapshot.DirEntry, error) {
 	var root snapshotfs.DirManifestBuilder
 	for name, data := range item.Files {
 		entry, err := s.saveFile(ctx, name, data)
@@ -154,6 +155,11 @@ func (s *saver) saveItem(ctx context.Context, item *Item) (*snapshot.DirEntry, e
 			return nil, fmt.Errorf("disk %s: %w", d.Name, err)
 		}
 		root.AddEntry(entry)
+	}
+	if item.Tree != nil {
+		if err := s.saveTree(ctx, item.Tree, &root, b); err != nil {
+			return nil, err
+		}
 	}
 	return s.saveDirectory(ctx, "backup", root.Build(s.time, ""))
 }
@@ -264,7 +270,7 @@ func (s *saver) saveChunk(ctx context.Context, d *Disk, index int64, to *snapsho
 		return fmt.Errorf("cannot read at byte %d: %w", offset, err)
 	}
 	s.read.Add(int64(len(chunk)))
-	if chunk[0] == 0 && bytes.Equal(chunk[1:], chunk[:len(chunk)-1]) {
+	if isZero(chunk) {
 		return nil
 	}
 	entry, err := s.saveFile(ctx, numbered(index), io.NewSectionReader(bytes.NewReader(chunk), 0, int64(len(chunk))))

@@ -23,30 +23,57 @@ var ErrDamaged = errors.New("it is damaged")
 // files and chunks there, because deduplication would pass them on to every later backup.
 func (r *Repository) Verify(ctx context.Context, b *Backup) (err error) {
 	defer wrap(&err, "verify backup "+b.ID)
-	var damaged []content.ID
-	var cause error
-	err = r.walk(ctx, b.root, func(e *snapshot.DirEntry) error {
-		contents, err := r.kopia.VerifyObject(ctx, e.ObjectID)
-		for _, id := range contents {
-			if _, err := r.kopia.ContentReader().GetContent(ctx, id); errors.As(err, &outage{}) {
-				return err
-			} else if err != nil {
-				damaged, cause = append(damaged, id), err
-			}
-		}
-		cause = cmp.Or(err, cause)
-		return nil
-	})
-	if ctx.Err() != nil || errors.As(cmp.Or(err, cause), &outage{}) {
-		return cmp.Or(err, cause)
-	}
-	if cause = cmp.Or(err, cause); cause == nil {
-		return nil
+	v := &verification{Repository: r}
+	err = v.check(ctx, &snapshot.DirEntry{Type: snapshot.EntryTypeDirectory, ObjectID: b.root})
+	if err != nil || v.cause == nil {
+		return err
 	}
 	if err := r.checkPresent(ctx); err != nil {
 		return err
 	}
-	return errors.Join(fmt.Errorf("%w: %v", ErrDamaged, cause), r.recordDamage(ctx, damaged))
+	return errors.Join(fmt.Errorf("%w: %v", ErrDamaged, v.cause), r.recordDamage(ctx, v.damaged))
+}
+
+// verification collects the damage of a backup.
+type verification struct {
+	*Repository
+	damaged []content.ID
+	cause   error
+}
+
+// check reads a file, or a directory with all its entries. It returns only errors that are no evidence of damage.
+func (v *verification) check(ctx context.Context, e *snapshot.DirEntry) error {
+	contents, failure := contentsOf(ctx, v.kopia, e.ObjectID)
+	for _, id := range contents {
+		if _, err := v.kopia.ContentReader().GetContent(ctx, id); errors.As(err, &outage{}) {
+			return err
+		} else if err != nil {
+			v.damaged, failure = append(v.damaged, id), err
+		}
+	}
+	var entries directory
+	if failure == nil && e.Type == snapshot.EntryTypeDirectory {
+		entries, failure = v.readDirectory(ctx, e.ObjectID)
+	}
+	if ctx.Err() != nil || errors.As(failure, &outage{}) {
+		return cmp.Or(ctx.Err(), failure)
+	}
+	v.cause = cmp.Or(v.cause, failure)
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		if err := v.check(ctx, entries[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// contentsOf returns the contents of an object. If its list of them is unreadable, it returns that with the error.
+func contentsOf(ctx context.Context, r repo.Repository, id object.ID) ([]content.ID, error) {
+	contents, err := r.VerifyObject(ctx, id)
+	if list, indirect := id.IndexObjectID(); err != nil && indirect {
+		contents, _ = contentsOf(ctx, r, list)
+	}
+	return contents, err
 }
 
 // damageLabels are those of the manifests that list damaged contents. frozen: part of the format
@@ -103,10 +130,11 @@ func (d *damage) repairing(
 	if err != nil || len(d.manifests) == 0 {
 		return id, err
 	}
-	contents, err := w.VerifyObject(ctx, id)
-	if err != nil || !d.affects(contents) {
+	contents, err := contentsOf(ctx, w, id)
+	if !d.affects(contents) {
 		return id, err
 	}
+	err = nil
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, c := range contents {
