@@ -68,6 +68,7 @@ func (c *Control) startBackupWorker(ctx context.Context, config worker.Config, u
 		config.Root, _ = root.Bytes() // backupd refuses a missing key
 	}
 	if useCeph {
+		config.Gateways = worker.Gateways{URLs: ceph.GatewayURLs(placement), Root: c.config.Authority.RootPEM()}
 		config.Ceph = &rbd.Access{Monitors: placement.MonHost()}
 		config.Ceph.User, config.Ceph.Key, err = ceph.EnsureBackupUser(ctx, secrets, placement, site.Config.Host())
 		if err != nil {

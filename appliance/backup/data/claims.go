@@ -36,6 +36,9 @@ func (r *run) storageOf(c *kubernetes.Claim) *claimStorage {
 	if c.Storage == kubernetes.InRBD {
 		return r.rbdStorage()
 	}
+	if c.Storage == kubernetes.InCephFS {
+		return r.subvolumeStorage()
+	}
 	return nil
 }
 

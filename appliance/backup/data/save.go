@@ -36,7 +36,7 @@ func (r *run) sweep(in *worker.Sweep) (err error) {
 	if in.Pools, _ = r.pools(); r.site.Ceph != nil {
 		_, err = r.worker.Call(worker.Request{Sweep: in})
 	}
-	return err
+	return cmp.Or(err, r.sweepFiles())
 }
 
 // saveAll saves the items that are not excluded, and adds them to a sweep.

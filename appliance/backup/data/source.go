@@ -25,6 +25,8 @@ type source struct {
 func sources() []source {
 	return []source{
 		{"Ceph's pools", []string{spec.DataService, spec.DataRBD}, true, (*run).listImages, (*run).createImage},
+		{"CephFS", []string{spec.DataFiles}, false, (*run).listFiles, (*run).createDirectory},
+		{"the S3 gateway", []string{spec.DataBucket}, true, (*run).listBuckets, (*run).createBucket},
 		{"Kubernetes", []string{spec.DataClaim}, false, (*run).listClaims, (*run).createClaim},
 		{
 			"OpenStack", []string{spec.DataVM, spec.DataVolume, spec.DataImage}, false, (*run).listCloud,

@@ -31,8 +31,9 @@ type Config struct {
 	Create   bool  // an empty target gets a repository
 	Limit    int64 // bytes per second; 0: none
 
-	Ceph *rbd.Access // nil: no request needs it
-	Env  []string    `json:"-"` // additions to the environment
+	Ceph     *rbd.Access // nil: no request needs it
+	Gateways Gateways
+	Env      []string `json:"-"` // additions to the environment
 }
 
 // Request has exactly one field that is set. The first request that needs the repository opens it.
@@ -53,6 +54,8 @@ type Request struct {
 	Restore  *Restoration
 	Compare  *Part // compares a disk of a backup with its snapshot, if the image still has that
 	Sweep    *Sweep
+
+	Files, Bucket *Tree
 }
 
 // Item is something to back up.
@@ -110,6 +113,10 @@ type Response struct {
 	Images, Namespaces []string // of Images
 
 	Offset *int64 // of Data, if this is a chunk of Read; further responses follow
+
+	Buckets []string // of [Names]
+	Lost    bool     // of [Check]
+	Aside   string   // directory of CephFS with the files that [Replace] has replaced
 }
 
 // ErrMissing reports that the release does not contain backupd.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,7 +17,7 @@ import (
 	"roost/appliance/spec"
 )
 
-// userBackup may take snapshots of images, read them and restore them. Only the active controller has its key.
+// userBackup may take snapshots of data, read them and restore them. Only the active controller has its key.
 const userBackup = "client.backup"
 
 // BackupPassword returns the password of the site's backups of data. It is derived from the seed, so that a site still
@@ -39,10 +41,40 @@ func EnsureBackupUser(
 	command := exec.CommandContext(ctx, "ceph", "--conf=/dev/null", "--name="+userAdmin, "--mon-host="+p.MonHost(),
 		"--keyring=/dev/null", "--connect-timeout=30", "auth", "import", "--in-file", "-")
 	command.Env = append(os.Environ(), "CEPH_ARGS=--key="+keyOf(have[secretSeed], admin)) // arguments are public
-	command.Stdin = strings.NewReader(keyring(userBackup, key, rbdCaps(Pools(c, p.Cloud)...)))
+	command.Stdin = strings.NewReader(keyring(userBackup, key, backupCaps(c, p)))
 	if out, err := command.CombinedOutput(); err != nil {
 		return "", "", fmt.Errorf("cannot create the Ceph user %s: %w: %s", userBackup, err,
 			api.Sanitize(strings.TrimSpace(string(out)), 200))
 	}
 	return userBackup, key, nil
+}
+
+// backupCaps returns the capabilities of [userBackup].
+func backupCaps(c *spec.Config, p *api.Placement) [][2]string {
+	caps := rbdCaps(Pools(c, p.Cloud)...)
+	allow := func(daemon int, grant string) { caps[daemon][1] = strings.TrimPrefix(caps[daemon][1]+", "+grant, ", ") }
+	const mgr, mon, osd = 0, 1, 2
+	if c.Ceph != nil && c.Ceph.Files {
+		for _, verb := range []string{"create", "getpath"} {
+			allow(mgr, "allow command 'fs subvolume "+verb+"' with vol_name="+fileSystem+" group_name="+sharedGroup)
+		}
+		allow(mon, "allow r fsname="+fileSystem)
+		allow(osd, "allow rw tag cephfs data="+fileSystem)
+		caps = append(caps, [2]string{"mds", "allow *"}) // with rwps it could not list the clients before a replacement
+	}
+	if c.Ceph != nil && c.Ceph.Objects { // radosgw-admin needs the pools of metadata; objects go through the gateway
+		allow(mon, "allow r")
+		for _, pool := range []string{poolZones, "default.rgw.meta", "default.rgw.log", "default.rgw.control"} {
+			allow(osd, "allow rwx pool="+pool)
+		}
+	}
+	return caps
+}
+
+// GatewayURLs returns the URLs of the hosts that have an S3 gateway if the site has any.
+func GatewayURLs(p *api.Placement) (urls []string) {
+	for _, address := range p.Managers.Addresses() {
+		urls = append(urls, "https://"+net.JoinHostPort(address, strconv.Itoa(gatewayPort)))
+	}
+	return urls
 }

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/backup/bucket"
+	"roost/appliance/backup/cephfs"
 	"roost/appliance/backup/repository"
 	"roost/appliance/backup/worker"
 	"roost/appliance/component/ceph/rbd"
@@ -33,6 +35,8 @@ type server struct {
 	repository *repository.Repository // nil until it is needed
 	backups    []*repository.Backup   // of the last listing
 	ceph       *rbd.Cluster           // nil until it is needed
+	files      *cephfs.FileSystem     // nil until it is needed
+	gateway    *bucket.Gateway        // nil until it is needed
 }
 
 // Serve serves requests until in ends, which also cancels the one in progress.
@@ -70,6 +74,9 @@ func (s *server) close(ctx context.Context) {
 	if s.ceph != nil {
 		s.ceph.Close()
 	}
+	if s.files != nil {
+		s.files.Close()
+	}
 }
 
 func (s *server) open(ctx context.Context) (err error) {
@@ -86,7 +93,7 @@ func (s *server) open(ctx context.Context) (err error) {
 func (s *server) connect(ctx context.Context) (err error) {
 	if s.ceph == nil {
 		if s.config.Ceph == nil {
-			return errors.New("the site has no Ceph")
+			return errNoCeph
 		}
 		s.ceph, err = rbd.Connect(ctx, *s.config.Ceph)
 	}
@@ -96,12 +103,16 @@ func (s *server) connect(ctx context.Context) (err error) {
 func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Response) (err error) {
 	if r.Images != "" || r.Describe != "" || r.Remove != "" || r.Snapshot != nil || r.Sweep != nil {
 		return s.serveCeph(ctx, r, out)
+	} else if r.Files != nil {
+		return s.serveFiles(ctx, r.Files, out)
+	} else if r.Bucket != nil {
+		return s.serveBucket(ctx, r.Bucket, out)
 	}
 	switch err := s.open(ctx); {
 	case err != nil:
 		return err
 	case r.Save != nil:
-		return s.save(ctx, r.Save)
+		return s.save(ctx, r.Save, nil)
 	case r.Prune != nil:
 		return s.repository.Prune(ctx, repository.Retention(*r.Prune))
 	case r.List:
@@ -178,15 +189,18 @@ func Describe(backups []*repository.Backup) *api.DataBackups {
 			d.Disks = append(d.Disks, api.DataBackupDisk{Name: disk.Name, Size: disk.Size})
 			d.Size += disk.Size
 		}
+		if b.Tree != nil {
+			d.Size += b.Tree.Size
+		}
 		out.Items = append(out.Items, d)
 	}
 	return out
 }
 
-func (s *server) save(ctx context.Context, in *worker.Item) error {
+func (s *server) save(ctx context.Context, in *worker.Item, tree *repository.Tree) error {
 	item := &repository.Item{
 		Name: in.Kind + "/" + in.ID, Time: time.Now(), Files: map[string]*io.SectionReader{},
-		Labels: map[string]string{labelName: in.Name, labelConsistency: in.Consistency},
+		Labels: map[string]string{labelName: in.Name, labelConsistency: in.Consistency}, Tree: tree,
 	}
 	for name, data := range in.Files {
 		item.Files[name] = io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))

@@ -1,0 +1,36 @@
+package worker
+
+// Action is what a request does with CephFS or with a bucket.
+type Action string
+
+// Actions.
+const (
+	Save    Action = "save"
+	Check   Action = "check" // sets [Response.Lost]
+	Create  Action = "create"
+	Replace Action = "replace" // or create
+
+	Remove Action = "remove" // only a subvolume
+	Clean  Action = "clean"  // removes what earlier jobs have left in CephFS
+	Names  Action = "names"  // lists the buckets
+)
+
+// UsersName takes the place of a bucket's name for the users of the gateway. frozen: backups have it
+const UsersName = ".users"
+
+// Tree is a request for CephFS or for a bucket.
+type Tree struct {
+	Action Action
+	// Name is that of a bucket. In CephFS it is that of a subvolume of Kubernetes, or empty for all other files; Create
+	// takes the name of a new directory.
+	Name   string
+	Item   *Item  // to save
+	Backup string // to restore; Check needs it for the users
+	Quota  int64  // bytes of a restored subvolume
+}
+
+// Gateways are the site's S3 gateways.
+type Gateways struct {
+	URLs []string
+	Root string // certificate of their authority, in PEM
+}
