@@ -67,6 +67,20 @@ func (s *Site) EnableBackups(ctx context.Context) error {
 	return s.BackUpData(ctx)
 }
 
+// EnableLocalBackups sends backups to a directory in the controller's memory, and waits for a run.
+func (s *Site) EnableLocalBackups(ctx context.Context, exclude ...string) error {
+	const target = "/var/lib/roost/control/outside"
+	if err := s.Script(ctx, s.Controller, "mkdir "+target+"; mount -t tmpfs tmpfs "+target); err != nil {
+		return err
+	}
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		c.Backup = &spec.BackupTarget{Directory: target, Data: &spec.DataBackup{Directory: target + "/data", Exclude: exclude}}
+	}); err != nil {
+		return err
+	}
+	return s.BackUpData(ctx)
+}
+
 // BackUpData runs a backup of data, once any scheduled one has ended.
 func (s *Site) BackUpData(ctx context.Context) error {
 	var failure error

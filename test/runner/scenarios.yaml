@@ -279,8 +279,8 @@
                add-on, a webhook that is down; a NodePort, an exhausted address pool; the site's registry"}
     - {name: claims, limit: 50m, needs: [ceph-fuse, curl, s3cmd],
        tests: [TestClaims],
-       shows: "a container: claims in Ceph, a shared volume, ordered restarts, a refused version jump, state that a
-               rollback restores"}
+       shows: "a container: claims in Ceph, a shared volume and its backup, ordered restarts, a refused version jump,
+               state that a rollback restores"}
     - {name: backups, limit: 50m,
        tests: [TestBackups],
        shows: "PostgreSQL commits in a pod and a service group during backups to Ceph's S3; restores beside and in
@@ -326,7 +326,7 @@
     parts:
     - {name: single, limit: 40m,
        tests: [TestCeph],
-       shows: "a container: block devices, file system, S3, power cut, disk changes, site verify"}
+       shows: "a container: block devices, file system, S3, backups of both, power cut, disk changes, site verify"}
     - {name: upgrade, limit: 60m,
        tests: [TestUpgrade],
        shows: "a container with data goes from Ceph 18 to 20: a failed gate, an undo, a power cut, no rollback

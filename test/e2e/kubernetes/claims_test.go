@@ -27,6 +27,7 @@ func TestClaims(t *testing.T) {
 	s.Step("the image grows with its claim", s.growVolume)
 	s.Step("the image is deleted with its claim", s.dropVolume)
 	s.sharedSteps()
+	s.sharedBackupSteps()
 	s.Step("a pod writes to its volume", s.writeVolume)
 	s.Step("the volume survives a restart of the driver and roostd", func(ctx context.Context) error {
 		if _, err := s.Exec(ctx, s.Controller, "systemctl restart volumed.service roostd.service"); err != nil {

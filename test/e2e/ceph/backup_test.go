@@ -1,0 +1,84 @@
+package ceph
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"roost/appliance/spec"
+)
+
+// backupSteps back up the file system and the buckets, and restore them.
+func (s *site) backupSteps() {
+	s.T.Helper()
+	b := &buckets{site: s}
+	s.Step("write files of every kind", s.writeOddFiles)
+	s.Step("a second user of S3 fills a bucket", b.fill)
+	s.Step("back up files and buckets", func(ctx context.Context) error { return s.EnableLocalBackups(ctx, "rbd") })
+	s.Step("a change with the former size and time is saved, and nothing else is read", s.backUpChange)
+	s.Step("files are restored beside the original and in place, but not while they are mounted", s.restoreFiles)
+	s.Step("a bucket is restored under a new name and in place", b.restore)
+	s.Step("a bucket is locked until its interrupted restore has continued", b.continueRestore)
+	s.Step("one command restores lost files, buckets and users", b.restoreLost)
+	s.Step("turn backups off", func(ctx context.Context) error {
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = nil })
+	})
+}
+
+// withOddFiles runs a script with the function odd, and with CephFS mounted with ACLs.
+func (s *site) withOddFiles(ctx context.Context, script string) error {
+	conf, err := os.ReadFile(s.Path("access", "ceph.conf"))
+	if err == nil && !strings.Contains(string(conf), "acl") {
+		conf = append(conf, "\n[client]\nclient_acl_type = posix_acl\nfuse_default_permissions = false\n"...)
+		err = os.WriteFile(s.Path("access", "ceph.conf"), conf, 0o600)
+	}
+	if err != nil {
+		return err
+	}
+	return s.WithCephFS(ctx, "admin", `odd() { python3 `+s.Testdata("odd-files.py")+` "$@"; }`+"\n"+script)
+}
+
+func (s *site) writeOddFiles(ctx context.Context) error {
+	return s.withOddFiles(ctx, "mkdir mounted/odd; odd create mounted/odd")
+}
+
+func (s *site) backUpChange(ctx context.Context) error {
+	if err := s.withOddFiles(ctx, `cd mounted/odd; touch --reference a.text ../../time; printf changed! >a.text
+		touch --reference ../../time a.text; cd ../..; odd print mounted/odd >saved`); err != nil {
+		return err
+	}
+	if err := cmp.Or(s.BackUpData(ctx), s.Roost(ctx, "backup", "verify")); err != nil {
+		return err
+	}
+	for item, want := range map[string]int64{"files/cephfs": 8, "bucket/" + shop: 0} {
+		if b, err := s.NewestBackup(ctx, item); err != nil || b.Read != want || b.Size == 0 {
+			return fmt.Errorf("the backup of %s is %+v: %w", item, b, err)
+		}
+	}
+	return s.withOddFiles(ctx, `[ -z "$(ls mounted/.snap)" ]`)
+}
+
+func (s *site) restoreFiles(ctx context.Context) error {
+	replace := []string{"backup", "restore", "files/cephfs", "--replace", "--yes"}
+	if err := cmp.Or(s.Refused(ctx, []string{"exists already"}, "backup", "restore", "files/cephfs", "odd"),
+		s.Roost(ctx, "backup", "restore", "files/cephfs", "copy"),
+		s.withOddFiles(ctx, "odd print mounted/copy/odd | diff saved -; rm -r mounted/odd/a")); err != nil {
+		return err
+	}
+	mounted, release := context.WithCancel(ctx)
+	unmounted := make(chan error)
+	go func() { unmounted <- s.withOddFiles(mounted, "touch ready; exec sleep infinity") }()
+	err := s.Eventually(ctx, func() error { _, err := os.Stat(s.Path("access", "ready")); return err })
+	err = cmp.Or(err, s.Refused(ctx, []string{"is in use by client.admin"}, replace...))
+	release()
+	<-unmounted
+	return cmp.Or(err, s.Eventually(ctx, func() error { return s.Roost(ctx, replace...) }), s.withOddFiles(ctx,
+		"odd print mounted/odd | diff saved -; [ ! -e mounted/copy ]; rm -r mounted/replaced-*/copy mounted/replaced-*"))
+}
+
+// loseFiles makes the file system look new.
+func (s *site) loseFiles(ctx context.Context) error {
+	return s.withOddFiles(ctx, `rm -r mounted/*; python3 -c 'import os; os.removexattr("mounted", "trusted.roost.backup")'`)
+}

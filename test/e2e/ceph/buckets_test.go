@@ -1,0 +1,151 @@
+package ceph
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/cors"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
+	"github.com/minio/minio-go/v7/pkg/tags"
+
+	"roost/appliance/lab"
+)
+
+const shop = "shop"
+
+// buckets is the user alice of the gateway.
+type buckets struct {
+	*site
+	s3    *minio.Client
+	saved string // description of the bucket shop
+}
+
+func (b *buckets) put(ctx context.Context, key string, content []byte, options minio.PutObjectOptions) error {
+	options.DisableContentSha256 = true
+	_, err := b.s3.PutObject(ctx, shop, key, bytes.NewReader(content), int64(len(content)), options)
+	return err
+}
+
+func (b *buckets) fill(ctx context.Context) error {
+	root, err := os.ReadFile(b.Path("access", "ca.crt"))
+	if err = cmp.Or(err, b.Script(ctx, b.Controller,
+		"radosgw-admin user create --uid alice --display-name Alice --access-key alice --secret-key lab-only")); err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(root)
+	if b.s3, err = minio.New(lab.Controller+":7480", &minio.Options{
+		Creds: credentials.NewStaticV4("alice", "lab-only", ""), Region: "default", Secure: true, MaxRetries: 1,
+		Transport: &http.Transport{
+			DialContext: b.Dial, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableCompression: true,
+		},
+	}); err != nil {
+		return err
+	}
+	plain := minio.PutObjectOptions{}
+	err = errors.Join(b.s3.MakeBucket(ctx, shop, minio.MakeBucketOptions{}),
+		b.put(ctx, "a", nil, plain), b.put(ctx, "a/", nil, plain), b.put(ctx, "a//ü +%41?", []byte("odd"), plain),
+		b.s3.EnableVersioning(ctx, shop),
+		b.put(ctx, "deleted", nil, plain), b.s3.RemoveObject(ctx, shop, "deleted", minio.RemoveObjectOptions{}),
+		b.put(ctx, "parts", bytes.Repeat([]byte("parts"), 4e6), minio.PutObjectOptions{PartSize: 5 << 20}),
+		b.put(ctx, "page", []byte("old"), plain), b.put(ctx, "page", []byte("new"), minio.PutObjectOptions{
+			ContentType: "text/html", ContentEncoding: "gzip", CacheControl: "no-cache",
+			UserMetadata: map[string]string{"author": "Alice", "x-amz-acl": "public-read"},
+			UserTags:     map[string]string{"stage": "a b"},
+		}),
+		b.s3.SetBucketPolicy(ctx, shop, `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow",
+			"Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::shop/a"}]}`),
+		b.s3.SetBucketCors(ctx, shop, cors.NewConfig([]cors.Rule{
+			{AllowedMethod: []string{"GET"}, AllowedOrigin: []string{"https://shop.example"}},
+		})),
+		b.s3.SetBucketLifecycle(ctx, shop, &lifecycle.Configuration{Rules: []lifecycle.Rule{
+			{ID: "logs", Status: "Enabled", Prefix: "logs/", Expiration: lifecycle.Expiration{Days: 30}},
+		}}))
+	return err
+}
+
+// describe returns all that a client sees of a bucket, but for its name and the times.
+func (b *buckets) describe(ctx context.Context, name string) (string, error) {
+	policy, policyErr := b.s3.GetBucketPolicy(ctx, name)
+	rules, corsErr := b.s3.GetBucketCors(ctx, name)
+	expiry, lifecycleErr := b.s3.GetBucketLifecycle(ctx, name)
+	versioning, err := b.s3.GetBucketVersioning(ctx, name)
+	if err = errors.Join(err, policyErr, corsErr, lifecycleErr); err != nil {
+		return "", err
+	}
+	out := fmt.Sprintln(strings.ReplaceAll(policy, name, ""), rules, expiry, versioning.Status)
+	for o := range b.s3.ListObjectsIter(ctx, name, minio.ListObjectsOptions{Recursive: true}) {
+		info, aclErr := b.s3.GetObjectACL(ctx, name, o.Key)
+		labels, tagsErr := b.s3.GetObjectTagging(ctx, name, o.Key, minio.GetObjectTaggingOptions{})
+		content, err := b.s3.GetObject(ctx, name, o.Key, minio.GetObjectOptions{})
+		sum := sha256.New()
+		if err = cmp.Or(o.Err, aclErr, tagsErr, err); err == nil {
+			_, err = io.Copy(sum, content)
+		}
+		if err != nil {
+			return "", err
+		}
+		out += fmt.Sprintf("%q %s %x %v %v %v %v\n", o.Key, o.ETag, sum.Sum(nil), info.Metadata, info.Owner, info.Grant, labels)
+	}
+	return out, nil
+}
+
+func (b *buckets) compare(ctx context.Context, name string) error {
+	got, err := b.describe(ctx, name)
+	if err == nil && got != b.saved {
+		err = fmt.Errorf("the bucket %s has\n%s\nand not\n%s", name, got, b.saved)
+	}
+	return err
+}
+
+// restore first changes only the tags of an object with versions, and of one without.
+func (b *buckets) restore(ctx context.Context) (err error) {
+	late, _ := tags.NewTags(map[string]string{"added": "later"}, true)
+	for _, key := range []string{"a", "parts"} {
+		err = cmp.Or(err, b.s3.PutObjectTagging(ctx, shop, key, late, minio.PutObjectTaggingOptions{}))
+	}
+	if err == nil {
+		b.saved, err = b.describe(ctx, shop)
+	}
+	if err = cmp.Or(err, b.BackUpData(ctx),
+		b.Refused(ctx, []string{"exists already"}, "backup", "restore", "bucket/"+shop, "judge"),
+		b.Roost(ctx, "backup", "restore", "bucket/"+shop, "twin"), b.compare(ctx, "twin")); err != nil {
+		return err
+	}
+	return cmp.Or(b.put(ctx, "extra", nil, minio.PutObjectOptions{}), b.put(ctx, "page", nil, minio.PutObjectOptions{}),
+		b.s3.RemoveObjectTagging(ctx, shop, "a", minio.RemoveObjectTaggingOptions{}), b.s3.SetBucketPolicy(ctx, shop, ""),
+		b.Roost(ctx, "backup", "restore", "bucket/"+shop, "--replace", "--yes"), b.compare(ctx, shop))
+}
+
+// continueRestore has a quota interrupt the restore of a deleted bucket.
+func (b *buckets) continueRestore(ctx context.Context) error {
+	const quota = "radosgw-admin quota --uid alice --quota-scope bucket "
+	if err := cmp.Or(b.Script(ctx, b.Controller, "radosgw-admin bucket rm --bucket shop --purge-objects; "+
+		quota+"enable --max-size 1M"), b.Refused(ctx, []string{"repeat the restore"}, "backup", "restore", "--all")); err != nil {
+		return err
+	}
+	if _, err := b.s3.StatObject(ctx, shop, "a", minio.StatObjectOptions{}); err == nil {
+		return errors.New("the owner can use a bucket that is half restored")
+	}
+	return cmp.Or(b.Script(ctx, b.Controller, quota+"disable"), b.Roost(ctx, "backup", "restore", "--all"),
+		b.compare(ctx, shop))
+}
+
+func (b *buckets) restoreLost(ctx context.Context) error {
+	const lose = "radosgw-admin user rm --uid alice --purge-data; radosgw-admin bucket rm --bucket judge --purge-objects"
+	return cmp.Or(b.loseFiles(ctx), b.Script(ctx, b.Controller, lose), b.Roost(ctx, "backup", "restore", "--all"),
+		b.compare(ctx, shop), b.checkObjects(ctx), b.checkFiles(ctx),
+		b.withOddFiles(ctx, "odd print mounted/odd | diff saved -"))
+}
