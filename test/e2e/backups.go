@@ -74,7 +74,8 @@ func (s *Site) EnableLocalBackups(ctx context.Context, exclude ...string) error 
 		return err
 	}
 	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		c.Backup = &spec.BackupTarget{Directory: target, Data: &spec.DataBackup{Directory: target + "/data", Exclude: exclude}}
+		data := &spec.DataBackup{Directory: target + "/data", Exclude: exclude}
+		c.Backup = &spec.BackupTarget{Directory: target, Data: data}
 	}); err != nil {
 		return err
 	}

@@ -79,7 +79,8 @@ func Connect(ctx context.Context, ceph rbd.Access, endpoints []string, root stri
 		if _, _, err = g.fetch(ctx, request{method: http.MethodGet}); statusOf(err) == http.StatusForbidden {
 			return g, g.putUser(ctx, systemUser, map[string]any{
 				"user_id": systemUser, "display_name": "backups of the site", "system": true, "type": "rgw",
-				"op_mask": "read, write, delete", "keys": []key{{systemUser, g.keys.AccessKeyID, g.keys.SecretAccessKey}},
+				"op_mask": "read, write, delete",
+				"keys":    []key{{systemUser, g.keys.AccessKeyID, g.keys.SecretAccessKey}},
 			})
 		}
 	}
@@ -175,7 +176,7 @@ func (g *Gateway) newRequest(ctx context.Context, r request) (*http.Request, err
 	if sum := md5.Sum(r.document); r.document != nil {
 		out.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
-	out.Close = query.Has(accessBlock) // Ceph 18 sends a document after the end of a 404
+	out.Close = query.Has(accessBlock)  // Ceph 18 sends a document after the end of a 404
 	const unsigned = "UNSIGNED-PAYLOAD" // TLS protects it
 	out.Header.Set("X-Amz-Content-Sha256", unsigned)
 	err = g.signer.SignHTTP(ctx, g.keys, out, unsigned, "s3", "default", time.Now())

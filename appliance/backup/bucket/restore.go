@@ -86,7 +86,8 @@ func (r *restorer) mark(ctx context.Context) error {
 	case !r.Replace && !slices.Contains(acl, mark()):
 		return fmt.Errorf("%s exists already; choose another name, or use --replace", r.Bucket)
 	case acl.owner() != r.owner:
-		return fmt.Errorf("%s belongs to %.80q, and the backup to %.80q; choose another name", r.Bucket, acl.owner(), r.owner)
+		return fmt.Errorf("%s belongs to %.80q, and the backup to %.80q; choose another name",
+			r.Bucket, acl.owner(), r.owner)
 	case slices.Contains(acl, mark()):
 		return nil
 	}

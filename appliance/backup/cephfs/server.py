@@ -23,7 +23,8 @@ QUOTA, NAMESPACE = b"ceph.quota", b"ceph.dir.layout.pool_namespace"
 
 def reserved(path):
     """Reports whether a path from the root belongs to Kubernetes, to Ceph's manager or to a restore."""
-    return path.startswith((GROUP[1:], b"volumes/_kubernetes:", b"volumes/_deleting/", STAGING + b"/"))
+    return path.startswith(
+        (GROUP[1:], b"volumes/_kubernetes:", b"volumes/_deleting/", b"volumes/_index/", STAGING + b"/"))
 
 
 class Server:

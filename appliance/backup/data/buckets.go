@@ -13,7 +13,7 @@ func (r *run) hasBuckets() bool { return r.site.Ceph != nil && r.site.Ceph.Objec
 
 func (r *run) callBucket(request worker.Tree) (*worker.Response, error) {
 	if !r.hasBuckets() {
-		return &worker.Response{}, errors.New("the site has no S3 gateway; set ceph.objects, or use roost backup export")
+		return &worker.Response{}, errors.New("the site has no S3 gateway; set ceph.objects, or export the backup")
 	}
 	return r.worker.Call(worker.Request{Bucket: &request})
 }

@@ -67,7 +67,8 @@ func TestExportFiles(t *testing.T) {
 	for _, e := range entries {
 		var s unix.Stat_t
 		err := unix.Lstat(dir+string(e.Path), &s)
-		if err != nil || s.Mode != e.Mode || s.Mtim.Nano() != 1e18+when[1] || e.Inode != 0 && s.Nlink != 2 || s.Blocks > 512 {
+		if err != nil || s.Mode != e.Mode || s.Mtim.Nano() != 1e18+when[1] ||
+			e.Inode != 0 && s.Nlink != 2 || s.Blocks > 512 {
 			t.Errorf("%q is %+v: %v", e.Path, s, err)
 		}
 		if e.Version != "" {

@@ -1,4 +1,4 @@
-// Package repository stores backups of disks, files and trees in a kopia repository: deduplicated, compressed and encrypted.
+// Package repository stores backups of disks and files in a kopia repository: deduplicated, compressed and encrypted.
 //
 // A backup is a kopia snapshot of one item, such as a VM. Its root has the item's files, and a directory for each disk.
 // A disk consists of chunks of 4 MiB. Chunk N is the file N/256 / N, both with eight decimal digits, and a chunk of
@@ -6,7 +6,7 @@
 // repository on an SMB share is one in a file system.
 //
 // A tree of files or objects is the ordinary directory tree, and the file tree.jsonl, which lists each [Entry]. Kopia's
-// entries have no extended attributes, hard links or special files, and their names are UTF-8, so restores use that list.
+// entries have no extended attributes, hard links or special files, and only UTF-8 names, so restores use the list.
 //
 // Promises:
 //   - A backup exists entirely or not at all, and needs no other backup. A failed one harms no earlier one.

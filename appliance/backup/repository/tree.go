@@ -35,7 +35,7 @@ type Tree struct {
 	Entries iter.Seq2[*Entry, error]
 	// Open opens a file or an object, and may update its entry. The reader is valid until the next call.
 	Open func(*Entry) (io.Reader, error)
-	// Complete is called instead for one that has the same version as in the last backup, and may update its entry, too.
+	// Complete is called instead for one with the same version as in the last backup, and may update its entry, too.
 	// It may be nil.
 	Complete func(e, last *Entry) error
 }
@@ -103,7 +103,8 @@ func (t *treeSaver) add(ctx context.Context, e *Entry, total *SavedTree) (err er
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case e.Type() == TypeSymlink:
-		e.Object, err = t.saveContent(ctx, func() (io.Reader, error) { return strings.NewReader(string(e.Target)), nil })
+		target := func() (io.Reader, error) { return strings.NewReader(string(e.Target)), nil }
+		e.Object, err = t.saveContent(ctx, target)
 	case !e.hasContent():
 	case first != nil && first.Version == e.Version:
 		e.Object = first.Object

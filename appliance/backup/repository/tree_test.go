@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -29,7 +28,8 @@ func (o objects) item() *Item {
 	return &Item{Name: "bucket/b", Time: day, Tree: &Tree{
 		Entries: func(yield func(*Entry, error) bool) {
 			for _, key := range slices.Sorted(maps.Keys(o)) {
-				if !yield(&Entry{Path: Bytes(key), Size: int64(len(o[key])), Version: fmt.Sprintf("%.9q", o[key])}, nil) {
+				e := &Entry{Path: Bytes(key), Size: int64(len(o[key])), Version: fmt.Sprintf("%.9q", o[key])}
+				if !yield(e, nil) {
 					return
 				}
 			}
@@ -89,7 +89,8 @@ func TestKopiaRestoresTree(t *testing.T) {
 	t.Parallel()
 	s, dir := inDirectory(t), t.TempDir()
 	o := objects{
-		".kopiaignore": "*", "a": "file", "a/b": "nested", "a/marker/": "", "../../up": "up", "/x": "x", "\xff": "latin",
+		".kopiaignore": "*", "a": "file", "a/b": "nested", "a/marker/": "", "../../up": "up", "/x": "x",
+		"\xff":  "latin",
 		"big/1": "1", "big/2": "2", "big/3": "3", "big/4": "4", "big/5": "5", "big/6": "6", "big/7": "7", "big/8": "8",
 	}
 	s.maxEntries = 7
@@ -116,9 +117,10 @@ func TestTreeDamageIsRepaired(t *testing.T) {
 		s, o := inDirectory(t), manyObjects(10)
 		o["large"] = strings.Repeat("large", ChunkSize/4)
 		first := s.save(o.item())
-		check(t, s.kopia.ContentReader().IterateContents(t.Context(), content.IterateOptions{}, func(c content.Info) error {
+		contents, dir := s.kopia.ContentReader(), s.config.Target.Directory
+		check(t, contents.IterateContents(t.Context(), content.IterateOptions{}, func(c content.Info) error {
 			if id := string(c.PackBlobID); string(c.ContentID.Prefix()) == prefix {
-				pack := must(os.OpenFile(filepath.Join(s.config.Target.Directory, id[:1], id[1:4], id[4:]+".f"), os.O_WRONLY, 0))
+				pack := must(os.OpenFile(filepath.Join(dir, id[:1], id[1:4], id[4:]+".f"), os.O_WRONLY, 0))
 				must(pack.WriteAt(make([]byte, c.PackedLength), int64(c.PackOffset)))
 				return pack.Close()
 			}
@@ -171,7 +173,8 @@ func (p paths) Create(e *Entry, _ io.Reader) error {
 	if _, exists := p[Bytes(name)]; exists {
 		return os.ErrExist
 	}
-	if e.Path != "" && (p[Bytes(path.Dir(name))] != TypeDirectory || name != "/"+strings.TrimSuffix(string(e.Path), "/")) {
+	isClean := name == "/"+strings.TrimSuffix(string(e.Path), "/")
+	if e.Path != "" && (p[Bytes(path.Dir(name))] != TypeDirectory || !isClean) {
 		panic(e.Path)
 	}
 	p[Bytes(name)] = e.Type()
@@ -219,7 +222,7 @@ func TestCopySparse(t *testing.T) {
 	data, got := make([]byte, 9*holeSize+1), ranges{}
 	data[holeSize], data[3*holeSize-1], data[4*holeSize], data[9*holeSize] = 1, 1, 1, 1
 	check(t, CopySparse(&got, bytes.NewReader(data), make([]byte, 4*holeSize)))
-	if want := (ranges{{holeSize, 2 * holeSize}, {4 * holeSize, holeSize}, {9 * holeSize, 1}}); !reflect.DeepEqual(got, want) {
+	if !slices.Equal(got, ranges{{holeSize, 2 * holeSize}, {4 * holeSize, holeSize}, {9 * holeSize, 1}}) {
 		t.Errorf("wrote %v", got)
 	}
 	if CopySparse(&got, &exactReader{strings.NewReader("a"), 2}, data) == nil {

@@ -97,7 +97,8 @@ func (b *buckets) describe(ctx context.Context, name string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		out += fmt.Sprintf("%q %s %x %v %v %v %v\n", o.Key, o.ETag, sum.Sum(nil), info.Metadata, info.Owner, info.Grant, labels)
+		out += fmt.Sprintf("%q %s %x %v %v %v %v\n",
+			o.Key, o.ETag, sum.Sum(nil), info.Metadata, info.Owner, info.Grant, labels)
 	}
 	return out, nil
 }
@@ -125,7 +126,8 @@ func (b *buckets) restore(ctx context.Context) (err error) {
 		return err
 	}
 	return cmp.Or(b.put(ctx, "extra", nil, minio.PutObjectOptions{}), b.put(ctx, "page", nil, minio.PutObjectOptions{}),
-		b.s3.RemoveObjectTagging(ctx, shop, "a", minio.RemoveObjectTaggingOptions{}), b.s3.SetBucketPolicy(ctx, shop, ""),
+		b.s3.RemoveObjectTagging(ctx, shop, "a", minio.RemoveObjectTaggingOptions{}),
+		b.s3.SetBucketPolicy(ctx, shop, ""),
 		b.Roost(ctx, "backup", "restore", "bucket/"+shop, "--replace", "--yes"), b.compare(ctx, shop))
 }
 
@@ -133,7 +135,8 @@ func (b *buckets) restore(ctx context.Context) (err error) {
 func (b *buckets) continueRestore(ctx context.Context) error {
 	const quota = "radosgw-admin quota --uid alice --quota-scope bucket "
 	if err := cmp.Or(b.Script(ctx, b.Controller, "radosgw-admin bucket rm --bucket shop --purge-objects; "+
-		quota+"enable --max-size 1M"), b.Refused(ctx, []string{"repeat the restore"}, "backup", "restore", "--all")); err != nil {
+		quota+"enable --max-size 1M"),
+		b.Refused(ctx, []string{"repeat the restore"}, "backup", "restore", "--all")); err != nil {
 		return err
 	}
 	if _, err := b.s3.StatObject(ctx, shop, "a", minio.StatObjectOptions{}); err == nil {

@@ -66,7 +66,8 @@ func (s *server) serveFiles(ctx context.Context, r *worker.Tree, out *worker.Res
 	if err != nil {
 		return err
 	}
-	out.Aside, err = s.files.Restore(to, func(d repository.Destination) error { return s.repository.Extract(ctx, b, d) })
+	extract := func(d repository.Destination) error { return s.repository.Extract(ctx, b, d) }
+	out.Aside, err = s.files.Restore(to, extract)
 	return err
 }
 

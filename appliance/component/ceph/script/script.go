@@ -1,7 +1,7 @@
 // Package script calls Ceph's libraries in a child process of Python, because Go's bindings need cgo.
 //
-// A script passes an object to serve, whose methods are the requests. Each request and response is a line of JSON, which
-// may be followed by data.
+// A script passes an object to serve, whose methods are the requests. Each request and response is a line of JSON,
+// which may be followed by data.
 package script
 
 import (
