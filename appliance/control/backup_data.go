@@ -22,12 +22,13 @@ import (
 
 // addDataBackups creates the manager of roost backup.
 func (c *Control) addDataBackups() {
+	claims := kubernetes.Claims{Secrets: func(ctx context.Context) (component.Secrets, error) {
+		return c.components.Secrets(ctx, kubernetes.Authority{}.Name())
+	}}
 	c.data = data.New(data.Config{
 		Store: c.store, Site: c.configs.Site, Cloud: c.vms, Start: c.startBackupWorker, Dir: c.config.Dir,
 		Log: c.config.Log, Name: c.config.Authority.Site(), BackUpSite: c.backUpSite,
-		Cluster: kubernetes.Claims{Secrets: func(ctx context.Context) (component.Secrets, error) {
-			return c.components.Secrets(ctx, kubernetes.Authority{}.Name())
-		}},
+		Cluster: claims, LocalCluster: claims,
 	})
 	if c.config.ownsDepot {
 		c.topics[data.Topic] = c.data.Polls

@@ -1040,6 +1040,18 @@ operations:
       active controller does not have it, and that the restore must be repeated.
     parameters:
       id: {description: The ID of the restore.}
+  uploadDisks:
+    tag: Node
+    summary: Upload disks for a backup
+    description: Passes the disks that the site has ordered from this host on to the target of its backups of data.
+    parameters:
+      id: {description: The ID of the transfer. It can be used once.}
+  downloadDisks:
+    tag: Node
+    summary: Download disks for a restore
+    description: Returns the disks of a backup that the site has ordered this host to restore.
+    parameters:
+      id: {description: The ID of the transfer. It can be used once.}
   listTrialPeers:
     tag: Node
     summary: List peers for a network trial

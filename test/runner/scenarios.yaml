@@ -276,7 +276,8 @@
     - {name: single, limit: 30m,
        tests: [TestKubernetes],
        shows: "a container: service, network policy, metrics, local volumes, power cut; the host's ports, a disabled
-               add-on, a webhook that is down; a NodePort, an exhausted address pool; the site's registry"}
+               add-on, a webhook that is down; a NodePort, an exhausted address pool; the site's registry;
+               local volumes are backed up in use, and restored"}
     - {name: claims, limit: 50m, needs: [ceph-fuse, curl, s3cmd],
        tests: [TestClaims],
        shows: "a container: claims in Ceph, a shared volume and its backup, ordered restarts, a refused version jump,

@@ -17,6 +17,9 @@ type Agent struct {
 	Capture func(context.Context, openstack.CaptureOrder) (*openstack.Capture, error)
 	// Freeze freezes the file system of a volume for at most 10 seconds. thaw fails if that time has passed.
 	Freeze func(ctx context.Context, volume string) (thaw func() error, err error)
+	// Stores has the data on the host's own disk, by the kind of its items. Connect opens a connection for a transfer.
+	Stores  map[string]Store
+	Connect func() (Transfers, error)
 
 	turn   sync.Mutex // the release of one order must not end the freeze of the next
 	thawed string     // ID of the last order to freeze that has lasted until the next one
@@ -35,7 +38,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			return
 		}
 		var current context.Context
-		current, supersede = context.WithTimeout(ctx, orderTimeout)
+		current, supersede = context.WithTimeout(ctx, o.timeout())
 		running.Go(func() {
 			a.turn.Lock()
 			defer a.turn.Unlock()
@@ -64,6 +67,9 @@ func (a *Agent) execute(ctx context.Context, o order, report func(*result, error
 				a.thawed = o.ID
 			}
 		}
+	case o.Store != nil && a.Stores[o.Store.Kind] != nil:
+		found, err := a.useStore(ctx, o.Store)
+		report(&result{Store: found}, err)
 	case o.Thaw != "" && o.Thaw == a.thawed:
 		report(&result{}, nil)
 	case o.Thaw != "":

@@ -39,6 +39,9 @@ func (r *run) storageOf(c *kubernetes.Claim) *claimStorage {
 	if c.Storage == kubernetes.InCephFS {
 		return r.subvolumeStorage()
 	}
+	if c.Storage == kubernetes.OnHost {
+		return r.localStorage()
+	}
 	return nil
 }
 

@@ -51,6 +51,8 @@ type Config struct {
 	Name    string                             // of the site
 	Cloud   Cloud
 	Cluster Cluster
+	// LocalCluster is needed only to restore local volumes on another host.
+	LocalCluster LocalCluster
 	// BackUpSite creates a backup of the site, and returns its path.
 	BackUpSite func(context.Context) (string, error)
 	// Start adds the site's secrets to a configuration, and starts a worker with it.
@@ -66,6 +68,8 @@ type Manager struct {
 	config  Config
 	reading chan struct{} // limits the workers of requests, whose memory counts as the control plane's
 	foreign sync.Map      // *api.DataRepository by the ID of a restore that has not started
+
+	transfers sync.Map // *transfer by its transferKey, until its host connects
 }
 
 // New returns a manager.

@@ -22,6 +22,7 @@ type order struct {
 	Capture *openstack.CaptureOrder `json:"capture,omitempty"`
 	Freeze  string                  `json:"freeze,omitempty"` // volume to keep frozen until the next order
 	Thaw    string                  `json:"thaw,omitempty"`   // ID of that order; it fails if the freeze has ended early
+	Store   *storeOrder             `json:"store,omitempty"`
 }
 
 // result is the status of a host: the result of its order.
@@ -29,6 +30,7 @@ type result struct {
 	ID      string             `json:"id,omitempty"`
 	Error   string             `json:"error,omitempty"`
 	Capture *openstack.Capture `json:"capture,omitempty"`
+	Store   storeResult        `json:"store,omitzero"`
 }
 
 // errNoHost reports that a host takes no orders: it is down, or its release is too old.
@@ -64,7 +66,7 @@ func (m *Manager) send(ctx context.Context, host, name string, o order) (*result
 	if err := m.Polls.Publish(host, o); err != nil {
 		return nil, err
 	}
-	for timeout := time.After(orderTimeout); ; {
+	for timeout := time.After(o.timeout()); ; {
 		if status := m.Polls.Statuses()[host].Status; status.ID == o.ID {
 			if status.Error != "" {
 				return nil, fmt.Errorf("%s: %s", name, status.Error)

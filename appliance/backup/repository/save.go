@@ -37,6 +37,7 @@ type Item struct {
 	Tree   *Tree             // may be nil
 	Disks  []Disk
 	Files  map[string]*io.SectionReader // by name, which no disk has; they are read in full
+	Stream Stream                       // provides further disks, which are listed first; may be nil
 
 	// Confirm is called after the last read. Its error discards the backup. It may be nil.
 	Confirm func(context.Context) error
@@ -142,6 +143,11 @@ func (item *Item) validate() error {
 
 func (s *saver) saveItem(ctx context.Context, item *Item, b *Backup) (*snapshot.DirEntry, error) {
 	var root snapshotfs.DirManifestBuilder
+	if item.Stream != nil {
+		if err := s.saveStream(ctx, item, &root, b); err != nil {
+			return nil, err
+		}
+	}
 	for name, data := range item.Files {
 		entry, err := s.saveFile(ctx, name, data)
 		if err != nil {

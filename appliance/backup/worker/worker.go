@@ -42,6 +42,7 @@ type Request struct {
 	Save   *Item
 	Verify string // ID of a backup
 	File   *Part  // returns a file of a backup
+	Send   *Transfer
 	Prune  *spec.BackupRetention
 
 	Read *Part       // writes the chunks of a disk that are not all zeros, in ascending order
@@ -65,6 +66,14 @@ type Item struct {
 	Disks          []Disk
 	Files          map[string][]byte
 	Paths          map[string]string // further files, on this host
+	Socket         string            // provides further disks and files, and the consistency; see package sparse
+}
+
+// Transfer writes disks and files of a backup to a socket; see package sparse.
+type Transfer struct {
+	Backup, Socket string
+	Disks          []string // names; none: all
+	Files          []string
 }
 
 // Disk is a disk in Ceph.

@@ -40,6 +40,7 @@ type Claim struct {
 	Format          string // Block, or the type of its file system
 	Size            int64  // bytes
 	Host            string // node of a pod that uses it, or empty
+	Pinned          string // ID of the host that has a local volume
 	Definition      []byte // JSON, for [ParseClaim]
 
 	objects claimObjects
@@ -77,7 +78,9 @@ func ParseClaim(definition []byte) (*Claim, error) {
 	}
 	switch driver := pv.Spec.CSI.Driver; {
 	case driver == local.Driver:
-		c.Storage = OnHost
+		var v localVolume
+		_ = json.Unmarshal(c.objects.Volume, &v) // without a host, it counts as lost
+		c.Storage, c.Pinned = OnHost, v.host()
 	case driver == driverName && strings.HasPrefix(c.Handle, "cephfs.data/"):
 		c.Storage = InCephFS
 	case driver == driverName:
@@ -252,6 +255,9 @@ func (c *Claim) newObjects() (volume, claim object) {
 	volume = object{"apiVersion": "v1", "kind": "PersistentVolume", "spec": pv, "metadata": object{
 		"name": c.Volume, "annotations": object{"pv.kubernetes.io/provisioned-by": csi["driver"]},
 	}}
+	if c.Storage == OnHost {
+		pv["nodeAffinity"], volume["metadata"].(object)["finalizers"] = affinityTo(c.Pinned), []string{reclaimFinalizer}
+	}
 	saved.Metadata, saved.Spec = meta{}, nil
 	_ = json.Unmarshal(c.objects.Claim, &saved) // the volume may have had none
 	claim = object{

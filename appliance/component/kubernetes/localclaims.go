@@ -222,9 +222,7 @@ func persistentVolume(c *localClaim, class *storageClass, host string) object {
 				"apiVersion": "v1", "kind": "PersistentVolumeClaim",
 				"namespace": c.Metadata.Namespace, "name": c.Metadata.Name, "uid": c.Metadata.UID,
 			},
-			"nodeAffinity": object{"required": object{"nodeSelectorTerms": []object{{
-				"matchExpressions": []object{{"key": local.TopologyKey, "operator": "In", "values": []string{host}}},
-			}}}},
+			"nodeAffinity": affinityTo(host),
 		},
 	}
 }

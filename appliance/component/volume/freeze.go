@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -19,7 +20,10 @@ const fiFreeze, fiThaw = 0xc0045877, 0xc0045878
 // openFileSystem opens the mounted file system of a volume. That keeps it mounted, which a thaw needs.
 func (c *Cluster) openFileSystem(ctx context.Context, id string) (*os.File, error) {
 	i, _ := parseID(id) // no device has an invalid one
-	device, err := c.device(ctx, i)
+	device, err := id, error(nil)
+	if !strings.HasPrefix(id, "/dev/loop") { // that of a local volume
+		device, err = c.device(ctx, i)
+	}
 	if device == "" {
 		return nil, cmp.Or(err, errors.New("it is not attached to this host"))
 	}

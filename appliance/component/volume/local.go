@@ -117,14 +117,20 @@ func (l *Local) stage(id, point string, c *csi.VolumeCapability) (string, error)
 	} else if err != nil {
 		return "", err
 	}
+	hold, err := l.Pool.Hold()
+	if err != nil {
+		return "", err
+	}
 	device := l.openDevice(id)
 	if device == nil {
 		if device, err = attachLoop(v.Path, false); err != nil {
+			hold.Close()
 			return "", fmt.Errorf("cannot attach volume %s: %w", id, err)
 		}
 		// Data is then cached once instead of twice. The kernel refuses this for a disk with 4 KiB sectors.
 		_ = unix.IoctlSetInt(int(device.Fd()), unix.LOOP_SET_DIRECT_IO, 1)
 	}
+	hold.Close()
 	defer device.Close()
 	if c.GetBlock() != nil {
 		return device.Name(), keepLoop(device)

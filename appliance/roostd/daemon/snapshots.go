@@ -8,7 +8,9 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/component"
 	"roost/appliance/component/volume/freeze"
+	"roost/appliance/component/volume/local"
 	"roost/appliance/linux"
+	"roost/appliance/spec"
 	"roost/appliance/trust"
 )
 
@@ -16,12 +18,17 @@ import (
 func (d *daemon) takeSnapshots(
 	ctx context.Context, id *trust.Identity, sibling *client.Client, components *component.Agent,
 ) error {
-	agent := &data.Agent{}
+	agent := &data.Agent{Stores: map[string]data.Store{}, Connect: func() (data.Transfers, error) {
+		own, err := d.poller(id, sibling) // a connection of its own, so that it does not delay reports
+		return own.Site, err
+	}}
 	if compute := hypervisor(components); compute != nil {
 		agent.Capture = compute.Capture
 	}
 	if linux.Exists(filepath.Join(d.root, "usr/bin/volumed")) {
 		agent.Freeze = freeze.Host{Run: d.machine.Run}.Freeze
+		pool := local.Pool{Dir: filepath.Join("/", d.root, local.Dir)}
+		agent.Stores[spec.DataClaim] = local.Backups{Pool: pool, Freeze: agent.Freeze}
 	}
 	if agent.Capture == nil && agent.Freeze == nil {
 		return nil

@@ -121,6 +121,8 @@ func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Respon
 		return err
 	case r.Read != nil:
 		return s.readDisk(ctx, r.Read)
+	case r.Send != nil:
+		return s.send(ctx, r.Send)
 	case r.Restore != nil:
 		return s.restore(ctx, r.Restore)
 	case r.Compare != nil:
@@ -216,6 +218,9 @@ func (s *server) save(ctx context.Context, in *worker.Item, tree *repository.Tre
 			return err
 		}
 		item.Files[name] = io.NewSectionReader(file, 0, size)
+	}
+	if in.Socket != "" {
+		addStream(ctx, item, in.Socket)
 	}
 	err := s.addDisks(ctx, item, in.Disks)
 	if err == nil {

@@ -46,7 +46,8 @@ kind: ClusterRole
 metadata: {name: "roost:backup"}
 rules:
   - {apiGroups: [""], resources: [persistentvolumes, persistentvolumeclaims], verbs: [get, list, create, patch]}
-  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - {apiGroups: [""], resources: [persistentvolumes], verbs: [delete]} # to move a local one to another host
+  - {apiGroups: [""], resources: [pods, nodes], verbs: [list]}
   - {apiGroups: [""], resources: [namespaces], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

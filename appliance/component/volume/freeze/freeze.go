@@ -17,14 +17,14 @@ const Limit = 9 * time.Second
 
 const program = "/usr/bin/volumed"
 
-var validID = regexp.MustCompile(`^\w[\w./-]*$`) // systemd expands other characters
+var validID = regexp.MustCompile(`^[\w/][\w./-]*$`) // systemd expands other characters
 
 // Host freezes the volumes of this host.
 type Host struct {
 	Run func(ctx context.Context, input []byte, name string, args ...string) ([]byte, error)
 }
 
-// Freeze freezes the mounted file system of a volume. thaw fails if the freeze has ended before.
+// Freeze freezes the mounted file system of a volume or a loop device. thaw fails if the freeze has ended before.
 func (h Host) Freeze(ctx context.Context, volume string) (thaw func() error, err error) {
 	if !validID.MatchString(volume) {
 		return nil, fmt.Errorf("cannot freeze volume %.100q: invalid ID", volume)

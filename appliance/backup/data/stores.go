@@ -1,0 +1,149 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"sync"
+	"time"
+
+	"roost/appliance/linux/sparse"
+	"roost/appliance/store"
+)
+
+// Store is one kind of data on a host's own disk. An ID names its disks.
+type Store interface {
+	// Size returns the bytes of the disks, which are 0 if they were never used. It wraps [fs.ErrNotExist].
+	Size(ctx context.Context, id string) (int64, error)
+	// Read writes the disks as they were at one instant, and ends the stream.
+	Read(ctx context.Context, id string, to *sparse.Writer) error
+	// Write creates or replaces them from a complete stream, with at least size bytes. They must not be in use.
+	Write(ctx context.Context, id string, size int64, from io.Reader) error
+	Remove(ctx context.Context, id string) error
+}
+
+// Transfers is the connection of a host for its transfers.
+type Transfers interface {
+	UploadDisks(ctx context.Context, id string, stream io.Reader) error
+	DownloadDisks(ctx context.Context, id string) (io.ReadCloser, error)
+	Close()
+}
+
+// frozen: hosts and controllers may have different releases
+const actionSize, actionRead, actionWrite, actionRemove = "size", "read", "write", "remove"
+
+// storeOrder is an order to call a method of a [Store].
+type storeOrder struct {
+	Kind     string `json:"kind"` // of the item
+	ID       string `json:"id"`
+	Action   string `json:"action"`
+	Size     int64  `json:"size,omitempty"`
+	Transfer string `json:"transfer,omitempty"` // ID
+}
+
+// storeResult is the result of [Store.Size].
+type storeResult struct {
+	Missing bool  `json:"missing,omitempty"`
+	Size    int64 `json:"size,omitempty"`
+}
+
+// timeout returns the time limit of an order. A transfer has none, as long as it makes progress.
+func (o order) timeout() time.Duration {
+	if o.Store != nil && o.Store.Transfer != "" {
+		return math.MaxInt64
+	}
+	return orderTimeout
+}
+
+// host is a host of the site. The ID is empty if the site does not have it.
+type host struct{ id, name string }
+
+// lookUpHost returns the host with an ID or a name. It fails if the site has it, but it takes no orders.
+func (m *Manager) lookUpHost(ctx context.Context, idOrName string) (found host, err error) {
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		for _, h := range store.Hosts().Scan(tx) {
+			if h.ID == idOrName || h.Name == idOrName {
+				found = host{h.ID, h.Name}
+			}
+		}
+		return nil
+	})
+	if err == nil && found.id != "" {
+		if _, err = m.findHost(ctx, found.name); err != nil {
+			err = fmt.Errorf("%w; start or update %s, or run roost host forget if it is lost", err, found.name)
+		}
+	}
+	return found, err
+}
+
+func (m *Manager) askStore(ctx context.Context, h host, o storeOrder) (storeResult, error) {
+	defer m.Polls.Publish(h.id, order{})
+	out, err := m.send(ctx, h.id, h.name, order{Store: &o})
+	if err != nil {
+		return storeResult{}, err
+	}
+	return out.Store, nil
+}
+
+// findOnHost returns a host, and what it has of an item. A host that has left the site has nothing.
+func (m *Manager) findOnHost(ctx context.Context, idOrName string, o storeOrder) (host, storeResult, error) {
+	h, err := m.lookUpHost(ctx, idOrName)
+	if err != nil || h.id == "" {
+		return h, storeResult{Missing: err == nil}, err
+	}
+	o.Action = actionSize
+	found, err := m.askStore(ctx, h, o)
+	return h, found, err
+}
+
+var errLostOnHost = errors.New("its host does not have it; restore it with roost backup restore --all, or exclude it")
+
+func (a *Agent) useStore(ctx context.Context, o *storeOrder) (out storeResult, err error) {
+	s := a.Stores[o.Kind]
+	switch o.Action {
+	case actionSize:
+		if out.Size, err = s.Size(ctx, o.ID); errors.Is(err, fs.ErrNotExist) {
+			return storeResult{Missing: true}, nil
+		}
+		return out, err
+	case actionRemove:
+		return out, s.Remove(ctx, o.ID)
+	}
+	site, err := a.Connect()
+	if err != nil {
+		return out, err
+	}
+	defer site.Close()
+	switch o.Action {
+	case actionRead:
+		return out, upload(ctx, site, s, o)
+	case actionWrite:
+		stream, err := site.DownloadDisks(ctx, o.Transfer)
+		if err != nil {
+			return out, fmt.Errorf("%w: %v", sparse.ErrInterrupted, err)
+		}
+		defer stream.Close()
+		return out, s.Write(ctx, o.ID, o.Size, stream)
+	}
+	return out, errors.New("its release does not support this order")
+}
+
+func upload(ctx context.Context, site Transfers, s Store, o *storeOrder) error {
+	from, to := io.Pipe()
+	var sending sync.WaitGroup
+	var failure error
+	sending.Go(func() {
+		failure = site.UploadDisks(ctx, o.Transfer, from)
+		from.CloseWithError(failure)
+	})
+	err := s.Read(ctx, o.ID, &sparse.Writer{To: to})
+	to.Close() // without a trailer, the stream is invalid
+	if sending.Wait(); failure != nil {
+		failure = fmt.Errorf("%w: %v", sparse.ErrInterrupted, failure)
+	}
+	return cmp.Or(err, failure)
+}

@@ -1,0 +1,105 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/backup/worker"
+	"roost/appliance/linux/sparse"
+)
+
+// transferHost is a host with a store of one disk, and its connection to a manager.
+type transferHost struct {
+	Store
+	t       *testing.T
+	m       *Manager
+	failure error
+}
+
+func (h *transferHost) Poll(ctx context.Context, _ string, in *api.Poll) (*api.PollResponse, error) {
+	return h.m.Polls.Serve(ctx, "id-1", in)
+}
+
+func (h *transferHost) Close() {}
+
+func (h *transferHost) UploadDisks(_ context.Context, id string, stream io.Reader) error {
+	refused := []error{h.m.Receive("id-2", id, stream), h.m.Send("id-1", id, io.Discard)}
+	err := h.m.Receive("id-1", id, stream)
+	for _, err := range append(refused, h.m.Receive("id-1", id, stream)) {
+		if !api.Denied.In(err) {
+			h.t.Errorf("another host, the other direction or a second use: got %v", err)
+		}
+	}
+	return err
+}
+
+func (h *transferHost) DownloadDisks(_ context.Context, id string) (io.ReadCloser, error) {
+	from, to := io.Pipe()
+	go func() { to.CloseWithError(h.m.Send("id-1", id, to)) }()
+	return from, nil
+}
+
+func (h *transferHost) Read(_ context.Context, _ string, to *sparse.Writer) error {
+	if err := errors.Join(to.Disk("disk", 1), h.failure); err != nil {
+		return err
+	}
+	return to.End(sparse.Trailer{})
+}
+
+func (h *transferHost) Write(_ context.Context, _ string, _ int64, from io.Reader) error {
+	_, err := sparse.Read(from, ignoreDisk)
+	return errors.Join(err, h.failure)
+}
+
+func ignoreDisk(string, int64) (io.WriterAt, error) { return nil, nil }
+
+// streamWorker fails before it connects, or else is the other end of a stream.
+func streamWorker(failure error) Worker {
+	return fakeWorker(func(r worker.Request, _ *worker.Response) error {
+		if failure != nil {
+			return failure
+		} else if r.Send != nil {
+			r.Save = &worker.Item{Socket: r.Send.Socket}
+		}
+		conn, err := net.Dial("unix", r.Save.Socket)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		if r.Send != nil {
+			return (&sparse.Writer{To: conn}).End(sparse.Trailer{})
+		}
+		_, err = sparse.Read(conn, ignoreDisk)
+		return err
+	})
+}
+
+// TestTransfer expects the error of the end that has failed, in both directions.
+func TestTransfer(t *testing.T) {
+	for want, fails := range map[string][2]error{
+		"": {}, "c1: bad sector": {errors.New("bad sector"), nil}, "full target": {nil, errors.New("full target")},
+	} {
+		h := &transferHost{t: t, m: New(Config{}), failure: fails[0]}
+		h.m.Polls.Reset(1)
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		agent := &Agent{Site: h, Stores: map[string]Store{"claim": h}, Connect: func() (Transfers, error) { return h, nil }}
+		running.Go(func() { agent.Run(ctx) })
+		r, c1, o := &run{Manager: h.m, worker: streamWorker(fails[1])}, host{"id-1", "c1"}, storeOrder{Kind: "claim"}
+		for _, err := range []error{
+			r.saveFromHost(ctx, c1, o, &worker.Item{}), r.restoreToHost(ctx, c1, o, worker.Transfer{}),
+		} {
+			if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+		stop()
+		running.Wait()
+	}
+}

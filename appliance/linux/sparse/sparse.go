@@ -1,0 +1,182 @@
+// Package sparse defines the stream in which hosts and controllers exchange disks.
+//
+// A stream is a sequence of records: a length of four bytes, a header in JSON, and the data that the header announces.
+// A disk reads as zeros until records write to it, and a later record overwrites an earlier one. The last record is a
+// [Trailer], which the sender writes only when all before it is valid. A stream without one must be discarded.
+//
+// Rejected: tar, whose sparse files need their map first and cannot be overwritten; NBD, which has no end and no names.
+package sparse
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// MaxData is the size limit of a record's header, and of its data.
+	MaxData = 4 << 20
+
+	maxSize   = 1 << 50 // bytes of a disk
+	maxDisks  = 64
+	keepalive = 10 * time.Second
+)
+
+// ErrInterrupted reports that the other end of a stream, or the connection to it, has failed.
+var ErrInterrupted = errors.New("the transfer was interrupted")
+
+// Trailer ends a stream.
+type Trailer struct {
+	Consistency string            `json:"consistency,omitempty"`
+	Files       map[string][]byte `json:"files,omitempty"` // small ones that belong to the disks
+}
+
+// header starts a disk, announces data of the current one, or ends the stream. An empty one is a keepalive.
+// frozen: hosts and controllers may have different releases
+type header struct {
+	Disk   string   `json:"disk,omitempty"`
+	Size   int64    `json:"size,omitempty"`
+	Offset int64    `json:"offset,omitempty"`
+	Length int64    `json:"length,omitempty"`
+	End    *Trailer `json:"end,omitempty"`
+}
+
+// Writer writes a stream. It is not safe for concurrent use.
+type Writer struct {
+	To   io.Writer
+	last time.Time
+}
+
+func (w *Writer) write(h header, data []byte) error {
+	text, _ := json.Marshal(h) // these types always encode
+	if len(text) > MaxData || len(data) > MaxData {
+		return fmt.Errorf("cannot send a record of more than %d MiB", MaxData>>20)
+	}
+	_, err := w.To.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...))
+	if err == nil && len(data) > 0 {
+		_, err = w.To.Write(data)
+	}
+	if w.last = time.Now(); err != nil {
+		return fmt.Errorf("%w: %v", ErrInterrupted, err)
+	}
+	return nil
+}
+
+// Disk starts the next disk. Its size is in bytes.
+func (w *Writer) Disk(name string, size int64) error {
+	return w.write(header{Disk: name, Size: size}, nil)
+}
+
+// WriteAt writes at most [MaxData] bytes to the current disk.
+func (w *Writer) WriteAt(p []byte, offset int64) (int, error) {
+	if err := w.write(header{Offset: offset, Length: int64(len(p))}, p); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// KeepAlive shows the receiver that a sender without new data makes progress. It may be called often.
+func (w *Writer) KeepAlive() error {
+	if time.Since(w.last) < keepalive {
+		return nil
+	}
+	return w.write(header{}, nil)
+}
+
+// End completes the stream.
+func (w *Writer) End(t Trailer) error { return w.write(header{End: &t}, nil) }
+
+// Buffer returns memory that suits direct I/O, and a function that frees it.
+func Buffer(size int) ([]byte, func(), error) {
+	b, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	return b, func() { _ = unix.Munmap(b) }, err
+}
+
+// IsZero reports whether all bytes are zero.
+func IsZero(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }
+
+// File sends the first size bytes of a file as the next disk, without its holes. The file may use direct I/O.
+func (w *Writer) File(ctx context.Context, name string, f *os.File, size int64) error {
+	const block = 1 << 20
+	buffer, free, err := Buffer(block)
+	if err != nil {
+		return err
+	}
+	defer free()
+	err = w.Disk(name, size)
+	for offset := int64(0); err == nil && ctx.Err() == nil; offset += block {
+		if offset, err = f.Seek(offset, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) || offset >= size {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		offset -= offset % block
+		data := buffer[:min(block, size-offset)]
+		if _, err = f.ReadAt(data, offset); err != nil {
+			return fmt.Errorf("cannot read %s at byte %d: %w", f.Name(), offset, err)
+		} else if IsZero(data) {
+			err = w.KeepAlive()
+		} else {
+			_, err = w.WriteAt(data, offset)
+		}
+	}
+	return errors.Join(err, ctx.Err())
+}
+
+// Read reads a stream up to its trailer. It calls open at the start of each disk, and writes only within its size.
+func Read(from io.Reader, open func(name string, size int64) (io.WriterAt, error)) (*Trailer, error) {
+	buffer, names := make([]byte, MaxData), map[string]bool{}
+	var disk io.WriterAt
+	var size int64
+	for {
+		h, err := readHeader(from, buffer)
+		switch {
+		case err != nil:
+		case h.End != nil:
+			return h.End, nil
+		case h.Disk != "" && (names[h.Disk] || len(names) == maxDisks || h.Size <= 0 || h.Size > maxSize):
+			err = fmt.Errorf("the stream has an invalid disk %.80q", h.Disk)
+		case h.Disk != "":
+			names[h.Disk], size = true, h.Size
+			disk, err = open(h.Disk, size)
+		case h.Length < 0 || h.Length > MaxData || h.Offset < 0 || h.Offset > size-h.Length:
+			err = errors.New("the stream has data outside of a disk")
+		case h.Length > 0:
+			if err = readFull(from, buffer[:h.Length]); err == nil {
+				_, err = disk.WriteAt(buffer[:h.Length], h.Offset)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func readHeader(from io.Reader, buffer []byte) (h header, err error) {
+	if err := readFull(from, buffer[:4]); err != nil {
+		return h, err
+	}
+	length := binary.BigEndian.Uint32(buffer)
+	if length <= MaxData {
+		err = readFull(from, buffer[:length])
+	}
+	if err == nil && (length > MaxData || json.Unmarshal(buffer[:length], &h) != nil) {
+		err = errors.New("the stream has an invalid header")
+	}
+	return h, err
+}
+
+func readFull(from io.Reader, p []byte) error {
+	if _, err := io.ReadFull(from, p); err != nil {
+		return fmt.Errorf("%w: %v", ErrInterrupted, err)
+	}
+	return nil
+}

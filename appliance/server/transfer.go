@@ -1,0 +1,65 @@
+package server
+
+import (
+	"io"
+	"net/http"
+	"time"
+
+	"roost/appliance/backup/data"
+)
+
+const mediaDisks = "application/octet-stream"
+
+// transferRoutes move disks between hosts and the active controller, for backups of data.
+func (s *Server) transferRoutes() []route {
+	const path = "/v1/node/disks"
+	return []route{
+		{
+			method: http.MethodPut, path: path, access: node, id: "uploadDisks", query: []string{"id"},
+			action: "upload disks", consumes: mediaDisks, stream: s.receiveDisks,
+		},
+		{
+			method: http.MethodGet, path: path, access: node, id: "downloadDisks", query: []string{"id"},
+			active: true, produces: mediaDisks, stream: s.sendDisks,
+		},
+	}
+}
+
+func (s *Server) receiveDisks(c *call, w http.ResponseWriter) error {
+	err := s.config.Data.Receive(c.caller.ID, c.request.URL.Query().Get("id"), &peer{w: w, body: c.request.Body})
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return err
+}
+
+func (s *Server) sendDisks(c *call, w http.ResponseWriter) error {
+	w.Header().Set("Content-Type", mediaDisks)
+	host := &peer{w: w}
+	if err := s.config.Data.Send(c.caller.ID, c.request.URL.Query().Get("id"), host); !host.written {
+		return err
+	}
+	return nil // after a failure, the stream has no trailer
+}
+
+// peer is the host of a transfer. The time for which it waits for the target does not count as a stall.
+type peer struct {
+	w       http.ResponseWriter
+	body    io.Reader
+	written bool
+}
+
+func (p *peer) Read(b []byte) (int, error) {
+	control := http.NewResponseController(p.w)
+	control.SetReadDeadline(time.Now().Add(data.StallTimeout)) // if unsupported, the TCP timeout applies
+	defer control.SetReadDeadline(time.Time{})
+	return p.body.Read(b)
+}
+
+func (p *peer) Write(b []byte) (int, error) {
+	control := http.NewResponseController(p.w)
+	control.SetWriteDeadline(time.Now().Add(data.StallTimeout))
+	defer control.SetWriteDeadline(time.Time{})
+	p.written = true
+	return p.w.Write(b)
+}
