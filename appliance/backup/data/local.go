@@ -46,7 +46,7 @@ func (r *run) localStorage() *claimStorage {
 		remove: func(ctx context.Context, c *kubernetes.Claim) error {
 			h, err := r.lookUpHost(ctx, c.Pinned)
 			if err == nil && h.id != "" {
-				_, err = r.askStore(ctx, h, storeOrder{Kind: spec.DataClaim, ID: c.Handle, Action: actionRemove})
+				_, err = r.askStore(ctx, h, storeOrder{Kind: spec.DataClaim, ID: c.Handle, Action: actionDiscard})
 			}
 			return err
 		},

@@ -24,6 +24,7 @@ type Cloud interface {
 	Sources(context.Context) ([]vm.Source, error)
 	Describe(context.Context, *vm.Source) (exists bool, err error)
 	Restore(context.Context, store.Actor, *vm.Restoration) (*api.VMOperation, error)
+	Revive(ctx context.Context, id string) error
 }
 
 func (r *run) listCloud(ctx context.Context) (all []*item, err error) {
@@ -38,6 +39,9 @@ func (r *run) listCloud(ctx context.Context) (all []*item, err error) {
 	for _, s := range listed {
 		i := &item{kind: s.Kind, id: s.ID, name: s.Name, unsaved: s.Unsaved}
 		if all = append(all, i); s.Outside {
+			continue
+		} else if s.Local {
+			r.localItem(i, s)
 			continue
 		}
 		i.save = func(ctx context.Context) error { return r.saveInCloud(ctx, s) }

@@ -31,6 +31,7 @@ func (r *run) createInCloud(ctx context.Context, b *api.DataBackup, name string)
 			return r.restoreDisks(b, []vm.SourceDisk{{Name: disk, Image: image}}, in.Disk == "")
 		})
 	}
+	r.addLocalSteps(ctx, in, shared)
 	in.Read = func(step context.Context, disk string, to io.WriterAt) error {
 		return shared.use(step, func() error {
 			_, err := r.worker.Call(worker.Request{Read: &worker.Part{Backup: b.ID, Name: disk}, To: to})

@@ -23,7 +23,8 @@ type Store interface {
 	Read(ctx context.Context, id string, to *sparse.Writer) error
 	// Write creates or replaces them from a complete stream, with at least size bytes. They must not be in use.
 	Write(ctx context.Context, id string, size int64, from io.Reader) error
-	Remove(ctx context.Context, id string) error
+	// Discard gives up what was created for a restore, so that it is no longer in the way.
+	Discard(ctx context.Context, id string) error
 }
 
 // Transfers is the connection of a host for its transfers.
@@ -34,7 +35,7 @@ type Transfers interface {
 }
 
 // frozen: hosts and controllers may have different releases
-const actionSize, actionRead, actionWrite, actionRemove = "size", "read", "write", "remove"
+const actionSize, actionRead, actionWrite, actionDiscard = "size", "read", "write", "discard"
 
 // storeOrder is an order to call a method of a [Store].
 type storeOrder struct {
@@ -110,8 +111,8 @@ func (a *Agent) useStore(ctx context.Context, o *storeOrder) (out storeResult, e
 			return storeResult{Missing: true}, nil
 		}
 		return out, err
-	case actionRemove:
-		return out, s.Remove(ctx, o.ID)
+	case actionDiscard:
+		return out, s.Discard(ctx, o.ID)
 	}
 	site, err := a.Connect()
 	if err != nil {

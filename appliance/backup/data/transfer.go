@@ -64,10 +64,15 @@ func (m *Manager) relay(key transferKey, copyAll func(net.Conn) (int64, error)) 
 // saveFromHost saves an item with the disks that a host reads from one of its stores.
 func (r *run) saveFromHost(ctx context.Context, h host, o storeOrder, item *worker.Item) error {
 	o.Action = actionRead
-	return r.transfer(ctx, h, o, func(socket string) worker.Request {
+	request := func(socket string) worker.Request {
 		item.Socket = socket
 		return worker.Request{Save: item}
-	})
+	}
+	err := r.transfer(ctx, h, o, request)
+	if err != nil && strings.Contains(err.Error(), sparse.ErrStarted.Error()) { // it can now be read while it runs
+		err = r.transfer(ctx, h, o, request)
+	}
+	return err
 }
 
 // restoreToHost has a host write disks of a backup to one of its stores.

@@ -64,7 +64,8 @@ func (h *Compute) Capture(ctx context.Context, order CaptureOrder) (*Capture, er
 	case running[i].paused:
 		out.Consistency, err = api.ConsistencyPaused, h.snapshot(ctx, order)
 	default:
-		out.Consistency, err = h.snapshotRunning(ctx, d, order)
+		out.Consistency, err = h.snapshotRunning(ctx, d, len(order.Images) == 1,
+			func(ctx context.Context) error { return h.snapshot(ctx, order) })
 	}
 	var newer map[string][]byte
 	if err == nil && i < 0 { // it may have last run elsewhere, or have been restored since
@@ -91,43 +92,48 @@ func (h *Compute) definitionIfAny(ctx context.Context, id string) (*definition, 
 // errNotHeld reports that a VM could not be frozen or paused, so that no snapshot was taken.
 var errNotHeld = errors.New("it cannot be frozen or paused")
 
-func (h *Compute) snapshotRunning(ctx context.Context, d *definition, order CaptureOrder) (string, error) {
+// snapshotRunning calls take, which is atomic if it covers all disks at one instant.
+func (h *Compute) snapshotRunning(
+	ctx context.Context, d *definition, atomic bool, take func(context.Context) error,
+) (string, error) {
 	if slices.Contains(d.Channels, channel{Name: "org.qemu.guest_agent.0", State: "connected"}) {
 		// A thaw can be repeated, and must be if the guest completes its freeze late.
-		err := h.snapshotHeld(ctx, order, "domfsfreeze", "domfsthaw", "--property=Restart=on-failure",
+		err := h.snapshotHeld(ctx, d.ID, take, "domfsfreeze", "domfsthaw", "--property=Restart=on-failure",
 			"--property=RestartSec=2", "--property=StartLimitIntervalSec=1d", "--property=StartLimitBurst=100")
 		if !errors.Is(err, errNotHeld) {
 			return api.ConsistencyFrozen, err
 		}
 	}
-	if len(order.Images) == 1 { // one snapshot is atomic
-		return api.ConsistencyCrash, h.snapshot(ctx, order)
+	if atomic {
+		return api.ConsistencyCrash, take(ctx)
 	}
-	return api.ConsistencyPaused, h.snapshotHeld(ctx, order, "suspend", "resume")
+	return api.ConsistencyPaused, h.snapshotHeld(ctx, d.ID, take, "suspend", "resume")
 }
 
 // snapshotHeld takes the snapshots between two commands of virsh. It first starts a timer for the second one, with
 // further flags of systemd-run.
-func (h *Compute) snapshotHeld(ctx context.Context, order CaptureOrder, hold, release string, flags ...string) error {
+func (h *Compute) snapshotHeld(
+	ctx context.Context, vm string, take func(context.Context) error, hold, release string, flags ...string,
+) error {
 	held, cancel := context.WithTimeout(ctx, holdLimit-time.Second/2) // it ends before the timer does
 	defer cancel()
 	unit := "roost-release-" + rand.Text()
 	_, err := h.Machine.Run(held, nil, "systemd-run", append(flags, "--quiet", "--collect", "--unit="+unit,
 		"--on-active="+holdLimit.String(), "--timer-property=AccuracySec=100ms",
-		"--timer-property=RemainAfterElapse=no", "virsh", "--connect", "qemu:///system", release, order.VM)...)
+		"--timer-property=RemainAfterElapse=no", "virsh", "--connect", "qemu:///system", release, vm)...)
 	if err != nil {
 		return err
 	}
 	holding, cancel := context.WithTimeout(held, freezeLimit)
 	defer cancel()
-	if _, err = h.virsh(holding, "", hold, order.VM); err != nil {
+	if _, err = h.virsh(holding, "", hold, vm); err != nil {
 		err = fmt.Errorf("%w: %v", errNotHeld, err)
-	} else if err = h.snapshot(held, order); held.Err() != nil {
+	} else if err = take(held); held.Err() != nil {
 		err = fmt.Errorf("its snapshots took longer than %v", holdLimit)
 	}
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), holdLimit)
 	defer cancel()
-	if _, failure := h.virsh(ctx, "", release, order.VM); failure != nil {
+	if _, failure := h.virsh(ctx, "", release, vm); failure != nil {
 		return cmp.Or(err, failure) // the timer tries again
 	}
 	_, _ = h.Machine.Run(ctx, nil, "systemctl", "stop", unit+".timer") // it may have elapsed

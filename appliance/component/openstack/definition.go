@@ -29,6 +29,7 @@ type disk struct {
 	Source struct {
 		Protocol string `xml:"protocol,attr"`
 		Name     string `xml:"name,attr"`
+		File     string `xml:"file,attr"`
 	} `xml:"source"`
 	Target struct {
 		Device string `xml:"dev,attr"`

@@ -178,7 +178,7 @@ func TestLocalBackupFailsIfPodStarts(t *testing.T) {
 	copyVolume(t, backups, &slowTarget{onWrite: func() {}}, api.ConsistencyStopped)
 	stream := &slowTarget{onWrite: sync.OnceFunc(func() { useLocal(t, driver, "a", writer(one)) })}
 	err := backups.Read(t.Context(), "a", &sparse.Writer{To: stream})
-	if err == nil || !strings.Contains(err.Error(), "a pod has started") {
+	if !errors.Is(err, sparse.ErrStarted) {
 		t.Errorf("got %v", err)
 	}
 	if err := backups.Write(t.Context(), "c", 0, stream); !errors.Is(err, sparse.ErrInterrupted) {

@@ -33,6 +33,9 @@ const (
 // ErrInterrupted reports that the other end of a stream, or the connection to it, has failed.
 var ErrInterrupted = errors.New("the transfer was interrupted")
 
+// ErrStarted reports that a sender has read disks that were not in use, and that they have changed meanwhile.
+var ErrStarted = errors.New("its VM or pod has started during the backup")
+
 // Trailer ends a stream.
 type Trailer struct {
 	Consistency string            `json:"consistency,omitempty"`
@@ -103,6 +106,17 @@ func Buffer(size int) ([]byte, func(), error) {
 // IsZero reports whether all bytes are zero.
 func IsZero(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }
 
+// Copy fills a buffer from a disk, and sends it unless it is all zeros.
+func (w *Writer) Copy(from io.ReaderAt, buffer []byte, offset int64) error {
+	if _, err := from.ReadAt(buffer, offset); err != nil {
+		return fmt.Errorf("cannot read its disk at byte %d: %w", offset, err)
+	} else if IsZero(buffer) {
+		return w.KeepAlive()
+	}
+	_, err := w.WriteAt(buffer, offset)
+	return err
+}
+
 // File sends the first size bytes of a file as the next disk, without its holes. The file may use direct I/O.
 func (w *Writer) File(ctx context.Context, name string, f *os.File, size int64) error {
 	const block = 1 << 20
@@ -119,45 +133,98 @@ func (w *Writer) File(ctx context.Context, name string, f *os.File, size int64) 
 			return err
 		}
 		offset -= offset % block
-		data := buffer[:min(block, size-offset)]
-		if _, err = f.ReadAt(data, offset); err != nil {
-			return fmt.Errorf("cannot read %s at byte %d: %w", f.Name(), offset, err)
-		} else if IsZero(data) {
-			err = w.KeepAlive()
-		} else {
-			_, err = w.WriteAt(data, offset)
-		}
+		err = w.Copy(f, buffer[:min(block, size-offset)], offset)
 	}
 	return errors.Join(err, ctx.Err())
 }
 
-// Read reads a stream up to its trailer. It calls open at the start of each disk, and writes only within its size.
-func Read(from io.Reader, open func(name string, size int64) (io.WriterAt, error)) (*Trailer, error) {
-	buffer, names := make([]byte, MaxData), map[string]bool{}
-	var disk io.WriterAt
-	var size int64
+// Reader reads a stream.
+type Reader struct {
+	Trailer *Trailer // nil until the stream is complete
+
+	from   io.Reader
+	buffer []byte
+	names  map[string]bool
+	size   int64   // of the current disk
+	next   *header // has ended the current disk
+}
+
+// NewReader returns a reader.
+func NewReader(from io.Reader) *Reader {
+	return &Reader{from: from, buffer: make([]byte, MaxData), names: map[string]bool{}}
+}
+
+// Next returns the next disk, or [io.EOF] after the trailer. [Reader.WriteDisk] must follow.
+func (r *Reader) Next() (name string, size int64, err error) {
+	if r.size = 0; r.next == nil {
+		if err := r.WriteDisk(nil); err != nil {
+			return "", 0, err
+		}
+	}
+	h := r.next
+	if r.Trailer = h.End; h.End != nil {
+		return "", 0, io.EOF
+	}
+	if r.names[h.Disk] || len(r.names) == maxDisks || h.Size <= 0 || h.Size > maxSize {
+		return "", 0, fmt.Errorf("the stream has an invalid disk %.80q", h.Disk)
+	}
+	r.names[h.Disk], r.size, r.next = true, h.Size, nil
+	return h.Disk, h.Size, nil
+}
+
+// WriteDisk writes the data of the current disk, and only within its size.
+func (r *Reader) WriteDisk(to io.WriterAt) error {
 	for {
-		h, err := readHeader(from, buffer)
+		h, err := readHeader(r.from, r.buffer)
 		switch {
 		case err != nil:
-		case h.End != nil:
-			return h.End, nil
-		case h.Disk != "" && (names[h.Disk] || len(names) == maxDisks || h.Size <= 0 || h.Size > maxSize):
-			err = fmt.Errorf("the stream has an invalid disk %.80q", h.Disk)
-		case h.Disk != "":
-			names[h.Disk], size = true, h.Size
-			disk, err = open(h.Disk, size)
-		case h.Length < 0 || h.Length > MaxData || h.Offset < 0 || h.Offset > size-h.Length:
+		case h.End != nil || h.Disk != "":
+			r.next = &h
+			return nil
+		case h.Length < 0 || h.Length > MaxData || h.Offset < 0 || h.Offset > r.size-h.Length:
 			err = errors.New("the stream has data outside of a disk")
 		case h.Length > 0:
-			if err = readFull(from, buffer[:h.Length]); err == nil {
-				_, err = disk.WriteAt(buffer[:h.Length], h.Offset)
+			if err = readFull(r.from, r.buffer[:h.Length]); err == nil {
+				_, err = to.WriteAt(r.buffer[:h.Length], h.Offset)
 			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// Read reads a stream up to its trailer. It calls open at the start of each disk.
+func Read(from io.Reader, open func(name string, size int64) (io.WriterAt, error)) (*Trailer, error) {
+	for r := NewReader(from); ; {
+		name, size, err := r.Next()
+		if err == io.EOF {
+			return r.Trailer, nil
+		}
+		var disk io.WriterAt
+		if err == nil {
+			disk, err = open(name, size)
+		}
+		if err == nil {
+			err = r.WriteDisk(disk)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
+}
+
+// ReadOne is like [Read] for a stream that must have one disk.
+func ReadOne(from io.Reader, open func(size int64) (io.WriterAt, error)) error {
+	disks := 0
+	_, err := Read(from, func(_ string, size int64) (io.WriterAt, error) {
+		disks++
+		return open(size)
+	})
+	if err == nil && disks != 1 {
+		err = fmt.Errorf("the backup has %d disks instead of one", disks)
+	}
+	return err
 }
 
 func readHeader(from io.Reader, buffer []byte) (h header, err error) {

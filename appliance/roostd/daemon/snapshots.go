@@ -3,10 +3,12 @@ package daemon
 import (
 	"context"
 	"path/filepath"
+	"slices"
 
 	"roost/appliance/backup/data"
 	"roost/appliance/client"
 	"roost/appliance/component"
+	"roost/appliance/component/openstack"
 	"roost/appliance/component/volume/freeze"
 	"roost/appliance/component/volume/local"
 	"roost/appliance/linux"
@@ -24,13 +26,23 @@ func (d *daemon) takeSnapshots(
 	}}
 	if compute := hypervisor(components); compute != nil {
 		agent.Capture = compute.Capture
+		disks := openstack.LocalDisks{Compute: compute}
+		agent.Stores[spec.DataVM] = disks
+		if err := disks.Recover(ctx); err != nil {
+			d.log.Warn("cannot end an interrupted backup", "error", err)
+		}
+	}
+	for _, c := range components.Components {
+		if control, ok := c.(*openstack.Controller); ok && slices.Contains(components.Image, c.Name()) {
+			agent.Stores[spec.DataImage] = openstack.ImageFiles{Host: &control.Host}
+		}
 	}
 	if linux.Exists(filepath.Join(d.root, "usr/bin/volumed")) {
 		agent.Freeze = freeze.Host{Run: d.machine.Run}.Freeze
 		pool := local.Pool{Dir: filepath.Join("/", d.root, local.Dir)}
 		agent.Stores[spec.DataClaim] = local.Backups{Pool: pool, Freeze: agent.Freeze}
 	}
-	if agent.Capture == nil && agent.Freeze == nil {
+	if len(agent.Stores) == 0 {
 		return nil
 	}
 	site, err := d.poller(id, sibling)

@@ -31,6 +31,9 @@ type Restoration struct {
 	// Read writes the parts of a disk that are not zeros, in ascending order.
 	Read func(ctx context.Context, disk string, to io.WriterAt) error
 
+	// On a site without volumes, PowerOff stops a new VM at once, and FillLocal then replaces its disk.
+	PowerOff, FillLocal func(context.Context, *Source) error
+
 	Replaced  *Source                     // nil: the request creates an item
 	Overwrite func(context.Context) error // replaces its disks
 }
@@ -178,9 +181,14 @@ func (r *restoration) planCreation(ctx context.Context, op *api.VMOperation) err
 		op.Action, err = ActionRestoreImage, r.planImage(ctx)
 	case in.Backup.Kind == KindVM && in.Disk == "":
 		op.Action, err = ActionCreate, r.planServer(ctx, disks)
+	case !r.volumes:
+		err = conflict("add Ceph to the site, or use roost backup export", "the site has no volumes")
 	default:
 		op.Action = ActionRestoreVolume
 		r.planVolume(disks[0])
+	}
+	if !r.volumes {
+		return err
 	}
 	size := 0
 	for _, d := range disks {
@@ -234,6 +242,12 @@ func (r *restoration) planServer(ctx context.Context, disks []api.DataBackupDisk
 	slices.SortStableFunc(r.saved.Ports, func(a, b savedPort) int { return a.Created.Compare(b.Created) })
 	if err := r.matchPorts(ctx); err != nil {
 		return err
+	}
+	if !r.volumes {
+		if err := r.addLocalServer(disks); err != nil {
+			return err
+		}
+		return cmp.Or(r.checkName(ctx), r.checkRoom(ctx, r.size, anyHost))
 	}
 	for i, d := range disks {
 		r.add("restoring disk "+d.Name, func(ctx context.Context) error {

@@ -33,6 +33,7 @@ type server struct {
 	ID, Name, Description string
 	Project               string `json:"tenant_id"`
 	Host                  string `json:"OS-EXT-SRV-ATTR:host"`
+	Domain                string `json:"OS-EXT-SRV-ATTR:instance_name"`
 	RootDevice            string `json:"OS-EXT-SRV-ATTR:root_device_name"`
 	State                 string `json:"OS-EXT-STS:vm_state"`
 	Task                  string `json:"OS-EXT-STS:task_state"`

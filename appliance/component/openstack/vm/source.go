@@ -20,11 +20,13 @@ const Pool = "cinder"
 // Source is a VM, a volume or an image of any project, as the source of a backup.
 type Source struct {
 	Kind, ID, Name string
-	Unsaved        string // the part of its data that is not in Ceph; empty if there is none
+	Unsaved        string // the part of its data that no backup has; empty if there is none
 	Outside        bool   // that is its main part, so it can have no backup
+	Local          bool   // it is on the own disk of a host
 
 	// [Manager.Describe] sets these.
 	Host       string // name of a VM's hypervisor
+	Domain     string // its name in libvirt
 	Idle       bool   // nothing writes to its disks
 	Scratch    bool   // nova has created ephemeral or swap disks in Ceph, which are missing from Disks
 	Disks      []SourceDisk
@@ -89,11 +91,12 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if !c.volumes {
-		return nil, conflict("add Ceph to the site", "OpenStack has no data in Ceph, and local disks cannot be saved")
-	}
 	servers, serversErr := c.listAll(ctx, nova, "servers/detail?all_tenants=1", "servers")
-	volumes, volumesErr := c.listAll(ctx, cinder, "volumes/detail?all_tenants=1", "volumes")
+	var volumes []listed
+	var volumesErr error
+	if c.volumes {
+		volumes, volumesErr = c.listAll(ctx, cinder, "volumes/detail?all_tenants=1", "volumes")
+	}
 	images, imagesErr := c.listAll(ctx, glance, "images?visibility=all", "images")
 	hidden, hiddenErr := c.listAll(ctx, glance, "images?visibility=all&os_hidden=true", "images")
 	covered := map[string]bool{} // servers whose backups have their volumes
@@ -106,7 +109,7 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 			continue
 		}
 		if s := add(KindVM, l); l.Image != "" && !c.shared {
-			s.Unsaved, s.Outside, covered[l.ID] = "the local disk", true, false
+			s.Local, covered[l.ID] = true, false
 		} else if l.Flavor.Ephemeral > 0 && !c.shared {
 			s.Unsaved = "the ephemeral disk"
 		}
@@ -121,8 +124,10 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 		if l.Size == 0 || l.Status != "active" && l.Status != "deactivated" { // that of a VM's snapshot is empty
 			continue
 		}
-		if s := add(KindImage, l); !slices.Contains(strings.Split(l.Stores, ","), "ceph") {
-			s.Unsaved, s.Outside = "the local file", true
+		if s, stores := add(KindImage, l), strings.Split(l.Stores, ","); !slices.Contains(stores, "ceph") {
+			if s.Local = slices.Contains(stores, "local"); !s.Local {
+				s.Unsaved, s.Outside = "the content", true
+			}
 		}
 	}
 	return out, cmp.Or(serversErr, volumesErr, imagesErr, hiddenErr)
@@ -179,6 +184,7 @@ func (c *cloud) describeServer(ctx context.Context, s *Source, d *definition) er
 		return err
 	}
 	s.Host, s.Idle = found.Host, found.Task == "" && (found.State == "stopped" || found.Host == "")
+	s.Domain = found.Domain
 	s.Scratch = c.shared && found.Flavor.Ephemeral+found.Flavor.Swap > 0
 	disks, err := c.disks(ctx, &found)
 	if i := slices.IndexFunc(disks, func(d api.VMDisk) bool { return d.Root }); i > 0 {

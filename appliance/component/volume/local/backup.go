@@ -45,8 +45,8 @@ func (b Backups) Size(_ context.Context, name string) (int64, error) {
 	return v.Size, nil
 }
 
-// Remove removes a volume.
-func (b Backups) Remove(_ context.Context, name string) error { return b.Pool.Delete(name) }
+// Discard removes a volume that no claim has got.
+func (b Backups) Discard(_ context.Context, name string) error { return b.Pool.Delete(name) }
 
 // Read sends a volume as it was at one instant during the call.
 func (b Backups) Read(ctx context.Context, name string, to *sparse.Writer) error {
@@ -79,7 +79,7 @@ func (b Backups) Read(ctx context.Context, name string, to *sparse.Writer) error
 	case after.Size() != before.Size():
 		return errResized
 	case device == nil && !after.ModTime().Equal(before.ModTime()):
-		return errors.New("a pod has started to use it during its backup; the next backup saves it")
+		return sparse.ErrStarted
 	}
 	return to.End(sparse.Trailer{Consistency: consistency})
 }
@@ -98,7 +98,7 @@ func (b Backups) readLive(ctx context.Context, device *os.File, m *mirror) (cons
 		return "", err
 	}
 	defer t.close()
-	m.take, m.checkRoom = t.take, func() error { return b.Pool.checkSpare(segmentSize) }
+	m.take, m.checkRoom = t.take, func() error { return sparse.CheckRoom(b.Pool.Dir, segmentSize) }
 	if _, err := os.Stat("/sys/fs/ext4/" + filepath.Base(device.Name())); err == nil {
 		m.freeze = func(ctx context.Context) (func() error, error) { return b.Freeze(ctx, device.Name()) }
 	}
@@ -118,14 +118,9 @@ func (b Backups) Write(ctx context.Context, name string, size int64, from io.Rea
 		return err
 	}
 	defer file.Close()
-	disks := 0
-	_, err = sparse.Read(from, func(_ string, saved int64) (io.WriterAt, error) {
-		disks++
+	err = sparse.ReadOne(from, func(saved int64) (io.WriterAt, error) {
 		return file, b.Pool.change(name, func(v Volume) error { return b.Pool.reserve(file, v, max(size, saved)) })
 	})
-	if err == nil && disks != 1 {
-		err = fmt.Errorf("the backup has %d disks, and a volume is one", disks)
-	}
 	if err != nil {
 		return err
 	}
@@ -140,19 +135,6 @@ func (p Pool) tempFile() (*os.File, error) {
 	return os.OpenFile(p.Dir, os.O_RDWR|unix.O_TMPFILE, 0o600)
 }
 
-// checkSpare fails unless a temporary file can take size more bytes. It may use most of what volumes must leave free.
-func (p Pool) checkSpare(size int64) error {
-	var s unix.Statfs_t
-	if err := unix.Statfs(p.Dir, &s); err != nil {
-		return err
-	}
-	if spare := int64(s.Bavail)*s.Frsize - max(int64(s.Blocks)*s.Frsize/10, minFree*3/4); size > spare {
-		return fmt.Errorf("%w for a temporary copy: %d MiB are missing; delete other claims", ErrNoSpace,
-			(size-spare)>>20+1)
-	}
-	return nil
-}
-
 // reserve allocates the file that is to replace a volume, which may be missing.
 func (p Pool) reserve(file *os.File, v Volume, size int64) error {
 	available, err := p.Available()
@@ -160,7 +142,7 @@ func (p Pool) reserve(file *os.File, v Volume, size int64) error {
 		err = fmt.Errorf("%w: %d MiB are needed, and %d MiB are left for local volumes", ErrNoSpace,
 			(size-v.Size)>>20, available>>20)
 	}
-	if err := cmp.Or(checkUnused(v), err, p.checkSpare(size)); err != nil {
+	if err := cmp.Or(checkUnused(v), err, sparse.CheckRoom(p.Dir, size)); err != nil {
 		return err
 	}
 	return unix.Fallocate(int(file.Fd()), 0, 0, size)

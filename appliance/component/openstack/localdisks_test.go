@@ -1,0 +1,129 @@
+package openstack
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"roost/appliance/linux"
+	"roost/appliance/linux/sparse"
+)
+
+const localVM, localID = "00000000-0000-0000-0000-000000000001", localVM + "/instance-1"
+
+// qemuMachine runs QEMU's tools, and the scripts of transient units for the user root.
+type qemuMachine struct{ Machine }
+
+func (qemuMachine) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
+	if program == "systemd-run" {
+		program, args = "sh", slices.Clone(args[slices.Index(args, "/bin/sh")+1:])
+		for i := 2; i < len(args); i += 3 {
+			args[i] = "root"
+		}
+	}
+	return linux.Machine{}.Run(ctx, input, program, args...)
+}
+
+// newLocalDisks returns a host with a stopped VM, whose root disk has data of its image and of its own.
+func newLocalDisks(t *testing.T) (LocalDisks, string) {
+	if _, err := exec.LookPath("qemu-nbd"); err != nil || os.Geteuid() != 0 {
+		t.Skip("needs qemu-utils, and root to change owners")
+	}
+	h := &Compute{Host: Host{Root: t.TempDir(), Machine: qemuMachine{}}}
+	dir := filepath.Join(h.Root, instancesDir, localVM)
+	shell(t, h.Root, `mkdir -p `+dir+" "+nvramDir+`; printf variables >`+nvramFile("instance-1")+`; cd `+dir+`
+		printf image >../base; truncate -s 1M ../base
+		qemu-img create -f qcow2 -F raw -b $PWD/../base disk 1G; qemu-io -c 'write -P 7 900M 3k' disk
+		qemu-img create -f qcow2 disk.eph0 8M; qemu-io -c 'write -P 8 0 5M' disk.eph0; touch disk.config`)
+	return LocalDisks{h}, dir
+}
+
+func shell(t *testing.T, dir, script string) {
+	t.Helper()
+	command := exec.Command("sh", "-ec", script)
+	command.Dir = dir
+	if out, err := command.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+func TestLocalDisksAreRestoredOnBlankHost(t *testing.T) {
+	from, dir := newLocalDisks(t)
+	var stream bytes.Buffer
+	if err := from.Read(t.Context(), localID, &sparse.Writer{To: &stream}); err != nil || stream.Len() > 7<<20 {
+		t.Fatalf("the stream has %d bytes: %v", stream.Len(), err)
+	}
+	to := LocalDisks{&Compute{Host: Host{Root: t.TempDir(), Machine: qemuMachine{}}}}
+	err := to.Write(t.Context(), localID, 0, bytes.NewReader(stream.Bytes()[:stream.Len()-1]))
+	if _, missing := to.Size(t.Context(), localID); !errors.Is(err, sparse.ErrInterrupted) || !os.IsNotExist(missing) {
+		t.Fatalf("a truncated stream: got %v, and then %v", err, missing)
+	}
+	if err := to.Write(t.Context(), localID, 2<<30, &stream); err != nil {
+		t.Fatal(err)
+	}
+	shell(t, to.Compute.Root, `grep variables `+nvramFile("instance-1")+`; cd .`+instancesDir+"/"+localVM+`
+		[ "$(echo $(ls -A))" = "disk disk.eph0" ]; qemu-img info disk | grep '2 GiB'
+		for d in *; do qemu-img check $d; qemu-img compare $d `+dir+`/$d; done`)
+}
+
+// hookedWriter calls a function at each write.
+type hookedWriter func()
+
+func (h hookedWriter) Write(p []byte) (int, error) { h(); return len(p), nil }
+
+// TestStoppedVMStartsDuringBackup takes QEMU's lock on the disk, as the VM would.
+func TestStoppedVMStartsDuringBackup(t *testing.T) {
+	l, dir := newLocalDisks(t)
+	if err := os.Chtimes(filepath.Join(dir, "disk"), time.Time{}, time.Unix(1, 0)); err != nil {
+		t.Fatal(err)
+	}
+	start := hookedWriter(sync.OnceFunc(func() { shell(t, dir, "qemu-io -c 'write 0 1k' disk") }))
+	if err := l.Read(t.Context(), localID, &sparse.Writer{To: start}); !errors.Is(err, sparse.ErrStarted) {
+		t.Errorf("got %v", err)
+	}
+}
+
+type hookedReader func()
+
+func (h hookedReader) Read([]byte) (int, error) { h(); return 0, io.EOF }
+
+func TestVMStartsDuringRestore(t *testing.T) {
+	l, dir := newLocalDisks(t)
+	var stream, packed bytes.Buffer
+	gzip.NewWriter(&packed).Close()
+	w := &sparse.Writer{To: &stream}
+	w.Disk("sda", 1<<20)
+	w.End(sparse.Trailer{Files: map[string][]byte{"nvram.gz": packed.Bytes()}})
+	start := hookedReader(func() {
+		shell(t, l.Compute.Root, "mkdir -p "+startingDir+"; printf "+localVM+" >"+startingDir+"/instance-1")
+	})
+	if err := l.Write(t.Context(), localID, 0, io.MultiReader(start, &stream)); err == nil ||
+		!strings.Contains(err.Error(), "it is running") {
+		t.Errorf("got %v", err)
+	}
+	shell(t, l.Compute.Root, "grep variables "+nvramFile("instance-1")+"; qemu-img info "+dir+"/disk | grep backing")
+}
+
+func TestImageFiles(t *testing.T) {
+	l, _ := newLocalDisks(t)
+	images, stream := ImageFiles{&l.Compute.Host}, &bytes.Buffer{}
+	shell(t, l.Compute.Root, "mkdir -p ."+imagesDir+"; seq 999999 | tee saved >."+imagesDir+"/"+localVM)
+	err := images.Read(t.Context(), localVM, &sparse.Writer{To: stream})
+	shell(t, l.Compute.Root, "rm -r ."+imagesDir)
+	if err := errors.Join(err, images.Write(t.Context(), localVM, 0, stream)); err != nil {
+		t.Fatal(err)
+	}
+	if shell(t, l.Compute.Root, "cmp saved ."+imagesDir+"/"+localVM); images.Write(t.Context(), "../x", 0, nil) == nil {
+		t.Error("a path is accepted as an ID")
+	}
+}
