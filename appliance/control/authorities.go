@@ -13,5 +13,6 @@ import (
 func authorities(site *trust.Authority) []component.Authority {
 	return []component.Authority{
 		kubernetes.Authority{}, ceph.Authority{Signer: site}, openstack.Authority{Signer: site}, quorum.Authority{},
+		backupAuthority{},
 	}
 }

@@ -60,16 +60,20 @@ func (c *Control) startBackupWorker(ctx context.Context, config worker.Config, u
 	if err != nil {
 		return nil, err
 	}
-	secrets, err := c.components.Secrets(ctx, ceph.Authority{}.Name())
-	if err != nil {
-		return nil, err
+	if config.Site = c.config.Authority.Site(); config.Password == "" {
+		if config.Password, err = c.backupPassword(ctx); err != nil {
+			return nil, err
+		}
 	}
-	config.Site, config.Password = c.config.Authority.Site(), cmp.Or(config.Password, ceph.BackupPassword(secrets))
 	if root, ok := c.config.Authority.Root().PublicKey.(*ecdsa.PublicKey); ok {
 		config.Root, _ = root.Bytes() // backupd refuses a missing key
 	}
 	if useCeph {
 		config.Gateways = worker.Gateways{URLs: ceph.GatewayURLs(placement), Root: c.config.Authority.RootPEM()}
+		secrets, err := c.components.Secrets(ctx, ceph.Authority{}.Name())
+		if err != nil {
+			return nil, err
+		}
 		config.Ceph = &rbd.Access{Monitors: placement.MonHost()}
 		config.Ceph.User, config.Ceph.Key, err = ceph.EnsureBackupUser(ctx, secrets, placement, site.Config.Host())
 		if err != nil {
