@@ -10,6 +10,8 @@
 // Each volume keeps the snapshot of its last backup, so that the next one reads only the changes. Cinder removes it
 // with the volume. Nova would leave a disk with a snapshot behind, so its own disks keep none, and are read in full.
 //
+// Data on a host's own disk is read in full. The host sends it to the active controller, which relays it to backupd.
+//
 // Another kind of data needs a list of its items, and an order with which its host takes a snapshot. The worker, the
 // retention and the alarms depend on no kind.
 //

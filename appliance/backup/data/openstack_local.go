@@ -80,7 +80,7 @@ func (r *run) saveLocal(ctx context.Context, listed vm.Source) error {
 	})
 }
 
-// replaceLocal replaces the disks of a stopped VM. A VM or an image that is lost needs no operation: nothing can use it.
+// replaceLocal replaces the disks of a stopped VM. A lost VM or image needs no operation: nothing can use it.
 func (r *run) replaceLocal(ctx context.Context, listed vm.Source, b *api.DataBackup) error {
 	s, err := r.findLocal(ctx, listed)
 	switch {

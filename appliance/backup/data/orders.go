@@ -20,8 +20,8 @@ const orderTimeout = 2 * time.Minute
 type order struct {
 	ID      string                  `json:"id,omitempty"`
 	Capture *openstack.CaptureOrder `json:"capture,omitempty"`
-	Freeze  string                  `json:"freeze,omitempty"` // volume to keep frozen until the next order
-	Thaw    string                  `json:"thaw,omitempty"`   // ID of that order; it fails if the freeze has ended early
+	Freeze  string                  `json:"freeze,omitempty"` // volume to freeze until the next order
+	Thaw    string                  `json:"thaw,omitempty"`   // ID of that order; fails if its freeze has ended
 	Store   *storeOrder             `json:"store,omitempty"`
 }
 

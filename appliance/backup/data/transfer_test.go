@@ -89,7 +89,8 @@ func TestTransfer(t *testing.T) {
 		h.m.Polls.Reset(1)
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		agent := &Agent{Site: h, Stores: map[string]Store{"claim": h}, Connect: func() (Transfers, error) { return h, nil }}
+		agent := &Agent{Site: h, Stores: map[string]Store{"claim": h}}
+		agent.Connect = func() (Transfers, error) { return h, nil }
 		running.Go(func() { agent.Run(ctx) })
 		r, c1, o := &run{Manager: h.m, worker: streamWorker(fails[1])}, host{"id-1", "c1"}, storeOrder{Kind: "claim"}
 		for _, err := range []error{

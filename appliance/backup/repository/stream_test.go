@@ -26,7 +26,8 @@ func TestStream(t *testing.T) {
 	}}
 	b := must(s.Save(t.Context(), item))
 	got := make([]byte, len(s.data))
-	check(t, s.ReadDisk(t.Context(), b, "b", writerAt(func(p []byte, at int64) error { copy(got[at:], p); return nil })))
+	to := writerAt(func(p []byte, at int64) error { copy(got[at:], p); return nil })
+	check(t, s.ReadDisk(t.Context(), b, "b", to))
 	if check(t, s.Verify(t.Context(), b)); !bytes.Equal(got, s.data) || len(b.Disks) != 2 || b.Disks[0].Name != "b" {
 		t.Fatalf("the backup differs: %+v", b)
 	}

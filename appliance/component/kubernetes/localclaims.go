@@ -239,7 +239,7 @@ func (p *provisioning) maintain(v *localVolume, c *localClaim) {
 	if !deletes && !v.Metadata.Deleted.IsZero() {
 		p.removeFinalizer(v)
 	}
-	const lost = "; to get an empty volume, delete the claim and its pod"
+	const lost = "; run roost backup restore --all, or delete the claim and its pod to get an empty volume"
 	if n == nil {
 		p.warn(c, "VolumeLost", "the volume was on host %s, which has left the cluster"+lost, v.host())
 		return

@@ -113,7 +113,8 @@ func (l *Local) stage(id, point string, c *csi.VolumeCapability) (string, error)
 		return formatExt4(v.Path, v.Size)
 	})
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", status.Errorf(codes.NotFound, "%v; delete its claim to get an empty volume", err)
+		return "", status.Errorf(codes.NotFound,
+			"%v; run roost backup restore --all, or delete its claim to get an empty volume", err)
 	} else if err != nil {
 		return "", err
 	}

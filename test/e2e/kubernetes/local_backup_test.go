@@ -87,7 +87,8 @@ func (s *site) restoreLocalInPlace(ctx context.Context) error {
 		return err
 	}
 	for _, args := range [][]string{
-		{"delete", "pv", b.Item, "--wait=false"}, {"patch", "pv", b.Item, "--patch", `{"metadata":{"finalizers":null}}`},
+		{"delete", "pv", b.Item, "--wait=false"},
+		{"patch", "pv", b.Item, "--patch", `{"metadata":{"finalizers":null}}`},
 		{"create", "-f", "-"},
 	} {
 		if _, err := s.Kubectl(ctx, strings.ReplaceAll(saved, strings.TrimSpace(host), "gone"), args...); err != nil {

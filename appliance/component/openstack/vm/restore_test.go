@@ -165,7 +165,7 @@ func TestSources(t *testing.T) {
 	for _, source := range all[:3] {
 		got = append(got, fmt.Sprintf("%s/%s %t %s", source.Kind, source.ID, source.Outside, source.Unsaved))
 	}
-	want := "vm/a false ,volume/orphan false ,image/i true the local file"
+	want := "vm/a false ,volume/orphan false ,image/i true the content"
 	if err != nil || strings.Join(got, ",") != want {
 		t.Errorf("%q, %v", got, err)
 	}

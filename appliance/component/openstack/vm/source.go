@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/store"
 )
 
 // Kinds of a [Source].
@@ -60,6 +61,7 @@ func GlanceImage(id string) string { return "glance/" + id }
 // listed has the fields of servers, volumes and images that select the sources.
 type listed struct {
 	ID, Name, Status, Description, Stores string
+	Host                                  string `json:"OS-EXT-SRV-ATTR:host"`
 	Size                                  int64
 	Image                                 any
 	Flavor                                struct{ Ephemeral int }
@@ -91,6 +93,16 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 	if err != nil {
 		return nil, err
 	}
+	unconverted := map[string]bool{} // hosts that have yet to move their disks to Ceph
+	isLocal := func(host string) bool { return !c.shared || unconverted[host] }
+	if err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		for _, h := range store.Hosts().Scan(tx) {
+			unconverted[h.Name] = h.Cloud().LocalDisks.Count > 0
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
 	servers, serversErr := c.listAll(ctx, nova, "servers/detail?all_tenants=1", "servers")
 	var volumes []listed
 	var volumesErr error
@@ -108,9 +120,9 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 		if covered[l.ID] = true; l.Status == "BUILD" || l.Description == incomplete {
 			continue
 		}
-		if s := add(KindVM, l); l.Image != "" && !c.shared {
+		if s := add(KindVM, l); l.Image != "" && isLocal(l.Host) {
 			s.Local, covered[l.ID] = true, false
-		} else if l.Flavor.Ephemeral > 0 && !c.shared {
+		} else if l.Flavor.Ephemeral > 0 && isLocal(l.Host) {
 			s.Unsaved = "the ephemeral disk"
 		}
 	}

@@ -105,7 +105,7 @@ func (b Backups) readLive(ctx context.Context, device *os.File, m *mirror) (cons
 	return m.run(ctx)
 }
 
-// Write creates or replaces a volume with at least size bytes. The volume does not change unless the stream is complete.
+// Write creates or replaces a volume with at least size bytes. Nothing changes unless the stream is complete.
 func (b Backups) Write(ctx context.Context, name string, size int64, from io.Reader) error {
 	if !validName.MatchString(name) {
 		return fmt.Errorf("cannot restore volume %.100q: invalid name", name)
