@@ -37,7 +37,8 @@ func (h *harbour) answerDataBackups(faults bool) {
 	}
 	job := api.BackupJob{By: "manager/backup", State: api.Done, Started: before(time.Hour), Ended: today, Succeeded: 4}
 	status := &api.DataBackupStatus{
-		Target: "s3://backups/harbour/ at https://s3.example", Complete: job.Started, Tested: before(3 * day), Run: &job,
+		Target: "s3://backups/harbour/ at https://s3.example", Run: &job,
+		Complete: job.Started, Tested: before(3 * day),
 	}
 	restores := &api.DataRestores{}
 	if faults {
@@ -59,7 +60,8 @@ func TestDataBackupPages(t *testing.T) {
 	h := broken()
 	all := ""
 	for path, want := range map[string][]string{
-		dataBackupsPage:                               {"is not complete", "Restore of vm/web as web-2", "restoring vm/web", "It was canceled"},
+		dataBackupsPage: {"is not complete", "Restore of vm/web as web-2", "restoring vm/web", "It was canceled"},
+
 		dataBackupsPage + "?show=backups":             {"shop/data-db-0", "7 backups", `href="` + backupsOfWeb},
 		dataBackupsPage + "?panel=backups&q=kind:rbd": {"No item matches"},
 		backupsOfWeb + "&panel=backups":               {"vm/web", "/data-backups/11116/verify"},
@@ -80,7 +82,8 @@ func TestDataBackupPages(t *testing.T) {
 func TestDataBackupRoles(t *testing.T) {
 	offered := regexp.MustCompile(`"/data-backups/(?:11110/)?([a-z]+)"`)
 	for role, want := range map[string]string{
-		"reader": "", "operator": "run verify verify ", "admin": "run verify restore cancel restore verify restore replace ",
+		"reader": "", "operator": "run verify verify ",
+		"admin": "run verify restore cancel restore verify restore replace ",
 	} {
 		idle, busy := healthy(), broken()
 		idle.role, busy.role = role, role
