@@ -58,9 +58,13 @@ func (k *kit) script(text string, arguments ...string) []string {
 	return k.line(append([]string{"sh", "-euc", text, "sh"}, arguments...)...)
 }
 
-// makeKit makes the tool tree from a mirror.
 func (b *bench) makeKit(ctx context.Context) (*kit, error) {
-	k := &kit{work: b.dir, root: b.path("tools-" + images.DigestOf([]byte(kitPackages)).Hex()[:12])}
+	return b.makeTree(ctx, "tools", kitPackages)
+}
+
+// makeTree makes a tool tree from a mirror, and removes earlier ones of that name.
+func (b *bench) makeTree(ctx context.Context, name, packages string) (*kit, error) {
+	k := &kit{work: b.dir, root: b.path(name + "-" + images.DigestOf([]byte(packages)).Hex()[:12])}
 	if _, err := os.Stat(k.root); err == nil {
 		return k, nil
 	}
@@ -76,7 +80,7 @@ func (b *bench) makeKit(ctx context.Context) (*kit, error) {
 	if err != nil {
 		return nil, err
 	}
-	old, err := filepath.Glob(b.path("tools-*"))
+	old, err := filepath.Glob(b.path(name + "-*"))
 	if err != nil {
 		return nil, err
 	}
@@ -87,9 +91,9 @@ func (b *bench) makeKit(ctx context.Context) (*kit, error) {
 	}
 	// A tree that was interrupted must not be taken for a whole one. In a mount namespace of its own, what mmdebstrap
 	// mounts in the tree goes when it is killed, before anybody removes the tree.
-	half := b.path("tools-half")
+	half := b.path(name + "-half")
 	_, err = output(ctx, "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--propagation",
-		"private", mmdebstrap, "--mode=root", "--variant=apt", "--include="+kitPackages,
+		"private", mmdebstrap, "--mode=root", "--variant=apt", "--include="+packages,
 		`--aptopt=APT::Install-Recommends "false"`, "trixie", half, sources)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(half))

@@ -33,6 +33,7 @@ type bench struct {
 	source string // Roost's sources, absolute
 	mirror string // Debian mirror, as roost's --mirror
 	before string // depot with the release whose root image the peer boots; empty: ours
+	disk   int64  // MiB of the disk that is backed up
 	words  io.Writer
 	begun  time.Time
 	table  Table
@@ -53,7 +54,7 @@ func (b *bench) parts() []part {
 		{"dhcp", b.dhcp}, {"memory", b.memory}, {"takeover", b.takeover}, {"hosts", b.hosts},
 		{"alarms", b.alarms}, {"console", b.pages}, {"programs", b.programs}, {"limits", b.limits},
 		{"services", b.services}, {"heartbeats", b.heartbeats}, {"graphs", b.graphs}, {"delta", b.delta},
-		{"large-delta", b.largeDelta}, {"steady", b.steady}, {"fleet", b.fleet},
+		{"large-delta", b.largeDelta}, {"steady", b.steady}, {"fleet", b.fleet}, {"backup", b.backup},
 	}
 }
 
@@ -69,6 +70,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	flags.StringVar(&b.mirror, "mirror", "", "Debian mirror; default $ROOST_MIRROR, else what this computer's apt uses")
 	flags.StringVar(&b.before, "boot-peer", "",
 		"depot with an earlier release edge:1.0.0, whose userspace and kernel arguments the peer of boot gets")
+	flags.Int64Var(&b.disk, "disk", 2048, "MiB of the disk of the part backup; its large disk has ten times as many")
 	text := flags.String("role", "", "used by the command itself, for its helpers in network namespaces")
 	if err := flags.Parse(args); err != nil {
 		return 2

@@ -32,6 +32,7 @@ type role struct {
 	Echo    *echoing     `json:"echo,omitempty"`
 	Host    *hosting     `json:"host,omitempty"`
 	Guard   *guarding    `json:"guard,omitempty"`
+	Backup  *backingUp   `json:"backup,omitempty"`
 }
 
 // serving is our boot server with one file as UKI and root image.
@@ -66,6 +67,8 @@ func runRole(ctx context.Context, text string, stdin io.Reader, stdout, stderr i
 		return r.Host.run(ctx, stderr)
 	case r.Guard != nil:
 		return r.Guard.run(ctx, stdout, stderr)
+	case r.Backup != nil:
+		return r.Backup.run(ctx, stdout)
 	case r.Echo != nil:
 		return r.Echo.run(ctx, stdout)
 	case r.Fetch != nil:
