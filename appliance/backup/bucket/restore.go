@@ -59,6 +59,9 @@ func (g *Gateway) Restore(ctx context.Context, in Restoration) (err error) {
 		"Sid": "RestoreIsIncomplete", "Effect": "Deny", "Principal": "*", "Resource": [%q, %q],
 		"Action": ["s3:GetObject*", "s3:PutObject*", "s3:DeleteObject*", "s3:ListBucket*"]}]}`,
 		arn(r.Bucket), arn(r.Bucket)+"/*"))
+	if err == nil { // with BlockPublicAcls, Ceph 18 drops the owner and the tags of a system user's objects
+		err = g.setDocument(ctx, r.Bucket, accessBlock, "")
+	}
 	if err == nil {
 		err = r.writeObjects(ctx)
 	}
