@@ -35,7 +35,7 @@ class Server:
                 "rados_mon_op_timeout": "60"}
         self.cluster = rados.Rados(name=user, conffile="/dev/null", conf=conf)
         self.cluster.connect()
-        self.user, self.checked = user.removeprefix("client."), 0
+        self.user, self.checked, self.written = user.removeprefix("client."), 0, []
         self.fs = Client(self.user, conf | {
             "client_permissions": "false", "client_quota": "false", "client_acl_type": "posix_acl",
             "client_oc_size": str(32 << 20), "client_oc_max_dirty": str(16 << 20), "client_cache_size": "4096"})
@@ -157,6 +157,8 @@ class Server:
 
     def discard(self, volume):
         self.use(None)
+        while self.written:
+            self.fs.call("close", self.written.pop())
         self.fs.remove_tree((GROUP + volume.encode() if volume else b"/") + STAGING)
 
     def contents(self, top):
@@ -243,17 +245,26 @@ class Server:
         if path == self.top:
             self.root = entry
         if stat.S_ISREG(mode):
-            self.fs.call("fsync", self.file[1], 1)  # close would not report a failed write
+            self.written.append(self.file[1])
+            self.file = None
             if self.fs.stat(path)["size"] != entry.get("size", 0):  # it ends with a hole
                 self.fs.set(path, SET_SIZE, size=entry["size"])
         self.fs.set(path, SET_OWNER | SET_MTIME | SET_MODE * (not stat.S_ISLNK(mode)), mode, entry.get("uid", 0),
                     entry.get("gid", 0), mtime=entry["mtime"])
         self.set_attributes(path, entry, lambda name: name == QUOTA or not name.startswith(b"ceph.") and name != MARK)
-        self.use(None)
+        if len(self.written) >= 256:
+            self.flush()
+
+    def flush(self):
+        """Writes many files at once. Only fsync reports that the write of one has failed."""
+        self.fs.call("sync_fs")
+        while self.written:
+            self.fs.call("fsync", self.written[-1], 1)
+            self.fs.call("close", self.written.pop())
 
     def commit(self, volume, directory, quota):
         """Returns the directory that has the former files, if the operator must delete it."""
-        self.fs.call("sync_fs")
+        self.flush()
         self.check(volume, directory)
         aside = None
         if volume:
