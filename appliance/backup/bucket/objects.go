@@ -99,6 +99,18 @@ func (g *Gateway) list(ctx context.Context, bucket string) iter.Seq2[*repository
 	}
 }
 
+// Misses reports whether a bucket has no object for one of some entries.
+func (g *Gateway) Misses(ctx context.Context, bucket string, saved iter.Seq2[*repository.Entry, error]) (bool, error) {
+	have := repository.NewCursor(g.list(ctx, bucket))
+	defer have.Close()
+	for e, err := range saved {
+		if err != nil || have.Seek(e.Path) == nil {
+			return true, cmp.Or(err, have.Err)
+		}
+	}
+	return false, nil
+}
+
 // describe updates an entry from the headers of its object, and adds its tags and grants.
 func (g *Gateway) describe(ctx context.Context, bucket string, e *repository.Entry, header http.Header) error {
 	all, err := g.acl(ctx, bucket, string(e.Path))

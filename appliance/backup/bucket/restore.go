@@ -24,8 +24,9 @@ type Restoration struct {
 	Bucket  string
 	Saved   *Settings
 	Replace bool // the bucket may exist, also without the mark of an incomplete restore
+	Merge   bool // its objects are newer than the backup, and remain
 
-	Verify  func() error // checks the backup before an intact bucket is changed
+	Verify  func() error // checks the backup before an object of an intact bucket is replaced
 	Objects func(visit func(*repository.Entry, io.Reader) error) error
 }
 
@@ -94,8 +95,10 @@ func (r *restorer) mark(ctx context.Context) error {
 	case slices.Contains(acl, mark()):
 		return nil
 	}
-	if err := r.Verify(); err != nil {
-		return err
+	if !r.Merge {
+		if err := r.Verify(); err != nil {
+			return err
+		}
 	}
 	return r.setACL(ctx, header)
 }
@@ -153,7 +156,7 @@ func (r *restorer) writeObjects(ctx context.Context) error {
 			return errors.New("it is no object")
 		}
 		if old := have.Seek(e.Path); old != nil {
-			if have.Next(); r.isEqual(ctx, old, e) {
+			if have.Next(); r.Merge || r.isEqual(ctx, old, e) {
 				return nil
 			}
 		}
@@ -167,6 +170,9 @@ func (r *restorer) writeObjects(ctx context.Context) error {
 
 // delete keeps an object with a key of its client, because no backup can have it.
 func (r *restorer) delete(ctx context.Context, key string) error {
+	if r.Merge {
+		return nil
+	}
 	err := r.do(ctx, request{method: http.MethodHead, bucket: r.Bucket, key: key}, nil)
 	if statusOf(err) == http.StatusBadRequest {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
 	"roost/appliance/spec"
+	"roost/appliance/store"
 )
 
 func (r *run) hasBuckets() bool { return r.site.Ceph != nil && r.site.Ceph.Objects }
@@ -16,6 +17,18 @@ func (r *run) callBucket(request worker.Tree) (*worker.Response, error) {
 		return &worker.Response{}, errors.New("the site has no S3 gateway; set ceph.objects, or export the backup")
 	}
 	return r.worker.Call(worker.Request{Bucket: &request})
+}
+
+// restoreBucket sends a request of a restore. After Ceph has started empty, a client may have created its bucket again.
+// That bucket is still lost, but its objects are newer than the backup.
+func (r *run) restoreBucket(ctx context.Context, request worker.Tree) (*worker.Response, error) {
+	if err := r.config.Store.View(ctx, func(tx *store.Tx) error {
+		request.Merge = r.job.Restore.All && request.Backup != "" && store.AwaitsData(tx)
+		return nil
+	}); err != nil {
+		return &worker.Response{}, err
+	}
+	return r.callBucket(request)
 }
 
 // listBuckets returns an item for the users of the gateway, and the buckets. A user is older than its buckets, so the
@@ -39,21 +52,21 @@ func (r *run) bucketItem(name string) *item {
 		_, err := r.callBucket(worker.Tree{Action: worker.Save, Name: name, Item: to})
 		return err
 	}
-	i.isLost = func(context.Context) (bool, error) {
+	i.isLost = func(ctx context.Context) (bool, error) {
 		request := worker.Tree{Action: worker.Check, Name: name}
 		if b := r.newestOf(i); b != nil {
 			request.Backup = b.ID
 		} else if name == worker.UsersName {
 			return false, nil
 		}
-		response, err := r.callBucket(request)
+		response, err := r.restoreBucket(ctx, request)
 		return response.Lost, err
 	}
-	i.replace = func(_ context.Context, b *api.DataBackup) error {
+	i.replace = func(ctx context.Context, b *api.DataBackup) error {
 		if (name == worker.UsersName) != (b.Item == worker.UsersName) {
 			return errors.New("the users and a bucket cannot replace each other")
 		}
-		_, err := r.callBucket(worker.Tree{Action: worker.Replace, Name: name, Backup: b.ID})
+		_, err := r.restoreBucket(ctx, worker.Tree{Action: worker.Replace, Name: name, Backup: b.ID})
 		return err
 	}
 	return i

@@ -18,8 +18,8 @@ const (
 	holeSize  = 64 << 10  // bytes
 )
 
-// entries yields the index of a backup.
-func (r *Repository) entries(ctx context.Context, b *Backup) iter.Seq2[*Entry, error] {
+// Entries yields the entries of a backup's tree in order.
+func (r *Repository) Entries(ctx context.Context, b *Backup) iter.Seq2[*Entry, error] {
 	return func(yield func(*Entry, error) bool) {
 		index, err := r.OpenFile(ctx, b, IndexFile)
 		if err != nil {
@@ -76,7 +76,7 @@ func (r *Repository) ReadTree(ctx context.Context, b *Backup, visit func(*Entry,
 		}
 		return nil
 	}
-	for e, err := range r.entries(ctx, b) {
+	for e, err := range r.Entries(ctx, b) {
 		if err != nil {
 			return errors.Join(drain(0), err)
 		}

@@ -71,7 +71,7 @@ func (s *saver) saveTree(ctx context.Context, tree *Tree, root *snapshotfs.DirMa
 	t := &treeSaver{saver: s, tree: tree, folders: newFolders(s), inodes: map[uint64]*Entry{}}
 	t.base = NewCursor(func(func(*Entry, error) bool) {})
 	if s.last != nil && s.last.Tree != nil {
-		t.base = NewCursor(s.entries(ctx, s.last))
+		t.base = NewCursor(s.Entries(ctx, s.last))
 	}
 	defer t.base.Close()
 	b.Tree = &SavedTree{}

@@ -25,8 +25,10 @@ type Tree struct {
 	// takes the name of a new directory.
 	Name   string
 	Item   *Item  // to save
-	Backup string // to restore; Check needs it for the users
+	Backup string // to restore; Check needs it for the users, and with Merge
 	Quota  int64  // bytes of a restored subvolume
+	// Merge keeps the objects of a bucket, and adds the missing ones. Check then reports whether any is missing.
+	Merge bool
 }
 
 // Gateways are the site's S3 gateways.

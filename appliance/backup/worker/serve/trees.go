@@ -88,7 +88,7 @@ func (s *server) serveBucket(ctx context.Context, r *worker.Tree, out *worker.Re
 	case r.Name == worker.UsersName:
 		err = s.serveUsers(ctx, r, out)
 	case r.Action == worker.Check:
-		out.Lost, err = s.gateway.IsLost(ctx, r.Name)
+		out.Lost, err = s.isBucketLost(ctx, r)
 	case r.Action == worker.Save:
 		err = s.saveBucket(ctx, r)
 	default:
@@ -133,6 +133,17 @@ func (s *server) serveUsers(ctx context.Context, r *worker.Tree, out *worker.Res
 	return s.gateway.PutUsers(ctx, missing)
 }
 
+func (s *server) isBucketLost(ctx context.Context, r *worker.Tree) (bool, error) {
+	if lost, err := s.gateway.IsLost(ctx, r.Name); lost || err != nil || !r.Merge {
+		return lost, err
+	}
+	b, err := s.findTree(ctx, r.Backup)
+	if err != nil {
+		return false, err
+	}
+	return s.gateway.Misses(ctx, r.Name, s.repository.Entries(ctx, b))
+}
+
 // saveBucket succeeds if the bucket has been deleted.
 func (s *server) saveBucket(ctx context.Context, r *worker.Tree) error {
 	settings, err := s.gateway.Settings(ctx, r.Name)
@@ -158,7 +169,7 @@ func (s *server) restoreBucket(ctx context.Context, r *worker.Tree) error {
 		return err
 	}
 	return s.gateway.Restore(ctx, bucket.Restoration{
-		Bucket: r.Name, Saved: settings, Replace: r.Action == worker.Replace,
+		Bucket: r.Name, Saved: settings, Replace: r.Action == worker.Replace, Merge: r.Merge,
 		Verify: func() error { return s.repository.Verify(ctx, b) },
 		Objects: func(visit func(*repository.Entry, io.Reader) error) error {
 			return s.repository.ReadTree(ctx, b, visit)
