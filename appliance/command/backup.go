@@ -21,7 +21,7 @@ import (
 // Backup returns the roost backup command.
 func Backup(reader BackupReader) *cobra.Command {
 	return cli.Noun("backup", "Back up and restore VMs, volumes, files and buckets",
-		backupListCommand(), backupRunCommand(), backupVerifyCommand(), backupRestoreCommand(reader),
+		backupStatusCommand(), backupListCommand(), backupRunCommand(), backupVerifyCommand(), backupRestoreCommand(reader),
 		backupCancelCommand(), backupExportCommand(reader))
 }
 
@@ -45,21 +45,12 @@ func onBackups(c *cobra.Command, run func(site *client.Client, args []string) er
 func backupListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list [ITEM]", Aliases: []string{"ls"}, Short: "List the backups of data",
-		Long: "List the backups at the target of backup.data, or only those of the item with a name or UUID. The " +
-			"result of the last run goes to standard error. roost site status shows the backups of the site itself.",
+		Long: "List the backups at the target of backup.data, or only those of the item with a name or UUID. " +
+			"roost backup status shows the last jobs.",
 		Example: "  roost backup list\n  roost backup list vm/web -o wide", Args: cli.AtMostOne,
 	}
 	format := cli.WideFlag(c)
 	return onBackups(c, func(site *client.Client, args []string) error {
-		status, err := site.DataBackupStatus(c.Context())
-		if err != nil {
-			return err
-		}
-		printBackupJob(c.ErrOrStderr(), "Last run", status.Run)
-		printBackupJob(c.ErrOrStderr(), "Last verification", status.Verify)
-		if restores, err := site.DataRestores(c.Context()); err == nil && len(restores.Items) > 0 {
-			printBackupJob(c.ErrOrStderr(), "Last restore", &restores.Items[len(restores.Items)-1])
-		}
 		all, err := site.DataBackups(c.Context())
 		if err != nil {
 			return err
@@ -149,7 +140,7 @@ func awaitBackupJob(c *cobra.Command, site *client.Client, job *api.BackupJob) e
 		}
 		next, err := retryUntilResponse(ctx, c, func() (*api.BackupJob, error) { return findBackupJob(ctx, site, job) })
 		if job = next; job == nil {
-			return cmp.Or(err, errors.New("cannot follow the job: another one has replaced it; see roost backup list"))
+			return cmp.Or(err, errors.New("cannot follow the job: another one has replaced it; see roost backup status"))
 		}
 	}
 	if printBackupJob(c.ErrOrStderr(), "Result", job); job.State != api.Done {

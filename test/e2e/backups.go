@@ -103,6 +103,15 @@ func (s *Site) NewestBackup(ctx context.Context, item string) (*api.DataBackup, 
 	return list.Find(item)
 }
 
+// ExportBackup writes the newest backup of an item to a directory, without the site.
+func (s *Site) ExportBackup(ctx context.Context, item, dir string) error {
+	config, err := json.Marshal(map[string]any{"backup": backupTarget()})
+	if err = cmp.Or(err, os.WriteFile(s.Path("target.yaml"), config, 0o600)); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "backup", "export", s.Path("target.yaml"), item, dir, "--root-key", s.Path("site", "root.key"))
+}
+
 // DestroyAndReinstall replaces the only host with a blank one. It restores the site with nothing but the target of its
 // data and its root key, and starts an empty Ceph.
 func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
@@ -112,12 +121,7 @@ func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
 	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
 		return err
 	}
-	config, err := json.Marshal(map[string]any{"backup": backupTarget()})
-	if err = cmp.Or(err, os.WriteFile(s.Path("target.yaml"), config, 0o600)); err != nil {
-		return err
-	}
-	if err := s.Roost(ctx, "backup", "export", s.Path("target.yaml"), "site/"+SiteName, s.Path("exported"),
-		"--root-key", s.Path("site", "root.key")); err != nil {
+	if err := s.ExportBackup(ctx, "site/"+SiteName, s.Path("exported")); err != nil {
 		return err
 	}
 	start := time.Now()

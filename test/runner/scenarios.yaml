@@ -364,7 +364,8 @@
      shows: "one host of release 0.2 grows to three, and is forgotten"}
   - {name: cluster-vm, tier: qualify, where: VM, limit: 60m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestVirtualHost],
-     shows: "a VM beside three containers: the kernel's Ceph clients, unflushed writes, a wrong clock"}
+     shows: "a VM beside three containers: the kernel's Ceph clients, snapshots and backups of a mounted volume, a
+             failover during a backup, unflushed writes, a wrong clock"}
 
 - feature: OpenStack on one host
   scenarios:

@@ -150,7 +150,7 @@ func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup stri
 		}
 		switch other, _ := next(tx, status); {
 		case other != nil:
-			return api.Conflict.Errorf("cannot %s: a job of %s is in progress; roost backup list shows it",
+			return api.Conflict.Errorf("cannot %s: a job of %s is in progress; roost backup status shows it",
 				action, other.By)
 		case action == ActionRun && status.ReadOnly:
 			return api.Conflict.Errorf("cannot %s: backup.data has the setting readOnly", action)

@@ -30,13 +30,16 @@ func TestVirtualHost(t *testing.T) {
 	s.machines[virtual] = s.machines[fourth]
 	s.Step("a VM boots from the network, and becomes a worker", s.joinVirtual)
 	s.Step("a pod in the VM writes through the kernel's clients", s.startKernelClients)
+	s.kernelBackupSteps()
 	s.disableLeases()
 	s.growToThree()
+	s.Step("a slow backup of data starts on the first controller", s.startSlowBackup)
 	s.Step("the only monitor of their mounts loses its power: the clients continue", func(ctx context.Context) error {
 		defer s.measure("host lost", time.Now(), s.workers, s.kinds...)
 		return errors.Join(s.powerOff(first), s.awaitHost(ctx, first, offline),
 			s.awaitSteady(ctx, time.Now(), s.workers))
 	})
+	s.Step("the next controller completes that backup", s.completeSlowBackup)
 	s.Step("the VM loses its power, and its page cache: no acknowledged record is lost", s.cutVirtual)
 	s.Step("the VM's clock is wrong: an alarm, until chrony corrects it", s.skewClock)
 	s.Step("the VM loses its cable: its volume moves by Ceph's lock", func(ctx context.Context) error {

@@ -156,7 +156,7 @@
       effect: If a VM or a volume is lost now, its recent changes may be lost too.
       remedy:
         - do: Show the failures.
-          run: roost backup list
+          run: roost backup status
         - do: Fix their cause, and back up again.
           run: roost backup run
         - do: If a verification has failed, repeat it after that backup.

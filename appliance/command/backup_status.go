@@ -1,0 +1,53 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+)
+
+func backupStatusCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "status", Short: "Show the last backup, verification and restores",
+		Long:    "Show the jobs of backup.data with their failures. This also works if the target is unreachable.",
+		Example: "  roost backup status\n  roost backup status -o json", Args: cli.Exact(0),
+	}
+	format := cli.OutputFlag(c)
+	return onBackups(c, func(site *client.Client, _ []string) error {
+		restores, err := site.DataRestores(c.Context())
+		if err != nil {
+			return err
+		}
+		status, err := site.DataBackupStatus(c.Context())
+		if api.Conflict.In(err) && len(restores.Items) > 0 { // they were from another site
+			status = &api.DataBackupStatus{Target: "none"}
+		} else if err != nil {
+			return err
+		}
+		out := c.OutOrStdout()
+		if *format != "table" {
+			return cli.Table{Value: struct {
+				*api.DataBackupStatus
+				Restores []api.BackupJob `json:"restores"`
+			}{status, restores.Items}}.Print(out, *format)
+		}
+		fmt.Fprintln(out, "Target:", cli.Printable(status.Target))
+		if len(status.Unsaved) > 0 {
+			fmt.Fprintln(out, "Not saved:", cli.Printable(strings.Join(status.Unsaved, ", ")))
+		}
+		printBackupJob(out, "Last run", status.Run)
+		printBackupJob(out, "Last verification", status.Verify)
+		for i, job := range restores.Items {
+			if job.State == api.Running || i == len(restores.Items)-1 {
+				printBackupJob(out, "Restore of "+cmp.Or(job.Restore.Backup, "all lost items"), &job)
+			}
+		}
+		return nil
+	})
+}
