@@ -86,7 +86,7 @@ func (f fakeWorker) Call(r worker.Request) (*worker.Response, error) {
 }
 
 func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (Worker, error) {
-	for s.Polls.Statuses()["id-1"].At.IsZero() && ctx.Err() == nil {
+	for !config.ReadOnly && s.Polls.Statuses()["id-1"].At.IsZero() && ctx.Err() == nil {
 		select {
 		case <-s.Polls.Changed():
 		case <-ctx.Done():
@@ -245,7 +245,7 @@ const incomplete = "backups do not contain the volume of claim/shop/nfs, the loc
 
 func TestRun(t *testing.T) {
 	s := newSite(t)
-	if next, err := s.reconcile(t.Context()); next != nil || err != nil {
+	if next, err := s.reconcile(t.Context(), 1); next != nil || err != nil {
 		t.Errorf("without the setting: %v, %v", next, err)
 	}
 	if _, err := s.Start(t.Context(), alice); err != errNotConfigured {

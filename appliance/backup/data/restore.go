@@ -18,6 +18,27 @@ const maxRestores = 20 // records
 // restores has the recent restores. Their IDs sort by time.
 func restores() store.Table[api.BackupJob] { return store.PerHost[api.BackupJob](restoreKind) }
 
+// requestEpoch is the site's epoch at the last request for a restore.
+type requestEpoch struct {
+	Epoch int64 `json:"epoch"`
+}
+
+func requestEpochs() store.Table[requestEpoch] { return store.PerHost[requestEpoch]("data-restore-epoch") }
+
+// dropOutdated ends the restores in a store that is from a backup. They may have ended long ago, and would replace
+// newer data.
+func dropOutdated(tx *store.Tx, epoch int64) {
+	if last := requestEpochs().Get(tx, restoreKind); last == nil || !store.RestoredBetween(last.Epoch, epoch) {
+		return
+	}
+	for _, job := range restores().List(tx) {
+		if job.State == api.Running {
+			finish(tx, nil, job, ActionRestore, errors.New("the site was restored from a backup meanwhile"))
+			restores().PutAs(tx, job.ID, job)
+		}
+	}
+}
+
 // Restores returns the recent restores.
 func (m *Manager) Restores(ctx context.Context) (*api.DataRestores, error) {
 	out := &api.DataRestores{Items: []api.BackupJob{}}
@@ -79,14 +100,19 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *api.DataResto
 		request.From = &api.DataRepository{Target: *in.From.Target.WithoutPassword()}
 		detail += ", from " + in.From.Target.String()
 	}
+	epoch, err := m.config.Store.Epoch(ctx)
+	if err != nil {
+		return nil, err
+	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		requestEpochs().PutAs(tx, restoreKind, &requestEpoch{epoch})
 		if earlier := restores().List(tx); len(earlier) >= maxRestores {
 			if earlier[0].State == api.Running {
 				return api.Busy.Errorf("cannot restore data: %d restores are waiting", len(earlier))
 			}
 			restores().Delete(tx, earlier[0].ID)
 		}
-		job.ID, job.Started = fmt.Sprintf("%010d%s", tx.Revision(), randomID()[:6]), tx.Now()
+		job.ID, job.Started = tx.NextID(), tx.Now()
 		if in.From != nil {
 			m.foreign.Store(job.ID, in.From)
 		}
@@ -128,12 +154,16 @@ func (r *run) restore(ctx context.Context) error {
 			return err
 		}
 		i, err := toReplace(items, b, name)
-		if err != nil {
+		if errors.Is(err, errNothingToReplace) && s.listsData {
+			return s.create(r, ctx, b, cmp.Or(name, b.Name))
+		} else if err != nil {
 			return err
 		}
 		return i.replace(ctx, b)
 	})
 }
+
+var errNothingToReplace = errors.New("give a name instead of --replace")
 
 // toReplace returns the item with a name or ID. Without one, it returns that of the backup, or else its namesake.
 func toReplace(items []*item, b *api.DataBackup, name string) (*item, error) {
@@ -144,7 +174,7 @@ func toReplace(items []*item, b *api.DataBackup, name string) (*item, error) {
 	name = cmp.Or(name, b.Name)
 	switch items = slices.DeleteFunc(items, func(i *item) bool { return i.name != name || name == "" }); len(items) {
 	case 0:
-		return nil, fmt.Errorf("the site has no %s/%s to replace; give a name instead of --replace", b.Kind, name)
+		return nil, fmt.Errorf("the site has no %s/%s; %w", b.Kind, name, errNothingToReplace)
 	case 1:
 		return items[0], nil
 	}

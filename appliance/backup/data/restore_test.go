@@ -162,3 +162,19 @@ func TestReadOnly(t *testing.T) {
 		t.Errorf("want no write and no sweep, got %s", got)
 	}
 }
+
+func TestRestoreInRestoredStoreIsNotRepeated(t *testing.T) {
+	s := withBackups(t)
+	s.stop()
+	if _, err := s.Manager.Restore(t.Context(), alice, &api.DataRestoreRequest{All: true}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		epoch int64
+		runs  bool
+	}{{5, true}, {5_000_000, false}} {
+		if next, err := s.reconcile(t.Context(), c.epoch); err != nil || (next != nil) != c.runs {
+			t.Errorf("in epoch %d: %v, %v", c.epoch, next, err)
+		}
+	}
+}

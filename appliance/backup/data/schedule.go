@@ -35,7 +35,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	var current *run
 	stop := func() {}
 	m.config.Store.Follow(ctx, []string{kind, restoreKind, "siteconfig", "placement"}, 0, time.Minute, func(context.Context) {
-		next, err := m.reconcile(ctx)
+		next, err := m.reconcile(ctx, epoch)
 		if err != nil || next != nil && current != nil && next.job.ID == current.job.ID &&
 			(next.action == ActionRestore || reflect.DeepEqual(next.site.DataBackup(), current.site.DataBackup())) {
 			return // after an error, another controller takes over, or the next call succeeds
@@ -54,9 +54,10 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 // reconcile records a run that is due and the alarms, and returns the work to do now, if there is any.
-func (m *Manager) reconcile(ctx context.Context) (next *run, err error) {
+func (m *Manager) reconcile(ctx context.Context, epoch int64) (next *run, err error) {
 	changed := false
 	step := func(tx *store.Tx) error {
+		dropOutdated(tx, epoch)
 		next = m.step(tx)
 		changed = tx.Changed()
 		return nil
