@@ -35,7 +35,8 @@ func TestBackups(t *testing.T) {
 	s := start(t, "kubernetes/backups")
 	d := &databases{s, map[string]int{}}
 	s.Build("1", "kubernetes-postgres")
-	s.MakeSingle(lab.Spec{Disks: []int64{size}, Memory: 6 << 30}, "--ceph", s.Disk(1), "--kubernetes")
+	s.MakeSingle(lab.Spec{Disks: []int64{size}, Memory: 6 << 30}, "--ceph", s.Disk(1), "--ceph-copies", "1",
+		"--kubernetes")
 	s.BringUp("ceph", "kubernetes")
 	s.Step("an S3 server starts outside the site", s.StartS3)
 	s.Step("PostgreSQL commits in a pod and in a service group", d.create)
