@@ -21,6 +21,7 @@ mon data = /tmp/s3/mon
 mon cluster log to file = false
 mon data avail crit = 0
 osd data = /tmp/s3/osd
+osd class dir = $(echo /usr/lib/*/rados-classes)
 osd objectstore = memstore
 osd op queue = wpq
 memstore device bytes = 8G
