@@ -103,11 +103,7 @@ func backupRunCommand() *cobra.Command {
 		Example: "  roost backup run", Args: cli.Exact(0),
 	}
 	return onBackups(c, func(site *client.Client, _ []string) error {
-		job, err := site.BackUpData(c.Context())
-		if err != nil {
-			return err
-		}
-		return awaitBackupJob(c, site, job)
+		return runBackupJob(c, site, site.BackUpData)
 	})
 }
 
@@ -119,12 +115,35 @@ func backupVerifyCommand() *cobra.Command {
 		Example: "  roost backup verify\n  roost backup verify vm/web", Args: cli.AtMostOne,
 	}
 	return onBackups(c, func(site *client.Client, args []string) error {
-		job, err := site.VerifyDataBackups(c.Context(), api.BackupVerification{Backup: append(args, "")[0]})
+		return runBackupJob(c, site, func(ctx context.Context) (*api.BackupJob, error) {
+			return site.VerifyDataBackups(ctx, api.BackupVerification{Backup: append(args, "")[0]})
+		})
+	})
+}
+
+// runBackupJob starts a job once no other is in progress, and waits for it.
+func runBackupJob(c *cobra.Command, site *client.Client, start func(context.Context) (*api.BackupJob, error)) error {
+	isRunning := func(job api.BackupJob) bool { return job.State == api.Running }
+	for announced := false; ; announced = true {
+		jobs, err := listBackupJobs(c.Context(), site, true)
 		if err != nil {
 			return err
 		}
-		return awaitBackupJob(c, site, job)
-	})
+		if !slices.ContainsFunc(jobs, isRunning) {
+			break
+		}
+		if !announced {
+			fmt.Fprintln(c.ErrOrStderr(), "waiting for the job in progress; roost backup status shows it")
+		}
+		if !sleep.For(c.Context(), time.Second) {
+			return c.Context().Err()
+		}
+	}
+	job, err := start(c.Context())
+	if err != nil {
+		return err
+	}
+	return awaitBackupJob(c, site, job)
 }
 
 // awaitBackupJob prints the steps of a job until it has ended, and returns an error if it has failed.
@@ -149,26 +168,26 @@ func awaitBackupJob(c *cobra.Command, site *client.Client, job *api.BackupJob) e
 	return nil
 }
 
+// listBackupJobs returns the recent restores, and with all the last run and verification too.
+func listBackupJobs(ctx context.Context, site *client.Client, all bool) ([]api.BackupJob, error) {
+	restores, err := site.DataRestores(ctx)
+	if err != nil || !all {
+		return cmp.Or(restores, &api.DataRestores{}).Items, err
+	}
+	status, err := site.DataBackupStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return append(restores.Items, *cmp.Or(status.Run, &api.BackupJob{}), *cmp.Or(status.Verify, &api.BackupJob{})), nil
+}
+
 // findBackupJob returns the present state of a job, or nil.
 func findBackupJob(ctx context.Context, site *client.Client, job *api.BackupJob) (*api.BackupJob, error) {
-	var all []api.BackupJob
-	if job.Restore != nil {
-		restores, err := site.DataRestores(ctx)
-		if err != nil {
-			return nil, err
-		}
-		all = restores.Items
-	} else {
-		status, err := site.DataBackupStatus(ctx)
-		if err != nil {
-			return nil, err
-		}
-		all = []api.BackupJob{*cmp.Or(status.Run, &api.BackupJob{}), *cmp.Or(status.Verify, &api.BackupJob{})}
-	}
+	all, err := listBackupJobs(ctx, site, job.Restore == nil)
 	if i := slices.IndexFunc(all, func(other api.BackupJob) bool { return other.ID == job.ID }); i >= 0 {
 		return &all[i], nil
 	}
-	return nil, nil
+	return nil, err
 }
 
 func backupCancelCommand() *cobra.Command {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/http"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -82,17 +81,8 @@ func (s *Site) EnableLocalBackups(ctx context.Context, exclude ...string) error 
 	return s.BackUpData(ctx)
 }
 
-// BackUpData runs a backup of data, once any scheduled one has ended.
-func (s *Site) BackUpData(ctx context.Context) error {
-	var failure error
-	err := s.Eventually(ctx, func() error {
-		if failure = s.Roost(ctx, "backup", "run"); failure != nil && strings.Contains(failure.Error(), "in progress") {
-			return failure
-		}
-		return nil
-	})
-	return cmp.Or(err, failure)
-}
+// BackUpData runs a backup of data.
+func (s *Site) BackUpData(ctx context.Context) error { return s.Roost(ctx, "backup", "run") }
 
 // NewestBackup returns the newest backup of an item.
 func (s *Site) NewestBackup(ctx context.Context, item string) (*api.DataBackup, error) {

@@ -121,7 +121,7 @@ func (m *Manager) Status(ctx context.Context) (status *api.DataBackupStatus, err
 	return status, err
 }
 
-// Start starts a backup of all items.
+// Start starts a backup of all items, or returns one that has only just started.
 func (m *Manager) Start(ctx context.Context, by store.Actor) (*api.BackupJob, error) {
 	return m.begin(ctx, by, ActionRun, "")
 }
@@ -148,7 +148,10 @@ func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup stri
 		if err != nil {
 			return err
 		}
-		switch other, _ := next(tx, status); {
+		switch other, its := next(tx, status); {
+		case other != nil && its == ActionRun && action == its && other.Succeeded+other.Failed == 0:
+			job = other // it has saved nothing yet
+			return nil
 		case other != nil:
 			return api.Conflict.Errorf("cannot %s: a job of %s is in progress; roost backup status shows it",
 				action, other.By)
