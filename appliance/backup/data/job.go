@@ -14,7 +14,10 @@ import (
 	"roost/images/sleep"
 )
 
-const maxListed = 10 // failures and notes of a job, and items that are not saved
+const (
+	maxListed   = 10 // failures and notes of a job, and items that are not saved
+	stepOpening = "opening the target"
+)
 
 // run is the execution of a job.
 type run struct {
@@ -130,7 +133,7 @@ func (r *run) attempt(ctx context.Context, verb, item string, step func() error)
 
 func (r *run) work(ctx context.Context) (err error) {
 	err = r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) {
-		job.Step, job.Succeeded, job.Failed, job.Failures, job.Notes = "opening the target", 0, 0, nil, nil
+		job.Step, job.Succeeded, job.Failed, job.Failures, job.Notes = stepOpening, 0, 0, nil, nil
 	})
 	if err != nil {
 		return err

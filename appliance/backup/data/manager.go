@@ -149,8 +149,8 @@ func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup stri
 			return err
 		}
 		switch other, its := next(tx, status); {
-		case other != nil && its == ActionRun && action == its && other.Succeeded+other.Failed == 0:
-			job = other // it has saved nothing yet
+		case other != nil && its == ActionRun && action == its && (other.Step == "" || other.Step == stepOpening):
+			job = other // it has not looked at the site yet
 			return nil
 		case other != nil:
 			return api.Conflict.Errorf("cannot %s: a job of %s is in progress; roost backup status shows it",

@@ -23,7 +23,9 @@ type requestEpoch struct {
 	Epoch int64 `json:"epoch"`
 }
 
-func requestEpochs() store.Table[requestEpoch] { return store.PerHost[requestEpoch]("data-restore-epoch") }
+func requestEpochs() store.Table[requestEpoch] {
+	return store.PerHost[requestEpoch]("data-restore-epoch")
+}
 
 // dropOutdated ends the restores in a store that is from a backup. They may have ended long ago, and would replace
 // newer data.

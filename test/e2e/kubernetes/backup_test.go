@@ -230,7 +230,8 @@ func (d *databases) restoreInPlace(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return cmp.Or(d.Roost(ctx, restore...), d.scale(ctx, 1), d.checkRows(ctx, podItem, nil))
+	return cmp.Or(d.Roost(ctx, restore...), d.scale(ctx, 1), d.checkRows(ctx, podItem, nil),
+		d.BackUpData(ctx)) // it reads all of the new image
 }
 
 func (d *databases) restoreAll(ctx context.Context) error {
