@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -115,10 +117,16 @@ func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
 		return err
 	}
 	start := time.Now()
-	if err := s.SeedController(ctx, "--restore", s.Path("exported", "site.backup")); err != nil {
+	withoutCeph := func(h *api.Host) error {
+		if !strings.Contains(h.Reason, "roost ceph rebuild") {
+			return fmt.Errorf("it is %s: %s", h.Phase, h.Reason)
+		}
+		return nil
+	}
+	if err := s.seedController(ctx, withoutCeph, "--restore", s.Path("exported", "site.backup")); err != nil {
 		return err
 	}
-	if err := s.Eventually(ctx, func() error { return s.Roost(ctx, "ceph", "rebuild", "--force") }); err != nil {
+	if err := s.Roost(ctx, "ceph", "rebuild", "--force"); err != nil {
 		return err
 	}
 	if _, err := s.AwaitHost(ctx, "controller-0", Ready(start, "ceph")); err != nil {

@@ -63,13 +63,17 @@ func (s *Site) InstallController(ctx context.Context) error { return s.SeedContr
 
 // SeedController does it; flags are for roost pxe serve.
 func (s *Site) SeedController(ctx context.Context, flags ...string) error {
+	return s.seedController(ctx, Serving, flags...)
+}
+
+func (s *Site) seedController(ctx context.Context, installed func(*api.Host) error, flags ...string) error {
 	if err := s.startSeed(ctx, flags...); err != nil {
 		return err
 	}
 	if err := s.Controller.PowerOn(ctx); err != nil {
 		return err
 	}
-	if _, err := s.AwaitHost(ctx, "controller-0", Serving); err != nil {
+	if _, err := s.AwaitHost(ctx, "controller-0", installed); err != nil {
 		return err
 	}
 	if err := s.endSeed(); err != nil {
