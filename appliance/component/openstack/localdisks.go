@@ -248,11 +248,7 @@ func (h *Host) scratchDir() string { return filepath.Join("/", h.Root, filepath.
 func (l LocalDisks) watchScratch(parent context.Context) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	var watching sync.WaitGroup
-	abort := func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
-		defer cancel()
-		_ = l.Recover(ctx) // the next backup and the next start of the daemon try again
-	}
+	abort := func() { _ = l.Recover(context.WithoutCancel(ctx)) } // the next backup or daemon tries again
 	watching.Go(func() {
 		for sleep.For(ctx, time.Second/2) {
 			if err := sparse.CheckRoom(l.Compute.scratchDir(), 0); err != nil {
@@ -266,6 +262,8 @@ func (l LocalDisks) watchScratch(parent context.Context) (ctx context.Context, s
 
 // Recover ends the backup jobs of libvirt, and removes the files that a crash has left. No transfer may be in progress.
 func (l LocalDisks) Recover(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
 	h := l.Compute
 	running, err := h.guests()
 	for _, g := range running {
