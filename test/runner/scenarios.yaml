@@ -306,9 +306,9 @@
        shows: "two containers: the tests of NetworkPolicy, except those of SCTP"}
     - {name: ceph, limit: 60m, after: conformance/build, tests: [TestCephVolumes],
        shows: "two containers: csi-sanity against Ceph, and the external storage tests of the class ceph, with
-               ext4, XFS and raw volumes"}
+               ext4, XFS, raw volumes, snapshots and clones"}
     - {name: ceph-files, limit: 60m, after: conformance/build, tests: [TestCephFiles],
-       shows: "two containers: the external storage tests of the class ceph-files"}
+       shows: "two containers: the external storage tests of the class ceph-files, with snapshots and clones"}
     - {name: local, limit: 60m, after: conformance/build, tests: [TestLocalVolumes],
        shows: "two containers: the external storage tests of the class roost-local"}
     - {name: kernel, limit: 90m, after: conformance/build, tests: [TestKernelFeatures],
