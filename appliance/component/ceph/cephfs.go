@@ -44,8 +44,9 @@ func (b *reconciler) cephFSSteps() []component.Step {
 	return steps
 }
 
-// withSubvolumeCaps extends RBD capabilities with those to manage and use subvolumes and their snapshots. Each subvolume
-// has its own RADOS namespace in the data pool (--namespace-isolated), so the user cannot read other files.
+// withSubvolumeCaps extends RBD capabilities with those to manage and use subvolumes and their snapshots. Each
+// subvolume has its own RADOS namespace in the data pool (--namespace-isolated), so the user cannot read other
+// files.
 func withSubvolumeCaps(list [][2]string) [][2]string {
 	own := " with vol_name=" + fileSystem + " group_name=" + sharedGroup
 	for _, verb := range []string{"create", "info", "resize", "rm", "snapshot create", "snapshot rm"} {

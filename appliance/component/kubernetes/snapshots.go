@@ -57,8 +57,8 @@ func (b *reconciler) snapshotControllerStep() component.Step {
 
 // isUsersCRD reports whether a user has created a CRD, or has applied one over Roost's.
 func (o *installed) isUsersCRD() bool {
-	annotations := o.Metadata.Annotations
-	return annotations[digestAnnotation] == "" || annotations["kubectl.kubernetes.io/last-applied-configuration"] != "" ||
+	const kubectlAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
+	return o.Metadata.Annotations[digestAnnotation] == "" || o.Metadata.Annotations[kubectlAnnotation] != "" ||
 		slices.ContainsFunc(o.Metadata.Writers, func(w writer) bool {
 			return w.Manager != "roost" && w.Subresource == "" && w.Fields.Spec != nil
 		})

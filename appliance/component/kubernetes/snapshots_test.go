@@ -37,7 +37,8 @@ func TestSnapshots(t *testing.T) {
 		if err := ensure(t, h, stored()); err != nil {
 			t.Fatalf("%s: %v", test.name, err)
 		}
-		applied, runs := strings.Contains(c.get(snapshotCRD), "openAPIV3Schema"), !m.started[snapshotController].IsZero()
+		applied := strings.Contains(c.get(snapshotCRD), "openAPIV3Schema")
+		runs := !m.started[snapshotController].IsZero()
 		if applied == test.users || runs == test.users || m.started["csi-snapshotter.service"].IsZero() {
 			t.Errorf("%s: the CRD was applied: %v; units: %v", test.name, applied, m.started)
 		}

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// The catalog lists the complete snapshots of all pools. It exists because CephFS neither reports the size of a snapshot
-// nor finds one by its name alone. Each entry is a key in the omap of one object in the driver's default pool, so that
-// one call reads all.
+// The catalog lists the complete snapshots of all pools. It exists because CephFS neither reports the size of a
+// snapshot nor finds one by its name alone. Each entry is a key in the omap of one object in the driver's default pool,
+// so that one call reads all.
 const catalogObject = "roost.snapshots" // frozen
 
 // snapshot is an entry of the catalog.

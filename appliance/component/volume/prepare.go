@@ -40,7 +40,8 @@ func (c *Cluster) prepareFileSystem(ctx context.Context, volume mapped, kind, sc
 	}
 	err := fsck(volume.device, kind)
 	if err == nil && kind == "xfs" {
-		if err = cmp.Or(os.MkdirAll(scratch, 0o700), mountDevice(volume.device, kind, scratch, false, nil)); err == nil {
+		err = cmp.Or(os.MkdirAll(scratch, 0o700), mountDevice(volume.device, kind, scratch, false, nil))
+		if err == nil {
 			err = growFileSystem(volume.device, kind, scratch)
 		}
 		err = errors.Join(err, removeMountPoint(scratch))

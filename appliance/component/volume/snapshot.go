@@ -21,7 +21,9 @@ func (s snapshot) message() *csi.Snapshot {
 }
 
 // CreateSnapshot takes a snapshot of a volume, which may be in use, or returns the existing one.
-func (d *Driver) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotRequest) (*csi.CreateSnapshotResponse, error) {
+func (d *Driver) CreateSnapshot(
+	ctx context.Context, r *csi.CreateSnapshotRequest,
+) (*csi.CreateSnapshotResponse, error) {
 	if r.GetName() == "" || r.GetSourceVolumeId() == "" {
 		return nil, status.Error(codes.InvalidArgument, "the request has no name or no volume ID")
 	}
@@ -89,7 +91,9 @@ func (c *Cluster) removeSnapshot(ctx context.Context, s snapshot) error {
 }
 
 // DeleteSnapshot removes a snapshot, if it exists. The volumes that were created from it remain.
-func (d *Driver) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotRequest) (*csi.DeleteSnapshotResponse, error) {
+func (d *Driver) DeleteSnapshot(
+	ctx context.Context, r *csi.DeleteSnapshotRequest,
+) (*csi.DeleteSnapshotResponse, error) {
 	if r.GetSnapshotId() == "" {
 		return nil, status.Error(codes.InvalidArgument, "the request has no snapshot ID")
 	}

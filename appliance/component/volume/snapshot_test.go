@@ -209,7 +209,8 @@ func TestRefusedClones(t *testing.T) {
 
 func TestListSnapshots(t *testing.T) {
 	d := driver(t)
-	a, b := mustCreate(t, d, "kubernetes/a", "", mib, writer(one)), mustCreate(t, d, sharedPool+"/b", "", mib, writer(one))
+	a := mustCreate(t, d, "kubernetes/a", "", mib, writer(one))
+	b := mustCreate(t, d, sharedPool+"/b", "", mib, writer(one))
 	for name, v := range map[string]*vol{"1": a, "2": a, "3": b} {
 		v.must(v.snapshot(name))
 	}

@@ -37,7 +37,8 @@ type Process struct {
 
 // Start starts a script, and calls its method connect. The end of ctx ends the process and its calls.
 func Start(ctx context.Context, source string, access Arguments) (*Process, error) {
-	p := &Process{command: exec.CommandContext(ctx, "python3", "-I", "-Wignore::DeprecationWarning", "-c", prelude+source)}
+	const quiet = "-Wignore::DeprecationWarning" // Ceph's binding warns for each image in a trash
+	p := &Process{command: exec.CommandContext(ctx, "python3", "-I", quiet, "-c", prelude+source)}
 	in, inErr := p.command.StdinPipe()
 	out, outErr := p.command.StdoutPipe()
 	if err := cmp.Or(inErr, outErr); err != nil {
