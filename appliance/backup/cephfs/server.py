@@ -18,6 +18,7 @@ KEEP_SECONDS = 7 * 24 * 3600  # of a replaced subvolume
 NEARLY_FULL, TOO_FULL = 0.8, 0.9  # as for images
 # The root has this attribute once its files have been saved or restored. A new file system does not.
 MARK, COMPLETE, INCOMPLETE = b"trusted.roost.backup", b"complete", b"incomplete"
+MAJOR = 1 << 20  # CephFS numbers devices as the kernel does internally
 QUOTA, NAMESPACE = b"ceph.quota", b"ceph.dir.layout.pool_namespace"
 
 
@@ -107,7 +108,8 @@ class Server:
     def describe(self, relative, volume):
         path = self.top + relative
         s = self.fs.stat(path)
-        entry = {key: s[key] for key in ("mode", "uid", "gid", "mtime", "device")}
+        entry = {key: s[key] for key in ("mode", "uid", "gid", "mtime")}
+        entry["device"] = os.makedev(*divmod(s["device"], MAJOR))
         names = sorted(set(self.fs.fetch("llistxattr", path).split(b"\0")) - {b"", MARK})
         if stat.S_ISDIR(s["mode"]):
             names += [] if volume else [QUOTA, NAMESPACE]  # pods cannot set them
@@ -217,7 +219,8 @@ class Server:
         elif stat.S_ISLNK(mode):
             self.fs.call("symlink", unquote_to_bytes(entry["target"]), path)
         elif not stat.S_ISDIR(mode):
-            self.fs.at("mknod", path, mode, entry.get("device", 0))
+            device = entry.get("device", 0)
+            self.fs.at("mknod", path, mode, os.major(device) * MAJOR + os.minor(device))
         elif path != self.top:
             self.fs.at("mkdir", path, 0o700)
             self.set_attributes(path, entry, lambda name: name == NAMESPACE)  # its files inherit that
