@@ -17,7 +17,8 @@
 //   - Reads return the saved bytes or an error. Error correction repairs flipped bits. Larger damage that
 //     [Repository.Verify] has found is replaced by the next backup that contains the same data.
 //   - Disks and trees are streamed. Only kopia's index grows with the data, by about 10 MB for each TiB in the
-//     repository, and 40 bytes for each file. A restore also keeps one path of each file with several hard links.
+//     repository, and 35 MB for a million files. A restore also keeps one path of each file with several hard links.
+//     [Repository.Prune] keeps the ID of each file, and needs more than 300 MB for a million.
 //
 // Rejected: restic, which reads an entire disk each time; files of rbd export-diff, whose chains and pruning would be a
 // format of our own; kopia's uploader, which would have to infer the changed chunks from invented modification times,
