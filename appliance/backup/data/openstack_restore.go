@@ -230,8 +230,8 @@ func (r *run) savedDisks() (map[string]savedDisk, error) {
 	return out, nil
 }
 
-// restoreLostDisks restores the missing images of a source, and changes no other. It never creates an empty one, so a VM
-// cannot start while a disk is missing.
+// restoreLostDisks restores the missing images of a source, and changes no other. It never creates an empty one, so a
+// VM cannot start while a disk is missing.
 func (r *run) restoreLostDisks(ctx context.Context, s vm.Source, index func() (map[string]savedDisk, error)) error {
 	i := &item{kind: s.Kind, id: s.ID, name: s.Name}
 	lost, notes, err := r.findLostDisks(ctx, &s, index)

@@ -39,6 +39,7 @@ const (
 
 var (
 	errLocalDisk = errors.New("its disk is not in Ceph")
+	errLostDisk  = errors.New("Ceph does not have one of its volumes; restore it with roost backup restore --all")
 	errDiskOpen  = errors.New("another host has its disk open")
 )
 
@@ -58,6 +59,9 @@ func (b *reconciler) disksAreFree(ctx context.Context, s server) error {
 	ephemeral := slices.Contains(images, s.ID+"_disk.eph0") || slices.Contains(images, s.ID+"_disk.local")
 	if s.Image != "" && !slices.Contains(images, root[0]) || s.Flavor.Ephemeral > 0 && !ephemeral {
 		return errLocalDisk
+	}
+	if slices.ContainsFunc(root, func(image string) bool { return !slices.Contains(images, image) }) {
+		return errLostDisk
 	}
 	for _, image := range root { // any one that is closed suffices, because others may be attached to several VMs
 		if open, err := b.isOpen(ctx, image); err != nil || !open {

@@ -182,6 +182,8 @@ func (b *reconciler) restart(ctx context.Context, c *cloud, s server) (why strin
 	switch err := b.disksAreFree(ctx, s); {
 	case errors.Is(err, errLocalDisk): // nova would rebuild it from its image
 		return "it has a local disk", nil
+	case errors.Is(err, errLostDisk):
+		return err.Error(), nil
 	case errors.Is(err, errDiskOpen): // its migration may have completed without nova's knowledge
 		return inUse, nil
 	case err != nil:

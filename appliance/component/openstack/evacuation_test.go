@@ -19,6 +19,8 @@ func TestEvacuation(t *testing.T) {
 	c.Ceph, h.evacuator.config = &spec.Ceph{}, c
 	n.servers = []server{vm("huge", 9), vm("local", 1), vm("open", 1), vm("paused", 1), vm("scratch", 1), vm("web", 1)}
 	n.servers[3].State, n.servers[4].Flavor.Ephemeral = "paused", 1
+	n.servers = append(n.servers, vm("lost", 1))
+	n.servers[6].Image, n.servers[6].Volumes = "", []struct{ ID string }{{"v"}}
 	n.disks = map[string]int{"huge_disk": 0, "open_disk": 1, "paused_disk": 0, "scratch_disk": 0, "web_disk": 0}
 	n.placement.Cloud.Evacuations = []api.Evacuation{{ID: "f", Name: "a", State: api.Evicting}}
 	round := func() {
@@ -34,8 +36,8 @@ func TestEvacuation(t *testing.T) {
 		t.Errorf("requested %s of %+v", got, n.service)
 	}
 	f, want := collect(), ""
-	for _, s := range [][2]string{{"huge", noRoom}, {"local", "it has a local disk"}, {"open", inUse},
-		{"scratch", "it has a local disk"}} {
+	for _, s := range [][2]string{{"huge", noRoom}, {"local", "it has a local disk"}, {"lost", errLostDisk.Error()},
+		{"open", inUse}, {"scratch", "it has a local disk"}} {
 		want += fmt.Sprintf("critical machine-stranded openstack/machine/%s: virtual machine %[1]s stays on the lost "+
 			"host a: %s\n", s[0], s[1])
 	}

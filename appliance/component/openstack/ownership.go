@@ -116,7 +116,7 @@ func (b *computeReconciler) claim(ctx context.Context, c *cloud, free func(serve
 		if b.ceph == nil || here {
 			continue
 		}
-		if err := free(s); err != nil && !errors.Is(err, errLocalDisk) {
+		if err := free(s); err != nil && !errors.Is(err, errLocalDisk) && !errors.Is(err, errLostDisk) {
 			return fmt.Errorf("VM %s may have migrated: %w", s.Name, err)
 		}
 	}

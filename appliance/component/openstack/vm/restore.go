@@ -106,7 +106,7 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *Restoration) 
 	return m.awaitEnd(ctx, op.ID)
 }
 
-// awaitEnd returns an operation that has ended, and its error. Otherwise it returns nil, and why it has stopped waiting.
+// awaitEnd returns an operation that has ended, and its error. Otherwise it returns nil, and why it cannot wait.
 func (m *Manager) awaitEnd(ctx context.Context, id string) (*api.VMOperation, error) {
 	for {
 		switch op, err := m.Operation(ctx, id); {
@@ -236,6 +236,9 @@ func (r *restoration) planServer(ctx context.Context, disks []api.DataBackupDisk
 	was := r.saved.Server.view(nil, nil)
 	r.request.OS, r.request.TPM, r.request.StartOrder = was.OS, was.TPM, was.StartOrder
 	r.size, r.hardware["hw_disk_bus"] = r.saved.Server.Flavor.withoutDisk(), cmp.Or(r.hardware["hw_disk_bus"], "virtio")
+	if r.saved.Server.ConfigDrive != "" { // cloud-init may find the new NICs nowhere else
+		r.server["config_drive"] = true
+	}
 	if r.in.NoNetwork {
 		r.saved.Ports = nil
 	}

@@ -107,7 +107,8 @@ func TestCanceledRestore(t *testing.T) {
 			return errors.New("the worker has stopped")
 		}
 		_, err := s.Restore(ctx, alice, in)
-		if op := s.await(s.Operation(t.Context(), <-ids)); err == nil || op.Error != api.VMCanceled || s.inventory() != empty {
+		op := s.await(s.Operation(t.Context(), <-ids))
+		if err == nil || op.Error != api.VMCanceled || s.inventory() != empty {
 			t.Errorf("canceled by %s: %v, %+v, %s", by, err, op, s.inventory())
 		}
 		cancel()

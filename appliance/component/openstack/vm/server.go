@@ -39,6 +39,7 @@ type server struct {
 	Task                  string `json:"OS-EXT-STS:task_state"`
 	Power                 int    `json:"OS-EXT-STS:power_state"`
 	LockReason            string `json:"locked_reason"`
+	ConfigDrive           string `json:"config_drive"` // empty: it has none
 	Locked                bool
 	Created               time.Time
 	Image                 any // "" if it boots from a volume
