@@ -385,6 +385,9 @@
                restarts; a VM is restored from its backup; an OVA and a raw disk are imported; a removed operator; one
                command starts Debian with SSH on the LAN; it is frozen for a backup; its TPM unseals a secret after a
                stop and a restart of the host"}
+    - {name: restore, limit: 45m, tests: [TestRestore],
+       shows: "a container: VMs, volumes and images are restored in place and under new names, with UEFI variables and
+               TPM; the destroyed site returns on a blank host, and its VMs start only with their data"}
     - {name: tempest, tier: qualify, limit: 45m, needs: &tempest [fdisk, syslinux], tests: [TestTempest],
        shows: "a container with Ceph: Tempest's smoke tests, with SSH validation"}
     - {name: tempest-apis, limit: 90m, needs: *tempest, tests: [TestTempestAPIs],
