@@ -109,6 +109,9 @@ func (r *run) replaceLocal(ctx context.Context, listed vm.Source, b *api.DataBac
 		if err := r.restoreToHost(ctx, s.host, s.order, from); err != nil {
 			return err
 		}
+		if r.awaitsData(ctx) { // nova-compute starts only after this job, and then resumes the VM
+			return nil
+		}
 		if err := r.config.Cloud.Revive(ctx, s.ID); err != nil {
 			return r.note(ctx, fmt.Sprintf("vm/%s has its disks, but has not started; run roost vm restart --force: %v",
 				s.Name, err))
@@ -122,6 +125,14 @@ func (r *run) replaceLocal(ctx context.Context, listed vm.Source, b *api.DataBac
 	}
 	_, err = r.config.Cloud.Restore(ctx, store.Actor{Name: r.job.By}, in)
 	return err
+}
+
+func (r *run) awaitsData(ctx context.Context) (awaits bool) {
+	_ = r.config.Store.View(ctx, func(tx *store.Tx) error { // after an error, the job cannot continue either
+		awaits = store.AwaitsData(tx)
+		return nil
+	})
+	return awaits
 }
 
 // diskTransfer selects the root disk of a VM's backup, with its UEFI variables and its TPM state.
