@@ -188,7 +188,8 @@ func matchDisks(
 			continue
 		}
 		if d.Size > 0 && left[i].Size > d.Size {
-			return nil, nil, fmt.Errorf("%s has %d MiB in the backup; enlarge it to that first", d.Name, left[i].Size>>20)
+			return nil, nil, fmt.Errorf("%s has %d MiB in the backup; enlarge it to that first",
+				d.Name, left[i].Size>>20)
 		}
 		d.Name = left[i].Name
 		matched, left = append(matched, d), slices.Delete(left, i, i+1)

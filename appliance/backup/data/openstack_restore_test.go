@@ -65,7 +65,8 @@ func TestLostDisksComeFromTheirNewestBackups(t *testing.T) {
 		return err
 	})
 	s := &vm.Source{ID: "web", Scratch: true, Disks: []vm.SourceDisk{
-		{Name: "sda", Image: "a"}, {Name: "sdb", Image: "b"}, {Name: "sdc", Image: "later"}, {Name: "sdd", Image: "kept"},
+		{Name: "sda", Image: "a"}, {Name: "sdb", Image: "b"},
+		{Name: "sdc", Image: "later"}, {Name: "sdd", Image: "kept"},
 	}}
 	lost, notes, err := r.findLostDisks(t.Context(), s, r.savedDisks)
 	got := map[string]string{}

@@ -51,7 +51,7 @@ type item struct {
 	isLost func(context.Context) (bool, error)
 	// replace replaces its data, which may be lost. Nothing can use the new data before it is complete. It may run twice.
 	replace func(context.Context, *api.DataBackup) error
-	// restoreLost takes the place of isLost if backups of other items may have its data. It is like [run.restoreIfLost].
+	// restoreLost takes the place of isLost if backups of other items may have its data; see restoreIfLost.
 	restoreLost func(context.Context) error
 }
 

@@ -70,8 +70,9 @@ func (s *site) withFirmware(name, script string) func(context.Context) error {
 		if err != nil {
 			return err
 		}
-		return s.Eventually(ctx, func() error {
-			return s.Script(ctx, s.Controller, fmt.Sprintf(`vars=/var/lib/libvirt/qemu/nvram/$(virsh domname %[1]s)_VARS.fd
+		return s.Poll(ctx, 2*time.Second, func() error {
+			return s.Script(ctx, s.Controller, fmt.Sprintf(`
+				vars=/var/lib/libvirt/qemu/nvram/$(virsh domname %[1]s)_VARS.fd
 				tpm=/var/lib/libvirt/swtpm/%[1]s/tpm2/tpm2-00.permall root=cinder/volume-%s original=%s
 				%s`, vm.ID, vm.Disks[0].Volume, original.ID, script))
 		})
@@ -125,7 +126,8 @@ type savedImage struct {
 func (s *site) restoreImage(ctx context.Context) error {
 	var original, restored savedImage
 	err := errors.Join(s.Roost(ctx, "backup", "restore", "image/sector", "sector-2"),
-		s.openstack(ctx, &original, "image", "show", "sector"), s.openstack(ctx, &restored, "image", "show", "sector-2"))
+		s.openstack(ctx, &original, "image", "show", "sector"),
+		s.openstack(ctx, &restored, "image", "show", "sector-2"))
 	if err == nil && (restored != original || original.Properties.Timeout == nil) {
 		err = fmt.Errorf("the image is %+v, want %+v", restored, original)
 	}
@@ -137,7 +139,8 @@ func (s *site) awaitEmptyCloud(ctx context.Context) error {
 		return err
 	}
 	if _, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
-		if c := h.Component("openstack-compute"); c == nil || !strings.Contains(c.Reason, "roost backup restore --all") {
+		c := h.Component("openstack-compute")
+		if c == nil || !strings.Contains(c.Reason, "roost backup restore --all") {
 			return fmt.Errorf("the hypervisor is %+v", c)
 		}
 		return nil
