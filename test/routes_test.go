@@ -55,7 +55,8 @@ var routeClasses = map[string]pathClasses{
 			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM
 			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups
-			undoUpdate unlockHost unshelveAlarm upgradeCeph uploadOpenStackDump verifySite writeToTheEventLog`,
+			undoUpdate unlockHost unshelveAlarm upgradeCeph uploadDisks uploadOpenStackDump verifySite
+			writeToTheEventLog`,
 	},
 	"hub-openapi.json": {
 		trial: `

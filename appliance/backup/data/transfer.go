@@ -46,7 +46,7 @@ func (m *Manager) Send(host, id string, to io.Writer) error {
 func (m *Manager) relay(key transferKey, copyAll func(net.Conn) (int64, error)) error {
 	found, ok := m.transfers.LoadAndDelete(key)
 	if !ok {
-		return api.Denied.Errorf("cannot transfer disks: this host has no order for that, or has used it already")
+		return api.NotFound.Errorf("cannot transfer disks: this host has no order for that, or has used it already")
 	}
 	t := found.(*transfer)
 	close(t.connected)

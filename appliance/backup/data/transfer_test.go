@@ -32,7 +32,7 @@ func (h *transferHost) UploadDisks(_ context.Context, id string, stream io.Reade
 	refused := []error{h.m.Receive("id-2", id, stream), h.m.Send("id-1", id, io.Discard)}
 	err := h.m.Receive("id-1", id, stream)
 	for _, err := range append(refused, h.m.Receive("id-1", id, stream)) {
-		if !api.Denied.In(err) {
+		if !api.NotFound.In(err) {
 			h.t.Errorf("another host, the other direction or a second use: got %v", err)
 		}
 	}
