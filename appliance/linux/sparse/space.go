@@ -7,13 +7,14 @@ import (
 )
 
 // CheckRoom fails unless the file system of a directory can take size more bytes for a temporary copy of a disk. That
-// must leave 10 % and 1.5 GiB free, because the kubelet evicts pods at 6 % or 1 GiB.
+// must leave 10 % as df computes it, and 1.5 GiB, because the kubelet evicts pods at 6 % or 1 GiB.
 func CheckRoom(dir string, size int64) error {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
 		return fmt.Errorf("cannot read the free space of %s: %w", dir, err)
 	}
-	if missing := size + max(int64(s.Blocks)*s.Frsize/10, 3<<29) - int64(s.Bavail)*s.Frsize; missing > 0 {
+	used, free := int64(s.Blocks-s.Bfree)*s.Frsize, int64(s.Bavail)*s.Frsize
+	if missing := size + max((used+free)/10, 3<<29) - free; missing > 0 {
 		return fmt.Errorf("the host needs at least %d MiB more free space for a temporary copy; delete other data",
 			missing>>20+1)
 	}
