@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"roost/appliance/spec"
@@ -34,10 +35,11 @@ func (s *site) withOddFiles(ctx context.Context, script string) error {
 		conf = append(conf, "\n[client]\nclient_acl_type = posix_acl\nfuse_default_permissions = false\n"...)
 		err = os.WriteFile(s.Path("access", "ceph.conf"), conf, 0o600)
 	}
-	if err != nil {
+	program, pathErr := filepath.Abs(s.Testdata("odd-files.py"))
+	if err = cmp.Or(err, pathErr); err != nil {
 		return err
 	}
-	return s.WithCephFS(ctx, "admin", `odd() { python3 `+s.Testdata("odd-files.py")+` "$@"; }`+"\n"+script)
+	return s.WithCephFS(ctx, "admin", `odd() { python3 '`+program+`' "$@"; }`+"\n"+script)
 }
 
 func (s *site) writeOddFiles(ctx context.Context) error {
