@@ -111,6 +111,14 @@ func (g *Gateway) Misses(ctx context.Context, bucket string, saved iter.Seq2[*re
 	return false, nil
 }
 
+// tagging is the document with the tags of an object.
+type tagging struct {
+	XMLName xml.Name `xml:"Tagging"`
+	Tags    []tag    `xml:"TagSet>Tag"`
+}
+
+type tag struct{ Key, Value string }
+
 // describe updates an entry from the headers of its object, and adds its tags and grants.
 func (g *Gateway) describe(ctx context.Context, bucket string, e *repository.Entry, header http.Header) error {
 	all, err := g.acl(ctx, bucket, string(e.Path))
@@ -120,9 +128,7 @@ func (g *Gateway) describe(ctx context.Context, bucket string, e *repository.Ent
 		}
 	}
 	if err == nil && cmp.Or(header.Get("X-Amz-Tagging-Count"), "0") != "0" {
-		var list struct {
-			Tags []struct{ Key, Value string } `xml:"TagSet>Tag"`
-		}
+		var list tagging
 		err = g.do(ctx, subresource(http.MethodGet, bucket, string(e.Path), "tagging"), &list)
 		var tags []string
 		for _, tag := range list.Tags {

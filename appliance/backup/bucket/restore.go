@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -195,10 +196,25 @@ func (r *restorer) put(ctx context.Context, e *repository.Entry, content io.Read
 	if !slices.Contains(r.users, put.user) {
 		put.user = r.owner
 	}
-	if size := partSize(e); size > 0 {
-		return r.putParts(ctx, put, content, e.Size, size)
+	size := partSize(e)
+	if size == 0 {
+		put.content, put.size = content, e.Size
+		return r.do(ctx, put, nil)
 	}
-	put.content, put.size = content, e.Size
+	tags, err := url.ParseQuery(put.header.Get("X-Amz-Tagging"))
+	put.header.Del("X-Amz-Tagging") // for an upload in parts, Ceph 18 would store tags that it cannot read
+	if err == nil {
+		err = r.putParts(ctx, put, content, e.Size, size)
+	}
+	if err != nil || len(tags) == 0 {
+		return err
+	}
+	var list tagging
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		list.Tags = append(list.Tags, tag{key, tags.Get(key)})
+	}
+	put = subresource(http.MethodPut, r.Bucket, put.key, "tagging")
+	put.document, _ = xml.Marshal(list) // these types always encode
 	return r.do(ctx, put, nil)
 }
 
