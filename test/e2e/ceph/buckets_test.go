@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -111,8 +112,11 @@ func (b *buckets) compare(ctx context.Context, name string) error {
 	return err
 }
 
-// restore first changes only the tags of an object with versions, and of one without.
-func (b *buckets) restore(ctx context.Context) (err error) {
+// restore first adds an object, and changes only the tags of one with versions and of one without.
+func (b *buckets) restore(ctx context.Context) error {
+	random := make([]byte, 20e6)
+	rand.Read(random)
+	err := b.put(ctx, "random", random, minio.PutObjectOptions{PartSize: 5 << 20})
 	late, _ := tags.NewTags(map[string]string{"added": "later"}, true)
 	for _, key := range []string{"a", "parts"} {
 		err = cmp.Or(err, b.s3.PutObjectTagging(ctx, shop, key, late, minio.PutObjectTaggingOptions{}))
@@ -131,19 +135,19 @@ func (b *buckets) restore(ctx context.Context) (err error) {
 		b.Roost(ctx, "backup", "restore", "bucket/"+shop, "--replace", "--yes"), b.compare(ctx, shop))
 }
 
-// continueRestore has a quota interrupt the restore of a deleted bucket.
+// continueRestore interrupts the restore of a deleted bucket: the newest full pack has only the object "random".
 func (b *buckets) continueRestore(ctx context.Context) error {
-	const quota = "radosgw-admin quota --uid alice --quota-scope bucket "
-	if err := cmp.Or(b.Script(ctx, b.Controller, "radosgw-admin bucket rm --bucket shop --purge-objects; "+
-		quota+"enable --max-size 1M"),
+	const inTarget = "cd /var/lib/roost/control/outside; "
+	if err := cmp.Or(b.Script(ctx, b.Controller, inTarget+`radosgw-admin bucket rm --bucket shop --purge-objects
+		ls -t $(find data/p -size +10M) | head -1 >name; mv $(cat name) hidden`),
 		b.Refused(ctx, []string{"repeat the restore"}, "backup", "restore", "--all")); err != nil {
 		return err
 	}
 	if _, err := b.s3.StatObject(ctx, shop, "a", minio.StatObjectOptions{}); err == nil {
 		return errors.New("the owner can use a bucket that is half restored")
 	}
-	return cmp.Or(b.Script(ctx, b.Controller, quota+"disable"), b.Roost(ctx, "backup", "restore", "--all"),
-		b.compare(ctx, shop))
+	return cmp.Or(b.Script(ctx, b.Controller, inTarget+"mv hidden $(cat name)"),
+		b.Roost(ctx, "backup", "restore", "--all"), b.compare(ctx, shop))
 }
 
 func (b *buckets) restoreLost(ctx context.Context) error {
