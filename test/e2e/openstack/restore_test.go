@@ -101,7 +101,9 @@ func (s *site) replaceVM(ctx context.Context) error {
 	var out strings.Builder
 	err := inOrder(ctx, s.roost("vm restart web --force"), s.boots("web", 2), s.roost("vm restart web --force"),
 		s.boots("web", 3),
-		func(ctx context.Context) error { return s.Refused(ctx, []string{"roost vm stop web"}, words(replace)...) },
+		func(ctx context.Context) error {
+			return s.Refused(ctx, []string{"roost vm stop web"}, words(replace)...)
+		},
 		s.roost("vm stop web"), s.roost("vm disk add web --size 1G"),
 		func(ctx context.Context) error {
 			cmd := s.Command(ctx, words(replace)...)
