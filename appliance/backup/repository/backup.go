@@ -14,6 +14,7 @@ import (
 
 	"github.com/kopia/kopia/repo/object"
 	"github.com/kopia/kopia/snapshot"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -161,7 +162,8 @@ func (r *Repository) ReadDisk(ctx context.Context, b *Backup, name string, to io
 		return err
 	}
 	buffer := make([]byte, b.ChunkSize)
-	return r.walk(ctx, id, func(e *snapshot.DirEntry) error {
+	var writing errgroup.Group // of one chunk, while the next is fetched
+	err = r.walk(ctx, id, func(e *snapshot.DirEntry) error {
 		index, err := strconv.ParseInt(e.Name, 10, 40)
 		offset := index * b.ChunkSize
 		if err != nil || index < 0 || offset >= disk.Size || e.FileSize != min(b.ChunkSize, disk.Size-offset) {
@@ -172,11 +174,15 @@ func (r *Repository) ReadDisk(ctx context.Context, b *Backup, name string, to io
 			return err
 		}
 		defer reader.Close()
+		if err := writing.Wait(); err != nil {
+			return err
+		}
 		if _, err = io.ReadFull(reader, buffer[:e.FileSize]); err == nil {
-			_, err = to.WriteAt(buffer[:e.FileSize], offset)
+			writing.Go(func() error { _, err := to.WriteAt(buffer[:e.FileSize], offset); return err })
 		}
 		return err
 	})
+	return cmp.Or(err, writing.Wait())
 }
 
 // walk visits the files below a directory, in the order of their names.

@@ -67,7 +67,8 @@ type Writer struct {
 	Image   string
 }
 
-// WriteAt writes a range that is within the image. It fails before the pool is full.
+// WriteAt starts to write a range that is within the image, and fails before the pool is full. Only [Writer.Close]
+// shows that all writes have succeeded.
 func (w Writer) WriteAt(p []byte, offset int64) (int, error) {
 	if err := w.Cluster.call("write", arguments{"image": w.Image, "offset": offset}, p, nil); err != nil {
 		return 0, err

@@ -3,6 +3,7 @@
 import contextlib
 import datetime
 import json
+import os
 import struct
 import time
 
@@ -10,6 +11,7 @@ import rados
 import rbd
 
 CHUNK = 4 << 20
+WRITES = 4  # in flight
 NEARLY_FULL = 0.8  # of a pool; Ceph warns at 0.85
 TOO_FULL = 0.9  # for a restore; Ceph blocks all writes at 0.95
 STAGING = ".roost-restore"
@@ -36,6 +38,7 @@ class Server:
         self.cluster = rados.Rados(name=user, conffile=config or "/dev/null", conf=conf)
         self.cluster.connect()
         self.pools, self.checked = {}, 0
+        self.writes, self.failures = [], {}  # completions of the open image; errno by image
 
     def pool(self, name):
         if name not in self.pools:
@@ -44,6 +47,7 @@ class Server:
 
     def close(self):
         if self.current:
+            self.await_writes(0)
             image, self.current = self.current[1], None
             image.close()
 
@@ -187,11 +191,29 @@ class Server:
             self.checked = time.monotonic()
             if self.usage(image.split("/")[0]) > TOO_FULL:
                 raise Refusal("its pool is more than 90 % full; add disks or delete data")
-        self.open(image).write(data, offset)
+        self.open(image)
+        self.await_writes(WRITES - 1)
+        self.check_writes(image)
+        self.writes.append(self.open(image).aio_write(data, offset, lambda _: None))  # librbd copies the data
+
+    def await_writes(self, limit):
+        while len(self.writes) > limit:
+            completion = self.writes.pop(0)
+            completion.wait_for_complete_and_cb()
+            if completion.get_return_value() < 0:
+                self.failures[self.current[0][0]] = -completion.get_return_value()
+
+    def check_writes(self, image):
+        if image in self.failures:
+            raise rbd.OSError("a write has failed: " + os.strerror(self.failures[image]), errno=self.failures[image])
 
     def flush(self, image):
-        self.open(image).flush()
-        self.close()
+        try:
+            self.open(image).flush()
+            self.close()
+            self.check_writes(image)
+        finally:
+            self.failures.pop(image, None)
 
     def usage(self, pool):
         _, out, _ = self.cluster.mon_command(json.dumps({"prefix": "df", "format": "json"}), b"")

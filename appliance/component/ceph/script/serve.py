@@ -1,6 +1,8 @@
 """Precedes each script of script.go."""
 
+import contextlib
 import errno
+import fcntl
 import json
 import signal
 import sys
@@ -13,6 +15,9 @@ class Refusal(Exception):
 def serve(server, *errors):
     """Calls the methods of a server, and finally its close. The errors fail only their request."""
     source, sink = sys.stdin.buffer, sys.stdout.buffer
+    for pipe in source, sink:
+        with contextlib.suppress(OSError):  # the default of 64 KiB is only slower
+            fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, 1 << 20)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     try:
         for line in source:
