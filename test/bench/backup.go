@@ -31,17 +31,18 @@ func (b *bench) backup(ctx context.Context) (_ []Row, err error) {
 	if err := errors.Join(err, finish(build, "go build"), linkFile(self, dir+"/bench")); err != nil {
 		return nil, err
 	}
-	b.say("backups of %d and %d MiB", b.disk, 10*b.disk)
-	task, _ := json.Marshal(role{Backup: &backingUp{Chunks: b.disk << 20 / chunkSize}}) // these types always encode
+	b.say("backups of %d and %d MiB", b.disk, b.largeDisk)
+	disks := &backingUp{Chunks: b.disk << 20 / chunkSize, LargeChunks: b.largeDisk << 20 / chunkSize}
+	task, _ := json.Marshal(role{Backup: disks}) // these types always encode
 	text, err := k.run(ctx, `cd /bench/backup; exec unshare --net ./bench -role "$1"`, string(task))
-	var figures backupFigures
 	if err != nil {
 		return nil, err
 	}
+	var figures backupFigures
 	if err := json.Unmarshal([]byte(text), &figures); err != nil {
 		return nil, err
 	}
-	return figures.rows(b.disk), nil
+	return figures.rows(b.disk, b.largeDisk), nil
 }
 
 // transfer is the cost of a backup or a restore.
@@ -58,7 +59,7 @@ type transfers struct{ First, Second, Restore transfer }
 
 type backupFigures struct{ Ours, Peer, Large transfers }
 
-func (f *backupFigures) rows(mebibytes int64) []Row {
+func (f *backupFigures) rows(mebibytes, large int64) []Row {
 	timed := func(what string, times float64, own, peer transfer) Row {
 		row := Row{What: fmt.Sprintf("%s, %d MiB", what, mebibytes), Unit: Seconds, Target: Target{Times: times}}
 		for i, t := range []transfer{own, peer} {
@@ -90,13 +91,16 @@ func (f *backupFigures) rows(mebibytes int64) []Row {
 			}},
 		}
 	}
-	return []Row{
+	rows := []Row{
 		timed("first backup of a disk", 1, f.Ours.First, f.Peer.First),
 		timed("backup after a change of 1 % of its chunks", 10, f.Ours.Second, f.Peer.Second),
 		share("bytes read", func(t transfer) int64 { return t.Traffic }),
 		share("bytes sent", func(t transfer) int64 { return t.Stored }),
 		timed("restore of the disk", 1, f.Ours.Restore, f.Peer.Restore),
-		memory(mebibytes, f.Ours, "half of the chunks are random bytes, and half are random digits"),
-		memory(10*mebibytes, f.Large, "each chunk has 256 KiB of such data, and then zeros"),
+		memory(mebibytes, f.Ours, "half of the chunks are random bytes, and half are random words"),
 	}
+	if large > 0 {
+		rows = append(rows, memory(large, f.Large, "each chunk has 256 KiB of such data, and then zeros"))
+	}
+	return rows
 }

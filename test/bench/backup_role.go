@@ -26,7 +26,7 @@ const chunkSize = 4 << 20
 
 // backingUp is the role that runs Ceph, backupd and restic in the working directory, and prints [backupFigures].
 type backingUp struct {
-	Chunks int64 // of the smaller disk
+	Chunks, LargeChunks int64 // of the two disks
 
 	config worker.Config
 }
@@ -57,8 +57,10 @@ func (b *backingUp) run(ctx context.Context, stdout io.Writer) error {
 	if err := b.measure(ctx, benchDisk{"rbd", b.Chunks, chunkSize}, &f.Ours, &f.Peer); err != nil {
 		return err
 	}
-	if err := b.measure(ctx, benchDisk{"large", 10 * b.Chunks, 256 << 10}, &f.Large, nil); err != nil {
-		return err
+	if b.LargeChunks > 0 {
+		if err := b.measure(ctx, benchDisk{"large", b.LargeChunks, 256 << 10}, &f.Large, nil); err != nil {
+			return err
+		}
 	}
 	return json.NewEncoder(stdout).Encode(f)
 }
@@ -129,11 +131,14 @@ func (b *backingUp) write(ctx context.Context, d benchDisk, chunks int64, snapsh
 	var seed [32]byte
 	copy(seed[:], snapshot)
 	random, data := mathrand.NewChaCha8(seed), make([]byte, d.filled)
+	const wordSize = 16
+	words := make([]byte, 256*wordSize)
+	random.Read(words)
 	image := rbd.Writer{Cluster: cluster, Image: d.image()}
 	for i := range chunks {
 		if random.Read(data); i%2 == 1 {
-			for j := range data {
-				data[j] = "0123456789abcdef"[data[j]%16]
+			for j := 0; j < len(data); j += wordSize {
+				copy(data[j:], words[int(data[j])*wordSize:][:wordSize])
 			}
 		}
 		if _, err := image.WriteAt(data, i*d.chunks/chunks*chunkSize); err != nil {

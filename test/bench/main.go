@@ -33,10 +33,11 @@ type bench struct {
 	source string // Roost's sources, absolute
 	mirror string // Debian mirror, as roost's --mirror
 	before string // depot with the release whose root image the peer boots; empty: ours
-	disk   int64  // MiB of the disk that is backed up
 	words  io.Writer
 	begun  time.Time
 	table  Table
+
+	disk, largeDisk int64 // MiB of the disks that are backed up
 
 	built func(context.Context) (*edge, error) // the release that several parts need, made once
 	tools func(context.Context) (*kit, error)  // the Debian 13 tool tree, made once
@@ -70,7 +71,8 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	flags.StringVar(&b.mirror, "mirror", "", "Debian mirror; default $ROOST_MIRROR, else what this computer's apt uses")
 	flags.StringVar(&b.before, "boot-peer", "",
 		"depot with an earlier release edge:1.0.0, whose userspace and kernel arguments the peer of boot gets")
-	flags.Int64Var(&b.disk, "disk", 2048, "MiB of the disk of the part backup; its large disk has ten times as many")
+	flags.Int64Var(&b.disk, "disk", 2048, "MiB of the disk of the part backup")
+	flags.Int64Var(&b.largeDisk, "large-disk", 20480, "MiB of its second disk, which is only for memory; 0: none")
 	text := flags.String("role", "", "used by the command itself, for its helpers in network namespaces")
 	if err := flags.Parse(args); err != nil {
 		return 2
