@@ -50,6 +50,7 @@ ceph-osd -i 0 --mkfs --osd-uuid ` + cephID + `
 env --chdir / ceph-osd -i 0 # Debian's osd_class_dir is relative
 ceph osd pool create rbd 16
 ceph osd pool create large 16
+ceph osd pool set large compression_min_blob_size 65536
 ceph osd pool set large compression_mode force`
 
 // runCeph starts a cluster in the working directory. It needs a network namespace, and ends with its PID namespace.
