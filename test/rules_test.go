@@ -42,6 +42,7 @@ var mayWrite = map[string]string{
 	"SiteRevisions": "appliance/manager/config",
 	"Fences":        "appliance/manager/service/fence",
 	"Guards":        "appliance/manager/service/fence",
+	"DataBackups":   "appliance/backup/data",
 	"ServiceGroups": "appliance/manager/service/group",
 	"Votes":         "appliance/manager/service/quorum",
 	"Placements":    "appliance/manager/service",

@@ -21,8 +21,8 @@ import (
 // Backup returns the roost backup command.
 func Backup(reader BackupReader) *cobra.Command {
 	return cli.Noun("backup", "Back up and restore VMs, volumes, files and buckets",
-		backupStatusCommand(), backupListCommand(), backupRunCommand(), backupVerifyCommand(), backupRestoreCommand(reader),
-		backupCancelCommand(), backupExportCommand(reader))
+		backupStatusCommand(), backupListCommand(), backupRunCommand(), backupVerifyCommand(),
+		backupRestoreCommand(reader), backupCancelCommand(), backupExportCommand(reader))
 }
 
 // onBackups makes a command call run with the site.
@@ -159,7 +159,7 @@ func awaitBackupJob(c *cobra.Command, site *client.Client, job *api.BackupJob) e
 		}
 		next, err := retryUntilResponse(ctx, c, func() (*api.BackupJob, error) { return findBackupJob(ctx, site, job) })
 		if job = next; job == nil {
-			return cmp.Or(err, errors.New("cannot follow the job: another one has replaced it; see roost backup status"))
+			return cmp.Or(err, errors.New("cannot follow the job: another has replaced it; see roost backup status"))
 		}
 	}
 	if printBackupJob(c.ErrOrStderr(), "Result", job); job.State != api.Done {

@@ -97,7 +97,8 @@ func (r *run) claimItem(c *kubernetes.Claim) *item {
 		err := storage.save(ctx, c, to)
 		if err != nil {
 			now, failure := r.config.Cluster.List(ctx)
-			if failure == nil && !slices.ContainsFunc(now, func(n kubernetes.Claim) bool { return n.Volume == c.Volume }) {
+			same := func(other kubernetes.Claim) bool { return other.Volume == c.Volume }
+			if failure == nil && !slices.ContainsFunc(now, same) {
 				return nil
 			}
 		}

@@ -211,6 +211,8 @@ func (s *site) await(done func(*store.Tx, *api.DataBackupStatus) bool) (requests
 	return requests
 }
 
+func removed(_ *store.Tx, status *api.DataBackupStatus) bool { return status == nil }
+
 func ended(tx *store.Tx, status *api.DataBackupStatus) bool {
 	job, _ := next(tx, cmp.Or(status, &api.DataBackupStatus{}))
 	return status != nil && job == nil
@@ -273,8 +275,7 @@ func TestRun(t *testing.T) {
 	s.wantAlarms(0, "the last backup of data has failed: no route to host", incomplete)
 
 	s.configure(nil)
-	if got := s.await(func(_ *store.Tx, status *api.DataBackupStatus) bool { return status == nil }); !strings.HasSuffix(
-		got, "sweep [] blind=false") {
+	if got := s.await(removed); !strings.HasSuffix(got, "sweep [] blind=false") {
 		t.Error(got)
 	}
 }

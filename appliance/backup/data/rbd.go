@@ -43,8 +43,9 @@ func (r *run) describeDisks(to *worker.Item) error {
 		if response.Image == nil {
 			return cmp.Or(err, errNoImage)
 		}
-		// With this mark, the volume driver would format the restored volume.
-		maps.DeleteFunc(response.Image.Metadata, func(k, v string) bool { return k == "roost.filesystem" && v == "making" })
+		if response.Image.Metadata["roost.filesystem"] == "making" { // the driver would format the restored volume
+			delete(response.Image.Metadata, "roost.filesystem")
+		}
 		saved[d.Name] = savedImage{response.Image.Settings, d.Image}
 	}
 	if to.Files == nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -60,7 +61,7 @@ func checkRestore(in *api.DataRestoreRequest) error {
 		return errors.New("want a backup, and a name for the new item or replace")
 	case in.Replace && (in.Disk != "" || in.NoNetwork):
 		return errors.New("a replacement includes all disks, and changes no NIC")
-	case len(in.Name) > 320 || len(in.Disk) > 80 || strings.ContainsFunc(in.Name+in.Disk, func(r rune) bool { return r < ' ' }):
+	case len(in.Name) > 320 || len(in.Disk) > 80 || strings.ContainsFunc(in.Name+in.Disk, unicode.IsControl):
 		return errors.New("the name is too long, or has a control character")
 	case in.From != nil && in.From.Password == "":
 		return errors.New("the other repository needs its password")

@@ -157,7 +157,7 @@ func TestReadOnly(t *testing.T) {
 	s.Verify(t.Context(), alice, &api.BackupVerification{})
 	got := s.await(ended)
 	s.configure(nil)
-	got += s.await(func(_ *store.Tx, status *api.DataBackupStatus) bool { return status == nil })
+	got += s.await(removed)
 	if got != "start create=false" {
 		t.Errorf("want no write and no sweep, got %s", got)
 	}

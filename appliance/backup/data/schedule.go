@@ -34,7 +34,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	defer group.Wait()
 	var current *run
 	stop := func() {}
-	m.config.Store.Follow(ctx, []string{kind, restoreKind, "siteconfig", "placement"}, 0, time.Minute, func(context.Context) {
+	kinds := []string{kind, restoreKind, "siteconfig", "placement"}
+	m.config.Store.Follow(ctx, kinds, 0, time.Minute, func(context.Context) {
 		next, err := m.reconcile(ctx, epoch)
 		if err != nil || next != nil && current != nil && next.job.ID == current.job.ID &&
 			(next.action == ActionRestore || reflect.DeepEqual(next.site.DataBackup(), current.site.DataBackup())) {
@@ -125,7 +126,8 @@ func isDue(settings *spec.DataBackup, status *api.DataBackupStatus, now time.Tim
 	if last == nil || last.Started.Before(settings.LastStart(now)) || last.Started.After(now.Add(time.Hour)) {
 		return true
 	}
-	return last.Error != "" && last.Error != errCanceled.Error() && last.Succeeded <= 1 && now.Sub(last.Ended) >= retryPause
+	return last.Error != "" && last.Error != errCanceled.Error() && last.Succeeded <= 1 &&
+		now.Sub(last.Ended) >= retryPause
 }
 
 // conditions returns the alarms of a site that has the setting.

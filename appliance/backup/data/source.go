@@ -49,7 +49,7 @@ type item struct {
 	save func(context.Context) error
 	// isLost reports whether its data is missing, as after a rebuild of Ceph.
 	isLost func(context.Context) (bool, error)
-	// replace replaces its data, which may be lost. Nothing can use the new data before it is complete. It may run twice.
+	// replace replaces its data, which may be lost. Nothing can use incomplete data. It may run twice.
 	replace func(context.Context, *api.DataBackup) error
 	// restoreLost takes the place of isLost if backups of other items may have its data; see restoreIfLost.
 	restoreLost func(context.Context) error
@@ -78,7 +78,9 @@ func (r *run) listItems(ctx context.Context) (all []*item, complete bool, err er
 		items, failure := s.list(r, ctx)
 		if failure != nil {
 			items, complete = nil, false
-			err = r.attempt(ctx, "listing", s.name, func() error { return fmt.Errorf("cannot list its data: %w", failure) })
+			err = r.attempt(ctx, "listing", s.name, func() error {
+				return fmt.Errorf("cannot list its data: %w", failure)
+			})
 		}
 		if err != nil {
 			return nil, false, err

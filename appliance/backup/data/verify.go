@@ -21,7 +21,8 @@ func (r *run) verify(ctx context.Context) error {
 		wanted = sample(wanted, r.job)
 	}
 	for _, b := range wanted {
-		if err := r.attempt(ctx, "verifying", itemOf(b).String(), func() error { return r.verifyBackup(b) }); err != nil {
+		err := r.attempt(ctx, "verifying", itemOf(b).String(), func() error { return r.verifyBackup(b) })
+		if err != nil {
 			return err
 		}
 	}

@@ -40,7 +40,8 @@ func (s *site) checkBackup(ctx context.Context) error {
 		return fmt.Errorf("the backup is %+v, want a frozen one", b)
 	}
 	// Neither program replays the journal.
-	stored, err := s.stock(ctx, "", "sh", "-ec", "e2fsck -fn export/disk.raw >&2; debugfs -R 'cat /records' export/disk.raw")
+	stored, err := s.stock(ctx, "", "sh", "-ec",
+		"e2fsck -fn export/disk.raw >&2; debugfs -R 'cat /records' export/disk.raw")
 	return cmp.Or(err, s.compare("the backup of "+podVolume, acknowledged, stored), s.Roost(ctx, "backup", "verify"))
 }
 

@@ -54,13 +54,18 @@ func TestBackups(t *testing.T) {
 
 func (d *databases) query(ctx context.Context, item, sql string) (string, error) {
 	if item == podItem {
-		return d.Kubectl(ctx, "", "exec", "database-0", "--", psql, "-XAtq", "-h", "127.0.0.1", "-U", "postgres", "-c", sql)
+		return d.queryPod(ctx, "database-0", sql)
 	}
 	return d.Exec(ctx, d.Controller, psql+` -XAtq -U postgres -c "`+sql+`"`)
 }
 
+func (d *databases) queryPod(ctx context.Context, pod, sql string) (string, error) {
+	return d.Kubectl(ctx, "", "exec", pod, "--", psql, "-XAtq", "-h", "127.0.0.1", "-U", "postgres", "-c", sql)
+}
+
 func (d *databases) create(ctx context.Context) error {
-	if err := cmp.Or(d.Apply(ctx, "database.yaml"), d.ConfigureService(ctx, "db", spec.Service{Volume: "512MiB"})); err != nil {
+	err := cmp.Or(d.Apply(ctx, "database.yaml"), d.ConfigureService(ctx, "db", spec.Service{Volume: "512MiB"}))
+	if err != nil {
 		return err
 	}
 	for _, item := range []string{podItem, serviceItem} {
@@ -171,7 +176,7 @@ func (d *databases) restoreBeside(ctx context.Context) error {
 		return err
 	}
 	if err := d.checkRows(ctx, podItem, func(sql string) (string, error) {
-		return d.Kubectl(ctx, "", "exec", "database-1", "--", psql, "-XAtq", "-h", "127.0.0.1", "-U", "postgres", "-c", sql)
+		return d.queryPod(ctx, "database-1", sql)
 	}); err != nil {
 		return err
 	}
@@ -250,5 +255,6 @@ func (d *databases) restoreAll(ctx context.Context) error {
 	}
 	err := errors.Join(d.checkRows(ctx, serviceItem, nil), d.checkRows(ctx, podItem, nil))
 	d.Figure("from an empty Ceph to both databases", e2e.Since(start))
-	return cmp.Or(err, d.AwaitAlarms(ctx, func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "data-restore-needed") }))
+	cleared := func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "data-restore-needed") }
+	return cmp.Or(err, d.AwaitAlarms(ctx, cleared))
 }

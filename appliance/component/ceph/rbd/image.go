@@ -50,7 +50,9 @@ func (c *Cluster) Purge(pool string) error { return c.call("purge", arguments{"p
 
 // Stage creates an empty image under a temporary name, for [Cluster.Commit], and returns that name.
 func (c *Cluster) Stage(image string, size int64, with Settings) (string, error) {
-	args := arguments{"image": image + stagingSuffix, "size": size, "features": with.Features, "metadata": with.Metadata}
+	args := arguments{
+		"image": image + stagingSuffix, "size": size, "features": with.Features, "metadata": with.Metadata,
+	}
 	return image + stagingSuffix, c.call("create", args, nil, nil)
 }
 
