@@ -46,7 +46,7 @@ func dataBackupActions() []action {
 			body: func(p *page) any { return api.DataRestoreRequest{Backup: id(p), Replace: true} },
 			effect: onBackup(func(b backupView, described string) *effect {
 				return &effect{
-					Compare: []string{"the item must not be in use, or the restore fails; stop its VM, pods or service"},
+					Compare: []string{"the item must not be in use; stop its VM, pods or service group"},
 					Effects: []string{"the site replaces the item's data with " + described},
 					Lost:    []string{"all changes to " + b.Kind + "/" + b.ItemName() + " since that backup"},
 					Undo:    "Only a later backup has these changes. If you may need them, back up first.",
@@ -78,7 +78,7 @@ func restoreAllEffect(p *page) (*effect, error) {
 		return &effect{Blockers: []string{"the site has no target for backups of data"}}, nil
 	}
 	return &effect{
-		Effects: []string{"each item whose data is missing, as after a rebuild of Ceph, gets that of its newest backup"},
+		Effects: []string{"each item whose data is missing gets that of its newest backup"},
 		Stays:   []string{"all items that have their data"},
 	}, err
 }
