@@ -3,7 +3,6 @@ package volume
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strconv"
 	"syscall"
 	"time"
@@ -55,7 +54,8 @@ func (c *Cluster) withLibrary(ctx context.Context, f func(Library) error) error 
 	if err != nil {
 		return err
 	}
-	return errors.Join(f(library), library.Close())
+	defer library.Close() // Python can crash while it exits, after the work is done
+	return f(library)
 }
 
 // uninterrupted returns a context for work that can take longer than a call may, and would start again from the
