@@ -55,6 +55,9 @@ func (c *Cluster) Freeze(ctx context.Context, id string, ready func() error) err
 	}
 	defer dir.Close()
 	_ = unix.Syncfs(int(dir.Fd())) // it only shortens the freeze
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	ctx, cancel := context.WithTimeout(ctx, freeze.Limit)
 	defer cancel()
 	if err := unix.IoctlSetInt(int(dir.Fd()), fiFreeze, 0); err != nil {

@@ -1,7 +1,10 @@
 // Package freeze freezes the file systems of volumes for the daemon, whose sandbox cannot.
 //
-// A transient unit runs volumed, which holds the freeze. If that process is killed or hangs, systemd has the file
+// A transient unit runs volumed, which holds the freeze. If that process is killed or stopped, systemd has the file
 // system thawed; if the daemon fails, the process ends by itself.
+//
+// The unit's stop has no time limit. While the storage stalls, no signal interrupts the call that freezes, and it
+// succeeds when the storage returns. After a limit, systemd would have abandoned the process, and nothing would thaw.
 package freeze
 
 import (
@@ -37,7 +40,8 @@ func (h Host) Freeze(ctx context.Context, volume string) (thaw func() error, err
 		return err
 	}
 	_, err = h.Run(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+unit, "--service-type=notify",
-		"--property=TimeoutStartSec=1min", "--property=RuntimeMaxSec="+Limit.String(),
+		"--property=TimeoutStartSec=1min", "--property=TimeoutStopSec=infinity",
+		"--property=RuntimeMaxSec="+Limit.String(),
 		"--property=ExecStopPost="+program+" thaw -volume="+volume, program, "freeze", "-volume="+volume)
 	if err != nil {
 		_ = systemctl("stop") // it may never have started
