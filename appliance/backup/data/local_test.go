@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component/kubernetes"
@@ -16,6 +17,8 @@ func (s *site) Revive(context.Context, string) error { return errors.ErrUnsuppor
 // TestVolumeOfHostThatIsDownIsNotLost keeps a restore from moving a volume whose newer data may return.
 func TestVolumeOfHostThatIsDownIsNotLost(t *testing.T) {
 	s := newSite(t)
+	s.stop()
+	s.activated = time.Time{} // all hosts have had time to connect
 	s.update(func(tx *store.Tx) { store.Hosts().Put(tx, &api.Host{ID: "down", Name: "c2"}) })
 	storage, down := (&run{Manager: s.Manager}).localStorage(), &kubernetes.Claim{Pinned: "down"}
 	lost, err := storage.isLost(t.Context(), down)

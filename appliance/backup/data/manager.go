@@ -69,7 +69,8 @@ type Manager struct {
 	reading chan struct{} // limits the workers of requests, whose memory counts as the control plane's
 	foreign sync.Map      // *api.DataRepository by the ID of a restore that has not started
 
-	transfers sync.Map // *transfer by its transferKey, until its host connects
+	transfers sync.Map  // *transfer by its transferKey, until its host connects
+	activated time.Time // start of [Manager.Run]; only its jobs read it
 }
 
 // New returns a manager.

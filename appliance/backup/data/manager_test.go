@@ -86,12 +86,6 @@ func (f fakeWorker) Call(r worker.Request) (*worker.Response, error) {
 }
 
 func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (Worker, error) {
-	for !config.ReadOnly && s.Polls.Statuses()["id-1"].At.IsZero() && ctx.Err() == nil {
-		select {
-		case <-s.Polls.Changed():
-		case <-ctx.Done():
-		}
-	}
 	s.record(fmt.Sprint("start create=", config.Create))
 	return fakeWorker(func(r worker.Request, out *worker.Response) error {
 		s.mu.Lock()

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"roost/appliance/api/poll"
 	"roost/appliance/component/openstack"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 // Topic is the topic of the orders with which hosts take part in backups.
@@ -36,17 +38,24 @@ type result struct {
 // errNoHost reports that a host takes no orders: it is down, or its release is too old.
 var errNoHost = errors.New("its host does not respond")
 
-// findHost returns the ID of the host with a name, if it takes orders.
+// findHost returns the ID of the host with a name, if it takes orders. After a failover it waits for that, because the
+// interrupted job starts again before the hosts have found this controller.
 func (m *Manager) findHost(ctx context.Context, name string) (id string, err error) {
+	const silence = 3 * poll.Interval
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		for _, h := range store.Hosts().Scan(tx) {
-			if h.Name == name && time.Since(m.Polls.Statuses()[h.ID].At) < 3*poll.Interval {
+			if h.Name == name {
 				id = h.ID
 				return nil
 			}
 		}
 		return errNoHost
 	})
+	for err == nil && time.Since(m.Polls.Statuses()[id].At) >= silence {
+		if time.Since(m.activated) >= silence || !sleep.For(ctx, 100*time.Millisecond) {
+			return "", cmp.Or(ctx.Err(), errNoHost)
+		}
+	}
 	return id, err
 }
 

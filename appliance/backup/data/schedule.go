@@ -28,6 +28,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if err != nil {
 		return nil // another controller is active already
 	}
+	m.activated = time.Now()
 	m.Polls.Reset(epoch)
 	defer m.Polls.Reset(0)
 	var group sync.WaitGroup
