@@ -52,16 +52,31 @@ func (r *run) rbdStorage() *claimStorage {
 		},
 		isLost: func(_ context.Context, c *kubernetes.Claim) (bool, error) { return r.isImageLost(c.Handle) },
 		restore: func(_ context.Context, c *kubernetes.Claim, b *api.DataBackup) error {
-			if b.Size > c.Size {
-				return fmt.Errorf("the backup has %d MiB; enlarge the claim to that first", b.Size>>20)
+			if err := r.checkSize(c, b); err != nil {
+				return err
 			}
-			return r.restoreImages(b, true, worker.Image{Disk: onlyDisk, Name: c.Handle, MinSize: c.Size})
+			if c.ReadOnly && c.Host != "" && !r.job.Restore.All { // Ceph does not list the clients that only read
+				return fmt.Errorf("it is in use on %s; stop its pods first", c.Host)
+			}
+			image := worker.Image{Disk: onlyDisk, Name: c.Handle, MinSize: c.Size}
+			if b.Size < c.Size {
+				image.Metadata = map[string]string{cloneMark: "new"}
+			}
+			return r.restoreImages(b, true, image)
 		},
 		remove: func(_ context.Context, c *kubernetes.Claim) error {
 			_, err := r.worker.Call(worker.Request{Remove: c.Handle})
 			return err
 		},
 	}
+}
+
+// checkSize refuses a backup that is larger than its claim. A lost volume is exempt, because it cannot be enlarged.
+func (r *run) checkSize(c *kubernetes.Claim, b *api.DataBackup) error {
+	if b.Size > c.Size && !r.job.Restore.All {
+		return fmt.Errorf("the backup has %d MiB; enlarge the claim to that first", b.Size>>20)
+	}
+	return nil
 }
 
 func (r *run) listClaims(ctx context.Context) (all []*item, err error) {

@@ -55,8 +55,8 @@ func (r *run) localStorage() *claimStorage {
 
 // restoreLocalVolume pins a volume to another host if its own has left the site, but only after that has the data.
 func (r *run) restoreLocalVolume(ctx context.Context, c *kubernetes.Claim, b *api.DataBackup) error {
-	if b.Size > c.Size {
-		return fmt.Errorf("the backup has %d MiB; enlarge the claim to that first", b.Size>>20)
+	if err := r.checkSize(c, b); err != nil {
+		return err
 	}
 	h, err := r.lookUpHost(ctx, c.Pinned)
 	if err == nil && h.id == "" {

@@ -22,6 +22,8 @@ import (
 const (
 	imagesFile = "rbd.json" // frozen: backups contain it
 	onlyDisk   = "disk"     // frozen: name of the disk of an item that has one
+
+	cloneMark = "roost.clone" // metadata; with the value new, the volume driver grows the file system before its mount
 )
 
 // savedImage is the value for a disk in [imagesFile].
@@ -46,6 +48,9 @@ func (r *run) describeDisks(to *worker.Item) error {
 		if response.Image.Metadata["roost.filesystem"] == "making" { // the driver would format the restored volume
 			delete(response.Image.Metadata, "roost.filesystem")
 		}
+		if response.Image.Metadata[cloneMark] == "ready" { // it would not grow it
+			delete(response.Image.Metadata, cloneMark)
+		}
 		saved[d.Name] = savedImage{response.Image.Settings, d.Image}
 	}
 	if to.Files == nil {
@@ -69,13 +74,16 @@ func (r *run) saveImage(ctx context.Context, to *worker.Item, image, host string
 	if err := r.describeDisks(to); err != nil {
 		return err
 	}
+	var settled bool
 	frozen, err := r.whileFrozen(ctx, host, image, func() error {
-		_, err := r.worker.Call(worker.Request{Snapshot: &to.Disks[0]})
+		response, err := r.worker.Call(worker.Request{Snapshot: &to.Disks[0]})
+		settled = response.Settled
 		return err
 	})
 	if err != nil {
 		return err
 	}
+	to.Disks[0].Unsettled = !settled && !frozen
 	response, err := r.worker.Call(worker.Request{Describe: image})
 	switch to.Consistency = api.ConsistencyCrash; {
 	case response.Image == nil:

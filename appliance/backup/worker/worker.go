@@ -81,6 +81,9 @@ type Disk struct {
 	Name     string
 	Image    string // POOL/NAME
 	Snapshot string
+	// Unsettled is set if writes in flight may reach the snapshot after it has been read. No later diff would report
+	// them, so the next backup does not build on this one.
+	Unsettled bool
 }
 
 // Part is a file or disk of a backup.
@@ -120,6 +123,7 @@ type Response struct {
 	Image   *rbd.Image      // of Describe; nil: it does not exist
 
 	Images, Namespaces []string // of Images
+	Settled            bool     // of Snapshot; see [rbd.Cluster.TakeSnapshot]
 
 	Offset *int64 // of Data, if this is a chunk of Read; further responses follow
 

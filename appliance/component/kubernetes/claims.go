@@ -39,6 +39,7 @@ type Claim struct {
 	Handle          string // ID of the volume in its driver
 	Format          string // Block, or the type of its file system
 	Size            int64  // bytes
+	ReadOnly        bool   // it has the access mode ReadOnlyMany
 	Host            string // node of a pod that uses it, or empty
 	Pinned          string // ID of the host that has a local volume
 	Definition      []byte // JSON, for [ParseClaim]
@@ -64,6 +65,7 @@ func ParseClaim(definition []byte) (*Claim, error) {
 			ClaimRef   struct{ Namespace, Name string }
 			CSI        struct{ Driver, VolumeHandle, FSType string }
 			VolumeMode string
+			Modes      []string `json:"accessModes"`
 		}
 	}
 	err := json.Unmarshal(definition, &c.objects)
@@ -72,7 +74,7 @@ func ParseClaim(definition []byte) (*Claim, error) {
 	}
 	c.Namespace, c.Name, c.Volume = pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name, pv.Metadata.Name
 	c.Handle, c.Format = pv.Spec.CSI.VolumeHandle, cmp.Or(pv.Spec.CSI.FSType, "ext4")
-	c.Size = pv.Spec.Capacity.bytes()
+	c.Size, c.ReadOnly = pv.Spec.Capacity.bytes(), slices.Contains(pv.Spec.Modes, "ReadOnlyMany")
 	if pv.Spec.VolumeMode == "Block" {
 		c.Format = "Block"
 	}

@@ -196,7 +196,11 @@ func mountLocal(device, point string, options []string) error {
 	if err := os.MkdirAll(point, 0o750); err != nil {
 		return fmt.Errorf("cannot mount a volume: %w", err)
 	}
-	return mountDevice(device, defaultFileSystem, point, false, slices.Clone(options))
+	if err := mountDevice(device, defaultFileSystem, point, false, slices.Clone(options)); err != nil {
+		return err
+	}
+	_ = growFileSystem(device, defaultFileSystem, point) // that of a backup may be smaller; a read-only one remains so
+	return nil
 }
 
 // NodeUnstageVolume undoes NodeStageVolume, also for a volume that was deleted.

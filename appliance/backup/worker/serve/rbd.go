@@ -27,7 +27,7 @@ func (s *server) serveCeph(ctx context.Context, r worker.Request, out *worker.Re
 	case r.Remove != "":
 		err = s.ceph.Remove(r.Remove)
 	case r.Snapshot != nil:
-		err = s.ceph.CreateSnapshot(r.Snapshot.Image, r.Snapshot.Snapshot)
+		out.Settled, err = s.ceph.TakeSnapshot(r.Snapshot.Image, r.Snapshot.Snapshot)
 	default:
 		err = s.sweep(ctx, r.Sweep)
 	}
@@ -45,7 +45,11 @@ func (s *server) addDisks(ctx context.Context, item *repository.Item, disks []wo
 		if err != nil {
 			return err
 		}
-		snapshots, item.Disks = append(snapshots, snapshot), append(item.Disks, diskOf(d.Name, snapshot))
+		disk := diskOf(d.Name, snapshot)
+		if d.Unsettled {
+			disk.Version = ""
+		}
+		snapshots, item.Disks = append(snapshots, snapshot), append(item.Disks, disk)
 	}
 	item.Confirm = func(context.Context) (err error) {
 		for _, snapshot := range snapshots {
@@ -166,7 +170,7 @@ func (c *comparison) WriteAt(p []byte, offset int64) (int, error) {
 // compare removes a snapshot that differs, so that the next backup reads everything.
 func (s *server) compare(ctx context.Context, part *worker.Part) error {
 	b, disk, err := s.findDisk(ctx, part.Backup, part.Name)
-	if err != nil {
+	if err != nil || disk.Version == "" {
 		return err
 	}
 	snapshot, err := s.ceph.Version(part.Image, disk.Version)

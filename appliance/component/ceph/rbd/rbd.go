@@ -65,7 +65,15 @@ func (c *Cluster) call(method string, args arguments, data []byte, result any) e
 
 // CreateSnapshot takes a snapshot of an image, as after a power cut. The image may be mapped with krbd's exclusive.
 func (c *Cluster) CreateSnapshot(image, name string) error {
-	return c.call("snapshot", arguments{"image": image, "snapshot": name}, nil, nil)
+	_, err := c.TakeSnapshot(image, name)
+	return err
+}
+
+// TakeSnapshot is like [Cluster.CreateSnapshot], and reports whether the snapshot can no longer change. The kernel
+// acknowledges a new snapshot without waiting for its writes in flight, and those then become part of it.
+func (c *Cluster) TakeSnapshot(image, name string) (settled bool, err error) {
+	err = c.call("snapshot", arguments{"image": image, "snapshot": name}, nil, &settled)
+	return settled, err
 }
 
 // RemoveSnapshot removes a snapshot.

@@ -43,6 +43,7 @@ class Server:
     def pool(self, name):
         if name not in self.pools:
             self.pools[name] = self.cluster.open_ioctx(name)
+            self.pools[name].set_osdmap_full_try()  # a full pool would block even the removal of snapshots
         return self.pools[name]
 
     def close(self):
@@ -76,17 +77,24 @@ class Server:
         return {"size": opened.size(), "version": version, "parent": parent}
 
     def snapshot(self, image, snapshot):
+        """Returns False unless the writes that began before the snapshot have completed."""
+        opened = self.open(image)
+        settled = bool(opened.features() & rbd.RBD_FEATURE_EXCLUSIVE_LOCK) or len(list(opened.watchers_list())) <= 1
         try:
-            self.open(image).create_snap(snapshot)
+            opened.create_snap(snapshot)
         except rbd.ReadOnlyImage:  # the kernel has the lock, and neither releases it nor takes the snapshot
             self.add_to_header(image, snapshot)
+            settled = False
         self.close()
+        return settled
 
     def add_to_header(self, image, snapshot):
         """Takes a snapshot as librbd does for an image without a lock (SnapshotCreateRequest.cc)."""
         opened, pool, name = self.open(image), self.pool(image.split("/")[0]), snapshot.encode()
         if opened.features() & (rbd.RBD_FEATURE_OBJECT_MAP | rbd.RBD_FEATURE_JOURNALING):
             raise Refusal("it is mapped exclusively, and has an object map; restart its pod or service group")
+        if opened.features() & rbd.RBD_FEATURE_DATA_POOL:  # only that pool may allocate the ID
+            raise Refusal("it is mapped exclusively, and has a data pool; map it without the option exclusive")
         header, number = "rbd_header." + opened.id(), pool.create_self_managed_snap()
         self.close()  # only the other clients must acknowledge
         user_namespace = struct.pack("<BBII", 1, 1, 4, 0)
@@ -190,7 +198,7 @@ class Server:
         if time.monotonic() > self.checked + 5:
             self.checked = time.monotonic()
             if self.usage(image.split("/")[0]) > TOO_FULL:
-                raise Refusal("its pool is more than 90 % full; add disks or delete data")
+                raise Refusal("its pool or the cluster is more than 90 % full; add disks or delete data")
         self.open(image)
         self.await_writes(WRITES - 1)
         self.check_writes(image)
@@ -216,8 +224,11 @@ class Server:
             self.failures.pop(image, None)
 
     def usage(self, pool):
+        """A pool's own ratio ignores the data of other pools, so it is low for a small one in a full cluster."""
         _, out, _ = self.cluster.mon_command(json.dumps({"prefix": "df", "format": "json"}), b"")
-        return sum(p["stats"]["percent_used"] for p in json.loads(out)["pools"] if p["name"] == pool)
+        report = json.loads(out)
+        return max(report["stats"]["total_used_raw_ratio"],
+                   sum(p["stats"]["percent_used"] for p in report["pools"] if p["name"] == pool))
 
     def sweep(self, pool, prefix, keep):
         self.close()
