@@ -388,6 +388,9 @@
     - {name: restore, limit: 45m, tests: [TestRestore],
        shows: "a container: VMs, volumes and images are restored in place and under new names, with UEFI variables and
                TPM; the destroyed site returns on a blank host, and its VMs start only with their data"}
+    - {name: local, limit: 50m, tests: [TestLocalRestore],
+       shows: "a container without Ceph: local disks with UEFI variables and TPM, and images in files, are restored in
+               place, beside the original, and on a blank host"}
     - {name: tempest, tier: qualify, limit: 45m, needs: &tempest [fdisk, syslinux], tests: [TestTempest],
        shows: "a container with Ceph: Tempest's smoke tests, with SSH validation"}
     - {name: tempest-apis, limit: 90m, needs: *tempest, tests: [TestTempestAPIs],

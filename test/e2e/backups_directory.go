@@ -1,0 +1,61 @@
+package e2e
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+
+	"roost/appliance/spec"
+)
+
+const backupDir = "/var/lib/roost/control/outside"
+
+func (s *Site) mountBackupDir(ctx context.Context) error {
+	return s.Script(ctx, s.Controller, "mkdir -p "+backupDir+"; mount -t tmpfs tmpfs "+backupDir)
+}
+
+// EnableBackupsToDirectory sends the backups of a site without Ceph to a mounted directory, and waits for a run.
+func (s *Site) EnableBackupsToDirectory(ctx context.Context) error {
+	if err := cmp.Or(s.mountBackupDir(ctx), s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		c.Backup = &spec.BackupTarget{Directory: backupDir, Data: &spec.DataBackup{Directory: backupDir + "/data"}}
+	})); err != nil {
+		return err
+	}
+	return s.BackUpData(ctx)
+}
+
+// ReinstallFromDirectory replaces the only host with a blank one. It restores the site with nothing but the directory
+// of its data and its root key.
+func (s *Site) ReinstallFromDirectory(ctx context.Context) error {
+	pack, err := s.Controller.Command(ctx, "tar", "-cC", backupDir, "data")
+	if err != nil {
+		return err
+	}
+	archive, err := pack.Output()
+	config, _ := json.Marshal(map[string]any{"backup": spec.BackupTarget{Directory: s.Path("unused"),
+		Data: &spec.DataBackup{Directory: s.Path("data")}}}) // it always encodes
+	if err := errors.Join(err, os.WriteFile(s.Path("data.tar"), archive, 0o600),
+		os.WriteFile(s.Path("target.yaml"), config, 0o600), Tool(ctx, "tar", "-xC", s.Path(), "-f", s.Path("data.tar")),
+		s.Roost(ctx, "backup", "export", s.Path("target.yaml"), "site/"+SiteName, s.Path("exported"),
+			"--root-key", s.Path("site", "root.key"))); err != nil {
+		return err
+	}
+	if err := errors.Join(s.Controller.PowerOff(), s.Controller.Remove()); err != nil {
+		return err
+	}
+	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
+		return err
+	}
+	if err := s.SeedController(ctx, "--restore", s.Path("exported", "site.backup")); err != nil {
+		return err
+	}
+	unpack, err := s.Controller.Command(ctx, "tar", "-xC", backupDir)
+	if err := cmp.Or(err, s.mountBackupDir(ctx)); err != nil {
+		return err
+	}
+	unpack.Stdin = bytes.NewReader(archive)
+	return unpack.Run()
+}
