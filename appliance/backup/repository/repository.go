@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/kopia/kopia/repo"
 	"github.com/kopia/kopia/repo/blob"
@@ -45,6 +46,7 @@ type Repository struct {
 	kopia   repo.DirectRepository
 	target  *target
 	scratch string // directory of kopia's configuration
+	clock   clock
 
 	chunkSize  int64 // of new backups
 	maxEntries int   // of a directory in new backups
@@ -70,7 +72,7 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 		return nil, err
 	}
 	r := &Repository{target: &target{Storage: storage}, chunkSize: ChunkSize, safety: maintenance.SafetyFull}
-	r.maxEntries = maxEntries
+	r.maxEntries, r.clock.wall, r.clock.opened = maxEntries, time.Now, time.Now()
 	if c.Limit > 0 {
 		r.target.limiter = rate.NewLimiter(rate.Limit(c.Limit), burst)
 	}
@@ -170,13 +172,14 @@ func (r *Repository) openKopia(ctx context.Context, c *Config) error {
 		return err
 	}
 	opened, err := repo.Open(context.WithValue(ctx, storageKey{}, r.target), path, c.Password, &repo.Options{
-		DisableRepositoryLog: true, DoNotWaitForUpgrade: true,
+		DisableRepositoryLog: true, DoNotWaitForUpgrade: true, TimeNowFunc: r.clock.now,
 		OnFatalError: func(error) {}, // the failed call returns it; the default is to exit
 	})
-	if err == nil {
-		r.kopia = opened.(repo.DirectRepository)
+	if err != nil {
+		return err
 	}
-	return err
+	r.kopia = opened.(repo.DirectRepository)
+	return r.loadWatermark(ctx)
 }
 
 // Close releases the connection and the temporary files.

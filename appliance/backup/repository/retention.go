@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -8,7 +9,6 @@ import (
 	"github.com/kopia/kopia/repo"
 	"github.com/kopia/kopia/repo/maintenance"
 	"github.com/kopia/kopia/repo/manifest"
-	"github.com/kopia/kopia/snapshot/snapshotmaintenance"
 )
 
 // Retention selects the backups to keep of each item: the last one of that many days, weeks and months in UTC. Only
@@ -38,11 +38,12 @@ func (keep Retention) expired(backups []*Backup) (out []*Backup) {
 }
 
 // Prune deletes the expired backups, and runs kopia's full maintenance. That frees their space after some days, so that
-// it cannot harm a backup in progress. It fails if the clock differs from the target's by more than five minutes.
+// it cannot harm a backup in progress. It fails if the clock differs from the target's by more than five minutes, and
+// once for each pack that the target has lost.
 func (r *Repository) Prune(ctx context.Context, keep Retention) (err error) {
 	defer wrap(&err, "prune backups")
 	backups, err := r.List(ctx, "")
-	if err != nil {
+	if err := cmp.Or(err, r.clock.check()); err != nil {
 		return err
 	}
 	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
@@ -61,7 +62,5 @@ func (r *Repository) Prune(ctx context.Context, keep Retention) (err error) {
 	if err != nil {
 		return err
 	}
-	return r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
-		return snapshotmaintenance.Run(ctx, w, maintenance.ModeFull, false, r.safety)
-	})
+	return cmp.Or(r.checkPacks(ctx), r.maintain(ctx))
 }

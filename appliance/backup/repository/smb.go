@@ -5,13 +5,17 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"math"
 	"os"
 	"path"
+	"slices"
 	"sync"
+	"sync/atomic"
 
+	"github.com/cloudsoda/go-smb2"
 	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/blob/sharded"
 
@@ -25,8 +29,11 @@ type smbStorage struct {
 	blob.DefaultProviderImplementation
 
 	// A listing holds mu alone. If other requests have taken the credits, the client sends an invalid one.
-	mu    sync.RWMutex
-	share *smb.Share
+	mu sync.RWMutex
+
+	to         *spec.SMBShare
+	share      atomic.Pointer[smb.Share]
+	connecting sync.Mutex
 }
 
 func connectSMB(ctx context.Context, to *spec.SMBShare, create bool) (blob.Storage, error) {
@@ -34,12 +41,14 @@ func connectSMB(ctx context.Context, to *spec.SMBShare, create bool) (blob.Stora
 	if err != nil {
 		return nil, err
 	}
-	s, root := &smbStorage{share: share}, cmp.Or(to.Path, ".")
-	if !create { // kopia would create the file
+	s, root := &smbStorage{to: to}, cmp.Or(to.Path, ".")
+	if s.share.Store(share); !create { // kopia would create the file
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
 		_, err = s.GetMetadataFromPath(ctx, root, path.Join(root, sharded.ParametersFile))
 	}
 	if err != nil {
-		share.Close()
+		s.Close(ctx)
 		if errors.Is(err, blob.ErrBlobNotFound) {
 			err = ErrMissing
 		}
@@ -51,47 +60,97 @@ func connectSMB(ctx context.Context, to *spec.SMBShare, create bool) (blob.Stora
 
 func (s *smbStorage) ConnectionInfo() blob.ConnectionInfo { return blob.ConnectionInfo{Type: "smb"} }
 func (s *smbStorage) DisplayName() string                 { return "SMB" }
-func (s *smbStorage) Close(context.Context) error         { return s.share.Close() }
+func (s *smbStorage) Close(context.Context) error         { return s.share.Load().Close() }
+
+// isDisconnected reports whether the server has ended the connection or the session.
+func isDisconnected(err error) bool {
+	const nameDeleted, sessionDeleted, sessionExpired = 0xC00000C9, 0xC0000203, 0xC000035C // NTSTATUS
+	if response, ok := errors.AsType[*smb2.ResponseError](err); ok {
+		return slices.Contains([]uint32{nameDeleted, sessionDeleted, sessionExpired}, response.Code)
+	}
+	return errors.As(err, new(*smb2.TransportError))
+}
+
+// do runs a request, and repeats it once after a new login. Windows ends a session that is idle for 15 minutes, as it
+// is while a backup reads data that the repository has already.
+func (s *smbStorage) do(ctx context.Context, request func(*smb2.Share) error) error {
+	share := s.share.Load()
+	if err := request(share.WithContext(ctx)); !isDisconnected(err) {
+		return err
+	}
+	if err := s.reconnect(ctx, share); err != nil {
+		return err
+	}
+	return request(s.share.Load().WithContext(ctx))
+}
+
+// reconnect replaces a connection, unless another request has done that.
+func (s *smbStorage) reconnect(ctx context.Context, lost *smb.Share) error {
+	s.connecting.Lock()
+	defer s.connecting.Unlock()
+	if s.share.Load() != lost {
+		return nil
+	}
+	share, err := smb.Mount(ctx, s.to)
+	if err != nil {
+		return fmt.Errorf("cannot connect again: %v", err) // a missing share is no missing blob
+	}
+	s.share.Swap(share).Close()
+	return nil
+}
 
 func (s *smbStorage) GetBlobFromPath(
 	ctx context.Context, _, name string, offset, length int64, out blob.OutputBuffer,
 ) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	out.Reset()
-	file, err := s.share.WithContext(ctx).Open(name)
-	if err != nil {
-		return missing(err, blob.ErrBlobNotFound)
-	}
-	defer file.Close()
-	part := io.NewSectionReader(file, offset, length)
-	if length < 0 {
-		part = io.NewSectionReader(file, 0, math.MaxInt64)
-	}
-	if _, err := io.CopyBuffer(out, part, make([]byte, 1<<20)); err != nil { // each read is a round trip
+	return s.do(ctx, func(share *smb2.Share) error {
+		out.Reset()
+		file, err := share.Open(name)
+		if err != nil {
+			return missing(err, blob.ErrBlobNotFound)
+		}
+		defer file.Close()
+		part := io.NewSectionReader(file, offset, length)
+		if length < 0 {
+			part = io.NewSectionReader(file, 0, math.MaxInt64)
+		}
+		if _, err := io.CopyBuffer(out, part, make([]byte, 1<<20)); err != nil { // each read is a round trip
+			return err
+		}
+		return blob.EnsureLengthExactly(out.Length(), length)
+	})
+}
+
+func (s *smbStorage) GetMetadataFromPath(ctx context.Context, _, name string) (out blob.Metadata, err error) {
+	err = s.do(ctx, func(share *smb2.Share) error {
+		info, err := share.Stat(name)
+		if err == nil {
+			out = blob.Metadata{Length: info.Size(), Timestamp: info.ModTime()}
+		}
 		return err
-	}
-	return blob.EnsureLengthExactly(out.Length(), length)
+	})
+	return out, missing(err, blob.ErrBlobNotFound)
 }
 
-func (s *smbStorage) GetMetadataFromPath(ctx context.Context, _, name string) (blob.Metadata, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	info, err := s.share.WithContext(ctx).Stat(name)
-	if err != nil {
-		return blob.Metadata{}, missing(err, blob.ErrBlobNotFound)
-	}
-	return blob.Metadata{Length: info.Size(), Timestamp: info.ModTime()}, nil
-}
-
-// PutBlobInPath gives a file its name once it is on the server's disk.
 func (s *smbStorage) PutBlobInPath(ctx context.Context, dir, name string, data blob.Bytes, o blob.PutOptions) error {
 	if o.HasRetentionOptions() || o.DoNotRecreate || !o.SetModTime.IsZero() {
 		return blob.ErrUnsupportedPutBlobOption
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	share, temporary := s.share.WithContext(ctx), name+".tmp."+rand.Text()
+	err := s.do(ctx, func(share *smb2.Share) error { return putFile(share, dir, name, data) })
+	if err == nil && o.GetModTime != nil {
+		var info blob.Metadata
+		info, err = s.GetMetadataFromPath(ctx, dir, name)
+		*o.GetModTime = info.Timestamp
+	}
+	return err
+}
+
+// putFile gives a file its name once it is on the server's disk.
+func putFile(share *smb2.Share, dir, name string, data blob.Bytes) error {
+	temporary := name + ".tmp." + rand.Text()
 	file, err := share.Create(temporary)
 	if errors.Is(err, fs.ErrNotExist) {
 		mkdirErr := share.MkdirAll(dir, 0o700) // it may fail because another upload does the same
@@ -108,29 +167,23 @@ func (s *smbStorage) PutBlobInPath(ctx context.Context, dir, name string, data b
 	}
 	if err != nil {
 		share.Remove(temporary) // err has the cause
-		return err
-	}
-	if o.GetModTime != nil {
-		var info blob.Metadata
-		info, err = s.GetMetadataFromPath(ctx, dir, name)
-		*o.GetModTime = info.Timestamp
 	}
 	return err
 }
 
 func (s *smbStorage) DeleteBlobInPath(ctx context.Context, _, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return missing(s.share.WithContext(ctx).Remove(name), nil)
+	return missing(s.do(ctx, func(share *smb2.Share) error { return share.Remove(name) }), nil)
 }
 
-func (s *smbStorage) ReadDir(ctx context.Context, dir string) ([]os.FileInfo, error) {
+func (s *smbStorage) ReadDir(ctx context.Context, dir string) (entries []os.FileInfo, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	if dir = path.Clean(dir); dir == "." {
 		dir = ""
 	}
-	return s.share.WithContext(ctx).ReadDir(dir)
+	err = s.do(ctx, func(share *smb2.Share) (err error) {
+		entries, err = share.ReadDir(dir)
+		return err
+	})
+	return entries, err
 }

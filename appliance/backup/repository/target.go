@@ -69,7 +69,7 @@ func connectS3(ctx context.Context, to *spec.S3Bucket) (blob.Storage, error) {
 	return s3.New(ctx, options, false)
 }
 
-// target adds a rate limit and timeouts to the transfers of blobs.
+// target adds a rate limit and timeouts to a storage.
 type target struct {
 	blob.Storage
 	limiter *rate.Limiter      // nil: none
@@ -119,6 +119,32 @@ func (t *target) PutBlob(ctx context.Context, id blob.ID, data blob.Bytes, optio
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return t.Storage.PutBlob(ctx, id, data, options)
+}
+
+func (t *target) GetMetadata(ctx context.Context, id blob.ID) (blob.Metadata, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return t.Storage.GetMetadata(ctx, id)
+}
+
+func (t *target) DeleteBlob(ctx context.Context, id blob.ID) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return t.Storage.DeleteBlob(ctx, id)
+}
+
+// ListBlobs limits the wait for each blob. An interrupted list never counts as complete.
+func (t *target) ListBlobs(ctx context.Context, prefix blob.ID, visit func(blob.Metadata) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(requestTimeout, func() { cancel(context.DeadlineExceeded) })
+	defer timer.Stop()
+	err := t.Storage.ListBlobs(ctx, prefix, func(m blob.Metadata) error {
+		timer.Stop()
+		defer timer.Reset(requestTimeout)
+		return visit(m)
+	})
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 // buffer is a small blob in memory.

@@ -31,6 +31,7 @@ func TestSMB(t *testing.T) {
 		s.fill(ChunkSize + 5)
 		s.save(s.item(day))
 		s.change(ChunkSize, 1, false)
+		check(t, s.faults.Storage.(*smbStorage).share.Load().Close()) // as after an idle time
 		s.save(s.item(day))
 		check(t, s.Prune(t.Context(), Retention{}))
 		s.compareAll()
@@ -59,6 +60,20 @@ func TestRateLimit(t *testing.T) {
 		if took := time.Since(start); took != 20*time.Second {
 			t.Errorf("21 MiB took %v", took)
 		}
+	})
+}
+
+// silent is a storage that never responds, and ends a list without an error.
+type silent struct{ blob.Storage }
+
+func (silent) ListBlobs(ctx context.Context, _ blob.ID, _ func(blob.Metadata) error) error {
+	<-ctx.Done()
+	return nil
+}
+
+func TestSilentTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		wantError(t, (&target{Storage: silent{}}).ListBlobs(t.Context(), "x", nil), "deadline exceeded")
 	})
 }
 
