@@ -43,6 +43,8 @@ func TestOVFPlans(t *testing.T) {
 		{edit(`"blank"/>`, `"blank" ovf:parentRef="root"/>`), "without snapshots"},
 		{edit(`"5"`, `"${size}"`), "invalid size"},
 		{edit("</Envelope>", "<VirtualSystem/></Envelope>"), "exactly one VM"},
+		{edit("</Envelope>", "<VirtualSystemCollection><VirtualSystemCollection/></VirtualSystemCollection></Envelope>"),
+			"exactly one VM"},
 		{ovfContent[:500], "its OVF file is invalid"},
 	} {
 		vm, err := parseOVF(test[0])

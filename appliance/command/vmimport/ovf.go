@@ -30,6 +30,7 @@ type envelope struct {
 	} `xml:"DeploymentOptionSection>Configuration"`
 	Systems   []ovfSystem `xml:"VirtualSystem"`
 	Collected []ovfSystem `xml:"VirtualSystemCollection>VirtualSystem"`
+	Nested    []struct{}  `xml:"VirtualSystemCollection>VirtualSystemCollection"`
 }
 
 type ovfFile struct {
@@ -98,7 +99,7 @@ func parseOVF(content string) (*VM, error) {
 		return nil, fmt.Errorf("its OVF file is invalid: %v; export the VM again", err)
 	}
 	systems := append(e.Systems, e.Collected...)
-	if len(systems) != 1 || len(systems[0].Hardware) == 0 {
+	if len(systems) != 1 || len(e.Nested) > 0 || len(systems[0].Hardware) == 0 {
 		return nil, errors.New("it does not describe exactly one VM; export each VM by itself, or import the disks")
 	}
 	system := &systems[0]
@@ -127,6 +128,10 @@ func parseOVF(content string) (*VM, error) {
 			nics++
 		case ovfDiskDrive, ovfLogicalDisk:
 			err = e.addDisk(vm, item, items)
+		default:
+			if strings.Contains(item.HostResource, "/disk/") { // such as an NVDIMM
+				vm.note("The disk %s is on no disk controller, and is not imported.", path.Base(item.HostResource))
+			}
 		}
 		if err != nil {
 			return nil, err
