@@ -120,7 +120,7 @@ func (r *run) snapshotInCloud(ctx context.Context, s *vm.Source) (*worker.Item, 
 	case err == nil && result.Capture != nil:
 		item.Consistency = result.Capture.Consistency
 		maps.Copy(item.Files, result.Capture.Files)
-		return item, nil
+		return item, r.confirmStopped(item, s)
 	case err == errNoHost && s.Idle:
 		item.Consistency = api.ConsistencyStopped
 	case err != errNoHost || len(s.Disks) > 1:
@@ -135,4 +135,20 @@ func (r *run) snapshotInCloud(ctx context.Context, s *vm.Source) (*worker.Item, 
 		}
 	}
 	return item, nil
+}
+
+// confirmStopped checks a VM that should run, but was not on its host. It may have just migrated, and the snapshots of
+// its disks are then of different instants.
+func (r *run) confirmStopped(item *worker.Item, s *vm.Source) error {
+	if item.Consistency != api.ConsistencyStopped || s.Idle {
+		return nil
+	}
+	response, err := r.worker.Call(worker.Request{Describe: s.Disks[0].Image})
+	if response.Image == nil || len(response.Image.Users) == 0 {
+		return err
+	}
+	if item.Consistency = api.ConsistencyCrash; len(s.Disks) > 1 {
+		return errors.New("it has just moved to another host")
+	}
+	return nil
 }

@@ -65,20 +65,39 @@ type listed struct {
 	Size                                  int64
 	Image                                 any
 	Flavor                                struct{ Ephemeral int }
+	Metadata                              map[string]string
 	Attachments                           []struct {
 		Server string `json:"server_id"`
 	}
+}
+
+// parseListed decodes a page. The owner of an image can give it properties with any other names, such as flavor or Size.
+func parseListed(text []byte, isImage bool) (items []listed, err error) {
+	if !isImage {
+		err = json.Unmarshal(text, &items)
+		return items, err
+	}
+	var images []map[string]any
+	err = json.Unmarshal(text, &images)
+	for _, i := range images {
+		field := func(name string) string { value, _ := i[name].(string); return value }
+		size, _ := i["size"].(float64)
+		items = append(items, listed{
+			ID: field("id"), Name: field("name"), Status: field("status"), Stores: field("stores"), Size: int64(size),
+		})
+	}
+	return items, err
 }
 
 // listAll returns all pages of a collection. The path has a query.
 func (c *cloud) listAll(ctx context.Context, s service, path, key string) (all []listed, err error) {
 	for marker := ""; ; marker = "&marker=" + all[len(all)-1].ID {
 		var page map[string]json.RawMessage
-		var items []listed
 		if err := c.get(ctx, s, path+"&limit=1000"+marker, &page); err != nil {
 			return nil, err
 		}
-		if err := json.Unmarshal(page[key], &items); err != nil {
+		items, err := parseListed(page[key], s == glance)
+		if err != nil {
 			return nil, err
 		}
 		if all = append(all, items...); len(items) < 1000 {
@@ -102,6 +121,15 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 		return nil
 	}); err != nil {
 		return nil, err
+	}
+	running, err := m.running(ctx)
+	if err != nil {
+		return nil, err
+	}
+	isIncomplete := func(volume listed) bool { // an import fills it for up to a week
+		return slices.ContainsFunc(running, func(op *api.VMOperation) bool {
+			return op.ID == volume.Metadata[markKey] && op.Action == ActionCreate
+		})
 	}
 	servers, serversErr := c.listAll(ctx, nova, "servers/detail?all_tenants=1", "servers")
 	var volumes []listed
@@ -128,7 +156,8 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 	}
 	for _, l := range volumes {
 		attached := len(l.Attachments) > 0 && covered[l.Attachments[0].Server]
-		if !attached && !slices.Contains([]string{"creating", "downloading", "deleting", "error"}, l.Status) {
+		hasData := !slices.Contains([]string{"creating", "downloading", "deleting", "error"}, l.Status)
+		if !attached && hasData && !isIncomplete(l) {
 			add(KindVolume, l)
 		}
 	}

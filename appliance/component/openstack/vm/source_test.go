@@ -16,3 +16,25 @@ func TestSourcesWithoutCeph(t *testing.T) {
 		}
 	}
 }
+
+func TestSourcesIgnoreImageProperties(t *testing.T) {
+	all, err := parseListed([]byte(`[{"id": "i", "size": 1, "ID": "j", "Size": "big", "flavor": "server"}]`), true)
+	if err != nil || all[0].ID != "i" || all[0].Size != 1 {
+		t.Errorf("got %+v, %v", all, err)
+	}
+}
+
+func TestSourcesOmitImports(t *testing.T) {
+	s := newSite(t, true)
+	count := func() int {
+		all, err := s.Sources(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return len(all)
+	}
+	before, op := count(), s.beginImport(importOf(rawDisk()))
+	if _, err := s.Chunks(t.Context(), Chunk{op.ID, "a", 0}); err != nil || count() != before {
+		t.Errorf("the incomplete volume is a source: %v", err)
+	}
+}
