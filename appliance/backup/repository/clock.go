@@ -10,7 +10,7 @@ import (
 // maxSkew is the error of a clock that kopia's maintenance tolerates.
 const maxSkew = 5 * time.Minute
 
-// clock is kopia's time. Its index has the deletion of each content for ever, and the entry with the latest time counts.
+// clock is kopia's time. Its index keeps the deletion of each content, and the entry with the latest time counts.
 // Kopia itself ignores the deletions before its watermark, so an earlier clock would write contents that stay deleted.
 type clock struct {
 	wall      func() time.Time

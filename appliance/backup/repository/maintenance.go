@@ -64,7 +64,7 @@ func repairSchedule(ctx context.Context, w repo.DirectRepositoryWriter) error {
 	return maintenance.SetSchedule(ctx, w, &maintenance.Schedule{})
 }
 
-// checkPacks records the contents of missing and truncated packs as damaged. It reports only those that were not known.
+// checkPacks records the contents of missing and truncated packs as damaged. It reports only the new ones.
 // Backups consult only the index, and would refer to them until a verification reaches their item.
 func (r *Repository) checkPacks(ctx context.Context) error {
 	known, err := r.loadDamage(ctx)

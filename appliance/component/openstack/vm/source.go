@@ -71,7 +71,7 @@ type listed struct {
 	}
 }
 
-// parseListed decodes a page. The owner of an image can give it properties with any other names, such as flavor or Size.
+// parseListed decodes a page. The owner of an image can give it properties with any names, such as flavor or Size.
 func parseListed(text []byte, isImage bool) (items []listed, err error) {
 	if !isImage {
 		err = json.Unmarshal(text, &items)
