@@ -272,6 +272,9 @@ func (s *site) create(kind string, item object) object {
 		item["floating_ip_address"] = "192.0.2.5"
 	case "servers":
 		item["OS-EXT-STS:vm_state"] = "active"
+		if item["config_drive"] == true {
+			item["config_drive"] = "True" // nova stores a string
+		}
 		networks, _ := item["networks"].([]any)
 		for _, n := range networks {
 			maps.Copy(s.find("ports", n.(map[string]any)["port"]),
