@@ -71,7 +71,10 @@ func (r *Repository) checkPacks(ctx context.Context) error {
 	sizes := map[blob.ID]int64{}
 	for _, prefix := range content.PackBlobIDPrefixes {
 		if err == nil {
-			err = r.target.ListBlobs(ctx, prefix, func(m blob.Metadata) error { sizes[m.BlobID] = m.Length; return nil })
+			err = r.target.ListBlobs(ctx, prefix, func(m blob.Metadata) error {
+				sizes[m.BlobID] = m.Length
+				return nil
+			})
 		}
 	}
 	if err != nil {
