@@ -19,8 +19,8 @@ const (
 // DataBackup is a backup of one item, such as a VM.
 type DataBackup struct {
 	ID string `json:"id"` // ID of the backup
-	// Kind of the item. vm, volume and image are OpenStack's; claim is the volume of a pod, and service that of a service
-	// group; rbd is another image in Ceph; files is CephFS; bucket is an S3 bucket; site is the site's own backup.
+	// Kind of the item. vm, volume and image are OpenStack's; claim is the volume of a pod, and service that of a
+	// service group; rbd is another image in Ceph; files is CephFS; bucket is in S3; site is the site's own backup.
 	Kind string    `json:"kind" enum:"vm,volume,image,claim,service,rbd,files,bucket,site"`
 	Item string    `json:"item"`           // identifies the item among those of its kind, such as by its UUID
 	Name string    `json:"name,omitempty"` // name of the item at that time
@@ -95,7 +95,7 @@ type DataBackupStatus struct {
 	Unsaved   []string   `json:"unsaved,omitempty"`   // data that the last run could not cover
 	ReadOnly  bool       `json:"readOnly,omitempty"`  // as in the setting
 	Tested    time.Time  `json:"tested,omitzero"`     // start of the last weekly test
-	Recovered int64      `json:"recovered,omitempty"` // last value of the placement's cephEmptied that needs no restore any more
+	Recovered int64      `json:"recovered,omitempty"` // last cephEmptied of the placement that was restored
 }
 
 // BackupVerification is a request to read backups of data, and to check their content.

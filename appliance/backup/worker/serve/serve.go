@@ -27,7 +27,10 @@ import (
 // Labels of a backup. frozen: part of the format
 const labelName, labelConsistency = "name", "consistency"
 
-const fileLimit = 16 << 20 // bytes
+const (
+	fileLimit = 16 << 20       // bytes
+	keepAll   = 36 * time.Hour // so that a run after a mistake does not expire the last good backup
+)
 
 type server struct {
 	config     worker.Config
@@ -114,7 +117,9 @@ func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Respon
 	case r.Save != nil:
 		return s.save(ctx, r.Save, nil)
 	case r.Prune != nil:
-		return s.repository.Prune(ctx, repository.Retention(*r.Prune))
+		return s.repository.Prune(ctx, repository.Retention{
+			Daily: r.Prune.Daily, Weekly: r.Prune.Weekly, Monthly: r.Prune.Monthly, Recent: keepAll,
+		})
 	case r.List:
 		s.backups, err = s.repository.List(ctx, "")
 		out.Backups = *Describe(s.backups)
