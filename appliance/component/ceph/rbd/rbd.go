@@ -2,6 +2,11 @@
 //
 // It uses librbd through Ceph's Python binding, in a child process. Go's binding needs cgo; the program rbd cannot read
 // single chunks; and the kernel's client needs privileges that the control plane does not have.
+//
+// Ceph has no supported way to take a snapshot of an image that krbd has mapped with the option exclusive: rbd snap
+// create fails with EROFS. Without that option the lock passes to any client that asks, so it no longer prevents a
+// second writer. Without the lock's feature, hosts of release 0.3 could not map the image. The snapshot is therefore
+// added with the same calls of the OSD's class rbd that librbd makes for an image without a lock.
 package rbd
 
 import (
