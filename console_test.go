@@ -17,6 +17,7 @@ import (
 
 // shownOnPage lists the verbs that a page covers besides the one in its footer.
 var shownOnPage = map[string]string{
+	"backup status": "/data-backups",
 	"alarm disable": "/configuration/edit", "alarm enable": "/configuration/edit", "alarm explain": "/alarms/{alarm}",
 	"alarm log": "/events", "audit": "/events", "release list": "/updates", "update list": "/updates",
 	"host health": "/hosts/{host}", "host links": "/hosts/{host}", "host cpus": "/hosts/{host}/hardware",

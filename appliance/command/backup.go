@@ -15,6 +15,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/spec"
 	"roost/images/sleep"
 )
 
@@ -58,6 +59,9 @@ func backupListCommand() *cobra.Command {
 		all.Items = slices.DeleteFunc(all.Items, func(b api.DataBackup) bool {
 			return len(args) > 0 && !b.Matches(args[0])
 		})
+		if len(all.Items) == 0 && len(args) > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), "No backup is of %q; name one item, as roost backup list shows it.\n", args[0])
+		}
 		return dataBackupTable(all).Print(c.OutOrStdout(), *format)
 	})
 }
@@ -68,13 +72,16 @@ func dataBackupTable(all *api.DataBackups) cli.Table {
 		Wide: []string{"DISKS", "UUID"}, Value: all,
 	}
 	for _, b := range all.Items {
-		var disks []string
+		size, disks := "-", []string{}
+		if b.Kind != spec.DataSite {
+			size = cli.Size(b.Size)
+		}
 		for _, d := range b.Disks {
 			disks = append(disks, d.Name)
 		}
 		t.Rows = append(t.Rows, []string{
 			short(b.ID), b.Kind + "/" + dash(b.Name), b.Time.Local().Format("2006-01-02 15:04"), b.Consistency,
-			cli.Size(b.Size), cli.Size(b.Read), dash(strings.Join(disks, ",")), b.Item,
+			size, cli.Size(b.Read), dash(strings.Join(disks, ",")), b.Item,
 		})
 	}
 	return t
@@ -155,6 +162,7 @@ func awaitBackupJob(c *cobra.Command, site *client.Client, job *api.BackupJob) e
 			fmt.Fprintln(c.ErrOrStderr(), cli.Printable(shown))
 		}
 		if !sleep.For(ctx, time.Second) {
+			fmt.Fprintln(c.ErrOrStderr(), "The job continues; roost backup cancel ends it.")
 			return ctx.Err()
 		}
 		next, err := retryUntilResponse(ctx, c, func() (*api.BackupJob, error) { return findBackupJob(ctx, site, job) })

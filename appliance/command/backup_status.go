@@ -14,7 +14,7 @@ import (
 
 func backupStatusCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "status", Short: "Show the last backup, verification and restores",
+		Use: "status", Short: "Show the last backup, verification and restore",
 		Long:    "Show the jobs of backup.data with their failures. This also works if the target is unreachable.",
 		Example: "  roost backup status\n  roost backup status -o json", Args: cli.Exact(0),
 	}

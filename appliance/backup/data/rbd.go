@@ -10,6 +10,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
@@ -193,8 +194,12 @@ var (
 )
 
 // createImage creates the image POOL/NAME, or the volume of the instance GROUP-INDEX.
-func (r *run) createImage(_ context.Context, b *api.DataBackup, name string) error {
+func (r *run) createImage(ctx context.Context, b *api.DataBackup, name string) error {
 	if serviceName.MatchString(name) {
+		group := name[:strings.LastIndex(name, "-")]
+		if _, ok := r.site.Services[group]; !ok {
+			_ = r.note(ctx, "the site has no service group "+group+" yet") // the end of the job has the same error
+		}
 		name = spec.ServicePool + "/" + name
 	}
 	if _, pools := r.pools(); !imageName.MatchString(name) || !slices.Contains(pools, path.Dir(name)) {

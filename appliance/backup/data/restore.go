@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"unicode"
@@ -166,15 +167,20 @@ func (r *run) restore(ctx context.Context) error {
 	})
 }
 
-var errNothingToReplace = errors.New("give a name instead of --replace")
+var errNothingToReplace = errors.New("without --replace, a restore creates an item with a name")
 
 // toReplace returns the item with a name or ID. Without one, it returns that of the backup, or else its namesake.
 func toReplace(items []*item, b *api.DataBackup, name string) (*item, error) {
-	items = slices.DeleteFunc(items, func(i *item) bool { return i.kind != b.Kind || i.replace == nil })
+	isImage := func(kind string) bool { return kind == spec.DataService || kind == spec.DataRBD }
+	items = slices.DeleteFunc(items, func(i *item) bool {
+		return i.replace == nil || i.kind != b.Kind && !(isImage(i.kind) && isImage(b.Kind))
+	})
 	if i := slices.IndexFunc(items, func(i *item) bool { return i.id == cmp.Or(name, b.Item) }); i >= 0 {
 		return items[i], nil
 	}
-	name = cmp.Or(name, b.Name)
+	if name = cmp.Or(name, b.Name); b.Kind == spec.DataClaim && !strings.Contains(name, "/") {
+		name = path.Join(path.Dir(b.Name), name)
+	}
 	switch items = slices.DeleteFunc(items, func(i *item) bool { return i.name != name || name == "" }); len(items) {
 	case 0:
 		return nil, fmt.Errorf("the site has no %s/%s; %w", b.Kind, name, errNothingToReplace)

@@ -68,9 +68,11 @@ func TestRestoreOne(t *testing.T) {
 		"restore claim-newer to kubernetes/pv":   {Backup: "shop/cache", Name: "claim/shop/db", Replace: true},
 		"the site has no claim/shop/cache":       {Backup: "shop/cache", Replace: true},
 		"restore rbd-failed to volumes/copy":     {Backup: "rbd/volumes/kept", Name: "volumes/copy"},
+		"restore claim-today to kubernetes/pv":   {Backup: "shop/db", Name: "db", Replace: true},
+		"no service group db":                    {Backup: "rbd/volumes/kept", Name: "db-0"},
 		"want POOL/IMAGE":                        {Backup: "rbd/volumes/kept", Name: "kubernetes/pv"},
 	} {
-		if got, job := s.restore(in); !strings.Contains(got+reason(&job), want) {
+		if got, job := s.restore(in); !strings.Contains(fmt.Sprint(got, reason(&job), job.Notes), want) {
 			t.Errorf("%+v: got %q and %+v, want %q", in, got, job, want)
 		}
 	}
@@ -176,5 +178,16 @@ func TestRestoreInRestoredStoreIsNotRepeated(t *testing.T) {
 		if next, err := s.reconcile(t.Context(), c.epoch); err != nil || (next != nil) != c.runs {
 			t.Errorf("in epoch %d: %v, %v", c.epoch, next, err)
 		}
+	}
+}
+
+func TestUnusedExclusionIsReported(t *testing.T) {
+	s, typo := newSite(t), settings()
+	typo.Exclude = []string{"vm/test-*", "claim/shpo", "claim/shop/nfs", "bucket", "image/*"}
+	s.configure(typo)
+	s.await(ended)
+	status, _ := s.Status(t.Context())
+	if got := fmt.Sprint(status.Run.Notes); got != "[claim/shpo in backup.data.exclude matches no item]" {
+		t.Error(got)
 	}
 }

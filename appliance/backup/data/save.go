@@ -25,7 +25,11 @@ func (r *run) backUp(ctx context.Context, err error) error {
 	if err == nil {
 		err = r.saveAll(ctx, sweep)
 	}
-	_ = r.announce(ctx, "removing snapshots and expired backups") // the end of the job has the same error
+	step := "removing obsolete snapshots"
+	if err == nil {
+		step += " and expired backups"
+	}
+	_ = r.announce(ctx, step) // the end of the job has the same error
 	if err = cmp.Or(err, r.sweep(sweep)); err == nil {
 		_, err = r.worker.Call(worker.Request{Prune: new(r.site.DataBackup().Retention())})
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -71,6 +72,7 @@ func (r *run) excludes(i *item) bool {
 // listItems returns the items that are not excluded. A source that cannot be listed counts as a failed item.
 func (r *run) listItems(ctx context.Context) (all []*item, complete bool, err error) {
 	complete = true
+	var names []string
 	for _, s := range sources() {
 		if !slices.ContainsFunc(s.kinds, func(kind string) bool { return !r.excludes(&item{kind: kind, id: "\x00"}) }) {
 			continue
@@ -85,7 +87,24 @@ func (r *run) listItems(ctx context.Context) (all []*item, complete bool, err er
 		if err != nil {
 			return nil, false, err
 		}
+		for _, i := range items {
+			names = append(names, i.String(), i.key())
+		}
 		all = append(all, slices.DeleteFunc(items, r.excludes)...)
 	}
-	return all, complete, nil
+	if complete && r.action == ActionRun {
+		err = r.noteUnusedExclusions(ctx, names)
+	}
+	return all, complete, err
+}
+
+// noteUnusedExclusions reports the entries of exclude that may have a typo, given the names of all items.
+func (r *run) noteUnusedExclusions(ctx context.Context, names []string) (err error) {
+	for _, entry := range r.site.DataBackup().Exclude {
+		one := &spec.DataBackup{Exclude: []string{entry}}
+		if kind, _, _ := strings.Cut(entry, "/"); err == nil && !one.Excludes(kind+"/\x00") && !one.Excludes(names...) {
+			err = r.note(ctx, entry+" in backup.data.exclude matches no item")
+		}
+	}
+	return err
 }

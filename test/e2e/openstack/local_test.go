@@ -31,7 +31,9 @@ func TestLocalRestore(t *testing.T) {
 	const replace = "backup restore vm/web --replace --yes"
 	step("a stopped VM is restored in its place", s.roost("vm restart web --force"), s.boots("web", 2),
 		s.roost("vm restart web --force"), s.boots("web", 3),
-		func(ctx context.Context) error { return s.Refused(ctx, []string{"roost vm stop web"}, words(replace)...) },
+		func(ctx context.Context) error {
+			return s.Refused(ctx, []string{"roost vm stop web"}, words(replace)...)
+		},
 		s.roost("vm stop web"), s.roost(replace), s.roost("vm start web"), s.boots("web", 2))
 	const saved = `grep -q marked $vars && grep -q $original $tpm`
 	step("a new VM has the saved UEFI variables and TPM", s.roost("backup restore vm/efi twin"),
@@ -49,7 +51,9 @@ func TestLocalRestore(t *testing.T) {
 			}
 			return nil
 		})
-	}, func(ctx context.Context) error { return s.Refused(ctx, []string{"disk"}, "vm", "restart", "web", "--force") })
+	}, func(ctx context.Context) error {
+		return s.Refused(ctx, []string{"disk"}, "vm", "restart", "web", "--force")
+	})
 	step("one command brings back the images and disks", s.roost("backup restore --all"), s.boots("web", 3),
 		s.BackUpData, s.roost("vm start efi"), s.withFirmware("efi", saved),
 		s.roost("vm create new --image sector"+smallVM), s.boots("new", 1))
