@@ -35,7 +35,7 @@ type savedImage struct {
 
 func snapshotName() string { return rbd.SnapshotPrefix + randomID() }
 
-var errNoImage = errors.New("Ceph does not have its image; restore it with roost backup restore --all, or exclude it")
+var errNoImage = errors.New("its image is missing in Ceph; restore it with roost backup restore --all, or exclude it")
 
 // describeDisks adds [imagesFile] to an item. It must precede the snapshots, so that no blank volume is saved with the
 // marks of a formatted one.

@@ -198,7 +198,7 @@ func hostsOfClaims(pods map[string]claimUser) map[string]string {
 }
 
 // ErrRefused reports that Kubernetes has refused a new claim, and has no object that refers to its volume.
-var ErrRefused = errors.New("Kubernetes refuses the claim")
+var ErrRefused = errors.New("the claim is refused")
 
 // CheckFree returns nil if Kubernetes would accept a new claim, or has accepted exactly this one.
 func (c Claims) CheckFree(ctx context.Context, claim *Claim) error {

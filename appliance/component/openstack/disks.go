@@ -39,7 +39,7 @@ const (
 
 var (
 	errLocalDisk = errors.New("its disk is not in Ceph")
-	errLostDisk  = errors.New("Ceph does not have one of its volumes; restore it with roost backup restore --all")
+	errLostDisk  = errors.New("one of its volumes is missing in Ceph; restore it with roost backup restore --all")
 	errDiskOpen  = errors.New("another host has its disk open")
 )
 
