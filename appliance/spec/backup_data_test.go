@@ -22,7 +22,7 @@ func TestDataBackupValidation(t *testing.T) {
 	const smb = `"smb": {"server": "nas", "share": "b", "username": "u"}, `
 	const s3 = `"s3": {"endpoint": "https://s3.example/", "bucket": "backups", "accessKey": "a", "prefix": `
 	for data, want := range map[string]string{
-		smb + `"at": "23:30", "limit": "10Mbit", "exclude": ["vm/a*", "pods"]`: "",
+		smb + `"at": "23:30", "limit": "10Mbit", "exclude": ["vm/a*", "claim"]`: "",
 
 		s3 + `"data"}`:              "",
 		s3 + `"site/data"}`:         "lifecycle",

@@ -18,7 +18,7 @@ func TestRetention(t *testing.T) {
 		"weeks and months":    {Retention{1, 2, 2, 0}, []int{36, 35, 34, 30, 29, 28, -5}, []int{36, 34, 29}},
 		"after an outage":     {Retention{Daily: 3}, []int{900, 2, 1, 0}, []int{900, 2, 1}},
 		"a clock in the past": {Retention{Daily: 2}, []int{-9000, 2, 1}, []int{-9000, 2}},
-		"a second run":        {Retention{Daily: 3, Recent: 36 * time.Hour}, []int{9, 9, 8, 8, 7, 7}, []int{9, 9, 8, 8, 7}},
+		"a second run":        {Retention{3, 0, 0, 36 * time.Hour}, []int{9, 9, 8, 8, 7, 7}, []int{9, 9, 8, 8, 7}},
 		"nothing to keep":     {Retention{}, []int{1, 0}, []int{1}},
 	} {
 		var all []*Backup
