@@ -32,8 +32,8 @@ func TestDataBackupValidation(t *testing.T) {
 		smb + `"at": "25:00"`:       "HH:MM",
 		smb + `"limit": "fast"`:     "rate",
 		smb + `"keep": {}`:          "positive",
-		smb + `"exclude": ["web"]`:  "vm/NAME",
-		smb + `"exclude": ["vm/["]`: "vm/NAME",
+		smb + `"exclude": ["web"]`:  "KIND/NAME",
+		smb + `"exclude": ["vm/["]`: "KIND/NAME",
 	} {
 		if err := siteWithData(t, data).Validate(); (err == nil) != (want == "") ||
 			err != nil && !strings.Contains(err.Error(), want) {
