@@ -100,7 +100,7 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *Restoration) 
 		err = m.begin(ctx, by, op, j)
 	}
 	if err != nil {
-		return nil, cannot("restore "+api.Sanitize(in.Name, maxName), err)
+		return nil, cmp.Or(ctx.Err(), cannot("restore "+api.Sanitize(in.Name, maxName), err))
 	}
 	defer j.abandoned.Store(true)
 	return m.awaitEnd(ctx, op.ID)
@@ -111,7 +111,7 @@ func (m *Manager) awaitEnd(ctx context.Context, id string) (*api.VMOperation, er
 	for {
 		switch op, err := m.Operation(ctx, id); {
 		case err != nil:
-			return nil, err
+			return nil, cmp.Or(ctx.Err(), err)
 		case op.State == api.Done:
 			return op, nil
 		case hasEnded(op):
