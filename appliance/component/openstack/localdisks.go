@@ -33,7 +33,7 @@ const (
 )
 
 var (
-	// vmID is a VM's UUID and the name of its domain, which its host lacks after a reinstallation.
+	// vmID is a VM's UUID and the name of its domain, which is missing on a reinstalled host.
 	vmID = regexp.MustCompile(`^([0-9a-f-]{36})/(\w[\w-]*)$`)
 	// diskFile matches the files of the disks that have backups. Nova creates a missing config drive.
 	diskFile = regexp.MustCompile(`^disk(\.(eph\d+|local|swap))?$`)

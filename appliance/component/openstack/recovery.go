@@ -8,7 +8,7 @@ import (
 )
 
 // After Ceph has started empty, nova's records name disks that do not exist until their backups are restored. Nova
-// would fail their VMs, and create some disks anew from images. Each hypervisor therefore treats this like a restore of
+// would fail their VMs, and recreate some disks from images. Each hypervisor therefore treats this like a restore of
 // the databases (restored.go): nova-compute stays stopped until the site grants a claim again, and then resumes VMs.
 
 // recoveredFile has the last value of [api.Placement.Emptied] after which the site has stopped waiting for its data.
