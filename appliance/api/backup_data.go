@@ -96,6 +96,9 @@ type DataBackupStatus struct {
 	ReadOnly  bool       `json:"readOnly,omitempty"`  // as in the setting
 	Tested    time.Time  `json:"tested,omitzero"`     // start of the last weekly test
 	Recovered int64      `json:"recovered,omitempty"` // last cephEmptied of the placement that was restored
+
+	// VerifyFailure is the reason why the last verification that has ended failed.
+	VerifyFailure string `json:"verifyFailure,omitempty"`
 }
 
 // BackupVerification is a request to read backups of data, and to check their content.

@@ -57,8 +57,12 @@ func finish(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob, acti
 	if failure != nil {
 		job.Error = api.Sanitize(failure.Error(), maxError)
 	}
-	if action == ActionRun {
+	switch {
+	case failure == errCanceled && job.Failed == 0: // it neither raises nor clears the alarm
+	case action == ActionRun:
 		status.Failure = reason(job)
+	case action == ActionVerify:
+		status.VerifyFailure = reason(job)
 	}
 	if reason(job) != "" {
 		job.State = api.Failed

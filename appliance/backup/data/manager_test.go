@@ -290,6 +290,36 @@ func TestFailedItem(t *testing.T) {
 	s.wantAlarms(0, incomplete)
 }
 
+func TestCancelKeepsAlarms(t *testing.T) {
+	s := newSite(t)
+	s.configure(settings())
+	s.await(ended)
+	s.stop()
+	cancel := func(action string) {
+		_, err := s.begin(t.Context(), alice, action, "")
+		if _, failure := s.Cancel(t.Context(), alice); err != nil || failure != nil {
+			t.Fatal(err, failure)
+		}
+	}
+	cancel(ActionRun)
+	cancel(ActionVerify)
+	s.wantAlarms(0, incomplete)
+	s.wantAlarms(maxAge, "no backup of data has completed since", incomplete)
+
+	for _, c := range []struct{ action, alarm string }{
+		{ActionVerify, "the last verification of the backups has failed: I/O error"},
+		{ActionRun, "the last backup of data has failed: I/O error"},
+	} {
+		s.update(func(tx *store.Tx) {
+			status := store.DataBackups().Get(tx, kind)
+			finish(tx, status, addJob(tx, status, alice, c.action, ""), c.action, errors.New("I/O error"))
+			store.DataBackups().PutAs(tx, kind, status)
+		})
+		cancel(c.action)
+		s.wantAlarms(0, c.alarm, incomplete)
+	}
+}
+
 func TestFailover(t *testing.T) {
 	s, saving := newSite(t), make(chan struct{})
 	s.onSave = func(ctx context.Context, _ *worker.Item) error {

@@ -121,7 +121,7 @@ func TestRestoreInterruptsBackup(t *testing.T) {
 	if job, err := s.Cancel(t.Context(), alice); err != nil || job.Restore != nil {
 		t.Errorf("canceled %+v: %v", job, err)
 	}
-	s.wantAlarms(0, "the last backup of data has failed: it was canceled", incomplete)
+	s.wantAlarms(0, incomplete)
 }
 
 func TestWeeklyTest(t *testing.T) {

@@ -115,7 +115,7 @@ func schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus)
 	case isDue(site.DataBackup(), status, tx.Now().In(zone)):
 		addJob(tx, status, by, ActionRun, "")
 	case status.Run.Succeeded > 0 && tx.Now().Sub(cmp.Or(status.Tested, status.Since)).Abs() >= testInterval:
-		failed := status.Verify != nil && status.Verify.State == api.Failed // a sample must not clear its alarm
+		failed := status.VerifyFailure != "" // a sample must not clear its alarm
 		addJob(tx, status, by, ActionVerify, "").Sample, status.Tested = !failed, tx.Now()
 	}
 }
@@ -149,8 +149,8 @@ func conditions(
 		add(failed, "the last backup of data has failed: "+status.Failure)
 	case now.Sub(last) > maxAge && !status.ReadOnly:
 		add(failed, "no backup of data has completed since "+last.UTC().Format(time.DateOnly))
-	case status.Verify != nil && status.Verify.State == api.Failed:
-		add(failed, "the last verification of the backups has failed: "+reason(status.Verify))
+	case status.VerifyFailure != "":
+		add(failed, "the last verification of the backups has failed: "+status.VerifyFailure)
 	}
 	if len(status.Unsaved) > 0 {
 		add("data-backup-incomplete", "backups do not contain "+strings.Join(status.Unsaved, ", "))
