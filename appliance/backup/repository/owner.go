@@ -107,12 +107,12 @@ func Unlock(ctx context.Context, at *spec.BackupTarget, root *ecdsa.PrivateKey) 
 	defer wrap(&err, "unlock the backups in "+at.String())
 	storage, err := connect(ctx, at, false)
 	if err != nil {
-		return "", err
+		return "", withAdvice(err)
 	}
 	defer storage.Close(ctx)
 	text, err := readBlob(ctx, &target{Storage: storage}, ownerBlob)
 	if err != nil {
-		return "", err
+		return "", withAdvice(err)
 	}
 	o, _ := parseOwner(text, "")
 	secret, err := seal.Open(sealPurpose, o.Password, root)

@@ -69,7 +69,7 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 	c.Create = c.Create && !c.ReadOnly
 	storage, err := connect(ctx, c.Target, c.Create)
 	if err != nil {
-		return nil, err
+		return nil, withAdvice(err)
 	}
 	r := &Repository{target: &target{Storage: storage}, chunkSize: ChunkSize, safety: maintenance.SafetyFull}
 	r.maxEntries, r.clock.wall, r.clock.opened = maxEntries, time.Now, time.Now()
@@ -89,7 +89,7 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 func (r *Repository) open(ctx context.Context, c *Config) error {
 	text, err := readBlob(ctx, r.target, ownerBlob)
 	if err != nil {
-		return err
+		return withAdvice(err)
 	}
 	o, authentic := parseOwner(text, c.Password)
 	switch {
@@ -109,7 +109,7 @@ func (r *Repository) open(ctx context.Context, c *Config) error {
 	case wrong && !c.ReadOnly && o.Site != "" && !o.is(c.Root):
 		return o.refusal()
 	case wrong:
-		return errors.New("its repository has another password")
+		return errors.New("its repository has another password; use an empty directory or prefix")
 	case err != nil || authentic || c.ReadOnly:
 		return err
 	}
@@ -209,7 +209,7 @@ func (r *Repository) write(ctx context.Context, f func(context.Context, repo.Dir
 func (r *Repository) checkPresent(ctx context.Context) error {
 	_, err := r.target.GetMetadata(ctx, ownerBlob)
 	if errors.Is(err, blob.ErrBlobNotFound) {
-		return errors.New("the repository has vanished from its target")
+		return errors.New("the repository has vanished from its target; check that it is mounted")
 	}
 	return err
 }

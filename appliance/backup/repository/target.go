@@ -27,7 +27,15 @@ import (
 const requestTimeout = 30 * time.Minute
 
 // ErrMissing reports that a target has no repository.
-var ErrMissing = errors.New("it has no repository")
+var ErrMissing = errors.New("it has no repository; check its location, and that it is mounted")
+
+// withAdvice adds the next step to the error of the first request to a target.
+func withAdvice(err error) error {
+	if errors.Is(err, ErrMissing) {
+		return err
+	}
+	return fmt.Errorf("%w; check the target, and its location and credentials in backup.data", err)
+}
 
 // connect returns the blobs of a target. It changes nothing there unless create is set.
 func connect(ctx context.Context, to *spec.BackupTarget, create bool) (blob.Storage, error) {

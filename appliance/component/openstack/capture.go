@@ -48,8 +48,12 @@ func (h *Compute) Capture(ctx context.Context, order CaptureOrder) (*Capture, er
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(d.images(), func(image string) bool { return !slices.Contains(order.Images, image) }) {
-		return nil, errors.New("its disks have just changed")
+	for _, image := range d.images() {
+		if strings.HasSuffix(image, ".rescue") {
+			return nil, errors.New("it is in rescue mode; end that with openstack server unrescue")
+		} else if !slices.Contains(order.Images, image) {
+			return nil, errors.New("its disks have just changed; run roost backup run again")
+		}
 	}
 	out := &Capture{}
 	i := slices.IndexFunc(running, func(g guest) bool { return g.id == order.VM })
