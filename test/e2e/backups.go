@@ -20,7 +20,8 @@ import (
 
 const s3Address, s3Key, s3Secret = "10.77.0.1:9000", "backups", "lab-only"
 
-func backupTarget() *spec.BackupTarget {
+// BackupTarget returns the settings for the server of [Site.StartS3].
+func BackupTarget() *spec.BackupTarget {
 	bucket := func(prefix string) *spec.S3Bucket {
 		return &spec.S3Bucket{
 			Endpoint: "http://" + s3Address, Bucket: "backups", Prefix: prefix, AccessKey: s3Key, Password: s3Secret,
@@ -50,34 +51,35 @@ func (s *Site) StartS3(ctx context.Context) error {
 		return err
 	}
 	s.T.Cleanup(func() { _ = cmd.Wait() }) // the end of the test has killed it
-	client, err := minio.New(s3Address, &minio.Options{
-		Creds: credentials.NewStaticV4(s3Key, s3Secret, ""), Region: "us-east-1", MaxRetries: 1,
-		Transport: &http.Transport{DialContext: s.Dial},
-	})
+	client, err := s.s3Client()
 	if err != nil {
 		return err
 	}
 	return s.Eventually(ctx, func() error { return client.MakeBucket(ctx, "backups", minio.MakeBucketOptions{}) })
 }
 
-// EnableBackups sends the site's backups and those of its data to the server of [Site.StartS3], and waits for a run.
-func (s *Site) EnableBackups(ctx context.Context) error {
-	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = backupTarget() }); err != nil {
-		return err
-	}
-	return s.BackUpData(ctx)
+func (s *Site) s3Client() (*minio.Client, error) {
+	return minio.New(s3Address, &minio.Options{
+		Creds: credentials.NewStaticV4(s3Key, s3Secret, ""), Region: "us-east-1", MaxRetries: 1,
+		Transport: &http.Transport{DialContext: s.Dial},
+	})
 }
 
-// EnableLocalBackups sends backups to a directory in the controller's memory, and waits for a run.
-func (s *Site) EnableLocalBackups(ctx context.Context, exclude ...string) error {
-	const target = "/var/lib/roost/control/outside"
-	if err := s.Script(ctx, s.Controller, "mkdir "+target+"; mount -t tmpfs tmpfs "+target); err != nil {
-		return err
+// ListTarget returns the name and the time of each object on the server of [Site.StartS3].
+func (s *Site) ListTarget(ctx context.Context) (list string, err error) {
+	client, err := s.s3Client()
+	if err != nil {
+		return "", err
 	}
-	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		data := &spec.DataBackup{Directory: target + "/data", Exclude: exclude}
-		c.Backup = &spec.BackupTarget{Directory: target, Data: data}
-	}); err != nil {
+	for o := range client.ListObjects(ctx, "backups", minio.ListObjectsOptions{Recursive: true}) {
+		list, err = list+fmt.Sprintln(o.Key, o.LastModified), cmp.Or(err, o.Err)
+	}
+	return list, err
+}
+
+// EnableBackups sends the site's backups and those of its data to the server of [Site.StartS3], and waits for a run.
+func (s *Site) EnableBackups(ctx context.Context) error {
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = BackupTarget() }); err != nil {
 		return err
 	}
 	return s.BackUpData(ctx)
@@ -97,7 +99,7 @@ func (s *Site) NewestBackup(ctx context.Context, item string) (*api.DataBackup, 
 
 // ExportBackup writes the newest backup of an item to a directory, without the site.
 func (s *Site) ExportBackup(ctx context.Context, item, dir string) error {
-	config, err := json.Marshal(map[string]any{"backup": backupTarget()})
+	config, err := json.Marshal(map[string]any{"backup": BackupTarget()})
 	if err = cmp.Or(err, os.WriteFile(s.Path("target.yaml"), config, 0o600)); err != nil {
 		return err
 	}
@@ -113,19 +115,30 @@ func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
 	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
 		return err
 	}
-	if err := s.ExportBackup(ctx, "site/"+SiteName, s.Path("exported")); err != nil {
+	if err := s.SeedFromTarget(ctx); err != nil {
 		return err
 	}
-	start := time.Now()
+	return s.StartEmptyCeph(ctx)
+}
+
+// SeedFromTarget installs the first controller from the site's newest backup of data. Flags are for roost pxe serve.
+func (s *Site) SeedFromTarget(ctx context.Context, flags ...string) error {
+	dir := s.Path("exported")
+	if err := cmp.Or(os.RemoveAll(dir), s.ExportBackup(ctx, "site/"+SiteName, dir)); err != nil {
+		return err
+	}
 	withoutCeph := func(h *api.Host) error {
 		if !strings.Contains(h.Reason, "roost ceph rebuild") {
 			return fmt.Errorf("it is %s: %s", h.Phase, h.Reason)
 		}
 		return nil
 	}
-	if err := s.seedController(ctx, withoutCeph, "--restore", s.Path("exported", "site.backup")); err != nil {
-		return err
-	}
+	return s.seedController(ctx, withoutCeph, append(flags, "--restore", dir+"/site.backup")...)
+}
+
+// StartEmptyCeph replaces a cluster that has lost all its disks.
+func (s *Site) StartEmptyCeph(ctx context.Context) error {
+	start := time.Now()
 	if err := s.Roost(ctx, "ceph", "rebuild", "--force"); err != nil {
 		return err
 	}

@@ -17,10 +17,11 @@ func (s *Site) mountBackupDir(ctx context.Context) error {
 	return s.Script(ctx, s.Controller, "mkdir -p "+backupDir+"; mount -t tmpfs tmpfs "+backupDir)
 }
 
-// EnableBackupsToDirectory sends the backups of a site without Ceph to a mounted directory, and waits for a run.
-func (s *Site) EnableBackupsToDirectory(ctx context.Context) error {
+// EnableLocalBackups sends backups to a directory in the controller's memory, and waits for a run.
+func (s *Site) EnableLocalBackups(ctx context.Context, exclude ...string) error {
 	if err := cmp.Or(s.mountBackupDir(ctx), s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		c.Backup = &spec.BackupTarget{Directory: backupDir, Data: &spec.DataBackup{Directory: backupDir + "/data"}}
+		data := &spec.DataBackup{Directory: backupDir + "/data", Exclude: exclude}
+		c.Backup = &spec.BackupTarget{Directory: backupDir, Data: data}
 	})); err != nil {
 		return err
 	}

@@ -80,9 +80,14 @@ func (s *Site) MakeSite(machines []Machine, flags ...string) {
 				s.Fleet = append(s.Fleet, m)
 			}
 		}
-		return s.Roost(ctx, append([]string{"site", "init", s.Path("site"), "--name", SiteName,
-			"--address", lab.Controller + "/24", "--mac", s.Controller.MAC()}, flags...)...)
+		return s.InitSite(ctx, flags...)
 	})
+}
+
+// InitSite makes the site file for [Site.Controller]. Flags are for roost site init.
+func (s *Site) InitSite(ctx context.Context, flags ...string) error {
+	return s.Roost(ctx, append([]string{"site", "init", s.Path("site"), "--name", SiteName,
+		"--address", lab.Controller + "/24", "--mac", s.Controller.MAC()}, flags...)...)
 }
 
 // Containers describes c1, the first controller; c2, the worker; c3 and c4, later controllers; c5, which replaces one;

@@ -347,6 +347,10 @@
     - {name: faults, tier: soak,
        tests: [TestFaults],
        shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}
+    - {name: restore, tier: qualify, limit: 60m,
+       tests: [TestRestore],
+       shows: "three hosts are backed up under writes; a drill on one spare only reads the target; blank hosts get
+               every record back; another site restores an item, and protects its nearly full Ceph"}
     - {name: two-servers, tier: qualify, limit: 45m,
        tests: [TestTwoServers],
        shows: "two servers with one disk each and a witness: each is lost in turn, and all are updated, under writes;
@@ -385,9 +389,10 @@
                restarts; a VM is restored from its backup; an OVA and a raw disk are imported; a removed operator; one
                command starts Debian with SSH on the LAN; it is frozen for a backup; its TPM unseals a secret after a
                stop and a restart of the host"}
-    - {name: restore, limit: 45m, tests: [TestRestore],
+    - {name: restore, limit: 60m, tests: [TestRestore],
        shows: "a container: VMs, volumes and images are restored in place and under new names, with UEFI variables and
-               TPM; the destroyed site returns on a blank host, and its VMs start only with their data"}
+               TPM; the destroyed site returns on a blank host, and its VMs start only with their data; a guest that
+               wrote during the backup has every record"}
     - {name: local, limit: 50m, tests: [TestLocalRestore],
        shows: "a container without Ceph: local disks with UEFI variables and TPM, and images in files, are restored in
                place, beside the original, and on a blank host"}

@@ -10,25 +10,12 @@ import (
 	"roost/appliance/spec"
 )
 
-// backUp runs a backup of data, once any scheduled one has ended.
-func (s *site) backUp(ctx context.Context) error {
-	return s.Eventually(ctx, func() error { return s.Roost(ctx, "backup", "run") })
-}
-
 // restoreVM turns backups of data on, and restores the VM "till", whose disk has counted five boots.
 func (s *site) restoreVM(ctx context.Context) error {
-	const target = "/var/lib/roost/control/outside"
-	if err := s.Script(ctx, s.Controller, "mkdir "+target+"; mount -t tmpfs tmpfs "+target); err != nil {
+	if err := s.EnableLocalBackups(ctx, "image/*", "rbd"); err != nil {
 		return err
 	}
-	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		c.Backup = &spec.BackupTarget{Directory: target, Data: &spec.DataBackup{
-			Directory: target + "/data", Exclude: []string{"image/*", "rbd"},
-		}}
-	}); err != nil {
-		return err
-	}
-	if err := cmp.Or(s.backUp(ctx), s.Roost(ctx, "backup", "restore", "vm/till", "twin")); err != nil {
+	if err := s.Roost(ctx, "backup", "restore", "vm/till", "twin"); err != nil {
 		return err
 	}
 	return cmp.Or(s.awaitBoot(ctx, "twin", 6), s.verbs(ctx, "delete twin --yes"))
@@ -37,12 +24,12 @@ func (s *site) restoreVM(ctx context.Context) error {
 // backUpDebian backs the running VM "debian" up twice, and then turns backups of data off.
 func (s *site) backUpDebian(ctx context.Context) error {
 	var list api.DataBackups
-	err := cmp.Or(s.backUp(ctx), s.Query(ctx, &list, "backup", "list", "vm/debian"))
+	err := cmp.Or(s.BackUpData(ctx), s.Query(ctx, &list, "backup", "list", "vm/debian"))
 	if err != nil || len(list.Items) == 0 {
 		return cmp.Or(err, errors.New("the VM has no backup"))
 	}
 	first := list.Items[0]
-	if err := cmp.Or(s.backUp(ctx), s.Roost(ctx, "backup", "verify", "vm/debian"),
+	if err := cmp.Or(s.BackUpData(ctx), s.Roost(ctx, "backup", "verify", "vm/debian"),
 		s.Query(ctx, &list, "backup", "list", "vm/debian")); err != nil {
 		return err
 	}

@@ -27,7 +27,8 @@ func TestLocalRestore(t *testing.T) {
 		s.roost("vm create web --image sector"+smallVM), s.boots("web", 1),
 		s.roost("vm create efi --image sector --firmware uefi --tpm"+smallVM+" --memory 256M"), s.roost("vm stop efi"),
 		s.withFirmware("efi", markFirmware))
-	step("back them up", s.EnableBackupsToDirectory, s.roost("backup verify"))
+	step("back them up", func(ctx context.Context) error { return s.EnableLocalBackups(ctx) },
+		s.roost("backup verify"))
 	const replace = "backup restore vm/web --replace --yes"
 	step("a stopped VM is restored in its place", s.roost("vm restart web --force"), s.boots("web", 2),
 		s.roost("vm restart web --force"), s.boots("web", 3),

@@ -13,7 +13,8 @@ import (
 	"roost/test/e2e"
 )
 
-// TestRestore restores the VM "web", which counts its boots on its disk, and the stopped VM "efi".
+// TestRestore restores the VM "web", which counts its boots on its disk, the stopped VM "efi", and the VM "ledger",
+// which writes during the backups.
 func TestRestore(t *testing.T) {
 	s := start(t, "openstack/restore")
 	s.Build("1", "cloud-ceph")
@@ -27,6 +28,8 @@ func TestRestore(t *testing.T) {
 		}, s.addBootImages)
 	})
 	s.Step("one VM has two disks, and another UEFI variables and a TPM", s.createSavedVMs)
+	l := &ledger{site: s}
+	s.Step("a third writes numbered records", l.create)
 	s.Step("back them up", s.EnableBackups)
 	s.Step("a stopped VM is restored in its place, and keeps a later disk", s.replaceVM)
 	s.Step("an image is restored under a new name", s.restoreImage)
@@ -34,10 +37,11 @@ func TestRestore(t *testing.T) {
 		return inOrder(ctx, s.roost("backup restore vm/efi twin"), s.hasSavedFirmware("twin"),
 			s.roost("vm delete twin --yes"))
 	})
-	s.Step("back up again", s.BackUpData)
+	s.Step("back up again", l.backUp)
 	s.Step("destroy the site, and install a blank host from its backup", s.DestroyAndReinstall)
 	s.Step("OpenStack returns, and starts no VM without its data", s.awaitEmptyCloud)
 	s.Step("roost backup restore --all brings back the images and volumes, and the VM runs", s.restoreCloud)
+	s.Step("the third VM finds every record that it had written before the backup", l.check)
 	s.Step("the stopped VM is backed up, and starts with its UEFI variables and TPM", func(ctx context.Context) error {
 		return inOrder(ctx, s.BackUpData, s.roost("vm start efi"), s.hasSavedFirmware("efi"))
 	})

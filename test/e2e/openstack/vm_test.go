@@ -138,14 +138,19 @@ func (s *site) awaitBoot(ctx context.Context, name string, n int) error {
 
 func (s *site) awaitLog(ctx context.Context, name, end string) error {
 	return s.Eventually(ctx, func() error {
-		var out strings.Builder
-		cmd := s.Command(ctx, "vm", "console", name, "--log")
-		cmd.Stdout = &out
-		if err := s.Run(cmd); err != nil || !strings.HasSuffix(out.String(), end) {
-			return errors.Join(err, fmt.Errorf("the log of %s is %q, want %q", name, out.String(), end))
+		if log, err := s.serialLog(ctx, name); err != nil || !strings.HasSuffix(log, end) {
+			return errors.Join(err, fmt.Errorf("the log of %s is %q, want %q", name, log, end))
 		}
 		return nil
 	})
+}
+
+func (s *site) serialLog(ctx context.Context, name string) (string, error) {
+	var out strings.Builder
+	cmd := s.Command(ctx, "vm", "console", name, "--log")
+	cmd.Stdout = &out
+	err := s.Run(cmd)
+	return out.String(), err
 }
 
 const smallVM = " --network yard --cpus 1 --memory 64M --disk 1G"
