@@ -6,8 +6,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
-	"golang.org/x/sys/unix"
+	"roost/images/filesystem"
 )
 
 // Open opens the directory at path, creating it and its parents if necessary. Files are created with perm (0o600 for
@@ -38,10 +39,10 @@ func Disk(path string, perm fs.FileMode) (Medium, error) {
 // directories. It is for large files that were written incrementally. Both paths must be on the same file system.
 func Move(from, to string) error {
 	for _, step := range []func() error{
-		func() error { return syncPath(from) },
-		func() error { return os.Rename(from, to) },
-		func() error { return syncPath(filepath.Dir(to)) },
-		func() error { return syncPath(filepath.Dir(from)) },
+		func() error { return filesystem.Sync(from) },
+		func() error { return filesystem.Rename(from, to) },
+		func() error { return filesystem.Sync(filepath.Dir(to)) },
+		func() error { return filesystem.Sync(filepath.Dir(from)) },
 	} {
 		if err := step(); err != nil {
 			return fmt.Errorf("cannot move %s to %s: %w", from, to, err)
@@ -57,26 +58,18 @@ func makeDirectory(path string, perm fs.FileMode) error {
 	case err == nil && info.IsDir():
 		return nil
 	case err == nil:
-		return &fs.PathError{Op: "mkdir", Path: path, Err: unix.ENOTDIR}
-	case !errors.Is(err, fs.ErrNotExist):
+		return &fs.PathError{Op: "mkdir", Path: path, Err: syscall.ENOTDIR}
+	case !errors.Is(err, fs.ErrNotExist), filepath.Dir(path) == path: // on Windows, the drive may be missing
 		return err
 	}
 	parent := filepath.Dir(path)
 	if err := makeDirectory(parent, perm); err != nil {
 		return err
 	}
-	if err := os.Mkdir(path, perm); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := filesystem.Mkdir(path, perm); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return syncPath(parent)
-}
-
-func syncPath(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return filesystem.Sync(parent)
 }
 
 // disk implements Medium on a real directory.
@@ -88,25 +81,18 @@ type disk struct {
 func (d disk) at(name string) string { return filepath.Join(d.path, name) }
 
 func (d disk) Create(name string) (File, error) {
-	return os.OpenFile(d.at(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|unix.O_NOFOLLOW, d.perm)
+	return filesystem.OpenFile(d.at(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|filesystem.NoFollow, d.perm)
 }
 
 func (d disk) ReadFile(name string) ([]byte, error) { return os.ReadFile(d.at(name)) }
 func (d disk) Remove(name string) error             { return os.Remove(d.at(name)) }
-func (d disk) Sync() error                          { return syncPath(d.path) }
+func (d disk) Sync() error                          { return filesystem.Sync(d.path) }
 
 func (d disk) Rename(from, to string, replace bool) error {
 	if replace {
-		return os.Rename(d.at(from), d.at(to))
+		return filesystem.Rename(d.at(from), d.at(to))
 	}
-	err := unix.Renameat2(unix.AT_FDCWD, d.at(from), unix.AT_FDCWD, d.at(to), unix.RENAME_NOREPLACE)
-	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) {
-		// The file system does not support the flag. Creating a hard link is also exclusive.
-		if err = os.Link(d.at(from), d.at(to)); err == nil {
-			err = os.Remove(d.at(from))
-		}
-	}
-	if err != nil {
+	if err := filesystem.RenameNew(d.at(from), d.at(to)); err != nil {
 		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
 	}
 	return nil

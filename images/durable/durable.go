@@ -22,7 +22,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -177,8 +177,8 @@ func isTemporary(name string) bool {
 
 // checkName rejects anything but a plain file name: a Dir is flat, and an untrusted name must not escape it.
 func checkName(name string) error {
-	if name == "." || !fs.ValidPath(name) || path.Base(name) != name || strings.ContainsRune(name, 0) ||
-		isTemporary(name) {
+	if name == "." || !fs.ValidPath(name) || !filepath.IsLocal(name) || filepath.Base(name) != name ||
+		strings.ContainsRune(name, 0) || isTemporary(name) {
 		return fmt.Errorf("cannot use %q as a file name: %w", name, fs.ErrInvalid)
 	}
 	return nil

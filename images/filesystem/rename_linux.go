@@ -1,0 +1,9 @@
+package filesystem
+
+import "golang.org/x/sys/unix"
+
+const errNoExclusive = unix.ENOSYS
+
+func renameExclusive(from, to string) error {
+	return unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
+}
