@@ -9,10 +9,9 @@ import (
 	"os"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
 	"roost/images"
 	"roost/images/delta"
+	"roost/images/filesystem"
 	"roost/images/release"
 )
 
@@ -200,13 +199,13 @@ const headroom = 256 << 20
 
 // checkSpace returns ErrNoSpace unless the file system can spare size bytes.
 func (l *layout) checkSpace(size int64) error {
-	var s unix.Statfs_t
-	if err := unix.Statfs(l.path, &s); err != nil {
+	total, free, err := filesystem.Space(l.path)
+	if err != nil {
 		return err
 	}
 	// The kubelet evicts pods below 15 %. The upper limit is for the large disks of build computers.
-	reserve := min(max(headroom, int64(s.Blocks)*s.Bsize*15/100), 32*headroom)
-	if free := int64(s.Bavail) * s.Bsize; free-reserve < size {
+	reserve := min(max(headroom, total*15/100), 32*headroom)
+	if free-reserve < size {
 		return fmt.Errorf("%w: a delta needs %d MiB, and %d MiB are free", ErrNoSpace, (size+reserve)>>20, free>>20)
 	}
 	return nil
@@ -219,7 +218,7 @@ func (r *Release) unpack(ctx context.Context, kind images.Kind, dir string) (*os
 		return nil, err
 	}
 	defer content.Close()
-	f, err := os.CreateTemp(dir, "base")
+	f, err := filesystem.CreateTemp(dir, "base")
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"io"
 	"os"
 
-	"golang.org/x/sys/unix"
+	"github.com/edsrzf/mmap-go"
 
 	"roost/images"
 	"roost/images/delta"
@@ -104,11 +104,11 @@ func (d *Delta) encodePart(ctx context.Context, base *Release, kind images.Kind)
 		return err
 	}
 	defer f.Close()
-	mapped, err := unix.Mmap(int(f.Fd()), 0, int(base.Document.Part(kind).Size), unix.PROT_READ, unix.MAP_SHARED)
+	mapped, err := mmap.MapRegion(f, int(base.Document.Part(kind).Size), mmap.RDONLY, 0, 0)
 	if err != nil {
 		return fmt.Errorf("cannot map %s: %w", kind, err)
 	}
-	defer unix.Munmap(mapped)
+	defer mapped.Unmap()
 	target, _, err := d.target.Content(ctx, kind)
 	if err != nil {
 		return err

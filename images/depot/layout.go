@@ -2,6 +2,7 @@ package depot
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -16,10 +17,9 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"roost/images"
 	"roost/images/durable"
+	"roost/images/filesystem"
 	"roost/images/release"
 )
 
@@ -113,12 +113,12 @@ func (l *layout) locked(change func(d *durable.Dir) error) error {
 			return err
 		}
 	}
-	lock, err := os.Open(l.path)
+	lock, err := filesystem.OpenLock(l.path)
 	if err != nil {
 		return err
 	}
 	defer lock.Close() // releases the lock
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+	if err := filesystem.Lock(lock); err != nil {
 		return fmt.Errorf("cannot lock %s: %w", l.path, err)
 	}
 	d, err := durable.Open(l.path, 0o644)
@@ -286,7 +286,7 @@ func (l *layout) putBlob(ctx context.Context, _ string, d release.Descriptor, op
 		}
 	}
 	if shared := l.at(partialDirectory, d.Digest.Hex()); err != nil &&
-		(f.Name() != shared || errors.Is(err, ErrCorrupt) || errors.Is(err, unix.ENOSPC)) {
+		(f.Name() != shared || errors.Is(err, ErrCorrupt) || errors.Is(err, filesystem.ErrFull)) {
 		// The next attempt cannot use corrupt data, a file that filled the disk, or a private file.
 		err = errors.Join(err, os.Remove(f.Name()))
 	}
@@ -327,7 +327,8 @@ func (l *layout) partial(d release.Descriptor) (*os.File, hash.Hash, int64, erro
 	if _, err := durable.Disk(l.at(partialDirectory), 0o644); err != nil {
 		return nil, nil, 0, err
 	}
-	f, err := os.OpenFile(l.at(partialDirectory, d.Digest.Hex()), os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o644)
+	name := l.at(partialDirectory, d.Digest.Hex())
+	f, err := filesystem.OpenFile(name, os.O_RDWR|os.O_CREATE|filesystem.NoFollow, 0o644)
 	if err != nil {
 		return nil, nil, 0, err
 	}
@@ -352,8 +353,8 @@ func (l *layout) partial(d release.Descriptor) (*os.File, hash.Hash, int64, erro
 // lockPartial locks a partial file that was just opened. If another process holds the lock, it returns a private file
 // instead. If another process has completed the file, it returns errMoved.
 func lockPartial(f *os.File) (*os.File, error) {
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		private, err := os.CreateTemp(filepath.Dir(f.Name()), filepath.Base(f.Name())+".*")
+	if err := filesystem.TryLock(f); err != nil {
+		private, err := filesystem.OpenFile(f.Name()+"."+rand.Text(), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 		if err == nil {
 			err = private.Chmod(0o644)
 		}
@@ -459,7 +460,7 @@ func noSpace(err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		return err
 	}
-	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+	if errors.Is(err, filesystem.ErrFull) || errors.Is(err, filesystem.ErrQuota) {
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	return err

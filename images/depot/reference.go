@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"path/filepath"
 	"regexp"
 	"strings"
 
@@ -18,7 +19,7 @@ import (
 //	/DIR, ./DIR, out/DIR, FILE …                    a path; a directory is a layout, a file an archive
 //
 // A single word is a path, and so is a string with a '/' whose first component is not a host. DIR:NAME is rejected,
-// because it could mean HOST:PORT.
+// because it could mean HOST:PORT. On Windows, a string with a drive or a backslash is a path, too.
 type Reference struct {
 	Kind       Kind
 	Path       string        // directory or file
@@ -64,6 +65,9 @@ func parseReference(s string) (Reference, error) {
 	if rest, ok := strings.CutPrefix(s, "docker://"); ok {
 		return parseRegistry(rest)
 	}
+	if filepath.VolumeName(s) != "" || filepath.ToSlash(s) != s { // only on Windows
+		return parsePath(kindPath, s)
+	}
 	first, _, ok := strings.Cut(s, "/")
 	switch {
 	case !ok && strings.Contains(s, ":"):
@@ -78,8 +82,9 @@ func parseReference(s string) (Reference, error) {
 }
 
 func parsePath(kind Kind, s string) (Reference, error) {
-	path, which, _ := strings.Cut(s, ":")
-	if path == "" {
+	drive := filepath.VolumeName(s)
+	path, which, _ := strings.Cut(s[len(drive):], ":")
+	if path = drive + path; path == "" {
 		return Reference{}, fmt.Errorf("no path")
 	}
 	r := Reference{Kind: kind, Path: path}

@@ -16,9 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"roost/images"
+	"roost/images/filesystem"
 	"roost/images/frame"
 	"roost/images/release"
 )
@@ -179,7 +178,7 @@ func (g *Registry) fail(w http.ResponseWriter, r *http.Request, err error) {
 	var f *httpError
 	switch {
 	case errors.As(err, &f):
-	case errors.Is(err, ErrNoSpace), errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
+	case errors.Is(err, ErrNoSpace), errors.Is(err, filesystem.ErrFull), errors.Is(err, filesystem.ErrQuota):
 		f = httpErrorf(http.StatusInsufficientStorage, "UNKNOWN", "no space left in the registry")
 	case errors.Is(err, ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		f = httpErrorf(http.StatusNotFound, "MANIFEST_UNKNOWN", "not found")
