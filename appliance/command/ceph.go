@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
-	"roost/appliance/component/ceph"
+	"roost/appliance/component/access"
 )
 
 // Ceph returns the roost ceph command.
 func Ceph() *cobra.Command {
 	var dir string
-	access := &cobra.Command{
+	get := &cobra.Command{
 		Use:     "access [DIR]",
 		Aliases: []string{"credentials"},
 		Short:   "Get credentials for ceph, rados, rbd and S3 clients",
@@ -34,9 +34,9 @@ func Ceph() *cobra.Command {
 			"  . edge-ceph/s3.env && aws s3 ls",
 		Args: cli.PathArg("dir", &dir),
 	}
-	access.Flags().StringVar(&dir, "dir", ".", "output directory, same as DIR; the keys are readable only by you")
-	personal := access.Flags().Bool("personal", false, personalUsage)
-	access.RunE = func(c *cobra.Command, _ []string) error {
+	get.Flags().StringVar(&dir, "dir", ".", "output directory, same as DIR; the keys are readable only by you")
+	personal := get.Flags().Bool("personal", false, personalUsage)
+	get.RunE = func(c *cobra.Command, _ []string) error {
 		site, err := connect(c)
 		if err != nil {
 			return err
@@ -49,7 +49,7 @@ func Ceph() *cobra.Command {
 		if dir, err = filepath.Abs(dir); err != nil {
 			return fmt.Errorf("cannot write Ceph credentials: %w", err)
 		}
-		files, err := ceph.NewAccess(credentials, dir)
+		files, err := access.NewCeph(credentials, dir)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func Ceph() *cobra.Command {
 		fmt.Fprintf(c.OutOrStdout(), "Wrote the keyrings of %s to %s.\n", strings.Join(files.Users, " and "), dir)
 		return nil
 	}
-	return cli.Noun("ceph", "Access and repair the site's Ceph cluster", access, cephRaiseFullRatioCommand(),
+	return cli.Noun("ceph", "Access and repair the site's Ceph cluster", get, cephRaiseFullRatioCommand(),
 		cephRebuildCommand(), cephRestartOSDCommand(), cephRecreateOSDCommand(), cephResetMonitorCommand(),
 		cephPruneCommand())
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
-	"roost/appliance/component/kubernetes"
+	"roost/appliance/component/access"
 )
 
 // Kubernetes returns the roost kubernetes command.
@@ -38,7 +38,7 @@ func Kubernetes() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		key, request, err := kubernetes.NewAccess()
+		key, request, err := access.NewKubernetesRequest()
 		if err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func Kubernetes() *cobra.Command {
 			fmt.Fprintf(c.ErrOrStderr(), "The kubeconfig works while this runs: roost site forward kubernetes --site hub:%s\n",
 				own.Site)
 		}
-		text, err := kubernetes.Kubeconfig(site.Name, credentials, key)
+		text, err := access.Kubeconfig(site.Name, credentials, key)
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
-	"roost/appliance/component/openstack"
+	"roost/appliance/component/access"
 	"roost/images/durable"
 )
 
@@ -38,11 +38,11 @@ func OpenStack() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			issued, err := requestAccess(c, site, openstack.Name, personal)
+			issued, err := requestAccess(c, site, "openstack", personal)
 			if err != nil {
 				return err
 			}
-			access, err := openstack.NewCredentials(record.Name, issued)
+			cloud, err := access.NewOpenStack(record.Name, issued)
 			if err != nil {
 				return err
 			}
@@ -50,7 +50,7 @@ func OpenStack() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("cannot write credentials: %w", err)
 			}
-			return saveCredentials(dir, access)
+			return saveCredentials(dir, cloud)
 		},
 	}
 	credentials.Flags().BoolVar(&personal, "personal", false, personalUsage)
@@ -58,9 +58,9 @@ func OpenStack() *cobra.Command {
 		credentials, openstackRestoreCommand(), openstackMoveDisksCommand())
 }
 
-func saveCredentials(dir string, access *openstack.Credentials) error {
+func saveCredentials(dir string, cloud *access.OpenStack) error {
 	ca := filepath.Join(dir, "ca.crt")
-	clouds, err := access.Clouds(ca)
+	clouds, err := cloud.Clouds(ca)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func saveCredentials(dir string, access *openstack.Credentials) error {
 	if err != nil {
 		return fmt.Errorf("cannot write credentials: %w", err)
 	}
-	texts := map[string][]byte{"ca.crt": access.Root(), "clouds.yaml": clouds, "openrc": access.Shell(ca)}
+	texts := map[string][]byte{"ca.crt": cloud.Root(), "clouds.yaml": clouds, "openrc": cloud.Shell(ca)}
 	for name, text := range texts {
 		if err := files.Write(name, text); err != nil {
 			return fmt.Errorf("cannot write credentials: %w", err)

@@ -13,7 +13,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/client"
-	"roost/appliance/component/kubernetes"
+	"roost/appliance/component/access"
 	"roost/appliance/trust"
 )
 
@@ -193,7 +193,7 @@ func TestYearsApart(t *testing.T) {
 // kubeconfigEnds gets access to Kubernetes as roost kubernetes kubeconfig does.
 func kubeconfigEnds(t *testing.T, site *client.Client) time.Time {
 	t.Helper()
-	key, join, err := kubernetes.NewAccess()
+	key, join, err := access.NewKubernetesRequest()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +201,7 @@ func kubeconfigEnds(t *testing.T, site *client.Client) time.Time {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := kubernetes.Kubeconfig("lab", material, key); err != nil {
+	if _, err := access.Kubeconfig("lab", material, key); err != nil {
 		t.Error(err)
 	}
 	return endOf(t, material.Certificates["operator"])

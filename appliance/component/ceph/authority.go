@@ -15,20 +15,21 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/access"
 	"roost/appliance/spec"
 )
 
 // The site's Ceph secrets.
 const (
-	secretFSID = "fsid" // cluster ID; not confidential
-	secretSeed = "seed" // 32 bytes from which all keys are derived
+	secretFSID = access.CephFSID // cluster ID; not confidential
+	secretSeed = "seed"          // 32 bytes from which all keys are derived
 )
 
 // Object gateway credentials that are issued to hosts and operators.
 const (
-	secretEndpoint = "objects.endpoint" // URL; not confidential
-	secretAccess   = "objects.access"   // access key of the first user
-	secretSecret   = "objects.secret"   // secret key of the first user
+	secretEndpoint = access.S3Endpoint  // URL; not confidential
+	secretAccess   = access.S3AccessKey // access key of the first user
+	secretSecret   = access.S3SecretKey // secret key of the first user
 )
 
 // Ceph users. Those of daemons and OSDs are created on demand.

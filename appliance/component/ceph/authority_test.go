@@ -11,6 +11,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/component"
+	"roost/appliance/component/access"
 	"roost/appliance/component/componenttest"
 	"roost/appliance/spec"
 )
@@ -124,20 +125,20 @@ func TestAuthority(t *testing.T) {
 			t.Errorf("%s: got %s at %s", name, got, out.Address)
 		}
 		if test.by.Host == nil {
-			access, err := NewAccess(out, "/x")
-			if err != nil || !strings.Contains(access.Files["ceph.conf"], string(have[secretFSID])) ||
-				len(access.Users) == 0 {
-				t.Fatalf("%s: got %+v, %v", name, access, err)
+			got, err := access.NewCeph(out, "/x")
+			if err != nil || !strings.Contains(got.Files["ceph.conf"], string(have[secretFSID])) ||
+				len(got.Users) == 0 {
+				t.Fatalf("%s: got %+v, %v", name, got, err)
 			}
-			for _, user := range access.Users {
-				if !strings.Contains(access.Files["ceph."+user+".keyring"], "["+user+"]\n\tkey = AQAAAA") {
-					t.Errorf("%s: got %+v", name, access)
+			for _, user := range got.Users {
+				if !strings.Contains(got.Files["ceph."+user+".keyring"], "["+user+"]\n\tkey = AQAAAA") {
+					t.Errorf("%s: got %+v", name, got)
 				}
 			}
 			for _, line := range []string{"AWS_ENDPOINT_URL='https://10.77.0.2:7480'", "AWS_CA_BUNDLE='/x/ca.crt'",
 				"AWS_SECRET_ACCESS_KEY='" + string(out.Secrets[secretSecret]) + "'"} {
-				if strings.Contains(access.Files["s3.env"], line) != strings.Contains(test.want, "objects") {
-					t.Errorf("%s: got %s", name, access.Files["s3.env"])
+				if strings.Contains(got.Files["s3.env"], line) != strings.Contains(test.want, "objects") {
+					t.Errorf("%s: got %s", name, got.Files["s3.env"])
 				}
 			}
 		}
@@ -146,7 +147,7 @@ func TestAuthority(t *testing.T) {
 			t.Errorf("%s gets the seed", name)
 		}
 	}
-	if _, err := NewAccess(&api.Credentials{}, "/x"); err == nil {
+	if _, err := access.NewCeph(&api.Credentials{}, "/x"); err == nil {
 		t.Error("access from nothing")
 	}
 }

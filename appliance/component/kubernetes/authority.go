@@ -15,16 +15,17 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/component"
+	"roost/appliance/component/access"
 	"roost/appliance/spec"
 )
 
 // The CAs of a cluster. They are separate so that each certificate has only one use: clients of the API server, for
 // example, do not trust a kubelet's serving certificate.
 const (
-	clusterCA = "cluster-ca" // clients of the API server, and the API server
-	proxyCA   = "proxy-ca"   // the API server and aggregated API servers
-	nodeCA    = "node-ca"    // kubelet serving certificates
-	storeCA   = "store-ca"   // the site's store and its clients in the control plane
+	clusterCA = access.KubernetesCA // clients of the API server, and the API server
+	proxyCA   = "proxy-ca"          // the API server and aggregated API servers
+	nodeCA    = "node-ca"           // kubelet serving certificates
+	storeCA   = "store-ca"          // the site's store and its clients in the control plane
 )
 
 // Secrets that all controllers share.
@@ -93,7 +94,7 @@ const (
 	certToStore    = "to-store"
 	certFront      = "front-proxy"
 	certRoost      = "roost"
-	certOperator   = "operator"
+	certOperator   = access.KubernetesOperator
 	certPolicy     = "policy"
 	certVolumes    = "volumes"
 	certMetrics    = "metrics"

@@ -19,6 +19,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/component"
+	"roost/appliance/component/access"
 	"roost/appliance/spec"
 )
 
@@ -237,7 +238,7 @@ func TestIssueRefuses(t *testing.T) {
 // TestKubeconfig gives an operator the rights of their role for a day.
 func TestKubeconfig(t *testing.T) {
 	have := found(t)
-	key, join, err := NewAccess()
+	key, join, err := access.NewKubernetesRequest()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -254,7 +255,7 @@ func TestKubeconfig(t *testing.T) {
 	if got := leaf.Subject.String(); got != "CN=ann,O=roost:reader" || leaf.NotAfter.After(noon().Add(25*time.Hour)) {
 		t.Errorf("certificate of %s until %s", got, leaf.NotAfter)
 	}
-	text, err := Kubeconfig("edge", out, key)
+	text, err := access.Kubeconfig("edge", out, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -264,7 +265,7 @@ func TestKubeconfig(t *testing.T) {
 			t.Errorf("no %s in\n%s", want, text)
 		}
 	}
-	if _, err := Kubeconfig("edge", &api.Credentials{}, key); err == nil {
+	if _, err := access.Kubeconfig("edge", &api.Credentials{}, key); err == nil {
 		t.Error("makes a kubeconfig of nothing")
 	}
 }

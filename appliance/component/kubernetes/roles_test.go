@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/access"
 )
 
 // servers returns a placement of the hosts h1, h2 and so on, each with an optional state: "h2 joining". The first one
@@ -310,7 +311,7 @@ func TestServiceAtSiteAddress(t *testing.T) {
 func TestKubeconfigWithoutSiteAddress(t *testing.T) {
 	by := component.Requester{Operator: "ann", Role: "admin", Placement: servers("h1", "h2", "h3 joining")}
 	by.Placement.Active = "h2"
-	key, request, err := NewAccess()
+	key, request, err := access.NewKubernetesRequest()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -318,7 +319,7 @@ func TestKubeconfigWithoutSiteAddress(t *testing.T) {
 	if err != nil || out.Address != "https://10.77.0.3:6443" {
 		t.Fatalf("got %+v, %v", out, err)
 	}
-	text, err := Kubeconfig("edge", out, key)
+	text, err := access.Kubeconfig("edge", out, key)
 	if err != nil || !strings.Contains(string(text), `"cluster": "edge-10.77.0.2"`) ||
 		strings.Contains(string(text), "10.77.0.4") {
 		t.Errorf("got %s, %v", text, err)

@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/access"
 )
 
 // Name is the name of the site-wide component. Its controller and compute parts on hosts are separate components.
@@ -25,7 +26,7 @@ const (
 )
 
 // userSecret returns the name of the secret with a keystone user's password.
-func userSecret(user string) string { return "user." + user }
+func userSecret(user string) string { return access.KeystoneUser + user }
 
 // operatorUsers maps the keystone user of each operator role to its equivalent keystone role.
 func operatorUsers() map[string]string {

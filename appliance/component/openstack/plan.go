@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/access"
 	"roost/appliance/spec"
 )
 
@@ -135,7 +136,7 @@ func (p plan) url(port int, path string) string {
 	return fmt.Sprintf("https://%s:%d%s", host, port, path)
 }
 
-func (p plan) keystone() string { return p.url(5000, "/v3") }
+func (p plan) keystone() string { return p.url(access.KeystonePort, "/v3") }
 
 // service has the settings in which OpenStack's services differ; [service.unit] adds the common ones.
 type service struct {

@@ -1,30 +1,40 @@
-package kubernetes
+package access
 
 import (
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/url"
 
 	"roost/appliance/api"
+	"roost/appliance/api/certificate"
 )
 
-// NewAccess generates a key for an operator, and the request for its certificate.
-func NewAccess() (key []byte, join api.CredentialRequest, err error) {
-	if key, err = newKey(); err != nil {
+// NewKubernetesRequest generates a key for an operator, and the request for its certificate.
+func NewKubernetesRequest() (key []byte, join api.CredentialRequest, err error) {
+	private, err := certificate.NewKey()
+	if err != nil {
 		return nil, join, err
 	}
-	request, err := newRequest(key)
-	return key, api.CredentialRequest{Schema: 1, Requests: map[string]string{certOperator: request}}, err
+	der, err := x509.MarshalECPrivateKey(private)
+	if err != nil {
+		return nil, join, fmt.Errorf("cannot generate key: %w", err)
+	}
+	key = pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})
+	request, err := certificate.Request(private)
+	return key, api.CredentialRequest{Schema: 1, Requests: map[string]string{KubernetesOperator: request}}, err
 }
 
 // Kubeconfig returns a self-contained kubeconfig for a site's cluster, with the server address, CA, client certificate
 // and key. Each alternative server gets a context of its own, named SITE-ADDRESS.
 func Kubeconfig(site string, material *api.Credentials, key []byte) ([]byte, error) {
-	authority, cert := material.Authorities[clusterCA], material.Certificates[certOperator]
+	authority, cert := material.Authorities[KubernetesCA], material.Certificates[KubernetesOperator]
 	if material.Address == "" || authority == "" || cert == "" {
 		return nil, errors.New("cannot create kubeconfig: the site's response has no address, CA or certificate")
 	}
+	type object = map[string]any
 	var clusters, contexts []any
 	for i, server := range append([]string{material.Address}, material.Alternatives...) {
 		name := site

@@ -1,0 +1,56 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+)
+
+// Ceph has the files that standard clients need to use a site's Ceph.
+type Ceph struct {
+	Users []string // the operator's personal user, or the shared ones of their role
+	// content by file name: ceph.conf, ceph.env and a keyring per user; with a gateway also s3.env and ca.crt
+	Files map[string]string
+}
+
+// NewCeph renders the files for the directory dir from the credentials that the site issued to an operator.
+func NewCeph(material *api.Credentials, dir string) (*Ceph, error) {
+	config := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\n", material.Secrets[CephFSID], material.Address)
+	out := &Ceph{Files: map[string]string{"ceph.conf": config}}
+	for _, user := range slices.Sorted(maps.Keys(material.Secrets)) {
+		if strings.HasPrefix(user, "client.") {
+			out.Users = append(out.Users, user)
+			out.Files["ceph."+user+".keyring"] = fmt.Sprintf("[%s]\n\tkey = %s\n", user, material.Secrets[user])
+		}
+	}
+	if len(out.Users) == 0 || material.Address == "" || material.Secrets[CephFSID] == nil {
+		return nil, errors.New("cannot use Ceph: the site's response has no address, cluster ID or key")
+	}
+	user := out.Users[len(out.Users)-1] // client.volumes rather than client.files
+	out.Files["ceph.env"] = export("CEPH_CONF", filepath.Join(dir, "ceph.conf")) +
+		export("CEPH_ARGS", "--name "+user) + export("CEPH_KEYRING", filepath.Join(dir, "ceph."+user+".keyring"))
+	if endpoint := material.Secrets[S3Endpoint]; endpoint != nil {
+		out.Files["ca.crt"] = material.Authorities["site"]
+		out.Files["s3.env"] = environment(string(endpoint), material, filepath.Join(dir, "ca.crt"))
+	}
+	return out, nil
+}
+
+// environment returns the credentials of the gateway's first user as the shell variables that S3 clients read.
+func environment(endpoint string, material *api.Credentials, ca string) (text string) {
+	for _, pair := range [][2]string{{"ENDPOINT_URL", endpoint}, {"REGION", "default"},
+		{"ACCESS_KEY_ID", string(material.Secrets[S3AccessKey])},
+		{"SECRET_ACCESS_KEY", string(material.Secrets[S3SecretKey])}, {"CA_BUNDLE", ca}} {
+		text += export("AWS_"+pair[0], pair[1])
+	}
+	return text
+}
+
+func export(name, value string) string {
+	return fmt.Sprintf("export %s='%s'\n", name, strings.ReplaceAll(value, "'", `'\''`))
+}
