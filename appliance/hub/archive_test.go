@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/hub"
+	"roost/appliance/hub/archive"
 	"roost/appliance/hub/database"
 )
 
@@ -66,7 +66,7 @@ func TestScheduledBackups(t *testing.T) {
 	f.config.Dir, f.config.Database = "restored", ""
 	file := must(os.Open("hub.backup"))
 	defer file.Close()
-	check(t, hub.Restore(t.Context(), database.Location{Dir: f.config.Dir}, file, f.Key))
+	check(t, archive.Restore(t.Context(), database.Location{Dir: f.config.Dir}, file, f.Key))
 	f.start()
 	f.awaitSites("name=shop", 1)
 	f.stop() // before the working directory changes back

@@ -3,7 +3,6 @@ package hub
 import (
 	"cmp"
 	"context"
-	"crypto/ecdsa"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -100,15 +99,6 @@ func storedCharter(ctx context.Context, db *database.DB, initial *api.SignedDocu
 		return nil, err
 	}
 	return newestCharter(initial, stored.Charter)
-}
-
-// checkCharterOf returns an error unless a charter is valid, and has a key as its fleet key or spare key.
-func checkCharterOf(key *ecdsa.PublicKey, signed *api.SignedDocument) error {
-	f, err := charter.Open(cmp.Or(signed, &api.SignedDocument{}).Key, api.FleetDocuments{Charter: signed})
-	if err != nil {
-		return err
-	}
-	return charter.UseKey(new(f.Charter), key)
 }
 
 // takeDocuments stores a newer charter and list of people.

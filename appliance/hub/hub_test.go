@@ -21,6 +21,7 @@ import (
 	"roost/appliance/api/certificate"
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub"
+	"roost/appliance/hub/archive"
 	"roost/appliance/hub/database"
 	"roost/appliance/hub/database/databasetest"
 	"roost/appliance/hub/hubclient"
@@ -124,12 +125,12 @@ func testRestore(t *testing.T, url string) {
 	f.config.Dir, f.config.Database = filepath.Join(t.TempDir(), "new"), other
 	check(t, f.NewHub(f.config.Dir, "https://"+f.address))
 	at, text := database.Location{Dir: f.config.Dir, URL: f.config.Database}, backup.Bytes()
-	if hub.Restore(t.Context(), at, bytes.NewReader(text), f.Admin) == nil ||
-		hub.Restore(t.Context(), at, bytes.NewReader(text[:len(text)-9]), f.Key) == nil {
+	if archive.Restore(t.Context(), at, bytes.NewReader(text), f.Admin) == nil ||
+		archive.Restore(t.Context(), at, bytes.NewReader(text[:len(text)-9]), f.Key) == nil {
 		t.Error("it restored with another key, or from a truncated file")
 	}
-	check(t, hub.Restore(t.Context(), at, bytes.NewReader(text), f.Key))
-	if hub.Restore(t.Context(), at, bytes.NewReader(text), f.Key) == nil {
+	check(t, archive.Restore(t.Context(), at, bytes.NewReader(text), f.Key))
+	if archive.Restore(t.Context(), at, bytes.NewReader(text), f.Key) == nil {
 		t.Error("it restored over a database with sites")
 	}
 	f.start()

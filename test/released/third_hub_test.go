@@ -15,6 +15,7 @@ import (
 	"roost/appliance/control"
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub"
+	"roost/appliance/hub/archive"
 	"roost/appliance/hub/database"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
@@ -143,7 +144,7 @@ func checkMetrics(t *testing.T, admin *hubclient.Client) {
 func TestThirdHubBackup(t *testing.T) {
 	s, dir := openThird(t), t.TempDir()
 	file := bytes.NewReader(readFile(t, s.path("operator/hub.backup")))
-	if err := hub.Restore(t.Context(), database.Location{Dir: dir}, file, s.key(t, "fleet.key")); err != nil {
+	if err := archive.Restore(t.Context(), database.Location{Dir: dir}, file, s.key(t, "fleet.key")); err != nil {
 		t.Fatal(err)
 	}
 	recorded := readAnswers(t, s.path("hub-answers.json"))

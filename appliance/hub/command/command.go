@@ -22,6 +22,7 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/hub"
+	"roost/appliance/hub/archive"
 	"roost/appliance/hub/database"
 	"roost/appliance/spec/document"
 	"roost/appliance/trust"
@@ -234,7 +235,7 @@ func restoreCommand() *cobra.Command {
 		}
 		defer file.Close()
 		at := location(args[0])
-		if err := hub.Restore(c.Context(), at, file, key); err != nil {
+		if err := archive.Restore(c.Context(), at, file, key); err != nil {
 			return err
 		}
 		how, flag := "with", ""

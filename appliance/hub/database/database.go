@@ -25,8 +25,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
 	_ "modernc.org/sqlite" // the driver "sqlite"
+
+	"roost/images/filesystem"
 )
 
 // Table is the name of a table.
@@ -127,15 +128,20 @@ func (db *DB) connectSQLite(ctx context.Context, at Location, writer bool) error
 		if db.lock, err = os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600); err != nil {
 			return err
 		}
-		if unix.Flock(int(db.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+		if filesystem.TryLock(db.lock) != nil {
 			return ErrLocked
 		}
 		// SQLite gives its other files the mode of this one. The call fails if the file exists.
-		_ = unix.Mknod(path, unix.S_IFREG|0o600, 0)
+		if file, err := filesystem.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+			file.Close()
+		}
 	} else if _, err := os.Stat(path); err != nil {
 		return err
 	}
 	const options = "_pragma=busy_timeout(10000)&_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)"
+	if path = filepath.ToSlash(path); path[0] != '/' { // a drive would be read as the host
+		path = "/" + path
+	}
 	name := &url.URL{Scheme: "file", Path: path, RawQuery: options}
 	if db.pool, err = sql.Open("sqlite", name.String()); err == nil {
 		db.conn, err = db.pool.Conn(ctx)
