@@ -1,9 +1,10 @@
+//go:build linux
+
 package backup
 
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -24,15 +25,6 @@ type noDumps struct{}
 
 func (noDumps) Refresh(context.Context) error                            { return nil }
 func (noDumps) Latest(context.Context) (*os.File, *api.CloudDump, error) { return nil, nil, nil }
-
-// ErrNoDump reports that a backup has no dump.
-var ErrNoDump = errors.New("cannot restore OpenStack: the backup does not contain its databases; use another backup")
-
-// frameHeader returns the header of the skippable frame that holds a dump.
-func frameHeader(size int64) []byte {
-	const magic = 0x184d2a50 // frozen: part of the format
-	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, magic), uint32(size))
-}
 
 // refreshDump precedes a backup. It does not hold the mutex, on which the site's status depends.
 func (m *Manager) refreshDump(ctx context.Context) {

@@ -1,3 +1,5 @@
+//go:build linux
+
 package backup
 
 import (
@@ -7,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,13 +26,6 @@ type folder interface {
 	files() ([]string, error) // names of the regular files
 	rename(from, to string) error
 	remove(name string) error
-}
-
-type folderFile interface {
-	io.ReadWriteCloser
-	io.ReaderAt
-	Stat() (fs.FileInfo, error)
-	Sync() error
 }
 
 // storeIn stores a backup in a folder, and deletes the expired backups of this site there. The file gets its final

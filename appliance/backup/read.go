@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -24,6 +25,9 @@ import (
 )
 
 const documentLimit = 1 << 20 // bytes of manifest and signature
+
+// ErrNoDump reports that a backup has no dump.
+var ErrNoDump = errors.New("cannot restore OpenStack: the backup does not contain its databases; use another backup")
 
 // Backup is a verified backup file.
 type Backup struct {
@@ -240,4 +244,11 @@ func (b *Backup) AddRecipient(w io.Writer, key string, by *trust.Authority, to c
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
 	return finish(archive, &m, by)
+}
+
+type folderFile interface {
+	io.ReadWriteCloser
+	io.ReaderAt
+	Stat() (fs.FileInfo, error)
+	Sync() error
 }

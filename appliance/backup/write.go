@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"crypto"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -159,4 +160,10 @@ func encrypt(w io.Writer, to age.Recipient, frame io.Reader, write func(io.Write
 		return err
 	}
 	return encrypted.Close()
+}
+
+// frameHeader returns the header of the skippable frame that holds a dump.
+func frameHeader(size int64) []byte {
+	const magic = 0x184d2a50 // frozen: part of the format
+	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, magic), uint32(size))
 }

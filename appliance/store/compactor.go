@@ -9,8 +9,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sys/unix"
 
+	"roost/images/filesystem"
 	"roost/images/sleep"
 )
 
@@ -135,11 +135,11 @@ func (s *Store) defragIfNeeded(ctx context.Context) error {
 // the disk, and etcd exits if it then cannot write its log.
 func (s *Store) defrag() error {
 	const segment = 64 << 20 // of the log
-	var disk unix.Statfs_t
-	if err := unix.Statfs(s.etcd.Server.Cfg.DataDir, &disk); err != nil {
+	_, free, err := filesystem.Space(s.etcd.Server.Cfg.DataDir)
+	if err != nil {
 		return fmt.Errorf("cannot determine the free disk space: %w", err)
 	}
-	if need := s.bytesInUse()/8*9 + segment; int64(disk.Bavail)*disk.Bsize < need {
+	if need := s.bytesInUse()/8*9 + segment; free < need {
 		return fmt.Errorf("a copy of the database needs %d MiB of free disk space", need>>20)
 	}
 	return s.etcd.Server.Backend().Defrag()

@@ -17,9 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"roost/images/durable"
+	"roost/images/filesystem"
 )
 
 // Directories below [Config.Dir]. It is an OCI layout, into which package depot writes uploaded blobs.
@@ -84,9 +83,7 @@ func (f *files) space() (size, available int64, err error) {
 	if f.config.Space != nil {
 		size, free, err = f.config.Space()
 	} else {
-		var s unix.Statfs_t
-		err = unix.Statfs(filepath.Dir(f.config.Dir), &s)
-		size, free = int64(s.Blocks)*s.Frsize, int64(s.Bavail)*s.Frsize
+		size, free, err = filesystem.Space(filepath.Dir(f.config.Dir))
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("cannot determine the free disk space: %w", err)

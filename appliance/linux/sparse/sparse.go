@@ -9,16 +9,12 @@ package sparse
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -97,12 +93,6 @@ func (w *Writer) KeepAlive() error {
 // End completes the stream.
 func (w *Writer) End(t Trailer) error { return w.write(header{End: &t}, nil) }
 
-// Buffer returns memory that suits direct I/O, and a function that frees it.
-func Buffer(size int) ([]byte, func(), error) {
-	b, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
-	return b, func() { _ = unix.Munmap(b) }, err
-}
-
 // IsZero reports whether all bytes are zero.
 func IsZero(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }
 
@@ -115,27 +105,6 @@ func (w *Writer) Copy(from io.ReaderAt, buffer []byte, offset int64) error {
 	}
 	_, err := w.WriteAt(buffer, offset)
 	return err
-}
-
-// File sends the first size bytes of a file as the next disk, without its holes. The file may use direct I/O.
-func (w *Writer) File(ctx context.Context, name string, f *os.File, size int64) error {
-	const block = 1 << 20
-	buffer, free, err := Buffer(block)
-	if err != nil {
-		return err
-	}
-	defer free()
-	err = w.Disk(name, size)
-	for offset := int64(0); err == nil && ctx.Err() == nil; offset += block {
-		if offset, err = f.Seek(offset, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) || offset >= size {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		offset -= offset % block
-		err = w.Copy(f, buffer[:min(block, size-offset)], offset)
-	}
-	return errors.Join(err, ctx.Err())
 }
 
 // Reader reads a stream.

@@ -13,9 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"roost/appliance/api"
+	"roost/images/filesystem"
 )
 
 const (
@@ -93,11 +92,11 @@ func (im *Importer) CheckSpace(n int64) error {
 
 // spareSpace returns the free bytes of a file system, less a reserve for the site's store and the databases.
 func spareSpace(dir string) (int64, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
+	size, free, err := filesystem.Space(dir)
+	if err != nil {
 		return 0, fmt.Errorf("cannot determine the free space of %s: %w", dir, err)
 	}
-	return max(int64(s.Bavail)*s.Bsize-min(int64(s.Blocks)*s.Bsize/10, 4<<30), 0), nil
+	return max(free-min(size/10, 4<<30), 0), nil
 }
 
 // stage appends r to the staged file, which will have total bytes; 0 if that is unknown. It keeps what has arrived
