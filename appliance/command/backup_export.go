@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -19,7 +20,7 @@ import (
 type BackupReader interface {
 	Password(ctx context.Context, target *spec.BackupTarget, root *ecdsa.PrivateKey) (string, error)
 	List(ctx context.Context, target *spec.BackupTarget, password string) (*api.DataBackups, error)
-	Export(ctx context.Context, target *spec.BackupTarget, password, ref, dir string) error
+	Export(ctx context.Context, from *api.DataRepository, ref, dir string, notes io.Writer) error
 }
 
 func backupExportCommand(reader BackupReader) *cobra.Command {
@@ -48,7 +49,7 @@ func backupExportCommand(reader BackupReader) *cobra.Command {
 			_, err := fmt.Fprintln(c.OutOrStdout(), cli.Printable(password))
 			return err
 		case len(args) == 3:
-			return reader.Export(c.Context(), target, password, args[1], args[2])
+			return reader.Export(c.Context(), from, args[1], args[2], c.ErrOrStderr())
 		}
 		all, err := reader.List(c.Context(), target, password)
 		if err != nil {

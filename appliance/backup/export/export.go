@@ -15,6 +15,7 @@ import (
 	"roost/appliance/backup/repository"
 	"roost/appliance/backup/worker/serve"
 	"roost/appliance/spec"
+	"roost/images/filesystem"
 )
 
 // Reader reads repositories, and never changes them.
@@ -36,9 +37,9 @@ func (Reader) List(ctx context.Context, target *spec.BackupTarget, password stri
 	return serve.Describe(all), err
 }
 
-// Export writes the backup that ref selects to a new directory.
-func (Reader) Export(ctx context.Context, target *spec.BackupTarget, password, ref, dir string) error {
-	r, err := repository.Open(ctx, repository.Config{Target: target, Password: password, ReadOnly: true})
+// Export writes the backup that ref selects to a new directory. It reports to notes what this system omits.
+func (Reader) Export(ctx context.Context, from *api.DataRepository, ref, dir string, notes io.Writer) error {
+	r, err := repository.Open(ctx, repository.Config{Target: &from.Target, Password: from.Password, ReadOnly: true})
 	if err != nil {
 		return err
 	}
@@ -51,10 +52,13 @@ func (Reader) Export(ctx context.Context, target *spec.BackupTarget, password, r
 	if err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	if err := filesystem.Mkdir(dir, 0o700); err != nil {
 		return fmt.Errorf("cannot export: %w", err)
 	}
 	b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.ID == found.ID })]
+	if b.Tree != nil && treeNote != "" {
+		fmt.Fprintln(notes, treeNote)
+	}
 	if err := writeFiles(ctx, r, b, dir); err != nil {
 		return fmt.Errorf("cannot export to %s: %w", dir, err)
 	}
@@ -95,6 +99,7 @@ func writeFiles(ctx context.Context, r *repository.Repository, b *repository.Bac
 	}
 	for _, d := range b.Disks { // damage to one leaves the others usable
 		err = errors.Join(err, write(d.Name+".raw", func(file *os.File) error {
+			filesystem.AllowHoles(file)
 			return cmp.Or(file.Truncate(d.Size), r.ReadDisk(ctx, b, d.Name, file))
 		}))
 	}

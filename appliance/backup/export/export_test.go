@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"roost/appliance/api"
 	"roost/appliance/backup/repository"
 	"roost/appliance/spec"
 )
@@ -38,8 +39,9 @@ func TestExportBackup(t *testing.T) {
 	if all, err := (Reader{}).List(t.Context(), config.Target, "p"); err != nil || len(all.Items) != 1 {
 		t.Fatalf("the backups are %v: %v", all, err)
 	}
+	from := &api.DataRepository{Target: *config.Target, Password: "p"}
 	dir := filepath.Join(t.TempDir(), "web")
-	if err := (Reader{}).Export(t.Context(), config.Target, "p", "vm/web", dir); err != nil {
+	if err := (Reader{}).Export(t.Context(), from, "vm/web", dir, t.Output()); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string][]byte{"sda.raw": disk, "tpm.gz": []byte("tpm")} {
@@ -47,7 +49,7 @@ func TestExportBackup(t *testing.T) {
 			t.Errorf("%s has %d bytes: %v", name, len(got), err)
 		}
 	}
-	if (Reader{}).Export(t.Context(), config.Target, "p", "web", dir) == nil {
+	if (Reader{}).Export(t.Context(), from, "web", dir, t.Output()) == nil {
 		t.Error("an earlier export was overwritten")
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"roost/appliance/api"
 	"roost/appliance/backup/repository"
 	"roost/appliance/spec"
 )
@@ -41,7 +42,8 @@ func exportTree(t *testing.T, parent, item string, entries ...repository.Entry) 
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	return Reader{}.Export(t.Context(), target, "p", item, filepath.Join(parent, "out"))
+	from := &api.DataRepository{Target: *target, Password: "p"}
+	return Reader{}.Export(t.Context(), from, item, filepath.Join(parent, "out"), t.Output())
 }
 
 func TestExportFiles(t *testing.T) {
