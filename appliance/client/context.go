@@ -17,6 +17,7 @@ import (
 
 	"roost/images"
 	"roost/images/durable"
+	"roost/images/filesystem"
 )
 
 // Context is an operator's access to one site: its controllers, its root certificate, and the operator's certificate.
@@ -40,7 +41,7 @@ type Context struct {
 
 // KeyPath returns the path of the user's own key. The key is shared by all sites, and never leaves this computer.
 func KeyPath() (string, error) {
-	directory, err := os.UserConfigDir()
+	directory, err := filesystem.ConfigDir()
 	if err != nil {
 		return "", fmt.Errorf("cannot find your key: %w", err)
 	}
@@ -54,10 +55,10 @@ func ContextPath(name string) (string, error) {
 	if name == "" {
 		name = os.Getenv("ROOST_SITE")
 	}
-	if strings.Contains(name, "/") || strings.HasSuffix(name, ".json") {
+	if strings.Contains(filepath.ToSlash(name), "/") || strings.HasSuffix(name, ".json") {
 		return name, nil
 	}
-	directory, err := os.UserConfigDir()
+	directory, err := filesystem.ConfigDir()
 	if err != nil {
 		return "", fmt.Errorf("cannot find site: %w", err)
 	}
@@ -80,7 +81,7 @@ func ContextPath(name string) (string, error) {
 
 // Known returns the names of the sites that have a context in the user's configuration directory.
 func Known() []string {
-	directory, err := os.UserConfigDir()
+	directory, err := filesystem.ConfigDir()
 	if err != nil {
 		return nil
 	}
@@ -228,11 +229,11 @@ func (c *Context) Save(path string) error {
 	if err != nil {
 		return fmt.Errorf("cannot save site: %w", err)
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := filesystem.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("cannot save site: %w", err)
 	}
 	// other commands may save concurrently
-	next, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new-")
+	next, err := filesystem.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new-")
 	if err != nil {
 		return fmt.Errorf("cannot save site: %w", err)
 	}

@@ -2,7 +2,6 @@ package command
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/component/access"
+	"roost/images/filesystem"
 )
 
 // Ceph returns the roost ceph command.
@@ -53,11 +53,11 @@ func Ceph() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := filesystem.MkdirAll(dir, 0o700); err != nil {
 			return fmt.Errorf("cannot write Ceph credentials: %w", err)
 		}
 		for name, text := range files.Files {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			if err := filesystem.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 				return fmt.Errorf("cannot write Ceph credentials: %w", err)
 			}
 		}

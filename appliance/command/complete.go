@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,7 +36,7 @@ func querySite(c *cobra.Command, list func(context.Context, *client.Client) ([]s
 
 // CompleteSite completes the value of --site with the names of configured sites, or with files.
 func CompleteSite(_ *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
-	if strings.Contains(word, "/") {
+	if isPath(word) {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	return client.Known(), cobra.ShellCompDirectiveNoFileComp

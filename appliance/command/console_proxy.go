@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,6 +50,9 @@ func proxyConsole(c *cobra.Command, own *client.Context, ticket *api.Ticket, o l
 		return err
 	}
 	fmt.Fprintln(c.ErrOrStderr(), "The console works while this command runs; Ctrl-C ends it.")
+	if runtime.GOOS == "darwin" {
+		fmt.Fprintln(c.ErrOrStderr(), "If Safari cannot open the link or sign in, use Chrome or Firefox.")
+	}
 	server := &http.Server{Handler: consoleProxy(site, host), ReadHeaderTimeout: time.Minute}
 	defer context.AfterFunc(c.Context(), func() { server.Close() })()
 	if err := server.Serve(listener); c.Context().Err() == nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/spec/document"
+	"roost/images/filesystem"
 )
 
 // headerPrefix starts the comment lines that roost writes above the edited text.
@@ -73,7 +73,7 @@ func applyText[T any](c *cobra.Command, text []byte, apply func(*T) error) error
 
 // createDraft creates the file to edit. Only the operator can read it, because it may contain passwords.
 func createDraft() (path string, err error) {
-	file, err := os.CreateTemp("", "roost-config-*.yaml")
+	file, err := filesystem.CreateTemp("", "roost-config-*.yaml")
 	if err != nil {
 		return "", fmt.Errorf("cannot edit configuration: %w", err)
 	}
@@ -90,11 +90,11 @@ func openEditor(c *cobra.Command, path, subject string, text []byte, applyErr er
 		}
 	}
 	b.Write(text)
-	if err := os.WriteFile(path, b.Bytes(), 0o600); err != nil {
+	if err := filesystem.WriteFile(path, b.Bytes(), 0o600); err != nil {
 		return nil, fmt.Errorf("cannot edit configuration: %w", err)
 	}
-	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), "vi")
-	run := exec.CommandContext(c.Context(), "sh", "-c", editor+` "$1"`, "sh", path) // the editor may have arguments
+	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), defaultEditor)
+	run := editorCommand(c.Context(), editor, path)
 	run.Stdin, run.Stdout, run.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
 	if err := run.Run(); err != nil {
 		return nil, fmt.Errorf("cannot edit configuration with %s: %w; set EDITOR to an installed editor", editor, err)

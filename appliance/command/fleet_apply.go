@@ -23,6 +23,7 @@ import (
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/spec/patch"
 	"roost/appliance/trust"
+	"roost/images/filesystem"
 )
 
 // application is one run of roost fleet apply.
@@ -320,8 +321,8 @@ func (a *application) sign(hub *hubclient.Client) (request api.CampaignRequest, 
 		documents := hub.Fleet.Documents
 		documents.Admission, documents.Order = o.site.Documents.Admission, signed
 		text, err := json.Marshal(documents)
-		if err = errors.Join(err, os.MkdirAll(a.out, 0o700)); err == nil {
-			err = os.WriteFile(filepath.Join(a.out, o.site.Name+".order"), text, 0o600)
+		if err = errors.Join(err, filesystem.MkdirAll(a.out, 0o700)); err == nil {
+			err = filesystem.WriteFile(filepath.Join(a.out, o.site.Name+".order"), text, 0o600)
 		}
 		if err != nil {
 			return request, fmt.Errorf("cannot write order: %w", err)

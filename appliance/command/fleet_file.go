@@ -15,6 +15,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
+	"roost/images/filesystem"
 )
 
 func fleetBackupsCommand() *cobra.Command {
@@ -61,7 +62,7 @@ func download(c *cobra.Command, hub *hubclient.Client, path, file string) error 
 		return err
 	}
 	defer body.Close()
-	out, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	out, err := filesystem.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("cannot download backup: %w", err)
 	}

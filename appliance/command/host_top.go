@@ -54,7 +54,7 @@ func hostTopCommand() *cobra.Command {
 		defer site.Close()
 		show := func() error {
 			var out strings.Builder
-			if *watch && isTable(*format) && cli.TerminalWidth(c.OutOrStdout()) > 0 {
+			if w := c.OutOrStdout(); *watch && isTable(*format) && cli.TerminalWidth(w) > 0 && acceptsEscapes(w) {
 				out.WriteString("\x1b[H\x1b[2J") // clears the screen
 			}
 			if err := printTop(c.Context(), &out, site, topOptions{args, *period, *by, *format}); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/user"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -125,8 +126,10 @@ func initialCharter(
 	if err != nil {
 		return next, login, err
 	}
-	if current, err := user.Current(); admin == "" && err == nil && trust.IsOperatorName(current.Username) {
-		admin = current.Username
+	if current, err := user.Current(); admin == "" && err == nil {
+		if name := filepath.Base(current.Username); trust.IsOperatorName(name) { // Windows has DOMAIN\NAME
+			admin = name
+		}
 	}
 	next.Admins = []api.Person{{Name: cmp.Or(admin, "admin"), Key: trust.ShowKey(&own.PublicKey), Role: "admin"}}
 	return next, login, nil

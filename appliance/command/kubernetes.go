@@ -2,12 +2,12 @@ package command
 
 import (
 	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
 	"roost/appliance/component/access"
+	"roost/images/filesystem"
 )
 
 // Kubernetes returns the roost kubernetes command.
@@ -64,7 +64,7 @@ func Kubernetes() *cobra.Command {
 			_, err = c.OutOrStdout().Write(text)
 			return err
 		}
-		if err := os.WriteFile(file, text, 0o600); err != nil {
+		if err := filesystem.WriteFile(file, text, 0o600); err != nil {
 			return fmt.Errorf("cannot write kubeconfig: %w", err)
 		}
 		return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -175,6 +176,9 @@ func (a *newOperator) printInstructions(w io.Writer, theirs *client.Context, fil
 		)
 	}
 	fmt.Fprintf(w, "\n    install -D -m 600 %s ~/.config/roost/%s.json\n\n", filepath.Base(file), theirs.Site)
+	if runtime.GOOS != "linux" {
+		fmt.Fprintf(w, "On macOS they copy it there, and on Windows to %%LocalAppData%%\\roost\\%s.json.\n", theirs.Site)
+	}
 }
 
 // changeRole changes an operator's role and keeps their key.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/images/filesystem"
 )
 
 func operatorExportCommand() *cobra.Command {
@@ -121,7 +121,7 @@ func exportContext(own *client.Context, dir string) error {
 	files := []struct{ name, text string }{
 		{"ca.pem", own.Root}, {"certificate.pem", own.Certificate}, {"key.pem", string(key)},
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := filesystem.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	for _, f := range files {

@@ -14,6 +14,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/trust"
+	"roost/images/filesystem"
 )
 
 func operatorKeyCommand() *cobra.Command {
@@ -64,7 +65,7 @@ func loadOrCreateKey() (*ecdsa.PrivateKey, error) {
 	if text, err = trust.EncodeKey(key); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := filesystem.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("cannot write your key: %w", err)
 	}
 	if err := writeNew(path, text, 0o600); err != nil {

@@ -3,12 +3,10 @@ package command
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"roost/appliance/cli"
 	"roost/images/depot"
@@ -77,11 +75,7 @@ func copyTo(c *cobra.Command, r *depot.Release, ref string, o depot.Options, rep
 // prints a line after one second and then every 30 seconds.
 func copyProgress(w io.Writer) func(depot.Progress) {
 	start := time.Now()
-	f, terminal := w.(*os.File)
-	if terminal {
-		_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-		terminal = err == nil
-	}
+	terminal := acceptsEscapes(w)
 	next := start.Add(time.Second)
 	return func(p depot.Progress) {
 		now := time.Now()

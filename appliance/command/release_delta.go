@@ -6,11 +6,11 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"roost/appliance/cli"
 	"roost/appliance/command/depotarg"
 	"roost/images/depot"
+	"roost/images/filesystem"
 )
 
 // releaseDeltaCommand prepares a delta, without a site.
@@ -53,7 +53,7 @@ func prepareDelta(c *cobra.Command, base, target *depot.Release, depots []string
 		return err
 	}
 	if dir := filepath.Dir(to.Path); to.Kind == depot.KindArchive {
-		if err := unix.Access(dir, unix.W_OK); err != nil {
+		if err := filesystem.CheckWritable(dir); err != nil {
 			return fmt.Errorf("cannot write to directory %s: %w; create it, or name another one", dir, err)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/images/durable"
+	"roost/images/filesystem"
 )
 
 func siteBackupCommand() *cobra.Command {
@@ -85,7 +86,7 @@ func warnOfDump(w io.Writer, m *backup.Manifest, status *api.SiteStatus) {
 func fetchBackup(
 	ctx context.Context, own *client.Context, site *client.Client, path string,
 ) (m *backup.Manifest, size int64, err error) {
-	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
+	file, err := filesystem.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot save backup: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
+	"roost/images/filesystem"
 )
 
 func siteInitCommand() *cobra.Command {
@@ -93,9 +95,7 @@ func siteInitCommand() *cobra.Command {
 					file.Config.Range)
 			}
 			describeLAN(c, file.Config.OpenStack)
-			fmt.Fprintf(c.OutOrStdout(),
-				"Next, power on the first controller, and on a computer in its network run:\n\n    roost pxe serve --seed %s\n",
-				filepath.Join(args[0], "site.yaml"))
+			describeSeeding(c, args[0])
 			return nil
 		},
 	}
@@ -341,7 +341,7 @@ func saveSite(dir string, file *trust.SiteFile, secrets *trust.Secrets) (string,
 			key,
 		)
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := filesystem.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("cannot create site %s: %v", file.Name, err)
 	}
 	for _, f := range []struct {
@@ -358,6 +358,17 @@ func saveSite(dir string, file *trust.SiteFile, secrets *trust.Secrets) (string,
 		Certificate: secrets.OperatorCertificate, Key: string(secrets.OperatorKey),
 	}
 	return path, context.Save(path)
+}
+
+// describeSeeding prints the step that follows the creation of a site in dir.
+func describeSeeding(c *cobra.Command, dir string) {
+	if runtime.GOOS != "linux" {
+		fmt.Fprintf(c.OutOrStdout(), "The boot server needs Linux, and a private copy of %s.\n", dir)
+		dir = filepath.Base(dir)
+	}
+	fmt.Fprintf(c.OutOrStdout(),
+		"Next, power on the first controller, and on a computer in its network run:\n\n    roost pxe serve --seed %s\n",
+		filepath.ToSlash(filepath.Join(dir, "site.yaml")))
 }
 
 // probeTimeout is how long to wait for a response before a site is considered offline.

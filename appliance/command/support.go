@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/command/support"
 	"roost/images/durable"
+	"roost/images/filesystem"
 )
 
 // Support returns the roost support command.
@@ -43,7 +44,7 @@ func Support() *cobra.Command {
 
 // saveSupport writes the bundle to a temporary file and renames it to path when it is complete.
 func saveSupport(c *cobra.Command, collector *support.Collector, path string) error {
-	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
+	file, err := filesystem.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
 	if err != nil {
 		return fmt.Errorf("cannot save archive: %w", err)
 	}

@@ -290,7 +290,7 @@ func checkDeltaArchive(ctx context.Context, site *client.Client, r *depot.Releas
 // isDepot reports whether ref names a depot, and not a release in the site's depot. NAME:VERSION and digests take
 // precedence over files of the same name.
 func isDepot(ref string) bool {
-	if strings.Contains(ref, "/") {
+	if isPath(ref) {
 		return true
 	}
 	kind, _, hasColon := strings.Cut(ref, ":")

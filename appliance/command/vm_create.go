@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -81,7 +80,7 @@ func importVMImages(c *cobra.Command, site *client.Client, in *api.VMRequest) er
 		sources = append(sources, &in.ISOs[i])
 	}
 	for _, source := range sources {
-		if _, notFile := os.Stat(*source); notFile != nil && !strings.Contains(*source, "/") && !inCatalog(*source) {
+		if _, notFile := os.Stat(*source); notFile != nil && !isPath(*source) && !inCatalog(*source) {
 			continue // the site resolves names
 		}
 		image, err := ensureVMImage(c, site, *source, in.Firmware == "uefi")

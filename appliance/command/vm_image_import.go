@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/url"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -41,7 +40,7 @@ func inCatalog(name string) bool { return slices.Contains(vmimage.Catalog(), nam
 // a file. A new image is named after its file, and uefi applies only to that.
 func ensureVMImage(c *cobra.Command, site *client.Client, source string, uefi bool) (*api.VMImage, error) {
 	o := vmImageOptions{VMImageRequest: api.VMImageRequest{Name: source, Source: source, UEFI: uefi}}
-	if !strings.Contains(source, "/") {
+	if !isPath(source) {
 		i, err := site.VMImage(c.Context(), source)
 		_, notFile := os.Stat(source)
 		switch {
@@ -64,7 +63,7 @@ func vmImageName(source string) string {
 	if u, err := url.Parse(source); err == nil && u.Host != "" {
 		source = u.Path
 	}
-	name := strings.TrimSuffix(path.Base(source), path.Ext(source))
+	name := strings.TrimSuffix(filepath.Base(source), filepath.Ext(source))
 	name = strings.TrimLeft(regexp.MustCompile(`[^A-Za-z0-9._-]+`).ReplaceAllString(name, "-"), "._-")
 	if name == "" {
 		return "image"

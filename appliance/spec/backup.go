@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/url"
 	"path"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -113,7 +112,7 @@ func (t *BackupTarget) validate() error {
 		return errors.New("cannot send backups: want exactly one of directory, s3 and smb")
 	case t.S3 != nil:
 		return t.S3.validate()
-	case !filepath.IsAbs(t.Directory) || filepath.Clean(t.Directory) != t.Directory:
+	case !path.IsAbs(t.Directory) || path.Clean(t.Directory) != t.Directory:
 		return fmt.Errorf("cannot send backups to %q: want an absolute path", t.Directory)
 	}
 	return nil

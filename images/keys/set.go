@@ -18,6 +18,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"roost/images/filesystem"
 )
 
 // Names of the Secure Boot keys, equal to the names of their UEFI variables (UEFI 2.10, 32.3).
@@ -135,7 +137,7 @@ func DefaultDir() (string, error) {
 	if dir := os.Getenv("ROOST_KEYS"); dir != "" {
 		return dir, nil
 	}
-	dir, err := os.UserConfigDir()
+	dir, err := filesystem.ConfigDir()
 	if err != nil {
 		return "", fmt.Errorf("cannot find the key set: %w; name one with ROOST_KEYS", err)
 	}

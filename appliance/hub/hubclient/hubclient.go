@@ -28,6 +28,7 @@ import (
 	"roost/appliance/fleet/link"
 	"roost/appliance/trust"
 	"roost/images/durable"
+	"roost/images/filesystem"
 )
 
 // Login is the stored access to a fleet.
@@ -93,10 +94,10 @@ func (l *Login) Save() error {
 		return err
 	}
 	text, _ := json.Marshal(l) // it has only plain values
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := filesystem.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("cannot save login: %w", err)
 	}
-	next, err := os.CreateTemp(filepath.Dir(path), "login") // other commands may save concurrently
+	next, err := filesystem.CreateTemp(filepath.Dir(path), "login") // other commands may save concurrently
 	if err != nil {
 		return fmt.Errorf("cannot save login: %w", err)
 	}

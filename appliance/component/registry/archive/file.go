@@ -10,9 +10,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/ulikunitz/xz"
+
+	"roost/images/filesystem"
 )
 
 // seekable returns a tar file that can be read in place: f itself, or a temporary copy if f is compressed or a pipe.
@@ -43,7 +46,11 @@ func seekable(f *os.File, info fs.FileInfo) (*os.File, error) {
 	case err == nil:
 		return spool, nil
 	case ofFile:
-		return nil, fmt.Errorf("cannot unpack it to a temporary file: %w; set TMPDIR to a directory with space", err)
+		name := "TMPDIR"
+		if runtime.GOOS == "windows" {
+			name = "TMP"
+		}
+		return nil, fmt.Errorf("cannot unpack it to a temporary file: %w; set %s to a directory with space", err, name)
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
 		return nil, errTruncated
 	}
@@ -51,7 +58,7 @@ func seekable(f *os.File, info fs.FileInfo) (*os.File, error) {
 }
 
 func spoolOf(content io.Reader) (*os.File, error) {
-	spool, err := os.CreateTemp("", "roost-import-")
+	spool, err := filesystem.CreateTemp("", "roost-import-")
 	if err != nil {
 		return nil, err
 	}
