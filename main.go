@@ -19,9 +19,6 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/command"
 	hubcommand "roost/appliance/hub/command"
-	"roost/appliance/lab"
-	labcommand "roost/appliance/lab/command"
-	buildcommand "roost/builder/command"
 	"roost/builder/recipe"
 )
 
@@ -49,16 +46,16 @@ const environment = `Environment variables that roost reads. Flags take preceden
     ROOST_MIRROR        package mirrors, separated by spaces; see --mirror
     ROOST_IMAGE_MIRROR  container registry mirrors; see --image-mirror
     ROOST_SOCKET        on a host, the socket that roost alarm sends to
-    VISUAL, EDITOR      editor for --edit (default: vi)
+    VISUAL, EDITOR      editor for --edit (default: vi; on Windows, notepad)
     XDG_CONFIG_HOME     contexts and keys are in its subdirectory roost
-                        (default: ~/.config)
+                        (default: ~/.config; on Windows, %LocalAppData%)
     XDG_CACHE_HOME      the build cache is in its subdirectory roost
                         (default: ~/.cache)
     XDG_STATE_HOME      labs are in its subdirectory roost
                         (default: ~/.local/state)`
 
 func main() {
-	if status, done := lab.Helper(os.Args); done {
+	if status, done := runLabProcess(os.Args); done {
 		os.Exit(status)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -80,7 +77,7 @@ func commands(stdout io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "roost",
 		Short:         "Build, serve, install and update the immutable operating system of an edge site",
-		Long:          introduction,
+		Long:          introduction + systemNote,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
@@ -93,16 +90,15 @@ func commands(stdout io.Writer) *cobra.Command {
 		return c.Help()
 	}
 	root.SetOut(stdout)
-	cli.Group(root, "Build", buildcommand.Keys(), buildcommand.Recipe(), buildcommand.Lock(), buildcommand.Build(),
-		buildcommand.Image(), buildcommand.Cache())
-	cli.Group(root, "Site", command.Site(), command.PXE(), command.Host(), command.Release(), command.Update())
+	cli.Group(root, "Build", buildCommands()...)
+	cli.Group(root, "Site", command.Site(), pxeCommand(), command.Host(), command.Release(), command.Update())
 	cli.Group(root, "Monitor", command.Console(), command.Alarm(), command.Event(), command.Receiver(),
 		command.Support())
 	cli.Group(root, "Workloads", command.Workload(), command.VM(), command.Kubernetes(), command.OpenStack(),
 		command.Ceph(), command.Service(), command.Volume(), command.Registry(), command.Backup(export.Reader{}))
 	cli.Group(root, "Access", command.Operator(), command.Session(), command.Audit())
 	cli.Group(root, "Fleet", command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign())
-	cli.Group(root, "Lab", labcommand.Lab())
+	cli.Group(root, "Lab", labCommand())
 	cli.Group(root, "Other", command.Schema(recipe.Schema), command.Version())
 	root.SetCompletionCommandGroupID("Other")
 	root.AddCommand(

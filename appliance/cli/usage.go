@@ -35,6 +35,20 @@ func Noun(use, short string, verbs ...*cobra.Command) *cobra.Command {
 	return c
 }
 
+// NeedsLinux returns the substitute on macOS and Windows for a command that needs Linux. Help lists it, and it fails
+// with any verbs, flags and arguments.
+func NeedsLinux(use, short string) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short + " (needs Linux)", DisableFlagParsing: true,
+		RunE: func(c *cobra.Command, args []string) error {
+			if slices.Contains(args, "--help") || slices.Contains(args, "-h") {
+				return c.Help()
+			}
+			return fmt.Errorf("cannot run %s: it needs Linux; run it on a Linux computer or VM", c.CommandPath())
+		},
+	}
+}
+
 func printHelp(c *cobra.Command, _ []string) error { return c.Help() }
 
 // NoArgs rejects any argument as an unknown subcommand, and suggests similar ones.

@@ -4,29 +4,18 @@ package command
 
 import (
 	"cmp"
-	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net"
-	"net/netip"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
-	"roost/appliance/hub"
 	"roost/appliance/hub/archive"
 	"roost/appliance/hub/database"
-	"roost/appliance/spec/document"
 	"roost/appliance/trust"
-	"roost/images/durable"
 )
 
 // Verbs returns the verbs serve, backup and restore of roost hub.
@@ -54,157 +43,6 @@ func checkNoPassword(text string) error {
 			"a password file and set PGPASSFILE, or put the URL in ROOST_HUB_DATABASE")
 	}
 	return nil
-}
-
-func serveCommand() *cobra.Command {
-	var address, chain, key, oidc string
-	var maxBackup int64
-	var standby bool
-	var proxies []netip.Prefix
-	keepalive := cli.Duration(hub.DefaultKeepalive)
-	c := &cobra.Command{
-		Use:   "serve DIR",
-		Short: "Run the hub",
-		Long: "Run the hub that roost hub init has prepared in DIR, until it is interrupted. Sites, the command line " +
-			"and browsers all use one port. Only browsers, and proxies that inspect TLS, need --certificate: the " +
-			"others pin the hub's key.",
-		Example: "  roost hub serve /var/lib/roost-hub\n  roost hub serve hub --database postgres://roost@db/hub",
-		Args:    cli.Exact(1),
-	}
-	location, f := databaseFlag(c), c.Flags()
-	f.StringVar(&address, "listen", ":8443", "address and port to listen on")
-	f.StringVar(&chain, "certificate", "", "PEM certificate chain for browsers; a renewed file is used within a minute")
-	f.StringVar(&key, "key", "", "PEM key of that certificate")
-	f.StringVar(&oidc, "oidc", "", "YAML file that configures sign-in with OpenID Connect")
-	f.Int64Var(&maxBackup, "max-backup", 256, "size limit of one backup of a site, in MiB")
-	f.BoolVar(&standby, "standby", false, "wait while another hub uses the PostgreSQL database, and then take over")
-	f.Var(&keepalive, "keepalive", "longest idle time of a link, below the timeouts of proxies; 0 sends no keepalives")
-	f.Func("trusted-proxy", "`address` or prefix of a reverse proxy whose X-Forwarded-For is trusted; may be repeated",
-		func(text string) error {
-			prefix, err := parsePrefix(text)
-			proxies = append(proxies, prefix)
-			return err
-		})
-	c.MarkFlagsRequiredTogether("certificate", "key")
-	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
-		config := hub.Config{Dir: args[0], Database: location(args[0]).URL, MaxBackup: maxBackup << 20, Log: log}
-		if keepalive != 0 && time.Duration(keepalive) < time.Second {
-			return cli.Usage(c, errors.New("cannot use --keepalive: want 0, or at least 1s"))
-		}
-		config.Keepalive, config.Proxies = cmp.Or(time.Duration(keepalive), -1), proxies
-		if config.OIDC, err = readOIDC(oidc); err != nil {
-			return err
-		}
-		if config.Certificate, err = reloading(chain, key, log); err != nil {
-			return err
-		}
-		return serve(c.Context(), config, address, standby)
-	}
-	return c
-}
-
-func serve(ctx context.Context, config hub.Config, address string, standby bool) error {
-	listen := &net.ListenConfig{KeepAlive: -1}
-	listener, err := listen.Listen(ctx, "tcp", address)
-	if err != nil {
-		return fmt.Errorf("cannot run hub: %w", err)
-	}
-	var h *hub.Hub
-	if !standby {
-		defer listener.Close()
-		h, err = hub.Open(ctx, config)
-	} else if h, err = hub.Standby(ctx, config, listener); err == nil {
-		listener, err = listen.Listen(ctx, "tcp", address) // Run closes it
-	} else if ctx.Err() != nil { // it was interrupted while it waited
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	config.Log.Info("the hub is serving", "address", listener.Addr())
-	return h.Run(ctx, listener)
-}
-
-func parsePrefix(text string) (netip.Prefix, error) {
-	if address, err := netip.ParseAddr(text); err == nil {
-		return address.Prefix(address.BitLen())
-	}
-	prefix, err := netip.ParsePrefix(text)
-	if err != nil {
-		return prefix, errors.New("want an address such as 192.0.2.1, or a prefix such as 192.0.2.0/24")
-	}
-	return prefix, nil
-}
-
-func readOIDC(path string) (*hub.OIDC, error) {
-	if path == "" {
-		return nil, nil
-	}
-	config := &hub.OIDC{}
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = document.Read(text, config)
-	}
-	if err == nil {
-		err = config.Validate()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot use %s: %w", path, err)
-	}
-	return config, nil
-}
-
-// reloading returns a function that reads a certificate again once a minute. It returns nil without a file.
-func reloading(chain, key string, log *slog.Logger) (func() (*tls.Certificate, error), error) {
-	if chain == "" {
-		return nil, nil
-	}
-	pair, err := tls.LoadX509KeyPair(chain, key)
-	if err != nil {
-		return nil, fmt.Errorf("cannot use certificate: %w", err)
-	}
-	var mu sync.Mutex
-	current, read := &pair, time.Now()
-	return func() (*tls.Certificate, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		if time.Since(read) >= time.Minute {
-			next, err := tls.LoadX509KeyPair(chain, key)
-			if read = time.Now(); err != nil {
-				log.Warn("cannot read the certificate again; using the previous one", "error", err)
-			} else {
-				current = &next
-			}
-		}
-		return current, nil
-	}, nil
-}
-
-func backupCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "backup DIR FILE",
-		Short: "Back up the hub's key and database",
-		Long: "Write the key and the database of the hub in DIR to FILE, encrypted for the fleet key. The hub may be " +
-			"running. Copy the directories DIR/depot and DIR/backups separately.",
-		Args: cli.Exact(2),
-	}
-	location := databaseFlag(c)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if _, err := os.Lstat(args[1]); err == nil { // it could be a key
-			return fmt.Errorf("cannot back up hub: %s exists; choose another name", args[1])
-		}
-		file, err := os.CreateTemp(filepath.Dir(args[1]), ".hub-backup")
-		if err != nil {
-			return fmt.Errorf("cannot back up hub: %w", err)
-		}
-		defer os.Remove(file.Name()) // unless it was moved
-		if err := errors.Join(hub.Backup(c.Context(), location(args[0]), file), file.Close()); err != nil {
-			return err
-		}
-		return durable.Move(file.Name(), args[1])
-	}
-	return c
 }
 
 func restoreCommand() *cobra.Command {

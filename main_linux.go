@@ -1,0 +1,27 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"roost/appliance/command"
+	"roost/appliance/lab"
+	labcommand "roost/appliance/lab/command"
+	buildcommand "roost/builder/command"
+)
+
+// systemNote ends the introduction.
+const systemNote = ""
+
+func buildCommands() []*cobra.Command {
+	return []*cobra.Command{
+		buildcommand.Keys(), buildcommand.Recipe(), buildcommand.Lock(), buildcommand.Build(), buildcommand.Image(),
+		buildcommand.Cache(),
+	}
+}
+
+func pxeCommand() *cobra.Command { return command.PXE() }
+
+func labCommand() *cobra.Command { return labcommand.Lab() }
+
+// runLabProcess runs this program as a process of a lab, if the arguments request that.
+func runLabProcess(args []string) (status int, done bool) { return lab.Helper(args) }
