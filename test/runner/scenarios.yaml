@@ -547,6 +547,10 @@
     - {name: vm, tier: qualify, limit: 40m, needs: [openssh-client],
        packages: [./test/e2e/cluster], tests: [TestQuickStartVM],
        shows: "the quick start's VM, typed as the page shows it: a host without Ceph, and Debian with SSH on the LAN"}
+    - {name: clients, tier: qualify, where: process, limit: 45m,
+       packages: [./test/wine, ./test/site, ./appliance/backup/export],
+       tests: [TestMacOSCompiles, TestWindowsFiles, TestWindows, TestWindowsExport],
+       shows: "roost.exe under Wine operates a site and a hub, and exports backups; roost for macOS is only compiled"}
     - {name: cloud, tier: soak, limit: 40m, after: kubernetes-build,
        packages: [./test/e2e/cluster], tests: [TestQuickStart],
        shows: "the quick start's cloud of three hosts, typed as the page shows it"}

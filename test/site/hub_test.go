@@ -34,6 +34,7 @@ import (
 	"roost/images/delta/deltatest"
 	"roost/images/sleep"
 	"roost/test/scenario"
+	"roost/test/wine"
 )
 
 // fleetTiming is that of every site of these tests. It has no effect without a membership.
@@ -49,12 +50,19 @@ type member struct {
 	*refusing
 	hubDir, hubAddress string
 	stopHub            func()
+	wine               *wine.Computer // runs the verbs as roost.exe; nil: they run in this process
 }
 
 func (m *member) as(person string) { m.t.Setenv("XDG_CONFIG_HOME", filepath.Join(m.dir, person)) }
 
 // try runs a command line, in which $ stands for the test's directory.
 func (m *member) try(line string) (string, error) {
+	ctx, cancel := context.WithTimeout(m.ctx, stepLimit)
+	defer cancel()
+	if m.wine != nil {
+		out, err := m.wine.Command(ctx, "roost.exe", strings.Fields(line)...).CombinedOutput()
+		return string(out), err
+	}
 	root := &cobra.Command{Use: "roost", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(), command.Site(),
 		command.Host(), command.Operator(), command.Update(), command.Audit(), command.Console(), command.Registry(),
@@ -64,8 +72,6 @@ func (m *member) try(line string) (string, error) {
 	root.SetOut(&b)
 	root.SetErr(&b)
 	root.SetArgs(strings.Fields(strings.ReplaceAll(line, "$", m.dir)))
-	ctx, cancel := context.WithTimeout(m.ctx, stepLimit)
-	defer cancel()
 	err := root.ExecuteContext(ctx)
 	if err != nil {
 		b.WriteString("roost: " + err.Error())

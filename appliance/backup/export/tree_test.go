@@ -16,7 +16,7 @@ import (
 	"roost/appliance/spec"
 )
 
-// exportTree saves entries whose versions are their contents, and exports them to the directory "out" of a parent.
+// exportTree saves entries, and exports them to the directory "out" of a parent.
 func exportTree(t *testing.T, parent, item string, entries ...repository.Entry) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), nil)
 	if err != nil {
@@ -30,7 +30,16 @@ func exportTree(t *testing.T, parent, item string, entries ...repository.Entry) 
 		t.Fatal(err)
 	}
 	defer r.Close(t.Context())
-	if _, err := r.Save(t.Context(), &repository.Item{Name: item, Tree: &repository.Tree{
+	if _, err := r.Save(t.Context(), &repository.Item{Name: item, Tree: treeOf(entries)}); err != nil {
+		t.Fatal(err)
+	}
+	from := &api.DataRepository{Target: *target, Password: "p"}
+	return Reader{}.Export(t.Context(), from, item, filepath.Join(parent, "out"), t.Output())
+}
+
+// treeOf returns a tree of entries whose versions are their contents.
+func treeOf(entries []repository.Entry) *repository.Tree {
+	return &repository.Tree{
 		Entries: func(yield func(*repository.Entry, error) bool) {
 			for _, e := range entries {
 				if e.Size = int64(len(e.Version)); !yield(&e, nil) {
@@ -39,11 +48,7 @@ func exportTree(t *testing.T, parent, item string, entries ...repository.Entry) 
 			}
 		},
 		Open: func(e *repository.Entry) (io.Reader, error) { return strings.NewReader(e.Version), nil },
-	}}); err != nil {
-		t.Fatal(err)
 	}
-	from := &api.DataRepository{Target: *target, Password: "p"}
-	return Reader{}.Export(t.Context(), from, item, filepath.Join(parent, "out"), t.Output())
 }
 
 func TestExportFiles(t *testing.T) {
