@@ -41,7 +41,7 @@ func (l *ledger) create(ctx context.Context) error {
 		l.verbs(ctx, "create ledger --image ledger"+smallVM)); err != nil {
 		return err
 	}
-	return l.awaitLog(ctx, "ledger", "+++")
+	return l.awaitLog(ctx, "ledger", "+++\n")
 }
 
 func (l *ledger) backUp(ctx context.Context) error {
@@ -57,7 +57,7 @@ func (l *ledger) backUp(ctx context.Context) error {
 
 // check demands the disk as it was at one instant during the backup.
 func (l *ledger) check(ctx context.Context) error {
-	if err := l.awaitLog(ctx, "ledger", strings.Repeat("+", 50)); err != nil {
+	if err := l.awaitLog(ctx, "ledger", strings.Repeat("+", 50)+"\n"); err != nil {
 		return err
 	}
 	log, err := l.serialLog(ctx, "ledger")
