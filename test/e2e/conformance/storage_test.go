@@ -29,6 +29,7 @@ var inapplicable = []string{
 	`(?i)driver .*(does not|doesn't|didn't|only supports)`,
 	`(?i)block (volume|mode)`,
 	`(?i)(immediate binding|VolumeBindingMode immediate|WaitForFirstConsumer)`,
+	`volume type "\w+" is (not )?ephemeral`, // each pattern of snapshots runs one of two tests
 }
 
 // runStorage is the step that runs the external storage tests for a class, which testdata describes.
