@@ -142,7 +142,7 @@ func (s *Site) StartEmptyCeph(ctx context.Context) error {
 	if err := s.Roost(ctx, "ceph", "rebuild", "--force"); err != nil {
 		return err
 	}
-	if _, err := s.AwaitHost(ctx, "controller-0", Ready(start, "ceph")); err != nil {
+	if _, err := s.AwaitHost(ctx, "controller-0", HasReady(start, "ceph")); err != nil {
 		return err
 	}
 	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return HasAlarm(list, "data-restore-needed") })

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -119,6 +120,11 @@ func (s *Site) Runs(n string) func(h *api.Host) error {
 
 // Ready demands a host that serves with all of some components ready, and since a time.
 func Ready(since time.Time, components ...string) func(*api.Host) error {
+	return func(h *api.Host) error { return cmp.Or(HasReady(since, components...)(h), Serving(h)) }
+}
+
+// HasReady is [Ready] for a host that may still wait for other components.
+func HasReady(since time.Time, components ...string) func(*api.Host) error {
 	return func(h *api.Host) error {
 		for _, name := range components {
 			c := h.Component(name)
@@ -133,7 +139,7 @@ func Ready(since time.Time, components ...string) func(*api.Host) error {
 				return fmt.Errorf("its %s is ready since %s, which is too early", name, c.Since)
 			}
 		}
-		return Serving(h)
+		return nil
 	}
 }
 

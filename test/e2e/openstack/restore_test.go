@@ -141,7 +141,7 @@ func (s *site) restoreImage(ctx context.Context) error {
 }
 
 func (s *site) awaitEmptyCloud(ctx context.Context) error {
-	if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, "openstack-controller")); err != nil {
+	if _, err := s.AwaitHost(ctx, "controller-0", e2e.HasReady(time.Time{}, "openstack-controller")); err != nil {
 		return err
 	}
 	if _, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
