@@ -15,18 +15,12 @@ const localClaim, rawClaim = "claim/default/data-local-0", "claim/default/raw-lo
 
 // backUpLocalVolumes backs them up while their pod appends the time to one file, and then to another.
 func (s *site) backUpLocalVolumes(ctx context.Context) error {
-	const target = "/var/lib/roost/control/outside"
-	if err := s.Script(ctx, s.Controller, "mkdir "+target+"; mount -t tmpfs tmpfs "+target); err != nil {
-		return err
-	}
 	if err := s.awaitPodOutput(ctx, "local-0", `cd /data; sync -f .
 		while now=$EPOCHREALTIME; [ ! -e stop ]; do echo $now >>a; echo $now >>b; sync a; sleep 0.05; done &>/dev/null &
 		until [ -s b ]; do sleep 0.1; done`, ""); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		c.Backup = &spec.BackupTarget{Directory: target, Data: &spec.DataBackup{Directory: target + "/data"}}
-	}), s.BackUpData(ctx)); err != nil {
+	if err := s.EnableLocalBackups(ctx); err != nil {
 		return err
 	}
 	pause, err := s.Kubectl(ctx, "", "exec", "local-0", "--", "/usr/bin/bash", "-ec", `touch /data/stop
