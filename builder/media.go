@@ -15,6 +15,7 @@ import (
 	"roost/images/depot"
 	"roost/images/disk"
 	"roost/images/disk/media"
+	"roost/images/disk/medium"
 	"roost/images/durable"
 	"roost/images/keys"
 	"roost/images/release"
@@ -37,7 +38,29 @@ func WriteDisk(ctx context.Context, r *depot.Release, path string, size int64) e
 
 // WriteISO writes an ISO image that boots the release from an optical drive or a USB stick.
 func WriteISO(ctx context.Context, r *depot.Release, path string) error {
-	return writeMedium(ctx, r, path, media.WriteISO)
+	if !r.Document.Declaration.Has(medium.Feature) {
+		return writeMedium(ctx, r, path, media.WriteISO)
+	}
+	return writeMedium(ctx, r, path, func(f *os.File, p media.Parts) error {
+		name := f.Name() + ".tar"
+		if err := depot.Export(ctx, name, depot.CopyOptions{}, r); err != nil {
+			return err
+		}
+		defer os.Remove(name)
+		archive, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer archive.Close()
+		info, err := archive.Stat()
+		if err != nil {
+			return err
+		}
+		return media.WriteInstaller(f, p, media.Part{Content: archive, Size: info.Size()}, medium.Header{
+			Root: r.Manifest.Parts[images.KindRoot].Digest, Verity: r.Manifest.Parts[images.KindVerity].Digest,
+			Memory: r.Document.Needs.Memory,
+		})
+	})
 }
 
 func writeMedium(ctx context.Context, r *depot.Release, path string, write func(*os.File, media.Parts) error) error {

@@ -17,6 +17,7 @@ import (
 	"roost/builder"
 	"roost/images/depot"
 	"roost/images/depot/policy"
+	"roost/images/disk/medium"
 	"roost/images/keys"
 	"roost/images/release"
 )
@@ -51,7 +52,7 @@ func Image() *cobra.Command {
 	diskVerb.Flags().Int64Var(&size, "size", 0, "size in GiB (default: the minimum that the release needs)")
 	iso := &cobra.Command{
 		Use:   "iso DEPOT FILE",
-		Short: "Create an ISO image for a disc or virtual CD, from which a machine discovers its site",
+		Short: "Create an ISO image that installs a release from a USB stick, a disc or a virtual CD",
 		Args:  cli.Exact(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			return depotarg.WithRelease(c, args[0], selector, func(r *depot.Release) error {
@@ -61,13 +62,12 @@ func Image() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printMedium(
-					c.ErrOrStderr(),
-					args[1],
-					r,
-					"A machine that boots it from a disc or virtual CD discovers its site. Next: roost host list\n"+
-						"From a USB stick it only runs the release, and cannot join a site.",
-				)
+				next := "It boots from a USB stick, a disc or a virtual CD. Next: roost site medium"
+				if !r.Document.Declaration.Has(medium.Feature) {
+					next = "A machine that boots it from a disc or virtual CD discovers its site. Next: roost host list\n" +
+						"From a USB stick it only runs this older release, and cannot join a site."
+				}
+				return printMedium(c.ErrOrStderr(), args[1], r, next)
 			})
 		},
 	}

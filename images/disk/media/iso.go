@@ -26,6 +26,11 @@ const (
 	isoESP    = "EFI.IMG"
 	isoRoot   = "ROOT.IMG"
 	isoVerity = "VERITY.IMG"
+
+	isoBIOS     = "BIOS.IMG"
+	isoBoot     = "ESP.IMG"
+	isoArchive  = "RELEASE.TAR"
+	isoSettings = "SETTINGS.BIN"
 )
 
 const (
@@ -37,6 +42,7 @@ const (
 // WriteISO truncates f and writes an image that boots by UEFI from an optical drive or, copied verbatim, from a USB
 // stick. The image has an EFI system partition with the UKI as its only binary. The root image and the verity data
 // appear both as files (root.img, verity.img) and as partitions with GUIDs derived from the root hash.
+// The initrds of releases without medium.Feature need this layout.
 func WriteISO(f *os.File, p Parts) error {
 	if err := writeISO(f, p); err != nil {
 		return fmt.Errorf("cannot create ISO image: %w", err)
@@ -109,6 +115,7 @@ type iso struct {
 	architecture string
 	created      time.Time
 	files        []isoFile
+	bios         bool // a BIOS boots biosNotice from a disc
 }
 
 // isoFile is a file that is also a partition. size is in bytes.
@@ -153,7 +160,7 @@ func (i *iso) write(f *os.File, programs []esp.File) (at map[string]int64, err e
 	end := int64(0)
 	for number, file := range i.files {
 		offset := at[file.name]
-		if number > 0 && offset%4096 != 0 {
+		if (file.name == isoRoot || file.name == isoVerity) && offset%4096 != 0 {
 			return nil, fmt.Errorf("%s starts at byte %d, which is not block-aligned", file.name, offset)
 		}
 		table.Partitions = append(table.Partitions, disk.Partition{
@@ -168,7 +175,7 @@ func (i *iso) write(f *os.File, programs []esp.File) (at map[string]int64, err e
 		return nil, err
 	}
 	spec := esp.Volume{Label: "ROOST", Serial: serialOf(i.files[0].uuid), Time: i.created}
-	if err := esp.Format(f, at[isoESP], i.files[0].size-isoSector, spec, programs); err != nil {
+	if err := esp.Format(f, at[i.files[0].name], i.files[0].size-isoSector, spec, programs); err != nil {
 		return nil, err
 	}
 	return at, writeTable(f, size, &table)
@@ -193,10 +200,16 @@ func (i *iso) createFS(f *os.File) error {
 	if err != nil {
 		return err
 	}
-	boot := &iso9660.ElToritoEntry{Platform: iso9660.EFI, Emulation: iso9660.NoEmulation, BootFile: isoESP}
+	boot := []*iso9660.ElToritoEntry{{Platform: iso9660.EFI, BootFile: i.files[0].name}}
+	if i.bios { // a BIOS reads only the first entry
+		if err := os.WriteFile(filepath.Join(workspace, isoBIOS), []byte(biosNotice), 0o600); err != nil {
+			return err
+		}
+		boot = slices.Insert(boot, 0, &iso9660.ElToritoEntry{Platform: iso9660.BIOS, BootFile: isoBIOS})
+	}
 	err = image.Finalize(iso9660.FinalizeOptions{
 		VolumeIdentifier: volumeName(i.name), PublisherIdentifier: "ROOST",
-		ElTorito: &iso9660.ElTorito{HideBootCatalog: true, Entries: []*iso9660.ElToritoEntry{boot}},
+		ElTorito: &iso9660.ElTorito{HideBootCatalog: true, Entries: boot},
 	})
 	return errors.Join(err, target.err)
 }

@@ -12,7 +12,7 @@
 // rejected by strict readers. FAT32 volumes are written by package esp, which explains why.
 //
 // Rejected: xorriso and sgdisk (Roost needs only Go and Linux); Rock Ridge or Joliet names (more timestamps to
-// correct, for only three files).
+// correct, for only four files).
 package media
 
 import (
