@@ -101,6 +101,11 @@ func unpackPart(ctx context.Context, r *depot.Release, kind images.Kind, path st
 
 // create creates the container's /var, its slots, and the sparse files behind its block devices.
 func (c container) create() error {
+	if c.Medium != "" {
+		if err := c.useMedium(context.Background()); err != nil {
+			return fmt.Errorf("cannot create container %s from %s: %w", c.Name, c.Medium, err)
+		}
+	}
 	if c.Root.Manifest == "" {
 		return fmt.Errorf("cannot create container %s: it has no release", c.Name)
 	}

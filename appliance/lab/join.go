@@ -16,18 +16,25 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
 	"github.com/vishvananda/netlink"
 
+	iso "roost/images/disk/medium"
 	"roost/pxe/client6"
 )
 
 // join discovers the site, as the initrd does after a network boot, and writes the boot record. An installed container
-// skips the discovery.
+// skips the discovery, and so does one with a medium.
 func (g *guest) join() error {
 	record := &bootRecord{Origin: "container", RootHash: g.started.RootHash, Trial: g.started.Trial,
 		Interface: guestNIC, MAC: g.MAC(), Hardware: g.hardware}
 	if g.started.RootHash == g.Root.Files.RootHash {
 		record.Release = string(g.Root.Manifest)
 	}
-	if !exists(g.in("var/lib/roost/identity/host-id")) {
+	switch {
+	case exists(g.in("var/lib/roost/identity/host-id")):
+	case g.Medium != "":
+		if err := g.unpackMedium(g.in(iso.Dir)); err != nil {
+			return fmt.Errorf("cannot boot from %s: %w", g.Medium, err)
+		}
+	default:
 		if err := g.awaitBootServer(record); err != nil {
 			return err
 		}

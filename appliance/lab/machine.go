@@ -25,7 +25,7 @@ const (
 )
 
 // Spec describes a machine. Zero values select defaults. Containers use Name, Kind, Disk (only as the reported size),
-// Disks, DiskFaults and Root; VMs use everything but the last two.
+// Disks, Medium, DiskFaults and Root; VMs use everything but the last two.
 type Spec struct {
 	Name     string `json:"name"`
 	Kind     Kind   `json:"kind"`            // VirtualMachine (default) or Container
@@ -37,7 +37,6 @@ type Spec struct {
 	WriteLog bool   `json:"writeLog"`        // the disk can be recorded, see Machine.Record; virtio only
 	Image    string `json:"image,omitempty"` // raw disk image to start from instead of an empty disk
 	Vars     string `json:"vars,omitempty"`  // variable store of UEFI firmware to start from, keys included
-	CDROM    string `json:"cdrom,omitempty"` // ISO image in the drive
 	// ReadFrom is the UUID of the partition that the firmware reports as the source of the UKI. It is for disks that
 	// OVMF has no driver for, such as SD cards: the UKI itself is loaded from elsewhere.
 	ReadFrom string `json:"readFrom,omitempty"`
@@ -45,6 +44,15 @@ type Spec struct {
 	Architecture string `json:"architecture,omitempty"`
 	// legacy firmware instead of UEFI, for machines that only discovery supports
 	BIOS bool `json:"bios,omitempty"`
+
+	// Medium is an ISO image in a read-only drive. A container runs its release, and reads it until it is installed.
+	Medium     string `json:"medium,omitempty"`
+	MediumKind string `json:"mediumKind,omitempty"` // [USBStick] (default), [USBCD] or [SATACD]
+	// MediumDelay hides a USB drive for this time after the initrd starts, as a BMC does after a USB reset.
+	MediumDelay time.Duration `json:"mediumDelay,omitempty"`
+	// MediumFirst resets the boot order at each start, as hypervisors do: the medium, then the disk.
+	MediumFirst bool `json:"mediumFirst,omitempty"`
+	Screen      bool `json:"screen,omitempty"` // the VM has a display, for [Machine.Screenshot]
 
 	Root Root `json:"root"` // what a container runs, from Lab.Unpack
 	// size in bytes of each data disk; those of a VM are virtio disks with the serial NAME-diskN
@@ -87,6 +95,9 @@ func (s Spec) withDefaults() Spec {
 	}
 	if s.DiskKind == "" {
 		s.DiskKind = "virtio"
+	}
+	if s.Medium != "" && s.MediumKind == "" {
+		s.MediumKind = USBStick
 	}
 	if s.NIC == "" {
 		s.NIC = "virtio-net-pci"
@@ -175,6 +186,9 @@ func (m *Machine) backend() backend {
 func (m *Machine) create() error {
 	if diskDevices[m.DiskKind] == "" {
 		return fmt.Errorf("cannot create machine %s: unknown disk kind %q", m.Name, m.DiskKind)
+	}
+	if err := m.checkMedium(); err != nil {
+		return fmt.Errorf("cannot create machine %s: %w", m.Name, err)
 	}
 	if m.WriteLog && (m.Kind == Container || m.DiskKind != "virtio") {
 		return fmt.Errorf("cannot create machine %s: only a virtio disk can be recorded", m.Name)
@@ -284,10 +298,19 @@ func (m *Machine) Console(ctx context.Context, in io.Reader, out io.Writer) erro
 	return err
 }
 
+// Screenshot writes the display of a running VM with Spec.Screen to a PNG file with an absolute path.
+func (m *Machine) Screenshot(ctx context.Context, path string) error {
+	return vm{m}.control(ctx, qmpCommand{"screendump", map[string]any{"filename": path, "format": "png"}})
+}
+
 func (m *Machine) save() error {
 	b, err := json.MarshalIndent(m.Spec, "", "  ")
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(m.dir, "machine.json"), append(b, '\n'), 0o600)
+	path := filepath.Join(m.dir, "machine.json") // replaced atomically, because a container reads it at each boot
+	if err := os.WriteFile(path+".new", append(b, '\n'), 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
 }

@@ -46,6 +46,8 @@ func Helper(args []string) (status int, done bool) {
 		err = serveBMC(args[1], os.NewFile(3, "listener"))
 	case delayName:
 		err = endDelay(args[1])
+	case driveName:
+		err = delayMedium(args[1])
 	case uplinkName:
 		err = serveUplink(args[1], os.NewFile(3, "near"), os.NewFile(4, "far"))
 	case execName:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"syscall"
 )
@@ -128,11 +129,11 @@ func (m vm) launch(ctx context.Context, more ...string) error {
 		tail, _ := os.ReadFile(log.Name())
 		return fmt.Errorf("cannot power on %s: %v: %s", m.Name, err, lastLine(tail))
 	}
-	return nil
+	return m.startMediumDelay()
 }
 
-// arguments returns QEMU's command line. It sets no bootindex, which would rewrite BootOrder at every start. The NIC
-// has no option ROM, because QEMU's iPXE would hide the firmware's own PXE client.
+// arguments returns QEMU's command line. By default it sets no bootindex, which would rewrite BootOrder at every
+// start. The NIC has no option ROM, because QEMU's iPXE would hide the firmware's own PXE client.
 func (m vm) arguments(p platform) []string {
 	var a []string
 	if m.IOMMU { // it must precede all other devices
@@ -163,9 +164,8 @@ func (m vm) arguments(p platform) []string {
 			"-drive", "if=pflash,format=raw,unit=0,readonly=on,file="+p.firmware.code,
 			"-drive", "if=pflash,format=raw,unit=1,file="+m.varsPath())
 	}
-	if m.CDROM != "" {
-		a = append(a, "-drive", "if=none,id=cd,media=cdrom,readonly=on,format=raw,file="+m.CDROM,
-			"-device", "ide-cd,drive=cd")
+	if m.Screen {
+		a = append(a, "-device", "VGA"+m.romFile())
 	}
 	if m.Disk > 0 {
 		a = append(a, m.diskArguments()...)
@@ -184,7 +184,7 @@ func (m vm) arguments(p platform) []string {
 			a = append(a, m.connected(nic, m.nicPort(n))...)
 		}
 	}
-	return append(a, m.slotArguments()...)
+	return slices.Concat(a, m.driveArguments(), m.slotArguments())
 }
 
 // slotArguments returns the arguments for the second NUMA node and its devices. A device has the node of its expander
@@ -245,7 +245,7 @@ func (m vm) diskArguments() []string {
 	file := "driver=file,filename=" + m.DiskPath() + ",aio=threads,discard=unmap,node-name=file"
 	device := diskDevices[m.DiskKind] + ",drive=raw"
 	if m.DiskKind != "sd" { // QEMU assigns the serial of an SD card
-		device += ",serial=" + m.lab.name + "-" + m.Name
+		device += ",serial=" + m.lab.name + "-" + m.Name + m.bootIndex(1)
 	}
 	if m.WriteLog {
 		file += ",cache.no-flush=on"
@@ -270,7 +270,7 @@ func (m vm) diskArguments() []string {
 			"-device",
 			"nvme,id=path1,subsys=subsystem,serial="+serial,
 			"-device",
-			"nvme-ns,drive=raw,bus=path0,nsid=1,shared=on",
+			"nvme-ns,drive=raw,bus=path0,nsid=1,shared=on"+m.bootIndex(1),
 		)
 	}
 	return append(a, "-device", device)

@@ -52,7 +52,7 @@ func Lab() *cobra.Command {
 		"Run a virtual site on this computer, in VMs or containers on a private network",
 		up(&name), status(open), console(open), power(open), cable(open), execCommand(open), emulatorCommand(), down)
 	c.AddCommand(switchCommand(open), diskCommand(open), delayCommand(open))
-	c.AddCommand(bmc(open))
+	c.AddCommand(bmc(open), addCommand(open), ejectCommand(open), insertCommand(open))
 	c.AddCommand(hubCommand(&name))
 	c.PersistentFlags().StringVar(&name, "name", defaultName, "name of the lab")
 	return c
@@ -223,6 +223,7 @@ type upOptions struct {
 	secondNetwork  bool
 	diskFaults     bool
 	arm64          bool
+	dhcp           bool
 	memory, disk   int64   // MiB and GiB of each machine
 	disks          []int64 // GiB of each data disk
 	kind           string
@@ -255,6 +256,8 @@ func up(name *string) *cobra.Command {
 		"give each machine a second NIC, on another switch with the subnet "+lab.SecondSubnet)
 	c.Flags().BoolVar(&w.diskFaults, "disk-faults", false,
 		"give each disk of the new containers its own file system, for roost lab disk; needs mkfs.ext4")
+	c.Flags().BoolVar(&w.dhcp, "dhcp", false,
+		"run an ordinary DHCP server (dnsmasq) for roost lab add, and create no machines")
 	c.Flags().BoolVar(&w.arm64, "arm64", false, "make the new VMs emulated Arm machines")
 	c.Flags().Int64Var(&w.memory, "memory", 2048, "memory of each machine in MiB")
 	c.Flags().Int64Var(&w.disk, "disk", 32, "disk of each machine in GiB (sparse)")
@@ -265,6 +268,9 @@ func up(name *string) *cobra.Command {
 }
 
 func (w *upOptions) run(c *cobra.Command, name string) error {
+	if w.dhcp {
+		return upWithDHCP(c, name)
+	}
 	if w.count < 1 {
 		return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot create a lab of %d machines: want 1 or more",
 			w.count)}

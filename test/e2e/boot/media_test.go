@@ -43,8 +43,8 @@ func (s *site) bootMedia(ctx context.Context) error {
 	for spec, want := range map[*lab.Spec]*regexp.Regexp{
 		{Name: "sata", Image: image, DiskKind: "sata"}:                                 unknown,
 		{Name: "usb", Image: image, DiskKind: "usb"}:                                   unknown,
-		{Name: "card", Image: image, DiskKind: "sd", CDROM: disc, ReadFrom: partition}: unknown,
-		{Name: "iso", CDROM: disc, Disk: -1}: regexp.MustCompile(
+		{Name: "card", Image: image, DiskKind: "sd", Medium: disc, ReadFrom: partition}: unknown,
+		{Name: "iso", Medium: disc, Disk: -1}: regexp.MustCompile(
 			`roost: no boot server of a site answered`),
 	} {
 		group.Go(func() error {
