@@ -43,6 +43,8 @@ type errand struct {
 	Get     string        // instead of serving: print the HTTP status of this URL
 
 	Acquire6 bool // instead of serving: configure eth0 by DHCPv6
+	Locate   bool // instead of serving: print the site
+	Site     pxe.Site
 }
 
 const errandVariable = "PXE_TEST_ERRAND"
@@ -63,6 +65,9 @@ func runErrand(text string) error {
 	var e errand
 	if err := json.Unmarshal([]byte(text), &e); err != nil {
 		return err
+	}
+	if e.Locate {
+		return printSite()
 	}
 	if e.Acquire6 {
 		return acquire6()
@@ -99,7 +104,7 @@ func runErrand(text string) error {
 		RootHash: strings.Repeat("ab", 32), UKI: file, Root: file, Verity: file}
 	config := pxe.Config{Interfaces: e.Interfaces, Catalog: shelf{offer.Release: offer},
 		Assigner: pxe.AssignAll(offer.Release), Ports: e.Ports, Leases: e.Leases, Probe: e.Probe,
-		Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+		Site: e.Site, Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 	if e.IPXE != "" {
 		if config.IPXE, err = os.ReadFile(e.IPXE); err != nil {
 			return err

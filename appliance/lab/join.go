@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -18,6 +17,7 @@ import (
 
 	iso "roost/images/disk/medium"
 	"roost/pxe/client6"
+	"roost/pxe/locate"
 )
 
 // join discovers the site, as the initrd does after a network boot, and writes the boot record. An installed container
@@ -153,7 +153,7 @@ func discover(record *bootRecord) error {
 		return fmt.Errorf("cannot set address %s: %v", &address, err)
 	}
 	record.Address, record.BootServer = address.String(), lease.BootFileNameOption()
-	record.Site, err = fetchSite(ctx, record.BootServer)
+	record.Site, err = locate.Fetch(ctx, http.DefaultClient, record.BootServer)
 	return err
 }
 
@@ -173,7 +173,7 @@ func discover6(record *bootRecord) error {
 		return err
 	}
 	record.Address, record.BootServer = lease.Address.String()+"/128", lease.URL()
-	record.Site, err = fetchSite(ctx, record.BootServer)
+	record.Site, err = locate.Fetch(ctx, http.DefaultClient, record.BootServer)
 	return err
 }
 
@@ -203,21 +203,4 @@ func requestLease(ctx context.Context, mac string) (*dhcpv4.DHCPv4, error) {
 		return nil, fmt.Errorf("cannot request the offered address: %v", err)
 	}
 	return lease.ACK, nil
-}
-
-func fetchSite(ctx context.Context, base string) (json.RawMessage, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/v1/site", nil)
-	if err != nil {
-		return nil, fmt.Errorf("cannot fetch the site's identity: %v", err)
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, fmt.Errorf("cannot fetch the site's identity: %v", err)
-	}
-	defer response.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
-	if err != nil || response.StatusCode != http.StatusOK || !json.Valid(b) {
-		return nil, fmt.Errorf("cannot fetch the site's identity: %s, %v", response.Status, err)
-	}
-	return b, nil
 }

@@ -71,7 +71,7 @@ func Acquire(ctx context.Context, link *netlink.LinkAttrs) (*Lease, error) {
 	}
 }
 
-func attempt(conn net.PacketConn, mac net.HardwareAddr, wait time.Duration) (*Lease, error) {
+func optionsOf(mac net.HardwareAddr) []dhcpv6.Modifier {
 	options := []dhcpv6.Modifier{
 		dhcpv6.WithClientID(&dhcpv6.DUIDLL{HWType: iana.HWTypeEthernet, LinkLayerAddr: mac}),
 		dhcpv6.WithUserClass([]byte(class)),
@@ -80,6 +80,11 @@ func attempt(conn net.PacketConn, mac net.HardwareAddr, wait time.Duration) (*Le
 	if runtime.GOARCH == "arm64" { // the server assumes amd64 unless it has seen the firmware on this NIC
 		options = append(options, dhcpv6.WithArchType(iana.EFI_ARM64))
 	}
+	return options
+}
+
+func attempt(conn net.PacketConn, mac net.HardwareAddr, wait time.Duration) (*Lease, error) {
+	options := optionsOf(mac)
 	m, err := dhcpv6.NewSolicit(mac, options...)
 	if err == nil {
 		m, err = exchange(conn, m, dhcpv6.MessageTypeAdvertise, wait)
