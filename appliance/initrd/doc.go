@@ -1,10 +1,10 @@
 // Command initrd is the init process of the initial RAM disk in every unified kernel image. It is the first Roost
 // program that runs on a machine.
 //
-// It finds the root image by the dm-verity root hash on the signed command line, either on the disk that the firmware
-// booted from or, if there is none, over HTTP from the site's boot server. It opens the image through dm-verity, which
-// verifies every block on read, mounts it read-only with a volatile /etc and the machine's own /var, and executes
-// systemd.
+// It finds the root image by the dm-verity root hash on the signed command line, on the disk or the installation
+// medium that the firmware booted from, or else over HTTP from the site's boot server. It opens the image through
+// dm-verity, which verifies every block on read, mounts it read-only with a volatile /etc and the machine's own /var,
+// and executes systemd.
 //
 // Promises: no unsigned input decides which software runs. The only authority is the command line, which the UKI's
 // signature covers. Network replies provide download locations, never expected digests. Every failure prints one clear

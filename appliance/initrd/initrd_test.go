@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -20,7 +19,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/klauspost/compress/zstd"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -178,18 +176,6 @@ func TestReleaseTime(t *testing.T) {
 	}
 }
 
-func TestParseBase(t *testing.T) {
-	for in, want := range map[string]string{
-		"http://10.77.0.1:8069/": "http://10.77.0.1:8069", "http://10.77.0.1:8069\x00": "http://10.77.0.1:8069",
-		"https://10.77.0.1": "", "http://": "", "file:///etc": "", "http://a@b": "", "http://a/?b": "", "": "",
-	} {
-		got, err := parseBase(in)
-		if got != want || (err == nil) != (want != "") {
-			t.Errorf("parseBase(%q) = %q, %v", in, got, err)
-		}
-	}
-}
-
 // TestAwaitLinks has interfaces that get a link one after the other: the site may be on any of them.
 func TestAwaitLinks(t *testing.T) {
 	for _, test := range []struct {
@@ -226,24 +212,6 @@ func TestAwaitLinks(t *testing.T) {
 				t.Errorf("%v: got %q after %s, %v", test.carrier, got, time.Since(began), err)
 			}
 		})
-	}
-}
-
-func TestBootServerNeedsOurClass(t *testing.T) {
-	file := dhcpv4.WithOption(dhcpv4.OptBootFileName("http://10.77.0.1:8069"))
-	ours, err := dhcpv4.New(file, dhcpv4.WithOption(dhcpv4.OptClassIdentifier("Roost")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	other, err := dhcpv4.New(file, dhcpv4.WithOption(dhcpv4.OptClassIdentifier("PXEClient")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := bootServer(ours); got != "http://10.77.0.1:8069" {
-		t.Errorf("our boot server gave %q", got)
-	}
-	if got := bootServer(other); got != "" {
-		t.Errorf("another server's answer gave %q", got)
 	}
 }
 
@@ -474,44 +442,4 @@ func TestPartitionNode(t *testing.T) {
 			t.Errorf("partitionNode(%s, 3) = %s, want %s", in, got, want)
 		}
 	}
-}
-
-// FuzzAnswer takes DHCP answers from anyone on the wire: no answer may stop the initrd, and a boot server is an http
-// URL of a host.
-func FuzzAnswer(f *testing.F) {
-	for _, options := range [][]dhcpv4.Modifier{
-		nil,
-		{
-			dhcpv4.WithOption(dhcpv4.OptBootFileName("http://10.77.0.1:8069")),
-			dhcpv4.WithOption(dhcpv4.OptClassIdentifier("Roost")),
-		},
-		{
-			dhcpv4.WithYourIP(net.IPv4(10, 77, 0, 9)), dhcpv4.WithNetmask(net.CIDRMask(24, 32)),
-			dhcpv4.WithRouter(net.IPv4(10, 77, 0, 1)),
-		},
-	} {
-		p, err := dhcpv4.New(append(options, dhcpv4.WithReply(&dhcpv4.DHCPv4{}))...)
-		if err != nil {
-			f.Fatal(err)
-		}
-		f.Add(p.ToBytes())
-	}
-	link := &netlink.LinkAttrs{Name: "eth0", HardwareAddr: net.HardwareAddr{2, 0, 0, 0, 0, 1}}
-	f.Fuzz(func(t *testing.T, packet []byte) {
-		p, err := dhcpv4.FromBytes(packet)
-		if err != nil {
-			return
-		}
-		base := bootServer(p)
-		if u, err := url.Parse(base); base != "" && (err != nil || u.Scheme != "http" || u.Host == "") {
-			t.Errorf("boot server %q", base)
-		}
-		if p.YourIPAddr == nil || p.YourIPAddr.IsUnspecified() {
-			return
-		}
-		if l, err := newLease(link, p, base); err == nil && len(l.address.Mask) != 4 {
-			t.Errorf("lease of %v with mask %v", l.address.IP, l.address.Mask)
-		}
-		_, _ = dhcpv4.NewRequestFromOffer(p)
-	})
 }

@@ -76,27 +76,18 @@ func (m *machine) boot() error {
 	return m.switchRoot()
 }
 
-// findRoot fills in m.root. A machine that booted from a disk uses only that disk. Any other machine uses the network:
-// to download the image and find its site or, if an optical disc holds the image, only to find its site.
+// findRoot fills in m.root from the source that the machine booted from: a medium, a disk or the network.
 func (m *machine) findRoot() error {
+	if startedFromMedium(boot.EFIVars) {
+		return m.findRootOnMedium()
+	}
 	if m.bootPartition != "" {
 		return m.findRootOnDisk(m.bootPartition)
 	}
-	if err := m.modules.load("loop"); err != nil { // loaded only here, to spare udev its eight devices
+	if err := m.modules.load("loop"); err != nil { // not loaded for a disk, to spare udev its eight devices
 		return err
 	}
-	found, err := m.findRootOnOptical()
-	switch {
-	case err != nil:
-		return err
-	case !found:
-		return m.fetchRoot()
-	}
-	// The image is already available, so a network without a site is not an error.
-	if _, _, err := m.discoverSite(); err != nil {
-		m.con.warn("cannot discover a site: %v", err)
-	}
-	return nil
+	return m.fetchRoot()
 }
 
 // fail prints the error and reboots. A trial boot reboots quickly, so that the boot loader can fall back. Other boots

@@ -2,22 +2,20 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/vishvananda/netlink"
 
 	"roost/pxe/client6"
+	"roost/pxe/locate"
 )
 
 // lease is the DHCP lease of one interface, with the Roost boot server.
@@ -88,7 +86,9 @@ func (m *machine) discoverSite() (*lease, *fetcher, error) {
 	m.con.step("%s has %s, boot server %s", l.nic, l.address.String(), l.base)
 	m.record.fromLease(l)
 	f := &fetcher{client: newHTTPClient(), con: m.con, pause: time.Sleep, renew: func() error { return m.renew(l) }}
-	m.record.Site = f.site(l.base)
+	if m.record.Site, err = locate.Fetch(context.Background(), f.client, l.base); err != nil {
+		m.con.warn("%v", err)
+	}
 	return l, f, nil
 }
 
@@ -135,45 +135,33 @@ type fetcher struct {
 	renew  func() error        // renews the lease with the boot server
 }
 
-// site requests the site information from the boot server, and returns it unmodified for roostd to validate. It
-// returns nil if the boot server has none.
-func (f *fetcher) site(base string) json.RawMessage {
-	resp, err := f.client.Get(base + "/v1/site")
-	if err != nil {
-		f.con.warn("cannot get site information: %v", err)
-		return nil
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	if err != nil || resp.StatusCode != http.StatusOK || !json.Valid(b) {
-		f.con.warn("cannot get site information: %s, %v", resp.Status, err)
-		return nil
-	}
-	return b
-}
-
 // image streams a zstd-compressed file from address into path and returns path.
 func (f *fetcher) image(address, path string) (string, error) {
 	body := &resumingReader{fetcher: f, address: address}
 	defer body.Close()
-	dec, err := zstd.NewReader(body, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxWindow(128<<20))
-	if err != nil {
-		return "", fmt.Errorf("cannot fetch %s: %v", address, err)
-	}
-	defer dec.Close()
-	out, err := os.Create(path)
-	if err != nil {
-		return "", fmt.Errorf("cannot fetch %s: %v", address, err)
-	}
-	defer out.Close()
 	start := time.Now()
-	n, err := io.Copy(out, dec)
+	n, err := decompress(path, body)
 	if err != nil {
 		return "", fmt.Errorf("cannot fetch %s: %v", address, err)
 	}
 	f.con.step("fetched %s: %d MB, unpacked to %d MB, in %.1f s",
 		filepath.Base(path), body.offset>>20, n>>20, time.Since(start).Seconds())
-	return path, out.Close()
+	return path, nil
+}
+
+// decompress writes the content of a zstd stream to path, and returns its size.
+func decompress(path string, r io.Reader) (int64, error) {
+	dec, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxWindow(128<<20))
+	if err != nil {
+		return 0, err
+	}
+	defer dec.Close()
+	out, err := os.Create(path)
+	if err != nil {
+		return 0, err
+	}
+	n, err := io.Copy(out, dec)
+	return n, errors.Join(err, out.Close())
 }
 
 // resumingReader reads one URL, and resumes at the current offset when the connection breaks or stalls.
@@ -293,14 +281,4 @@ func (r *resumingReader) Close() error {
 		r.body = nil
 	}
 	return nil
-}
-
-// parseBase validates the base URL from a DHCP reply. The boot server always sends a plain HTTP URL with an address.
-func parseBase(s string) (string, error) {
-	s = strings.TrimRight(s, "\x00/")
-	u, err := url.Parse(s)
-	if err != nil || u.Scheme != "http" || u.Host == "" || u.RawQuery != "" || u.User != nil {
-		return "", fmt.Errorf("cannot use boot server %.80q: want http://ADDRESS:PORT", s)
-	}
-	return s, nil
 }
