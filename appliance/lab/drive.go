@@ -107,7 +107,8 @@ func (m vm) changeMedium(path string) error {
 }
 
 func plugUSB(in bool) qmpCommand {
-	return qmpCommand{"qom-set", map[string]any{"path": "/machine/peripheral/plug", "property": "attached", "value": in}}
+	return qmpCommand{"qom-set",
+		map[string]any{"path": "/machine/peripheral/plug", "property": "attached", "value": in}}
 }
 
 func (m vm) startMediumDelay() error {

@@ -69,7 +69,8 @@
        shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
     - {name: media, limit: 30m,
        packages: [./test/e2e/boot], tests: [TestMedia],
-       shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image"}
+       shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image from a stick, a late USB CD and
+               a SATA CD; the screen names a bad or removed medium, too little memory, and BIOS mode"}
     - {name: fleet, limit: 60m,
        packages: [./test/e2e/boot], tests: [TestManyMachines],
        shows: "up to eight VMs are discovered at once, and one with BIOS"}

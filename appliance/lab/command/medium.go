@@ -13,7 +13,7 @@ import (
 func upWithDHCP(c *cobra.Command, name string) error {
 	for _, flag := range []string{"machines", "kind", "keys", "memory", "disk"} {
 		if c.Flags().Changed(flag) {
-			return cli.Usage(c, fmt.Errorf("cannot use --%s: --dhcp creates no machines; see roost lab add --help", flag))
+			return cli.Usage(c, fmt.Errorf("cannot use --%s: --dhcp creates no machines; use roost lab add", flag))
 		}
 	}
 	l, err := lab.Up(c.Context(), lab.Config{Name: name})
