@@ -20,7 +20,7 @@ var layers = [][]string{
 		"appliance/manager/config", "appliance/manager/fault", "appliance/manager/host", "appliance/manager/service",
 		"appliance/manager/software", "appliance/backup", "appliance/fleet", "appliance/volumed",
 	},
-	{"appliance/server", "appliance/backupd"},
+	{"appliance/server", "appliance/backupd", "appliance/setup"},
 	{"appliance/control", "appliance/hub"},
 	{"appliance/command"},
 	{"appliance/roostd", "builder"},

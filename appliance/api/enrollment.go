@@ -28,6 +28,8 @@ type Enrollment struct {
 
 	// Signature of the node key over authority; absent in releases that cannot join other controllers.
 	Proof []byte `json:"proof,omitempty"`
+	// The machine has booted a medium although its disk has an installation. The site refuses one of its own hosts.
+	Installed bool `json:"installed,omitempty"`
 }
 
 // Grant is the site's signed response to an enrollment.
@@ -71,6 +73,8 @@ type Assignment struct {
 	// single-controller release would bootstrap a second site.
 	JoinAuthority string `json:"joinAuthority,omitempty"`
 	Later         bool   `json:"later,omitempty"` // see Host.Later
+
+	Fleet *FleetMembership `json:"fleet,omitempty"` // of a first controller that is installed through a hub
 }
 
 // Adoption is a host's request for readmission without reinstallation, after the site was restored from a backup that

@@ -47,6 +47,8 @@ type Charter struct {
 	Successions []SignedDocument `json:"successions,omitempty"`
 	// A succession by the fleet key that has not been used yet. It names the spare key.
 	Spare *SignedDocument `json:"spare,omitempty"`
+
+	RecoveryKeys []string `json:"recoveryKeys,omitempty"` // public keys for which the sites' root keys are encrypted
 }
 
 // Succession lets a key replace the fleet key that signs it.
@@ -99,6 +101,11 @@ type Admission struct {
 	Root  string `json:"root"`  // root certificate, PEM
 	// Fingerprints of the site's retired controller CAs at the time of signing.
 	Retired []images.Digest `json:"retired,omitempty"`
+
+	Plan   *SitePlan   `json:"plan,omitempty"`   // how to install the site; absent once it is installed
+	Escrow *SiteEscrow `json:"escrow,omitempty"` // absent unless the fleet keeps the site's root key
+	// No person has verified that the installed machine is the intended one, so its orders may have no passwords.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // SiteOrder is the configuration that one site is to have. An operator of the site's group signs it.

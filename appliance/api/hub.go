@@ -9,6 +9,7 @@ import (
 // States of a site at the hub.
 const (
 	SitePlanned   = "planned"   // admitted, and has never reported
+	SiteCalling   = "calling"   // planned, and a machine that has booted its medium waits for the installation
 	SiteConnected = "connected" // its link is up
 	SiteSilent    = "silent"    // its link is down, so its report may be out of date
 	SiteOffline   = "offline"   // it has no link, and reports by file
@@ -22,7 +23,7 @@ type FleetSite struct {
 	Group  string            `json:"group"`            // group, from the site's admission
 	Labels map[string]string `json:"labels,omitempty"` // labels, which select sites and give no rights
 	// State of the link. Unless it is connected, the other fields describe the time in lastSeen.
-	State    string    `json:"state" enum:"planned,connected,silent,offline,removed"`
+	State    string    `json:"state" enum:"planned,calling,connected,silent,offline,removed"`
 	LastSeen time.Time `json:"lastSeen,omitzero"` // time of the last heartbeat or report
 
 	Hosts    int              `json:"hosts"`              // number of hosts
@@ -41,6 +42,8 @@ type FleetSite struct {
 	Campaign string `json:"campaign,omitempty"`
 	// Fingerprints of the controller CAs that the hub refuses; omitted in lists.
 	Retired []images.Digest `json:"retired,omitempty"`
+	// Releases of the campaigns that a site will follow once it has reported; omitted in lists.
+	Target []ReleaseRef `json:"target,omitempty"`
 }
 
 // FleetBackup is a backup of a site at the hub.

@@ -99,6 +99,14 @@ type LinkStatus struct {
 	Differences []string `json:"differences,omitempty"` // how the actual state falls short of the desired one
 }
 
+// MACOf returns the MAC address of the only NIC that a selector matches, or "".
+func (i *Inventory) MACOf(m spec.Match) string {
+	if nics := i.Select(m); len(nics) == 1 {
+		return nics[0].MAC
+	}
+	return ""
+}
+
 // Select returns the NICs that a selector matches.
 func (i *Inventory) Select(m spec.Match) []NIC {
 	return slices.DeleteFunc(slices.Clone(i.NICs), func(nic NIC) bool {

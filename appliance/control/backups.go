@@ -35,6 +35,11 @@ func (c *Config) backups(
 					return err
 				}
 			}
+			if from.Seed && s == nil {
+				if _, err := restored.Update(ctx, c.joinFleet); err != nil {
+					return err
+				}
+			}
 			return c.adopt(ctx, restored, s, c.stageSeedDump(from))
 		},
 		Now: c.Now, Log: c.Log,

@@ -111,6 +111,7 @@ type Config struct {
 	root       string                      // root directory of an installed controller; empty on a seed
 	egress     *egress.Policy              // nil on a seed
 
+	fleet  *api.FleetMembership         // from an installation through a hub; may be nil
 	listen func() (net.Listener, error) // opens the API port while Open waits for quorum; nil: no standby
 }
 

@@ -22,6 +22,7 @@ import (
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/software"
 	"roost/appliance/store"
+	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/durable"
 )
@@ -58,6 +59,23 @@ func (c *Control) addFleet(registry http.Handler) {
 		name: "uplink", reconcile: c.storeUplink, watches: []string{membershipKind, "update"},
 		pause: 100 * time.Millisecond, every: time.Minute,
 	})
+}
+
+// joinFleet stores the membership that the installation has brought, before the API opens. The people of a backup may
+// have been removed from the fleet since.
+func (c *Config) joinFleet(tx *store.Tx) error {
+	if c.fleet == nil {
+		return nil
+	}
+	r, err := fleet.Installed(memberships().Get(tx, membershipKind), c.Site.ID, c.fleet)
+	if err != nil {
+		return err
+	}
+	by := store.Actor{Name: "manager/site"}
+	memberships().PutAs(tx, membershipKind, r)
+	trust.New(nil, c.Authority).SetFleetOperators(tx, by, r.Operators())
+	tx.Audit(by, "join fleet", "site/membership", r.Describe())
+	return nil
 }
 
 func trialWarnings(tx *store.Tx, before, after any) []string {

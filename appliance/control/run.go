@@ -48,6 +48,9 @@ func (c *Control) bootstrap(ctx context.Context) error {
 		}
 		if site == nil {
 			tx.Audit(store.Actor{Name: "manager/site"}, "found site", "site/"+first.Name, "")
+			if err := c.config.joinFleet(tx); err != nil {
+				return err
+			}
 		}
 		self := c.config.Self
 		// unless it was removed from the site

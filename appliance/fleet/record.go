@@ -228,6 +228,22 @@ func newRecord(want *api.FleetMembership) *Record {
 	return r
 }
 
+// Installed returns the record of a site whose controller was installed through the hub. r is that of the backup from
+// which it starts, or nil. A record of the same fleet keeps its settings, and takes the newer documents.
+func Installed(r *Record, site string, want *api.FleetMembership) (*Record, error) {
+	if err := validate(want); err != nil {
+		return nil, fmt.Errorf("cannot join fleet: %w", err)
+	}
+	if r != nil {
+		if _, otherFleet := charter.Open(r.Fleet, want.Documents); otherFleet == nil {
+			r.BackupDue++
+			return r, r.accept(site, want.Documents.NewerThan(want.Documents.Versions(), r.Documents.Versions()))
+		}
+	}
+	r = newRecord(want)
+	return r, r.join(site, want)
+}
+
 // join takes the settings and the documents of a valid request.
 func (r *Record) join(site string, want *api.FleetMembership) error {
 	r.Allow, r.HeartbeatSeconds, r.Rate, r.Offline = want.Allow, want.HeartbeatSeconds, want.Rate, want.Offline

@@ -39,20 +39,23 @@ type Boot struct {
 	RootHash string `json:"rootHash"`
 	Trial    bool   `json:"trial"`
 	// Began and Ended are the start times of the initrd's program and of systemd, in ms since the kernel started.
-	Began      int64         `json:"began"`
-	Ended      int64         `json:"ended"`
-	Disk       string        `json:"disk"`
-	Interface  string        `json:"interface"`
-	MAC        string        `json:"mac"`
-	Address    string        `json:"address"` // with prefix length
-	BootServer string        `json:"bootServer"`
-	Release    images.Digest `json:"release"`
-	Site       *struct {
-		Name          string        `json:"name"`
-		Controller    string        `json:"controller"`
-		CAFingerprint images.Digest `json:"caFingerprint"`
-	} `json:"site"`
-	Hardware *api.Inventory `json:"hardware"` // the hardware that the lab assigned to a container
+	Began      int64          `json:"began"`
+	Ended      int64          `json:"ended"`
+	Disk       string         `json:"disk"`
+	Interface  string         `json:"interface"`
+	MAC        string         `json:"mac"`
+	Address    string         `json:"address"` // with prefix length
+	BootServer string         `json:"bootServer"`
+	Release    images.Digest  `json:"release"`
+	Site       *BootSite      `json:"site"`
+	Hardware   *api.Inventory `json:"hardware"` // the hardware that the lab assigned to a container
+}
+
+// BootSite is the site that a machine has found.
+type BootSite struct {
+	Name          string        `json:"name"`
+	Controller    string        `json:"controller"`
+	CAFingerprint images.Digest `json:"caFingerprint"`
 }
 
 // Boot reads the record of the current boot.

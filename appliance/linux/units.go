@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/coreos/go-systemd/v22/dbus"
 	godbus "github.com/godbus/dbus/v5"
-	"golang.org/x/sys/unix"
 )
 
 // bus connects to systemd, through the system bus or, as root, its private socket.
@@ -176,14 +174,4 @@ func (m Machine) Watchdog(ctx context.Context, alive func() bool) error {
 		case <-tick.C:
 		}
 	}
-}
-
-// Console writes a line to the machine's console.
-func (m Machine) Console(line string) {
-	f, err := os.OpenFile(m.path("dev/console"), os.O_WRONLY|unix.O_NOCTTY, 0)
-	if err != nil {
-		return // the machine has no console
-	}
-	defer f.Close()
-	fmt.Fprintln(f, line)
 }

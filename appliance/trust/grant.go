@@ -25,6 +25,28 @@ func (a *Authority) Grant(assignment *api.Assignment) (*api.Grant, error) {
 	return &api.Grant{Document: document, Signature: signed.Signature, Chain: signed.Chain}, nil
 }
 
+// Certify adds the certificates for the keys of an enrollment to an assignment, and signs it. The root also certifies
+// the CA of a first controller.
+func (a *Authority) Certify(out *api.Assignment, e *api.Enrollment) (*api.Grant, error) {
+	node, err := certificate.RequestedKey(e.Request)
+	if err != nil {
+		return nil, err
+	}
+	if out.Certificate, err = a.Node(node, out.Host, out.Personality, out.Time); err != nil {
+		return nil, err
+	}
+	if a.IsRoot() && out.Personality.RunsControlPlane() {
+		key, err := certificate.RequestedKey(e.Authority)
+		if err != nil {
+			return nil, err
+		}
+		if out.Authority, err = a.Intermediate(key, out.Host, out.Time); err != nil {
+			return nil, err
+		}
+	}
+	return a.Grant(out)
+}
+
 // Expect holds the values that a machine requires in its grant.
 type Expect struct {
 	Root  images.Digest // SHA-256 of the site's root certificate, DER, as the machine shows it on its console

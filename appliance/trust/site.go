@@ -68,6 +68,16 @@ type Selector struct {
 	Disk string `json:"disk,omitempty" example:"/dev/nvme0n1"`
 	// Wipe allows erasing an installation disk that contains data.
 	Wipe bool `json:"wipe,omitempty"`
+	// Address is the controller's address with prefix length, if config has no interfaces and no network. The NIC with
+	// mac gets it, or else the one that roost site install selects.
+	Address string `json:"address,omitempty" example:"10.77.0.2/24"`
+	// Gateway is the default gateway that belongs to address.
+	Gateway string `json:"gateway,omitempty" example:"10.77.0.1"`
+}
+
+// IsEmpty reports whether the selector names no machine.
+func (s *Selector) IsEmpty() bool {
+	return s.MAC == "" && s.Serial == "" && s.Fingerprint == "" && !s.Any
 }
 
 // Matches reports whether the machine is the selected one.
@@ -124,7 +134,38 @@ func (f *SiteFile) checkAddresses() error {
 	return nil
 }
 
+// Bind returns a copy of the file in which the NIC with a MAC address has first.address, unless config has links.
+func (f *SiteFile) Bind(mac string) (*SiteFile, error) {
+	out := *f
+	out.First.MAC = mac
+	return &out, out.validate()
+}
+
+// anyMAC stands for the NIC of a machine that has not booted yet.
+const anyMAC = "52:54:00:00:00:01"
+
+// useAddress moves first.address to the NIC with first.mac. Without that, it only validates the address.
+func (f *SiteFile) useAddress() error {
+	s := &f.First
+	if s.Address == "" || len(f.Config.Interfaces) > 0 || !f.Config.Network.IsEmpty() {
+		return nil
+	}
+	if s.MAC == "" {
+		_, err := f.Bind(anyMAC)
+		return err
+	}
+	f.Config.Interfaces = []spec.Interface{{MAC: s.MAC, Addresses: []string{s.Address}, Gateway: s.Gateway}}
+	if s.Address, s.Gateway, f.Config.Provisioning = "", "", s.MAC; api.Personality(s.Personality).RunsWorkloads() {
+		f.Config.Network = nil
+		f.Config.BridgeLAN(nil, nil)
+	}
+	return nil
+}
+
 func (f *SiteFile) validate() error {
+	if err := f.useAddress(); err != nil {
+		return err
+	}
 	if err := errors.Join(f.checkName(), f.checkAddresses()); err != nil {
 		return err
 	}
@@ -172,7 +213,7 @@ func (f *SiteFile) validate() error {
 	if _, err := net.ParseMAC(s.MAC); s.MAC != "" && err != nil {
 		return fmt.Errorf("cannot use site file of %s: first: %q is not a MAC address", f.Name, s.MAC)
 	}
-	if s.MAC == "" && s.Serial == "" && s.Fingerprint == "" && !s.Any {
+	if s.IsEmpty() && s.Address == "" {
 		return fmt.Errorf("cannot use site file of %s: first names no machine; give its mac, serial or fingerprint, "+
 			"or any: true", f.Name)
 	}
@@ -221,6 +262,9 @@ func (f *SiteFile) checkController() error {
 // Problems is [spec.Config.Problems] for a valid site file. In addition, the controller's address must be reachable,
 // because its network has no trial.
 func (f *SiteFile) Problems() []string {
+	if bound, err := f.Bind(cmp.Or(f.First.MAC, anyMAC)); err == nil && f.First.Address != "" {
+		f = bound
+	}
 	u, _ := url.Parse(f.Controller)
 	own, _ := netip.ParseAddr(u.Hostname())
 	config := f.Config

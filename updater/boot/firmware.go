@@ -91,6 +91,19 @@ func (v Variables) SetFirst(options []Option) error {
 	return v.write("BootOrder", value)
 }
 
+// SetNext is [Variables.SetFirst], and also selects the first option for the next boot. That works with firmware that
+// restores its own order at each start, as a hypervisor's does.
+func (v Variables) SetNext(options []Option) error {
+	if err := v.SetFirst(options); err != nil {
+		return err
+	}
+	order, err := v.read("BootOrder", globalGUID)
+	if err != nil {
+		return err
+	}
+	return v.write("BootNext", order[:min(len(order), 2)])
+}
+
 // optionNumber returns the number of the option with that description, or else the lowest free number.
 func optionNumber(description string, existing map[uint16]string) (uint16, error) {
 	free := -1

@@ -231,3 +231,20 @@ func (v Variables) unlock(path string) {
 		_ = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, flags&^immutable)
 	}
 }
+
+// The variable with the key that identifies a machine until it is installed.
+const (
+	machineKey = "RoostMachineKey"
+	roostGUID  = "6b1f0d5e-3c47-4f0a-9a52-8d2e7c41b9f3"
+)
+
+// MachineKey returns the value of [Variables.SetMachineKey], or nil.
+func (v Variables) MachineKey() ([]byte, error) { return v.read(machineKey, roostGUID) }
+
+// SetMachineKey stores the key that identifies a machine until it is installed. nil removes it.
+func (v Variables) SetMachineKey(key []byte) error {
+	if key == nil {
+		return v.remove(machineKey, roostGUID)
+	}
+	return v.set(machineKey, roostGUID, key)
+}

@@ -216,11 +216,7 @@ func (i *Installer) makeFirst(architecture string, a disk.Partition) {
 	if i.Variables == nil {
 		return
 	}
-	sector := uint64(i.sector())
-	err := i.Variables.SetFirst(boot.BootOptions(architecture, boot.Option{
-		Number: uint32(a.Number), Start: uint64(a.Offset) / sector, Size: uint64(a.Size) / sector,
-		Partition: a.UUID.String(),
-	}))
+	err := i.Variables.SetFirst(bootOptions(architecture, a, i.sector()))
 	if err == nil {
 		return
 	}

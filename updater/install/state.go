@@ -2,6 +2,7 @@ package install
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -16,6 +17,8 @@ type File struct {
 	Path string      // below /var, for example lib/roost/identity/host-id
 	Mode fs.FileMode // 0o600 for secrets; parent directories are world-readable
 	Data []byte
+	// Source replaces Data for a large file. It must be on the file system of the formatter's staging directory.
+	Source string
 }
 
 // Formatter creates the state file system.
@@ -68,6 +71,9 @@ func stageFile(stage string, file File) error {
 	path := filepath.Join(stage, file.Path)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
+	}
+	if file.Source != "" {
+		return errors.Join(os.Link(file.Source, path), os.Chmod(path, file.Mode.Perm()))
 	}
 	if err := os.WriteFile(path, file.Data, 0o600); err != nil {
 		return err

@@ -48,6 +48,10 @@ func Open(ctx context.Context, config Config) (*control.Control, error) {
 	if err != nil {
 		return nil, err
 	}
+	if first := config.Site.First; first.Address != "" && first.MAC == "" {
+		return nil, fmt.Errorf("cannot seed site %s: its site file names no machine; add mac to the section first, "+
+			"or install it from a medium with roost site install", config.Site.Name)
+	}
 	address, _, err := net.SplitHostPort(config.Address)
 	if err != nil {
 		return nil, fmt.Errorf("cannot seed site %s: address %q is not HOST:PORT", config.Site.Name, config.Address)

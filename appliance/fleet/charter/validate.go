@@ -15,6 +15,8 @@ const (
 	maxAdmins = 20
 	maxPeople = 500 // each can become an entry of a site's record
 
+	maxRecoveryKeys = 4 // each adds to every admission
+
 	maxChanges  = 1000 // keys whose last change is remembered
 	maxKeyBytes = 64
 )
@@ -39,6 +41,9 @@ func validateCharter(c *api.Charter) (hubKey *ecdsa.PublicKey, err error) {
 		if a.Role != "admin" || len(a.Groups) > 0 {
 			errs = append(errs, fmt.Errorf("%s must be an admin of all groups", a.Name))
 		}
+	}
+	if len(c.RecoveryKeys) > maxRecoveryKeys {
+		errs = append(errs, fmt.Errorf("want at most %d recovery keys", maxRecoveryKeys))
 	}
 	hubKey, err = trust.ReadKey(c.HubKey)
 	return hubKey, errors.Join(append(errs, err)...)

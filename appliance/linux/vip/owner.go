@@ -19,6 +19,25 @@ func Owner(ctx context.Context, address netip.Addr) net.HardwareAddr {
 	if n == nil {
 		return nil
 	}
+	return n.owner(ctx, address, mask)
+}
+
+// OwnerOn is [Owner] for a given interface, which needs no address.
+func OwnerOn(ctx context.Context, name string, address netip.Prefix) net.HardwareAddr {
+	all, _ := net.Interfaces()
+	n := &nic{name: name}
+	for _, i := range all {
+		if n.own = append(n.own, i.HardwareAddr); i.Name == name {
+			n.index, n.mac = i.Index, i.HardwareAddr
+		}
+	}
+	if len(n.mac) != 6 {
+		return nil
+	}
+	return n.owner(ctx, address.Addr(), net.CIDRMask(address.Bits(), address.Addr().BitLen()))
+}
+
+func (n *nic) owner(ctx context.Context, address netip.Addr, mask net.IPMask) net.HardwareAddr {
 	var proxies []string
 	return n.ask(ctx, address, fullProbes, func(mac net.HardwareAddr) bool {
 		if slices.Contains(proxies, mac.String()) {

@@ -35,6 +35,7 @@ import (
 	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
+	"roost/appliance/setup/live"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"
@@ -153,6 +154,9 @@ func (d *daemon) runRole(ctx context.Context, id *trust.Identity) error {
 		d.machine.Console("roost: this disk holds no identity; boot the machine from the network and approve it to reinstall it")
 		return errors.New("cannot run: started from the disk, but it holds no identity")
 	}
+	if err := live.ForgetKey(d.root, d.boot); err != nil {
+		d.log.Warn("cannot delete the machine key of the installation", "error", err)
+	}
 	return d.serve(ctx, id)
 }
 
@@ -178,10 +182,14 @@ func (d *daemon) discover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	installer := NewInstaller(d.root, d.boot, d.inventory, d.log)
 	agent := &enroll.Agent{
 		Boot: d.boot, BootID: d.bootID, Pins: pins, Inventory: d.inventoryWithLinks, Vitals: d.vitals.read,
-		Install: NewInstaller(d.root, d.boot, d.inventory, d.log).Install, Reboot: d.machine.Reboot,
+		Install: installer.Install, Reboot: d.machine.Reboot,
 		Console: d.machine.Console, Expect: d.watchdog.Part("discovery"), Now: time.Now, Log: d.log,
+	}
+	if live.Booted(d.root) {
+		return live.Run(ctx, live.Config{Machine: d.machine, Agent: *agent, Installer: *installer, Configure: d.apply})
 	}
 	return agent.Run(ctx)
 }
@@ -348,6 +356,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		Parts: []host.Part{
 			&host.Renewal{Identity: id, Dir: d.identity, Site: p.site, Log: d.log},
 			host.Facts(func(ctx context.Context, r *api.Report) error { d.health(ctx, p, r); return nil }),
+			d.screen(id.Assignment, p.site),
 			host.Facts(func(ctx context.Context, _ *api.Report) error {
 				d.checkControl(ctx, d.machine, id.Assignment)
 				return nil

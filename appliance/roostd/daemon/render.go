@@ -12,6 +12,7 @@ import (
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/config/settings"
 	"roost/appliance/manager/host"
+	"roost/appliance/setup/live"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 )
@@ -21,7 +22,11 @@ import (
 // gets that of discovery, with DHCP, so that it can be reached and repaired.
 func Render(ctx context.Context, log *slog.Logger) error {
 	c, err := render("/", log)
-	if c.CPU.Platform != "" {
+	medium := live.Booted("/")
+	if medium {
+		err = errors.Join(err, live.Prepare("/"))
+	}
+	if c.CPU.Platform != "" || medium {
 		err = errors.Join(err, linux.Machine{}.ReloadUnits(ctx))
 	}
 	return err

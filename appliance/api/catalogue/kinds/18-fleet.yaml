@@ -90,13 +90,27 @@
       title: Site has never reported
       entity: site
       severity: minor
-      means: The site was admitted 10 minutes ago or more, and has sent no report. Only the hub raises this alarm.
+      means: >-
+        The site has sent no report, 10 minutes after it joined or an hour after its installation through the hub began.
+        Only the hub raises this alarm.
       effect: The hub cannot monitor, update or reach the site.
       remedy:
         - do: With direct access to the site, show why its link is down.
           run: roost site membership
         - do: If it has joined with --offline, import its report.
           run: roost fleet import FILE
+
+    - id: site-calling
+      title: Machine waits for its installation
+      entity: site
+      severity: minor
+      means: >-
+        A machine booted the medium of a planned site 10 minutes ago or more, and is not installed yet. Only the hub
+        raises this alarm.
+      effect: The site does not run.
+      remedy:
+        - do: Install it, on the computer that has added the site.
+          run: roost site install --all
 
     - id: site-behind
       title: Site is behind its target

@@ -73,12 +73,7 @@ func bridgeLAN(config *spec.Config, h *api.Host, machine *api.Inventory) {
 			leased = append(leased, i)
 		}
 	}
-	config.BridgeLAN(leased, func(m spec.Match) string {
-		if nics := machine.Select(m); len(nics) == 1 {
-			return nics[0].MAC
-		}
-		return ""
-	})
+	config.BridgeLAN(leased, machine.MACOf)
 }
 
 // provisioningURL returns this controller's URL in a separate provisioning subnet, or "" if there is none.

@@ -27,6 +27,12 @@ const (
 // errRetryNow ends a failed installation whose error is logged, and whose retry delay has passed.
 var errRetryNow = errors.New("the installation failed")
 
+// ErrInstalled means that a machine keeps the installation on its disk.
+var ErrInstalled = errors.New("the site has not approved another installation")
+
+// reinstallWindow is how long a machine with an installation waits for approval.
+const reinstallWindow = 15 * time.Minute
+
 // Agent runs on a machine that is not part of a site. It enrolls the machine, waits for approval and installs the
 // granted release.
 type Agent struct {
@@ -44,6 +50,10 @@ type Agent struct {
 	Expect    func(time.Duration)  // watchdog: called at each step with the time until the next; may be nil
 	Now       func() time.Time
 	Log       *slog.Logger
+
+	// Installed means that the disk has an installation. [Agent.Run] then returns [ErrInstalled] unless the site accepts
+	// the machine at the first attempt, and approves it in time.
+	Installed bool
 }
 
 // Install writes the granted release and the identity to the machine's disk. advice is a warning for the operator
@@ -78,6 +88,9 @@ func (a *Agent) Run(ctx context.Context) error {
 		err := a.join(ctx, key, pause+rand.N(pause))
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
+		}
+		if a.Installed {
+			return fmt.Errorf("%w: %v", ErrInstalled, err)
 		}
 		if api.Gone.In(err) || api.NotFound.In(err) {
 			pause = a.Pause
@@ -144,6 +157,7 @@ func (a *Agent) join(ctx context.Context, key *trust.Key, wait time.Duration) er
 		return err
 	}
 	a.Console(fmt.Sprintf("roost: known to site %s as %s; waiting for approval", a.Boot.Site.Name, host.Name))
+	a.Console("roost: next, run roost host approve " + host.Name + " --personality worker")
 	grant, err := a.await(ctx, site)
 	if err != nil {
 		return err
@@ -152,6 +166,7 @@ func (a *Agent) join(ctx context.Context, key *trust.Key, wait time.Duration) er
 	if err != nil {
 		return err
 	}
+	a.Installed = a.Installed && !assignment.Wipe
 	a.Console(fmt.Sprintf(
 		"roost: approved as %s %s; installing to %s", assignment.Personality, assignment.Name, assignment.Disk,
 	))
@@ -172,7 +187,7 @@ func (a *Agent) report(ctx context.Context, site *client.Client, key *trust.Key)
 	}
 	enrollment := api.Enrollment{
 		Origin: a.Boot.Origin, Release: a.Boot.Release, BootMAC: a.Boot.MAC, Address: a.Boot.Address, BootID: a.BootID,
-		SecureBoot: inventory.Firmware.SecureBoot, Inventory: *inventory,
+		SecureBoot: inventory.Firmware.SecureBoot, Inventory: *inventory, Installed: a.Installed,
 	}
 	if a.Vitals != nil {
 		enrollment.Vitals = a.Vitals(ctx)
@@ -185,6 +200,13 @@ func (a *Agent) report(ctx context.Context, site *client.Client, key *trust.Key)
 
 // await polls for the grant for as long as the site has a record of the machine.
 func (a *Agent) await(ctx context.Context, site *client.Client) (*api.Grant, error) {
+	if a.Installed {
+		a.Console(fmt.Sprintf("roost: its disk has an installation, which it boots in %s unless you approve it "+
+			"with --wipe", reinstallWindow))
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, reinstallWindow)
+		defer cancel()
+	}
 	for {
 		a.Expect(a.Timeout + attemptTimeout)
 		grant, err := site.AwaitGrant(ctx, a.Timeout)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
-	"roost/appliance/api/certificate"
+	"roost/appliance/api/systemdisk"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -267,7 +267,7 @@ func (m *Manager) assign(
 	}
 	h.Name = name
 	config := cmp.Or(c.config, m.configure(tx, h))
-	disk, err := chooseDisk(inventory, config, a.Disk, needs.Disk)
+	disk, err := systemdisk.Choose(inventory, config, a.Disk, needs.Disk)
 	if err != nil {
 		return err
 	}
@@ -334,11 +334,7 @@ func (m *Manager) configure(tx *store.Tx, h *api.Host) *spec.Config {
 
 func (m *Manager) grant(
 	tx *store.Tx, h *api.Host, e *api.Enrollment, site *api.Site, release *api.Release, config *spec.Config,
-) (*api.Grant, error) {
-	public, err := certificate.RequestedKey(e.Request)
-	if err != nil {
-		return nil, err
-	}
+) (_ *api.Grant, err error) {
 	now, a := tx.Now(), m.config.Authority
 	out := &api.Assignment{
 		Schema: 1, Site: site.Name, Root: a.RootPEM(), Host: h.ID, Name: h.Name, Personality: h.Personality,
@@ -357,8 +353,5 @@ func (m *Manager) grant(
 	if err != nil {
 		return nil, err
 	}
-	if out.Certificate, err = a.Node(public, h.ID, h.Personality, now); err != nil {
-		return nil, err
-	}
-	return a.Grant(out)
+	return a.Certify(out, e)
 }

@@ -2,6 +2,7 @@ package enroll
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 
 	"roost/appliance/linux"
@@ -36,6 +37,9 @@ func (i *Installer) installContainer(ctx context.Context, source *updater.Source
 	for _, file := range files {
 		path := filepath.Join(i.Root, "var", file.Path)
 		dir, err := durable.Open(filepath.Dir(path), file.Mode)
+		if err == nil && file.Source != "" {
+			file.Data, err = os.ReadFile(file.Source)
+		}
 		if err == nil {
 			err = dir.Write(filepath.Base(path), file.Data)
 		}

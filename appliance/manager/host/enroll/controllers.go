@@ -76,9 +76,6 @@ func (m *Manager) grantFirstController(tx *store.Tx, out *api.Assignment, e *api
 	if err != nil {
 		return api.Invalid.Errorf("cannot approve host %s as controller: request for an authority: %v", out.Name, err)
 	}
-	if out.Authority, err = m.config.Authority.Intermediate(key, out.Host, tx.Now()); err != nil {
-		return err
-	}
 	if m.config.Restore {
 		out.Schema, out.Restore = 2, true
 	}

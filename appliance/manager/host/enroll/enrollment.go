@@ -42,6 +42,12 @@ func (m *Manager) Enroll(ctx context.Context, key images.Digest, source string, 
 		installed = slices.ContainsFunc(hosts, func(h *api.Host) bool {
 			return (h.Phase == api.Installed || h.Phase == api.InService) && sameHardware(c, h)
 		})
+		if e.Installed && slices.ContainsFunc(hosts, func(h *api.Host) bool {
+			return h.Phase != api.Discovered && h.Fingerprint != key && !h.Reinstalling(tx.Now()) && sameHardware(c, h)
+		}) {
+			return api.Conflict.Errorf("cannot enroll: the machine is a host of the site; to install it again, run " +
+				"roost host forget first")
+		}
 		decision, err := admit(c, source, hosts, m.liveIn(hosts, tx.Now()), m.config.Limits)
 		if err != nil {
 			return err

@@ -34,6 +34,9 @@ type Installer struct {
 	// Backup fetches the backup for a controller that replaces a lost one, and returns its destination path.
 	Backup func(ctx context.Context, a *api.Assignment, site *client.Client) (path string, content []byte, err error)
 	Log    *slog.Logger
+
+	Depot string // OCI layout in /run that becomes a first controller's depot; empty: it starts without releases
+	Seed  []byte // see [install.Request]; if nil, an installation cannot be resumed after a reboot
 }
 
 // Install implements the type [Install].
@@ -65,6 +68,13 @@ func (i *Installer) Install(
 		}
 		first.add(path, content)
 		files = append(first, files...)
+	}
+	if i.Depot != "" {
+		releases, err := depotFiles(i.Depot)
+		if err != nil {
+			return "", fmt.Errorf("cannot read the release: %w", err)
+		}
+		files = append(releases, files...)
 	}
 	if i.Boot.Contained() {
 		err := i.installContainer(ctx, source, files)
@@ -101,24 +111,30 @@ func (i *Installer) installDisk(
 	if _, err := os.Stat(variables); err == nil {
 		installer.Variables = &boot.Variables{Dir: variables}
 	}
-	seed := sha256.Sum256([]byte(a.Nonce + a.Host))
+	seed := i.Seed
+	if seed == nil {
+		seed = new(sha256.Sum256([]byte(a.Nonce + a.Host)))[:]
+	}
 	err = installer.Install(ctx, install.Request{
 		Manifest: source.Manifest,
 		Release:  source.Release,
 		Open:     source.Open,
 		Files:    files,
 		Wipe:     a.Wipe,
-		Seed:     seed[:],
+		Seed:     seed,
 		Addons:   a.Config.KernelAddons,
 	})
 	if errors.Is(err, install.ErrNotBlank) {
-		err = fmt.Errorf("%w; %s", err, remedy(a))
+		err = fmt.Errorf("%w; %s", err, i.remedy(a))
 	}
 	return advice, errors.Join(err, closer.Close())
 }
 
 // remedy returns the next step for a disk that is not blank.
-func remedy(a *api.Assignment) string {
+func (i *Installer) remedy(a *api.Assignment) string {
+	if i.Depot != "" {
+		return "repeat the command with --wipe to erase the disk, or choose another one with --disk"
+	}
 	if a.Authority != "" { // the seed approved it, from the site file
 		return "set wipe: true for the first machine in the site file to erase the disk, or name another one there; " +
 			"then restart the seed and the machine"
@@ -161,6 +177,18 @@ func filesOf(key *trust.Key, a *api.Assignment, r *images.Release) ([]install.Fi
 		files.add(linux.ControlDir+"/"+linux.BootstrapFile, nil)
 	}
 	err := key.Save(&identityFiles{dir: linux.IdentityDir, list: &files}, a)
+	return files, err
+}
+
+// depotFiles returns the files of an OCI layout as those of a controller's depot.
+func depotFiles(dir string) (files fileList, err error) {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			files.add(linux.ControlDir+"/depot/"+name, nil)
+			files[len(files)-1].Source = filepath.Join(dir, name)
+		}
+		return err
+	})
 	return files, err
 }
 

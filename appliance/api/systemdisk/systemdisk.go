@@ -1,4 +1,5 @@
-package enroll
+// Package systemdisk selects the disk that a machine is installed on.
+package systemdisk
 
 import (
 	"cmp"
@@ -9,11 +10,11 @@ import (
 	"roost/appliance/spec"
 )
 
-// chooseDisk selects the installation disk: the requested one, by any of its names, or else the smallest that is large
+// Choose selects the installation disk: the requested one, by any of its names, or else the smallest that is large
 // enough. It skips USB drives, SAN disks and persistent memory, from which firmware does not boot, according to their
 // bus. The kernel's removable flag is unreliable, because RAID drivers and hot-plug SATA ports set it for every disk,
 // so such a disk is used if there is no other. A disk of Ceph is never used: on a reinstalled host it holds data.
-func chooseDisk(inventory *api.Inventory, config *spec.Config, wanted string, need int64) (string, error) {
+func Choose(inventory *api.Inventory, config *spec.Config, wanted string, need int64) (string, error) {
 	var best *api.Disk
 	besides := ""
 	for i := range inventory.Disks {

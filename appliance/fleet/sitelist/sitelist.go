@@ -1,0 +1,189 @@
+// Package sitelist reads a list of sites from a CSV file, as spreadsheets save it.
+//
+// It accepts commas, semicolons and tabs, Excel's line sep=, UTF-8 and UTF-16, any line ending, and empty rows and
+// columns. All valid values are ASCII, so other encodings need no detection.
+package sitelist
+
+import (
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/charter"
+)
+
+// Limits of a file.
+const (
+	MaxBytes  = 8 << 20
+	maxSites  = 10_000
+	maxErrors = 20
+)
+
+// Site is one row.
+type Site struct {
+	Name, Group string
+	Labels      map[string]string
+	Plan        api.SitePlan
+}
+
+const (
+	columns     = "name, group, serial, address, gateway, dns, disk, wipe, personality, comment"
+	labelPrefix = "label."
+)
+
+// Parse returns the sites of a file. An empty or missing cell has the value in defaults. It reports the errors of
+// several rows at once.
+func Parse(file []byte, defaults Site) (sites []Site, err error) {
+	rows, err := newReader(file)
+	if err != nil {
+		return nil, err
+	}
+	var header []string
+	var errs []error
+	for names := map[string]int{}; len(errs) < maxErrors; {
+		cells, err := rows.Read()
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		line, _ := rows.FieldPos(0)
+		switch {
+		case strings.TrimSpace(strings.Join(cells, "")) == "":
+		case header == nil:
+			if header, err = parseHeader(cells); err != nil {
+				return nil, fmt.Errorf("line %d: %w", line, err)
+			}
+		case len(sites) == maxSites:
+			return nil, fmt.Errorf("it has more than %d sites", maxSites)
+		default:
+			s, err := parseRow(header, cells, defaults)
+			if err == nil && names[s.Name] != 0 {
+				err = fmt.Errorf("site %s is also on line %d", s.Name, names[s.Name])
+			}
+			if err != nil {
+				errs = append(errs, fmt.Errorf("line %d: %w", line, err))
+			}
+			sites, names[s.Name] = append(sites, s), line
+		}
+	}
+	if len(sites) == 0 {
+		return nil, errors.New("it has no site; want a row with the names of the columns, and then one for each site")
+	}
+	return sites, errors.Join(errs...)
+}
+
+func newReader(file []byte) (*csv.Reader, error) {
+	if len(file) > MaxBytes {
+		return nil, fmt.Errorf("it is larger than %d MiB", MaxBytes>>20)
+	}
+	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), file)
+	if err != nil || bytes.IndexByte(decoded, 0) >= 0 {
+		return nil, errors.New("it is not a text file; save the sheet as CSV UTF-8")
+	}
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\x1a", "").Replace(string(decoded))
+	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
+	if strings.HasPrefix(strings.TrimPrefix(first, `"`), "sep=") {
+		text = strings.Replace(text, first, "", 1)
+	}
+	rows := csv.NewReader(strings.NewReader(text))
+	if i := strings.IndexAny(first, ",;\t"); i >= 0 {
+		rows.Comma = rune(first[i])
+	}
+	rows.FieldsPerRecord, rows.TrimLeadingSpace = -1, rows.Comma != '\t'
+	return rows, nil
+}
+
+func parseHeader(cells []string) (header []string, err error) {
+	seen := map[string]bool{}
+	for _, cell := range cells {
+		name := strings.ToLower(strings.TrimSpace(cell))
+		switch {
+		case name == "" || name == "comment":
+		case seen[name]:
+			return nil, fmt.Errorf("the column %.40q appears twice", name)
+		case !slices.Contains(strings.Split(columns, ", "), name) && !strings.HasPrefix(name, labelPrefix):
+			return nil, fmt.Errorf("unknown column %.40q; want %s or %sNAME", cell, columns, labelPrefix)
+		}
+		header, seen[name] = append(header, name), true
+	}
+	if !seen["name"] {
+		return nil, errors.New("the column name is missing")
+	}
+	return header, nil
+}
+
+func parseRow(header, cells []string, defaults Site) (Site, error) {
+	s := defaults
+	s.Labels = map[string]string{}
+	maps.Copy(s.Labels, defaults.Labels)
+	for i, cell := range cells {
+		if cell = strings.TrimSpace(cell); cell == "" {
+			continue
+		}
+		if i >= len(header) || header[i] == "" {
+			return s, fmt.Errorf("%.40q is in a column without a name", cell)
+		}
+		if err := s.set(header[i], cell); err != nil {
+			return s, err
+		}
+	}
+	return s, s.Validate()
+}
+
+// rounded matches a long number that a spreadsheet has converted.
+var rounded = regexp.MustCompile(`^\d([.,]\d+)?[eE]\+\d+$`)
+
+func (s *Site) set(column, value string) error {
+	texts := map[string]*string{
+		"name": &s.Name, "group": &s.Group, "serial": &s.Plan.Serial, "address": &s.Plan.Address,
+		"gateway": &s.Plan.Gateway, "disk": &s.Plan.Disk, "personality": (*string)(&s.Plan.Personality),
+	}
+	switch lower := strings.ToLower(value); {
+	case column == "comment":
+	case rounded.MatchString(value):
+		return fmt.Errorf("the spreadsheet has rounded %s to %s; format the column as text", column, value)
+	case strings.ContainsFunc(value, func(r rune) bool { return r > '~' || r < ' ' && column != "dns" }):
+		return fmt.Errorf("cannot use %s %+.40q: want one line of ASCII", column, value)
+	case texts[column] != nil:
+		*texts[column] = value
+	case column == "dns":
+		s.Plan.DNS = strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ';' || r <= ' ' })
+	case column == "wipe":
+		s.Plan.Wipe = slices.Contains([]string{"yes", "true", "1"}, lower)
+		if !s.Plan.Wipe && !slices.Contains([]string{"no", "false", "0"}, lower) {
+			return fmt.Errorf("cannot use wipe %.40q: want yes or no", value)
+		}
+	case lower == "true" || lower == "false": // spreadsheets capitalize them
+		s.Labels[strings.TrimPrefix(column, labelPrefix)] = lower
+	default:
+		s.Labels[strings.TrimPrefix(column, labelPrefix)] = value
+	}
+	return nil
+}
+
+// Validate checks the name, the group and the labels.
+func (s *Site) Validate() error {
+	if err := charter.CheckName("site", s.Name); err != nil {
+		return err
+	}
+	if s.Group == "" {
+		return fmt.Errorf("site %s has no group; set --group", s.Name)
+	}
+	for key, value := range s.Labels {
+		if err := api.CheckLabel(key, value); err != nil {
+			return err
+		}
+	}
+	return charter.CheckName("group", s.Group)
+}
