@@ -121,7 +121,12 @@ func (h *Hub) siteAlarms(s *site, now time.Time) (out []alarm) {
 	if h.warmingUp(now) {
 		return out
 	}
-	if s.Report == nil && now.Sub(s.Added) >= silentAfter {
+	if s.state() == api.SiteCalling && now.Sub(s.calling) >= silentAfter {
+		add("site-calling", s.calling.Add(silentAfter), "its machine waits for the installation")
+	}
+	// The serial of an admission is the time of its signature, and so that of a planned site's last grant.
+	expected := s.plan == nil || s.plan.Machine != "" && now.Sub(time.Unix(s.admitted.Serial, 0)) >= time.Hour
+	if expected && s.Report == nil && now.Sub(s.Added) >= silentAfter {
 		add("site-never-seen", s.Added.Add(silentAfter), "it has not reported since its admission")
 	}
 	newest := s.Added

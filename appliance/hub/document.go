@@ -194,6 +194,9 @@ func (h *Hub) admit(c *call, signed *api.SignedDocument, only string) error {
 			Kind: api.Conflict, Detail: "cannot admit site " + a.Name + ": another site has this name",
 			Hint: "choose another with --as, or remove the old site with roost fleet remove",
 		}
+	case a.Escrow == nil && s != nil && charter.Content[api.Admission](s.Admission).Escrow != nil:
+		return api.Conflict.Errorf("cannot accept admission: it would discard the root key of site %s; use a newer "+
+			"version of roost", s.name)
 	case s == nil && len(h.sites) >= maxSites:
 		return api.Conflict.Errorf("cannot admit site %s: the hub has %d sites, which is its limit", a.Name, maxSites)
 	}

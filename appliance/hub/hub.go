@@ -91,6 +91,7 @@ type Hub struct {
 	people    map[string]api.Person // by key
 	sites     map[string]*site      // by ID
 	byName    []*site               // sorted
+	machines  map[string]*machine   // by key
 	removed   map[string]siteRecord
 	unsaved   map[*site]bool // their report or last heartbeat is newer than the stored one
 	alarms    []alarm        // the hub's own
@@ -131,6 +132,7 @@ func open(ctx context.Context, config Config, lock func(*Hub, database.Location)
 		sender: notify.NewSender(config.Allow), candidates: make(chan struct{}, maxCandidates),
 		sites: map[string]*site{}, removed: map[string]siteRecord{}, unsaved: map[*site]bool{},
 		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
+		machines: map[string]*machine{},
 	}
 	h.own = &selfSigned{key: id.Key, name: charter.Content[api.Charter](id.Charter).Name, now: config.Now}
 	at := database.Location{Dir: config.Dir, URL: config.Database}

@@ -62,6 +62,7 @@ func (h *Hub) heartbeat(c *call, _ *nothing) (nothing, error) {
 }
 
 func (h *Hub) dropStaleLinks(now time.Time) {
+	h.dropMachines(now)
 	for _, s := range h.byName {
 		if s.link != nil && now.Sub(s.LastSeen) > missedHeartbeats*api.HeartbeatInterval(s.Report.HeartbeatSeconds) {
 			s.disconnect()

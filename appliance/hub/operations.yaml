@@ -19,6 +19,11 @@ parameters:
   release: {description: "NAME:VERSION of the release."}
   backup: {description: "Name of the backup, or `latest`."}
   call: {description: ID of the call.}
+  machine: {description: Public key of the machine.}
+  root: {description: ID of the site that the machine's medium names.}
+  proof: {description: "Signature of the medium's one-time key on the machine's key, in base64url."}
+  model: {description: Vendor and product of the machine.}
+  serial: {description: Serial number of the machine.}
   digest: {description: "SHA-256 of the backup, hexadecimal."}
   select: {description: "Selector of sites, such as `group=shops,region=north`."}
   after: {description: The field `next` of the previous page.}
@@ -73,6 +78,19 @@ operations:
     tag: Sites
     summary: Connect to a site
     description: A full-duplex HTTP/2 request whose bodies are the bytes of a connection to the target.
+  listMachines: {tag: Sites, summary: List the machines that wait for an installation, description: Oldest first.}
+  callMachine:
+    tag: Sites
+    summary: Connect to a waiting machine
+    description: A full-duplex HTTP/2 request whose bodies are the bytes of a TLS connection to the machine.
+  announceMachine:
+    tag: Link
+    summary: Add the caller to the waiting machines
+    description: Its client certificate identifies it. The entry expires after 90 seconds.
+  awaitCall:
+    tag: Link
+    summary: Wait for a call
+    description: A full-duplex HTTP/2 request of a waiting machine, which replaces its previous idle one.
   downloadBackup: {tag: Sites, summary: Download a backup of a site, description: The site's root key opens it.}
 
   listAlarms: {tag: Alarms, summary: List active alarms, description: "Most severe first, then newest first."}

@@ -82,7 +82,8 @@ func (d *releaseDepot) sweep() error {
 	return err
 }
 
-// serveRegistry lets sites and readers pull, and admins push. Sites verify each release with their own keys.
+// serveRegistry lets sites, readers and machines that an admin has called pull, and admins push. Sites verify each
+// release with their own keys.
 func (h *Hub) serveRegistry(w http.ResponseWriter, r *http.Request) {
 	c, need := &call{ctx: r.Context(), request: r, peer: peerOf(r)}, &route{access: reader, keyOnly: true}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
@@ -91,6 +92,9 @@ func (h *Hub) serveRegistry(w http.ResponseWriter, r *http.Request) {
 		need.access = member
 	}
 	h.mu.Lock()
+	if m := h.machines[c.peer.key]; m != nil && m.called && c.action == "" {
+		need.access = anyone
+	}
 	err := h.authorize(c, need)
 	if err == nil && c.action != "" && r.Method != http.MethodDelete {
 		err = h.checkSpace(max(r.ContentLength, 0))

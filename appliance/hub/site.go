@@ -47,6 +47,8 @@ type site struct {
 	reportRecord
 	id, name, group   string
 	admitted, ordered api.DocumentVersion
+	plan              *api.SitePlan // nil unless it is still to be installed through the hub
+	calling           time.Time     // since when a machine with its one-time key waits; zero if none does
 
 	link      *connection // nil while it is not connected
 	instances [2]string   // of the controller that linked last, and of the one before
@@ -98,6 +100,7 @@ func (h *Hub) setSite(id string, r siteRecord) *site {
 	}
 	a := charter.Content[api.Admission](r.Admission)
 	s.siteRecord, s.name, s.group, s.admitted, s.ordered = r, a.Name, a.Group, a.Version, r.Order.Version()
+	s.plan = a.Plan
 	delete(h.removed, id)
 	return s
 }
@@ -153,6 +156,8 @@ func (s *site) state() string {
 	switch {
 	case s.Removed != api.DocumentVersion{}:
 		return api.SiteRemoved
+	case s.Report == nil && !s.calling.IsZero():
+		return api.SiteCalling
 	case s.Report == nil:
 		return api.SitePlanned
 	case s.link != nil:
@@ -256,6 +261,9 @@ func (h *Hub) showSite(c *call, _ *nothing) (api.FleetSite, error) {
 	out := c.site.show()
 	if out.Report, out.Backups = c.site.Report, c.site.backups; !c.browser {
 		out.Documents, out.Retired = c.site.documents(), c.site.Retired
+	}
+	if c.site.plan != nil {
+		out.Target = h.target(c.site)
 	}
 	return out, nil
 }

@@ -62,6 +62,7 @@ func routes() []route {
 		{"/{$}", "Fleet", "Fleet", "fleet", "roost fleet status", loadFleet},
 		{"/sites", "Sites", "Sites", "sites", "roost fleet sites", loadSites},
 		{"/sites/{name}", "Sites", "", "site", "roost fleet show {name}", loadSite},
+		{"/machines", "Sites", "Waiting machines", "machines", "roost fleet machines", loadMachines},
 		{"/alarms", "Alarms", "Alarms", "alarms", "roost fleet alarms", loadAlarms},
 		{"/campaigns", "Campaigns", "Campaigns", "campaigns", "roost campaign list", loadCampaigns},
 		{"/campaigns/{name}", "Campaigns", "", "campaign", "roost campaign status {name}", loadCampaign},

@@ -61,7 +61,7 @@ func ownFuncs() template.FuncMap {
 		"sites":      sum[string],
 		"verdict":    verdict,
 		"siteStates": func() []string {
-			return []string{api.SiteConnected, api.SiteSilent, api.SiteOffline, api.SitePlanned}
+			return []string{api.SiteConnected, api.SiteSilent, api.SiteOffline, api.SiteCalling, api.SitePlanned}
 		},
 	}
 }
@@ -123,6 +123,10 @@ func newBar(waves ...map[api.TaskState]int) (b bar) {
 func loadFleet(p *page) (any, error) {
 	campaigns, err := get[api.HubPage[api.Campaign]](p, "/v1/campaigns", "limit=100")
 	return slices.DeleteFunc(campaigns.Items, func(c api.Campaign) bool { return c.Closed }), err
+}
+
+func loadMachines(p *page) (any, error) {
+	return get[api.HubPage[api.WaitingMachine]](p, "/v1/machines", "after")
 }
 
 func loadSites(p *page) (any, error) {

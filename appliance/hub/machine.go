@@ -1,0 +1,192 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/fleet/link"
+	"roost/appliance/setup"
+)
+
+// Anyone can pose as a spare, so their number is limited. A machine with a valid one-time key counts only for its site.
+const (
+	maxSpares       = 1000
+	maxSourceSpares = 32
+	maxSiteMachines = 4
+	machineTimeout  = 3 * setup.RenewInterval
+)
+
+// machine is a machine that waits for its installation. It is not stored, because it repeats its request.
+type machine struct {
+	api.WaitingMachine
+	site   *site // whose medium it claims to have booted; may be nil
+	seen   time.Time
+	idle   chan net.Conn // holds its idle call, if it has one
+	called bool          // by an admin, so it may pull releases
+}
+
+// calls reports whether the machine has the valid one-time key of a site.
+func (m *machine) calls() bool { return m.site != nil && !m.Spent }
+
+func (m *machine) closeIdle() {
+	select {
+	case conn := <-m.idle:
+		conn.Close()
+	default:
+	}
+}
+
+func (h *Hub) machineRoutes() []*route {
+	return []*route{
+		on(http.MethodGet, "/v1/machines", reader, "listMachines", h.listMachines).reads("after", "limit"),
+		stream(http.MethodPost, "/v1/machines/{machine}/calls", admin, "callMachine", mediaBytes, h.callMachine).
+			takes(mediaBytes).audited("call machine").allGroups().withKey(),
+		on(http.MethodPut, "/v1/link/machine", anyone, "announceMachine", h.announceMachine).
+			reads("root", "proof", "model", "serial"),
+		stream(http.MethodPost, "/v1/link/machine/calls", anyone, "awaitCall", mediaBytes, h.awaitCall).
+			takes(mediaBytes),
+	}
+}
+
+func (h *Hub) announceMachine(c *call, _ *nothing) (out api.WaitingMachine, err error) {
+	if c.peer.key == "" {
+		return out, api.Denied.Errorf("cannot list machine: the connection has no client certificate")
+	}
+	next := machine{seen: h.config.Now(), idle: make(chan net.Conn, 1)}
+	next.Key, next.Fingerprint, next.Since = c.peer.key, setup.Fingerprint(c.peer.key), next.seen
+	next.Model, next.Serial = api.Sanitize(c.query("model"), maxName), api.Sanitize(c.query("serial"), maxName)
+	next.Source, _, _ = net.SplitHostPort(c.request.RemoteAddr)
+	proof, _ := base64.RawURLEncoding.DecodeString(c.query("proof"))
+	if next.site = h.sites[c.query("root")]; next.site != nil {
+		next.Site, next.Spent = next.site.name, setup.CheckProof(next.site.plan, next.Key, proof) != nil
+	}
+	known := h.machines[next.Key]
+	if known != nil {
+		next.Since, next.idle, next.called = known.Since, known.idle, known.called
+	}
+	if known == nil || known.calls() != next.calls() || known.site != next.site {
+		if err := h.checkMachines(&next); err != nil {
+			return out, err
+		}
+	}
+	if h.machines[next.Key] = &next; next.calls() {
+		next.site.calling = cmp.Or(next.site.calling, next.Since)
+	}
+	return next.WaitingMachine, nil
+}
+
+// checkMachines returns an error if the list has no room for another machine.
+func (h *Hub) checkMachines(next *machine) error {
+	var spares, source, site int
+	for _, m := range h.machines {
+		if m.calls() && m.site == next.site {
+			site++
+		} else if !m.calls() {
+			if spares++; m.Source == next.Source {
+				source++
+			}
+		}
+	}
+	if next.calls() && site >= maxSiteMachines || !next.calls() && (spares >= maxSpares || source >= maxSourceSpares) {
+		return api.Busy.Errorf("cannot list machine: too many others are waiting at the hub")
+	}
+	return nil
+}
+
+// dropMachines forgets the machines that have stopped their requests, and updates which sites are calling.
+func (h *Hub) dropMachines(now time.Time) {
+	for _, s := range h.byName {
+		s.calling = time.Time{}
+	}
+	for key, m := range h.machines {
+		if now.Sub(m.seen) > machineTimeout {
+			m.closeIdle()
+			delete(h.machines, key)
+		} else if m.calls() && (m.site.calling.IsZero() || m.Since.Before(m.site.calling)) {
+			m.site.calling = m.Since
+		}
+	}
+}
+
+// awaitCall holds a machine's idle call in place of its previous one.
+func (h *Hub) awaitCall(c *call, w http.ResponseWriter) error {
+	near, far := net.Pipe()
+	h.mu.Lock()
+	m := h.machines[c.peer.key]
+	if m != nil {
+		m.closeIdle()
+		m.idle <- far
+	}
+	h.mu.Unlock()
+	if m == nil {
+		return api.NotFound.Errorf("cannot accept call: the machine has not announced itself")
+	}
+	link.Serve(w, c.request, near)
+	return nil
+}
+
+// callMachine connects an admin to a machine, and copies bytes that the hub cannot read.
+func (h *Hub) callMachine(c *call, w http.ResponseWriter) error {
+	idle, err := h.findMachine(c)
+	if c.action = ""; err != nil { // failures are not audited, because a client polls while the machine restarts
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, link.Timeout/3)
+	defer cancel()
+	select {
+	case conn := <-idle:
+		link.Serve(w, c.request, conn)
+		return nil
+	case <-ctx.Done():
+		return api.Busy.Errorf("cannot call the machine: it does not respond")
+	}
+}
+
+// findMachine returns the idle call of the machine in the path, and audits the first call to it.
+func (h *Hub) findMachine(c *call) (<-chan net.Conn, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := h.machines[c.request.PathValue("machine")]
+	if m == nil {
+		return nil, api.NotFound.Errorf("cannot call the machine: it is not waiting at the hub")
+	}
+	if !m.called {
+		if err := h.db.Write(c.ctx, h.audit(c, "machine/"+m.Key, m.Fingerprint)); err != nil {
+			return nil, err
+		}
+	}
+	m.called = true
+	return m.idle, nil
+}
+
+// listMachines omits a machine that has become its site.
+func (h *Hub) listMachines(c *call, _ *nothing) (*api.HubPage[api.WaitingMachine], error) {
+	list := slices.DeleteFunc(slices.Collect(maps.Values(h.machines)), func(m *machine) bool {
+		if m.site == nil {
+			return len(c.person.Groups) > 0
+		}
+		return !c.person.Covers(m.site.group) || m.calls() && m.site.link != nil
+	})
+	slices.SortFunc(list, func(a, b *machine) int {
+		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Key, b.Key))
+	})
+	return page(c, list, func(m *machine) api.WaitingMachine { return m.WaitingMachine })
+}
+
+// target returns the releases of the finished campaigns that select a site, newest campaign first.
+func (h *Hub) target(s *site) (out []api.ReleaseRef) {
+	for _, r := range slices.Backward(h.campaigns) {
+		if r.isTarget() && !r.Closed && r.State == api.Done && (&api.Person{Groups: r.Groups}).Covers(s.group) &&
+			r.selector.Matches(s.values) {
+			out = append(out, r.Releases...)
+		}
+	}
+	return out
+}
