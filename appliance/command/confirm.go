@@ -16,24 +16,29 @@ func confirm(c *cobra.Command, yes bool, question string) error {
 	if yes {
 		return nil
 	}
-	in := terminal(c)
-	if in == nil {
+	if terminal(c) == nil {
 		return errors.New("cannot ask for confirmation without a terminal; nothing was changed; add --yes to proceed")
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", question)
+	if answer := strings.ToLower(ask(c, question+" [y/N]")); answer != "y" && answer != "yes" {
+		return errors.New("canceled; nothing was changed")
+	}
+	return nil
+}
+
+// ask prints a prompt, and returns the line that the user types. It returns "" if the command is interrupted.
+func ask(c *cobra.Command, prompt string) string {
+	fmt.Fprint(c.ErrOrStderr(), prompt, " ")
 	answers := make(chan string, 1)
 	go func() { // a read from a terminal cannot be canceled, so it ends with the process
-		line, _ := bufio.NewReader(in).ReadString('\n')
-		answers <- strings.ToLower(strings.TrimSpace(line))
+		line, _ := bufio.NewReader(c.InOrStdin()).ReadString('\n')
+		answers <- strings.TrimSpace(line)
 	}()
 	select {
 	case answer := <-answers:
-		if answer == "y" || answer == "yes" {
-			return nil
-		}
+		return answer
 	case <-c.Context().Done():
+		return ""
 	}
-	return errors.New("canceled; nothing was changed")
 }
 
 // terminal returns the standard input if it is a terminal, or nil.

@@ -25,6 +25,7 @@ func Fleet() *cobra.Command {
 		fleetReceiverCommand())
 	cli.Group(c, "Manage sites", fleetApplyCommand(), fleetLabelCommand(), fleetReleaseCommand(),
 		fleetBackupsCommand(), fleetImportCommand(), fleetRemoveCommand(), fleetReadmitCommand())
+	cli.Group(c, "Install", fleetMediumCommand(), fleetMachinesCommand(), fleetConfirmCommand(), fleetRootKeyCommand())
 	cli.Group(c, "Access", fleetPersonCommand(), fleetAuditCommand())
 	return c
 }
@@ -75,7 +76,7 @@ func fleetStatusCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		sites := countsOf(s.Sites, api.SiteConnected, api.SiteSilent, api.SiteOffline, api.SitePlanned)
+		sites := countsOf(s.Sites, api.SiteConnected, api.SiteSilent, api.SiteOffline, api.SiteCalling, api.SitePlanned)
 		t := cli.Table{Head: []string{"FLEET", s.Name}, Value: s}
 		t.Rows = [][]string{{"sites", dash(sites)}, {"alarms", dash(severityCounts(s.Active))}}
 		for _, k := range s.Kinds {

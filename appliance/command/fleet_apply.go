@@ -246,6 +246,10 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		return nil
 	case len(lines) == 0 && s.Campaign != "" && a.out == "":
 		lines = []string{"campaign " + s.Campaign + " has this order"}
+	case admission.Plan != nil:
+		lines = []string{"skipped, because it is not installed; see roost site add --config"}
+	case admission.Unconfirmed && tag != nil:
+		lines = []string{"skipped, because it may get no passwords before roost fleet confirm"}
 	case s.State == api.SiteOffline && a.out == "":
 		lines = []string{"skipped, because it has no link; see --out"}
 	default:

@@ -22,6 +22,7 @@ import (
 type charterChange struct {
 	keyFile, newKeyFile, spareKeyFile string
 	urls, remove, adopt               []string
+	addRecovery, removeRecovery       []string
 	add                               map[string]string
 	force, yes                        bool
 }
@@ -48,6 +49,9 @@ func hubCharterCommand() *cobra.Command {
 	f.StringSliceVar(&change.remove, "remove-admin", nil, "remove the admin with this name")
 	f.StringVar(&change.newKeyFile, "new-fleet-key", "", "replace the fleet key by the one in this file, or a new one")
 	f.StringVar(&change.spareKeyFile, "spare-key", "", "make the key in this file, or a new one, the spare key")
+	f.StringArrayVar(&change.addRecovery, "add-recovery-key", nil,
+		"let the key in this `file`, or a new one, open the sites' root keys")
+	f.StringSliceVar(&change.removeRecovery, "remove-recovery-key", nil, "remove this public recovery `key`")
 	f.StringSliceVar(&change.adopt, "adopt", nil,
 		"sign the people and admissions again that a former admin has signed with this public `key`")
 	f.BoolVar(&change.force, "force", false, "remove a URL although sites may have no other")
@@ -74,7 +78,8 @@ func hubCharterCommand() *cobra.Command {
 }
 
 func (h *charterChange) changesCharter() bool {
-	return len(h.urls)+len(h.add)+len(h.remove) > 0 || h.newKeyFile != "" || h.spareKeyFile != ""
+	return len(h.urls)+len(h.add)+len(h.remove)+len(h.addRecovery)+len(h.removeRecovery) > 0 ||
+		h.newKeyFile != "" || h.spareKeyFile != ""
 }
 
 func isAdmin(c api.Charter, key string) bool {
@@ -167,6 +172,9 @@ func (h *charterChange) edit(c *cobra.Command, hub *hubclient.Client) (next api.
 		return next, nil, fmt.Errorf("cannot change the charter: you would not be an admin; let one who remains do "+
 			"it, or add --add-admin NAME=%s", own)
 	}
+	if err := editRecoveryKeys(c, &next, h.addRecovery, h.removeRecovery); err != nil {
+		return next, nil, err
+	}
 	if len(h.urls) > 0 {
 		next.URLs, err = h.urls, checkURLs(c, hub.Fleet, h.urls)
 	}
@@ -198,6 +206,9 @@ func showCharter(c *cobra.Command, hub *hubclient.Client, format string) error {
 	t.Rows = [][]string{
 		{"name", shown.Name}, {"fleet key", shown.Fleet}, {"spare key", dash(hub.Fleet.Spare)},
 		{"hub key", shown.HubKey},
+	}
+	for _, key := range shown.RecoveryKeys {
+		t.Rows = append(t.Rows, []string{"recovery key", key})
 	}
 	for _, base := range shown.URLs {
 		t.Rows = append(t.Rows, []string{"URL", base})

@@ -87,7 +87,7 @@ func (k *fleetKeys) sign(next api.Charter, present *charter.Fleet) (*charter.Fle
 func readFleetKey(path string) (*ecdsa.PrivateKey, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the fleet key: %w", err)
+		return nil, fmt.Errorf("cannot read the key: %w", err)
 	}
 	key, err := trust.ParseKey(text)
 	if err != nil {
@@ -109,7 +109,7 @@ func readOrCreateFleetKey(path string) (*ecdsa.PrivateKey, error) {
 		err = writeNew(path, text, 0o600)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot write the fleet key: %w", err)
+		return nil, fmt.Errorf("cannot write the key: %w", err)
 	}
 	return key, nil
 }

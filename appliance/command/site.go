@@ -9,11 +9,12 @@ import (
 // Site returns the roost site command.
 func Site() *cobra.Command {
 	c := cli.Noun("site", "Create, configure, monitor and back up sites")
-	cli.Group(c, "Set up", siteInitCommand(), siteConfigCommand(), siteCertificateCommand(), siteForgetCommand())
+	cli.Group(c, "Set up", siteInitCommand(), siteMediumCommand(), siteInstallCommand(),
+		siteConfigCommand(), siteCertificateCommand(), siteForgetCommand())
 	cli.Group(c, "Monitor", siteListCommand(), siteShowCommand(), siteStatusCommand(), siteMetricsCommand())
 	cli.Group(c, "Maintain", siteBackupCommand(), siteRestoreCommand(), siteHandoverCommand(),
 		siteShutdownCommand(), siteVerifyCommand(), siteAuthorityCommand())
-	cli.Group(c, "Fleet", siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(), siteForwardCommand(),
-		siteReportCommand(), siteOrderCommand())
+	cli.Group(c, "Fleet", siteAddCommand(), siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(),
+		siteForwardCommand(), siteReportCommand(), siteOrderCommand())
 	return c
 }

@@ -42,6 +42,9 @@ func siteInitCommand() *cobra.Command {
 			"host of the site.",
 		Args: cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
+			if file.First.MAC == "" && !c.Flags().Changed("pxe") {
+				file.Config.PXE = "off"
+			}
 			prefix, err := fillSite(&file, address, gateway)
 			if err == nil {
 				err = useNetwork(c, &file.Config, prefix, network)
@@ -95,7 +98,7 @@ func siteInitCommand() *cobra.Command {
 					file.Config.Range)
 			}
 			describeLAN(c, file.Config.OpenStack)
-			describeSeeding(c, args[0])
+			describeSeeding(c, args[0], file.First.MAC != "")
 			return nil
 		},
 	}
@@ -106,7 +109,8 @@ func siteInitCommand() *cobra.Command {
 	f.StringVar(&gateway, "gateway", "", "default gateway of the first controller")
 	f.StringVar(&network, "network", "", "file with the section network: bonds, VLANs, routes and the site's subnets")
 	create.MarkFlagsMutuallyExclusive("network", "gateway")
-	f.StringVar(&file.First.MAC, "mac", "", "MAC address of the first controller's provisioning interface (required)")
+	f.StringVar(&file.First.MAC, "mac", "",
+		"MAC address of the first controller's provisioning interface; only network boot needs it")
 	f.StringVar(&file.First.Serial, "serial", "", "serial number that the first controller must also match")
 	f.StringVar(&file.First.Name, "hostname", "controller-0", "host name of the first controller")
 	f.StringVar(&file.First.Personality, "personality", "",
@@ -116,7 +120,7 @@ func siteInitCommand() *cobra.Command {
 	f.BoolVar(&file.First.Wipe, "wipe", false, "install even if the disk contains data, and erase that data")
 	f.StringVar(&file.Config.PXE, "pxe", "dhcp",
 		"network boot mode of the controller: dhcp (act as DHCP server), proxy (alongside another DHCP "+
-			"server) or off")
+			"server) or off; without --mac, it is off")
 	f.StringVar(&file.Config.Range, "range", "",
 		"DHCP address range: FIRST-LAST (default: the free part of the upper half of the subnet; "+
 			"with IPv6, of ::1000 to ::1fff)")
@@ -137,7 +141,7 @@ func siteInitCommand() *cobra.Command {
 		false,
 		"replace a site of the same name, which must be offline; its files are renamed, not deleted",
 	)
-	for _, required := range []string{"name", "address", "mac"} {
+	for _, required := range []string{"name", "address"} {
 		if err := create.MarkFlagRequired(required); err != nil {
 			panic(err) // the flag is defined above
 		}
@@ -209,6 +213,9 @@ func useNetwork(c *cobra.Command, config *spec.Config, address netip.Prefix, fil
 func useOpenStack(file *trust.SiteFile) {
 	c := &file.Config
 	c.OpenStack = spec.NewOpenStack()
+	if file.First.MAC == "" { // roost site install adds it
+		return
+	}
 	if api.Personality(file.First.Personality).RunsWorkloads() || c.Network.ForSite() != nil {
 		c.BridgeLAN(nil, func(m spec.Match) string {
 			if len(c.Network.Ethernets) == 1 {
@@ -234,14 +241,21 @@ func fillSite(file *trust.SiteFile, address, gateway string) (netip.Prefix, erro
 		return prefix, fmt.Errorf("cannot use address %q: want one with prefix length, for example 10.77.0.2/24",
 			address)
 	}
+	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), 7443).String()
+	file.Config.Schema, file.Config.NetworkDefaults = 1, spec.NetplanDefaults
+	file.Config.Hostname = file.First.Name
+	if file.First.MAC == "" {
+		file.First.Address, file.First.Gateway = prefix.String(), gateway
+		if file.Config.PXE != "off" || file.Config.Range != "" {
+			return prefix, errors.New("cannot serve network boot without --mac; add that, or omit --pxe and --range")
+		}
+		return prefix, nil
+	}
 	mac, err := net.ParseMAC(file.First.MAC)
 	if err != nil {
 		return prefix, fmt.Errorf("cannot use MAC address %q: %v", file.First.MAC, err)
 	}
 	file.First.MAC = mac.String()
-	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), 7443).String()
-	file.Config.Schema, file.Config.NetworkDefaults = 1, spec.NetplanDefaults
-	file.Config.Hostname = file.First.Name
 	file.Config.Provisioning = mac.String()
 	file.Config.Interfaces = []spec.Interface{
 		{MAC: mac.String(), Addresses: []string{prefix.String()}, Gateway: gateway},
@@ -361,7 +375,12 @@ func saveSite(dir string, file *trust.SiteFile, secrets *trust.Secrets) (string,
 }
 
 // describeSeeding prints the step that follows the creation of a site in dir.
-func describeSeeding(c *cobra.Command, dir string) {
+func describeSeeding(c *cobra.Command, dir string, networkBoot bool) {
+	if !networkBoot {
+		fmt.Fprintf(c.OutOrStdout(), "Next, create its installation medium from the ISO image of a release:\n\n"+
+			"    roost site medium %s ISO %s.iso\n", dir, filepath.Base(dir))
+		return
+	}
 	if runtime.GOOS != "linux" {
 		fmt.Fprintf(c.OutOrStdout(), "The boot server needs Linux, and a private copy of %s.\n", dir)
 		dir = filepath.Base(dir)

@@ -135,10 +135,13 @@ func (j *joining) join(
 	last, invalid := hub.Admission(&listed, name)
 	if err != nil || invalid != nil || last.Site != have.Site || name != have.Name || group != have.Group ||
 		!slices.Equal(want.Retired, last.Retired) {
-		after := have.Version
+		after, newest := have.Version, &have
 		if invalid == nil && last.Version.Compare(after) > 0 { // from an earlier attempt or membership
-			after = last.Version
+			if after = last.Version; last.Root == own.Root {
+				newest = last
+			}
 		}
+		want.Escrow, want.Unconfirmed = newest.Escrow, newest.Unconfirmed
 		if m.Documents.Admission, err = hub.Admit(c.Context(), want, after); err != nil {
 			return nil, err
 		}

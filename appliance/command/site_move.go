@@ -101,6 +101,7 @@ func (j *joining) nextMembership(
 	if want.Retired, err = retiredAuthorities(c, site); err != nil {
 		return nil, err
 	}
+	want.Escrow, want.Unconfirmed = have.Escrow, have.Unconfirmed
 	var after api.DocumentVersion
 	switch listed, err := findSite(c, next, want.Name, false); {
 	case api.NotFound.In(err):

@@ -1,0 +1,67 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/hub/hubclient"
+)
+
+func fleetMachinesCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "machines",
+		Short: "List the machines that wait at the hub for an installation",
+		Long: "List the machines that have booted a medium of the fleet. Anyone who reaches the hub can add an entry, so " +
+			"take a fingerprint from the machine's screen, and use this list only for its spelling.",
+		Args: cli.Exact(0),
+	}
+	format := cli.OutputFlag(c)
+	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+		machines, err := hubclient.List[api.WaitingMachine](c.Context(), hub, "/v1/machines", nil)
+		if err != nil {
+			return err
+		}
+		t := cli.Table{Head: []string{"MEDIUM", "FINGERPRINT", "MODEL", "SERIAL", "FROM", "SINCE"}, Value: machines}
+		for _, m := range machines {
+			medium := cmp.Or(m.Site, "(spare)")
+			if m.Spent {
+				medium += " (spent)"
+			}
+			t.Rows = append(t.Rows, []string{medium, m.Fingerprint, dash(m.Model), dash(m.Serial), m.Source, ago(m.Since)})
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	})
+	return c
+}
+
+func fleetConfirmCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "confirm NAME...",
+		Short: "Confirm that the intended machine has become a site",
+		Long: "Let roost fleet apply send passwords to sites that were installed without --machine. The thief of an " +
+			"unused medium can become its site, so first ask someone there whether the machine's screen shows the " +
+			"site's name and the state healthy.",
+		Args: cli.Between(1, 10_000),
+		RunE: withHub(func(c *cobra.Command, hub *hubclient.Client, names []string) error {
+			for _, name := range names {
+				s, err := findAdmitted(c.Context(), hub, name)
+				if err != nil {
+					return err
+				}
+				if s.Plan != nil {
+					return fmt.Errorf("cannot confirm site %s: it is not installed; run roost site install hub:%[1]s", name)
+				}
+				s.Unconfirmed = false
+				if err := s.save(c.Context()); err != nil {
+					return err
+				}
+				fmt.Fprintf(c.OutOrStdout(), "Site %s is confirmed; roost fleet apply can send it passwords.\n", name)
+			}
+			return nil
+		}),
+	}
+}

@@ -1,0 +1,163 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/hub/hubclient"
+	"roost/appliance/trust"
+	"roost/images/filesystem"
+)
+
+func fleetRootKeyCommand() *cobra.Command {
+	var recoveryKey string
+	store := &cobra.Command{
+		Use:   "store NAME FILE",
+		Short: "Store the root key of a site in the fleet",
+		Long: "Encrypt a root.key for the fleet's recovery keys, and add it to the site's admission, with the site.yaml " +
+			"next to it. Sites from roost site add need no such step.",
+		Args: cli.Exact(2),
+		RunE: withHub(storeRootKey),
+	}
+	export := &cobra.Command{
+		Use:   "export NAME DIR",
+		Short: "Write the root key and the site file of a site to a directory",
+		Args:  cli.Exact(2),
+		RunE: withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+			return exportRootKey(c, hub, args[0], args[1], recoveryKey)
+		}),
+	}
+	reseal := &cobra.Command{
+		Use:   "reseal",
+		Short: "Encrypt all root keys for the charter's present recovery keys",
+		Args:  cli.Exact(0),
+		RunE: withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
+			return resealRootKeys(c, hub, recoveryKey)
+		}),
+	}
+	for _, c := range []*cobra.Command{export, reseal} {
+		c.Flags().StringVar(&recoveryKey, "recovery-key", "", "file with a recovery key that opens the root key (required)")
+		c.MarkFlagsOneRequired("recovery-key")
+	}
+	return cli.Noun("root-key", "Keep the sites' root keys in the fleet", store, export, reseal)
+}
+
+func storeRootKey(c *cobra.Command, hub *hubclient.Client, args []string) error {
+	s, err := findAdmitted(c.Context(), hub, args[0])
+	if err != nil {
+		return err
+	}
+	if s.Escrow == nil {
+		s.Escrow = &api.SiteEscrow{}
+	}
+	text, _ := os.ReadFile(filepath.Join(filepath.Dir(args[1]), "site.yaml")) // it is optional
+	if file, err := trust.ParseSite(text); err == nil && file.Root == s.Root {
+		text, _ = file.Encode() // without comments, in UTF-8
+		s.Escrow.SiteFile = string(text)
+	}
+	if err := sealRootKey(c, s, args[1], ""); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(c.OutOrStdout(), "The fleet keeps the root key of site %s.\n", s.Name)
+	return err
+}
+
+func sealRootKey(c *cobra.Command, s *admittedSite, rootKey, recoveryKey string) error {
+	_, key, err := s.openRoot(rootKey, recoveryKey)
+	if err != nil {
+		return err
+	}
+	if s.Escrow.RootKey, err = s.hub.Fleet.SealRootKey(key); err != nil {
+		return err
+	}
+	return s.save(c.Context())
+}
+
+func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryKey string) error {
+	listed, err := findSite(c, hub, name, false)
+	if err != nil {
+		return err
+	}
+	s, err := openAdmitted(hub, listed, name)
+	if err != nil {
+		return err
+	}
+	_, key, err := s.openRoot("", recoveryKey)
+	if err != nil {
+		return err
+	}
+	text, err := trust.EncodeKey(key)
+	if err = errors.Join(err, filesystem.MkdirAll(dir, 0o700)); err == nil {
+		err = writeNew(filepath.Join(dir, "root.key"), text, 0o600)
+	}
+	if err == nil && s.Escrow.SiteFile != "" {
+		err = writeNew(filepath.Join(dir, "site.yaml"), []byte(s.Escrow.SiteFile), 0o644)
+	}
+	if err == nil && s.Plan == nil {
+		err = writeJSON(dir, grantLogFile, grantLog{Root: s.Root, Authorities: s.Retired, Installed: true})
+	}
+	if err != nil {
+		return fmt.Errorf("cannot export the root key: %w", err)
+	}
+	_, err = fmt.Fprintf(c.OutOrStdout(), "%s has the root key of site %s. Delete it after use.\n", dir, name)
+	return err
+}
+
+func resealRootKeys(c *cobra.Command, hub *hubclient.Client, recoveryKey string) error {
+	sites, err := listWithDocuments(c, hub, "")
+	if _, invalid := readFleetKey(recoveryKey); errors.Join(err, invalid, checkCharterAdmin(hub)) != nil {
+		return errors.Join(err, invalid, checkCharterAdmin(hub))
+	}
+	var errs []error
+	count, want := 0, slices.Sorted(slices.Values(hub.Fleet.Charter.RecoveryKeys))
+	for _, listed := range sites {
+		s, err := openAdmitted(hub, listed, listed.Name)
+		if err == nil && s.Escrow != nil && (s.entry.Admission != listed.Documents.Admission ||
+			!slices.Equal(slices.Sorted(maps.Keys(s.Escrow.RootKey)), want)) {
+			if err = sealRootKey(c, s, "", recoveryKey); err == nil {
+				count++
+			}
+		}
+		errs = append(errs, err)
+	}
+	fmt.Fprintf(c.OutOrStdout(), "Root keys encrypted again: %d.\n", count)
+	return errors.Join(errs...)
+}
+
+// editRecoveryKeys changes the recovery keys of a charter. It creates the files to add that do not exist.
+func editRecoveryKeys(c *cobra.Command, next *api.Charter, add, remove []string) error {
+	keys := slices.Clone(next.RecoveryKeys)
+	for _, key := range remove {
+		if !slices.Contains(keys, key) {
+			return fmt.Errorf("cannot remove recovery key %s: want a public key that roost hub charter lists", key)
+		}
+		keys = slices.DeleteFunc(keys, func(other string) bool { return other == key })
+	}
+	for _, file := range add {
+		key, err := readOrCreateFleetKey(file)
+		if err != nil {
+			return err
+		}
+		public := trust.ShowKey(&key.PublicKey)
+		if public == next.Fleet || public == next.HubKey {
+			return fmt.Errorf("cannot use %s as a recovery key: it is the key of the fleet or the hub; name a new file", file)
+		}
+		if !slices.Contains(keys, public) {
+			keys = append(keys, public)
+		}
+		fmt.Fprintf(c.ErrOrStderr(), "The key in %s opens the sites' root keys. Keep a copy, and never on the hub.\n", file)
+	}
+	if len(next.RecoveryKeys) > 0 && !slices.Equal(keys, next.RecoveryKeys) {
+		fmt.Fprintln(c.ErrOrStderr(), "Afterwards, run roost fleet root-key reseal with a previous recovery key.")
+	}
+	next.RecoveryKeys = keys
+	return nil
+}

@@ -1,0 +1,190 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/setup"
+	"roost/appliance/trust"
+	"roost/images"
+	"roost/images/sleep"
+)
+
+const (
+	// restartTimeout is how long neither a machine nor its site may respond. Some servers test their memory for long.
+	restartTimeout = 30 * time.Minute
+	maxRestarts    = 5
+)
+
+// installation makes a waiting machine the first controller of a site.
+type installation struct {
+	machine *setup.Client
+	root    *trust.Authority
+	log     *progressLog
+
+	// assign returns the assignment for the machine, and the version of its release.
+	assign func(*setup.Machine) (*api.Assignment, images.Version, error)
+	// approve asks the operator, once.
+	approve func(*setup.Machine, *api.Assignment) error
+	// record durably notes the CA that is about to be certified, and retires those of earlier attempts in the
+	// assignment. It returns the backup to start from, or nil.
+	record func(context.Context, *setup.Machine, *api.Assignment) (backup []byte, err error)
+	// connect returns a client of the installed site.
+	connect func(context.Context) (*client.Client, error)
+}
+
+// progressLog prints each line that differs from the one before.
+type progressLog struct {
+	w            io.Writer
+	prefix, last string
+}
+
+func (l *progressLog) print(line string) {
+	if line != l.last && line != "" {
+		fmt.Fprintln(l.w, l.prefix+cli.Printable(line))
+		l.last = line
+	}
+}
+
+var errRestarted = errors.New("the machine has restarted before the installation was complete")
+
+// run returns when the controller is in service. After a power cut, it installs the same machine and disk again.
+func (i *installation) run(ctx context.Context) error {
+	var approved *api.Disk
+	for range maxRestarts {
+		m, err := i.machine.Machine(ctx)
+		if err != nil {
+			return err
+		}
+		a, version, err := i.assign(m)
+		if err != nil {
+			return fmt.Errorf("%w\n\n%s", err, strings.TrimSpace(describeMachine(m, i.machine.Key)))
+		}
+		disk := m.Disk(a.Disk)
+		if approved == nil {
+			err = i.approve(m, a)
+		} else if cmp.Or(disk.ID, disk.Path) != cmp.Or(approved.ID, approved.Path) || disk.Size != approved.Size {
+			err = fmt.Errorf("cannot continue: %w, and its disks have changed; repeat the command", errRestarted)
+		}
+		request := &setup.Request{Version: version}
+		if approved = disk; err == nil {
+			request.Backup, err = i.record(ctx, m, a)
+		}
+		if err == nil {
+			request.Grant, err = m.Sign(a, i.root)
+		}
+		if err != nil {
+			return err
+		}
+		if refusal, ok := errors.AsType[*api.Problem](i.machine.Install(ctx, request)); ok {
+			return refusal // after any other error, the machine's status shows whether the request has arrived
+		}
+		if err := i.follow(ctx, a); !errors.Is(err, errRestarted) {
+			return err
+		}
+		i.log.print("The machine has restarted; installing it again.")
+	}
+	return fmt.Errorf("cannot install: %w, %d times; check its power supply and its screen", errRestarted, maxRestarts)
+}
+
+// follow prints the machine's progress until its site has it in service.
+func (i *installation) follow(ctx context.Context, a *api.Assignment) error {
+	for seen := time.Now(); sleep.For(ctx, time.Second); {
+		status, err := i.machine.Status(ctx)
+		switch {
+		case err != nil || status.State == setup.Occupied:
+			if err = inService(ctx, i.connect, a.Host); err == nil {
+				return nil
+			}
+			if time.Since(seen) > restartTimeout {
+				return fmt.Errorf("cannot reach site %s after its installation: %w; look at the machine's screen",
+					a.Site, err)
+			}
+			if time.Since(seen) > 10*time.Second {
+				i.log.print("waiting for " + a.Name)
+			}
+			continue
+		case status.Host != a.Host:
+			return errRestarted
+		case status.State == setup.Failed:
+			return errors.New(status.Detail)
+		case status.State == setup.Installed:
+			i.log.print(strings.TrimSuffix("restarting from the disk; "+status.Detail, "; "))
+		default:
+			i.log.print(status.Detail)
+		}
+		seen = time.Now()
+	}
+	return fmt.Errorf("stopped waiting, but the machine continues; repeat the command to see the result: %w", ctx.Err())
+}
+
+// inService returns an error unless a site responds and has a host in service: the one with an ID, or any.
+func inService(ctx context.Context, connect func(context.Context) (*client.Client, error), id string) error {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	site, err := connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer site.Close()
+	hosts, _, err := site.Hosts(ctx)
+	serves := func(h api.Host) bool { return h.Phase == api.InService && cmp.Or(id, h.ID) == h.ID }
+	if err == nil && !slices.ContainsFunc(hosts, serves) {
+		return errors.New("its controller has not reported yet")
+	}
+	return err
+}
+
+// describeMachine lists the facts by which an operator recognizes a machine, and selects its disk and its NIC.
+func describeMachine(m *setup.Machine, key string) string {
+	var b strings.Builder
+	row := func(name string, values ...string) {
+		values = slices.DeleteFunc(values, func(v string) bool { return strings.TrimSpace(v) == "" })
+		fmt.Fprintf(&b, "%-12s %s\n", name, api.Sanitize(strings.Join(values, ", "), 500))
+	}
+	i := &m.Enrollment.Inventory
+	row("Machine", i.System.Vendor+" "+i.System.Product, i.System.Serial, cli.Size(i.Memory)+" of memory",
+		"Secure Boot "+cmp.Or(i.Firmware.SecureBoot, "unknown"))
+	row("Fingerprint", setup.Fingerprint(key))
+	row("Medium", m.Release.Ref().String())
+	for _, d := range i.Disks {
+		row("Disk", cmp.Or(d.ID, d.Path), d.Model, cli.Size(d.Size), cmp.Or(strings.Join(m.Contents[d.Path], "; "), "no data"))
+	}
+	for _, nic := range i.NICs {
+		state := "no link"
+		if at := slices.IndexFunc(m.Uplinks, func(u setup.Uplink) bool { return u.Name == nic.Name }); at >= 0 {
+			state = cmp.Or(strings.Join(m.Uplinks[at].Addresses, ", "), "no address")
+		}
+		row("NIC", nic.Name, nic.MAC, state)
+	}
+	return b.String()
+}
+
+// describeAssignment states what an installation does, with the warnings that the operator should see first.
+func describeAssignment(m *setup.Machine, a *api.Assignment) string {
+	text := fmt.Sprintf("It becomes %s of site %s, at %s. Disk %s will be erased.\n", a.Name, a.Site,
+		a.Controllers[0], cli.Printable(a.Disk))
+	if a.Config.Ceph != nil {
+		for _, d := range a.Config.Ceph.On(a.Name) {
+			if m.Disk(d.Path) == nil {
+				text += "Warning: The machine has no disk " + cli.Printable(d.Path) + " for Ceph.\n"
+			} else if d.Wipe {
+				text += "Ceph will erase disk " + cli.Printable(d.Path) + ".\n"
+			}
+		}
+	}
+	if off := time.Since(m.Time).Abs(); off > 15*time.Minute {
+		text += fmt.Sprintf("Warning: Its clock shows %s. Without a time server, it takes this computer's time.\n",
+			m.Time.Local().Format("2006-01-02 15:04"))
+	}
+	return text
+}
