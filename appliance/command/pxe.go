@@ -4,6 +4,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -69,13 +70,9 @@ func PXE() *cobra.Command {
 					return fmt.Errorf("cannot read iPXE: %w", err)
 				}
 			}
-			if state == "" {
-				state = filepath.Join(filepath.Dir(filepath.Clean(server.Depot)), "pxe")
-			}
-			if server.PXE.Leases == "" {
-				server.PXE.Leases = filepath.Join(state, "leases")
-			}
 			return depotarg.WithRelease(c, server.Depot, selector, func(r *depot.Release) error {
+				state = cmp.Or(state, filepath.Join(filepath.Dir(filepath.Clean(r.Reference().Path)), "pxe"))
+				server.PXE.Leases = cmp.Or(server.PXE.Leases, filepath.Join(state, "leases"))
 				return serveRelease(c, &server, r)
 			})
 		},
@@ -91,7 +88,7 @@ func PXE() *cobra.Command {
 	f.StringVar(&defaults.Range, "range", "",
 		"DHCP address range, IPv4 or IPv6: FIRST-LAST; with --seed, defaults to the site's range")
 	f.StringVar(&defaults.Router, "router", "", "default gateway to announce by DHCP; not used with IPv6")
-	f.StringVar(&server.Depot, "depot", "out/depot", "OCI layout directory that contains the release")
+	f.StringVar(&server.Depot, "depot", "out/depot", "depot with the release: a directory, an archive or a registry")
 	f.StringVar(&selector, "release", "", "release to serve: digest, version or NAME:VERSION (default: the newest)")
 	f.StringVar(&ipxe, "ipxe", "", "path of undionly.kpxe from Debian's ipxe package, to discover BIOS machines")
 	f.StringVar(&seedFile, "seed", "", "site file (site.yaml) of the site whose first controller to install")
@@ -116,7 +113,7 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) e
 	server.Log = slog.New(bootWarnings{w: c.ErrOrStderr()})
 	fmt.Fprintf(c.OutOrStdout(), "Serving %s %s on %s. Press Ctrl-C to stop.\n",
 		r.Document.Name, r.Document.Version, seed.DescribeServing(server.PXE.Interfaces))
-	err := server.Run(c.Context())
+	err := runFromLayout(c.Context(), *server, r)
 	if c.Context().Err() != nil {
 		return nil
 	}
@@ -130,6 +127,27 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) e
 			site.Name, site.Controller, serves, server.Depot, r.Document.Name, r.Document.Version)
 	}
 	return err
+}
+
+// runFromLayout runs the server, which needs a layout directory. Other depots are served from a temporary copy.
+func runFromLayout(ctx context.Context, server seed.BootServer, r *depot.Release) (err error) {
+	if ref := r.Reference(); ref.Kind == depot.KindLayout {
+		server.Depot = ref.Path
+		return server.Run(ctx)
+	}
+	if server.Depot, err = os.MkdirTemp("", "roost-depot-"); err != nil {
+		return fmt.Errorf("cannot unpack the release: %w", err)
+	}
+	defer os.RemoveAll(server.Depot)
+	layout, err := depot.Open(ctx, "oci:"+server.Depot, depot.Options{Create: true})
+	if err != nil {
+		return err
+	}
+	defer layout.Close()
+	if _, err := depot.Copy(ctx, r, layout, depot.CopyOptions{}); err != nil {
+		return fmt.Errorf("cannot unpack the release in $TMPDIR: %w", err)
+	}
+	return server.Run(ctx)
 }
 
 // fitNetwork gives a first controller the legacy network defaults if its release has no others. It fails if that
