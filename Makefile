@@ -7,6 +7,11 @@ BASE :=
 BUDGET :=
 FUZZTIME := 5s
 PREFIX := /usr/local
+KEYS :=
+VERSION :=
+DIST :=
+RECIPES := edge all-in-one
+CLIENTS := linux/amd64 darwin/arm64 windows/amd64
 # The program, the programs of images, tests and lint are compiled with these flags, so they share one cache.
 export CGO_ENABLED := 0
 export GOFLAGS := $(sort $(shell go env GOFLAGS) -trimpath)
@@ -15,7 +20,7 @@ ROOT := test/sudo
 export PATH := $(CURDIR)/out:$(PATH)
 HOST := qemu-system-x86 qemu-utils ovmf systemd systemd-boot-efi erofs-utils cryptsetup-bin sbsigntool gdisk dosfstools mtools efitools e2fsprogs xfsprogs iproute2 nftables dnsmasq-base xorriso xz-utils zstd gpgv dbus openssl uidmap ipxe mmdebstrap
 
-.PHONY: build help install deb run check test soak qualify lint fuzz vulncheck bench docs pictures host programs clean
+.PHONY: build help install deb dist run check test soak qualify lint fuzz vulncheck bench docs pictures host programs clean
 .PHONY: analyze compile host-tools test-tools runner
 
 build: ## compile out/roost
@@ -30,6 +35,10 @@ install: ## install roost and its manual below PREFIX=/usr/local
 
 deb: ## write Debian packages to out: roost, and the programs for images
 	go run ./builder/install -deb out -programs
+
+dist: ## write the signed files to publish to out/dist: KEYS=dir VERSION=1.0.0
+	go run ./builder/install -dist '$(or $(DIST),out/dist)' -keys '$(KEYS)' -version '$(VERSION)' \
+	 -recipes '$(RECIPES)' -clients '$(CLIENTS)'
 
 run: host ## show the main job: network boot, installation, update and rollback
 	$(ROOT) out/runner run
@@ -104,7 +113,7 @@ programs: runner ## unpack the programs that tests run, for plain go test [NAME=
 # It names each file, because out also holds depots, and the root key of the quick start's site.
 clean: ## remove what make has put in out; keep depots, sites and caches
 	$(if $(wildcard out/bench),$(ROOT) rm -rf --one-file-system out/bench)
-	rm -rf out/roost out/runner out/roost*.deb out/programs out/logs out/qemu out/qemu-system-x86_64
+	rm -rf out/roost out/runner out/roost*.deb out/.dist-partial-* out/programs out/logs out/qemu out/qemu-system-x86_64
 
 runner:
 	@go build -o out/runner ./test/runner

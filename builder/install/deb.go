@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"debug/buildinfo"
@@ -19,6 +20,8 @@ import (
 
 // architecture is the architecture of roost and of the images that it builds.
 const architecture = runtime.GOARCH
+
+const nativePlatform = "linux/" + architecture
 
 // control is the package's control file. Packages that only the lab or individual verbs need are suggested.
 const control = `Package: roost
@@ -44,42 +47,78 @@ type revision struct {
 	date    time.Time
 }
 
-// makePackage builds the Debian package in dir.
-func makePackage(ctx context.Context, dir string) (rev revision, err error) {
+// packageFile returns the path of a package of this revision in dir.
+func (rev revision) packageFile(dir, name string) string {
+	return filepath.Join(dir, name+"_"+rev.version+"_"+architecture+".deb")
+}
+
+// debPackage is a package that has been built.
+type debPackage struct {
+	revision
+	file     string
+	programs []string // cached copies of the programs for images that it contains
+}
+
+func (p debPackage) announce() {
+	toApt := p.file
+	if !filepath.IsAbs(toApt) {
+		toApt = "./" + toApt // otherwise apt treats it as a package name
+	}
+	fmt.Printf("Made %s. Install it with: sudo apt install %s\n", p.file, toApt)
+}
+
+// makePackages builds the package roost in dir, and optionally roost-programs.
+func makePackages(ctx context.Context, dir string, programs bool) error {
+	p, err := makePackage(ctx, dir, "")
+	if err != nil {
+		return err
+	}
+	if p.announce(); !programs {
+		return nil
+	}
+	if p, err = makePrograms(ctx, dir, p.revision); err != nil {
+		return fmt.Errorf("%w; roost itself does not need this second package", err)
+	}
+	p.announce()
+	return nil
+}
+
+// makePackage builds the package roost in dir. The version defaults to that of the sources.
+func makePackage(ctx context.Context, dir, version string) (p debPackage, err error) {
 	tree, err := os.MkdirTemp("", "roost-deb-")
 	if err != nil {
-		return rev, err
+		return p, err
 	}
 	defer os.RemoveAll(tree)
 	if err := os.Chmod(tree, 0o755); err != nil {
-		return rev, err
+		return p, err
 	}
 	programs, err := makeTree(ctx, filepath.Join(tree, "usr"), "share/zsh/vendor-completions")
 	if err != nil {
-		return rev, err
+		return p, err
 	}
 	info, err := buildinfo.ReadFile(filepath.Join(tree, "usr/bin/roost"))
 	if err != nil {
-		return rev, err
+		return p, err
 	}
-	rev = revision{debianVersion(info.Main.Version), commitTime(info)}
+	rev := revision{cmp.Or(version, debianVersion(info.Main.Version)), commitTime(info)}
 	if err := errors.Join(
 		addMetadata(tree, rev.version, rev.date, programs),
 		compressManPages(tree),
 		write(tree, "usr/share/roost/apparmor", []byte(appArmor)),
 		write(tree, "usr/lib/systemd/system/roost-hub.service", []byte(hubUnit)),
 	); err != nil {
-		return rev, err
+		return p, err
 	}
 	size, err := installedSize(tree)
 	if err != nil {
-		return rev, err
+		return p, err
 	}
 	text := fmt.Appendf(nil, control, rev.version, size)
 	if err := errors.Join(write(tree, "DEBIAN/control", text), addScripts(tree)); err != nil {
-		return rev, err
+		return p, err
 	}
-	return rev, packTree(ctx, tree, dir, "roost", rev)
+	return debPackage{rev, rev.packageFile(dir, "roost"), programs[1:]}, packTree(ctx, tree, dir, "roost", rev)
 }
 
 // packTree builds a package from tree and writes it to dir.
@@ -87,17 +126,12 @@ func packTree(ctx context.Context, tree, dir, name string, rev revision, flags .
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	file := filepath.Join(dir, name+"_"+rev.version+"_"+architecture+".deb")
+	file := rev.packageFile(dir, name)
 	cmd := exec.CommandContext(ctx, "dpkg-deb", append(flags, "--root-owner-group", "--build", tree, file)...)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("SOURCE_DATE_EPOCH=%d", rev.date.Unix()))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("cannot build %s: %w: %s", file, err, out)
 	}
-	toApt := file
-	if !filepath.IsAbs(toApt) {
-		toApt = "./" + toApt // otherwise apt treats it as a package name
-	}
-	fmt.Printf("Made %s. Install it with: sudo apt install %s\n", file, toApt)
 	return nil
 }
 

@@ -21,7 +21,7 @@ func TestPackage(t *testing.T) {
 	t.Setenv("ROOST_CACHE", t.TempDir())
 	t.Setenv("DPKG_DEB_COMPRESSOR_TYPE", "none") // xz would take most of the time; the scenario first-hour has it
 	dir := t.TempDir()
-	if _, err := makePackage(t.Context(), dir); err != nil {
+	if _, err := makePackage(t.Context(), dir, ""); err != nil {
 		t.Fatal(err)
 	}
 	packages, err := filepath.Glob(filepath.Join(dir, "roost_*_"+architecture+".deb"))

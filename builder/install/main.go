@@ -3,6 +3,7 @@
 //
 //	install [-prefix DIR] [-destdir DIR]    installs under DIR/PREFIX
 //	install -deb DIR [-programs]            builds a Debian package in DIR
+//	install -dist DIR -keys DIR …           writes all files that a maintainer publishes to DIR
 //
 // With -programs it builds a second package, roost-programs, with the programs that shipped recipes compile from
 // published modules, such as Kubernetes. The first package is finished before that starts, because programs that are
@@ -38,18 +39,24 @@ func main() {
 	destdir := flag.String("destdir", "", "staging directory to use as the root of the file system")
 	deb := flag.String("deb", "", "build a Debian package in this directory instead of installing")
 	programs := flag.Bool("programs", false, "with -deb, also build the package of compiled programs")
+	var d dist
+	flag.StringVar(&d.dir, "dist", "", "write the files to publish to this new directory instead of installing")
+	flag.StringVar(&d.keys, "keys", "", "with -dist, the key set to sign with")
+	flag.StringVar(&d.version, "version", "", "with -dist, the version of the packages and releases")
+	names := flag.String("recipes", "", "with -dist, the shipped recipes to build, separated by spaces")
+	clients := flag.String("clients", "", "with -dist, the platforms to compile roost for, separated by spaces")
 	flag.Parse()
-	work := func() error { return install(ctx, filepath.Join(*destdir, *prefix)) }
-	if *deb != "" {
-		work = func() error {
-			rev, err := makePackage(ctx, *deb)
-			if err == nil && *programs {
-				err = makePrograms(ctx, *deb, rev)
-			}
-			return err
-		}
+	var err error
+	switch {
+	case d.dir != "":
+		d.recipes, d.clients = strings.Fields(*names), strings.Fields(*clients)
+		err = makeDist(ctx, d)
+	case *deb != "":
+		err = makePackages(ctx, *deb, *programs)
+	default:
+		err = install(ctx, filepath.Join(*destdir, *prefix))
 	}
-	if err := work(); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "install:", err)
 		os.Exit(1)
 	}
@@ -135,20 +142,31 @@ func makeTree(ctx context.Context, dir, zsh string) ([]string, error) {
 	return programs, copyManual(os.DirFS(module), filepath.Join(dir, docDir))
 }
 
+// compileRoost compiles roost for a platform, without the programs of an image.
+func compileRoost(ctx context.Context, platform, file string) error {
+	module, err := program.FindModule(".")
+	if err != nil {
+		return err
+	}
+	fmt.Printf("compiling roost for %s: this takes a few minutes the first time\n", platform)
+	cmd := program.GoFor(ctx, platform, "build", "-trimpath", "-buildvcs=auto", "-ldflags=-s -w", "-o", file, module)
+	cmd.Stderr = os.Stderr
+	// root may install from a user's clone
+	cmd.Env = append(cmd.Env, "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=safe.directory", "GIT_CONFIG_VALUE_0="+module)
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("cannot compile roost for %s: %w", platform, err)
+	}
+	return nil
+}
+
 // compile builds roost, embeds the programs of an image in it, and returns the paths of all binaries.
 func compile(ctx context.Context, roost string) ([]string, error) {
 	module, err := program.FindModule(".")
 	if err != nil {
 		return nil, err
 	}
-	fmt.Println("compiling roost: this takes a few minutes the first time")
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-s -w", "-o", roost, ".")
-	cmd.Dir, cmd.Stderr = module, os.Stderr
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux",
-		// root may install from a user's clone
-		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=safe.directory", "GIT_CONFIG_VALUE_0="+module)
-	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("cannot compile roost: %w", err)
+	if err := compileRoost(ctx, nativePlatform, roost); err != nil {
+		return nil, err
 	}
 	dir, err := archive.DefaultDir(os.Getenv)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"roost/builder"
 	"roost/builder/archive"
@@ -33,23 +34,33 @@ Description: compiled programs for images that roost builds
 
 // makePrograms builds the package of the programs that shipped recipes compile from published modules. Cached programs
 // are not compiled again.
-func makePrograms(ctx context.Context, dir string, rev revision) error {
+func makePrograms(ctx context.Context, dir string, rev revision) (p debPackage, err error) {
 	cacheDir, err := archive.DefaultDir(os.Getenv)
 	if err != nil {
-		return err
+		return p, err
 	}
 	cache, err := archive.OpenCache(cacheDir)
 	if err != nil {
-		return err
+		return p, err
 	}
 	defer cache.Close()
 	b := &builder.Builder{Cache: cache, Shipped: recipes.FS()}
 	fmt.Println("packaging programs: compiling those that are not cached can take half an hour")
 	programs, err := b.PublishedPrograms(ctx, func(name string) { fmt.Println("packing", name) })
 	if err != nil {
-		return fmt.Errorf("%w; roost itself does not need this second package", err)
+		return p, err
 	}
-	return packPrograms(ctx, dir, rev, programs)
+	p = debPackage{rev, rev.packageFile(dir, "roost-programs"), paths(programs)}
+	return p, packPrograms(ctx, dir, rev, programs)
+}
+
+// paths returns the files of programs, sorted so that their licenses have a reproducible order.
+func paths(programs map[*program.Binary]string) (files []string) {
+	for b := range programs {
+		files = append(files, b.Path)
+	}
+	slices.Sort(files)
+	return files
 }
 
 // packPrograms builds the package of the given programs.
@@ -66,12 +77,8 @@ func packPrograms(ctx context.Context, dir string, rev revision, programs map[*p
 	if err := program.WritePackaged(programsDir, programs); err != nil {
 		return err
 	}
-	files := make([]string, 0, len(programs))
-	for b := range programs {
-		files = append(files, b.Path)
-	}
 	docs := filepath.Join(tree, "usr/share/doc")
-	if err := addMetadata(tree, rev.version, rev.date, files); err != nil {
+	if err := addMetadata(tree, rev.version, rev.date, paths(programs)); err != nil {
 		return err
 	}
 	if err := os.Rename(filepath.Join(docs, "roost"), filepath.Join(docs, "roost-programs")); err != nil {

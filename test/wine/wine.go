@@ -16,13 +16,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/prometheus/procfs"
 
+	"roost/builder/program"
 	"roost/test/cloudimage"
 )
 
@@ -50,10 +50,7 @@ exec chroot "$1" sh -ec '
 // Go runs the go command for a platform such as windows/amd64.
 func Go(t *testing.T, platform string, args ...string) {
 	t.Helper()
-	system, architecture, _ := strings.Cut(platform, "/")
-	cmd := exec.CommandContext(t.Context(), "go", args...)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+architecture)
-	if out, err := cmd.CombinedOutput(); err != nil {
+	if out, err := program.GoFor(t.Context(), platform, args...).CombinedOutput(); err != nil {
 		t.Fatalf("cannot compile for %s: %v\n%s", platform, err, out)
 	}
 }
