@@ -60,7 +60,7 @@ func TestChecksums(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for change, valid := range map[string]bool{"true": true, "echo >>keys/db.cer": false, "sed -i 1d SHA256SUMS": false} {
+	for edit, valid := range map[string]bool{"true": true, "echo >>keys/db.cer": false, "sed -i 1d SHA256SUMS": false} {
 		dir := t.TempDir()
 		if err := set.Export(filepath.Join(dir, "keys")); err != nil {
 			t.Fatal(err)
@@ -68,12 +68,12 @@ func TestChecksums(t *testing.T) {
 		if err := writeChecksums(dir, set.Release()); err != nil {
 			t.Fatal(err)
 		}
-		cmd := exec.Command("sh", "-ec", change+`
+		cmd := exec.Command("sh", "-ec", edit+`
 			openssl dgst -sha256 -verify keys/release.pub -signature SHA256SUMS.sig SHA256SUMS
 			sha256sum --check --strict SHA256SUMS`)
 		cmd.Dir = dir
 		if out, err := cmd.CombinedOutput(); (err == nil) != valid {
-			t.Errorf("after %s: %v\n%s", change, err, out)
+			t.Errorf("after %s: %v\n%s", edit, err, out)
 		}
 	}
 }
