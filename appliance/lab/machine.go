@@ -54,6 +54,8 @@ type Spec struct {
 	MediumFirst bool `json:"mediumFirst,omitempty"`
 	Screen      bool `json:"screen,omitempty"` // the VM has a display, for [Machine.Screenshot]
 
+	Clock time.Time `json:"clock,omitzero"` // of a VM's RTC at each power-on; the default is the present
+
 	Root Root `json:"root"` // what a container runs, from Lab.Unpack
 	// size in bytes of each data disk; those of a VM are virtio disks with the serial NAME-diskN
 	Disks []int64 `json:"disks,omitempty"`

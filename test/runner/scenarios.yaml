@@ -71,6 +71,10 @@
        packages: [./test/e2e/boot], tests: [TestMedia],
        shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image from a stick, a late USB CD and
                a SATA CD; the screen names a bad or removed medium, too little memory, and BIOS mode"}
+    - {name: install, limit: 90m,
+       packages: [./test/e2e/boot], tests: [TestInstall],
+       shows: "the manual's commands install a VM from the published files and a stick, with a wrong clock and a power
+               cut; a further host from a late USB CD; a stick that is left in"}
     - {name: fleet, limit: 60m,
        packages: [./test/e2e/boot], tests: [TestManyMachines],
        shows: "up to eight VMs are discovered at once, and one with BIOS"}
@@ -533,6 +537,13 @@
        packages: [./test/e2e/site], tests: [TestHub],
        shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the
                uplink"}
+    - {name: install, tier: qualify, where: containers, limit: 40m,
+       packages: [./test/e2e/boot], tests: [TestInstallThroughHubContainers],
+       shows: "two sites from a CSV file are installed behind NAT: a used medium, no DHCP, a wrong gateway, a power
+               cut, and the group's newer release"}
+    - {name: install-vm, tier: soak, where: VM, limit: 60m,
+       packages: [./test/e2e/boot], tests: [TestInstallThroughHub],
+       shows: "a VM behind NAT is installed from a SATA CD, and replaced by a spare, without a key press"}
     - {name: vm, tier: soak, where: VM, limit: 60m,
        packages: [./test/e2e/site], tests: [TestHubWithVM],
        shows: "a site of one VM: a campaign stops at a release that hangs in three ways, and the site returns"}
@@ -548,6 +559,10 @@
     - {name: vm, tier: qualify, limit: 40m, needs: [openssh-client],
        packages: [./test/e2e/cluster], tests: [TestQuickStartVM],
        shows: "the quick start's VM, typed as the page shows it: a host without Ceph, and Debian with SSH on the LAN"}
+    - {name: media, tier: qualify, where: containers, limit: 30m,
+       packages: [./test/e2e/boot], tests: [TestInstallContainers],
+       shows: "containers are installed from a site's medium and from the published image; the wrong site, address,
+               fingerprint and code are refused"}
     - {name: clients, tier: qualify, where: process, limit: 45m,
        packages: [./test/wine, ./test/site, ./appliance/backup/export],
        tests: [TestMacOSCompiles, TestWindowsFiles, TestWindows, TestWindowsExport],

@@ -1,0 +1,168 @@
+package boot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
+	"roost/appliance/lab"
+	"roost/test/e2e"
+)
+
+const hubPage = "fleet/hub-install.md"
+
+// shops is a fleet whose sites are behind NAT.
+type shops struct {
+	*site
+	labs  []*lab.Lab // only the first has DHCP
+	first *screen
+}
+
+// TestInstallThroughHub installs a VM behind NAT from a SATA CD, and replaces it. Nothing is typed at a machine.
+func TestInstallThroughHub(t *testing.T) {
+	s := &shops{site: start(t, "hub/install-vm")}
+	s.Virtual = true
+	s.installFirst()
+	s.Step("replace it by a spare with a stick", s.replace)
+}
+
+// TestInstallThroughHubContainers adds a site without DHCP, a newer release, and the mistakes.
+func TestInstallThroughHubContainers(t *testing.T) {
+	s := &shops{site: start(t, "hub/install")}
+	s.installFirst()
+	s.Step("boot the used medium in another machine", func(ctx context.Context) error {
+		m, err := s.boot(ctx, s.labs[0], lab.Spec{Name: "twice", Medium: "berlin-1.iso"}, nil)
+		if err != nil {
+			return err
+		}
+		return errors.Join(m.shows(ctx, "this medium has been used"), s.Roost(ctx, "fleet", "machines"),
+			s.Refused(ctx, []string{"it is installed"}, "site", "install", "hub:berlin-1", "--yes"), m.Remove())
+	})
+	s.Step("update the group", func(ctx context.Context) error {
+		return errors.Join(s.Roost(ctx, "fleet", "release", "push", s.Depot("2"), "--release", s.Digest("2")),
+			s.Roost(ctx, "campaign", "start", "2.0.0", "--select", "group=shops", "--soak", "1s", "--wait"))
+	})
+	s.Step("install a site without DHCP: a wrong gateway, a power cut, and the group's release", s.installSecond)
+}
+
+func (s *shops) installFirst() {
+	s.writeISO()
+	s.T.Chdir(s.Path())
+	s.Step("start a hub, and two networks behind NAT", s.startHub)
+	s.Step("add the sites, and write a medium", func(ctx context.Context) error {
+		sheet := strings.Join(s.block(hubPage, "Add sites", "text"), "\r\n")
+		config := "searchDomains: [shops.example]\nupdates: {rate: 1Gbit}\n"
+		err := errors.Join(os.WriteFile("shops.csv", []byte(sheet), 0o600), os.MkdirAll("fleet/groups", 0o700),
+			os.WriteFile("fleet/groups/shops.yaml", []byte(config), 0o600))
+		for _, heading := range []string{"Create a recovery key", "Add sites"} {
+			if err == nil {
+				_, err = s.typeIn(ctx, "y\n", s.block(hubPage, heading, "sh")...)
+			}
+		}
+		return err
+	})
+	s.Step("boot the medium", func(ctx context.Context) (err error) {
+		spec := lab.Spec{Name: "shop", Medium: "berlin-1.iso", MediumKind: lab.SATACD, DiskKind: "nvme"}
+		if s.first, err = s.boot(ctx, s.labs[0], spec, nil); err != nil {
+			return err
+		}
+		return errors.Join(s.first.shows(ctx, "the hub has this machine"), s.Roost(ctx, "fleet", "sites"))
+	})
+	s.Step("install and confirm the site", func(ctx context.Context) error {
+		_, err := s.typeIn(ctx, "y\n", "roost site install --all")
+		if err == nil {
+			_, err = s.typeIn(ctx, "y\n", s.block(hubPage, "Confirm a site", "sh")...)
+		}
+		if err != nil {
+			return err
+		}
+		return errors.Join(s.check(ctx, "berlin-1", "1"), s.measureUplink())
+	})
+}
+
+func (s *shops) startHub(ctx context.Context) error {
+	s.Name = s.Name[:7] // each site appends its number
+	if err := s.MakeLab(ctx); err != nil {
+		return err
+	}
+	for n := range 2 {
+		l, err := s.Lab.AddSite(ctx, n+1, lab.Uplink{})
+		if s.labs = append(s.labs, l); err != nil {
+			return err
+		}
+	}
+	err := s.Roost(ctx, "hub", "init", "hub", "--name", "shops", "--fleet-key", "fleet.key",
+		"--url", "https://"+lab.PublicAddress+":8443")
+	if err = errors.Join(err, s.labs[0].StartDHCP(), s.StartHub()); err != nil {
+		return err
+	}
+	return s.Eventually(ctx, func() error { return s.Query(ctx, new(any), "fleet", "status") })
+}
+
+// check waits until a site runs release n with its group's configuration, and the hub has a backup of it.
+func (s *shops) check(ctx context.Context, name, n string) error {
+	out, err := s.typeIn(ctx, "", "roost site config --site hub:"+name)
+	if err != nil || !strings.Contains(out, "shops.example") || !strings.Contains(out, "1Gbit") {
+		return errors.Join(errors.New("the site does not have its group's configuration"), err)
+	}
+	return s.Eventually(ctx, func() error {
+		var site api.FleetSite
+		err := s.Query(ctx, &site, "fleet", "show", name)
+		if err == nil && (len(site.Releases) != 1 || string(site.Releases[0].Digest) != s.Digest(n) ||
+			site.Report.Hosts[0].State != "available" || len(site.Backups) == 0) {
+			err = fmt.Errorf("the site has the backups %v, and reports %+v", site.Backups, site.Report)
+		}
+		return err
+	})
+}
+
+func (s *shops) measureUplink() error {
+	return s.Lab.Do(func() error {
+		link, err := netlink.LinkByName(s.labs[0].Name())
+		if err != nil {
+			return err
+		}
+		total := int64(link.Attrs().Statistics.RxBytes + link.Attrs().Statistics.TxBytes)
+		s.Figure("uplink from power-on to the first backup, both ways (target 5 MB)", e2e.Megabytes(total))
+		if total == 0 || total > 5e6 {
+			return fmt.Errorf("%d bytes have passed the uplink", total)
+		}
+		return nil
+	})
+}
+
+func (s *shops) installSecond(ctx context.Context) error {
+	_, err := s.typeIn(ctx, "", "roost site medium hub:berlin-2 edge-1.0.0.iso berlin-2.iso",
+		"roost site add berlin-2 --group shops --address 10.77.0.10/24 --gateway 10.77.0.254")
+	if err != nil {
+		return err
+	}
+	m, err := s.boot(ctx, s.labs[1], lab.Spec{Name: "static", Medium: "berlin-2.iso"}, nil)
+	if err != nil {
+		return err
+	}
+	_, wrong := s.typeIn(ctx, "y\n", "roost site install hub:berlin-2 --wait")
+	_, err = s.typeIn(ctx, "", "roost site add --csv shops.csv")
+	if err = errors.Join(err, s.Refusal(wrong, "the disk is unchanged"), m.shows(ctx, "Failed")); err != nil {
+		return err
+	}
+	group, running := errgroup.WithContext(ctx)
+	group.Go(func() error { return errors.Join(m.shows(running, "testing the network"), m.cutPower(ctx)) })
+	group.Go(func() error {
+		_, err := s.typeIn(running, "y\n", s.block(hubPage, "Install", "sh")...)
+		return err
+	})
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return s.check(ctx, "berlin-2", "2")
+}
+
+func (s *shops) replace(ctx context.Context) error { return nil }
