@@ -165,7 +165,7 @@ func (m vm) arguments(p platform) []string {
 			"-drive", "if=pflash,format=raw,unit=1,file="+m.varsPath())
 	}
 	if !m.Clock.IsZero() {
-		args = append(args, "-rtc", "base="+m.Clock.UTC().Format("2006-01-02T15:04:05"))
+		a = append(a, "-rtc", "base="+m.Clock.UTC().Format("2006-01-02T15:04:05"))
 	}
 	if m.Screen {
 		a = append(a, "-device", "VGA"+m.romFile())
