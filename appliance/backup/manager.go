@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto"
 	"crypto/ecdsa"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -60,6 +61,7 @@ type Config struct {
 	Report func(ctx context.Context, restored *store.Store, r *api.Restoration) ([]api.RestoreChange, error)
 	// Target returns the destination of backups, or nil for none.
 	Target func(tx *store.Tx) *spec.BackupTarget
+	Origin func(tx *store.Tx) *Origin // may be nil
 	Dumps  Dumps
 	Full   func() error // returns an error while the disk is short of space; may be nil
 	Now    func() time.Time
@@ -307,6 +309,9 @@ func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 		manifest.Site, manifest.Controllers = site.Name, site.Controllers
 		if h := store.Hosts().Get(tx, m.config.Authority.Host()); h != nil {
 			manifest.Host = h.Name
+		}
+		if m.config.Origin != nil {
+			manifest.Origin, _ = json.Marshal(m.config.Origin(tx)) // stored records always marshal
 		}
 		return nil
 	})

@@ -49,6 +49,10 @@ type Manifest struct {
 	Engine      string    `json:"engine"`   // version of the storage engine that wrote the snapshot
 	// SiteKey is the key of the store's records, encrypted like the snapshot. It is empty if they are not encrypted.
 	SiteKey []byte `json:"siteKey,omitempty"`
+	// Origin is an [Origin] in JSON, encrypted likewise. Earlier releases write none.
+	Origin []byte `json:"origin,omitempty"`
+	// Spare is set by roost site replace. The new controller has the former one's configuration, but none of its data.
+	Spare bool `json:"spare,omitempty"`
 
 	// Drill is set by a seed for the test of a restore. The copy must not contact what the running site uses.
 	Drill bool `json:"drill,omitempty"`

@@ -20,6 +20,7 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
+	"roost/appliance/api/certificate"
 	"roost/appliance/trust"
 	"roost/images"
 )
@@ -32,8 +33,9 @@ var ErrNoDump = errors.New("cannot restore OpenStack: the backup does not contai
 // Backup is a verified backup file.
 type Backup struct {
 	Manifest
-	Seed  bool // [Manager.Repair] restores it as the backup that a seed has passed on
-	store *zip.File
+	Seed    bool            // [Manager.Repair] restores it as the backup that a seed has passed on
+	Signers []images.Digest // fingerprints of the CA that has signed it, and of its issuers
+	store   *zip.File
 }
 
 // Open verifies an entire file, including its snapshot, against the site's root certificate.
@@ -110,7 +112,12 @@ func open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error)
 	if err := signature.Verify(signatureKind, document, root); err != nil {
 		return nil, fmt.Errorf("it was modified, or not created by this site: %w", err)
 	}
-	return &Backup{Manifest: *m, store: entries[0]}, nil
+	b := &Backup{Manifest: *m, store: entries[0]}
+	chain, _ := certificate.ParseChain([]byte(signature.Chain)) // verified above
+	for _, ca := range chain {
+		b.Signers = append(b.Signers, trust.Fingerprint(ca.PublicKey))
+	}
+	return b, nil
 }
 
 // readSmall reads an entry that fits in memory.

@@ -68,15 +68,21 @@ func write(w io.Writer, m *Manifest, by *trust.Authority, recipients []crypto.Pu
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
 	if len(m.SiteKey) > 0 {
+		m.Level = level
+	}
+	for _, secret := range []*[]byte{&m.SiteKey, &m.Origin} {
+		if len(*secret) == 0 {
+			continue
+		}
 		var locked bytes.Buffer
 		err := encrypt(&locked, key.Recipient(), nil, func(w io.Writer) error {
-			_, err := w.Write(m.SiteKey)
+			_, err := w.Write(*secret)
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("cannot write backup: %w", err)
 		}
-		m.Level, m.SiteKey = level, locked.Bytes()
+		*secret = locked.Bytes()
 	}
 	return finish(archive, m, by)
 }
