@@ -1,0 +1,81 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/api/systemdisk"
+	"roost/appliance/spec"
+)
+
+// DiskChoice is an operator's choice of a spare's disks. The zero value selects blank ones by their size.
+type DiskChoice struct {
+	System string
+	Ceph   []string // in the order of ceph.disks
+	Wipe   bool     // those in Ceph may contain data
+}
+
+// MapDisks returns the system disk of this machine, and the Ceph settings of a former one with the disks of this one.
+func (m *Machine) MapDisks(c *spec.Config, former *api.Inventory, choice DiskChoice) (string, *spec.Ceph, error) {
+	var old []spec.CephDisk
+	ceph := *cmp.Or(c.Ceph, &spec.Ceph{})
+	was := func(d spec.CephDisk) *api.Disk {
+		return cmp.Or((&Machine{Enrollment: api.Enrollment{Inventory: *former}}).Disk(d.Path), &api.Disk{})
+	}
+	for _, d := range ceph.On(c.Hostname) {
+		if d.Gone || d.Leave {
+			continue
+		}
+		if d.Class == "" && (ceph.DeviceClass != "" || len(ceph.PoolClasses) > 0) { // pools depend on the former class
+			d.Class = map[bool]string{true: "hdd", false: "ssd"}[was(d).Rotational]
+		}
+		old = append(old, d)
+	}
+	if len(old) == 0 && len(choice.Ceph) > 0 {
+		return "", nil, errors.New("cannot use --ceph: the old host had no disks for Ceph")
+	}
+	ceph.Disks = nil
+	free := slices.Clone(m.Enrollment.Inventory.Disks)
+	take := func(d spec.CephDisk, i int) {
+		if d.Wipe = len(m.Contents[free[i].Path]) > 0; d.Wipe || !free[i].HasName(d.Path) {
+			d.Path, d.Host = cmp.Or(free[i].ID, free[i].Path), c.Hostname
+		}
+		ceph.Disks, free = append(ceph.Disks, d), slices.Delete(free, i, i+1)
+	}
+	for n, name := range choice.Ceph {
+		i := slices.IndexFunc(free, func(d api.Disk) bool { return name != "" && d.HasName(name) && !d.ReadOnly })
+		if i < 0 || choice.System != "" && free[i].HasName(choice.System) {
+			return "", nil, fmt.Errorf("cannot use %s for Ceph: the machine has no such disk, or it is named twice", name)
+		}
+		if contents := m.Contents[free[i].Path]; len(contents) > 0 && !choice.Wipe {
+			return "", nil, fmt.Errorf("cannot use %s for Ceph: it holds %s; add --wipe to erase it", name,
+				strings.Join(contents, "; "))
+		}
+		take(old[min(n, len(old)-1)], i)
+	}
+	system, err := systemdisk.Choose(&api.Inventory{Disks: free}, &spec.Config{}, choice.System, m.Needs.Disk)
+	if err != nil || c.Ceph == nil {
+		return system, nil, err
+	}
+	if len(choice.Ceph) > 0 {
+		return system, &ceph, nil
+	}
+	free = slices.DeleteFunc(free, func(d api.Disk) bool {
+		return d.HasName(system) || len(m.Contents[d.Path]) > 0 || d.ReadOnly || d.Remote() || d.Bus == "usb"
+	})
+	slices.SortStableFunc(free, func(a, b api.Disk) int { return cmp.Compare(a.Size, b.Size) })
+	for _, d := range old {
+		need := was(d).Size / 10 * 9 // disks of one nominal size differ, as 480 and 512 GB do
+		i := slices.IndexFunc(free, func(disk api.Disk) bool { return disk.Size >= need })
+		if i < 0 {
+			return "", nil, fmt.Errorf("cannot replace Ceph's disk %s: the machine has no further blank disk of %d GiB; "+
+				"add one, or choose the disks with --ceph and --disk", d.Path, was(d).Size>>30)
+		}
+		take(d, i)
+	}
+	return system, &ceph, nil
+}
