@@ -19,6 +19,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -79,6 +80,8 @@ type Manager struct {
 	update  lane
 	order   lane
 	trial   trial
+
+	hasLinked atomic.Bool
 
 	working   sync.Mutex      // held while a task or a move begins, a move ends, or an order changes the site
 	uploading sync.Mutex      // held while a backup is uploaded

@@ -34,6 +34,8 @@ type Record struct {
 
 	// BackupDue counts the joins, orders and changes of the path that the hub's newest backup does not have.
 	BackupDue int64 `json:"backupDue,omitempty"`
+	// BackupState identifies the state of a one-host site for which BackupDue was last raised.
+	BackupState string `json:"backupState,omitempty"`
 
 	Sealing SealingKey `json:"sealing,omitzero"`
 }

@@ -69,6 +69,9 @@ func (m *Manager) keepLink(ctx context.Context) {
 		if (errors.Is(err, link.ErrUnknownKey) || isFinal(err)) && m.followCharter(ctx) {
 			continue
 		}
+		if api.Denied.In(err) {
+			m.warn(ctx, "cannot check whether this controller was replaced", m.followAdmission(ctx))
+		}
 		m.mu.Lock()
 		known, served := m.problem != nil, m.session != nil
 		if m.session = nil; !errors.Is(err, errRedial) {
@@ -230,6 +233,7 @@ func (m *Manager) reconcile(ctx context.Context, s *session, d *api.Desired, dia
 		m.warn(ctx, "cannot send newer documents to the hub",
 			s.Do(ctx, http.MethodPut, "/v1/link/documents", newer, nil))
 	}
+	m.hasLinked.Store(true)
 	m.mu.Lock()
 	m.session, m.problem, m.refusal, m.backup = s, nil, refusal, d.Backup
 	m.update.assign(d.Update)

@@ -82,6 +82,9 @@ func (h *Hub) authorize(c *call, r *route) error {
 		if c.site = h.sites[c.peer.site]; c.site == nil && r.access == member {
 			return api.NotFound.Errorf("cannot serve site: the hub has no admission for it")
 		}
+		if r.retired {
+			return nil
+		}
 		return c.site.checkRetired(c.peer.chain)
 	}
 	if err := h.identify(c); err != nil {

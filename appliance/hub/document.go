@@ -30,6 +30,7 @@ func (h *Hub) documentRoutes() []*route {
 			audited("replace documents").allGroups().withKey().maxBody(documentsLimit),
 		on(http.MethodDelete, "/v1/sites/{site}/retired", admin, "resetRetired", h.resetRetired).
 			audited("reset retired controllers").withKey(),
+		on(http.MethodGet, "/v1/link/admission", member, "showAdmission", showAdmission).evenRetired(),
 		on(http.MethodPut, "/v1/link/documents", candidate, "returnDocuments", h.returnDocuments).
 			maxBody(documentsLimit),
 	}

@@ -35,6 +35,9 @@ func (s *site) checkRetired(chain []*x509.Certificate) error {
 	return nil
 }
 
+// showAdmission lets a controller verify that an admin has retired it. An admission has no unencrypted secret.
+func showAdmission(c *call, _ *nothing) (*api.SignedDocument, error) { return c.site.Admission, nil }
+
 // retire adds the CAs that a site has reported to its list.
 func (h *Hub) retire(c *call, reported []images.Digest) error {
 	s, next := c.site, c.site.siteRecord

@@ -35,6 +35,7 @@ type route struct {
 	access  string
 	global  bool   // the caller needs access to all groups
 	keyOnly bool   // a browser's session is not enough
+	retired bool   // a retired controller may use it
 	action  string // audit action of a change; empty for reads and for the routes of sites
 	limit   int64  // of the request body; 0: bodyLimit
 
@@ -72,6 +73,7 @@ func newRoute(method, path, access, id string) *route {
 	return &route{Operation: server.Operation{Method: method, Path: path, Access: access, ID: id}, access: access}
 }
 
+func (r *route) evenRetired() *route           { r.retired = true; return r }
 func (r *route) reads(query ...string) *route  { r.Query = query; return r }
 func (r *route) audited(action string) *route  { r.action = action; return r }
 func (r *route) allGroups() *route             { r.global = true; return r }
