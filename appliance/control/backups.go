@@ -28,7 +28,7 @@ func (c *Config) backups(
 ) *backup.Manager {
 	config := backup.Config{
 		Dir: c.Dir, Name: memberName, Authority: c.Authority, NodeKey: c.hostKey, Store: s, Trial: c.trial,
-		Full: c.full, Target: target, Dumps: dumps, Egress: c.egress,
+		Full: c.full, Target: target, Dumps: dumps, Egress: c.egress, Origin: c.origin,
 		Adopt: func(ctx context.Context, restored *store.Store, from *backup.Backup) error {
 			if from.Drill && s == nil {
 				if err := c.isolate(ctx, restored); err != nil {
@@ -40,7 +40,11 @@ func (c *Config) backups(
 					return err
 				}
 			}
-			return c.adopt(ctx, restored, s, c.stageSeedDump(from))
+			err := c.adopt(ctx, restored, s, c.stageSeedDump(from))
+			if err == nil && from.Spare && s == nil {
+				_, err = restored.Update(ctx, c.takeOver)
+			}
+			return err
 		},
 		Now: c.Now, Log: c.Log,
 	}

@@ -148,6 +148,7 @@ type Control struct {
 	provisioner *provisioner     // nil on a seed
 	fleet       server.Fleet     // nil on a seed
 	calls       net.Listener     // connections from the hub to the API; nil on a seed
+	awaitsLink  func() bool      // reports whether backups wait for the first link to the hub; nil on a seed
 
 	images   *registry.Registry // nil on a seed
 	vmImages *vmimage.Manager

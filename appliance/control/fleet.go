@@ -55,6 +55,12 @@ func (c *Control) addFleet(registry http.Handler) {
 	})
 	c.fleet, c.calls = fleetAPI{m, c}, calls
 	c.RunWhileActive(m.Run)
+	started := time.Now()
+	c.awaitsLink = func() bool { return !m.HasLinked() && time.Since(started) < linkWait }
+	c.managers = append(c.managers, manager{
+		name: "replacement", reconcile: c.ensureReplacement, pause: time.Second, every: time.Minute,
+		watches: []string{membershipKind, "config", "update", store.DataBackupKind},
+	})
 	c.local = append(c.local, manager{
 		name: "uplink", reconcile: c.storeUplink, watches: []string{membershipKind, "update"},
 		pause: 100 * time.Millisecond, every: time.Minute,
@@ -197,6 +203,9 @@ func (c *Control) raiseFleetAlarms(ctx context.Context, problems map[string]stri
 
 // backupForHub creates a backup. The newest hourly one may predate the membership, or the proxy that it needs.
 func (c *Control) backupForHub(ctx context.Context) (*os.File, func(context.Context) error, error) {
+	if !c.maySendBackup(ctx) {
+		return nil, nil, nil
+	}
 	at := time.Now().UTC()
 	if c.config.Now != nil {
 		at = c.config.Now().UTC()

@@ -149,7 +149,7 @@ func (c *Control) runActive(ctx context.Context) error {
 		group.Go(func() error { m.run(ctx, c.store, c.config.watchdog, c.config.Log); return nil })
 	}
 	if c.backups != nil { // not a manager, because it has no time limit
-		group.Go(func() error { c.store.Follow(ctx, nil, 0, time.Minute, c.backups.Send); return nil })
+		group.Go(func() error { c.store.Follow(ctx, nil, 0, time.Minute, c.sendBackup); return nil })
 	}
 	for _, run := range c.whileActive {
 		group.Go(func() error { return run(ctx) })

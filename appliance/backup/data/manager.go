@@ -44,7 +44,7 @@ type Worker interface {
 	Close()
 }
 
-// Config configures a [Manager]. All but Log are required.
+// Config configures a [Manager]. All but Check and Log are required.
 type Config struct {
 	Store   *store.Store
 	Site    func(*store.Tx) *spec.SiteRevision // returns nil on a seed
@@ -57,6 +57,8 @@ type Config struct {
 	BackUpSite func(context.Context) (string, error)
 	// Start adds the site's secrets to a configuration, and starts a worker with it.
 	Start func(ctx context.Context, config worker.Config, useCeph bool) (Worker, error)
+	// Check returns an error while the site must not write to its target.
+	Check func(*store.Tx) error
 	Dir   string // a directory on the controller's own disk
 	Log   *slog.Logger
 }
@@ -76,6 +78,9 @@ type Manager struct {
 // New returns a manager.
 func New(config Config) *Manager {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
+	if config.Check == nil {
+		config.Check = func(*store.Tx) error { return nil }
+	}
 	return &Manager{
 		Polls: poll.NewServer[result, order](), config: config, reading: make(chan struct{}, 2),
 	}
@@ -146,7 +151,7 @@ func (m *Manager) Verify(ctx context.Context, by store.Actor, in *api.BackupVeri
 func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup string) (job *api.BackupJob, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		_, status, err := m.load(tx)
-		if err != nil {
+		if err = cmp.Or(err, m.config.Check(tx)); err != nil {
 			return err
 		}
 		switch other, its := next(tx, status); {
@@ -159,7 +164,7 @@ func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup stri
 		case action == ActionRun && status.ReadOnly:
 			return api.Conflict.Errorf("cannot %s: backup.data has the setting readOnly", action)
 		case action == ActionRun && store.AwaitsData(tx):
-			return api.Conflict.Errorf("cannot %s: Ceph has lost its data; run roost backup restore --all", action)
+			return api.Conflict.Errorf("cannot %s: the site has lost its data; run roost backup restore --all", action)
 		}
 		job = addJob(tx, status, by, action, backup)
 		store.DataBackups().PutAs(tx, kind, status)

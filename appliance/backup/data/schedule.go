@@ -35,7 +35,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	defer group.Wait()
 	var current *run
 	stop := func() {}
-	kinds := []string{kind, restoreKind, "siteconfig", "placement"}
+	kinds := []string{kind, restoreKind, "siteconfig", "placement", "fleet"}
 	m.config.Store.Follow(ctx, kinds, 0, time.Minute, func(context.Context) {
 		next, err := m.reconcile(ctx, epoch)
 		if err != nil || next != nil && current != nil && next.job.ID == current.job.ID &&
@@ -88,6 +88,7 @@ func (m *Manager) step(tx *store.Tx) *run {
 		tx.Reconcile(kind, "site", conditions(r.site, status, store.AwaitsData(tx), tx.Now()))
 	}
 	switch job, action := next(tx, status); {
+	case action != ActionRestore && m.config.Check(tx) != nil:
 	case job != nil:
 		r.job, r.action = *job, action
 		return r
@@ -144,7 +145,7 @@ func conditions(
 	const failed = "data-backup-failed"
 	switch last := cmp.Or(status.Complete, status.Since); {
 	case awaits:
-		add("data-restore-needed", "Ceph has started empty; service groups and backups wait for the restore of its data")
+		add("data-restore-needed", "the site has started empty; workloads and backups wait for the restore of its data")
 	case status.Failure != "":
 		add(failed, "the last backup of data has failed: "+status.Failure)
 	case now.Sub(last) > maxAge && !status.ReadOnly:

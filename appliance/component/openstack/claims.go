@@ -128,7 +128,7 @@ func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, chan
 // refusal returns why a host must not start the VM of its claim or resume any, or "".
 func (l ledger) refusal(h *api.Host, c *api.Claim, others []*holding) string {
 	if l.awaitsData {
-		return "Ceph has lost the disks of VMs; run roost backup restore --all"
+		return "the site has lost the disks of VMs; run roost backup restore --all"
 	}
 	if c.Start == "" {
 		return ""

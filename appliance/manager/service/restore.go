@@ -54,3 +54,13 @@ func rebuild(backup *api.Placement, self *api.Host, url string) *api.Placement {
 	}
 	return p
 }
+
+// AwaitData makes the workloads and the backups of a restored site wait for a restore of its data, if it has backups of
+// that. The site's only host was replaced, so this also applies without Ceph.
+func AwaitData(tx *store.Tx) {
+	if status := store.DataBackups().Get(tx, store.DataBackupKind); status != nil {
+		p := store.Placement(tx).Clone()
+		p.Emptied = status.Recovered + 1
+		store.Placements().Put(tx, p)
+	}
+}

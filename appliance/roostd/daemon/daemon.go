@@ -63,6 +63,7 @@ type daemon struct {
 	groups       *group.Agent
 	isController bool        // the control plane runs on this host, in its own unit
 	isWitness    atomic.Bool // that unit runs only the store
+	replaced     atomic.Bool // another machine has replaced this controller; set until the next boot
 
 	inUse atomic.Pointer[spec.Config] // the last configuration that was applied
 
@@ -288,6 +289,7 @@ type parts struct {
 
 // runHost runs the agents of a host.
 func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) error {
+	d.replaced.Store(control.Replaced(d.root))
 	d.epochs = &host.Epochs{Dir: d.identity}
 	d.locks = &host.Locks{Files: d.state, Log: d.log}
 	if err := d.locks.Load(); err != nil {
@@ -388,6 +390,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		restarts.Run,
 		d.shutdowns.Run,
 		d.locks.Run,
+		func(ctx context.Context) error { return d.stopIfReplaced(ctx, components) },
 		d.faults.Run,
 		d.programs(id, p.site).Run,
 		probes.Run,

@@ -98,7 +98,7 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 		Host:          openstackHost(env, keys),
 		Placed:        env.hasOpenStack,
 		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
-		Locked:        env.locks.Locked,
+		Locked:        func() bool { return env.locks.Locked() || env.replaced.Load() },
 		Cordoned:      env.locks.Cordoned,
 		Functions:     env.cloudFunctions,
 

@@ -16,7 +16,9 @@ func (d *daemon) screen(a *api.Assignment, site *client.Client) host.Facts {
 	var shown []string
 	return func(_ context.Context, r *api.Report) error {
 		state := "healthy"
-		if !r.Healthy {
+		if d.replaced.Load() {
+			state = replacedState
+		} else if !r.Healthy {
 			state = cmp.Or(api.Sanitize(r.Reason, 300), "starting")
 		}
 		lines := []string{

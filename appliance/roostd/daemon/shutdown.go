@@ -44,6 +44,6 @@ func (d *daemon) siteShutdowns(components *component.Agent, restarts *host.Resta
 		}
 		return powerOff(ctx)
 	}
-	components.Halted = restarts.Held
+	components.Halted = func() bool { return restarts.Held() || d.replaced.Load() }
 	return s
 }

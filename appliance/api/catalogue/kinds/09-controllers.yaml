@@ -176,7 +176,7 @@
       title: Data must be restored
       entity: site
       severity: major
-      means: Ceph was rebuilt without its data, and the site has backups of data.
+      means: Ceph was rebuilt without its data or the only host was replaced, and the site has backups of data.
       effect: Service groups with a volume do not start, other workloads have no data, and no backup is made.
       remedy:
         - do: Restore the data once Ceph is ready.

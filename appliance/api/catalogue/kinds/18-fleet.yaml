@@ -12,6 +12,15 @@
           run: roost site membership
         - do: If the gate hub:link prevents an update, start it with --despite hub-unreachable.
 
+    - id: site-replaced
+      title: Another machine has replaced this host
+      entity: site
+      severity: critical
+      means: An admin of the fleet has retired this controller, because another machine runs the site from its backups.
+      effect: Pods, VMs, service groups and backups remain stopped on this host. Its disks keep their data.
+      remedy:
+        - do: Turn this host off. To use it again, turn the other machine off, and run roost site replace with --undo.
+
     - id: change-undone
       title: Network change cut off the hub
       entity: site

@@ -31,6 +31,7 @@ type Config struct {
 	Store *store.Store
 	// Restart restarts a host that cannot stop an instance, unless that endangers quorum or data.
 	Restart func(ctx context.Context, by store.Actor, host string) error
+	Halted  func(*store.Tx) bool // reports whether all instances must stop, as for a shutdown; may be nil
 	Log     *slog.Logger
 }
 
@@ -133,7 +134,7 @@ func (m *Manager) reconcile(ctx context.Context) (used bool, err error) {
 // read returns the facts.
 func (m *Manager) read(tx *store.Tx, t *term) *facts {
 	f := &facts{now: tx.Now(), epoch: t.epoch, early: time.Since(t.since) < statusLifetime, load: map[string]int{}}
-	f.shutdown = tx.Shutdown() != nil
+	f.shutdown = tx.Shutdown() != nil || m.config.Halted != nil && m.config.Halted(tx)
 	statuses, byID := m.polls.Statuses(), map[string]*node{}
 	f.awaitsData = store.AwaitsData(tx)
 	for _, h := range store.Hosts().Scan(tx) {
