@@ -69,7 +69,7 @@ var verbsNotInConsole = map[string]string{
 	"site leave":  "it would cut off a browser that is connected through the hub",
 
 	"site authority": rootKey, "site certificate": ownTLS, "alarm raise": scripts, "host reinstall": repeated,
-	"site restore": files, "openstack restore": files,
+	"site restore": files, "openstack restore": files, "site replace": rootKey,
 	"alarm kinds": "it is a reference; the page of an alarm describes its kind",
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
@@ -33,24 +32,4 @@ func checkNotLinked(c *cobra.Command, site *trust.SiteFile) func(context.Context
 		}
 		return nil
 	}
-}
-
-// linkedName returns the name of a site at the hub if it is connected, and "" otherwise.
-func linkedName(ctx context.Context, c *cobra.Command, site *trust.SiteFile) (string, error) {
-	id, err := trust.RootFingerprint(site.Root)
-	if err != nil {
-		return "", err
-	}
-	hub, err := connectHub(c)
-	if err != nil {
-		return "", err
-	}
-	defer hub.Close()
-	sites, err := hubclient.List[api.FleetSite](ctx, hub, "/v1/sites", nil)
-	for _, s := range sites {
-		if s.ID == id.Hex() && s.State == api.SiteConnected {
-			return s.Name, nil
-		}
-	}
-	return "", err
 }

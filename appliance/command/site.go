@@ -12,7 +12,7 @@ func Site() *cobra.Command {
 	cli.Group(c, "Set up", siteInitCommand(), siteMediumCommand(), siteInstallCommand(),
 		siteConfigCommand(), siteCertificateCommand(), siteForgetCommand())
 	cli.Group(c, "Monitor", siteListCommand(), siteShowCommand(), siteStatusCommand(), siteMetricsCommand())
-	cli.Group(c, "Maintain", siteBackupCommand(), siteRestoreCommand(), siteHandoverCommand(),
+	cli.Group(c, "Maintain", siteBackupCommand(), siteRestoreCommand(), siteReplaceCommand(), siteHandoverCommand(),
 		siteShutdownCommand(), siteVerifyCommand(), siteAuthorityCommand())
 	cli.Group(c, "Fleet", siteAddCommand(), siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(),
 		siteForwardCommand(), siteReportCommand(), siteOrderCommand())

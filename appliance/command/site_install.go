@@ -181,6 +181,8 @@ type grantLog struct {
 	Authorities []images.Digest `json:"authorities"` // of all grants
 	Installed   bool            `json:"installed,omitempty"`
 
+	Replacement replacementRecord `json:"replacement,omitzero"`
+
 	dir string
 }
 

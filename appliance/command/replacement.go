@@ -1,0 +1,242 @@
+package command
+
+import (
+	"bytes"
+	"context"
+	"crypto/ecdsa"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/api/certificate"
+	"roost/appliance/backup"
+	"roost/appliance/cli"
+	"roost/appliance/setup"
+	"roost/appliance/trust"
+	"roost/images"
+)
+
+// replacement installs a spare in place of a site's only host.
+//
+// The admission that retires the old host is only in the spare's grant at first. The hub gets it when the spare
+// connects, so an attempt that fails before that leaves the old host usable.
+type replacement struct {
+	installation
+	command    *cobra.Command
+	flags      machineFlags
+	backupFile string
+	cephDisks  []string
+	hostIsOff  bool
+
+	name      string
+	site      *admittedSite // nil without a hub
+	rootKey   *ecdsa.PrivateKey
+	grants    *grantLog
+	checkDown func(context.Context) error // fails while a controller of the site runs
+
+	backup    *backup.Backup
+	backupKey string
+	origin    *backup.Origin
+	nics      []setup.NICMapping
+	approved  string // the disks that may be erased
+}
+
+// replacementRecord is this computer's record of the last replacement of a site.
+type replacementRecord struct {
+	Pending        bool            `json:"pending,omitempty"` // the data may not be restored yet
+	Backup         images.Digest   `json:"backup"`
+	Former         images.Digest   `json:"former"`                   // CA of the old host
+	Retired        []images.Digest `json:"retired"`                  // all CAs but the spare's
+	CephGeneration int64           `json:"cephGeneration,omitempty"` // in the backup
+}
+
+// install returns when the spare runs the site. It may do so already, after an interruption.
+func (r *replacement) install(ctx context.Context, dial func(context.Context) (*setup.Client, error)) error {
+	pending := r.grants.Replacement.Pending
+	runs := func(ctx context.Context) bool { return pending && inService(ctx, r.connect, "") == nil }
+	if runs(ctx) {
+		return nil
+	}
+	if err := r.checkDown(ctx); err != nil && !(pending && r.flags.wait.On) { // the spare may be starting
+		return err
+	}
+	content, err := r.readBackup(ctx)
+	if err == nil {
+		err = r.openBackup(content)
+	}
+	if err != nil {
+		return err
+	}
+	err = r.flags.await(r.command, func(ctx context.Context) (err error) {
+		if r.machine = nil; !runs(ctx) {
+			r.machine, err = dial(ctx)
+		}
+		return err
+	})
+	if err != nil || r.machine == nil {
+		return err
+	}
+	defer r.machine.Close()
+	if s, _ := r.machine.Status(ctx); pending && (s.State == setup.Installing || s.State == setup.Installed) {
+		err := r.follow(ctx, &api.Assignment{Site: r.name, Name: r.backup.Host, Host: s.Host})
+		if !errors.Is(err, errRestarted) {
+			return err
+		}
+	}
+	r.assign, r.approve, r.record = r.assignSpare, r.approveSpare, r.recordSpare
+	return r.run(ctx)
+}
+
+// openBackup verifies a backup. Whoever has the disk of a retired controller can sign one, and a hub could offer that.
+func (r *replacement) openBackup(content []byte) (err error) {
+	if r.backup, err = backup.Open(bytes.NewReader(content), int64(len(content)), r.root.Root()); err != nil {
+		return err
+	}
+	retired := func(ca images.Digest) bool { return slices.Contains(r.site.Retired, ca) }
+	if r.backupFile == "" && slices.ContainsFunc(r.backup.Signers, retired) &&
+		images.DigestOf(content) != r.grants.Replacement.Backup {
+		return fmt.Errorf("cannot trust the hub's backup of %s: a retired controller has made it; if you have no other, "+
+			"download it with roost fleet backups, and use hub:%s with --backup", dateAndAge(r.backup.Time), r.name)
+	}
+	r.grants.Replacement.Backup = images.DigestOf(content)
+	if r.backupKey, err = r.backup.Unlock(r.rootKey); err == nil {
+		r.origin, err = r.backup.SoleHost(r.backupKey)
+	}
+	return err
+}
+
+func (r *replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Version, error) {
+	o := r.origin
+	if r.site == nil && o.Release.Digest != m.Release.Digest {
+		return nil, "", fmt.Errorf("cannot use the medium: the site ran another release, %s; boot a medium of that one",
+			o.Release.Ref())
+	}
+	config, nics, err := m.MapNICs(o.Config, &o.Hardware, r.flags.nic)
+	if err != nil {
+		return nil, "", err
+	}
+	first := trust.Selector{Name: r.backup.Host, Personality: string(o.Personality), Wipe: r.flags.wipe}
+	choice := setup.DiskChoice{System: r.flags.disk, Ceph: r.cephDisks, Wipe: r.flags.wipe}
+	if first.Disk, config.Ceph, err = m.MapDisks(config, &o.Hardware, choice); err != nil {
+		return nil, "", err
+	}
+	a, err := m.Assign(&trust.SiteFile{
+		Name: r.backup.Site, Root: r.root.RootPEM(), Controller: r.backup.Controllers[0], First: first, Config: *config,
+	})
+	if err != nil {
+		return nil, "", err
+	}
+	a.Schema, a.Restore, a.Config.Revision, r.nics = 2, true, 0, nics
+	a.Release, a.Repository = o.Release.Digest, o.Release.Name
+	return a, o.Release.Version, nil
+}
+
+func dateAndAge(t time.Time) string {
+	age := strings.TrimSuffix(max(time.Since(t), time.Minute).Round(time.Minute).String(), "0s") + " ago"
+	if days := int(time.Since(t).Hours() / 24); days > 1 {
+		age = fmt.Sprint(days, " days ago")
+	} else if time.Until(t) > 15*time.Minute {
+		age = "in the future"
+	}
+	return t.Local().Format("2006-01-02 15:04") + " (" + age + ")"
+}
+
+// describeBackup states what a replacement brings back.
+func (r *replacement) describeBackup() string {
+	data := "NONE. The site has no backups of data, so the contents of its volumes and VMs are lost."
+	if d := r.origin.Data; d != nil && d.Complete.IsZero() {
+		data = "no backup of data had completed by then; volumes and VMs may be lost"
+	} else if d != nil {
+		data = dateAndAge(d.Complete) + ", or a later one at the target"
+	}
+	text := fmt.Sprintf("Backup       %s, signed by the site; later changes are lost\nData backup  %s\nRelease      %s\n",
+		dateAndAge(r.backup.Time), data, cli.Printable(releaseName(r.origin.Release)))
+	if r.site != nil && !r.site.listed.LastSeen.IsZero() {
+		text += "Last seen    " + dateAndAge(r.site.listed.LastSeen) + ", according to the hub\n"
+	}
+	if time.Since(r.backup.Time) > 48*time.Hour {
+		text += "Warning: The backup is more than two days old. If the site has run since, look for a newer one.\n"
+	}
+	return text
+}
+
+// describeCephDisks lists the blank disks of Ceph, which [describeAssignment] omits.
+func describeCephDisks(a *api.Assignment) (text string) {
+	if a.Config.Ceph == nil {
+		return ""
+	}
+	for _, d := range a.Config.Ceph.Disks {
+		if !d.Wipe {
+			text += "Ceph will erase disk " + cli.Printable(d.Path) + ", which is blank.\n"
+		}
+	}
+	return text
+}
+
+func (r *replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
+	c, w := r.command, r.command.ErrOrStderr()
+	r.approved = describeCephDisks(a)
+	fmt.Fprint(w, r.describeBackup(), "\n", describeMachine(m, r.machine.Key), "\n", describeAssignment(m, a), r.approved)
+	for _, p := range r.nics {
+		fmt.Fprintln(w, cli.Printable("NIC "+p.To.Name+" replaces "+p.From.Name+"."))
+	}
+	for _, d := range r.origin.Hardware.Disks {
+		if d.HasName(r.origin.Disk) && m.Disk(a.Disk).Size < d.Size/10*9 {
+			fmt.Fprintf(w, "Warning: The old system disk had %s. Local volumes and VMs may not fit.\n", cli.Size(d.Size))
+		}
+	}
+	for _, d := range a.Config.Devices {
+		if err := m.Enrollment.Inventory.CheckCard(d); err != nil {
+			fmt.Fprintln(w, cli.Printable(fmt.Sprintf("Warning: Device %s will be missing: %v.", d.Name, err)))
+		}
+	}
+	switch {
+	case r.flags.yes && r.flags.fingerprint == "":
+		return errors.New("cannot use --yes without --machine: the fingerprint must be compared with the screen")
+	case !r.hostIsOff && terminal(c) == nil:
+		return errors.New("cannot ask whether the old host is off: a site without its uplink also looks dead; nothing " +
+			"was changed; have it unplugged, and add --old-host-is-off")
+	}
+	err := confirm(c, r.hostIsOff, "A site without its uplink also looks dead. Has someone turned the old host off?")
+	if err != nil {
+		return err
+	}
+	return confirm(c, r.flags.yes, "Is this the fingerprint on the spare's screen, and may these disks be erased?")
+}
+
+func (r *replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.Assignment) ([]byte, error) {
+	if describeCephDisks(a) != r.approved {
+		return nil, fmt.Errorf("cannot continue: %w, and its disks have changed; repeat the command", errRestarted)
+	}
+	node, err := certificate.RequestedKey(m.Enrollment.Request)
+	if err = errors.Join(err, r.checkDown(ctx)); err != nil { // the confirmation may have taken long
+		return nil, err
+	}
+	earlier, err := r.grants.add(m)
+	if err != nil {
+		return nil, err
+	}
+	o, record := r.origin, &r.grants.Replacement
+	a.Retired = sortedDigests(earlier, o.Retired, []images.Digest{o.Authority})
+	record.Pending, record.Former, record.Retired, record.CephGeneration = true, o.Authority, a.Retired, o.CephGeneration
+	r.grants.Installed = true
+	if err := writeJSON(r.grants.dir, grantLogFile, r.grants); err != nil {
+		return nil, err
+	}
+	if r.site != nil {
+		s := r.retiring()
+		if s.entry.Admission, err = s.hub.SignAdmission(*s.Admission, s.Version); err != nil {
+			return nil, err
+		}
+		a.Retired, a.Fleet = s.Retired, s.membership()
+	}
+	var out bytes.Buffer
+	r.backup.Spare = true
+	err = r.backup.AddRecipient(&out, r.backupKey, r.root, node)
+	return out.Bytes(), err
+}

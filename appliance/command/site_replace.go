@@ -1,0 +1,262 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/hub/hubclient"
+	"roost/appliance/setup"
+	"roost/appliance/trust"
+	"roost/images"
+)
+
+func siteReplaceCommand() *cobra.Command {
+	r := &replacement{}
+	c := &cobra.Command{
+		Use:   "replace NAME|DIR [ADDRESS]",
+		Short: "Replace the dead host of a one-host site by a spare",
+		Long: "Install a spare from the site's newest backup, with the release and the configuration of the old host, " +
+			"and restore its VMs and volumes. The old host must be off. If the command is interrupted, repeat it on " +
+			"the same computer.\n\n" +
+			"NAME or hub:NAME is a site of the fleet; its spare boots a medium from roost fleet medium. Without a hub, " +
+			"give the directory from roost site init, --backup, and the ADDRESS on the spare's screen.",
+		Example: "  roost site replace berlin-1 --machine WORDS --recovery-key recovery.key\n" +
+			"  roost site replace mysite 192.0.2.57 --backup mysite.backup",
+		Args: cli.Between(1, 2),
+	}
+	r.flags.define(c)
+	f := c.Flags()
+	f.Lookup("nic").Usage = "NICs of the spare, as OLD=NEW,... with names or MAC addresses (default: by their links)"
+	f.StringVar(&r.backupFile, "backup", "", "`file` with a backup of the site (default: the newest at the hub)")
+	f.StringSliceVar(&r.cephDisks, "ceph", nil, "`disk` for Ceph; repeatable (default: blank ones of the former sizes)")
+	f.BoolVar(&r.hostIsOff, "old-host-is-off", false, "confirm that the old host is powered off, which --yes does not")
+	undo := f.Bool("undo", false, "return a site of the fleet to its old host, and retire the spare")
+	c.MarkFlagsMutuallyExclusive("undo", "backup")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		r.command, r.log = c, &progressLog{w: c.ErrOrStderr()}
+		name, remote := strings.CutPrefix(args[0], "hub:")
+		switch err := r.flags.parse(c); {
+		case err != nil:
+			return err
+		case !remote && r.backupFile != "":
+			return r.directly(args[0], strings.Join(args[1:], ""))
+		case len(args) > 1 || !*undo && r.flags.fingerprint == "":
+			return cli.Usage(c, errors.New("want NAME with --machine, or DIR [ADDRESS] with --backup"))
+		case *undo:
+			return withHub(r.undo)(c, []string{name})
+		}
+		return withHub(r.throughHub)(c, []string{name})
+	}
+	return c
+}
+
+// findSite reads a site of the fleet, and this computer's record of its replacements.
+func (r *replacement) findSite(ctx context.Context, hub *hubclient.Client, name string) (err error) {
+	if r.site, err = findAdmitted(ctx, hub, name); err != nil {
+		return err
+	}
+	dir, err := ledgerDir()
+	if err == nil {
+		r.grants, err = readGrantLog(filepath.Join(dir, r.site.Site), r.site.Root)
+	}
+	return err
+}
+
+func (r *replacement) throughHub(c *cobra.Command, hub *hubclient.Client, args []string) (err error) {
+	ctx := c.Context()
+	if err := r.findSite(ctx, hub, args[0]); err != nil {
+		return err
+	}
+	s := r.site
+	switch report := s.listed.Report; {
+	case s.Plan != nil:
+		return fmt.Errorf("cannot replace site %s: it is not installed; run roost site install hub:%[1]s", s.Name)
+	case s.listed.Hosts > 1:
+		return fmt.Errorf("cannot replace site %s: it has %d hosts; see docs/operate/recovery.md", s.Name, s.listed.Hosts)
+	case report != nil && (report.Offline || !slices.Contains(report.Allow, api.AllowReach) ||
+		!slices.Contains(report.Allow, api.AllowPeople)):
+		return fmt.Errorf("cannot replace site %s through the hub: its membership does not allow access; use its "+
+			"directory and --backup in its network", s.Name)
+	}
+	if r.root, r.rootKey, err = s.openRoot(r.flags.rootKey, r.flags.recoveryKey); err != nil {
+		return err
+	}
+	r.name, r.checkDown = s.Name, r.checkSilent
+	r.connect = func(ctx context.Context) (*client.Client, error) { return r.retiring().connect(ctx) }
+	err = r.install(ctx, func(ctx context.Context) (*setup.Client, error) {
+		return callMachine(ctx, hub, s.Name, r.flags.fingerprint)
+	})
+	if err == nil {
+		err = r.findSite(ctx, hub, s.Name) // another admin may have changed the admission meanwhile
+	}
+	if err == nil {
+		err = r.retiring().save(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return r.finish(ctx)
+}
+
+// retiring returns a copy of the site whose admission retires the spare's predecessors. It is not signed yet.
+func (r *replacement) retiring() *admittedSite {
+	s := *r.site
+	s.Admission = new(*s.Admission)
+	s.Retired = sortedDigests(s.Retired, r.grants.Replacement.Retired)
+	return &s
+}
+
+func sortedDigests(lists ...[]images.Digest) []images.Digest {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+}
+
+func (r *replacement) checkSilent(ctx context.Context) error {
+	listed, err := hubclient.Get[api.FleetSite](ctx, r.site.hub, sitePath(r.site.Name))
+	if err == nil && listed.State == api.SiteConnected {
+		return fmt.Errorf("cannot replace the host of site %s: it is connected to the hub; turn it off, and wait until "+
+			"roost fleet sites lists it as silent", r.site.Name)
+	}
+	return err
+}
+
+// readBackup returns the file of --backup, or else the hub's newest backup.
+func (r *replacement) readBackup(ctx context.Context) (content []byte, err error) {
+	var from io.ReadCloser
+	if r.backupFile != "" {
+		from, err = os.Open(r.backupFile)
+	} else {
+		from, err = r.site.hub.Stream(ctx, http.MethodGet, sitePath(r.name)+"/backups/latest", nil)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the backup of site %s: %w", r.name, err)
+	}
+	defer from.Close()
+	if content, err = io.ReadAll(io.LimitReader(from, setup.MaxBackup)); len(content) == setup.MaxBackup {
+		return nil, fmt.Errorf("cannot use a backup of more than %s; restore it with roost pxe serve --restore",
+			cli.Size(setup.MaxBackup))
+	}
+	return content, err
+}
+
+func (r *replacement) undo(c *cobra.Command, hub *hubclient.Client, args []string) error {
+	ctx := c.Context()
+	if err := r.findSite(ctx, hub, args[0]); err != nil {
+		return err
+	}
+	s, former := r.site, r.grants.Replacement.Former
+	if former == "" {
+		return fmt.Errorf("cannot undo the replacement of site %s: this computer has no record of one", s.Name)
+	}
+	if slices.Contains(s.Retired, former) { // otherwise a connected site is the old host
+		if err := r.checkSilent(ctx); err != nil {
+			return err
+		}
+	}
+	err := confirm(c, r.flags.yes, "Changes since the replacement will be lost. Is the spare off, and will it be erased?")
+	if err != nil {
+		return err
+	}
+	s.Retired = slices.DeleteFunc(sortedDigests(s.Retired, r.grants.Authorities), func(ca images.Digest) bool {
+		return ca == former
+	})
+	if err := s.save(ctx); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.OutOrStdout(), "Turn the old host of site %s on. It resumes when it has reached the hub.\n", s.Name)
+	r.grants.Replacement = replacementRecord{}
+	return writeJSON(r.grants.dir, grantLogFile, r.grants)
+}
+
+func (r *replacement) directly(path, address string) error {
+	c := r.command
+	file, dir, err := readSiteFile(c, path)
+	if err != nil {
+		return err
+	}
+	own, _, err := client.Load(file.Name)
+	if err != nil || own.Root != file.Root {
+		return fmt.Errorf("cannot replace site %s: this computer has no context for it; use that of an admin, or roost "+
+			"pxe serve --restore", file.Name)
+	}
+	keyFile := cmp.Or(r.flags.rootKey, filepath.Join(dir, "root.key"))
+	if r.root, err = openRoot(own, keyFile); err == nil {
+		r.rootKey, _, err = readRootKey(keyFile)
+	}
+	if err == nil {
+		r.grants, err = readGrantLog(dir, file.Root)
+	}
+	if err != nil {
+		return err
+	}
+	r.name, r.checkDown = file.Name, func(ctx context.Context) error {
+		if name, _ := linkedName(ctx, c, file); name != "" || responds(ctx, own) { // there may be no hub
+			return fmt.Errorf("cannot replace the host of site %s: it is running; turn it off first", file.Name)
+		}
+		return nil
+	}
+	r.connect = func(context.Context) (*client.Client, error) {
+		next := *own
+		if next.Retired = sortedDigests(own.Retired, r.grants.Replacement.Retired); r.backup != nil {
+			next.Controllers = slices.Concat([]string{own.URL}, own.Controllers, r.backup.Controllers)
+		}
+		return next.Client()
+	}
+	u, _ := url.Parse(file.Controller) // validated
+	once := r.flags
+	once.wait = cli.Wait{}
+	err = r.install(c.Context(), func(context.Context) (*setup.Client, error) {
+		return once.dial(c, cmp.Or(address, u.Host), r.rootKey)
+	})
+	if err != nil {
+		return err
+	}
+	return r.finish(c.Context())
+}
+
+// responds reports whether a controller of a site responds, even with an error.
+func responds(ctx context.Context, own *client.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	site, err := own.Client()
+	if err == nil {
+		defer site.Close()
+		_, err = site.Site(ctx)
+	}
+	_, refused := errors.AsType[*api.Problem](err)
+	return err == nil || refused
+}
+
+// linkedName returns the name of a site at the hub if it is connected, and "" otherwise.
+func linkedName(ctx context.Context, c *cobra.Command, site *trust.SiteFile) (string, error) {
+	id, err := trust.RootFingerprint(site.Root)
+	if err != nil {
+		return "", err
+	}
+	hub, err := connectHub(c)
+	if err != nil {
+		return "", err
+	}
+	defer hub.Close()
+	sites, err := hubclient.List[api.FleetSite](ctx, hub, "/v1/sites", nil)
+	for _, s := range sites {
+		if s.ID == id.Hex() && s.State == api.SiteConnected {
+			return s.Name, nil
+		}
+	}
+	return "", err
+}
