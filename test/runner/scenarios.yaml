@@ -291,6 +291,10 @@
        tests: [TestBackups],
        shows: "PostgreSQL commits in a pod and a service group during backups to Ceph's S3; restores beside and in
                place; a killed freeze; the destroyed site returns on a blank host with every record"}
+    - {name: replace, limit: 50m, needs: [dnsmasq-base],
+       tests: [TestReplace],
+       shows: "a container behind NAT is replaced through the hub by a spare with other disks; the interrupted command
+               restores the volumes of a pod and a service group; the old host returns and stops; that is undone"}
   - name: conformance
     tier: qualify
     where: upstream
