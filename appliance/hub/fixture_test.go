@@ -45,6 +45,7 @@ type fixture struct {
 	stop    func()
 	admin   *hubclient.Client
 	first   api.ReleaseRef
+	route   link.Route // of the commands
 }
 
 func must[T any](value T, err error) T {

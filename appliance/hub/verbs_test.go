@@ -34,11 +34,11 @@ func (f *fixture) roost(line string, want ...string) string {
 	f.t.Helper()
 	line, fails := strings.CutPrefix(line, "! ")
 	root, out := &cobra.Command{Use: "roost", SilenceUsage: true}, &strings.Builder{}
-	root.AddCommand(command.Hub(), command.Fleet(), command.Campaign())
+	root.AddCommand(command.Hub(), command.Fleet(), command.Campaign(), command.Site())
 	root.SetOut(out)
 	root.SetErr(out)
 	root.SetArgs(strings.Fields(line))
-	err := root.ExecuteContext(f.t.Context())
+	err := root.ExecuteContext(hubclient.WithRoute(f.t.Context(), f.route))
 	f.t.Logf("$ roost %s\n%s", line, out)
 	for _, text := range append(want, "") {
 		if (err != nil) != fails || !strings.Contains(out.String(), text) {

@@ -5,40 +5,57 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base32"
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"math/big"
+	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/sethvargo/go-diceware/diceware"
 )
 
-const fingerprintWords = 8 // of 1296, which makes 82 bits
+const (
+	fingerprintWords = 8 // which makes 82 bits
+	listLength       = 6 * 6 * 6 * 6
+	wordPrefix       = 3 // letters that identify a word
+)
 
-// Fingerprint returns a public machine key as words that a person can read over the phone. They are from the short
-// list of the Electronic Frontier Foundation.
+// wordList returns the second short list of the Electronic Frontier Foundation.
+var wordList = sync.OnceValue(func() (words []string) {
+	for n := range listLength {
+		roll := 1111 + n/216*1000 + n/36%6*100 + n/6%6*10 + n%6
+		words = append(words, strings.ReplaceAll(diceware.WordListEffSmall().WordAt(roll), "-", ""))
+	}
+	return words
+})
+
+// Fingerprint returns a public machine key as words that a person can read over the phone.
 func Fingerprint(key string) string {
 	sum := sha256.Sum256([]byte(key))
-	rest, die, list := new(big.Int).SetBytes(sum[:]), new(big.Int), diceware.WordListEffSmall()
 	words := make([]string, fingerprintWords)
 	for i := range words {
-		roll := 0
-		for range list.Digits() {
-			rest.DivMod(rest, big.NewInt(6), die)
-			roll = 10*roll + 1 + int(die.Int64())
-		}
-		words[i] = strings.ReplaceAll(list.WordAt(roll), "-", "")
+		words[i] = wordList()[binary.BigEndian.Uint32(sum[4*i:])%listLength]
 	}
 	return strings.Join(words, " ")
 }
 
-// ParseFingerprint normalizes a fingerprint as a person types it, in any case and with any separators.
+// ParseFingerprint normalizes a fingerprint as a person types it: in any case, with any separators, and with only the
+// start of each word spelled correctly.
 func ParseFingerprint(text string) (string, error) {
 	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
 	if len(words) != fingerprintWords {
 		return "", fmt.Errorf("cannot use fingerprint %.100q: want the %d words on the machine's screen, in quotes",
 			text, fingerprintWords)
+	}
+	for i, typed := range words {
+		at := slices.IndexFunc(wordList(), func(word string) bool { return strings.HasPrefix(typed, word[:wordPrefix]) })
+		if at < 0 {
+			return "", fmt.Errorf("cannot use fingerprint: no word starts like %.20q; check its first %d letters", typed,
+				wordPrefix)
+		}
+		words[i] = wordList()[at]
 	}
 	return strings.Join(words, " "), nil
 }

@@ -109,7 +109,7 @@ func (s *site) refuse(ctx context.Context, m *screen, words string) error {
 	}
 	_, declined := s.typeIn(ctx, "n\n", "roost site install mysite")
 	err := errors.Join(s.Refusal(declined, "nothing was changed"), refused("without --machine", "--yes"),
-		refused("its fingerprint is", "--yes", "--machine", "a b c d e f g h"))
+		refused("its fingerprint is", "--yes", "--machine", strings.Repeat("gem ", 8)))
 	if !s.Virtual {
 		return err
 	}

@@ -91,7 +91,7 @@
       entity: site
       severity: minor
       means: >-
-        The site has sent no report, 10 minutes after it joined or an hour after its installation through the hub began.
+        The site has sent no report, 10 minutes after it joined or an hour after its installation began.
         Only the hub raises this alarm.
       effect: The hub cannot monitor, update or reach the site.
       remedy:
