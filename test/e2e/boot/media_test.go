@@ -91,7 +91,9 @@ func (s *site) bootISO(ctx context.Context) error {
 func (s *site) failISO(ctx context.Context) error {
 	iso, damaged := s.Path("edge.iso"), s.Path("damaged.iso")
 	return s.bootAll(ctx, map[*lab.Spec][]action{
-		{Name: "pulled", Medium: iso}:                   {prints("into memory"), insert(""), prints("if it was removed")},
+		{Name: "pulled", Medium: iso}: {
+			prints("into memory"), insert(""), prints("if it was removed"),
+		},
 		{Name: "damaged", Medium: damaged}:              {prints("the medium is damaged")},
 		{Name: "small", Medium: iso, Memory: 512 << 20}: {prints("give it at least 2048 MiB")},
 	})
