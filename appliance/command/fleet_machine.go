@@ -31,7 +31,8 @@ func fleetMachinesCommand() *cobra.Command {
 			if m.Spent {
 				medium += " (spent)"
 			}
-			t.Rows = append(t.Rows, []string{medium, m.Fingerprint, dash(m.Model), dash(m.Serial), m.Source, ago(m.Since)})
+			t.Rows = append(t.Rows, []string{medium, m.Fingerprint, dash(m.Model), dash(m.Serial), m.Source,
+				ago(m.Since)})
 		}
 		return t.Print(c.OutOrStdout(), *format)
 	})
@@ -53,7 +54,8 @@ func fleetConfirmCommand() *cobra.Command {
 					return err
 				}
 				if s.Plan != nil {
-					return fmt.Errorf("cannot confirm site %s: it is not installed; run roost site install hub:%[1]s", name)
+					return fmt.Errorf("cannot confirm site %s: it is not installed; run roost site install hub:%[1]s",
+						name)
 				}
 				s.Unconfirmed = false
 				if err := s.save(c.Context()); err != nil {

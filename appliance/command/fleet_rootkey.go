@@ -44,7 +44,8 @@ func fleetRootKeyCommand() *cobra.Command {
 		}),
 	}
 	for _, c := range []*cobra.Command{export, reseal} {
-		c.Flags().StringVar(&recoveryKey, "recovery-key", "", "file with a recovery key that opens the root key (required)")
+		c.Flags().StringVar(&recoveryKey, "recovery-key", "",
+			"file with a recovery key that opens the root key (required)")
 		c.MarkFlagsOneRequired("recovery-key")
 	}
 	return cli.Noun("root-key", "Keep the sites' root keys in the fleet", store, export, reseal)
@@ -153,7 +154,8 @@ func editRecoveryKeys(c *cobra.Command, next *api.Charter, add, remove []string)
 		if !slices.Contains(keys, public) {
 			keys = append(keys, public)
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "The key in %s opens the sites' root keys. Keep a copy, and never on the hub.\n", file)
+		fmt.Fprintf(c.ErrOrStderr(), "The key in %s opens the sites' root keys. Keep a copy, and never on the hub.\n",
+			file)
 	}
 	if len(next.RecoveryKeys) > 0 && !slices.Equal(keys, next.RecoveryKeys) {
 		fmt.Fprintln(c.ErrOrStderr(), "Afterwards, run roost fleet root-key reseal with a previous recovery key.")

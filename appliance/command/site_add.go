@@ -69,7 +69,8 @@ func siteAddCommand() *cobra.Command {
 	f.StringVar(&plan.Serial, "serial", "", "serial number that the machine must report")
 	f.StringVar(&plan.Address, "address", "", "address with prefix length (default: keep the one from DHCP)")
 	f.StringVar(&plan.Gateway, "gateway", "", "default gateway (default: the one from DHCP)")
-	f.StringSliceVar(&plan.DNS, "dns", nil, "name servers, unless the configuration has some (default: those from DHCP)")
+	f.StringSliceVar(&plan.DNS, "dns", nil,
+		"name servers, unless the configuration has some (default: those from DHCP)")
 	f.StringVar(&plan.Disk, "disk", "", "disk to install to (default: the smallest that is large enough)")
 	f.BoolVar(&plan.Wipe, "wipe", false, "install even if the disk contains data, and erase that data")
 	f.StringVar((*string)(&plan.Personality), "personality", "all-in-one",
@@ -162,7 +163,8 @@ func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.
 	if a.dryRun {
 		fmt.Fprintln(c.ErrOrStderr(), "This was a dry run; nothing was changed.")
 	} else if i := slices.IndexFunc(sites, func(s *addedSite) bool { return s.Result == "added" }); i >= 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "Next, write each site's medium: roost site medium hub:%s ISO %[1]s.iso\n", sites[i].Name)
+		fmt.Fprintf(c.ErrOrStderr(), "Next, write each site's medium: roost site medium hub:%s ISO %[1]s.iso\n",
+			sites[i].Name)
 	}
 	return err
 }

@@ -135,12 +135,8 @@ func siteInitCommand() *cobra.Command {
 	f.BoolVar(&withOpenStack, "openstack", false,
 		"run OpenStack on the hosts of the site, with VMs on their LAN; their release must include it")
 	f.StringVar(&operator, "operator", "admin", "your operator name, as shown in the audit log")
-	f.BoolVar(
-		&replace,
-		"replace",
-		false,
-		"replace a site of the same name, which must be offline; its files are renamed, not deleted",
-	)
+	f.BoolVar(&replace, "replace", false,
+		"replace a site of the same name, which must be offline; its files are renamed, not deleted")
 	for _, required := range []string{"name", "address"} {
 		if err := create.MarkFlagRequired(required); err != nil {
 			panic(err) // the flag is defined above

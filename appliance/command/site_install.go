@@ -231,7 +231,9 @@ func (m *machineFlags) installDirectly(c *cobra.Command, path, address string, a
 	if err != nil {
 		return err
 	}
-	own := &client.Context{Site: file.Name, URL: file.Controller, Root: file.Root, Certificate: file.Root, Key: string(text)}
+	own := &client.Context{
+		Site: file.Name, URL: file.Controller, Root: file.Root, Certificate: file.Root, Key: string(text),
+	}
 	known, _, err := client.Load(file.Name)
 	if err == nil && known.Root == file.Root {
 		own = known
@@ -282,7 +284,8 @@ func (m *machineFlags) runDirectly(c *cobra.Command, i *installation, file *trus
 	i.approve = func(machine *setup.Machine, a *api.Assignment) error {
 		fmt.Fprint(c.ErrOrStderr(), describeMachine(machine, i.machine.Key), "\n", describeAssignment(machine, a))
 		address, _ := setup.AddressOf(&a.Config, file.Controller)
-		if u := setup.UplinkFor(machine.Uplinks, address.Addr()); address.IsValid() && u != nil && !u.Reaches(address.Addr()) {
+		u := setup.UplinkFor(machine.Uplinks, address.Addr())
+		if address.IsValid() && u != nil && !u.Reaches(address.Addr()) {
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: %s is not in the subnet that the machine is in now.\n", address)
 		}
 		if m.yes && m.fingerprint == "" {

@@ -195,7 +195,8 @@ func (r *remoteInstall) finish(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if refusal != nil {
-		return "", fmt.Errorf("site %s is running, but not with all its settings; run roost fleet apply: %w", s.Name, refusal)
+		return "", fmt.Errorf("site %s is running, but not with all its settings; run roost fleet apply: %w", s.Name,
+			refusal)
 	}
 	result := "Site " + s.Name + " is running."
 	if u, err := url.Parse(cmp.Or(record.Controllers...)); err == nil && plan.Address == "" {

@@ -117,7 +117,8 @@ func TestPlannedSite(t *testing.T) {
 	f.roost("! site install --all --yes", "shop: simulated failure")
 	check(t, pull.Do(t.Context(), "GET", "/v2/edge/tags/list", nil, nil))
 	a := m.granted.Load()
-	if admission := a.Fleet.Documents.Admission; a.Controllers[0] != "https://10.77.0.157:7443" || len(a.Operators) > 0 ||
+	if admission := a.Fleet.Documents.Admission; a.Controllers[0] != "https://10.77.0.157:7443" ||
+		len(a.Operators) > 0 ||
 		len(a.Config.NTP) != 1 || bytes.Contains(admission.Document, []byte("hush")) ||
 		!charter.Content[api.Admission](admission).Unconfirmed {
 		t.Errorf("got %+v, with the admission %s", a, admission.Document)

@@ -35,7 +35,8 @@ func (m Machine) Screen(lines []string) {
 
 // draw writes to the screen, if there is one. It does not block after someone has pressed Scroll Lock.
 func (m Machine) draw(text string) {
-	if fd, err := unix.Open(m.path("dev/tty1"), unix.O_WRONLY|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0); err == nil {
+	fd, err := unix.Open(m.path("dev/tty1"), unix.O_WRONLY|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err == nil {
 		unix.Write(fd, []byte(text))
 		unix.Close(fd)
 	}

@@ -59,7 +59,8 @@ func (m *Machine) Bind(site *trust.SiteFile, nic string) (*trust.SiteFile, error
 	if nic = cmp.Or(nic, file.First.MAC); nic == "" && len(inventory.NICs) > 0 { // the address is on a bond or a VLAN
 		nic = inventory.NICs[0].MAC
 	}
-	i := slices.IndexFunc(inventory.NICs, func(n api.NIC) bool { return n.Name == nic || strings.EqualFold(n.MAC, nic) })
+	i := slices.IndexFunc(inventory.NICs,
+		func(n api.NIC) bool { return n.Name == nic || strings.EqualFold(n.MAC, nic) })
 	if i < 0 {
 		return nil, fmt.Errorf("cannot use the machine: it has no NIC %q; correct --nic or the site file", nic)
 	}

@@ -100,7 +100,8 @@ func (c *Client) Status(ctx context.Context) (out Status, err error) {
 }
 
 func (c *Client) do(ctx context.Context, method, path string, body []byte, out any) error {
-	request, err := http.NewRequestWithContext(ctx, method, "https://machine.roost.internal"+path, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, "https://machine.roost.internal"+path,
+		bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

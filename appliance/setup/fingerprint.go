@@ -50,9 +50,11 @@ func ParseFingerprint(text string) (string, error) {
 			text, fingerprintWords)
 	}
 	for i, typed := range words {
-		at := slices.IndexFunc(wordList(), func(word string) bool { return strings.HasPrefix(typed, word[:wordPrefix]) })
+		at := slices.IndexFunc(wordList(),
+			func(word string) bool { return strings.HasPrefix(typed, word[:wordPrefix]) })
 		if at < 0 {
-			return "", fmt.Errorf("cannot use fingerprint: no word starts like %.20q; check its first %d letters", typed,
+			return "", fmt.Errorf("cannot use fingerprint: no word starts like %.20q; check its first %d letters",
+				typed,
 				wordPrefix)
 		}
 		words[i] = wordList()[at]

@@ -5,7 +5,8 @@
 // involved, so this works from any computer. Package live runs the server on a machine.
 //
 // A machine identifies itself with its machine key, whose [Fingerprint] is on its screen. The key survives a power
-// cut, so an approval of the machine does too. It is not the host's key, and is deleted at the first boot from the disk.
+// cut, so an approval of the machine does too. It is not the host's key, and is deleted at the first boot from the
+// disk.
 //
 // Promises: a machine accepts only the operator that its [Settings] name or, without any, the one who has the [Code] on
 // its screen. Both ends authenticate each other inside a call, so a hub can replace neither. A medium never has a key

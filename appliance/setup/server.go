@@ -176,7 +176,8 @@ func (s *Server) authorize(r *http.Request) error {
 	}
 	roots, _ := certificate.ParseChain([]byte(settings.Root)) // none on a spare's medium
 	fleet := s.currentFleet()
-	isAdmin := fleet != nil && slices.ContainsFunc(fleet.Charter.Admins, func(p api.Person) bool { return p.Key == key })
+	isAdmin := fleet != nil && slices.ContainsFunc(fleet.Charter.Admins,
+		func(p api.Person) bool { return p.Key == key })
 	switch {
 	case key != "" && (isAdmin || key == keyOf(roots)):
 		return nil

@@ -132,7 +132,8 @@ func TestAssign(t *testing.T) {
 func TestBind(t *testing.T) {
 	m, file := setuptest.Machine(), newSite("own").file
 	file.First.Personality, file.Config.OpenStack = "all-in-one", spec.NewOpenStack()
-	if i := must(m.Bind(file, "eno1")).Config.Interfaces[0]; i.MAC != "52:54:00:00:00:11" || i.Bridge != spec.LANBridge {
+	if i := must(m.Bind(file, "eno1")).Config.Interfaces[0]; i.MAC != "52:54:00:00:00:11" ||
+		i.Bridge != spec.LANBridge {
 		t.Errorf("got %+v", i)
 	}
 	wantError(t, m.CheckComponents(&file.Config), "the site needs openstack")
@@ -145,7 +146,7 @@ func TestBind(t *testing.T) {
 
 // TestFingerprint pins the words of a key, because old media and new clients must agree on them.
 func TestFingerprint(t *testing.T) {
-	const want = "WORDS"
+	const want = "urgent bottle waffle volleyball syllable walrus popcorn llama"
 	typed := must(setup.ParseFingerprint(strings.ToUpper(strings.ReplaceAll(setup.Fingerprint("key"), " ", ", "))))
 	if typed != want {
 		t.Errorf("got %q", typed)

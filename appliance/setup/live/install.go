@@ -91,7 +91,8 @@ func (s *system) install(ctx context.Context, job *setup.Job) (advice string, er
 		return backup.PathOf(linux.ControlDir, backup.FromSeed), job.Backup, err
 	}
 	s.step("preparing %s", a.Disk)
-	return installer.Install(ctx, job.Keys, a, nil, func(done, total int64) { s.progress("writing the disk", done, total) })
+	return installer.Install(ctx, job.Keys, a, nil,
+		func(done, total int64) { s.progress("writing the disk", done, total) })
 }
 
 // checkNetwork verifies that the controller's address is free and, for a remote site, that its network reaches the hub.
@@ -183,7 +184,8 @@ func (s *system) download(ctx context.Context, job *setup.Job, dir string) error
 		return fmt.Errorf("cannot download %s: %w; see roost fleet release list", name, err)
 	}
 	defer closer.Close()
-	if d := found.Document; d.Name != a.Repository || d.Version != job.Version || d.Architecture != s.release.Architecture {
+	if d := found.Document; d.Name != a.Repository || d.Version != job.Version ||
+		d.Architecture != s.release.Architecture {
 		return fmt.Errorf("cannot download %s: the hub offers %s %s for %s", name, d.Name, d.Version, d.Architecture)
 	}
 	to, err := depot.Open(ctx, "oci:"+dir, depot.Options{Create: true})

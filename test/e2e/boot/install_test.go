@@ -146,7 +146,8 @@ func (s *site) installFirst(ctx context.Context, m *screen, line string) error {
 	if s.Virtual && (h.SecureBoot != "enabled" || time.Since(h.LastSeen).Abs() > 10*time.Minute) {
 		return fmt.Errorf("the host has Secure Boot %s, and the time %s", h.SecureBoot, h.LastSeen)
 	}
-	if out, err := s.typeIn(ctx, "", "roost release list -o json"); err != nil || !strings.Contains(out, s.Digest("1")) {
+	if out, err := s.typeIn(ctx, "", "roost release list -o json"); err != nil ||
+		!strings.Contains(out, s.Digest("1")) {
 		return errors.Join(errors.New("the site does not have the medium's release"), err)
 	}
 	if s.Virtual {
@@ -181,7 +182,8 @@ const addressLine = `roost site install \w+ ([\d.]+)\r`
 
 func (s *site) refuseOtherSite(ctx context.Context) error {
 	_, err := s.typeIn(ctx, "", "roost site init other --name other --address 10.77.0.10/24",
-		"roost site medium other edge-1.0.0.iso other.iso", "roost site init third --name third --address 10.77.0.30/24")
+		"roost site medium other edge-1.0.0.iso other.iso",
+		"roost site init third --name third --address 10.77.0.30/24")
 	if err != nil {
 		return err
 	}

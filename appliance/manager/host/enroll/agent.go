@@ -51,8 +51,8 @@ type Agent struct {
 	Now       func() time.Time
 	Log       *slog.Logger
 
-	// Installed means that the disk has an installation. [Agent.Run] then returns [ErrInstalled] unless the site accepts
-	// the machine at the first attempt, and approves it in time.
+	// Installed means that the disk has an installation. [Agent.Run] then returns [ErrInstalled] unless the site
+	// accepts the machine at the first attempt, and approves it in time.
 	Installed bool
 }
 
