@@ -1,0 +1,82 @@
+package command
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/api/certificate"
+	"roost/appliance/backup"
+	"roost/appliance/spec"
+	"roost/appliance/trust"
+	"roost/images"
+)
+
+func TestSwappedBackups(t *testing.T) {
+	key, _ := certificate.NewKey()
+	oldKey, _ := certificate.NewKey()
+	root, _ := trust.NewRoot("shop", key, time.Now())
+	other, _ := trust.NewRoot("shop", oldKey, time.Now())
+	chain, _ := root.Intermediate(oldKey.Public(), "old", time.Now())
+	retired, err := trust.OpenAuthority([]byte(chain+root.RootPEM()), oldKey)
+	write := func(by *trust.Authority, hosts, days int) []byte {
+		var out bytes.Buffer
+		m := &backup.Manifest{Time: time.Now().UTC().AddDate(0, 0, -days), Controllers: []string{"https://shop.example"}}
+		if hosts > 0 {
+			m.Origin, _ = json.Marshal(backup.Origin{Hosts: hosts, Config: &spec.Config{}, Release: &api.Release{}})
+		}
+		empty := func(io.Writer, *backup.Manifest) error { return nil }
+		if err := errors.Join(err, backup.Write(&out, m, by, nil, empty)); err != nil || json.Valid(m.Origin) {
+			t.Fatalf("cannot write an encrypted origin: %v", err)
+		}
+		return out.Bytes()
+	}
+	for want, content := range map[string][]byte{
+		"no backups of data":   write(root, 1, 0),
+		"(30 days ago)":        write(root, 1, 30),
+		"another site":         write(other, 1, 0),
+		"a retired controller": write(retired, 1, 0),
+		"it has 2 hosts":       write(root, 2, 0),
+		"pxe serve --restore":  write(root, 0, 0),
+		"truncated":            write(root, 1, 0)[:500],
+		"damaged":              bytes.Replace(write(root, 1, 0), []byte("shop.example"), []byte("evil.example"), 1),
+	} {
+		r := &replacement{rootKey: key, grants: &grantLog{}}
+		r.root, r.site = root, &admittedSite{Admission: &api.Admission{Retired: []images.Digest{retired.Fingerprint()}}}
+		err := r.openBackup(content)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = r.describeBackup()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestStepsOfASpare(t *testing.T) {
+	s := &spareState{config: &spec.Config{}, placement: &api.Placement{Generation: 7}, awaitsData: true}
+	for i, step := range []struct {
+		change func()
+		want   string
+	}{
+		{func() {}, stepRestore},
+		{func() { s.config.Ceph = &spec.Ceph{} }, "waiting for ceph"},
+		{func() { s.host.Monitor = &api.MonitorStatus{Exists: true} }, "waiting for ceph"},
+		{func() { s.host.Monitor.Exists = false }, stepRebuild},
+		{func() { s.placement.Rebuild = &api.Rebuild{} }, "waiting for the rebuild of Ceph"},
+		{func() { s.placement = &api.Placement{Generation: 8} }, "waiting for ceph"}, // even without a monitor
+		{func() { s.host.Components = []api.Component{{Name: "ceph", State: api.Ready}} }, stepRestore},
+		{func() { s.awaitsData = false }, ""},
+	} {
+		if step.change(); s.next(7) != step.want {
+			t.Errorf("step %d is %q, want %q", i, s.next(7), step.want)
+		}
+	}
+}
