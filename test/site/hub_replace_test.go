@@ -37,7 +37,7 @@ func TestReplacedHost(t *testing.T) {
 	path, _ := client.KeyPath()
 	text, _ := os.ReadFile(path)
 	key, _ := trust.ParseKey(text)
-	hub, err := hubclient.Connect(m.ctx, login, key, link.Route{})
+	hub, _, err := hubclient.Connect(m.ctx, login, key, link.Route{})
 	if err != nil {
 		t.Fatal(err)
 	}
