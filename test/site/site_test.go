@@ -173,11 +173,7 @@ func (m *machine) discover(ctx context.Context, enrollAt string) error {
 	}
 	m.boots++
 	boot := &linux.Boot{Origin: "network", MAC: mac(m.n)}
-	boot.Site = &struct {
-		Name          string        `json:"name"`
-		Controller    string        `json:"controller"`
-		CAFingerprint images.Digest `json:"caFingerprint"`
-	}{"lab", "https://" + enrollAt, pin}
+	boot.Site = &linux.BootSite{Name: "lab", Controller: "https://" + enrollAt, CAFingerprint: pin}
 	ctx, off := context.WithCancel(ctx)
 	defer off()
 	installed, write := false, m.writes
