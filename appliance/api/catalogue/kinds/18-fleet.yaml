@@ -19,7 +19,8 @@
       means: An admin of the fleet has retired this controller, because another machine runs the site from its backups.
       effect: Pods, VMs, service groups and backups remain stopped on this host. Its disks keep their data.
       remedy:
-        - do: Turn this host off. To use it again, turn the other machine off, and run roost site replace with --undo.
+        - do: Turn this host off.
+        - do: To use it again, turn the other machine off, and run roost site replace with --undo.
 
     - id: change-undone
       title: Network change cut off the hub
