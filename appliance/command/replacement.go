@@ -181,13 +181,15 @@ func describeCephDisks(a *api.Assignment) (text string) {
 func (r *replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
 	c, w := r.command, r.command.ErrOrStderr()
 	r.approved = describeCephDisks(a)
-	fmt.Fprint(w, r.describeBackup(), "\n", describeMachine(m, r.machine.Key), "\n", describeAssignment(m, a), r.approved)
+	fmt.Fprint(w, r.describeBackup(), "\n", describeMachine(m, r.machine.Key), "\n")
+	fmt.Fprint(w, describeAssignment(m, a), r.approved)
 	for _, p := range r.nics {
 		fmt.Fprintln(w, cli.Printable("NIC "+p.To.Name+" replaces "+p.From.Name+"."))
 	}
 	for _, d := range r.origin.Hardware.Disks {
 		if d.HasName(r.origin.Disk) && m.Disk(a.Disk).Size < d.Size/10*9 {
-			fmt.Fprintf(w, "Warning: The old system disk had %s. Local volumes and VMs may not fit.\n", cli.Size(d.Size))
+			fmt.Fprintf(w, "Warning: The old system disk had %s. Local volumes and VMs may not fit.\n",
+				cli.Size(d.Size))
 		}
 	}
 	for _, d := range a.Config.Devices {
@@ -223,8 +225,8 @@ func (r *replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.
 	}
 	o, record := r.origin, &r.grants.Replacement
 	a.Retired = sortedDigests(earlier, o.Retired, []images.Digest{o.Authority})
-	record.Pending, record.Former, record.Retired, record.CephGeneration = true, o.Authority, a.Retired, o.CephGeneration
-	r.grants.Installed = true
+	record.Pending, record.Former, record.Retired = true, o.Authority, a.Retired
+	record.CephGeneration, r.grants.Installed = o.CephGeneration, true
 	if err := writeJSON(r.grants.dir, grantLogFile, r.grants); err != nil {
 		return nil, err
 	}

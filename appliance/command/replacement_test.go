@@ -27,7 +27,7 @@ func TestSwappedBackups(t *testing.T) {
 	retired, err := trust.OpenAuthority([]byte(chain+root.RootPEM()), oldKey)
 	write := func(by *trust.Authority, hosts, days int) []byte {
 		var out bytes.Buffer
-		m := &backup.Manifest{Time: time.Now().UTC().AddDate(0, 0, -days), Controllers: []string{"https://shop.example"}}
+		m := &backup.Manifest{Time: time.Now().AddDate(0, 0, -days), Controllers: []string{"https://shop.example"}}
 		if hosts > 0 {
 			m.Origin, _ = json.Marshal(backup.Origin{Hosts: hosts, Config: &spec.Config{}, Release: &api.Release{}})
 		}

@@ -87,7 +87,8 @@ func (r *replacement) throughHub(c *cobra.Command, hub *hubclient.Client, args [
 	case s.Plan != nil:
 		return fmt.Errorf("cannot replace site %s: it is not installed; run roost site install hub:%[1]s", s.Name)
 	case s.listed.Hosts > 1:
-		return fmt.Errorf("cannot replace site %s: it has %d hosts; see docs/operate/recovery.md", s.Name, s.listed.Hosts)
+		return fmt.Errorf("cannot replace site %s: it has %d hosts; see docs/operate/recovery.md", s.Name,
+			s.listed.Hosts)
 	case report != nil && (report.Offline || !slices.Contains(report.Allow, api.AllowReach) ||
 		!slices.Contains(report.Allow, api.AllowPeople)):
 		return fmt.Errorf("cannot replace site %s through the hub: its membership does not allow access; use its "+

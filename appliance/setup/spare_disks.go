@@ -49,7 +49,7 @@ func (m *Machine) MapDisks(c *spec.Config, former *api.Inventory, choice DiskCho
 	for n, name := range choice.Ceph {
 		i := slices.IndexFunc(free, func(d api.Disk) bool { return name != "" && d.HasName(name) && !d.ReadOnly })
 		if i < 0 || choice.System != "" && free[i].HasName(choice.System) {
-			return "", nil, fmt.Errorf("cannot use %s for Ceph: the machine has no such disk, or it is named twice", name)
+			return "", nil, fmt.Errorf("cannot use %s for Ceph: it is missing, read-only or named twice", name)
 		}
 		if contents := m.Contents[free[i].Path]; len(contents) > 0 && !choice.Wipe {
 			return "", nil, fmt.Errorf("cannot use %s for Ceph: it holds %s; add --wipe to erase it", name,

@@ -82,7 +82,7 @@ func (n *nicMapper) choose(choice string) error {
 // NICs without a cable.
 func (n *nicMapper) match(fits func(NICMapping) bool) {
 	for i := 0; i < len(n.open); i++ {
-		p, first, candidates, rivals := n.open[i], -1, 0, 0
+		p, first, candidates, links := n.open[i], -1, 0, 0
 		for at, nic := range slices.Backward(n.free) {
 			if p.To = nic; fits(p) {
 				first, candidates = at, candidates+1
@@ -95,10 +95,10 @@ func (n *nicMapper) match(fits func(NICMapping) bool) {
 		for _, other := range n.open {
 			if other.To = n.free[first]; fits(other) {
 				bonded := master != nil && master.Kind == spec.KindBond && other.link.Master == master.Name
-				rivals, equivalent = rivals+1, equivalent && (other.link == p.link || bonded)
+				links, equivalent = links+1, equivalent && (other.link == p.link || bonded)
 			}
 		}
-		if equivalent && candidates <= rivals || !p.From.Carrier && n.uplink(n.free[first]) == nil {
+		if equivalent && candidates <= links || !p.From.Carrier && n.uplink(n.free[first]) == nil {
 			n.take(i, first)
 			i--
 		}

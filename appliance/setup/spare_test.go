@@ -80,7 +80,8 @@ func TestNICsFollowTheirCables(t *testing.T) {
 		c := &spec.Config{Hostname: "a"}
 		c.Network = &spec.Network{Ethernets: map[string]spec.Ethernet{}}
 		for i, nic := range old.NICs {
-			e := spec.Ethernet{Match: []spec.Match{{}, {MAC: nic.MAC}, {Path: nic.Bus}, {Name: nic.Name}}[random.IntN(4)]}
+			selectors := []spec.Match{{}, {MAC: nic.MAC}, {Path: nic.Bus}, {Name: nic.Name}}
+			e := spec.Ethernet{Match: selectors[random.IntN(4)]}
 			e.Addresses = []string{fmt.Sprintf("10.0.%d.2/24", i)}
 			c.Network.Ethernets[nic.Name] = e
 		}

@@ -144,7 +144,8 @@ func (s *shop) refuse(ctx context.Context) error {
 	return errors.Join(s.Refused(ctx, []string{"is connected"}, s.verb("--old-host-is-off")...),
 		s.Refused(ctx, []string{"is running"}, "site", "replace", s.Path("site"), "--backup", os.DevNull),
 		s.old.PowerOff(), s.awaitHub(ctx, isSilent),
-		s.Refused(ctx, []string{"Data backup  20", "erase disk " + s.spare.DataID(1), "--old-host-is-off"}, s.verb()...))
+		s.Refused(ctx, []string{"Data backup  20", "erase disk " + s.spare.DataID(1), "--old-host-is-off"},
+			s.verb()...))
 }
 
 // interrupter cancels a command when it prints a text.
