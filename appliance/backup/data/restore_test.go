@@ -46,7 +46,7 @@ func TestRestoreAfterLoss(t *testing.T) {
 	s := withBackups(t)
 	s.with(func() { s.lost = []string{"kubernetes/pv", "cinder/volume-5"} })
 	s.update(func(tx *store.Tx) { store.Placements().Put(tx, &api.Placement{Schema: 1, Emptied: 7}) })
-	s.wantAlarms(0, "Ceph has started empty", incomplete)
+	s.wantAlarms(0, "the site has started empty", incomplete)
 	if _, err := s.Start(t.Context(), alice); !api.Conflict.In(err) {
 		t.Errorf("a backup of the empty site: %v", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/lab"
+	"roost/appliance/spec"
 	"roost/test/e2e"
 )
 
@@ -62,12 +63,12 @@ func (s *shop) makeLabs(ctx context.Context) (err error) {
 		return err
 	}
 	s.Controller = s.old
-	return s.InitSite(ctx, "--gateway", lab.Gateway, "--pxe", "off", "--ceph", s.old.DataID(0), "--ceph-copies", "1",
-		"--kubernetes")
+	return s.InitSite(ctx, "--gateway", lab.Gateway, "--ceph", s.old.DataID(0), "--ceph-copies", "1", "--kubernetes")
 }
 
 func (s *shop) join(ctx context.Context) error {
 	return errors.Join(
+		s.ChangeHost(ctx, "controller-0", func(c *spec.Config) { c.PXE, c.Range = "off", "" }),
 		s.Roost(ctx, "hub", "charter", "--fleet-key", s.Path("fleet.key"), "--yes",
 			"--add-recovery-key", s.Path("recovery.key")),
 		s.Roost(ctx, "site", "join", "--group", "shops"),
