@@ -97,6 +97,11 @@ func (m *machine) fail(err error) {
 	if m.trial {
 		wait = 5 * time.Second
 	}
+	if startedFromMedium(boot.EFIVars) { // a damaged medium that is left in must not keep a host down
+		if err := (boot.Variables{Dir: boot.EFIVars}).BootDiskNext(); err != nil {
+			m.con.warn("%v", err)
+		}
+	}
 	m.con.failure(fmt.Sprintf("%v; rebooting in %d s", err, int(wait.Seconds())))
 	time.Sleep(wait)
 	reboot()

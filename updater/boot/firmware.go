@@ -27,13 +27,15 @@ func LoaderPaths(architecture string) []string {
 	return []string{`\EFI\systemd\systemd-boot` + efi + ".efi", `\EFI\BOOT\BOOT` + strings.ToUpper(efi) + ".EFI"}
 }
 
+const firstOption = "Roost"
+
 // BootOptions returns the firmware boot options for a disk. If the firmware rejects a UKI, systemd-boot 257 returns to
 // the firmware, which continues with its next option, and each pass uses one try. There is one more option than a
 // release has tries by default, so the old version is reached without a reset.
 func BootOptions(architecture string, partition Option) []Option {
 	paths := LoaderPaths(architecture)
 	options := []Option{partition, partition, partition}
-	for i, description := range []string{"Roost", "Roost second try", "Roost third try"} {
+	for i, description := range []string{firstOption, "Roost second try", "Roost third try"} {
 		options[i].Description, options[i].Path = description, paths[i%len(paths)]
 	}
 	return options
@@ -91,17 +93,16 @@ func (v Variables) SetFirst(options []Option) error {
 	return v.write("BootOrder", value)
 }
 
-// SetNext is [Variables.SetFirst], and also selects the first option for the next boot. That works with firmware that
-// restores its own order at each start, as a hypervisor's does.
-func (v Variables) SetNext(options []Option) error {
-	if err := v.SetFirst(options); err != nil {
-		return err
+// BootDiskNext selects the first of [BootOptions] for the next boot, if the firmware has it. That also works with
+// firmware that restores its own order at each start, as a hypervisor's does.
+func (v Variables) BootDiskNext() error {
+	existing, err := v.options()
+	for number, description := range existing {
+		if description == firstOption {
+			return v.write("BootNext", binary.LittleEndian.AppendUint16(nil, number))
+		}
 	}
-	order, err := v.read("BootOrder", globalGUID)
-	if err != nil {
-		return err
-	}
-	return v.write("BootNext", order[:min(len(order), 2)])
+	return err
 }
 
 // optionNumber returns the number of the option with that description, or else the lowest free number.

@@ -189,7 +189,7 @@ func (i *Installer) makeBootable(ctx context.Context, r Request, table *disk.Tab
 		return err
 	}
 	if err := i.readBack(a, r, name); err != nil {
-		return err
+		return errors.Join(err, i.zero(a.Offset, margin), i.Device.Sync()) // it must not count as installed
 	}
 	i.makeFirst(architecture, a)
 	return nil

@@ -239,6 +239,9 @@ func (v *volume) writeTables(serial uint32, label [11]byte) error {
 			return err
 		}
 	}
+	if err := v.d.Sync(); err != nil { // after a power cut, a valid volume must have all its files
+		return err
+	}
 	reserved := make([]byte, reservedSectors*v.sector)
 	for _, at := range []int64{0, backupSector} {
 		copy(reserved[at*v.sector:], v.bootSector(serial, label))
