@@ -223,6 +223,9 @@ func fleetRemoveCommand() *cobra.Command {
 	}
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
+		if s, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(args[0])); err == nil {
+			warnOfEscrow(c, s.Documents.Admission)
+		}
 		if err := confirm(c, *yes, "The hub will no longer reach site "+args[0]+". Remove it?"); err != nil {
 			return err
 		}

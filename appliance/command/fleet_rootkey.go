@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
 	"roost/images/filesystem"
@@ -83,11 +84,13 @@ func sealRootKey(c *cobra.Command, s *admittedSite, rootKey, recoveryKey string)
 }
 
 func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryKey string) error {
+	var s *admittedSite
 	listed, err := findSite(c, hub, name, false)
-	if err != nil {
-		return err
+	if err == nil {
+		s, err = openAdmitted(hub, listed, name)
+	} else if last, _ := lastSigned(hub, name); api.NotFound.In(err) && last != nil { // it was removed long ago
+		s, err = &admittedSite{Admission: last}, nil
 	}
-	s, err := openAdmitted(hub, listed, name)
 	if err != nil {
 		return err
 	}
@@ -131,6 +134,14 @@ func resealRootKeys(c *cobra.Command, hub *hubclient.Client, recoveryKey string)
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Root keys encrypted again: %d.\n", count)
 	return errors.Join(errs...)
+}
+
+// warnOfEscrow warns before a site and its fleet part, if the fleet may have the only copy of the site's root key.
+func warnOfEscrow(c *cobra.Command, admission *api.SignedDocument) {
+	if a := charter.Content[api.Admission](admission); a.Escrow != nil && a.Plan == nil {
+		fmt.Fprintf(c.ErrOrStderr(), "Warning: The fleet keeps the site's root key, which may be the only access to the "+
+			"site and its backups afterwards. First run roost fleet root-key export %s DIR.\n", cli.Printable(a.Name))
+	}
 }
 
 // editRecoveryKeys changes the recovery keys of a charter. It creates the files to add that do not exist.

@@ -32,7 +32,7 @@ import (
 type machineFlags struct {
 	fingerprint, code, disk, nic string
 	rootKey, recoveryKey         string
-	wipe, yes                    bool
+	wipe, yes, again             bool
 	wait                         cli.Wait
 }
 
@@ -135,7 +135,7 @@ func siteInstallCommand() *cobra.Command {
 	}
 	flags.define(c)
 	all := c.Flags().Bool("all", false, "install each planned site of the fleet whose machine is calling")
-	again := c.Flags().Bool("again", false, "start a site that has run before again, empty")
+	c.Flags().BoolVar(&flags.again, "again", false, "start a site that has run before again, empty")
 	for _, name := range []string{"machine", "disk", "wipe", "nic", "root-key", "recovery-key", "again"} {
 		c.MarkFlagsMutuallyExclusive("all", name)
 	}
@@ -152,7 +152,7 @@ func siteInstallCommand() *cobra.Command {
 		if name, remote := strings.CutPrefix(args[0], "hub:"); remote {
 			return withHub(flags.installPlanned)(c, []string{name})
 		}
-		return flags.installDirectly(c, args[0], strings.Join(args[1:], ""), *again)
+		return flags.installDirectly(c, args[0], strings.Join(args[1:], ""))
 	}
 	return c
 }
@@ -223,7 +223,7 @@ func writeJSON(dir, name string, value any) error {
 	return files.Write(name, text)
 }
 
-func (m *machineFlags) installDirectly(c *cobra.Command, path, address string, again bool) error {
+func (m *machineFlags) installDirectly(c *cobra.Command, path, address string) error {
 	file, dir, err := readSiteFile(c, path)
 	if err != nil {
 		return err
@@ -256,7 +256,7 @@ func (m *machineFlags) installDirectly(c *cobra.Command, path, address string, a
 	case runs && (grants.Installed || len(grants.Authorities) == 0):
 		return fmt.Errorf("cannot install site %s: it is running; boot further machines from a medium of roost site "+
 			"medium, and add them with roost host approve", file.Name)
-	case grants.Installed && !again:
+	case grants.Installed && !m.again:
 		return fmt.Errorf("cannot install site %s: it has run before; restore it with roost site replace, or start it "+
 			"again without its data with --again", file.Name)
 	case !runs:

@@ -66,6 +66,8 @@ type remoteInstall struct {
 	flags *machineFlags
 	site  *admittedSite
 	file  *trust.SiteFile // for the machine
+
+	unattended bool // nobody looks at the machine's description
 }
 
 func (m *machineFlags) installPlanned(c *cobra.Command, hub *hubclient.Client, args []string) error {
@@ -92,7 +94,7 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 	if s.Plan == nil {
 		return "", fmt.Errorf("cannot install site %s: it is installed; see roost site replace", s.Name)
 	}
-	if s.Plan.Authority != "" && s.listed.Report != nil {
+	if s.Plan.Authority != "" && s.listed.Report != nil && (!flags.again || s.listed.State == api.SiteConnected) {
 		return r.finish(ctx)
 	}
 	var err error
@@ -111,6 +113,13 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 		return "", err
 	}
 	defer r.machine.Close()
+	if _, err := s.reload(ctx); err != nil { // the wait may have taken days
+		return "", err
+	}
+	if status, _ := r.machine.Status(ctx); status.State == setup.Occupied && r.unattended && s.Plan.Serial == "" {
+		return "", fmt.Errorf("cannot install site %s unattended: the machine has an installation of Roost, and may be "+
+			"a host of another site", s.Name)
+	}
 	r.assign, r.record, r.connect = r.assignPlanned, r.recordGrant, s.connect
 	if err := r.run(ctx); err != nil {
 		return "", err
@@ -126,6 +135,10 @@ func (r *remoteInstall) assignPlanned(m *setup.Machine) (a *api.Assignment, vers
 	}
 	if len(m.Uplinks) > 0 && len(m.Uplinks[0].Addresses) > 0 {
 		lease = m.Uplinks[0].Addresses[0]
+	}
+	if s.Plan.Address == "" && !strings.Contains(lease, ".") { // a provider may change an IPv6 prefix each day
+		return nil, "", fmt.Errorf("cannot install site %s: the machine has no IPv4 lease; give the site an address "+
+			"with roost site add", s.Name)
 	}
 	if r.file, err = setup.SiteFileOf(s.Admission, s.hub.Fleet.Charter.Admins, lease); err == nil {
 		r.file, a, err = r.flags.assign(m, r.file)
@@ -145,6 +158,9 @@ func (r *remoteInstall) assignPlanned(m *setup.Machine) (a *api.Assignment, vers
 // recordGrant spends the one-time key for the machine, before the machine has a grant.
 func (r *remoteInstall) recordGrant(ctx context.Context, m *setup.Machine, a *api.Assignment) ([]byte, error) {
 	s := r.site
+	if changed, err := s.reload(ctx); changed || err != nil {
+		return nil, cmp.Or(err, fmt.Errorf("cannot install site %s: it was changed meanwhile; try again", s.Name))
+	}
 	authority, err := m.Authority()
 	if err != nil {
 		return nil, err
@@ -168,14 +184,17 @@ func (r *remoteInstall) recordGrant(ctx context.Context, m *setup.Machine, a *ap
 
 // finish gives the running site its first order, and ends its plan.
 func (r *remoteInstall) finish(ctx context.Context) (string, error) {
+	if _, err := r.site.reload(ctx); err != nil {
+		return "", err
+	}
 	s, plan := r.site, *r.site.Plan
 	site, err := s.connect(ctx)
 	if err != nil {
-		return "", fmt.Errorf("cannot complete the installation of site %s: %w", s.Name, err)
+		return "", fmt.Errorf("cannot complete the installation of site %s: %w; if its machine is dead, install "+
+			"another with --machine and --again", s.Name, err)
 	}
 	defer site.Close()
-	record, err := site.Site(ctx)
-	if err != nil {
+	if _, err := site.Site(ctx); err != nil { // only the hub has claimed so far that it runs
 		return "", err
 	}
 	var refusal error
@@ -199,8 +218,9 @@ func (r *remoteInstall) finish(ctx context.Context) (string, error) {
 			refusal)
 	}
 	result := "Site " + s.Name + " is running."
-	if u, err := url.Parse(cmp.Or(record.Controllers...)); err == nil && plan.Address == "" {
-		result += " It keeps the address " + cli.Printable(u.Hostname()) + "; reserve that in its DHCP server."
+	if file, err := trust.ParseSite([]byte(s.Escrow.SiteFile)); err == nil && plan.Address == "" {
+		result += fmt.Sprintf(" Reserve %s for %s in its DHCP server.", setup.SettingsOf(file).Address.Addr(),
+			file.First.MAC)
 	}
 	if s.Unconfirmed {
 		result += " When someone there has confirmed it, run roost fleet confirm " + s.Name + "."
@@ -303,7 +323,7 @@ func (m *machineFlags) installCalling(ctx context.Context, hub *hubclient.Client
 	if err != nil || s.Plan == nil { // another command has installed it
 		return err
 	}
-	r := &remoteInstall{flags: m, site: s}
+	r := &remoteInstall{flags: m, site: s, unattended: true}
 	r.log = &progressLog{w: out, prefix: name + ": "}
 	r.approve = func(machine *setup.Machine, a *api.Assignment) error {
 		r.log.print(fmt.Sprintf("machine %q, serial number %s", setup.Fingerprint(r.machine.Key),

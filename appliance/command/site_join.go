@@ -295,6 +295,9 @@ func siteLeaveCommand() *cobra.Command {
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: This closes the path that you are using. Only direct access to "+
 				"site %s can undo it.\n", own.Site)
 		}
+		if m, err := site.Membership(c.Context()); err == nil {
+			warnOfEscrow(c, m.Documents.Admission)
+		}
 		err = confirm(c, *yes, "Site "+own.Site+" will no longer be reachable through the hub. Leave the fleet?")
 		if err != nil {
 			return err

@@ -27,6 +27,28 @@ func ledgerDir() (string, error) {
 	return filepath.Join(filepath.Dir(key), "hub", "sites"), err
 }
 
+// readLedger reads a file of the ledger, unless it is missing.
+func readLedger(name string, into *ledgerEntry) error {
+	dir, err := ledgerDir()
+	if err == nil {
+		err = readJSON(filepath.Join(dir, name+".json"), into)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// lastSigned returns the last admission with a name that this computer has signed for the fleet, or nil.
+func lastSigned(hub *hubclient.Client, name string) (*api.Admission, error) {
+	var entry ledgerEntry
+	err := readLedger("name-"+name, &entry)
+	if a := charter.Content[api.Admission](entry.Admission); err == nil && hub.Fleet.HadKey(a.Fleet) {
+		return &a, nil
+	}
+	return nil, err
+}
+
 // admittedSite is a site of the fleet with its newest known admission.
 type admittedSite struct {
 	*api.Admission
@@ -60,12 +82,13 @@ func openAdmitted(hub *hubclient.Client, listed api.FleetSite, name string) (s *
 	if s.Admission, err = hub.Admission(&listed, name); err != nil {
 		return nil, err
 	}
-	dir, err := ledgerDir()
-	if err == nil {
-		err = readJSON(filepath.Join(dir, s.Site+".json"), &s.entry)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	last, err := lastSigned(hub, name)
+	if err = errors.Join(err, readLedger(s.Site, &s.entry)); err != nil {
 		return nil, err
+	}
+	if last != nil && last.Site != s.Site && last.Version.Compare(s.Version) > 0 {
+		return nil, fmt.Errorf("cannot trust the hub's record of site %s: it is that of an earlier site of this name; "+
+			"remove it with roost fleet remove", name)
 	}
 	own := charter.Content[api.Admission](s.entry.Admission)
 	if own.Version.Compare(s.Version) > 0 && hub.Fleet.HadKey(own.Fleet) {
@@ -74,6 +97,19 @@ func openAdmitted(hub *hubclient.Client, listed api.FleetSite, name string) (s *
 		s.Plan = nil // another admin may have been made to sign an old admission again
 	}
 	return s, nil
+}
+
+// reload reads the site again, and reports whether another command has changed its admission. A save would undo that.
+func (s *admittedSite) reload(ctx context.Context) (changed bool, err error) {
+	next, err := findAdmitted(ctx, s.hub, s.Name)
+	if err != nil {
+		return false, err
+	}
+	if next.Site != s.Site || (next.Plan == nil) != (s.Plan == nil) {
+		return true, fmt.Errorf("cannot continue with site %s: another command has installed or removed it", s.Name)
+	}
+	changed, *s = next.Version != s.Version, *next
+	return changed, nil
 }
 
 // save signs the changed admission, records it, and then sends it to the hub.
@@ -86,7 +122,8 @@ func (s *admittedSite) save(ctx context.Context) (err error) {
 	}
 	dir, err := ledgerDir()
 	if err == nil {
-		err = writeJSON(dir, s.Site+".json", s.entry)
+		err = errors.Join(writeJSON(dir, s.Site+".json", s.entry),
+			writeJSON(dir, "name-"+s.Name+".json", ledgerEntry{Admission: s.entry.Admission}))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot record site %s: %w", s.Name, err)

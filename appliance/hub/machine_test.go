@@ -114,6 +114,9 @@ func TestPlannedSite(t *testing.T) {
 		t.Errorf("a machine that no admin has called pulls: %v", err)
 	}
 	f.roost(install+" --disk /dev/sdb", "it holds NTFS")
+	m.SetStatus(setup.Occupied, "")
+	f.roost("! site install --all --yes", "may be a host of another site")
+	m.SetStatus(setup.Waiting, "")
 	f.roost("! site install --all --yes", "shop: simulated failure")
 	check(t, pull.Do(t.Context(), "GET", "/v2/edge/tags/list", nil, nil))
 	a := m.granted.Load()
@@ -187,6 +190,9 @@ func TestRootKeys(t *testing.T) {
 	}
 	f.roost("fleet confirm shop")
 	f.roost("! fleet apply fleet --yes", "password") // it tries now, but the site has not reported its sealing key
+	f.roost("fleet remove shop --yes", "root-key export shop")
+	f.steal(map[string]any{"/v1/sites/shop": "/v1/sites/expired"})
+	f.roost("fleet root-key export shop later --recovery-key next.key")
 }
 
 // steal puts a mock with the hub's key between the commands and the hub. forged maps a path to the response, or to the
@@ -253,6 +259,12 @@ func TestStolenHubInstalls(t *testing.T) {
 	thief := f.boot("shop.iso")
 	f.steal(map[string]any{"/v1/sites/shop": unspent, "/v1/machines": listing(thief)})
 	f.roost(install, "another machine has used")
+	former := get[api.FleetSite](f, "/v1/sites/mill")
+	f.steal(nil)
+	f.roost("fleet remove mill --yes")
+	f.roost("site add mill --group mills")
+	f.steal(map[string]any{"/v1/sites/mill": former, "/v1/sites/shop": unspent})
+	f.roost("! fleet confirm mill", "an earlier site of this name")
 	recovery := must(os.ReadFile("recovery.key"))
 	f.logIn() // another computer
 	write(t, "recovery.key", string(recovery))

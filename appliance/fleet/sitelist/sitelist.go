@@ -55,7 +55,7 @@ func Parse(file []byte, defaults Site) (sites []Site, err error) {
 		if err == io.EOF {
 			break
 		} else if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w; put that cell in quotes, and double each quote inside it", err)
 		}
 		line, _ := rows.FieldPos(0)
 		switch {
@@ -92,6 +92,9 @@ func newReader(file []byte) (*csv.Reader, error) {
 		return nil, errors.New("it is not a text file; save the sheet as CSV UTF-8")
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\x1a", "").Replace(string(decoded))
+	if strings.HasPrefix(text, "#TYPE ") { // from Windows PowerShell
+		text = text[max(0, strings.IndexByte(text, '\n')):]
+	}
 	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
 	if strings.HasPrefix(strings.TrimPrefix(first, `"`), "sep=") {
 		text = strings.Replace(text, first, "", 1)
@@ -113,7 +116,8 @@ func parseHeader(cells []string) (header []string, err error) {
 		case seen[name]:
 			return nil, fmt.Errorf("the column %.40q appears twice", name)
 		case !slices.Contains(strings.Split(columns, ", "), name) && !strings.HasPrefix(name, labelPrefix):
-			return nil, fmt.Errorf("unknown column %.40q; want %s or %sNAME", cell, columns, labelPrefix)
+			return nil, fmt.Errorf("unknown column %.40q; want %s or %sNAME; any number may be named comment", cell,
+				columns, labelPrefix)
 		}
 		header, seen[name] = append(header, name), true
 	}

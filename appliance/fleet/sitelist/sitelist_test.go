@@ -29,6 +29,7 @@ func TestSpreadsheets(t *testing.T) {
 		"Excel, Unicode":  utf16,
 		"Excel, sep":      "sep=;\r\n" + replace(",", ";"),
 		"Excel for Mac":   replace("\n", "\r"),
+		"PowerShell":      "#TYPE System.Object\r\n" + sheet,
 		"spaces":          replace(",", ", ", "mills", "mills\u00a0"),
 		"formatted cells": ",,\n" + replace("comment", "comment,,") + ",,,,\n\n",
 	} {

@@ -201,6 +201,10 @@ func (d *daemon) inventory() (*api.Inventory, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	nics := inventory.NetworkDevices(d.root)
+	if d.boot.Origin == "iso" { // a late disk may have an installation
+		disks, _ := filepath.Glob(filepath.Join(d.root, "dev/disk/by-path/*"))
+		nics = append(nics, disks...)
+	}
 	if now := time.Now(); d.hardware == nil || now.Sub(d.read) > time.Minute || !slices.Equal(nics, d.nics) {
 		d.hardware, d.read, d.nics = inventory.Read(d.root), now, nics
 		d.boot.Describe(d.hardware)

@@ -101,7 +101,7 @@ func (s *system) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Installer.Seed = setup.Derive(key, "disk")
+	s.Installer.Seed = func(disk string) []byte { return seedOf(key, disk) }
 	s.network = &network{settings: s.settings, inventory: s.Agent.Inventory, configure: s.Configure}
 	s.server, err = setup.NewServer(setup.ServerConfig{
 		Settings: s.settings, Key: key, Pins: s.Agent.Pins, Describe: s.describe,
@@ -229,6 +229,7 @@ func (s *system) findController(ctx context.Context) *locate.Found {
 // enroll makes the machine a further host of a running site.
 func (s *system) enroll(ctx context.Context, site *locate.Found) error {
 	s.network.reset(ctx)
+	s.findInstallation()
 	boot := *s.Agent.Boot
 	boot.MAC, boot.Site = site.MAC, &linux.BootSite{
 		Name: site.Name, Controller: site.Controller, CAFingerprint: images.Digest(site.CAFingerprint),

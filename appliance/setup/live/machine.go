@@ -1,6 +1,8 @@
 package live
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"errors"
@@ -28,12 +30,18 @@ func keyStores(root string, b *linux.Boot) []boot.Variables {
 	return stores
 }
 
-// machineKey returns the key of an earlier boot of a medium, or a new one.
+// machineKey returns the key of an earlier boot of a medium, or a new one. The clone of a VM has the same variables,
+// but another UUID.
 func (s *system) machineKey() (*ecdsa.PrivateKey, error) {
+	inventory, err := s.Agent.Inventory()
+	if err != nil {
+		return nil, err
+	}
+	uuid := []byte(inventory.System.UUID)
 	stores := keyStores(s.Machine.Root, s.Agent.Boot)
 	for _, store := range stores {
 		text, _ := store.MachineKey() // an unreadable one is replaced
-		if key, err := trust.ParseKey(text); err == nil {
+		if key, err := trust.ParseKey(text); err == nil && bytes.HasSuffix(text, uuid) {
 			return key, nil
 		}
 	}
@@ -46,7 +54,7 @@ func (s *system) machineKey() (*ecdsa.PrivateKey, error) {
 		return nil, err
 	}
 	for _, store := range stores {
-		if err = store.SetMachineKey(text); err == nil {
+		if err = store.SetMachineKey(append(text, uuid...)); err == nil {
 			break
 		}
 		s.Agent.Log.Warn("cannot store the machine key, so a restart changes the fingerprint", "error", err)
@@ -63,13 +71,27 @@ func ForgetKey(root string, b *linux.Boot) error {
 	return store.SetMachineKey(nil)
 }
 
-// dropIn lets the daemon hold a release in memory, and set the clock.
-const dropIn = "[Service]\nMemoryMax=infinity\nCapabilityBoundingSet=CAP_SYS_TIME\nSystemCallFilter=@clock\n"
+// seedOf returns the seed with which this machine resumes its installation on a disk. A complete installation has none,
+// because erasing that needs approval.
+func seedOf(key *ecdsa.PrivateKey, disk string) []byte {
+	if complete, _ := install.Existing(disk, runtime.GOARCH, nil); complete != nil {
+		return nil
+	}
+	return setup.Derive(key, "disk "+disk)
+}
 
-// Prepare extends the limits of the daemon's unit for this boot. systemd must then reload its units.
-func Prepare(root string) error {
-	dir := filepath.Join(root, "run/systemd/system/roostd.service.d")
-	return errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "medium.conf"), []byte(dropIn), 0o644))
+// Prepare writes drop-ins for this boot; systemd must then reload its units. The daemon may hold a release in memory
+// and set the clock. The machine does not release its lease, which may become its static address.
+func Prepare(root string) (err error) {
+	for unit, text := range map[string]string{
+		"system/roostd.service": "[Service]\nMemoryMax=infinity\nCapabilityBoundingSet=CAP_SYS_TIME\n" +
+			"SystemCallFilter=@clock\n",
+		"network/90-roost-default.network": "[DHCPv4]\nSendRelease=no\n",
+	} {
+		dir := filepath.Join(root, "run/systemd", unit+".d")
+		err = errors.Join(err, os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/medium.conf", []byte(text), 0o644))
+	}
+	return err
 }
 
 // withoutMedium returns an inventory that does not offer the medium as a disk.
@@ -95,7 +117,7 @@ func (s *system) describe(ctx context.Context) (*setup.Machine, error) {
 		Contents: map[string][]string{}, Uplinks: s.network.uplinks(), DNS: nameServers(s.Machine.Root),
 	}
 	for _, d := range inventory.Disks {
-		_, interrupted := install.Existing(d.Path, runtime.GOARCH, s.Installer.Seed)
+		_, interrupted := install.Existing(d.Path, runtime.GOARCH, s.Installer.Seed(cmp.Or(d.ID, d.Path)))
 		if interrupted || d.Path == linux.ContainerState {
 			continue
 		}
@@ -141,7 +163,7 @@ func (s *system) bootDisk(ctx context.Context) error {
 	if s.findInstallation(); s.occupied.Load() != nil {
 		found := s.occupied.Load()
 		s.Machine.Console("roost: booting the installation on " + found.disk + "; remove the medium")
-		if err := s.firmware().SetNext(found.options); err != nil {
+		if err := errors.Join(s.firmware().SetFirst(found.options), s.firmware().BootDiskNext()); err != nil {
 			s.Machine.Console("roost: " + err.Error())
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"roost/appliance/fleet/link"
 	"roost/appliance/linux/egress"
 	"roost/appliance/linux/vip"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/setup"
 	"roost/appliance/spec"
 	"roost/images/sleep"
@@ -37,8 +38,7 @@ type network struct {
 	inventory func() (*api.Inventory, error)
 	configure func(context.Context, *spec.Config) error
 
-	mu      sync.Mutex // held while the configuration is decided, and during an installation
-	static  bool       // the machine has the first controller's address
+	mu      sync.Mutex // held while the configuration changes, and during an installation
 	current atomic.Pointer[spec.Config]
 	problem atomic.Pointer[error]
 }
@@ -50,10 +50,7 @@ func (n *network) dynamic() *spec.Config {
 	return &c
 }
 
-func (n *network) reset(ctx context.Context) {
-	n.static = false
-	n.apply(ctx, n.dynamic())
-}
+func (n *network) reset(ctx context.Context) { n.apply(ctx, n.dynamic()) }
 
 func (n *network) apply(ctx context.Context, c *spec.Config) {
 	if reflect.DeepEqual(n.current.Swap(c), c) {
@@ -73,44 +70,47 @@ func (n *network) route() link.Route {
 // run holds the static address until ctx ends or another machine has it. It does not take it again after that, because
 // that machine may be a controller that restarts.
 func (n *network) run(ctx context.Context, needed func() bool) {
-	for wait := dhcpWait; n.settings.Address.IsValid() && sleep.For(ctx, wait); wait = time.Second {
-		err := n.checkFree(ctx, n.settings.Address)
-		uplinks := n.uplinks()
-		if ctx.Err() != nil || !n.mu.TryLock() {
-			continue
+	address, certain := n.settings.Address, false
+	for wait := dhcpWait; address.IsValid() && sleep.For(ctx, wait); wait = time.Second {
+		var next *spec.Config
+		if uplinks := n.uplinks(); !certain && needed() && len(uplinks) > 0 {
+			next, certain = n.withAddress(ctx, uplinks)
 		}
-		switch {
-		case err != nil:
-			n.reset(ctx)
+		err := n.checkFree(ctx, address)
+		if err != nil {
+			next = n.dynamic()
 			n.problem.Store(&err)
-			n.mu.Unlock()
-			return
-		case !n.static && needed() && len(uplinks) > 0 && n.checkFree(ctx, n.settings.Address) == nil:
-			n.static = true
-			n.apply(ctx, n.withAddress(ctx, uplinks))
 		}
-		n.mu.Unlock()
+		if n.mu.Lock(); next != nil && ctx.Err() == nil {
+			n.apply(ctx, next)
+		}
+		if n.mu.Unlock(); err != nil {
+			return
+		}
 	}
 }
 
-// withAddress returns a configuration with the static address. The medium's bonds and VLANs replace DHCP, so they are
-// used only if no lease is in that subnet.
-func (n *network) withAddress(ctx context.Context, uplinks []setup.Uplink) *spec.Config {
+// withAddress returns a configuration with the static address. Its NIC is certain if that has a lease in the subnet, or
+// reaches the gateway. The medium's bonds and VLANs replace DHCP, so they are used only without such a lease.
+func (n *network) withAddress(ctx context.Context, uplinks []setup.Uplink) (_ *spec.Config, certain bool) {
 	s, c := n.settings, n.dynamic()
+	leased := false
+	for i, u := range uplinks { // ignore the previous choice
+		uplinks[i].Addresses = slices.DeleteFunc(u.Addresses, func(a string) bool { return a == s.Address.String() })
+		leased = leased || u.Gateway != "" && u.Gateway != s.Gateway.String()
+	}
 	main := setup.UplinkFor(uplinks, s.Address.Addr())
 	static := spec.Interface{MAC: main.MAC, DHCP: true, Addresses: []string{s.Address.String()}}
-	if !main.Reaches(s.Address.Addr()) {
-		if s.Config.Network != nil {
-			return &s.Config
+	switch certain = main.Reaches(s.Address.Addr()); {
+	case !certain && s.Config.Network != nil:
+		return &s.Config, true
+	case !certain && s.Gateway.IsValid():
+		name, _ := owner(ctx, netip.PrefixFrom(s.Gateway, s.Address.Bits()))
+		if i := slices.IndexFunc(uplinks, func(u setup.Uplink) bool { return u.Name == name }); i >= 0 {
+			static.MAC, certain = uplinks[i].MAC, true
 		}
-		if s.Gateway.IsValid() {
-			name, _ := owner(ctx, netip.PrefixFrom(s.Gateway, s.Address.Bits()))
-			if i := slices.IndexFunc(uplinks, func(u setup.Uplink) bool { return u.Name == name }); i >= 0 {
-				static.MAC = uplinks[i].MAC
-			}
-			if name != "" || main.Gateway == "" { // a wrong gateway must not hide that of a lease
-				static.Gateway = s.Gateway.String()
-			}
+		if certain || !leased { // a wrong gateway must not hide that of a lease
+			static.Gateway = s.Gateway.String()
 		}
 	}
 	c.Interfaces = []spec.Interface{static}
@@ -119,7 +119,7 @@ func (n *network) withAddress(ctx context.Context, uplinks []setup.Uplink) *spec
 			c.Interfaces = append(c.Interfaces, spec.Interface{MAC: nic.MAC, DHCP: true})
 		}
 	}
-	return c
+	return c, certain
 }
 
 // checkFree returns an error if another machine has an address.
@@ -160,11 +160,11 @@ func (n *network) nics() []api.NIC {
 // uplinks returns the NICs with a link, and the bonds, VLANs and bridges with an address.
 func (n *network) uplinks() (out []setup.Uplink) {
 	links, _ := netlink.LinkList() // callers poll
-	nics := n.nics()
+	nics, usb := n.nics(), map[string]bool{}
 	for _, l := range links {
 		u := setup.Uplink{Name: l.Attrs().Name}
 		if i := slices.IndexFunc(nics, func(nic api.NIC) bool { return nic.Name == u.Name }); i >= 0 {
-			u.MAC = nics[i].MAC
+			u.MAC, usb[u.Name] = nics[i].MAC, enroll.OnUSB(nics[i])
 		}
 		for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 			if len(u.Addresses) == 0 {
@@ -181,7 +181,12 @@ func (n *network) uplinks() (out []setup.Uplink) {
 			out = append(out, u)
 		}
 	}
-	rank := func(u setup.Uplink) int { return min(len(u.Gateway), 1) + min(len(u.Addresses), 1) }
+	rank := func(u setup.Uplink) int {
+		if usb[u.Name] && (u.Gateway == "" || u.Gateway == n.settings.Gateway.String()) {
+			return -1 // probably the link to the BMC, which has a DHCP server of its own
+		}
+		return min(len(u.Gateway), 1) + min(len(u.Addresses), 1)
+	}
 	slices.SortStableFunc(out, func(a, b setup.Uplink) int { return rank(b) - rank(a) })
 	return out
 }

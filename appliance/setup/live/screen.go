@@ -53,7 +53,7 @@ func (s *system) refresh() {
 		v.occupied = found.disk
 	}
 	if err := s.network.problem.Load(); err != nil {
-		v.problems = append(v.problems, (*err).Error()+"; if it is a controller, this medium is for another site")
+		v.problems = append(v.problems, (*err).Error()+"; check that this is the right site's medium")
 	}
 	if name := s.screen.foreign.Load(); name != nil {
 		v.problems = append(v.problems, "this network belongs to site "+*name+", which the medium does not trust")

@@ -165,4 +165,32 @@ func (s *shops) installSecond(ctx context.Context) error {
 	return s.check(ctx, "berlin-2", "2")
 }
 
-func (s *shops) replace(ctx context.Context) error { return nil }
+func (s *shops) replace(ctx context.Context) error {
+	_, err := s.typeIn(ctx, "", "roost fleet medium edge-1.0.0.iso spare.iso")
+	if err = errors.Join(err, s.first.PowerOff()); err != nil {
+		return err
+	}
+	spare, err := s.boot(ctx, s.labs[0], lab.Spec{Name: "spare", Medium: "spare.iso"}, nil)
+	if err != nil {
+		return err
+	}
+	words, err := spare.await(ctx, fingerprintLine)
+	if err = errors.Join(err, spare.shows(ctx, "read the fingerprint to your administrator")); err != nil {
+		return err
+	}
+	err = s.Eventually(ctx, func() error {
+		var site api.FleetSite
+		if err := s.Query(ctx, &site, "fleet", "show", "berlin-1"); err != nil || site.State != api.SiteSilent {
+			return errors.Join(errors.New("the site is not silent"), err)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	line := strings.Replace(s.block("fleet/replace.md", "Replace the host", "sh")[0], "WORDS", words, 1)
+	if _, err := s.typeIn(ctx, "y\ny\n", line); err != nil {
+		return err
+	}
+	return s.check(ctx, "berlin-1", "1")
+}

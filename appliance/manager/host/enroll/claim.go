@@ -45,7 +45,7 @@ func ownMACs(i *api.Inventory) []string {
 		mac := strings.ToLower(nic.MAC)
 		switch {
 		case !isUniqueMAC(mac):
-		case !onUSB(nic):
+		case !OnUSB(nic):
 			own = append(own, mac)
 		case !locallyAdministered(mac):
 			usb = append(usb, mac)
@@ -58,8 +58,8 @@ func ownMACs(i *api.Inventory) []string {
 	return slices.Compact(own)
 }
 
-// onUSB reports whether a NIC is on USB, by its bus address (such as 1-14:1.0) or else by its driver.
-func onUSB(nic api.NIC) bool {
+// OnUSB reports whether a NIC is on USB, by its bus address (such as 1-14:1.0) or else by its driver.
+func OnUSB(nic api.NIC) bool {
 	port, configuration, found := strings.Cut(nic.Bus, ":")
 	if bus, _, dash := strings.Cut(port, "-"); found && dash && digits(bus) && strings.Contains(configuration, ".") {
 		return true

@@ -36,7 +36,8 @@ type Installer struct {
 	Log    *slog.Logger
 
 	Depot string // OCI layout in /run that becomes a first controller's depot; empty: it starts without releases
-	Seed  []byte // see [install.Request]; if nil, an installation cannot be resumed after a reboot
+	// Seed returns the seed for a disk; see [install.Request]. If it is nil, a reboot ends an approval.
+	Seed func(disk string) []byte
 }
 
 // Install implements the type [Install].
@@ -111,9 +112,9 @@ func (i *Installer) installDisk(
 	if _, err := os.Stat(variables); err == nil {
 		installer.Variables = &boot.Variables{Dir: variables}
 	}
-	seed := i.Seed
-	if seed == nil {
-		seed = new(sha256.Sum256([]byte(a.Nonce + a.Host)))[:]
+	seed := new(sha256.Sum256([]byte(a.Nonce + a.Host)))[:]
+	if i.Seed != nil {
+		seed = i.Seed(a.Disk)
 	}
 	err = installer.Install(ctx, install.Request{
 		Manifest: source.Manifest,
