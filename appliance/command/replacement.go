@@ -231,6 +231,9 @@ func (r *replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.
 		return nil, err
 	}
 	if r.site != nil {
+		if _, err := r.site.reload(ctx); err != nil {
+			return nil, err
+		}
 		s := r.retiring()
 		if s.entry.Admission, err = s.hub.SignAdmission(*s.Admission, s.Version); err != nil {
 			return nil, err

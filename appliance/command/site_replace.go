@@ -103,7 +103,7 @@ func (r *replacement) throughHub(c *cobra.Command, hub *hubclient.Client, args [
 		return callMachine(ctx, hub, s.Name, r.flags.fingerprint)
 	})
 	if err == nil {
-		err = r.findSite(ctx, hub, s.Name) // another admin may have changed the admission meanwhile
+		_, err = s.reload(ctx)
 	}
 	if err == nil {
 		err = r.retiring().save(ctx)
