@@ -119,6 +119,7 @@ func (s *spareState) next(generation int64) string {
 		case c == nil && enabled[i]:
 			return "waiting for " + name
 		case c == nil || c.State == api.Ready || s.awaitsData && strings.Contains(c.Reason, "backup restore --all"):
+		case c.Serving && c.Step == "health": // a warning of Ceph may never end
 		case c.State == api.Failed:
 			return "waiting for " + name + ": " + c.Reason
 		default:

@@ -73,6 +73,7 @@ func TestStepsOfASpare(t *testing.T) {
 		{func() { s.placement.Rebuild = &api.Rebuild{} }, "waiting for the rebuild of Ceph"},
 		{func() { s.placement = &api.Placement{Generation: 8} }, "waiting for ceph"}, // even without a monitor
 		{func() { s.host.Components = []api.Component{{Name: "ceph", State: api.Ready}} }, stepRestore},
+		{func() { s.host.Components[0] = api.Component{Name: "ceph", Step: "health", Serving: true} }, stepRestore},
 		{func() { s.awaitsData = false }, ""},
 	} {
 		if step.change(); s.next(7) != step.want {
