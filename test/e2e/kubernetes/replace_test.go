@@ -141,10 +141,16 @@ func (s *shop) verb(flags ...string) []string {
 	}, flags...)
 }
 
+// unplug powers a container off. Its network namespace would answer ARP until its last socket has timed out.
+func unplug(m *lab.Machine) error {
+	defer m.SetCable(false) // fails if the namespace is gone
+	return m.PowerOff()
+}
+
 func (s *shop) refuse(ctx context.Context) error {
 	return errors.Join(s.Refused(ctx, []string{"is connected"}, s.verb("--old-host-is-off")...),
 		s.Refused(ctx, []string{"is running"}, "site", "replace", s.Path("site"), "--backup", os.DevNull),
-		s.old.PowerOff(), s.awaitHub(ctx, isSilent),
+		unplug(s.old), s.awaitHub(ctx, isSilent),
 		s.Refused(ctx, []string{"Data backup  20", "erase disk " + s.spare.DataID(1), "--old-host-is-off"},
 			s.verb()...))
 }
@@ -217,7 +223,7 @@ func (s *shop) restartOld(ctx context.Context) error {
 	s.Controller = s.old
 	began := time.Now()
 	// The operator's context refuses the old host since it has met the spare.
-	err := cmp.Or(s.spare.PowerOff(), s.old.PowerOff(), s.old.PowerOn(ctx), s.forgetRetired())
+	err := cmp.Or(unplug(s.spare), s.old.PowerOff(), s.old.PowerOn(ctx), s.forgetRetired())
 	if err == nil {
 		_, err = s.AwaitHost(ctx, "controller-0", e2e.HasReady(began, "ceph"))
 	}
