@@ -30,6 +30,7 @@ type installation struct {
 	machine *setup.Client
 	root    *trust.Authority
 	log     *progressLog
+	resumes bool // an interrupted command has sent a grant
 
 	// assign returns the assignment for the machine, and the version of its release.
 	assign func(*setup.Machine) (*api.Assignment, images.Version, error)
@@ -59,6 +60,12 @@ var errRestarted = errors.New("the machine has restarted before the installation
 
 // run returns when the controller is in service. After a power cut, it installs the same machine and disk again.
 func (i *installation) run(ctx context.Context) error {
+	if s, _ := i.machine.Status(ctx); i.resumes && (s.State == setup.Installing || s.State == setup.Installed) {
+		err := i.follow(ctx, &api.Assignment{Site: i.root.Site(), Name: "the controller", Host: s.Host})
+		if !errors.Is(err, errRestarted) {
+			return err
+		}
+	}
 	var approved *api.Disk
 	for range maxRestarts {
 		m, err := i.machine.Machine(ctx)

@@ -82,12 +82,7 @@ func (r *replacement) install(ctx context.Context, dial func(context.Context) (*
 		return err
 	}
 	defer r.machine.Close()
-	if s, _ := r.machine.Status(ctx); pending && (s.State == setup.Installing || s.State == setup.Installed) {
-		err := r.follow(ctx, &api.Assignment{Site: r.name, Name: r.backup.Host, Host: s.Host})
-		if !errors.Is(err, errRestarted) {
-			return err
-		}
-	}
+	r.resumes = pending
 	r.assign, r.approve, r.record = r.assignSpare, r.approveSpare, r.recordSpare
 	return r.run(ctx)
 }

@@ -34,7 +34,12 @@ type machineFlags struct {
 	rootKey, recoveryKey         string
 	wipe, yes, again             bool
 	wait                         cli.Wait
+
+	runs func(context.Context) bool // reports whether an earlier installation has finished; may be nil
 }
+
+// errRuns ends the wait for a machine that was restarting from its disk.
+var errRuns = errors.New("the site is running")
 
 func (m *machineFlags) define(c *cobra.Command) {
 	f := c.Flags()
@@ -78,6 +83,9 @@ func (m *machineFlags) await(c *cobra.Command, try func(context.Context) error) 
 		fmt.Fprintln(c.ErrOrStderr(), "Waiting for the machine. Boot it from the medium.")
 	}
 	for err != nil && m.wait.On && sleep.For(ctx, 2*time.Second) {
+		if m.runs != nil && m.runs(ctx) {
+			return errRuns
+		}
 		if next := try(ctx); next == nil || ctx.Err() == nil {
 			err = next
 		}
@@ -252,6 +260,9 @@ func (m *machineFlags) installDirectly(c *cobra.Command, path, address string) e
 	if err != nil {
 		return err
 	}
+	m.runs = func(ctx context.Context) bool {
+		return len(grants.Authorities) > 0 && !grants.Installed && inService(ctx, i.connect, "") == nil
+	}
 	switch runs := inService(c.Context(), i.connect, "") == nil; {
 	case runs && (grants.Installed || len(grants.Authorities) == 0):
 		return fmt.Errorf("cannot install site %s: it is running; boot further machines from a medium of roost site "+
@@ -261,7 +272,10 @@ func (m *machineFlags) installDirectly(c *cobra.Command, path, address string) e
 			"again without its data with --again", file.Name)
 	case !runs:
 		u, _ := url.Parse(file.Controller) // validated
-		if i.machine, err = m.dial(c, cmp.Or(address, u.Host), key); err != nil {
+		i.machine, err = m.dial(c, cmp.Or(address, u.Host), key)
+		if errors.Is(err, errRuns) {
+			break
+		} else if err != nil {
 			return err
 		}
 		defer i.machine.Close()
@@ -300,5 +314,6 @@ func (m *machineFlags) runDirectly(c *cobra.Command, i *installation, file *trus
 		a.Retired, err = grants.add(machine)
 		return nil, err
 	}
+	i.resumes = len(grants.Authorities) > 0
 	return i.run(c.Context())
 }

@@ -81,6 +81,7 @@ func (m *machineFlags) installPlanned(c *cobra.Command, hub *hubclient.Client, a
 		fmt.Fprint(c.ErrOrStderr(), describeMachine(machine, r.machine.Key), "\n", describeAssignment(machine, a))
 		return confirm(c, m.yes, "Install it?")
 	}
+	m.runs = func(ctx context.Context) bool { return s.Plan.Authority != "" && inService(ctx, s.connect, "") == nil }
 	result, err := r.install(c.Context(), func(try func(context.Context) error) error { return m.await(c, try) })
 	if err == nil {
 		fmt.Fprintln(c.OutOrStdout(), result)
@@ -109,7 +110,9 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 		r.machine, err = callMachine(ctx, s.hub, s.Name, flags.fingerprint)
 		return err
 	})
-	if err != nil {
+	if errors.Is(err, errRuns) {
+		return r.finish(ctx)
+	} else if err != nil {
 		return "", err
 	}
 	defer r.machine.Close()
@@ -120,6 +123,7 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 		return "", fmt.Errorf("cannot install site %s unattended: the machine has an installation of Roost, and may be "+
 			"a host of another site", s.Name)
 	}
+	r.resumes = s.Plan.Machine == r.machine.Key
 	r.assign, r.record, r.connect = r.assignPlanned, r.recordGrant, s.connect
 	if err := r.run(ctx); err != nil {
 		return "", err

@@ -2,9 +2,11 @@ package site
 
 import (
 	"bufio"
+	"bytes"
 	"compress/gzip"
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -14,8 +16,13 @@ import (
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/openstack/vmimage/vmimagetest"
 	"roost/appliance/linux/linuxtest"
+	"roost/appliance/setup"
+	"roost/appliance/setup/setuptest"
 	"roost/images"
 	"roost/images/delta/deltatest"
+	"roost/images/depot"
+	"roost/images/disk/medium"
+	"roost/images/disk/medium/mediumtest"
 	"roost/test/scenario"
 	"roost/test/wine"
 )
@@ -39,6 +46,7 @@ func TestWindows(t *testing.T) {
 	w.createKeys()
 	w.editSite()
 	w.pushReleases()
+	w.installFromMedium()
 	w.pushImages()
 	w.manageFleet()
 	w.getCredentials()
@@ -105,6 +113,34 @@ func (w windowsUser) pushReleases() {
 	w.run(`update start .\edge.tar --wait`)
 	w.run(`release delta .\operator --from 2.0 archive:D:\delta.tar`)
 	w.run(`release push D:\operator`, "Making a delta from edge 2.0", "and saved")
+}
+
+// installFromMedium writes a medium, and sends a grant to a simulated machine that has its settings.
+func (w windowsUser) installFromMedium() {
+	ctx := w.t.Context()
+	releases, err := depot.Open(ctx, filepath.Join(w.dir, "operator"), depot.Options{})
+	w.check(err)
+	defer releases.Close()
+	release, err := releases.Get(ctx, "")
+	w.check(err)
+	w.check(os.Rename(mediumtest.ISO(w.t, release), filepath.Join(w.dir, "edge.iso")))
+	w.run(`site init D:\stick --name stick --address 127.0.0.3/8`)
+	w.run(`site medium D:\stick D:\edge.iso D:\stick.iso`)
+	content, err := os.ReadFile(filepath.Join(w.dir, "stick.iso"))
+	w.check(err)
+	image, err := medium.Open(bytes.NewReader(content), int64(len(content)))
+	w.check(err)
+	text, err := image.Settings()
+	w.check(errors.Join(err, image.Verify()))
+	settings, err := setup.ParseSettings(text)
+	w.check(err)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	w.check(err)
+	machine, _ := setuptest.Server(w.t, settings)
+	go machine.Serve(ctx, listener)
+	go func() { machine.SetStatus(setup.Failed, "granted "+(<-machine.Jobs()).Assignment.Disk) }()
+	words := strings.ReplaceAll(machine.Fingerprint(), " ", "-")
+	w.run(`! site install D:\stick --yes --machine `+words+" "+listener.Addr().String(), "granted /dev/sda")
 }
 
 func (w windowsUser) pushImages() {

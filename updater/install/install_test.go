@@ -492,7 +492,14 @@ func TestCutAnywhere(t *testing.T) {
 		if err != nil && !errors.Is(err, errPower) {
 			t.Fatal(err)
 		}
-		switch text := judge(t, path, r); text {
+		text := judge(t, path, r)
+		_, partitioned := disk.Read(whole, whole.Size())
+		options, interrupted := install.Existing(path, "amd64", r.Seed)
+		if _, foreign := install.Existing(path, "amd64", nil); (options != nil) != (text == "bootable") ||
+			interrupted != (options == nil && partitioned == nil) || foreign {
+			t.Errorf("cut at %d: a disk that is %s has %v; interrupted: %v, %v", n, text, options, interrupted, foreign)
+		}
+		switch text {
 		case "bootable":
 			bootable++
 		case "nothing":

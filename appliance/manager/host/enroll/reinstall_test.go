@@ -66,3 +66,24 @@ func TestReinstall(t *testing.T) {
 		})
 	}
 }
+
+// TestMediumLeftIn checks that a host which has booted a medium is refused without a trace, until it is forgotten.
+func TestMediumLeftIn(t *testing.T) {
+	d := newDesk(t, nil)
+	_, h := d.enroll(uuidA, macA)
+	if _, err := d.approve(h.ID, api.Approval{Name: "w0"}); err != nil {
+		t.Fatal(err)
+	}
+	key, e := machine(t, uuidA, macA)
+	e.Installed = true
+	_, err := d.manager.Enroll(t.Context(), key.Fingerprint(), "10.0.0.9", e)
+	if hosts := d.hosts(); !api.Conflict.In(err) || len(hosts) != 1 || len(hosts[0].Conflicts) > 0 {
+		t.Errorf("got %v, and the hosts %+v", err, hosts)
+	}
+	if err := d.forget(h.ID); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.manager.Enroll(t.Context(), key.Fingerprint(), "10.0.0.9", e); err != nil {
+		t.Error(err)
+	}
+}
