@@ -74,7 +74,10 @@
     - {name: install, limit: 90m,
        packages: [./test/e2e/boot], tests: [TestInstall],
        shows: "the manual's commands install a VM from the published files and a stick, with a wrong clock and a power
-               cut; a further host from a late USB CD; a stick that is left in"}
+               cut; the stick is left in"}
+    - {name: further-host, limit: 45m,
+       packages: [./test/e2e/boot], tests: [TestInstallFurtherHost],
+       shows: "a VM boots the site's medium from a late USB CD, and joins with the site's newer release"}
     - {name: fleet, limit: 60m,
        packages: [./test/e2e/boot], tests: [TestManyMachines],
        shows: "up to eight VMs are discovered at once, and one with BIOS"}

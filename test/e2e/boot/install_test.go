@@ -18,11 +18,10 @@ import (
 
 const mediaPage = "start/media.md"
 
-// TestInstall types the manual's page with the published files, for VMs with Secure Boot.
+// TestInstall types the manual's page with the published files, for a VM with Secure Boot.
 func TestInstall(t *testing.T) {
 	s := start(t, "firmware/install")
 	s.Virtual = true
-	s.Build("2", "edge-2")
 	files := s.DistEdge("1.0.0")
 	s.UsePackage(files)
 	s.Step("take the published image", func(context.Context) error {
@@ -36,8 +35,18 @@ func TestInstallContainers(t *testing.T) {
 	s := start(t, "quickstart/media")
 	s.writeISO()
 	s.install()
+	s.Step("install a newer release on a further host", s.addHost)
 	s.Step("refuse the medium of another site, and an address that is in use", s.refuseOtherSite)
 	s.Step("install the published image as it is, with the code on the screen", s.installWithCode)
+}
+
+// TestInstallFurtherHost adds a VM to a site. The controller is a container, so that only one machine is emulated.
+func TestInstallFurtherHost(t *testing.T) {
+	s := start(t, "firmware/further-host")
+	s.writeISO()
+	s.install()
+	s.Virtual = true
+	s.Step("install a newer release on a VM, from a late USB CD that is then removed", s.addHost)
 }
 
 func (s *site) writeISO() {
@@ -87,7 +96,6 @@ func (s *site) install() {
 	s.Step("install it, with a power cut", func(ctx context.Context) error {
 		return s.installFirst(ctx, first, lines[len(lines)-1])
 	})
-	s.Step("install a newer release on a further host, from a late USB CD that is then removed", s.addHost)
 	if s.Virtual {
 		s.Step("restart the controller with the stick left in", func(ctx context.Context) error {
 			before, err := s.AwaitHost(ctx, "controller-0", s.Runs("1"))
