@@ -246,6 +246,8 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		return nil
 	case len(lines) == 0 && s.Campaign != "" && a.out == "":
 		lines = []string{"campaign " + s.Campaign + " has this order"}
+	case admission.Plan != nil && admission.Plan.Machine != "":
+		lines = []string{"skipped, because its installation is incomplete; repeat roost site install"}
 	case admission.Plan != nil:
 		lines = []string{"skipped, because it is not installed; see roost site add --config"}
 	case admission.Unconfirmed && tag != nil:

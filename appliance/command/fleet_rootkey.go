@@ -47,7 +47,7 @@ func fleetRootKeyCommand() *cobra.Command {
 	for _, c := range []*cobra.Command{export, reseal} {
 		c.Flags().StringVar(&recoveryKey, "recovery-key", "",
 			"file with a recovery key that opens the root key (required)")
-		c.MarkFlagsOneRequired("recovery-key")
+		c.MarkFlagRequired("recovery-key") // it is defined above
 	}
 	return cli.Noun("root-key", "Keep the sites' root keys in the fleet", store, export, reseal)
 }
@@ -140,14 +140,18 @@ func resealRootKeys(c *cobra.Command, hub *hubclient.Client, recoveryKey string)
 func warnOfEscrow(c *cobra.Command, admission *api.SignedDocument) {
 	if a := charter.Content[api.Admission](admission); a.Escrow != nil && a.Plan == nil {
 		fmt.Fprintf(c.ErrOrStderr(), "Warning: The fleet keeps the site's root key, which may be the only access to the "+
-			"site and its backups afterwards. First run roost fleet root-key export %s DIR.\n", cli.Printable(a.Name))
+			"site and its backups afterwards. First run roost fleet root-key export %s DIR --recovery-key FILE.\n",
+			cli.Printable(a.Name))
 	}
 }
 
 // editRecoveryKeys changes the recovery keys of a charter. It creates the files to add that do not exist.
-func editRecoveryKeys(c *cobra.Command, next *api.Charter, add, remove []string) error {
+func editRecoveryKeys(c *cobra.Command, hub *hubclient.Client, next *api.Charter, add, remove []string) error {
 	keys := slices.Clone(next.RecoveryKeys)
 	for _, key := range remove {
+		if private, err := readFleetKey(key); err == nil {
+			key = trust.ShowKey(&private.PublicKey)
+		}
 		if !slices.Contains(keys, key) {
 			return fmt.Errorf("cannot remove recovery key %s: want a public key that roost hub charter lists", key)
 		}
@@ -171,6 +175,17 @@ func editRecoveryKeys(c *cobra.Command, next *api.Charter, add, remove []string)
 	if len(next.RecoveryKeys) > 0 && !slices.Equal(keys, next.RecoveryKeys) {
 		fmt.Fprintln(c.ErrOrStderr(), "Afterwards, run roost fleet root-key reseal with a previous recovery key.")
 	}
-	next.RecoveryKeys = keys
-	return nil
+	if next.RecoveryKeys = keys; len(remove) == 0 {
+		return nil
+	}
+	sites, err := listWithDocuments(c, hub, "")
+	for _, s := range sites {
+		escrow := charter.Content[api.Admission](s.Documents.Admission).Escrow
+		opens := func(key string) bool { return escrow.RootKey[key] != nil }
+		if escrow != nil && !slices.ContainsFunc(keys, opens) {
+			return fmt.Errorf("cannot remove the recovery key: no other opens the root key of site %s; first add "+
+				"one, and run roost fleet root-key reseal", s.Name)
+		}
+	}
+	return err
 }

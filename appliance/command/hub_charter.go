@@ -51,7 +51,8 @@ func hubCharterCommand() *cobra.Command {
 	f.StringVar(&change.spareKeyFile, "spare-key", "", "make the key in this file, or a new one, the spare key")
 	f.StringArrayVar(&change.addRecovery, "add-recovery-key", nil,
 		"let the key in this `file`, or a new one, open the sites' root keys")
-	f.StringSliceVar(&change.removeRecovery, "remove-recovery-key", nil, "remove this public recovery `key`")
+	f.StringSliceVar(&change.removeRecovery, "remove-recovery-key", nil,
+		"remove a recovery `key`, by its file or public key")
 	f.StringSliceVar(&change.adopt, "adopt", nil,
 		"sign the people and admissions again that a former admin has signed with this public `key`")
 	f.BoolVar(&change.force, "force", false, "remove a URL although sites may have no other")
@@ -172,7 +173,7 @@ func (h *charterChange) edit(c *cobra.Command, hub *hubclient.Client) (next api.
 		return next, nil, fmt.Errorf("cannot change the charter: you would not be an admin; let one who remains do "+
 			"it, or add --add-admin NAME=%s", own)
 	}
-	if err := editRecoveryKeys(c, &next, h.addRecovery, h.removeRecovery); err != nil {
+	if err := editRecoveryKeys(c, hub, &next, h.addRecovery, h.removeRecovery); err != nil {
 		return next, nil, err
 	}
 	if len(h.urls) > 0 {

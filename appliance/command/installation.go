@@ -61,7 +61,7 @@ var errRestarted = errors.New("the machine has restarted before the installation
 // run returns when the controller is in service. After a power cut, it installs the same machine and disk again.
 func (i *installation) run(ctx context.Context) error {
 	if s, _ := i.machine.Status(ctx); i.resumes && (s.State == setup.Installing || s.State == setup.Installed) {
-		err := i.follow(ctx, &api.Assignment{Site: i.root.Site(), Name: "the controller", Host: s.Host})
+		err := i.follow(ctx, &api.Assignment{Site: i.root.Site(), Host: s.Host})
 		if !errors.Is(err, errRestarted) {
 			return err
 		}
@@ -71,6 +71,9 @@ func (i *installation) run(ctx context.Context) error {
 		m, err := i.machine.Machine(ctx)
 		if err != nil {
 			return err
+		}
+		if m.Root != "" && m.Root != images.DigestOf(i.root.Root().Raw) {
+			return errors.New("cannot use the machine: it has booted the medium of another site")
 		}
 		a, version, err := i.assign(m)
 		if err != nil {
@@ -116,8 +119,10 @@ func (i *installation) follow(ctx context.Context, a *api.Assignment) error {
 				return fmt.Errorf("cannot reach site %s after its installation: %w; look at the machine's screen",
 					a.Site, err)
 			}
-			if time.Since(seen) > 10*time.Second {
-				i.log.print("waiting for " + a.Name)
+			if time.Since(seen) > 3*time.Minute {
+				i.log.print("neither the machine nor its site responds yet; look at its screen")
+			} else if time.Since(seen) > 10*time.Second {
+				i.log.print("waiting for the machine")
 			}
 			continue
 		case status.Host != a.Host:
@@ -131,7 +136,8 @@ func (i *installation) follow(ctx context.Context, a *api.Assignment) error {
 		}
 		seen = time.Now()
 	}
-	return fmt.Errorf("stopped waiting, but the machine continues; repeat the command to see the result: %w", ctx.Err())
+	i.log.print("The machine continues. Repeat the command to complete the installation.")
+	return ctx.Err()
 }
 
 // inService returns an error unless a site responds and has a host in service: the one with an ID, or any.
@@ -190,6 +196,9 @@ func describeAssignment(m *setup.Machine, a *api.Assignment) string {
 				text += "Ceph will erase disk " + cli.Printable(d.Path) + ".\n"
 			}
 		}
+	}
+	if len(m.Controllers) > 0 && !slices.Contains(m.Controllers, a.Controllers[0]) {
+		text += "Warning: The medium has another address of the site. Create a new one for further hosts.\n"
 	}
 	if off := time.Since(m.Time).Abs(); off > 15*time.Minute {
 		text += fmt.Sprintf("Warning: Its clock shows %s. Without a time server, it takes this computer's time.\n",

@@ -29,9 +29,9 @@ import (
 
 // addition is one run of roost site add.
 type addition struct {
-	defaults    sitelist.Site
-	csv, config string
-	dryRun      bool
+	defaults      sitelist.Site
+	csv, config   string
+	dryRun, again bool
 
 	files    tree.Tree
 	withheld map[string]bool // sections of the configuration that have passwords
@@ -75,6 +75,7 @@ func siteAddCommand() *cobra.Command {
 	f.BoolVar(&plan.Wipe, "wipe", false, "install even if the disk contains data, and erase that data")
 	f.StringVar((*string)(&plan.Personality), "personality", "all-in-one",
 		"personality of the host: all-in-one, or controller to run no VMs")
+	f.BoolVar(&a.again, "again", false, "use the name of a site that was removed in the last 30 days for a new one")
 	f.BoolVar(&a.dryRun, "dry-run", false, "only validate the sites")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		rows, err := a.read(c, args)
@@ -134,7 +135,7 @@ func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.
 		if err != nil {
 			return err
 		}
-		if err := a.plan(added, row); err != nil && len(errs) < 20 {
+		if err := cmp.Or(a.checkRemoved(c, added), a.plan(added, row)); err != nil && len(errs) < 20 {
 			errs = append(errs, fmt.Errorf("cannot add site %s: %w", row.Name, err))
 		}
 		sites = append(sites, added)
@@ -142,6 +143,7 @@ func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
+	a.warnOfGroups(c, listed, rows)
 	t := cli.Table{Head: []string{"NAME", "GROUP", "ADDRESS", "RESULT"}, Value: sites}
 	for _, s := range sites {
 		t.Rows = append(t.Rows, []string{s.Name, s.Group, dash(s.Address), s.Result})
@@ -167,6 +169,33 @@ func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.
 			sites[i].Name)
 	}
 	return err
+}
+
+// checkRemoved refuses a new site that would hide the root key and the backups of a removed one.
+func (a *addition) checkRemoved(c *cobra.Command, s *addedSite) error {
+	if s.Result != "added" || a.again {
+		return nil
+	}
+	former, err := hubclient.Get[api.FleetSite](c.Context(), s.site.hub, sitePath(s.Name)+removedQuery)
+	if err != nil || charter.Content[api.Admission](former.Documents.Admission).Plan != nil {
+		return nil
+	}
+	return fmt.Errorf("a removed site has this name; bring it back with roost fleet readmit %s, or export its root "+
+		"key and add --again", s.Name)
+}
+
+// warnOfGroups names the new groups for which the configuration has no file, because they may be mistyped.
+func (a *addition) warnOfGroups(c *cobra.Command, listed []api.FleetSite, rows []sitelist.Site) {
+	known := map[string]bool{}
+	for _, s := range listed {
+		known[s.Group] = true
+	}
+	for _, row := range rows {
+		if _, found := a.files["groups/"+row.Group+".yaml"]; !found && !known[row.Group] && a.files != nil {
+			fmt.Fprintf(c.ErrOrStderr(), "Warning: Group %s is new, and has no file in %s.\n", row.Group, a.config)
+		}
+		known[row.Group] = true
+	}
 }
 
 // openOrCreate returns the site of a row. A new one gets a root key.

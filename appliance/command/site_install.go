@@ -32,7 +32,7 @@ import (
 type machineFlags struct {
 	fingerprint, code, disk, nic string
 	rootKey, recoveryKey         string
-	wipe, yes, again             bool
+	wipe, yes, again, force      bool
 	wait                         cli.Wait
 
 	runs func(context.Context) bool // reports whether an earlier installation has finished; may be nil
@@ -54,13 +54,16 @@ func (m *machineFlags) define(c *cobra.Command) {
 	m.wait.Define(c, "wait until the machine has booted the medium")
 }
 
-func (m *machineFlags) parse(c *cobra.Command) (err error) {
-	if c.Flags().Changed("machine") {
-		if m.fingerprint, err = setup.ParseFingerprint(m.fingerprint); err != nil {
-			return cli.Usage(c, err)
+// args parses --machine before it counts the arguments, which include any words without quotes.
+func (m *machineFlags) args(least int) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) (err error) {
+		if c.Flags().Changed("machine") {
+			if m.fingerprint, err = setup.ParseFingerprint(m.fingerprint); err != nil {
+				return cli.Usage(c, err)
+			}
 		}
+		return cli.Between(least, 2)(c, args)
 	}
-	return nil
 }
 
 // assign returns the file of a new site for a machine, and the machine's assignment.
@@ -139,18 +142,17 @@ func siteInstallCommand() *cobra.Command {
 			"them. Another admin needs --recovery-key and --machine.",
 		Example: "  roost site install mysite --wait\n  roost site install mysite 192.0.2.57\n" +
 			"  roost site install hub:berlin-1\n  roost site install --all --wait",
-		Args: cli.Between(0, 2),
+		Args: flags.args(0),
 	}
 	flags.define(c)
 	all := c.Flags().Bool("all", false, "install each planned site of the fleet whose machine is calling")
 	c.Flags().BoolVar(&flags.again, "again", false, "start a site that has run before again, empty")
+	c.Flags().BoolVar(&flags.force, "force", false,
+		"install although the site's address is not in the subnet from DHCP")
 	for _, name := range []string{"machine", "disk", "wipe", "nic", "root-key", "recovery-key", "again"} {
 		c.MarkFlagsMutuallyExclusive("all", name)
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := flags.parse(c); err != nil {
-			return err
-		}
 		if *all != (len(args) == 0) || len(args) == 2 && strings.HasPrefix(args[0], "hub:") {
 			return cli.Usage(c, errors.New("want DIR [ADDRESS], hub:NAME or --all"))
 		}
@@ -169,6 +171,9 @@ func siteInstallCommand() *cobra.Command {
 func readSiteFile(c *cobra.Command, path string) (*trust.SiteFile, string, error) {
 	if info, err := os.Stat(path); err != nil || info.IsDir() {
 		path = filepath.Join(path, "site.yaml")
+	}
+	if strings.EqualFold(filepath.Ext(path), ".iso") {
+		return nil, "", cli.Usage(c, errors.New("the site comes first; usage: "+c.UseLine()))
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -265,8 +270,8 @@ func (m *machineFlags) installDirectly(c *cobra.Command, path, address string) e
 	}
 	switch runs := inService(c.Context(), i.connect, "") == nil; {
 	case runs && (grants.Installed || len(grants.Authorities) == 0):
-		return fmt.Errorf("cannot install site %s: it is running; boot further machines from a medium of roost site "+
-			"medium, and add them with roost host approve", file.Name)
+		return fmt.Errorf("cannot install site %s: it is running; boot further machines from a new medium of roost "+
+			"site medium, which has its present addresses, and add them with roost host approve", file.Name)
 	case grants.Installed && !m.again:
 		return fmt.Errorf("cannot install site %s: it has run before; restore it with roost site replace, or start it "+
 			"again without its data with --again", file.Name)
@@ -299,10 +304,10 @@ func (m *machineFlags) runDirectly(c *cobra.Command, i *installation, file *trus
 	}
 	i.approve = func(machine *setup.Machine, a *api.Assignment) error {
 		fmt.Fprint(c.ErrOrStderr(), describeMachine(machine, i.machine.Key), "\n", describeAssignment(machine, a))
-		address, _ := setup.AddressOf(&a.Config, file.Controller)
-		u := setup.UplinkFor(machine.Uplinks, address.Addr())
-		if address.IsValid() && u != nil && !u.Reaches(address.Addr()) {
-			fmt.Fprintf(c.ErrOrStderr(), "Warning: %s is not in the subnet that the machine is in now.\n", address)
+		if address, _ := setup.AddressOf(&a.Config, file.Controller); !m.force && a.Config.Network == nil &&
+			machine.InOtherSubnet(address) {
+			return fmt.Errorf("cannot use address %s: DHCP has put the machine into another subnet; correct the site "+
+				"file, or add --force", address)
 		}
 		if m.yes && m.fingerprint == "" {
 			return errors.New("cannot use --yes without --machine: the fingerprint must be compared with the screen")

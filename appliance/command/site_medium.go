@@ -40,7 +40,7 @@ func siteMediumCommand() *cobra.Command {
 			if strings.HasPrefix(args[0], "hub:") {
 				return withHub(writeRemoteMedium)(c, args)
 			}
-			file, _, err := readSiteFile(c, args[0])
+			file, dir, err := readSiteFile(c, args[0])
 			if err != nil {
 				return err
 			}
@@ -48,7 +48,11 @@ func siteMediumCommand() *cobra.Command {
 			if own, _, err := client.Load(file.Name); err == nil && own.Root == file.Root {
 				addControllers(settings, own.Controllers)
 			}
-			return writeMedium(c, settings, args[1], args[2], nil, "roost site install "+args[0]+" --wait")
+			next := "roost site install " + args[0] + " --wait"
+			if grants, err := readGrantLog(dir, file.Root); err == nil && grants.Installed {
+				next = "roost host list --site " + file.Name
+			}
+			return writeMedium(c, settings, args[1], args[2], nil, next)
 		},
 	}
 }

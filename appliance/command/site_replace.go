@@ -37,7 +37,7 @@ func siteReplaceCommand() *cobra.Command {
 			"give the directory from roost site init, --backup, and the ADDRESS on the spare's screen.",
 		Example: "  roost site replace berlin-1 --machine WORDS --recovery-key recovery.key\n" +
 			"  roost site replace mysite 192.0.2.57 --backup mysite.backup",
-		Args: cli.Between(1, 2),
+		Args: r.flags.args(1),
 	}
 	r.flags.define(c)
 	f := c.Flags()
@@ -50,9 +50,7 @@ func siteReplaceCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		r.command, r.log = c, &progressLog{w: c.ErrOrStderr()}
 		name, remote := strings.CutPrefix(args[0], "hub:")
-		switch err := r.flags.parse(c); {
-		case err != nil:
-			return err
+		switch {
 		case !remote && r.backupFile != "":
 			return r.directly(args[0], strings.Join(args[1:], ""))
 		case len(args) > 1 || !*undo && r.flags.fingerprint == "":
@@ -163,10 +161,9 @@ func (r *replacement) undo(c *cobra.Command, hub *hubclient.Client, args []strin
 	if former == "" {
 		return fmt.Errorf("cannot undo the replacement of site %s: this computer has no record of one", s.Name)
 	}
-	if slices.Contains(s.Retired, former) { // otherwise a connected site is the old host
-		if err := r.checkSilent(ctx); err != nil {
-			return err
-		}
+	if slices.Contains(s.Retired, former) && s.listed.State == api.SiteConnected { // so it is not the old host
+		return fmt.Errorf("cannot undo the replacement of site %s: the spare is connected; turn it off, and wait until "+
+			"roost fleet sites lists the site as silent", s.Name)
 	}
 	err := confirm(c, r.flags.yes, "Changes since the replacement will be lost. Is the spare off, and will it be erased?")
 	if err != nil {
@@ -211,7 +208,10 @@ func (r *replacement) directly(path, address string) error {
 		return nil
 	}
 	r.connect = func(context.Context) (*client.Client, error) {
-		next := *own
+		next := client.Context{
+			Site: own.Site, URL: own.URL, Controllers: own.Controllers, Root: own.Root,
+			Certificate: own.Certificate, Key: own.Key,
+		}
 		if next.Retired = sortedDigests(own.Retired, r.grants.Replacement.Retired); r.backup != nil {
 			next.Controllers = slices.Concat([]string{own.URL}, own.Controllers, r.backup.Controllers)
 		}

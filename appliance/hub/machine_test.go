@@ -37,7 +37,8 @@ func planSite(t *testing.T) *fixture {
 	write(t, "fleet/fleet.yaml", "ntp: [time.example]\nproxy: {url: 'http://p.example:1', username: u, password: hush}\n")
 	f.roost("! site add shop --group shops", "--add-recovery-key")
 	f.roost("hub charter --fleet-key fleet.key --add-recovery-key recovery.key --yes", "recovery key")
-	f.roost("site add shop --group shops --config fleet", "added", "after the installation: proxy")
+	f.roost("site add shop --group shops --config fleet", "added", "Group shops is new",
+		"after the installation: proxy")
 	f.roost("site medium hub:shop edge.iso shop.iso")
 	f.roost("fleet medium edge.iso spare.iso")
 	return f
@@ -172,10 +173,13 @@ func TestSparesAreLimited(t *testing.T) {
 
 func TestRootKeys(t *testing.T) {
 	f := planSite(t)
-	old := trust.ShowKey(&must(trust.ParseKey(must(os.ReadFile("recovery.key")))).PublicKey)
-	f.roost("hub charter --fleet-key fleet.key --add-recovery-key next.key --yes --remove-recovery-key "+old, "reseal")
+	const remove = "hub charter --fleet-key fleet.key --yes --remove-recovery-key recovery.key"
+	f.roost("hub charter --fleet-key fleet.key --add-recovery-key next.key --yes", "reseal")
+	f.roost("! "+remove, "no other opens")
 	f.roost("! fleet root-key export shop shop --recovery-key next.key", "cannot decrypt")
 	f.roost("fleet root-key reseal --recovery-key recovery.key", "again: 1")
+	f.roost(remove)
+	f.roost("fleet root-key reseal --recovery-key next.key", "again: 1")
 	f.roost("! fleet root-key export shop shop --recovery-key recovery.key", "cannot decrypt")
 	f.roost("fleet root-key export shop shop --recovery-key next.key")
 	f.roost("! fleet root-key store shop next.key", "not that of site shop")
@@ -191,6 +195,7 @@ func TestRootKeys(t *testing.T) {
 	f.roost("fleet confirm shop")
 	f.roost("! fleet apply fleet --yes", "password") // it tries now, but the site has not reported its sealing key
 	f.roost("fleet remove shop --yes", "root-key export shop")
+	f.roost("! site add shop --group shops", "roost fleet readmit shop")
 	f.steal(map[string]any{"/v1/sites/shop": "/v1/sites/expired"})
 	f.roost("fleet root-key export shop later --recovery-key next.key")
 }

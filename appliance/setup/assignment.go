@@ -35,6 +35,23 @@ func (u *Uplink) Reaches(address netip.Addr) bool {
 	})
 }
 
+// InOtherSubnet reports whether a router has given the machine an IPv4 lease, and none is in the subnet of an address.
+func (m *Machine) InOtherSubnet(address netip.Prefix) (other bool) {
+	for _, u := range m.Uplinks {
+		for _, text := range u.Addresses {
+			lease, err := netip.ParsePrefix(text)
+			if err != nil || lease == address || !lease.Addr().Is4() || !address.Addr().Is4() {
+				continue
+			}
+			if lease.Contains(address.Addr()) {
+				return false
+			}
+			other = other || u.Gateway != ""
+		}
+	}
+	return other
+}
+
 // Bind returns the file of a new site for this machine, or an error if it names another. nic is the name or the MAC
 // address of the NIC for first.address, or empty. A gateway and name servers that the file omits come from DHCP.
 func (m *Machine) Bind(site *trust.SiteFile, nic string) (*trust.SiteFile, error) {
@@ -90,7 +107,8 @@ func (m *Machine) Assign(file *trust.SiteFile) (*api.Assignment, error) {
 	}
 	for _, link := range a.Config.AllLinks() {
 		if link.Kind == spec.KindEthernet && len(inventory.Select(link.Match)) == 0 {
-			return nil, fmt.Errorf("cannot use the machine: it has no NIC for %s", link.Name)
+			return nil, fmt.Errorf("cannot use the machine: it has no NIC for %s; correct the site's network",
+				link.Name)
 		}
 	}
 	err := inventory.Fits(&a.Config.Resources, m.Needs.Memory)

@@ -42,11 +42,13 @@ type Machine struct {
 	Release    api.Release    `json:"release"`    // on the medium
 	Needs      images.Needs   `json:"needs"`      // of that release
 	// Contents lists what each disk holds, by its path. It omits this machine's own interrupted installation.
-	Contents map[string][]string `json:"contents,omitempty"`
-	Uplinks  []Uplink            `json:"uplinks,omitempty"` // NICs with a link; the one with the default route is first
-	DNS      []string            `json:"dns,omitempty"`     // name servers in use
-	Time     time.Time           `json:"time"`              // by its clock
-	Proof    []byte              `json:"proof,omitempty"`   // see [Settings.Proof]
+	Contents    map[string][]string `json:"contents,omitempty"`
+	Uplinks     []Uplink            `json:"uplinks,omitempty"`     // NICs with a link; the best is first
+	DNS         []string            `json:"dns,omitempty"`         // name servers in use
+	Time        time.Time           `json:"time"`                  // by its clock
+	Root        images.Digest       `json:"root,omitempty"`        // see [Settings.Pin]
+	Controllers []string            `json:"controllers,omitempty"` // on the medium
+	Proof       []byte              `json:"proof,omitempty"`       // see [Settings.Proof]
 }
 
 // Uplink is a NIC with a link.

@@ -220,6 +220,7 @@ func (s *Server) describe(r *http.Request) (any, error) {
 		return nil, err
 	}
 	m.Time, m.Proof = time.Now(), s.config.Settings.Proof(s.public)
+	m.Root, m.Controllers = s.config.Settings.Pin(), s.config.Settings.Controllers
 	return m, keys.Requests(&m.Enrollment)
 }
 

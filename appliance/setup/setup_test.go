@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -139,6 +140,9 @@ func TestBind(t *testing.T) {
 	wantError(t, m.CheckComponents(&file.Config), "the site needs openstack")
 	_, err := m.Bind(file, "eno3")
 	wantError(t, err, "no NIC")
+	if m.InOtherSubnet(setup.SettingsOf(file).Address) || !m.InOtherSubnet(netip.MustParsePrefix("10.77.9.50/24")) {
+		t.Error("the wrong address counts as a mistake")
+	}
 	file.First.Serial = "CZ2"
 	_, err = m.Bind(file, "")
 	wantError(t, err, "serial number")

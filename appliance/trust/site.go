@@ -142,7 +142,11 @@ func (f *SiteFile) Bind(mac string) (*SiteFile, error) {
 }
 
 // anyMAC stands for the NIC of a machine that has not booted yet.
-const anyMAC = "52:54:00:00:00:01"
+const anyMAC = "02:00:5e:00:53:01"
+
+func nameNIC(text string) string {
+	return strings.ReplaceAll(text, "interface "+anyMAC, "the first controller")
+}
 
 // useAddress moves first.address to the NIC with first.mac. Without that, it only validates the address.
 func (f *SiteFile) useAddress() error {
@@ -151,8 +155,14 @@ func (f *SiteFile) useAddress() error {
 		return nil
 	}
 	if s.MAC == "" {
-		_, err := f.Bind(anyMAC)
-		return err
+		own, _ := netip.ParseAddrPort(strings.TrimPrefix(f.Controller, "https://"))
+		if p, err := netip.ParsePrefix(s.Address); err == nil && own.IsValid() && own.Addr() != p.Addr() {
+			return fmt.Errorf("cannot use site file of %s: controller and first.address must have the same address", f.Name)
+		}
+		if _, err := f.Bind(anyMAC); err != nil {
+			return errors.New(nameNIC(err.Error()))
+		}
+		return nil
 	}
 	f.Config.Interfaces = []spec.Interface{{MAC: s.MAC, Addresses: []string{s.Address}, Gateway: s.Gateway}}
 	if s.Address, s.Gateway, f.Config.Provisioning = "", "", s.MAC; api.Personality(s.Personality).RunsWorkloads() {
@@ -279,6 +289,9 @@ func (f *SiteFile) Problems() []string {
 					"NIC; move the address to a NIC, or to a bond, VLAN or bridge on one", link.Field, own))
 			}
 		}
+	}
+	for i := range problems {
+		problems[i] = nameNIC(problems[i])
 	}
 	return problems
 }

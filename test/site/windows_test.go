@@ -140,7 +140,7 @@ func (w windowsUser) installFromMedium() {
 	go machine.Serve(ctx, listener)
 	go func() { machine.SetStatus(setup.Failed, "granted "+(<-machine.Jobs()).Assignment.Disk) }()
 	words := strings.ReplaceAll(machine.Fingerprint(), " ", "-")
-	w.run(`! site install D:\stick --yes --machine `+words+" "+listener.Addr().String(), "granted /dev/sda")
+	w.run(`! site install D:\stick --yes --force --machine `+words+" "+listener.Addr().String(), "granted /dev/sda")
 }
 
 func (w windowsUser) pushImages() {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/linux"
@@ -19,6 +20,7 @@ type screen struct {
 	hub     atomic.Pointer[hubState] // nil before the first attempt
 	foreign atomic.Pointer[string]   // name of another site whose boot server responds
 	shown   []string
+	printed time.Time // of the entire text
 }
 
 type hubState struct {
@@ -26,10 +28,14 @@ type hubState struct {
 	err    error
 }
 
-// show replaces the text. The console gets all of it only if its layout has changed.
+// show replaces the text. The console gets all of it if its layout has changed, and twice a minute for
+// someone who connects later.
 func (s *screen) show(lines ...string) {
 	for i := range lines {
 		lines[i] = api.Sanitize(lines[i], 600)
+	}
+	if time.Since(s.printed) > 30*time.Second {
+		s.shown, s.printed = nil, time.Now()
 	}
 	if slices.Equal(lines, s.shown) {
 		return
