@@ -67,6 +67,7 @@ var routeClasses = map[string]pathClasses{
 			"replaceDocuments": "hub charter --force",
 		},
 		harmless: `
+			announceMachine awaitCall callMachine
 			abortCampaign acknowledgeAlarm answerCall callSite importReport issueTicket labelSite pauseCampaign
 			removeReceiver removeRelease report requestDelta resetRetired returnDocuments sendHeartbeat setReceiver
 			shelveAlarm skipSites testReceiver uploadBackup`,

@@ -43,7 +43,7 @@ func fleetConfirmCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "confirm NAME...",
 		Short: "Confirm that the intended machine has become a site",
-		Long: "Let roost fleet apply send passwords to sites that were installed without --machine. The thief of an " +
+		Long: "Allow passwords in the orders of sites that were installed without a fingerprint. The thief of an " +
 			"unused medium can become its site, so first ask someone there whether the machine's screen shows the " +
 			"site's name and the state healthy.",
 		Args: cli.Between(1, 10_000),

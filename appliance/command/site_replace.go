@@ -35,7 +35,7 @@ func siteReplaceCommand() *cobra.Command {
 			"the same computer.\n\n" +
 			"NAME or hub:NAME is a site of the fleet; its spare boots a medium from roost fleet medium. Without a hub, " +
 			"give the directory from roost site init, --backup, and the ADDRESS on the spare's screen.",
-		Example: "  roost site replace berlin-1 --machine WORDS --recovery-key recovery.key\n" +
+		Example: "  roost site replace berlin-1 --machine \"bag gem civ lau fin cer dic har\" --recovery-key recovery.key\n" +
 			"  roost site replace mysite 192.0.2.57 --backup mysite.backup",
 		Args: r.flags.args(1),
 	}

@@ -188,7 +188,8 @@ func (s *shops) replace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	line := strings.Replace(s.block("fleet/replace.md", "Replace the host", "sh")[0], "WORDS", words, 1)
+	line := s.block("fleet/replace.md", "Replace the host", "sh")[0]
+	line = strings.Replace(line, strings.Split(line, `"`)[1], words, 1)
 	if _, err := s.typeIn(ctx, "y\ny\n", line); err != nil {
 		return err
 	}

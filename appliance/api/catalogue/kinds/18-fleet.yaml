@@ -20,7 +20,8 @@
       effect: Pods, VMs, service groups and backups remain stopped on this host. Its disks keep their data.
       remedy:
         - do: Turn this host off.
-        - do: To use it again, turn the other machine off, and run roost site replace with --undo.
+        - do: To use it again, turn the other machine off, and undo the replacement.
+          run: roost site replace NAME --undo
 
     - id: change-undone
       title: Network change cut off the hub
