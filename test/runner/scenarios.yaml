@@ -405,6 +405,8 @@
        shows: "a container: VMs, volumes and images are restored in place and under new names, with UEFI variables and
                TPM; the destroyed site returns on a blank host, and its VMs start only with their data; a guest that
                wrote during the backup has every record"}
+    - {name: replace, limit: 50m, tests: [TestReplace],
+       shows: "one command replaces a container without a hub, and its VM runs again with every saved record"}
     - {name: local, limit: 50m, tests: [TestLocalRestore],
        shows: "a container without Ceph: local disks with UEFI variables and TPM, and images in files, are restored in
                place, beside the original, and on a blank host"}

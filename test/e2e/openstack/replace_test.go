@@ -1,0 +1,60 @@
+package openstack
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"regexp"
+	"testing"
+
+	"roost/appliance/lab"
+)
+
+// TestReplace replaces the host of a VM that writes during its backup, without a hub.
+func TestReplace(t *testing.T) {
+	s := start(t, "openstack/replace")
+	s.Build("1", "cloud-ceph")
+	s.MakeSingle(lab.Spec{Disks: []int64{20 << 30}},
+		"--personality", "all-in-one", "--openstack", "--ceph", s.Disk(1), "--ceph-copies", "1")
+	s.BringUp(append(cloudComponents(), "ceph")...)
+	s.Step("start an S3 server outside the site", s.StartS3)
+	s.Step("declare a network", func(ctx context.Context) error {
+		return s.configureOpenStack(ctx, `{"networks": {"yard": {"subnet": "192.168.9.0/24"}}}`)
+	})
+	l := &ledger{site: s}
+	s.Step("a VM writes numbered records", l.create)
+	s.Step("back it up", func(ctx context.Context) error { return inOrder(ctx, s.EnableBackups, l.backUp) })
+	s.Step("replace the host by a spare with another NIC and disk", s.replaceHost)
+	s.Step("the VM runs, and finds every record that it had written before the backup", l.check)
+}
+
+func (s *site) replaceHost(ctx context.Context) (err error) {
+	iso, medium := s.Path("release.iso"), s.Path("spare.iso")
+	err = cmp.Or(s.Controller.SetCable(false), s.Controller.PowerOff(), s.Controller.Remove(),
+		s.ExportBackup(ctx, "site/demo", s.Path("saved")),
+		s.Roost(ctx, "image", "iso", s.Depot("1"), iso, "--release", s.Digest("1")),
+		s.Roost(ctx, "site", "medium", s.Path("site"), iso, medium), os.Remove(iso))
+	if err != nil {
+		return err
+	}
+	s.Controller, err = s.Lab.Add(lab.Spec{
+		Name: "spare", Kind: lab.Container, Medium: medium, Disks: []int64{24 << 30}, Memory: 8 << 30,
+	})
+	if err != nil {
+		return err
+	}
+	var found [][]byte
+	err = cmp.Or(s.Controller.PowerOn(ctx), s.Eventually(ctx, func() error {
+		console, _ := os.ReadFile(s.Controller.ConsoleLog())
+		if found = regexp.MustCompile(`Fingerprint +([a-z ]+)\r`).FindSubmatch(console); found == nil {
+			return errors.New("the spare shows no fingerprint")
+		}
+		return nil
+	}))
+	if err != nil {
+		return err
+	}
+	return s.Roost(ctx, "site", "replace", s.Path("site"), "--backup", s.Path("saved", "site.backup"),
+		"--machine", string(found[1]), "--old-host-is-off", "--yes", "--wait")
+}
