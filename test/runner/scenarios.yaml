@@ -552,7 +552,7 @@
        packages: [./test/wine, ./test/site, ./appliance/backup/export],
        tests: [TestMacOSCompiles, TestWindowsFiles, TestWindows, TestWindowsExport],
        shows: "roost.exe under Wine operates a site and a hub, and exports backups; roost for macOS is only compiled"}
-    - {name: dist, tier: qualify, limit: 60m,
+    - {name: dist, tier: qualify, limit: 60m, after: kubernetes-build,
        packages: [./test/e2e/site], tests: [TestDist],
        shows: "make dist writes signed files without private keys; its package and archives install and update a site"}
     - {name: cloud, tier: soak, limit: 40m, after: kubernetes-build,
