@@ -386,15 +386,19 @@ func labCommand(name string) string {
 	return "roost lab --name " + name
 }
 
-// firmwareKeys reads the signature lists of a key set.
-func firmwareKeys(dir string) (*lab.Keys, error) {
-	set, err := keys.Open(dir)
-	if err != nil {
-		return nil, err
+// firmwareKeys reads the signature lists of a key set, or of its exported public keys.
+func firmwareKeys(dir string) (_ *lab.Keys, err error) {
+	read := func(use string) ([]byte, error) { return os.ReadFile(filepath.Join(dir, use+".esl")) }
+	if _, err := read(keys.DB); err != nil {
+		set, err := keys.Open(dir)
+		if err != nil {
+			return nil, err
+		}
+		read = set.SignatureList
 	}
 	k := &lab.Keys{}
 	for use, list := range map[string]*[]byte{keys.PK: &k.PK, keys.KEK: &k.KEK, keys.DB: &k.DB} {
-		if *list, err = set.SignatureList(use); err != nil {
+		if *list, err = read(use); err != nil {
 			return nil, err
 		}
 	}
