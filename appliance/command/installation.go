@@ -150,6 +150,9 @@ func inService(ctx context.Context, connect func(context.Context) (*client.Clien
 	}
 	defer site.Close()
 	hosts, _, err := site.Hosts(ctx)
+	if api.Denied.In(err) { // the root key may not list hosts, but the site has responded
+		return nil
+	}
 	serves := func(h api.Host) bool { return h.Phase == api.InService && cmp.Or(id, h.ID) == h.ID }
 	if err == nil && !slices.ContainsFunc(hosts, serves) {
 		return errors.New("its controller has not reported yet")
