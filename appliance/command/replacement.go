@@ -116,7 +116,7 @@ func (r *replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Ver
 		return nil, "", err
 	}
 	first := trust.Selector{Name: r.backup.Host, Personality: string(o.Personality), Wipe: r.flags.wipe}
-	choice := setup.DiskChoice{System: r.flags.disk, Ceph: r.cephDisks, Wipe: r.flags.wipe}
+	choice := setup.DiskChoice{System: r.flags.disk, Ceph: r.cephDisks, Wipe: r.flags.wipe, Former: o.Disk}
 	if first.Disk, config.Ceph, err = m.MapDisks(config, &o.Hardware, choice); err != nil {
 		return nil, "", err
 	}

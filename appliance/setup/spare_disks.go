@@ -17,6 +17,7 @@ type DiskChoice struct {
 	System string
 	Ceph   []string // in the order of ceph.disks
 	Wipe   bool     // those in Ceph may contain data
+	Former string   // the former machine's system disk
 }
 
 // MapDisks returns the system disk of this machine, and the Ceph settings of a former one with the disks of this one.
@@ -57,7 +58,7 @@ func (m *Machine) MapDisks(c *spec.Config, former *api.Inventory, choice DiskCho
 		}
 		take(old[min(n, len(old)-1)], i)
 	}
-	system, err := systemdisk.Choose(&api.Inventory{Disks: free}, &spec.Config{}, choice.System, m.Needs.Disk)
+	system, err := m.chooseSystem(free, choice, former)
 	if err != nil || c.Ceph == nil {
 		return system, nil, err
 	}
@@ -78,4 +79,20 @@ func (m *Machine) MapDisks(c *spec.Config, former *api.Inventory, choice DiskCho
 		take(d, i)
 	}
 	return system, &ceph, nil
+}
+
+// chooseSystem prefers a disk of about the former size, because the smallest one may be meant for Ceph.
+func (m *Machine) chooseSystem(free []api.Disk, choice DiskChoice, former *api.Inventory) (string, error) {
+	if i := slices.IndexFunc(former.Disks, func(d api.Disk) bool { return d.HasName(choice.Former) }); i >= 0 &&
+		choice.Former != "" {
+		size := former.Disks[i].Size
+		alike := slices.DeleteFunc(slices.Clone(free), func(d api.Disk) bool {
+			return max(d.Size-size, size-d.Size) > size/10
+		})
+		disk, err := systemdisk.Choose(&api.Inventory{Disks: alike}, &spec.Config{}, choice.System, m.Needs.Disk)
+		if err == nil {
+			return disk, nil
+		}
+	}
+	return systemdisk.Choose(&api.Inventory{Disks: free}, &spec.Config{}, choice.System, m.Needs.Disk)
 }

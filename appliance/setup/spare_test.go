@@ -142,3 +142,14 @@ func TestMapDisks(t *testing.T) {
 		}
 	}
 }
+
+func TestSystemDiskLargerThanCephDisk(t *testing.T) {
+	old := &api.Inventory{Disks: []api.Disk{{Path: "/dev/sda", Size: 1000}, {Path: "/dev/sdb", Size: 480}}}
+	m, c := &setup.Machine{}, &spec.Config{}
+	m.Enrollment.Inventory.Disks = []api.Disk{{Path: "/dev/vda", Size: 512}, {Path: "/dev/vdb", Size: 960}}
+	c.Ceph = &spec.Ceph{Disks: []spec.CephDisk{{Path: "/dev/sdb"}}}
+	system, ceph, err := m.MapDisks(c, old, setup.DiskChoice{Former: "/dev/sda"})
+	if err != nil || system != "/dev/vdb" || ceph.Disks[0].Path != "/dev/vda" {
+		t.Errorf("got %s, %+v, %v", system, ceph, err)
+	}
+}
