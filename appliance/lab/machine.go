@@ -54,7 +54,8 @@ type Spec struct {
 	MediumFirst bool `json:"mediumFirst,omitempty"`
 	Screen      bool `json:"screen,omitempty"` // the VM has a display, for [Machine.Screenshot]
 
-	Clock time.Time `json:"clock,omitzero"` // of a VM's RTC at each power-on; the default is the present
+	CDROM string    `json:"cdrom,omitempty"` // stored by release 0.3; it becomes a Medium of the kind [SATACD]
+	Clock time.Time `json:"clock,omitzero"`  // of a VM's RTC at each power-on; the default is the present
 
 	Root Root `json:"root"` // what a container runs, from Lab.Unpack
 	// size in bytes of each data disk; those of a VM are virtio disks with the serial NAME-diskN
@@ -97,6 +98,9 @@ func (s Spec) withDefaults() Spec {
 	}
 	if s.DiskKind == "" {
 		s.DiskKind = "virtio"
+	}
+	if s.CDROM != "" {
+		s.Medium, s.MediumKind, s.CDROM = s.CDROM, SATACD, ""
 	}
 	if s.Medium != "" && s.MediumKind == "" {
 		s.MediumKind = USBStick
