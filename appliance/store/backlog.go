@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/metadata"
 
 	"roost/appliance/api"
 )
@@ -30,7 +32,8 @@ func (s *Store) changes(ctx context.Context, after int64, each func(events []api
 		b := &backlog{more: make(chan struct{}, 1), decrypt: func(record, value []byte) ([]byte, error) {
 			return s.vault.decrypt(ctx, record, value)
 		}}
-		subscription, cancel := context.WithCancel(ctx)
+		// Watches with equal metadata share a stream, which deadlocks in process if about 20 are canceled at once.
+		subscription, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, "watch", rand.Text()))
 		filled := make(chan struct{})
 		go func() {
 			defer close(filled)

@@ -4,6 +4,10 @@ import (
 	"errors"
 	"testing"
 
+	"context"
+	"roost/appliance/api"
+	"sync"
+
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -43,5 +47,35 @@ func TestBacklogIsBounded(t *testing.T) {
 		if b.events != 0 || b.bytes != 0 {
 			t.Errorf("%s: %d changes of %d bytes are left of none", name, b.events, b.bytes)
 		}
+	}
+}
+
+// TestCancelManyWatches ends many watches at once, as a failover does. It hangs if they share a stream.
+func TestCancelManyWatches(t *testing.T) {
+	s, err := Open(t.Context(), Config{Dir: t.TempDir(), Name: "one"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	_, err = s.Update(t.Context(), func(tx *Tx) error { Hosts().Put(tx, &api.Host{ID: "a"}); return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 5 {
+		ctx, cancel := context.WithCancel(t.Context())
+		var started, running sync.WaitGroup
+		for range 200 {
+			started.Add(1)
+			done := sync.OnceFunc(started.Done)
+			running.Go(func() {
+				defer done()
+				if err := s.changes(ctx, 0, func([]api.Event) error { done(); return nil }); ctx.Err() == nil {
+					t.Errorf("a watch has ended early: %v", err)
+				}
+			})
+		}
+		started.Wait()
+		cancel()
+		running.Wait()
 	}
 }
