@@ -109,6 +109,9 @@ type Updater struct {
 	Addons Addons
 	// Accept, if set, returns why a release with this declaration cannot run on the host, or nil.
 	Accept func(d *images.Declaration, rollback bool) error
+	// BeforeFirmwareChange, if set, must succeed before a change to what the firmware measures into PCR 7 or 14, so
+	// that the next boot can still unseal the state partition.
+	BeforeFirmwareChange func(ctx context.Context, reason string) error
 	// KeepUntil, if set, returns a time before which the snapshot is kept, even after its grace period.
 	KeepUntil func() time.Time
 	// Expect, if set, is called whenever Run makes progress, with the deadline for the next call. 0 means that Run is
