@@ -77,7 +77,8 @@ func metricsReference() ([]byte, error) {
 const portsIntroduction = `# Ports
 
 These are the ports on which hosts listen, by the recipe part that declares them. Every shipped recipe has the parts
-network and roostd. Ports marked as loopback are not reachable from the network. Hosts have no firewall.
+network and roostd. Ports marked as loopback are not reachable from the network. The column From names the
+[clients that the host firewall admits](../operate/firewall.md#declared-ports).
 
 All hosts and operators connect to TCP port 7443 of the controllers. Controllers and witnesses also connect to each other
 at TCP port 7444. At the site addresses, the active controller also forwards the ports of the Kubernetes API, Ingress,
@@ -103,19 +104,19 @@ func portsReference() ([]byte, error) {
 			return nil, err
 		}
 		if len(part.Ports) > 0 {
-			fmt.Fprintf(page, "\n## %s\n\n| Port | Protocol | Listens on | Unit | Purpose |\n|---|---|---|---|---|\n",
+			fmt.Fprintf(page, "\n## %s\n\n| Port | Protocol | From | Unit | Purpose |\n|---|---|---|---|---|\n",
 				strings.TrimSuffix(filepath.Base(name), ".yaml"))
 		}
 		for _, node := range part.Ports {
 			p := struct {
-				Port, Protocol, Unit string
-				Local                bool
-			}{Protocol: "tcp"}
+				Port, Protocol, Unit, From string
+				Local                      bool
+			}{Protocol: "tcp", From: "any"}
 			purpose := strings.TrimPrefix(node.LineComment, "# ")
 			if err := node.Decode(&p); err != nil || purpose == "" {
 				return nil, fmt.Errorf("%s:%d: want a port with its purpose as a comment: %v", name, node.Line, err)
 			}
-			scope := map[bool]string{false: "network", true: "loopback"}[p.Local]
+			scope := map[bool]string{false: p.From, true: "loopback"}[p.Local]
 			fmt.Fprintf(page, "| %s | %s | %s | `%s` | %s |\n", p.Port, strings.ToUpper(p.Protocol), scope, p.Unit,
 				purpose)
 		}

@@ -121,6 +121,9 @@ func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.Fil
 		}
 		files = append(files, file(images.ComponentsPath, components))
 	}
+	if len(r.Ports) > 0 {
+		files = append(files, file(images.PortsPath, portsFile(r)))
+	}
 	services, err := serviceFiles(r, file)
 	if err != nil {
 		return nil, err

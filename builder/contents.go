@@ -68,11 +68,24 @@ func describeLayer(r *recipe.Recipe, l *lock.Lock, layer, name, of string) image
 	}
 	for _, p := range r.Ports {
 		if r.LayerOf(p.At) == layer {
-			c.Ports = append(c.Ports, images.Port{Number: p.Number, Last: p.Last, Protocol: p.Protocol,
-				Unit: p.Unit, Local: p.Local})
+			c.Ports = append(c.Ports, describePort(p))
 		}
 	}
 	return c
+}
+
+func describePort(p recipe.Port) images.Port {
+	return images.Port{Number: p.Number, Last: p.Last, Protocol: p.Protocol, Unit: p.Unit, Local: p.Local, From: p.From}
+}
+
+// portsFile lists the ports of all recipe files, including those that declare no component.
+func portsFile(r *recipe.Recipe) []byte {
+	var list []images.Port
+	for _, p := range r.Ports {
+		list = append(list, describePort(p))
+	}
+	b, _ := json.Marshal(list) // plain structs always marshal
+	return append(b, '\n')
 }
 
 // programVersion returns the version of a program's first module. A program built from local sources has none.
@@ -252,6 +265,8 @@ func WriteContents(w io.Writer, c *images.Contents) error {
 			where := ""
 			if p.Local {
 				where = " (loopback only)"
+			} else if p.From != "" {
+				where = " (from " + p.From + ")"
 			}
 			fmt.Fprintf(t, "%s\t%s\t%s%s\n", p, x.Name, p.Unit, where)
 		}

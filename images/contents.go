@@ -52,7 +52,22 @@ type Port struct {
 	Protocol string `json:"protocol"`       // tcp, udp
 	Unit     string `json:"unit,omitempty"`
 	Local    bool   `json:"local,omitempty"` // on the loopback interface only
+	From     string `json:"from,omitempty"`  // clients that the host firewall admits; empty: FromAny
 }
+
+// PortsPath is the file in an image that lists all ports of its recipe as JSON.
+const PortsPath = "/usr/lib/roost/ports.json"
+
+// Clients of a [Port]. All include the site's hosts, and all but FromHosts include its pods.
+const (
+	FromAny          = "any"
+	FromHosts        = "hosts"
+	FromPods         = "pods"
+	FromSubnets      = "subnets"      // the site's internal networks
+	FromManagement   = "management"   // the setting firewall.management
+	FromStorage      = "storage"      // the setting firewall.storage
+	FromProvisioning = "provisioning" // the subnet with that role, or any if there is none
+)
 
 // Range returns the first and the last port.
 func (p Port) Range() (first, last int) { return p.Number, max(p.Number, p.Last) }

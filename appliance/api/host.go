@@ -112,6 +112,9 @@ type HostStatus struct {
 	BootID     string      `json:"bootID,omitempty"` // boot ID of the running kernel
 	Boots      []time.Time `json:"boots,omitempty"`  // times of the last three unplanned restarts
 
+	// Source address of the host's reports, if it is not one of its own.
+	NATAddress string `json:"natAddress,omitempty"`
+
 	// PublicKey is the node key in PKIX form. Only controllers that can read encrypted records report it.
 	PublicKey []byte    `json:"publicKey,omitempty"`
 	Vitals    *Vitals   `json:"vitals,omitempty"`   // memory use and boot times; updated together with lastSeen

@@ -72,7 +72,7 @@ type Interface struct {
 // the host before applying. It must accept everything that released versions have stored; stricter rules belong in
 // [Config.Problems].
 func (c *Config) Validate() error {
-	if err := cmp.Or(CheckName(c.Hostname), c.validateNetworkDefaults()); err != nil {
+	if err := cmp.Or(CheckName(c.Hostname), c.validateNetworkDefaults(), c.Firewall.validate()); err != nil {
 		return err
 	}
 	if c.Network != nil || len(c.SubnetAddresses) > 0 {

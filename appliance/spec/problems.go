@@ -27,7 +27,7 @@ func (c *Config) Problems() (problems []string) {
 		add(i.checkGateway(), "gateway %s (interfaces)", i.Gateway)
 		add(i.checkMTU(), "MTU %d of interface %s", i.MTU, i.MAC)
 	}
-	problems = slices.Concat(problems, c.linkProblems(), c.cloudProblems())
+	problems = slices.Concat(problems, c.linkProblems(), c.cloudProblems(), c.firewallProblems())
 	for _, server := range c.DNS {
 		add(checkNameServer(server), "name server %q (dns)", server)
 	}

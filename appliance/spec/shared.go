@@ -12,6 +12,9 @@ type Shared struct {
 	// NetworkDefaults selects what omitted fields of network mean: the same as in netplan, or as in release 0.3. New
 	// sites have netplan, and earlier ones legacy, which is not shown. Omit it to keep the stored value.
 	NetworkDefaults string `json:"networkDefaults,omitempty" enum:"netplan,legacy"`
+	// Firewall filters the traffic to hosts. New sites enforce it. Only an admin can change it. Omit it to keep the
+	// stored section; {} removes it.
+	Firewall *Firewall `json:"firewall,omitempty" title:"Firewall"`
 	// DNS is the list of name servers, as IP addresses. If empty, hosts use those offered by DHCP.
 	DNS []string `json:"dns,omitempty" title:"Name servers" example:"[10.77.0.1]"`
 	// SearchDomains are the domains in which hosts look up names without a dot.
@@ -36,5 +39,5 @@ type Shared struct {
 // HasNewSettings reports whether any setting is used that a host of an earlier release accepts, but does not store.
 func (s *Shared) HasNewSettings() bool {
 	return len(s.UsedSettings())+len(s.SearchDomains)+len(s.KernelAddons) > 0 || s.OpenStack.UsesHardware() ||
-		s.Kubernetes.setsExposure()
+		s.Kubernetes.setsExposure() || s.Firewall != nil
 }

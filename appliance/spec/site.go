@@ -110,6 +110,9 @@ func (s *SiteConfig) ClearSections(have *SiteConfig) {
 	if s.NetworkDefaults == "" && have.NetworkDefaults != "" {
 		s.NetworkDefaults = LegacyDefaults
 	}
+	if s.Firewall == nil && have.Firewall != nil {
+		s.Firewall = &Firewall{}
+	}
 	if s.Fencing == nil && have.Fencing != nil {
 		s.Fencing = &Fencing{}
 	}

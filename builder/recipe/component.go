@@ -152,5 +152,6 @@ type Port struct {
 	Protocol string   `json:"protocol"`       // "tcp" or "udp"
 	Unit     string   `json:"unit,omitempty"`
 	Local    bool     `json:"local,omitempty"` // only on the loopback interface
+	From     string   `json:"from,omitempty"`  // clients that the host firewall admits
 	At       Position `json:"-"`
 }

@@ -633,7 +633,7 @@ keys:
     list: true
     doc: >-
       The ports that the image listens on. `roost image inspect` lists them, and Kubernetes services of type
-      LoadBalancer cannot take a component's ports. An entry is not a firewall rule.
+      LoadBalancer cannot take a component's ports. The [host firewall](../operate/firewall.md) opens them.
     keys:
       - name: port
         type: string
@@ -643,10 +643,15 @@ keys:
       - {name: protocol, type: string, values: [tcp, udp], default: tcp, doc: The transport protocol.}
       - {name: unit, type: string, pattern: unit, doc: The unit that listens.}
       - {name: local, type: boolean, default: false, doc: The unit listens on the loopback interface only.}
+      - name: from
+        type: string
+        values: [any, hosts, pods, subnets, management, storage, provisioning]
+        default: any
+        doc: The [clients](../operate/firewall.md#declared-ports) that the host firewall admits.
     example: |
       ports:
         - {port: 8080, protocol: tcp, unit: hello.service, local: true}
-        - {port: 6800-7568, unit: "ceph-osd@.service"}
+        - {port: 6800-7568, unit: "ceph-osd@.service", from: storage}
 
   - name: services
     type: object

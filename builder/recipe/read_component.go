@@ -279,6 +279,10 @@ func (d *decoder) ports(n *yaml.Node) (list []Port) {
 				p.Unit, _ = d.matching(n, "unit", unitPattern, "a full unit name, like \"ssh.service\"")
 			}},
 			field{"local", func(n *yaml.Node) { p.Local = d.boolean(n, "local") }},
+			field{"from", func(n *yaml.Node) {
+				p.From, _ = d.choice(n, "from",
+					"any", "hosts", "pods", "subnets", "management", "storage", "provisioning")
+			}},
 		)
 		if d.require(n, seen, "port", "port") && p.Number > 0 {
 			list = append(list, p)

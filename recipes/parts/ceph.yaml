@@ -52,13 +52,13 @@ state:
   - {path: /var/lib/ceph/tmp, owner: ceph, mode: 0750, rollback: drop}
   - {path: /var/log/ceph, owner: ceph, mode: 0750}
 ports:
-  - {port: 123, protocol: udp, unit: chrony.service}  # NTP, on controllers if there are several
-  - {port: 3300, unit: "ceph-mon@.service"}       # Ceph monitor (msgr2), for all Ceph clients and daemons
-  - {port: 6789, unit: "ceph-mon@.service"}       # Ceph monitor (msgr1)
+  - {port: 123, protocol: udp, unit: chrony.service, from: subnets}  # NTP, on controllers if there are several
+  - {port: 3300, unit: "ceph-mon@.service", from: storage}      # Ceph monitor (msgr2), for all Ceph clients and daemons
+  - {port: 6789, unit: "ceph-mon@.service", from: storage}           # Ceph monitor (msgr1)
   # the first free ports, eight per OSD; also for the manager and metadata servers
-  - {port: 6800-7568, unit: "ceph-osd@.service"}  # OSDs, manager and MDS: the first free ports, eight for each disk
-  - {port: 7480, unit: "ceph-radosgw@.service"}   # S3 over TLS
-  - {port: 9283, unit: "ceph-mgr@.service"}       # Prometheus metrics of Ceph, without TLS or authentication
+  - {port: 6800-7568, unit: "ceph-osd@.service", from: storage}  # OSDs, manager and MDS: the first free ports, eight for each disk
+  - {port: 7480, unit: "ceph-radosgw@.service"}                      # S3 over TLS
+  - {port: 9283, unit: "ceph-mgr@.service", from: management}  # Prometheus metrics of Ceph, without TLS or authentication
 sysctl:
   fs.aio-max-nr: 1048576
   kernel.pid_max: 4194304

@@ -127,11 +127,11 @@ state:
   - {path: /var/log/containers}
 ports:
   - {port: 2379, unit: roost-control.service, local: true}             # the site's store, for the API server
-  - {port: 6443, unit: kube-apiserver.service}                         # Kubernetes API, for nodes, pods and users
+  - {port: 6443, unit: kube-apiserver.service, from: management}       # Kubernetes API, for nodes, pods and users
   - {port: 6444, unit: kube-api-proxy.service, local: true}            # proxy to the API servers, for this node
   - {port: 10248, unit: kubelet.service, local: true}                  # kubelet health
   - {port: 10249, unit: kube-proxy.service, local: true}               # kube-proxy metrics
-  - {port: 10250, unit: kubelet.service}                               # kubelet API, for the API servers
+  - {port: 10250, unit: kubelet.service, from: pods}                   # kubelet API, for the API servers
   - {port: 10251, unit: roostd.service, local: true}                   # the metrics API, for the API server
   - {port: 10252, unit: roostd.service, local: true}                   # relay to the site's registry, for containerd
   - {port: 10256, unit: kube-proxy.service, local: true}               # kube-proxy health

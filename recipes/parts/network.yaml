@@ -50,7 +50,7 @@ files:
       HostKey /var/lib/roost/identity/ssh_host_ed25519_key
       AuthorizedKeysFile /etc/ssh/authorized_keys.d/%u
 ports:
-  - {port: 22, unit: ssh.service}                                           # SSH
+  - {port: 22, unit: ssh.service, from: management}                         # SSH
   - {port: 53, unit: systemd-resolved.service, local: true}                 # DNS stub resolver
   - {port: 53, protocol: udp, unit: systemd-resolved.service, local: true}  # DNS stub resolver
   - {port: 68, protocol: udp, unit: systemd-networkd.service}               # DHCP replies

@@ -214,11 +214,11 @@ state:
 users:
   - {name: openvswitch}
 ports:
-  - {port: 5673, unit: openstack-relay-client.service, local: true}  # RabbitMQ on the control plane's host
-  - {port: 5900-6078, unit: openstack-libvirt.service}               # the console of each VM, with mutual TLS
-  - {port: 6081, protocol: udp, unit: openstack-ovs-switch.service}  # Geneve tunnels between hypervisors
-  - {port: 16514, unit: openstack-libvirt.service}                   # libvirt, for migrations, with mutual TLS
-  - {port: 49152-49215, unit: openstack-libvirt.service}             # the memory of migrating VMs, with mutual TLS
+  - {port: 5673, unit: openstack-relay-client.service, local: true}               # RabbitMQ on the control plane's host
+  - {port: 5900-6078, unit: openstack-libvirt.service, from: hosts}            # the console of each VM, with mutual TLS
+  - {port: 6081, protocol: udp, unit: openstack-ovs-switch.service, from: hosts}  # Geneve tunnels between hypervisors
+  - {port: 16514, unit: openstack-libvirt.service, from: hosts}               # libvirt, for migrations, with mutual TLS
+  - {port: 49152-49215, unit: openstack-libvirt.service, from: hosts}     # the memory of migrating VMs, with mutual TLS
 sysctl:
   fs.aio-max-nr: 1048576
 files:

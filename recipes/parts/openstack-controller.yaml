@@ -63,21 +63,21 @@ users:
   - {name: horizon}
 # All services except the front end listen on sockets or on the loopback interface.
 ports:
-  - {port: 443, unit: openstack-front.service}                 # Horizon
-  - {port: 4369, unit: openstack-queue.service, local: true}   # Erlang port mapper
-  - {port: 5000, unit: openstack-front.service}                # Keystone
-  - {port: 5671, unit: openstack-relay-server.service}         # RabbitMQ, for hypervisors, with mutual TLS
-  - {port: 5672, unit: openstack-queue.service, local: true}   # RabbitMQ
+  - {port: 443, unit: openstack-front.service}                          # Horizon
+  - {port: 4369, unit: openstack-queue.service, local: true}            # Erlang port mapper
+  - {port: 5000, unit: openstack-front.service}                         # Keystone
+  - {port: 5671, unit: openstack-relay-server.service, from: hosts}     # RabbitMQ, for hypervisors, with mutual TLS
+  - {port: 5672, unit: openstack-queue.service, local: true}            # RabbitMQ
   - {port: 6079, unit: openstack-nova-novncproxy.service, local: true}  # noVNC backend
-  - {port: 6080, unit: openstack-front.service}                # noVNC, for browsers
-  - {port: 6642, unit: openstack-relay-server.service}         # OVN, for hypervisors, with mutual TLS
-  - {port: 8774, unit: openstack-front.service}                # Nova
-  - {port: 8775, unit: openstack-front.service}                # Nova metadata, for the metadata agent
-  - {port: 8776, unit: openstack-front.service}                # Cinder
-  - {port: 8778, unit: openstack-front.service}                # Placement
-  - {port: 9292, unit: openstack-front.service}                # Glance
-  - {port: 9696, unit: openstack-front.service}                # Neutron
-  - {port: 25672, unit: openstack-queue.service, local: true}  # RabbitMQ distribution
+  - {port: 6080, unit: openstack-front.service}                         # noVNC, for browsers
+  - {port: 6642, unit: openstack-relay-server.service, from: hosts}     # OVN, for hypervisors, with mutual TLS
+  - {port: 8774, unit: openstack-front.service}                         # Nova
+  - {port: 8775, unit: openstack-front.service, from: hosts}            # Nova metadata, for the metadata agent
+  - {port: 8776, unit: openstack-front.service}                         # Cinder
+  - {port: 8778, unit: openstack-front.service}                         # Placement
+  - {port: 9292, unit: openstack-front.service}                         # Glance
+  - {port: 9696, unit: openstack-front.service}                         # Neutron
+  - {port: 25672, unit: openstack-queue.service, local: true}           # RabbitMQ distribution
 files:
   # Workers that use less memory than the stock programs: one process each instead of two.
   - path: /usr/lib/roost/openstack/nova-workers

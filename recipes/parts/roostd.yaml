@@ -384,17 +384,17 @@ units:
       [Install]
       WantedBy=multi-user.target
 ports:
-  - {port: 67, protocol: udp, unit: roost-control.service}    # DHCP, on the active controller
-  - {port: 69, protocol: udp, unit: roost-control.service}    # TFTP, on the active controller
-  - {port: 319-320, protocol: udp, unit: roost-ptp4l.service} # PTP, if it is configured
-  - {port: 547, protocol: udp, unit: roost-control.service}   # DHCPv6, on the active controller
-  - {port: 4011, protocol: udp, unit: roost-control.service}  # proxyDHCP, on the active controller
-  - {port: 7443, unit: roost-control.service}                 # REST API, web console and depot, on controllers
-  - {port: 7444, unit: roost-control.service}                 # the store, among controllers and witnesses
-  - {port: 7445, protocol: udp, unit: roost-guard.service}    # heartbeats between hosts and voters
-  - {port: 7446, unit: roostd.service}                        # between hosts, only during roost site verify
-  - {port: 7446, protocol: udp, unit: roostd.service}         # between hosts, only during roost site verify
-  - {port: 8069, unit: roost-control.service}                 # HTTP boot, on the active controller
+  - {port: 67, protocol: udp, unit: roost-control.service}                        # DHCP, on the active controller
+  - {port: 69, protocol: udp, unit: roost-control.service, from: provisioning}    # TFTP, on the active controller
+  - {port: 319-320, protocol: udp, unit: roost-ptp4l.service}                     # PTP, if it is configured
+  - {port: 547, protocol: udp, unit: roost-control.service}                       # DHCPv6, on the active controller
+  - {port: 4011, protocol: udp, unit: roost-control.service, from: provisioning}  # proxyDHCP, on the active controller
+  - {port: 7443, unit: roost-control.service, from: management}        # REST API, web console and depot, on controllers
+  - {port: 7444, unit: roost-control.service, from: hosts}                  # the store, among controllers and witnesses
+  - {port: 7445, protocol: udp, unit: roost-guard.service, from: subnets}         # heartbeats between hosts and voters
+  - {port: 7446, unit: roostd.service, from: hosts}                       # between hosts, only during roost site verify
+  - {port: 7446, protocol: udp, unit: roostd.service, from: hosts}        # between hosts, only during roost site verify
+  - {port: 8069, unit: roost-control.service, from: provisioning}                 # HTTP boot, on the active controller
 gates:
   - {name: units, kind: units}
   - {name: controller, kind: controller}
