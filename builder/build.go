@@ -107,12 +107,17 @@ func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.Fil
 	if err != nil {
 		return nil, err
 	}
+	signers, err := json.Marshal(set.Signers())
+	if err != nil {
+		return nil, err
+	}
 	file := func(path string, content []byte) recipe.File {
 		return recipe.File{Path: path, Mode: 0o644, Owner: "root", Group: "root", Content: content}
 	}
 	files := []recipe.File{
 		file("/usr/lib/roost/trust/release.pub", public),
 		file("/usr/lib/roost/release.json", append(stamp, '\n')),
+		file(images.SignersPath, append(signers, '\n')),
 	}
 	if len(r.Components)+len(r.State) > 0 {
 		components, err := componentsFile(r, l)

@@ -45,6 +45,9 @@ type Release struct {
 	Declaration *Declaration `json:"declaration,omitempty"` // nil in releases of earlier builders
 
 	Addons Addons `json:"addons,omitempty"` // kernel arguments that a host can select
+
+	Signers    *Signers    `json:"signers,omitempty"`    // nil in releases of earlier builders
+	KeyUpdates []KeyUpdate `json:"keyUpdates,omitempty"` // from all rotations of the Secure Boot key
 }
 
 // Part is one file of a release. Size and Digest describe the file as used (uncompressed); the descriptor in the

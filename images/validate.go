@@ -48,6 +48,8 @@ func (r *Release) Validate() error {
 	add("units", validateUnits(r.Units))
 	add("declaration", r.Declaration.validate())
 	add("addons", r.Addons.validate(r.CommandLine))
+	add("signers", r.Signers.validate())
+	add("keyUpdates", validateKeyUpdates(r.KeyUpdates))
 	for _, driver := range r.Drivers {
 		add("drivers", validateWord(driver))
 	}

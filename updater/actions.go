@@ -380,6 +380,7 @@ func (u *Updater) machine(ctx context.Context) (Machine, error) {
 			return err
 		}
 		m.Running.Declaration = cmp.Or(m.Running.Declaration, u.Declaration) // recorded when it becomes the fallback
+		m.Running.Signers = cmp.Or(m.Running.Signers, u.Signers)
 		m.Fallback = fallback(esp, state, m, list)
 		m.ESPSpace, err = esp.Available(ukiOf(m.Running))
 		return err

@@ -207,7 +207,8 @@ func target(r Request) *Target {
 	}
 	return &Target{
 		Installed: slot.Installed{Manifest: r.Manifest, Name: release.Name, Version: release.Version,
-			RootHash: release.RootHash, UKI: release.UKI, File: file, Declaration: release.Declaration},
+			RootHash: release.RootHash, UKI: release.UKI, File: file, Declaration: release.Declaration,
+			Signers: release.Signers},
 		Reference: r.Reference, Root: release.Root, Verity: release.Verity, Update: release.Update,
 		Gates: release.Gates,
 	}

@@ -105,6 +105,8 @@ type Updater struct {
 	FirstGates []images.Gate
 	// Declaration is that of the running release. Its record has none if an earlier release installed it.
 	Declaration *images.Declaration
+	// Signers are those of the running release. Start adds them to its record.
+	Signers *images.Signers
 	// Addons is needed only by ReconcileAddons.
 	Addons Addons
 	// Accept, if set, returns why a release with this declaration cannot run on the host, or nil.
@@ -153,6 +155,9 @@ func (u *Updater) Start(ctx context.Context) error {
 	u.state, u.wake = state, make(chan struct{}, 1)
 	u.mu.Unlock()
 	u.saved.Store(state.Saved)
+	if err := u.recordSigners(ctx); err != nil {
+		u.Log.Warn("cannot record the signers of the running release", "error", err)
+	}
 	started, err := u.started(ctx, state)
 	if err != nil {
 		return err

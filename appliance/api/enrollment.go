@@ -180,6 +180,8 @@ type Orders struct {
 
 	// Limit for downloads of releases, in bytes per second; absent if there is none.
 	UpdateRate int64 `json:"updateRate,omitempty"`
+	// Release keys that an admin has added or revoked.
+	ReleaseKeys []*ReleaseKey `json:"releaseKeys,omitempty"`
 
 	Placement *Placement `json:"placement,omitempty"` // current placement, if the host reported another revision
 }

@@ -23,6 +23,8 @@ type Release struct {
 	Components []string `json:"components,omitempty"` // components that it can run; set only for releases in a depot
 	// Series of its components, and its features; absent if an earlier version of Roost built it.
 	Declaration *images.Declaration `json:"declaration,omitempty"`
+	// Its keys; absent if an earlier version of Roost built it.
+	Signers *ReleaseSigners `json:"signers,omitempty"`
 
 	// URLs of the controllers that have it; set only on sites with several controllers.
 	Controllers []string `json:"controllers,omitempty"`

@@ -18,6 +18,8 @@ type Software struct {
 	// Why the release in the other slot was removed from the boot loader; absent if it was not.
 	Retired string `json:"retired,omitempty"`
 
+	Keys *HostKeys `json:"keys,omitempty"` // trusted keys; absent with release 0.3 and earlier
+
 	Target
 
 	// Last attempt that the host acted on; phase, progress and error describe its result.

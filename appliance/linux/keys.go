@@ -22,6 +22,19 @@ func ReleaseKeys(root string) ([]*ecdsa.PublicKey, error) {
 	return release.ParseKeys(b)
 }
 
+// ImageSigners returns the signers of the running release, as its document has them, or nil if it has none.
+func ImageSigners(root string) (s *images.Signers, err error) {
+	if _, err := durable.ReadJSON(os.ReadFile, filepath.Join("/", root, images.SignersPath), &s); err != nil {
+		return nil, fmt.Errorf("cannot read the image's signers: %w", err)
+	}
+	for _, program := range images.EncryptionPrograms() {
+		if _, err := os.Lstat(filepath.Join("/", root, program)); err != nil && s != nil {
+			s.Policy = ""
+		}
+	}
+	return s, nil
+}
+
 // ImageComponents returns the components of the running release.
 func ImageComponents(root string) (list []images.Component, err error) {
 	path := filepath.Join("/", root, images.ComponentsPath)

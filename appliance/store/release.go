@@ -31,6 +31,11 @@ func Releases() Table[Release] {
 	return Table[Release]{kind: "release", identify: func(r *Release) string { return string(r.Digest) }}
 }
 
+// ReleaseKeys holds the release keys that an admin has added or revoked, by ID.
+func ReleaseKeys() Table[api.ReleaseKey] {
+	return Table[api.ReleaseKey]{kind: "signing-key", identify: func(k *api.ReleaseKey) string { return string(k.ID) }}
+}
+
 // ReleaseFor returns the release that a new machine of an architecture installs, or "". That is the site's current
 // release, unless it is for another architecture. Then it is the matching release that most hosts run, or else the one
 // that arrived last.

@@ -14,7 +14,8 @@ import (
 
 // Keys returns the roost keys command.
 func Keys() *cobra.Command {
-	return cli.Noun("keys", "Create, export and enroll signing keys", keysInit(), keysExport(), keysEnroll())
+	return cli.Noun("keys", "Create, export and enroll signing keys", keysInit(), keysExport(), keysEnroll(),
+		keysAddPolicy())
 }
 
 func keysInit() *cobra.Command {
@@ -45,6 +46,21 @@ func keysInit() *cobra.Command {
 	}
 	c.Flags().StringVar(&name, "name", "Roost", "owner of the keys, used in the certificate subjects")
 	return c
+}
+
+func keysAddPolicy() *cobra.Command {
+	return &cobra.Command{
+		Use:   "add-policy [DIR]",
+		Short: "Add a PCR policy key to a key set of release 0.3 or earlier",
+		Args:  cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			dir, err := keySet(append(args, "")[0])
+			if err != nil {
+				return err
+			}
+			return keys.AddPolicy(dir)
+		},
+	}
 }
 
 func keysExport() *cobra.Command {

@@ -56,6 +56,10 @@ type Input struct {
 	Signer    crypto.Signer
 	Cert      *x509.Certificate // certificate of Signer, as enrolled in db
 
+	Policy     crypto.Signer   // signs the PCR policy; may be nil
+	Signers    *images.Signers // the public keys; required with Policy
+	KeyUpdates []images.KeyUpdate
+
 	Cache *archive.Cache
 	Log   *slog.Logger
 
@@ -221,11 +225,12 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 
 // commandLine returns the kernel command line of the UKI. panic=10 reboots after a panic, so that a trial boot is
 // counted. gpt_auto=no leaves mounting the EFI system partition to the updater, which checks it first. Both consoles
-// are listed because a machine may have either.
+// are listed because a machine may have either. import_credentials=no ignores the unsigned credentials of the ESP
+// and the firmware, which could add units.
 func commandLine(in Input, rootHash string) string {
 	serial := "console=" + images.ArchitectureOf(in.Architecture).Console + ",115200"
-	args := append([]string{"roothash=" + rootHash, "panic=10", "systemd.gpt_auto=no", "console=tty0", serial},
-		in.Arguments...)
+	args := append([]string{"roothash=" + rootHash, "panic=10", "systemd.gpt_auto=no", "systemd.import_credentials=no",
+		"console=tty0", serial}, in.Arguments...)
 	return strings.Join(args, " ")
 }
 
@@ -243,6 +248,7 @@ func describe(in Input, a *Artifacts, rootHash string) *images.Release {
 			Memory: in.Memory,
 		},
 		Update: in.Update, Gates: in.Gates, Units: in.Units, Declaration: in.Declaration, Addons: in.Addons,
+		Signers: signersOf(in), KeyUpdates: in.KeyUpdates,
 	}
 }
 

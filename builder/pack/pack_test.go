@@ -194,7 +194,8 @@ func TestEveryToolAccepts(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.CommandLine != "roothash="+got.RootHash+
-		" panic=10 systemd.gpt_auto=no console=tty0 console=ttyS0,115200 quiet" || got.Kernel != release {
+		" panic=10 systemd.gpt_auto=no systemd.import_credentials=no console=tty0 console=ttyS0,115200 quiet" ||
+		got.Kernel != release {
 		t.Errorf("release document: %+v", got)
 	}
 	if got.Needs.Disk < 2*got.Needs.Slot+2*got.Needs.Verity+2*got.Needs.ESP+1<<30 {

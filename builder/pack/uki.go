@@ -24,10 +24,10 @@ func makeUKI(ctx context.Context, s stages, in Input, initrd File, rootHash stri
 		return unsigned, signed, err
 	}
 	line, sbat := commandLine(in, rootHash), sbatOf(in)
-	key := keyOf("uki 1", string(stub), osRelease, line, sbat, in.Kernel.Version, string(in.Kernel.Image),
-		string(initrd.Digest))
+	key := keyOf("uki 2", string(stub), osRelease, line, sbat, in.Kernel.Version, string(in.Kernel.Image),
+		string(initrd.Digest), string(in.Signers.PolicyID()))
 	unsigned, err = s.one(ctx, "UKI", key, func(w io.Writer) error {
-		p := uki.Parts{OSRelease: osRelease, CommandLine: line, Uname: in.Kernel.Version, SBAT: sbat}
+		p := uki.Parts{OSRelease: osRelease, CommandLine: line, Uname: in.Kernel.Version, SBAT: sbat, Policy: in.Policy}
 		var err error
 		if p.Stub, err = os.ReadFile(in.Stub); err != nil {
 			return err
@@ -50,6 +50,20 @@ func makeUKI(ctx context.Context, s stages, in Input, initrd File, rootHash stri
 	}
 	signed, err = sign(ctx, s, in, "signed UKI", unsigned.Path, unsigned.Digest)
 	return unsigned, signed, err
+}
+
+// signersOf returns the signers for the release document, which names the policy key only if the image can use it.
+func signersOf(in Input) *images.Signers {
+	if in.Signers == nil {
+		return nil
+	}
+	signers := *in.Signers
+	for _, program := range images.EncryptionPrograms() {
+		if _, ok := in.Tree.Lookup(program); !ok {
+			signers.Policy = ""
+		}
+	}
+	return &signers
 }
 
 // signLoader signs systemd-boot.

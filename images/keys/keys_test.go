@@ -122,7 +122,8 @@ func TestOpenRefusesBrokenSets(t *testing.T) {
 			if err := os.CopyFS(dir, os.DirFS(original)); err != nil {
 				t.Fatal(err)
 			}
-			for _, private := range []string{"PK.key", "KEK.key", "db.key", "release.key"} { // CopyFS loses modes
+			// CopyFS loses modes.
+			for _, private := range []string{"PK.key", "KEK.key", "db.key", "release.key", "policy.key"} {
 				if err := os.Chmod(filepath.Join(dir, private), 0o600); err != nil {
 					t.Fatal(err)
 				}

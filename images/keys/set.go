@@ -49,6 +49,7 @@ type Set struct {
 	owner   string // GUID text, the SignatureOwner of everything enrolled
 	boot    map[string]pair
 	release crypto.Signer
+	policy  crypto.Signer
 	ownOnly bool // db gets only this set's certificate; see OwnKeysOnly
 }
 
@@ -85,7 +86,7 @@ func Init(dir, name string) (err error) {
 			return fmt.Errorf("cannot write key set: %w", err)
 		}
 	}
-	return syncDir(dir)
+	return AddPolicy(dir)
 }
 
 type file struct {
@@ -171,6 +172,9 @@ func Open(dir string) (*Set, error) {
 	}
 	if public, ok := s.release.Public().(*ecdsa.PublicKey); !ok || public.Curve != elliptic.P256() {
 		return nil, fmt.Errorf("cannot open key set: %s is not an ECDSA P-256 key", releaseKey)
+	}
+	if s.policy, err = loadPrivate(filepath.Join(dir, policyKey)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot open key set: %w", err)
 	}
 	return s, nil
 }

@@ -2,18 +2,21 @@ package uki
 
 import (
 	"bytes"
+	"crypto"
 	"encoding/binary"
 	"errors"
 	"fmt"
 )
 
-// Names of the sections, in canonical order (UAPI.5), which is also the order in which they are measured.
+// Names of the sections (UAPI.5).
 const (
 	sectionOSRelease   = ".osrel"
 	sectionCommandLine = ".cmdline"
 	sectionInitrd      = ".initrd"
 	sectionUname       = ".uname"
 	sectionSBAT        = ".sbat"
+	sectionPolicy      = ".pcrsig"
+	sectionPolicyKey   = ".pcrpkey"
 	sectionKernel      = ".linux"
 )
 
@@ -26,6 +29,8 @@ type Parts struct {
 	SBAT        string // newline-terminated SBAT lines to append to those of the stub
 	Kernel      []byte
 	Initrd      []byte
+
+	Policy crypto.Signer // RSA key that signs the expected value of PCR 11; nil omits the policy
 }
 
 // Assemble makes an unsigned UKI.
@@ -57,18 +62,27 @@ func assemble(p Parts) ([]byte, error) {
 		switch s.name() {
 		case sectionSBAT: // added again below, with the extra lines
 			sbat = bytes.TrimRight(data[:min(s.VirtualSize, s.Size)], "\x00")
-		case sectionOSRelease, sectionCommandLine, sectionInitrd, sectionUname, sectionKernel:
+		case sectionOSRelease, sectionCommandLine, sectionInitrd, sectionUname, sectionKernel, sectionPolicy,
+			sectionPolicyKey:
 			return nil, fmt.Errorf("stub has a section %s already", s.name())
 		default:
 			w.keep(s, data)
 		}
 	}
-	w.add(sectionOSRelease, []byte(p.OSRelease))
-	w.add(sectionCommandLine, []byte(p.CommandLine))
-	w.add(sectionInitrd, p.Initrd)
-	w.add(sectionUname, []byte(p.Uname))
-	w.add(sectionSBAT, append(bytes.Clone(sbat), p.SBAT...))
-	w.add(sectionKernel, p.Kernel)
+	sections := map[string][]byte{
+		sectionOSRelease: []byte(p.OSRelease), sectionCommandLine: []byte(p.CommandLine), sectionInitrd: p.Initrd,
+		sectionUname: []byte(p.Uname), sectionSBAT: append(bytes.Clone(sbat), p.SBAT...), sectionKernel: p.Kernel,
+	}
+	order := []string{sectionOSRelease, sectionCommandLine, sectionInitrd, sectionUname, sectionSBAT}
+	if p.Policy != nil {
+		if err := signPolicy(p.Policy, p.Stub, sections); err != nil {
+			return nil, fmt.Errorf("PCR policy: %w", err)
+		}
+		order = append(order, sectionPolicy, sectionPolicyKey)
+	}
+	for _, name := range append(order, sectionKernel) {
+		w.add(name, sections[name])
+	}
 	return w.finish()
 }
 

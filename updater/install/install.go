@@ -150,8 +150,8 @@ func (i *Installer) makeState(ctx context.Context, r Request, table *disk.Table)
 
 func installed(r Request) slot.Installed {
 	return slot.Installed{Manifest: r.Manifest, Name: r.Release.Name, Version: r.Release.Version,
-		RootHash: r.Release.RootHash,
-		UKI:      r.Release.UKI, File: boot.BaseName(r.Release.Name, string(r.Release.Version))}
+		RootHash: r.Release.RootHash, Signers: r.Release.Signers,
+		UKI: r.Release.UKI, File: boot.BaseName(r.Release.Name, string(r.Release.Version))}
 }
 
 func (i *Installer) fillSlot(ctx context.Context, r Request) error {

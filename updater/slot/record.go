@@ -23,6 +23,8 @@ type Installed struct {
 
 	// Declaration is nil if the release has none, or an earlier release wrote the record.
 	Declaration *images.Declaration `json:"declaration,omitempty"`
+	// Signers is nil if the release has none, or an earlier release wrote the record and it has not run since.
+	Signers *images.Signers `json:"signers,omitempty"`
 }
 
 // Records is the file slots.json, which lists the releases in the host's slots, newest record first. Releases that

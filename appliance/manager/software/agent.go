@@ -286,6 +286,9 @@ func (a *Agent) installed(state *updater.State, records []slot.Installed) (runni
 			running = describe(r)
 			running.Declaration = a.Declaration
 		}
+		if r.RootHash == a.RootHash && running.Signers == nil { // the journal of an earlier updater has none
+			running.Signers = api.SignersOf(r.Signers)
+		}
 	}
 	withFallback := []updater.Phase{updater.Trial, updater.Healthy, updater.Committed}
 	canRollBack := state.From != nil && state.Retired == "" && slices.Contains(withFallback, state.Phase)
@@ -298,6 +301,7 @@ func (a *Agent) installed(state *updater.State, records []slot.Installed) (runni
 func describe(i slot.Installed) *api.Release {
 	return &api.Release{
 		Digest: i.Manifest, Name: i.Name, Version: i.Version, RootHash: i.RootHash, Declaration: i.Declaration,
+		Signers: api.SignersOf(i.Signers),
 	}
 }
 

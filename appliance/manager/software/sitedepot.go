@@ -131,7 +131,7 @@ func Describe(r *depot.Release) *api.Release {
 	d := r.Document
 	out := &api.Release{
 		Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture, Kernel: d.Kernel,
-		RootHash: d.RootHash, Created: d.Created, Declaration: d.Declaration,
+		RootHash: d.RootHash, Created: d.Created, Declaration: d.Declaration, Signers: api.SignersOf(d.Signers),
 	}
 	for _, part := range r.Manifest.Parts {
 		out.Size += part.Size

@@ -265,6 +265,9 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 		return err
 	}
 	stage.Engine = engine
+	if engine.Signers, err = linux.ImageSigners(d.root); err != nil {
+		return err
+	}
 	if err := engine.Start(ctx); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func (i *Installer) installContainer(ctx context.Context, source *updater.Source
 	}
 	running := slot.Installed{
 		Manifest: source.Manifest, Name: r.Name, Version: r.Version, RootHash: r.RootHash, UKI: r.UKI,
-		File: boot.BaseName(r.Name, string(r.Version)),
+		File: boot.BaseName(r.Name, string(r.Version)), Signers: r.Signers,
 	}
 	if err := (slot.Records{Dir: state}).Put(running, func(slot.Installed) bool { return false }); err != nil {
 		return err

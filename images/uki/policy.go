@@ -1,0 +1,86 @@
+package uki
+
+import (
+	"crypto"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+)
+
+const (
+	kernelPCR = 11
+	// policyPhase is the only signed boot phase, so the TPM unseals nothing once the initrd has ended.
+	policyPhase = "enter-initrd"
+)
+
+// stubVersion matches the .sdmagic section.
+var stubVersion = regexp.MustCompile(`#### LoaderInfo: systemd-stub v?(\d{1,4})`)
+
+// measuredSections returns those of our sections that a stub measures, in the order of systemd's
+// src/fundamental/uki.h. The order in the file does not matter.
+func measuredSections(stub []byte) []string {
+	names := []string{sectionKernel, sectionOSRelease, sectionCommandLine, sectionInitrd}
+	if m := stubVersion.FindSubmatch(stub); m != nil {
+		if version, _ := strconv.Atoi(string(m[1])); version < 254 {
+			return append(names, sectionPolicyKey)
+		}
+	}
+	return append(names, sectionUname, sectionSBAT, sectionPolicyKey)
+}
+
+// predict returns PCR 11 of the SHA-256 bank in policyPhase.
+func predict(order []string, sections map[string][]byte) (pcr [sha256.Size]byte) {
+	extend := func(data []byte) {
+		sum := sha256.Sum256(data)
+		pcr = sha256.Sum256(slices.Concat(pcr[:], sum[:]))
+	}
+	for _, name := range order {
+		if len(sections[name]) > 0 {
+			extend([]byte(name + "\x00"))
+			extend(sections[name])
+		}
+	}
+	extend([]byte(policyPhase))
+	return pcr
+}
+
+// policyDigest returns the digest of a policy session after TPM2_PolicyPCR (TPM 2.0 Library, part 3, 23.7).
+func policyDigest(pcr [sha256.Size]byte) [sha256.Size]byte {
+	command := []byte{0, 0, 0x01, 0x7f}
+	selection := []byte{0, 0, 0, 1, 0, 0x0b, 3, 0, 1 << (kernelPCR - 8), 0} // one bank, SHA-256, a bitmap of 3 bytes
+	values := sha256.Sum256(pcr[:])
+	return sha256.Sum256(slices.Concat(make([]byte, sha256.Size), command, selection, values[:]))
+}
+
+// signPolicy adds .pcrpkey and .pcrsig to sections, in the format of systemd-measure(1).
+func signPolicy(signer crypto.Signer, stub []byte, sections map[string][]byte) error {
+	public, ok := signer.Public().(*rsa.PublicKey)
+	if !ok {
+		return fmt.Errorf("want an RSA key, got %T", signer.Public())
+	}
+	der, err := x509.MarshalPKIXPublicKey(public)
+	if err != nil {
+		return err
+	}
+	sections[sectionPolicyKey] = pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})
+	policy := policyDigest(predict(measuredSections(stub), sections))
+	sum := sha256.Sum256(policy[:])
+	signature, err := signer.Sign(rand.Reader, sum[:], crypto.SHA256)
+	if err != nil {
+		return err
+	}
+	fingerprint := sha256.Sum256(x509.MarshalPKCS1PublicKey(public))
+	sections[sectionPolicy], err = json.Marshal(map[string][]map[string]any{"sha256": {{
+		"pcrs": []int{kernelPCR}, "pkfp": hex.EncodeToString(fingerprint[:]), "pol": hex.EncodeToString(policy[:]),
+		"sig": signature,
+	}}})
+	return err
+}
