@@ -50,6 +50,8 @@ const (
 	FeatureAddressPool = "address-pool"
 	// FeatureAccounts means that operators have personal accounts in Ceph and OpenStack.
 	FeatureAccounts = "accounts"
+	// FeatureSecretRotation means that the components follow the rotations of their secrets.
+	FeatureSecretRotation = "secret-rotation"
 )
 
 // Components with a series.
@@ -62,7 +64,7 @@ const (
 // Declare returns the declaration of a release that this version of Roost builds from components.
 func Declare(components []Component) *Declaration {
 	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors, FeatureNetplan}}
-	d.Features = append(d.Features, FeatureStoreShare, FeatureAccounts)
+	d.Features = append(d.Features, FeatureStoreShare, FeatureAccounts, FeatureSecretRotation)
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)

@@ -57,6 +57,8 @@ type Placement struct {
 
 	// Operators' access to Ceph and OpenStack; absent until a release with personal accounts has led the site.
 	Accounts *Accounts `json:"accounts,omitempty"`
+	// Rotations of the components' secrets; absent until one begins or a host is lost.
+	Secrets Secrets `json:"secrets,omitzero"`
 
 	Departures []Departure `json:"departures,omitempty"` // hosts that are leaving the site, or have left it
 	Isolations []Isolation `json:"isolations,omitempty"` // hosts that are fenced, or recently were
@@ -238,12 +240,14 @@ type ServiceStatus struct {
 	LocalVolumes int `json:"localVolumes,omitempty"`
 	// The host accepts no workloads because of a lock or a planned restart, or has yet to resume after one.
 	Cordoned bool `json:"cordoned,omitempty"`
+	// Last step of a rotation of secrets that all components of the host have completed; absent unless one is active.
+	SecretsStep string `json:"secretsStep,omitempty"`
 }
 
 // Operation is a long-running change of a component, which resumes after any interruption.
 type Operation struct {
 	// Kind of the change.
-	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade"`
+	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade,rotate-secrets"`
 	Subject  string `json:"subject"`            // affected host, disk or component
 	Step     string `json:"step"`               // current step, in a few words
 	Progress int    `json:"progress,omitempty"` // progress of the step in percent, if it can be measured

@@ -65,6 +65,8 @@ type SiteData struct {
 	LargeStore bool // Kubernetes has more than its default share of the store
 	Retired    bool // see [Accounts]
 	VMImages   bool // see [spec.Config.NeedsImageSupport]
+
+	RotatedSecrets bool // the secrets of a component were replaced
 }
 
 // Check returns why a release cannot run in the site, or nil. The caller prefixes the action and the release. The hint
@@ -130,6 +132,13 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 				"roost site config unset kubernetes.storeShare",
 		}
 	}
+	if d.RotatedSecrets && !release.Declaration.Has(images.FeatureSecretRotation) {
+		return &Problem{
+			Kind:   Conflict,
+			Detail: "it would use the secrets that roost site rotate-secrets has replaced",
+			Hint:   "use a release that was built with this version of roost, or a later one",
+		}
+	}
 	if d.Retired && !release.Declaration.Has(images.FeatureAccounts) {
 		return &Problem{
 			Kind:   Conflict,
@@ -156,7 +165,7 @@ func CheckInstall(release *Release, p *Placement, hosts []*Host) *Problem {
 			}
 		}
 	}
-	why := SiteData{Clustered: p.Clustered, Cloud: p.Cloud}.Check(release, nil)
+	why := SiteData{Clustered: p.Clustered, Cloud: p.Cloud, RotatedSecrets: p.Secrets.Rotated()}.Check(release, nil)
 	for _, component := range slices.Sorted(maps.Keys(running)) {
 		s := release.Declaration.Of(component)
 		if why == nil && s != nil && !slices.Contains(running[component], s.Name) {

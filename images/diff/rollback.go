@@ -63,6 +63,7 @@ func (d *Diff) checkDocuments(a, b Release) {
 		{images.FeatureHypervisors, "runs OpenStack on several hosts"},
 		{images.FeatureStoreShare, "sets kubernetes.storeShare above 320MiB"},
 		{images.FeatureAccounts, "has retired its shared credentials"},
+		{images.FeatureSecretRotation, "has rotated the secrets of its components"},
 	} {
 		switch had, has := from.Declaration.Has(f.name), to.Declaration.Has(f.name); {
 		case had && !has:

@@ -34,6 +34,7 @@ func siteData(tx *store.Tx) api.SiteData {
 	data.Network = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetworkSupport)
 	data.Netplan = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetplanSupport)
 	data.LargeStore, data.Retired = tx.RaisedShare() > 0, p.Accounts.IsRetired()
+	data.RotatedSecrets = p.Secrets.Rotated()
 	data.VMImages = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsImageSupport)
 	if last := store.SiteRevisions().Last(tx); last != nil {
 		data.CephDisks = last.Config.Ceph.NeedsDiskSupport()
@@ -254,6 +255,7 @@ func Accept(
 		h := api.Host{Components: components(), Software: api.Software{Running: &api.Release{Declaration: own}}}
 		p := placement()
 		data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: p.DataSeries(&h)}
+		data.RotatedSecrets = p.Secrets.Rotated()
 		if rollback {
 			delete(data.Series, images.OpenStack) // the snapshot is restored
 		}
