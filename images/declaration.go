@@ -13,6 +13,20 @@ type Declaration struct {
 	Series   []Series `json:"series,omitempty"`   // versions of the components whose data has a versioned format
 	Features []string `json:"features,omitempty"` // features of the release that a site may come to depend on
 	Addons   []string `json:"addons,omitempty"`   // names of the kernel add-ons that a host can select
+	// Digest of the boot loader; absent if the release neither updates the loader nor maintains the rescue partition.
+	Loader Digest `json:"loader,omitempty"`
+}
+
+// LoaderPath is the file in an image that repeats the signed boot loader of its release, so that a host can install
+// and repair the loader without its site.
+const LoaderPath = "/usr/lib/roost/loader.efi"
+
+// LoaderDigest returns the digest of the boot loader that the release installs, or "".
+func (d *Declaration) LoaderDigest() Digest {
+	if d == nil {
+		return ""
+	}
+	return d.Loader
 }
 
 // Series is the version of a component in a release. Versions of one series share the format of their data.

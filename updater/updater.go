@@ -91,6 +91,7 @@ type Updater struct {
 	Fetcher   Fetcher
 	Slots     Slots
 	Boot      Boot
+	Rescue    Boot // the second EFI system partition; nil if there is none
 	Gates     Gates
 	Host      Host
 	Snapshots *snapshot.Store // snapshots of component state; nil disables them

@@ -38,14 +38,16 @@ type Software struct {
 	Kept *StateSnapshot `json:"kept,omitempty"` // snapshot of component state that a rollback would restore
 
 	Staged *StageStatus `json:"staged,omitempty"` // progress of the release that the host stages
+
+	Loader *BootLoader `json:"loader,omitempty"` // absent in containers, and before release 0.4
 }
 
 // Updating reports whether an update or a rollback is in progress, so that the host may restart at any moment.
-func (s Software) Updating() bool { return s.Trial || s.Phase.Busy() }
+func (s Software) Updating() bool { return s.Trial || s.Phase.Busy() || s.UpdatesLoader() }
 
 // Switching reports whether the host is expected to reboot into another release, or has just done so.
 func (s Software) Switching() bool {
-	return s.Phase == UpdateArmed || s.Phase == UpdateTrial || s.Rollback != ""
+	return s.Phase == UpdateArmed || s.Phase == UpdateTrial || s.Rollback != "" || s.UpdatesLoader()
 }
 
 // Refuses reports whether the host rejects the release until an operator clears its failure.
@@ -66,10 +68,12 @@ type Target struct {
 	Disrupt bool `json:"disrupt,omitempty"`
 	// Rollback is the ID of a rollback request, until the host reports it as handled.
 	Rollback string `json:"rollback,omitempty"`
-	// Cleared lists the failed releases that an operator cleared, until the host stops reporting them.
+	// Cleared lists the failed releases and loaders that an operator cleared, until the host stops reporting them.
 	Cleared []images.Digest `json:"cleared,omitempty"`
 	// KeepState makes a canary keep its state snapshot beyond the hour after its commit.
 	KeepState bool `json:"keepState,omitempty"`
+	// RestartForLoader lets the host restart once more after its commit, to try the release's boot loader.
+	RestartForLoader bool `json:"restartForLoader,omitempty"`
 	// Stage is the release to download ahead of its update; if it is absent, the host deletes what it has staged.
 	Stage *StageOrder `json:"stage,omitempty"`
 }
@@ -85,7 +89,7 @@ func (t Target) Remaining(reported *Software) Target {
 	}
 	var cleared []images.Digest
 	for _, release := range t.Cleared {
-		if reported.Refuses(release) {
+		if reported.Refuses(release) || release == reported.RefusedLoader() {
 			cleared = append(cleared, release)
 		}
 	}

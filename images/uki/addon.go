@@ -7,6 +7,10 @@ import (
 	"fmt"
 )
 
+// addonSBAT is the metadata that shim requires of the files that it loads.
+const addonSBAT = "sbat,1,SBAT Version,sbat,1,https://github.com/rhboot/shim/blob/main/SBAT.md\n" +
+	"roost-addon,1,Roost,addon,1,https://roost.local/\n"
+
 // Addon makes an unsigned PE add-on that extends the command line of a UKI (systemd-stub(7)). The architecture has
 // Debian's name. The stub has the firmware load and verify the file but never starts it. Like any signed program
 // it can be started by other means, so its entry point returns at once.
@@ -53,5 +57,6 @@ func Addon(architecture, commandLine string) ([]byte, error) {
 		Characteristics: pe.IMAGE_SCN_CNT_CODE | pe.IMAGE_SCN_MEM_EXECUTE | pe.IMAGE_SCN_MEM_READ,
 	}, code)
 	w.add(sectionCommandLine, []byte(commandLine))
+	w.add(sectionSBAT, []byte(addonSBAT))
 	return w.finish()
 }
