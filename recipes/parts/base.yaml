@@ -50,10 +50,19 @@ units:
     - systemd-tmpfiles-setup-dev.service       # repeats its -early twin for users created at boot; there are none
     - systemd-udev-load-credentials.service    # udev's rules come from the image
     - systemd-journal-catalog-update.service   # the explanations of journalctl -x
+    # The initrd makes the only measurements that a policy depends on. These would delay every boot on a TPM.
+    - systemd-pcrmachine.service
+    - systemd-pcrphase.service
+    - systemd-pcrphase-sysinit.service
+    - systemd-tpm2-setup.service
+    - systemd-tpm2-setup-early.service
 remove:
   # Generators run at every boot and every reload of systemd. These have nothing to generate here.
   - /usr/lib/systemd/system-generators/systemd-hibernate-resume-generator
   - /usr/lib/systemd/system-generators/systemd-system-update-generator
+  - /usr/lib/systemd/system-generators/systemd-tpm2-generator    # it would wait 90 s for a TPM that has failed
+  - /usr/lib/systemd/system-generators/systemd-integritysetup-generator
+  - /usr/lib/systemd/system-generators/systemd-veritysetup-generator    # it would open roothash= a second time
 files:
   # Coldplug skips buses and drivers, which have no rules. NIC drivers are loaded before the 63 virtual terminals and
   # the events of loaded modules are processed.

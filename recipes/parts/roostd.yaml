@@ -7,6 +7,12 @@ recommends:
   - smartmontools    # the daemon reads the health of disks with smartctl; smartd does not run
   - linuxptp         # for the setting ptp
   - tzdata           # for the setting timeZone
+  # For the encrypted state partition. systemd loads the TPM libraries at run time, and does not depend on them.
+  - cryptsetup-bin
+  - systemd-cryptsetup
+  - libtss2-esys-3.0.2-0t64
+  - libtss2-rc0t64
+  - libtss2-tcti-device0t64
 remove:
   - /usr/lib/ipxe/*.*
   - keep: /usr/lib/ipxe/undionly.kpxe
