@@ -100,6 +100,8 @@ type Report struct {
 	// The release supports settings such as proxy and sysctl, but the committed configuration has none. An earlier
 	// release may have dropped them, so the site sends the same revision again if that has any.
 	NoSettings bool `json:"noSettings,omitempty"`
+	// The same as noSettings, for the section firewall.
+	NoFirewall bool `json:"noFirewall,omitempty"`
 	// Source is the address from which the report arrived. The site sets it.
 	Source string `json:"-"`
 

@@ -13,13 +13,13 @@ import (
 // Firewall filters the packets that are addressed to a host. A source is an address, a network with prefix length,
 // subnet/NAME for one of network.subnets, subnets for all of the site's internal networks, hosts, or any.
 type Firewall struct {
-	// Mode selects whether denied packets are dropped, or only counted. If unset, it is enforce, unless the section is
-	// empty.
-	Mode string `json:"mode,omitempty" enum:"enforce,audit,off"`
+	// Mode selects whether denied packets are dropped, or only counted. An empty section means off.
+	Mode string `json:"mode,omitempty" enum:"enforce,audit,off" default:"enforce"`
 	// Management lists the sources that reach SSH, Roost's API, the Kubernetes API and Ceph's metrics. If empty, any
 	// does. Roost's API also accepts the site's internal networks.
 	Management []string `json:"management,omitempty" example:"[192.0.2.0/24]"`
-	// Storage lists the sources that reach Ceph as RBD or CephFS clients. If empty, the storage network does.
+	// Storage lists the sources that reach Ceph as RBD or CephFS clients. If empty, the site's internal networks
+	// do.
 	Storage []string `json:"storage,omitempty" example:"[hosts]"`
 	// Rules are additional rules, by name. Those that allow take precedence over those that deny, and both over the
 	// release's ports. No rule denies the site's hosts or pods.

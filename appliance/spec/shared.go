@@ -39,5 +39,5 @@ type Shared struct {
 // HasNewSettings reports whether any setting is used that a host of an earlier release accepts, but does not store.
 func (s *Shared) HasNewSettings() bool {
 	return len(s.UsedSettings())+len(s.SearchDomains)+len(s.KernelAddons) > 0 || s.OpenStack.UsesHardware() ||
-		s.Kubernetes.setsExposure() || s.Firewall != nil
+		s.Kubernetes.setsExposure()
 }
