@@ -68,6 +68,10 @@ type Lock struct {
 	// Time until which the machine may boot from the network, and is reinstalled without another approval.
 	Reinstall time.Time `json:"reinstall,omitzero"`
 
+	// The host erases its disks once it is forgotten. The only host of a site is not forgotten, and does so at once.
+	Reset      bool `json:"reset,omitempty"`
+	ResetArmed bool `json:"resetArmed,omitempty"` // the host has received that request
+
 	MoveDisks bool `json:"moveDisks,omitempty"` // the host copies the local disks of its VMs to Ceph
 	Temporary bool `json:"temporary,omitempty"` // the site unlocks the host once those disks have moved
 }

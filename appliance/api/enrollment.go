@@ -141,6 +141,9 @@ type HostReport struct {
 	Locked    string         `json:"locked,omitempty"`    // ID of the lock in effect
 	Left      []string       `json:"left,omitempty"`      // workloads that remain on the host despite the lock
 
+	Encryption *Encryption `json:"encryption,omitempty"` // of the state partition; absent if it is not supported
+	ResetArmed bool        `json:"resetArmed,omitempty"` // the host erases its disks once the site has forgotten it
+
 	// Last stage of a shutdown of the site that the host has completed in this boot.
 	ShutdownStage ShutdownStage `json:"shutdownStage,omitempty" enum:"stop-workloads,power-off-workers,power-off-all"`
 }
@@ -196,4 +199,6 @@ type HostOrders struct {
 	Renew    bool     `json:"renew,omitempty"`    // request a new certificate now
 
 	SiteShutdown *ShutdownOrder `json:"siteShutdown,omitempty"` // present while the site is shutting down
+
+	Encryption *EncryptionRequest `json:"encryption,omitempty"` // the host acts once on each ID
 }

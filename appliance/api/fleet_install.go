@@ -42,4 +42,6 @@ type WaitingMachine struct {
 	Serial string    `json:"serial,omitempty"` // serial number, likewise
 	Source string    `json:"source"`           // IP address from which it connects
 	Since  time.Time `json:"since"`            // start of its wait
+
+	Sealed string `json:"sealed,omitempty"` // name of the site's host that it claims to be; it waits for its recovery key
 }

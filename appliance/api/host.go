@@ -125,6 +125,10 @@ type HostStatus struct {
 	Restart *Restart       `json:"restart,omitempty"` // pending restart or shutdown request
 	Lock    *Lock          `json:"lock,omitempty"`    // administrative lock; absent if workloads may run
 
+	Encryption *Encryption `json:"encryption,omitempty"` // of the state partition; absent if it is not supported
+	// Pending change of that encryption.
+	EncryptionRequest *EncryptionRequest `json:"encryptionRequest,omitempty"`
+
 	// Last stage of a shutdown of the site that the host has completed in this boot.
 	ShutdownStage ShutdownStage `json:"shutdownStage,omitempty" enum:"stop-workloads,power-off-workers,power-off-all"`
 

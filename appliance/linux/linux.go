@@ -49,6 +49,13 @@ type Boot struct {
 	Release    images.Digest  `json:"release"`
 	Site       *BootSite      `json:"site"`
 	Hardware   *api.Inventory `json:"hardware"` // the hardware that the lab assigned to a container
+
+	State string `json:"state"` // device of the state partition
+	// Sealed is the reason why the TPM did not open that partition. /var is then in memory, until an admin has sent
+	// the recovery key.
+	Sealed       string `json:"sealed"`
+	ConvertError string `json:"convertError"` // why the requested conversion of the partition did not start
+	Reset        bool   `json:"reset"`        // the disks must be erased; /var is in memory
 }
 
 // BootSite is the site that a machine has found.

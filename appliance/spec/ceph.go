@@ -49,7 +49,8 @@ type CephDisk struct {
 	Host string `json:"host,omitempty" example:"storage-0"`
 	// Wipe allows erasing a disk that contains data. An OSD that is part of this site's cluster is never erased.
 	Wipe bool `json:"wipe,omitempty"`
-	// Encrypt enables LUKS encryption when the OSD is created. The site stores the key.
+	// Encrypt enables LUKS encryption when the OSD is created, also on a host that diskEncryption does not cover.
+	// The site stores the key.
 	Encrypt bool `json:"encrypt,omitempty"`
 	// Gone marks a disk as failed or removed. Its OSD is permanently removed from the cluster once it is down or the
 	// disk is replaced.

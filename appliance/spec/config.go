@@ -72,7 +72,8 @@ type Interface struct {
 // the host before applying. It must accept everything that released versions have stored; stricter rules belong in
 // [Config.Problems].
 func (c *Config) Validate() error {
-	if err := cmp.Or(CheckName(c.Hostname), c.validateNetworkDefaults(), c.Firewall.validate()); err != nil {
+	err := cmp.Or(CheckName(c.Hostname), c.validateNetworkDefaults(), c.Firewall.validate(), c.validateEncryption())
+	if err != nil {
 		return err
 	}
 	if c.Network != nil || len(c.SubnetAddresses) > 0 {

@@ -27,6 +27,10 @@ type Shared struct {
 	AuthorizedKeys []string `json:"authorizedKeys,omitempty" title:"SSH keys of the user admin" example:"[ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIArP15KAz/KgLnEbbuhYTDp2XgQDo39iZy9UNrDPY7u1 ann]"`
 	// KernelAddons selects signed sets of kernel arguments from the host's release, by name. A change needs a restart.
 	KernelAddons []string `json:"kernelAddons,omitempty" title:"Kernel add-ons" example:"[iommu-passthrough]"`
+	// DiskEncryption selects whether hosts are installed with an encrypted state partition, and then encrypt new OSDs:
+	// if they have a TPM and Secure Boot (auto), always (required), or never. New sites have auto. Only an admin can
+	// change it. Omit it to keep the stored value.
+	DiskEncryption string `json:"diskEncryption,omitempty" title:"Disk encryption" enum:"auto,required,off"`
 
 	Components
 	Resources

@@ -113,6 +113,9 @@ func (s *SiteConfig) ClearSections(have *SiteConfig) {
 	if s.Firewall == nil && have.Firewall != nil {
 		s.Firewall = &Firewall{}
 	}
+	if s.DiskEncryption == "" && have.DiskEncryption != "" {
+		s.DiskEncryption = EncryptionOff
+	}
 	if s.Fencing == nil && have.Fencing != nil {
 		s.Fencing = &Fencing{}
 	}

@@ -10,6 +10,54 @@
       remedy:
         - do: Enable Secure Boot in the firmware at the next visit.
 
+    - id: state-unencrypted
+      title: State partition is not encrypted
+      entity: host
+      severity: warning
+      means: The host has a TPM and Secure Boot, or the site requires encryption. Its state partition is not encrypted.
+      effect: A stolen disk reveals the host's keys and data.
+      ends: the host is encrypted, or diskEncryption is off
+      remedy:
+        - do: Convert the host in place.
+          run: roost host encrypt HOST --dry-run
+        - do: Set diskEncryption to auto for new hosts, or to off to accept the risk.
+
+    - id: state-sealed
+      title: Host waits for its recovery key
+      entity: host
+      severity: major
+      independent: true
+      means: The host's TPM has not released the key of its state partition.
+      effect: The host runs no workloads and no control plane.
+      remedy:
+        - do: Find out who has changed the machine, because a stolen disk can make the same request.
+          run: roost host recover HOST --dry-run
+        - do: Send it the recovery key.
+          run: roost host recover HOST
+
+    - id: encryption-bridge-open
+      title: Encryption accepts any firmware settings
+      entity: host
+      severity: warning
+      after: 15m
+      means: A key slot lets the host boot after a planned change of its firmware or its Secure Boot keys.
+      effect: Another operating system on this machine can read the state partition.
+      ends: the host has booted with Secure Boot, and its update has ended
+      remedy:
+        - do: Complete the change, and restart the host.
+          run: roost host restart HOST
+
+    - id: encryption-degraded
+      title: Encryption needs attention
+      entity: host
+      severity: major
+      after: 1m
+      means: The host cannot convert its state partition, seal its key to the TPM, or store its recovery key.
+      effect: The next boot may need the recovery key, and updates may be refused.
+      remedy:
+        - do: Read the cause, and enable Secure Boot and the TPM in the firmware if they are off.
+          run: roost host show HOST
+
     - id: boot-measurement-changed
       title: Boot measurements have changed
       entity: host
