@@ -233,6 +233,9 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 	if missing == nil {
 		defer uki.Close()
 	}
+	if err := u.yieldRescue(s.Target.Declaration.LoaderDigest() == ""); err != nil {
+		return err
+	}
 	return u.Boot.Use(ctx, func(esp boot.ESP) error {
 		err := freeESP(esp, s)
 		if err == nil {
@@ -309,6 +312,9 @@ func (u *Updater) commit(ctx context.Context, s State) error {
 func (u *Updater) markBad(ctx context.Context, s State) error {
 	if s.Phase == RollingBack && !s.onTrial() {
 		if err := u.checkFallback(ctx, s); err != nil {
+			return err
+		}
+		if err := u.yieldRescue(true); err != nil {
 			return err
 		}
 	}

@@ -23,6 +23,7 @@
 //     gates, the last log lines of the failed boot and its pstore records.
 //   - A release can be downloaded ahead of its update without a change of any slot; see [Stage].
 //   - A changed selection of kernel add-ons gets a trial boot too; see [Updater.ReconcileAddons].
+//   - So does a new boot loader, from the second EFI system partition; see [Updater.ReconcileLoader].
 //
 // Rejected: committing as soon as the daemon starts (too early); waiting a fixed time (too late); relying only on user
 // space for the rollback (it does not run after a kernel panic; see package boot).

@@ -110,6 +110,8 @@ type Updater struct {
 	Signers *images.Signers
 	// Addons is needed only by ReconcileAddons.
 	Addons Addons
+	// Loaders is nil if the host has no firmware. Otherwise Rescue must be set.
+	Loaders *Loaders
 	// Accept, if set, returns why a release with this declaration cannot run on the host, or nil.
 	Accept func(d *images.Declaration, rollback bool) error
 	// BeforeFirmwareChange, if set, must succeed before a change to what the firmware measures into PCR 7 or 14, so
@@ -159,6 +161,13 @@ func (u *Updater) Start(ctx context.Context) error {
 	if err := u.recordSigners(ctx); err != nil {
 		u.Log.Warn("cannot record the signers of the running release", "error", err)
 	}
+	formatted, err := u.recoverPrimary(ctx)
+	if formatted {
+		err = errors.Join(err, u.handle(Retired{Reason: "the previous release was lost with the EFI system partition"}))
+	}
+	if err != nil {
+		u.Log.Error("cannot repair the EFI system partition", "error", err)
+	}
 	started, err := u.started(ctx, state)
 	if err != nil {
 		return err
@@ -207,7 +216,7 @@ func (u *Updater) started(ctx context.Context, state State) (Started, error) {
 		return Started{}, err
 	}
 	e := Started{Boot: facts.Boot, RootHash: facts.RootHash, File: facts.Started.Entry.Base,
-		Trial: facts.Started.Trial && !facts.Started.Addons, Option: facts.Started.Option}
+		Trial: facts.Started.ReleaseTrial(), Option: facts.Started.Option}
 	if state.Target == nil || !slices.Contains([]Phase{Armed, Trial, Healthy, Committed, RollingBack}, state.Phase) {
 		return e, nil // the UKI's name is irrelevant before arming and after a rollback
 	}

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// FeatureShim is the feature of a release whose loader carries a shim.
+const FeatureShim = "shim"
+
 // Sections of a boot loader that carry its shim.
 const (
 	sectionShim        = ".shim"

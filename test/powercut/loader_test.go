@@ -32,6 +32,8 @@ type program struct {
 	outcome boot.Outcome
 	damage  func([]byte) []byte
 	port    uint16 // where it says its token; 0 means debugPort
+
+	sections [][2]string // names and contents of further sections
 }
 
 const (
@@ -137,6 +139,12 @@ func runLoader(t *testing.T, loader []byte, programs []program, length int) (str
 	dir := t.TempDir()
 	image := filepath.Join(dir, "disk")
 	partition := makeDisk(t, image, loader, programs)
+	return runFirmware(t, dir, image, variableStore(t, dir, partition), length), namesOn(t, image, partition)
+}
+
+// runFirmware boots a disk until it has received length bytes of tokens, and returns them.
+func runFirmware(t *testing.T, dir, image, store string, length int) string {
+	t.Helper()
 	listener, err := net.Listen("unix", filepath.Join(dir, "out"))
 	if err != nil {
 		t.Fatal(err)
@@ -147,7 +155,7 @@ func runLoader(t *testing.T, loader []byte, programs []program, length int) (str
 	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", "-machine", "q35", "-accel", "tcg", "-m", "256",
 		"-nodefaults", "-display", "none", "-net", "none",
 		"-drive", "if=pflash,format=raw,unit=0,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd",
-		"-drive", "if=pflash,format=raw,unit=1,file="+variableStore(t, dir, partition),
+		"-drive", "if=pflash,format=raw,unit=1,file="+store, "-serial", "file:"+filepath.Join(dir, "console"),
 		"-drive", "if=none,id=disk,format=raw,file="+image, "-device", "virtio-blk-pci,drive=disk",
 		"-chardev", "socket,id=out,path="+filepath.Join(dir, "out"), "-device", "isa-debugcon,iobase="+
 			fmt.Sprint(debugPort)+",chardev=out")
@@ -172,7 +180,7 @@ func runLoader(t *testing.T, loader []byte, programs []program, length int) (str
 	if err != nil {
 		t.Logf("%v; QEMU says: %s", err, errors.String())
 	}
-	return string(got[:n]), namesOn(t, image, partition)
+	return string(got[:n])
 }
 
 func makeDisk(t *testing.T, image string, loader []byte, programs []program) disk.Partition {
@@ -192,8 +200,7 @@ func makeDisk(t *testing.T, image string, loader []byte, programs []program) dis
 	if err := table.Write(f, size); err != nil {
 		t.Fatal(err)
 	}
-	open := func() io.Reader { return bytes.NewReader(loader) }
-	files := esp.Files("amd64", open, "x", strings.NewReader(""))[:3]
+	files := esp.Files("amd64", loader, "x", strings.NewReader(""))[:3]
 	for n, program := range programs {
 		content := pe(n, program)
 		if program.damage != nil {
@@ -221,6 +228,12 @@ func variableStore(t *testing.T, dir string, p disk.Partition) string {
 	if err := (boot.Variables{Dir: vars}).SetFirst(options); err != nil {
 		t.Fatal(err)
 	}
+	return storeOf(t, dir, vars)
+}
+
+// storeOf converts the directory vars to a variable store in dir.
+func storeOf(t *testing.T, dir, vars string) string {
+	t.Helper()
 	template, err := os.ReadFile("/usr/share/OVMF/OVMF_VARS_4M.fd")
 	if err != nil {
 		t.Fatal(err)
@@ -283,6 +296,9 @@ func pe(n int, p program) []byte {
 	}
 	sections := []section{{".text", code, 0x60000020}, {".osrel", []byte(osrelease), 0x40000040},
 		{".cmdline", []byte(cmdline), 0x40000040}}
+	for _, s := range p.sections {
+		sections = append(sections, section{s[0], []byte(s[1]), 0x40000040})
+	}
 	le := binary.LittleEndian
 	b := make([]byte, headers)
 	copy(b, "MZ")

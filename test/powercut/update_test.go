@@ -96,7 +96,7 @@ func newMachine(t *testing.T, padding int) *machine {
 		t.Fatal(err)
 	}
 	m.esp, _ = table.Find(disk.ESPA)
-	loader := func() io.Reader { return strings.NewReader("loader") }
+	loader := []byte("loader")
 	spec := esp.Volume{Label: "ESP-A", Serial: 1, Time: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	files := esp.Files("amd64", loader, "edge_1.efi", bytes.NewReader(m.one.file))
 	for n := range padding {

@@ -41,7 +41,7 @@ func OpenVFAT(d slot.Device, offset, size int64, path string) (*VFAT, error) {
 	v.copies, v.length = int64(boot[16]), int64(binary.LittleEndian.Uint32(boot[36:]))*int64(
 		binary.LittleEndian.Uint16(boot[11:]))
 	v.dir = v.volume.root
-	for _, name := range strings.Split(path, "/") {
+	for _, name := range strings.FieldsFunc(path, func(c rune) bool { return c == '/' }) {
 		e, _, err := v.find(name)
 		if err != nil {
 			return nil, err
@@ -108,7 +108,7 @@ func (v *VFAT) patch(offset int64, data []byte) error {
 }
 
 // add writes the slots of a new name without content, and makes them last.
-func (v *VFAT) add(name string) error {
+func (v *VFAT) add(name string, attributes byte, first uint32) error {
 	alias, err := v.alias(name)
 	if err != nil {
 		return err
@@ -119,10 +119,7 @@ func (v *VFAT) add(name string) error {
 	for n := count; n >= 1; n-- {
 		slots = append(slots, longSlot(units, n, n == count, checksum(alias)))
 	}
-	short := make([]byte, 32)
-	copy(short, alias)
-	short[11] = 0x20
-	slots = append(slots, short)
+	slots = append(slots, shortEntry(alias, attributes, first))
 	places, err := v.room(len(slots))
 	if err != nil {
 		return err
@@ -133,6 +130,17 @@ func (v *VFAT) add(name string) error {
 		}
 	}
 	return v.device.Sync()
+}
+
+const attrDirectory, attrFile = 0x10, 0x20
+
+func shortEntry(alias []byte, attributes byte, first uint32) []byte {
+	short := make([]byte, 32)
+	copy(short, alias)
+	short[11] = attributes
+	binary.LittleEndian.PutUint16(short[20:], uint16(first>>16))
+	binary.LittleEndian.PutUint16(short[26:], uint16(first))
+	return short
 }
 
 // alias returns a short name that is not taken: the first six letters and a number.
@@ -302,7 +310,7 @@ func (v *VFAT) Create(name string) (durable.File, error) {
 	e, _, err := v.find(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		err = v.add(name)
+		err = v.add(name, attrFile, 0)
 	case err == nil:
 		err = errors.Join(v.point(name, 0, 0), v.release(e.first))
 	}
@@ -315,7 +323,7 @@ func (v *VFAT) Rename(from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := v.add(to); err != nil {
+	if err := v.add(to, attrFile, 0); err != nil {
 		return err
 	}
 	if err := errors.Join(v.point(to, e.first, e.size), v.device.Sync()); err != nil {

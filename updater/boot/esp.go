@@ -69,11 +69,12 @@ func (e ESP) named(uki UKI) ([]Name, error) {
 	return names, nil
 }
 
-// belongs reports whether a file is a name or an alias of a UKI. The copy for a trial of add-ons has the same content,
+// belongs reports whether a file is a name or an alias of a UKI. The copy for a trial has the same content,
 // so only its exact name identifies it.
 func (e ESP) belongs(file string, uki UKI) bool {
 	name, _ := ParseName(file)
 	copied := strings.HasSuffix(name.Base, addonTrial) || strings.HasSuffix(uki.Base, addonTrial)
+	copied = copied || strings.HasSuffix(name.Base, loaderTrial) || strings.HasSuffix(uki.Base, loaderTrial)
 	return strings.EqualFold(name.Base, uki.Base) ||
 		!copied && strings.Contains(file, "~") && e.Verify(file, uki) == nil
 }

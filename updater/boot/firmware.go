@@ -67,16 +67,8 @@ func (v Variables) SetFirst(options []Option) error {
 	}
 	var first []uint16
 	for _, option := range options {
-		number, err := optionNumber(option.Description, existing)
+		number, err := v.putOption(option, existing)
 		if err != nil {
-			return err
-		}
-		existing[number] = option.Description
-		value, err := option.encode()
-		if err != nil {
-			return err
-		}
-		if err := v.write(fmt.Sprintf("Boot%04X", number), value); err != nil {
 			return err
 		}
 		first = append(first, number)
@@ -86,8 +78,26 @@ func (v Variables) SetFirst(options []Option) error {
 			first = append(first, number)
 		}
 	}
+	return v.setOrder(first)
+}
+
+// putOption creates or replaces an option, adds it to existing, and returns its number.
+func (v Variables) putOption(option Option, existing map[uint16]string) (uint16, error) {
+	number, err := optionNumber(option.Description, existing)
+	if err != nil {
+		return 0, err
+	}
+	existing[number] = option.Description
+	value, err := option.encode()
+	if err != nil {
+		return 0, err
+	}
+	return number, v.write(fmt.Sprintf("Boot%04X", number), value)
+}
+
+func (v Variables) setOrder(order []uint16) error {
 	var value []byte
-	for _, number := range first {
+	for _, number := range order {
 		value = binary.LittleEndian.AppendUint16(value, number)
 	}
 	return v.write("BootOrder", value)

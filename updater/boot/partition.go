@@ -50,8 +50,39 @@ func (p *Partition) Use(ctx context.Context, f func(ESP) error) (err error) {
 	return f(ESP{Volume: volume})
 }
 
+// Raw calls f with the device, which is not mounted meanwhile.
+func (p *Partition) Raw(f func(*os.File) error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	device, err := os.OpenFile(p.Device, os.O_WRONLY|os.O_EXCL, 0)
+	if err != nil {
+		return fmt.Errorf("cannot open the EFI system partition: %w", err)
+	}
+	return errors.Join(f(device), device.Close())
+}
+
+// ErrUnformatted means that a partition has no FAT boot sector, like the second one after an installation.
+var ErrUnformatted = errors.New("it has no file system")
+
+// probe returns ErrUnformatted, for which fsck.vfat has the same exit status as for a repair.
+func (p *Partition) probe() error {
+	f, err := os.Open(p.Device)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	signature := make([]byte, 2)
+	if _, err := f.ReadAt(signature, 510); err != nil || string(signature) == "\x55\xaa" {
+		return err
+	}
+	return ErrUnformatted
+}
+
 // check repairs the file system as fsck does at boot. Exit status 1 means that it did.
 func (p *Partition) check(ctx context.Context) error {
+	if err := p.probe(); err != nil {
+		return fmt.Errorf("cannot check the EFI system partition %s: %w", p.Device, err)
+	}
 	out, err := exec.CommandContext(ctx, "fsck.vfat", "-a", p.Device).CombinedOutput()
 	var exit *exec.ExitError
 	switch {

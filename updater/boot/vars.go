@@ -33,15 +33,19 @@ type Started struct {
 	Entry     Name   // name of the UKI; empty without loader variables
 	Trial     bool   // the loader counted this start
 	Addons    bool   // the copy of Entry was started that tries other add-ons; the release itself is committed
+	Loader    bool   // likewise, the copy that tries another loader
 	Partition string // lower-case UUID of the partition that the UKI was loaded from, or empty
 	Option    int    // 0-based index of the boot option in BootOrder; -1 if unknown
 }
+
+// ReleaseTrial reports whether the release itself is on trial.
+func (s Started) ReleaseTrial() bool { return s.Trial && !s.Addons && !s.Loader }
 
 // Started reads how the running system was booted. Missing variables leave their fields empty.
 //
 // The loader's variables persist until a reset, even if the loader finds nothing to start or the firmware rejects its
 // choice and continues with the next boot option. They are therefore used only if the running image came from the
-// loader's own partition.
+// loader's own partition, or from EFI/Linux on the other one: LoaderDevicePartUUID names the first loader that ran.
 func (v Variables) Started() (Started, error) {
 	s := Started{Option: -1}
 	loader, err := v.text("LoaderDevicePartUUID")
@@ -53,11 +57,13 @@ func (v Variables) Started() (Started, error) {
 		return s, err
 	}
 	s.Partition = strings.ToLower(image)
-	if strings.EqualFold(loader, image) {
+	path, _ := v.text("StubImageIdentifier") // without it, the partitions decide
+	if strings.EqualFold(loader, image) || image != "" && strings.Contains(strings.ToLower(path), `\efi\linux\`) {
 		if s.Entry, s.Trial, err = v.entry(); err != nil {
 			return s, err
 		}
 		s.Entry.Base, s.Addons = strings.CutSuffix(s.Entry.Base, addonTrial)
+		s.Entry.Base, s.Loader = strings.CutSuffix(s.Entry.Base, loaderTrial)
 	}
 	// The order is only used for diagnosis, so ignore read errors.
 	current, _ := v.numbers("BootCurrent")
@@ -121,7 +127,7 @@ func (v Variables) SetStarted(file string) error {
 // read returns the value of a variable; a missing one is empty.
 func (v Variables) read(name, guid string) ([]byte, error) {
 	data, err := os.ReadFile(v.file(name, guid))
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 { // efivarfs keeps the file of a refused write
 		return nil, nil
 	}
 	if err != nil {

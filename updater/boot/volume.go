@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -13,7 +14,8 @@ import (
 )
 
 // Volume is the EFI/Linux directory of a FAT file system. Nothing is durable until it is synced, and renames are not
-// atomic. An add-on directory is created with its first file and removed with its last.
+// atomic. An add-on directory is created with its first file and removed with its last. A name may lead to another
+// directory through "..".
 type Volume interface {
 	Names() ([]string, error)
 	Extras() ([]string, error)                  // files in add-on directories, as DIRECTORY/FILE
@@ -95,7 +97,7 @@ func (d directory) Rename(from, to string) error { return os.Rename(d.at(from), 
 
 func (d directory) Remove(name string) error {
 	err := os.Remove(d.at(name))
-	if dir := filepath.Dir(name); dir != "." {
+	if dir := filepath.Dir(name); strings.HasSuffix(dir, extraSuffix) {
 		_ = os.Remove(d.at(dir)) // fails while it has other files
 	}
 	return err

@@ -23,6 +23,7 @@ import (
 	"roost/images"
 	"roost/images/disk"
 	"roost/images/disk/esp"
+	"roost/images/uki"
 	"roost/updater/boot"
 	"roost/updater/slot"
 )
@@ -183,12 +184,12 @@ func (i *Installer) makeBootable(ctx context.Context, r Request, table *disk.Tab
 		volume.Time = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
 	architecture := r.Release.Architecture
-	files := esp.Files(architecture, func() io.Reader { return bytes.NewReader(loader) }, name, bytes.NewReader(uki))
+	files := esp.Files(architecture, loader, name, bytes.NewReader(uki))
 	files = append(files, addonTrial(r, uki)...)
 	if err := esp.Format(i.Device, a.Offset, a.Size, volume, files); err != nil {
 		return err
 	}
-	if err := i.readBack(a, r, name); err != nil {
+	if err := i.readBack(a, r, name, loader); err != nil {
 		return errors.Join(err, i.zero(a.Offset, margin), i.Device.Sync()) // it must not count as installed
 	}
 	i.makeFirst(architecture, a)
@@ -245,7 +246,7 @@ func (i *Installer) part(ctx context.Context, r Request, kind images.Kind) ([]by
 }
 
 // readBack verifies the loader and UKI on the disk against the release, bypassing the page cache.
-func (i *Installer) readBack(a disk.Partition, r Request, name string) error {
+func (i *Installer) readBack(a disk.Partition, r Request, name string, loader []byte) error {
 	file, err := os.Open(i.Path)
 	if err != nil {
 		return err
@@ -260,8 +261,13 @@ func (i *Installer) readBack(a disk.Partition, r Request, name string) error {
 		return err
 	}
 	d := r.Release
-	for path, want := range map[string]images.Part{esp.FallbackLoader(d.Architecture): d.Loader,
-		esp.Loader(d.Architecture): d.Loader, esp.UKIDirectory + "/" + name: d.UKI} {
+	files := map[string]images.Part{esp.UKIDirectory + "/" + name: d.UKI}
+	for _, entry := range []string{esp.FallbackLoader(d.Architecture), esp.Loader(d.Architecture)} {
+		for path, content := range esp.LoaderCopy(d.Architecture, entry, loader, uki.ShimOf(loader)) {
+			files[path] = images.Part{Digest: images.DigestOf(content), Size: int64(len(content))}
+		}
+	}
+	for path, want := range files {
 		f, err := volume.Open(path)
 		if err != nil {
 			return fmt.Errorf("cannot read back %s: %w", path, err)

@@ -26,6 +26,7 @@ import (
 	"github.com/diskfs/go-diskfs/filesystem/fat32"
 
 	"roost/images"
+	"roost/images/uki"
 )
 
 // Names on the ESP.
@@ -67,13 +68,9 @@ type Volume struct {
 }
 
 // Files returns the files of an ESP that boots the given UKI. ukiName is its file name in UKIDirectory.
-func Files(architecture string, loader func() io.Reader, ukiName string, uki io.Reader) []File {
-	return []File{
-		{FallbackLoader(architecture), loader()},
-		{Loader(architecture), loader()},
-		{LoaderConf, strings.NewReader(Config)},
-		{path.Join(UKIDirectory, ukiName), uki},
-	}
+func Files(architecture string, loader []byte, ukiName string, image io.Reader) []File {
+	files := LoaderFiles(architecture, loader, uki.ShimOf(loader), FallbackLoader(architecture), Loader(architecture))
+	return append(files, File{LoaderConf, strings.NewReader(Config)}, File{path.Join(UKIDirectory, ukiName), image})
 }
 
 // Read opens the FAT32 volume at offset, read-only.

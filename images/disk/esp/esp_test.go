@@ -3,7 +3,6 @@ package esp_test
 import (
 	"bytes"
 	"errors"
-	"io"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -53,7 +52,7 @@ func content(n int) []byte {
 }
 
 func bootFiles() []esp.File {
-	loader := func() io.Reader { return bytes.NewReader(content(100_001)) }
+	loader := content(100_001)
 	files := esp.Files("amd64", loader, "edge_2026.11.1+2-0.efi", bytes.NewReader(content(9<<20+7)))
 	for _, n := range []string{"edge_2026.10.2.efi", "edge_2026.10.1.efi", "edge_2026.9.28+0-2.efi"} {
 		// long names that share a short stem

@@ -20,7 +20,7 @@ const biosNotice = "\xfc\x31\xc0\x8e\xd8\xbe\x1a\x7c" + // cld; xor ax,ax; mov d
 
 // WriteInstaller truncates f and writes an image for package medium, which boots by UEFI from an optical drive or,
 // copied verbatim, from a USB stick. archive is the release as an OCI archive, and h has its blobs and memory need.
-// Of the contents of p, it reads only the UKI.
+// Of the contents of p, it reads only the UKI and the loader.
 func WriteInstaller(f *os.File, p Parts, archive Part, h medium.Header) error {
 	if err := writeInstaller(f, p, archive, h); err != nil {
 		return fmt.Errorf("cannot create ISO image: %w", err)
@@ -33,14 +33,14 @@ func writeInstaller(f *os.File, p Parts, archive Part, h medium.Header) error {
 		return fmt.Errorf("the compressed release has %d MiB, but ISO 9660 limits a file to 4 GiB; "+
 			"install a smaller recipe, or boot from the network", archive.Size>>20)
 	}
-	i := newISO(p.Name+"_"+string(p.Version), p.RootHash, p.Created, p.UKI.Size)
+	i := newISO(p.Name+"_"+string(p.Version), p.RootHash, p.Created, p.mediumSize())
 	i.architecture, i.bios = p.Architecture, p.Architecture != "arm64"
 	// Rufus would unpack a file EFI*.IMG, and offer its ISO mode. Without one, it writes the image verbatim.
 	i.files[0].name = isoBoot
 	i.files = append(i.files,
 		isoFile{isoArchive, "iso-release", disk.State, guidOf("iso release " + i.seed), archive.Size},
 		isoFile{isoSettings, "iso-settings", disk.State, guidOf("iso settings " + i.seed), medium.SettingsSize})
-	at, err := i.write(f, []esp.File{{Path: esp.FallbackLoader(p.Architecture), Content: p.UKI.Content}})
+	at, err := i.write(f, esp.MediumFiles(p.Architecture, p.Loader, p.UKI.Content))
 	if err != nil {
 		return err
 	}

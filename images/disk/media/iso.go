@@ -19,6 +19,7 @@ import (
 
 	"roost/images/disk"
 	"roost/images/disk/esp"
+	"roost/images/uki"
 )
 
 // Names of the files on an ISO image. ECMA-119 level 1 has 8.3 characters; Linux shows them in lower case.
@@ -59,11 +60,11 @@ func writeISO(f *os.File, p Parts) error {
 		return fmt.Errorf("root image of %d bytes and verity data of %d are too large, or not block-aligned",
 			p.Root.Size, p.Verity.Size)
 	}
-	i := newISO(p.Name+"_"+string(p.Version), p.RootHash, p.Created, p.UKI.Size)
+	i := newISO(p.Name+"_"+string(p.Version), p.RootHash, p.Created, p.mediumSize())
 	i.architecture = p.Architecture
 	i.files = append(i.files, isoFile{isoRoot, "iso-root", disk.RootA, root, p.Root.Size},
 		isoFile{isoVerity, "iso-verity", disk.VerityA, verity, p.Verity.Size})
-	at, err := i.write(f, []esp.File{{Path: esp.FallbackLoader(p.Architecture), Content: p.UKI.Content}})
+	at, err := i.write(f, esp.MediumFiles(p.Architecture, p.Loader, p.UKI.Content))
 	if err != nil {
 		return err
 	}
@@ -89,12 +90,10 @@ type Enrollment struct {
 const enrollConfig = "timeout 0\neditor no\nsecure-boot-enroll force\n"
 
 // WriteEnrollment truncates f and writes an image that boots like one from WriteISO. If the firmware is in Setup Mode,
-// the image enrolls the keys and reboots. Otherwise it changes nothing.
+// the image enrolls the keys and reboots. Otherwise it changes nothing, or offers MokManager if the loader has a shim.
 func WriteEnrollment(f *os.File, e Enrollment) error {
-	files := []esp.File{
-		{Path: esp.FallbackLoader(e.Architecture), Content: bytes.NewReader(e.Loader)},
-		{Path: esp.LoaderConf, Content: strings.NewReader(enrollConfig)},
-	}
+	files := esp.LoaderFiles(e.Architecture, e.Loader, uki.ShimOf(e.Loader), esp.FallbackLoader(e.Architecture))
+	files = append(files, esp.File{Path: esp.LoaderConf, Content: strings.NewReader(enrollConfig)})
 	seed := sha256.New()
 	for _, variable := range slices.Sorted(maps.Keys(e.Updates)) {
 		files = append(files, esp.File{Path: "loader/keys/auto/" + variable + ".auth",

@@ -38,11 +38,14 @@ type Parts struct {
 	RootHash     string
 	Created      time.Time // timestamp of all files
 
-	Loader []byte // signed systemd-boot; not on an ISO
+	Loader []byte // signed systemd-boot; on an ISO only if it carries a shim
 	UKI    Part
 	Root   Part
 	Verity Part
 }
+
+// mediumSize returns an upper bound of the bytes in [esp.MediumFiles].
+func (p Parts) mediumSize() int64 { return p.UKI.Size + 2*int64(len(p.Loader)) }
 
 // Part is a file of the release, as used (uncompressed).
 type Part struct {
@@ -84,7 +87,7 @@ func writeDisk(f *os.File, size int64, layout disk.Layout, p Parts) error {
 		return err
 	}
 	name := disk.UKIName(p.Name, string(p.Version)) + ".efi"
-	files := esp.Files(p.Architecture, func() io.Reader { return bytes.NewReader(p.Loader) }, name, p.UKI.Content)
+	files := esp.Files(p.Architecture, p.Loader, name, p.UKI.Content)
 	for _, volume := range []struct {
 		name, label string
 		files       []esp.File
