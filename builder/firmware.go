@@ -19,7 +19,9 @@ func (w *Builder) pinFirmware(ctx context.Context, r *recipe.Recipe, next, keep 
 		return err
 	}
 	for _, suite := range request.Suites {
-		request.Components[suite] = r.Distribution().Firmware.Components
+		if r.Kernel.Firmware == recipe.FirmwareAuto { // shim needs no further component
+			request.Components[suite] = r.Distribution().Firmware.Components
+		}
 	}
 	source, err := w.source("index", r)
 	if err != nil {
@@ -30,7 +32,7 @@ func (w *Builder) pinFirmware(ctx context.Context, r *recipe.Recipe, next, keep 
 		return next.ResolveFirmware(r, indexOf(snapshot), keep)
 	}
 	err = fmt.Errorf("cannot lock firmware and microcode: %w; use another mirror, or set kernel.firmware to none", err)
-	if required || ctx.Err() != nil {
+	if required || r.Boot == recipe.BootShim || ctx.Err() != nil {
 		return err
 	}
 	w.log().Warn(err.Error())

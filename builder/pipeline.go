@@ -301,6 +301,12 @@ func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Art
 		}
 		*to = b.store.Path(e.Blob)
 	}
+	if in.Shim, err = b.shim(image.Tree, cert); err != nil {
+		return nil, err
+	}
+	if in, err = pack.AddLoader(ctx, in); err != nil {
+		return nil, err
+	}
 	in.Packages = installed(r, l, image.Packages)
 	in.Contained = map[string]string{}
 	for _, c := range r.Containers {

@@ -58,6 +58,7 @@ type Offer struct {
 	UKI          File
 	Root         File // compressed with zstd, as in the depot
 	Verity       File // compressed like Root
+	Shim         File // the loader that carries shim; zero if the release boots without one
 }
 
 // File is a file to serve. If Open returns an *os.File, it is sent with sendfile.
@@ -120,6 +121,10 @@ func (a *service) boot(c Client) dhcp.Boot {
 		_, disk := errors.AsType[fromDisk](err)
 		return dhcp.Boot{Refused: err.Error(), FromDisk: disk}
 	}
+	name, route := offer.tftpName(), routeUKI(offer)
+	if offer.Shim.Open != nil {
+		name, route = offer.shimPath(), "/"+offer.shimPath()
+	}
 	switch c.Method {
 	case dhcp.BIOS:
 		if a.config.IPXE == nil {
@@ -127,9 +132,9 @@ func (a *service) boot(c Client) dhcp.Boot {
 		}
 		return dhcp.Boot{File: ipxeName}
 	case dhcp.UEFI:
-		return dhcp.Boot{File: offer.tftpName()}
+		return dhcp.Boot{File: name}
 	case dhcp.HTTP:
-		return dhcp.Boot{File: a.base() + routeUKI(offer)}
+		return dhcp.Boot{File: a.base() + route}
 	case dhcp.IPXEUEFI:
 		return dhcp.Boot{File: a.base() + routeChain(offer)}
 	case dhcp.IPXE:

@@ -37,8 +37,7 @@ func (s *Cache) Add(ctx context.Context, r *depot.Release) (*Offer, error) {
 	d := r.Document
 	o := &Offer{Release: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture,
 		RootHash: d.RootHash, Created: d.Created}
-	for kind, file := range map[images.Kind]*File{images.KindUKI: &o.UKI, images.KindRoot: &o.Root,
-		images.KindVerity: &o.Verity} {
+	for kind, file := range o.Parts(d) {
 		part, err := s.fetch(ctx, r, kind)
 		if err != nil {
 			return nil, fmt.Errorf("cannot cache release %s %s: %w", d.Name, d.Version, err)

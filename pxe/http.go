@@ -171,8 +171,16 @@ func (a *service) file(w http.ResponseWriter, r *http.Request, c Client, offer *
 	case routeInitrd(offer):
 		part, section = offer.UKI, func(image *uki.Image) io.ReadSeeker { return image.Initrd() }
 	default:
-		http.Error(w, "no such file in the release assigned to this host", http.StatusNotFound)
-		return
+		file, ok, err := offer.shimFile(r.URL.Path)
+		if err != nil {
+			a.refuse(w, r, c, err)
+			return
+		}
+		if !ok {
+			http.Error(w, "no such file in the release assigned to this host", http.StatusNotFound)
+			return
+		}
+		part, kind = file, "application/efi"
 	}
 	content, err := part.Open()
 	if err != nil {

@@ -37,7 +37,11 @@ func (a *service) find(ctx context.Context, peer netip.AddrPort, name string) (t
 		a.emit(Event{Kind: Refused, Client: c, File: name, Reason: err.Error()})
 		return tftp.File{}, err
 	}
-	switch {
+	switch file, ok, err := offer.shimFile(name); {
+	case err != nil:
+		return tftp.File{}, err
+	case ok:
+		return tftp.File{Size: file.Size, Open: a.withLease(c, file.Open)}, nil
 	case name == offer.tftpName():
 		return tftp.File{Size: offer.UKI.Size, Open: a.withLease(c, offer.UKI.Open)}, nil
 	case name == ipxeName && a.config.IPXE != nil:

@@ -130,9 +130,7 @@ func (s *Depot) Offer(ctx context.Context, digest images.Digest) (*pxe.Offer, er
 		Release: digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture, RootHash: d.RootHash,
 		Created: d.Created,
 	}
-	for kind, file := range map[images.Kind]*pxe.File{
-		images.KindUKI: &out.UKI, images.KindRoot: &out.Root, images.KindVerity: &out.Verity,
-	} {
+	for kind, file := range out.Parts(d) {
 		part, ok := r.Manifest.Parts[kind]
 		if !ok {
 			return nil, fmt.Errorf("cannot offer release %s: it has no %s", digest, kind)

@@ -16,7 +16,7 @@ import (
 func (a *assembly) addFirmware(t tree.Tree, s firmware.Selection, list []Installed) (tree.Tree, []Installed, error) {
 	d := t.Draft()
 	for _, l := range a.firmware {
-		files, err := l.firmwareFiles(s)
+		files, err := l.firmwareFiles(s, a.Recipe.ShimFiles())
 		if err != nil {
 			return t, nil, fmt.Errorf("cannot read the firmware of %s: %w", l.Name, err)
 		}
@@ -41,7 +41,7 @@ func (a *assembly) addFirmware(t tree.Tree, s firmware.Selection, list []Install
 }
 
 // firmwareFiles returns the selected files of a package and, if there are any, its license.
-func (l *layer) firmwareFiles(s firmware.Selection) ([]tree.Entry, error) {
+func (l *layer) firmwareFiles(s firmware.Selection, shim []string) ([]tree.Entry, error) {
 	d := l.files.Draft()
 	if _, unmerged := d.Lookup("/lib/firmware"); unmerged { // before Debian 13
 		if err := d.Move("/lib/firmware", firmware.Dir); err != nil {
@@ -53,6 +53,11 @@ func (l *layer) firmwareFiles(s firmware.Selection) ([]tree.Entry, error) {
 		return nil, err
 	}
 	files, _ := s.Files(t)
+	for _, path := range shim {
+		if e, ok := t.Lookup(path); ok {
+			files = append(files, e)
+		}
+	}
 	if license, ok := t.Lookup("/usr/share/doc/" + l.Name + "/copyright"); ok && len(files) > 0 {
 		files = append(files, license)
 	}

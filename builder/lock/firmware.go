@@ -28,7 +28,21 @@ func (l *Lock) ResolveFirmware(r *recipe.Recipe, index *Index, keep *Lock) error
 		}
 		l.Firmware = append(l.Firmware, Pin(p))
 	}
+	if name := l.missingShim(r); name != "" {
+		return fmt.Errorf("cannot resolve %s: boot: shim needs Debian's package %s, which is excluded or not in "+
+			"the suites", r.Source(), name)
+	}
 	return l.validate()
+}
+
+// missingShim returns a package of the recipe's shim that l does not have, or "".
+func (l *Lock) missingShim(r *recipe.Recipe) string {
+	for _, name := range r.ShimPackages() {
+		if !slices.ContainsFunc(l.All(), func(p Package) bool { return p.Name == name }) {
+			return name
+		}
+	}
+	return ""
 }
 
 // All returns the installed packages, followed by the firmware packages.

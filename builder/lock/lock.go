@@ -237,6 +237,8 @@ func Stale(r *recipe.Recipe, l *Lock) error {
 	switch {
 	case l.Recipe != r.Name:
 		return fmt.Errorf("the lock is for recipe %s, not %s: run \"roost lock %s\"", l.Recipe, r.Name, r.Source())
+	case l.missingShim(r) != "":
+		return fmt.Errorf("the lock has no packages for boot: shim: run \"roost lock %s\"", r.Source())
 	case l.Wants != r.RequirementsDigest(), len(l.Firmware) > 0 && len(r.FirmwarePackages()) == 0:
 		return fmt.Errorf(
 			"the lock is older than the recipe: suites, packages, pins, kernel, modules, images, or the names of included files have changed: "+

@@ -19,6 +19,7 @@ import (
 	"roost/builder/tree"
 	"roost/images"
 	"roost/images/disk"
+	"roost/images/uki"
 )
 
 // Input holds the inputs of a release.
@@ -42,8 +43,9 @@ type Input struct {
 	Init          string        // file on the host: the static program that becomes /init
 	// Contained maps the image path of a container archive to the host path of its single program.
 	Contained map[string]string
-	Stub      string // file on the host: systemd's UKI stub
-	Loader    string // file on the host: systemd-boot, unsigned
+	Stub      string    // file on the host: systemd's UKI stub
+	Loader    string    // file on the host: systemd-boot, unsigned
+	Shim      *uki.Shim // nil if the firmware starts the loader
 
 	Slot, Verity, State int64 // partition sizes in bytes; zero means the default; State is a minimum
 	Memory              int64 // bytes of RAM a discovery boot needs

@@ -66,15 +66,6 @@ func signersOf(in Input) *images.Signers {
 	return &signers
 }
 
-// signLoader signs systemd-boot.
-func signLoader(ctx context.Context, s stages, in Input) (File, error) {
-	digest, err := digestFile(in.Loader)
-	if err != nil {
-		return File{}, err
-	}
-	return sign(ctx, s, in, "signed loader", in.Loader, digest)
-}
-
 func sign(ctx context.Context, s stages, in Input, name, path string, digest images.Digest) (File, error) {
 	key := keyOf("sign 1", string(digest), string(images.DigestOf(in.Cert.Raw)))
 	return s.one(ctx, name, key, func(w io.Writer) error {

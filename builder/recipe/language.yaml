@@ -37,7 +37,7 @@ introduction: |
 
   ## Changes that need a new lock
 
-  Run `roost lock` after you change any of these: `name`, `architecture`, `base`, `archives`, `packages`, `pins`,
+  Run `roost lock` after you change any of these: `name`, `architecture`, `boot`, `base`, `archives`, `packages`, `pins`,
   `exclude`, `provided`, `kernel.flavour`, `kernel.version`, `kernel.firmware`, the `modules`, `package`, `commands` or
   `main` of a locked program, an `oci` image with `from`, the content of a local `.deb` file, or the name of an included
   file that lists packages. Other changes, such as `files`, `units` or `version`, only need `roost build`.
@@ -105,6 +105,14 @@ keys:
     doc: Debian architecture of the image. For `arm64`, include `roost:parts/arm64.yaml`, which sets it.
     example: |
       architecture: amd64
+
+  - name: boot
+    type: string
+    values: [direct, shim]
+    default: direct
+    doc: How the firmware starts the boot loader. `shim` is for firmware that takes no keys, and needs Debian as the base.
+    example: |
+      boot: shim
 
   - name: base
     type: object

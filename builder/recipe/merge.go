@@ -15,6 +15,7 @@ func (r *Recipe) merge(up *part, layer string) {
 	override(&r.Version, up.Version)
 	override(&r.Description, up.Description)
 	override(&r.Architecture, up.Architecture)
+	override(&r.Boot, up.Boot)
 	override(&r.Base.Distribution, up.Base.Distribution)
 	override(&r.distributionAt, up.distributionAt)
 	override(&r.Base.Minimum, up.Base.Minimum)

@@ -74,6 +74,7 @@ func (d *decoder) read(n *yaml.Node, p *part) {
 		field{"version", func(n *yaml.Node) { p.Version = d.releaseVersion(n, "version") }},
 		field{"description", func(n *yaml.Node) { p.Description, _ = d.text(n, "description") }},
 		field{"architecture", func(n *yaml.Node) { p.Architecture, _ = d.choice(n, "architecture", "amd64", "arm64") }},
+		field{"boot", func(n *yaml.Node) { p.Boot, _ = d.choice(n, "boot", BootDirect, BootShim) }},
 		field{"base", func(n *yaml.Node) { d.base(n, p) }},
 		field{"archives", func(n *yaml.Node) {
 			list, prioritized := d.archives(n)

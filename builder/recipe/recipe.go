@@ -28,6 +28,7 @@ type Recipe struct {
 	// Coexist lists virtual packages whose providers are installed together although they conflict.
 	Coexist []Package `json:"coexist,omitempty"`
 
+	Boot       string        `json:"boot,omitempty"` // BootDirect, BootShim or ""
 	Kernel     Kernel        `json:"kernel"`
 	Remove     []Rule        `json:"remove,omitempty"` // default: keep
 	Moves      []Move        `json:"moves,omitempty"`
