@@ -13,7 +13,7 @@ import (
 
 func hostClearCommand() *cobra.Command {
 	var release string
-	const summary = "Allow a host to retry a release that failed on it"
+	const summary = "Allow a host to retry a release or boot loader that failed on it"
 	clear := hostVerb("clear HOST", summary,
 		func(c *cobra.Command, site *client.Client, host string) (*api.Host, error) {
 			digest, err := findRelease(c, site, release)

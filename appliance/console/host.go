@@ -97,6 +97,9 @@ func (h hostView) Refused() (versions []string) {
 			versions = append(versions, cmp.Or(string(f.Version), "an unknown release"))
 		}
 	}
+	if loader := h.Software.RefusedLoader(); loader != "" && !slices.Contains(h.Software.Cleared, loader) {
+		versions = append(versions, "the new boot loader")
+	}
 	return versions
 }
 

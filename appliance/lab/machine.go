@@ -44,6 +44,8 @@ type Spec struct {
 	Architecture string `json:"architecture,omitempty"`
 	// legacy firmware instead of UEFI, for machines that only discovery supports
 	BIOS bool `json:"bios,omitempty"`
+	// HTTPBoot disables PXE in the firmware, which then uses UEFI HTTP boot.
+	HTTPBoot bool `json:"httpBoot,omitempty"`
 
 	// Medium is an ISO image in a read-only drive. A container runs its release, and reads it until it is installed.
 	Medium     string `json:"medium,omitempty"`

@@ -167,6 +167,10 @@ func (m vm) arguments(p platform) []string {
 	if !m.Clock.IsZero() {
 		a = append(a, "-rtc", "base="+m.Clock.UTC().Format("2006-01-02T15:04:05"))
 	}
+	if m.HTTPBoot {
+		a = append(a, "-fw_cfg", "name=opt/org.tianocore/IPv4PXESupport,string=n",
+			"-fw_cfg", "name=opt/org.tianocore/IPv6PXESupport,string=n")
+	}
 	if m.Screen {
 		a = append(a, "-device", "VGA"+m.romFile())
 	}

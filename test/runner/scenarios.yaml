@@ -67,6 +67,13 @@
        tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader,
                TestCutLoader, TestFirmwareIPv6],
        shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
+    - {name: loader-update, limit: 15m, packages: [./test/powercut], tests: [TestLoaderUpdateOnFirmware],
+       shows: "OVMF and systemd-boot boot torn states of a loader update, and survive an empty and a crashing loader"}
+    - {name: rescue, limit: 60m, packages: [./test/e2e/boot], tests: [TestBootLoader],
+       shows: "a VM gets a new boot loader during its update, then boots its rescue partition and repairs the other"}
+    - {name: shim, limit: 30m, packages: [./test/e2e/boot], tests: [TestShim],
+       shows: "with only Microsoft's keys, shim refuses Roost until MokManager enrolls its certificate; then disk,
+               add-ons, ISO image, PXE and HTTP boot work"}
     - {name: media, limit: 30m,
        packages: [./test/e2e/boot], tests: [TestMedia],
        shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image from a stick, a late USB CD and
@@ -100,6 +107,8 @@
     - {name: disk, limit: 45m,
        packages: [./test/powercut], tests: [TestUpdatePowerCut],
        shows: "200 torn states of the disk for each flush of an update"}
+    - {name: loader, limit: 15m, packages: [./test/powercut], tests: [TestLoaderPowerCut],
+       shows: "over 10,000 torn states of both EFI system partitions and NVRAM during loader updates and a repair"}
     - {name: updater, limit: 60m,
        packages: [./updater], tests: [TestPowerCutAnywhere],
        shows: "a power cut at every pair of durable operations of the updater"}

@@ -126,6 +126,8 @@ func review(h *api.Host, quiet, limit time.Duration, now time.Time) *api.Host {
 	case h.Phase == api.Installed:
 		// the installer's reason names the next step if that fails
 		next.Reason = cmp.Or(h.Reason, "rebooting from disk")
+	case h.Software.UpdatesLoader():
+		next.Reason = "rebooting with another boot loader"
 	case h.Software.Switching():
 		next.Reason = "rebooting into another release"
 	case h.Restart != nil:

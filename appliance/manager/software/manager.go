@@ -211,6 +211,7 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target, dis
 			release := update.Release
 			t.Wanted, t.Force, t.Attempt = &release, update.Force, tx.NextID()
 			t.ChangeRecipe = update.ChangeRecipe && otherRecipe(h, &release)
+			t.RestartForLoader = changesLoader(update, h)
 			t.KeepState = slices.ContainsFunc(update.Hosts, func(hu api.HostUpdate) bool {
 				return hu.Host == h.ID && hu.Canary
 			})
@@ -238,7 +239,7 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target, dis
 // withdrawn returns the target of a host that keeps its current release.
 func withdrawn(h *api.Host) api.Target {
 	t := h.Software.Target
-	t.Wanted, t.Force, t.ChangeRecipe, t.Attempt = nil, false, false, ""
+	t.Wanted, t.Force, t.ChangeRecipe, t.Attempt, t.RestartForLoader = nil, false, false, "", false
 	return t
 }
 

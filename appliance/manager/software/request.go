@@ -223,6 +223,7 @@ func propose(
 		update.Hosts = append(update.Hosts, api.HostUpdate{Host: h.ID, Name: h.Name, State: waiting})
 	}
 	estimate(update, store.Updates().Scan(tx))
+	planLoader(update, hosts)
 	return update, nil
 }
 

@@ -121,7 +121,8 @@ func observe(
 		hu.Saved = h.Software.Saved
 	}
 	// Waiting for Ceph has no time limit. The interval avoids a write for each step.
-	if h.Software.Phase == api.UpdateArmed && isBlocked(h) && now.Sub(hu.Progressed) > 5*time.Minute {
+	restarts := h.Software.Phase == api.UpdateArmed || h.Software.UpdatesLoader()
+	if restarts && isBlocked(h) && now.Sub(hu.Progressed) > 5*time.Minute {
 		hu.Progressed = now
 	}
 	if hu.Note = ""; attempted || runs(h, u) { // otherwise the host's phase is that of an earlier update
@@ -138,8 +139,10 @@ func observe(
 		hu.Failure = &failure
 		fault = fmt.Sprintf("%[2]s failed on host %[1]s: %[3]s%[4]s",
 			h.Name, u.Release.Version, failure.Reason, stillRuns(h))
-	case hasCommitted(h, u) && (h.Availability == api.Available || hu.WasUnhealthy && isUnhealthy(h)):
+	case hasCommitted(h, u) && !h.Software.UpdatesLoader() &&
+		(h.Availability == api.Available || hu.WasUnhealthy && isUnhealthy(h)):
 		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, api.UpdateCommitted, 100
+		hu.Note = loaderNote(h)
 		return []target{{hu.Host, false}}, ""
 	case attempted && (h.Software.Phase == api.UpdateRefused || h.Software.Phase == api.UpdateFailed):
 		hu.Failure = &api.Failure{
@@ -156,6 +159,8 @@ func observe(
 		fault = fmt.Sprintf("host %s: %s", h.Name, why)
 	default:
 		switch {
+		case h.Software.UpdatesLoader():
+			hu.Note = strings.TrimSuffix("updating its boot loader; "+h.Reason, "; ")
 		case runs(h, u) && !h.Software.Updating() && isUnhealthy(h):
 			hu.Note = fmt.Sprintf("it is %s: %s; see roost host health %s, or run roost host rollback %[3]s",
 				h.Availability, h.Reason, h.Name)

@@ -55,7 +55,7 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 	})
 }
 
-// Clear allows a host to retry a failed release, or all of them if release is empty.
+// Clear allows a host to retry a failed release, or all of them and a failed boot loader if release is empty.
 func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string, release images.Digest) (*api.Host, error) {
 	return m.retarget(ctx, by, ref, "clear failures of host", func(_ *store.Tx, h *api.Host) (api.Target, error) {
 		t, found := h.Software.Target, false
@@ -64,6 +64,9 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string, release
 				t.Cleared = append(slices.Clip(t.Cleared), failure.Release)
 				found = true
 			}
+		}
+		if loader := h.Software.RefusedLoader(); loader != "" && release == "" {
+			t.Cleared, found = append(slices.Clip(t.Cleared), loader), true
 		}
 		if !found {
 			return t, api.Conflict.Errorf("cannot clear failures of host %s: no such release failed on it", h.Name)

@@ -264,6 +264,9 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 	if err != nil {
 		return err
 	}
+	if err := d.openLoaders(engine); err != nil { // an update must remain possible
+		d.log.Error("cannot maintain the boot loader", "error", err)
+	}
 	stage.Engine = engine
 	if engine.Signers, err = linux.ImageSigners(d.root); err != nil {
 		return err
@@ -417,7 +420,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		components.Run,
 		d.groups.Run,
 		journals.Run,
-		addons.Run,
+		addons.Run, d.bootLoader(id.Assignment, p, agent, restarts, addons),
 		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine, addons) },
 	}
 	group, ctx := errgroup.WithContext(ctx)

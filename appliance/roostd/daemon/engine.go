@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -36,9 +35,8 @@ func (d *daemon) openDisk() (updater.Slots, updater.Boot, io.Closer, error) {
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	esp := &boot.Partition{
-		Device: bootPartition(variables(d.root, d.boot), d.boot.Disk), Dir: "/run/roost/esp", Log: d.log,
-	}
+	// Updates use the first partition, even after a boot from the rescue partition.
+	esp := &boot.Partition{Device: partition(d.boot.Disk, 1), Dir: "/run/roost/esp", Log: d.log}
 	updates := d.watchdog.Part("updates")
 	return &slot.Disk{Device: device, Progress: func(int64, int64) { updates(linux.UpdateLimit) }}, esp, closer, nil
 }
@@ -109,18 +107,6 @@ func variables(root string, started *linux.Boot) boot.Variables {
 		return labdisk.Open(root).Variables()
 	}
 	return boot.Variables{Dir: filepath.Join("/", root, boot.EFIVars)}
-}
-
-// bootPartition returns the EFI system partition from which the firmware booted. If the firmware does not report it,
-// it returns the disk's first partition.
-func bootPartition(vars boot.Variables, disk string) string {
-	if started, err := vars.Started(); err == nil && started.Partition != "" {
-		path := "/dev/disk/by-partuuid/" + started.Partition
-		if _, err := os.Stat(path); err == nil {
-			return path
-		}
-	}
-	return partition(disk, 1)
 }
 
 // partition returns the kernel's name for a partition. If the disk's name ends in a digit, a p precedes the number.

@@ -45,7 +45,7 @@ func State(root string, log *slog.Logger) error {
 		return err
 	}
 	loaded, varsErr := variables(root, started).Started()
-	loaded.Trial = loaded.Trial && !loaded.Addons // a committed release must not get its snapshot back
+	loaded.Trial = loaded.ReleaseTrial() // a committed release must not get its snapshot back
 	outcome, err := store.Boot(snapshot.Start{
 		ID: id, RootHash: started.RootHash, Trial: varsErr == nil && loaded.Trial,
 	})

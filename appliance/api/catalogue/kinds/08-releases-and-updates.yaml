@@ -110,6 +110,29 @@
           run: roost host config HOST --edit
         - do: To repeat the trial, select the failed ones again after this alarm has cleared.
 
+    - id: loader-failed
+      title: Boot loader cannot be updated
+      entity: host
+      severity: minor
+      means: A new boot loader failed its trial, or a boot partition cannot be maintained.
+      effect: The host keeps its installed loader. It does not repeat a failed trial automatically.
+      remedy:
+        - do: Read the cause in the field software.loader.
+          run: roost host show HOST
+        - do: Fix the cause, and allow another trial at the next restart.
+          run: roost host clear HOST
+
+    - id: rescue-partition-booted
+      title: Host booted its rescue partition
+      entity: host
+      severity: minor
+      means: The firmware skipped the primary boot partition, which may have been damaged.
+      effect: The host works, and repairs that partition and the boot order.
+      remedy:
+        - do: Unless the alarm loader-failed is active too, restart the host to confirm the repair.
+          run: roost host restart HOST
+        - do: If this alarm returns, check the system disk and the firmware's boot order.
+
     - id: boot-entry-lost
       title: Host may not boot unattended
       entity: host
@@ -165,8 +188,9 @@
       title: Boot loader is outdated
       entity: host
       severity: warning
-      means: The boot loader is older than the release, and firmware updates may block it.
+      means: The running release has another boot loader, which waits for a trial boot.
       effect: The host works, but may not boot after a firmware update.
       remedy:
+        - do: Restart the host, or wait for its next update.
+          run: roost host restart HOST
         - do: Do not update the firmware of this host before its boot loader.
-      planned: true
