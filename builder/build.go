@@ -99,10 +99,6 @@ func (w *Builder) Build(ctx context.Context, o Request) (built *Result, err erro
 // generatedFiles returns the files that the builder adds to an image: the trusted release key, the release's
 // identity, its components and its kernel add-ons.
 func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.File, error) {
-	public, err := set.ReleasePublicPEM()
-	if err != nil {
-		return nil, err
-	}
 	stamp, err := json.Marshal(map[string]any{"name": r.Name, "version": r.Version, "lock": l.Digest()})
 	if err != nil {
 		return nil, err
@@ -115,7 +111,7 @@ func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.Fil
 		return recipe.File{Path: path, Mode: 0o644, Owner: "root", Group: "root", Content: content}
 	}
 	files := []recipe.File{
-		file("/usr/lib/roost/trust/release.pub", public),
+		file("/usr/lib/roost/trust/release.pub", set.TrustedPEM()),
 		file("/usr/lib/roost/release.json", append(stamp, '\n')),
 		file(images.SignersPath, append(signers, '\n')),
 	}

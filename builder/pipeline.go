@@ -280,7 +280,7 @@ func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Art
 			RollbackFloor: r.Update.RollbackFloor},
 		Gates: r.Gates, Units: image.Units, Signer: signer, Cert: cert, Cache: b.Cache, Log: b.log(),
 		Prepared: b.initrd.Wait, Declaration: images.Declare(declared(r, l)),
-		Policy: b.keys.Policy(), Signers: new(b.keys.Signers()),
+		Policy: b.keys.Policy(), Signers: new(b.keys.Signers()), KeyUpdates: b.keys.Rotation().Updates,
 	}
 	if in.Addons, err = signAddons(r, b.keys); err != nil {
 		return nil, err

@@ -12,19 +12,20 @@ import (
 	"roost/images/keys"
 )
 
-// Keys returns the roost keys command.
-func Keys() *cobra.Command {
-	return cli.Noun("keys", "Create, export and enroll signing keys", keysInit(), keysExport(), keysEnroll(),
-		keysAddPolicy())
+// Keys returns the roost keys command, with further verbs that need a site.
+func Keys(further ...*cobra.Command) *cobra.Command {
+	verbs := []*cobra.Command{keysInit(), keysExport(), keysEnroll(), keysAddPolicy(), keysWrapper()}
+	return cli.Noun("keys", "Create, export, enroll and rotate signing keys", append(verbs, further...)...)
 }
 
 func keysInit() *cobra.Command {
-	var name string
+	var name, command string
 	c := &cobra.Command{
 		Use:   "init [DIR]",
-		Short: "Create a key set: Secure Boot keys (PK, KEK, db) and the release key",
-		Long: "Create a key set in DIR: the Secure Boot keys PK, KEK and db (RSA-2048) and the release key (ECDSA " +
-			"P-256). Private keys are readable only by you. An existing set is never overwritten.\n\n" +
+		Short: "Create a key set: Secure Boot keys (PK, KEK, db), the PCR policy key and the release key",
+		Long: "Create a key set in DIR: the Secure Boot keys PK, KEK and db, the PCR policy key (all RSA-2048) " +
+			"and the release key (ECDSA P-256). " +
+			"Private keys are readable only by you. An existing set is never overwritten.\n\n" +
 			"DIR defaults to the key set that roost build signs with: $ROOST_KEYS, else ~/.config/roost/keys.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -32,7 +33,7 @@ func keysInit() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := keys.Init(dir, name); err != nil {
+			if err := keys.InitExternal(dir, name, command); err != nil {
 				return err
 			}
 			fmt.Fprintf(
@@ -45,20 +46,41 @@ func keysInit() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&name, "name", "Roost", "owner of the keys, used in the certificate subjects")
+	c.Flags().StringVar(&command, "command", "", "signing command that has the keys, instead of files")
 	return c
 }
 
 func keysAddPolicy() *cobra.Command {
-	return &cobra.Command{
+	c := &cobra.Command{
 		Use:   "add-policy [DIR]",
 		Short: "Add a PCR policy key to a key set of release 0.3 or earlier",
-		Args:  cobra.MaximumNArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			dir, err := keySet(append(args, "")[0])
-			if err != nil {
-				return err
-			}
-			return keys.AddPolicy(dir)
+		Long: "Add a PCR policy key to the key set in DIR. Only releases that are built with one can open an " +
+			"encrypted state partition.",
+		Args: cobra.MaximumNArgs(1),
+	}
+	command := c.Flags().String("command", "", "signing command that has the key, instead of a file")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		dir, err := keySet(append(args, "")[0])
+		if err == nil {
+			err = keys.AddPolicy(dir, *command)
+		}
+		if err == nil {
+			fmt.Fprintf(c.ErrOrStderr(), "Added a policy key to %s. Update your offline copy.\n", dir)
+		}
+		return err
+	}
+	return c
+}
+
+func keysWrapper() *cobra.Command {
+	return &cobra.Command{
+		Use:     "pkcs11-wrapper",
+		Short:   "Print a script that signs with a PKCS #11 token, for use with --command",
+		Example: "  roost keys pkcs11-wrapper > roost-pkcs11",
+		Args:    cli.Exact(0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			_, err := fmt.Fprint(c.OutOrStdout(), keys.PKCS11Wrapper())
+			return err
 		},
 	}
 }
@@ -146,17 +168,32 @@ A few models also require a certificate from their manufacturer, with or without
 with roost keys export and append them to db in the firmware menu, which preserves the existing entries.`
 
 // enrollFlags selects the certificates of a key set to enroll.
-type enrollFlags struct{ ownOnly bool }
+type enrollFlags struct {
+	ownOnly bool
+	further []string
+}
 
 func (e *enrollFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&e.ownOnly, "own-keys-only", false,
 		"omit Microsoft's option ROM certificates from db; see above for the risks")
+	c.Flags().StringArrayVar(&e.further, "also-trust", nil,
+		"add the PEM certificate in this `file` to db, such as a publisher's db.crt; may be repeated")
 }
 
 func (e *enrollFlags) open(dir string) (*keys.Set, error) {
 	set, err := keys.Open(dir)
-	if err == nil && e.ownOnly {
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range e.further {
+		cert, err := keys.ReadCertificate(file)
+		if err != nil {
+			return nil, err
+		}
+		set = set.AlsoTrusting(cert)
+	}
+	if e.ownOnly {
 		set = set.OwnKeysOnly()
 	}
-	return set, err
+	return set, nil
 }

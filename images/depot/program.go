@@ -129,7 +129,11 @@ func (d *Depot) putProgram(ctx context.Context, key, file string, signer crypto.
 		return err
 	}
 	p := Publication{Document: &images.Release{Name: release.ProgramName}, Signer: signer}
-	if err := d.attachSignature(ctx, w, d.programs(), p, manifest); err != nil {
+	signature, err := p.sign(manifest)
+	if err != nil {
+		return err
+	}
+	if err := d.attachSignature(ctx, w, d.programs(), p, manifest, signature); err != nil {
 		return err
 	}
 	return w.putManifest(ctx, d.programs(), programTag(key), release.MediaTypeManifest, a.Manifest)

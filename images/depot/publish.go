@@ -64,6 +64,10 @@ func (d *Depot) publish(ctx context.Context, p Publication) (*Release, error) {
 	if err != nil {
 		return nil, err
 	}
+	signature, err := p.sign(m.Digest) // first, so that nothing is stored if a token fails
+	if err != nil {
+		return nil, err
+	}
 	for _, kind := range images.Kinds() {
 		if err := w.putBlob(ctx, repository, m.Parts[kind], openFile(p.Parts[kind])); err != nil {
 			return nil, fmt.Errorf("cannot store part %s: %w", kind, err)
@@ -78,7 +82,7 @@ func (d *Depot) publish(ctx context.Context, p Publication) (*Release, error) {
 	if err := d.attachDocuments(ctx, w, repository, m, p.Attachments); err != nil {
 		return nil, fmt.Errorf("cannot attach SBOM and provenance: %w", err)
 	}
-	if err := d.attachSignature(ctx, w, repository, p, m.Digest); err != nil {
+	if err := d.attachSignature(ctx, w, repository, p, m.Digest, signature); err != nil {
 		return nil, fmt.Errorf("cannot attach signature: %w", err)
 	}
 	if err := d.tag(ctx, w, repository, p, manifest); err != nil {
@@ -230,17 +234,20 @@ func putAttachment(ctx context.Context, w writer, repository, reference string, 
 	return w.putManifest(ctx, repository, reference, release.MediaTypeManifest, a.Manifest)
 }
 
+func (p Publication) sign(manifest images.Digest) (release.Signature, error) {
+	if p.Signer == nil {
+		return release.Signature{}, nil
+	}
+	return release.Sign(p.Signer, p.Document.Name, manifest)
+}
+
 func (d *Depot) attachSignature(
-	ctx context.Context, w writer, repository string, p Publication, manifest images.Digest,
+	ctx context.Context, w writer, repository string, p Publication, manifest images.Digest, s release.Signature,
 ) error {
 	if p.Signer == nil {
 		return nil
 	}
 	have, err := d.signatures(ctx, &Release{Manifest: &release.Manifest{Digest: manifest}, repository: repository})
-	if err != nil {
-		return err
-	}
-	s, err := release.Sign(p.Signer, p.Document.Name, manifest)
 	if err != nil {
 		return err
 	}

@@ -2,14 +2,22 @@ package keys
 
 import (
 	"bytes"
+	"crypto/x509"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"github.com/foxboron/go-uefi/efi/attributes"
 	"github.com/foxboron/go-uefi/efi/signature"
 	"github.com/foxboron/go-uefi/efi/util"
 	"github.com/foxboron/go-uefi/efivar"
+
+	"roost/images"
 )
+
+// dbx is the variable of revoked certificates.
+const dbx = "dbx"
 
 // SignatureList returns the certificate of PK, KEK or DB as an EFI_SIGNATURE_LIST (UEFI 2.10, 32.4.1). This is the
 // content of the firmware variable, and is used to populate the variable store of a VM. For DB, Microsoft's option ROM
@@ -31,16 +39,33 @@ func (s *Set) Update(use string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	variable, signer := efivar.PK, s.boot[PK]
+	variable, signer := efivar.PK, s.keys[PK]
 	switch use {
 	case KEK:
 		variable = efivar.KEK
 	case DB:
-		variable, signer = efivar.Db, s.boot[KEK]
+		variable, signer = efivar.Db, s.keys[KEK]
 	}
+	return signUpdate(variable, database, signer)
+}
+
+// appendUpdate returns the update that appends a certificate to db or dbx. Firmware ignores the time of an append.
+func (s *Set) appendUpdate(name string, cert []byte) (images.KeyUpdate, error) {
+	variable := efivar.Db
+	variable.Name = name
+	variable.Attributes |= attributes.EFI_VARIABLE_APPEND_WRITE
+	u := images.KeyUpdate{Variable: name, Certificate: images.DigestOf(cert), KEK: s.keys[KEK].id()}
+	database, err := s.listOf(cert)
+	if err == nil {
+		u.Data, err = signUpdate(variable, database, s.keys[KEK])
+	}
+	return u, err
+}
+
+func signUpdate(variable efivar.Efivar, database *signature.SignatureDatabase, signer pair) ([]byte, error) {
 	_, update, err := signature.SignEFIVariable(variable, database, signer.signer, signer.cert)
 	if err != nil {
-		return nil, fmt.Errorf("cannot sign update of %s: %w", use, err)
+		return nil, fmt.Errorf("cannot sign update of %s: %w", variable.Name, err)
 	}
 	var b bytes.Buffer
 	update.Marshal(&b)
@@ -67,7 +92,7 @@ func (s *Set) Export(dir string) error {
 		if err != nil {
 			return err
 		}
-		der := s.boot[use].cert.Raw
+		der := s.keys[use].cert.Raw
 		files = append(files, file{use + ".crt", encode(certBlock, der), 0o644}, file{use + ".cer", der, 0o644},
 			file{use + ".esl", list, 0o644}, file{use + ".auth", update, 0o644})
 	}
@@ -80,13 +105,16 @@ func (s *Set) Export(dir string) error {
 }
 
 func (s *Set) database(use string) (*signature.SignatureDatabase, error) {
-	p, ok := s.boot[use]
-	if !ok {
+	if s.keys[use].cert == nil {
 		return nil, fmt.Errorf("cannot enroll %q: want %s, %s or %s", use, PK, KEK, DB)
 	}
-	database := signature.NewSignatureDatabase()
-	if err := database.Append(signature.CERT_X509_GUID, *util.StringToGUID(s.owner), p.cert.Raw); err != nil {
-		return nil, fmt.Errorf("cannot create signature list of %s: %w", use, err)
+	certs := s.trusted(use)
+	if use == DB {
+		certs = append(certs, s.further...)
+	}
+	database, err := s.listOf(certs...)
+	if err != nil {
+		return nil, err
 	}
 	if use == DB && !s.ownOnly {
 		if err := trustOptionROMs(database); err != nil {
@@ -94,4 +122,24 @@ func (s *Set) database(use string) (*signature.SignatureDatabase, error) {
 		}
 	}
 	return database, nil
+}
+
+func (s *Set) listOf(certs ...[]byte) (*signature.SignatureDatabase, error) {
+	database := signature.NewSignatureDatabase()
+	for i, der := range certs {
+		if slices.ContainsFunc(certs[:i], func(other []byte) bool { return bytes.Equal(der, other) }) {
+			continue
+		}
+		if err := database.Append(signature.CERT_X509_GUID, *util.StringToGUID(s.owner), der); err != nil {
+			return nil, fmt.Errorf("cannot create signature list: %w", err)
+		}
+	}
+	return database, nil
+}
+
+// AlsoTrusting returns a copy of the set that enrolls a further certificate into db, such as a publisher's.
+func (s *Set) AlsoTrusting(cert *x509.Certificate) *Set {
+	also := *s
+	also.further = append(slices.Clip(s.further), cert.Raw)
+	return &also
 }

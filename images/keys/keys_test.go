@@ -108,7 +108,8 @@ func TestOpenRefusesBrokenSets(t *testing.T) {
 		mode       os.FileMode
 		want       string
 	}{
-		{"missing key", "KEK.key", nil, 0, "KEK.key"},
+		{"missing key", "db.key", nil, 0, "db.key"},
+		{"missing policy key", "policy.key", nil, 0, "policy.key"},
 		{"others can read", "db.key", read(original, "db.key"), 0o640, "chmod 600"},
 		{"foreign certificate", "db.crt", read(other, "db.crt"), 0o644, "does not match"},
 		{"garbage key", "PK.key", []byte("garbage"), 0o600, "PEM block"},

@@ -3,10 +3,7 @@ package keys
 import (
 	"bytes"
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -16,9 +13,11 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"roost/images"
 	"roost/images/filesystem"
 )
 
@@ -29,11 +28,16 @@ const (
 	DB  = "db"
 )
 
+// Names of the other keys.
+const (
+	Release = "release"
+	Policy  = "policy"
+)
+
 const (
 	rsaBits = 2048
 	// firmware ignores expiry, and a machine may outlive a shorter period
 	validity     = 25 * 365 * 24 * time.Hour
-	releaseKey   = "release.key"
 	releasePub   = "release.pub"
 	ownerFile    = "owner.guid"
 	privateBlock = "PRIVATE KEY"
@@ -46,21 +50,20 @@ var ErrExists = errors.New("already holds files")
 
 // Set is an open key set. Its methods are safe for concurrent use; each signer serializes access to its key.
 type Set struct {
-	owner   string // GUID text, the SignatureOwner of everything enrolled
-	boot    map[string]pair
-	release crypto.Signer
-	policy  crypto.Signer
-	ownOnly bool // db gets only this set's certificate; see OwnKeysOnly
-}
-
-type pair struct {
-	signer crypto.Signer
-	cert   *x509.Certificate
+	dir      string
+	owner    string // GUID text, the SignatureOwner of everything enrolled
+	keys     map[string]pair
+	rotation Rotation
+	ownOnly  bool     // db does not get Microsoft's certificates; see OwnKeysOnly
+	further  [][]byte // other certificates for db; see AlsoTrusting
 }
 
 // Init creates a key set in dir, which must be missing or empty. name identifies the owner and becomes part of the
 // certificates' common names. The directory gets mode 0700, and private keys 0600.
-func Init(dir, name string) (err error) {
+func Init(dir, name string) error { return InitExternal(dir, name, "") }
+
+// InitExternal is like Init, but uses the keys of a signing command, unless that is empty.
+func InitExternal(dir, name, command string) error {
 	if strings.TrimSpace(name) == "" || len(name) > 40 {
 		return fmt.Errorf("cannot create key set: name %q must have 1 to 40 characters", name)
 	}
@@ -77,60 +80,34 @@ func Init(dir, name string) (err error) {
 	if err := os.Chmod(dir, 0o700); err != nil {
 		return fmt.Errorf("cannot create key set: %w", err)
 	}
-	files, err := generate(name)
+	var files []file // nothing is on disk until all keys exist
+	for _, use := range []string{PK, KEK, DB, Release, Policy} {
+		key, err := generate(use, name, command)
+		if err != nil {
+			return fmt.Errorf("cannot create key set: %w", err)
+		}
+		files = append(files, key...)
+	}
+	owner, err := newGUID()
 	if err != nil {
 		return err
 	}
+	return writeAll(dir, append(files, file{ownerFile, []byte(owner + "\n"), 0o644}))
+}
+
+func writeAll(dir string, files []file) error {
 	for _, f := range files {
 		if err := writeNew(filepath.Join(dir, f.name), f.data, f.mode); err != nil {
 			return fmt.Errorf("cannot write key set: %w", err)
 		}
 	}
-	return AddPolicy(dir)
+	return syncDir(dir)
 }
 
 type file struct {
 	name string
 	data []byte
 	mode fs.FileMode
-}
-
-// generate returns every file of a new set. Nothing is on disk until all keys exist.
-func generate(name string) ([]file, error) {
-	var files []file
-	for _, use := range []string{PK, KEK, DB} {
-		key, err := rsa.GenerateKey(rand.Reader, rsaBits)
-		if err != nil {
-			return nil, fmt.Errorf("cannot generate key %s: %w", use, err)
-		}
-		cert, err := selfSign(key, name+" "+use)
-		if err != nil {
-			return nil, fmt.Errorf("cannot certify key %s: %w", use, err)
-		}
-		private, err := marshalPrivate(key)
-		if err != nil {
-			return nil, err
-		}
-		files = append(files, file{use + ".key", private, 0o600}, file{use + ".crt", encode(certBlock, cert), 0o644})
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("cannot generate release key: %w", err)
-	}
-	private, err := marshalPrivate(key)
-	if err != nil {
-		return nil, err
-	}
-	public, err := marshalPublic(key.Public())
-	if err != nil {
-		return nil, err
-	}
-	owner, err := newGUID()
-	if err != nil {
-		return nil, err
-	}
-	return append(files, file{releaseKey, private, 0o600}, file{releasePub, public, 0o644},
-		file{ownerFile, []byte(owner + "\n"), 0o644}), nil
 }
 
 // DefaultDir returns ROOST_KEYS, or roost/keys in the user's configuration directory.
@@ -145,8 +122,8 @@ func DefaultDir() (string, error) {
 	return filepath.Join(dir, "roost", "keys"), nil
 }
 
-// Open loads the key set in dir. It checks that all keys exist, that only the owner can read them, and that the
-// certificates match their keys.
+// Open loads the key set in dir. It checks that the keys for a build exist, that only the owner can read them, and
+// that the certificates match their keys. It runs no signing command.
 func Open(dir string) (*Set, error) {
 	owner, err := os.ReadFile(filepath.Join(dir, ownerFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -156,46 +133,62 @@ func Open(dir string) (*Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open key set %s: %w", dir, err)
 	}
-	s := &Set{owner: strings.TrimSpace(string(owner)), boot: map[string]pair{}}
+	s := &Set{dir: dir, owner: strings.TrimSpace(string(owner)), keys: map[string]pair{}}
 	if !isGUID(s.owner) {
 		return nil, fmt.Errorf("cannot open key set %s: %s is not a GUID", dir, ownerFile)
 	}
-	for _, use := range []string{PK, KEK, DB} {
-		p, err := loadPair(filepath.Join(dir, use))
-		if err != nil {
+	if s.rotation, err = readRotation(dir); err != nil {
+		return nil, err
+	}
+	uses := []string{PK, KEK, DB, Release}
+	if slices.ContainsFunc(filesOf(Policy), func(name string) bool { return exists(filepath.Join(dir, name)) }) {
+		uses = append(uses, Policy)
+	}
+	for _, use := range uses {
+		if s.keys[use], err = load(s.dirOf(use), use); err != nil {
 			return nil, fmt.Errorf("cannot open key set: %w", err)
 		}
-		s.boot[use] = p
-	}
-	if s.release, err = loadPrivate(filepath.Join(dir, releaseKey)); err != nil {
-		return nil, fmt.Errorf("cannot open key set: %w", err)
-	}
-	if public, ok := s.release.Public().(*ecdsa.PublicKey); !ok || public.Curve != elliptic.P256() {
-		return nil, fmt.Errorf("cannot open key set: %s is not an ECDSA P-256 key", releaseKey)
-	}
-	if s.policy, err = loadPrivate(filepath.Join(dir, policyKey)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cannot open key set: %w", err)
 	}
 	return s, nil
 }
 
 // SecureBootDB returns the key that signs EFI binaries, and its certificate.
 func (s *Set) SecureBootDB() (crypto.Signer, *x509.Certificate) {
-	p := s.boot[DB]
+	p := s.keys[DB]
 	return p.signer, p.cert
 }
 
 // Release returns the key that signs releases (ECDSA P-256).
-func (s *Set) Release() crypto.Signer { return s.release }
+func (s *Set) Release() crypto.Signer { return s.keys[Release].signer }
 
 // ReleasePublicPEM returns the public release key as a PEM "PUBLIC KEY" block, the format that cosign and images use.
-func (s *Set) ReleasePublicPEM() ([]byte, error) { return marshalPublic(s.release.Public()) }
+func (s *Set) ReleasePublicPEM() ([]byte, error) { return marshalPublic(s.Release().Public()) }
+
+// TrustedPEM returns the release keys that an image must trust: the set's own, and during a rotation also the other.
+func (s *Set) TrustedPEM() (text []byte) {
+	for _, der := range s.trusted(Release) {
+		text = append(text, encode(publicBlock, der)...)
+	}
+	return text
+}
+
+// Signers returns the keys of the releases that the set signs.
+func (s *Set) Signers() images.Signers {
+	signers := images.Signers{SecureBoot: s.keys[DB].id(), Release: s.keys[Release].id()}
+	for _, der := range s.trusted(Release) {
+		signers.Trusts = append(signers.Trusts, images.DigestOf(der))
+	}
+	if s.Policy() != nil {
+		signers.Policy = string(encode(publicBlock, s.keys[Policy].der))
+	}
+	return signers
+}
 
 // Owner returns the SignatureOwner GUID of the certificates that this set enrolls.
 func (s *Set) Owner() string { return s.owner }
 
 // Certificate returns the certificate of PK, KEK or DB; nil for any other name.
-func (s *Set) Certificate(use string) *x509.Certificate { return s.boot[use].cert }
+func (s *Set) Certificate(use string) *x509.Certificate { return s.keys[use].cert }
 
 // ReadCertificate reads a PEM certificate, such as db.crt of a set.
 func ReadCertificate(path string) (*x509.Certificate, error) {
@@ -208,33 +201,6 @@ func ReadCertificate(path string) (*x509.Certificate, error) {
 		return nil, fmt.Errorf("cannot read certificate %s: %w", path, err)
 	}
 	return x509.ParseCertificate(der)
-}
-
-func loadPair(base string) (pair, error) {
-	signer, err := loadPrivate(base + ".key")
-	if err != nil {
-		return pair{}, err
-	}
-	text, err := os.ReadFile(base + ".crt")
-	if err != nil {
-		return pair{}, err
-	}
-	der, err := decode(text, certBlock)
-	if err != nil {
-		return pair{}, fmt.Errorf("cannot read %s.crt: %w", base, err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		return pair{}, fmt.Errorf("cannot read %s.crt: %w", base, err)
-	}
-	public, ok := cert.PublicKey.(*rsa.PublicKey)
-	if !ok {
-		return pair{}, fmt.Errorf("cannot use %s.crt: not an RSA certificate, firmware would refuse it", base)
-	}
-	if !public.Equal(signer.Public()) {
-		return pair{}, fmt.Errorf("cannot use %s.crt: it does not match %s.key", base, base)
-	}
-	return pair{signer, cert}, nil
 }
 
 func loadPrivate(path string) (crypto.Signer, error) {
@@ -264,7 +230,7 @@ func loadPrivate(path string) (crypto.Signer, error) {
 	return signer, nil
 }
 
-func selfSign(key *rsa.PrivateKey, commonName string) ([]byte, error) {
+func selfSign(key crypto.Signer, commonName string) ([]byte, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 126))
 	if err != nil {
 		return nil, err

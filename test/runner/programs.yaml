@@ -18,4 +18,5 @@ registry: {packages: [docker-registry]}
 samba: {packages: [samba], remove: [usr/lib/python3, usr/share]}
 servers: {packages: [rsyslog, rsyslog-openssl, tinyproxy-bin]}
 smartmontools: {packages: [smartmontools]}
+softhsm: {packages: [softhsm2, libsofthsm2, opensc, opensc-pkcs11]}
 sshd: {packages: [openssh-server, busybox]}

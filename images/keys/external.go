@@ -1,0 +1,139 @@
+package keys
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/rsa"
+	"crypto/sha256"
+	"crypto/x509"
+	_ "embed"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"time"
+)
+
+//go:embed pkcs11.sh
+var pkcs11Wrapper string
+
+// PKCS11Wrapper returns a shell script that is a signing command for PKCS #11 tokens.
+func PKCS11Wrapper() string { return pkcs11Wrapper }
+
+const timeoutVariable = "ROOST_SIGN_TIMEOUT"
+
+// external is a key behind a signing command. docs/build/keys.md defines the protocol.
+type external struct {
+	use     string
+	command string // in the syntax of sh
+	public  crypto.PublicKey
+
+	mu sync.Mutex // many tokens allow only one session
+}
+
+func readCommand(path string) (string, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return "", err
+	}
+	if info.Mode().Perm()&0o022 != 0 {
+		return "", fmt.Errorf("cannot use %s: mode %#o lets others change it; run chmod 600", path, info.Mode().Perm())
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	command := strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))
+	if command == "" || strings.ContainsAny(command, "\r\n\x00") {
+		return "", fmt.Errorf("cannot use %s: want one line of UTF-8 with a program and its arguments", path)
+	}
+	return command, nil
+}
+
+// discover asks a signing command for its public key, and checks that it can sign with that key.
+func discover(use, command string) (*external, error) {
+	e := &external{use: use, command: command}
+	der, err := e.run("public", nil)
+	if err != nil {
+		return nil, fmt.Errorf("cannot get the public %s key: %w", use, err)
+	}
+	if block, _ := pem.Decode(der); block != nil {
+		der = block.Bytes
+	}
+	if e.public, err = x509.ParsePKIXPublicKey(der); err != nil {
+		return nil, fmt.Errorf("cannot get the public %s key: the signing command must print it in PEM or DER", use)
+	}
+	if err := checkType(use, e.public); err != nil {
+		return nil, fmt.Errorf("cannot use the %s key of the signing command: %w", use, err)
+	}
+	probe := sha256.Sum256([]byte("roost signing test"))
+	_, err = e.Sign(nil, probe[:], crypto.SHA256)
+	return e, err
+}
+
+func (e *external) Public() crypto.PublicKey { return e.public }
+
+// Sign returns only a signature that the public key verifies.
+func (e *external) Sign(_ io.Reader, digest []byte, options crypto.SignerOpts) ([]byte, error) {
+	if options.HashFunc() != crypto.SHA256 {
+		return nil, fmt.Errorf("cannot sign with the %s key: want SHA-256, got %v", e.use, options.HashFunc())
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	signature, err := e.run("sign", digest)
+	if err != nil {
+		return nil, fmt.Errorf("cannot sign with the %s key: %w", e.use, err)
+	}
+	valid, format := false, ""
+	switch key := e.public.(type) {
+	case *rsa.PublicKey:
+		valid, format = rsa.VerifyPKCS1v15(key, crypto.SHA256, digest, signature) == nil, "binary RSA PKCS #1 v1.5"
+	case *ecdsa.PublicKey:
+		valid, format = ecdsa.VerifyASN1(key, digest, signature), "ECDSA in DER"
+	}
+	if !valid {
+		return nil, fmt.Errorf("cannot sign with the %s key: the signing command returned a wrong signature of %d "+
+			"bytes; check that it selects this key, does not hash its input, and prints only %s",
+			e.use, len(signature), format)
+	}
+	return signature, nil
+}
+
+func (e *external) run(operation string, input []byte) ([]byte, error) {
+	timeout, err := time.ParseDuration(cmp.Or(os.Getenv(timeoutVariable), "2m"))
+	if err != nil || timeout <= 0 {
+		return nil, errors.New(timeoutVariable + " must be a duration such as 5m")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	// The command stays in our process group, so that it can prompt for a PIN and receives Ctrl-C.
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", "exec env "+e.command+` "$@"`, "sh", operation, e.use)
+	var stdout, stderr tail
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(input), &stdout, &stderr, time.Second
+	switch err := cmd.Run(); {
+	case err == nil || errors.Is(err, exec.ErrWaitDelay): // it may have started a daemon
+		return stdout, nil
+	case ctx.Err() != nil:
+		return nil, fmt.Errorf("the signing command did not finish within %v; check the token, or raise %s",
+			timeout, timeoutVariable)
+	default:
+		message := strings.Join(strings.Fields(string(stderr)), " ")
+		return nil, fmt.Errorf("the signing command failed (%v): %s", err, cmp.Or(message, "it printed no reason"))
+	}
+}
+
+// tail keeps the last 2 KiB of an output, which is more than any key or signature.
+type tail []byte
+
+func (t *tail) Write(p []byte) (int, error) {
+	*t = append(*t, p...)
+	*t = (*t)[max(0, len(*t)-2048):]
+	return len(p), nil
+}
