@@ -232,6 +232,10 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 	uki, missing := u.fetchUKI(ctx, source, ukiOf(s.Target.Installed)) // an error does not matter if it is armed
 	if missing == nil {
 		defer uki.Close()
+		// After the download, so that the restart follows soon.
+		if err := u.updateKeys(ctx, &source.Release); err != nil {
+			return err
+		}
 	}
 	if err := u.yieldRescue(s.Target.Declaration.LoaderDigest() == ""); err != nil {
 		return err

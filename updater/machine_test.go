@@ -43,7 +43,8 @@ type machine struct {
 	tree       *snapshottest.Tree // the state of a component
 	behaviours map[string]behaviour
 	documents  map[string]images.Release
-	missing    []string // references whose signature is wrong
+	missing    []string  // references whose signature is wrong
+	firmware   *keyStore // nil: no Secure Boot
 
 	boots     int
 	spoilt    string   // what a version found in the component's state that it cannot work with
@@ -118,6 +119,9 @@ func (m *machine) on(t testing.TB, seed uint64) bool {
 	t.Helper()
 	file, version, ok := m.esp.PowerOnImage(3, 20, func(image boot.Image) boot.Outcome {
 		version := image.Version
+		if !m.firmware.boots(version) {
+			return boot.Refused
+		}
 		if !m.loadAddons(image.File) {
 			return boot.Reset
 		}
@@ -146,6 +150,7 @@ func (m *machine) on(t testing.TB, seed uint64) bool {
 	m.updater = &updater.Updater{Journal: dir, Snapshots: store, Fetcher: m, Slots: m.slots, Boot: m.esp, Gates: m,
 		Host: m,
 		Log:  slog.New(slog.DiscardHandler), Pause: 1, Now: func() time.Time { return time.Unix(1_800_000_000, 0) }}
+	m.firmware.attach(m.updater)
 	if err := m.updater.Start(context.Background()); err != nil && !errors.Is(err, durabletest.ErrPowerCut) {
 		t.Fatal(err)
 	}

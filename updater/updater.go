@@ -108,6 +108,8 @@ type Updater struct {
 	Declaration *images.Declaration
 	// Signers are those of the running release. Start adds them to its record.
 	Signers *images.Signers
+	// SecureBoot, if set, is checked for the signer of each release, and receives its key updates.
+	SecureBoot SecureBoot
 	// Addons is needed only by ReconcileAddons.
 	Addons Addons
 	// Loaders is nil if the host has no firmware. Otherwise Rescue must be set.
@@ -254,7 +256,7 @@ func (u *Updater) request(ctx context.Context, r Request) error {
 	defer source.close()
 	machine, err := u.machine(ctx)
 	if err == nil && !u.Status().Phase.Busy() {
-		err = u.accept(source.Release.Declaration, false)
+		err = cmp.Or(u.accept(source.Release.Declaration, false), u.checkSignerOf(ctx, source))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot update to %s: %w", reference, err)
@@ -272,7 +274,8 @@ func (u *Updater) request(ctx context.Context, r Request) error {
 func (u *Updater) Rollback(ctx context.Context) error {
 	machine, err := u.machine(ctx)
 	if err == nil && machine.Fallback != nil && !u.Status().Phase.Busy() {
-		err = u.accept(machine.Fallback.Declaration, true)
+		err = cmp.Or(u.accept(machine.Fallback.Declaration, true),
+			u.checkSigner(signerOf(machine.Fallback.Signers), nil))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot roll back: %w", err)
