@@ -27,6 +27,8 @@ var shownOnPage = map[string]string{
 	"ceph restart-osd": "/services/ceph/repair", "ceph reset-monitor": "/services/ceph/repair",
 	"ceph prune": "/services/ceph/repair", "vm top": "/workloads/vms/{vm}",
 
+	"release key list": "/updates",
+
 	"site config set": "/configuration/edit", "site config unset": "/configuration/edit",
 	"host config set": "/hosts/{host}/configuration/edit", "host config unset": "/hosts/{host}/configuration/edit",
 	"host config history": "/hosts/{host}/configuration",
@@ -68,6 +70,8 @@ var verbsNotInConsole = map[string]string{
 	"site report": files,
 	"site leave":  "it would cut off a browser that is connected through the hub",
 
+	"release key trust": rootKey,
+
 	"site authority": rootKey, "site certificate": ownTLS, "alarm raise": scripts, "host reinstall": repeated,
 	"site restore": files, "openstack restore": files, "site replace": rootKey,
 	"alarm kinds": "it is a reference; the page of an alarm describes its kind",
@@ -80,6 +84,8 @@ var routesNotInConsole = map[string]string{
 	"POST /v1/operator/ticket": credentials, "PUT /v1/site/authorities/{}": rootKey,
 	"PUT /v1/site/certificate": ownTLS, "DELETE /v1/site/certificate": ownTLS,
 	"PUT /v1/vm-images/{}/file": files,
+
+	"POST /v1/release-keys": rootKey,
 
 	"POST /v1/vm-imports": files, "PUT /v1/vm-imports/{}/disks/{}": files, "POST /v1/vm-imports/{}/commit": files,
 

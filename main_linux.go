@@ -14,8 +14,8 @@ const systemNote = ""
 
 func buildCommands() []*cobra.Command {
 	return []*cobra.Command{
-		buildcommand.Keys(), buildcommand.Recipe(), buildcommand.Lock(), buildcommand.Build(), buildcommand.Image(),
-		buildcommand.Cache(),
+		buildcommand.Keys(command.KeysRotate()), buildcommand.Recipe(), buildcommand.Lock(), buildcommand.Build(),
+		buildcommand.Image(), buildcommand.Cache(),
 	}
 }
 

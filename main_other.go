@@ -15,7 +15,7 @@ see start/clients.md.`
 
 func buildCommands() []*cobra.Command {
 	return []*cobra.Command{
-		cli.NeedsLinux("keys", "Create, export and enroll signing keys"),
+		cli.NeedsLinux("keys", "Create, export, enroll and rotate signing keys"),
 		cli.NeedsLinux("recipe", "List, show and copy the built-in recipes"),
 		cli.NeedsLinux("lock", "Resolve a recipe to exact packages"),
 		cli.NeedsLinux("build", "Build a recipe into a signed release"),

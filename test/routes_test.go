@@ -51,7 +51,7 @@ var routeClasses = map[string]pathClasses{
 			restartHost restartServiceGroup restoreOpenStack resumeServiceGroup rollBackHost sendJournal setOperator
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
 			claimVMs moveDisksOfHost retireSharedCredentials rotateCredentials
-			deleteRegistryImage addVMImage removeVMImage writeVMImage
+			deleteRegistryImage addVMImage removeVMImage writeVMImage revokeReleaseKey trustReleaseKey
 			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM
 			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups

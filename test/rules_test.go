@@ -30,6 +30,7 @@ var mayWrite = map[string]string{
 	"SetTarget":     "appliance/manager/software",
 	"SetCurrent":    "appliance/manager/software",
 	"Updates":       "appliance/manager/software",
+	"ReleaseKeys":   "appliance/manager/software",
 	"Releases":      "appliance/manager/software",
 	"Sites":         "appliance/control",
 	"SetOperators":  "appliance/trust",

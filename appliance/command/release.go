@@ -10,5 +10,6 @@ import (
 func Release() *cobra.Command {
 	return cli.Noun("release", "Publish, list, compare and delete releases",
 		releaseListCommand(), releasePushCommand(), releaseCopyCommand(), releaseUseCommand(), releasePruneCommand(),
-		releaseDeltaCommand(), releaseDiffCommand(), releasePackagesCommand(), releaseVulnerabilitiesCommand())
+		releaseDeltaCommand(), releaseDiffCommand(), releasePackagesCommand(), releaseVulnerabilitiesCommand(),
+		releaseKeyCommand())
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,8 +96,9 @@ func releaseTable(releases []api.Release) cli.Table {
 	t := cli.Table{
 		Head: []string{
 			"NAME", "VERSION", "ARCHITECTURE", "KERNEL", "SIZE", "CREATED", "CURRENT", "CONTROLLERS", "DIGEST",
+			"KEY",
 		},
-		Wide:  []string{"ARCHITECTURE", "CONTROLLERS", "DIGEST"},
+		Wide:  []string{"ARCHITECTURE", "CONTROLLERS", "DIGEST", "KEY"},
 		Value: releases,
 	}
 	for _, r := range releases {
@@ -116,6 +118,7 @@ func releaseTable(releases []api.Release) cli.Table {
 				dash(current),
 				dash(strings.Join(addresses(r.Controllers), ",")),
 				string(r.Digest),
+				shortKeyID(cmp.Or(r.Signers, &api.ReleaseSigners{}).Release),
 			},
 		)
 	}

@@ -228,6 +228,7 @@ func release(version string) *api.Release {
 			[]byte(version),
 		), Name: "kubernetes-ceph", Version: images.Version(version), Kernel: "6.12.57",
 		Size: 1 << 30, Created: before(50 * time.Hour),
+		Signers: &api.ReleaseSigners{Release: "sha256:3f1c9a0b77de", SecureBoot: "sha256:c07d51e6a942"},
 	}
 }
 
@@ -298,6 +299,9 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 	releases := []api.Release{*release("2.2.0"), *release("2.1.0"), *release("2.0.0")}
 	releases[1].Current = true
 	h.answers["GET /v1/releases"] = &api.List[api.Release]{Items: releases}
+	h.answers["GET /v1/release-keys"] = &api.List[api.ReleaseKey]{Items: []api.ReleaseKey{
+		{ID: "sha256:3f1c9a0b77de", State: api.KeyBuiltIn}, {ID: "sha256:90be4417c2aa", State: api.KeyRevoked},
+	}}
 	h.answers["GET /v1/alarm-kinds"] = json.RawMessage(
 		`{"items": [{"id": "disk-failing", "means": "The disk reports that it will stop.",
 		"effect": "When it does, the data on it have one copy fewer.", "remedy": [

@@ -194,7 +194,7 @@ func panels() map[string]string {
 
 		"updates/running":   "update audit",
 		"updates/available": "release update",
-		"updates/releases":  "release site",
+		"updates/releases":  "release site signing-key",
 		"updates/staging":   "host",
 		"updates/past":      "update",
 
@@ -428,7 +428,7 @@ func escape(text string) string   { return url.PathEscape(text) }
 func (p *page) fill(text string, escape func(string) string) string {
 	for _, name := range []string{
 		"host", "service", "alarm", "update", "release", "revision", "field", "receiver", "operator", "fingerprint",
-		"kind", "pool", "image", "digest", "vm", "disk", "nic", "snapshot", "operation", "backup",
+		"kind", "pool", "image", "digest", "vm", "disk", "nic", "snapshot", "operation", "backup", "signer",
 	} {
 		text = strings.ReplaceAll(text, "{"+name+"}", escape(p.request.PathValue(name)))
 	}

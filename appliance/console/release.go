@@ -18,7 +18,24 @@ func releaseActions() []action {
 			path: "/releases/prune", title: "Delete unused releases", verb: "roost release prune", back: "/updates",
 			body: emptyBody, effect: pruneEffect,
 		},
+		{
+			path: "/release-keys/{signer}/revoke", title: "Revoke release key {signer}", back: "/updates",
+			verb: "roost release key revoke {signer}", role: "admin", body: emptyBody, effect: revokeKeyEffect,
+		},
 	}
+}
+
+// ReleaseKeys returns the keys that the site trusts or has revoked.
+func (p *page) ReleaseKeys() ([]api.ReleaseKey, error) {
+	return list[api.ReleaseKey](p, "/v1/release-keys")
+}
+
+func revokeKeyEffect(*page) (*effect, error) {
+	return &effect{
+		Effects: []string{"the site and its hosts refuse all releases of this key"},
+		Stays:   []string{"the releases that hosts have installed"},
+		Undo:    "Run roost release key trust, which needs the site's root key.",
+	}, nil
 }
 
 func useEffect(p *page) (*effect, error) {

@@ -92,6 +92,8 @@ func TestButtons(t *testing.T) {
 			"DELETE /v1/site/operators/" + bert, "null"},
 		{"/updates", "/releases/" + digest + "/use", "operator", "use kubernetes-ceph:2.2.0", nil,
 			"PUT /v1/site/current", digest},
+		{"/updates", "/release-keys/3f1c9a0b77de/revoke", "admin", "refuse all releases", nil,
+			"POST /v1/release-keys/3f1c9a0b77de/revoke", "{}"},
 		{"/updates", "/releases/prune", "operator", "kubernetes-ceph 1.0.0", nil, "POST /v1/releases/prune", "{}"},
 		{"/updates", "/updates/18a3f2/despite/disk-failing", "operator", "Held back", url.Values{"typed": {"harbour"}},
 			"POST /v1/updates/18a3f2/despite", `{"kinds":["disk-failing"]}`},

@@ -218,6 +218,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		return err
 	}
 	c.releases = NewDepot(c.depot, config.Depot, config.Keys)
+	c.releases.store = c.store
 	registry, err := depot.NewRegistry(config.Depot, depot.RegistryConfig{
 		Allow:   c.checkSpace, // package server has already authorized the request
 		Admit:   c.releases.trusted,
@@ -240,7 +241,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	if config.ownsDepot {
 		releases = ownDepot{c.releases}
 		c.mirror = software.NewMirror(software.MirrorConfig{
-			Store: c.store, Depot: releases, To: c.depot, Peers: config.peers, Trusted: c.releases.trusted,
+			Store: c.store, Depot: releases, To: c.depot, Peers: config.peers, Trusted: c.releases.retained,
 			CheckSpace: config.full, Now: config.Now, Log: config.Log,
 		})
 		siteDepot = c.mirror
@@ -280,6 +281,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 			Store:       c.store,
 			Depot:       releases,
 			Site:        siteDepot,
+			Keys:        config.Keys,
 			ReleaseLock: e.ReleaseLock,
 			Safeguard:   safeguard,
 			Backup:      backup,

@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"roost/appliance/api"
 	"roost/appliance/manager/software"
+	"roost/appliance/store"
 	"roost/images"
 	"roost/images/depot"
-	"roost/images/release"
 )
 
 // Depot gives the managers and the boot server access to the site's depot. Releases are immutable, so each is read
@@ -20,6 +21,9 @@ type Depot struct {
 	depot *depot.Depot
 	dir   string             // OCI layout directory
 	keys  []*ecdsa.PublicKey // trusted release keys; nil: only hosts verify releases
+
+	store     *store.Store // has the changes that admins made to the keys; may be nil
+	lastTrust atomic.Pointer[depotTrust]
 
 	packages packageLists
 
@@ -32,16 +36,12 @@ func NewDepot(d *depot.Depot, dir string, keys []*ecdsa.PublicKey) *Depot {
 	return &Depot{depot: d, dir: dir, keys: keys, known: map[images.Digest]*depot.Release{}}
 }
 
-// trusted verifies the signature that the site's hosts require. Each host verifies it again with the keys in its own
-// image.
-func (s *Depot) trusted(b release.Bundle) error {
-	if s.keys == nil {
-		return nil
+func untrustedRelease(r *depot.Release, cause error) error {
+	return &api.Problem{
+		Kind:   api.Invalid,
+		Detail: fmt.Sprintf("cannot use release %s %s: %v", r.Document.Name, r.Document.Version, cause),
+		Hint:   "build it with the release key of this site's images and push it again",
 	}
-	if _, err := release.Verify(b, release.Policy{Keys: s.keys}); err != nil {
-		return fmt.Errorf("no host of this site would accept it: %w", err)
-	}
-	return nil
 }
 
 func (s *Depot) get(ctx context.Context, digest images.Digest) (*depot.Release, error) {
@@ -61,10 +61,8 @@ func (s *Depot) get(ctx context.Context, digest images.Digest) (*depot.Release, 
 	if err != nil {
 		return nil, err
 	}
-	if err := s.trusted(r.Bundle); err != nil { // not cached, because it may be signed later
-		return nil, &api.Problem{Kind: api.Invalid, Detail: fmt.Sprintf("cannot use release %s %s: %v",
-			r.Document.Name, r.Document.Version, err),
-			Hint: "build it with the release key of this site's images and push it again"}
+	if err := s.readTrust(ctx).retain(r.Bundle); err != nil { // not cached, because it may be signed later
+		return nil, untrustedRelease(r, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,11 +70,14 @@ func (s *Depot) get(ctx context.Context, digest images.Digest) (*depot.Release, 
 	return r, nil
 }
 
-// Release finds a release by manifest digest.
+// Release finds a release by manifest digest, and checks that its key is still trusted.
 func (s *Depot) Release(ctx context.Context, digest images.Digest) (*api.Release, *images.Needs, error) {
 	r, err := s.get(ctx, digest)
 	if err != nil {
 		return nil, nil, err
+	}
+	if err := s.readTrust(ctx).verify(r.Bundle); err != nil {
+		return nil, nil, untrustedRelease(r, err)
 	}
 	needs := r.Document.Needs
 	return software.Describe(r), &needs, nil

@@ -43,6 +43,7 @@ parameters:
   revision: {type: integer, description: A revision of the configuration.}
   fingerprint: {description: "The fingerprint of the operator's public key: `sha256:` and 64 hexadecimal digits."}
   digest: {description: "The manifest digest of the release: `sha256:` and 64 hexadecimal digits."}
+  signer: {description: "The ID of a release key. For a listed key, the first 12 digits are enough."}
   receiver: {description: "The name of the receiver: lowercase letters, digits and inner hyphens."}
   service: {description: The name of the service group.}
   vm: {description: The name or UUID of the VM.}
@@ -338,6 +339,23 @@ operations:
       Keeps every release that a host runs, can roll back to or is about to install, the newest of each name, and those
       uploaded within the last day.
     reads: [keep, dry]
+  listReleaseKeys:
+    tag: Updates
+    summary: List release keys
+    description: Returns the release keys of the controller's image, and those that admins have added or revoked.
+  trustReleaseKey:
+    tag: Updates
+    summary: Trust a release key
+    description: >-
+      Makes the site and its hosts accept releases of a further key until its endorsement by the site's root key
+      expires. It also ends a revocation of that key.
+    requires: [publicKey, expires, endorsement]
+  revokeReleaseKey:
+    tag: Updates
+    summary: Revoke a release key
+    description: >-
+      Makes the site and its hosts refuse releases of a key, even if their images trust it. Installed releases continue
+      to run.
   listUpdates:
     tag: Updates
     summary: List updates

@@ -15,6 +15,11 @@ func (s *Server) releaseRoutes() []route {
 		on(http.MethodGet, "/v1/releases/{digest}/packages", reader, "listPackagesOfRelease", s.packages),
 		on(http.MethodPost, "/v1/releases/prune", operator, "pruneReleases", submit(s.config.Software.Prune)).
 			audited("prune releases").optionalBody(),
+		on(http.MethodGet, "/v1/release-keys", reader, "listReleaseKeys", s.releaseKeys).watched("signing-key"),
+		on(http.MethodPost, "/v1/release-keys", admin, "trustReleaseKey", submit(s.config.Software.TrustKey)).
+			audited("trust release key"),
+		on(http.MethodPost, "/v1/release-keys/{signer}/revoke", admin, "revokeReleaseKey",
+			change("signer", s.config.Software.RevokeKey)).audited("revoke release key").optionalBody(),
 	}
 }
 
@@ -38,6 +43,10 @@ func (s *Server) releases(c *call, _ *nothing) (*api.List[api.Release], error) {
 	})
 	sort.SliceStable(out.Items, func(i, j int) bool { return out.Items[i].Version.Compare(out.Items[j].Version) > 0 })
 	return out, err
+}
+
+func (s *Server) releaseKeys(c *call, _ *nothing) (*api.List[api.ReleaseKey], error) {
+	return s.config.Software.ReleaseKeys(c.ctx)
 }
 
 func (s *Server) packages(c *call, _ *nothing) (*api.List[api.ReleasePackage], error) {

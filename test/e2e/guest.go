@@ -14,6 +14,29 @@ import (
 
 // Guest returns the kernel and initrd of a small OpenStack guest: those of the release, with test/guest as init.
 func (s *Site) Guest(ctx context.Context) (kernel, initrd []byte, err error) {
+	if kernel, initrd, err = s.withInit(ctx, "./test/guest"); err == nil {
+		clear(kernel[510:512]) // in a live migration nova takes this signature for a damaged partition table
+	}
+	return kernel, initrd, err
+}
+
+// MinimalUKI returns an unsigned UKI with the kernel of release 1, a Go package as its init, and one further file.
+func (s *Site) MinimalUKI(ctx context.Context, pkg, path string, content []byte) ([]byte, error) {
+	kernel, initrd, err := s.withInit(ctx, pkg)
+	if err != nil {
+		return nil, err
+	}
+	stub, err := os.ReadFile("/usr/lib/systemd/boot/efi/linuxx64.efi.stub")
+	if err != nil {
+		return nil, err
+	}
+	return uki.Assemble(uki.Parts{
+		Stub: stub, OSRelease: "ID=test\n", Uname: "test", Kernel: kernel, Initrd: appendFile(initrd, path, content),
+		CommandLine: "quiet console=ttyS0 roothash=" + images.DigestOf(nil).Hex(),
+	})
+}
+
+func (s *Site) withInit(ctx context.Context, pkg string) (kernel, initrd []byte, err error) {
 	r, err := s.Open(ctx, "1")
 	if err != nil {
 		return nil, nil, err
@@ -34,14 +57,13 @@ func (s *Site) Guest(ctx context.Context) (kernel, initrd []byte, err error) {
 	if kernel, err = io.ReadAll(image.Kernel()); err != nil {
 		return nil, nil, err
 	}
-	clear(kernel[510:512]) // in a live migration nova takes this signature for a damaged partition table
 	if initrd, err = io.ReadAll(image.Initrd()); err != nil {
 		return nil, nil, err
 	}
 	_, initrd, _ = bytes.Cut(initrd, []byte("TRAILER!!!")) // a small guest has no memory to spare for the microcode
 	initrd = bytes.TrimLeft(initrd, "\x00")
 	program := s.Path("guest")
-	if err := Compile(ctx, s.Fixture.Source, "./test/guest", program); err != nil {
+	if err := Compile(ctx, s.Fixture.Source, pkg, program); err != nil {
 		return nil, nil, err
 	}
 	init, err := os.ReadFile(filepath.Clean(program))

@@ -20,7 +20,7 @@
   scenarios:
   - {name: packages, tier: test, where: process, limit: 40m,
      needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, openssh-client, perl, python3],
-     programs: [8021x, bmc, monitoring, postgresql, proxies, registry, samba, smartmontools, sshd],
+     programs: [8021x, bmc, monitoring, postgresql, proxies, registry, samba, smartmontools, softhsm, sshd],
      packages: [./test/site, ./test/quorum, ./...], # the slowest first
      shows: "the tests of all packages, among them those of Redfish and IPMI, notifications and SNMP, certificates,
              backups, the audit log and SBOMs; the power-cut model"}
@@ -78,6 +78,13 @@
        packages: [./test/e2e/boot], tests: [TestMedia],
        shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image from a stick, a late USB CD and
                a SATA CD; the screen names a bad or removed medium, too little memory, and BIOS mode"}
+    - {name: db-key, limit: 30m,
+       packages: [./test/e2e/boot], tests: [TestFirmwareKeyRotation],
+       shows: "OVMF accepts the key updates of a rotation and no others, keeps Microsoft's certificates, and then
+               boots the new signer and refuses the old one"}
+    - {name: release-key, where: containers, limit: 30m,
+       packages: [./test/e2e/site], tests: [TestKeyRotation],
+       shows: "a site rotates its keys and refuses the old release key; a host that has missed that catches up"}
     - {name: install, limit: 90m,
        packages: [./test/e2e/boot], tests: [TestInstall],
        shows: "the manual's commands install a VM from the published files and a stick, with a wrong clock and a power
@@ -112,6 +119,9 @@
     - {name: updater, limit: 60m,
        packages: [./updater], tests: [TestPowerCutAnywhere],
        shows: "a power cut at every pair of durable operations of the updater"}
+    - {name: keys, limit: 15m,
+       packages: [./updater], tests: [TestRotationResumes],
+       shows: "a power cut at every durable operation of a rotation of db, with a rollback of each phase"}
   - {name: delta, tier: qualify, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestDelta],
      shows: "containers: a push and an update by delta; staging; a canary and its soak"}

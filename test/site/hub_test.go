@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command"
 	"roost/appliance/control"
@@ -65,6 +66,7 @@ func (m *member) try(line string) (string, error) {
 	}
 	root := &cobra.Command{Use: "roost", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(), command.Site(),
+		cli.Noun("keys", "", command.KeysRotate()),
 		command.Host(), command.Operator(), command.Update(), command.Audit(), command.Console(), command.Registry(),
 		command.VM())
 	root.PersistentFlags().String("site", filepath.Join(m.dir, "context.json"), "")

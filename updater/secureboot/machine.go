@@ -2,6 +2,7 @@ package secureboot
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -34,6 +35,9 @@ func (m *Machine) Files(ctx context.Context) (f Files, err error) {
 			f.Rescue = distinct(loaders, kernels)
 			return err
 		})
+		if errors.Is(err, boot.ErrUnformatted) {
+			err = nil
+		}
 	}
 	if err != nil {
 		return Files{}, fmt.Errorf("cannot read the signers of the boot files: %w", err)

@@ -27,6 +27,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	var changed bool
 	var waitsFor string
 	var rate int64
+	var releaseKeys []*api.ReleaseKey
 	// Most reports change nothing, so a write transaction is opened only if needed.
 	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
 		if h = store.Hosts().Peek(tx, id); h != nil {
@@ -36,6 +37,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 		}
 		config, placement = store.Configs().Peek(tx, id), store.Placement(tx)
 		shutdown, now = tx.Shutdown(), tx.Now()
+		releaseKeys = store.ReleaseKeys().Scan(tx)
 		if revisions := store.SiteRevisions().Scan(tx); len(revisions) > 0 { // unlike Last, Scan is cached
 			rate, _ = revisions[len(revisions)-1].Config.UpdateRate() // validated when it was stored
 		}
@@ -66,6 +68,11 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	out := orders(h, config, report, sleep.AlignToSecond(m.config.Now(), m.config.Interval))
 	orderShutdown(out, shutdown, h, now)
 	out.Peers, out.NetworkAfter, out.UpdateRate = peers, waitsFor, rate
+	for _, k := range releaseKeys {
+		if k.State == api.KeyRevoked || now.Before(k.Expires) {
+			out.ReleaseKeys = append(out.ReleaseKeys, k)
+		}
+	}
 	if placement.Revision != 0 && placement.Revision != report.Placement &&
 		slices.Contains(report.Supports, api.Placements) {
 		out.Placement = placement

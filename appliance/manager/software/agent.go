@@ -16,6 +16,7 @@ import (
 	"roost/images"
 	"roost/images/durable"
 	"roost/updater"
+	"roost/updater/secureboot"
 	"roost/updater/slot"
 	"roost/updater/snapshot"
 )
@@ -58,6 +59,7 @@ type Agent struct {
 	Begin       func() error                     // called before each update; may be nil
 	Timeout     time.Duration                    // to find and verify a release, which delays reports; 10 s when zero
 	Stage       *updater.Stage                   // holds a release ahead of its update; may be nil
+	Keys        *KeyAgent                        // may be nil
 	Log         *slog.Logger
 
 	rate      atomic.Int64 // see Rate
@@ -136,6 +138,9 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lastError = ""
+	if a.Keys != nil {
+		a.Keys.Set(orders.ReleaseKeys)
+	}
 	a.applyStage(orders)
 	if orders.KeepState != a.journal.KeepState {
 		a.journal.KeepState, a.journal.Released = orders.KeepState, time.Now()
@@ -223,6 +228,7 @@ func isRefusal(err error) bool {
 	for _, known := range []error{
 		updater.ErrFailedBefore, updater.ErrOlder, updater.ErrRebuilt, updater.ErrFloor, updater.ErrArchitecture,
 		updater.ErrName, updater.ErrDoesNotFit, updater.ErrIncompatible, snapshot.ErrNoSpace, ErrUntrusted,
+		secureboot.ErrSigner,
 	} {
 		if errors.Is(err, known) {
 			return true

@@ -224,7 +224,7 @@ func notes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
 	if u.ControllersFirst {
 		list = append(list, "controllers go first, because a component changes to a newer series")
 	}
-	return append(list, outages(u, hosts)...)
+	return slices.Concat(list, keyNotes(&u.Release, hosts), outages(u, hosts))
 }
 
 // unserved returns what stops working if hosts change to a release.

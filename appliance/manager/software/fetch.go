@@ -23,6 +23,8 @@ type Fetcher struct {
 	Registry  string            // base URL
 	Transport http.RoundTripper // with the host's certificate
 	Keys      []*ecdsa.PublicKey
+	// Trusted, if set, returns the keys to use instead.
+	Trusted func() []*ecdsa.PublicKey
 	// Stall, Retries and Pause for a slow registry; zero selects the defaults of package depot
 	Retry depot.Options
 	// Rate, if set, returns the download limit in bytes per second; 0 is unlimited.
@@ -51,7 +53,14 @@ func (f *Fetcher) Open(ctx context.Context, reference string) (*updater.Source, 
 	if err != nil {
 		return nil, errors.Join(err, site.Close())
 	}
-	verified, err := release.Verify(found.Bundle, release.Policy{Keys: f.Keys, Name: name, Force: true})
+	keys := f.Keys
+	if f.Trusted != nil {
+		keys = f.Trusted()
+	}
+	verified, err := release.Verify(found.Bundle, release.Policy{Keys: keys, Name: name, Force: true})
+	if errors.Is(err, release.ErrWrongKey) {
+		err = fmt.Errorf("%w; if the host has missed a rotation, use roost release key trust", err)
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%w: %w", ErrUntrusted, err), site.Close())
 	}

@@ -33,6 +33,7 @@ package software
 import (
 	"cmp"
 	"context"
+	"crypto/ecdsa"
 	"log/slog"
 	"reflect"
 	"slices"
@@ -60,6 +61,9 @@ type Config struct {
 	// Now is the clock for Limit; it must not jump. The default is time.Now.
 	Now func() time.Time
 	Log *slog.Logger
+
+	// Keys are the release keys of this controller's image.
+	Keys []*ecdsa.PublicKey
 
 	// Safeguard backs up the site before an update; an error prevents the update. It may be nil.
 	Safeguard func(context.Context) error

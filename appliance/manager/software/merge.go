@@ -8,14 +8,14 @@ import (
 	"roost/appliance/store"
 )
 
-// Merge copies the releases and the update history from the site's current store into a restored one, because a
+// Merge copies releases, their keys and the update history from the current store into a restored one, because a
 // restore changes neither the depot nor the hosts' software. The release for new machines reverts to the backup's
 // choice only if the site still has that release and no host runs the current choice.
 func Merge(ctx context.Context, restored *store.Store, current *store.Tx) (changes []api.RestoreChange, err error) {
 	if err := restored.Replace(ctx, current, "release"); err != nil {
 		return nil, err
 	}
-	if err := restored.Import(ctx, current, "update"); err != nil {
+	if err := restored.Import(ctx, current, "update", "signing-key"); err != nil {
 		return nil, err
 	}
 	now := store.Sites().Get(current, "site")

@@ -269,6 +269,9 @@ func (m *Manager) find(ctx context.Context, want api.Release) (*api.Release, err
 			Hint: "push it with roost release push, or name the depot that has it; roost release list shows the site's releases",
 		}
 	case 1:
+		if _, _, err := m.config.Site.Release(ctx, found[0].Digest); api.Invalid.In(err) { // its key is retired
+			return nil, err
+		}
 		return &found[0], nil
 	}
 	return nil, api.Conflict.Errorf("cannot start update: %d releases have version %s; name the digest",

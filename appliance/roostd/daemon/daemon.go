@@ -281,7 +281,7 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 	if engine.Snapshots != nil {
 		updates.Kept = engine.Snapshots.Record
 	}
-	fetcher.Rate = updates.Rate
+	fetcher.Rate, updates.Keys = updates.Rate, d.signingKeys(id.Assignment, engine, fetcher)
 	if err := updates.Load(); err != nil {
 		return err
 	}
@@ -416,13 +416,14 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		func(ctx context.Context) error { return d.witness(ctx, id.Assignment.Personality) },
 		agent.Run,
 		p.engine.Run,
-		p.updates.Stage.Run,
+		p.updates.Stage.Run, p.updates.Keys.Run,
 		components.Run,
 		d.groups.Run,
 		journals.Run,
 		addons.Run, d.bootLoader(id.Assignment, p, agent, restarts, addons),
 		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine, addons) },
 	}
+	agent.Parts = append(agent.Parts, host.Facts(p.updates.Keys.Report)) // after the status of the loader
 	group, ctx := errgroup.WithContext(ctx)
 	for _, run := range append(loops, agents...) {
 		group.Go(func() error { return run(ctx) })

@@ -172,6 +172,18 @@
         - do: Replace it with a signed build of the same version.
           run: roost release push DEPOT --replace
 
+    - id: boot-keys-outdated
+      title: Secure Boot keys are outdated
+      entity: host
+      severity: warning
+      means: The host could not write a change of the Secure Boot keys during its last update.
+      effect: Its firmware still accepts a retired certificate, or does not accept the new one.
+      remedy:
+        - do: Compare the firmware's keys with the signers of the boot files.
+          run: roost host show HOST
+        - do: Install a further release, which repeats the change.
+          run: roost update start DEPOT
+
     - id: depot-full
       title: Depot is almost full
       entity: site
