@@ -26,6 +26,7 @@ func Ceph() *cobra.Command {
 			"  reader    status only\n\n" +
 			"If the site has an S3 gateway, s3.env contains your keys of its first user as shell variables, and " +
 			"ca.crt contains the CA certificate of the gateway.\n\n" +
+			"RBD and CephFS clients outside the site's subnets must be listed in the setting firewall.storage.\n\n" +
 			"The keys end when you are removed, your role changes, or you rotate them. A site that ran Ceph or " +
 			"OpenStack before release 0.4 returns the keys that all operators of a role share, until an admin " +
 			"retires them: client.admin, client.volumes and client.files, or client.reader.",

@@ -18,7 +18,7 @@ import (
 func Host() *cobra.Command {
 	c := cli.Noun("host", "Approve, monitor and manage the hosts of a site")
 	cli.Group(c, "Monitor", hostListCommand(), hostShowCommand(), hostHealthCommand(), hostTopCommand(),
-		hostLogsCommand())
+		hostLogsCommand(), hostFirewallCommand())
 	cli.Group(c, "Set up and remove", hostApproveCommand(), hostConfigCommand(), hostReinstallCommand(),
 		hostForgetCommand())
 	cli.Group(c, "Maintain", hostLockCommand(), hostUnlockCommand(), hostRestartCommand(), hostShutdownCommand(),

@@ -141,6 +141,9 @@ func (h *hostChange) modify(change func(*spec.Config) error) error {
 	if want.NetworkDefaults == "" && have.NetworkDefaults != "" {
 		want.NetworkDefaults = spec.LegacyDefaults
 	}
+	if want.Firewall == nil && have.Firewall != nil {
+		want.Firewall = &spec.Firewall{}
+	}
 	if want.Devices == nil && have.Devices != nil {
 		want.Devices = spec.Devices{}
 	}

@@ -156,6 +156,7 @@ func fitNetwork(stderr io.Writer, c *spec.Config, release *images.Declaration) e
 	if release.Has(images.FeatureNetplan) {
 		return nil
 	}
+	c.Firewall = nil // of the same release; the site raises firewall-off after its update
 	if c.RemoveLAN() {
 		fmt.Fprintln(stderr, "Warning: The release cannot put VMs on the hosts' LAN, so the site has no network lan.")
 	}

@@ -239,6 +239,7 @@ func fillSite(file *trust.SiteFile, address, gateway string) (netip.Prefix, erro
 	}
 	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), 7443).String()
 	file.Config.Schema, file.Config.NetworkDefaults = 1, spec.NetplanDefaults
+	file.Config.Firewall = &spec.Firewall{Mode: spec.FirewallEnforce}
 	file.Config.Hostname = file.First.Name
 	if file.First.MAC == "" {
 		file.First.Address, file.First.Gateway = prefix.String(), gateway

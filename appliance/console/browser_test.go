@@ -76,6 +76,8 @@ func addresses() map[string]string {
 		"failed": "/hosts/worker-0", "images": "/workloads/images",
 		"vms": "/workloads/vms", "vm": "/workloads/vms/web", "create": "/vms/create",
 
+		"firewall": "/hosts/controller-0/firewall",
+
 		"logs": "/hosts/controller-0/logs", "hardware": "/hosts/controller-0/hardware",
 		"degraded": "/hosts/worker-0/hardware", "discovered": "/hosts/new-9c1f03be/hardware",
 		"hostconfig": "/hosts/controller-0/configuration", "bmc": "/hosts/controller-0/bmc/register",

@@ -334,6 +334,7 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		h.answers[at+"/health"] = &api.Health{Host: host.Name, Availability: host.Availability}
 		h.equip(host)
 		h.answers[at+"/links"] = links()
+		h.answers[at+"/firewall"] = exampleFirewall()
 		h.answers[at+"/graphs"] = exampleGraphs("hour", time.Minute, 60, api.HostGauges())
 	}
 	h.answers["GET /v1/ceph/graphs"] = exampleGraphs("month", 4*time.Hour, 180, api.CephGauges())

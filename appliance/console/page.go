@@ -139,6 +139,8 @@ func panels() map[string]string {
 		"host/network":  "inventory host",
 		"host/power":    "bmc host alarm",
 
+		"firewall/rules": "alarm audit",
+
 		"hardware/nodes":   "inventory host alarm audit",
 		"hardware/sensors": "bmc host",
 		"hardware/devices": "inventory",

@@ -76,6 +76,10 @@ func sections() []section {
 				verb: "roost host devices {host}", call: "/v1/hosts/{host}/inventory",
 			},
 			{
+				path: "/hosts/{host}/firewall", title: "Firewall", tab: "Firewall", template: "firewall",
+				verb: "roost host firewall {host}", call: "/v1/hosts/{host}/firewall",
+			},
+			{
 				path: "/hosts/{host}/logs", title: "Logs", tab: "Logs", template: "logs",
 				verb: "roost host logs {host}", call: "/v1/hosts/{host}/journal", method: http.MethodPost,
 			},

@@ -46,6 +46,10 @@ func settingForms() map[string][]formField {
 			{"ptp.domain", "Domain", ""}, {"ptp.transport", "Transport", ""},
 			{"ptp.delayMechanism", "Delay mechanism", ""}, {"ptp.timestamping", "Timestamps", ""},
 		},
+		"firewall": {
+			{"firewall.mode", "Mode", ""}, {"firewall.management", "Management sources, one on each line", ""},
+			{"firewall.storage", "Ceph clients, one on each line", ""}, {"firewall.rules", "Rules, as YAML", ""},
+		},
 		"fencing": {
 			{"fencing.lease", "By lease", ""}, {"fencing.power", "By BMC", ""},
 			{"fencing.partial", "After partial failures", ""}, {"fencing.silence", "Tolerated silence", ""},

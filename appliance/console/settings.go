@@ -60,7 +60,7 @@ func settings(c *spec.SiteConfig) (groups []settingGroup) {
 		ids  []string
 	}{
 		{"Time and maintenance", []string{"timeZone", "ntp", "ptp", "updates", "backup", "fencing"}},
-		{"Networking", []string{"dns", "searchDomains", "hosts", "proxy", "addresses", "network"}},
+		{"Networking", []string{"dns", "searchDomains", "hosts", "proxy", "addresses", "network", "firewall"}},
 		{"Access and monitoring", []string{"authorizedKeys", "certificateAuthorities", "syslog", "alarms"}},
 		{"Services", []string{"kubernetes", "ceph", "openstack", "services"}},
 		{"Kernel and resources", siteSchema().PropertyOrder},
@@ -82,7 +82,7 @@ func settings(c *spec.SiteConfig) (groups []settingGroup) {
 
 // roleFor returns the least role that can change a setting. Parts of other settings may need an admin, too.
 func roleFor(id string) string {
-	if spec.NeedsAdmin(id) {
+	if spec.NeedsAdmin(id) || id == "firewall" {
 		return "admin"
 	}
 	return "operator"
@@ -483,7 +483,7 @@ func changeEffect(c api.FieldChange) string {
 		return service + " applies it within seconds."
 	case "siteAddresses":
 		return "The active controller switches to these site addresses within seconds."
-	case "network", "networkDefaults", "interfaces", "subnetAddresses":
+	case "network", "networkDefaults", "interfaces", "subnetAddresses", "firewall":
 		return "Takes effect on trial: a host that cannot reach the site rolls it back after a minute."
 	case "dns":
 		return "The resolver reads it within seconds."

@@ -46,6 +46,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/linux/egress"
 	"roost/appliance/manager/config"
+	"roost/appliance/manager/config/firewall"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/journal"
 	"roost/appliance/manager/fault/notify"
@@ -129,6 +130,7 @@ type Control struct {
 	software    *software.Manager
 	components  *component.Manager
 	groups      *group.Manager
+	firewall    *firewall.Manager
 	workloads   *workload.Manager
 	vms         *vm.Manager
 	repairs     *repair.Manager
@@ -303,6 +305,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.listManagers()
 	c.addGroups()
 	c.addFencing()
+	c.addFirewall()
 	c.addWorkloads()
 	c.addVMs()
 	c.addDataBackups()
@@ -398,7 +401,8 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Host:     c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}), Packages: c.releases.Packages,
-		BMCs: c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage, Repairs: c.repairs,
+		Firewall: c.firewall,
+		BMCs:     c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage, Repairs: c.repairs,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,

@@ -51,7 +51,8 @@ func objectOf(config *spec.SiteConfig) patch.Object {
 	text, _ := json.Marshal(config) // plain structs always marshal
 	out, _ := patch.Parse(text)
 	for name, value := range out { // an empty section and a missing one are the same setting
-		if section, ok := value.(patch.Object); ok && len(section) == 0 && (name == "updates" || name == "services") {
+		section, ok := value.(patch.Object)
+		if ok && len(section) == 0 && (name == "updates" || name == "services" || name == "firewall") {
 			delete(out, name)
 		}
 	}

@@ -44,6 +44,9 @@ func siteMetrics() []metric {
 		{"roost_ceph_full_timestamp_seconds", "", "Unix time at which Ceph will be full; absent without a trend."},
 		{"roost_data_backup_timestamp_seconds", "",
 			"Unix time of the last complete backup of data, or 0; absent without the setting backup.data."},
+		{"roost_firewall_denied_packets", "host",
+			"Packets that a host's firewall denied since its daemon started; on the active controller."},
+		{"roost_firewall_enforced", "host", "Whether a host's firewall drops packets; on the active controller."},
 		{"roost_host_release_info", "host release version", "Release that a host in service runs; always 1."},
 		{"roost_host_up", "host", "Whether a host in service sends heartbeats."},
 		{"roost_hosts", "phase availability", "Number of hosts."},
@@ -98,6 +101,7 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 	err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		s.collectBMCs(g, tx)
 		s.collectRecords(g, tx)
+		s.collectFirewalls(g, tx)
 		collectGroups(g, tx)
 		return nil
 	})

@@ -143,6 +143,12 @@ operations:
     tag: Hosts
     summary: List the network links of a host
     description: Returns each link as it is configured, as the host reported it last, and the differences.
+  showHostFirewall:
+    tag: Hosts
+    summary: Show the firewall of a host
+    description: >-
+      Queries the host for its effective rules, and for the traffic that they denied. It fails with a conflict if the
+      host is offline, or if its release has no firewall.
   showBMC:
     tag: Hosts
     summary: Show the BMC of a host

@@ -70,7 +70,7 @@ func (s *Server) table() []route {
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
 		s.recordRoutes(), s.usageRoutes(), s.dumpRoutes(), s.fleetRoutes(), s.volumeRoutes(), s.verificationRoutes(),
 		s.registryRoutes(), s.vmImageRoutes(), s.vmRoutes(), s.vmImportRoutes(), s.dataBackupRoutes(),
-		s.transferRoutes(), []route{s.workloadRoute(), s.pollRoute(), describe},
+		s.transferRoutes(), []route{s.workloadRoute(), s.firewallRoute(), s.pollRoute(), describe},
 	)
 }
 

@@ -51,6 +51,7 @@ import (
 	"roost/appliance/component/workload"
 	"roost/appliance/console"
 	"roost/appliance/manager/config"
+	"roost/appliance/manager/config/firewall"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/journal"
 	"roost/appliance/manager/fault/notify"
@@ -87,6 +88,7 @@ type Config struct {
 	Journal    *journal.Manager
 	BMCs       *bmc.Manager
 	Groups     *group.Manager // nil: service groups are read-only
+	Firewall   *firewall.Manager
 	Workloads  *workload.Manager
 	VMs        *vm.Manager
 	Repairs    *repair.Manager

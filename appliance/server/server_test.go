@@ -23,6 +23,7 @@ import (
 	"roost/appliance/component/volume/repair"
 	"roost/appliance/component/workload"
 	"roost/appliance/manager/config"
+	"roost/appliance/manager/config/firewall"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/journal"
 	"roost/appliance/manager/fault/notify"
@@ -124,6 +125,7 @@ func newOffice(t *testing.T) *office {
 		Messages: notify.New(notify.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 
+		Firewall:  firewall.New(s),
 		Workloads: workload.New(s), Repairs: repair.New(s), VMs: vm.New(vm.Config{Store: s}),
 		VMImages: vmimage.New(vmimage.Config{
 			Importer: &vmimage.Importer{Dir: t.TempDir()},

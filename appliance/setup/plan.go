@@ -43,6 +43,7 @@ func SiteFileOf(a *api.Admission, admins []api.Person, lease string) (*trust.Sit
 	if file.Config.NetworkDefaults = cmp.Or(config.NetworkDefaults, spec.NetplanDefaults); len(config.DNS) == 0 {
 		file.Config.DNS = plan.DNS
 	}
+	file.Config.Firewall = cmp.Or(config.Firewall, &spec.Firewall{Mode: spec.FirewallEnforce})
 	for _, admin := range admins {
 		if key, err := trust.ReadKey(admin.Key); err == nil {
 			operator := trust.Operator{Name: admin.Name, Key: trust.Fingerprint(key), Role: admin.Role}

@@ -65,6 +65,8 @@ func ports(r Release) items {
 			listener := cmp.Or(p.Unit, c.Name)
 			if p.Local {
 				listener += " (loopback only)"
+			} else if p.From != "" {
+				listener += " (from " + p.From + ")"
 			}
 			all.add(p.String(), listener)
 		}

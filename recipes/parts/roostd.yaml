@@ -300,6 +300,8 @@ units:
       [Unit]
       Description=Write /etc from the committed configuration
       DefaultDependencies=no
+      # It also loads the firewall, whose modules may have configured options.
+      After=roost-kernel.service
       Before=sysinit.target systemd-tmpfiles-setup.service systemd-networkd.service systemd-resolved.service systemd-timesyncd.service
       RequiresMountsFor=/var /etc
       [Service]

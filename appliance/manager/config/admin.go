@@ -35,6 +35,9 @@ func adminOnly(have, next *spec.Shared) string {
 	if !maps.Equal(have.Network.Auths(), next.Network.Auths()) { // another CA could reveal the stored password
 		return "auth of a NIC"
 	}
+	if !have.Firewall.Equal(next.Firewall) {
+		return "firewall"
+	}
 	for _, name := range have.ChangedSettings(&next.System) {
 		if spec.NeedsAdmin(name) {
 			return name

@@ -30,6 +30,8 @@ type Agent struct {
 	Drivers Drivers                                   // nil: offloads and Wake-on-LAN are not set
 	// Authenticate runs the 802.1X supplicants of exactly these links, keyed by the names of their NICs. It may be nil.
 	Authenticate func(context.Context, map[string]*spec.Link) error
+	// Filter loads the firewall of a configuration, or fails and keeps the current one. It may be nil.
+	Filter func(context.Context, *spec.Config) error
 	// Reconcile receives the complete set of conditions of a source. It is called only if Network is set.
 	Reconcile func(source string, conditions []api.Condition)
 	Hardware  func() (*api.Inventory, error) // with the current state of the links; may be nil
@@ -88,6 +90,7 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 		r.AddReason("its network change waits for host " + a.waitsFor)
 	}
 	r.NoSettings = a.trial == nil && a.applied != nil && !a.applied.HasNewSettings()
+	r.NoFirewall = a.trial == nil && a.applied != nil && a.applied.Firewall == nil
 	if a.lastErr != nil {
 		r.ConfigError = a.lastErr.Error()
 		r.AddReason(r.ConfigError)
@@ -128,14 +131,14 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	return nil
 }
 
-// takesTurns reports whether a configuration starts a trial that other hosts may share: that of a network section, or
-// of sysctls.
+// takesTurns reports whether a configuration starts a trial that other hosts may share: that of a network section, of
+// sysctls, or of the firewall.
 func (a *Agent) takesTurns(next *spec.Config) bool {
 	if a.trial != nil || a.applied == nil {
 		return false
 	}
 	return cmp.Or(a.applied.Network, next.Network) != nil && !a.applied.SameLinks(next) ||
-		changesNetworkSysctls(a.applied, next)
+		changesNetworkSysctls(a.applied, next) || !a.applied.Firewall.Equal(next.Firewall)
 }
 
 // commit stores a configuration for the next boot and applies it now.
@@ -145,8 +148,8 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 		previous = a.trial.previous // the configuration on trial was never confirmed
 	}
 	t := newTrial(next, previous)
-	if conflict := a.probe(ctx, t); conflict != nil { // before the other machine is disturbed
-		a.held, a.cause = nil, conflict.Error()
+	if cause := a.precheck(ctx, t); cause != nil { // before another machine is disturbed
+		a.held, a.cause = nil, cause.Error()
 		return a.hold(ctx, next, previous, next.Revision)
 	}
 	if err == nil && previous != nil {

@@ -77,7 +77,7 @@ func merge(onto, changes document) document { return patch.Merge(onto, changes) 
 // unknownToFirstRelease are the fields that the first release does not support. It drops them from every configuration
 // that it writes. An asterisk matches every key of an object.
 var unknownToFirstRelease = []string{
-	"network", "networkDefaults", "subnetAddresses", "searchDomains",
+	"network", "networkDefaults", "subnetAddresses", "searchDomains", "firewall",
 	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
 	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness", "ceph.monitor",
 	"proxy", "certificateAuthorities", "timeZone", "sysctl", "modules", "ptp", "syslog", "kernelAddons",

@@ -52,7 +52,7 @@ func withNetworkOf(good, next, earlier *spec.Config) *spec.Config {
 	c := *next
 	c.Revision, c.Devices, c.SiteAddresses = good.Revision, good.Devices, good.SiteAddresses
 	copyLinks(&c, good)
-	c.Sysctl = networkSysctls(good)
+	c.Sysctl, c.Firewall = networkSysctls(good), good.Firewall
 	for name, value := range next.Sysctl {
 		if !strings.HasPrefix(name, "net.") {
 			c.Sysctl[name] = value

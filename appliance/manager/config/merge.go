@@ -13,7 +13,8 @@ import (
 // Merge prepares the configurations in a restored store, which is the manager's, and returns how they differ from
 // those in the site's current store. The revision history is kept, and the backup's configuration becomes the newest
 // revision. SSH keys removed since the backup stay removed. The section network stays as it is, because the store and
-// Ceph run at its addresses, and can follow only a move in steps.
+// Ceph run at its addresses, and can follow only a move in steps. So does the firewall, whose former rules may
+// deny today's operators.
 func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) (out []api.RestoreChange, err error) {
 	now, name := m.site(current), store.Sites().Get(current, "site").Name
 	m.deriveAll(ctx) // against the backup's revisions, before the later ones are imported
@@ -24,7 +25,7 @@ func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) 
 		return nil, err
 	}
 	m.deriveAll(ctx)
-	if err := m.keepHostKeys(ctx, current); err != nil {
+	if err := m.keepHostAccess(ctx, current); err != nil {
 		return nil, err
 	}
 	m.deriveAll(ctx)
@@ -82,6 +83,7 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 		if now := m.site(current); now != nil {
 			next.AuthorizedKeys = unrevoked(next.AuthorizedKeys, now.Config.AuthorizedKeys)
 			keepSiteNetwork(&next, now.Config)
+			next.Firewall = now.Config.Firewall
 		}
 		if store.SiteRevisions().Get(tx, spec.RevisionID(backup.Revision)) == nil {
 			store.SiteRevisions().Put(tx, backup) // the hosts of the backup were derived from it
@@ -135,15 +137,16 @@ func (m *Manager) keepHostNetworks(ctx context.Context, current *store.Tx) error
 	})
 }
 
-// keepHostKeys applies [unrevoked] to the SSH keys of each host.
-func (m *Manager) keepHostKeys(ctx context.Context, current *store.Tx) error {
+// keepHostAccess applies [unrevoked] to the SSH keys of each host, and keeps its firewall.
+func (m *Manager) keepHostAccess(ctx context.Context, current *store.Tx) error {
 	return m.config.Store.Each(ctx, store.Configs().IDs(current), func(tx *store.Tx, id string) error {
 		backup, now := store.Configs().Get(tx, id), store.Configs().Get(current, id)
 		if backup == nil || now == nil {
 			return nil
 		}
-		if keys := unrevoked(backup.AuthorizedKeys, now.AuthorizedKeys); !slices.Equal(keys, backup.AuthorizedKeys) {
-			backup.AuthorizedKeys = keys
+		keys := unrevoked(backup.AuthorizedKeys, now.AuthorizedKeys)
+		if !slices.Equal(keys, backup.AuthorizedKeys) || !backup.Firewall.Equal(now.Firewall) {
+			backup.AuthorizedKeys, backup.Firewall = keys, now.Firewall
 			store.Configs().PutAs(tx, id, backup)
 		}
 		return nil

@@ -178,7 +178,8 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 		"No interface has an address or uses DHCP: the host will not reach the site. Add addresses, or enable DHCP.")
 	why := cmp.Or(h.ConfigError, h.Reason)
 	failed := !changed && h.Config != have.Revision && strings.Contains(why, rolledBack)
-	holds := strings.Contains(why, keepsNetwork) && !changesNetworkSysctls(have, next)
+	holds := strings.Contains(why, keepsNetwork) && !changesNetworkSysctls(have, next) &&
+		have.Firewall.Equal(next.Firewall)
 	warn(failed && holds, "The host rolled back its network. It keeps the previous one, and applies other settings.")
 	warn(failed && !holds,
 		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")

@@ -70,6 +70,7 @@ func replacing(want *spec.Config) hostSource {
 		if wanted.SubnetAddresses == nil {
 			wanted.SubnetAddresses = have.SubnetAddresses
 		}
+		wanted.Firewall = keptFirewall(want.Firewall, have.Firewall)
 		wanted.Devices = keptDevices(want.Devices, have.Devices)
 		kept, err := wanted.KeepPasswords(have)
 		if err == nil && same(kept, have) {
@@ -209,6 +210,9 @@ func (m *Manager) change(
 			return err
 		}
 		if err := requireAdmin(tx, by, have.Shared, next.Shared); err != nil {
+			return err
+		}
+		if err := checkLockout(tx, by, h, have, next); err != nil {
 			return err
 		}
 		summary := summarize(have, next)

@@ -124,6 +124,7 @@ func mergingSite(want *spec.SiteConfig) siteSource {
 		wanted := *want
 		wanted.Network = keptNetwork(want.Network, have.Config.Network)
 		wanted.NetworkDefaults = keptDefaults(want.NetworkDefaults, have.Config.NetworkDefaults)
+		wanted.Firewall = keptFirewall(want.Firewall, have.Config.Firewall)
 		wanted.Services = keptServices(want.Services, have.Config.Services)
 		wanted.Fencing = cmp.Or(want.Fencing, have.Config.Fencing) // earlier clients drop it
 		wanted.Updates = want.Updates.Onto(have.Config.Updates)
@@ -209,6 +210,9 @@ func (m *Manager) write(
 			}
 		}
 		if err := requireAdmin(tx, by, have.Config.Shared, next.Shared); err != nil {
+			return err
+		}
+		if err := m.checkSiteLockout(tx, by, next); err != nil {
 			return err
 		}
 		if have.Config.Kubernetes != nil && next.Kubernetes == nil { // this also removes the hosts' overrides

@@ -130,7 +130,7 @@ func (t *trial) current() *spec.Config {
 	}
 	c, previous := *t.next, t.previous
 	copyLinks(&c, previous)
-	c.DNS, c.Hosts, c.Sysctl = previous.DNS, previous.Hosts, previous.Sysctl
+	c.DNS, c.Hosts, c.Sysctl, c.Firewall = previous.DNS, previous.Hosts, previous.Sysctl, previous.Firewall
 	if c.Validate() != nil {
 		return previous
 	}
@@ -193,7 +193,8 @@ func (a *Agent) resume() {
 
 // newTrial returns the trial for a change of the network, or nil if the network is unchanged.
 func newTrial(next, previous *spec.Config) *trial {
-	if previous == nil || next.SameLinks(previous) && !changesNetworkSysctls(previous, next) {
+	if previous == nil ||
+		next.SameLinks(previous) && !changesNetworkSysctls(previous, next) && next.Firewall.Equal(previous.Firewall) {
 		return nil
 	}
 	return &trial{next: next, previous: previous, since: time.Now(), timeout: firstTimeout}

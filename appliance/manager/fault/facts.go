@@ -54,6 +54,8 @@ type Facts struct {
 	config   *spec.SiteConfig    // nil on a seed
 	problems map[string][]string // validation errors of stored configurations, by entity
 
+	unfiltered []string // names of the hosts without the section firewall
+
 	// Current is the severity of each current alarm, by kind and entity. It provides hysteresis at thresholds.
 	Current map[string]api.Severity
 }
@@ -216,6 +218,7 @@ func (f *collector) site() {
 		f.add(fromRecords, "credentials-shared", "site", nil,
 			"operators of a role share credentials for Ceph or OpenStack, until roost operator retire-shared")
 	}
+	f.firewalls()
 	end, subject := expiryOf(site.Root), "the site's root CA"
 	for _, a := range f.facts.Authorities {
 		if !a.Expires.IsZero() && (end.IsZero() || a.Expires.Before(end)) {

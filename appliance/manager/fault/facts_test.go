@@ -71,6 +71,8 @@ func TestConditions(t *testing.T) {
 				Fallback: &api.Release{Version: "2.1"},
 				Failures: []api.Failure{{Release: "sha256:12", Version: "2.0"}}}
 		}, nil},
+		{"the site predates the firewall", func(f *Facts, h *api.Host) { f.unfiltered = []string{h.Name} },
+			[]string{"warning firewall-off site: roost site config set firewall.mode=audit"}},
 		{"operators share credentials", func(f *Facts, _ *api.Host) {
 			f.Accounts = &api.Accounts{Shared: true, Users: []api.Account{{User: "ann", Role: "admin"}}}
 		}, []string{"warning credentials-shared site: roost ceph access --personal"}},

@@ -195,6 +195,7 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Hosts, f.Operators, f.Update = store.Hosts().Scan(tx), store.Operators().Scan(tx), store.Updates().Last(tx)
 	f.Groups, f.Accounts = store.ServiceGroups().Scan(tx), store.Placement(tx).Accounts
 	f.Configs, f.problems = revisions(tx), configProblems(tx)
+	f.unfiltered = unfilteredHosts(tx)
 	if site := store.SiteRevisions().Last(tx); site != nil {
 		f.config = site.Config
 	}

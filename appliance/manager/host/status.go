@@ -2,6 +2,7 @@ package host
 
 import (
 	"cmp"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func applyReport(h *api.Host, r *api.Report, now time.Time) *api.Host {
 		next.LocalVolumes = max(r.LocalVolumes, h.LocalVolumes)
 	}
 	if r.Addresses != nil {
-		next.Addresses = r.Addresses
+		next.Addresses, next.NATAddress = r.Addresses, natAddress(r)
 	}
 	next.Software, next.Components, next.Findings = r.Software, r.Components, r.Findings
 	next.Software.Target = h.Software.Remaining(&r.Software) // only the site sets the target
@@ -46,6 +47,14 @@ func applyReport(h *api.Host, r *api.Report, now time.Time) *api.Host {
 		next.Vitals = r.Vitals
 	}
 	return &next
+}
+
+// natAddress returns the source of a report, if that is not an address of its host.
+func natAddress(r *api.Report) string {
+	if source, _ := netip.ParseAddr(r.Source); !source.IsGlobalUnicast() || slices.Contains(r.Addresses, r.Source) {
+		return ""
+	}
+	return r.Source
 }
 
 // canAdvance reports whether a host may move from one phase to another. Phases only advance.
@@ -149,7 +158,8 @@ func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Durat
 	if isOff(h) { // an earlier release would treat it as a restart
 		out.Restart, out.Shutdown = nil, h.Restart
 	}
-	if config != nil && (config.Revision != r.Config || r.NoSettings && config.HasNewSettings()) {
+	if config != nil && (config.Revision != r.Config || r.NoSettings && config.HasNewSettings() ||
+		r.NoFirewall && config.Firewall != nil) {
 		out.Config = config
 	}
 	if out.Wanted != nil && h.Software.Running != nil && h.Software.Running.Digest == out.Wanted.Digest {

@@ -22,6 +22,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/linux/inventory"
 	"roost/appliance/manager/config"
+	"roost/appliance/manager/config/firewall"
 	"roost/appliance/manager/config/supplicant"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/journal"
@@ -345,6 +346,11 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		return err
 	}
 	configuration.MayTry = fencing.MayTryNetwork
+	firewallClient, err := d.poller(id, p.site)
+	if err != nil {
+		return err
+	}
+	defer firewallClient.Site.Close()
 	journalClient, err := host.Connect(id, d.identity, func(c *client.Config) {
 		c.PingAfter, c.Sibling = journal.IdleTimeout, p.site
 	})
@@ -379,6 +385,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			configuration,
 			host.Facts(fencing.Report),
 			host.Facts(settings.Report),
+			host.Facts(firewall.Report),
 			host.Facts(devices.Report),
 			host.Facts(d.groups.Report),
 			host.Facts(gauges.Report),
@@ -394,6 +401,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	}
 	agents := []func(context.Context) error{
 		configuration.Run,
+		d.firewall(firewallClient, configuration),
 		fencing.Run,
 		func(ctx context.Context) error { return d.reroute(ctx, id, p.site, configuration) },
 		func(ctx context.Context) error { return d.verify(ctx, id, p.site, components) },

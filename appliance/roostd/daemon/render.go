@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/linux"
 	"roost/appliance/manager/config"
+	"roost/appliance/manager/config/firewall"
 	"roost/appliance/manager/config/settings"
 	"roost/appliance/manager/host"
 	"roost/appliance/setup/live"
@@ -22,6 +23,9 @@ import (
 // gets that of discovery, with DHCP, so that it can be reached and repaired.
 func Render(ctx context.Context, log *slog.Logger) error {
 	c, err := render("/", log)
+	if err := firewall.Load(ctx, linux.Machine{}, "/", c); err != nil { // the daemon retries, and reports it
+		log.Error("the network starts without a firewall", "error", err)
+	}
 	medium := live.Booted("/")
 	if medium {
 		err = errors.Join(err, live.Prepare("/"))

@@ -17,6 +17,7 @@ func TestSite(t *testing.T) {
 	s.Step("sign in to the console at the site's floating address", o.signIn)
 	s.Step("approve a worker in the console", o.approve)
 	s.Step("check units, ports and memory of both hosts", s.lookInside)
+	s.Step("the firewall denies outsiders, and a bad change rolls back", s.checkFirewall)
 	s.Step("an alarm changes while somebody types", o.handleAlarm)
 	s.Step("change the configuration, and return to the one before", o.configure)
 	s.Step("update both hosts to release 2, the controller last", s.Update)

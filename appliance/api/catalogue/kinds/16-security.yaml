@@ -84,6 +84,42 @@
           run: roost audit
         - do: If the client is unknown, block the address at the router.
 
+    - id: firewall-off
+      title: Site has no host firewall
+      entity: site
+      severity: warning
+      means: The setting firewall.mode is not set, as on sites that predate it.
+      effect: Internal ports accept connections from any address.
+      ends: firewall.mode is enforce, audit or off
+      remedy:
+        - do: Count the packets that the firewall would drop.
+          run: roost site config set firewall.mode=audit
+        - do: Add rules for the clients that roost host firewall lists, then enforce them.
+          run: roost site config set firewall.mode=enforce
+
+    - id: firewall-failed
+      title: Firewall rules cannot be applied
+      entity: host
+      severity: major
+      means: The host cannot load or read its nftables rules. It retries every minute.
+      effect: The host keeps its previous rules, which may deny new hosts. After a restart it has none.
+      remedy:
+        - do: Show the error.
+          run: roost host firewall HOST
+        - do: If nftables or its kernel modules are missing, build a release that has them.
+
+    - id: firewall-altered
+      title: Firewall rules were altered
+      entity: host
+      severity: minor
+      means: Another program changed or flushed the host's nftables rules. The host restores them within a minute.
+      effect: Internal ports may have been open meanwhile.
+      ends: the rules stay unchanged for an hour
+      remedy:
+        - do: Check that the rules are loaded.
+          run: roost host firewall HOST
+        - do: Stop the privileged pod or the unit that flushes the rules, such as nftables.service.
+
     - id: access-restored
       title: Restore may have reopened access
       entity: site

@@ -1,0 +1,81 @@
+package config
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/manager/config/firewall"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// keptFirewall returns the section to store. Clients of earlier releases omit it.
+func keptFirewall(want, have *spec.Firewall) *spec.Firewall {
+	if want != nil && want.IsEmpty() {
+		return nil
+	}
+	return cmp.Or(want, have)
+}
+
+// firewallWarnings describes a change of a host's firewall.
+func firewallWarnings(h *api.Host, have, next *spec.Config) []string {
+	if have.Firewall.Equal(next.Firewall) {
+		return nil
+	}
+	if h.Phase == api.InService && !slices.Contains(h.Supports, api.HostFirewall) {
+		return []string{"The host's release has no firewall; the setting applies after an update."}
+	}
+	list := []string{"The firewall is on trial: the host rolls it back unless it reaches the site."}
+	switch was, is := have.Firewall.EffectiveMode(), next.Firewall.EffectiveMode(); {
+	case was == spec.FirewallOff && is == spec.FirewallEnforce:
+		list = append(list, "Undeclared ports close; to find their clients first, set firewall.mode to audit.")
+	case was == spec.FirewallEnforce && is != was:
+		list = append(list, "The firewall no longer drops packets.")
+	}
+	return list
+}
+
+// checkLockout refuses a change after which a controller denies the change's author. No trial would detect that,
+// because hosts still reach the site.
+func checkLockout(tx *store.Tx, by store.Actor, h *api.Host, have, next *spec.Config) error {
+	source, err := netip.ParseAddr(by.Source)
+	if err != nil || !h.Personality.RunsControlPlane() || have.Firewall.Equal(next.Firewall) {
+		return nil // the hub has no address: the site connects to it
+	}
+	members := firewall.MembersOf(tx)
+	if firewall.AdmitsClient(next, members, source) || !firewall.AdmitsClient(have, members, source) {
+		return nil
+	}
+	return api.Invalid.Errorf("cannot change the firewall: %s would deny your address %s; allow it, "+
+		"or make the change from an address that remains allowed", h.Name, source)
+}
+
+// checkSiteLockout is checkLockout for a change of the site.
+func (m *Manager) checkSiteLockout(tx *store.Tx, by store.Actor, site *spec.SiteConfig) error {
+	for _, h := range store.Hosts().Scan(tx) {
+		if !h.Personality.RunsControlPlane() {
+			continue
+		}
+		if have := store.Configs().Get(tx, h.ID); have != nil {
+			_, next, err := m.deriveHost(&pool{tx: tx}, h, have, site)
+			if err == nil {
+				err = checkLockout(tx, by, h, have, next)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// precheck returns why a trial, which may be nil, cannot begin. Otherwise its firewall is loaded.
+func (a *Agent) precheck(ctx context.Context, t *trial) error {
+	if err := a.probe(ctx, t); err != nil || t == nil || a.Filter == nil || t.next.Firewall.Equal(t.previous.Firewall) {
+		return err
+	}
+	return a.Filter(ctx, t.next)
+}

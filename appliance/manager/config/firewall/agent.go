@@ -1,0 +1,209 @@
+package firewall
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"log/slog"
+	"reflect"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/api/catalogue"
+	"roost/appliance/api/poll"
+	"roost/appliance/spec"
+	"roost/images/durable"
+	"roost/images/sleep"
+)
+
+const (
+	checkInterval   = time.Minute       // between comparisons with the kernel's table
+	disconnectAfter = 2 * poll.Interval // without a response of an active controller
+	alteredFor      = time.Hour         // duration of the alarm for rules that had to be restored
+)
+
+// Agent maintains the table of one host. The table remains when it stops.
+type Agent struct {
+	Site      poll.Site
+	Machine   Machine
+	Root      string
+	State     *durable.Dir
+	Host      string // host ID
+	Reconcile func(source string, conditions []api.Condition)
+	Log       *slog.Logger
+
+	mu      sync.Mutex // guards the fields below
+	desired policy
+	loaded  policy  // without a configuration until the first load
+	seen    listing // of loaded
+	earlier uint64  // packets that previous tables denied
+	err     error
+	altered time.Time
+	query   string // request for details whose answer the site has not received
+}
+
+// Open reads the stored inputs. It must precede all other calls. c may be nil.
+func (a *Agent) Open(c *spec.Config) { a.desired = storedPolicy(a.Root, cmp.Or(c, &spec.Config{})) }
+
+// Report adds the feature.
+func Report(_ context.Context, r *api.Report) error {
+	r.Supports = append(r.Supports, api.HostFirewall)
+	return nil
+}
+
+// Configure applies a configuration. A failure raises an alarm, and is retried.
+func (a *Agent) Configure(ctx context.Context, c *spec.Config) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.desired.config = c
+	a.ensure(ctx)
+}
+
+// Try applies a configuration only if its rules can be loaded.
+func (a *Agent) Try(ctx context.Context, c *spec.Config) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	next := a.desired
+	next.config = c
+	err := a.converge(ctx, next)
+	if err == nil {
+		a.desired = next
+	}
+	return err
+}
+
+// Run follows the site's members, and restores altered rules, until ctx ends.
+func (a *Agent) Run(ctx context.Context) error {
+	loop := &poll.Loop[status, orders]{
+		Site: &connection{agent: a, contact: time.Now()}, Topic: Topic, Status: a.status,
+		Apply: func(o orders) { a.apply(ctx, o) },
+	}
+	a.check(ctx)
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	polling.Go(func() { _ = loop.Run(ctx) }) // it does not fail
+	for sleep.Aligned(ctx, checkInterval) {
+		a.check(ctx)
+	}
+	return nil
+}
+
+// connection derives from the agent's requests whether its members are current.
+type connection struct {
+	agent    *Agent
+	contact  time.Time // last response of an active controller
+	unlisted bool      // the agent has dropped its hosts, and needs the same orders again
+}
+
+// Poll implements [poll.Site].
+func (c *connection) Poll(ctx context.Context, topic string, in *api.Poll) (*api.PollResponse, error) {
+	a := c.agent
+	if c.unlisted {
+		in.Digest = ""
+	}
+	response, err := a.Site.Poll(ctx, topic, in)
+	if err == nil && response.Epoch != 0 {
+		c.contact, c.unlisted = time.Now(), false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	before := a.desired
+	if err == nil {
+		a.query = ""
+	}
+	a.desired.disconnected = time.Since(c.contact) >= disconnectAfter
+	if api.NotFound.In(err) { // a controller of an earlier release admits hosts without listing them
+		a.desired.members.Hosts, c.unlisted = nil, true
+	}
+	ordered := err == nil && response.Digest != "" // the ports must not close before the new members are known
+	if !ordered && !reflect.DeepEqual(before, a.desired) {
+		a.ensure(context.WithoutCancel(ctx))
+	}
+	return response, err
+}
+
+func (a *Agent) apply(ctx context.Context, o orders) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	changed := !reflect.DeepEqual(a.desired.members, o.Members)
+	a.desired.members, a.query = o.Members, o.Query
+	if a.ensure(ctx); !changed {
+		return
+	}
+	b, _ := json.Marshal(o.Members) // plain structs always marshal
+	if err := a.State.Write(membersFile, b); err != nil {
+		a.Log.Warn("cannot store the firewall's hosts for the next boot", "error", err)
+	}
+}
+
+func (a *Agent) check(ctx context.Context) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.ensure(ctx)
+}
+
+// ensure loads the desired rules, and reports the conditions.
+func (a *Agent) ensure(ctx context.Context) {
+	if a.err = a.converge(ctx, a.desired); ctx.Err() != nil {
+		return
+	}
+	var conditions []api.Condition
+	add := func(id, text string) {
+		c := a.desired.config
+		kind, _ := catalogue.Of(c.Alarms, id)
+		conditions = append(conditions, api.Condition{
+			Kind: id, Entity: "host/" + a.Host, Severity: api.Severity(kind.Severity), Text: c.Hostname + ": " + text,
+			Next: "roost host firewall " + c.Hostname,
+		})
+	}
+	if a.err != nil {
+		add("firewall-failed", a.err.Error())
+	}
+	if time.Since(a.altered) < alteredFor {
+		add("firewall-altered", "another program changed or removed the firewall's rules")
+	}
+	a.Reconcile(Topic, conditions)
+}
+
+// converge reads the kernel's table, and replaces it unless it has the rules of a policy.
+func (a *Agent) converge(ctx context.Context, next policy) error {
+	program := next.program()
+	unchanged := a.loaded.config != nil && a.loaded.program() == program
+	if unchanged && program == removal {
+		return nil
+	}
+	switch now, err := list(ctx, a.Machine); {
+	case program == removal && now.rules == "" && a.seen.rules == "": // the image may have no nft
+		a.loaded = next
+		return nil
+	case err != nil || a.seen.rules == "":
+	case now.rules != a.seen.rules:
+		a.altered, a.loaded = time.Now(), policy{}
+		a.Log.Warn("the firewall's rules were altered; restoring them")
+	case unchanged:
+		a.loaded, a.seen = next, now
+		return nil
+	default:
+		a.seen = now
+	}
+	err := next.load(ctx, a.Machine)
+	if err == nil {
+		a.loaded, a.earlier = next, a.earlier+a.seen.packets[denied]
+		a.seen, err = list(ctx, a.Machine)
+	}
+	return err
+}
+
+func (a *Agent) status() (s status) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s.Mode = cmp.Or(a.loaded.config, &spec.Config{}).Firewall.EffectiveMode()
+	if s.Denied = a.earlier + a.seen.packets[denied]; a.err != nil {
+		s.Error = a.err.Error()
+	}
+	if s.Query = a.query; s.Query != "" && s.Mode != spec.FirewallOff {
+		a.seen.describe(a.loaded, &s.FirewallStatus)
+	}
+	return s
+}

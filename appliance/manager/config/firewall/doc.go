@@ -1,0 +1,33 @@
+// Package firewall filters the packets that are addressed to a host, with one nftables table.
+//
+// The rules are a pure function of the release's ports, the host's configuration and the site's [Members]. The
+// [Manager] sends the members to each [Agent], which stores them, so that [Load] needs no site at boot.
+//
+// Promises:
+//   - The table is replaced in one transaction. If that fails, the previous rules remain.
+//   - No setting denies the site's hosts, or replies to this host.
+//   - Outdated members cause no deadlock. The API and heartbeats accept the site's subnets, so a host with a new
+//     address can report it, and keeps its lease meanwhile. While no controller is active, the store and heartbeats
+//     accept any source. All three authenticate their peers.
+//   - Connection tracking is used only on Kubernetes nodes, where kube-proxy has enabled it, and the site's traffic is
+//     accepted without consulting it.
+//
+// Rejected: recognizing all replies by connection tracking, which would cost Ceph a lookup for each packet, and refuse
+// connections once its table is full; exempting Ceph with notrack, which breaks the masquerading of pods; the kernel's
+// log, which a port scan would flood.
+package firewall
+
+import "roost/appliance/api"
+
+// Topic is the name of the exchange in package poll.
+const Topic = "firewall"
+
+type orders struct {
+	Members Members `json:"members"`
+	Query   string  `json:"query,omitempty"` // a new value requests the rules and the denials
+}
+
+type status struct {
+	api.FirewallStatus
+	Query string `json:"query,omitempty"` // the request that it answers
+}

@@ -1,0 +1,137 @@
+package firewall
+
+import (
+	"context"
+	"crypto/rand"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/api/poll"
+	"roost/appliance/store"
+)
+
+const queryTimeout = 10 * time.Second
+
+// Manager sends the site's members to all hosts, also while their firewall is off, and queries their rules.
+type Manager struct {
+	store *store.Store
+	polls *poll.Server[status, orders]
+	turn  chan struct{} // held during a query
+
+	mu      sync.Mutex // guards the fields below
+	members Members
+	queries map[string]string // last request to each host that has the members, or ""
+}
+
+// New returns a manager.
+func New(s *store.Store) *Manager {
+	return &Manager{store: s, polls: poll.NewServer[status, orders](), turn: make(chan struct{}, 1)}
+}
+
+// Serve serves a request of [Topic].
+func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error) {
+	return m.polls.Serve(ctx, host, in)
+}
+
+// Run runs while this controller is active.
+func (m *Manager) Run(ctx context.Context) error {
+	epoch, err := m.store.Epoch(ctx)
+	if err != nil {
+		return nil // another controller is active already
+	}
+	m.polls.Reset(epoch)
+	defer m.polls.Reset(0)
+	defer m.publish(Members{}, nil)
+	kinds := []string{"host", "config", "vote", "siteconfig"}
+	m.store.Follow(ctx, kinds, time.Second, time.Minute, func(ctx context.Context) {
+		var members Members
+		var hosts []string
+		err := m.store.View(ctx, func(tx *store.Tx) error {
+			members, hosts = MembersOf(tx), nil
+			for _, h := range store.Hosts().Scan(tx) {
+				if slices.Contains(h.Supports, api.HostFirewall) {
+					hosts = append(hosts, h.ID)
+				}
+			}
+			return nil
+		})
+		if err == nil { // the store reports its own failures
+			m.publish(members, hosts)
+		}
+	})
+	return nil
+}
+
+// publish sends the members to those hosts that do not have them.
+func (m *Manager) publish(members Members, hosts []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	changed, queries := !reflect.DeepEqual(members, m.members), map[string]string{}
+	for _, host := range hosts {
+		query, sent := m.queries[host]
+		if queries[host] = query; changed || !sent {
+			_ = m.polls.Publish(host, orders{members, query}) // plain structs always marshal
+		}
+	}
+	m.members, m.queries = members, queries
+}
+
+// ask requests the details of a host, and returns the ID of the request.
+func (m *Manager) ask(host string) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	id := rand.Text()
+	if _, sent := m.queries[host]; sent {
+		m.queries[host] = id
+		_ = m.polls.Publish(host, orders{m.members, id})
+	}
+	return id
+}
+
+// Show queries a host for its rules and denials.
+func (m *Manager) Show(ctx context.Context, host string) (*api.FirewallStatus, error) {
+	var h *api.Host
+	err := m.store.View(ctx, func(tx *store.Tx) (err error) { h, err = store.FindHost(tx, host); return err })
+	switch {
+	case err != nil:
+		return nil, err
+	case h.Phase != api.InService || h.Availability == api.Offline:
+		return nil, api.Conflict.Errorf("cannot show the firewall of host %s: it is offline or not installed; "+
+			"see roost host show %[1]s", h.Name)
+	case !slices.Contains(h.Supports, api.HostFirewall):
+		return nil, api.Conflict.Errorf("cannot show the firewall of host %s: its release has none; update it", h.Name)
+	}
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	for id := m.ask(h.ID); ; {
+		if s := m.polls.Statuses()[h.ID].Status; s.Query == id {
+			return &s.FirewallStatus, nil
+		}
+		select {
+		case <-m.polls.Changed():
+		case <-ctx.Done():
+			return nil, api.Conflict.Errorf("cannot show the firewall of host %s: it does not respond; try again",
+				h.Name)
+		}
+	}
+}
+
+// Summaries returns the mode and the count of denials of each connected host, by host ID.
+func (m *Manager) Summaries() map[string]api.FirewallStatus {
+	out := map[string]api.FirewallStatus{}
+	for host, received := range m.polls.Statuses() {
+		if time.Since(received.At) < disconnectAfter {
+			out[host] = received.Status.FirewallStatus
+		}
+	}
+	return out
+}

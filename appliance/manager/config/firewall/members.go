@@ -1,0 +1,119 @@
+package firewall
+
+import (
+	"net/netip"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// Members are the addresses of a site.
+type Members struct {
+	Hosts   []netip.Prefix `json:"hosts"`
+	NAT     []netip.Prefix `json:"nat,omitempty"` // of routers that hosts are behind, and share with strangers
+	Subnets []netip.Prefix `json:"subnets"`       // internal networks
+}
+
+// MembersOf returns the addresses of the approved hosts. It includes those that a host is about to take, and the one to
+// which a member of the store returns after a failed trial.
+func MembersOf(tx *store.Tx) (m Members) {
+	var hosts, nat []string
+	for _, h := range store.Hosts().Scan(tx) {
+		if h.Phase == api.Discovered {
+			continue
+		}
+		hosts, nat = append(hosts, h.Addresses...), append(nat, h.NATAddress)
+		if vote := store.Votes().Peek(tx, h.ID); vote != nil {
+			hosts = append(hosts, vote.Address())
+		}
+		if c := store.Configs().Peek(tx, h.ID); c != nil {
+			for _, i := range c.Flat().Interfaces {
+				hosts = append(hosts, i.Addresses...)
+			}
+			hosts, m.Subnets = append(hosts, c.SiteAddresses...), append(m.Subnets, subnetsOf(c)...)
+		}
+	}
+	if revisions := store.SiteRevisions().Scan(tx); len(revisions) > 0 {
+		hosts = append(hosts, revisions[len(revisions)-1].Config.VirtualIPs()...)
+	}
+	m.Subnets = normalize(m.Subnets)
+	for _, h := range store.Hosts().Scan(tx) {
+		inSubnets := func(p netip.Prefix) bool { return contains(m.Subnets, p.Addr()) }
+		if h.Phase != api.Discovered && !slices.ContainsFunc(parse(h.Addresses...), inSubnets) {
+			m.Subnets = append(m.Subnets, leasedSubnets(store.Inventories().Peek(tx, h.ID))...)
+		}
+	}
+	return Members{Hosts: addresses(hosts), NAT: addresses(nat), Subnets: normalize(m.Subnets)}
+}
+
+// subnetsOf returns the subnets of a host that are not only external, or else the networks of its static addresses.
+func subnetsOf(c *spec.Config) (list []netip.Prefix) {
+	for _, s := range c.Network.AllSubnets() {
+		if !slices.Equal(s.Roles, []string{spec.RoleExternal}) {
+			list = append(list, s.Prefix())
+		}
+	}
+	flat, declared := c.Flat(), len(list) > 0
+	for _, i := range flat.Interfaces {
+		if !declared || i.ID() == flat.Provisioning {
+			list = append(list, i.Prefixes()...)
+		}
+	}
+	return list
+}
+
+// leasedSubnets returns the networks of a machine, which may be nil.
+func leasedSubnets(machine *api.Inventory) (list []netip.Prefix) {
+	if machine == nil {
+		return nil
+	}
+	for _, link := range machine.Links {
+		list = append(list, parse(link.Addresses...)...)
+	}
+	const shortest = 8 // a DHCP server must not make the internet a subnet
+	return slices.DeleteFunc(list, func(p netip.Prefix) bool {
+		return !p.Addr().IsGlobalUnicast() || p.Bits() < shortest
+	})
+}
+
+// parse returns those texts that are addresses, with or without a prefix length.
+func parse(texts ...string) (list []netip.Prefix) {
+	for _, text := range texts {
+		if address, err := netip.ParseAddr(text); err == nil {
+			list = append(list, netip.PrefixFrom(address, address.BitLen()))
+		} else if prefix, err := netip.ParsePrefix(text); err == nil {
+			list = append(list, prefix)
+		}
+	}
+	return list
+}
+
+// addresses is like parse, but ignores prefix lengths.
+func addresses(texts []string) []netip.Prefix {
+	list := parse(texts...)
+	for i, p := range list {
+		list[i] = netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
+	}
+	return normalize(list)
+}
+
+// normalize returns the networks in order, without those inside another.
+func normalize(list []netip.Prefix) (out []netip.Prefix) {
+	list = slices.Clone(list)
+	for i, p := range list {
+		list[i] = p.Masked()
+	}
+	slices.SortFunc(list, netip.Prefix.Compare)
+	for _, p := range list {
+		if p.IsValid() && !p.Addr().Is4In6() && (len(out) == 0 || !out[len(out)-1].Contains(p.Addr())) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+func contains(list []netip.Prefix, address netip.Addr) bool {
+	return slices.ContainsFunc(list, func(p netip.Prefix) bool { return p.Contains(address) })
+}

@@ -1,0 +1,26 @@
+package server
+
+import (
+	"net/http"
+
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+func (s *Server) firewallRoute() route {
+	return on(http.MethodGet, "/v1/hosts/{host}/firewall", reader, "showHostFirewall",
+		show("host", s.config.Firewall.Show)).activeOnly()
+}
+
+// collectFirewalls adds the metrics of the hosts' firewalls.
+func (s *Server) collectFirewalls(g gauges, tx *store.Tx) {
+	if s.config.Firewall == nil {
+		return
+	}
+	for id, status := range s.config.Firewall.Summaries() {
+		if h := store.Hosts().Peek(tx, id); h != nil {
+			g.add("roost_firewall_denied_packets", float64(status.Denied), h.Name)
+			g.add("roost_firewall_enforced", boolValue(status.Mode == spec.FirewallEnforce), h.Name)
+		}
+	}
+}
