@@ -55,6 +55,7 @@ updates:
   rate: 2Mbit
   window: {days: [sat, sun], from: "22:00", to: "04:00", additional: [{from: "12:00", to: "13:00"}]}
 fencing: {lease: false, silence: 60s}
+firewall: {mode: audit, management: [192.0.2.0/24], rules: {web: {port: 80, from: [any]}}}
 ptp: {interface: eno1, domain: 24, transport: L2}
 backup: {smb: {server: nas, share: b, username: u}}
 kubernetes: {}

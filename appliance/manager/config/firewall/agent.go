@@ -126,6 +126,7 @@ func (c *connection) Poll(ctx context.Context, topic string, in *api.Poll) (*api
 func (a *Agent) apply(ctx context.Context, o orders) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	o.Members = o.Members.after(a.desired.members)
 	changed := !reflect.DeepEqual(a.desired.members, o.Members)
 	a.desired.members, a.query = o.Members, o.Query
 	if a.ensure(ctx); !changed {

@@ -119,6 +119,16 @@ func TestOutdatedMembers(t *testing.T) {
 	outside.expect("release 0.3", self, probe{neighbor, "tcp", 5671, true}, probe{stranger, "tcp", 5671, false})
 }
 
+// TestFormerVoter must reach the store's port, also after a restart, to learn that the site has continued without it.
+func TestFormerVoter(t *testing.T) {
+	a, host, outside := newAgent(t)
+	for _, list := range [][]string{{self, office}, {self}, {self, peer}} {
+		a.apply(t.Context(), orders{Members: Members{Hosts: parse(list...), Store: parse(list...)}})
+	}
+	must(t, Load(t.Context(), host, a.Root, a.desired.config))
+	outside.expect("forgotten", self, probe{office, "tcp", 7444, true}, probe{office, "tcp", 5671, false})
+}
+
 func TestAlarmsAndModes(t *testing.T) {
 	a, host, outside := newAgent(t)
 	var conditions []api.Condition

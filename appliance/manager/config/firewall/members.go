@@ -14,12 +14,28 @@ type Members struct {
 	Hosts   []netip.Prefix `json:"hosts"`
 	NAT     []netip.Prefix `json:"nat,omitempty"` // of routers that hosts are behind, and share with strangers
 	Subnets []netip.Prefix `json:"subnets"`       // internal networks
+	// Store has the members of the store. A host adds the former ones: two that return after the site has continued
+	// without them have a quorum, and stop only once the store's port has refused them.
+	Store []netip.Prefix `json:"store,omitempty"`
+}
+
+const maxFormer = 64 // addresses of former members of the store
+
+// after returns the members with the store's addresses from an earlier list, the most recent first.
+func (m Members) after(earlier Members) Members {
+	former := without(earlier.Store, m.Store)
+	m.Store = slices.Concat(m.Store, former[:min(len(former), maxFormer)])
+	return m
+}
+
+func without(list, others []netip.Prefix) []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(list), func(p netip.Prefix) bool { return slices.Contains(others, p) })
 }
 
 // MembersOf returns the addresses of the approved hosts. It includes those that a host is about to take, and the one to
 // which a member of the store returns after a failed trial.
 func MembersOf(tx *store.Tx) (m Members) {
-	var hosts, nat []string
+	var hosts, nat, voters []string
 	for _, h := range store.Hosts().Scan(tx) {
 		if h.Phase == api.Discovered {
 			continue
@@ -27,6 +43,7 @@ func MembersOf(tx *store.Tx) (m Members) {
 		hosts, nat = append(hosts, h.Addresses...), append(nat, h.NATAddress)
 		if vote := store.Votes().Peek(tx, h.ID); vote != nil {
 			hosts = append(hosts, vote.Address())
+			voters = append(voters, vote.Address(), h.NATAddress)
 		}
 		if c := store.Configs().Peek(tx, h.ID); c != nil {
 			for _, i := range c.Flat().Interfaces {
@@ -45,7 +62,7 @@ func MembersOf(tx *store.Tx) (m Members) {
 			m.Subnets = append(m.Subnets, leasedSubnets(store.Inventories().Peek(tx, h.ID))...)
 		}
 	}
-	return Members{Hosts: addresses(hosts), NAT: addresses(nat), Subnets: normalize(m.Subnets)}
+	return Members{Hosts: addresses(hosts), NAT: addresses(nat), Subnets: normalize(m.Subnets), Store: addresses(voters)}
 }
 
 // subnetsOf returns the subnets of a host that are not only external, or else the networks of its static addresses.

@@ -28,7 +28,8 @@ const (
 	translated = "translated"
 )
 
-const fromNAT = "nat"
+// Sources that only built-in rules have.
+const fromNAT, fromFormer = "nat", "former-voters"
 
 // rule is an effective rule. The first that matches decides.
 type rule struct {
@@ -65,6 +66,9 @@ func (p policy) rules() (list []rule) {
 	if len(p.members.NAT) > 0 {
 		add(allow, tcp(apiPort, verifyPort), "hosts behind NAT", fromNAT)
 		add(allow, udp(heartbeatPort, verifyPort), "hosts behind NAT", fromNAT)
+	}
+	if len(p.resolve(fromFormer)) > 0 {
+		add(allow, tcp(storePort, storePort), "split-brain detection", fromFormer)
 	}
 	if p.disconnected {
 		add(allow, tcp(storePort, storePort), "no active controller", images.FromAny)
@@ -160,6 +164,8 @@ func (p policy) resolve(sources ...string) (list []netip.Prefix) {
 			list = append(list, p.members.Hosts...)
 		case source == images.FromHosts, source == images.FromSubnets:
 			list = slices.Concat(list, p.members.Subnets, subnetsOf(p.config))
+		case source == fromFormer:
+			list = append(list, without(p.members.Store, slices.Concat(p.members.Hosts, p.members.NAT))...)
 		case source == fromNAT:
 			list = append(list, p.members.NAT...)
 		case source == images.FromPods && p.hasPods():

@@ -171,3 +171,28 @@ func FuzzParseListing(f *testing.F) {
 		}
 	})
 }
+
+// TestReload replaces the rules of a large site under traffic, which must not lose a datagram.
+func TestReload(t *testing.T) {
+	host, outside := newNetwork(t)
+	host.serve(self, 6081)
+	p, tunnel := shipped(t, "firewall: {mode: enforce}"), probe{peer, "udp", 6081, true}
+	for n := range 3000 {
+		p.members.Hosts = append(p.members.Hosts, parse(fmt.Sprintf("10.1.%d.%d", n/100, n%100*2))...)
+	}
+	c, err := outside.dial(self, tunnel)
+	must(t, err)
+	defer c.Close()
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for n := 0; n < 5 && err == nil; n++ {
+			err = p.load(t.Context(), host)
+		}
+		done <- err
+	}()
+	for len(done) == 0 {
+		must(t, tunnel.echo(c))
+	}
+	must(t, <-done)
+}
