@@ -81,7 +81,7 @@ func TestFirewallMembers(t *testing.T) {
 		put("witness", api.InService, "192.168.1.9", "203.0.113.1")
 		store.Votes().PutAs(tx, "c", &api.Member{Host: "c", Peer: "https://10.77.0.3:7444"})
 		store.Inventories().PutAs(tx, "witness",
-			&api.Inventory{Links: []api.Link{{Addresses: servers("192.168.1.9/24", "fe80::1/64")}}})
+			&api.Inventory{Links: []api.Link{{Addresses: []string{"192.168.1.9/24", "fe80::1/64"}}}})
 	})
 	o.update(func(tx *store.Tx) {
 		const want = "{[10.77.0.2/32 10.77.0.3/32 10.77.0.129/32 192.168.1.9/32] [203.0.113.1/32] " +
@@ -97,7 +97,9 @@ func TestFirewallTrial(t *testing.T) {
 		h := newHolder(t)
 		unfiltered := func(c *spec.Config) bool { return c.Firewall == nil && c.AuthorizedKeys == nil }
 		h.Filter = func(context.Context, *spec.Config) error { return errors.New("no such module") }
-		h.change(func(c *spec.Config) { c.Firewall, c.AuthorizedKeys = &spec.Firewall{Mode: spec.FirewallEnforce}, nil })
+		h.change(func(c *spec.Config) {
+			c.Firewall, c.AuthorizedKeys = &spec.Firewall{Mode: spec.FirewallEnforce}, nil
+		})
 		h.expect("rules that do not load", 0, unfiltered)
 
 		h.Filter, h.wanted = nil, clone(h.wanted)

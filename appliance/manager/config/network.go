@@ -177,9 +177,9 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	warn(changed && len(next.AllLinks()) > 0 && !slices.ContainsFunc(after.Interfaces, hasAddress),
 		"No interface has an address or uses DHCP: the host will not reach the site. Add addresses, or enable DHCP.")
 	why := cmp.Or(h.ConfigError, h.Reason)
-	failed := !changed && h.Config != have.Revision && strings.Contains(why, rolledBack)
-	holds := strings.Contains(why, keepsNetwork) && !changesNetworkSysctls(have, next) &&
+	failed := !changed && h.Config != have.Revision && strings.Contains(why, rolledBack) &&
 		have.Firewall.Equal(next.Firewall)
+	holds := strings.Contains(why, keepsNetwork) && !changesNetworkSysctls(have, next)
 	warn(failed && holds, "The host rolled back its network. It keeps the previous one, and applies other settings.")
 	warn(failed && !holds,
 		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")

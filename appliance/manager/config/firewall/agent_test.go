@@ -51,7 +51,9 @@ func TestMembership(t *testing.T) {
 	must(t, err)
 	defer s.Close()
 	m, applied := New(s), make(chan []string, 99)
-	a.Site = siteFunc(func(ctx context.Context, in *api.Poll) (*api.PollResponse, error) { return m.Serve(ctx, "a", in) })
+	a.Site = siteFunc(func(ctx context.Context, in *api.Poll) (*api.PollResponse, error) {
+		return m.Serve(ctx, "a", in)
+	})
 	a.Reconcile = func(string, []api.Condition) {
 		var loaded api.FirewallStatus
 		a.seen.describe(a.loaded, &loaded)
@@ -147,9 +149,9 @@ func TestAlarmsAndModes(t *testing.T) {
 		a.altered = time.Time{}
 	}
 	expect("start", false)
-	for _, command := range []string{"flush ruleset", "flush table " + table, "insert rule " + table + " input accept"} {
-		host.sh("nft " + command)
-		expect(command, false, "firewall-altered")
+	for _, edit := range []string{"flush ruleset", "flush table " + table, "insert rule " + table + " input accept"} {
+		host.sh("nft " + edit)
+		expect(edit, false, "firewall-altered")
 	}
 	invalid := shipped(t, "firewall: {rules: {a: {protocol: gre, port: 1, from: [any]}}}").config
 	if a.Try(t.Context(), invalid) == nil {

@@ -62,7 +62,8 @@ func MembersOf(tx *store.Tx) (m Members) {
 			m.Subnets = append(m.Subnets, leasedSubnets(store.Inventories().Peek(tx, h.ID))...)
 		}
 	}
-	return Members{Hosts: addresses(hosts), NAT: addresses(nat), Subnets: normalize(m.Subnets), Store: addresses(voters)}
+	m.Hosts, m.NAT, m.Store, m.Subnets = addresses(hosts), addresses(nat), addresses(voters), normalize(m.Subnets)
+	return m
 }
 
 // subnetsOf returns the subnets of a host that are not only external, or else the networks of its static addresses.
