@@ -54,7 +54,7 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 		return nil, err
 	}
 	s.config.Enroll.MarkSeen(c.caller.ID)
-	in.Source = c.by.Source
+	in.Source = c.remoteSource()
 	orders, err := s.config.Host.Report(c.ctx, c.caller.ID, in)
 	if err != nil {
 		return nil, err

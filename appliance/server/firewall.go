@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net"
 	"net/http"
 
 	"roost/appliance/spec"
@@ -10,6 +11,15 @@ import (
 func (s *Server) firewallRoute() route {
 	return on(http.MethodGet, "/v1/hosts/{host}/firewall", reader, "showHostFirewall",
 		show("host", s.config.Firewall.Show)).activeOnly()
+}
+
+// remoteSource returns the caller's address, or "" if this host calls itself, as it may from a virtual IP.
+func (c *call) remoteSource() string {
+	local, _ := c.request.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if local != nil && local.IP.String() == c.by.Source {
+		return ""
+	}
+	return c.by.Source
 }
 
 // collectFirewalls adds the metrics of the hosts' firewalls.
