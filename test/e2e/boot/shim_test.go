@@ -95,7 +95,7 @@ func (s *site) enrollMOK(ctx context.Context) error {
 	return s.bootAll(ctx, map[*lab.Spec][]action{
 		{Name: "mok", Vars: microsoftVars, Medium: s.Path("keys.iso"), MediumFirst: true}: {
 			s.answers("Verification failed", enter, "Press any key", enter, "Enroll hash from disk", down+enter,
-				"ROOST", enter, "roost.cer", down+down+enter, "View key 0", down+enter,
+				"ROOST", enter, "roost.cer", down+enter, "View key 0", down+enter,
 				"Enroll the key", down+enter, "Reboot", ""),
 			func(ctx context.Context, m *lab.Machine) error {
 				vars := filepath.Join(filepath.Dir(m.DiskPath()), "vars.fd")
