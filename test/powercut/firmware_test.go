@@ -25,10 +25,10 @@ const (
 // nvram holds the values of EFI variables by file name.
 type nvram map[string]string
 
-// readNVRAM reads the variables of the boot manager.
+// readNVRAM reads the variables of the boot manager, and db and dbx.
 func readNVRAM(dir string) nvram {
 	vars := nvram{}
-	for _, file := range must(filepath.Glob(filepath.Join(dir, "Boot*"))) {
+	for _, file := range must(filepath.Glob(filepath.Join(dir, "[Bd]*"))) {
 		vars[filepath.Base(file)] = string(must(os.ReadFile(file))[4:])
 	}
 	return vars

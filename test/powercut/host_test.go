@@ -69,6 +69,13 @@ func tinyShim(generation int, level string) []byte {
 }
 
 func kernel(version string) []byte {
+	if r, ok := rotation()[version]; ok {
+		return r.kernel
+	}
+	return unsignedKernel(version)
+}
+
+func unsignedKernel(version string) []byte {
 	return pe(0, program{version: version, sections: [][2]string{{".linux", "x"}, {".sbat", "roost,1\n"}}})
 }
 
@@ -79,6 +86,7 @@ func release(version string) images.Release {
 		r.Declaration = nil
 	}
 	r.Addons, r.Gates = images.Addons{{Name: "nosmt", File: []byte("nosmt")}}, nil
+	r.Signers, r.KeyUpdates = rotation()[version].signers, rotation()[version].updates
 	return *r
 }
 

@@ -120,8 +120,8 @@
        packages: [./updater], tests: [TestPowerCutAnywhere],
        shows: "a power cut at every pair of durable operations of the updater"}
     - {name: keys, limit: 15m,
-       packages: [./updater], tests: [TestRotationResumes],
-       shows: "a power cut at every durable operation of a rotation of db, with a rollback of each phase"}
+       packages: [./updater, ./test/powercut], tests: [TestRotationResumes, TestRotationPowerCut],
+       shows: "over 10,000 torn states of rotations of db with rollbacks boot; a rotation resumes after any cut"}
   - {name: delta, tier: qualify, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestDelta],
      shows: "containers: a push and an update by delta; staging; a canary and its soak"}
