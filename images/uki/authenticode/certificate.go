@@ -17,12 +17,16 @@ func Certificate(pe []byte) (*x509.Certificate, error) {
 		return nil, fmt.Errorf("cannot read the signer of a program: %w", err)
 	}
 	s := cryptobyte.String(pe[l.Certificates:])
-	ok := s.Skip(certHeader) && s.ReadASN1(&s, casn1.SEQUENCE) && s.SkipASN1(casn1.OBJECT_IDENTIFIER) &&
-		s.ReadASN1(&s, explicit(0)) && s.ReadASN1(&s, casn1.SEQUENCE) && s.SkipASN1(casn1.INTEGER) &&
-		s.SkipASN1(casn1.SET) && s.SkipASN1(casn1.SEQUENCE) && s.ReadASN1(&s, explicit(0)) &&
-		s.ReadASN1Element(&s, casn1.SEQUENCE)
-	if !ok {
+	if !s.Skip(certHeader) || !enterCertificate(&s) {
 		return nil, fmt.Errorf("cannot read the signer of a program: %w", ErrSignature)
 	}
 	return x509.ParseCertificate(s)
+}
+
+// enterCertificate narrows a PKCS #7 signature to its first certificate.
+func enterCertificate(s *cryptobyte.String) bool {
+	return s.ReadASN1(s, casn1.SEQUENCE) && s.SkipASN1(casn1.OBJECT_IDENTIFIER) &&
+		s.ReadASN1(s, explicit(0)) && s.ReadASN1(s, casn1.SEQUENCE) && s.SkipASN1(casn1.INTEGER) &&
+		s.SkipASN1(casn1.SET) && s.SkipASN1(casn1.SEQUENCE) && s.ReadASN1(s, explicit(0)) &&
+		s.ReadASN1Element(s, casn1.SEQUENCE)
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"golang.org/x/crypto/cryptobyte"
-	casn1 "golang.org/x/crypto/cryptobyte/asn1"
 
 	"roost/images"
 )
@@ -40,12 +39,7 @@ func Signer(r io.Reader) (images.Digest, error) {
 		return "", err
 	}
 	der, err := io.ReadAll(io.LimitReader(r, 64<<10))
-	s := cryptobyte.String(der)
-	enter := func(tag casn1.Tag) bool { outer := s; return outer.ReadASN1(&s, tag) }
-	var cert cryptobyte.String
-	if enter(casn1.SEQUENCE) && s.SkipASN1(casn1.OBJECT_IDENTIFIER) && enter(explicit(0)) && enter(casn1.SEQUENCE) &&
-		s.SkipASN1(casn1.INTEGER) && s.SkipASN1(casn1.SET) && s.SkipASN1(casn1.SEQUENCE) && enter(explicit(0)) &&
-		s.ReadASN1Element(&cert, casn1.SEQUENCE) {
+	if cert := cryptobyte.String(der); enterCertificate(&cert) {
 		return images.DigestOf(cert), err
 	}
 	return "", err
