@@ -50,7 +50,7 @@ var routeClasses = map[string]pathClasses{
 			reportTheHost'sStatusAndGetItsOrders reportWhatProgramsOnTheHostLogged reportWhatTheHostFindsWrong
 			restartHost restartServiceGroup restoreOpenStack resumeServiceGroup rollBackHost sendJournal setOperator
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
-			claimVMs moveDisksOfHost retireSharedCredentials rotateCredentials
+			claimVMs moveDisksOfHost retireSharedCredentials rotateCredentials rotateSecrets dismissSecretExposures
 			deleteRegistryImage addVMImage removeVMImage writeVMImage revokeReleaseKey trustReleaseKey
 			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM
 			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM

@@ -57,6 +57,9 @@ func hostForgetCommand() *cobra.Command {
 			}
 		}
 		fmt.Fprintln(c.ErrOrStderr(), forgetMessage(result.Host, want, wait.On))
+		if !want.Drain && !want.KeepDisks {
+			fmt.Fprintln(c.ErrOrStderr(), "If it was stolen, replace its secrets with roost site rotate-secrets.")
+		}
 		return nil
 	}
 	return c

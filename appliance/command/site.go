@@ -13,7 +13,8 @@ func Site() *cobra.Command {
 		siteConfigCommand(), siteCertificateCommand(), siteForgetCommand())
 	cli.Group(c, "Monitor", siteListCommand(), siteShowCommand(), siteStatusCommand(), siteMetricsCommand())
 	cli.Group(c, "Maintain", siteBackupCommand(), siteRestoreCommand(), siteReplaceCommand(), siteHandoverCommand(),
-		siteShutdownCommand(), siteVerifyCommand(), siteAuthorityCommand())
+		siteShutdownCommand(), siteVerifyCommand(), siteAuthorityCommand(), siteRotateSecretsCommand(),
+		siteSecretsCommand())
 	cli.Group(c, "Fleet", siteAddCommand(), siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(),
 		siteForwardCommand(), siteReportCommand(), siteOrderCommand())
 	return c

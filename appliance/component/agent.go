@@ -38,6 +38,9 @@ type Agent struct {
 	Halted  func() bool
 	halting sync.Once
 
+	Placement func() *api.Placement // returns the current one; may be nil
+	reached   sync.Map              // by component, the last placement with which all its steps succeeded
+
 	mu     sync.Mutex // guards the fields below
 	config *spec.Config
 	wake   chan struct{} // closed and replaced with each new configuration
@@ -173,7 +176,7 @@ func (a *Agent) Ensure(ctx context.Context, c Component, config *spec.Config) er
 	if config == nil || a.isHalted(c) {
 		return nil
 	}
-	wanted := c.Wanted(config)
+	placement, wanted := a.placement(), c.Wanted(config)
 	steps := c.Steps(config)
 	if err := a.placementError(); err != nil {
 		if !wanted {
@@ -193,7 +196,9 @@ func (a *Agent) Ensure(ctx context.Context, c Component, config *spec.Config) er
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	report(n, err, err != nil)
+	if report(n, err, err != nil); err == nil && wanted {
+		a.reached.Store(c.Name(), placement)
+	}
 	return err
 }
 

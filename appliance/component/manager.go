@@ -14,8 +14,8 @@
 // restart.
 //
 // Promises: startup resumes after a crash or a power cut; it relies only on checks, so the same steps also repair
-// later faults; the host's status names the current step, or the failed step and the reason; secrets are never
-// replaced, and never appear in arguments, logs, images or the audit log.
+// later faults; the host's status names the current step, or the failed step and the reason; only a rotation
+// replaces secrets, and they never appear in arguments, logs, images or the audit log.
 //
 // Rejected: a journal of completed steps (it can contradict the machine); a dependency graph of components (a step
 // that waits for a condition does the same and cannot be outdated); one loop for all components (a dead disk would
@@ -120,20 +120,20 @@ func (m *Manager) authority(component string) (Authority, error) {
 	return nil, api.NotFound.Errorf("cannot find component %q: this release does not have it", component)
 }
 
-func (m *Manager) ensureSecrets(tx *store.Tx, authority Authority) (Secrets, error) {
+func ensureGeneration(tx *store.Tx, authority Authority, generation int) (Secrets, error) {
 	site := store.Sites().Get(tx, "site")
 	if site == nil {
 		return nil, api.NotFound.Errorf("cannot generate secrets of %s: the site has no record yet", authority.Name())
 	}
-	have := Secrets{}
-	if stored := secrets().Get(tx, authority.Name()); stored != nil {
+	have, record := Secrets{}, recordName(authority.Name(), generation)
+	if stored := secrets().Get(tx, record); stored != nil {
 		have = *stored
 	}
 	added, err := authority.EnsureSecrets(have, site, tx.Now())
 	if err != nil || !added {
 		return have, err
 	}
-	secrets().PutAs(tx, authority.Name(), &have)
+	secrets().PutAs(tx, record, &have)
 	tx.Audit(store.Actor{Name: "manager/component"}, "make secrets of component", "component/"+authority.Name(), "")
 	return have, nil
 }

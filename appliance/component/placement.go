@@ -19,6 +19,7 @@ type Reporter interface {
 // Report adds the state of all components.
 func (a *Agent) Report(status *api.ServiceStatus) {
 	config, _ := a.current()
+	status.SecretsStep = a.secretsStep(config)
 	for _, c := range a.Components {
 		if r, ok := c.(Reporter); ok {
 			r.Report(config, status)
@@ -86,11 +87,13 @@ func viewOf(p *api.Placement, host string) *api.Placement {
 }
 
 // rolesDiffer reports whether a host gains or loses a role, or one of its roles moves, or gains or loses its only
-// peer, or OpenStack spreads or is restored, or Ceph's version or the stage of its upgrade changes.
+// peer, or OpenStack spreads or is restored, or Ceph's version or the stage of its upgrade changes, or a rotation of
+// secrets advances.
 func rolesDiffer(before, after *api.Placement, host string) bool {
 	if (before.Cloud == nil) != (after.Cloud == nil) || before.Cloud.HasVolume() != after.Cloud.HasVolume() ||
 		before.Databases.Restore != after.Databases.Restore || before.Databases.Restored != after.Databases.Restored ||
-		before.Ceph.Series != after.Ceph.Series || before.Ceph.Stage != after.Ceph.Stage {
+		before.Ceph.Series != after.Ceph.Series || before.Ceph.Stage != after.Ceph.Stage ||
+		before.Secrets.Rotation.Step() != after.Secrets.Rotation.Step() {
 		return true
 	}
 	next := after.Roles()

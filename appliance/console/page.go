@@ -148,6 +148,7 @@ func panels() map[string]string {
 
 		"controllers/list": "host alarm audit",
 		"backups/state":    "alarm audit",
+		"access/secrets":   "host audit",
 		"receivers/list":   "alarm audit",
 		"hub/link":         "alarm audit usage", // the link's state is not a record, so it is polled with the usage
 		"hub/order":        "audit usage",

@@ -6,6 +6,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
+	"roost/appliance/component"
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
@@ -79,6 +80,9 @@ func (c *Config) adopt(ctx context.Context, restored, current *store.Store, dump
 		services := c.services(restored, configs.Components, nil)
 		if current == nil {
 			services.Restore(tx, c.Self, c.placement, dump)
+			if err := component.CheckGenerations(tx); err != nil {
+				return err
+			}
 		}
 		if enroll.ReplaceControllers(tx, c.Self, c.Config, func(h *api.Host) { services.Depart(tx, h, true) }) {
 			trust.SetOnlyController(tx, c.Registry)

@@ -155,6 +155,7 @@ type Control struct {
 	images   *registry.Registry // nil on a seed
 	vmImages *vmimage.Manager
 	data     *data.Manager
+	secrets  *service.Rotations // nil on a seed
 
 	topics          map[string]server.Topic
 	storeConditions atomic.Pointer[[]api.Condition] // conditions of this host's store; nil before the first check
@@ -310,6 +311,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addVMs()
 	c.addDataBackups()
 	c.addRepairs()
+	c.addSecretRotations()
 	c.addRegistry()
 	c.addVerification()
 	c.addUsage()
@@ -406,7 +408,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,
 		Accounts: accounts, Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
-		VMs: c.vms, VMImages: c.vmImages, Data: c.data,
+		VMs: c.vms, VMImages: c.vmImages, Data: c.data, Secrets: c.secretRotations(),
 	})
 }
 

@@ -2,10 +2,12 @@ package control
 
 import (
 	"context"
+	"crypto/tls"
 	"log/slog"
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/component/kubernetes"
@@ -22,6 +24,8 @@ type kubernetesGateway struct {
 	enabled chan struct{} // closed when Kubernetes is enabled
 	once    sync.Once
 	log     *slog.Logger
+
+	settings atomic.Pointer[tls.Config]
 }
 
 func newKubernetesGateway(control *Control, log *slog.Logger) *kubernetesGateway {
@@ -53,13 +57,20 @@ func (k *kubernetesGateway) run(ctx context.Context) error {
 const gatewayRetry = 5 * time.Second
 
 func (k *kubernetesGateway) serve(ctx context.Context) error {
-	secrets, err := k.control.components.Secrets(ctx, "kubernetes")
-	if err != nil {
+	if err := k.loadCertificates(ctx); err != nil {
 		return err
 	}
-	tls, err := kubernetes.StoreTLS(secrets, time.Now())
-	if err != nil {
-		return err
+	var following sync.WaitGroup
+	defer following.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	following.Go(func() { // a rotation of secrets changes the CAs
+		k.control.store.Follow(ctx, []string{"placement"}, time.Second, time.Minute, func(ctx context.Context) {
+			_ = k.loadCertificates(ctx) // without quorum, the last ones remain
+		})
+	})
+	current := &tls.Config{
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return k.settings.Load(), nil },
 	}
 	listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(kubernetes.StorePort)))
 	if err != nil {
@@ -68,6 +79,18 @@ func (k *kubernetesGateway) serve(ctx context.Context) error {
 	return k.control.store.Serve(
 		ctx,
 		listener,
-		store.Gateway{Prefix: kubernetes.StorePrefix, CompactionKey: "compact_rev_key", TLS: tls},
+		store.Gateway{Prefix: kubernetes.StorePrefix, CompactionKey: "compact_rev_key", TLS: current},
 	)
+}
+
+func (k *kubernetesGateway) loadCertificates(ctx context.Context) error {
+	secrets, err := k.control.components.Secrets(ctx, "kubernetes")
+	if err != nil {
+		return err
+	}
+	settings, err := kubernetes.StoreTLS(secrets, time.Now())
+	if err == nil {
+		k.settings.Store(settings)
+	}
+	return err
 }

@@ -17,6 +17,7 @@ type componentProxy struct {
 	control   *Control
 	image     []images.Component // components of the running release
 	apiServer proxy.Check        // of Kubernetes; nil until a route needs it
+	rotation  string             // state of the secrets from which its certificate is
 }
 
 // follow reconciles the routes with the site's records until ctx ends.
@@ -31,7 +32,7 @@ func (r *componentProxy) follow(ctx context.Context) error {
 }
 
 func (r *componentProxy) configure(ctx context.Context) error {
-	checksAPI := false
+	checksAPI, rotation := false, ""
 	routes := func(tx *store.Tx) error {
 		site := proxy.Site{
 			Host: r.control.config.hostID(), Placement: store.Placement(tx), Image: r.image, APIServer: r.apiServer,
@@ -42,9 +43,11 @@ func (r *componentProxy) configure(ctx context.Context) error {
 		}
 		r.Configure(site.Routes())
 		checksAPI = len(site.Placement.Servers) > 1
+		rotation = site.Placement.Secrets.Rotation.ID + string(site.Placement.Secrets.Rotation.Stage)
 		return nil
 	}
-	if err := r.control.store.View(ctx, routes); err != nil || !checksAPI || r.apiServer != nil {
+	err := r.control.store.View(ctx, routes)
+	if err != nil || !checksAPI || r.apiServer != nil && r.rotation == rotation {
 		return err
 	}
 	secrets, err := r.control.components.Secrets(ctx, "kubernetes")
@@ -54,5 +57,6 @@ func (r *componentProxy) configure(ctx context.Context) error {
 	if r.apiServer, err = kubernetes.Readiness(secrets, time.Now()); err != nil {
 		return err
 	}
+	r.rotation = rotation
 	return r.control.store.View(ctx, routes)
 }

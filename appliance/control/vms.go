@@ -33,7 +33,8 @@ func (c *Control) openVolume(ctx context.Context, id string) (vm.Volume, error) 
 	if err != nil {
 		return nil, err
 	}
-	return vmimage.OpenVolume(ctx, monitors, ceph.CinderKey(secrets), id)
+	user, key := ceph.Cinder(secrets)
+	return vmimage.OpenVolume(ctx, monitors, user, key, id)
 }
 
 func (c *Control) cloudSecrets(ctx context.Context) (secrets component.Secrets, accounts *api.Accounts, err error) {

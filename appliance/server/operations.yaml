@@ -885,6 +885,20 @@ operations:
     description: >-
       Invalidates the credentials for Ceph and OpenStack that all operators of a role share. It cannot be undone, and
       the site then refuses release 0.3. It is refused until all hosts have committed a later release.
+  getSecretsStatus:
+    tag: Access
+    summary: Get the state of the components' secrets
+    description: Returns lost hosts with valid secrets, and the progress and plan of a rotation. It returns no secret.
+  rotateSecrets:
+    tag: Access
+    summary: Rotate the components' secrets
+    description: >-
+      Starts to replace the secrets of Kubernetes, Ceph and OpenStack, which restarts each host. It cannot be canceled,
+      and the site then refuses release 0.3. It is refused during an update, and unless all hosts are ready.
+  dismissSecretExposures:
+    tag: Access
+    summary: Dismiss the exposure of secrets
+    description: Records that the lost hosts were not stolen, which clears the alarm `secrets-exposed`.
   renewOwnCertificate:
     tag: Access
     summary: Renew the caller's certificate

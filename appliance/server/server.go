@@ -106,6 +106,7 @@ type Config struct {
 	Topics     map[string]Topic // by name
 	Ceph       Ceph             // nil on a seed
 	Accounts   Accounts         // nil on a seed
+	Secrets    Secrets          // nil on a seed
 	Fleet      Fleet            // nil on a seed
 	Calls      net.Listener     // connections that arrive through the hub; may be nil
 	// Packages returns the packages of a release in this controller's depot. It may be nil.

@@ -54,6 +54,7 @@ func dangerous(r route, in any) bool {
 		"POST /v1/ceph/rebuild", "POST /v1/openstack/restore", "POST /v1/hosts/{host}/fence",
 		"PUT /v1/site/operators/{fingerprint}", "DELETE /v1/site/operators/{fingerprint}",
 		"POST /v1/site/operators/{fingerprint}/rotate", "POST /v1/site/retire-shared-credentials",
+		"POST /v1/site/secrets/rotate", "POST /v1/site/secrets/dismiss",
 		"PUT /v1/hosts/{host}/bmc", "DELETE /v1/hosts/{host}/bmc", "POST /v1/hosts/{host}/reinstall",
 		"PUT /v1/site/certificate", "DELETE /v1/site/certificate",
 		"PUT /v1/site/membership", "DELETE /v1/site/membership", "POST /v1/site/membership/order",

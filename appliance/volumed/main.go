@@ -20,6 +20,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -69,6 +70,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if err := flags.Parse(args[1:]); err != nil {
 		return 2
 	}
+	cluster.User = userIn(cluster.Keyring, cluster.User)
 	if args[0] == "export" || args[0] != "local" && !volume.HasKernelClient() {
 		useFUSE(cluster)
 	}
@@ -107,6 +109,16 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return 1
 	}
 	return 0
+}
+
+// userIn returns the name that a user has in the first entry of a keyring. A rotation of its key adds a suffix.
+func userIn(keyring, user string) string {
+	text, _ := os.ReadFile(keyring) // Ceph's programs report a missing one
+	header, _, _ := strings.Cut(string(text), "]")
+	if suffix, found := strings.CutPrefix(header, "[client."+user+"-"); found {
+		return user + "-" + suffix
+	}
+	return user
 }
 
 func useFUSE(c *volume.Cluster) {

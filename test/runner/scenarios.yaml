@@ -375,6 +375,10 @@
     - {name: replace, tier: qualify,
        tests: [TestReplace],
        shows: "a disk and every host are replaced, with a power cut in each operation"}
+    - {name: secrets, tier: qualify,
+       tests: [TestSecrets],
+       shows: "a stolen controller is replaced; the secrets of Ceph are rotated through a power cut
+               while clients write, and each old credential is refused"}
     - {name: faults, tier: soak,
        tests: [TestFaults],
        shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}
@@ -486,6 +490,14 @@
        tests: [TestCloudUpdate],
        shows: "all components: backups restore OpenStack on one host, on three, and after the loss of its volume;
                an update fails no request, and a VM keeps its TCP stream"}
+    - {name: secrets, after: kubernetes-build,
+       tests: [TestCloudSecrets],
+       shows: "a controller and a worker rotate the secrets of all components while pods write and a VM migrates;
+               each old credential is refused"}
+    - {name: secrets-alone, tier: soak, after: kubernetes-build,
+       tests: [TestSecretsAlone],
+       shows: "one host rotates the secrets of all components while a pod and a VM write; each old credential is
+               refused"}
     - {name: two-servers, needs: [s3cmd], after: kubernetes-build,
        tests: [TestTwoServersCloud],
        shows: "two servers with one disk each and a witness: site verify; VMs and pods write while each machine is

@@ -11,6 +11,8 @@ const (
 	S3Endpoint  = "objects.endpoint" // URL
 	S3AccessKey = "objects.access"
 	S3SecretKey = "objects.secret"
+	// CephUserSuffix follows the names of the users of workloads once their keys were rotated.
+	CephUserSuffix = "user-suffix"
 
 	KubernetesCA       = "cluster-ca"
 	KubernetesOperator = "operator" // the operator's certificate

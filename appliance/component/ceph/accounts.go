@@ -87,21 +87,25 @@ func (b *reconciler) sharedKeysStep() component.Step {
 			if err != nil {
 				return err
 			}
-			other := keyring(userAdmin, keys[userAdmin+retiredSuffix], nil)
-			if err := b.Keys.Write(otherFile, []byte(other)); err != nil {
-				return err
-			}
-			users := []byte(b.clients(keys) + keyring(userReader, keys[userReader], capsOf(userReader, nil)) +
-				keyring(userAdmin, keys[userAdmin], capsOf(userAdmin, nil)))
-			_, err = b.ceph(ctx, users, "--keyring", b.path(keyDir+"/"+otherFile), "auth", "import", "--in-file", "-")
-			if err != nil { // another host was first
-				_, err = b.ceph(ctx, users, "auth", "import", "--in-file", "-")
-			}
-			if err != nil {
+			users := b.clients(keys) + keyring(userReader, keys[userReader], capsOf(userReader, nil)) +
+				keyring(userAdmin, keys[userAdmin], capsOf(userAdmin, nil))
+			if err := b.importAsEither(ctx, keys[userAdmin+retiredSuffix], users); err != nil {
 				return err
 			}
 			return b.Keys.Write(retiredFile, []byte(want))
 		}}
+}
+
+// importAsEither imports users with the former key of client.admin, or else with its current one.
+func (b *reconciler) importAsEither(ctx context.Context, former, users string) error {
+	if err := b.Keys.Write(otherFile, []byte(keyring(userAdmin, former, nil))); err != nil {
+		return err
+	}
+	_, err := b.ceph(ctx, []byte(users), "--keyring", b.path(keyDir+"/"+otherFile), "auth", "import", "--in-file", "-")
+	if err != nil { // another host was first
+		_, err = b.ceph(ctx, []byte(users), "auth", "import", "--in-file", "-")
+	}
+	return err
 }
 
 // accountStep returns a step that runs apply when the accounts or the coordinator change, and after a rebuild of the
@@ -111,7 +115,8 @@ func (b *reconciler) accountStep(name string, apply func(context.Context) error)
 		b.seen.accounts.Delete(name)
 		return nil
 	}
-	state := fmt.Sprint(*b.placement.Accounts, b.placement.Generation, b.spec.Pools, b.spec.Objects)
+	state := fmt.Sprint(*b.placement.Accounts, b.placement.Generation, b.spec.Pools, b.spec.Objects,
+		component.CephGeneration(b.placement.Secrets))
 	check := func(context.Context) error {
 		if applied, _ := b.seen.accounts.Load(name); applied != state {
 			return errors.New("the operators' keys have not been checked yet")
@@ -137,10 +142,7 @@ func (b *reconciler) syncAccounts(ctx context.Context) error {
 		return err
 	}
 	var have struct {
-		Users []struct {
-			Entity, Key string
-			Caps        map[string]string
-		} `json:"auth_dump"`
+		Users []entity `json:"auth_dump"`
 	}
 	if err := b.query(ctx, &have, "auth", "ls"); err != nil {
 		return err
@@ -153,12 +155,8 @@ func (b *reconciler) syncAccounts(ctx context.Context) error {
 		missing[accountPrefix+a.User] = keyring(accountPrefix+a.User, key, caps)
 	}
 	for _, u := range have.Users {
-		var caps [][2]string
-		for _, daemon := range sorted(u.Caps) {
-			caps = append(caps, [2]string{daemon, u.Caps[daemon]})
-		}
 		switch entry, wanted := missing[u.Entity]; {
-		case entry == keyring(u.Entity, u.Key, caps):
+		case entry == u.withKey(u.Key):
 			delete(missing, u.Entity)
 		case !wanted && isAccount(u.Entity):
 			if _, err := b.ceph(ctx, nil, "auth", "rm", u.Entity); err != nil {
@@ -226,7 +224,7 @@ func (b *reconciler) syncGatewayKeys(ctx context.Context) error {
 	}
 	want := b.gatewayKeys(keys, slices.DeleteFunc(slices.Clone(have), func(k objectKey) bool {
 		return strings.HasPrefix(k.Access, accountAccessPrefix) && len(k.Access) == len(keys[secretAccess]) ||
-			k.Access == keys[secretAccess] || k.Access == keys[secretAccess+retiredSuffix]
+			isSharedAccessKey(keys, k.Access)
 	})...)
 	if slices.Equal(have, want) {
 		return nil

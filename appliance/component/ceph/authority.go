@@ -139,9 +139,8 @@ func (Authority) EnsureSecrets(have component.Secrets, _ *api.Site, _ time.Time)
 	return added, nil
 }
 
-// Issue returns the keys of their Ceph users to Ceph hosts and operators, and the object gateway's certificate to the
-// hosts of managers.
-func (a Authority) Issue(
+// issue returns the credentials that derive from one seed.
+func (a Authority) issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
 	out := &api.Credentials{Schema: 1, Address: by.Placement.MonHost(),
@@ -196,8 +195,10 @@ func (a Authority) Issue(
 	return out, nil
 }
 
-// CinderKey returns the key of the user cinder, with which the active controller writes the disks of imported VMs.
-func CinderKey(have component.Secrets) string { return keyOf(have[secretSeed], userCinder) }
+// Cinder returns the user with which the active controller writes the disks of imported VMs, and its key.
+func Cinder(have component.Secrets) (user, key string) {
+	return userCinder + string(have[access.CephUserSuffix]), keyOf(have[secretSeed], userCinder)
+}
 
 // certify signs the object gateway's certificate for a manager's host. Ceph has no other certificate.
 func (a Authority) certify(

@@ -23,7 +23,11 @@ const userBackup = "client.backup"
 // BackupPassword returns the password of the site's backups of data. It is derived from the seed, so that a site still
 // has it after a restore from a backup that is older than the repository.
 func BackupPassword(have component.Secrets) string {
-	return hex.EncodeToString(derive(have[secretSeed], "backup repository")) // frozen: repositories depend on it
+	seed := have[secretSeed]
+	if first := have[inGeneration(0, secretSeed)]; first != nil { // a rotation must leave the backups readable
+		seed = first
+	}
+	return hex.EncodeToString(derive(seed, "backup repository")) // frozen: repositories depend on it
 }
 
 // EnsureBackupUser creates the user of backupd, and returns its name and key. Hosts create all other users, but their

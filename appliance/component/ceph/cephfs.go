@@ -80,7 +80,7 @@ func (b *reconciler) createSubvolumeGroup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	text := keyring(userKubernetes, keys[userKubernetes], capsOf(userKubernetes, nil))
+	text := clientEntry(userKubernetes, keys, nil)
 	if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@
 // All Ceph keys are derived by name from one site secret (see keyOf). The store therefore holds 32 bytes, and a
 // release that adds a Ceph user needs no new secret. The monitor is created with most users; those of services are
 // imported when the services start. A host gets only the keys that it needs, over its authenticated connection.
-// Programs receive them as systemd credentials or on standard input.
+// Programs receive them as systemd credentials or on standard input. A rotation adds a secret (generations.go).
 //
 // Disks are identified by their on-disk label, never by path: the BlueStore label, or the LUKS header of an encrypted
 // disk, identifies the cluster and the OSD. A reinstalled host therefore adopts the OSDs that it finds. Creating an

@@ -162,6 +162,9 @@ func (b *reconciler) hasGatewayUser(ctx context.Context) error {
 
 // createGatewayUser creates the first user.
 func (b *reconciler) createGatewayUser(ctx context.Context) error {
+	if b.lastGeneration() > 0 && b.syncGatewayKeys(ctx) == nil { // it exists, and had the keys of another generation
+		return nil
+	}
 	keys, err := b.keys()
 	if err != nil {
 		return err

@@ -68,6 +68,7 @@ type Host struct {
 	mu          sync.Mutex // guards the fields below, and the OSD records
 	last        status
 	diskKey     []byte            // disk encryption key of this host; held in memory only
+	diskKeys    [][]byte          // likewise those of all generations, after a rotation
 	refusedOSDs []string          // UUIDs of purged OSDs whose disks were seen without wipe
 	verified    map[string]string // options that were confirmed in the cluster
 	osdsAwaited time.Time         // when a step first waited for an OSD
@@ -103,7 +104,8 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	}
 	b := &reconciler{Host: h, plan: p, sanSteps: h.sanRenewal.Steps(c, certGateway, h.Keys, h.Now, h.Join)}
 	steps := []component.Step{
-		{Name: "keys", Check: b.hasKeys, Apply: b.fetchKeys},
+		component.PerGeneration(component.Step{Name: "keys", Check: b.hasKeys, Apply: b.fetchKeys}, h.Keys,
+			p.lastGeneration()),
 		component.Settings(h.Root, b.planned),
 		{Name: "remove unused services", Check: b.hasNoUnusedServices, Apply: b.removeUnusedServices},
 	}
@@ -119,7 +121,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	case h.upgrades(p.placement):
 		return append(steps, b.upgradeSteps()...)
 	}
-	steps = slices.Concat(steps, b.monitorSteps())
+	steps = slices.Concat(steps, b.monitorKeySteps(), b.monitorSteps(), b.rotationSteps())
 	if p.manages {
 		steps = append(steps, b.sharedKeysStep())
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/component"
 	"roost/appliance/spec"
 	"roost/images/durable"
 )
@@ -17,6 +18,10 @@ const keysFile = "keys.json"
 
 // keys returns the credentials that the site issued to this host: the keys of Ceph users by name, and the cluster ID.
 func (b *reconciler) keys() (map[string]string, error) {
+	return b.keysOf(component.CephGeneration(b.placement.Secrets))
+}
+
+func (b *reconciler) keysOf(generation int) (map[string]string, error) {
 	keys := map[string]string{}
 	found, err := durable.ReadJSON(b.Keys.Read, keysFile, &keys)
 	if err != nil {
@@ -24,6 +29,9 @@ func (b *reconciler) keys() (map[string]string, error) {
 	}
 	if !found {
 		return nil, errors.New("the site has not issued keys of Ceph to this host yet")
+	}
+	if b.lastGeneration() > 0 {
+		b.selectKeys(keys, generation)
 	}
 	if b.placement.Accounts.IsRetired() {
 		useReplacements(keys)
@@ -88,7 +96,11 @@ func (b *reconciler) fetchKeys(ctx context.Context) error {
 		keys[name] = string(secret)
 	}
 	b.mu.Lock()
-	b.diskKey = material.Secrets[diskKey]
+	b.diskKey, b.diskKeys = material.Secrets[diskKey], nil
+	for i := 0; keys[inGeneration(i, diskKey)] != ""; i++ {
+		b.diskKeys = append(b.diskKeys, material.Secrets[inGeneration(i, diskKey)])
+		delete(keys, inGeneration(i, diskKey))
+	}
 	b.mu.Unlock()
 	delete(keys, diskKey)
 	if have, err := b.keys(); err == nil && have[secretFSID] != keys[secretFSID] {

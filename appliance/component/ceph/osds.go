@@ -2,7 +2,6 @@ package ceph
 
 import (
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -241,15 +240,7 @@ func (b *reconciler) writeCredentials(o *osd) error {
 		return err
 	}
 	if o.Encrypted {
-		b.mu.Lock()
-		key := derive(b.diskKey, o.UUID)
-		hasKey := b.diskKey != nil
-		b.mu.Unlock()
-		if !hasKey {
-			return fmt.Errorf("cannot open disk %s: no key of the encrypted disks yet", o.Path)
-		}
-		keyFile := component.File{Path: o.diskKeyFile(), Mode: 0o600, Text: hex.EncodeToString(key)}
-		if err := keyFile.Write(b.Root); err != nil {
+		if err := b.writePassphrases(o); err != nil {
 			return err
 		}
 	}

@@ -158,10 +158,10 @@ func (p plan) initialUsers(keys map[string]string) (text string) {
 // clients returns the keyring of the users of pools.
 func (p plan) clients(keys map[string]string) (text string) {
 	for _, user := range poolUsers() {
-		text += keyring(user, keys[user], capsOf(user, p.spec.Pools))
+		text += clientEntry(user, keys, p.spec.Pools)
 	}
-	if key := keys[userServices]; key != "" {
-		text += keyring(userServices, key, capsOf(userServices, nil))
+	if keys[userServices] != "" {
+		text += clientEntry(userServices, keys, nil)
 	}
 	return text
 }
@@ -169,7 +169,8 @@ func (p plan) clients(keys map[string]string) (text string) {
 // monitorSettings returns the part of ceph.conf that names the monitors. Programs need it only to start; then they
 // follow the monitor map. Cinder stores the monitors in each attachment, which the override replaces for QEMU.
 func (p plan) monitorSettings() string {
-	return "[" + userCinder + "]\nmon_host_override = " + p.monHost + "\n[global]\nmon_host = " + p.monHost + "\n"
+	user := component.CephUser(userCinder, component.CephGeneration(p.placement.Secrets))
+	return "[" + user + "]\nmon_host_override = " + p.monHost + "\n[global]\nmon_host = " + p.monHost + "\n"
 }
 
 // failureTimers returns the settings that limit the pause after the loss of a host. With Ceph's defaults, which are in
@@ -354,8 +355,11 @@ func (o *osd) mkfsUnit(fsid string) component.Unit {
 }
 
 // prepare returns the commands that open the device and fill the OSD's directory.
-func (o *osd) prepare() []string {
-	return append(o.open("ExecStartPre"),
+func (o *osd) prepare() (lines []string) {
+	if o.Encrypted {
+		lines = []string{"ExecStartPre=+/bin/sh /" + rekeyFile + " " + o.Path + " /" + o.diskKeyFile()}
+	}
+	return append(append(lines, o.open("ExecStartPre")...),
 		"ExecStartPre=/usr/bin/mkdir -p -m 0700 "+o.dir(),
 		"ExecStartPre=/usr/bin/ceph-bluestore-tool prime-osd-dir --no-mon-config --dev "+o.block()+" --path "+o.dir(),
 		"ExecStartPre=/usr/bin/ln -sfn "+o.block()+" "+o.dir()+"/block")

@@ -55,7 +55,7 @@ func (b *reconciler) updateCaps(ctx context.Context) error {
 		return err
 	}
 	for _, user := range b.outdatedUsers() {
-		text := keyring(user, keys[user], capsOf(user, nil))
+		text := clientEntry(user, keys, nil)
 		if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
 			return err
 		}

@@ -172,8 +172,10 @@ func (Authority) Issue(
 	}
 	if control {
 		out.Secrets[accountKey], out.Secrets[encryptionKey] = have[accountKey], have[encryptionKey]
-		if level := have[defaultSecurity]; level != nil {
-			out.Secrets[defaultSecurity] = level
+		for _, optional := range []string{defaultSecurity, encryptionFile} {
+			if have[optional] != nil {
+				out.Secrets[optional] = have[optional]
+			}
 		}
 	}
 	return out, nil

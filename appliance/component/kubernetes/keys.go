@@ -95,8 +95,11 @@ func (b *reconciler) requestKeys(ctx context.Context) error {
 	}
 	if b.control {
 		write[accountKey] = material.Secrets[accountKey]
-		if write[encryptionFile], err = encryption(material.Secrets[encryptionKey]); err != nil {
+		if write[encryptionFile], err = encryption([][]byte{material.Secrets[encryptionKey]}, 0); err != nil {
 			return err
+		}
+		if rotated := material.Secrets[encryptionFile]; rotated != nil {
+			write[encryptionFile] = rotated
 		}
 	}
 	for _, name := range sortedKeys(write) {

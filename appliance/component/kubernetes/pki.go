@@ -55,12 +55,12 @@ func parseKey(text []byte) (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-// openAuthority parses a CA of the cluster from PEM.
+// openAuthority parses a CA of the cluster from PEM. During a rotation, further certificates follow its own.
 func openAuthority(cert, key []byte) (certificate.Issuer, error) {
 	chain, err := certificate.ParseChain(cert)
-	if err != nil || len(chain) != 1 {
+	if err != nil || len(chain) == 0 {
 		return certificate.Issuer{}, fmt.Errorf("cannot read the authority's certificate: %w",
-			cmp.Or(err, errors.New("want one certificate")))
+			cmp.Or(err, errors.New("want a certificate")))
 	}
 	signer, err := parseKey(key)
 	return certificate.Issuer{Certificate: chain[0], Key: signer}, err

@@ -172,16 +172,19 @@ func (p plan) proxy() object {
 	})
 }
 
-// encryption returns the EncryptionConfiguration for Secrets (apiserver.config.k8s.io/v1). It contains the key.
-func encryption(key []byte) ([]byte, error) {
+// encryption returns the EncryptionConfiguration for Secrets (apiserver.config.k8s.io/v1). It contains the keys of all
+// generations. The current one is first, and so encrypts.
+func encryption(keys [][]byte, current int) ([]byte, error) {
+	var list []object
+	for i, key := range keys {
+		list = append(list, object{"name": fmt.Sprint("site-", i), "secret": base64.StdEncoding.EncodeToString(key)})
+	}
+	list[0]["name"] = "site" // frozen: stored Secrets name their key
+	list[0], list[current] = list[current], list[0]
 	return json.Marshal(object{
 		"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
 		"resources": []any{object{"resources": []string{"secrets"}, "providers": []any{
-			object{
-				"secretbox": object{
-					"keys": []any{object{"name": "site", "secret": base64.StdEncoding.EncodeToString(key)}},
-				},
-			},
+			object{"secretbox": object{"keys": list}},
 			object{"identity": object{}},
 		}}},
 	})

@@ -25,11 +25,14 @@ type roles struct {
 	// The programs of members elect a leader. That is never turned off again, so the site cannot act on an outdated
 	// report. Until then a restart need not wait for the previous lease.
 	elect bool
+
+	cephGeneration int // of the key for volumes
 }
 
 // place derives the roles of a host. Only a controller can be a server.
 func (r *roles) place(p *api.Placement, host string, controller bool) {
 	*r = roles{placement: p, elect: p.Clustered || len(p.Servers) > 1}
+	r.cephGeneration = component.CephGeneration(p.Secrets)
 	if own := p.Servers.On(host); own != nil && controller {
 		r.control, r.member = own.State != api.Leaving, own.State == api.Joined
 		r.alone, r.coordinates = r.member && len(p.Servers) == 1, p.Coordinates(p.Servers, host)

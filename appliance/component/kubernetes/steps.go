@@ -41,7 +41,8 @@ func (b *reconciler) localSteps(c *spec.Config) []component.Step {
 	steps := []component.Step{
 		{Name: "successor", Check: b.hasNoSuccessor},
 		{Name: "former roles", Check: b.hasNoFormerRoles, Apply: b.stopFormerRoles, Serves: b.runsPods},
-		{Name: "keys", Check: b.hasKeys, Apply: b.requestKeys},
+		component.PerGeneration(component.Step{Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}, b.Keys,
+			generations(b.placement.Secrets)...),
 	}
 	if b.control {
 		steps = append(steps, b.sanRenewal.Steps(c, certServer, b.Keys, b.Now, b.Join)...)
@@ -110,7 +111,7 @@ func (b *reconciler) clusterSteps(c *spec.Config) []component.Step {
 	// With several servers the pods may be on other hosts, whose faults must not fail this host's health gate.
 	add(b.alone && !b.spec.Disables(spec.AddonDNS),
 		component.Step{Name: "cluster DNS", Check: b.dnsReady, Limit: 3 * time.Minute})
-	return steps
+	return append(steps, b.rotationSteps()...)
 }
 
 // throughAPI adapts steps to an API that other hosts provide. A running host waits out a failover in silence, and

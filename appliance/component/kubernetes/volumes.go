@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/access"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -44,7 +45,8 @@ func (b *reconciler) volumeSteps() []component.Step {
 	if !b.volumes {
 		return nil
 	}
-	steps := []component.Step{{Name: "Ceph access", Check: b.hasVolumeAccess, Apply: b.fetchVolumeAccess},
+	fetch := component.Step{Name: "Ceph access", Check: b.hasVolumeAccess, Apply: b.fetchVolumeAccess}
+	steps := []component.Step{component.PerGeneration(fetch, b.Keys, b.cephGeneration),
 		{Name: "Ceph monitors", Check: b.followMonitors},
 		{Name: "Ceph blocklist", Check: b.isNotBlocklisted, Limit: 10 * time.Minute}}
 	for _, u := range b.volumeUnits() {
@@ -92,7 +94,8 @@ func volumeAccess(material *api.Credentials) (conf, keyring []byte, err error) {
 		return nil, nil, errors.New(
 			"cannot use Ceph for volumes: the site's response has no address, cluster ID or key")
 	}
-	keyring = fmt.Appendf(nil, "[client.%s]\n\tkey = %s\n", volumesUser, key)
+	user := volumesUser + string(material.Secrets[access.CephUserSuffix])
+	keyring = fmt.Appendf(nil, "[client.%s]\n\tkey = %s\n", user, key)
 	return renderVolumesConf(string(id), material.Address), keyring, nil
 }
 
@@ -158,7 +161,8 @@ func (p plan) volumeUnits() []component.Unit {
 				"StartLimitIntervalSec=0"},
 			Program: []string{"/usr/bin/volumed", "serve", "-node=" + p.node, "-pool=" + volumesPool, "-socket=" +
 				driverSocket, "-registry=" + kubeletDir + "/plugins_registry",
-				"-conf=" + keyAt(volumesConf), "-id=" + volumesUser, "-keyring=" + keyAt(volumesKey)},
+				"-conf=" + keyAt(volumesConf), "-id=" + component.CephUser(volumesUser, p.cephGeneration),
+				"-keyring=" + keyAt(volumesKey)},
 			// It mounts for the entire host, so it has no private mount namespace.
 			Lines: append(restartLines(), "OOMScoreAdjust=-900", "NoNewPrivileges=yes", "RestrictSUIDSGID=yes",
 				"RestrictRealtime=yes", "LockPersonality=yes",

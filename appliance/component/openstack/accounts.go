@@ -199,6 +199,7 @@ func (c *cloud) members(
 			if ids[a.User] == "" {
 				created, err := users.Create(ctx, identity, users.CreateOpts{Name: a.User, DomainID: "default",
 					Description: accountNote, DefaultProjectID: project, Password: c.plan.password(a.User),
+					Extra: c.plan.userAttributes(),
 					// With another password, the credentials that the site issues would not work.
 					Options: map[users.Option]any{users.IgnorePasswordExpiry: true, "lock_password": true},
 				}).Extract()

@@ -94,7 +94,8 @@ func (b *reconciler) cephFlags(user string) []string {
 	if b.isHypervisor() {
 		conf, keyring = hypervisorConf, hypervisorKeyring
 	}
-	return []string{"--conf", b.at(conf), "--id", user, "--keyring", b.at(keyring), "--pool", user}
+	id := component.CephUser(user, component.CephGeneration(b.placement().Secrets)) // some callers have no plan
+	return []string{"--conf", b.at(conf), "--id", id, "--keyring", b.at(keyring), "--pool", user}
 }
 
 // loadCephAccess loads this host's stored Ceph credentials into the plan.
@@ -144,13 +145,14 @@ func (p plan) cephFiles() []component.File {
 	text := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\n", p.ceph.FSID, p.ceph.Address)
 	var list []component.File
 	for _, user := range poolUsers() {
-		text += fmt.Sprintf("[client.%s]\nkeyring = /run/credentials/%s/%s.keyring\n", user, poolUnit(user), user)
-		list = append(list, secret(user+".keyring", fmt.Sprintf("[client.%s]\n\tkey = %s\n", user, p.ceph.Keys[user])))
+		id := p.cephUser(user)
+		text += fmt.Sprintf("[client.%s]\nkeyring = /run/credentials/%s/%s.keyring\n", id, poolUnit(user), user)
+		list = append(list, secret(user+".keyring", fmt.Sprintf("[client.%s]\n\tkey = %s\n", id, p.ceph.Keys[user])))
 	}
 	return append(
 		list,
 		component.File{Path: cephConf, Mode: 0o644, Text: text},
-		component.File{Path: orphanScriptPath, Mode: 0o644, Text: orphanScript},
+		component.File{Path: orphanScriptPath, Mode: 0o644, Text: p.withCephUser(orphanScript)},
 		// With a location, a user could read or delete the image of another project (OSSN-0065).
 		component.File{Path: imagePolicy, Mode: 0o644, Text: "set_image_location: service_roles:service\n"},
 	)
@@ -177,7 +179,8 @@ func (p plan) imageStores() []section {
 		if p.ceph.onlyStore {
 			backends, list = cephBackend+":rbd", nil
 		}
-		list = append(list, section{cephBackend, []string{"rbd_store_pool", "glance", "rbd_store_user", "glance",
+		list = append(list, section{cephBackend, []string{"rbd_store_pool", "glance",
+			"rbd_store_user", p.cephUser("glance"),
 			"rbd_store_ceph_conf", "/" + cephConf,
 			"rbd_thin_provisioning", "true"}},
 			// Cinder clones an image from its location. Nova sets that of a snapshot, or suspends the VM for a copy.
@@ -197,7 +200,7 @@ func (p plan) volumeBackend() []section {
 		{"DEFAULT", []string{"enabled_backends", cephBackend, "default_volume_type", cephBackend}},
 		{cephBackend, []string{"volume_driver", "cinder.volume.drivers.rbd.RBDDriver", "volume_backend_name",
 			cephBackend, "backend_host", volumeHost,
-			"rbd_pool", "cinder", "rbd_user", "cinder", "rbd_ceph_conf", "/" + cephConf, "rbd_secret_uuid",
+			"rbd_pool", "cinder", "rbd_user", p.cephUser("cinder"), "rbd_ceph_conf", "/" + cephConf, "rbd_secret_uuid",
 			p.ceph.FSID, "report_discard_supported", "true"}},
 		// the privsep helper has no capabilities (see volumeUnit)
 		{"cinder_sys_admin", []string{"capabilities", ""}},
@@ -210,7 +213,8 @@ func (p plan) volumeUnit() service {
 	u := p.useCeph(worker(unitVolume, "cinder", "/usr/bin/cinder-volume"), "cinder")
 	u.lines = append(u.lines, "Environment=PATH="+stubSudoDir+":/usr/sbin:/usr/bin",
 		// To upload a volume as an image, os-brick reads the key from this fixed path.
-		"TemporaryFileSystem=/etc/ceph:ro", "BindReadOnlyPaths=%d/cinder.keyring:/etc/ceph/ceph.client.cinder.keyring")
+		"TemporaryFileSystem=/etc/ceph:ro",
+		"BindReadOnlyPaths=%d/cinder.keyring:/etc/ceph/ceph.client."+p.cephUser("cinder")+".keyring")
 	return u
 }
 

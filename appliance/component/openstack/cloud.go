@@ -26,6 +26,9 @@ type cloud struct {
 // connect returns an authenticated client. It reuses the session while its user, endpoint and CA are unchanged.
 func (b *reconciler) connect(ctx context.Context, act bool) (*cloud, error) {
 	key := b.keystone() + string(b.read("ca.crt"))
+	if b.generation > 0 {
+		key += b.password(b.user)
+	}
 	if b.user == ownUser { // the session of admin ends with the retirement of shared credentials
 		key += b.user
 	}
@@ -155,7 +158,7 @@ func (c *cloud) catalog(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return c.rotatePasswords(ctx)
 }
 
 func (c *cloud) endpoints(ctx context.Context, identity *gophercloud.ServiceClient) error {
@@ -267,6 +270,7 @@ func (c *cloud) user(
 		created, err := users.Create(ctx, identity, users.CreateOpts{Name: name, DomainID: "default",
 			DefaultProjectID: project,
 			Password:         c.plan.secrets[userSecret(name)],
+			Extra:            c.plan.userAttributes(),
 			Options: map[users.Option]any{users.IgnorePasswordExpiry: true,
 				users.IgnoreLockoutFailureAttempts: true}}).Extract()
 		if err == nil {

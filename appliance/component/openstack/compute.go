@@ -89,10 +89,10 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 	}
 	b.deploy(p)
 	restoring := b.restoring() && h.wasUp.Load() // its VMs keep running
-	steps := append([]component.Step{b.shutdownStep(), {Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}},
+	steps := append([]component.Step{b.shutdownStep(), b.keyStep("keys", b.hasKeys, b.requestKeys)},
 		b.peerSteps(hypervisorCertificates())...)
 	if b.ceph != nil {
-		steps = append(steps, component.Step{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess})
+		steps = append(steps, b.cephAccessStep())
 	}
 	if b.cloud.HasCeph() && !p.sharedDisks {
 		steps = append(steps, b.cancelMoveStep())
@@ -108,8 +108,9 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 	}), component.Step{Name: "services", Parallel: b.serviceLanes(p, running, h.resumeStep(b, p, c, running)),
 		Serves: func(context.Context) bool { return restoring }})
 	// These load many Python modules, and would slow the APIs down if they started earlier.
-	return append(steps, component.Step{Name: "workers", Parallel: h.workerLanes(b, p),
+	steps = append(steps, component.Step{Name: "workers", Parallel: h.workerLanes(b, p),
 		Serves: func(context.Context) bool { return restoring || running && h.wasUp.Load() }})
+	return append(steps, b.revocationSteps()...)
 }
 
 // hypervisor returns the deployment of this host.
@@ -141,6 +142,9 @@ func (b *computeReconciler) serviceLanes(p *hypervisor, running bool, resume com
 	}
 	if b.ceph != nil {
 		libvirt = append(libvirt, component.Step{Name: "volume key", Check: b.hasVolumeKey, Apply: b.setVolumeKey})
+	}
+	if b.ceph != nil && b.cephGeneration > 0 {
+		libvirt = append(libvirt, component.Step{Name: "Ceph user of VMs", Check: b.redefineDomains})
 	}
 	if b.cloud.HasCeph() && (b.cloud.FailsOver() || b.owner != "") {
 		libvirt = append(libvirt, component.Step{Name: "guard", Check: func(context.Context) error {

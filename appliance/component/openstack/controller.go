@@ -61,14 +61,14 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	steps := append([]component.Step{{Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}},
+	steps := append([]component.Step{b.keyStep("keys", b.hasKeys, b.requestKeys)},
 		h.sanRenewal.Steps(c, certServer, h.Keys, h.Now, h.Join)...)
 	steps = slices.Concat(steps, b.peerSteps(controllerCertificates()))
 	if b.volume && !b.cloud.FailsOver() {
 		steps = append(steps, b.moveStep())
 	}
 	if b.ceph != nil {
-		steps = append(steps, component.Step{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess})
+		steps = append(steps, b.cephAccessStep())
 	}
 	ovn := []component.Step{b.start(unitNorth), b.start(unitSouth), b.start(unitNorthd)}
 	if b.cloud != nil {
@@ -94,7 +94,7 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 		b.commitStep(),
 		{Name: "workers", Parallel: b.workerLanes()},
 	}...)
-	return append(append(steps, b.storageSteps()...),
+	return append(slices.Concat(steps, b.rotationSteps(), b.storageSteps()),
 		b.throttled(component.Step{Name: "nova", Check: b.novaIsUp, Limit: 2 * time.Minute}),
 		b.accountStep(),
 		b.throttled(component.Step{Name: "declared resources", Check: b.hasResources, Apply: b.ensureResources,

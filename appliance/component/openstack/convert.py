@@ -13,7 +13,8 @@ import time
 instances, conf, keyring, *options = sys.argv[1:]
 instances = pathlib.Path(instances)
 partial, complete = instances / ".partial-disks", instances / ".disks-complete"
-rbd = ["rbd", "--conf", conf, "--id", "cinder", "--keyring", keyring, "--pool", "cinder"]
+user = "cinder"  # roostd substitutes the current name
+rbd = ["rbd", "--conf", conf, "--id", user, "--keyring", keyring, "--pool", "cinder"]
 disks = {f"{disk.parent.name}_{disk.name}": disk for disk in sorted(instances.glob("*/disk*"))
          if disk.name != "disk.info" and not disk.parent.name.endswith("_del")}
 
@@ -44,7 +45,7 @@ def copy():
         # A guest can make a raw disk look like any format, so the format is never probed.
         kind = "raw" if disk.name == "disk.config" else json.loads((disk.parent / "disk.info").read_text())[str(disk)]
         subprocess.check_call(["qemu-img", "convert", "-f", kind, "-O", "raw", "-t", "none", disk,
-                               f"rbd:cinder/{name}.partial:id=cinder:conf={conf}:keyring={keyring}"])
+                               f"rbd:cinder/{name}.partial:id={user}:conf={conf}:keyring={keyring}"])
         print("copied", disk, "to Ceph", flush=True)
     complete.touch()
     os.sync()

@@ -206,7 +206,7 @@ func (h *Compute) diskMoveSteps(c *spec.Config) []component.Step {
 	convert := b.convertStep(true)
 	convert.Serves = component.Always
 	return []component.Step{
-		{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess},
+		b.cephAccessStep(),
 		component.Settings(b.Root, func() ([]component.File, error) {
 			return append(hypervisor{plan: &b.plan}.cephFiles(), convertUnit().unit().File()), nil
 		}),
@@ -303,14 +303,15 @@ func (p hypervisor) cephFiles() []component.File {
 	}
 	conf := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\nkeyring = /run/credentials/%s/%s\n", p.ceph.FSID,
 		p.ceph.Address, unitCompute, filepath.Base(hypervisorKeyring))
+	section := "[client." + p.cephUser("cinder") + "]\n"
 	list := []component.File{
 		{Path: hypervisorConf, Mode: 0o644, Text: conf},
-		{Path: hypervisorKeyring, Mode: 0o600, Text: "[client.cinder]\n\tkey = " + p.ceph.Keys["cinder"] + "\n"},
-		{Path: convertScriptPath, Mode: 0o644, Text: convertScript},
+		{Path: hypervisorKeyring, Mode: 0o600, Text: section + "\tkey = " + p.ceph.Keys["cinder"] + "\n"},
+		{Path: convertScriptPath, Mode: 0o644, Text: p.withCephUser(convertScript)},
 	}
 	if p.cephClient { // for QEMU, because an attachment has the monitors of its time
 		list = append(list, component.File{Path: "etc/ceph/ceph.conf", Mode: 0o644,
-			Text: "[client.cinder]\nmon_host_override = " + p.ceph.Address + "\n"})
+			Text: section + "mon_host_override = " + p.ceph.Address + "\n"})
 	}
 	return list
 }

@@ -12,7 +12,7 @@ import (
 // Keystone's Fernet keys are rotated as by keystone-manage fernet_rotate, but for the entire site at once. The store
 // has the three newest keys, each named by its creation date. The newest is the staged key, which every controller has
 // before it is promoted. The second is the primary key. The third is the secondary key, whose tokens expire long
-// before it is removed. Credential keys are not rotated: the data that they encrypt would be lost.
+// before it is removed. Credential keys change only with all other secrets (rotation.go).
 const (
 	tokenKeys   = "fernet-keys/"
 	tokenDay    = time.DateOnly

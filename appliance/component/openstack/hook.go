@@ -41,9 +41,15 @@ const (
 	arrivalExpiry = 20 * time.Second
 )
 
-func hookFile() component.File {
-	return component.File{Path: hookScript, Mode: 0o755, Text: lines("#!/bin/sh", "case $2 in",
-		`migrate | prepare) exec /usr/bin/roostd vm-hook "$2" ;;`,
+func (p plan) hookFile() component.File {
+	starts := `migrate | prepare) exec /usr/bin/roostd vm-hook "$2" ;;`
+	if p.cephGeneration > 0 { // libvirt uses the XML that the hook prints for these operations; see ceph_user.go
+		rename := `sed -E "s/` + diskAuth.String() + "/" + p.currentAuth() + `/g"`
+		starts = lines("migrate) xml=$("+rename+")",
+			`  printf %s "$xml" | /usr/bin/roostd vm-hook migrate && printf %s "$xml" ;;`,
+			"restore) exec "+rename+" ;;") + "prepare) exec /usr/bin/roostd vm-hook prepare ;;"
+	}
+	return component.File{Path: hookScript, Mode: 0o755, Text: lines("#!/bin/sh", "case $2 in", starts,
 		`release) /usr/bin/roostd vm-hook release`,
 		`  exec rm -f "/`+startingDir+`/$1" ;;`, "esac")}
 }

@@ -12,7 +12,7 @@ import (
 
 // files returns the configuration and units of a compute host, except the CA certificate.
 func (p hypervisor) files() []component.File {
-	list := append([]component.File{p.compute(), p.metadata(), hookFile(), {
+	list := append([]component.File{p.compute(), p.metadata(), p.hookFile(), {
 		Path: graceFile, Mode: 0o644, Text: lines(p.spec.Grace().String()),
 	}}, append(p.libvirtFiles(), p.cephFiles()...)...)
 	if owner := cmp.Or(p.owner, p.address); p.cloud != nil {
@@ -76,7 +76,7 @@ func (p hypervisor) driver() section {
 	}
 	if p.sharedDisks {
 		s.values = append(s.values, "images_type", "rbd", "images_rbd_pool", "cinder", "images_rbd_ceph_conf",
-			"/"+hypervisorConf, "rbd_user", "cinder", "rbd_secret_uuid", p.ceph.FSID)
+			"/"+hypervisorConf, "rbd_user", p.cephUser("cinder"), "rbd_secret_uuid", p.ceph.FSID)
 	}
 	return s
 }

@@ -3,7 +3,7 @@
 # Cinder keeps a deleted volume as volume-ID.deleted while clones need a snapshot of it, and removes both with the last
 # clone. After a power cut in between, or if an earlier release deleted the clone, they would remain forever. Such a
 # volume is removed only if all of its snapshots are clone snapshots and no clone is left. Nothing else is touched.
-ceph="--conf $1 --id cinder --keyring $2"
+ceph="--conf $1 --id cinder --keyring $2" # roostd substitutes the current name of the user
 
 snapshots() { rbd $ceph snap ls "cinder/$1" | awk 'NR > 1 { print $2 }'; }
 

@@ -100,7 +100,7 @@ func (b *reconciler) peerStep(name string) component.Step {
 		return b.store(storedFile{files[2], []byte(material.Authorities[name])}, storedFile{files[1], key},
 			storedFile{files[0], []byte(material.Certificates[name])})
 	}
-	return component.Step{Name: "certificate " + name, Check: check, Apply: apply}
+	return b.keyStep("certificate "+name, check, apply)
 }
 
 // peerSteps returns the steps for certificates, which a cloud on one host does not need.

@@ -25,6 +25,8 @@ type plan struct {
 
 	accounts *api.Accounts // of operators; may be nil
 
+	generation, cephGeneration int // of the secrets, and of the keys of Ceph
+
 	cloud  *api.Cloud // nil: all of OpenStack is on this host
 	owner  string     // address of the control plane's host; empty if that is this one
 	volume bool       // the control plane runs in its service group

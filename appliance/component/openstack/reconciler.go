@@ -94,6 +94,8 @@ func (h *Host) newPlan(c *spec.Config) (p plan, err error) {
 	placement := h.placement()
 	p = plan{spec: c.OpenStack.Defaults(), node: h.Node, dns: c.DNS, mtus: mtusOf(c), cloud: placement.Cloud}
 	p.accounts = placement.Accounts
+	p.generation = placement.Secrets.Generation(Name, api.SecretsSwitching)
+	p.cephGeneration = component.CephGeneration(placement.Secrets)
 	if p.cloud != nil && len(placement.OpenStack) > 0 && placement.OpenStack[0].Name != h.Node {
 		p.owner = placement.OpenStack[0].Address
 	}
@@ -311,7 +313,7 @@ func (h *Host) forgetResponses() {
 // throttled wraps a step whose check is expensive for the services: after a success, the check is skipped for a
 // minute. A check times out after a minute.
 func (b *reconciler) throttled(step component.Step) component.Step {
-	desired, err := json.Marshal([]any{b.spec, b.accounts})
+	desired, err := json.Marshal([]any{b.spec, b.accounts, b.generation, b.cephGeneration})
 	if err != nil {
 		return component.Impossible(step.Name, err)
 	}

@@ -22,7 +22,8 @@ type Facts struct {
 	Site      *api.Site
 	Hosts     []*api.Host
 	Operators []*api.Operator
-	Accounts  *api.Accounts     // may be nil
+	Accounts  *api.Accounts // may be nil
+	Exposures []api.SecretExposure
 	Update    *api.Update       // most recent update; nil if there is none
 	Store     *api.StoreStatus  // nil if currently unknown
 	Backup    *api.BackupStatus // nil if currently unknown
@@ -219,6 +220,7 @@ func (f *collector) site() {
 			"operators of a role share credentials for Ceph or OpenStack, until roost operator retire-shared")
 	}
 	f.firewalls()
+	f.exposures()
 	end, subject := expiryOf(site.Root), "the site's root CA"
 	for _, a := range f.facts.Authorities {
 		if !a.Expires.IsZero() && (end.IsZero() || a.Expires.Before(end)) {

@@ -76,6 +76,8 @@ func TestConditions(t *testing.T) {
 		{"operators share credentials", func(f *Facts, _ *api.Host) {
 			f.Accounts = &api.Accounts{Shared: true, Users: []api.Account{{User: "ann", Role: "admin"}}}
 		}, []string{"warning credentials-shared site: roost ceph access --personal"}},
+		{"a host was lost", func(f *Facts, _ *api.Host) { f.Exposures = []api.SecretExposure{{Name: "gone"}} },
+			[]string{"warning secrets-exposed site: roost site rotate-secrets"}},
 		{"an update is paused", func(f *Facts, _ *api.Host) { f.Update = &api.Update{ID: "u1", State: api.Paused} },
 			[]string{"major update-paused update/u1: roost update status u1"}},
 		{"hosts differ", func(f *Facts, h *api.Host) {

@@ -194,6 +194,7 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Time, f.Site, f.kinds = tx.Now(), store.Sites().Get(tx, "site"), ReadKinds(tx)
 	f.Hosts, f.Operators, f.Update = store.Hosts().Scan(tx), store.Operators().Scan(tx), store.Updates().Last(tx)
 	f.Groups, f.Accounts = store.ServiceGroups().Scan(tx), store.Placement(tx).Accounts
+	f.Exposures = store.Placement(tx).Secrets.Exposures
 	f.Configs, f.problems = revisions(tx), configProblems(tx)
 	f.unfiltered = unfilteredHosts(tx)
 	if site := store.SiteRevisions().Last(tx); site != nil {

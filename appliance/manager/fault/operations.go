@@ -2,6 +2,7 @@ package fault
 
 import (
 	"fmt"
+	"strings"
 
 	"roost/appliance/api"
 )
@@ -29,5 +30,17 @@ func (f *collector) removedHosts() {
 			f.add(fromOperations, "removed-host-running", "machine/"+d.Name, nil,
 				fmt.Sprintf("the forgotten host %s is running at %s", d.Name, address))
 		}
+	}
+}
+
+// exposures reports the lost hosts whose secrets are still valid.
+func (f *collector) exposures() {
+	var names []string
+	for _, e := range f.facts.Exposures {
+		names = append(names, e.Name)
+	}
+	if len(names) > 0 {
+		f.add(fromRecords, "secrets-exposed", "site", nil,
+			"the secrets on these lost hosts are still valid: "+strings.Join(names, ", "))
 	}
 }

@@ -48,6 +48,10 @@ func (m *Manager) RetireSharedCredentials(ctx context.Context, by store.Actor) (
 			return api.Conflict.Errorf("cannot retire the shared credentials: an update is in progress; " +
 				"see roost update status")
 		}
+		if p.Secrets.Rotation.Active() {
+			return api.Conflict.Errorf("cannot retire the shared credentials: secrets are being rotated; " +
+				"see roost site secrets")
+		}
 		for _, h := range f.hosts {
 			if h.Phase == api.InService && (!supported(h) || !h.Software.Running.Has(images.FeatureAccounts)) {
 				return api.Conflict.Errorf("cannot retire the shared credentials: host %s runs, or may soon return "+

@@ -22,6 +22,9 @@ func (m *Manager) Depart(tx *store.Tx, h *api.Host, keepDisks bool) {
 	if len(store.Placements().Scan(tx)) == 0 {
 		step(p, f) // the first placement
 	}
+	if !online(h) && !keepDisks {
+		expose(p, f, h)
+	}
 	depart(p, api.Departure{
 		Host: h.ID, Name: h.Name, Addresses: m.config.Addresses(tx, h), KeepDisks: keepDisks, Since: f.now,
 	})

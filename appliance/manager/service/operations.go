@@ -32,7 +32,7 @@ func namedRoles(p *api.Placement, f *facts) []namedRole {
 // operations returns those that follow from the placement, and those that hosts report. A host's report of the same
 // operation is more precise, and replaces the step.
 func operations(p *api.Placement, f *facts) []api.Operation {
-	list := slices.Concat(joins(p, f), removals(p, f), moves(p, f), upgrades(p, f))
+	list := slices.Concat(joins(p, f), removals(p, f), moves(p, f), upgrades(p, f), rotations(p, f))
 	for _, h := range f.hosts {
 		if !online(h) {
 			continue

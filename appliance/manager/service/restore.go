@@ -38,7 +38,7 @@ func OrderRestore(tx *store.Tx, r api.CloudRestore) {
 func rebuild(backup *api.Placement, self *api.Host, url string) *api.Placement {
 	p := api.FirstPlacement(self.ID, self.Name, []string{url})
 	p.Generation, p.Databases.Series, p.Ceph = backup.Generation, backup.Databases.Series, backup.Ceph
-	p.Accounts = backup.Accounts
+	p.Accounts, p.Secrets = backup.Accounts, backup.Secrets
 	p.AutoOSDMemory, p.AutoMemoryOverhead = backup.AutoOSDMemory, backup.AutoMemoryOverhead
 	if p.Clustered = backup.Clustered || self.Later; backup.Founder != "" || backup.Revision == 0 {
 		p.Founder = self.ID

@@ -181,7 +181,7 @@ func checkDespite(kinds []string) error {
 func propose(
 	tx *store.Tx, want *api.Update, release *api.Release, active string, depot []api.Release,
 ) (*api.Update, error) {
-	if why := cmp.Or(inProgress(current(tx)), checkRestore(tx)); why != nil {
+	if why := cmp.Or(inProgress(current(tx)), checkRestore(tx), checkSecrets(tx, want.Force)); why != nil {
 		why.Detail = "cannot start update: " + why.Detail
 		return nil, why
 	}
@@ -234,6 +234,15 @@ func inProgress(u *api.Update) *api.Problem {
 	}
 	return conflict(fmt.Sprintf("update %s to %s is %s", u.ID, u.Release.Version, u.State),
 		"roost update status "+u.ID+" shows its progress; wait for it, or abort it with roost update abort "+u.ID)
+}
+
+// checkSecrets refuses an update during a rotation of secrets. A forced one may be the fix for a rotation that is
+// stuck, which then waits for it.
+func checkSecrets(tx *store.Tx, force bool) *api.Problem {
+	if force || !store.Placement(tx).Secrets.Rotation.Active() {
+		return nil
+	}
+	return conflict("secrets are being rotated", "wait for that with roost site secrets --wait")
 }
 
 // checkRestore refuses an update while OpenStack's databases are being replaced.

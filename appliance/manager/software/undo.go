@@ -178,7 +178,8 @@ func checkUndo(tx *store.Tx, undone *api.Update, hosts []*api.Host) *api.Problem
 	case len(hosts) == 0:
 		return conflict("none of its hosts runs that release", "roost host list shows what they run")
 	}
-	if why := cmp.Or(checkRestore(tx), checkLater(tx, undone, hosts[0].Software.Fallback)); why != nil {
+	if why := cmp.Or(checkRestore(tx), checkSecrets(tx, false),
+		checkLater(tx, undone, hosts[0].Software.Fallback)); why != nil {
 		return why
 	}
 	if name := ChangingHost(tx, undone); name != "" {

@@ -321,7 +321,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		return err
 	}
 	d.locks.Workloads = hostWorkloads{components, d.groups}
-	d.services.Changed = components.Place
+	d.services.Changed, components.Placement = components.Place, d.services.Placement
 	p.gates.Component = d.componentGate(components, id.Assignment.Host, p.engine)
 	p.gates.Serves, p.gates.Stopping = components.Serves, p.host.Stopping
 	if err := d.restrictReleases(p, components); err != nil {

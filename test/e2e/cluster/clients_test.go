@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -153,7 +154,7 @@ func (s *site) startPods(ctx context.Context) error {
 }
 
 // writers returns the number of writing pods. A witness has none.
-func (s *site) writers() int { return 3 - s.witnesses }
+func (s *site) writers() int { return cmp.Or(s.writerPods, 3-s.witnesses) }
 
 // deleteWriters deletes the StatefulSet of the writers, and waits until its pods have ended.
 func (s *site) deleteWriters(ctx context.Context) error {

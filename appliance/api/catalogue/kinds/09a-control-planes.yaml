@@ -85,7 +85,7 @@
       entity: site/operation
       severity: major
       after: 1m
-      means: A host cannot finish joining or leaving Kubernetes or Ceph, or Ceph cannot finish a rebuild or an upgrade.
+      means: A host cannot finish joining or leaving, or a Ceph rebuild, Ceph upgrade or secret rotation is stalled.
       effect: No data is lost, and the operation resumes by itself. Until then the site may have less redundancy.
       remedy:
         - do: Read what blocks the operation, and run the command that is named there.

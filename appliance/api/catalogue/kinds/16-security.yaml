@@ -147,6 +147,18 @@
         - do: Add a second administrator.
           run: roost operator add NAME --role admin
 
+    - id: secrets-exposed
+      title: Lost host has valid secrets
+      entity: site
+      severity: warning
+      means: A host was offline when it was forgotten. Its secrets of Kubernetes, Ceph or OpenStack are still valid.
+      effect: Anyone who can read its disk and reach the site's network has access to workloads and data.
+      remedy:
+        - do: If the host was stolen, replace the secrets.
+          run: roost site rotate-secrets
+        - do: If you still have its disk, erase that, and dismiss the exposure.
+          run: roost site secrets --dismiss
+
     - id: credentials-shared
       title: Operators share credentials for Ceph or OpenStack
       entity: site

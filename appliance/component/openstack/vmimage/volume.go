@@ -22,10 +22,10 @@ type Volume struct {
 	wait   func() error
 }
 
-// OpenVolume starts rbd for the volume with an ID. monitors is a value for mon_host, and key is that of the user
+// OpenVolume starts rbd for the volume with an ID. monitors is a value for mon_host, and user is the Ceph user of
 // cinder. The caller closes the volume, also after ctx has ended.
-func OpenVolume(ctx context.Context, monitors, key, id string) (*Volume, error) {
-	command := exec.CommandContext(ctx, "rbd", "import-diff", "--conf=/dev/null", "--id=cinder",
+func OpenVolume(ctx context.Context, monitors, user, key, id string) (*Volume, error) {
+	command := exec.CommandContext(ctx, "rbd", "import-diff", "--conf=/dev/null", "--name="+user,
 		"--mon-host="+monitors, "--keyring=/dev/null",
 		"--rbd-cache=false", // rbd would ignore the errors of the last writes
 		"--sparse-size=4M",  // otherwise it writes each 4 KiB between zeros separately

@@ -18,7 +18,7 @@ func fakeRBD(t *testing.T, script string) string {
 
 func TestVolumeWritesDiff(t *testing.T) {
 	rbd := fakeRBD(t, `case $* in *secret*) exit 1;; esac; { echo "$CEPH_ARGS"; cat; } >"$0.out"`)
-	v, err := OpenVolume(t.Context(), "monitor", "secret", "id")
+	v, err := OpenVolume(t.Context(), "monitor", "client.cinder", "secret", "id")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestVolumeWritesDiff(t *testing.T) {
 
 func TestVolumeReportsLateFailure(t *testing.T) {
 	fakeRBD(t, "cat >/dev/null; echo 'rbd: import-diff failed: (28) No space left on device' >&2; exit 28")
-	v, err := OpenVolume(t.Context(), "monitor", "secret", "id")
+	v, err := OpenVolume(t.Context(), "monitor", "client.cinder", "secret", "id")
 	if err == nil {
 		err = v.Close()
 	}

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
+	"roost/appliance/component/access"
 	"roost/appliance/component/volume/health"
 	"roost/appliance/linux"
 )
@@ -94,6 +95,7 @@ func (a *Agent) prepare(ctx context.Context, want api.VolumeRepair) error {
 	if key == nil {
 		return errors.New("the site has no such pool for volumes")
 	}
+	user += string(issued.Secrets[access.CephUserSuffix])
 	config := fmt.Appendf(nil, "[global]\nfsid = %s\nmon_host = %s\n", issued.Secrets["fsid"], issued.Address)
 	return errors.Join(linux.Replace(a.Files.Path(health.ConfigFile), config, 0o600),
 		linux.Replace(a.Files.Path(health.KeyringFile), fmt.Appendf(nil, "[client.%s]\nkey = %s\n", user, key), 0o600),

@@ -153,6 +153,9 @@ func (m *Manager) Remove(ctx context.Context, by store.Actor, name string) (out 
 	return out, err
 }
 
+// Names returns the names of the receivers.
+func Names(tx *store.Tx) []string { return receivers().IDs(tx) }
+
 // RemoveAll removes all receivers from a store that no manager uses yet.
 func RemoveAll(tx *store.Tx) {
 	for _, name := range receivers().IDs(tx) {

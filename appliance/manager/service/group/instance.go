@@ -115,7 +115,7 @@ func (r *runner) writeKeys(issued *api.Credentials) error {
 	}
 	config := fmt.Appendf(nil, "[global]\nfsid = %s\nmon_host = %s\nmon_client_ping_interval = 2\n"+
 		"mon_client_ping_timeout = 8\n", issued.Secrets["fsid"], issued.Address)
-	keyring := fmt.Appendf(nil, "[client.%s]\nkey = %s\n", cephUser, key)
+	keyring := fmt.Appendf(nil, "[client.%s]\nkey = %s\n", cephUser+string(issued.Secrets["user-suffix"]), key)
 	return errors.Join(linux.Replace(r.agent.path(r.cephConfig()), config, 0o600),
 		linux.Replace(r.agent.path(r.cephKeyring()), keyring, 0o600))
 }

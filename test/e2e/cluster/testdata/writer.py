@@ -19,12 +19,15 @@ INTERVAL = 0.4
 OBJECTS, OBJECT_SIZE, RECORD_SIZE = 64, 65536, 64
 RECORDS = OBJECTS * OBJECT_SIZE // RECORD_SIZE  # enough for seven hours
 
+USER = "writer" if pathlib.Path("ceph.client.writer.keyring").exists() else "admin"
+KEYRING = f"ceph.client.{USER}.keyring"
+
 
 def open_rbd():
     import rados
     import rbd
 
-    cluster = rados.Rados(conffile="ceph.conf", conf={"keyring": "ceph.client.admin.keyring", "rbd_cache": "false"})
+    cluster = rados.Rados(conffile="ceph.conf", rados_id=USER, conf={"keyring": KEYRING, "rbd_cache": "false"})
     cluster.connect()
     image = rbd.Image(cluster.open_ioctx("volumes"), "records")
 
@@ -39,7 +42,7 @@ def open_rbd():
 def mount_cephfs():
     import cephfs
 
-    files = cephfs.LibCephFS(conffile="ceph.conf", conf={"keyring": "ceph.client.admin.keyring"})
+    files = cephfs.LibCephFS(conffile="ceph.conf", auth_id=USER, conf={"keyring": KEYRING})
     files.mount()
     return files
 

@@ -1,0 +1,120 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+)
+
+// A rotation follows Kubernetes' "Manual Rotation of CA Certificates" and "Encrypting Confidential Data at Rest". A pod
+// reads the CAs when it starts, and may keep its token. So tokens change before the hosts restart, and certificates
+// afterwards.
+
+// generations returns the numbers whose change gives a host other credentials.
+func generations(state api.Secrets) []int {
+	return []int{state.Generations[name], state.Generation(name, api.SecretsSwitching),
+		state.Generation(name, api.SecretsReissuing), state.Generation(name, api.SecretsRevoking)}
+}
+
+// Combine returns bundles of the trusted CAs and token keys, each beginning with the one that signs.
+func (Authority) Combine(all []component.Secrets, state api.Secrets) (out component.Secrets, err error) {
+	bundle := func(secret string, signer int) []byte {
+		text := all[signer][secret]
+		for i := state.Generation(name, api.SecretsRevoking); i < len(all); i++ {
+			if i != signer {
+				text = slices.Concat(text, all[i][secret])
+			}
+		}
+		return text
+	}
+	out = maps.Clone(all[0]) // it has the cluster's defaults
+	issuer, current := state.Generation(name, api.SecretsReissuing), state.Generation(name, api.SecretsSwitching)
+	for _, ca := range []string{clusterCA, proxyCA, nodeCA, storeCA} {
+		out[ca+".crt"], out[ca+".key"] = bundle(ca+".crt", issuer), all[issuer][ca+".key"]
+	}
+	out[accountKey], out[encryptionKey] = bundle(accountKey, current), all[current][encryptionKey]
+	var keys [][]byte // the former ones still decrypt what a restore brings back
+	for _, have := range all {
+		keys = append(keys, have[encryptionKey])
+	}
+	out[encryptionFile], err = encryption(keys, current)
+	return out, err
+}
+
+// rotationSteps returns the coordinator's steps that precede the restart of the hosts.
+func (b *reconciler) rotationSteps() []component.Step {
+	state := b.placement.Secrets
+	if !b.coordinates || !state.Rotates(name) || state.Rotation.Stage != api.SecretsRestarting ||
+		state.Rotation.Restarting != "" || len(state.Rotation.Restarted) > 0 {
+		return nil
+	}
+	rewrite := component.Step{Name: "rewrite Secrets", Serves: component.Always, Apply: b.rewriteSecrets}
+	return []component.Step{
+		{Name: "CAs of pods", Check: b.podsHaveCAs, Limit: 2 * time.Minute, Serves: component.Always},
+		component.PerGeneration(rewrite, b.Keys, state.Generations[name]),
+	}
+}
+
+// podsHaveCAs returns nil if the controller manager has published both CAs in all namespaces.
+func (b *reconciler) podsHaveCAs(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
+		var published list[struct {
+			Metadata meta
+			Data     map[string]string
+		}]
+		err := r.get(ctx, "/api/v1/configmaps?fieldSelector=metadata.name%3Dkube-root-ca.crt", &published)
+		for _, c := range published.Items {
+			if c.Data["ca.crt"] != string(b.read(clusterCA+".crt")) {
+				return fmt.Errorf("namespace %s does not have the new CA yet", c.Metadata.Namespace)
+			}
+		}
+		return err
+	})
+}
+
+// tokenAnnotation is the generation of the key that has signed the token in a Secret.
+const tokenAnnotation = "roost/token-generation"
+
+// rewriteSecrets has each Secret encrypted with the new key, which the API server does even for an empty patch. It
+// removes the tokens of service accounts, so that the controller manager signs new ones.
+func (b *reconciler) rewriteSecrets(ctx context.Context) error {
+	generation := strconv.Itoa(b.placement.Secrets.Generations[name])
+	return b.withClient(certRoost, func(r *apiClient) error {
+		for next := ""; ; {
+			var page struct {
+				Metadata struct{ Continue string }
+				Items    []struct {
+					Type     string
+					Metadata struct {
+						Namespace, Name string
+						Annotations     map[string]string
+					}
+				}
+			}
+			if err := r.get(ctx, "/api/v1/secrets?limit=50&continue="+url.QueryEscape(next), &page); err != nil {
+				return err
+			}
+			for _, s := range page.Items {
+				m, patch := s.Metadata, object{}
+				if s.Type == "kubernetes.io/service-account-token" && m.Annotations[tokenAnnotation] != generation {
+					patch["data"] = object{"token": nil}
+					patch["metadata"] = object{"annotations": object{tokenAnnotation: generation}}
+				}
+				err := mergePatch(ctx, r, "/api/v1/namespaces/"+m.Namespace+"/secrets/"+m.Name, patch)
+				if ignoreNotFound(err) != nil {
+					return err
+				}
+			}
+			if next = page.Metadata.Continue; next == "" {
+				return nil
+			}
+		}
+	})
+}

@@ -1,0 +1,64 @@
+package service
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// TestRotationOrder lets hosts fail, return and report in random order.
+func TestRotationOrder(t *testing.T) {
+	for seed := range uint64(200) {
+		random, f := rand.New(rand.NewPCG(seed, 0)), &facts{config: &spec.Config{}, active: "a"}
+		for _, name := range []string{"a", "b", "c"} {
+			f.hosts = append(f.hosts, &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "controller"})
+		}
+		p, restarts := &api.Placement{}, ""
+		r := &p.Secrets.Rotation
+		for r.Stage = api.SecretsDistributing; r.Active(); {
+			switch h := f.hosts[random.IntN(3)]; {
+			case random.IntN(8) == 0:
+				h.Availability = api.Offline
+			case h.Restart != nil:
+				h.Restart, h.BootID, h.SecretsStep = nil, "next", ""
+			default:
+				h.Availability, h.SecretsStep, h.Placement = api.Available, r.Step(), p.Revision
+			}
+			stage, behind := r.Stage, slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
+				return !online(h) || h.Restart != nil || h.SecretsStep != r.Step()
+			})
+			restart := ""
+			if stepRotation(p, f) != "" {
+				p.Revision++
+			} else if restart = dueRestart(p, f); restart != "" {
+				f.host(restart).Restart, restarts = &api.Restart{}, restarts+restart
+			}
+			if behind && (restart != "" || r.Stage != stage) {
+				t.Fatalf("seed %d: %+v continues without a host", seed, r)
+			}
+			if r.Stage == api.SecretsReissuing && restarts != "bca" {
+				t.Fatalf("seed %d: the restarts are %q", seed, restarts)
+			}
+		}
+	}
+}
+
+func TestExposuresAfterRotation(t *testing.T) {
+	p, f := &api.Placement{}, &facts{config: &spec.Config{}}
+	f.config.Ceph, f.config.OpenStack = &spec.Ceph{}, &spec.OpenStack{}
+	expose(p, f, &api.Host{Name: "disks", Personality: "storage"})
+	expose(p, f, &api.Host{Name: "vms", Personality: "worker"})
+	p.Secrets.Rotation = api.SecretRotation{Components: []string{"ceph"}, Stage: api.SecretsRevoking}
+	expose(p, f, &api.Host{Name: "late", Personality: "storage"})
+	got := ""
+	for _, e := range stillExposed(p.Secrets) {
+		got += fmt.Sprint(e.Name, e.Components)
+	}
+	if want := "vms[openstack]late[ceph]"; got != want {
+		t.Errorf("exposed are %s, want %s", got, want)
+	}
+}

@@ -1,0 +1,200 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/test/e2e"
+)
+
+// TestSecrets replaces a stolen controller, and rotates the secrets of Ceph while clients write.
+func TestSecrets(t *testing.T) {
+	s := start(t, "ceph-repair/secrets")
+	s.Build("1", "ceph")
+	s.installThree(containers("1"))
+	s.Step("copy the credentials: each is accepted", func(ctx context.Context) error {
+		return s.trySecrets(ctx, "copy", "accepted")
+	})
+	s.Step("a controller is stolen, forgotten and replaced", s.replaceStolen)
+	s.Step("clients write to S3, and with a user of their own to RBD and CephFS", func(ctx context.Context) error {
+		return errors.Join(s.ceph(ctx, nil, "auth", "get-or-create", "client.writer", "mon", "allow *",
+			"osd", "allow *", "mds", "allow *", "--format=plain", "-o", "ceph.client.writer.keyring"),
+			s.startClients(ctx))
+	})
+	s.Step("a rotation starts, and waits for the active controller, which loses its power", s.interruptRotation)
+	s.Step("the rotation completes", func(ctx context.Context) error {
+		began := time.Now()
+		if err := s.finishRotation(ctx); err != nil {
+			return err
+		}
+		s.Figure("rotation, from the return of the host", e2e.Since(began))
+		s.measure("rotation", began, nil, rbdImage, cephFS)
+		return errors.Join(os.Remove(s.Path("access", "ceph.client.admin.keyring")), s.fetchAccess(ctx),
+			s.awaitHealed(ctx))
+	})
+	s.Step("each old credential is refused", func(ctx context.Context) error {
+		return s.trySecrets(ctx, "try", "refused")
+	})
+	s.finish()
+}
+
+// TestCloudSecrets rotates the secrets of all components on a controller and a worker, while a VM and pods write.
+func TestCloudSecrets(t *testing.T) { start(t, "cloud/secrets").rotateAll(first, worker) }
+
+// TestSecretsAlone does so on one host, where the VM cannot migrate.
+func TestSecretsAlone(t *testing.T) { start(t, "cloud/secrets-alone").rotateAll(first) }
+
+func (s *site) rotateAll(hosts ...string) {
+	s.kubernetes, s.writerPods = true, len(hosts)
+	s.Build("1", "all-in-one")
+	s.Build("compute", "all-in-one")
+	s.installCloud()
+	if len(hosts) > 1 {
+		s.Step("a worker joins", s.addHypervisor)
+	}
+	var g *guest
+	s.Step("a VM starts with a disk and a volume", func(ctx context.Context) (err error) {
+		g, err = s.startGuest(ctx, "writer", "--host "+hosts[len(hosts)-1]+
+			" --block-device source_type=blank,destination_type=volume,volume_size=1")
+		return err
+	})
+	s.Step("a pod on each host writes to its volumes", func(ctx context.Context) error {
+		s.kinds = append(s.kinds, podVolume, sharedVolume)
+		if err := errors.Join(s.fetchAccess(ctx), s.prepareWriters(ctx), s.preparePods(ctx),
+			s.apply(ctx, "secrets.yaml"),
+			s.apply(ctx, "writers.yaml", "replicas: 3", fmt.Sprint("replicas: ", len(hosts)),
+				", service]", "]")); err != nil {
+			return err
+		}
+		return s.awaitSteady(ctx, time.Now(), hosts)
+	})
+	var credential struct{ ID string }
+	s.Step("copy the credentials: each is accepted", func(ctx context.Context) error {
+		return errors.Join(s.openstack(ctx, nil, "user create visitor --password visitor"),
+			s.openstack(ctx, &credential, "credential create visitor kept"), s.trySecrets(ctx, "copy", "accepted"))
+	})
+	s.Step("rotate: the VM keeps its records, and its boot ID if it can migrate", func(ctx context.Context) error {
+		return g.keepsWriting(ctx, func() error {
+			return errors.Join(s.Roost(ctx, "site", "rotate-secrets", "--yes"), s.finishRotation(ctx))
+		})
+	})
+	s.Step("each old credential is refused", func(ctx context.Context) error {
+		return s.trySecrets(ctx, "try", "refused")
+	})
+	s.Step("a stored credential and the VM's screen are readable", func(ctx context.Context) error {
+		return errors.Join(s.fetchCloud(ctx), s.openstack(ctx, nil, "credential show "+credential.ID),
+			g.checkConsole(ctx))
+	})
+	s.Step("the VM restarts with every record", func(ctx context.Context) error {
+		return g.restarted(ctx, "hard reboot", func() error {
+			return s.openstack(ctx, nil, "server reboot --hard --wait "+g.name)
+		})
+	})
+	s.Step("the pods still write, and a new kubeconfig reads their nodes' metrics", func(ctx context.Context) error {
+		s.hosts = hosts
+		return errors.Join(s.fetchAccess(ctx), s.awaitSteady(ctx, time.Now(), s.hosts),
+			s.await(ctx, func() error { return s.checkMetrics(ctx, s.hosts) }))
+	})
+	s.finish()
+}
+
+// trySecrets runs secrets.py on the first controller. Every credential must have the outcome.
+func (s *site) trySecrets(ctx context.Context, verb, outcome string) error {
+	script, err := os.ReadFile("testdata/secrets.py")
+	status, failed := s.SiteStatus(ctx)
+	if err := errors.Join(err, failed, s.Upload(ctx, "try.py", string(script))); err != nil {
+		return err
+	}
+	out, err := s.Exec(ctx, s.machines[first],
+		fmt.Sprintln("python3", e2e.ClientDir+"/try.py", verb, status.Placement.Managers[0].Address))
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(s.Out, "     ", strings.ReplaceAll(out, "\n", ", "))
+	n, all := strings.Count(out, " "+outcome), strings.Count(out, "\n")+1
+	if s.Figure("credentials "+outcome, fmt.Sprintf("%d of %d", n, all)); n != all {
+		return fmt.Errorf("only %d of %d credentials are %s", n, all, outcome)
+	}
+	return nil
+}
+
+func (s *site) replaceStolen(ctx context.Context) error {
+	if err := errors.Join(s.powerOff(third), s.awaitHost(ctx, third, offline),
+		s.Refused(ctx, []string{third + " is offline"}, "site", "rotate-secrets", "--yes"),
+		s.await(ctx, func() error { return s.forget(ctx, third) })); err != nil {
+		return err
+	}
+	return errors.Join(s.awaitAlarm(ctx, "secrets-exposed", "roost site rotate-secrets"), s.join(ctx, fourth),
+		s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+			c.Ceph.Disks = []spec.CephDisk{s.disk(first, 0), s.disk(second, 0), s.disk(fourth, 0)}
+		}), s.awaitRedundant(ctx))
+}
+
+// interruptRotation cuts the power while the keys of the monitors and of client.admin change.
+func (s *site) interruptRotation(ctx context.Context) error {
+	active, err := s.Active(ctx)
+	if err := errors.Join(err, s.Roost(ctx, "site", "rotate-secrets", "--yes")); err != nil {
+		return err
+	}
+	reaches := func(text string) error {
+		return s.await(ctx, func() error {
+			var status api.SecretsStatus
+			err := s.Query(ctx, &status, "site", "secrets")
+			if now := fmt.Sprint(status.Rotation.Stage, ": ", status.Waiting); !strings.HasPrefix(now, text) {
+				return cmp.Or(err, errors.New(now))
+			}
+			return nil
+		})
+	}
+	return errors.Join(s.Refused(ctx, []string{"secrets are being rotated"}, "update", "start", s.Digest("1")),
+		reaches("switching"), s.powerOff(active), reaches("switching: "+active+" is offline"), s.powerOn(ctx, active))
+}
+
+func (s *site) finishRotation(ctx context.Context) error {
+	var status api.SecretsStatus
+	err := errors.Join(s.Roost(ctx, "site", "secrets", "--wait"), s.Query(ctx, &status, "site", "secrets"))
+	if err == nil && (status.Rotation.Stage != api.Done || len(status.Exposures) > 0) {
+		err = fmt.Errorf("the state is %+v", status.Secrets)
+	}
+	return err
+}
+
+// keepsWriting runs an action while the guest writes. Unlike unbroken, it allows for the restart of Ceph's only host.
+func (g *guest) keepsWriting(ctx context.Context, action func() error) error {
+	last, err := g.ask(ctx, "read")
+	if err != nil {
+		return err
+	}
+	write := func() error {
+		now, err := g.ask(ctx, "read")
+		if err == nil && (now.boot != last.boot && len(g.workers) > 0 || now.record < last.record) {
+			g.T.Errorf("the VM had acknowledged %+v, and has %+v", last, now)
+		}
+		if err == nil {
+			now, err = g.ask(ctx, fmt.Sprint("write ", now.record+1))
+		}
+		if err == nil {
+			last = now
+		}
+		return err
+	}
+	done := make(chan error)
+	go func() { done <- action() }()
+	for tick := time.Tick(time.Second); ; {
+		select {
+		case <-tick:
+			_ = write() // only acknowledged records count
+		case err := <-done:
+			g.Figure("records of the VM during the rotation", fmt.Sprint(last.record))
+			return errors.Join(err, g.await(ctx, write))
+		}
+	}
+}
