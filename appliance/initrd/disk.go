@@ -71,17 +71,17 @@ func (m *machine) useDisk(node string, table *disk.Table, root, verity disk.GUID
 	}
 	m.root = rootSource{data: partitionNode(node, data.Number), verity: partitionNode(node, tree.Number)}
 	if state, ok := table.Find(disk.State); ok {
-		m.root.state = partitionNode(node, state.Number)
-		m.stateFull = fillsDisk(node, table, m.root.state, state.Size)
+		m.root.state, m.root.stateSize = partitionNode(node, state.Number), state.Size
+		m.stateFull = fillsDisk(node, table)
 	}
 	m.record.Origin, m.record.Disk = "disk", node
 	m.con.step("root image on %s (%s)", m.root.data, data.Name)
 	return nil
 }
 
-// fillsDisk reports whether the state partition of size bytes extends to the end of the disk, and its file system
-// fills the partition or does not exist yet. If unsure it returns false, which leaves the decision to roostd grow.
-func fillsDisk(node string, table *disk.Table, state string, size int64) bool {
+// fillsDisk reports whether the state partition extends to the end of the disk. If unsure it returns false, which
+// leaves the decision to roostd grow.
+func fillsDisk(node string, table *disk.Table) bool {
 	f, err := os.Open(node)
 	if err != nil {
 		return false
@@ -90,13 +90,7 @@ func fillsDisk(node string, table *disk.Table, state string, size int64) bool {
 	end, err := f.Seek(0, io.SeekEnd)
 	grown := *table
 	grown.Partitions = slices.Clone(table.Partitions)
-	if err != nil || grown.ExtendState(end) {
-		return false
-	}
-	if fresh, _ := isFresh(state); fresh {
-		return true
-	}
-	return ext4Fills(state, size-disk.StateTail)
+	return err == nil && !grown.ExtendState(end)
 }
 
 // ext4Fills reports whether an ext4 file system is as large as size bytes allow. It reads only the lower 32 bits of
@@ -190,7 +184,7 @@ func (u *uevents) wait(limit time.Duration) bool {
 }
 
 // prepareState formats a fresh state partition or checks an existing one, using programs from the verified root.
-func (m *machine) prepareState() error {
+func (m *machine) prepareState(device string) error {
 	fresh, err := isFresh(sysroot + m.root.state) // /dev is in the root image by now
 	if err != nil {
 		return err
@@ -209,7 +203,7 @@ func (m *machine) prepareState() error {
 	}
 	return checkState(m.con, func(flags ...string) error {
 		return m.con.watchdog.during(func() error {
-			return runInRoot("/usr/sbin/e2fsck", append(flags, m.root.state)...)
+			return runInRoot("/usr/sbin/e2fsck", append(flags, device)...)
 		})
 	})
 }

@@ -22,12 +22,10 @@ func TestFillsDisk(t *testing.T) {
 		head  []byte
 		want  bool
 	}{
-		"full":                {1 << 20, ext4(size - disk.StateTail), true},
-		"fresh":               {1 << 20, []byte(disk.FreshMark), true},
-		"disk grew":           {8 << 20, ext4(size - disk.StateTail), false},
-		"fresh on large disk": {8 << 20, []byte(disk.FreshMark), false},
-		"growth interrupted":  {1 << 20, ext4(size - disk.StateTail - 4096), false},
-		"no file system":      {1 << 20, nil, false},
+		"full":               {1 << 20, ext4(size - disk.StateTail), true},
+		"disk grew":          {8 << 20, ext4(size - disk.StateTail), false},
+		"growth interrupted": {1 << 20, ext4(size - disk.StateTail - 4096), false},
+		"no file system":     {1 << 20, nil, false},
 	} {
 		file := func(content []byte, size int64) string {
 			path := filepath.Join(t.TempDir(), "device")
@@ -40,7 +38,8 @@ func TestFillsDisk(t *testing.T) {
 			return path
 		}
 		table := &disk.Table{Partitions: []disk.Partition{{Name: disk.State, Offset: offset, Size: size}}}
-		if got := fillsDisk(file(nil, offset+size+tt.spare), table, file(tt.head, size), size); got != tt.want {
+		got := fillsDisk(file(nil, offset+size+tt.spare), table) && ext4Fills(file(tt.head, size), size-disk.StateTail)
+		if got != tt.want {
 			t.Errorf("%s: got %t, want %t", name, got, tt.want)
 		}
 	}

@@ -26,15 +26,17 @@ type machine struct {
 	start time.Time
 
 	args          cmdline
-	bootPartition string // UUID of the partition that this UKI was loaded from; empty if none
-	trial         bool   // systemd-boot counts this boot
+	bootPartition string    // UUID of the partition that this UKI was loaded from; empty if none
+	trial         bool      // systemd-boot counts this boot
+	entry         boot.Name // of the UKI
 	modules       *moduleIndex
 	matched       map[string]bool // device aliases whose drivers are loaded
 	network       bool            // the boot needs the network, so NIC drivers are loaded
 	record        bootRecord
 	root          rootSource
 
-	stateFull bool // neither the state partition nor its file system can grow
+	stateFull  bool // neither the state partition nor its file system can grow
+	converting bool // it is being encrypted
 }
 
 // rootSource is the pair of block devices that hold the root image and its verity data, and the state partition if the
@@ -42,6 +44,7 @@ type machine struct {
 type rootSource struct {
 	data, verity string // device paths
 	state        string // device path, empty without a disk
+	stateSize    int64  // bytes
 }
 
 func (m *machine) boot() error {
@@ -65,7 +68,7 @@ func (m *machine) boot() error {
 	if err != nil {
 		return err
 	}
-	m.bootPartition, m.trial = started.Partition, started.Trial
+	m.bootPartition, m.trial, m.entry = started.Partition, started.Trial, started.Entry
 	m.con.watchdog = startWatchdog(m.con, m.modules.load)
 	if err := m.findRoot(); err != nil {
 		return err

@@ -20,6 +20,11 @@ type bootRecord struct {
 	Gateway    string          `json:"gateway,omitempty"`
 	BootServer string          `json:"bootServer,omitempty"`
 	Site       json.RawMessage `json:"site,omitempty"` // response of the boot server's /v1/site
+
+	State        string `json:"state,omitempty"`  // device of the state partition
+	Sealed       string `json:"sealed,omitempty"` // why it is not open
+	ConvertError string `json:"convertError,omitempty"`
+	Reset        bool   `json:"reset,omitempty"`
 }
 
 func (r *bootRecord) fromLease(l *lease) {

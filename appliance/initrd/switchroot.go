@@ -30,30 +30,6 @@ func (m *machine) openRoot() error {
 	return mountEtc()
 }
 
-// mountState mounts the state partition on /var, or a tmpfs if the machine runs without a disk.
-func (m *machine) mountState() error {
-	if m.root.state == "" {
-		err := unix.Mount("tmpfs", sysroot+"/var", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755,size=25%")
-		if err != nil {
-			return fmt.Errorf("cannot mount tmpfs on /var: %v", err)
-		}
-		return nil
-	}
-	if err := m.prepareState(); err != nil {
-		return err
-	}
-	// The kernel records the mount source as given, and resize2fs finds the mount by the device's final path.
-	if err := os.Symlink(sysroot+m.root.state, m.root.state); err != nil {
-		return fmt.Errorf("cannot mount the state partition: %v", err)
-	}
-	if err := unix.Mount(
-		m.root.state, sysroot+"/var", "ext4", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOATIME, "commit=5",
-	); err != nil {
-		return fmt.Errorf("cannot mount the state partition %s: %v", m.root.state, err)
-	}
-	return nil
-}
-
 // mountEtc mounts a volatile overlay on the image's /etc and writes the machine's identity into it.
 func mountEtc() error {
 	layers := sysroot + "/run/roost/etc"
