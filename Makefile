@@ -18,7 +18,7 @@ export GOFLAGS := $(sort $(shell go env GOFLAGS) -trimpath)
 ROOT := test/sudo
 # The emulator that host may unpack there comes before this computer's own.
 export PATH := $(CURDIR)/out:$(PATH)
-HOST := qemu-system-x86 qemu-utils ovmf systemd systemd-boot-efi erofs-utils cryptsetup-bin sbsigntool gdisk dosfstools mtools efitools e2fsprogs xfsprogs iproute2 nftables dnsmasq-base xorriso xz-utils zstd gpgv dbus openssl uidmap ipxe mmdebstrap
+HOST := qemu-system-x86 qemu-utils ovmf swtpm systemd systemd-boot-efi erofs-utils cryptsetup-bin sbsigntool gdisk dosfstools mtools efitools e2fsprogs xfsprogs iproute2 nftables dnsmasq-base xorriso xz-utils zstd gpgv dbus openssl uidmap ipxe mmdebstrap
 
 .PHONY: build help install deb dist run check test soak qualify lint fuzz vulncheck bench docs pictures host programs clean
 .PHONY: analyze compile host-tools test-tools runner

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Kind is the type of a machine.
@@ -42,6 +44,7 @@ type Spec struct {
 	ReadFrom string `json:"readFrom,omitempty"`
 	// Architecture of a VM: empty for amd64, or [Arm64].
 	Architecture string `json:"architecture,omitempty"`
+	TPM          bool   `json:"tpm,omitempty"` // the VM has a TPM 2.0, which swtpm emulates
 	// legacy firmware instead of UEFI, for machines that only discovery supports
 	BIOS bool `json:"bios,omitempty"`
 	// HTTPBoot disables PXE in the firmware, which then uses UEFI HTTP boot.
@@ -227,6 +230,14 @@ func (m *Machine) Running() bool {
 }
 
 func (m *Machine) pid() int { return readPID(m.pidPath(), m.dir) }
+
+// CPUTime returns the time that the emulator of a running VM has used. Unlike the elapsed time, it depends little on
+// the other load of this computer.
+func (m *Machine) CPUTime() (time.Duration, error) {
+	var used unix.Timespec
+	err := unix.ClockGettime(int32(^m.pid()<<3|2), &used) // see clock_getcpuclockid(3)
+	return time.Duration(used.Nano()), err
+}
 
 // PowerOff cuts the power without a shutdown, and waits until the machine's process has exited.
 func (m *Machine) PowerOff() error {

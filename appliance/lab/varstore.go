@@ -86,7 +86,33 @@ func addVariables(template []byte, vars []variable) ([]byte, error) {
 	if !bytes.Equal(out[start:start+variableHeaderSize], bytes.Repeat([]byte{0xff}, variableHeaderSize)) {
 		return nil, errors.New("cannot use the firmware's variable store: it already has variables")
 	}
-	at := start
+	return appendVariables(out, start, end, vars)
+}
+
+// setVariable replaces a variable in a store that the firmware has used. change gets its data, or nil.
+func setVariable(store []byte, v variable, change func([]byte) []byte) ([]byte, error) {
+	at, end, err := storeBounds(store)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use the firmware's variable store: %v", err)
+	}
+	empty, err := v.encode()
+	if err != nil {
+		return nil, err
+	}
+	const added, deleted, vendorAt = 0x3f, 0x3c, 44
+	for le := binary.LittleEndian; at+variableHeaderSize <= end && le.Uint16(store[at:]) == 0x55aa; {
+		data := min(end, at+variableHeaderSize+int(le.Uint32(store[at+36:])))
+		next := min(end, data+int(le.Uint32(store[at+40:])))
+		if store[at+2] == added && bytes.Equal(store[at+vendorAt:data], empty[vendorAt:]) {
+			store[at+2], v.data = deleted, bytes.Clone(store[data:next])
+		}
+		at = (next + 3) &^ 3
+	}
+	v.data = change(v.data)
+	return appendVariables(store, at, end, []variable{v})
+}
+
+func appendVariables(out []byte, at, end int, vars []variable) ([]byte, error) {
 	for _, v := range vars {
 		b, err := v.encode()
 		if err != nil {

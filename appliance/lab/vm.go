@@ -118,8 +118,12 @@ func (m vm) launch(ctx context.Context, more ...string) error {
 		return fmt.Errorf("cannot power on %s: %v", m.Name, err)
 	}
 	defer log.Close()
+	tpm, err := m.startTPM(ctx)
+	if err != nil {
+		return err
+	}
 	err = m.lab.network.do(func() error {
-		cmd := exec.CommandContext(ctx, p.emulator, append(m.arguments(p), more...)...)
+		cmd := exec.CommandContext(ctx, p.emulator, slices.Concat(m.arguments(p), tpm, more)...)
 		cmd.Env = append(os.Environ(), clock...)
 		cmd.Stdout, cmd.Stderr = log, log
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -292,7 +296,7 @@ func (m vm) shutdown(ctx context.Context) error {
 	return m.control(ctx, qmpCommand{name: "system_powerdown"})
 }
 
-func (m vm) cleanUp() error { return nil }
+func (m vm) cleanUp() error { return m.stopTPM() }
 
 func (m vm) control(ctx context.Context, commands ...qmpCommand) error {
 	q, err := dialQMP(ctx, m.controlPath())

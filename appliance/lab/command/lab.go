@@ -51,7 +51,7 @@ func Lab() *cobra.Command {
 	c := cli.Noun("lab",
 		"Run a virtual site on this computer, in VMs or containers on a private network",
 		up(&name), status(open), console(open), power(open), cable(open), execCommand(open), emulatorCommand(), down)
-	c.AddCommand(switchCommand(open), diskCommand(open), delayCommand(open))
+	c.AddCommand(switchCommand(open), diskCommand(open), delayCommand(open), firmware(open))
 	c.AddCommand(bmc(open), addCommand(open), ejectCommand(open), insertCommand(open))
 	c.AddCommand(hubCommand(&name))
 	c.PersistentFlags().StringVar(&name, "name", defaultName, "name of the lab")
@@ -219,6 +219,7 @@ func exitError(err error) error {
 
 // upOptions are the flags of roost lab up.
 type upOptions struct {
+	tpm            bool
 	count          int
 	secondNetwork  bool
 	diskFaults     bool
@@ -258,6 +259,7 @@ func up(name *string) *cobra.Command {
 		"give each disk of the new containers its own file system, for roost lab disk; needs mkfs.ext4")
 	c.Flags().BoolVar(&w.dhcp, "dhcp", false,
 		"run an ordinary DHCP server (dnsmasq) for roost lab add, and create no machines")
+	c.Flags().BoolVar(&w.tpm, "tpm", false, "give the new VMs a TPM; with --keys, their disks are then encrypted")
 	c.Flags().BoolVar(&w.arm64, "arm64", false, "make the new VMs emulated Arm machines")
 	c.Flags().Int64Var(&w.memory, "memory", 2048, "memory of each machine in MiB")
 	c.Flags().Int64Var(&w.disk, "disk", 32, "disk of each machine in GiB (sparse)")
@@ -345,7 +347,7 @@ func (w *upOptions) createMachines(c *cobra.Command, config lab.Config, r *depot
 
 // spec returns the specification of each machine, and how it runs.
 func (w *upOptions) spec(ctx context.Context, l *lab.Lab, r *depot.Release) (spec lab.Spec, how string, err error) {
-	spec = lab.Spec{Memory: w.memory << 20, Disk: w.disk << 30, DiskFaults: w.diskFaults}
+	spec = lab.Spec{Memory: w.memory << 20, Disk: w.disk << 30, DiskFaults: w.diskFaults, TPM: w.tpm}
 	if w.secondNetwork {
 		spec.ExtraNICs, spec.ExtraBridge = 1, lab.SecondBridge
 	}

@@ -37,6 +37,7 @@ func addCommand(open opener) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&spec.Medium, "medium", "", "`file` with the ISO image")
 	f.StringVar(&spec.MediumKind, "drive", lab.USBStick, "how a VM gets the medium: usb, usb-cd or sata-cd")
+	f.BoolVar(&spec.TPM, "tpm", false, "give a VM a TPM")
 	f.BoolVar(&spec.MediumFirst, "medium-first", false, "make a VM's firmware always prefer the medium to the disk")
 	f.StringVar((*string)(&spec.Kind), "kind", string(lab.VirtualMachine), "kind of machine: vm or container")
 	memory, disk := f.Int64("memory", 2048, "memory in MiB"), f.Int64("disk", 32, "disk in GiB (sparse)")
