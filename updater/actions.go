@@ -246,6 +246,9 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 			err = carryAddons(ctx, esp, s, source.Release.Addons)
 		}
 		if err == nil {
+			err = u.prepareEncryption(ctx, esp, s.Target.Installed)
+		}
+		if err == nil {
 			err = esp.Arm(ctx, ukiOf(s.Target.Installed), tries, func(context.Context) (io.ReadCloser, error) {
 				return io.NopCloser(uki), missing
 			})
@@ -335,7 +338,12 @@ func (u *Updater) markBad(ctx context.Context, s State) error {
 
 // checkFallback verifies the fallback release of a requested rollback, while the working release is still running.
 func (u *Updater) checkFallback(ctx context.Context, s State) error {
-	err := u.Boot.Use(ctx, func(esp boot.ESP) error { return esp.Intact(ukiOf(*s.From)) })
+	err := u.Boot.Use(ctx, func(esp boot.ESP) error {
+		if err := esp.Intact(ukiOf(*s.From)); err != nil {
+			return err
+		}
+		return u.prepareEncryption(ctx, esp, *s.From)
+	})
 	if err != nil || s.From.RootHash == s.Target.RootHash {
 		return err
 	}

@@ -153,6 +153,11 @@ func (r addonRound) prepare(ctx context.Context) (status AddonStatus, err error)
 	if have.Equal(want) || status.Failure != nil {
 		return status, r.esp.EndAddonTrial(ctx, r.uki)
 	}
+	if r.Encryption != nil {
+		if err := r.Encryption.Prepare(ctx, r.Signers, argumentsOf(want)); err != nil {
+			return status, err
+		}
+	}
 	err = r.esp.ArmAddons(ctx, r.uki, want)
 	status.Pending = err == nil
 	return status, err

@@ -116,6 +116,7 @@ type Updater struct {
 	Loaders *Loaders
 	// Accept, if set, returns why a release with this declaration cannot run on the host, or nil.
 	Accept func(d *images.Declaration, rollback bool) error
+	Encryption Encryption // may be nil
 	// BeforeFirmwareChange, if set, must succeed before a change to what the firmware measures into PCR 7 or 14, so
 	// that the next boot can still unseal the state partition.
 	BeforeFirmwareChange func(ctx context.Context, reason string) error
@@ -256,7 +257,8 @@ func (u *Updater) request(ctx context.Context, r Request) error {
 	defer source.close()
 	machine, err := u.machine(ctx)
 	if err == nil && !u.Status().Phase.Busy() {
-		err = cmp.Or(u.accept(source.Release.Declaration, false), u.checkSignerOf(ctx, source))
+		err = cmp.Or(u.accept(source.Release.Declaration, false), u.checkSignerOf(ctx, source),
+			u.acceptEncryption(source.Release.Signers))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot update to %s: %w", reference, err)
@@ -275,7 +277,8 @@ func (u *Updater) Rollback(ctx context.Context) error {
 	machine, err := u.machine(ctx)
 	if err == nil && machine.Fallback != nil && !u.Status().Phase.Busy() {
 		err = cmp.Or(u.accept(machine.Fallback.Declaration, true),
-			u.checkSigner(signerOf(machine.Fallback.Signers), nil))
+			u.checkSigner(signerOf(machine.Fallback.Signers), nil),
+			u.acceptEncryption(machine.Fallback.Signers))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot roll back: %w", err)

@@ -143,6 +143,11 @@ func (i *Installer) makeState(ctx context.Context, r Request, table *disk.Table)
 		return err
 	}
 	files := append([]File{{Path: "lib/roost/slots.json", Mode: 0o600, Data: append(record, '\n')}}, r.Files...)
+	// An earlier installation may have left a LUKS header, or the mark of an interrupted conversion.
+	err = errors.Join(i.zero(state.Offset, margin), i.zero(state.Offset+state.Size-disk.StateTail, margin))
+	if err := errors.Join(err, i.Device.Sync()); err != nil {
+		return err
+	}
 	if err := i.Formatter.Format(ctx, i.Path, state.Offset, state.Size-disk.StateTail, files); err != nil {
 		return err
 	}

@@ -60,8 +60,9 @@ func (v Volume) run(ctx context.Context, inputs []string, program string, args .
 		command.ExtraFiles = append(command.ExtraFiles, f)
 	}
 	var stderr bytes.Buffer
-	command.Stdin, command.Stderr = strings.NewReader(""), &stderr               // the initrd has no /dev/null at this time
-	command.SysProcAttr, command.Dir = &unix.SysProcAttr{Chroot: v.Root}, "/run" // for the header of a conversion
+	command.Stdin, command.Stderr = strings.NewReader(""),
+		&stderr // the initrd has no /dev/null at this time
+	command.SysProcAttr, command.Dir = &unix.SysProcAttr{Chroot: v.Root}, "/run" // for temporary files
 	command.Env = append([]string{"PATH=/usr/sbin:/usr/bin", "LC_ALL=C", "TSS2_LOG=all+none"}, v.Env...)
 	command.Cancel = func() error { return command.Process.Signal(unix.SIGTERM) } // a device may be suspended
 	out, err := command.Output()
@@ -169,7 +170,8 @@ func (v Volume) AddKey(ctx context.Context, key, next string) error {
 	if !errors.Is(err, ErrWrongKey) {
 		return err
 	}
-	return v.withKey(ctx, []string{key, next}, slices.Concat(keyOptions(), []string{"luksAddKey", v.Device, input(1)})...)
+	return v.withKey(ctx, []string{key, next},
+		slices.Concat(keyOptions(), []string{"luksAddKey", v.Device, input(1)})...)
 }
 
 // RemoveKey wipes the slot of a key, if it has one.

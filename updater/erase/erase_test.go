@@ -1,0 +1,51 @@
+package erase
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"roost/images/disk"
+	"roost/updater/luks"
+)
+
+func TestDisk(t *testing.T) {
+	const size = luks.HeaderSize + 1<<20
+	for encrypted, remains := range map[bool]int{false: 0, true: 1 << 20} {
+		path := filepath.Join(t.TempDir(), "disk")
+		err := errors.Join(os.WriteFile(path, bytes.Repeat([]byte{1}, size), 0o600),
+			Disk(path, encrypted, func(_, _ int64) {
+				if now, _ := os.ReadFile(path); now[0] != 1 {
+					t.Error("the label was erased before the data")
+				}
+			}))
+		if got, _ := os.ReadFile(path); err != nil || len(bytes.TrimLeft(got, "\x00")) != remains {
+			t.Errorf("encrypted %v: want %d bytes to remain: %v", encrypted, remains, err)
+		}
+	}
+}
+
+func TestSystem(t *testing.T) {
+	layout := disk.Layout{ESP: 1 << 20, Slot: 1 << 20, Verity: 1 << 20}
+	size, path := layout.MinSize(), filepath.Join(t.TempDir(), "disk")
+	table, err := layout.Table(size, 512, []byte("seed"))
+	f, failed := os.Create(path)
+	if err := errors.Join(err, failed); err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	state, _ := table.Find(disk.State)
+	_, err = f.WriteAt(bytes.Repeat([]byte{1}, int(state.Size)), state.Offset)
+	err = errors.Join(err, f.Truncate(size), table.Write(f, size), System(path, false, func(_, _ int64) {
+		now, _ := os.ReadFile(path)
+		_, err := disk.Read(f, size)
+		if errors.Join(err, os.WriteFile(path+"7", now[state.Offset:][:block], 0o600)) != nil || !Begun(path+"7") {
+			t.Error("the erasure would not continue after a power cut")
+		}
+	}))
+	if got, _ := os.ReadFile(path); err != nil || len(bytes.Trim(got, "\x00")) > 0 {
+		t.Errorf("the disk is not blank: %v", err)
+	}
+}
