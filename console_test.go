@@ -64,7 +64,7 @@ var verbsNotInConsole = map[string]string{
 	"release diff": unsigned, "release vulnerabilities": unsigned,
 
 	"console": credentials, "operator renew": credentials, "ceph access": credentials,
-	"kubernetes kubeconfig": credentials, "openstack credentials": credentials,
+	"kubernetes kubeconfig": credentials, "openstack credentials": credentials, "host recovery-key": credentials,
 
 	"hub": atHub, "fleet": atHub, "campaign": atHub, "site forward": local, "site join": signs, "site order": signs,
 	"site report": files,
@@ -83,7 +83,7 @@ var routesNotInConsole = map[string]string{
 	"POST /v1/components/{}/access": credentials, "POST /v1/operator/certificate": credentials,
 	"POST /v1/operator/ticket": credentials, "PUT /v1/site/authorities/{}": rootKey,
 	"PUT /v1/site/certificate": ownTLS, "DELETE /v1/site/certificate": ownTLS,
-	"PUT /v1/vm-images/{}/file": files,
+	"PUT /v1/vm-images/{}/file": files, "POST /v1/hosts/{}/recovery-keys": credentials,
 
 	"POST /v1/release-keys": rootKey,
 

@@ -33,6 +33,7 @@ var routeClasses = map[string]pathClasses{
 			"leaveFleet":                  "site leave --yes",
 			"moveToFleet":                 "site join --force", // to withdraw reach or people; otherwise it is a trial
 			"reinstallHost":               "host reinstall --force",
+			"resetHost":                   "host reset --force",
 			"shutDownHost":                "host shutdown --force",
 			"shutDownSite":                "site shutdown --force",
 			"switchPower":                 "host power --force",
@@ -52,6 +53,7 @@ var routeClasses = map[string]pathClasses{
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
 			claimVMs moveDisksOfHost retireSharedCredentials rotateCredentials rotateSecrets dismissSecretExposures
 			deleteRegistryImage addVMImage removeVMImage writeVMImage revokeReleaseKey trustReleaseKey
+			changeEncryptionOfHost readRecoveryKeysOfHost recoverHost storeRecoveryKeys
 			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM
 			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups

@@ -43,5 +43,5 @@ type WaitingMachine struct {
 	Source string    `json:"source"`           // IP address from which it connects
 	Since  time.Time `json:"since"`            // start of its wait
 
-	Sealed string `json:"sealed,omitempty"` // name of the site's host that it claims to be; it waits for its recovery key
+	Sealed string `json:"sealed,omitempty"` // name of the host whose recovery key it waits for
 }

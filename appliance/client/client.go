@@ -164,6 +164,9 @@ func verifyPin(pin images.Digest) func(tls.ConnectionState) error {
 // verify checks a controller's chain against the roots and ignores validity dates. A site that was off for years, or
 // whose controller has no clock battery, must stay reachable for the operators and hosts that can correct it.
 func verify(chain, roots []*x509.Certificate) error {
+	if len(chain) == 1 && chain[0].Subject.CommonName == "waiting machine" { // frozen: see package setup
+		return errors.New("the machine waits for its recovery key, or for an installation; see roost host recover")
+	}
 	return certificate.Verify(chain, roots, x509.ExtKeyUsageServerAuth, ServerName)
 }
 

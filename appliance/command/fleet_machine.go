@@ -14,7 +14,7 @@ import (
 func fleetMachinesCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "machines",
-		Short: "List the machines that wait at the hub for an installation",
+		Short: "List the machines that wait at the hub for an installation or a recovery key",
 		Long: "List the machines that have booted a medium of the fleet. Anyone who reaches the hub can add an entry, so " +
 			"take a fingerprint from the machine's screen, and use this list only for its spelling.",
 		Args: cli.Exact(0),
@@ -28,7 +28,9 @@ func fleetMachinesCommand() *cobra.Command {
 		t := cli.Table{Head: []string{"MEDIUM", "FINGERPRINT", "MODEL", "SERIAL", "FROM", "SINCE"}, Value: machines}
 		for _, m := range machines {
 			medium := cmp.Or(m.Site, "(spare)")
-			if m.Spent {
+			if m.Sealed != "" {
+				medium += " (" + m.Sealed + " is sealed)"
+			} else if m.Spent {
 				medium += " (spent)"
 			}
 			t.Rows = append(t.Rows, []string{medium, m.Fingerprint, dash(m.Model), dash(m.Serial), m.Source,

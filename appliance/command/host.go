@@ -20,9 +20,10 @@ func Host() *cobra.Command {
 	cli.Group(c, "Monitor", hostListCommand(), hostShowCommand(), hostHealthCommand(), hostTopCommand(),
 		hostLogsCommand(), hostFirewallCommand())
 	cli.Group(c, "Set up and remove", hostApproveCommand(), hostConfigCommand(), hostReinstallCommand(),
-		hostForgetCommand())
-	cli.Group(c, "Maintain", hostLockCommand(), hostUnlockCommand(), hostRestartCommand(), hostShutdownCommand(),
-		hostRollbackCommand(), hostClearCommand())
+		hostForgetCommand(), hostResetCommand())
+	cli.Group(c, "Maintain", hostLockCommand(), hostUnlockCommand(), withFirmwareFlag(hostRestartCommand()),
+		withFirmwareFlag(hostShutdownCommand()), hostRollbackCommand(), hostClearCommand())
+	cli.Group(c, "Encryption", hostEncryptCommand(), hostRecoverCommand(), hostRecoveryKeyCommand())
 	cli.Group(c, "Power and fencing", hostBMCCommand(), hostPowerCommand(), hostFenceCommand())
 	cli.Group(c, "Hardware", hostCPUsCommand(), hostMemoryCommand(), hostDisksCommand(), hostInterfacesCommand(),
 		hostLinksCommand(), hostDevicesCommand(), hostSensorsCommand())

@@ -191,6 +191,9 @@ func describeMachine(m *setup.Machine, key string) string {
 func describeAssignment(m *setup.Machine, a *api.Assignment) string {
 	text := fmt.Sprintf("It becomes %s of site %s, at %s. Disk %s will be erased.\n", a.Name, a.Site,
 		a.Controllers[0], cli.Printable(a.Disk))
+	if f := m.Enrollment.Inventory.Firmware; a.Config.EncryptsDisks() && (f.TPM != "2" || f.SecureBoot != "enabled") {
+		text += "Warning: The disk cannot be encrypted, because that needs a TPM 2.0 and Secure Boot.\n"
+	}
 	if a.Config.Ceph != nil {
 		for _, d := range a.Config.Ceph.On(a.Name) {
 			if m.Disk(d.Path) == nil {

@@ -240,7 +240,7 @@ func fillSite(file *trust.SiteFile, address, gateway string) (netip.Prefix, erro
 	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), 7443).String()
 	file.Config.Schema, file.Config.NetworkDefaults = 1, spec.NetplanDefaults
 	file.Config.Firewall = &spec.Firewall{Mode: spec.FirewallEnforce}
-	file.Config.Hostname = file.First.Name
+	file.Config.Hostname, file.Config.DiskEncryption = file.First.Name, spec.EncryptionAuto
 	if file.First.MAC == "" {
 		file.First.Address, file.First.Gateway = prefix.String(), gateway
 		if file.Config.PXE != "off" || file.Config.Range != "" {

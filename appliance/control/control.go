@@ -53,6 +53,7 @@ import (
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
+	"roost/appliance/manager/host/encryption"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
 	"roost/appliance/manager/service/fence"
@@ -141,6 +142,7 @@ type Control struct {
 	messages    *notify.Manager
 	fences      *fence.Manager
 	bmcs        *bmc.Manager
+	disks       *encryption.Manager
 	server      *server.Server
 	roster      *bootPolicy
 	mirror      *software.Mirror // nil on a seed
@@ -311,6 +313,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addVMs()
 	c.addDataBackups()
 	c.addRepairs()
+	c.addDiskEncryption()
 	c.addSecretRotations()
 	c.addRegistry()
 	c.addVerification()
@@ -403,7 +406,8 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Host:     c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}), Packages: c.releases.Packages, Firewall: c.firewall,
-		BMCs: c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage, Repairs: c.repairs,
+		Encryption: c.disks,
+		BMCs:       c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage, Repairs: c.repairs,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,

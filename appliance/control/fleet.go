@@ -122,6 +122,9 @@ func (c *Control) storeUplink(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := c.storeCharter(r); err != nil {
+		c.config.Log.Warn("cannot store the hub's address for a recovery", "error", err)
+	}
 	path := filepath.Join(c.config.Dir, membershipKind)
 	if r == nil || r.Offline || ignored {
 		return os.RemoveAll(path)

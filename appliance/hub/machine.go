@@ -49,7 +49,7 @@ func (h *Hub) machineRoutes() []*route {
 		stream(http.MethodPost, "/v1/machines/{machine}/calls", admin, "callMachine", mediaBytes, h.callMachine).
 			takes(mediaBytes).audited("call machine").allGroups().withKey(),
 		on(http.MethodPut, "/v1/link/machine", anyone, "announceMachine", h.announceMachine).
-			reads("root", "proof", "model", "serial"),
+			reads("root", "proof", "model", "serial", "sealed"),
 		stream(http.MethodPost, "/v1/link/machine/calls", anyone, "awaitCall", mediaBytes, h.awaitCall).
 			takes(mediaBytes),
 	}
@@ -62,6 +62,7 @@ func (h *Hub) announceMachine(c *call, _ *nothing) (out api.WaitingMachine, err 
 	next := machine{seen: h.config.Now(), idle: make(chan net.Conn, 1)}
 	next.Key, next.Fingerprint, next.Since = c.peer.key, setup.Fingerprint(c.peer.key), next.seen
 	next.Model, next.Serial = api.Sanitize(c.query("model"), maxName), api.Sanitize(c.query("serial"), maxName)
+	next.Sealed = api.Sanitize(c.query("sealed"), maxName)
 	next.Source, _, _ = net.SplitHostPort(c.request.RemoteAddr)
 	proof, _ := base64.RawURLEncoding.DecodeString(c.query("proof"))
 	if next.site = h.sites[c.query("root")]; next.site != nil {

@@ -24,6 +24,7 @@ parameters:
   proof: {description: "Signature of the medium's one-time key on the machine's key, in base64url."}
   model: {description: Vendor and product of the machine.}
   serial: {description: Serial number of the machine.}
+  sealed: {description: "Name of the host, if the machine waits for its recovery key."}
   digest: {description: "SHA-256 of the backup, hexadecimal."}
   select: {description: "Selector of sites, such as `group=shops,region=north`."}
   after: {description: The field `next` of the previous page.}

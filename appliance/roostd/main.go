@@ -9,6 +9,7 @@
 //	roostd kernel         load the configured modules and set the sysctls
 //	roostd devices        create the configured virtual functions and bind their drivers
 //	roostd grow           extend the state partition to the end of the disk
+//	roostd encrypt        encrypt the data of a state partition whose conversion has begun
 //	roostd gate           run the health gates of the running release once and print the results
 //	roostd latency        measure the scheduling latency for roost site verify
 //	roostd address        hold the address of a service group's instance
@@ -41,7 +42,7 @@ import (
 )
 
 const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | " +
-	"latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms"
+	"encrypt | latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms"
 
 func main() {
 	if filepath.Base(os.Args[0]) == "roost" {
@@ -105,6 +106,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = daemon.Devices(ctx)
 	case "grow":
 		err = daemon.Grow(ctx, "/", log)
+	case "encrypt":
+		err = daemon.Encrypt(ctx)
 	case "gate":
 		err = daemon.PrintGates(ctx, stdout)
 	case "latency":

@@ -247,6 +247,32 @@ operations:
     description: >-
       Removes a host at once, or with `drain` after its workloads, data and roles have moved to other hosts. An unlock
       cancels a drain. The site's status lists the progress. With `dryRun`, only the prechecks run.
+  resetHost:
+    tag: Hosts
+    summary: Remove a host and erase its disks
+    description: >-
+      Drains and forgets a host, which then erases its disks and powers off. An unlock cancels this until the host is
+      forgotten. With `dryRun`, only the prechecks run.
+  changeEncryptionOfHost:
+    tag: Hosts
+    summary: Encrypt a host, or change its key slots
+    description: >-
+      The request is complete when the host's `encryption.done` has its ID. A conversion begins with the host's next
+      boot, and cannot be undone.
+  recoverHost:
+    tag: Hosts
+    summary: Send a sealed host its recovery key
+    description: >-
+      The active controller connects to the host, verifies its recovery identity, and sends the key. A stolen disk has
+      the same identity, so never automate this.
+  readRecoveryKeysOfHost:
+    tag: Hosts
+    summary: Read the recovery keys of a host
+    description: Returns the passphrases of its state partition, and records that in the audit log.
+  storeRecoveryKeys:
+    tag: Node
+    summary: Store the calling host's recovery keys
+    description: A host does this before it uses a new key, and again each hour.
 
   showConfigurationOfSite:
     tag: Configuration

@@ -58,6 +58,7 @@ import (
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
+	"roost/appliance/manager/host/encryption"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
@@ -92,6 +93,7 @@ type Config struct {
 	Workloads  *workload.Manager
 	VMs        *vm.Manager
 	Repairs    *repair.Manager
+	Encryption *encryption.Manager
 	Images     *registry.Registry // nil on a seed
 	VMImages   *vmimage.Manager
 	Data       *data.Manager

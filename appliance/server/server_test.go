@@ -30,6 +30,7 @@ import (
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
+	"roost/appliance/manager/host/encryption"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/verify"
@@ -125,8 +126,9 @@ func newOffice(t *testing.T) *office {
 		Messages: notify.New(notify.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 
-		Firewall:  firewall.New(s),
-		Workloads: workload.New(s), Repairs: repair.New(s), VMs: vm.New(vm.Config{Store: s}),
+		Firewall:   firewall.New(s),
+		Encryption: &encryption.Manager{Store: s},
+		Workloads:  workload.New(s), Repairs: repair.New(s), VMs: vm.New(vm.Config{Store: s}),
 		VMImages: vmimage.New(vmimage.Config{
 			Importer: &vmimage.Importer{Dir: t.TempDir()},
 			Connect: func(context.Context) (*vmimage.Cloud, error) {

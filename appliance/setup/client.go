@@ -66,7 +66,7 @@ func Dial(ctx context.Context, dial func(context.Context) (net.Conn, error), key
 func checkServer(state tls.ConnectionState, want string) error {
 	switch key := keyOf(state.PeerCertificates); {
 	case key == "" || state.PeerCertificates[0].Subject.CommonName != commonName:
-		return errors.New("a server responds that does not wait for an installation")
+		return errors.New("a server responds that does not wait for an installation or a recovery key")
 	case want != "" && key != want:
 		return errors.New("a machine with another fingerprint responds")
 	}

@@ -83,6 +83,9 @@ func (h *HubLink) session(ctx context.Context, calls *link.Listener) error {
 		"proof": {base64.RawURLEncoding.EncodeToString(s.config.Settings.Proof(s.public))},
 		"root":  {s.config.Settings.Pin().Hex()},
 	}
+	if s.config.Sealed != nil {
+		query.Set("sealed", s.config.Sealed.Name)
+	}
 	for {
 		var record api.WaitingMachine
 		if err := hub.Do(ctx, http.MethodPut, "/v1/link/machine?"+query.Encode(), nil, &record); err != nil {

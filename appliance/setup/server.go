@@ -39,6 +39,11 @@ type ServerConfig struct {
 	Pins     []images.Digest   // the roots that the image trusts; empty: any
 	// Describe returns the machine. The server adds its keys.
 	Describe func(context.Context) (*Machine, error)
+
+	// Sealed, if set, makes this the server of a host that waits for its recovery key. It installs nothing, and Key is
+	// the host's recovery identity.
+	Sealed *api.SealedHost
+	Unseal func(ctx context.Context, keys []string) error
 }
 
 // Server is a machine's side of the exchange. It passes each accepted request to [Server.Jobs].
@@ -131,14 +136,18 @@ func (s *Server) Withdraw() bool {
 // Serve serves the connections of a listener until ctx ends.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) {
 	mux := http.NewServeMux()
-	for pattern, handle := range map[string]func(*http.Request) (any, error){
+	routes, authorize, verb := map[string]func(*http.Request) (any, error){
 		"GET " + machinePath:      s.describe,
 		"PUT " + installationPath: s.accept,
 		"GET " + installationPath: func(*http.Request) (any, error) { status, _ := s.Status(); return status, nil },
-	} {
+	}, s.authorize, "roost site install"
+	if s.config.Sealed != nil { // only the recovery key counts, because the settings are not authenticated
+		routes, authorize, verb = s.sealedRoutes(), func(*http.Request) error { return nil }, "roost host recover"
+	}
+	for pattern, handle := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			var out any
-			err := s.authorize(r)
+			err := authorize(r)
 			if err == nil {
 				out, err = handle(r)
 			}
@@ -150,7 +159,9 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) {
 		})
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "This machine waits for roost site install.", http.StatusNotFound)
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusNotFound)
+		json.NewEncoder(w).Encode(api.NotFound.Errorf("cannot use the machine: it waits for %s", verb))
 	})
 	server := &http.Server{
 		Handler: mux, ReadHeaderTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 8 << 10,

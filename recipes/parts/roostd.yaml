@@ -24,6 +24,11 @@ files:
   - path: /usr/lib/udev/rules.d/70-roost-megaraid.rules
     content: |
       ACTION=="add", SUBSYSTEM=="scsi_host", ATTR{proc_name}=="megaraid_sas", TEST=="/usr/sbin/smartctl", RUN+="/usr/sbin/smartctl --scan"
+  # The initrd opens the encrypted state without udev. systemd would unmount /var if it saw that device come and go,
+  # as it seems to during a conversion.
+  - path: /usr/lib/udev/rules.d/56-roost-state.rules
+    content: |
+      SUBSYSTEM=="block", ATTR{dm/name}=="roost-state*", ENV{DM_UDEV_DISABLE_DISK_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}="1", ENV{SYSTEMD_READY}="0", OPTIONS:="nowatch"
   # roost alarm, for operators and scripts on a host
   - {path: /usr/bin/roost, link: roostd}
   # Applies during a trial boot, because a daemon that crashes at every start cannot end the trial itself. The host
@@ -373,6 +378,34 @@ units:
       User=systemd-timesync
       ExecStart=/usr/bin/touch /var/lib/systemd/timesync/clock
       LogLevelMax=notice
+    # Encrypts the state partition while it is in use. If cryptsetup were killed, part of /var would stay suspended.
+    roost-encrypt.service: |
+      [Unit]
+      Description=Encrypt the state partition
+      StartLimitIntervalSec=0
+      [Service]
+      ExecStart=/usr/bin/roostd encrypt
+      KillMode=mixed
+      OOMScoreAdjust=-1000
+      NoNewPrivileges=yes
+      IPAddressDeny=any
+      CapabilityBoundingSet=CAP_SYS_ADMIN CAP_IPC_LOCK CAP_MKNOD CAP_SYS_NICE
+      SystemCallArchitectures=native
+    # Continues the boot of a sealed host after its recovery key has opened the state partition. It mounts what the
+    # initrd would have, and systemd restarts in /run/nextroot.
+    roost-resume.service: |
+      [Unit]
+      Description=Start the host with its recovered state
+      SuccessAction=soft-reboot
+      FailureAction=reboot
+      [Service]
+      Type=oneshot
+      ExecStart=/bin/sh -c 'e2fsck -p $$0; [ $$? -lt 4 ] || e2fsck -f -y $$0; [ $$? -lt 4 ]' /dev/mapper/roost-state
+      ExecStart=mkdir -p /run/nextroot /run/roost/resumed/upper /run/roost/resumed/work
+      ExecStart=mount --bind --make-private / /run/nextroot
+      ExecStart=mount -t ext4 -o nosuid,nodev,noatime,commit=5 /dev/mapper/roost-state /run/nextroot/var
+      ExecStart=install -m 444 -t /run/roost/resumed/upper /run/nextroot/var/lib/roost/identity/machine-id /run/nextroot/var/lib/roost/identity/hostname
+      ExecStart=mount -t overlay -o nosuid,nodev,lowerdir=/run/nextroot/etc,upperdir=/run/roost/resumed/upper,workdir=/run/roost/resumed/work overlay /run/nextroot/etc
     # roostd waits for it, so the initrd marks the usual case in which there is nothing to grow.
     roost-grow.service: |
       [Unit]

@@ -43,6 +43,9 @@ type Device interface {
 
 // Host runs Ceph on this host.
 type Host struct {
+	// EncryptsAll reports whether all new OSDs are encrypted. It may be nil.
+	EncryptsAll func() bool
+
 	Log     *slog.Logger // may be nil
 	Root    string       // root directory; / outside of tests
 	Machine Machine

@@ -72,7 +72,7 @@ func (b *reconciler) hasKeys(context.Context) error {
 	if err != nil {
 		return err
 	}
-	encrypted := slices.ContainsFunc(b.spec.On(b.node), func(d spec.CephDisk) bool { return d.Encrypt })
+	encrypted := slices.ContainsFunc(b.spec.On(b.node), b.encrypts)
 	for _, o := range records {
 		encrypted = encrypted || o.Encrypted // even if the configuration no longer sets encrypt
 	}

@@ -178,7 +178,7 @@ func (b *reconciler) create(ctx context.Context, d disk) (*osd, error) {
 	}
 	o.Path, o.Size = d.Path, d.found.size
 	if !d.found.is(o) {
-		o.Encrypted = d.Encrypt
+		o.Encrypted = b.encrypts(d.CephDisk)
 	}
 	if err := b.saveRecord(o); err != nil {
 		return nil, err

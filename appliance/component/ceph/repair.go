@@ -89,7 +89,7 @@ func (b *reconciler) brokenDisk(c *cluster, name string) (disk, error) {
 // recreateOSD purges an OSD and erases its disk, on which the steps then create a new one.
 func (b *reconciler) recreateOSD(ctx context.Context, d disk) error {
 	o := d.record
-	if d.Gone || d.Leave || !slices.Contains(b.spec.Disks, d.CephDisk) || o.Encrypted && !d.Encrypt {
+	if d.Gone || d.Leave || !slices.Contains(b.spec.Disks, d.CephDisk) || o.Encrypted && !b.encrypts(d.CephDisk) {
 		return fmt.Errorf("cannot recreate %s: disk %s needs an entry without gone and leave, and with encrypt if "+
 			"it is encrypted; see 'roost site config'", osdName(o.ID), d.Path)
 	}

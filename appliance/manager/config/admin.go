@@ -38,6 +38,9 @@ func adminOnly(have, next *spec.Shared) string {
 	if !have.Firewall.Equal(next.Firewall) {
 		return "firewall"
 	}
+	if have.DiskEncryption != next.DiskEncryption {
+		return "diskEncryption"
+	}
 	for _, name := range have.ChangedSettings(&next.System) {
 		if spec.NeedsAdmin(name) {
 			return name

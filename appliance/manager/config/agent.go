@@ -173,6 +173,13 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 	return a.apply(ctx, next)
 }
 
+// Use applies a configuration without storing it, for a host that has no state.
+func (a *Agent) Use(ctx context.Context, c *spec.Config) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.apply(ctx, c)
+}
+
 // apply applies a configuration to the running machine.
 func (a *Agent) apply(ctx context.Context, c *spec.Config) error {
 	if a.Changed == nil {

@@ -89,7 +89,7 @@ var unknownToFirstRelease = []string{
 	"openstack.networks.*.dhcp",
 	"openstack.flavors.*.devices", "openstack.flavors.*.hugePages", "openstack.flavors.*.dedicated",
 	"ceph.deviceClass", "ceph.poolClasses", "ceph.osdMemory", "ceph.singleCopyWrites",
-	"kubernetes.storeShare",
+	"kubernetes.storeShare", "diskEncryption",
 	"openstack.memoryOverhead",
 	"openstack.images.*.properties",
 	"kubernetes.loadBalancerPool", "kubernetes.nodePortAddresses", "kubernetes.strictIngress",

@@ -68,6 +68,9 @@ func (k *Kernel) NICs() (nics []NIC, err error) {
 
 // siteSubnets returns the subnets of a link that contain a controller.
 func (k *Kernel) siteSubnets(addresses []netlink.Addr, link int) (subnets []netip.Prefix) {
+	if k.Site == nil { // the host is sealed
+		return nil
+	}
 	controllers := k.Site.ControllerAddresses()
 	for _, a := range addresses {
 		subnet, err := netip.ParsePrefix(a.IPNet.String())

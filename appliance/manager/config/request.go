@@ -72,6 +72,7 @@ func replacing(want *spec.Config) hostSource {
 		}
 		wanted.Firewall = keptFirewall(want.Firewall, have.Firewall)
 		wanted.Devices = keptDevices(want.Devices, have.Devices)
+		wanted.DiskEncryption = cmp.Or(want.DiskEncryption, have.DiskEncryption)
 		kept, err := wanted.KeepPasswords(have)
 		if err == nil && same(kept, have) {
 			return have, nil

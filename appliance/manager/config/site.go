@@ -127,6 +127,7 @@ func mergingSite(want *spec.SiteConfig) siteSource {
 		wanted.Firewall = keptFirewall(want.Firewall, have.Config.Firewall)
 		wanted.Services = keptServices(want.Services, have.Config.Services)
 		wanted.Fencing = cmp.Or(want.Fencing, have.Config.Fencing) // earlier clients drop it
+		wanted.DiskEncryption = cmp.Or(want.DiskEncryption, have.Config.DiskEncryption)
 		wanted.Updates = want.Updates.Onto(have.Config.Updates)
 		wanted.AddServicePool()
 		kept, err := wanted.KeepPasswords(have.Config)

@@ -35,6 +35,9 @@ func (a *Agent) requestReadmission(
 	switch {
 	case api.Gone.In(err) || api.NotFound.In(err):
 		// An operator removed the host, or the site's release does not support readmission.
+		if a.Forgotten != nil && api.Gone.In(err) {
+			a.Forgotten()
+		}
 		return refused
 	case err != nil:
 		return err

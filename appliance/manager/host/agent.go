@@ -58,6 +58,8 @@ type Agent struct {
 	// request it.
 	Identity *trust.Identity
 	Config   func() (*spec.Config, error) // returns the committed configuration
+	// Forgotten, if set, is called after each report that the site refuses because an operator has removed the host.
+	Forgotten func()
 
 	reported *api.Inventory
 }

@@ -13,6 +13,10 @@ func updateLock(h *api.Host, r *api.Report) {
 	if h.Lock == nil {
 		return
 	}
+	if armed := h.Lock.Reset && r.ResetArmed; armed != h.Lock.ResetArmed {
+		h.Lock = new(*h.Lock)
+		h.Lock.ResetArmed = armed
+	}
 	if r.Locked == h.Lock.ID {
 		lock := *h.Lock
 		lock.Left = r.Left
@@ -48,6 +52,9 @@ func lockReason(h *api.Host, reason string) string {
 	}
 	if h.Lock.MoveDisks {
 		text = "moving the disks of VMs to Ceph, " + text
+	}
+	if h.Lock.Reset {
+		text = "about to be erased, " + text
 	}
 	if h.Lock.Forget {
 		text = "leaving the site, " + text

@@ -34,6 +34,7 @@ func applyReport(h *api.Host, r *api.Report, now time.Time) *api.Host {
 	next.Software, next.Components, next.Findings = r.Software, r.Components, r.Findings
 	next.Software.Target = h.Software.Remaining(&r.Software) // only the site sets the target
 	updateRestart(&next, r)
+	updateEncryption(&next, r)
 	setStates(&next, r, h.Phase != api.InService)
 	updateLock(&next, r)
 	if r.Inventory != nil {
@@ -151,7 +152,7 @@ func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Durat
 		Schema:          1,
 		Host:            h.ID,
 		HeartbeatMillis: int(interval / time.Millisecond),
-		HostOrders:      api.HostOrders{Restart: h.Restart, Lock: h.Lock},
+		HostOrders:      api.HostOrders{Restart: h.Restart, Lock: h.Lock, Encryption: h.EncryptionRequest},
 		Target:          h.Software.Target,
 	}
 	out.Cleared = slices.Clone(out.Cleared)

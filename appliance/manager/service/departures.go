@@ -90,6 +90,8 @@ func pendingDrain(p *api.Placement, f *facts, h *api.Host) (step, blocker string
 		return "canceling the drain", ""
 	}
 	switch roles := rolesOf(p, f, h.ID); {
+	case h.Lock.Reset && !h.Lock.ResetArmed:
+		step = "passing it the request to erase its disks"
 	case h.Administrative != api.Locked:
 		step = "evicting its workloads"
 		if left := h.Lock.Left; len(left) > 0 && f.now.Sub(h.Lock.Time) > stepTimeout {

@@ -30,7 +30,7 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 		Controller: a.Personality.RunsControlPlane(),
 		InImage:    slices.ContainsFunc(env.image, func(c images.Component) bool { return c.Name == "ceph" }),
 		FreeSpace:  env.machine.FreeSpace, Log: env.log,
-		OpenDisk: env.openDisk, DiskName: env.diskNames(), Now: time.Now,
+		OpenDisk: env.openDisk, DiskName: env.diskNames(), Now: time.Now, EncryptsAll: env.encryptsOSDs,
 		Signatures: func(path string) ([]string, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
 			defer cancel()
@@ -40,6 +40,7 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 	if s := images.Declare(env.image).Of(images.Ceph); s != nil {
 		h.Series = s.Name
 	}
+	env.osds = h.OSDs
 	h.Observe(context.Background()) // for the first heartbeat
 	return h, func(ctx context.Context) error {
 		group, ctx := errgroup.WithContext(ctx)

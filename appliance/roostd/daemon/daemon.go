@@ -66,7 +66,8 @@ type daemon struct {
 	isWitness    atomic.Bool // that unit runs only the store
 	replaced     atomic.Bool // another machine has replaced this controller; set until the next boot
 
-	inUse atomic.Pointer[spec.Config] // the last configuration that was applied
+	inUse atomic.Pointer[spec.Config]        // the last configuration that was applied
+	osds  func(*spec.Ceph) ([]string, error) // UUIDs of this host's OSDs; may be nil
 
 	mu         sync.Mutex // guards the fields below
 	hardware   *api.Inventory
@@ -149,6 +150,12 @@ func (d *daemon) checkAPI(ctx context.Context, site *client.Client) error {
 // runRole runs discovery on an unknown machine, and the agents on an installed host.
 func (d *daemon) runRole(ctx context.Context, id *trust.Identity) error {
 	switch {
+	case d.boot.Reset:
+		d.ready("erasing the disks")
+		return d.reset(ctx)
+	case id == nil && d.boot.Sealed != "":
+		d.ready("waiting for the recovery key")
+		return d.awaitKey(ctx)
 	case id == nil && d.boot.Origin != "disk":
 		d.ready("waiting to enroll in a site")
 		return d.discover(ctx)
@@ -432,8 +439,17 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine, addons) },
 	}
 	agent.Parts = append(agent.Parts, host.Facts(p.updates.Keys.Report)) // after the status of the loader
+	disks, err := d.protectDisks(agent, p, addons)
+	if err != nil {
+		return err
+	}
+	return d.runAgents(ctx, id, slices.Concat(loops, agents, disks))
+}
+
+// runAgents starts the loops of a host, and reports that it is ready.
+func (d *daemon) runAgents(ctx context.Context, id *trust.Identity, loops []func(context.Context) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for _, run := range append(loops, agents...) {
+	for _, run := range loops {
 		group.Go(func() error { return run(ctx) })
 	}
 	status := fmt.Sprintf("%s of site %s", id.Assignment.Name, id.Assignment.Site)

@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 
 	"roost/appliance/linux"
+	"roost/appliance/manager/host/encryption"
 	"roost/images/disk"
+	"roost/updater/luks"
 	"roost/updater/slot"
 )
 
@@ -53,7 +55,18 @@ func grow(ctx context.Context, machine linux.Machine, path string, device slot.D
 	if err := machine.ResizePartition(path, state.Number, state.Offset, state.Size); err != nil {
 		return err
 	}
-	grown, err := machine.GrowExt4(ctx, partition(path, state.Number), state.Size-disk.StateTail)
+	node := partition(path, state.Number)
+	if linux.Exists(filepath.Join(machine.Root, luks.Mapped)) {
+		key, err := encryption.Key(linux.ReadOnly(filepath.Join(machine.Root, linux.StateDir)).Read)
+		if err == nil {
+			err = luks.Volume{Device: node}.Grow(ctx, key)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot grow the state partition: %w", err)
+		}
+		node = luks.Mapped
+	}
+	grown, err := machine.GrowExt4(ctx, node, state.Size-disk.StateTail)
 	if err == nil && grown {
 		log.Info("the state file system grew", "bytes", state.Size-disk.StateTail)
 	}

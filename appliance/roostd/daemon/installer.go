@@ -11,9 +11,12 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/client"
 	"roost/appliance/linux"
+	"roost/appliance/manager/host/encryption"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/software"
+	"roost/images"
 	"roost/updater"
+	"roost/updater/install"
 )
 
 // NewInstaller returns the installer for the machine below root. It puts every file where the daemon expects it at the
@@ -32,6 +35,14 @@ func NewInstaller(
 			}
 			fetcher := &software.Fetcher{Registry: a.Registry, Transport: site.Transport(), Keys: keys}
 			return fetcher.Open(ctx, a.Repository+"@"+string(a.Release))
+		},
+		Formatter: func(a *api.Assignment, r *images.Release, sector int) (install.Formatter, error) {
+			settings, err := recoverySettings(root, a, &a.Config)
+			if err != nil {
+				return nil, err
+			}
+			return encryption.FormatterFor(encryption.ReadMachine(linux.Machine{Root: root}), a, r.Signers, settings,
+				sector)
 		},
 		Backup: fetchBackup,
 		Log:    log,

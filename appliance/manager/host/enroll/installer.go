@@ -38,6 +38,8 @@ type Installer struct {
 	Depot string // OCI layout in /run that becomes a first controller's depot; empty: it starts without releases
 	// Seed returns the seed for a disk; see [install.Request]. If it is nil, a reboot ends an approval.
 	Seed func(disk string) []byte
+	// Formatter selects how the state partition is created, on a disk with that logical sector size.
+	Formatter func(a *api.Assignment, r *images.Release, sector int) (install.Formatter, error)
 }
 
 // Install implements the type [Install].
@@ -95,12 +97,17 @@ func (i *Installer) installDisk(
 	if err != nil {
 		return "", fmt.Errorf("cannot install to %s: %w", a.Disk, err)
 	}
+	sector := i.sector(a.Disk, path)
+	formatter, err := i.Formatter(a, &source.Release, sector)
+	if err != nil {
+		return "", err
+	}
 	device, closer, err := slot.OpenDevice(path)
 	if err != nil {
 		return "", err
 	}
 	installer := &install.Installer{
-		Path: path, Device: device, Sector: i.sector(a.Disk, path), Formatter: install.Ext4{}, Log: i.Log,
+		Path: path, Device: device, Sector: sector, Formatter: formatter, Log: i.Log,
 		Progress: func(stage install.Stage, done, total int64) {
 			if stage == install.StageSlot {
 				progress(done, total)

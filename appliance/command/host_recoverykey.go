@@ -1,0 +1,140 @@
+package command
+
+import (
+	"crypto/ecdsa"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/setup"
+	"roost/appliance/trust"
+)
+
+// rootFlags name the root key of a site: its file, or the key with which the fleet's copy is encrypted.
+type rootFlags struct{ rootKey, recoveryKey string }
+
+func (r *rootFlags) define(c *cobra.Command) {
+	c.Flags().StringVar(&r.rootKey, "root-key", "", "file with the site's root key")
+	c.Flags().StringVar(&r.recoveryKey, "recovery-key", "",
+		"file with the fleet's recovery key, which opens the root key that the fleet keeps")
+	c.MarkFlagsMutuallyExclusive("root-key", "recovery-key")
+}
+
+func (r *rootFlags) given() bool { return r.rootKey != "" || r.recoveryKey != "" }
+
+// context returns the context of the site. The site file next to a root key serves on a computer that has none.
+func (r *rootFlags) context(c *cobra.Command) (*client.Context, error) {
+	name, _ := c.Flags().GetString("site") // it is a global flag
+	own, err := loadContext(c, name)
+	if err != nil && r.rootKey != "" && !strings.HasPrefix(siteName(name), "hub:") {
+		return rootContext(name, r.rootKey)
+	}
+	return own, err
+}
+
+// open returns the verified root key of a site.
+func (r *rootFlags) open(c *cobra.Command, own *client.Context) (*ecdsa.PrivateKey, error) {
+	s := &admittedSite{Admission: &api.Admission{}}
+	if r.rootKey == "" {
+		hub, err := connectHub(c)
+		if err != nil {
+			return nil, err
+		}
+		defer hub.Close()
+		if s, err = findAdmitted(c.Context(), hub, own.Site); err != nil {
+			return nil, err
+		}
+	}
+	s.Name, s.Root = own.Site, own.Root
+	_, key, err := s.openRoot(r.rootKey, r.recoveryKey)
+	return key, err
+}
+
+func hostRecoveryKeyCommand() *cobra.Command {
+	var token, rootKey string
+	c := &cobra.Command{
+		Use: "recovery-key HOST", Short: "Print the recovery key of a host's state partition",
+		Long: "Print the LUKS passphrase of a host's state partition, for a safe or for reading its disk in another " +
+			"computer. The site audits this. With --token, no site is needed.",
+		Example: "  roost host recovery-key worker-0\n" +
+			"  roost host recovery-key worker-0 --token token.json --root-key root.key",
+		Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
+	}
+	format := cli.WideFlag(c)
+	c.Flags().StringVar(&token, "token", "", "file with the output of cryptsetup token export --token-id 31")
+	c.Flags().StringVar(&rootKey, "root-key", "", "file with the site's root key, which decrypts that token")
+	c.MarkFlagsRequiredTogether("token", "root-key")
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		var keys *api.RecoveryKeys
+		var site *client.Client
+		if token != "" {
+			keys, err = openToken(token, rootKey, args[0])
+		} else if site, err = connect(c); err == nil {
+			keys, err = site.RecoveryKeys(c.Context(), args[0])
+		}
+		if err != nil {
+			return err
+		}
+		if *format == "json" || *format == "yaml" {
+			return cli.Table{Value: keys}.Print(c.OutOrStdout(), *format)
+		}
+		fmt.Fprintln(c.ErrOrStderr(), "Fingerprint of the host:", setup.Fingerprint(keys.Identity))
+		_, err = fmt.Fprintln(c.OutOrStdout(), cli.Printable(strings.Join(keys.Keys, "\n")))
+		return err
+	}
+	return c
+}
+
+// readASCII returns the ASCII text in the first megabyte of a file, which may be in UTF-16 or have a byte order mark.
+func readASCII(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, 1<<20))
+	return string(slices.DeleteFunc(text, func(b byte) bool { return b == 0 || b > 127 })), err
+}
+
+func openToken(path, rootKey, name string) (*api.RecoveryKeys, error) {
+	root, _, err := readRootKey(rootKey)
+	if err != nil {
+		return nil, err
+	}
+	text, err := readASCII(path)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the token: %w", err)
+	}
+	var token struct{ Record struct{ Escrow []byte } }
+	if json.Unmarshal([]byte(text), &token) != nil || token.Record.Escrow == nil {
+		return nil, errors.New("cannot read the token: want the output of cryptsetup token export --token-id 31 PARTITION")
+	}
+	escrow, err := trust.OpenEscrow(token.Record.Escrow, root)
+	if err == nil && escrow.Name != name {
+		return nil, fmt.Errorf("cannot use the token: it is that of host %q", escrow.Name)
+	}
+	return &escrow.RecoveryKeys, err
+}
+
+// readRecoveryKeys returns the keys in a file, and nothing else of it.
+func readRecoveryKeys(path string) ([]string, error) {
+	text, err := readASCII(path)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the recovery key: %w", err)
+	}
+	keys := regexp.MustCompile(`\b([a-z]{8}-){7}[a-z]{8}\b`).FindAllString(strings.ToLower(text), 3)
+	if len(keys) == 0 || len(keys) > 2 {
+		return nil, fmt.Errorf("cannot use %s: want the key of one host, eight groups of eight letters with hyphens", path)
+	}
+	return keys, nil
+}
