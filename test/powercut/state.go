@@ -28,7 +28,7 @@ func (r Record) CheckState(ctx context.Context, s State, path string) (updater.P
 }
 
 func (r Record) checkState(ctx context.Context, s State, path string) (updater.Phase, error) {
-	if err := r.extractState(s, path); err != nil {
+	if err := r.ExtractState(s, path); err != nil {
 		return "", err
 	}
 	out, err := exec.CommandContext(ctx, "e2fsck", "-p", path).CombinedOutput()
@@ -56,8 +56,8 @@ func (r Record) checkState(ctx context.Context, s State, path string) (updater.P
 	return state.Phase, nil
 }
 
-// extractState writes the state partition to a sparse file.
-func (r Record) extractState(s State, path string) (err error) {
+// ExtractState writes the state partition to a sparse file.
+func (r Record) ExtractState(s State, path string) (err error) {
 	judge, closeFiles, err := r.open()
 	if err != nil {
 		return err

@@ -44,10 +44,11 @@
   scenarios:
   - {name: demo, tier: run, where: VM,
      packages: [./test/e2e/boot], tests: [TestDemo],
-     shows: "the main job: network boot with Secure Boot, discovery, installation, update, rollback"}
+     shows: "the main job: network boot with Secure Boot, discovery, encrypted installation, update, rollback"}
   - {name: netboot, tier: test, where: VM, limit: 30m,
      packages: [./test/e2e/boot], tests: [TestNetworkBoot],
-     shows: "a VM boots from the network with Secure Boot, is installed as a worker, and boots from its disk"}
+     shows: "a VM boots from the network with Secure Boot, is installed as a worker, and boots from its encrypted
+             disk"}
   - name: vm-site
     tier: qualify
     where: VM
@@ -92,6 +93,14 @@
     - {name: further-host, limit: 45m,
        packages: [./test/e2e/boot], tests: [TestInstallFurtherHost],
        shows: "a VM boots the site's medium from a late USB CD, and joins with the site's newer release"}
+    - {name: tpm, tier: qualify, limit: 75m,
+       packages: [./test/e2e/boot], tests: [TestEncryption],
+       shows: "an encrypted VM boots with add-ons, a TPM in lockout and a planned dbx change; it is recovered after a
+               cleared TPM, without Secure Boot, and in another machine; a substituted state cannot unseal; a reset"}
+    - {name: conversion, tier: qualify, limit: 60m,
+       packages: [./test/e2e/boot], tests: [TestConversion],
+       shows: "a VM is encrypted in place through a reset; 20 replayed power cuts lose no file; the boot time; a new
+               recovery key; a larger disk"}
     - {name: fleet, limit: 60m,
        packages: [./test/e2e/boot], tests: [TestManyMachines],
        shows: "up to eight VMs are discovered at once, and one with BIOS"}
@@ -583,7 +592,8 @@
                cut, and the group's newer release"}
     - {name: install-vm, tier: soak, where: VM, limit: 60m,
        packages: [./test/e2e/boot], tests: [TestInstallThroughHub],
-       shows: "a VM behind NAT is installed from a SATA CD, and replaced by a spare, without a key press"}
+       shows: "a VM behind NAT is installed from a SATA CD, recovered after its TPM is cleared, and replaced by a spare,
+               without a key press"}
     - {name: vm, tier: soak, where: VM, limit: 60m,
        packages: [./test/e2e/site], tests: [TestHubWithVM],
        shows: "a site of one VM: a campaign stops at a release that hangs in three ways, and the site returns"}

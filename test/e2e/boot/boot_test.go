@@ -21,10 +21,11 @@ func TestDemo(t *testing.T) {
 	s.Virtual = true
 	s.BuildEdge("2")
 	s.Step("verify the signature of release 1", s.verify)
-	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", TPM: true})})
 	s.Step("install the first controller, a container", s.InstallController)
 	s.Step("boot a blank virtual machine from the network with Secure Boot, and discover it", s.DiscoverWorker)
 	s.Step("approve it as a worker, and install it", s.InstallWorker)
+	s.Step("its state partition is encrypted, with a key in its TPM", s.awaitEncrypted)
 	s.Step("update both hosts to release 2, the controller last", s.Update)
 	s.Step("roll the worker back to release 1", s.RollBack)
 }
@@ -33,9 +34,10 @@ func TestDemo(t *testing.T) {
 func TestNetworkBoot(t *testing.T) {
 	s := start(t, "netboot")
 	s.BuildEdge()
-	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", TPM: true})})
 	s.InstallPair()
 	s.Step("it has booted from its disk with Secure Boot", s.checkBoot("worker-0", "1", 60))
+	s.Step("its state partition is encrypted, with a key in its TPM", s.awaitEncrypted)
 }
 
 // TestVirtualSite updates a site whose only controller is a virtual machine, and then offers it bad releases. No other

@@ -30,6 +30,7 @@ func TestInstallThroughHub(t *testing.T) {
 	s := &shops{site: start(t, "hub/install-vm")}
 	s.Virtual = true
 	s.installFirst()
+	s.Step("clear its TPM, and recover it through the hub", s.recover)
 	s.Step("replace it by a spare with a stick", s.replace)
 }
 
@@ -69,7 +70,7 @@ func (s *shops) installFirst() {
 		return err
 	})
 	s.Step("boot the medium", func(ctx context.Context) (err error) {
-		spec := lab.Spec{Name: "shop", Medium: "berlin-1.iso", MediumKind: lab.SATACD, DiskKind: "nvme"}
+		spec := lab.Spec{Name: "shop", Medium: "berlin-1.iso", MediumKind: lab.SATACD, DiskKind: "nvme", TPM: true}
 		if s.first, err = s.boot(ctx, s.labs[0], spec, nil); err != nil {
 			return err
 		}
@@ -163,6 +164,20 @@ func (s *shops) installSecond(ctx context.Context) error {
 		return err
 	}
 	return s.check(ctx, "berlin-2", "2")
+}
+
+func (s *shops) recover(ctx context.Context) error {
+	if err := changeFirmware(ctx, s.first.Machine, lab.ClearTPM); err != nil {
+		return err
+	}
+	if err := s.first.shows(ctx, "waits for its recovery key", "Hub +connected"); err != nil {
+		return err
+	}
+	lines := s.block("operate/encryption.md", "Through the hub", "sh")
+	if _, err := s.typeIn(ctx, "y\n", lines...); err != nil {
+		return err
+	}
+	return errors.Join(s.first.shows(ctx, "of site berlin-1 runs"), s.check(ctx, "berlin-1", "1"))
 }
 
 func (s *shops) replace(ctx context.Context) error {
