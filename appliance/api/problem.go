@@ -35,6 +35,8 @@ type Problem struct {
 
 	// URL of the active controller if the kind is misdirected; absent while no controller is active.
 	Controller string `json:"controller,omitempty"`
+	// For a host that is gone: ID of the lock whose drain has completed, if the host must now erase its disks.
+	Reset string `json:"reset,omitempty"`
 }
 
 // Errorf returns a problem of this kind with a formatted detail.

@@ -157,6 +157,10 @@ func withFirmwareFlag(c *cobra.Command) *cobra.Command {
 		}
 		h, err := site.Host(c.Context(), args[0])
 		if err == nil && h.Encryption != nil && h.Encryption.State != api.Unencrypted {
+			force, _ := c.Flags().GetBool("force")
+			if risk := forceRisk(c.Context(), site, h); risk != "" && !force { // only a boot closes the bridge
+				return fmt.Errorf("cannot stop host %s without --force: %s", h.Name, risk)
+			}
 			_, err = requestEncryption(c, &cli.Wait{Timeout: bridgeTimeout}, site, h,
 				api.EncryptionRequest{Action: api.OpenBridge})
 			if err == nil {

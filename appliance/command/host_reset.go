@@ -18,7 +18,7 @@ func hostResetCommand() *cobra.Command {
 		Long: "Erase a host for return or resale. The site first moves its workloads, data and roles to other hosts, and " +
 			"forgets it; until then, roost host unlock cancels the reset. The host then restarts, erases its Ceph " +
 			"disks and its system disk, and powers off. It stays on if a disk fails.\n\n" +
-			"An encrypted disk takes seconds. Any other is overwritten, which can take hours. To press the reset " +
+			"The disks are overwritten with zeros, which can take hours. To press the reset " +
 			"button of a machine, see roost host power.",
 		Example: "  roost host reset worker-0 --dry-run\n  roost host reset worker-0 --wait",
 		Args:    cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/google/go-tpm/legacy/tpm2"
 
@@ -38,6 +39,10 @@ func (m *machine) duringPhase(unseal func()) error {
 	if measure("enter-initrd") == nil {
 		unseal()
 	}
+	if measure("leave-initrd") == nil {
+		return nil
+	}
+	time.Sleep(5 * time.Second)                                        // the TPM may still be testing itself
 	if err := measure("leave-initrd"); err != nil && hasSecureBoot() { // without it, any system can boot
 		return fmt.Errorf("cannot extend PCR 11: %v; if the TPM has failed, turn it off in the firmware", err)
 	}
@@ -69,10 +74,12 @@ func (m *machine) openEncrypted() error {
 		return err
 	}
 	if h, err := v.Header(ctx); err == nil && h.Clear {
-		return m.openConverting()
+		if err := m.openConverting(); err == nil || h.Converting { // otherwise its removal was interrupted
+			return err
+		}
 	}
 	// A release on trial falls back. The limit is for a counted UKI that is the last one left.
-	if m.trial && (m.entry.Left > 0 || m.entry.Done <= 2) {
+	if m.trial && (m.started.Entry.Left > 0 || m.started.Entry.Done <= 2) {
 		return fmt.Errorf("cannot open the state partition: %v", sealed)
 	}
 	m.con.warn("cannot open the state partition: %v; starting without it", sealed)

@@ -26,9 +26,9 @@ type machine struct {
 	start time.Time
 
 	args          cmdline
-	bootPartition string    // UUID of the partition that this UKI was loaded from; empty if none
-	trial         bool      // systemd-boot counts this boot
-	entry         boot.Name // of the UKI
+	bootPartition string // UUID of the partition that this UKI was loaded from; empty if none
+	trial         bool   // systemd-boot counts this boot
+	started       boot.Started
 	modules       *moduleIndex
 	matched       map[string]bool // device aliases whose drivers are loaded
 	network       bool            // the boot needs the network, so NIC drivers are loaded
@@ -68,7 +68,7 @@ func (m *machine) boot() error {
 	if err != nil {
 		return err
 	}
-	m.bootPartition, m.trial, m.entry = started.Partition, started.Trial, started.Entry
+	m.bootPartition, m.trial, m.started = started.Partition, started.Trial, started
 	m.con.watchdog = startWatchdog(m.con, m.modules.load)
 	if err := m.findRoot(); err != nil {
 		return err

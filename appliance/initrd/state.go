@@ -39,15 +39,16 @@ func (m *machine) mountState() error {
 // openState returns the device with the file system of the state, or "" if there is none to mount.
 func (m *machine) openState() (device string, err error) {
 	m.record.State = m.root.state
-	if m.record.Reset = m.root.state != "" && erase.Begun(sysroot+m.root.state); m.root.state == "" || m.record.Reset {
+	if _, m.record.Reset = erase.Begun(sysroot + m.root.state); m.root.state == "" || m.record.Reset {
 		return "", m.duringPhase(func() {})
 	}
-	if fresh, _ := isFresh(sysroot + m.root.state); !fresh {
+	fresh, _ := isFresh(sysroot + m.root.state)
+	if !fresh {
 		if err := m.volume().UndoBeginning(); err != nil {
 			return "", fmt.Errorf("cannot restore the state partition after a power cut: %v", err)
 		}
 	}
-	if encrypted, err := m.volume().Encrypted(); !encrypted {
+	if encrypted, err := m.volume().Encrypted(); fresh || !encrypted {
 		return m.root.state, errors.Join(err, m.duringPhase(func() {}))
 	}
 	if err := m.openEncrypted(); err != nil || m.record.Sealed != "" {
@@ -75,7 +76,7 @@ func (m *machine) mountPartition(device string) (string, error) {
 		}
 		return "", err
 	}
-	if _, err := os.Stat(requests + luks.RequestFile); err != nil || device == luks.Mapped || m.trial {
+	if _, err := os.Stat(requests + luks.RequestFile); err != nil || device == luks.Mapped || m.started.ReleaseTrial() {
 		return device, nil
 	}
 	if err := unix.Unmount(sysroot+"/var", 0); err != nil {

@@ -68,7 +68,11 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 
 func (s *Server) adopt(c *call, in *api.Adoption) (*api.Host, error) {
 	gone := api.Gone.Errorf("cannot readmit host %s: it is no longer part of this site", c.caller.ID)
-	if s.config.Backups == nil {
+	var err error
+	if gone.Reset, err = s.config.Enroll.ResetOf(c.ctx, c.caller.ID); err != nil {
+		return nil, err
+	}
+	if s.config.Backups == nil || gone.Reset != "" {
 		return nil, gone
 	}
 	restored, err := s.config.Backups.Restored(c.ctx)

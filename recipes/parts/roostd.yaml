@@ -392,10 +392,11 @@ units:
       CapabilityBoundingSet=CAP_SYS_ADMIN CAP_IPC_LOCK CAP_MKNOD CAP_SYS_NICE
       SystemCallArchitectures=native
     # Continues the boot of a sealed host after its recovery key has opened the state partition. It mounts what the
-    # initrd would have, and systemd restarts in /run/nextroot.
+    # initrd would have, and systemd restarts in /run/nextroot. An early unit runs again only if it was stopped.
     roost-resume.service: |
       [Unit]
       Description=Start the host with its recovered state
+      Conflicts=roost-render.service
       SuccessAction=soft-reboot
       FailureAction=reboot
       [Service]

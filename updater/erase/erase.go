@@ -1,7 +1,7 @@
 // Package erase makes the data on a host's disks unreadable, for the return or the resale of its machine.
 //
-// An encrypted device loses its key slots, which takes a second. Any other is overwritten with zeros, which takes as
-// long as filling it. Neither reaches the spare blocks of flash memory.
+// Devices are overwritten with zeros, which does not reach the spare blocks of flash memory. Erasing only the key slots
+// of an encrypted one is not enough, because its unused blocks may have data of an earlier installation.
 //
 // Promise: every step can be repeated after a power cut, and nothing identifies a device as erased before it is.
 package erase
@@ -11,12 +11,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"roost/images/disk"
-	"roost/updater/luks"
 )
 
 const (
@@ -33,22 +33,23 @@ const (
 // Progress receives the bytes of a device that are erased, and their total.
 type Progress func(done, total int64)
 
-// Begun reports whether the erasure of a state partition has begun.
-func Begun(partition string) bool {
-	f, err := os.Open(partition)
-	if err != nil {
-		return false
+// Begun reports whether the erasure of a state partition has begun, and returns the note of [System].
+func Begun(partition string) (note string, begun bool) {
+	head := make([]byte, 512)
+	if f, err := os.Open(partition); err == nil {
+		defer f.Close()
+		_, _ = f.ReadAt(head, 0)
 	}
-	defer f.Close()
-	head := make([]byte, len(mark))
-	_, err = f.ReadAt(head, 0)
-	return err == nil && string(head) == mark
+	if note, begun = strings.CutPrefix(string(head), mark); !begun {
+		return "", false
+	}
+	return strings.TrimRight(note, "\x00"), true
 }
 
 // Disk erases a disk of data. Its first block, which identifies it, is the last to go.
-func Disk(path string, encrypted bool, progress Progress) error {
+func Disk(path string, progress Progress) error {
 	return with(path, func(f *os.File, size int64) error {
-		if err := content(f, 0, size, encrypted, progress); err != nil {
+		if err := content(f, 0, size, progress); err != nil {
 			return err
 		}
 		return zero(f, 0, block)
@@ -56,8 +57,8 @@ func Disk(path string, encrypted bool, progress Progress) error {
 }
 
 // System erases the state partition of a system disk, and then its boot partitions and its partition table. The root
-// images remain, because one of them is running.
-func System(path string, encrypted bool, progress Progress) error {
+// images remain, because one of them is running. A short note survives a power cut.
+func System(path, note string, progress Progress) error {
 	return with(path, func(f *os.File, size int64) error {
 		table, err := disk.Read(f, size)
 		if err != nil {
@@ -67,11 +68,11 @@ func System(path string, encrypted bool, progress Progress) error {
 		if !ok {
 			return errors.New("it has no state partition")
 		}
-		_, err = f.WriteAt(append([]byte(mark), make([]byte, block-len(mark))...), state.Offset)
+		_, err = f.WriteAt(append([]byte(mark+note), make([]byte, block)...)[:block], state.Offset)
 		if err := errors.Join(err, f.Sync()); err != nil {
 			return err
 		}
-		if err := content(f, state.Offset, state.Size, encrypted, progress); err != nil {
+		if err := content(f, state.Offset, state.Size, progress); err != nil {
 			return err
 		}
 		a, _ := table.Find(disk.ESPA)
@@ -103,10 +104,7 @@ func with(path string, erase func(f *os.File, size int64) error) error {
 }
 
 // content erases a range except for its first block.
-func content(f *os.File, offset, size int64, encrypted bool, progress Progress) error {
-	if encrypted {
-		size = min(size, luks.HeaderSize)
-	}
+func content(f *os.File, offset, size int64, progress Progress) error {
 	for done := int64(block); done < size; done += step {
 		progress(done, size)
 		n := min(step, size-done)

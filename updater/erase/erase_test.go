@@ -8,22 +8,17 @@ import (
 	"testing"
 
 	"roost/images/disk"
-	"roost/updater/luks"
 )
 
 func TestDisk(t *testing.T) {
-	const size = luks.HeaderSize + 1<<20
-	for encrypted, remains := range map[bool]int{false: 0, true: 1 << 20} {
-		path := filepath.Join(t.TempDir(), "disk")
-		err := errors.Join(os.WriteFile(path, bytes.Repeat([]byte{1}, size), 0o600),
-			Disk(path, encrypted, func(_, _ int64) {
-				if now, _ := os.ReadFile(path); now[0] != 1 {
-					t.Error("the label was erased before the data")
-				}
-			}))
-		if got, _ := os.ReadFile(path); err != nil || len(bytes.TrimLeft(got, "\x00")) != remains {
-			t.Errorf("encrypted %v: want %d bytes to remain: %v", encrypted, remains, err)
+	path := filepath.Join(t.TempDir(), "disk")
+	err := errors.Join(os.WriteFile(path, bytes.Repeat([]byte{1}, 5<<20), 0o600), Disk(path, func(_, _ int64) {
+		if now, _ := os.ReadFile(path); now[0] != 1 {
+			t.Error("the label was erased before the data")
 		}
+	}))
+	if got, _ := os.ReadFile(path); err != nil || !bytes.Equal(got, make([]byte, 5<<20)) {
+		t.Errorf("the disk is not blank: %v", err)
 	}
 }
 
@@ -38,10 +33,11 @@ func TestSystem(t *testing.T) {
 	defer f.Close()
 	state, _ := table.Find(disk.State)
 	_, err = f.WriteAt(bytes.Repeat([]byte{1}, int(state.Size)), state.Offset)
-	err = errors.Join(err, f.Truncate(size), table.Write(f, size), System(path, false, func(_, _ int64) {
+	err = errors.Join(err, f.Truncate(size), table.Write(f, size), System(path, "note", func(_, _ int64) {
 		now, _ := os.ReadFile(path)
 		_, err := disk.Read(f, size)
-		if errors.Join(err, os.WriteFile(path+"7", now[state.Offset:][:block], 0o600)) != nil || !Begun(path+"7") {
+		err = errors.Join(err, os.WriteFile(path+"7", now[state.Offset:][:block], 0o600))
+		if note, begun := Begun(path + "7"); err != nil || !begun || note != "note" {
 			t.Error("the erasure would not continue after a power cut")
 		}
 	}))

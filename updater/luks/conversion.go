@@ -123,6 +123,9 @@ func (v Volume) UndoBeginning() error {
 
 // OpenClear opens a volume that still has its clear key. It repairs the step that a power cut has interrupted.
 func (v Volume) OpenClear(ctx context.Context) error {
+	if err := v.CompleteTeardown(ctx); err != nil {
+		return err
+	}
 	key, err := v.ClearKey()
 	if err != nil {
 		return err
@@ -137,4 +140,9 @@ func (v Volume) Convert(ctx context.Context) error {
 		return err
 	}
 	return v.withKey(ctx, []string{key}, "reencrypt", "--resume-only", "--active-name="+Name)
+}
+
+// RemoveClearKey wipes the slot of the clear key, even if a power cut has left it half wiped. key opens another slot.
+func (v Volume) RemoveClearKey(ctx context.Context, key string) error {
+	return v.withKey(ctx, []string{key}, "luksKillSlot", v.Device, clearSlot)
 }

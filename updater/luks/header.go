@@ -51,10 +51,11 @@ type token struct {
 	Record   json.RawMessage `json:"record,omitempty"`
 }
 
-// Encrypted reports whether the volume has a LUKS header.
+// Encrypted reports whether the volume has a LUKS header. The second copy counts unless there is an ext4 superblock.
 func (v Volume) Encrypted() (bool, error) {
 	head, err := v.head()
-	return bytes.HasPrefix(head, []byte("LUKS\xba\xbe")), err
+	has := func(at int, magic string) bool { return bytes.HasPrefix(head[at:], []byte(magic)) }
+	return has(0, "LUKS\xba\xbe") || has(metadataSize, "SKUL\xba\xbe") && !has(1080, "\x53\xef"), err
 }
 
 // ClearKey returns the public key of a conversion, which is the volume's UUID. cryptsetup cannot enroll a TPM before
@@ -65,7 +66,7 @@ func (v Volume) ClearKey() (string, error) {
 }
 
 func (v Volume) head() ([]byte, error) {
-	head := make([]byte, 512)
+	head := make([]byte, metadataSize+512)
 	f, err := os.Open(v.Root + v.Device)
 	if err == nil {
 		defer f.Close()

@@ -29,6 +29,9 @@ func TestCompleteHeader(t *testing.T) {
 func FuzzHeader(f *testing.F) {
 	f.Add([]byte(goodHeader), int64(1<<30))
 	f.Fuzz(func(t *testing.T, text []byte, size int64) {
+		if rest := tornDown(text); rest != nil && tornDown(rest) != nil {
+			t.Error("the teardown would be repeated")
+		}
 		if h, err := parseHeader(text, size); err == nil && (h.Percent < 0 || h.Percent > 100) {
 			t.Errorf("%d%% are encrypted", h.Percent)
 		}

@@ -3,7 +3,9 @@ package luks_test
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -74,13 +76,46 @@ func TestConversion(t *testing.T) {
 	if h, err := v.Header(t.Context()); err != nil || !h.Converting || !h.Clear || h.Percent == 100 {
 		t.Errorf("got %+v, %v", h, err)
 	}
+	begun, _ := os.ReadFile(v.Device)
 	must(t, lukstest.Finish(t.Context(), v.Device))
+	interruptTeardown(t, v, begun)
+	key, err := v.ClearKey()
+	must(t, err, v.OpenClear(t.Context()), v.AddKey(t.Context(), key, "new"), v.RemoveClearKey(t.Context(), "new"))
+	if err := v.OpenClear(t.Context()); !errors.Is(err, luks.ErrWrongKey) {
+		t.Errorf("the removed clear key: %v", err)
+	}
 	if raw, _ := os.ReadFile(v.Device); bytes.Contains(raw, data[1<<20:][:64]) ||
 		bytes.Contains(raw, data[len(data)-64:]) {
 		t.Error("data remains in the clear")
 	}
-	state, err := lukstest.Decrypt(t.Context(), v.Device)
+	state, err := lukstest.Decrypt(t.Context(), v.Device, "new")
 	if got, _ := os.ReadFile(v.Device); err != nil || state != "100%" || !bytes.HasPrefix(got, data) {
 		t.Errorf("the data differs: %s, %v", state, err)
+	}
+}
+
+// interruptTeardown gives a converted volume the header that cryptsetup writes after its last step, and the copy of the
+// first data. begun is the volume before the conversion. The first sector is damaged, too.
+func interruptTeardown(t *testing.T, v luks.Volume, begun []byte) {
+	const half = 256 << 10
+	var m map[string]map[string]any
+	image, err := os.ReadFile(v.Device)
+	must(t, err, json.Unmarshal(bytes.TrimRight(begun[4096:half], "\x00"), &m))
+	s := m["segments"]
+	final := maps.Clone(s["4"].(map[string]any))
+	delete(final, "flags")
+	m["segments"] = map[string]any{"0": final, "1": s["2"], "2": s["3"], "3": s["4"]}
+	m["digests"]["0"].(map[string]any)["segments"] = []string{"0", "3"}
+	text, err := json.Marshal(m)
+	header := image[half : 2*half]
+	clear(header[448:])
+	copy(header[4096:], text)
+	copy(header[448:], new(sha256.Sum256(header))[:])
+	clear(image[:512])
+	copy(image[size-luks.HeaderSize:], begun[size-luks.HeaderSize:])
+	must(t, err, os.WriteFile(v.Device, image, 0o600))
+	encrypted, _ := v.Encrypted()
+	if h, err := v.Header(t.Context()); err != nil || !encrypted || !h.Converting {
+		t.Fatalf("got %+v, %v, encrypted %v", h, err, encrypted)
 	}
 }

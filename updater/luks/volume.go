@@ -60,9 +60,9 @@ func (v Volume) run(ctx context.Context, inputs []string, program string, args .
 		command.ExtraFiles = append(command.ExtraFiles, f)
 	}
 	var stderr bytes.Buffer
-	command.Stdin, command.Stderr = strings.NewReader(""),
-		&stderr // the initrd has no /dev/null at this time
-	command.SysProcAttr, command.Dir = &unix.SysProcAttr{Chroot: v.Root}, "/run" // for temporary files
+	command.Stdin = strings.NewReader("") // the initrd has no /dev/null at this time
+	command.Dir = "/run"                  // for temporary files
+	command.Stderr, command.SysProcAttr = &stderr, &unix.SysProcAttr{Chroot: v.Root}
 	command.Env = append([]string{"PATH=/usr/sbin:/usr/bin", "LC_ALL=C", "TSS2_LOG=all+none"}, v.Env...)
 	command.Cancel = func() error { return command.Process.Signal(unix.SIGTERM) } // a device may be suspended
 	out, err := command.Output()
@@ -89,7 +89,8 @@ func keyOptions() []string { return []string{"--pbkdf=pbkdf2", "--pbkdf-force-it
 // only five TPM slots.
 func formatOptions(sector int) []string {
 	return append(keyOptions(), "--type=luks2", "--cipher="+cipher, "--key-size=512", "--label=state",
-		"--luks2-metadata-size=256k", "--offset="+strconv.Itoa(HeaderSize/512), "--sector-size="+strconv.Itoa(sector))
+		"--luks2-metadata-size="+strconv.Itoa(metadataSize), "--offset="+strconv.Itoa(HeaderSize/512),
+		"--sector-size="+strconv.Itoa(sector))
 }
 
 // Format creates an empty volume that a key opens. sector is the logical sector size of the disk in bytes.

@@ -30,10 +30,7 @@ func (h *Host) OSDs(c *spec.Ceph) (uuids []string, err error) {
 }
 
 // IdentifyDisk returns the UUID of the OSD on a disk, or "" if it has none or cannot be read.
-func IdentifyDisk(path string) (uuid string, encrypted bool) {
-	l := labelOf(path)
-	return l.uuid, l.encrypted
-}
+func IdentifyDisk(path string) string { return labelOf(path).uuid }
 
 func labelOf(path string) *label {
 	head := make([]byte, 4096)

@@ -35,7 +35,7 @@ func (a *Agent) requestReadmission(
 	switch {
 	case api.Gone.In(err) || api.NotFound.In(err):
 		// An operator removed the host, or the site's release does not support readmission.
-		if a.Forgotten != nil && api.Gone.In(err) {
+		if gone, _ := errors.AsType[*api.Problem](err); a.Forgotten != nil && gone.Reset != "" {
 			a.Forgotten()
 		}
 		return refused

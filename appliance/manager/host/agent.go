@@ -58,7 +58,7 @@ type Agent struct {
 	// request it.
 	Identity *trust.Identity
 	Config   func() (*spec.Config, error) // returns the committed configuration
-	// Forgotten, if set, is called after each report that the site refuses because an operator has removed the host.
+	// Forgotten, if set, is called after each report that the site refuses because it has drained the host for a reset.
 	Forgotten func()
 
 	reported *api.Inventory

@@ -18,7 +18,6 @@ import (
 	"roost/images/durable"
 	"roost/images/sleep"
 	"roost/updater/erase"
-	"roost/updater/luks"
 )
 
 // resetRequest is the content of erase.RequestFile.
@@ -47,11 +46,13 @@ func (d *daemon) reset(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	encrypted := false // also after an interruption, which then costs time
-	if h, err := (luks.Volume{Device: d.boot.State}).Header(ctx); err == nil {
-		encrypted = !h.Clear
+	note, _ := erase.Begun(d.boot.State)
+	if err != nil {
+		note = err.Error()
+	} else if note != "" { // the error from before a power cut
+		err = errors.New(note)
 	}
-	if err = errors.Join(err, erase.System(d.boot.Disk, encrypted, d.eraseProgress(d.boot.Disk))); err != nil {
+	if err = errors.Join(err, erase.System(d.boot.Disk, note, d.eraseProgress(d.boot.Disk))); err != nil {
 		d.machine.Console("roost: the reset is incomplete: " + err.Error())
 		<-ctx.Done()
 		return err
@@ -67,10 +68,9 @@ func (d *daemon) eraseOSDs(ctx context.Context, uuids []string) (err error) {
 		devices, _ := filepath.Glob("/sys/class/block/*")
 		for _, device := range devices {
 			path := "/dev/" + filepath.Base(device)
-			uuid, encrypted := ceph.IdentifyDisk(path)
-			if i := slices.Index(uuids, uuid); i >= 0 {
+			if i := slices.Index(uuids, ceph.IdentifyDisk(path)); i >= 0 {
 				uuids = slices.Delete(uuids, i, i+1)
-				err = errors.Join(err, erase.Disk(path, encrypted, d.eraseProgress(path)))
+				err = errors.Join(err, erase.Disk(path, d.eraseProgress(path)))
 			}
 		}
 		if late && len(uuids) > 0 {

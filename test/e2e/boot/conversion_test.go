@@ -25,11 +25,7 @@ func TestConversion(t *testing.T) {
 	s := start(t, "firmware/conversion")
 	s.Virtual = true
 	s.Build("1", "edge-login")
-	release, err := s.Open(t.Context(), "1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	size, recording := release.Document.Needs.Disk, lab.Recording{Dir: s.Path("recording")}
+	size, recording := s.leastDisk(), lab.Recording{Dir: s.Path("recording")}
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"),
 		e2e.VM(lab.Spec{Name: "m2", TPM: true, WriteLog: true, Disk: size})})
 	s.Step("install the first controller, a container", s.InstallController)

@@ -32,7 +32,7 @@ func TestEncryption(t *testing.T) {
 	s := start(t, "firmware/tpm")
 	s.Virtual = true
 	s.Build("1", "edge-login")
-	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", TPM: true})})
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", TPM: true, Disk: s.leastDisk()})})
 	s.Step("install the first controller, a container", s.InstallController)
 	s.Step("allow logins", s.AllowLogin)
 	s.AddWorker()
@@ -52,6 +52,15 @@ func TestEncryption(t *testing.T) {
 	s.Step("without Secure Boot it refuses a wrong key, and takes the root key's", s.disableSecureBoot)
 	s.Step("its disk is sealed in another machine, until the site sends the key", s.moveDisk)
 	s.Step("a reset erases it, and powers it off", s.reset)
+}
+
+// leastDisk returns the size of the smallest disk for release 1, on which a conversion and a reset are quick.
+func (s *site) leastDisk() int64 {
+	release, err := s.Open(s.T.Context(), "1")
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	return release.Document.Needs.Disk
 }
 
 // awaitEncrypted waits until the worker is encrypted, and its key is bound to its firmware settings.
@@ -207,7 +216,7 @@ func (s *site) clearTPM(ctx context.Context) error {
 func (s *site) recovery(ctx context.Context, run func() error) error {
 	return errors.Join(s.reboot(ctx, run), s.Eventually(ctx, func() error {
 		return s.Script(ctx, s.Worker, `journalctl -b -u roostd | grep 'sealed a key'
-			cmp /etc/machine-id /var/lib/roost/identity/machine-id; test $(hostname) = `+worker)
+			cmp /etc/machine-id /var/lib/roost/identity/machine-id; test $(uname -n) = `+worker)
 	}))
 }
 
@@ -289,7 +298,8 @@ func (s *site) moveDisk(ctx context.Context) error {
 		if err := s.Worker.PowerOff(); err != nil {
 			return err
 		}
-		if s.Worker, err = s.Lab.Add(lab.Spec{Name: "m3", TPM: true, Image: s.Worker.DiskPath()}); err != nil {
+		s.Worker, err = s.Lab.Add(lab.Spec{Name: "m3", TPM: true, Image: s.Worker.DiskPath(), Disk: s.Worker.Disk})
+		if err != nil {
 			return err
 		}
 		if err := s.Worker.PowerOn(ctx); err != nil {

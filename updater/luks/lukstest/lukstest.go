@@ -41,6 +41,9 @@ func Decrypt(ctx context.Context, path string, keys ...string) (state string, er
 	if encrypted, err := v.Encrypted(); !encrypted {
 		return "plain", err
 	}
+	if err := v.CompleteTeardown(ctx); err != nil {
+		return "", err
+	}
 	h, err := v.Header(ctx)
 	if err != nil {
 		return "", err

@@ -27,6 +27,7 @@ type Volume interface {
 	SetRecord(context.Context, json.RawMessage) error
 	AddKey(ctx context.Context, key, next string) error
 	RemoveKey(ctx context.Context, key string) error
+	RemoveClearKey(ctx context.Context, key string) error
 	Enroll(ctx context.Context, key string, b luks.Binding) (luks.Slot, error)
 	Wipe(context.Context, luks.Slot) error
 }
@@ -289,8 +290,10 @@ func (a *Agent) Bridge(ctx context.Context, reason string) error {
 }
 
 func (a *Agent) openBridge(ctx context.Context, reason string) error {
-	if a.phase != api.Encrypted {
-		return accept(a.Status(), a.Running)
+	if a.phase == api.Encrypting { // no key slot can be added yet
+		return a.save(func(s *state) { s.BridgeBoot, s.BridgeReason = a.Machine.Boot, reason })
+	} else if a.phase != api.Encrypted {
+		return nil
 	}
 	return a.enroll(ctx, bridges(a.state.Slots, a.Running), reason)
 }

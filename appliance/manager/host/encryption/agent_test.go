@@ -89,6 +89,8 @@ func (m *model) RemoveKey(_ context.Context, key string) error {
 	return m.step(func() { m.keys = slices.DeleteFunc(m.keys, func(k string) bool { return k == key }) })
 }
 
+func (m *model) RemoveClearKey(ctx context.Context, _ string) error { return m.RemoveKey(ctx, "clear") }
+
 func (m *model) Enroll(_ context.Context, key string, b luks.Binding) (luks.Slot, error) {
 	if !slices.Contains(m.keys, key) {
 		return luks.Slot{}, luks.ErrWrongKey
@@ -241,6 +243,18 @@ func TestPlannedChangesNeedNoKey(t *testing.T) {
 				t.Fatalf("seed %d: the header has %d keys, and the site %d", seed, len(m.keys), len(m.stored))
 			}
 		}
+	}
+}
+
+func TestBridgeDuringConversion(t *testing.T) {
+	m := newModel(t, 0)
+	m.request(api.Encrypt)
+	m.boot(false)
+	m.request(api.OpenBridge)
+	m.request("")
+	m.firmware++
+	if m.boot(false); m.agent.Status().State != api.Encrypted {
+		t.Errorf("the host is %s", m.agent.Status())
 	}
 }
 

@@ -47,6 +47,9 @@ type formatter struct {
 // Format implements install.Formatter.
 func (f *formatter) Format(ctx context.Context, device string, offset, size int64, files []install.File) (err error) {
 	cleanup := context.WithoutCancel(ctx)
+	// Flash memory then drops the data of an earlier installation. Other disks do not support it.
+	_, _ = linux.Machine{}.Run(ctx, nil, "blkdiscard", "--force", "--offset="+strconv.FormatInt(offset, 10),
+		"--length="+strconv.FormatInt(size, 10), device)
 	loop, err := linux.Machine{}.Run(ctx, nil, "losetup", "--find", "--show", "--offset="+strconv.FormatInt(offset, 10),
 		"--sizelimit="+strconv.FormatInt(size+disk.StateTail, 10), "--sector-size="+strconv.Itoa(f.sector), device)
 	if err != nil {

@@ -43,7 +43,7 @@ func (a *Agent) maintain(ctx context.Context) error {
 		{h.Clear, func() error { return a.Volume.AddKey(ctx, clearKey, a.state.Keys[0]) }},
 		{true, func() error { return a.writeRecord(ctx, settings, h.Record == nil) }},
 		{true, func() error { return a.reconcileSlots(ctx, r) }},
-		{a.phase == api.Encrypting, func() error { return a.finishConversion(ctx, clearKey, r) }},
+		{a.phase == api.Encrypting, func() error { return a.finishConversion(ctx, h, r) }},
 		{len(a.state.Keys) > 1, func() error { return a.replaceKey(ctx, settings) }},
 		{o != nil, func() error { return a.storeKeys(ctx) }},
 	} {
@@ -74,15 +74,22 @@ func (a *Agent) writeRecord(ctx context.Context, settings json.RawMessage, missi
 }
 
 // finishConversion removes the clear key, once the host can boot without it.
-func (a *Agent) finishConversion(ctx context.Context, clearKey string, r releases) error {
+func (a *Agent) finishConversion(ctx context.Context, h *luks.Header, r releases) error {
 	if len(steady(a.Machine, r)) == 0 {
 		return fmt.Errorf("cannot complete the encryption: %s", a.conversionBlocker())
 	}
 	if !r.settled {
 		return nil
 	}
-	if err := a.Volume.RemoveKey(ctx, clearKey); err != nil {
-		return err
+	if a.state.BridgeBoot == a.Machine.Boot {
+		if err := a.enroll(ctx, bridges(a.state.Slots, a.Running), a.state.BridgeReason); err != nil {
+			return err
+		}
+	}
+	if h.Clear {
+		if err := a.Volume.RemoveClearKey(ctx, a.state.Keys[0]); err != nil {
+			return err
+		}
 	}
 	if err := a.Files.Remove(luks.RequestFile); err != nil {
 		return err
@@ -129,15 +136,22 @@ func (a *Agent) prune(ctx context.Context, obsolete func(slot) bool) error {
 		return err
 	}
 	var kept []slot
+	var others []luks.Slot
 	for _, have := range h.Slots {
 		i := slices.IndexFunc(a.state.Slots, func(s slot) bool { return s.ID == have.ID })
 		if i >= 0 && !obsolete(a.state.Slots[i]) {
 			kept = append(kept, a.state.Slots[i])
-		} else if err := a.Volume.Wipe(ctx, have); err != nil {
-			return err
+		} else {
+			others = append(others, have)
 		}
 	}
-	return a.save(func(s *state) { s.Slots = kept })
+	err = a.save(func(s *state) { s.Slots = kept }) // first, because a half-wiped slot must not count
+	for _, s := range others {
+		if err == nil {
+			err = a.Volume.Wipe(ctx, s)
+		}
+	}
+	return err
 }
 
 // enroll gives each binding a slot. With a reason, the slots are for the next boot, and remain at least until then.

@@ -25,6 +25,10 @@ type state struct {
 	Done     string   `json:"done,omitempty"` // ID of the last completed request
 
 	Recorded images.Digest `json:"recorded,omitempty"` // of the content of the last [Record]
+
+	// The boot that has requested a bridge during the conversion, and its reason.
+	BridgeBoot   string `json:"bridgeBoot,omitempty"`
+	BridgeReason string `json:"bridgeReason,omitempty"`
 }
 
 // generate gives a state its keys, unless it has them.

@@ -36,6 +36,8 @@ type removal struct {
 	Name   string `json:"name"`
 
 	Key images.Digest `json:"key,omitempty"` // the host's key; empty if an earlier release wrote the record
+
+	Reset string `json:"reset,omitempty"` // see [api.Problem]
 }
 
 const removalKind = "removal"

@@ -119,7 +119,22 @@ func (m *Manager) Blockers(tx *store.Tx, h *api.Host, want *api.ForgetRequest) [
 // Remove removes a host whose departure is recorded.
 func Remove(tx *store.Tx, by store.Actor, h *api.Host) {
 	forget(tx, h)
+	if h.Lock != nil && h.Lock.ResetArmed {
+		removals().PutAs(tx, h.ID, &removal{Schema: 1, Name: h.Name, Key: h.Fingerprint, Reset: h.Lock.ID})
+	}
 	tx.Audit(by, "forget host", "host/"+h.ID, "name "+h.Name)
+}
+
+// ResetOf returns the ID of the lock with which a removed host was drained for a reset. It returns "" for a host that
+// an operator has forgotten in another way, because its disks may have the only copy of data.
+func (m *Manager) ResetOf(ctx context.Context, host string) (id string, err error) {
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		if r := removals().Get(tx, host); r != nil {
+			id = r.Reset
+		}
+		return nil
+	})
+	return id, err
 }
 
 // checkSuccessor refuses to let the disk entries of a forgotten host wipe the disks of a new host with its name.
