@@ -97,6 +97,9 @@
        packages: [./test/e2e/boot], tests: [TestEncryption],
        shows: "an encrypted VM boots with add-ons, a TPM in lockout and a planned dbx change; it is recovered after a
                cleared TPM, without Secure Boot, and in another machine; a substituted state cannot unseal; a reset"}
+    - {name: tpm-rotation, tier: qualify, limit: 75m,
+       packages: [./test/e2e/boot], tests: [TestEncryptedRotation],
+       shows: "an encrypted VM needs no recovery key while its release, db and policy keys and its loader are replaced"}
     - {name: conversion, tier: qualify, limit: 60m,
        packages: [./test/e2e/boot], tests: [TestConversion],
        shows: "a VM is encrypted in place through a reset; 20 replayed power cuts lose no file; the boot time; a new

@@ -54,6 +54,28 @@ func TestEncryption(t *testing.T) {
 	s.Step("a reset erases it, and powers it off", s.reset)
 }
 
+// TestEncryptedRotation replaces all keys to which the state of a worker is sealed.
+func TestEncryptedRotation(t *testing.T) {
+	s := start(t, "firmware/tpm-rotation")
+	s.Virtual = true
+	s.Build("1", "edge-login")
+	s.BuildRotation("edge-login", "release", "db", "policy")
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", TPM: true})})
+	s.InstallPair()
+	s.Step("allow logins", s.AllowLogin)
+	for _, phase := range e2e.RotationPhases() {
+		s.Step("update to the phase "+phase, func(ctx context.Context) error {
+			if err := s.UpdateAll(phase, worker, "controller-0")(ctx); err != nil {
+				return err
+			}
+			return errors.Join(s.AwaitRotation(ctx, phase), s.awaitEncrypted(ctx))
+		})
+	}
+	s.Step("after a power cut, it boots with its only key slot", func(ctx context.Context) error {
+		return s.reboot(ctx, func() error { return s.Worker.Reset(ctx) })
+	})
+}
+
 // leastDisk returns the size of the smallest disk for release 1, on which a conversion and a reset are quick.
 func (s *site) leastDisk() int64 {
 	release, err := s.Open(s.T.Context(), "1")
