@@ -255,7 +255,7 @@ operations:
       forgotten. With `dryRun`, only the prechecks run.
   changeEncryptionOfHost:
     tag: Hosts
-    summary: Encrypt a host, or change its key slots
+    summary: Change the encryption of a host
     description: >-
       The request is complete when the host's `encryption.done` has its ID. A conversion begins with the host's next
       boot, and cannot be undone.
