@@ -406,13 +406,12 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Host:     c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}), Packages: c.releases.Packages, Firewall: c.firewall,
-		Encryption: c.disks,
-		BMCs:       c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage, Repairs: c.repairs,
+		BMCs: c.bmcs, Fences: c.fences, Groups: c.groups, Workloads: c.workloads, Usage: c.usage, Repairs: c.repairs,
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,
 		Accounts: accounts, Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
-		VMs: c.vms, VMImages: c.vmImages, Data: c.data, Secrets: c.secretRotations(),
+		VMs: c.vms, VMImages: c.vmImages, Data: c.data, Secrets: c.secretRotations(), Encryption: c.disks,
 	})
 }
 

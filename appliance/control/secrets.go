@@ -77,6 +77,9 @@ func (c *Control) remainingSecrets(tx *store.Tx) (list []api.RemainingSecret) {
 	}
 	add(len(managed) > 0, "the passwords of the BMCs of "+strings.Join(managed, ", "),
 		"change each at the BMC, and then with roost host bmc")
+	add(slices.ContainsFunc(store.Hosts().Scan(tx), func(h *api.Host) bool {
+		return h.Encryption != nil && h.Encryption.State != api.Unencrypted
+	}), "the recovery keys of the encrypted hosts", "replace each with roost host encrypt HOST --new-recovery-key")
 	for _, name := range notify.Names(tx) {
 		add(true, "the URL and credentials of the receiver "+name,
 			"change them at its server, and then with roost receiver add")
