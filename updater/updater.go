@@ -115,7 +115,7 @@ type Updater struct {
 	// Loaders is nil if the host has no firmware. Otherwise Rescue must be set.
 	Loaders *Loaders
 	// Accept, if set, returns why a release with this declaration cannot run on the host, or nil.
-	Accept func(d *images.Declaration, rollback bool) error
+	Accept     func(d *images.Declaration, rollback bool) error
 	Encryption Encryption // may be nil
 	// BeforeFirmwareChange, if set, must succeed before a change to what the firmware measures into PCR 7 or 14, so
 	// that the next boot can still unseal the state partition.
