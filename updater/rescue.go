@@ -41,6 +41,9 @@ func (u *Updater) recoverPrimary(ctx context.Context) (formatted bool, err error
 	if err = u.Boot.Use(ctx, repair); err == nil || r.esp.Volume != nil || ctx.Err() != nil {
 		return false, err
 	}
+	if facts.Started.Loader && !errors.Is(err, boot.ErrUnformatted) { // the firmware has not rejected the partition
+		return false, err
+	}
 	u.Log.Error("the EFI system partition cannot be mounted, formatting it", "error", err)
 	if err := u.Loaders.Primary.Format(nil); err != nil {
 		return false, err
