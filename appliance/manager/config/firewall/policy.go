@@ -132,7 +132,8 @@ func (p policy) clients(port images.Port) []string {
 			return c.Firewall.Management
 		}
 	case images.FromProvisioning:
-		if subnet := c.Network.SubnetOf(spec.RoleProvisioning); subnet != "" {
+		// Beside another DHCP server, a relay may bring machines of any subnet.
+		if subnet := c.Network.SubnetOf(spec.RoleProvisioning); subnet != "" && c.Network.Subnets[subnet].Range != "" {
 			return []string{"subnet/" + subnet}
 		}
 	case images.FromStorage:

@@ -81,7 +81,7 @@ network:
   ethernets: {eth0: {}}
   subnets:
     main: {roles: [management], link: eth0, cidr: 10.77.0.0/24}
-    boot: {roles: [provisioning], link: eth0, cidr: 192.0.2.0/24}
+    boot: {roles: [provisioning], link: eth0, cidr: 192.0.2.0/24, range: 192.0.2.100-192.0.2.199}
     public: {roles: [external], link: eth0, cidr: 198.51.100.0/24}`)
 	for _, want := range []probe{
 		{office, "tcp", 8069, true}, {office, "tcp", 7443, true}, {office, "tcp", 22, false},
