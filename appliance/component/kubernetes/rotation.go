@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -48,9 +49,13 @@ func (Authority) Combine(all []component.Secrets, state api.Secrets) (out compon
 	return out, err
 }
 
-// rotationSteps returns the coordinator's steps that precede the restart of the hosts.
+// rotationSteps returns the coordinator's steps that precede the restart of the hosts, or follow a rotation.
 func (b *reconciler) rotationSteps() []component.Step {
 	state := b.placement.Secrets
+	if b.coordinates && !state.Rotates(name) && state.Generations[name] > 0 {
+		withdraw := component.Step{Name: "withdraw CAs", Serves: component.Always, Apply: b.withdrawCAs}
+		return []component.Step{component.PerGeneration(withdraw, b.Keys, state.Generations[name])}
+	}
 	if !b.coordinates || !state.Rotates(name) || state.Rotation.Stage != api.SecretsRestarting ||
 		state.Rotation.Restarting != "" || len(state.Rotation.Restarted) > 0 {
 		return nil
@@ -60,6 +65,15 @@ func (b *reconciler) rotationSteps() []component.Step {
 		{Name: "CAs of pods", Check: b.podsHaveCAs, Limit: 2 * time.Minute, Serves: component.Always},
 		component.PerGeneration(rewrite, b.Keys, state.Generations[name]),
 	}
+}
+
+// withdrawCAs has the API servers publish their CAs anew, once none has the old ones. They only ever add to the
+// ConfigMap from which the controller manager, the scheduler and aggregated API servers take their trust.
+func (b *reconciler) withdrawCAs(ctx context.Context) error {
+	const path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication"
+	return b.withClient(certRoost, func(r *apiClient) error {
+		return ignoreNotFound(r.do(ctx, http.MethodDelete, path, "", nil, nil))
+	})
 }
 
 // podsHaveCAs returns nil if the controller manager has published both CAs in all namespaces.
@@ -91,8 +105,9 @@ func (b *reconciler) rewriteSecrets(ctx context.Context) error {
 			var page struct {
 				Metadata struct{ Continue string }
 				Items    []struct {
-					Type     string
-					Metadata struct {
+					Type      string
+					Immutable bool
+					Metadata  struct {
 						Namespace, Name string
 						Annotations     map[string]string
 					}
@@ -103,13 +118,14 @@ func (b *reconciler) rewriteSecrets(ctx context.Context) error {
 			}
 			for _, s := range page.Items {
 				m, patch := s.Metadata, object{}
-				if s.Type == "kubernetes.io/service-account-token" && m.Annotations[tokenAnnotation] != generation {
+				isToken := s.Type == "kubernetes.io/service-account-token"
+				if isToken && !s.Immutable && m.Annotations[tokenAnnotation] != generation {
 					patch["data"] = object{"token": nil}
 					patch["metadata"] = object{"annotations": object{tokenAnnotation: generation}}
 				}
 				err := mergePatch(ctx, r, "/api/v1/namespaces/"+m.Namespace+"/secrets/"+m.Name, patch)
 				if ignoreNotFound(err) != nil {
-					return err
+					return fmt.Errorf("cannot rewrite the Secret %s/%s: %w", m.Namespace, m.Name, err)
 				}
 			}
 			if next = page.Metadata.Continue; next == "" {

@@ -33,7 +33,9 @@ func planRotation(f *facts, components []string) *api.SecretsStatus {
 				replaces("Ceph: the S3 keys of operators")
 				leaves("S3 keys that Roost did not create", "replace them with radosgw-admin key create and key rm")
 			}
-			if slices.ContainsFunc(f.config.Ceph.Disks, func(d spec.CephDisk) bool { return d.Encrypt }) {
+			encrypted := func(h *api.Host) bool { return h.Encryption != nil && h.Encryption.State != api.Unencrypted }
+			if slices.ContainsFunc(f.config.Ceph.Disks, func(d spec.CephDisk) bool { return d.Encrypt }) ||
+				slices.ContainsFunc(f.hosts, encrypted) {
 				replaces("Ceph: the passphrases of encrypted disks")
 			}
 		case name == images.Kubernetes:

@@ -103,6 +103,16 @@ func (s *site) rotateAll(hosts ...string) {
 		return errors.Join(s.fetchAccess(ctx), s.awaitSteady(ctx, time.Now(), s.hosts),
 			s.await(ctx, func() error { return s.checkMetrics(ctx, s.hosts) }))
 	})
+	s.Step("aggregated API servers trust only the new CAs", func(ctx context.Context) error {
+		return s.await(ctx, func() error {
+			published, err := s.Kubectl(ctx, "", "get", "configmap", "-n", "kube-system",
+				"extension-apiserver-authentication", "-o", "jsonpath={.data.requestheader-client-ca-file}")
+			if n := strings.Count(published, "BEGIN CERTIFICATE"); err == nil && n != 1 {
+				return fmt.Errorf("%d CAs of the front proxy are published", n)
+			}
+			return err
+		})
+	})
 	s.finish()
 }
 
