@@ -54,6 +54,7 @@ modules: [{name: a}]
 ptp: {interface: a}
 syslog: {server: a.example}
 alarms: {cpu-busy: {}}
+firewall: {rules: {a: {from: [any]}}}
 `, "kubernetes: {audit: {rules: [{level: None}]}}", "openstack: {networks: {a: {physical: a}}}",
 		"openstack: {physical: {outside: eth1}, tunnel: {physical: outside, address: 10.99.0.2/24}}", `
 processors: {platform: 0, machines: 1-7}
@@ -274,7 +275,10 @@ func TestDefaults(t *testing.T) {
 
 		"openstack.shutdownGracePeriod": strings.TrimSuffix(spec.OpenStack{}.Grace().String(), "0s"),
 
+		"firewall.mode": (&spec.Firewall{Storage: []string{"hosts"}}).EffectiveMode(),
+
 		// These are applied elsewhere.
+		"firewall.rules.NAME.action":              "allow",        // by package firewall
 		"kubernetes.kubelet.maxPods":              110,            // by the kubelet
 		"kubernetes.kubelet.containerLogMaxSize":  "10Mi",         // by the kubelet
 		"kubernetes.kubelet.containerLogMaxFiles": 5,              // by the kubelet

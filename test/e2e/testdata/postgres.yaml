@@ -13,7 +13,7 @@ services:
 state:
   - {path: /var/lib/postgresql, owner: postgres}
 ports:
-  - {port: 5432, unit: db.service}
+  - {port: 5432, unit: db.service}    # opens it in the host firewall
 files:
   - path: /etc/db/hba.conf
     content: |
