@@ -67,7 +67,7 @@ func (b *reconciler) rotationSteps() []component.Step {
 	}
 }
 
-// withdrawCAs has the API servers publish their CAs anew, once none has the old ones. They only ever add to the
+// withdrawCAs has the API servers publish their CAs again, once none has the old ones. They only ever add to the
 // ConfigMap from which the controller manager, the scheduler and aggregated API servers take their trust.
 func (b *reconciler) withdrawCAs(ctx context.Context) error {
 	const path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication"
