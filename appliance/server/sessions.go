@@ -56,7 +56,7 @@ func dangerous(r route, in any) bool {
 		"POST /v1/site/operators/{fingerprint}/rotate", "POST /v1/site/retire-shared-credentials",
 		"POST /v1/site/secrets/rotate", "POST /v1/site/secrets/dismiss",
 		"POST /v1/hosts/{host}/encryption", "POST /v1/hosts/{host}/recover", "POST /v1/hosts/{host}/recovery-keys",
-		"POST /v1/hosts/{host}/reset",
+		"POST /v1/hosts/{host}/reset", "POST /v1/release-keys", "POST /v1/release-keys/{signer}/revoke",
 		"PUT /v1/hosts/{host}/bmc", "DELETE /v1/hosts/{host}/bmc", "POST /v1/hosts/{host}/reinstall",
 		"PUT /v1/site/certificate", "DELETE /v1/site/certificate",
 		"PUT /v1/site/membership", "DELETE /v1/site/membership", "POST /v1/site/membership/order",

@@ -108,8 +108,8 @@ func TestDangerousRoutesExist(t *testing.T) {
 			n++
 		}
 	}
-	if n != 37 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 37", n)
+	if n != 39 {
+		t.Errorf("%d routes are dangerous whatever they are given, want 39", n)
 	}
 }
 
