@@ -141,7 +141,7 @@ func keysEnroll() *cobra.Command {
 					args[2],
 					r,
 					"It enrolls the keys of "+args[0]+
-						". Put the machine's firmware into Setup Mode and boot from it once.",
+						". Boot the machine from it once; without shim, first put its firmware into Setup Mode.",
 				)
 			})
 		},
