@@ -482,8 +482,8 @@
                boot; no unit has hit its memory limit or sandbox in any boot"}
   - {name: hypervisor, tier: qualify, where: VM, limit: 90m,
      packages: [./test/e2e/cluster], tests: [TestHypervisor],
-     shows: "a hypervisor on its own kernel runs a Debian guest: KVM, vhost-net, Geneve, an OSD, a volume, a power cut,
-             the host's LAN"}
+     shows: "a hypervisor on its own kernel runs a Debian guest: KVM, vhost-net, Geneve, an encrypted OSD, a volume, a
+             power cut, the host's LAN, a reset"}
 
 - feature: OpenStack on three hosts
   scenarios:

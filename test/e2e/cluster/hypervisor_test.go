@@ -52,6 +52,10 @@ func TestHypervisor(t *testing.T) {
 	s.Step("it becomes a hypervisor", func(ctx context.Context) error { return s.awaitCompute(ctx, time.Time{}) })
 	s.Step("its switch uses the kernel's datapath, with a Geneve port", s.awaitKernelDatapath)
 	s.Step("its disk becomes an OSD", s.addWorkerOSD)
+	s.Step("its state and its OSD are encrypted by default", func(ctx context.Context) error {
+		return s.Script(ctx, s.Worker, "cryptsetup isLuks /dev/disk/by-partlabel/state; cryptsetup isLuks "+
+			s.disk(worker, 0).Path)
+	})
 	s.Step("Ceph moves a part of the image there", s.awaitWorkerData("glance"))
 
 	s.Step("nova starts the guest there", g.create)
@@ -88,12 +92,30 @@ func TestHypervisor(t *testing.T) {
 	})
 	s.Step("no unit has hit a limit after the power cut", checkLimits)
 	s.Step("the guest gets a lease on the LAN, through the hypervisor's own NIC", g.joinLAN)
+	s.Step("a reset drains the hypervisor's OSD, and erases it", func(ctx context.Context) error {
+		return errors.Join(s.openstack(ctx, nil, "server delete --wait "+g.name), s.resetWorker(ctx))
+	})
+}
+
+func (s *site) resetWorker(ctx context.Context) error {
+	s.AllowIdle(25 * time.Minute)
+	if err := s.Roost(ctx, "host", "reset", worker, "--yes", "--wait"); err != nil {
+		return err
+	}
+	return errors.Join(s.Eventually(ctx, func() error {
+		if s.Worker.Running() {
+			return errors.New("the machine is on")
+		}
+		return nil
+	}), e2e.Tool(ctx, "cmp", "--bytes", fmt.Sprint(diskSize), s.Worker.DataPath(0), "/dev/zero"),
+		s.Script(ctx, s.Controller, "rbd export glance/$(rbd ls glance | head -1) - >/dev/null"))
 }
 
 // makeHypervisorSite is the step that creates a container and a VM, each with a data disk and a second NIC.
 func (s *site) makeHypervisorSite() {
 	s.T.Helper()
-	machines := []e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", CPUs: 2, Memory: 6 << 30})}
+	machines := []e2e.Machine{e2e.Container("c1", "1"),
+		e2e.VM(lab.Spec{Name: "m2", CPUs: 2, Memory: 6 << 30, TPM: true})}
 	for i := range machines {
 		machines[i].Disks, machines[i].ExtraNICs, machines[i].ExtraBridge = []int64{diskSize}, 1, lab.SecondBridge
 	}
