@@ -220,17 +220,33 @@ func (b *reconciler) syncGatewayKeys(ctx context.Context) error {
 		err = json.Unmarshal(user.Data["keys"], &have)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot read the user of the object gateway: %w", err)
+		return fmt.Errorf("%w: %w", errGatewayUser, err)
 	}
 	want := b.gatewayKeys(keys, slices.DeleteFunc(slices.Clone(have), func(k objectKey) bool {
 		return strings.HasPrefix(k.Access, accountAccessPrefix) && len(k.Access) == len(keys[secretAccess]) ||
 			isSharedAccessKey(keys, k.Access)
 	})...)
-	if slices.Equal(have, want) {
-		return nil
+	// The gateway writes the user, and then an index entry for each key that is new to it. After an interruption between
+	// the two, a key works only once it has been removed and added again.
+	index, err := b.Machine.Run(ctx, nil, "rados", "--pool", poolGatewayUsers, "--namespace", "users.keys", "ls")
+	if err != nil {
+		return fmt.Errorf("cannot list the keys of the object gateway: %w", err)
 	}
-	if user.Data["keys"], err = json.Marshal(want); err != nil {
-		return err
+	own, indexed := b.gatewayKeys(keys), strings.Fields(string(index))
+	working := slices.DeleteFunc(slices.Clone(have), func(k objectKey) bool {
+		return slices.Contains(own, k) && !slices.Contains(indexed, k.Access)
+	})
+	for _, next := range [][]objectKey{working, want} {
+		if slices.Equal(have, next) {
+			continue
+		}
+		if user.Data["keys"], err = json.Marshal(next); err != nil {
+			return err
+		}
+		if err := b.putGatewayUser(ctx, user.Data); err != nil {
+			return err
+		}
+		have = next
 	}
-	return b.putGatewayUser(ctx, user.Data)
+	return nil
 }

@@ -40,10 +40,13 @@ const certGateway = "gateway"
 // poolZones is the pool with the configuration of the gateways.
 const poolZones = ".rgw.root"
 
+// poolGatewayUsers is the pool with the users of the gateways.
+const poolGatewayUsers = "default.rgw.meta"
+
 // objectPools returns the pools of the gateway's only zone. The gateway would create them itself, but with as many
 // placement groups as large pools.
 func objectPools() (list []poolSpec) {
-	for _, name := range []string{poolZones, "default.rgw.log", "default.rgw.control", "default.rgw.meta",
+	for _, name := range []string{poolZones, "default.rgw.log", "default.rgw.control", poolGatewayUsers,
 		"default.rgw.buckets.index", "default.rgw.buckets.non-ec"} {
 		list = append(list, poolSpec{name, "rgw", 8})
 	}
@@ -160,10 +163,12 @@ func (b *reconciler) hasGatewayUser(ctx context.Context) error {
 	return err
 }
 
+var errGatewayUser = errors.New("cannot read the user of the object gateway")
+
 // createGatewayUser creates the first user.
 func (b *reconciler) createGatewayUser(ctx context.Context) error {
-	if b.lastGeneration() > 0 && b.syncGatewayKeys(ctx) == nil { // it exists, and had the keys of another generation
-		return nil
+	if err := b.syncGatewayKeys(ctx); !errors.Is(err, errGatewayUser) { // it exists, with other keys
+		return err
 	}
 	keys, err := b.keys()
 	if err != nil {

@@ -11,7 +11,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/images/durable"
 )
 
 // makeUser is radosgw-admin.
@@ -77,4 +82,46 @@ func (w *world) dial(_ context.Context, network, address string) (net.Conn, erro
 		answer.Result().Write(conn) // who asked says what became of it
 	}()
 	return here, nil
+}
+
+// interruptedUser is a gateway's user whose last write has ended before its keys were indexed.
+type interruptedUser struct {
+	Machine
+	keys  []objectKey
+	index []string
+}
+
+func (u *interruptedUser) Run(_ context.Context, input []byte, program string, _ ...string) ([]byte, error) {
+	if program == "rados" {
+		return []byte(strings.Join(u.index, "\n")), nil
+	}
+	if input == nil {
+		return json.Marshal(map[string]any{"data": map[string]any{"keys": u.keys}})
+	}
+	var put struct{ Data struct{ Keys []objectKey } }
+	err := json.Unmarshal(input, &put)
+	for _, k := range put.Data.Keys {
+		if !slices.Contains(u.keys, k) {
+			u.index = append(u.index, k.Access)
+		}
+	}
+	u.keys = put.Data.Keys
+	return nil, err
+}
+
+func TestInterruptedGatewayKeys(t *testing.T) {
+	want := []objectKey{{gatewayUser, "FOREIGN", "a"}, {gatewayUser, "SHARED", "b"}}
+	user := &interruptedUser{keys: want, index: []string{"FOREIGN"}}
+	dir, err := durable.Open(t.TempDir(), 0o600)
+	if err == nil {
+		err = dir.Write(keysFile, fmt.Appendf(nil, `{%q: "SHARED", %q: "b"}`, secretAccess, secretSecret))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &reconciler{Host: &Host{Machine: user, Keys: dir}, plan: plan{placement: &api.Placement{}}}
+	err = b.syncGatewayKeys(t.Context())
+	if err != nil || !slices.Equal(user.keys, want) || !slices.Equal(user.index, []string{"FOREIGN", "SHARED"}) {
+		t.Errorf("the user has %v, and the index %v: %v", user.keys, user.index, err)
+	}
 }
