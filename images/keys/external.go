@@ -35,7 +35,8 @@ type external struct {
 	command string // in the syntax of sh
 	public  crypto.PublicKey
 
-	mu sync.Mutex // many tokens allow only one session
+	mu     sync.Mutex        // many tokens allow only one session
+	signed map[string][]byte // by digest; a person may have to approve each signature
 }
 
 func readCommand(path string) (string, error) {
@@ -59,7 +60,7 @@ func readCommand(path string) (string, error) {
 
 // discover asks a signing command for its public key, and checks that it can sign with that key.
 func discover(use, command string) (*external, error) {
-	e := &external{use: use, command: command}
+	e := &external{use: use, command: command, signed: map[string][]byte{}}
 	der, err := e.run("public", nil)
 	if err != nil {
 		return nil, fmt.Errorf("cannot get the public %s key: %w", use, err)
@@ -87,6 +88,9 @@ func (e *external) Sign(_ io.Reader, digest []byte, options crypto.SignerOpts) (
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if signature, ok := e.signed[string(digest)]; ok {
+		return bytes.Clone(signature), nil
+	}
 	signature, err := e.run("sign", digest)
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign with the %s key: %w", e.use, err)
@@ -103,6 +107,7 @@ func (e *external) Sign(_ io.Reader, digest []byte, options crypto.SignerOpts) (
 			"bytes; check that it selects this key, does not hash its input, and prints only %s",
 			e.use, len(signature), format)
 	}
+	e.signed[string(digest)] = bytes.Clone(signature)
 	return signature, nil
 }
 
@@ -114,7 +119,9 @@ func (e *external) run(operation string, input []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	// The command stays in our process group, so that it can prompt for a PIN and receives Ctrl-C.
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", "exec env "+e.command+` "$@"`, "sh", operation, e.use)
+	// It has a line of its own, because it may end with a comment.
+	script := fmt.Sprintf("set -- %s\nexec env \"$@\" %s %s", e.command, operation, e.use)
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script)
 	var stdout, stderr tail
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(input), &stdout, &stderr, time.Second
 	switch err := cmd.Run(); {
@@ -125,6 +132,9 @@ func (e *external) run(operation string, input []byte) ([]byte, error) {
 			timeout, timeoutVariable)
 	default:
 		message := strings.Join(strings.Fields(string(stderr)), " ")
+		if cmd.ProcessState.ExitCode() == 127 { // not found
+			message += "; use absolute paths in the key set's " + e.use + ".command"
+		}
 		return nil, fmt.Errorf("the signing command failed (%v): %s", err, cmp.Or(message, "it printed no reason"))
 	}
 }

@@ -100,7 +100,7 @@ func TestFaultyCommands(t *testing.T) {
 		return db, release
 	}
 	const openssl = "sh -c 'openssl pkeyutl -sign -pkeyopt digest:sha256 -inkey "
-	err, _ := sign("\ufeff" + openssl + "away'\r\n")
+	err, _ := sign("\ufeff" + openssl + "away' # the db key\r\n")
 	must(t, err)
 	for command, want := range map[string]string{
 		"sh -c 'echo token removed >&2; exit 3'": "failed (exit status 3): token removed",

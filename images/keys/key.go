@@ -91,7 +91,7 @@ func load(dir, use string) (pair, error) {
 	}
 	p, err := loadPublic(dir, use)
 	if err == nil && command != "" {
-		p.signer = &external{use: use, command: command, public: p.signer.Public()}
+		p.signer = &external{use: use, command: command, public: p.signer.Public(), signed: map[string][]byte{}}
 	}
 	return p, err
 }
