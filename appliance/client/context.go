@@ -209,7 +209,8 @@ func (c *Context) Client(options ...func(*Config)) (*Client, error) {
 		return client, nil // the hub's errors have their own hints
 	}
 	client.hint = "; check that the controller is on and reachable from this computer (for a lab, use roost lab " +
-		"exec -- roost ...). An update also restarts the controller: try again in a minute"
+		"exec -- roost ...), and that its firewall admits you. An update also restarts the controller: " +
+		"try again in a minute"
 	return client, nil
 }
 

@@ -37,6 +37,10 @@ func hostFirewallCommand() *cobra.Command {
 		if *format != "table" {
 			return cli.Table{Value: status}.Print(c.OutOrStdout(), *format)
 		}
+		h, _ := site.Host(c.Context(), args[0]) // both are only for the note
+		if want, _ := site.Config(c.Context(), args[0]); h != nil && want != nil && h.Config < want.Revision {
+			fmt.Fprintln(c.ErrOrStderr(), "The host has not committed its latest configuration yet; hosts take turns.")
+		}
 		return printFirewall(c.OutOrStdout(), status)
 	}
 	return show

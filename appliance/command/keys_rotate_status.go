@@ -27,6 +27,9 @@ func keysRotateStatusCommand() *cobra.Command {
 	c.RunE = withKeySet(func(c *cobra.Command, set *keys.Set, _ []string) error {
 		if set.Rotation().Phase == "" {
 			fmt.Fprintln(c.ErrOrStderr(), "No rotation is in progress.")
+			if *format == "table" {
+				return nil
+			}
 			return siteResults[rotation.Status]{}.print(c, *format, keyRotationTable)
 		}
 		ready, err := scope.report(c, set, *format)
@@ -137,6 +140,12 @@ func readKeyRotation(ctx context.Context, site *client.Client, p rotation.Plan) 
 	for _, h := range hosts {
 		if h.Phase == api.InService {
 			list = append(list, p.Check(&h))
+		}
+	}
+	if _, to, ok := p.Replaces(keys.Release); ok {
+		known, _ := site.ReleaseKeys(ctx) // earlier releases do not have the route
+		if slices.ContainsFunc(known, func(k api.ReleaseKey) bool { return k.ID == to && k.State == api.KeyRevoked }) {
+			list = append(list, rotation.Status{Blocker: "the new release key is revoked", Remedy: rotation.Trust})
 		}
 	}
 	releases, err := site.Releases(ctx)

@@ -3,7 +3,9 @@ package config
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 
 	"roost/appliance/api"
@@ -34,6 +36,27 @@ func firewallWarnings(h *api.Host, have, next *spec.Config) []string {
 		list = append(list, "Undeclared ports close; to find their clients first, set firewall.mode to audit.")
 	case was == spec.FirewallEnforce && is != was:
 		list = append(list, "The firewall no longer drops packets.")
+	}
+	return append(list, ruleWarnings(cmp.Or(have.Firewall, &spec.Firewall{}), cmp.Or(next.Firewall, &spec.Firewall{}))...)
+}
+
+// ruleWarnings describes the changes that may reach further than their author expects.
+func ruleWarnings(have, next *spec.Firewall) (list []string) {
+	if len(next.Management) > 0 && !slices.Equal(have.Management, next.Management) {
+		list = append(list, "SSH and the Kubernetes API close for clients outside firewall.management.")
+	}
+	for _, name := range slices.Sorted(maps.Keys(next.Rules)) {
+		r := next.Rules[name]
+		all := r.Port == "" && slices.Contains([]string{"", "tcp", "udp"}, r.Protocol)
+		switch prefix := "Firewall rule " + name; {
+		case reflect.DeepEqual(r, have.Rules[name]):
+		case r.Action == "deny" && all:
+			list = append(list, prefix+" also closes declared ports, such as SSH; undeclared ones are closed without it.")
+		case all:
+			list = append(list, prefix+" has no port, so it also opens the site's internal ports.")
+		case r.Action != "deny" && r.Port != "" && slices.Contains(r.From, "any"):
+			list = append(list, prefix+" opens port "+r.Port+" to all addresses, even if it is an internal one.")
+		}
 	}
 	return list
 }

@@ -123,3 +123,18 @@ func TestFirewallTrial(t *testing.T) {
 		h.expect("retry", 0, func(c *spec.Config) bool { return c.Firewall != nil && h.trial == nil })
 	})
 }
+
+func TestRuleWarnings(t *testing.T) {
+	for want, rule := range map[string]spec.FirewallRule{
+		"closes declared ports": {Action: "deny", From: []string{"any"}},
+		"has no port":           {From: []string{"192.0.2.0/24"}},
+		"opens port 7444":       {Port: "7444", From: []string{"any"}},
+		"":                      {Protocol: "vrrp", From: []string{"any"}},
+	} {
+		next := &spec.Firewall{Rules: map[string]spec.FirewallRule{"x": rule}}
+		got := strings.Join(ruleWarnings(&spec.Firewall{}, next), " ")
+		if !strings.Contains(got, want) || want == "" && got != "" || ruleWarnings(next, next) != nil {
+			t.Errorf("%+v: got %q, want %q, and only once", rule, got, want)
+		}
+	}
+}

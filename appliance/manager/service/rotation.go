@@ -75,12 +75,12 @@ func (r *Rotations) start(tx *store.Tx, by store.Actor, want *api.SecretRotation
 	}
 	components := f.components()
 	for _, name := range want.Components {
-		if !slices.Contains(components, name) {
+		if len(components) > 0 && !slices.Contains(components, name) { // without any, the plan has a blocker
 			return nil, api.Invalid.Errorf("cannot rotate the secrets of %.40q: the site's components are %q",
 				name, components)
 		}
 	}
-	if len(want.Components) > 0 {
+	if len(components) > 0 && len(want.Components) > 0 {
 		components = slices.Compact(slices.Sorted(slices.Values(want.Components)))
 	}
 	out := r.describe(tx, p, f, components)

@@ -57,6 +57,12 @@ func findKeys(tx *store.Tx, ref string) (*api.Host, *api.RecoveryKeys, error) {
 		return nil, nil, err
 	}
 	stored := keyRecords().Get(tx, h.ID)
+	if stored == nil && (h.Encryption == nil || h.Encryption.State == api.Unencrypted) {
+		return nil, nil, &api.Problem{
+			Kind: api.Conflict, Detail: "cannot find a recovery key of host " + h.Name + ": it is not encrypted",
+			Hint: "if the site was restored from an earlier backup, use roost host recover with --root-key FILE",
+		}
+	}
 	if stored == nil {
 		return nil, nil, &api.Problem{
 			Kind: api.Conflict, Detail: "cannot find a recovery key of host " + h.Name + ": it has not stored one",

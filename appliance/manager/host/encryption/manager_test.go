@@ -93,5 +93,5 @@ func TestRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	alarms(api.Offline, "auto", api.Encryption{State: api.Encrypted})
-	refused("has not stored one")
+	refused("it is not encrypted")
 }
