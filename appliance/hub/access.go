@@ -172,7 +172,8 @@ func (h *Hub) selectorForChange(p *api.Person, text string) (api.Selector, error
 	})
 }
 
-func (h *Hub) matching(p *api.Person, selector api.Selector) (out []*site) {
+func (h *Hub) matching(p *api.Person, selector api.Selector) []*site {
+	out := make([]*site, 0, len(h.byName))
 	for _, s := range h.byName {
 		if p.Covers(s.group) && selector.Matches(s.values) {
 			out = append(out, s)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unique"
 
 	"roost/appliance/api"
 	"roost/appliance/api/catalogue"
@@ -33,6 +34,11 @@ type alarm struct {
 	site   *site    // nil if it is about several sites or a campaign
 	groups []string // without a site: the groups that it is about; empty: all
 	own    bool     // the hub has raised it
+
+	// Copies from FleetAlarm; see [summary].
+	id     [alarmIDLength]byte
+	class  unique.Handle[alarmClass]
+	raised int64 // microseconds
 }
 
 // episode is a series of events.
@@ -68,10 +74,12 @@ func (h *Hub) warmingUp(now time.Time) bool { return now.Sub(h.started) < warmUp
 
 func newAlarm(kind, scope string, raised time.Time, text string) alarm {
 	k, _ := catalogue.Get(kind)
-	return alarm{own: true, FleetAlarm: &api.FleetAlarm{
+	a := alarmOf(&api.FleetAlarm{
 		ID: alarmID(scope, kind, ""), Kind: kind, Severity: api.Severity(k.Severity), Title: k.Title, Text: text,
 		Remedy: k.Remedy[0].Do, Raised: raised.UTC(),
-	}}
+	})
+	a.own = true
+	return a
 }
 
 // hubAlarm returns an alarm about the hub itself.
@@ -188,38 +196,34 @@ func silenceAlarms(group string, silent []*site, size int, now time.Time) (out [
 
 // activeAlarms returns the alarms that a person may see of the sites that a selector matches. An alarm without a site
 // matches by its groups.
-func (h *Hub) activeAlarms(p *api.Person, selector api.Selector) []alarm {
+func (h *Hub) activeAlarms(p *api.Person, selector api.Selector) []*alarm {
 	sites, n := h.matching(p, selector), len(h.alarms)
 	for _, s := range sites {
-		if s.Report != nil {
-			n += len(s.Report.Alarms)
-		}
+		n += len(s.alarms)
 	}
-	out := make([]alarm, 0, n)
+	out := make([]*alarm, 0, n)
 	for _, s := range sites {
-		if s.Report != nil {
-			for i := range s.Report.Alarms {
-				out = append(out, alarm{FleetAlarm: &s.Report.Alarms[i], site: s})
-			}
+		for i := range s.alarms {
+			out = append(out, &s.alarms[i])
 		}
 	}
 	limited := selector.Groups()
-	for _, a := range h.alarms {
+	for i, a := range h.alarms {
 		if a.site != nil && h.sites[a.site.id] == a.site && p.Covers(a.site.group) && selector.Matches(a.site.values) ||
 			a.site == nil && p.CoversAll(a.groups) && (limited == nil || len(a.groups) == 0 ||
 				slices.ContainsFunc(a.groups, func(g string) bool { return slices.Contains(limited, g) })) {
-			out = append(out, a)
+			out = append(out, &h.alarms[i])
 		}
 	}
 	return out
 }
 
-func (h *Hub) isShelved(a alarm, now time.Time) bool {
-	shelved := h.marks[a.ID].Shelved
+func (h *Hub) isShelved(a *alarm, now time.Time) bool {
+	shelved := h.marks[string(a.id[:])].Shelved
 	return shelved != nil && now.Before(shelved.Until)
 }
 
-func (h *Hub) showAlarm(a alarm) api.FleetAlarm {
+func (h *Hub) showAlarm(a *alarm) api.FleetAlarm {
 	out, m := *a.FleetAlarm, h.marks[a.ID]
 	if a.site != nil {
 		out.Site, out.Group, out.Stale = a.site.name, a.site.group, !a.own && a.site.link == nil
@@ -243,10 +247,10 @@ type urgency struct {
 }
 
 // byUrgency sorts the most severe alarms first, then the newest.
-func byUrgency(alarms []alarm) []urgency {
+func byUrgency(alarms []*alarm) []urgency {
 	out := make([]urgency, len(alarms))
-	for i := range alarms {
-		out[i] = urgency{alarms[i].Severity.Rank(), alarms[i].Raised.UnixMicro(), &alarms[i]}
+	for i, a := range alarms {
+		out[i] = urgency{a.class.Value().severity.Rank(), a.raised, a}
 	}
 	slices.SortFunc(out, func(a, b urgency) int {
 		if order := cmp.Or(b.rank-a.rank, cmp.Compare(b.raised, a.raised)); order != 0 {
@@ -263,14 +267,16 @@ func (h *Hub) listAlarms(c *call, _ *nothing) (*api.HubPage[api.FleetAlarm], err
 		return nil, err
 	}
 	kind, all, now := c.query("kind"), c.query("all") == "true", h.config.Now()
-	alarms := slices.DeleteFunc(h.activeAlarms(c.person, selector), func(a alarm) bool {
-		return kind != "" && a.Kind != kind || !all && h.isShelved(a, now)
+	alarms := slices.DeleteFunc(h.activeAlarms(c.person, selector), func(a *alarm) bool {
+		return kind != "" && a.class.Value().kind != kind || !all && h.isShelved(a, now)
 	})
-	return page(c, byUrgency(alarms), func(u urgency) api.FleetAlarm { return h.showAlarm(*u.alarm) })
+	return page(c, byUrgency(alarms), func(u urgency) api.FleetAlarm { return h.showAlarm(u.alarm) })
 }
 
 func (h *Hub) acknowledge(c *call, in *api.Annotation) (api.FleetAlarm, error) {
-	return h.markAlarm(c, in, func(m *mark, a alarm) { m.Raised, m.Acknowledged, in.Until = a.Raised, in, time.Time{} })
+	return h.markAlarm(c, in, func(m *mark, a *alarm) {
+		m.Raised, m.Acknowledged, in.Until = a.Raised, in, time.Time{}
+	})
 }
 
 // shelve hides an alarm until a time. Without one, it ends the shelving.
@@ -278,12 +284,12 @@ func (h *Hub) shelve(c *call, in *api.Annotation) (api.FleetAlarm, error) {
 	if in.Until.After(h.config.Now().Add(maxShelve)) {
 		return api.FleetAlarm{}, api.Invalid.Errorf("cannot shelve alarm: want at most 30 days")
 	}
-	return h.markAlarm(c, in, func(m *mark, _ alarm) { m.Shelved = in })
+	return h.markAlarm(c, in, func(m *mark, _ *alarm) { m.Shelved = in })
 }
 
-func (h *Hub) markAlarm(c *call, in *api.Annotation, change func(*mark, alarm)) (out api.FleetAlarm, err error) {
+func (h *Hub) markAlarm(c *call, in *api.Annotation, change func(*mark, *alarm)) (out api.FleetAlarm, err error) {
 	id, alarms := c.request.PathValue("alarm"), h.activeAlarms(c.person, nil)
-	i := slices.IndexFunc(alarms, func(a alarm) bool { return a.ID == id })
+	i := slices.IndexFunc(alarms, func(a *alarm) bool { return a.ID == id })
 	if i < 0 {
 		return out, api.NotFound.Errorf("cannot find alarm %.30q; roost fleet alarms -o wide lists the active ones", id)
 	}

@@ -90,9 +90,9 @@ func (h *Hub) nextDelivery(r *receiver, now time.Time) *delivery {
 }
 
 // alarmsFor returns the active alarms that a receiver selects.
-func (h *Hub) alarmsFor(r *receiver) []alarm {
+func (h *Hub) alarmsFor(r *receiver) []*alarm {
 	selector, _ := api.ParseSelector(r.Select) // validated when it was stored
-	return slices.DeleteFunc(h.activeAlarms(&api.Person{}, selector), func(a alarm) bool {
+	return slices.DeleteFunc(h.activeAlarms(&api.Person{}, selector), func(a *alarm) bool {
 		return a.Severity.Rank() < r.Severity.Rank()
 	})
 }

@@ -146,21 +146,20 @@ func (h *Hub) searchSite(s *site, matches map[images.Digest]*api.PackageMatch, o
 			*names = append(*names, s.name)
 		}
 	}
-	if s.Report == nil || len(s.Report.Hosts) == 0 {
+	if !s.complete {
 		add(&out.Unknown)
-		return
 	}
-	for _, host := range s.Report.Hosts {
-		for slot, ref := range []*api.ReleaseRef{host.Running, host.Fallback} {
-			switch {
-			case ref == nil && slot == 1:
-			case ref == nil || h.releases[ref.Digest] == nil || len(h.releases[ref.Digest].Packages) == 0:
+	for slot, releases := range [][]releaseHandle{s.running, s.fallback} {
+		for _, handle := range releases {
+			digest := handle.Value().Digest
+			switch r, m := h.releases[digest], matches[digest]; {
+			case r == nil || len(r.Packages) == 0:
 				add(&out.Unknown)
-			case matches[ref.Digest] == nil:
+			case m == nil:
 			case slot == 0:
-				add(&matches[ref.Digest].Running)
+				add(&m.Running)
 			default:
-				add(&matches[ref.Digest].Fallback)
+				add(&m.Fallback)
 			}
 		}
 	}

@@ -90,10 +90,12 @@ func validRelease(r *api.ReleaseRef) *api.ReleaseRef {
 	return r
 }
 
+const alarmIDLength = 20
+
 // alarmID derives an ID that no other site can produce.
 func alarmID(scope, kind, id string) string {
 	sum := sha256.Sum256([]byte(scope + "\x00" + kind + "\x00" + id))
-	return hex.EncodeToString(sum[:10])
+	return hex.EncodeToString(sum[:alarmIDLength/2])
 }
 
 // takeReport replaces the report of a call's site.
@@ -116,7 +118,8 @@ func (h *Hub) takeReport(c *call, r *api.FleetReport, at time.Time) error {
 	if s.Report == nil || !slices.Equal(r.Releases(), s.Report.Releases()) {
 		s.Switched = at
 	}
-	s.Report, h.unsaved[s] = r, true
+	s.setReport(r)
+	h.unsaved[s] = true
 	s.wake()
 	return nil
 }

@@ -45,7 +45,8 @@ type reportRecord struct {
 type site struct {
 	siteRecord
 	reportRecord
-	id, name, group   string
+	id, name, group string
+	summary
 	admitted, ordered api.DocumentVersion
 	plan              *api.SitePlan // nil unless it is still to be installed through the hub
 	calling           time.Time     // since when a machine with its one-time key waits; zero if none does
@@ -87,7 +88,9 @@ func (h *Hub) loadSite(row database.Row) error {
 
 func (h *Hub) loadReport(row database.Row) error {
 	if s := h.sites[row.ID]; s != nil { // unless it was removed while its report was being written
-		return json.Unmarshal(row.Body, &s.reportRecord)
+		err := json.Unmarshal(row.Body, &s.reportRecord)
+		s.setReport(s.Report)
+		return err
 	}
 	return nil
 }
@@ -182,10 +185,8 @@ func (s *site) values(key string) (out []string) {
 	case "state":
 		return []string{s.state()}
 	case "version":
-		if s.Report != nil {
-			for _, r := range s.Report.Releases() {
-				out = append(out, string(r.Version))
-			}
+		for _, r := range s.running {
+			out = append(out, string(r.Value().Version))
 		}
 	default:
 		if value, ok := s.Labels[key]; ok {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unique"
 
 	"roost/appliance/api"
 )
@@ -36,19 +37,24 @@ func (h *Hub) status(c *call, _ *nothing) (*api.FleetStatus, error) {
 	for _, s := range sites {
 		out.Sites[s.state()]++
 	}
+	classes := map[unique.Handle[alarmClass]]int{}
 	for _, a := range h.activeAlarms(c.person, selector) {
-		if h.isShelved(a, now) {
-			continue
+		if !h.isShelved(a, now) {
+			classes[a.class]++
 		}
-		k := kinds[a.Kind]
-		if k == nil {
-			k = &api.AlarmCount{Kind: a.Kind, Title: a.Title}
-			kinds[a.Kind] = k
+	}
+	titled := map[string]int{} // a kind has the title of its largest class
+	for handle, n := range classes {
+		a := handle.Value()
+		k := cmp.Or(kinds[a.kind], &api.AlarmCount{Kind: a.kind})
+		if cmp.Or(n-titled[a.kind], strings.Compare(k.Title, a.title)) > 0 {
+			k.Title, titled[a.kind] = a.title, n
 		}
-		if k.Count++; a.Severity.Rank() > k.Severity.Rank() {
-			k.Severity = a.Severity
+		if k.Count += n; a.severity.Rank() > k.Severity.Rank() {
+			k.Severity = a.severity
 		}
-		out.Active[a.Severity]++
+		kinds[a.kind] = k
+		out.Active[a.severity] += n
 	}
 	for _, k := range kinds {
 		out.Kinds = append(out.Kinds, *k)
@@ -68,13 +74,14 @@ func (h *Hub) status(c *call, _ *nothing) (*api.FleetStatus, error) {
 }
 
 func countReleases(sites []*site) map[api.ReleaseRef]int {
-	out := map[api.ReleaseRef]int{}
+	counts, out := map[releaseHandle]int{}, map[api.ReleaseRef]int{}
 	for _, s := range sites {
-		if s.Report != nil {
-			for _, ref := range s.Report.Releases() {
-				out[ref]++
-			}
+		for _, r := range s.running {
+			counts[r]++
 		}
+	}
+	for r, n := range counts {
+		out[r.Value()] = n
 	}
 	return out
 }
