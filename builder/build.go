@@ -72,6 +72,7 @@ func (w *Builder) Build(ctx context.Context, o Request) (built *Result, err erro
 	var image assemble.Result
 	var artifacts *pack.Artifacts
 	stages, groupCtx := errgroup.WithContext(ctx)
+	stages.Go(func() error { pack.LoadCRCs(w.Cache, b.store, r.Name, r.Architecture); return nil })
 	stages.Go(func() error { return b.compileAll(groupCtx) })
 	stages.Go(func() (err error) {
 		if err := errors.Join(b.addLocalDebs(r), b.Fetch(groupCtx, r, l)); err != nil {

@@ -2,14 +2,12 @@ package pack
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"io"
 	"os"
@@ -18,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"roost/builder/archive"
 	"roost/builder/tree"
 	"roost/images"
 )
@@ -34,7 +33,7 @@ type checksums map[images.Digest]checksum
 // checksumsOf returns the checksums of the tree's files. It reads only those that were not in the previous image with
 // the same name.
 func checksumsOf(ctx context.Context, s stages, in Input) (checksums, error) {
-	name := keyOf("last checksums 1", in.Name, in.Architecture)
+	name := checksumsKey(in.Name, in.Architecture)
 	known, all := s.loadChecksums(name), checksums{}
 	var missing []images.Digest
 	for _, e := range in.Tree.Entries() {
@@ -104,39 +103,23 @@ func (s stages) loadChecksums(name string) checksums {
 	return all
 }
 
-// open is like the store's Open, but verifies the blob by its CRC.
-func (all checksums) open(store *tree.Store, d images.Digest) (io.ReadCloser, error) {
-	f, err := os.Open(store.Path(d))
-	if err != nil {
-		return nil, fmt.Errorf("cannot open content %s: %w", d, err)
-	}
-	return &crcReader{ReadCloser: f, store: store, blob: d, want: all[d].CRC}, nil
+func checksumsKey(name, architecture string) string {
+	return keyOf("last checksums 1", name, architecture)
 }
 
-// verify checks the CRC of a blob.
-func (all checksums) verify(store *tree.Store, d images.Digest) error {
-	r, err := all.open(store, d)
+// LoadCRCs gives the store the CRCs of the files in the previous image with that name.
+func LoadCRCs(cache *archive.Cache, store *tree.Store, name, architecture string) {
+	for d, c := range (stages{cache: cache}).loadChecksums(checksumsKey(name, architecture)) {
+		store.SetCRC(d, c.CRC)
+	}
+}
+
+// verify returns an error if a blob is damaged.
+func verify(store *tree.Store, d images.Digest) error {
+	r, err := store.Open(d)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(io.Discard, r)
 	return errors.Join(err, r.Close())
-}
-
-// crcReader verifies the CRC of a blob at EOF.
-type crcReader struct {
-	io.ReadCloser
-	store     *tree.Store
-	blob      images.Digest
-	want, got uint32
-}
-
-func (r *crcReader) Read(p []byte) (int, error) {
-	n, err := r.ReadCloser.Read(p)
-	r.got = crc32.Update(r.got, crc32.IEEETable, p[:n])
-	if err == io.EOF && r.got != r.want {
-		_, err = r.store.ReadFile(r.blob) // removes a damaged blob
-		return n, cmp.Or(err, fmt.Errorf("content %s changed while it was read; build again", r.blob))
-	}
-	return n, err
 }

@@ -3,7 +3,6 @@ package pack
 import (
 	"context"
 	"errors"
-	"hash/crc32"
 	"io"
 	"os"
 	"runtime"
@@ -12,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"roost/images/frame"
+	"roost/images/rootfs"
 )
 
 // compress returns the transport copy of a file.
@@ -22,54 +22,76 @@ func compress(ctx context.Context, s stages, f File) (File, error) {
 		if err != nil {
 			return err
 		}
-		frames, err := newFrameWriter(w, nil)
-		if err == nil {
-			_, err = io.Copy(io.MultiWriter(frames, contextWriter{ctx}), in)
-			err = errors.Join(err, frames.Close())
-		}
+		_, err = io.Copy(io.MultiWriter(w, contextWriter{ctx}), frame.Compress(in))
 		return errors.Join(err, in.Close())
 	})
 }
 
-// frameWriter produces the output of frame.Compress on all CPUs. The output is complete only after Close.
+// frameWriter produces the output of frame.Compress for a root image on all CPUs, and hashes the image. The results
+// are complete only after Close.
 type frameWriter struct {
 	encoder *zstd.Encoder
-	cache   *frameCache // frames of an earlier build; may be nil
-	pending []byte      // at most one frame
-	checked int         // bytes of pending that contain no frame boundary
-	frames  chan *job   // in order; bounds memory use
+	salt    []byte
+	cache   *frameCache
+	pending []byte    // at most one frame
+	checked int       // bytes of pending that contain no frame boundary
+	frames  chan *job // in order; bounds memory use
 	free    sync.Pool
-	written chan error  // result of writing all frames
-	made    []frameInfo // the written frames; complete after Close
+	written chan error // result of writing all frames
+
+	plain *counter
+	made  frameIndex
 }
 
 // job is a frame that is being compressed.
 type job struct {
-	plain  uint32 // CRC of the content
-	packed []byte
-	done   chan struct{}
+	frameInfo
+	plain, packed []byte
+	done          chan struct{}
 }
 
-func newFrameWriter(w io.Writer, known *frameCache) (*frameWriter, error) {
+func newFrameWriter(w io.Writer, salt []byte, known *frameCache) (*frameWriter, error) {
 	encoder, err := frame.NewEncoder(runtime.GOMAXPROCS(0))
 	if err != nil {
 		return nil, err
 	}
-	f := &frameWriter{encoder: encoder, cache: known, frames: make(chan *job, runtime.GOMAXPROCS(0)),
-		written: make(chan error, 1)}
-	go func() {
-		var err error
+	f := &frameWriter{
+		encoder: encoder, salt: salt, cache: known, frames: make(chan *job, runtime.GOMAXPROCS(0)),
+		written: make(chan error, 1), plain: newCounter(), made: frameIndex{Key: known.key},
+	}
+	hashed := make(chan *job, runtime.GOMAXPROCS(0))
+	go func() { // the digest of the entire image is the critical path of a rebuild
+		defer close(hashed)
 		for x := range f.frames {
-			<-x.done
-			if err == nil {
-				_, err = w.Write(x.packed)
-				f.made = append(f.made, frameInfo{Plain: x.plain, Packed: crc32.ChecksumIEEE(x.packed),
-					Size: int64(len(x.packed))})
-			}
+			f.plain.Write(x.plain)
+			hashed <- x
 		}
-		f.written <- err
 	}()
+	go func() { f.written <- f.collect(w, hashed) }()
 	return f, nil
+}
+
+// collect writes the frames in their order.
+func (f *frameWriter) collect(w io.Writer, jobs <-chan *job) (err error) {
+	offset := int64(0)
+	for x := range jobs {
+		<-x.done
+		f.free.Put(new(x.plain))
+		x.Offset, offset = offset, offset+x.Size
+		f.made.Frames = append(f.made.Frames, x.frameInfo)
+		if err == nil {
+			_, err = w.Write(x.packed)
+		}
+	}
+	return err
+}
+
+// leaves returns the dm-verity digests of all blocks.
+func (f *frameWriter) leaves() (all []byte) {
+	for _, x := range f.made.Frames {
+		all = append(all, x.Leaves...)
+	}
+	return all
 }
 
 // Write never fails. Close returns any error from w.
@@ -110,18 +132,19 @@ func (f *frameWriter) buffer() []byte {
 
 // dispatch compresses the pending frame in a new goroutine.
 func (f *frameWriter) dispatch() {
-	plain, x := f.pending, &job{done: make(chan struct{})}
+	x := &job{plain: f.pending, done: make(chan struct{})}
 	f.pending = nil
 	f.frames <- x
 	go func() {
-		x.plain = crc32.ChecksumIEEE(plain)
-		scratch := f.buffer()
-		if x.packed = f.cache.get(plain, x.plain, scratch); x.packed == nil {
-			x.packed = f.encoder.EncodeAll(plain, make([]byte, 0, len(plain)/2))
+		defer close(x.done)
+		tag := f.cache.tag(x.plain)
+		if x.packed, x.frameInfo = f.cache.get(tag); x.packed != nil {
+			return
 		}
-		f.free.Put(&plain)
-		f.free.Put(&scratch)
-		close(x.done)
+		x.packed = f.encoder.EncodeAll(x.plain, make([]byte, 0, len(x.plain)/2))
+		x.frameInfo = frameInfo{
+			Plain: tag, Packed: f.cache.tag(x.packed), Size: int64(len(x.packed)), Leaves: rootfs.Leaves(f.salt, x.plain),
+		}
 	}()
 }
 

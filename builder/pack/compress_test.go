@@ -2,7 +2,7 @@ package pack
 
 import (
 	"bytes"
-	"hash/crc32"
+	"cmp"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"roost/images/frame"
+	"roost/images/rootfs"
 )
 
 // content is data as in root images: half of it compresses.
@@ -25,10 +26,10 @@ func content(seed uint64, size int) []byte {
 }
 
 // packed returns the transport copy of b and its frames. It is written in pieces of a size that fits nothing.
-func packed(t *testing.T, b []byte, known *frameCache) ([]byte, []frameInfo) {
+func packed(t *testing.T, b []byte, known *frameCache) ([]byte, frameIndex) {
 	t.Helper()
 	var out bytes.Buffer
-	w, err := newFrameWriter(&out, known)
+	w, err := newFrameWriter(&out, []byte("salt"), cmp.Or(known, emptyFrameCache()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,11 +41,14 @@ func packed(t *testing.T, b []byte, known *frameCache) ([]byte, []frameInfo) {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
+	if !bytes.Equal(w.leaves(), rootfs.Leaves([]byte("salt"), b)) {
+		t.Error("the digests of the blocks are wrong")
+	}
 	return out.Bytes(), w.made
 }
 
 // stored puts a transport copy into a frame cache.
-func stored(t *testing.T, b []byte, frames []frameInfo) *frameCache {
+func stored(t *testing.T, b []byte, frames frameIndex) *frameCache {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "zst")
 	if err := os.WriteFile(path, b, 0o644); err != nil {
@@ -66,10 +70,11 @@ func TestFramesMove(t *testing.T) {
 	oldPacked, oldFrames := packed(t, old, nil)
 	added := content(2, 3*frame.Block)
 	next := bytes.Join([][]byte{added, old[:40<<20], added, old[40<<20:]}, nil)
-	want, frames := packed(t, next, nil)
+	want, _ := packed(t, next, nil)
 
 	cache := stored(t, oldPacked, oldFrames)
-	found := 0
+	got, index := packed(t, next, cache)
+	frames, found := index.Frames, 0
 	for _, f := range frames {
 		if _, ok := cache.at[f.Plain]; ok {
 			found++
@@ -78,7 +83,7 @@ func TestFramesMove(t *testing.T) {
 	if found < len(frames)-6 || len(frames) < 10 {
 		t.Errorf("%d of %d frames are in the cache", found, len(frames))
 	}
-	if got, _ := packed(t, next, cache); !bytes.Equal(got, want) {
+	if !bytes.Equal(got, want) {
 		t.Error("the cache changes the copy")
 	}
 	for at := range oldPacked {
@@ -100,15 +105,16 @@ func TestFramesMove(t *testing.T) {
 	}
 }
 
-// TestFrameCacheCompares checks that a frame is reused for its content, and not for other content with the same CRC.
+// TestFrameCacheCompares checks that a frame is reused for its content, and not if one bit differs.
 func TestFrameCacheCompares(t *testing.T) {
 	plain := content(1, frame.Block)
 	want, frames := packed(t, plain, nil)
-	cache, crc := stored(t, want, frames), crc32.ChecksumIEEE(plain)
-	if !bytes.Equal(cache.get(plain, crc, nil), want) {
+	cache := stored(t, want, frames)
+	if got, _ := cache.get(cache.tag(plain)); !bytes.Equal(got, want) {
 		t.Error("the frame is not reused")
 	}
-	if cache.get(content(2, frame.Block), crc, nil) != nil {
+	plain[100] ^= 1
+	if got, _ := cache.get(cache.tag(plain)); got != nil {
 		t.Error("the frame is reused for other content")
 	}
 }

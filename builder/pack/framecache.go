@@ -1,86 +1,95 @@
 package pack
 
 import (
-	"bytes"
-	"encoding/json"
-	"hash/crc32"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/gob"
 	"io"
 	"os"
-
-	"github.com/klauspost/compress/zstd"
-
-	"roost/images/frame"
 )
+
+// frameTag identifies bytes by their GMAC, which is over ten times as fast as SHA-256 without SHA instructions.
+// Without the cache's random key, no one can craft two inputs with the same tag.
+type frameTag [16]byte
 
 // frameInfo describes one frame of a transport copy.
 type frameInfo struct {
-	Plain  uint32 `json:"plainCRC"`  // CRC of its content
-	Packed uint32 `json:"packedCRC"` // CRC of the frame
-	Size   int64  `json:"size"`      // bytes of the frame
+	Plain, Packed frameTag // of its content, and of the frame
+	Offset, Size  int64    // of the frame
+	Leaves        []byte   // dm-verity digests of its content
 }
 
-// frameCache is the previous transport copy of an image with the same name. The next build reuses its frames where the
-// content is unchanged. That saves most of the work after a small change and does not affect the output, because a
-// frame depends only on its content. A nil frameCache is empty.
+// frameIndex lists the frames of a transport copy.
+type frameIndex struct {
+	Key    [16]byte // of the tags
+	Frames []frameInfo
+}
+
+// frameCache is the previous transport copy of an image with the same name. The next build reuses its frames and
+// their digests where the content is unchanged. That saves most of the work after a small change and does not affect
+// the output, because both depend only on the content and the name.
 type frameCache struct {
-	file    *os.File
-	decoder *zstd.Decoder
-	at      map[uint32]frameLocation // by the CRC of the content
+	file *os.File // nil if the cache is empty
+	key  [16]byte
+	mac  cipher.AEAD
+	at   map[frameTag]frameInfo // by content
 }
 
-type frameLocation struct {
-	offset int64
-	frame  frameInfo
-}
-
-// framesOutput is the output of the root image's step that lists the frames of its transport copy.
+// framesOutput is the output of the root image's step that has its frameIndex.
 const framesOutput = "frames"
 
-// openFrameCache returns the frame cache with that name, or nil if there is no usable one.
+// openFrameCache returns the frame cache with that name. It is empty if there is no usable one.
 func (s stages) openFrameCache(name string) *frameCache {
+	file, index, err := s.readFrames(name)
+	if err != nil {
+		return emptyFrameCache()
+	}
+	return newFrameCache(file, index)
+}
+
+func (s stages) readFrames(name string) (packed *os.File, index frameIndex, err error) {
 	at, err := s.cache.Entry(Section, name)
 	if err != nil {
-		return nil
+		return nil, index, err
 	}
 	key, err := os.ReadFile(at)
 	if err != nil {
-		return nil
+		return nil, index, err
 	}
 	files, _, err := s.find(string(key))
+	if err == nil {
+		err = files[framesOutput].Check()
+	}
 	if err != nil {
-		return nil
+		return nil, index, err
 	}
-	text, err := os.ReadFile(files[framesOutput].Path)
+	f, err := os.Open(files[framesOutput].Path)
 	if err != nil {
-		return nil
+		return nil, index, err
 	}
-	var frames []frameInfo
-	if json.Unmarshal(text, &frames) != nil {
-		return nil
+	defer f.Close()
+	if err := gob.NewDecoder(f).Decode(&index); err != nil {
+		return nil, index, err
 	}
-	file, err := os.Open(files["zst"].Path)
-	if err != nil {
-		return nil
-	}
-	return newFrameCache(file, frames)
+	packed, err = os.Open(files["zst"].Path)
+	return packed, index, err
 }
 
-// newFrameCache indexes the concatenated frames in file.
-func newFrameCache(file *os.File, frames []frameInfo) *frameCache {
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0))
-	if err != nil {
-		file.Close()
-		return nil
+func emptyFrameCache() *frameCache {
+	var index frameIndex
+	rand.Read(index.Key[:])
+	return newFrameCache(nil, index)
+}
+
+func newFrameCache(file *os.File, index frameIndex) *frameCache {
+	block, _ := aes.NewCipher(index.Key[:]) // both fail only for other sizes
+	mac, _ := cipher.NewGCM(block)
+	c := &frameCache{file: file, key: index.Key, mac: mac, at: map[frameTag]frameInfo{}}
+	for _, f := range index.Frames {
+		c.at[f.Plain] = f
 	}
-	out := &frameCache{file: file, decoder: decoder, at: make(map[uint32]frameLocation, len(frames))}
-	offset := int64(0)
-	for _, f := range frames {
-		if f.Size > 0 && f.Size <= 2*frame.Max {
-			out.at[f.Plain] = frameLocation{offset, f}
-		}
-		offset += f.Size
-	}
-	return out
+	return c
 }
 
 // saveFrameCache records the outputs of the step key as the frame cache with that name.
@@ -88,30 +97,27 @@ func (s stages) saveFrameCache(name, key string) error {
 	return s.cache.PutEntry(Section, name, func(w io.Writer) error { _, err := io.WriteString(w, key); return err })
 }
 
-// get returns the frame for content with that CRC, or nil if it is missing or damaged. It decompresses the frame into
-// scratch to compare it, which is exact and, on CPUs without SHA instructions, faster than hashing the content.
-func (s *frameCache) get(plain []byte, crc uint32, scratch []byte) []byte {
-	if s == nil {
-		return nil
-	}
-	p, ok := s.at[crc]
-	if !ok {
-		return nil
-	}
-	packed := make([]byte, p.frame.Size)
-	if _, err := s.file.ReadAt(packed, p.offset); err != nil || crc32.ChecksumIEEE(packed) != p.frame.Packed {
-		return nil
-	}
-	if content, err := s.decoder.DecodeAll(packed, scratch); err != nil || !bytes.Equal(content, plain) {
-		return nil
-	}
-	return packed
+// tag can use a constant nonce, because tags are stored only beside their key.
+func (c *frameCache) tag(b []byte) frameTag {
+	return frameTag(c.mac.Seal(nil, make([]byte, c.mac.NonceSize()), nil, b))
 }
 
-func (s *frameCache) Close() error {
-	if s == nil {
+// get returns the frame for a content, or nil if it is missing or damaged.
+func (c *frameCache) get(plain frameTag) ([]byte, frameInfo) {
+	f, ok := c.at[plain]
+	if !ok {
+		return nil, f
+	}
+	packed := make([]byte, f.Size)
+	if _, err := c.file.ReadAt(packed, f.Offset); err != nil || c.tag(packed) != f.Packed {
+		return nil, f
+	}
+	return packed, f
+}
+
+func (c *frameCache) Close() error {
+	if c.file == nil {
 		return nil
 	}
-	s.decoder.Close()
-	return s.file.Close()
+	return c.file.Close()
 }

@@ -15,7 +15,7 @@ const initrdProgram = "initrd"
 
 // goPrograms returns the build information of the image's Go programs by digest, and that of the programs in container
 // images by archive path. Other files have no build information.
-func goPrograms(in Input, sums checksums) (map[string]*debug.BuildInfo, error) {
+func goPrograms(in Input) (map[string]*debug.BuildInfo, error) {
 	programs := map[string]*debug.BuildInfo{}
 	for archive, path := range in.Contained {
 		info, err := goProgram(path)
@@ -28,7 +28,7 @@ func goPrograms(in Input, sums checksums) (map[string]*debug.BuildInfo, error) {
 		if e.Type != tree.File || e.Mode&0o111 == 0 {
 			continue
 		}
-		if err := sums.verify(in.Store, e.Blob); err != nil {
+		if err := verify(in.Store, e.Blob); err != nil {
 			return nil, err
 		}
 		info, err := goProgram(in.Store.Path(e.Blob))

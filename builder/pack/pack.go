@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -120,8 +119,7 @@ type Artifacts struct {
 	SBOM        File // SPDX 2.3 JSON
 	Provenance  File // in-toto statement with SLSA v1 provenance
 
-	Initrd      File // as in the UKI
-	UnsignedUKI File // for comparing two builds
+	Initrd File // as in the UKI
 }
 
 // Blobs returns the parts in their transport form, for a manifest.
@@ -174,9 +172,8 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 	s := stages{cache: in.Cache, log: in.Log}
 	a := &Artifacts{}
 	var root rootImage
-	checked := sync.OnceValues(func() (checksums, error) { return checksumsOf(ctx, s, in) })
 	group, gctx := errgroup.WithContext(ctx)
-	group.Go(func() (err error) { root, err = makeRoot(gctx, s, in, checked); return err })
+	group.Go(func() (err error) { root, err = makeRoot(gctx, s, in); return err })
 	group.Go(func() (err error) {
 		if a.Initrd, err = makeInitrd(gctx, s, in); err != nil {
 			return fmt.Errorf("initrd: %w", err)
@@ -194,9 +191,9 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 	}
 
 	group, gctx = errgroup.WithContext(ctx)
-	group.Go(func() (err error) { a.SBOM, err = makeSBOM(gctx, s, in, checked); return err })
+	group.Go(func() (err error) { a.SBOM, err = makeSBOM(gctx, s, in); return err })
 	group.Go(func() (err error) {
-		a.UnsignedUKI, a.UKI, err = makeUKI(gctx, s, in, a.Initrd, root.hash)
+		a.UKI, err = makeUKI(gctx, s, in, a.Initrd, root.hash)
 		return err
 	})
 	group.Go(func() (err error) {

@@ -364,8 +364,7 @@ func TestReproducible(t *testing.T) {
 	b := w.pack(w.input(files()))
 	for name, pair := range map[string][2]pack.File{
 		"verity": {a.Verity, b.Verity}, "initrd": {a.Initrd, b.Initrd},
-		"unsigned UKI": {a.UnsignedUKI, b.UnsignedUKI},
-		"UKI":          {a.UKI, b.UKI}, "loader": {a.Loader, b.Loader}, "SBOM": {a.SBOM, b.SBOM},
+		"UKI": {a.UKI, b.UKI}, "loader": {a.Loader, b.Loader}, "SBOM": {a.SBOM, b.SBOM},
 		"provenance": {a.Provenance, b.Provenance},
 		"root.zst":   {a.RootZstd, b.RootZstd}, "verity.zst": {a.VerityZstd, b.VerityZstd},
 	} {

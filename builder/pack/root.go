@@ -1,9 +1,10 @@
 package pack
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
+	"encoding/gob"
 	"fmt"
 	"io"
 	"strings"
@@ -15,51 +16,38 @@ import (
 
 // makeRoot computes the digest, hash tree and transport copy of the root image in one pass. The uncompressed image is
 // not stored.
-func makeRoot(ctx context.Context, s stages, in Input, checked func() (checksums, error)) (rootImage, error) {
+func makeRoot(ctx context.Context, s stages, in Input) (rootImage, error) {
 	seed := keyOf("root image 1", in.Name, string(in.Tree.Digest()), fmt.Sprint(in.Created.Unix()))
-	key := keyOf("root image and transport copy 4", frame.Fingerprint, seed)
-	last := keyOf("last root image 2", frame.Fingerprint, in.Name, in.Architecture)
+	key := keyOf("root image and transport copy 5", frame.Fingerprint, seed)
+	last := keyOf("last root image 3", frame.Fingerprint, in.Name, in.Architecture)
+	// The salt is the same for all releases, so that digests can be reused. The UUID makes each root hash unique.
+	salt := derive(in.Name, "salt")
 	files, note, err := s.run(ctx, "root image", key, func(put put) (string, error) {
-		sums, err := checked()
-		if err != nil {
-			return "", err
-		}
 		known := s.openFrameCache(last)
 		defer known.Close()
-		var made []frameInfo
-		hasher := rootfs.NewHasher(derive(seed, "salt"), uuid(seed, "verity"))
-		plain := newCounter()
-		entries := entriesOf(in, sums)
-		write := func(w io.Writer) error {
-			_, err := rootfs.Write(w, entries, rootfs.Options{Label: rootLabel(in.Name), UUID: uuid(seed, "erofs"),
-				Time: in.Created})
-			return err
-		}
-		if err := put("zst", func(packed io.Writer) error {
-			frames, err := newFrameWriter(packed, known)
-			if err != nil {
+		var frames *frameWriter
+		if err := put("zst", func(packed io.Writer) (err error) {
+			if frames, err = newFrameWriter(packed, salt, known); err != nil {
 				return err
 			}
-			err = write(io.MultiWriter(plain, hasher, frames, contextWriter{ctx}))
-			if closed := frames.Close(); err == nil {
-				err = closed
-			}
-			made = frames.made
-			return err
+			_, err = rootfs.Write(io.MultiWriter(frames, contextWriter{ctx}), entriesOf(in),
+				rootfs.Options{Label: rootLabel(in.Name), UUID: uuid(seed, "erofs"), Time: in.Created})
+			return cmp.Or(err, frames.Close())
 		}); err != nil {
 			return "", err
 		}
-		if err := put(framesOutput, func(w io.Writer) error { return json.NewEncoder(w).Encode(made) }); err != nil {
+		err := put(framesOutput, func(w io.Writer) error { return gob.NewEncoder(w).Encode(frames.made) })
+		if err != nil {
 			return "", err
 		}
-		t, err := hasher.Tree()
+		t, err := rootfs.NewTree(salt, uuid(seed, "verity"), frames.leaves())
 		if err == nil {
 			err = s.saveFrameCache(last, key)
 		}
 		if err != nil {
 			return "", err
 		}
-		data := plain.part()
+		data := frames.plain.part()
 		return fmt.Sprintf("%s %s %d", t.RootHash(), data.Digest, data.Size),
 			put("verity", func(w io.Writer) error { _, err := t.WriteTo(w); return err })
 	})
@@ -75,7 +63,7 @@ func makeRoot(ctx context.Context, s stages, in Input, checked func() (checksums
 }
 
 // entriesOf converts the tree to the input of the image writer.
-func entriesOf(in Input, sums checksums) []rootfs.Entry {
+func entriesOf(in Input) []rootfs.Entry {
 	types := map[tree.Type]uint32{
 		tree.File: rootfs.TypeRegular, tree.Directory: rootfs.TypeDirectory, tree.Symlink: rootfs.TypeSymlink,
 		tree.CharDevice: rootfs.TypeChar, tree.BlockDevice: rootfs.TypeBlock, tree.FIFO: rootfs.TypeFIFO,
@@ -91,7 +79,7 @@ func entriesOf(in Input, sums checksums) []rootfs.Entry {
 			out.Path = "."
 		}
 		if e.Type == tree.File {
-			out.Open = func() (io.ReadCloser, error) { return sums.open(in.Store, e.Blob) }
+			out.Open = func() (io.ReadCloser, error) { return in.Store.Open(e.Blob) }
 		}
 		for _, x := range e.Xattrs {
 			if out.Xattrs == nil {

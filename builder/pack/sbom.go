@@ -84,7 +84,7 @@ const (
 
 // makeSBOM writes the list of an image's packages, files and Go modules. Every file belongs to a package or to the
 // recipe.
-func makeSBOM(ctx context.Context, s stages, in Input, checked func() (checksums, error)) (File, error) {
+func makeSBOM(ctx context.Context, s stages, in Input) (File, error) {
 	packages, err := json.Marshal(in.Packages)
 	if err != nil {
 		return File{}, err
@@ -96,11 +96,11 @@ func makeSBOM(ctx context.Context, s stages, in Input, checked func() (checksums
 	key := keyOf("sbom 2", fmt.Sprint(initrd), in.Name, string(in.Version), in.Architecture,
 		fmt.Sprint(in.Created.Unix()), string(in.Tree.Digest()), string(packages))
 	return s.one(ctx, "SBOM", key, func(w io.Writer) error {
-		sums, err := checked()
+		sums, err := checksumsOf(ctx, s, in)
 		if err != nil {
 			return err
 		}
-		programs, err := goPrograms(in, sums)
+		programs, err := goPrograms(in)
 		if err != nil {
 			return err
 		}

@@ -14,19 +14,19 @@ import (
 )
 
 // makeUKI assembles the UKI and signs it.
-func makeUKI(ctx context.Context, s stages, in Input, initrd File, rootHash string) (unsigned, signed File, err error) {
+func makeUKI(ctx context.Context, s stages, in Input, initrd File, rootHash string) (File, error) {
 	osRelease, err := osReleaseOf(in)
 	if err != nil {
-		return unsigned, signed, err
+		return File{}, err
 	}
 	stub, err := digestFile(in.Stub)
 	if err != nil {
-		return unsigned, signed, err
+		return File{}, err
 	}
 	line, sbat := commandLine(in, rootHash), sbatOf(in)
-	key := keyOf("uki 2", string(stub), osRelease, line, sbat, in.Kernel.Version, string(in.Kernel.Image),
-		string(initrd.Digest), string(in.Signers.PolicyID()))
-	unsigned, err = s.one(ctx, "UKI", key, func(w io.Writer) error {
+	key := keyOf("uki 3", string(stub), osRelease, line, sbat, in.Kernel.Version, string(in.Kernel.Image),
+		string(initrd.Digest), string(in.Signers.PolicyID()), string(in.Cert.Raw))
+	return s.one(ctx, "UKI", key, func(w io.Writer) error {
 		p := uki.Parts{OSRelease: osRelease, CommandLine: line, Uname: in.Kernel.Version, SBAT: sbat, Policy: in.Policy}
 		var err error
 		if p.Stub, err = os.ReadFile(in.Stub); err != nil {
@@ -42,14 +42,8 @@ func makeUKI(ctx context.Context, s stages, in Input, initrd File, rootHash stri
 		if err != nil {
 			return err
 		}
-		_, err = w.Write(image)
-		return err
+		return writeSigned(w, in, image)
 	})
-	if err != nil {
-		return unsigned, signed, err
-	}
-	signed, err = sign(ctx, s, in, "signed UKI", unsigned.Path, unsigned.Digest)
-	return unsigned, signed, err
 }
 
 // signersOf returns the signers for the release document, which names the policy key only if the image can use it.
@@ -73,13 +67,16 @@ func sign(ctx context.Context, s stages, in Input, name, path string, digest ima
 		if err != nil {
 			return err
 		}
-		signed, err := authenticode.Sign(program, in.Signer, in.Cert)
-		if err != nil {
-			return err
-		}
-		_, err = w.Write(signed)
-		return err
+		return writeSigned(w, in, program)
 	})
+}
+
+func writeSigned(w io.Writer, in Input, program []byte) error {
+	signed, err := authenticode.Sign(program, in.Signer, in.Cert)
+	if err == nil {
+		_, err = w.Write(signed)
+	}
+	return err
 }
 
 // osReleaseOf returns the os-release of the tree: systemd-boot sorts UKIs by it, so the two must not differ.

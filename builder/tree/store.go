@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -24,6 +25,7 @@ import (
 type Store struct {
 	dir   string
 	heads sync.Pool // of *[smallBlob]byte
+	crcs  sync.Map  // uint32 by digest; see SetCRC
 }
 
 // OpenStore opens the store in dir, and creates the directory if necessary.
@@ -76,6 +78,7 @@ func (s *Store) PutBytes(b []byte) (images.Digest, error) {
 }
 
 func (s *Store) putSmall(d images.Digest, b []byte) error {
+	s.SetCRC(d, crc32.ChecksumIEEE(b))
 	if s.Has(d, int64(len(b))) {
 		return nil
 	}
@@ -91,12 +94,13 @@ func (s *Store) putStream(r io.Reader) (d images.Digest, size int64, err error) 
 		return "", 0, fmt.Errorf("cannot store content: %w", err)
 	}
 	defer os.Remove(f.Name()) // fails harmlessly once renamed
-	sum := sha256.New()
-	size, err = io.Copy(io.MultiWriter(f, sum), r)
+	sum, crc := sha256.New(), crc32.NewIEEE()
+	size, err = io.Copy(io.MultiWriter(f, sum, crc), r)
 	if err = errors.Join(err, finish(f)); err != nil {
 		return "", 0, fmt.Errorf("cannot store content: %w", err)
 	}
 	d = images.Digest("sha256:" + hex.EncodeToString(sum.Sum(nil)))
+	s.SetCRC(d, crc.Sum32())
 	if s.Has(d, size) {
 		return d, size, nil
 	}
@@ -141,6 +145,18 @@ func (s *Store) Has(d images.Digest, size int64) bool {
 	return err == nil && info.Size() == size
 }
 
+// SetCRC records the IEEE CRC of content that is known to have the digest d. Reads of that blob then detect damage by
+// the CRC, at a fraction of the cost of SHA-256.
+func (s *Store) SetCRC(d images.Digest, crc uint32) { s.crcs.Store(d, crc) }
+
+// checksum returns the cheapest hash that verifies a blob, and its expected sum in hexadecimal.
+func (s *Store) checksum(d images.Digest) (hash.Hash, string) {
+	if crc, ok := s.crcs.Load(d); ok {
+		return crc32.NewIEEE(), fmt.Sprintf("%08x", crc)
+	}
+	return sha256.New(), d.Hex()
+}
+
 // Open returns a verifying reader of the blob d. If the content does not match d, the reader returns an error and
 // removes the blob, so that the next build recreates it.
 func (s *Store) Open(d images.Digest) (io.ReadCloser, error) {
@@ -148,7 +164,8 @@ func (s *Store) Open(d images.Digest) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open content %s: %w", d, err)
 	}
-	return &checkedReader{store: s, file: f, want: d, sum: sha256.New()}, nil
+	sum, want := s.checksum(d)
+	return &checkedReader{store: s, file: f, blob: d, want: want, sum: sum}, nil
 }
 
 // ReadFile returns the entire blob d after verifying it. Use it for small files.
@@ -157,7 +174,8 @@ func (s *Store) ReadFile(d images.Digest) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open content %s: %w", d, err)
 	}
-	if images.DigestOf(b) != d {
+	sum, want := s.checksum(d)
+	if sum.Write(b); hex.EncodeToString(sum.Sum(nil)) != want {
 		return nil, s.drop(d)
 	}
 	return b, nil
@@ -169,19 +187,20 @@ func (s *Store) drop(d images.Digest) error {
 	return fmt.Errorf("cannot read content %s: it was damaged and is removed from the cache; build again", d)
 }
 
-// checkedReader verifies the digest of a blob at EOF.
+// checkedReader verifies a blob at EOF.
 type checkedReader struct {
 	store *Store
 	file  *os.File
-	want  images.Digest
+	blob  images.Digest
+	want  string
 	sum   hash.Hash
 }
 
 func (r *checkedReader) Read(p []byte) (int, error) {
 	n, err := r.file.Read(p)
 	r.sum.Write(p[:n])
-	if err == io.EOF && hex.EncodeToString(r.sum.Sum(nil)) != r.want.Hex() {
-		return n, r.store.drop(r.want)
+	if err == io.EOF && hex.EncodeToString(r.sum.Sum(nil)) != r.want {
+		return n, r.store.drop(r.blob)
 	}
 	return n, err
 }

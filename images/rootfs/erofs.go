@@ -100,8 +100,9 @@ func write(w io.Writer, entries []Entry, o Options) (int64, error) {
 	if _, err := w.Write(superblock(l, o, len(inodes))); err != nil {
 		return 0, err
 	}
+	buffer := make([]byte, 256<<10)
 	for _, n := range inodes {
-		if err := n.stream(w, l); err != nil {
+		if err := n.stream(w, l, buffer); err != nil {
 			return 0, fmt.Errorf("%s: %w", n.entry.Path, err)
 		}
 	}
@@ -231,7 +232,7 @@ func (n *inode) encode(b []byte) {
 }
 
 // stream writes the full blocks of n to w and its tail into the metadata.
-func (n *inode) stream(w io.Writer, l *layout) error {
+func (n *inode) stream(w io.Writer, l *layout, buffer []byte) error {
 	tail := l.meta[n.tailAt():][:n.tail]
 	switch {
 	case n.same != nil:
@@ -250,14 +251,14 @@ func (n *inode) stream(w io.Writer, l *layout) error {
 	if err != nil {
 		return err
 	}
-	err = n.copy(w, r, tail)
+	err = n.copy(w, r, tail, buffer)
 	return errors.Join(err, r.Close())
 }
 
-func (n *inode) copy(w io.Writer, r io.Reader, tail []byte) error {
+func (n *inode) copy(w io.Writer, r io.Reader, tail, buffer []byte) error {
 	body := n.size - int64(len(tail))
-	if copied, err := io.CopyN(w, r, body); err != nil {
-		return fmt.Errorf("content ends after %d of %d bytes: %w", copied, n.size, err)
+	if copied, err := io.CopyBuffer(w, io.LimitReader(r, body), buffer); err != nil || copied < body {
+		return fmt.Errorf("content ends after %d of %d bytes: %w", copied, n.size, cmpError(err, io.EOF))
 	}
 	if pad := n.full*blockSize - body; pad > 0 {
 		if _, err := w.Write(make([]byte, pad)); err != nil {

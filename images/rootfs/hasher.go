@@ -80,18 +80,33 @@ func (h *Hasher) Tree() (*Tree, error) {
 		h.dispatch()
 	}
 	h.work.Wait()
-	if h.size%blockSize != 0 || h.size < 2*blockSize {
-		return nil, fmt.Errorf("cannot hash root image: %d bytes are not two or more full blocks", h.size)
-	}
-	if len(h.salt) > maxSalt {
-		return nil, errors.New("cannot hash root image: salt is longer than 256 bytes")
+	if h.size%blockSize != 0 {
+		return nil, fmt.Errorf("cannot hash root image: %d bytes are not full blocks", h.size)
 	}
 	level := make([]byte, 0, len(h.leaves)*blockSize)
 	for _, leaf := range h.leaves {
 		level = append(level, leaf[:]...)
 	}
-	t := &Tree{Superblock: Superblock{UUID: h.uuid, DataBlocks: h.size / blockSize, Salt: h.salt}}
-	b := newBlockHash(h.salt)
+	return NewTree(h.salt, h.uuid, level[:h.size/blockSize*digestSize])
+}
+
+// Leaves returns the digests of consecutive blocks of a root image. They do not depend on the position of the blocks.
+func Leaves(salt, blocks []byte) []byte {
+	out := make([]byte, (len(blocks)+blockSize-1)/blockSize*digestSize)
+	hashBlocks(newBlockHash(salt), blocks, out)
+	return out
+}
+
+// NewTree returns the tree above the [Leaves] of an entire image, and takes ownership of them.
+func NewTree(salt []byte, uuid [16]byte, leaves []byte) (*Tree, error) {
+	t := &Tree{Superblock: Superblock{UUID: uuid, DataBlocks: int64(len(leaves) / digestSize), Salt: salt}}
+	if t.DataBlocks < 2 {
+		return nil, errors.New("cannot hash root image: it has fewer than two blocks")
+	}
+	if len(salt) > maxSalt {
+		return nil, errors.New("cannot hash root image: salt is longer than 256 bytes")
+	}
+	level, b := append(leaves, make([]byte, -len(leaves)&(blockSize-1))...), newBlockHash(salt)
 	for {
 		t.levels = append(t.levels, level)
 		if len(level) == blockSize {
