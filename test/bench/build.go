@@ -16,7 +16,6 @@ import (
 	"roost/builder/archive"
 	"roost/builder/distribution"
 	"roost/builder/lock"
-	"roost/builder/program"
 	"roost/images"
 	"roost/images/depot"
 )
@@ -41,7 +40,7 @@ func (b *bench) path(elem ...string) string {
 	return filepath.Join(append([]string{b.dir}, elem...)...)
 }
 
-// makeEdge builds edge cold: with packages, Go modules and Go's own build cache there, and nothing else.
+// makeEdge builds edge cold: only the packages are cached.
 func (b *bench) makeEdge(ctx context.Context) (*edge, error) {
 	e := &edge{}
 	if err := b.prepare(ctx, e); err != nil {
@@ -90,7 +89,7 @@ func (b *bench) prepare(ctx context.Context, e *edge) error {
 // roost runs the command under test. What it prints goes to stdout, what it says of its progress is returned.
 func (b *bench) roost(ctx context.Context, stdout io.Writer, arguments ...string) (measured, error) {
 	cmd := command(ctx, append([]string{b.path("roost")}, arguments...)...)
-	cmd.Dir = b.source
+	cmd.Dir = "/"
 	words := &tail{}
 	cmd.Stdout, cmd.Stderr = stdout, words
 	begun := time.Now()
@@ -120,8 +119,7 @@ func (b *bench) makeLock(ctx context.Context, name, text string) (*lock.Lock, er
 	return lock.Decode(data)
 }
 
-// stockPackages fetches all packages into the user's cache and links them into the cold one. It also compiles the
-// image's programs once elsewhere, so that Go has everything they need.
+// stockPackages fetches all packages into the user's cache and links them into the cold one.
 func (b *bench) stockPackages(ctx context.Context, e *edge) error {
 	dir, err := archive.DefaultDir(os.Getenv)
 	if err != nil {
@@ -154,12 +152,6 @@ func (b *bench) stockPackages(ctx context.Context, e *edge) error {
 			return err
 		}
 	}
-	for _, name := range []string{"./appliance/initrd", "./appliance/roostd"} {
-		if _, err := program.Compile(ctx, warm, program.Source{Module: b.source, Package: name,
-			Architecture: "amd64"}); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
@@ -185,11 +177,19 @@ func copyFile(from, to string) error {
 
 // roostBuild builds a recipe with the cold cache, without network, and publishes the release. The note says what its
 // stages took.
-func (b *bench) roostBuild(ctx context.Context, recipe string) (*images.Release, measured, error) {
+func (b *bench) roostBuild(ctx context.Context, recipe string, flags ...string) (*images.Release, measured, error) {
+	// roost uses the sources of a checkout around its recipe, where the work directory usually is.
+	outside, err := os.MkdirTemp("", "roost-bench-")
+	if err != nil {
+		return nil, measured{}, err
+	}
+	defer os.RemoveAll(outside)
+	if err := os.CopyFS(outside, os.DirFS(b.path("recipes"))); err != nil {
+		return nil, measured{}, err
+	}
 	var out bytes.Buffer
-	m, err := b.roost(ctx, &out, "build", b.path("recipes", recipe), "--cache", b.path("cold"), "--offline",
-		"--source", b.source,
-		"--keys", b.path("keys"), "--depot", b.path("depot"), "-o", "json")
+	m, err := b.roost(ctx, &out, append([]string{"build", filepath.Join(outside, recipe), "--cache", b.path("cold"),
+		"--offline", "--keys", b.path("keys"), "--depot", b.path("depot"), "-o", "json"}, flags...)...)
 	if err != nil {
 		return nil, m, err
 	}
@@ -267,8 +267,8 @@ func (b *bench) build(ctx context.Context) ([]Row, error) {
 		return nil, err
 	}
 	first := e.cold
-	first.note = "Roost also compiles the image's programs (Go's own cache warm), compresses for transport, writes SBOM and provenance, signs and publishes; " +
-		"peers get programs and initrd ready-made and do none of that; " + first.note
+	first.note = "Roost also compresses for transport, writes SBOM and provenance, signs and publishes; " +
+		"peers get the initrd ready-made and do none of that; " + first.note
 	cold := Row{What: "build of edge, cold, packages cached", Unit: Seconds, Target: Target{Limit: 90, Times: 2},
 		Results: []Result{first.result(ours)}}
 	change := Row{What: "build after one leaf package more", Unit: Seconds, Target: Target{Limit: 15, Times: 4},
@@ -288,12 +288,36 @@ func (b *bench) build(ctx context.Context) ([]Row, error) {
 			uki.Results = append(uki.Results, Result{Who: p.who, Value: float64(p.uki) / 1e6})
 		}
 	}
-	return []Row{cold, change, none, root, uki}, nil
+	compiling, recompiling, err := b.buildInCheckout(ctx)
+	if err != nil {
+		return []Row{cold, change, none, root, uki}, err
+	}
+	checkout := func(m measured) Row {
+		return Row{What: "  in a checkout, with Go's cache warm", Unit: Seconds, Results: []Result{m.result(ours)}}
+	}
+	return []Row{cold, checkout(compiling), change, checkout(recompiling), none, root, uki}, nil
 }
 
-// compile builds the roost command as it is shipped.
+// compile builds the roost command as make install does, with the programs of an image.
 func (b *bench) compile(ctx context.Context) error {
-	cmd := command(ctx, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", b.path("roost"), ".")
-	cmd.Dir = b.source
-	return finish(cmd, "go build")
+	if _, err := output(ctx, "go", "run", "./builder/install", "-prefix", b.path("installed")); err != nil {
+		return err
+	}
+	return os.Rename(b.path("installed", "bin", "roost"), b.path("roost"))
+}
+
+// buildInCheckout times a cold build and a rebuild with a roost that compiles the programs of the image.
+func (b *bench) buildInCheckout(ctx context.Context) (cold, leaf measured, err error) {
+	b.say("builds of edge in the checkout")
+	c := &bench{dir: b.path("checkout"), source: b.source}
+	defer os.RemoveAll(c.dir)
+	const script = `rm -rf "$1"; mkdir -p "$1/cold"; go build -trimpath -o "$1/roost" .
+		cp -al "$2/recipes" "$2/keys" "$1"; cp -al "$2/cold/blobs" "$1/cold"`
+	if _, err = output(ctx, "sh", "-ec", script, "sh", c.dir, b.dir); err == nil {
+		_, cold, err = c.roostBuild(ctx, "edge.yaml", "--source", b.source)
+	}
+	if err == nil {
+		_, leaf, err = c.roostBuild(ctx, "leaf.yaml", "--source", b.source)
+	}
+	return cold, leaf, err
 }

@@ -56,6 +56,7 @@ func (b *bench) parts() []part {
 		{"alarms", b.alarms}, {"console", b.pages}, {"programs", b.programs}, {"limits", b.limits},
 		{"services", b.services}, {"heartbeats", b.heartbeats}, {"graphs", b.graphs}, {"delta", b.delta},
 		{"large-delta", b.largeDelta}, {"steady", b.steady}, {"fleet", b.fleet}, {"backup", b.backup},
+		{"workloads", b.workloads},
 	}
 }
 

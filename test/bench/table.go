@@ -19,13 +19,14 @@ type Unit string
 
 // Units.
 const (
-	Seconds   Unit = "s"
-	Kilobytes Unit = "KB"
-	Megabytes Unit = "MB"
-	Rate      Unit = "MB/s"
-	Exchanges Unit = "/s"
-	Percent   Unit = "%"
-	Count     Unit = "times"
+	Seconds      Unit = "s"
+	Microseconds Unit = "µs"
+	Kilobytes    Unit = "KB"
+	Megabytes    Unit = "MB"
+	Rate         Unit = "MB/s"
+	Exchanges    Unit = "/s"
+	Percent      Unit = "%"
+	Count        Unit = "times"
 )
 
 // rises reports whether more is better.
