@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,6 +22,29 @@ func (s *Site) Build(n, recipe string) {
 		}
 		return err
 	})
+}
+
+// BuildVersion is the step that builds a recipe with another version, as release n of this scenario only.
+func (s *Site) BuildVersion(n, recipe, version string) {
+	s.T.Helper()
+	s.Step("build "+recipe+" "+version, func(ctx context.Context) error {
+		return s.buildVersion(ctx, n, recipe, version, s.Fixture.Keys)
+	})
+}
+
+func (s *Site) buildVersion(ctx context.Context, n, recipe, version, keys string) error {
+	file := filepath.Join(s.Fixture.Source, "test", "e2e", "testdata", recipe+".yaml")
+	if _, err := os.Stat(file); err != nil {
+		file = "roost:" + recipe + ".yaml"
+	}
+	built, err := s.Fixture.roost(ctx, s.Output(), "build", file, "--keys", keys, "--depot", s.Path(n+".depot"),
+		"--version", version, "-o", "json")
+	var r Release
+	if err == nil {
+		err = json.Unmarshal(built, &r)
+	}
+	s.releases[n] = r
+	return err
 }
 
 // BuildEdge builds the shipped edge as release 1, and edge-N.yaml of testdata for each further number.

@@ -2,10 +2,7 @@ package e2e
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 )
 
@@ -19,10 +16,6 @@ func (s *Site) RotationKeys(phase string) string { return s.Path("keys-" + phase
 // each phase, with the versions 11.0.0 to 13.0.0. Another build must come first, because it creates the set.
 func (s *Site) BuildRotation(recipe string, uses ...string) {
 	s.T.Helper()
-	file := filepath.Join(s.Fixture.Source, "test", "e2e", "testdata", recipe+".yaml")
-	if _, err := os.Stat(file); err != nil {
-		file = "roost:" + recipe + ".yaml"
-	}
 	from, verb := s.Fixture.Keys, append([]string{"keys", "rotate", "start"}, uses...)
 	for i, phase := range RotationPhases() {
 		set := s.RotationKeys(phase)
@@ -34,14 +27,7 @@ func (s *Site) BuildRotation(recipe string, uses ...string) {
 			if _, err := s.Fixture.roost(ctx, s.Output(), append(verb, "--keys", set)...); err != nil {
 				return err
 			}
-			built, err := s.Fixture.roost(ctx, s.Output(), "build", file, "--keys", set,
-				"--depot", s.Path(phase+".depot"), "--version", fmt.Sprintf("%d.0.0", 11+i), "-o", "json")
-			var r Release
-			if err == nil {
-				err = json.Unmarshal(built, &r)
-			}
-			s.releases[phase] = r
-			return err
+			return s.buildVersion(ctx, phase, recipe, fmt.Sprintf("%d.0.0", 11+i), set)
 		})
 		from, verb = set, []string{"keys", "rotate", "next", "--force", "--yes"}
 	}

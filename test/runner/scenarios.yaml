@@ -216,6 +216,10 @@
     - {name: kubernetes, limit: 60m, after: kubernetes-build,
        packages: [./test/e2e/kubernetes], tests: [TestBusy],
        shows: "three controllers with a busy Kubernetes and 200 simulated hosts"}
+    - {name: years, tier: qualify, limit: 90m, after: kubernetes-build,
+       packages: [./test/e2e/kubernetes], tests: [TestYears],
+       shows: "a host with pods and a volume takes 12 updates; its certificates expire while it runs, and while it is
+               off; disk use, store, memory and open files level off"}
   - name: nemesis
     tier: soak
     where: process

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	keepReleases = 3              // newest releases of each name to keep, even if unused
-	pruneAge     = 24 * time.Hour // younger data may belong to a running push, or to an update about to start
-	pruneFirst   = time.Hour      // after the manager's start; then daily
+	keepReleases  = 3              // newest releases of each name to keep, even if unused
+	pruneAge      = 24 * time.Hour // younger data may belong to a running push, or to an update about to start
+	pruneFirst    = time.Hour      // after the manager's start
+	pruneInterval = 24 * time.Hour
 )
 
 // Prunable is a [Depot] from which releases can be deleted. Other depots are never changed.
@@ -193,6 +194,6 @@ func (m *Manager) pruneDue(now time.Time) bool {
 	if now.Before(m.prune) {
 		return false
 	}
-	m.prune = now.Add(24 * time.Hour)
+	m.prune = now.Add(pruneInterval)
 	return true
 }
