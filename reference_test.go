@@ -82,7 +82,7 @@ network and roostd. Ports marked as loopback are not reachable from the network.
 
 All hosts and operators connect to TCP port 7443 of the controllers. Controllers and witnesses also connect to each other
 at TCP port 7444. At the site addresses, the active controller also forwards the ports of the Kubernetes API, Ingress,
-	S3,
+S3,
 Ceph's metrics and OpenStack to the controllers that run them. The seed on your computer listens on the ports of a controller's
 boot server, and on 7443.
 
