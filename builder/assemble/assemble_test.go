@@ -428,23 +428,6 @@ func TestBrokenPackages(t *testing.T) {
 	}
 }
 
-func TestUnpack(t *testing.T) {
-	b := newBench(t)
-	content := pkg{name: "systemd-boot-efi", files: []tarFile{text("./usr/lib/stub", "stub")},
-		members: map[string]string{"postinst": "exit 1"}}.deb()
-	file := filepath.Join(t.TempDir(), "x.deb")
-	if err := os.WriteFile(file, content, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	got, err := Unpack(context.Background(), b.store, file, images.DigestOf(content))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text := b.read(got, "/usr/lib/stub"); text != "stub" {
-		t.Errorf("the unpacked file holds %q", text)
-	}
-}
-
 func TestFindKernel(t *testing.T) {
 	image := tree.Entry{Path: "/boot/vmlinuz-6.12-amd64", Type: tree.File, Mode: 0o644,
 		Blob: images.DigestOf([]byte("k")), Size: 1}

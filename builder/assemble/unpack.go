@@ -283,14 +283,3 @@ func (l *layer) conffiles() (string, error) {
 	}
 	return b.String(), nil
 }
-
-// Unpack returns the unconfigured files of one package, from the cache if possible. It is for packages with tools or
-// data for the builder itself, which are not part of an image.
-func Unpack(ctx context.Context, store *tree.Store, file string, digest images.Digest) (tree.Tree, error) {
-	a := &assembly{Config: Config{Store: store, Deb: func(images.Digest) (string, error) { return file, nil }}}
-	t, err := a.packageTree(ctx, lock.Package{SHA256: digest})
-	if err != nil {
-		return tree.Tree{}, fmt.Errorf("cannot unpack %s: %w", file, err)
-	}
-	return dataOf(t)
-}
