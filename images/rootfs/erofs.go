@@ -55,7 +55,6 @@ type Options struct {
 const (
 	superOffset     = 1024
 	erofsMagic      = 0xe0f5e1e2
-	erofsSuper      = 128
 	compatChecksum  = 1
 	compatMTime     = 2
 	unit            = 32 // inode alignment; an inode number is an offset in these units
