@@ -235,6 +235,7 @@ func (m *Manager) continueUpdate(ctx context.Context, t *Task, latest *api.Updat
 	case len(behind) == 0:
 		t.State, t.Reason = api.TaskDone, ""
 		return nil
+	case latest != nil && latest.By == hub().Name && joinedSince(site, latest):
 	case latest != nil && latest.ID > t.After && (latest.By != hub().Name || latest.Release.Digest == behind[0].Digest):
 		t.State, t.Reason = api.TaskFailed, cmp.Or(latest.Reason, "an operator of the site has replaced the update")
 		return nil
@@ -245,6 +246,20 @@ func (m *Manager) continueUpdate(ctx context.Context, t *Task, latest *api.Updat
 		return nil
 	}
 	return err
+}
+
+// joinedSince reports whether an update has succeeded, and only hosts that it did not know lack its release.
+func joinedSince(site *api.FleetReport, u *api.Update) (joined bool) {
+	for _, h := range site.Hosts {
+		if h.Running == nil || h.Running.Name != u.Release.Name || h.Running.Version.Compare(u.Release.Version) >= 0 {
+			continue
+		}
+		if slices.ContainsFunc(u.Hosts, func(known api.HostUpdate) bool { return known.Name == h.Name }) {
+			return false
+		}
+		joined = true
+	}
+	return joined && u.Undoes == "" && u.Reason == ""
 }
 
 func finishedHosts(u *api.Update) (n int) {
