@@ -85,6 +85,10 @@ func dangerous(r route, in any) bool {
 		return !a.DryRun
 	case api.CephUpgradeRequest:
 		return !a.DryRun
+	case *api.DataRestoreRequest:
+		return a.Replace
+	case api.DataRestoreRequest:
+		return a.Replace
 	case *api.ForgetRequest:
 		return !a.DryRun
 	case api.ForgetRequest:

@@ -111,6 +111,9 @@ func TestDangerousRoutesExist(t *testing.T) {
 	if n != 39 {
 		t.Errorf("%d routes are dangerous whatever they are given, want 39", n)
 	}
+	if dangerous(route{}, &api.DataRestoreRequest{}) || !dangerous(route{}, &api.DataRestoreRequest{Replace: true}) {
+		t.Error("want a restore to be dangerous exactly if it replaces data")
+	}
 }
 
 // TestSessionsPage: an admin ends the session of a lost phone; others see their own alone.
