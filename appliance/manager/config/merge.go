@@ -83,7 +83,7 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 		if now := m.site(current); now != nil {
 			next.AuthorizedKeys = unrevoked(next.AuthorizedKeys, now.Config.AuthorizedKeys)
 			keepSiteNetwork(&next, now.Config)
-			next.Firewall = now.Config.Firewall
+			next.Firewall, next.DiskEncryption = now.Config.Firewall, now.Config.DiskEncryption
 		}
 		if store.SiteRevisions().Get(tx, spec.RevisionID(backup.Revision)) == nil {
 			store.SiteRevisions().Put(tx, backup) // the hosts of the backup were derived from it
@@ -145,8 +145,9 @@ func (m *Manager) keepHostAccess(ctx context.Context, current *store.Tx) error {
 			return nil
 		}
 		keys := unrevoked(backup.AuthorizedKeys, now.AuthorizedKeys)
-		if !slices.Equal(keys, backup.AuthorizedKeys) || !backup.Firewall.Equal(now.Firewall) {
-			backup.AuthorizedKeys, backup.Firewall = keys, now.Firewall
+		if !slices.Equal(keys, backup.AuthorizedKeys) || !backup.Firewall.Equal(now.Firewall) ||
+			backup.DiskEncryption != now.DiskEncryption {
+			backup.AuthorizedKeys, backup.Firewall, backup.DiskEncryption = keys, now.Firewall, now.DiskEncryption
 			store.Configs().PutAs(tx, id, backup)
 		}
 		return nil
