@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ type hostRecovery struct {
 	c                             *cobra.Command
 	root                          rootFlags
 	name, address, words, keyFile string
+	keys                          []string // of keyFile
 	dry, yes                      bool
 	format                        *string
 }
@@ -46,19 +48,27 @@ func hostRecoverCommand() *cobra.Command {
 	c, f := r.c, r.c.Flags()
 	r.format = cli.WideFlag(c)
 	r.root.define(c)
-	f.StringVar(&r.keyFile, "key-file", "", "file with the output of roost host recovery-key; needs --machine")
+	f.StringVar(&r.keyFile, "key-file", "", "file with the output of roost host recovery-key")
 	f.StringVar(&r.address, "address", "", "IP address on the host's screen (default: its last ones)")
 	f.StringVar(&r.words, "machine", "", "fingerprint that the host must have, as on its screen")
 	f.BoolVar(&r.dry, "dry-run", false, "only show the machine, and why it is sealed")
 	f.BoolVar(&r.yes, "yes", false, "do not ask for confirmation")
 	c.MarkFlagsMutuallyExclusive("root-key", "recovery-key", "key-file")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		if r.keyFile != "" {
+			var saved string
+			if r.keys, saved, err = readRecoveryKeys(r.keyFile); err != nil {
+				return err
+			}
+			r.words = cmp.Or(r.words, saved)
+		}
 		if r.name = args[0]; r.words != "" {
 			if r.words, err = setup.ParseFingerprint(r.words); err != nil {
 				return cli.Usage(c, err)
 			}
 		} else if r.keyFile != "" && !r.dry {
-			return cli.Usage(c, errors.New("cannot use --key-file without --machine: any machine could get the key"))
+			return cli.Usage(c, errors.New("the file has no fingerprint, so any machine could get the key; "+
+				"add --machine with the one on the sealed host's screen"))
 		}
 		if r.root.given() || r.keyFile != "" {
 			return r.directly()
@@ -152,11 +162,10 @@ func (r *hostRecovery) directly() error {
 	return r.approve(h, func() error { return machine.Unseal(ctx, keys) })
 }
 
-// keySource reads the user's file, and returns a function that selects the keys for a machine with an identity.
+// keySource returns a function that selects the keys for a machine with an identity.
 func (r *hostRecovery) keySource(own *client.Context) (func(*api.SealedHost, string) ([]string, error), error) {
 	if r.keyFile != "" {
-		keys, err := readRecoveryKeys(r.keyFile)
-		return func(*api.SealedHost, string) ([]string, error) { return keys, nil }, err
+		return func(*api.SealedHost, string) ([]string, error) { return r.keys, nil }, nil
 	}
 	root, err := r.root.open(r.c, own)
 	return func(h *api.SealedHost, identity string) ([]string, error) {

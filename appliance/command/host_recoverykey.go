@@ -48,7 +48,8 @@ func (r *rootFlags) open(c *cobra.Command, own *client.Context) (*ecdsa.PrivateK
 	if r.rootKey == "" {
 		hub, err := connectHub(c)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w\n--recovery-key takes the fleet's key; a host's own is for "+
+				"roost host recover --key-file", err)
 		}
 		defer hub.Close()
 		if s, err = findAdmitted(c.Context(), hub, own.Site); err != nil {
@@ -88,8 +89,8 @@ func hostRecoveryKeyCommand() *cobra.Command {
 		if *format == "json" || *format == "yaml" {
 			return cli.Table{Value: keys}.Print(c.OutOrStdout(), *format)
 		}
-		fmt.Fprintln(c.ErrOrStderr(), "Fingerprint of the host:", setup.Fingerprint(keys.Identity))
-		_, err = fmt.Fprintln(c.OutOrStdout(), cli.Printable(strings.Join(keys.Keys, "\n")))
+		_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n%s %s\n", cli.Printable(strings.Join(keys.Keys, "\n")),
+			fingerprintLabel, setup.Fingerprint(keys.Identity))
 		return err
 	}
 	return c
@@ -126,15 +127,20 @@ func openToken(path, rootKey, name string) (*api.RecoveryKeys, error) {
 	return &escrow.RecoveryKeys, err
 }
 
-// readRecoveryKeys returns the keys in a file, and nothing else of it.
-func readRecoveryKeys(path string) ([]string, error) {
+// readRecoveryKeys returns the keys in a file, and the fingerprint if it has one.
+func readRecoveryKeys(path string) (keys []string, fingerprint string, err error) {
 	text, err := readASCII(path)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the recovery key: %w", err)
+		return nil, "", fmt.Errorf("cannot read the recovery key: %w", err)
 	}
-	keys := regexp.MustCompile(`\b([a-z]{8}-){7}[a-z]{8}\b`).FindAllString(strings.ToLower(text), 3)
+	keys = regexp.MustCompile(`\b([a-z]{8}-){7}[a-z]{8}\b`).FindAllString(strings.ToLower(text), 3)
 	if len(keys) == 0 || len(keys) > 2 {
-		return nil, fmt.Errorf("cannot use %s: want the key of one host, eight groups of eight letters with hyphens", path)
+		return nil, "", fmt.Errorf("cannot use %s: want the key of one host, eight groups of eight letters with hyphens",
+			path)
 	}
-	return keys, nil
+	_, rest, _ := strings.Cut(text, fingerprintLabel)
+	fingerprint, _, _ = strings.Cut(rest, "\n")
+	return keys, strings.TrimSpace(fingerprint), nil
 }
+
+const fingerprintLabel = "fingerprint:"

@@ -296,11 +296,11 @@ func (s *site) disableSecureBoot(ctx context.Context) error {
 		var sealed api.SealedHost
 		err := errors.Join(changeFirmware(ctx, s.Worker, lab.SecureBootOff),
 			s.awaitAlarm(ctx, "state-sealed", "Secure Boot is off"),
-			s.Query(ctx, &sealed, "host", "recover", worker, "--dry-run"),
-			os.WriteFile(s.Path("wrong.key"), []byte(strings.Repeat("cbdefghi-", 8)), 0o600))
-		return errors.Join(err,
+			s.Query(ctx, &sealed, "host", "recover", worker, "--dry-run"))
+		wrong := strings.Repeat("cbdefghi-", 8) + "\r\nfingerprint: " + sealed.Fingerprint + "\r\n"
+		return errors.Join(err, os.WriteFile(s.Path("wrong.key"), []byte(wrong), 0o600),
 			s.Refused(ctx, []string{"the recovery key is wrong"},
-				"host", "recover", worker, "--yes", "--key-file", s.Path("wrong.key"), "--machine", sealed.Fingerprint),
+				"host", "recover", worker, "--yes", "--key-file", s.Path("wrong.key")),
 			s.Roost(ctx, "host", "recover", worker, "--yes", "--root-key", s.Path("site", "root.key")))
 	})
 	if err != nil {

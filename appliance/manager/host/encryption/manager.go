@@ -66,7 +66,7 @@ func findKeys(tx *store.Tx, ref string) (*api.Host, *api.RecoveryKeys, error) {
 	if stored == nil {
 		return nil, nil, &api.Problem{
 			Kind: api.Conflict, Detail: "cannot find a recovery key of host " + h.Name + ": it has not stored one",
-			Hint: "if it is encrypted, run roost host recover " + h.Name + " --root-key FILE",
+			Hint: "a new host needs a minute; if it is sealed, run roost host recover " + h.Name + " --root-key FILE",
 		}
 	}
 	return h, &stored.RecoveryKeys, nil

@@ -93,5 +93,5 @@ func TestRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	alarms(api.Offline, "auto", api.Encryption{State: api.Encrypted})
-	refused("it is not encrypted")
+	refused("cannot find a recovery key")
 }
