@@ -243,7 +243,7 @@ func releaseFor(
 				d := r.Document
 				out = api.Release{
 					Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture,
-					Declaration: d.Declaration,
+					Declaration: d.Declaration, Signers: api.SignersOf(d.Signers),
 				}
 				for _, gate := range d.Gates {
 					if gate.Kind == "component" {

@@ -55,12 +55,17 @@ func (d *Diff) checkDocuments(a, b Release) {
 		d.NoReturn = append(d.NoReturn,
 			fmt.Sprintf("after the commit, %s is below the rollback floor %s", a, to.Update.RollbackFloor))
 	}
+	if from.Signers.PolicyID() != "" && to.Signers.PolicyID() == "" {
+		d.Blockers = append(d.Blockers, fmt.Sprintf("an encrypted host refuses %s", b))
+	}
 	for _, f := range []struct{ name, use string }{
 		{images.FeaturePlacement, "runs Kubernetes or Ceph on several controllers"},
 		{images.FeatureNetwork, "configures the section network or IPv6 ranges"},
 		{images.FeatureNetplan, "uses netplan's defaults or the link settings of Roost 0.4"},
 		{images.FeatureSupplicant, "authenticates NICs by 802.1X"},
 		{images.FeatureHypervisors, "runs OpenStack on several hosts"},
+		{images.FeatureCephDisks, "uses Ceph's device classes or singleCopyWrites"},
+		{images.FeatureVMImages, "declares VM images in the formats iso, vmdk or vhdx"},
 		{images.FeatureStoreShare, "sets kubernetes.storeShare above 320MiB"},
 		{images.FeatureAccounts, "has retired its shared credentials"},
 		{images.FeatureSecretRotation, "has rotated the secrets of its components"},

@@ -128,6 +128,9 @@ func precheck(u *api.Update, h *api.Host, site siteState) string {
 	switch {
 	case leavesBehind(u.Despite, h):
 		return "skipped: " + leftBehind
+	case h.Encryption != nil && h.Encryption.State != api.Unencrypted &&
+		(u.Release.Signers == nil || u.Release.Signers.Policy == ""):
+		return "fails, because the release cannot open an encrypted state partition"
 	case held.Stops() || isUnreachable(h):
 		return waitReason(h, held)
 	case isBlocked(h) && !disrupts(u) && !site.stopsCeph:
