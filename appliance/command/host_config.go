@@ -29,7 +29,8 @@ func hostConfigCommand() *cobra.Command {
 			"which fields change and which services restart. The host applies a new configuration within " +
 			"seconds.\n\n" +
 			"The file replaces the entire configuration: omitted fields are removed from the host, except for " +
-			"passwords, hostname, network, devices, siteAddresses and subnetAddresses. Use --network to replace " +
+			"passwords, hostname, network, networkDefaults, firewall, diskEncryption, devices, siteAddresses and " +
+			"subnetAddresses. Use --network to replace " +
 			"only the network, and roost host config set for single settings. " +
 			"If the file has a revision and the configuration has changed since, the file is rejected. " +
 			"A file without a revision, such as one kept in version control, skips this check. A change of " +

@@ -27,8 +27,8 @@ func siteConfigCommand() *cobra.Command {
 			"and new hosts start with it. Overrides set with roost host config persist; roost host config HOST " +
 			"--follow resets them.\n\n" +
 			"The file replaces the entire configuration: omitted fields are removed, except for passwords, network, " +
-			"services, fencing and updates. A change that releases an update that waits for its window needs a " +
-			"confirmation.\n\n" +
+			"networkDefaults, firewall, diskEncryption, services, fencing and updates. A change that releases an " +
+			"update that waits for its window needs a confirmation.\n\n" +
 			"If any host cannot apply a change, the entire change is rejected. If the file has a revision and the " +
 			"configuration has changed since, the file is rejected. A file without a revision skips this check. " +
 			"Until the first change, the site configuration is that of the site's controller.\n\n" +

@@ -19,7 +19,7 @@ func Lock() *cobra.Command {
 		Short: "Resolve a recipe to exact packages, write its lock, and print the changes",
 		Long: "Resolve a recipe to exact packages and write the lock file next to it. Packages keep their locked " +
 			"versions if the recipe and the archive allow it; --update selects the newest version of each. Builds " +
-			"never change the lock.\n\n" +
+			"only add the IDs of new accounts to the lock.\n\n" +
 			"RECIPE is a file or the name of a built-in recipe. For a built-in recipe, the command only prints " +
 			"the changes.",
 		Args:              cli.Exact(1),
