@@ -93,5 +93,5 @@ func TestRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	alarms(api.Offline, "auto", api.Encryption{State: api.Encrypted})
-	refused("cannot find a recovery key")
+	refused("has not stored one")
 }
