@@ -39,7 +39,6 @@ func TestConversion(t *testing.T) {
 			head -c 64M /dev/urandom | split -b 128K; md5sum x* >sums; sync`)
 	})
 	s.Step("its disk has its secrets", s.checkSecrets(true))
-	s.Step("time a plain boot", s.timeBoot("plain"))
 	s.Step("convert it, with a reset in between", func(ctx context.Context) error { return s.convert(ctx, recording) })
 	s.Step("its disk has none of its secrets", s.checkSecrets(false))
 	var old api.RecoveryKeys
@@ -54,31 +53,42 @@ func TestConversion(t *testing.T) {
 				printf $1 | cryptsetup open --test-passphrase --disable-external-tokens -d - %s
 			}; opens %s && ! opens %s && ! opens $(cryptsetup luksUUID %[1]s)`, partition, next.Keys[0], old.Keys[0]))
 	})
-	s.Step("time an encrypted boot", s.timeBoot("encrypted"))
 	s.Step("it grows with its disk, and has its files", func(ctx context.Context) error {
 		return errors.Join(s.reboot(ctx, func() error {
 			return errors.Join(s.Worker.PowerOff(), os.Truncate(s.Worker.DiskPath(), size+2<<30), s.Worker.PowerOn(ctx))
 		}), s.Script(ctx, s.Worker, `cd /var/files; md5sum --quiet -c sums; test $(df --output=size -m . | tail -1) -gt 2048`),
 			s.Worker.PowerOff())
 	})
+	s.Step("time plain and encrypted boots", func(ctx context.Context) error {
+		return s.timeBoots(ctx, recording.Base())
+	})
 	s.Step("replay power cuts", func(ctx context.Context) error { return s.replayConversion(ctx, recording, old.Keys) })
 }
 
-// timeBoot returns the step that measures the time from power-on until roostd runs.
-func (s *site) timeBoot(name string) func(context.Context) error {
-	return func(ctx context.Context) error {
-		return s.awaitNextBoot(ctx, func() error {
-			if err := errors.Join(s.shutDown(ctx), s.Worker.PowerOn(ctx)); err != nil {
-				return err
-			}
-			log, _ := os.ReadFile(s.Worker.ConsoleLog())
-			start, console := time.Now(), &screen{Machine: s.Worker, site: s, seen: len(log)}
-			err := console.shows(ctx, runsLine.String())
-			used, failed := s.Worker.CPUTime()
-			s.Figure(name+" boot", fmt.Sprintf("%s, with %.1f s of CPU time", e2e.Since(start), used.Seconds()))
-			return errors.Join(err, failed)
-		})
+// timeBoots measures the time from power-on until roostd runs, with copies of the worker's disk from before and after
+// its conversion. Their order cancels a steady drift of this computer's speed.
+func (s *site) timeBoots(ctx context.Context, plain string) error {
+	disks := map[string]string{"plain": plain, "encrypted": s.Path("encrypted.raw")}
+	if err := errors.Join(s.Controller.PowerOff(), os.Rename(s.Worker.DiskPath(), disks["encrypted"])); err != nil {
+		return err
 	}
+	for i, name := range []string{"plain", "encrypted", "encrypted", "plain"} {
+		err := errors.Join(e2e.Tool(ctx, "cp", "--sparse=always", disks[name], s.Worker.DiskPath()),
+			s.Worker.PowerOn(ctx))
+		if err != nil {
+			return err
+		}
+		log, _ := os.ReadFile(s.Worker.ConsoleLog())
+		start, console := time.Now(), &screen{Machine: s.Worker, site: s, seen: len(log)}
+		err = console.shows(ctx, runsLine.String())
+		used, failed := s.Worker.CPUTime()
+		s.Figure(fmt.Sprint("boot ", i+1, ", ", name),
+			fmt.Sprintf("%s, with %.1f s of CPU time", e2e.Since(start), used.Seconds()))
+		if err := errors.Join(err, failed, s.Worker.PowerOff()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *site) convert(ctx context.Context, r lab.Recording) error {
