@@ -133,8 +133,8 @@ func (r FirewallRule) validate(field string) error {
 	case r.Port != "" && !hasPorts:
 		return fieldError(field+".port", "the protocol %s has no ports; remove the field", r.Protocol)
 	case r.Port != "" && first == 0:
-		return fieldError(field+".port", "want a port from 1 to 65535, or FIRST-LAST, not %q; protocol is another field",
-			r.Port)
+		return fieldError(field+".port",
+			"want a port from 1 to 65535, or FIRST-LAST, not %q; protocol is another field", r.Port)
 	case len(r.From) == 0:
 		return fieldError(field+".from", "want sources, such as [192.0.2.0/24] or [any]")
 	case r.Action == "deny" && slices.Contains(r.From, "hosts"):

@@ -143,7 +143,8 @@ func (f *frameWriter) dispatch() {
 		}
 		x.packed = f.encoder.EncodeAll(x.plain, make([]byte, 0, len(x.plain)/2))
 		x.frameInfo = frameInfo{
-			Plain: tag, Packed: f.cache.tag(x.packed), Size: int64(len(x.packed)), Leaves: rootfs.Leaves(f.salt, x.plain),
+			Plain: tag, Packed: f.cache.tag(x.packed), Size: int64(len(x.packed)),
+			Leaves: rootfs.Leaves(f.salt, x.plain),
 		}
 	}()
 }

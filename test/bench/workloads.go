@@ -121,7 +121,8 @@ func (s workloadSite) compare(ctx context.Context, function, peer string, rows [
 		for side, who := range []string{ours, peer} {
 			all, unit := slices.Sorted(slices.Values(values[i][side])), rows[i].Unit
 			rows[i].Results = append(rows[i].Results, Result{
-				Who: who, Value: all[rounds/2], Note: "from " + unit.format(all[0]) + " to " + unit.format(all[rounds-1]),
+				Who: who, Value: all[rounds/2],
+				Note: "from " + unit.format(all[0]) + " to " + unit.format(all[rounds-1]),
 			})
 		}
 	}

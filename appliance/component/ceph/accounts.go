@@ -226,8 +226,8 @@ func (b *reconciler) syncGatewayKeys(ctx context.Context) error {
 		return strings.HasPrefix(k.Access, accountAccessPrefix) && len(k.Access) == len(keys[secretAccess]) ||
 			isSharedAccessKey(keys, k.Access)
 	})...)
-	// The gateway writes the user, and then an index entry for each key that is new to it. After an interruption between
-	// the two, a key works only once it has been removed and added again.
+	// The gateway writes the user, and then an index entry for each key that is new to it. After an interruption
+	// between the two, a key works only once it has been removed and added again.
 	index, err := b.Machine.Run(ctx, nil, "rados", "--pool", poolGatewayUsers, "--namespace", "users.keys", "ls")
 	if err != nil {
 		return fmt.Errorf("cannot list the keys of the object gateway: %w", err)

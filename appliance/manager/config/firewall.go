@@ -37,7 +37,8 @@ func firewallWarnings(h *api.Host, have, next *spec.Config) []string {
 	case was == spec.FirewallEnforce && is != was:
 		list = append(list, "The firewall no longer drops packets.")
 	}
-	return append(list, ruleWarnings(cmp.Or(have.Firewall, &spec.Firewall{}), cmp.Or(next.Firewall, &spec.Firewall{}))...)
+	none := &spec.Firewall{}
+	return append(list, ruleWarnings(cmp.Or(have.Firewall, none), cmp.Or(next.Firewall, none))...)
 }
 
 // ruleWarnings describes the changes that may reach further than their author expects.
