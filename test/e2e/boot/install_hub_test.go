@@ -177,7 +177,19 @@ func (s *shops) recover(ctx context.Context) error {
 	if _, err := s.typeIn(ctx, "y\n", lines...); err != nil {
 		return err
 	}
-	return errors.Join(s.first.shows(ctx, "of site berlin-1 runs"), s.check(ctx, "berlin-1", "1"))
+	return errors.Join(s.first.shows(ctx, "of site berlin-1 runs"), s.awaitState(ctx, api.SiteConnected),
+		s.check(ctx, "berlin-1", "1"))
+}
+
+// awaitState waits until the hub reports a state of the first site.
+func (s *shops) awaitState(ctx context.Context, want string) error {
+	return s.Eventually(ctx, func() error {
+		var site api.FleetSite
+		if err := s.Query(ctx, &site, "fleet", "show", "berlin-1"); err != nil || site.State != want {
+			return errors.Join(errors.New("the site is not "+want), err)
+		}
+		return nil
+	})
 }
 
 func (s *shops) replace(ctx context.Context) error {
@@ -193,13 +205,7 @@ func (s *shops) replace(ctx context.Context) error {
 	if err = errors.Join(err, spare.shows(ctx, "read the fingerprint to your administrator")); err != nil {
 		return err
 	}
-	err = s.Eventually(ctx, func() error {
-		var site api.FleetSite
-		if err := s.Query(ctx, &site, "fleet", "show", "berlin-1"); err != nil || site.State != api.SiteSilent {
-			return errors.Join(errors.New("the site is not silent"), err)
-		}
-		return nil
-	})
+	err = s.awaitState(ctx, api.SiteSilent)
 	if err != nil {
 		return err
 	}
