@@ -103,9 +103,9 @@ fio() {
     python3 -c "import json; job = json.load(open(\"/run/fio\"))[\"jobs\"][0]; print($1)"' bash "${@:2}"
 }
 
-# librbd writes through its cache until the first flush, so each write waits for all three replicas.
+# --direct disables the cache of librbd, so each write waits for all three replicas.
 disk() {
   fio "$1" 'job["write"]["iops"], job["write"]["clat_ns"]["percentile"]["99.000000"] / 1e3' \
-    --rw=randwrite --bs=4k --time_based --runtime=10
+    --rw=randwrite --direct=1 --bs=4k --time_based --runtime=10
   fio "$1" 'job["read"]["bw_bytes"] / 1e6' --rw=read --bs=4M --iodepth=4 --time_based --runtime=5
 }
