@@ -169,7 +169,7 @@ func (r *Row) target() string {
 		if r.Target.Over != "" {
 			over = r.Target.Over
 		}
-		words = append(words, fmt.Sprintf("≥ %gx %s", r.Target.Times, over))
+		words = append(words, fmt.Sprintf("≥ %.3gx %s", r.Target.Times, over))
 	}
 	return strings.Join(words, ", ")
 }
