@@ -97,9 +97,7 @@ func TestCloudDPDK(t *testing.T) {
 	})
 	var g *guest
 	s.Step("a VM with huge pages starts", func(ctx context.Context) (err error) {
-		if err = s.openstack(ctx, nil, "security group rule create guests --protocol icmp"); err == nil {
-			g, err = s.startGuest(ctx, "fast", "")
-		}
+		g, err = s.startGuest(ctx, "fast", "")
 		return err
 	})
 	s.Step("its vhost-user port passes a ping", func(ctx context.Context) error { return g.pingVhost(ctx) })
