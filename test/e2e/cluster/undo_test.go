@@ -56,7 +56,8 @@ func TestCloudUndo(t *testing.T) {
 // of its Glance is that of the previous Nova, so a release with that version declares the previous series.
 func (s *site) writeEarlier(ctx context.Context) (err error) {
 	edit := strings.NewReplacer("of: nova-api", "of: glance-api", "of: nova-compute-kvm", "of: glance-api",
-		"[openstack.yaml", `["roost:parts/openstack.yaml"`, "roost:parts/openstack-co", "openstack-co")
+		"[openstack.yaml", `["roost:parts/openstack.yaml"`, " backup.yaml]", ` "roost:parts/backup.yaml"]`,
+		"roost:parts/openstack-co", "openstack-co")
 	for to, from := range map[string]string{
 		"cloud-earlier.yaml":        "test/e2e/testdata/cloud-ceph.yaml",
 		"cloud-earlier.lock":        "test/e2e/testdata/cloud-ceph.lock",
