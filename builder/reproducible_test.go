@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -307,9 +308,53 @@ func inspect(t *testing.T, s site) {
 		t.Fatal(err)
 	}
 	command(t, s.dir, "fsck.erofs", "--extract="+root, image)
-	command(t, s.dir, "unshare", "--mount", "--uts", "--net", "--ipc", "--pid", "--fork", "--kill-child", "sh", "-ec",
-		`mount --bind /dev "$1/dev"; mount -t proc proc "$1/proc"; exec chroot "$1" /bin/sh -exc "$2"`,
-		"sh", root, checkScript)
+	emulator := unpackEmulator(t, s)
+	cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--uts", "--net", "--ipc", "--pid", "--fork",
+		"--kill-child", "sh", "-ec", enterScript, "sh", root, checkScript, emulator)
+	if emulator != "" { // in a user namespace, its rule affects no other process
+		same := []syscall.SysProcIDMap{{Size: 1 << 16}}
+		cmd.SysProcAttr = &syscall.SysProcAttr{
+			Cloneflags: syscall.CLONE_NEWUSER, UidMappings: same, GidMappings: same, GidMappingsEnableSetgroups: true,
+		}
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("the image fails its checks: %v\n%s", err, out)
+	}
+}
+
+// enterScript runs the script $2 in the tree $1. $3 is empty, or an emulator for arm64 as in package assemble.
+const enterScript = `
+if [ -n "$3" ]; then
+	mount -t binfmt_misc roost /proc/sys/fs/binfmt_misc
+	printf %s ':roost:M:18:\xb7\x00::/proc/self/fd/3:PF' 3<"$3" >/proc/sys/fs/binfmt_misc/register
+fi
+mount --rbind /dev "$1/dev"
+mount -t proc proc "$1/proc"
+exec chroot "$1" /bin/sh -exc "$2"`
+
+// unpackEmulator returns the path of the emulator that the build of s has used, or "" if it needed none.
+func unpackEmulator(t *testing.T, s site) string {
+	t.Helper()
+	_, l := loadLocked(t, filepath.Join(s.source, "recipes", s.recipe+".lock"))
+	if l.Emulator == nil || l.Architecture == runtime.GOARCH {
+		return ""
+	}
+	common, err := archive.DefaultDir(os.Getenv)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cache, err := archive.OpenCache(common)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cache.Close()
+	file, err := cache.Blob(l.Emulator.SHA256)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const name = "./usr/bin/qemu-aarch64"
+	command(t, s.dir, "sh", "-c", `dpkg-deb --fsys-tarfile "$1" | tar -x "$2"`, "sh", file, name)
+	return filepath.Join(s.dir, name)
 }
 
 // compileRoost compiles the command with the flags of make build, so that both use the same entries of Go's cache.
