@@ -43,6 +43,7 @@ func TestCloudFaults(t *testing.T) {
 		return errors.Join(s.Roost(ctx, "service", "move", "openstack", "--to", third, "--wait"), s.awaitAPIs(ctx),
 			s.checkNetwork(ctx, "last"), g.checkHorizon(ctx))
 	})
+	s.Step("the VM's disk moves to Ceph on request", func(ctx context.Context) error { return g.convert(ctx) })
 	s.Step("the source of a migration loses its power", func(ctx context.Context) error {
 		if err := errors.Join(s.AwaitFencing(ctx, first, "armed"), g.startMigration(ctx, first, second)); err != nil {
 			return err
