@@ -64,7 +64,7 @@ func (s *site) verifyDist(ctx context.Context, dir string) error {
 // searchDist searches all files, the unpacked package roost, and the decompressed parts of the releases.
 func (s *site) searchDist(ctx context.Context, dir string) error {
 	var private secrets
-	for _, name := range []string{"PK", "KEK", "db", "release"} {
+	for _, name := range []string{"PK", "KEK", "db", "release", "policy"} {
 		text, err := os.ReadFile(filepath.Join(s.Fixture.Keys, name+".key"))
 		if err != nil {
 			return err
