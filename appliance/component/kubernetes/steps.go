@@ -100,7 +100,8 @@ func (b *reconciler) clusterSteps(c *spec.Config) []component.Step {
 	if b.ingress {
 		add(true, component.Step{Name: "ingress", Check: b.syncIngresses}, b.start(ingressUnit))
 	}
-	add(b.coordinates, b.write("DNS replicas", b.scaleDNS), b.write("certificate requests", b.signRequests))
+	add(b.coordinates, b.write("DNS replicas", b.scaleDNS), b.write("certificate requests", b.signRequests),
+		b.write("terminated pods", b.deleteObsoletePods))
 	balances := !b.spec.Disables(spec.AddonLoadBalancer)
 	add(b.coordinates && balances, task("load balancers", b.balanceServices))
 	add(b.coordinates && !balances, b.write("load balancers", b.releaseServices))
