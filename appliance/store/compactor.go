@@ -21,6 +21,8 @@ const (
 	historyAge = 5 * time.Minute
 	// tightHistoryAge applies when the guest's share is almost used up, so that deleting objects soon frees space.
 	tightHistoryAge = 30 * time.Second
+	// inheritedAge applies to the history from before the start, which frequent restarts would otherwise keep forever.
+	inheritedAge = time.Minute
 	// historyBytes keeps a client that rewrites large objects in a loop from filling the store. It also bounds what a
 	// watcher that has fallen behind loads into memory.
 	historyBytes = 64 << 20
@@ -33,6 +35,7 @@ type compactor struct {
 	samples []sample // oldest first
 	used    int64    // bytes at the last sample
 	grown   int64    // sum of all increases of used
+	settled bool     // the inherited history has expired
 }
 
 type sample struct {
@@ -45,6 +48,10 @@ type sample struct {
 func (c *compactor) next(now time.Time, revision int64, u Usage) int64 {
 	c.grown, c.used = c.grown+max(0, u.Bytes-c.used), u.Bytes
 	c.samples = append(c.samples, sample{now, revision, c.grown})
+	if !c.settled && now.Sub(c.samples[0].at) >= inheritedAge {
+		c.settled = true
+		return c.samples[0].revision
+	}
 	age, size := historyAge, min(historyBytes, u.Share/5)
 	if u.Bytes > u.Share/10*9 {
 		age = tightHistoryAge

@@ -32,11 +32,21 @@ func TestCompactor(t *testing.T) {
 			to := c.next(start.Add(time.Duration(revision)*compactInterval), revision, u)
 			compacted = max(compacted, to)
 			shortest := time.Duration(revision-compacted) * compactInterval
-			if u.Bytes > u.Share || longest > test.longest || to > 0 && shortest < test.shortest {
+			if u.Bytes > u.Share || longest > test.longest || to > 1 && shortest < test.shortest {
 				t.Errorf("%s: check %d has %d MiB and a history of %s, and leaves %s",
 					name, revision, u.Bytes>>20, longest, shortest)
 				break
 			}
+		}
+	}
+}
+
+func TestCompactorAfterRestart(t *testing.T) {
+	var c compactor
+	for i, want := range []int64{0, 0, 700, 0} {
+		now := time.Time{}.Add(time.Duration(i) * inheritedAge / 2)
+		if got := c.next(now, 700+int64(i), Usage{1 << 20, spec.DefaultStoreShare}); got != want {
+			t.Errorf("check %d compacts to revision %d, want %d", i, got, want)
 		}
 	}
 }
