@@ -76,7 +76,9 @@ func addresses() map[string]string {
 		"failed": "/hosts/worker-0", "images": "/workloads/images",
 		"vms": "/workloads/vms", "vm": "/workloads/vms/web", "create": "/vms/create",
 
-		"firewall": "/hosts/controller-0/firewall",
+		"firewall": "/hosts/controller-0/firewall", "encrypt": "/hosts/controller-0/encrypt",
+		"recover": "/hosts/controller-0/recover", "reset": "/hosts/controller-0/reset",
+		"secrets": "/access/rotate-secrets",
 
 		"logs": "/hosts/controller-0/logs", "hardware": "/hosts/controller-0/hardware",
 		"degraded": "/hosts/worker-0/hardware", "discovered": "/hosts/new-9c1f03be/hardware",

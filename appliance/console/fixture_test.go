@@ -334,8 +334,15 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		h.answers[at+"/health"] = &api.Health{Host: host.Name, Availability: host.Availability}
 		h.equip(host)
 		h.answers[at+"/links"] = links()
+		h.answers[do+"/encryption"], h.answers[do+"/reset"] = host, &api.AdminResult{Host: host}
+		h.answers[do+"/recover"] = &api.SealedHost{Name: host.Name, Reason: "Secure Boot is disabled",
+			Model: host.Product, Serial: host.Serial, Address: "10.77.0.11"}
 		h.answers[at+"/firewall"] = exampleFirewall()
 		h.answers[at+"/graphs"] = exampleGraphs("hour", time.Minute, 60, api.HostGauges())
+	}
+	h.answers["GET /v1/site/secrets"] = &api.SecretsStatus{
+		Replaces: []string{"Ceph: the keys of all daemons"}, Effects: []string{"each host restarts"},
+		Remaining: []api.RemainingSecret{{Name: "passwords of BMCs", Next: "change them"}},
 	}
 	h.answers["GET /v1/ceph/graphs"] = exampleGraphs("month", 4*time.Hour, 180, api.CephGauges())
 	updates := []*api.Update{past}
@@ -462,6 +469,7 @@ func broken() *harbour {
 		26*time.Minute,
 	), "no report for 26 minutes"
 	second.Vitals = nil
+	controller.Encryption = &api.Encryption{State: api.Encrypted}
 	first.Availability, first.Reason = api.Degraded, "disk nvme0n1 is failing"
 	first.Software.Failures = []api.Failure{{
 		Release: "sha256:22", Version: "2.2.0", Gate: "kubernetes", Reason: "node not ready after 3 min",
