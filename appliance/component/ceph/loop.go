@@ -24,6 +24,7 @@ const (
 // loop is the state of [Host.Run].
 type loop struct {
 	dropped    time.Time      // last restart by dropLostMessages
+	repeered   time.Time      // last markdown by passLaggy
 	fullRatio  fullRatioState // that was last reconciled
 	nooutState string         // likewise
 	survivor   survivorState
@@ -117,7 +118,7 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 	parts := []func(context.Context) error{b.passRetiring, b.dropLostMessages}
 	if b.coordinates {
 		parts = slices.Insert(parts, 0, b.passSurvivor, b.passDepartures, b.passClasses, b.passReplication,
-			b.passFullRatio, b.passNoout)
+			b.passFullRatio, b.passNoout, b.passLaggy)
 	}
 	err = runParts(ctx, parts...)
 	return h.busy(), err

@@ -152,6 +152,9 @@ func (b *reconciler) okToStop(ctx context.Context, facts *restartState) (v verdi
 type groupMapping struct {
 	ID string `json:"pgid"` // POOL.NUMBER
 	Up []int  `json:"up"`   // the OSDs that CRUSH selects, without those that are down
+
+	State  string `json:"state"`
+	Acting []int  `json:"acting"` // the OSDs that serve it
 }
 
 // dependsOn reports whether a placement group has too few replicas without some OSDs, even if all others return and
