@@ -32,7 +32,7 @@ func TestTwoServers(t *testing.T) {
 	s.Step("update all hosts", s.update)
 
 	s.Step(second+" is locked and switched off: "+first+" continues alone", s.leaveAlone)
-	s.Step("its OSD is paused for longer than a read lease: I/O resumes", s.pauseOSD)
+	s.Step("a placement group turns laggy: I/O resumes", s.expireReadLease)
 	s.Step(second+" returns, and its recovery is paused", s.returnStale)
 	s.Step(first+" loses its power: I/O waits", s.loseSurvivor)
 	s.Step(first+" returns: the site heals", func(ctx context.Context) error {
@@ -163,12 +163,13 @@ func (s *site) leaveAlone(ctx context.Context) error {
 	return errors.Join(s.awaitFailover(ctx, second), s.awaitAlarm(ctx, "ceph-single-copy", "only "+first))
 }
 
-// pauseOSD adds load, because a placement group turns laggy only if a request precedes the renewal of its lease.
-func (s *site) pauseOSD(ctx context.Context) error {
+// expireReadLease shortens the read leases of the only OSD until a write meets an expired one.
+func (s *site) expireReadLease(ctx context.Context) error {
 	s.AllowIdle(6 * time.Minute)
-	err := s.Script(ctx, s.machines[first], `timeout 300 rados -p .mgr bench 30 write -b 4096 >/dev/null & load=$!
-		sleep 5; systemctl kill --signal STOP 'ceph-osd@*'
-		sleep 12; systemctl kill --signal CONT 'ceph-osd@*'
+	err := s.Script(ctx, s.machines[first], `timeout 300 rados -p .mgr bench 20 write -b 4096 >/dev/null & load=$!
+		ceph tell osd.0 config set osd_pool_default_read_lease_ratio 0.0001
+		timeout 60 sh -c 'until ceph pg stat | grep laggy; do sleep 1; done'
+		ceph tell osd.0 config unset osd_pool_default_read_lease_ratio
 		wait $load`)
 	return errors.Join(err, s.awaitSteady(ctx, time.Now(), s.except(second)))
 }
