@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -45,9 +46,23 @@ func completeHelp(c *cobra.Command, args []string, _ string) (names []string, _ 
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
+// appendices maps a command to the function that returns the end of its description.
+var appendices sync.Map
+
+// Appendix ends the description of c with a text that is too slow to compute at each start of the program.
+func Appendix(c *cobra.Command, text func() string) { appendices.Store(c, text) }
+
+// description returns the long description of c, with its appendix.
+func description(c *cobra.Command) string {
+	if text, ok := appendices.Load(c); ok {
+		return c.Long + "\n\n" + text.(func() string)()
+	}
+	return c.Long
+}
+
 // writeHelp prints a command's help. It ignores write errors, which the caller could not handle.
 func writeHelp(w io.Writer, c *cobra.Command) {
-	fmt.Fprintf(w, "%s\n", wrap(cmp.Or(c.Long, c.Short), 0))
+	fmt.Fprintf(w, "%s\n", wrap(cmp.Or(description(c), c.Short), 0))
 	if c.Runnable() || c.HasSubCommands() {
 		fmt.Fprintln(w)
 		_ = writeUsage(w, c)

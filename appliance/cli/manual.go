@@ -117,7 +117,7 @@ func writePage(dir string, c *cobra.Command, verbs []*cobra.Command) error {
 		if len(verbs) > 1 {
 			title = fmt.Sprintf(".SH \"%s\"\n", strings.ToUpper(roff(v.CommandPath())))
 		}
-		text := v.Long
+		text := description(v)
 		if text == "" {
 			text = v.Short + "."
 		}

@@ -60,7 +60,7 @@ func (p *page) command(c *cobra.Command, heading string) {
 	if !isNoun(c) {
 		fmt.Fprintf(p, "```text\n%s\n```\n\n", strings.TrimSuffix(c.UseLine(), " [flags]"))
 	}
-	p.text(cmp.Or(c.Long, c.Short+"."))
+	p.text(cmp.Or(description(c), c.Short+"."))
 	if len(c.Aliases) > 0 {
 		fmt.Fprintf(p, "Alias: `%s`.\n\n", strings.Join(c.Aliases, "`, `"))
 	}

@@ -39,7 +39,7 @@ func hostConfigCommand() *cobra.Command {
 			"Values that differ from roost site config are overrides, which persist when the site configuration " +
 			"changes. Use --follow to reset fields to the site's values.\n\n" +
 			"The top-level fields follow; omit those that the host does not need. Run roost schema host-config " +
-			"for the nested ones.\n\n" + reference.HostConfigHelp(),
+			"for the nested ones.",
 		Example: "  roost host config controller-0 --edit\n" +
 			"  roost host config controller-0 > config.yaml\n" +
 			"  roost host config controller-0 --file config.yaml --dry-run\n" +
@@ -48,6 +48,7 @@ func hostConfigCommand() *cobra.Command {
 
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
+	cli.Appendix(config, reference.HostConfigHelp)
 	f := config.Flags()
 	f.StringVar(&file, "file", "", "YAML or JSON file with the new configuration; - reads standard input")
 	f.StringVar(&network, "network", "", "file with only network or subnetAddresses, such as one of netplan")

@@ -32,13 +32,13 @@ func siteConfigCommand() *cobra.Command {
 			"If any host cannot apply a change, the entire change is rejected. If the file has a revision and the " +
 			"configuration has changed since, the file is rejected. A file without a revision skips this check. " +
 			"Until the first change, the site configuration is that of the site's controller.\n\n" +
-			"The top-level fields follow. Run roost schema site-config for the nested ones.\n\n" +
-			reference.SiteConfigHelp(),
+			"The top-level fields follow. Run roost schema site-config for the nested ones.",
 		Example: "  roost site config > site-config.yaml\n" +
 			"  roost site config --file site-config.yaml --dry-run\n" +
 			"  roost site config --edit",
 		Args: cli.NoArgs,
 	}
+	cli.Appendix(c, reference.SiteConfigHelp)
 	f := c.Flags()
 	f.StringVar(&file, "file", "", "YAML or JSON file with the new configuration; - reads standard input")
 	f.BoolVar(&edit, "edit", false, "edit the configuration in $VISUAL or $EDITOR")

@@ -2,7 +2,6 @@ package reference
 
 import (
 	"strings"
-	"sync"
 
 	"roost/images/schema"
 )
@@ -12,16 +11,11 @@ const (
 	helpIndent  = "      "
 )
 
-var (
-	siteConfigHelp = sync.OnceValue(func() string { return help(siteConfig()) })
-	hostConfigHelp = sync.OnceValue(func() string { return help(hostConfig()) })
-)
-
 // SiteConfigHelp describes the top-level fields of the site configuration, as indented lines for a command's help.
-func SiteConfigHelp() string { return siteConfigHelp() }
+func SiteConfigHelp() string { return help(siteConfig()) }
 
 // HostConfigHelp describes the top-level fields of a host configuration, as indented lines for a command's help.
-func HostConfigHelp() string { return hostConfigHelp() }
+func HostConfigHelp() string { return help(hostConfig()) }
 
 func help(s *schema.Schema, err error) string {
 	if err != nil {
