@@ -256,6 +256,9 @@ func minSize(copies int) int { return max(copies-copies/2, min(copies, 2)) }
 // oomProtection makes the OOM killer choose pods and VMs first. Pods of the Guaranteed QoS class have -997.
 const oomProtection = "OOMScoreAdjust=-999"
 
+// threadCache is the setting of Ceph's own units. With tcmalloc's 32 MiB, the threads of an OSD contend for the heap.
+const threadCache = "Environment=TCMALLOC_MAX_TOTAL_THREAD_CACHE_BYTES=134217728"
+
 // confined restricts a service to Ceph's own directories.
 func confined() []string {
 	return component.Confinement("User=ceph", "Group=ceph", "ReadWritePaths=/var/lib/ceph /run/ceph",
@@ -374,7 +377,7 @@ func (o *osd) close() []string {
 }
 
 func (o *osd) unit() component.Unit {
-	lines := slices.Concat(daemonLines(), backoffLines(), []string{oomProtection}, o.prepare(),
+	lines := slices.Concat(daemonLines(), backoffLines(), []string{oomProtection, threadCache}, o.prepare(),
 		[]string{fmt.Sprintf("ExecStart=/usr/bin/ceph-osd --foreground --id %d --keyring %%d/keyring", o.ID)},
 		o.close())
 	return component.Unit{Reads: []string{settingsFile}, Name: fmt.Sprintf("ceph-osd@%d.service", o.ID),
