@@ -38,7 +38,7 @@ func Prepare(
 			os.RemoveAll(filepath.Join(dir, "qemu")))
 	}
 	if exec.CommandContext(ctx, filepath.Join(dir, lab.Emulator), "--version").Run() == nil {
-		return true, nil
+		return true, fixNested(filepath.Join(dir, "qemu", "usr", "bin", lab.Emulator)) // it may lack a newer patch
 	}
 	// The wrapper is written last, so that its presence implies a complete tree.
 	if err := os.RemoveAll(filepath.Join(dir, lab.Emulator)); err != nil {
@@ -83,5 +83,5 @@ func unpack(ctx context.Context, w *builder.Builder, dir string) error {
 		}
 	}
 	w.Watch(builder.Event{Stage: "unpack", Done: true, Text: fmt.Sprintf("%d packages", len(list))})
-	return fixNestedUEFI(filepath.Join(dir, "usr", "bin", lab.Emulator))
+	return fixNested(filepath.Join(dir, "usr", "bin", lab.Emulator))
 }

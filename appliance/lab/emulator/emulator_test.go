@@ -14,7 +14,10 @@ import (
 func TestPrepared(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, lab.Emulator)
-	if err := os.WriteFile(program, []byte("#!/bin/sh\n"), 0o755); err != nil {
+	bin := filepath.Join(dir, "qemu", "usr", "bin")
+	unaffected, err := os.ReadFile("/bin/true")
+	if err := errors.Join(err, os.MkdirAll(bin, 0o755), os.WriteFile(filepath.Join(bin, lab.Emulator), unaffected, 0o755),
+		os.WriteFile(program, []byte("#!/bin/sh\n"), 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	unpacked, err := Prepare(t.Context(), dir,

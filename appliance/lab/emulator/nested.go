@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"debug/elf"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
-	"slices"
 )
 
 // Opcodes of x86.
@@ -15,46 +15,71 @@ const (
 	opReturn = 0xc3
 )
 
-// fixNestedUEFI patches a bug in the unpacked QEMU that is still present in version 11.1. If a KVM guest of an emulated
-// VM writes CR8 while an interrupt is pending, helper_write_crN calls cpu_interrupt without the global lock, and QEMU
-// aborts. OVMF writes CR8 in every interrupt handler.
+// fixNested patches two bugs of the unpacked QEMU that hit an emulated VM with KVM guests. It is idempotent.
 //
-// The call is removed. KVM requests interrupts with the highest priority, so VMRUN has already raised this one. A
-// version that takes the lock must release it afterwards, so it has no tail call, and is left unchanged.
-func fixNestedUEFI(path string) error {
+// If a guest writes CR8 while an interrupt is pending, helper_write_crN calls cpu_interrupt without the global lock,
+// and QEMU aborts, still in version 11.1. OVMF writes CR8 in every interrupt handler. The call is removed: KVM requests
+// interrupts with the highest priority, so VMRUN has already raised this one. A version that takes the lock must
+// release it afterwards, so it has no tail call, and is left unchanged.
+//
+// Whenever any CPU restores its FPU state, cpu_clear_ignne rewrites hflags2 of the first CPU without a lock. That can
+// undo the switch of nested paging in a VM entry or exit, and the VM's kernel panics with a corrupted stack. The
+// function is emptied: only MS-DOS sets the bit that it clears.
+func fixNested(path string) (err error) {
 	program, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	at, err := findTailCall(program, "helper_write_crN", "cpu_interrupt")
-	if err != nil || at < 0 {
+	all, err := readFunctions(program)
+	if err != nil {
 		return err
 	}
-	program[at] = opReturn
-	return os.WriteFile(path, program, 0o755)
+	tailCall := all["helper_write_crN"].findJump(program, all["cpu_interrupt"])
+	for _, at := range []uint64{tailCall, all["cpu_clear_ignne"].offset} {
+		if at != 0 && program[at] != opReturn {
+			err = errors.Join(err, writeReturn(path, at))
+		}
+	}
+	return err
 }
 
-// findTailCall returns the file offset of the jump from one exported function to another, or -1.
-func findTailCall(program []byte, from, to string) (int, error) {
+// writeReturn writes in place, because truncating the program would crash running VMs.
+func writeReturn(path string, at uint64) error {
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return fmt.Errorf("cannot patch QEMU: %w", err)
+	}
+	_, err = file.WriteAt([]byte{opReturn}, int64(at))
+	return errors.Join(err, file.Close())
+}
+
+// function is the place of an exported function in the program's file.
+type function struct{ offset, size uint64 }
+
+func readFunctions(program []byte) (map[string]function, error) {
 	file, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {
-		return 0, fmt.Errorf("cannot read the program: %w", err)
+		return nil, fmt.Errorf("cannot read the program: %w", err)
 	}
 	symbols, err := file.DynamicSymbols()
 	if err != nil {
-		return 0, fmt.Errorf("cannot read the program's symbols: %w", err)
+		return nil, fmt.Errorf("cannot read the program's symbols: %w", err)
 	}
-	i := slices.IndexFunc(symbols, func(s elf.Symbol) bool { return s.Name == from })
-	j := slices.IndexFunc(symbols, func(s elf.Symbol) bool { return s.Name == to })
-	if i < 0 || j < 0 {
-		return -1, nil
-	}
-	caller, section := symbols[i], file.Sections[symbols[i].Section]
-	for address := caller.Value; address+5 <= caller.Value+caller.Size; address++ {
-		jump := binary.LittleEndian.AppendUint32([]byte{opJump}, uint32(symbols[j].Value-(address+5)))
-		if at := address - section.Addr + section.Offset; bytes.HasPrefix(program[at:], jump) {
-			return int(at), nil
+	all, text := map[string]function{}, file.Section(".text")
+	for _, s := range symbols {
+		if int(s.Section) < len(file.Sections) && file.Sections[s.Section] == text {
+			all[s.Name] = function{s.Value - text.Addr + text.Offset, s.Size}
 		}
 	}
-	return -1, nil
+	return all, nil
+}
+
+// findJump returns the file offset of the jump from f to another function, or 0.
+func (f function) findJump(program []byte, to function) uint64 {
+	for at := f.offset; at+5 <= f.offset+f.size; at++ {
+		if bytes.HasPrefix(program[at:], binary.LittleEndian.AppendUint32([]byte{opJump}, uint32(to.offset-(at+5)))) {
+			return at
+		}
+	}
+	return 0
 }

@@ -103,8 +103,12 @@ var consoleControl = regexp.MustCompile(`\x1b(\[[0-9;?=!]*)?[A-Za-z]`)
 
 // awaitBoot shows the guest's console until it has a login prompt. The log is from an earlier boot until QEMU starts.
 func (g *debianGuest) awaitBoot(ctx context.Context) error {
-	shown := ""
-	return g.Poll(ctx, clientInterval, func() error {
+	shown, crashed := "", false
+	err := g.Poll(ctx, clientInterval, func() error {
+		console, err := os.ReadFile(g.Worker.ConsoleLog())
+		if crashed = strings.Contains(string(console), "Kernel panic"); crashed || err != nil {
+			return err // each restart would count as progress
+		}
 		log, err := g.Exec(ctx, g.Worker,
 			"test -e /run/libvirt/qemu/instance-*.pid; cat /var/lib/nova/instances/*/console.log")
 		if err != nil {
@@ -122,6 +126,10 @@ func (g *debianGuest) awaitBoot(ctx context.Context) error {
 		}
 		return nil
 	})
+	if crashed {
+		return errors.New("the hypervisor's kernel has panicked; see its console")
+	}
+	return err
 }
 
 // run runs a script in the guest, and returns its output.
