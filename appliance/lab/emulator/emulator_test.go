@@ -16,7 +16,8 @@ func TestPrepared(t *testing.T) {
 	program := filepath.Join(dir, lab.Emulator)
 	bin := filepath.Join(dir, "qemu", "usr", "bin")
 	unaffected, err := os.ReadFile("/bin/true")
-	if err := errors.Join(err, os.MkdirAll(bin, 0o755), os.WriteFile(filepath.Join(bin, lab.Emulator), unaffected, 0o755),
+	if err := errors.Join(err, os.MkdirAll(bin, 0o755),
+		os.WriteFile(filepath.Join(bin, lab.Emulator), unaffected, 0o755),
 		os.WriteFile(program, []byte("#!/bin/sh\n"), 0o755)); err != nil {
 		t.Fatal(err)
 	}

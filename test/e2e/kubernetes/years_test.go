@@ -84,18 +84,21 @@ func (s *agingSite) sample(ctx context.Context) error {
 	return errors.Join(err, failed)
 }
 
-// checkLevel compares the lowest samples of the second and the last third. Caches fill during the first.
+// checkLevel compares the medians of the second and the last third. Caches fill during the first, and a single sample
+// may precede or follow a garbage collection.
 func (s *agingSite) checkLevel(context.Context) (err error) {
 	for i, r := range resources() {
 		all := s.samples[i]
 		s.Figure(r.name, fmt.Sprint(all))
-		if slices.Min(all[rounds*2/3:]) > slices.Min(all[rounds/3:rounds*2/3])+r.noise {
+		if median(all[rounds*2/3:]) > median(all[rounds/3:rounds*2/3])+r.noise {
 			err = errors.Join(err, fmt.Errorf("the %s keep growing: %v", r.name, all))
 		}
 	}
 	s.samples = nil
 	return err
 }
+
+func median(samples []int) int { return slices.Sorted(slices.Values(samples))[len(samples)/2] }
 
 func (s *agingSite) update(ctx context.Context) error {
 	if err := s.UpdateComponents("ceph", "kubernetes")(ctx); err != nil {
