@@ -72,7 +72,7 @@ func resources() []resource {
 func (s *agingSite) sample(ctx context.Context) error {
 	err := errors.Join(s.checkVolume(ctx, s.lines), s.CheckWorkload(ctx))
 	s.lines += " more"
-	_, failed := s.keeper(ctx, "echo more >>/data/file")
+	_, failed := s.keeper(ctx, "echo more >>/data/file; sync /data/file")
 	if s.samples == nil {
 		s.samples = make([][]int, len(resources()))
 	}
