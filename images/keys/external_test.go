@@ -82,7 +82,7 @@ func TestSoftHSM(t *testing.T) {
 	must(t, set.Start([]string{keys.Release}, command+"two"), open(t, "set").Advance())
 	_, err = release.Sign(open(t, "set").Release(), "edge", images.DigestOf(nil))
 	must(t, err, shell("grep two set/release.command; echo 0000 > pin"))
-	_, err = set.Update(keys.DB)
+	_, err = open(t, "set").Update(keys.DB) // set may have cached this signature, whose time is in seconds
 	refused(t, err, "CKR_PIN_INCORRECT")
 }
 
