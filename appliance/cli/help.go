@@ -46,15 +46,16 @@ func completeHelp(c *cobra.Command, args []string, _ string) (names []string, _ 
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// appendices maps a command to the function that returns the end of its description.
+// appendices maps the description of a command to the function that returns its end. With commands as keys, it would
+// retain every command tree that a test has built.
 var appendices sync.Map
 
 // Appendix ends the description of c with a text that is too slow to compute at each start of the program.
-func Appendix(c *cobra.Command, text func() string) { appendices.Store(c, text) }
+func Appendix(c *cobra.Command, text func() string) { appendices.Store(c.Long, text) }
 
 // description returns the long description of c, with its appendix.
 func description(c *cobra.Command) string {
-	if text, ok := appendices.Load(c); ok {
+	if text, ok := appendices.Load(c.Long); ok {
 		return c.Long + "\n\n" + text.(func() string)()
 	}
 	return c.Long
