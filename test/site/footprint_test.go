@@ -3,6 +3,7 @@ package site
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -14,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
@@ -131,7 +134,7 @@ func TestFootprint(t *testing.T) {
 func (l *lab) half(half, dir string) (int, io.Reader) {
 	t := l.t
 	t.Helper()
-	command := exec.Command(os.Args[0])
+	command := exec.Command(uncachedProgram(t))
 	command.Env = append(os.Environ(), "ROOST_FOOTPRINT="+half, "ROOST_FOOTPRINT_DIR="+dir, "GOGC=50")
 	command.Stderr = os.Stderr
 	input, err := command.StdinPipe()
@@ -150,6 +153,25 @@ func (l *lab) half(half, dir string) (int, io.Reader) {
 		command.Wait()
 	})
 	return command.Process.Pid, output
+}
+
+// uncachedProgram returns a copy of this program that is not in the page cache, as after a boot. Linux also maps the
+// cached neighbors of a used page, so the resident size of a newly linked program is larger, and varies.
+func uncachedProgram(t *testing.T) string {
+	t.Helper()
+	program, err := os.ReadFile("/proc/self/exe")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := os.OpenFile(filepath.Join(t.TempDir(), "program"), os.O_CREATE|os.O_WRONLY, 0o700)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.Write(program)
+	if err := errors.Join(err, f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return f.Name()
 }
 
 func residentOf(t *testing.T, pid int) int64 {
