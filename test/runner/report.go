@@ -120,7 +120,7 @@ func (r *report) endPackage(e event) {
 		}
 		output = unfinished + output
 		r.print(output)
-		r.problems = append(r.problems, fmt.Errorf("package %s failed%s", e.Package, timeoutSummary(output)))
+		r.problems = append(r.problems, fmt.Errorf("package %s failed%s", e.Package, crashSummary(output)))
 	case e.Action == "pass" && !r.live():
 		r.print(fmt.Sprintf("ok    %-48s %6.1f s", e.Package, e.Elapsed))
 	}

@@ -8,26 +8,34 @@ import (
 )
 
 var (
+	crash        = regexp.MustCompile(`(?ms)^((?:panic|fatal error): .*?)\n\ngoroutine (.*?)(?:\n\n|\z)`)
 	runningTests = regexp.MustCompile(`panic: test timed out after .*(\n\t.*)*`)
 	stackFrame   = regexp.MustCompile(`(?m)^(.+)\(.*\)\n\t(.+:\d+)`)
 	// waitsForTests matches the stack of a test that only waits for other tests.
 	waitsForTests = regexp.MustCompile(`^.*\ntesting\.(\(\*T\)\.|\(\*testState\)\.|tRunner)`)
 )
 
-// timeoutSummary returns the running tests and their stacks if output is that of a package that timed out. It is short,
-// because CI shows only the end of a run's output.
-func timeoutSummary(output string) string {
-	running := runningTests.FindString(output)
-	if running == "" {
-		return ""
+// crashSummary returns the cause and the relevant stacks if output is that of a package that crashed or timed out. It
+// is short, because CI shows only the end of a run's output.
+func crashSummary(output string) string {
+	if running := runningTests.FindString(output); running != "" {
+		return fmt.Sprintf(":\n%.400s%.1000s", running, testStacks(output))
 	}
+	if match := crash.FindStringSubmatch(output); match != nil {
+		return fmt.Sprintf(":\n%.400s\ngoroutine %.1500s", match[1], match[2])
+	}
+	return ""
+}
+
+// testStacks returns the stacks of the running tests in a dump of all goroutines.
+func testStacks(output string) string {
 	var stacks strings.Builder
 	for goroutine := range strings.SplitSeq(output, "\n\ngoroutine ") {
 		if strings.Contains(goroutine, "\ncreated by testing.(*T).Run") && !waitsForTests.MatchString(goroutine) {
 			stacks.WriteString(shortStack(goroutine))
 		}
 	}
-	return fmt.Sprintf(":\n%.400s%.1000s", running, stacks.String())
+	return stacks.String()
 }
 
 // shortStack returns a goroutine's state, its frames in this module, and the calls that they make.
