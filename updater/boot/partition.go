@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -28,6 +29,9 @@ type Partition struct {
 func (p *Partition) Use(ctx context.Context, f func(ESP) error) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if err := p.unmount(); err != nil { // an earlier use may have failed to
+		return err
+	}
 	if err := p.check(ctx); err != nil {
 		return err
 	}
@@ -38,11 +42,7 @@ func (p *Partition) Use(ctx context.Context, f func(ESP) error) (err error) {
 	if err := unix.Mount(p.Device, p.Dir, "vfat", flags, "umask=0077"); err != nil {
 		return fmt.Errorf("cannot mount the EFI system partition %s: %w", p.Device, err)
 	}
-	defer func() {
-		if e := unix.Unmount(p.Dir, 0); e != nil {
-			err = errors.Join(err, fmt.Errorf("cannot unmount the EFI system partition: %w", e))
-		}
-	}()
+	defer func() { err = errors.Join(err, p.unmount()) }()
 	volume, err := OpenVolume(p.Dir)
 	if err != nil {
 		return err
@@ -50,10 +50,26 @@ func (p *Partition) Use(ctx context.Context, f func(ESP) error) (err error) {
 	return f(ESP{Volume: volume})
 }
 
+// unmount unmounts the partition if it is mounted. It waits while it is busy: a child process that another goroutine
+// has forked holds our closed files until it executes its program, and the kernel has no event for that.
+func (p *Partition) unmount() error {
+	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+		switch err := unix.Unmount(p.Dir, 0); {
+		case err == nil, errors.Is(err, unix.EINVAL), errors.Is(err, unix.ENOENT):
+			return nil
+		case !errors.Is(err, unix.EBUSY) || time.Now().After(deadline):
+			return fmt.Errorf("cannot unmount the EFI system partition at %s: %w", p.Dir, err)
+		}
+	}
+}
+
 // Raw calls f with the device, which is not mounted meanwhile.
 func (p *Partition) Raw(f func(*os.File) error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if err := p.unmount(); err != nil {
+		return err
+	}
 	device, err := os.OpenFile(p.Device, os.O_WRONLY|os.O_EXCL, 0)
 	if err != nil {
 		return fmt.Errorf("cannot open the EFI system partition: %w", err)
