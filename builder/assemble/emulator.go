@@ -64,6 +64,8 @@ func extract(name string, size int64, program, to string) error {
 		if h.Name != program || h.Typeflag != tar.TypeReg {
 			continue
 		}
+		syscall.ForkLock.RLock() // the kernel refuses a program that a forked compiler still has open for writing
+		defer syscall.ForkLock.RUnlock()
 		out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o755)
 		if err != nil {
 			return err
