@@ -66,6 +66,10 @@ func Lock(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX) }
 // TryLock is like [Lock], but fails instead of waiting.
 func TryLock(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) }
 
+// Unlock releases the lock and closes the file. Closing alone leaves the lock to a child process that has been forked,
+// until it executes its program.
+func Unlock(f *os.File) error { return errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_UN), f.Close()) }
+
 // Space returns the size of a directory's file system, and the part that a user can still fill, in bytes.
 func Space(dir string) (size, free int64, err error) {
 	var s unix.Statfs_t

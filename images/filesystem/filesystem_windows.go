@@ -170,6 +170,9 @@ func Lock(f *os.File) error { return lock(f, 0) }
 // TryLock locks the same byte.
 func TryLock(f *os.File) error { return lock(f, windows.LOCKFILE_FAIL_IMMEDIATELY) }
 
+// Unlock only closes the file, because no child process inherits it.
+func Unlock(f *os.File) error { return f.Close() }
+
 func lock(f *os.File, flags uint32) error {
 	at := &windows.Overlapped{OffsetHigh: math.MaxInt32}
 	return windows.LockFileEx(windows.Handle(f.Fd()), flags|windows.LOCKFILE_EXCLUSIVE_LOCK, 0, 1, 0, at)

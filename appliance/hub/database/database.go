@@ -190,7 +190,7 @@ func (db *DB) Close() {
 		db.pool.Close()
 	}
 	if db.lock != nil {
-		db.lock.Close()
+		_ = filesystem.Unlock(db.lock)
 	}
 }
 
