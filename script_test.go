@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -19,6 +20,8 @@ import (
 // ownLoopback returns a loopback address whose API port is free.
 func ownLoopback(t *testing.T) string {
 	t.Helper()
+	syscall.ForkLock.RLock() // or the child of a parallel test could inherit a probe, and hold its port
+	defer syscall.ForkLock.RUnlock()
 	for range 100 {
 		address := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 		if listener, err := net.Listen("tcp", address+":7443"); err == nil {

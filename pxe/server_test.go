@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -119,6 +120,8 @@ var loopback = netip.MustParseAddr("127.0.0.1")
 // socket could take a port between here and the server.
 func freePorts(t testing.TB) pxe.Ports {
 	t.Helper()
+	syscall.ForkLock.RLock() // or the child of a parallel test could inherit a probe, and hold its port
+	defer syscall.ForkLock.RUnlock()
 	taken := map[uint16]bool{}
 	pick := func(free func(address string) (io.Closer, error)) uint16 {
 		for range 1000 {

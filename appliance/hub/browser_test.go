@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"flag"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/console/consoletest"
 	"roost/appliance/hub/hubclient"
+	"roost/appliance/linux/linuxtest"
 	"roost/test/scenario"
 )
 
@@ -158,7 +158,7 @@ func TestLive(t *testing.T) {
 		http.Error(w, "no backend", http.StatusBadGateway)
 	}))
 	proxy.Listener.Close()
-	proxy.Listener = must(net.Listen("tcp", f.address))
+	proxy.Listener = must(linuxtest.Listen(f.address))
 	proxy.StartTLS()
 	refresh("This page may be outdated")
 	b.Within(time.Minute, `performance.getEntriesByType('resource').some(r => r.responseStatus === 502)`)

@@ -5,7 +5,6 @@ import (
 	"crypto/ecdsa"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -103,7 +102,7 @@ func (f *fixture) serve() {
 	f.t.Helper()
 	h, err := hub.Open(f.t.Context(), f.config)
 	check(f.t, err)
-	listener := must(net.Listen("tcp", f.address))
+	listener := must(linuxtest.Listen(f.address))
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- h.Run(ctx, listener) }()

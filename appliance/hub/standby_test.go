@@ -41,7 +41,7 @@ func TestProcess(t *testing.T) {
 	var c processConfig
 	if json.Unmarshal([]byte(os.Getenv(processVariable)), &c) == nil {
 		h := must(hub.Open(t.Context(), hub.Config{Dir: c.Dir, Database: c.Database, Lease: c.Lease}))
-		fmt.Println(h.Run(t.Context(), must(net.Listen("tcp", c.Address))))
+		fmt.Println(h.Run(t.Context(), must(linuxtest.Listen(c.Address))))
 	}
 }
 
@@ -83,14 +83,14 @@ func (f *fixture) twin(shared ...string) string {
 
 // standby runs a standby until the test ends. The channel receives its result.
 func (f *fixture) standby(dir, address string) chan error {
-	config, listener := f.config, must(net.Listen("tcp", address))
+	config, listener := f.config, must(linuxtest.Listen(address))
 	ctx, ended := f.t.Context(), make(chan error, 1)
 	config.Dir = dir
 	var running sync.WaitGroup
 	running.Go(func() {
 		h, err := hub.Standby(ctx, config, listener)
 		if err == nil {
-			err = h.Run(ctx, must(net.Listen("tcp", address)))
+			err = h.Run(ctx, must(linuxtest.Listen(address)))
 		}
 		ended <- err
 	})

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"os"
@@ -121,7 +120,7 @@ func (m *member) startHub() {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	listener, err := net.Listen("tcp", m.hubAddress)
+	listener, err := linuxtest.Listen(m.hubAddress)
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -111,7 +110,7 @@ func mac(n int) string { return fmt.Sprintf("52:54:00:00:%02x:%02x", n>>8, n&0xf
 // serve runs a control plane until stop is called.
 func (l *lab) serve(c *control.Control, address string) (stop func()) {
 	l.t.Helper()
-	listener, err := net.Listen("tcp", address)
+	listener, err := linuxtest.Listen(address)
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -3,6 +3,8 @@ package linuxtest
 
 import (
 	"fmt"
+	"net"
+	"sync"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -27,3 +29,29 @@ func Port(t testing.TB) string {
 	check(err)
 	return fmt.Sprintf("127.0.0.1:%d", own.(*unix.SockaddrInet4).Port)
 }
+
+// Listen returns a TCP listener whose address is free as soon as it is closed. An ordinary one keeps listening in the
+// child process that a parallel test has just forked, until that child executes its program.
+func Listen(address string) (net.Listener, error) {
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	socket, err := l.(*net.TCPListener).File()
+	if err != nil {
+		l.Close()
+		return nil, err
+	}
+	return &listener{l, sync.OnceValue(func() error {
+		defer socket.Close()
+		l.Close() // first, so that Accept returns net.ErrClosed
+		return unix.Shutdown(int(socket.Fd()), unix.SHUT_RDWR)
+	})}, nil
+}
+
+type listener struct {
+	net.Listener
+	close func() error
+}
+
+func (l *listener) Close() error { return l.close() }

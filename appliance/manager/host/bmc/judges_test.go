@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -95,7 +96,12 @@ func simulatedSensor(name string, number, kind, readingType byte) string {
 // simulate starts OpenIPMI's simulator with a hot CPU and a failed power supply. It returns its directory.
 func (r *rack) simulate() string {
 	cmd := r.judge("USR/bin/ipmi_sim", "-c", "lan.conf", "-f", "emulation", "-s", ".", "-p")
+	syscall.ForkLock.RLock() // or the child of a parallel test could hold the port until it executes its program
 	free, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err == nil {
+		err = free.Close()
+	}
+	syscall.ForkLock.RUnlock()
 	r.must(err)
 	cmd.Dir, cmd.Stderr, r.address = r.t.TempDir(), r.t.Output(), "ipmi://"+free.LocalAddr().String()
 	port := free.LocalAddr().(*net.UDPAddr).Port
@@ -110,7 +116,6 @@ func (r *rack) simulate() string {
 	r.must(err)
 	out, err := cmd.StdoutPipe()
 	r.must(err)
-	free.Close()
 	r.must(cmd.Start())
 	r.t.Cleanup(func() { _ = cmd.Wait() })        // it was killed
 	_, err = bufio.NewReader(out).ReadString('>') // its prompt
