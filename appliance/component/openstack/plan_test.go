@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -200,6 +201,7 @@ func checkUnits(t *testing.T, p plan) {
 
 // machine is a host whose units run when they are started.
 type machine struct {
+	mu      sync.Mutex // for the methods that the product calls concurrently
 	running map[string]time.Time
 	ran     []string
 	broken  string // this one does not run to its end
@@ -212,6 +214,8 @@ func (m *machine) Run(_ context.Context, _ []byte, program string, args ...strin
 	if m.broken == program {
 		return nil, errors.New("it failed")
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.ran = append(m.ran, program+" "+strings.Join(args, " "))
 	return nil, nil
 }
@@ -243,6 +247,8 @@ func (m *machine) RunUnit(_ context.Context, unit string) error {
 	return nil
 }
 func (m *machine) StopUnit(_ context.Context, unit string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	delete(m.running, unit)
 	m.stopped = append(m.stopped, unit)
 	return nil
