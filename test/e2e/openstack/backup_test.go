@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -35,7 +36,8 @@ func (s *site) backUpDebian(ctx context.Context) error {
 	}
 	second := list.Items[0]
 	s.Figure("MiB read by the first and the second backup", fmt.Sprint(first.Read>>20, " and ", second.Read>>20))
-	if second.Consistency != api.ConsistencyFrozen || second.Read > first.Read/2 || len(second.Files) != 3 {
+	files := []string{"nvram.gz", "openstack.json", "rbd.json", "tpm.gz"}
+	if second.Consistency != api.ConsistencyFrozen || second.Read > first.Read/2 || !slices.Equal(second.Files, files) {
 		return fmt.Errorf("the second backup is %+v, want a frozen increment with UEFI variables and TPM", second)
 	}
 	return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = nil })
