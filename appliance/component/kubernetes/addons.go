@@ -129,7 +129,12 @@ type installed struct {
 type writer struct {
 	Manager, Subresource string
 	Fields               struct {
-		Spec *struct{} `json:"f:spec"`
+		Spec   *struct{} `json:"f:spec"`
+		Status struct {
+			Balancer struct {
+				Ingress *struct{} `json:"f:ingress"`
+			} `json:"f:loadBalancer"`
+		} `json:"f:status"`
 	} `json:"fieldsV1"`
 }
 

@@ -24,6 +24,7 @@ type lbService struct {
 	Metadata struct {
 		meta
 		Created time.Time `json:"creationTimestamp"`
+		Writers []writer  `json:"managedFields"`
 	} `json:"metadata"`
 	Spec struct {
 		Type    string `json:"type"`
@@ -83,17 +84,20 @@ type lbAssignment struct {
 // balancerAddresses are the addresses at which services are reached.
 type balancerAddresses struct {
 	nodes []balancerNode
-	site  string   // the site's address; empty: it is not assigned
-	other []string // further addresses that Roost may have assigned earlier
+	site  string // the site's address; empty: it is not assigned
 
 	pool    []netip.Addr
 	ingress string // the pool's address for the ingress controller, if it has one
 	holder  string // the node that holds the site's address and the pool; empty: unknown
 }
 
-func (a balancerAddresses) has(address string) bool {
-	return slices.Contains(a.other, address) ||
-		slices.ContainsFunc(a.nodes, func(n balancerNode) bool { return n.address == address })
+// assigned reports whether a service has addresses from Roost. The addresses alone cannot tell, because all those of
+// the nodes may have changed since. They still count, because a client can clear the managed fields.
+func (a balancerAddresses) assigned(s *lbService) bool {
+	have := s.addresses()
+	return len(have) > 0 && slices.ContainsFunc(s.Metadata.Writers, func(w writer) bool {
+		return w.Manager == "roost" && w.Fields.Status.Balancer.Ingress != nil
+	}) || slices.ContainsFunc(a.nodes, func(n balancerNode) bool { return slices.Contains(have, n.address) })
 }
 
 // of returns the addresses of a service. endpoints lists the nodes with its ready pods.
@@ -125,7 +129,7 @@ func balance(
 	services = slices.DeleteFunc(slices.Clone(services), func(s lbService) bool {
 		have := s.addresses()
 		foreign := s.Spec.Type != "LoadBalancer" || s.Spec.Class != "" ||
-			len(have) > 0 && !slices.ContainsFunc(have, addresses.has) && s.condition().Type != poolCondition ||
+			len(have) > 0 && !addresses.assigned(&s) && s.condition().Type != poolCondition ||
 			len(have) == 0 && now.Sub(s.Metadata.Created) < otherBalancerGrace
 		for _, address := range have {
 			if foreign {
@@ -210,11 +214,8 @@ func (b *reconciler) balanceServices(ctx context.Context) error {
 				}
 			}
 		}
-		addresses := balancerAddresses{nodes: nodes, site: b.siteAddress(), other: slices.Clone(b.siteAddresses),
+		addresses := balancerAddresses{nodes: nodes, site: b.siteAddress(),
 			pool: b.spec.Pool(), ingress: b.ingressAddress, holder: b.activeNode()}
-		for _, d := range b.placement.Departures {
-			addresses.other = append(addresses.other, d.Addresses...)
-		}
 		for _, v := range balance(list.Items, addresses, b.balancerPorts(), endpoints, b.Now()) {
 			if err := b.updateServiceStatus(ctx, r, v); err != nil {
 				b.Log.Warn("cannot set addresses of a service", "service", v.service.key(), "error", err)

@@ -25,8 +25,7 @@ func (a balancerAddresses) inPool(text string) bool {
 // usesPool reports whether a service is to have an address from the pool. One that has the nodes' addresses keeps them
 // until it asks for another, so that a new pool interrupts nothing.
 func (a balancerAddresses) usesPool(s *lbService) bool {
-	return a.pool != nil && (!slices.ContainsFunc(s.addresses(), a.has) || a.inPool(s.Spec.Address) ||
-		s.condition().Type == poolCondition)
+	return a.pool != nil && (!a.assigned(s) || a.inPool(s.Spec.Address) || s.condition().Type == poolCondition)
 }
 
 // allocate assigns the pool to services, which are in order of precedence. A service keeps its address, or else gets

@@ -41,6 +41,11 @@ func TestAllocate(t *testing.T) {
 	const local = `"externalTrafficPolicy":"Local",`
 	asks := func(n int) string { return fmt.Sprintf(`"loadBalancerIP":"10.77.0.%d",`, n) }
 	s := poolService
+	const ingress = `"f:loadBalancer":{"f:ingress":{}}`
+	written := func(address, manager, field string) []string {
+		return []string{strings.Replace(s("a", address, ""), `"namespace"`, fmt.Sprintf(
+			`"managedFields":[{"manager":%q,"fieldsV1":{"f:status":{%s}}}],"namespace"`, manager, field), 1)}
+	}
 	endpoints := map[string][]string{"a/here": {"one", "two"}, "a/there": {"two"}}
 	for _, test := range []struct {
 		what, pool string
@@ -63,6 +68,11 @@ func TestAllocate(t *testing.T) {
 		{"a node has leased one", "10.77.0.3-10.77.0.4", []string{s("a", "10.77.0.3+", ""), s("b", "", asks(3))},
 			"a .4 Assigned; b AddressInUse"},
 		{"the pool has moved", testPool, []string{s("a", "10.77.0.60+", "")}, "a .41 Assigned"},
+		{"all nodes have moved", "", written("10.76.0.2", "roost", ingress), "a .100 .2 .3"},
+		{"all nodes have moved, with a pool", testPool, written("10.76.0.2", "roost", ingress), "a .100 .2 .3"},
+		{"Roost has written no address", testPool, written("", "roost", ingress), "a .41 Assigned"},
+		{"another load balancer has written it", "", written("10.76.0.2", "metallb", ingress), ""},
+		{"Roost has only written a condition", "", written("10.76.0.2", "roost", `"f:conditions":{}`), ""},
 		{"the pool is gone", "", []string{s("a", "10.77.0.41+", "")}, "a .100 .2 .3"},
 		{"the pool is new", testPool, []string{s("a", "10.77.0.2", ""), s("b", "10.77.0.2", asks(42))},
 			"a .100 .2 .3; b .42 Assigned"},
