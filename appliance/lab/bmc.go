@@ -85,7 +85,7 @@ func (m *Machine) launchBMC(b *BMC) error {
 		return err
 	}
 	b.Address, b.PID = listener.Addr().String(), cmd.Process.Pid
-	go cmd.Wait() // reaps it if it exits first
+	detach(cmd)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // Spawn starts a daemon in the lab's network, which runs until the lab is removed. Its output goes to NAME.log in the
@@ -23,11 +24,22 @@ func (l *Lab) Spawn(name string, cmd *exec.Cmd) error {
 	if err != nil {
 		return fmt.Errorf("cannot start the %s of lab %s: %v", name, l.name, err)
 	}
-	go cmd.Wait() // reaps it if it exits first
+	detach(cmd)
 	if err := os.WriteFile(l.Path(name+".pid"), []byte(strconv.Itoa(cmd.Process.Pid)), 0o600); err != nil {
 		return errors.Join(err, cmd.Process.Kill())
 	}
 	return nil
+}
+
+// detach reaps a started command if it exits, and waits until it has a command line: Start returns during the exec,
+// before the kernel has set it, and no event marks the end.
+func detach(cmd *exec.Cmd) {
+	go cmd.Wait()
+	for ; cmd.Process.Signal(syscall.Signal(0)) == nil; time.Sleep(time.Millisecond) {
+		if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", cmd.Process.Pid)); err != nil || len(line) > 0 {
+			return
+		}
+	}
 }
 
 func (l *Lab) stopDaemons() error {
