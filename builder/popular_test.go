@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"roost/builder/archive"
+	"roost/builder/program"
 	"roost/images/keys"
 	"roost/test/scenario"
 )
@@ -33,7 +35,7 @@ slot: {root: 4GiB, verity: 64MiB, state: 1GiB}
 
 // TestPopularPackages builds an image with each package of testdata/popular.txt, which server administrators install
 // often, and prints the table of those that fail. A line of that file that goes on with a reason names one that cannot
-// be built. All shards together leave about 50 GB in the build cache, which roost cache prune frees.
+// be built.
 func TestPopularPackages(t *testing.T) {
 	list, err := os.ReadFile(filepath.Join("testdata", "popular.txt"))
 	if err != nil {
@@ -50,6 +52,9 @@ func TestPopularPackages(t *testing.T) {
 	if err := keys.Init(set, "Test"); err != nil {
 		t.Fatal(err)
 	}
+	cache := t.TempDir() // the trees take gigabytes, and nothing uses them again
+	shareCache(t, cache, archive.SectionBlobs, program.Section)
+	t.Setenv("ROOST_CACHE", cache)
 	var mu sync.Mutex // guards table
 	var table []string
 	t.Cleanup(func() {

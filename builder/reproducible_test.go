@@ -259,16 +259,23 @@ func elsewhere(t *testing.T, first site, dir string, shared []string) site {
 		"SOURCE_DATE_EPOCH=1",
 	}
 	copyCheckout(t, first.source, s.source)
+	shareCache(t, cache, shared...)
+	return s
+}
+
+// shareCache links the named sections of this computer's build cache into another one.
+func shareCache(t *testing.T, cache string, shared ...string) {
+	t.Helper()
 	common, err := archive.DefaultDir(os.Getenv)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, section := range shared {
-		if err := os.Symlink(filepath.Join(common, section), filepath.Join(cache, section)); err != nil {
+		dir := filepath.Join(common, section)
+		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Symlink(dir, filepath.Join(cache, section))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return s
 }
 
 // copyCheckout copies sources, with other permissions and times.
