@@ -251,7 +251,7 @@ func (d *Depot) attachSignature(
 	if err != nil {
 		return err
 	}
-	// ECDSA signatures are randomized, so check whether this key has already signed the payload.
+	// A token may randomize its signatures, so check whether this key has already signed the payload.
 	if key, ok := p.Signer.Public().(*ecdsa.PublicKey); ok && slices.ContainsFunc(have, func(h release.Signature) bool {
 		sum := sha256.Sum256(h.Payload)
 		return string(h.Payload) == string(s.Payload) && ecdsa.VerifyASN1(key, sum[:], h.Bytes)

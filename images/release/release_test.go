@@ -207,6 +207,15 @@ func TestVerifyEveryFlippedBit(t *testing.T) {
 	}
 }
 
+func TestSignIsDeterministic(t *testing.T) {
+	key := releasetest.Key(t)
+	first := releasetest.Bundle(t, imagestest.Release("edge", "2"), key).Signatures[0]
+	second := releasetest.Bundle(t, imagestest.Release("edge", "2"), key).Signatures[0]
+	if !bytes.Equal(first.Bytes, second.Bytes) {
+		t.Errorf("got the signatures %x and %x for one release", first.Bytes, second.Bytes)
+	}
+}
+
 type brokenSigner struct{ *ecdsa.PrivateKey }
 
 func (brokenSigner) Sign(io.Reader, []byte, crypto.SignerOpts) ([]byte, error) {

@@ -4,7 +4,6 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
@@ -47,7 +46,8 @@ type Signature struct {
 }
 
 // Sign signs the manifest digest of the release called name. The signer's key must be ECDSA P-256; it may live in a
-// file, a token or a service.
+// file, a token or a service. A key from a file signs deterministically (RFC 6979), so that the archives and ISO images
+// that carry the signature are reproducible.
 func Sign(signer crypto.Signer, name string, manifest images.Digest) (Signature, error) {
 	key, err := publicKey(signer.Public())
 	if err != nil {
@@ -69,7 +69,7 @@ func Sign(signer crypto.Signer, name string, manifest images.Digest) (Signature,
 		return Signature{}, fmt.Errorf("cannot sign release %s: %w", name, err)
 	}
 	sum := sha256.Sum256(data)
-	signature, err := signer.Sign(rand.Reader, sum[:], crypto.SHA256)
+	signature, err := signer.Sign(nil, sum[:], crypto.SHA256)
 	if err != nil {
 		return Signature{}, fmt.Errorf("cannot sign release %s: %w", name, err)
 	}
