@@ -99,7 +99,7 @@ type assembly struct {
 }
 
 // finishVersion is part of the key of every finished tree. Change it when editing or sealing changes.
-const finishVersion = "finish 9"
+const finishVersion = "finish 10"
 
 // Tree assembles an image. If nothing changed since an earlier call, the result comes from the store.
 func Tree(ctx context.Context, c Config) (Result, error) {

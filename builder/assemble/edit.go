@@ -30,6 +30,9 @@ func (a *assembly) edit(t tree.Tree) (tree.Tree, error) {
 	if err := a.addAccounts(d); err != nil {
 		return tree.Tree{}, err
 	}
+	if err := a.sortHorizonManifest(d); err != nil {
+		return tree.Tree{}, err
+	}
 	for _, m := range r.Moves {
 		if err := move(d, m); err != nil {
 			return tree.Tree{}, fmt.Errorf("%scannot move %s to %s: %w", where(m.At), m.From, m.To, err)
