@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// loadDrivers loads pstore first, so that a crash leaves a record, then a driver for every device, then the modules
-// needed to open the root. A failing device driver only causes a warning, because the device may not be needed.
+// loadDrivers loads pstore first, so that a crash leaves a record, and arms the watchdog, so that a driver that hangs
+// does not hold up a trial boot forever. It then loads a driver for every device, and the modules needed to open the
+// root. A failing device driver only causes a warning, because the device may not be needed.
 func (m *machine) loadDrivers() error {
 	var uts unix.Utsname
 	if err := unix.Uname(&uts); err != nil {
@@ -30,7 +31,13 @@ func (m *machine) loadDrivers() error {
 	if err := mountVariables(); err != nil {
 		return err
 	}
-	m.loadForDevices()
+	m.loadMatching(index.providesWatchdog)
+	m.con.watchdog = startWatchdog(m.con, index.load)
+	clear(m.matched)
+	_ = m.con.watchdog.during(func() error { // a RAID controller may take minutes
+		m.loadForDevices()
+		return nil
+	})
 	for _, name := range []string{"dm_mod", "dm_verity", "erofs", "overlay", "ext4"} {
 		if err := index.load(name); err != nil {
 			return err
@@ -39,8 +46,13 @@ func (m *machine) loadDrivers() error {
 	return nil
 }
 
-// loadForDevices loads drivers until no new device appears: a bus driver may bring devices that need drivers.
+// loadForDevices loads the drivers that the boot may need.
 func (m *machine) loadForDevices() {
+	m.loadMatching(func(name string) bool { return name != bmcDriver && (m.network || !m.modules.isNetwork(name)) })
+}
+
+// loadMatching loads the wanted drivers until no new device appears: a bus driver may bring devices that need drivers.
+func (m *machine) loadMatching(wanted func(module string) bool) {
 	for {
 		fresh := false
 		for _, alias := range deviceAliases("/sys") {
@@ -49,7 +61,7 @@ func (m *machine) loadForDevices() {
 			}
 			m.matched[alias], fresh = true, true
 			for _, name := range m.modules.match(alias) {
-				if m.modules.isNetwork(name) && !m.network || name == bmcDriver {
+				if !wanted(name) {
 					continue
 				}
 				if err := m.modules.load(name); err != nil {
@@ -67,6 +79,12 @@ func (m *machine) loadForDevices() {
 // these drivers, with the module options of the host's configuration.
 func (x *moduleIndex) isNetwork(name string) bool {
 	return strings.HasPrefix(x.files[canonical(name)], "kernel/drivers/net/")
+}
+
+// providesWatchdog reports whether a module drives a watchdog or its parent device, as lpc_ich and i2c_i801 do.
+func (x *moduleIndex) providesWatchdog(name string) bool {
+	subsystem, _, _ := strings.Cut(strings.TrimPrefix(x.files[canonical(name)], "kernel/drivers/"), "/")
+	return subsystem == "watchdog" || subsystem == "mfd" || subsystem == "i2c"
 }
 
 // deviceAliases returns the modaliases of all bus devices and of the mainboard, from their uevent files in sysfs. The

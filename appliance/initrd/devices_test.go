@@ -55,6 +55,19 @@ func TestNetworkModules(t *testing.T) {
 	}
 }
 
+func TestWatchdogModules(t *testing.T) {
+	for file, want := range map[string]bool{
+		"watchdog/iTCO_wdt.ko": true, "mfd/lpc_ich.ko": true, "i2c/busses/i2c-i801.ko": true,
+		"char/ipmi/ipmi_si.ko": false, "scsi/megaraid/megaraid_sas.ko": false,
+	} {
+		x := &moduleIndex{files: map[string]string{}}
+		x.parseDep([]byte("kernel/drivers/" + file + ":\n"))
+		if got := x.providesWatchdog(moduleName(file)); got != want {
+			t.Errorf("providesWatchdog(%s) = %t, want %t", file, got, want)
+		}
+	}
+}
+
 // TestNetworkAttemptsFeedWatchdog has each attempt take its longest, and looks for a time in which the watchdog would
 // bite.
 func TestNetworkAttemptsFeedWatchdog(t *testing.T) {

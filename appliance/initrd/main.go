@@ -69,7 +69,6 @@ func (m *machine) boot() error {
 		return err
 	}
 	m.bootPartition, m.trial, m.started = started.Partition, started.Trial, started
-	m.con.watchdog = startWatchdog(m.con, m.modules.load)
 	if err := m.findRoot(); err != nil {
 		return err
 	}

@@ -14,6 +14,13 @@ import (
 // watchdogSteps arm the worker, a VM with the TCO watchdog of q35, and stop its guard.
 func (s *site) watchdogSteps() {
 	s.T.Helper()
+	s.Step("the initrd loads the watchdog's driver before the disk's", func(ctx context.Context) error {
+		h, err := s.AwaitHost(ctx, "worker-0", e2e.Serving)
+		if err != nil {
+			return err
+		}
+		return s.onHost(ctx, h.Addresses[0], "sed '1,/^virtio_blk /d' /proc/modules | grep ^iTCO_wdt") // newest first
+	})
 	s.Step("the guard takes the watchdog from systemd, and returns it", func(ctx context.Context) error {
 		service := spec.Service{Exclusive: true, Hosts: []string{"worker-0", "controller-0"}}
 		return errors.Join(s.ConfigureService(ctx, "writer", service), s.awaitWatchdog(ctx, "armed", "10"),
