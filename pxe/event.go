@@ -56,7 +56,7 @@ func (s *Server) emit(e Event) {
 		e.Boot = s.clients.began(e.Client)
 	}
 	select {
-	case s.events <- e:
+	case s.events <- &e:
 	default:
 		s.lost.Add(1)
 	}
@@ -67,13 +67,13 @@ func (s *Server) dispatch(ctx context.Context) {
 	for {
 		select {
 		case e := <-s.events:
-			s.deliver(e)
+			s.deliver(*e)
 			continue
 		default:
 		}
 		select {
 		case e := <-s.events:
-			s.deliver(e)
+			s.deliver(*e)
 		case <-ctx.Done():
 			return
 		}

@@ -28,7 +28,7 @@ type Server struct {
 	lock    *os.File // lock on the lease log; nil if there is no log
 	leases  *lease.Store
 	clients *clientTable
-	events  chan Event
+	events  chan *Event
 	lost    atomic.Int64
 	limiter limiter // for HTTP requests
 
@@ -68,7 +68,7 @@ func New(config Config) (*Server, error) {
 		return nil, err
 	}
 	return &Server{config: config, lock: lock, leases: leases, clients: newClientTable(),
-		events: make(chan Event, 4096), limiter: limiter{limit: config.PerHost},
+		events: make(chan *Event, 4096), limiter: limiter{limit: config.PerHost},
 		errs: map[string]error{}, foreign: map[string][]Foreign{}}, nil
 }
 

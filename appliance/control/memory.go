@@ -11,7 +11,7 @@ const MemoryMax = 2 << 30
 // LimitMemory tunes the garbage collector for a process that runs a control plane. The soft limit is far above the
 // usual heap, because the collector runs continuously while the live data exceed it.
 func LimitMemory() {
-	debug.SetGCPercent(50) // memory is scarcer here than CPU time
+	debug.SetGCPercent(30) // memory is scarcer here than CPU time
 	debug.SetMemoryLimit(MemoryMax / 4 * 3)
 }
 

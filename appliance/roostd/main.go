@@ -30,6 +30,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"syscall"
@@ -45,6 +46,7 @@ const usage = "usage: roostd run | control [alone] | guard | state | render | ke
 	"encrypt | latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms"
 
 func main() {
+	runtime.MemProfileRate = 0 // etcd links the profiler, whose samples would take megabytes
 	if filepath.Base(os.Args[0]) == "roost" {
 		os.Exit(report(os.Args[1:], os.Stderr))
 	}

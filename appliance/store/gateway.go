@@ -56,6 +56,7 @@ func (s *Store) Serve(ctx context.Context, listener net.Listener, g Gateway) err
 	engine, cipher := s.etcd.Server, &guestCipher{vault: s.vault}
 	server := grpc.NewServer(
 		grpc.Creds(credentials.NewTLS(g.TLS)),
+		grpc.ReadBufferSize(0), // TLS has a buffer already, and the API server opens a connection for each resource
 		grpc.ChainUnaryInterceptor(s.unaryWithLeader, g.unary, unary, cipher.unary),
 		grpc.ChainStreamInterceptor(s.streamWithLeader, g.stream, cipher.stream),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second}), // as etcd does

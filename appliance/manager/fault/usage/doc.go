@@ -8,7 +8,7 @@
 // one file and serves to the other controllers. Merging rows is idempotent and commutative, so loading the file,
 // replication and catching up after an outage are one operation.
 //
-// Promises: memory and disk space are fixed for each host; nothing is written to the store; a power cut loses at most
+// Promises: memory and disk space are bounded for each host; nothing is written to the store; a power cut loses at most
 // five minutes, and a failover half a minute; a damaged line loses only its row; a wrong clock overwrites only as much
 // history as it lasts; no failure of this package stops a host or a control plane.
 //

@@ -51,8 +51,25 @@ func (p period) stepAt(t time.Time) int32 { return max(1, int32(t.Unix()/p.secon
 
 func (p period) start(step int32) time.Time { return time.Unix(int64(step)*p.seconds, 0).UTC() }
 
+// blockRows is the number of rows that fill an allocation of 2 KiB.
+const blockRows = 21
+
+// ring has the rows of one period, in blocks that are allocated at their first use.
+type ring []*[blockRows]row
+
+// rows yields the rows of the allocated blocks.
+func (r ring) rows(yield func(*row) bool) {
+	for _, block := range r {
+		for i := 0; block != nil && i < blockRows; i++ {
+			if !yield(&block[i]) {
+				return
+			}
+		}
+	}
+}
+
 // rings has the rows of one subject by period. A step's position is its remainder, so no clock moves any row.
-type rings [4][]row
+type rings [4]ring
 
 // history is the rows of all subjects.
 type history struct {
@@ -67,11 +84,16 @@ func (h *history) at(subject string, period int, step int32) *row {
 	if r == nil {
 		r = new(rings)
 		for i, p := range periods() {
-			r[i] = make([]row, p.steps)
+			r[i] = make(ring, (p.steps+blockRows-1)/blockRows)
 		}
 		h.subjects[strings.Clone(subject)] = r
 	}
-	return &r[period][int(step)%len(r[period])]
+	position := step % periods()[period].steps
+	block := &r[period][position/blockRows]
+	if *block == nil {
+		*block = new([blockRows]row)
+	}
+	return &(*block)[position%blockRows]
 }
 
 // add adds a sample, unless it is nil, and marks to the current step of each period.
@@ -149,9 +171,9 @@ func (h *history) appendLines(b []byte, subject string, after uint64) []byte {
 		return b
 	}
 	for period, ring := range h.subjects[subject] {
-		for i := range ring {
-			if ring[i].revision > after {
-				b = (&record{subject, period, ring[i]}).appendLine(b)
+		for r := range ring.rows {
+			if r.revision > after {
+				b = (&record{subject, period, *r}).appendLine(b)
 			}
 		}
 	}

@@ -47,7 +47,10 @@ func (h *history) newestVMs() []string {
 	last := map[string]int32{}
 	for subject, r := range h.subjects {
 		if isVM(subject) {
-			last[subject] = slices.MaxFunc(r[hour], func(a, b row) int { return cmp.Compare(a.step, b.step) }).step
+			last[subject] = 0
+			for row := range r[hour].rows {
+				last[subject] = max(last[subject], row.step)
+			}
 		}
 	}
 	vms := slices.SortedFunc(maps.Keys(last), func(a, b string) int {
