@@ -19,7 +19,7 @@ func (s *site) watchdogSteps() {
 		if err != nil {
 			return err
 		}
-		return s.onHost(ctx, h.Addresses[0], "sed '1,/^virtio_blk /d' /proc/modules | grep ^iTCO_wdt") // newest first
+		return s.onHost(ctx, h.Addresses[0], "sed '1,/^nvme /d' /proc/modules | grep ^iTCO_wdt") // newest first
 	})
 	s.Step("the guard takes the watchdog from systemd, and returns it", func(ctx context.Context) error {
 		service := spec.Service{Exclusive: true, Hosts: []string{"worker-0", "controller-0"}}
