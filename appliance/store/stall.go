@@ -10,8 +10,11 @@ import (
 // stallTimeout is how long a leader may fail to confirm its leadership before its controller is no longer active.
 const stallTimeout = 10 * time.Second
 
-// watchStall detects a leader whose disk hangs. etcd's Raft loop then blocks, so the member reports itself as the
-// leader long after the others have elected a new one. Hosts would keep sending their requests to it.
+// watchStall detects a leader whose disk hangs, deactivates its controller, and transfers its leadership.
+//
+// If a write to the WAL hangs, etcd's Raft loop blocks, so the member reports itself as the leader long after the
+// others have elected a new one. If only a commit to the database hangs, the loop keeps sending heartbeats, and nobody
+// starts an election. etcd does not tell the two apart; in the first case, a switchover may follow the disk's recovery.
 func (s *Store) watchStall(ctx context.Context, timeout time.Duration) {
 	server := s.etcd.Server
 	leads := func() bool { return server.Leader() == server.MemberID() && len(s.others(false)) > 0 }
@@ -27,7 +30,12 @@ func (s *Store) watchStall(ctx context.Context, timeout time.Duration) {
 		case <-time.After(timeout):
 			s.peers.stalled.Store(true)
 			s.claim.Store(nil) // its managers stop, and may start again only in a new epoch
+			stop := background(ctx, func(ctx context.Context) {
+				for leads() && s.yield(ctx) != nil && sleep.For(ctx, timeout) {
+				}
+			})
 			<-confirmed
+			stop()
 			s.peers.stalled.Store(false)
 		}
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -27,12 +28,32 @@ func TestStalledLeaderIsNotActive(t *testing.T) {
 	first, database := <-epochs, s.etcd.Server.Backend().BatchTx()
 	database.LockOutsideApply()
 	_, err := all[1].client.Put(ctx, "/other", "")
-	tasks.Go(func() { s.watchStall(ctx, 200*time.Millisecond) })
+	stop := background(ctx, func(ctx context.Context) { s.watchStall(ctx, 200*time.Millisecond) })
 	<-epochs
 	if refusal := s.CheckLeader(ctx); err != nil || !api.Misdirected.In(refusal) {
 		t.Errorf("a stalled leader responds with %v; the write: %v", refusal, err)
 	}
-	database.Unlock()
+	unlock := sync.OnceFunc(database.Unlock)
+	defer unlock()
+	until(t, func() error {
+		if !slices.ContainsFunc(all[1:], (*Store).IsLeader) {
+			return api.Busy.Errorf("no other member has become the leader")
+		}
+		return nil
+	})
+	unlock()
+	stop()
+	until(t, func() error {
+		for _, other := range all[1:] {
+			if other.IsLeader() {
+				return other.Handover(ctx, "a")
+			}
+		}
+		if !s.IsLeader() {
+			return api.Busy.Errorf("there is no leader")
+		}
+		return nil
+	})
 	if next := <-epochs; next <= first {
 		t.Errorf("after epoch %d, it continues in epoch %d", first, next)
 	}
