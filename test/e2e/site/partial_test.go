@@ -20,7 +20,9 @@ func (s *site) partialSteps() {
 		name := fmt.Sprintf("the active controller's system disk %ss", fault)
 		s.withOwner(name, func(ctx context.Context, host string) error {
 			m := s.MachineOf(host)
-			if err := errors.Join(s.Roost(ctx, "site", "handover", host), m.SetDiskFault(ctx, 0, fault)); err != nil {
+			// Right after a switchover, the store has written its WAL, and has yet to commit to its database.
+			if err := errors.Join(s.awaitControllers(ctx), s.Roost(ctx, "site", "handover"),
+				s.Roost(ctx, "site", "handover", host), m.SetDiskFault(ctx, 0, fault)); err != nil {
 				return err
 			}
 			return errors.Join(s.timeTakeover(ctx, host, name), m.PowerOff(), m.SetDiskFault(ctx, 0, lab.DiskWorks),
