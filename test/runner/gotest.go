@@ -80,9 +80,11 @@ func (r *run) test(ctx context.Context, s Scenario, prefix string) error {
 
 // arguments are those of the go command. make lint runs go vet.
 func (s Scenario) arguments() []string {
-	args := []string{"test", "-json", "-count=1", "-vet=off", "-p=4", "-parallel=8"}
+	args := []string{"test", "-json", "-count=1", "-vet=off"}
 	if s.Race {
-		args = append(args, "-race")
+		args = append(args, "-race") // the detector makes them CPU-bound
+	} else {
+		args = append(args, "-p=4", "-parallel=8")
 	}
 	if len(s.Tests) == 0 { // no package takes a tenth of this; one that hangs must not use up the scenario's limit
 		args = append(args, "-timeout="+scenario.Stretch(20*time.Minute).String())
