@@ -82,7 +82,7 @@ func (r *run) test(ctx context.Context, s Scenario, prefix string) error {
 func (s Scenario) arguments() []string {
 	args := []string{"test", "-json", "-count=1", "-vet=off"}
 	if s.Race {
-		args = append(args, "-race") // the detector makes them CPU-bound
+		args = append(args, "-race") // the detector makes all tests CPU-bound
 	} else {
 		args = append(args, "-p=4", "-parallel=8")
 	}
