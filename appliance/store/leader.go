@@ -268,8 +268,8 @@ func (s *Store) compareClaim(held *claim, now []*mvccpb.KeyValue) {
 
 // misdirected returns the error that redirects a write to the active controller.
 func (s *Store) misdirected(ctx context.Context) error {
-	if s.isStalled() { // a read may hang too
-		return api.Misdirected.Errorf("cannot change the site here: the store of this controller hangs")
+	if s.isStalled() {
+		return errStalled
 	}
 	out := api.Misdirected.Errorf("cannot change the site here: another controller is active")
 	active, err := s.Active(ctx)

@@ -4,11 +4,17 @@ import (
 	"context"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"roost/appliance/api"
 	"roost/images/sleep"
 )
 
 // stallTimeout is how long a leader may fail to confirm its leadership before its controller is no longer active.
 const stallTimeout = 10 * time.Second
+
+// errStalled sends clients to another controller. Even a local read may hang here.
+var errStalled = api.Misdirected.Errorf("cannot serve the site here: the store of this controller hangs")
 
 // watchStall detects a leader whose disk hangs, deactivates its controller, and transfers its leadership.
 //
@@ -36,6 +42,7 @@ func (s *Store) watchStall(ctx context.Context, timeout time.Duration) {
 			})
 			<-confirmed
 			stop()
+			_, _ = s.client.Get(ctx, guard, clientv3.WithSerializable()) // waits while the database hangs
 			s.peers.stalled.Store(false)
 		}
 	}
@@ -43,7 +50,7 @@ func (s *Store) watchStall(ctx context.Context, timeout time.Duration) {
 
 // confirmLeader reports whether a linearizable read succeeds.
 func (s *Store) confirmLeader(ctx context.Context) bool {
-	_, err := s.read(ctx)
+	_, err := s.client.Get(ctx, guard)
 	return err == nil
 }
 

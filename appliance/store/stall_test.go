@@ -10,7 +10,7 @@ import (
 	"roost/appliance/api"
 )
 
-// TestStalledLeaderIsNotActive holds the lock of the leader's database, as a commit to a hung disk does.
+// TestStalledLeaderIsNotActive holds the locks of the leader's database, as a commit to a hung disk does.
 func TestStalledLeaderIsNotActive(t *testing.T) {
 	t.Parallel()
 	all, _ := three(t, newVotes(t))
@@ -28,12 +28,14 @@ func TestStalledLeaderIsNotActive(t *testing.T) {
 	first, database := <-epochs, s.etcd.Server.Backend().BatchTx()
 	database.LockOutsideApply()
 	_, err := all[1].client.Put(ctx, "/other", "")
+	reads := s.etcd.Server.Backend().ReadTx().(sync.Locker)
+	reads.Lock()
 	stop := background(ctx, func(ctx context.Context) { s.watchStall(ctx, 200*time.Millisecond) })
 	<-epochs
 	if refusal := s.CheckLeader(ctx); err != nil || !api.Misdirected.In(refusal) {
 		t.Errorf("a stalled leader responds with %v; the write: %v", refusal, err)
 	}
-	unlock := sync.OnceFunc(database.Unlock)
+	unlock := sync.OnceFunc(func() { reads.Unlock(); database.Unlock() })
 	defer unlock()
 	until(t, func() error {
 		if !slices.ContainsFunc(all[1:], (*Store).IsLeader) {
@@ -41,6 +43,9 @@ func TestStalledLeaderIsNotActive(t *testing.T) {
 		}
 		return nil
 	})
+	if err := s.LocalView(ctx, func(*Tx) error { return nil }); !api.Misdirected.In(err) {
+		t.Errorf("a local read of a stalled member returns %v", err)
+	}
 	unlock()
 	stop()
 	until(t, func() error {

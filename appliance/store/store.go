@@ -438,6 +438,9 @@ func (s *Store) begin(ctx context.Context) (tx *Tx, err error) {
 }
 
 func (s *Store) read(ctx context.Context, opts ...clientv3.OpOption) (tx *Tx, err error) {
+	if s.isStalled() {
+		return nil, errStalled
+	}
 	response, err := s.client.Get(ctx, guard, opts...)
 	if unavailable(err) {
 		return nil, fmt.Errorf("%w: %w", errNoQuorum, err)
