@@ -22,6 +22,7 @@ import (
 
 	"roost/builder/archive"
 	"roost/builder/distribution"
+	"roost/images/filesystem"
 	"roost/recipes"
 )
 
@@ -47,7 +48,19 @@ func Build(ctx context.Context, out io.Writer) (string, error) {
 
 // Make runs a shell script unless target exists. The script writes the file or directory $1, which then becomes target,
 // and gets args as further arguments. Its working directory is temporary, and has a sources.list for mmdebstrap.
+// Concurrent calls wait for the first, because the tests of several packages may need the same target.
 func Make(ctx context.Context, target, script string, out io.Writer, args ...string) error {
+	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
+		return err
+	}
+	parent, err := os.Open(filepath.Dir(target))
+	if err != nil {
+		return err
+	}
+	defer filesystem.Unlock(parent)
+	if err := filesystem.Lock(parent); err != nil {
+		return err
+	}
 	if _, err := os.Stat(target); err == nil {
 		return nil
 	}
@@ -59,8 +72,7 @@ func Make(ctx context.Context, target, script string, out io.Writer, args ...str
 	partial := target + "." + filepath.Base(dir)
 	defer os.RemoveAll(partial)
 	// apt reads the directory as an unprivileged user.
-	if err := errors.Join(os.Chmod(dir, 0o755), writeSources(dir),
-		os.MkdirAll(filepath.Dir(target), 0o755)); err != nil {
+	if err := errors.Join(os.Chmod(dir, 0o755), writeSources(dir)); err != nil {
 		return err
 	}
 	// With these namespaces, an interrupted mmdebstrap leaves no processes and no mounts.
