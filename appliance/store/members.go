@@ -45,7 +45,7 @@ func (s *Store) Members(ctx context.Context) []Member {
 			out[i].Reachable = out[i].Self
 			continue
 		}
-		wait.Go(func() { out[i].Reachable = s.reachable(ctx, out[i].URL) })
+		wait.Go(func() { out[i].Reachable, _ = s.reachable(ctx, out[i].URL) })
 	}
 	wait.Wait()
 	slices.SortFunc(out, func(a, b Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) })

@@ -156,7 +156,6 @@ type peerMonitor struct {
 	done      sync.WaitGroup
 	missed    atomic.Int64 // consecutive probes of this learner that its leader did not answer
 
-	stalled    atomic.Bool // see [Store.watchStall]
 	superseded atomic.Bool // another member has formed a new cluster without this one
 }
 
@@ -214,7 +213,7 @@ func (s *Store) startMonitor(disk diskState) error {
 		s.log.Warn("cannot advertise the peer URL yet", "error", err)
 	}
 	s.peers.done.Go(func() { s.monitorPeers(ctx, disk) })
-	s.peers.done.Go(func() { s.watchStall(ctx, stallTimeout) })
+	s.peers.done.Go(func() { s.watchStall(ctx) })
 	return nil
 }
 

@@ -28,6 +28,7 @@ import (
 const (
 	clusterHeader = "X-Etcd-Cluster-ID"
 	epochHeader   = "Roost-Epoch"
+	stalledHeader = "Roost-Stalled"
 )
 
 // peerPort serves etcd's peer protocol to the keys of the [allowlist]. etcd's own listener checks only the authority.
@@ -36,6 +37,7 @@ type peerPort struct {
 	server   http.Server
 	engine   *etcdserver.EtcdServer
 	epoch    atomic.Int64
+	stalled  atomic.Bool // see [Store.watchStall]
 	// The member list from the cluster while this member joins. Its own list is incomplete until it has caught up.
 	joining atomic.Pointer[[]*membership.Member]
 
@@ -104,6 +106,7 @@ func (p *peerPort) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(clusterHeader, p.engine.Cluster().ID().String())
 		w.Header().Set(epochHeader, strconv.FormatInt(p.epoch.Load(), 10))
+		w.Header().Set(stalledHeader, strconv.FormatBool(p.stalled.Load()))
 		cert := r.TLS.PeerCertificates[0] // the handshake requires one
 		if !p.allowlist().allows(cert) {
 			w.Header().Set("Connection", "close")

@@ -31,6 +31,7 @@ type peerStatus struct {
 	cluster string // cluster ID
 	epoch   int64  // -1: the peer runs a release that does not report it
 	key     string // fingerprint
+	stalled bool   // its disk hangs
 
 	members []membership.Member // members of its cluster; empty unless allowed
 }
@@ -55,6 +56,7 @@ func (c *peerMonitor) probe(ctx context.Context, peerURL string, timeout time.Du
 		allowed: response.StatusCode == http.StatusOK, cluster: response.Header.Get(clusterHeader),
 		key: fingerprint(response.TLS.PeerCertificates[0].RawSubjectPublicKeyInfo),
 	}
+	out.stalled = response.Header.Get(stalledHeader) == "true"
 	if out.epoch, err = strconv.ParseInt(response.Header.Get(epochHeader), 10, 64); err != nil {
 		out.epoch = -1
 	}
@@ -65,10 +67,10 @@ func (c *peerMonitor) probe(ctx context.Context, peerURL string, timeout time.Du
 	return out, err
 }
 
-// reachable reports whether a member of this cluster responds promptly at a peer URL.
-func (s *Store) reachable(ctx context.Context, peerURL string) bool {
+// reachable reports whether a member of this cluster responds promptly at a peer URL, and whether its disk hangs.
+func (s *Store) reachable(ctx context.Context, peerURL string) (reachable, stalled bool) {
 	status, err := s.peers.probe(ctx, peerURL, peerTimeout)
-	return err == nil && status.allowed && status.cluster == s.etcd.Server.Cluster().ID().String()
+	return err == nil && status.allowed && status.cluster == s.etcd.Server.Cluster().ID().String(), status.stalled
 }
 
 // mayBeRunning reports whether a member may be running, for decisions that are safe only if it is not. The kernel

@@ -21,10 +21,10 @@ var errStalled = api.Misdirected.Errorf("cannot serve the site here: the store o
 // If a write to the WAL hangs, etcd's Raft loop blocks, so the member reports itself as the leader long after the
 // others have elected a new one. If only a commit to the database hangs, the loop keeps sending heartbeats, and nobody
 // starts an election. etcd does not tell the two apart; in the first case, a switchover may follow the disk's recovery.
-func (s *Store) watchStall(ctx context.Context, timeout time.Duration) {
+func (s *Store) watchStall(ctx context.Context) {
 	server := s.etcd.Server
 	leads := func() bool { return server.Leader() == server.MemberID() && len(s.others(false)) > 0 }
-	for sleep.Aligned(ctx, max(time.Second, timeout/2)) {
+	for sleep.Aligned(ctx, stallTimeout/2) {
 		confirmed := make(chan struct{})
 		go func() { // a read that waits for the disk ignores its context
 			defer close(confirmed)
@@ -33,17 +33,20 @@ func (s *Store) watchStall(ctx context.Context, timeout time.Duration) {
 		}()
 		select {
 		case <-confirmed:
-		case <-time.After(timeout):
-			s.peers.stalled.Store(true)
+		case <-time.After(stallTimeout):
+			s.peers.port.stalled.Store(true)
 			s.claim.Store(nil) // its managers stop, and may start again only in a new epoch
 			stop := background(ctx, func(ctx context.Context) {
-				for leads() && s.yield(ctx) != nil && sleep.For(ctx, timeout) {
+				for wait := time.Duration(0); sleep.For(ctx, wait); { // Raft may elect this member again
+					if wait = leaderPoll; leads() && s.yield(ctx) != nil {
+						wait = stallTimeout
+					}
 				}
 			})
 			<-confirmed
-			stop()
 			_, _ = s.client.Get(ctx, guard, clientv3.WithSerializable()) // waits while the database hangs
-			s.peers.stalled.Store(false)
+			stop()
+			s.peers.port.stalled.Store(false)
 		}
 	}
 }
@@ -54,4 +57,4 @@ func (s *Store) confirmLeader(ctx context.Context) bool {
 	return err == nil
 }
 
-func (s *Store) isStalled() bool { return s.peers != nil && s.peers.stalled.Load() }
+func (s *Store) isStalled() bool { return s.peers != nil && s.peers.port.stalled.Load() }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"roost/appliance/api"
 )
@@ -30,24 +29,39 @@ func TestStalledLeaderIsNotActive(t *testing.T) {
 	_, err := all[1].client.Put(ctx, "/other", "")
 	reads := s.etcd.Server.Backend().ReadTx().(sync.Locker)
 	reads.Lock()
-	stop := background(ctx, func(ctx context.Context) { s.watchStall(ctx, 200*time.Millisecond) })
 	<-epochs
 	if refusal := s.CheckLeader(ctx); err != nil || !api.Misdirected.In(refusal) {
 		t.Errorf("a stalled leader responds with %v; the write: %v", refusal, err)
 	}
 	unlock := sync.OnceFunc(func() { reads.Unlock(); database.Unlock() })
 	defer unlock()
-	until(t, func() error {
-		if !slices.ContainsFunc(all[1:], (*Store).IsLeader) {
-			return api.Busy.Errorf("no other member has become the leader")
-		}
-		return nil
+	awaitOther := func(term uint64) (leader *Store) {
+		until(t, func() error {
+			i := slices.IndexFunc(all[1:], func(o *Store) bool { return o.etcd.Server.Term() >= term && o.IsLeader() })
+			if i < 0 {
+				return api.Busy.Errorf("no other member has become the leader in term %d", term)
+			}
+			leader = all[1+i]
+			return nil
+		})
+		return leader
+	}
+	leader := awaitOther(0)
+	if reachable, stalled := leader.reachable(ctx, s.peers.peer.URL); !reachable || !stalled {
+		t.Errorf("the new leader finds the stalled member reachable: %t, and stalled: %t", reachable, stalled)
+	}
+	// An election may return the leadership. MoveLeader polls, so it can miss the stalled member's term.
+	server := leader.etcd.Server
+	term := server.Term()
+	stop := background(ctx, func(ctx context.Context) {
+		_ = server.MoveLeader(ctx, uint64(server.MemberID()), uint64(s.etcd.Server.MemberID()))
 	})
+	awaitOther(term + 2)
+	stop()
 	if err := s.LocalView(ctx, func(*Tx) error { return nil }); !api.Misdirected.In(err) {
 		t.Errorf("a local read of a stalled member returns %v", err)
 	}
 	unlock()
-	stop()
 	until(t, func() error {
 		for _, other := range all[1:] {
 			if other.IsLeader() {

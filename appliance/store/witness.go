@@ -42,8 +42,8 @@ func (s *Store) YieldLeadership(ctx context.Context) {
 	}
 }
 
-// yield transfers leadership to the first voter that responds. A witness is usually elected because a controller is
-// down.
+// yield transfers leadership to the first voter that responds and is not stalled. A witness is usually elected because
+// a controller is down.
 func (s *Store) yield(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -53,7 +53,7 @@ func (s *Store) yield(ctx context.Context) error {
 	for _, m := range others {
 		if m.ID != server.MemberID() && !m.IsLearner && len(m.PeerURLs) > 0 {
 			go func() {
-				if s.reachable(ctx, m.PeerURLs[0]) {
+				if reachable, stalled := s.reachable(ctx, m.PeerURLs[0]); reachable && !stalled {
 					found <- uint64(m.ID)
 				}
 			}()
