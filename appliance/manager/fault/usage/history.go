@@ -68,6 +68,15 @@ func (r ring) rows(yield func(*row) bool) {
 	}
 }
 
+// find returns the row of a step, or nil. It allocates no block.
+func (r ring) find(p period, step int32) *row {
+	position := step % p.steps
+	if block := r[position/blockRows]; block != nil && block[position%blockRows].step == step {
+		return &block[position%blockRows]
+	}
+	return nil
+}
+
 // rings has the rows of one subject by period. A step's position is its remainder, so no clock moves any row.
 type rings [4]ring
 
@@ -215,8 +224,8 @@ func (h *history) graphs(subject string, gauges []api.Gauge, period string, now 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for step := max(first, 1); h.subjects[subject] != nil && step < first+v.steps; step++ {
-		r, from, to := h.at(subject, v.ring, step), p.start(step), p.start(step+1)
-		if r.step != step {
+		r, from, to := h.subjects[subject][v.ring].find(p, step), p.start(step), p.start(step+1)
+		if r == nil {
 			continue
 		}
 		if mean := r.mean.usage(gauges); r.samples > 0 && mean != nil {
