@@ -405,7 +405,7 @@
     - {name: two-servers, tier: qualify, limit: 45m,
        tests: [TestTwoServers],
        shows: "two servers with one disk each and a witness: each is lost in turn, and all are updated, under writes;
-               a laggy placement group recovers; a stale server does not serve alone"}
+               a laggy placement group recovers, also when the other server is back; a stale server does not serve alone"}
 
 - feature: Kubernetes and Ceph on three hosts
   scenarios:

@@ -6,17 +6,20 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
-// repeerInterval keeps an OSD below the five markdowns in ten minutes after which it exits.
-const repeerInterval = 3 * time.Minute
+const (
+	repeerInterval = 3 * time.Minute // keeps an OSD below the five markdowns in ten minutes after which it exits
+	maxRepeers     = 8               // placement groups in one pass, each with a process of ceph
+)
 
 // passLaggy works around https://tracker.ceph.com/issues/61650. If the read lease of a placement group with one OSD
-// expires, Ceph 18 blocks its I/O until it peers again. ceph pg repeer needs a second OSD, so this marks the OSD down,
-// and it returns immediately.
+// expires, Ceph 18 blocks its I/O until it peers again. ceph pg repeer needs a second OSD, so this marks the OSD down
+// where it may, and the OSD returns immediately.
 func (b *reconciler) passLaggy(ctx context.Context) error {
-	if c := b.cachedStatus(); c == nil || !c.any("laggy") || c.Health.Checks["SLOW_OPS"].Severity == "" ||
-		b.Now().Sub(b.repeered).Abs() < repeerInterval {
+	if c := b.cachedStatus(); c == nil || !c.any("laggy") || c.Health.Checks["SLOW_OPS"].Severity == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout) // a fence must not wait for a lost manager
@@ -31,8 +34,11 @@ func (b *reconciler) passLaggy(ctx context.Context) error {
 	if err := b.query(ctx, &current, "osd", "dump"); err != nil {
 		return err
 	}
-	ids := current.stuckOSDs(dump.Groups)
-	if len(ids) == 0 {
+	ids, groups := current.stuck(dump.Groups)
+	if len(groups) > 0 {
+		return b.repeer(ctx, groups[:min(len(groups), maxRepeers)])
+	}
+	if len(ids) == 0 || b.Now().Sub(b.repeered).Abs() < repeerInterval {
 		return nil
 	}
 	if b.repeered = b.Now(); b.Log != nil {
@@ -41,22 +47,35 @@ func (b *reconciler) passLaggy(ctx context.Context) error {
 	return b.change(ctx, append([]string{"osd", "down"}, ids...)...)
 }
 
-// stuckOSDs returns the OSDs that serve a laggy placement group alone, and may be marked down. Those of a survivor,
-// which have the flag nodown, must stay up once the other server has returned.
-func (m osdMap) stuckOSDs(groups []groupMapping) (ids []string) {
-	if strings.Contains(m.Flags, "noup") {
-		return nil
+func (b *reconciler) repeer(ctx context.Context, groups []string) error {
+	if b.Log != nil {
+		b.Log.Warn("forcing laggy placement groups to peer again", "groups", groups)
 	}
+	var commands errgroup.Group // each waits for a commit of the monitors
+	for _, id := range groups {
+		commands.Go(func() error { return b.change(ctx, "pg", "repeer", id) })
+	}
+	return commands.Wait()
+}
+
+// stuck returns the OSDs that serve a laggy placement group alone, and may be marked down. Those of a survivor, which
+// have the flag nodown, must stay up once the other server has returned, so it returns their placement groups instead.
+func (m osdMap) stuck(all []groupMapping) (ids, groups []string) {
 	others := slices.ContainsFunc(m.OSDs, func(o member) bool { return o.Up == 1 && !o.hasNodown() })
 	for _, o := range m.OSDs {
-		if o.Up == 0 || slices.Contains(o.State, "noup") || others && o.hasNodown() {
-			continue
+		var laggy []string
+		for _, g := range all {
+			if slices.Equal(g.Acting, []int{o.ID}) && inState(g.State, "laggy") {
+				laggy = append(laggy, g.ID)
+			}
 		}
-		if slices.ContainsFunc(groups, func(g groupMapping) bool {
-			return inState(g.State, "laggy") && slices.Equal(g.Acting, []int{o.ID})
-		}) {
+		switch {
+		case o.Up == 0 || laggy == nil:
+		case others && o.hasNodown():
+			groups = append(groups, laggy...)
+		case !strings.Contains(m.Flags, "noup") && !slices.Contains(o.State, "noup"):
 			ids = append(ids, strconv.Itoa(o.ID))
 		}
 	}
-	return ids
+	return ids, groups
 }

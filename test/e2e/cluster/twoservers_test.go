@@ -34,6 +34,7 @@ func TestTwoServers(t *testing.T) {
 	s.Step(second+" is locked and switched off: "+first+" continues alone", s.leaveAlone)
 	s.Step("a placement group turns laggy: I/O resumes", s.expireReadLease)
 	s.Step(second+" returns, and its recovery is paused", s.returnStale)
+	s.Step("a placement group turns laggy during the recovery: I/O resumes", s.expireReadLease)
 	s.Step(first+" loses its power: I/O waits", s.loseSurvivor)
 	s.Step(first+" returns: the site heals", func(ctx context.Context) error {
 		if err := errors.Join(s.powerOn(ctx, first), s.ceph(ctx, nil, "osd", "unset", "norecover")); err != nil {
@@ -163,12 +164,13 @@ func (s *site) leaveAlone(ctx context.Context) error {
 	return errors.Join(s.awaitFailover(ctx, second), s.awaitAlarm(ctx, "ceph-single-copy", "only "+first))
 }
 
-// expireReadLease shortens the read leases of the only OSD until a write meets an expired one.
+// expireReadLease shortens the read leases of the survivor's OSD until a write meets an expired one, in a placement
+// group that this OSD serves alone.
 func (s *site) expireReadLease(ctx context.Context) error {
 	s.AllowIdle(6 * time.Minute)
 	err := s.Script(ctx, s.machines[first], `timeout 300 rados -p .mgr bench 20 write -b 4096 >/dev/null & load=$!
 		ceph tell osd.0 config set osd_pool_default_read_lease_ratio 0.0001
-		timeout 60 sh -c 'until ceph pg stat | grep laggy; do sleep 1; done'
+		timeout 60 sh -c 'until ceph pg ls-by-pool .mgr laggy | grep -F " [0]p0 "; do sleep 1; done'
 		ceph tell osd.0 config unset osd_pool_default_read_lease_ratio
 		wait $load`)
 	return errors.Join(err, s.awaitSteady(ctx, time.Now(), s.except(second)))
