@@ -87,11 +87,18 @@ func (h *Controller) evacuateAll(ctx context.Context) (err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if next.config = h.evacuator.config; err != nil {
-		maps.Copy(next.tried, last.tried)
-		maps.Copy(next.stranded, last.stranded)
+		next.tried, next.stranded = overlay(last.tried, next.tried), overlay(last.stranded, next.stranded)
 	}
 	h.evacuator = next
 	return err
+}
+
+// overlay returns the entries of both maps, and prefers those of top.
+func overlay[V any](base, top map[string]V) map[string]V {
+	out := map[string]V{}
+	maps.Copy(out, base)
+	maps.Copy(out, top)
+	return out
 }
 
 // evacuate takes the next step for one host, and reports whether the stage is finished.
@@ -146,7 +153,10 @@ func (h *Controller) evacuate(ctx context.Context, e api.Evacuation, last, next 
 		case !free.take(s.Flavor.RAM):
 			why = noRoom
 		default:
-			if why, err = b.restart(ctx, c, s); err != nil {
+			if why, err = b.restart(ctx, c, s); errors.Is(err, errUnanswered) {
+				next.tried[s.ID], next.stranded[s.ID] = attempt{h.Now(), lastRetry}, stranded{s, errUnanswered.Error()}
+			}
+			if err != nil {
 				return false, err
 			}
 			if why != inUse { // a client of the lost host soon expires
@@ -174,6 +184,10 @@ func targets(host string, nodes []node) (names []string) {
 
 const inUse = "another host has its disk open"
 
+// errUnanswered means that nova may still be processing the request, and has yet to list the evacuation. It would also
+// accept a second request, and the two evacuations would make each other fail.
+var errUnanswered = errors.New("nova has not responded to the request to evacuate it")
+
 // restart requests the evacuation of a VM, or returns why it must stay.
 func (b *reconciler) restart(ctx context.Context, c *cloud, s server) (why string, err error) {
 	if b.ceph == nil {
@@ -198,7 +212,9 @@ func (b *reconciler) restart(ctx context.Context, c *cloud, s server) (why strin
 		err = c.request(ctx, s, "os-resetState", object{"state": "error"})
 	}
 	if err == nil {
-		err = c.request(ctx, s, "evacuate", object{})
+		if err = c.request(ctx, s, "evacuate", object{}); err != nil {
+			err = fmt.Errorf("VM %s: %w: %w", s.Name, errUnanswered, err)
+		}
 	}
 	if refused := (refusal{}); errors.As(err, &refused) {
 		return "nova refused: " + strings.TrimSuffix(refused.message, "."), nil

@@ -2,7 +2,9 @@ package openstack
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -80,6 +82,27 @@ func TestEvacuationAfterFailover(t *testing.T) {
 	}
 }
 
+// TestUnansweredEvacuation does not repeat a request that nova may still be processing.
+func TestUnansweredEvacuation(t *testing.T) {
+	n, h, c := newFakeNova(0, 6), &Controller{Placed: placed}, controller().Config
+	n.attach(t, &h.Host, "controller-0")
+	c.Ceph, h.evacuator.config = &spec.Ceph{}, c
+	n.servers, n.disks["web_disk"], n.slow = []server{vm("web", 1)}, 0, true
+	n.placement.Cloud.Evacuations = []api.Evacuation{{ID: "f", Name: "a", State: api.Evicting}}
+	var times []int
+	for second := 0; second <= 130; second += 2 {
+		if err := h.evacuateAll(t.Context()); errors.Is(err, errUnanswered) {
+			times = append(times, second)
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		n.now = n.now.Add(2 * time.Second)
+	}
+	if want := []int{0, 60, 120}; !slices.Equal(times, want) || len(n.actions) != len(want) {
+		t.Errorf("requested %v after %v s, want %v", n.actions, times, want)
+	}
+}
+
 // TestAbsentChassis deletes a chassis once for each absence, as soon as the database responds.
 func TestAbsentChassis(t *testing.T) {
 	n, h := newFakeNova(), &Controller{Placed: placed}
@@ -116,9 +139,11 @@ func TestSourceFailsAtTheEndOfAMigration(t *testing.T) {
 		if n.service.State, n.evacuating = stage, nil; stage == "evacuating" {
 			n.service.State, n.evacuating = "down", []string{"web"}
 		}
+		ran := len(n.ran)
 		err := target.compareWithNova(t.Context(), c)
-		destroyed := slices.ContainsFunc(n.ran, func(c string) bool { return strings.HasSuffix(c, "destroy web") })
-		if err != errUnsettled || destroyed != (stage == "down") {
+		// The domain must be gone by the time that its disk is free, when the next evacuation may begin.
+		destroyed := regexp.MustCompile(`undefine --keep-nvram web\n.*destroy web`).MatchString(strings.Join(n.ran, "\n"))
+		if err != errUnsettled || stage == "down" && !destroyed || stage != "down" && len(n.ran) > ran {
 			t.Errorf("the source is %s, and the target ran %v: %v", stage, n.ran, err)
 		}
 	}

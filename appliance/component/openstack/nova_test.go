@@ -33,6 +33,7 @@ type fakeNova struct {
 	disks      map[string]int // watchers, by the name of an image
 	actions    []string       // that were requested, as "evacuate web"
 	down       bool
+	slow       bool // the client gives up before an action is answered
 
 	disconnected []string // queues without a consumer
 
@@ -101,6 +102,9 @@ func (n *fakeNova) RoundTrip(r *http.Request) (*http.Response, error) {
 	case i >= 0:
 		for action := range in {
 			n.actions = append(n.actions, action+" "+n.servers[i].Name)
+		}
+		if n.slow {
+			return nil, context.DeadlineExceeded
 		}
 	case strings.HasPrefix(path, "servers/") && r.Method == http.MethodGet:
 		w := httptest.NewRecorder()

@@ -154,7 +154,11 @@ func (h *Compute) compareWithNova(ctx context.Context, config *spec.Config) erro
 		switch {
 		case isNotFound(failure) && !h.roster()[g.id].Unverified: // it is not nova's, or nova-compute removes it
 			continue
-		case isNotFound(failure), failure == nil && s.Host != h.Node && c.mustYield(ctx, s):
+		case failure == nil && s.Host != h.Node && c.mustYield(ctx, s):
+			// Nova refuses to evacuate a VM to a host that has its domain. This fails for one that is transient.
+			_, _ = h.virsh(ctx, "", "undefine", "--keep-nvram", g.id)
+			fallthrough
+		case isNotFound(failure):
 			err = errors.Join(err, h.destroyStray(ctx, g))
 		case failure != nil:
 			return errUnsettled
@@ -200,7 +204,7 @@ func (h *Compute) destroyStray(ctx context.Context, g guest) error {
 }
 
 // mustYield reports whether a VM that nova has on another host is about to start there or elsewhere. It has arrived
-// here by a migration that nova will never complete.
+// here by a migration or an evacuation that nova will never complete.
 func (c *cloud) mustYield(ctx context.Context, s server) bool {
 	starts := []string{"rebooting_hard", "reboot_pending_hard", "reboot_started_hard", "powering-on"}
 	return s.Host != "" && (slices.Contains(starts, s.Task) || c.isStray(ctx, s))

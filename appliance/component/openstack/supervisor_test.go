@@ -220,7 +220,7 @@ func TestMisplacedVM(t *testing.T) {
 		t.Errorf("it ran %v, and has %v: %s", f.commands, h.roster(), got)
 	}
 	f.servers[0].Task = "reboot_started_hard"
-	if got := f.settle(t, h); got != "" || !slices.Equal(f.commands, []string{"destroy web"}) ||
+	if got := f.settle(t, h); got != "" || !slices.Equal(f.commands, []string{"undefine web", "destroy web"}) ||
 		len(f.site.records[0].Held) > 0 {
 		t.Errorf("for a hard reboot it ran %v, and holds %v: %s", f.commands, f.site.records[0].Held, got)
 	}
