@@ -526,7 +526,8 @@
     parts:
     - {name: faults, needs: [chromium, libnss3-tools],
        tests: [TestCloudFaults],
-       shows: "a cloud of release 0.2 grows through power cuts; migrations that stall or lose a host; a full Ceph"}
+       shows: "a cloud of release 0.2 grows through power cuts; migrations that stall or lose a host; an evacuation
+               that fails; a full Ceph"}
     - {name: undo,
        tests: [TestCloudUndo],
        shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series

@@ -44,14 +44,43 @@ func TestCloudFaults(t *testing.T) {
 			s.checkNetwork(ctx, "last"), g.checkHorizon(ctx))
 	})
 	s.Step("the VM's disk moves to Ceph on request", func(ctx context.Context) error { return g.convert(ctx) })
-	s.Step("the source of a migration loses its power", func(ctx context.Context) error {
-		if err := errors.Join(s.AwaitFencing(ctx, first, "armed"), g.startMigration(ctx, first, second)); err != nil {
+	s.Step("the source of a migration loses its power, and the first evacuation fails", func(ctx context.Context) error {
+		if err := errors.Join(s.AwaitFencing(ctx, first, "armed"), s.Script(ctx, s.machines[third], failEvacuation),
+			g.startMigration(ctx, first, second)); err != nil {
 			return err
 		}
-		return g.loseHost(ctx, "source lost", first)
+		return g.loseHost(ctx, "source lost", first, func(time.Time) error { return g.awaitSecondEvacuation(ctx) })
 	})
 	s.Step("a lock migrates a VM that never converges", func(ctx context.Context) error { return g.churn(ctx) })
 	s.Step("in a full Ceph, a VM can be deleted", func(ctx context.Context) error { return g.fillCeph(ctx) })
+}
+
+// failEvacuation makes the first evacuation fail when the VM already runs on its target.
+const failEvacuation = `mariadb --delimiter=// nova -e "CREATE TRIGGER fail_evacuation BEFORE UPDATE ON instances
+	FOR EACH ROW IF OLD.task_state = 'rebuild_spawning' AND NEW.task_state IS NULL AND NEW.vm_state = 'active'
+		AND NOT EXISTS (SELECT 1 FROM migrations WHERE migration_type = 'evacuation' AND status = 'failed')
+	THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'injected'; END IF"`
+
+// awaitSecondEvacuation checks that the failed one leaves no domain behind, with which nova would refuse that host.
+func (g *guest) awaitSecondEvacuation(ctx context.Context) error {
+	var host string
+	if err := g.await(ctx, func() (err error) {
+		if host, err = g.host(ctx); err == nil && host == first {
+			err = fmt.Errorf("VM %s is still on %s", g.name, first)
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	err := g.Script(ctx, g.machines[third], `mariadb nova -Ne "DROP TRIGGER fail_evacuation;
+		SELECT message FROM instance_faults UNION SELECT details FROM instance_faults" | grep -q injected`)
+	for _, other := range []string{second, third} {
+		if other != host {
+			err = errors.Join(err, g.Script(ctx, g.machines[other],
+				"! grep -ls '<nova:name>"+g.name+"<' /etc/libvirt/qemu/*.xml >&2"))
+		}
+	}
+	return err
 }
 
 // lockReleased writes the recipe cloud-released, with a version before that of cloud-ceph.
