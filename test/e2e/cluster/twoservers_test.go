@@ -165,13 +165,15 @@ func (s *site) leaveAlone(ctx context.Context) error {
 }
 
 // expireReadLease shortens the read leases of the survivor's OSD until a write meets an expired one, in a placement
-// group that this OSD serves alone.
+// group that this OSD serves alone. The length of a lease changes only with the next OSD map, which the flag causes.
 func (s *site) expireReadLease(ctx context.Context) error {
 	s.AllowIdle(6 * time.Minute)
-	err := s.Script(ctx, s.machines[first], `timeout 300 rados -p .mgr bench 20 write -b 4096 >/dev/null & load=$!
+	err := s.Script(ctx, s.machines[first], `timeout 300 rados -p .mgr bench 40 write -b 4096 >/dev/null & load=$!
 		ceph tell osd.0 config set osd_pool_default_read_lease_ratio 0.0001
+		ceph osd set nosnaptrim
 		timeout 60 sh -c 'until ceph pg ls-by-pool .mgr laggy | grep -F " [0]p0 "; do sleep 1; done'
 		ceph tell osd.0 config unset osd_pool_default_read_lease_ratio
+		ceph osd unset nosnaptrim
 		wait $load`)
 	return errors.Join(err, s.awaitSteady(ctx, time.Now(), s.except(second)))
 }
