@@ -142,7 +142,8 @@ func TestSourceFailsAtTheEndOfAMigration(t *testing.T) {
 		ran := len(n.ran)
 		err := target.compareWithNova(t.Context(), c)
 		// The domain must be gone by the time that its disk is free, when the next evacuation may begin.
-		destroyed := regexp.MustCompile(`undefine --keep-nvram web\n.*destroy web`).MatchString(strings.Join(n.ran, "\n"))
+		removal := regexp.MustCompile(`undefine --keep-nvram web\n.*destroy web`)
+		destroyed := removal.MatchString(strings.Join(n.ran, "\n"))
 		if err != errUnsettled || stage == "down" && !destroyed || stage != "down" && len(n.ran) > ran {
 			t.Errorf("the source is %s, and the target ran %v: %v", stage, n.ran, err)
 		}

@@ -44,7 +44,7 @@ func TestCloudFaults(t *testing.T) {
 			s.checkNetwork(ctx, "last"), g.checkHorizon(ctx))
 	})
 	s.Step("the VM's disk moves to Ceph on request", func(ctx context.Context) error { return g.convert(ctx) })
-	s.Step("the source of a migration loses its power, and the first evacuation fails", func(ctx context.Context) error {
+	s.Step("the source of a migration loses its power, and an evacuation fails", func(ctx context.Context) error {
 		if err := errors.Join(s.AwaitFencing(ctx, first, "armed"), s.Script(ctx, s.machines[third], failEvacuation),
 			g.startMigration(ctx, first, second)); err != nil {
 			return err
