@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 )
@@ -50,7 +51,9 @@ func TestStalledLeaderIsNotActive(t *testing.T) {
 	if reachable, stalled := leader.reachable(ctx, s.peers.peer.URL); !reachable || !stalled {
 		t.Errorf("the new leader finds the stalled member reachable: %t, and stalled: %t", reachable, stalled)
 	}
-	// An election may return the leadership. MoveLeader polls, so it can miss the stalled member's term.
+	// An election may return the leadership. MoveLeader polls: the stalled member's call needs time to see that it has
+	// succeeded, and has no event for that, while ours can miss the stalled member's term.
+	time.Sleep(time.Second)
 	server := leader.etcd.Server
 	term := server.Term()
 	stop := background(ctx, func(ctx context.Context) {
