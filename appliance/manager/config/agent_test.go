@@ -184,3 +184,29 @@ func TestFirstBootFallback(t *testing.T) {
 		t.Errorf("it falls back to %v instead of DHCP", toDocument(got))
 	}
 }
+
+// TestFirstTrialKeepsItsTimeout gives a new host its first revision from the site, which then stops responding.
+func TestFirstTrialKeepsItsTimeout(t *testing.T) {
+	c, err := firstHost(examples(t)["testdata/networks/10-rack"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		a := agent(memory{}, func(context.Context, *spec.Config) error { return nil })
+		if err := a.save(lastFile, c); err != nil {
+			t.Fatal(err)
+		}
+		a.Joins = true
+		a.Load()
+		c.Revision = 7
+		a.order(t, c)
+		time.Sleep(trialTimeout - time.Second)
+		if a.Review(t.Context()); a.revision != 7 || !a.TriesNetwork() {
+			t.Fatalf("before the timeout: revision %d, trial %+v", a.revision, a.trial)
+		}
+		time.Sleep(time.Second)
+		if a.Review(t.Context()); a.TriesNetwork() {
+			t.Error("the host still uses the new network after the timeout")
+		}
+	})
+}
