@@ -331,7 +331,8 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 			return strings.Compare(a.Host, b.Host)
 		})
 		for _, v := range all {
-			if h := store.Hosts().Get(tx, v.Host); h == nil || !isEligible(tx, h) {
+			h := store.Hosts().Get(tx, v.Host)
+			if h == nil || !isEligible(tx, h) {
 				store.Votes().Delete(tx, v.Host)
 				continue
 			}
@@ -339,11 +340,21 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 			put(tx, observe(*v, members, tx.Now()))
 			next := seat{host: v.Host, peer: v.Peer, dataLost: v.DataLost, witness: v.Witness}
 			next.unreachable, next.neverStarted = m.lost(next, true, members), m.lost(next, false, members)
+			next.networkTrial = triesNetwork(tx, h)
 			seats = append(seats, next)
 		}
 		return nil
 	})
 	return seats, err
+}
+
+// triesNetwork reports whether a host's network is unconfirmed. A new host may join before its first report.
+func triesNetwork(tx *store.Tx, h *api.Host) bool {
+	if h.Phase == api.Installed {
+		c := store.Configs().Get(tx, h.ID)
+		return c != nil && c.Network != nil
+	}
+	return h.NetworkTrial
 }
 
 // seatSelf records the seat of this controller, which was a member before there were others.

@@ -24,6 +24,7 @@ type seat struct {
 	dataLost     bool // its previous member has lost its data
 	unreachable  bool // unreachable for longer than memberTimeout
 	neverStarted bool // added, but not started within memberTimeout
+	networkTrial bool // it may still roll its network back, and lose the member's address
 
 	witness bool // it votes, but runs no control plane
 }
@@ -171,6 +172,11 @@ func (s state) promote() (action, bool) {
 	ready := s.ready()
 	if !s.canPromote() {
 		return action{}, false
+	}
+	for _, m := range ready { // with two voters, a third is never worse
+		if held := s.seatOf(m); s.voters() == 1 && held != nil && held.networkTrial {
+			return action{host: held.host, reason: "its network is still on trial"}, true
+		}
 	}
 	return action{promote: ready[:fullVoters-s.voters()], reason: "three voters tolerate the loss of one"}, true
 }

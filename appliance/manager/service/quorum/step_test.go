@@ -12,8 +12,8 @@ import (
 
 // parse reads members and seats as words: a member is its host's name with marks, * for the one that decides, ~ for a
 // learner, ! for one that does not answer, ? for one that has not started; a seat is a host's name with marks, + for
-// one that lost its data, ! for one that is silent for long, ? for one that was invited long ago. The host w is a
-// witness.
+// one that lost its data, ! for one that is silent for long, ? for one that was invited long ago, # for one whose
+// network is on trial. The host w is a witness.
 func parse(members, seats string) (s state) {
 	at := func(host string) string { return "https://" + host + ":7444" }
 	for _, word := range strings.Fields(members) {
@@ -28,9 +28,9 @@ func parse(members, seats string) (s state) {
 		s.members = append(s.members, m)
 	}
 	for _, word := range strings.Fields(seats) {
-		host := strings.Trim(word, "+!?")
+		host := strings.Trim(word, "+!?#")
 		s.seats = append(s.seats, seat{
-			host: host, peer: at(host), dataLost: strings.Contains(word, "+"),
+			host: host, peer: at(host), dataLost: strings.Contains(word, "+"), networkTrial: strings.Contains(word, "#"),
 			unreachable: strings.Contains(word, "!"), neverStarted: strings.Contains(word, "?"), witness: host == "w",
 		})
 	}
@@ -77,6 +77,8 @@ func TestStep(t *testing.T) {
 		{"a* b c d~", "a b c d", "nothing"},
 		{"a* b~ c~", "a b c d", "promote b c"},
 		{"a* b~ c?", "a b c d", "wait"},
+		{"a* b~ c~", "a b c#", "wait"},
+		{"a* b c~", "a b c#", "promote c"},
 		// leaving
 		{"a* b c", "a b", "remove c"},
 		{"a* b c!", "a b", "remove c"},
