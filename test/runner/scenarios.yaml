@@ -501,7 +501,8 @@
        tests: [TestCloud],
        shows: "a cloud grows to three hosts and a worker; VMs migrate, resize, and are evacuated, with their UEFI
                variables and TPM; the control plane and a router's gateway fail over, and a controller during a
-               creation; VMs start in order after a power cut, and run once after interrupted migrations"}
+               creation; VMs start in order after a power cut, and run once after interrupted migrations; a failed
+               metadata agent restarts"}
     - {name: update, needs: [s3cmd], after: kubernetes-build,
        tests: [TestCloudUpdate],
        shows: "all components: backups restore OpenStack on one host, on three, and after the loss of its volume;

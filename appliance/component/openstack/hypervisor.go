@@ -110,7 +110,8 @@ func (p hypervisor) network() []service {
 	const file = "/" + switchDir + "/conf.db"
 	home := []string{"Type=exec", "UMask=0007", "RuntimeDirectory=openvswitch", "RuntimeDirectoryPreserve=yes",
 		"Environment=OVS_RUNDIR=/" + switchDir}
-	agent := []string{"Type=exec", "WorkingDirectory=/var/lib/neutron", "Group=neutron", "UMask=0007", lowMemoryEnv}
+	agent := []string{"Type=exec", "WorkingDirectory=/var/lib/neutron", "Group=neutron", "UMask=0007", lowMemoryEnv,
+		"SyslogIdentifier=neutron-ovn-metadata-agent"}
 	list := []service{
 		{name: unitSwitchDatabase, description: "Open vSwitch, database", user: switchUser,
 			before: [][]string{{"-/usr/bin/ovsdb-tool", "create", file, "/usr/share/openvswitch/vswitch.ovsschema"}},
@@ -135,7 +136,7 @@ func (p hypervisor) network() []service {
 		{name: unitMetadata, description: "OVN, metadata of machines", user: "root", unconfined: true,
 			wants: []string{unitSwitchDatabase}, keys: []string{runDir + "/neutron-metadata.conf"},
 			uses: []string{caFile},
-			exec: []string{"/usr/bin/neutron-ovn-metadata-agent", "--config-file=%d/neutron-metadata.conf"},
+			exec: []string{"/usr/bin/python3", "-P", "/" + metadataScriptPath, "--config-file=%d/neutron-metadata.conf"},
 			lines: append(agent, capabilities(false, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH",
 				"CAP_FOWNER", "CAP_KILL", "CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE",
 				"CAP_NET_RAW", "CAP_SETGID", "CAP_SETUID", "CAP_SYS_ADMIN", "CAP_SYS_PTRACE")...)},

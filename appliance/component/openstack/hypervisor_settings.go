@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"cmp"
+	_ "embed"
 	"net"
 	"strconv"
 	"strings"
@@ -10,10 +11,17 @@ import (
 	"roost/appliance/spec"
 )
 
+//go:embed metadata_agent.py
+var metadataScript string
+
+const metadataScriptPath = runDir + "/metadata_agent.py"
+
 // files returns the configuration and units of a compute host, except the CA certificate.
 func (p hypervisor) files() []component.File {
 	list := append([]component.File{p.compute(), p.metadata(), p.hookFile(), {
 		Path: graceFile, Mode: 0o644, Text: lines(p.spec.Grace().String()),
+	}, {
+		Path: metadataScriptPath, Mode: 0o644, Text: metadataScript,
 	}}, append(p.libvirtFiles(), p.cephFiles()...)...)
 	if owner := cmp.Or(p.owner, p.address); p.cloud != nil {
 		list = append(list, relayFile(unitRelayClient, Relay{Routes: map[string]string{

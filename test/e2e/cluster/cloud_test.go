@@ -25,6 +25,7 @@ func TestCloud(t *testing.T) {
 	s.Build("compute", "openstack-compute")
 	var old, g *guest
 	s.installCloud("compute")
+	s.Step("the metadata agent fails at its start, and is restarted", s.failMetadataAgent)
 	s.Step("a VM with a local disk starts", func(ctx context.Context) (err error) {
 		old, err = s.startGuest(ctx, "old", "")
 		return err
@@ -196,6 +197,16 @@ func (s *site) addHypervisor(ctx context.Context) error {
 	return errors.Join(s.awaitHost(ctx, worker, inService), s.addTunnel(ctx, worker),
 		s.awaitHost(ctx, worker, e2e.Ready(time.Time{}, "openstack-compute")),
 		s.CheckPorts(ctx, s.machines[worker], "compute"))
+}
+
+// failMetadataAgent starts the agent without Open vSwitch's database. It must exit, and then connect.
+func (s *site) failMetadataAgent(ctx context.Context) error {
+	return s.Script(ctx, s.machines[first], `unit=openstack-ovn-metadata socket=/run/openvswitch/db.sock
+		mv $socket $socket.hidden
+		systemctl restart $unit
+		tail -f /dev/null --pid "$(systemctl show -P MainPID $unit)"
+		mv $socket.hidden $socket
+		until journalctl -I -u $unit | grep -q "$socket: connected"; do sleep 1; done`)
 }
 
 // awaitOwner returns the host on which the control plane is ready, once that can fail over.
