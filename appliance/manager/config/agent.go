@@ -162,9 +162,8 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 		t.peers = a.Network.Peers(ctx) // while the previous network still works
 		record.Peers, t.since = t.peers, time.Now()
 	}
-	if old := a.trial; t != nil && old != nil && !old.reverted && next.SameLinks(old.next) {
-		// Other settings must not shorten the trial. A new host receives them with its first response.
-		t.timeout = max(t.timeout, old.timeout-time.Since(old.since))
+	if old := a.trial; t != nil && old != nil && previous.Revision == 0 && next.SameLinks(old.next) {
+		t.timeout = trialTimeout // a new host's first revisions must not shorten the trial of its installed network
 	}
 	if err := a.save(lastFile, record); err != nil {
 		return err

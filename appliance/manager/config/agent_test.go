@@ -191,22 +191,26 @@ func TestFirstTrialKeepsItsTimeout(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	synctest.Test(t, func(t *testing.T) {
-		a := agent(memory{}, func(context.Context, *spec.Config) error { return nil })
-		if err := a.save(lastFile, c); err != nil {
-			t.Fatal(err)
-		}
-		a.Joins = true
-		a.Load()
-		c.Revision = 7
-		a.order(t, c)
-		time.Sleep(trialTimeout - time.Second)
-		if a.Review(t.Context()); a.revision != 7 || !a.TriesNetwork() {
-			t.Fatalf("before the timeout: revision %d, trial %+v", a.revision, a.trial)
-		}
-		time.Sleep(time.Second)
-		if a.Review(t.Context()); a.TriesNetwork() {
-			t.Error("the host still uses the new network after the timeout")
-		}
-	})
+	for _, reverted := range []bool{false, true} { // the revision may arrive after a fallback to DHCP
+		synctest.Test(t, func(t *testing.T) {
+			a := agent(memory{}, func(context.Context, *spec.Config) error { return nil })
+			if err := a.save(lastFile, c); err != nil {
+				t.Fatal(err)
+			}
+			a.Joins = true
+			a.Load()
+			a.trial.reverted = reverted
+			next := *c
+			next.Revision = 7
+			a.order(t, &next)
+			time.Sleep(trialTimeout - time.Second)
+			if a.Review(t.Context()); a.revision != 7 || !a.TriesNetwork() {
+				t.Fatalf("before the timeout: revision %d, trial %+v", a.revision, a.trial)
+			}
+			time.Sleep(time.Second)
+			if a.Review(t.Context()); a.TriesNetwork() {
+				t.Error("the host still uses the new network after the timeout")
+			}
+		})
+	}
 }
