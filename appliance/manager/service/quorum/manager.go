@@ -350,7 +350,7 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 
 // triesNetwork reports whether a host's network is unconfirmed. A new host may join before its first report.
 func triesNetwork(tx *store.Tx, h *api.Host) bool {
-	if h.Phase == api.Installed {
+	if h.Phase != api.InService {
 		c := store.Configs().Get(tx, h.ID)
 		return c != nil && c.Network != nil
 	}

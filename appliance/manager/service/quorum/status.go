@@ -78,7 +78,7 @@ func fragile(members []store.Member) (bool, string) {
 		return false, ""
 	case voters == 1 && learners > 1:
 		return true, fmt.Sprintf("one controller votes, and the promotion of %d learners is pending until they are "+
-			"reachable and have caught up", learners)
+			"reachable, have caught up, and have confirmed their networks", learners)
 	case voters == 1 && learners == 1:
 		return true, "one controller votes and the other is a learner: tolerating the loss of either takes three, " +
 			"or a witness beside these two, such as a worker with vote: true in roost host config"
