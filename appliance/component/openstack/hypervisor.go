@@ -135,7 +135,7 @@ func (p hypervisor) network() []service {
 		// The per-network proxies that it starts, to which VMs connect, drop all privileges.
 		{name: unitMetadata, description: "OVN, metadata of machines", user: "root", unconfined: true,
 			wants: []string{unitSwitchDatabase}, keys: []string{runDir + "/neutron-metadata.conf"},
-			uses: []string{caFile},
+			uses: []string{caFile, metadataScriptPath},
 			exec: []string{"/usr/bin/python3", "-P", "/" + metadataScriptPath, "--config-file=%d/neutron-metadata.conf"},
 			lines: append(agent, capabilities(false, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH",
 				"CAP_FOWNER", "CAP_KILL", "CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE",
