@@ -30,8 +30,9 @@ func parse(members, seats string) (s state) {
 	for _, word := range strings.Fields(seats) {
 		host := strings.Trim(word, "+!?#")
 		s.seats = append(s.seats, seat{
-			host: host, peer: at(host), dataLost: strings.Contains(word, "+"), networkTrial: strings.Contains(word, "#"),
-			unreachable: strings.Contains(word, "!"), neverStarted: strings.Contains(word, "?"), witness: host == "w",
+			host: host, peer: at(host), dataLost: strings.Contains(word, "+"),
+			networkTrial: strings.Contains(word, "#"),
+			unreachable:  strings.Contains(word, "!"), neverStarted: strings.Contains(word, "?"), witness: host == "w",
 		})
 	}
 	for _, m := range s.members {
