@@ -12,10 +12,11 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/control/member"
+	"roost/appliance/server"
 )
 
 // errGrows stops the control plane of a site's only controller. It restarts with a peer port, so that others can join.
-var errGrows = errors.New("another controller joins the site")
+var errGrows = fmt.Errorf("another controller joins the site: %w", server.ErrRestart)
 
 // grow gives a site's only controller a membership, so that others can join it.
 func (c *Control) grow(ctx context.Context) error {

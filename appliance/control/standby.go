@@ -2,22 +2,11 @@ package control
 
 import (
 	"context"
-	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 
 	"roost/appliance/store"
 )
-
-// listen binds the API port.
-func listen() (net.Listener, error) {
-	listener, err := net.Listen("tcp", ":"+Port)
-	if err != nil {
-		return nil, fmt.Errorf("cannot serve API: %w", err)
-	}
-	return listener, nil
-}
 
 // openStore opens the store. A controller that has to wait for quorum runs [Config.standBy] in the meantime.
 func (c *Config) openStore(ctx context.Context) (*store.Store, error) {

@@ -48,6 +48,7 @@ type Unit struct {
 	hung     bool // the last result of alive was false
 	status   *status
 	reserve  *diskReserve
+	port     apiPort
 	log      *slog.Logger
 }
 
@@ -60,6 +61,7 @@ func NewUnit(root string, log *slog.Logger) *Unit {
 		watchdog: linux.NewWatchdog(time.Now, log),
 		status:   &status{root: root},
 		reserve:  newDiskReserve(filepath.Join(root, linux.ControlDir), log),
+		port:     apiPort{address: ":" + Port},
 		log:      log,
 	}
 }
@@ -170,7 +172,7 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	marker := filepath.Join(config.Dir, linux.BootstrapFile)
 	config.Addresses, config.Keys, config.Log, config.watchdog = ownAddresses(u.machine), u.keys, u.log, u.watchdog
 	config.existing, config.trial, config.full = !linux.Exists(marker), u.onTrial(), u.reserve.err
-	config.listen = listen
+	config.listen = u.port.listen
 	config.onFatal = func(err error) {
 		u.status.setError(u.log, err)
 		if strings.Contains(err.Error(), unix.ENOSPC.Error()) {
@@ -222,7 +224,7 @@ func (u *Unit) serve(ctx context.Context) error {
 		control.Close()
 		return err
 	}
-	listener, err := listen()
+	listener, err := u.port.listen()
 	if err != nil {
 		control.Close()
 		return err
@@ -233,7 +235,7 @@ func (u *Unit) serve(ctx context.Context) error {
 	components := &componentProxy{Forwarder: proxy.New(u.log), control: control, image: image}
 	control.RunWhileActive(provisioner.run, withGracePeriod(ctx, addresses.run), components.Run, components.follow)
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return control.Run(ctx, listener) })
+	group.Go(func() error { return u.port.run(ctx, control, listener) })
 	group.Go(func() error { return gateway.run(ctx) })
 	if control.config.membership != nil {
 		group.Go(func() error { return u.node().WatchRemoval(ctx, control.store) })

@@ -162,7 +162,14 @@ func New(config Config) *Server {
 	return s
 }
 
-// Serve accepts connections on listener until ctx is done, then gives running requests a few seconds to finish.
+// ErrRestart is the cause with which to cancel [Server.Serve] if new connections wait for its successor. Running
+// requests are then canceled only after drainTime.
+var ErrRestart = errors.New("the API restarts")
+
+const drainTime = 2 * time.Second
+
+// Serve accepts connections on listener until ctx is done. It then cancels running requests, and gives them a few
+// seconds to return.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	requests, stop := context.WithCancel(context.WithoutCancel(ctx)) // cancels long requests at shutdown
 	server := &http.Server{
@@ -195,7 +202,11 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		return fmt.Errorf("cannot serve API: %w", err)
 	case <-ctx.Done():
 	}
-	stop()
+	if errors.Is(context.Cause(ctx), ErrRestart) {
+		defer time.AfterFunc(drainTime, stop).Stop()
+	} else {
+		stop()
+	}
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	err := server.Shutdown(grace)

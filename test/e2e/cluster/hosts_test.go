@@ -81,9 +81,6 @@ func (s *site) join(ctx context.Context, names ...string) error {
 			return err
 		}
 		s.hosts = append(s.hosts, name)
-		if err := s.awaitSecondMember(ctx); err != nil {
-			return err
-		}
 	}
 	for _, name := range names {
 		if err := s.awaitHost(ctx, name, inService); err != nil {
@@ -91,26 +88,6 @@ func (s *site) join(ctx context.Context, names ...string) error {
 		}
 	}
 	return nil
-}
-
-// awaitSecondMember waits until the only controller has restarted its API to admit another one.
-func (s *site) awaitSecondMember(ctx context.Context) error {
-	return s.await(ctx, func() error {
-		status, err := s.SiteStatus(ctx)
-		if err != nil {
-			return err
-		}
-		joined := 0
-		for _, m := range status.Store.Members {
-			if m.State == api.Voter || m.State == api.Learner {
-				joined++
-			}
-		}
-		if joined < 2 {
-			return errors.New("the store has no second member")
-		}
-		return nil
-	})
 }
 
 // disk returns the entry of a host's data disk with index n.
