@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -43,8 +44,11 @@ func FuzzFilter(f *testing.F) {
 	now := time.Date(2026, 12, 20, 3, 41, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, text string) {
 		filter, err := ParseFilter(text, now, EntryKeys)
-		opposite, refused := ParseFilter("-"+text, now, EntryKeys)
-		if err != nil || refused != nil || len(filter.terms) != 1 || filter.terms[0].not || !filter.Since.IsZero() {
+		if err != nil || len(filter.terms) != 1 || filter.terms[0].not || !filter.Since.IsZero() {
+			return
+		}
+		opposite, err := ParseFilter("-"+strings.Join(strings.Fields(text), " -"), now, EntryKeys)
+		if err != nil || len(opposite.terms) != 1 { // the text also has a lone minus
 			return
 		}
 		e := &Entry{Time: now, Name: "worker-0"}
