@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"roost/images"
 )
 
 // Labels of the container images that a release includes. containerd makes an image's name durable at once, but not
@@ -44,6 +47,9 @@ func (m Machine) ImportContainers(ctx context.Context, archives, names []string)
 			return err
 		}
 	}
+	if err := m.commitIngest(ctx); err != nil {
+		return err
+	}
 	for _, archive := range archives {
 		if _, err := m.ctr(ctx, "images", "import", archive); err != nil {
 			return err
@@ -58,6 +64,17 @@ func (m Machine) ImportContainers(ctx context.Context, archives, names []string)
 		}
 	}
 	return nil
+}
+
+// commitIngest clears what an interrupted import has left in [images.IndexIngest].
+func (m Machine) commitIngest(ctx context.Context) error {
+	input, err := os.Open(m.path(images.IngestInput))
+	if err != nil {
+		return fmt.Errorf("cannot import container images: %w", err)
+	}
+	defer input.Close()
+	_, err = runCtr(ctx, input, "content", "ingest", images.IndexIngest)
+	return err
 }
 
 // UnpinContainers leaves images to the kubelet's garbage collection. They no longer count as present, so a release that
@@ -104,9 +121,13 @@ func (m Machine) syncFiles(dir string) error {
 }
 
 func (m Machine) ctr(ctx context.Context, args ...string) (string, error) {
+	return runCtr(ctx, nil, args...)
+}
+
+func runCtr(ctx context.Context, input io.Reader, args ...string) (string, error) {
 	command := exec.CommandContext(ctx, "ctr", append([]string{"--namespace", "k8s.io"}, args...)...)
 	var errs bytes.Buffer
-	command.Stderr = &errs
+	command.Stdin, command.Stderr = input, &errs
 	out, err := command.Output()
 	if err != nil {
 		return "", fmt.Errorf("cannot call the container runtime: %w: %s", err, strings.TrimSpace(errs.String()))

@@ -1,11 +1,14 @@
 package linux
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"roost/images"
 )
 
 // TestImportContainers finds images as a power cut leaves them: there by name. They go by all of their names before
@@ -13,6 +16,10 @@ import (
 func TestImportContainers(t *testing.T) {
 	root := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(root, imagesDir), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	input := filepath.Join(root, images.IngestInput)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(input), 0o755), os.WriteFile(input, nil, 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	ctr := `#!/bin/sh
@@ -25,7 +32,9 @@ roost.local/coredns:1.14.6 application/vnd.oci.image.manifest.v1+json sha256:bb 
 sha256:cc                  application/vnd.oci.image.manifest.v1+json sha256:bb 9.0 MiB linux/amd64 io.cri-containerd.image=managed
 docker.io/people/own:1     application/vnd.oci.image.manifest.v1+json sha256:dd 9.0 MiB linux/amd64 -
 END
-;; esac
+;;
+*ingest*) test -f /dev/stdin ;;
+esac
 `
 	if err := os.WriteFile(filepath.Join(root, "ctr"), []byte(ctr), 0o755); err != nil {
 		t.Fatal(err)
@@ -41,7 +50,8 @@ END
 		t.Fatal(err)
 	}
 	said := strings.Split(strings.TrimSpace(strings.ReplaceAll(string(b), "--namespace k8s.io images ", "")), "\n")
-	want := []string{"ls", "rm --sync roost.local/pause:1.0 roost.local/coredns:1.14.6 sha256:cc", "import /all.tar",
+	want := []string{"ls", "rm --sync roost.local/pause:1.0 roost.local/coredns:1.14.6 sha256:cc",
+		"--namespace k8s.io content ingest tar-index.json", "import /all.tar",
 		"label roost.local/pause:1.0 roost/whole=yes io.cri-containerd.pinned=pinned",
 		"label roost.local/coredns:1.14.6 roost/whole=yes io.cri-containerd.pinned=pinned"}
 	if !slices.Equal(said, want) {

@@ -119,6 +119,8 @@ func (r *Recipe) importContainers() {
 	b.WriteString(
 		"[Unit]\nDescription=Give the image's container images to containerd\nRequires=containerd.service\nAfter=containerd.service\n" +
 			"[Service]\nType=oneshot\nRemainAfterExit=yes\n")
+	fmt.Fprintf(&b, "StandardInput=file:%s\nExecStartPre=-/usr/bin/ctr --namespace=k8s.io content ingest %s\n",
+		images.IngestInput, images.IndexIngest)
 	for _, c := range r.Containers {
 		fmt.Fprintf(&b, "ExecStart=/usr/bin/ctr --namespace=k8s.io images import --local %s\n", c.File())
 	}

@@ -152,7 +152,7 @@
     - {name: runtime, tier: qualify, where: containers, limit: 60m, after: kubernetes-build,
        packages: [./test/e2e/kubernetes], tests: [TestRuntimeUpgrade],
        shows: "a host of release 0.3 goes from containerd 1.7 to 2, back and forward again, with its images and a
-               volume; then it retires the shared keys of Ceph"}
+               volume, and after an interrupted import; then it retires the shared keys of Ceph"}
     - {name: cluster, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
        packages: [./test/e2e/cluster], tests: [TestUpdate],
        shows: "a rolling update of Kubernetes and Ceph on three hosts fails no request, and loses no write"}

@@ -33,10 +33,20 @@ func TestRuntimeUpgrade(t *testing.T) {
 	s.Step("allow the release again", func(ctx context.Context) error {
 		return s.Roost(ctx, "host", "clear", "controller-0")
 	})
+	s.Step("an import of an image is interrupted", s.interruptImport)
 	s.Step("update the host again", s.UpdateComponents("ceph", "kubernetes"))
 	s.Step("containerd 2 has them too", s.checkRuntimeKeeps("2.", "old", "new"))
 	s.Step("the shared keys of Ceph are retired, which ends rollbacks", s.retireSharedKeys)
 	s.Step("the pod still has its volume", s.checkRuntimeKeeps("2.", "old"))
+}
+
+// interruptImport leaves a part of an index that is longer than those of the release. Unless it is cleared, the next
+// boot cannot import them, and fails its health gate.
+func (s *site) interruptImport(ctx context.Context) error {
+	_, err := s.Exec(ctx, s.Controller, `export CONTAINERD_NAMESPACE=k8s.io
+		head -c 4000 /dev/urandom | ctr content ingest --expected-size 5000 tar-index.json || true
+		ctr content active | grep tar-index.json`)
+	return err
 }
 
 func (s *site) retireSharedKeys(ctx context.Context) error {
