@@ -27,8 +27,9 @@ const TemplatesPath = "/usr/lib/roost/templates"
 const ContainersPath = "/usr/lib/roost/containers"
 
 // containerd writes the index of every archive to IndexIngest. If an import is interrupted there, containerd 2.3 keeps
-// the data for a day, and fails each import with a shorter index. ctr cannot abort an ingest, so an import first commits
-// it with "ctr content ingest", whose input must be a regular file such as IngestInput. The result is garbage collected.
+// the data for a day, and fails each import with a shorter index. ctr cannot abort an ingest, so an import first
+// commits it with "ctr content ingest", whose input must be a regular file such as IngestInput. The result is garbage
+// collected.
 const (
 	IndexIngest = "tar-index.json"
 	IngestInput = "/usr/lib/os-release"
