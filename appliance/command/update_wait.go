@@ -126,8 +126,11 @@ func retryUntilResponse[T any](ctx context.Context, c *cobra.Command, request fu
 		response, err := request()
 		var problem *api.Problem
 		transient := api.Busy.In(err) || api.Misdirected.In(err)
-		if err == nil || errors.As(err, &problem) && !transient || ctx.Err() != nil {
+		if err == nil || errors.As(err, &problem) && !transient {
 			return response, err
+		}
+		if ctx.Err() != nil {
+			return response, ctx.Err()
 		}
 		if !warned {
 			fmt.Fprintf(c.ErrOrStderr(), "%v\nRetrying until the site responds.\n", err)
