@@ -141,6 +141,9 @@ func startUpdate(c *cobra.Command, site *client.Client, want api.Update) (*api.U
 	switch {
 	case !api.Invalid.In(err) || !strings.Contains(err.Error(), "unknown field"):
 		return u, err
+	case want.Release.Signers != nil: // release 0.3 has canaries, a window and declarations, but no signers
+		want.Release.Signers = nil
+		return startUpdate(c, site, want)
 	case want.Canary > 0 || want.SoakSeconds > 0:
 		return nil, errors.New("cannot start update: the release on the active controller has no canaries; " +
 			"update some hosts first with --only instead")

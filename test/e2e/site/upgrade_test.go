@@ -41,6 +41,9 @@ func TestMixedReleases(t *testing.T) {
 	s.WithReleased(e2e.PreviousRelease, s.installThree)
 	controllers := []string{"controller-0", "controller-1", "controller-2"}
 	s.Step("the previous release idles", s.MeasureIdle("previous release", controllers...))
+	s.Step("it plans an update with canaries from a depot", func(ctx context.Context) error {
+		return s.Roost(ctx, "update", "start", s.Depot("2"), "--release", s.Digest("2"), "--canary", "1", "--dry-run")
+	})
 	s.Step("update one controller", func(ctx context.Context) error {
 		if err := s.Publish(ctx, "2"); err != nil {
 			return err
