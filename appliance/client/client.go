@@ -284,6 +284,10 @@ func problem(response *http.Response) error {
 	if json.Unmarshal(b, p) != nil || p.Detail == "" {
 		return &api.Problem{Status: response.StatusCode, Detail: "cannot use controller's response: " + response.Status}
 	}
+	if p.Hint == "" && (p.Kind == api.NotFound && strings.Contains(p.Detail, ": no such route") ||
+		p.Kind == api.Invalid && strings.HasPrefix(p.Detail, "cannot read request: unknown field")) {
+		p.Hint = "the active controller may run an earlier release of Roost than this program; update the site first"
+	}
 	return p
 }
 

@@ -231,6 +231,8 @@ func TestProblemsComeBack(t *testing.T) {
 	answers := map[string]string{
 		"/v1/hosts/gone":  `{"type":"urn:roost:problem:gone","status":410,"detail":"cannot find it","kind":"gone"}`,
 		"/v1/hosts/other": `<html>proxy error</html>`,
+		"/v1/hosts/route": `{"detail":"cannot GET /v1/hosts/route: no such route","kind":"not-found"}`,
+		"/v1/hosts/field": `{"detail":"cannot read request: unknown field \"firewall\"","kind":"invalid"}`,
 	}
 	server := a.serve(ServerName, true, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusGone)
@@ -245,6 +247,11 @@ func TestProblemsComeBack(t *testing.T) {
 	}
 	if _, err := c.Host(t.Context(), "other"); err == nil || !strings.Contains(err.Error(), "410") {
 		t.Errorf("got %v", err)
+	}
+	for _, name := range []string{"route", "field"} {
+		if _, err := c.Host(t.Context(), name); err == nil || !strings.Contains(err.Error(), "update the site") {
+			t.Errorf("an unknown %s names no next step: %v", name, err)
+		}
 	}
 	server.Close()
 	if _, err := c.Host(t.Context(), "gone"); err == nil || !strings.HasPrefix(err.Error(), "cannot reach controller") {
