@@ -65,6 +65,9 @@ func (w *Builder) Build(ctx context.Context, o Request) (built *Result, err erro
 	if err != nil {
 		return nil, err
 	}
+	if o.Keys.Policy() == nil {
+		w.log().Warn("hosts cannot encrypt their state with this release: run \"roost keys add-policy\" and rebuild")
+	}
 	if b.shared, err = w.openProgramCache(ctx, o); err != nil {
 		return nil, err
 	}
