@@ -38,6 +38,7 @@ type seen struct {
 	Args, Block, Disks, Links                     []string
 	Hostname, Machine, BootID, Panic, Forward     string
 	Cgroup, Kmsg, SetTime, Container, Boots, Root string
+	Bridged                                       string
 	Kill                                          bool
 	Record                                        bootRecord
 }
@@ -245,6 +246,9 @@ func seesItself(t *testing.T, root Root) {
 	}
 	if s.Forward != "1" {
 		t.Errorf("its network's settings cannot be changed: %q", s.Forward)
+	}
+	if s.Bridged == "1" {
+		t.Error("its bridges pass packets to netfilter")
 	}
 	if !strings.Contains(s.Cgroup+"\n", "0::/\n") || !s.Kill {
 		t.Errorf("cgroup %q, own %v", s.Cgroup, s.Kill)

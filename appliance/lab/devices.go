@@ -41,7 +41,7 @@ func (g *guest) mountKernel() error {
 			return fmt.Errorf("cannot hide /sys/firmware: %v", err)
 		}
 	}
-	if err := g.hideDisks(); err != nil {
+	if err := errors.Join(g.hideDisks(), g.disableBridgeNetfilter()); err != nil {
 		return err
 	}
 	copies := map[string][]byte{"kernel/random/boot_id": bootID()}
@@ -55,6 +55,18 @@ func (g *guest) mountKernel() error {
 	for name, value := range copies {
 		if err := g.maskSysctl(name, value); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// disableBridgeNetfilter makes the container's bridges behave like those of a host, which does not load br_netfilter.
+// With that module, a bridge drops the packets that DNAT directs to another machine behind their ingress port.
+func (g *guest) disableBridgeNetfilter() error {
+	for _, tables := range []string{"iptables", "ip6tables", "arptables"} {
+		err := os.WriteFile(g.in("proc/sys/net/bridge/bridge-nf-call-"+tables), []byte("0"), 0)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("cannot disable br_netfilter: %v", err)
 		}
 	}
 	return nil

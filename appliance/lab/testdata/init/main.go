@@ -26,6 +26,7 @@ type Seen struct {
 	BootID    string
 	Panic     string // /proc/sys/kernel/panic after writing 77 to it
 	Forward   string // /proc/sys/net/ipv4/ip_forward after writing 1 to it
+	Bridged   string // /proc/sys/net/bridge/bridge-nf-call-iptables
 	Cgroup    string
 	Kill      bool // whether the cgroup file system is ours to write
 	Block     []string
@@ -69,7 +70,7 @@ func look() Seen {
 		PID: os.Getpid(), Args: os.Args, Machine: read("/etc/machine-id"), BootID: read("/proc/sys/kernel/random/boot_id"),
 		Panic: read("/proc/sys/kernel/panic"), Forward: read("/proc/sys/net/ipv4/ip_forward"), Cgroup: read("/proc/self/cgroup"),
 		Block: names("/sys/block"), Disks: names("/dev/disk/by-id"), Record: json.RawMessage(read("/run/roost/boot.json")),
-		Container: os.Getenv("container"), Boots: boots,
+		Container: os.Getenv("container"), Boots: boots, Bridged: read("/proc/sys/net/bridge/bridge-nf-call-iptables"),
 		Kmsg:    fmt.Sprint(os.WriteFile("/dev/kmsg", []byte("hello"), 0)),
 		SetTime: fmt.Sprint(syscall.Settimeofday(&now)),
 		Kill:    os.Mkdir("/sys/fs/cgroup/test", 0o755) == nil,
