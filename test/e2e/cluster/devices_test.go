@@ -39,7 +39,8 @@ const clientInterval = 20 * time.Second
 func TestCloudDevices(t *testing.T) {
 	s := start(t, "cloud-devices/passthrough")
 	s.installVirtualHypervisor(`"sriov": true, "flavors": {
-		"guest": {"cpus": 1, "memory": 320, "disk": 1, "devices": {"edu": 1}, "dedicated": true}}`)
+		"guest": {"cpus": 1, "memory": 320, "disk": 1, "devices": {"edu": 1}, "dedicated": true},
+		"fast": {"cpus": 1, "memory": 320, "disk": 1, "hugePages": "2Mi"}}`) // DPDK needs such a flavor
 	s.Step("it gives edu, two virtual functions and a CPU to VMs", func(ctx context.Context) error {
 		return s.configureVirtual(ctx, func(c *spec.Config, cards map[string]string) {
 			c.CPU, c.OpenStack.DedicatedCPUs = spec.CPUAllocation{Platform: "0-1", Machines: "2-3"}, "3"
