@@ -72,6 +72,7 @@ func updateStageCommand() *cobra.Command {
 			if want.Release, err = releaseFor(c, site, args[0], selector, push); err != nil {
 				return err
 			}
+			want.Release.Declaration = nil // the site has its own copy, and release 0.3 refuses the newer fields
 			if staging, err = site.Stage(c.Context(), want); err != nil {
 				return err
 			}

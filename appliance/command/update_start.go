@@ -141,8 +141,11 @@ func startUpdate(c *cobra.Command, site *client.Client, want api.Update) (*api.U
 	switch {
 	case !api.Invalid.In(err) || !strings.Contains(err.Error(), "unknown field"):
 		return u, err
-	case want.Release.Signers != nil: // release 0.3 has canaries, a window and declarations, but no signers
+	case want.Release.Signers != nil || want.Release.Declaration.LoaderDigest() != "": // release 0.3 has all the rest
 		want.Release.Signers = nil
+		if d := want.Release.Declaration; d != nil {
+			want.Release.Declaration = &images.Declaration{Series: d.Series, Features: d.Features, Addons: d.Addons}
+		}
 		return startUpdate(c, site, want)
 	case want.Canary > 0 || want.SoakSeconds > 0:
 		return nil, errors.New("cannot start update: the release on the active controller has no canaries; " +

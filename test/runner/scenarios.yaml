@@ -139,7 +139,7 @@
      shows: "containers: a push and an update by delta; staging; a canary and its soak"}
   - {name: mixed-releases, tier: qualify, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestMixedReleases],
-     shows: "three controllers of the previous release plan an update, are updated one by one, and roll back"}
+     shows: "three controllers of the previous release plan and stage an update, are updated one by one, and roll back"}
   - name: upgrade
     tier: soak
     parts:

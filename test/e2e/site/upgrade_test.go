@@ -41,15 +41,14 @@ func TestMixedReleases(t *testing.T) {
 	s.WithReleased(e2e.PreviousRelease, s.installThree)
 	controllers := []string{"controller-0", "controller-1", "controller-2"}
 	s.Step("the previous release idles", s.MeasureIdle("previous release", controllers...))
-	s.Step("it plans an update with canaries from a depot", func(ctx context.Context) error {
-		return s.Roost(ctx, "update", "start", s.Depot("2"), "--release", s.Digest("2"), "--canary", "1", "--dry-run")
-	})
-	s.Step("update one controller", func(ctx context.Context) error {
-		if err := s.Publish(ctx, "2"); err != nil {
-			return err
+	fromDepot := func(verb string, flags ...string) func(context.Context) error {
+		return func(ctx context.Context) error {
+			return s.Roost(ctx, append([]string{"update", verb, s.Depot("2"), "--release", s.Digest("2")}, flags...)...)
 		}
-		return s.Roost(ctx, "update", "start", s.Digest("2"), "--only", "controller-1", "--wait")
-	})
+	}
+	s.Step("it plans an update with canaries from a depot", fromDepot("start", "--canary", "1", "--dry-run"))
+	s.Step("it stages the release on the worker", fromDepot("stage", "--only", "worker-0", "--wait"))
+	s.Step("update one controller", fromDepot("start", "--only", "controller-1", "--wait"))
 	s.Step("the updated controller runs the site", s.activate("controller-1", "10.77.0.53"))
 	s.Step("it loses its power: one of the previous release takes over", s.FailOver)
 	s.Step("update all others", s.UpdateAll("2", "worker-0", "controller-0", "controller-1", "controller-2"))
