@@ -118,7 +118,9 @@ func (s *site) uplinkSteps() {
 	s.Step("it gives a NIC to the switch, which waits for the next boot", func(ctx context.Context) error {
 		if err := s.configureVirtual(ctx, func(c *spec.Config, cards map[string]string) {
 			enableDPDK(c)
-			c.HugePages[0].Node = new(1)
+			c.HugePages = []spec.HugePages{ // for the switch's main thread, and for the NIC
+				{Size: "2Mi", Count: 520, Node: new(0)}, {Size: "2Mi", Count: pageCount, Node: new(1)},
+			}
 			c.Devices = spec.Devices{{Name: "uplink", PCI: cards[igbID], For: spec.ForSwitch, Physical: "plant"}}
 		}); err != nil {
 			return err
