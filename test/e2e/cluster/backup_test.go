@@ -42,7 +42,7 @@ func (s *site) checkBackup(ctx context.Context) error {
 	// Neither program replays the journal.
 	stored, err := s.stock(ctx, "", "sh", "-ec",
 		"e2fsck -fn export/disk.raw >&2; debugfs -R 'cat /records' export/disk.raw")
-	return cmp.Or(err, s.compare("the backup of "+podVolume, acknowledged, stored), s.Roost(ctx, "backup", "verify"))
+	return cmp.Or(err, s.compare(savedVolume, acknowledged, stored), s.Roost(ctx, "backup", "verify"))
 }
 
 // startSlowBackup starts a job that would take ten minutes.

@@ -28,6 +28,7 @@ const (
 	podVolume    kind = "volume"
 	sharedVolume kind = "shared"
 	movedVolume  kind = "moved"
+	savedVolume  kind = "saved" // the backup of podVolume
 	podService   kind = "service"
 )
 
@@ -46,6 +47,7 @@ func (k kind) String() string {
 		loadBalancer: "a LoadBalancer service", ingress: "ingress", podVolume: "a pod's RBD volume",
 		sharedVolume: "a pod's CephFS volume", movedVolume: "the moved volume",
 		podService: "DNS and a service of two replicas", poolAddress: "a service at an address of the pool",
+		savedVolume: "the backup of a pod's RBD volume",
 	}[k]
 }
 
