@@ -36,7 +36,7 @@ func (n names) addSources(t *testing.T) {
 	})
 
 	hub := parse(t, `appliance/hub`)
-	n.addActions("audit", parse(t, `appliance/(component|fleet|trust|(backup|control|manager)(/.*)?)`))
+	n.addActions("audit", parse(t, `appliance/(api/vm.go|fleet|trust|(backup|component|control|manager)(/.*)?)`))
 	n.addActions("refusal", parse(t, `appliance/server`))
 	n.addActions("hub-audit", hub)
 	each(hub, func(literal *ast.BasicLit) {
