@@ -13,7 +13,7 @@ install_site() {
   roost lab --name bench power c2 on
   until new=$(roost host list | grep -o '^new-[0-9a-f]*'); do sleep 1; done
   roost host approve "$new" --personality worker --as c2 --wait 20m
-  until [ "$(roost host list | grep -c available)" = 2 ]; do sleep 2; done
+  until [ "$(roost host list | grep -cw available)" = 2 ]; do sleep 2; done
   on c1 cat /usr/bin/kubectl >kubectl
   chmod +x kubectl
   roost kubernetes kubeconfig kubeconfig
