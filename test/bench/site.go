@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"time"
@@ -57,7 +58,11 @@ func serveSite(ctx context.Context, u *control.Unit, log *slog.Logger) error {
 	}
 	addresses := vip.New(log)
 	addresses.Configure(&spec.Config{SiteAddresses: []string{floating + "/16"}})
-	c.RunWhileActive(addresses.Run)
+	c.RunWhileActive(func(ctx context.Context) error {
+		// roostd reads from the store that the site owns the address. Without that, each takeover would probe it first.
+		addresses.Inherit([]netip.Addr{netip.MustParseAddr(floating)})
+		return addresses.Run(ctx)
+	})
 	listener, err := net.Listen("tcp", ":"+control.Port)
 	if err != nil {
 		c.Close()
