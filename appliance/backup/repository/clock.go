@@ -2,9 +2,13 @@ package repository
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/kopia/kopia/repo"
+	"github.com/kopia/kopia/repo/manifest"
 )
 
 // maxSkew is the error of a clock that kopia's maintenance tolerates.
@@ -15,11 +19,15 @@ const maxSkew = 5 * time.Minute
 type clock struct {
 	wall      func() time.Time
 	opened    time.Time
-	watermark atomic.Int64 // seconds since 1970
+	watermark atomic.Int64              // seconds since 1970
+	pinned    atomic.Pointer[time.Time] // replaces the time during [clock.deleteManifest]
 }
 
 // now returns a time after the watermark.
 func (c *clock) now() time.Time {
+	if pinned := c.pinned.Load(); pinned != nil {
+		return *pinned
+	}
 	wall, least := c.wall().Round(0), time.Unix(c.watermark.Load()+1, 0).Add(time.Since(c.opened))
 	if wall.Before(least) {
 		return least
@@ -44,4 +52,21 @@ func (r *Repository) loadWatermark(ctx context.Context) error {
 	state, err := epochs.Current(ctx)
 	r.clock.watermark.Store(max(state.DeletionWatermark.Unix(), 0))
 	return err
+}
+
+// deleteManifest dates the deletion after the manifest, because kopia silently ignores an earlier one. Nothing else
+// gets that time: it may be far in the future, and would move the watermark there.
+func (c *clock) deleteManifest(ctx context.Context, w repo.RepositoryWriter, id manifest.ID) error {
+	written, err := w.GetManifest(ctx, id, nil)
+	if errors.Is(err, manifest.ErrNotFound) { // another process has deleted it
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if !c.now().After(written.ModTime) {
+		c.pinned.Store(new(written.ModTime.Add(time.Nanosecond)))
+		defer c.pinned.Store(nil)
+	}
+	return w.DeleteManifest(ctx, id)
 }

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,6 +38,30 @@ func TestClockIsSetBack(t *testing.T) {
 	if s.reopen(); s.compareAll() != 2 {
 		t.Error("a backup is lost")
 	}
+}
+
+func TestClockWasAhead(t *testing.T) {
+	t.Parallel()
+	s := inDirectory(t)
+	s.clock.wall = func() time.Time { return time.Now().AddDate(5, 0, 0) }
+	s.fill(testChunk)
+	first := s.save(s.item(day))
+	check(t, os.Remove(packs(s.config.Target.Directory)[0]))
+	if err := s.Verify(t.Context(), first); !errors.Is(err, ErrDamaged) {
+		t.Fatal(err)
+	}
+
+	s.reopen()
+	s.save(s.item(day)) // repairs it
+	if s.reopen(); len(must(s.loadDamage(t.Context())).contents) != 0 {
+		t.Error("the record of the damage remains")
+	}
+	s.safety = maintenance.SafetyNone
+	check(t, s.Prune(t.Context(), Retention{}))
+	if s.reopen(); s.compareAll() != 1 {
+		t.Error("the expired backup remains")
+	}
+	check(t, s.Prune(t.Context(), Retention{})) // the watermark is not in the future
 }
 
 func TestLostPack(t *testing.T) {

@@ -53,7 +53,7 @@ func (r *Repository) Prune(ctx context.Context, keep Retention) (err error) {
 	}
 	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
 		for _, b := range keep.expired(backups) {
-			if err := w.DeleteManifest(ctx, manifest.ID(b.ID)); err != nil {
+			if err := r.clock.deleteManifest(ctx, w, manifest.ID(b.ID)); err != nil {
 				return err
 			}
 		}

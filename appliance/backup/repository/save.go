@@ -111,7 +111,7 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 		if _, err := snapshot.SaveSnapshot(ctx, w, m); err != nil {
 			return err
 		}
-		return s.damage.dropRepaired(ctx, w)
+		return s.damage.dropRepaired(ctx, w, &r.clock)
 	})
 	if err != nil {
 		return nil, err

@@ -149,7 +149,7 @@ func (d *damage) repairing(
 }
 
 // dropRepaired removes the repaired contents from the record.
-func (d *damage) dropRepaired(ctx context.Context, w repo.RepositoryWriter) (err error) {
+func (d *damage) dropRepaired(ctx context.Context, w repo.RepositoryWriter, c *clock) (err error) {
 	if !d.repaired {
 		return nil
 	}
@@ -157,7 +157,7 @@ func (d *damage) dropRepaired(ctx context.Context, w repo.RepositoryWriter) (err
 		_, err = w.PutManifest(ctx, damageLabels(), slices.Collect(maps.Keys(d.contents)))
 	}
 	for _, m := range d.manifests {
-		err = cmp.Or(err, w.DeleteManifest(ctx, m.ID))
+		err = cmp.Or(err, c.deleteManifest(ctx, w, m.ID))
 	}
 	return err
 }
