@@ -3,7 +3,9 @@ package openstack
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -15,6 +17,25 @@ import (
 	"roost/appliance/component/componenttest"
 	"roost/images/durable"
 )
+
+// backdate makes the running units and the files below root a week older. The times of files lag by up to a tick of
+// the kernel, so a file that is written right after the start of a unit would look older than that.
+func (m *machine) backdate(t *testing.T, root string) {
+	t.Helper()
+	const week = 7 * 24 * time.Hour
+	for unit, started := range m.running {
+		m.running[unit] = started.Add(-week)
+	}
+	err := filepath.Walk(root, func(path string, info fs.FileInfo, err error) error {
+		if err != nil || !info.Mode().IsRegular() {
+			return err
+		}
+		return os.Chtimes(path, time.Time{}, info.ModTime().Add(-week))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 // TestThreeYears looks at a controller once a week for three years: the certificate of the APIs is renewed long before
 // its end, and the front shows the new one; the keys of tokens are rotated.
@@ -37,6 +58,7 @@ func TestThreeYears(t *testing.T) {
 		if _, err := a.EnsureSecrets(secrets, site(), now); err != nil {
 			t.Fatal(err)
 		}
+		m.backdate(t, root)
 		before := maps.Clone(m.running)
 		for _, step := range flat(h.Steps(controller().Config)) {
 			if !slices.Contains([]string{"keys", "settings", "start front"}, step.Name) ||
