@@ -15,7 +15,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
-	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
 )
@@ -229,20 +228,14 @@ func (s *Store) purgeHistory(ctx context.Context, encryptedAt int64) error {
 	// Members drop old entries from their logs, on disk and in memory, once enough new ones follow. No-op entries
 	// suffice.
 	config := s.etcd.Server.Cfg
-	const workers = 128 // concurrent proposals
-	each := (config.SnapshotCount+config.SnapshotCatchUpEntries)/workers + 4
-	group, groupCtx := errgroup.WithContext(ctx)
-	for range workers {
-		group.Go(func() error {
-			for range each {
-				if err := s.proposeNoop(groupCtx); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+	const margin = 400 // etcd truncates the log only at every hundredth entry
+	throttle := s.newThrottle()
+	for range config.SnapshotCount + config.SnapshotCatchUpEntries + margin {
+		if err := throttle.start(ctx, 1, func() error { return s.proposeNoop(ctx) }); err != nil {
+			return err
+		}
 	}
-	if err := group.Wait(); err != nil {
+	if err := throttle.wait(ctx); err != nil {
 		return err
 	}
 	purgedIndex := s.etcd.Server.AppliedIndex()

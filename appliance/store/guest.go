@@ -15,7 +15,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -140,19 +139,23 @@ func (s *Store) discardOldCopies(dir string) {
 // encryptGuest rewrites the guest's plaintext values. The gateway adds no new ones in the meantime.
 func (s *Store) encryptGuest(ctx context.Context, g *guestEncryption) error {
 	const page = 64 // values of up to 1.5 MB
+	throttle := s.newThrottle()
 	for from := g.Prefix; ; {
 		response, err := s.vault.kv.Get(ctx, from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(g.Prefix)),
 			clientv3.WithLimit(page))
 		if err != nil {
 			return err
 		}
-		var group errgroup.Group
 		for _, kv := range response.Kvs {
-			if !bytes.HasPrefix(kv.Value, []byte(guestEncrypted)) {
-				group.Go(func() error { return s.encryptValue(ctx, kv) })
+			if bytes.HasPrefix(kv.Value, []byte(guestEncrypted)) {
+				continue
+			}
+			entries := uint64(1 + len(kv.Value)/entryBytes) // with its padding
+			if err := throttle.start(ctx, entries, func() error { return s.encryptValue(ctx, kv) }); err != nil {
+				return err
 			}
 		}
-		if err := group.Wait(); err != nil || !response.More {
+		if err := throttle.wait(ctx); err != nil || !response.More {
 			return err
 		}
 		from = string(response.Kvs[len(response.Kvs)-1].Key) + "\x00"

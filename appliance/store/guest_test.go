@@ -22,7 +22,8 @@ func guestOf(t *testing.T, s *Store) *clientv3.Client {
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, NextProtos: []string{"h2"}}
 	ended := make(chan error)
-	go func() { ended <- s.Serve(t.Context(), listener, Gateway{Prefix: "/kubernetes/", TLS: config}) }()
+	gateway := Gateway{Prefix: "/kubernetes/", CompactionKey: "compact_rev_key", TLS: config}
+	go func() { ended <- s.Serve(t.Context(), listener, gateway) }()
 	t.Cleanup(func() { <-ended })
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + listener.Addr().String()}, TLS: config})
 	if err != nil {

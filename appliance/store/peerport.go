@@ -31,6 +31,9 @@ const (
 	stalledHeader = "Roost-Stalled"
 )
 
+// appliedHeader tells an allowed member the applied index, for its [throttle].
+const appliedHeader = "Roost-Applied"
+
 // peerPort serves etcd's peer protocol to the keys of the [allowlist]. etcd's own listener checks only the authority.
 type peerPort struct {
 	listener net.Listener
@@ -116,6 +119,7 @@ func (p *peerPort) guard(next http.Handler) http.Handler {
 		p.mu.Lock()
 		p.allowed[r.Context().Value(connKey{}).(net.Conn)] = cert
 		p.mu.Unlock()
+		w.Header().Set(appliedHeader, strconv.FormatUint(p.engine.AppliedIndex(), 10))
 		next.ServeHTTP(w, r)
 	})
 }

@@ -32,6 +32,7 @@ type peerStatus struct {
 	epoch   int64  // -1: the peer runs a release that does not report it
 	key     string // fingerprint
 	stalled bool   // its disk hangs
+	applied uint64 // index of its last applied entry; 0: not allowed, or its release does not report it
 
 	members []membership.Member // members of its cluster; empty unless allowed
 }
@@ -57,6 +58,7 @@ func (c *peerMonitor) probe(ctx context.Context, peerURL string, timeout time.Du
 		key: fingerprint(response.TLS.PeerCertificates[0].RawSubjectPublicKeyInfo),
 	}
 	out.stalled = response.Header.Get(stalledHeader) == "true"
+	out.applied, _ = strconv.ParseUint(response.Header.Get(appliedHeader), 10, 64) // 0 if it is missing
 	if out.epoch, err = strconv.ParseInt(response.Header.Get(epochHeader), 10, 64); err != nil {
 		out.epoch = -1
 	}
