@@ -229,7 +229,7 @@ func (s *Store) purgeHistory(ctx context.Context, encryptedAt int64) error {
 	// suffice.
 	config := s.etcd.Server.Cfg
 	const margin = 400 // etcd truncates the log only at every hundredth entry
-	throttle := s.newThrottle()
+	throttle := s.newThrottle(ctx)
 	for range config.SnapshotCount + config.SnapshotCatchUpEntries + margin {
 		if err := throttle.start(ctx, 1, func() error { return s.proposeNoop(ctx) }); err != nil {
 			return err

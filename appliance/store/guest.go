@@ -139,7 +139,7 @@ func (s *Store) discardOldCopies(dir string) {
 // encryptGuest rewrites the guest's plaintext values. The gateway adds no new ones in the meantime.
 func (s *Store) encryptGuest(ctx context.Context, g *guestEncryption) error {
 	const page = 64 // values of up to 1.5 MB
-	throttle := s.newThrottle()
+	throttle := s.newThrottle(ctx)
 	for from := g.Prefix; ; {
 		response, err := s.vault.kv.Get(ctx, from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(g.Prefix)),
 			clientv3.WithLimit(page))

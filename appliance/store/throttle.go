@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 const (
 	catchUpTimeout = 5 * time.Second // for one burst, after which a member no longer holds up the job
+	catchUpBudget  = time.Minute     // for all bursts: the job runs in one reconcile, which the watchdog limits
 	catchUpPoll    = 10 * time.Millisecond
 )
 
@@ -21,14 +21,23 @@ const (
 // gets a snapshot, which closes its connections: the writes in flight through it time out after seven seconds.
 type throttle struct {
 	store   *Store
-	peers   []string // peer URLs of the members that have kept up so far
+	peers   []string      // peer URLs of the controllers that have kept up so far
+	budget  time.Duration // what remains of catchUpBudget
 	burst   errgroup.Group
 	entries uint64 // in the burst
 }
 
-func (s *Store) newThrottle() *throttle {
-	return &throttle{store: s, peers: slices.AppendSeq(slices.Collect(maps.Values(s.others(false))),
-		maps.Values(s.others(true)))}
+// newThrottle returns a throttle for one job. It ignores a witness, which has no clients and may have a slow link.
+func (s *Store) newThrottle(ctx context.Context) *throttle {
+	t, witnesses := &throttle{store: s, budget: catchUpBudget}, s.witnesses(ctx)
+	for _, learners := range []bool{false, true} {
+		for name, peerURL := range s.others(learners) {
+			if !witnesses[name] {
+				t.peers = append(t.peers, peerURL)
+			}
+		}
+	}
+	return t
 }
 
 // start runs propose, which appends this many entries to the log, in a goroutine. If the burst is full, it first waits
@@ -58,8 +67,9 @@ func (t *throttle) wait(ctx context.Context) error {
 // catchesUp waits until a member has applied an index. It returns false if the member is down, is too slow, or does not
 // report its index.
 func (t *throttle) catchesUp(ctx context.Context, peerURL string, index uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	ctx, cancel := context.WithTimeout(ctx, min(catchUpTimeout, t.budget))
 	defer cancel()
+	defer func(start time.Time) { t.budget -= time.Since(start) }(time.Now())
 	for {
 		status, err := t.store.peers.probe(ctx, peerURL, catchUpTimeout)
 		switch {

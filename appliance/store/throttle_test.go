@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,49 +12,61 @@ import (
 	"roost/images/sleep"
 )
 
-// withLearner opens a leader and a learner that can both read an encrypted store.
-func withLearner(t *testing.T) (leader, learner *Store) {
+// withLearner opens a leader and a learner that can both read an encrypted store. stop closes the learner early.
+func withLearner(t *testing.T) (leader, learner *Store, stop func()) {
 	t.Helper()
 	v := newVotes(t)
 	a, b := v.config(t, "a"), v.config(t, "b")
 	a.Unlock, b.Unlock = unlocks("a"), unlocks("b")
 	leader = mustOpen(t, a)
+	t.Cleanup(leader.Close)
 	learner = join(t, leader, b)
-	t.Cleanup(func() { learner.Close(); leader.Close() })
-	return leader, learner
+	stop = sync.OnceFunc(learner.Close)
+	t.Cleanup(stop)
+	return leader, learner, stop
 }
 
-// blockDatabase keeps a member from applying entries until ctx ends, as a hanging disk does.
-func blockDatabase(ctx context.Context, s *Store) {
+// slowDisk blocks a member's database at once for the first duration, and then for most of the time until the test
+// ends. The member applies no entries while it is blocked.
+func slowDisk(t *testing.T, s *Store, first time.Duration) {
 	tx := s.etcd.Server.Backend().BatchTx()
 	tx.LockOutsideApply()
-	defer tx.Unlock()
-	<-ctx.Done()
+	t.Cleanup(background(t.Context(), func(ctx context.Context) {
+		defer tx.Unlock()
+		for blocked := first; sleep.For(ctx, blocked); blocked = 200 * time.Millisecond {
+			tx.Unlock()
+			sleep.For(ctx, 100*time.Millisecond)
+			tx.LockOutsideApply()
+		}
+	}))
 }
 
-func encryptGuestOf(ctx context.Context, s *Store) error {
-	return s.EnableGuestEncryption(ctx, recipients{"a": turned, "b": turned}, "/kubernetes/",
+// mustPurge encrypts the leader's copy of the store and purges its log. Other members may not have cleaned theirs yet.
+func mustPurge(ctx context.Context, t *testing.T, leader *Store) {
+	t.Helper()
+	err := leader.EnableGuestEncryption(ctx, recipients{"a": turned, "b": turned}, "/kubernetes/",
 		func(*Tx) error { return nil })
+	if err != nil && !api.Busy.In(err) {
+		t.Fatal(err)
+	}
+	if l, err := leader.vault.read(ctx); err != nil || l == nil || l.PurgedIndex == 0 {
+		t.Fatalf("the log is not purged: %+v, %v", l, err)
+	}
 }
 
 // TestEncryptionWaitsForSlowMember encrypts the store while the guest writes through a learner with a slow disk. No
 // write fails, and the learner never lags by more entries than the leader keeps for it.
 func TestEncryptionWaitsForSlowMember(t *testing.T) {
 	t.Parallel()
-	leader, learner := withLearner(t)
+	leader, learner, _ := withLearner(t)
 	ctx, guest := t.Context(), guestOf(t, learner)
-	for i := range 20 { // with their padding, more entries than the leader keeps
-		if _, err := leader.vault.kv.Put(ctx, fmt.Sprint("/kubernetes/", i), strings.Repeat("x", 1<<20)); err != nil {
+	for i := range 64 { // with their padding, more entries than the leader keeps
+		_, err := guest.Put(ctx, fmt.Sprint("/kubernetes/", i), strings.Repeat("x", 8*entryBytes))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	defer background(ctx, func(ctx context.Context) {
-		for sleep.For(ctx, 50*time.Millisecond) {
-			slow, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-			blockDatabase(slow, learner)
-			cancel()
-		}
-	})()
+	slowDisk(t, learner, time.Second)
 	defer background(ctx, func(ctx context.Context) {
 		for ahead, behind := leader.etcd.Server, learner.etcd.Server; sleep.For(ctx, time.Millisecond); {
 			index := ahead.AppliedIndex()
@@ -71,29 +84,62 @@ func TestEncryptionWaitsForSlowMember(t *testing.T) {
 			}
 		}
 	})()
-	until(t, func() error { return encryptGuestOf(ctx, leader) })
+	mustPurge(ctx, t, leader)
 }
 
-// TestEncryptionLeavesFailedMember checks that a member that is down or hangs delays the encryption by one timeout at
-// most. The leader finishes its part, and reports that the other controller has not.
+// TestEncryptionLeavesFailedMember checks that a member that is down or hangs does not delay every burst.
 func TestEncryptionLeavesFailedMember(t *testing.T) {
 	t.Parallel()
-	for name, fail := range map[string]func(context.Context, *Store){
-		"down":    func(_ context.Context, s *Store) { s.peers.port.close() },
-		"hanging": blockDatabase,
-	} {
-		t.Run(name, func(t *testing.T) {
+	for _, failure := range []string{"down", "hanging"} {
+		t.Run(failure, func(t *testing.T) {
 			t.Parallel()
-			leader, learner := withLearner(t)
-			defer background(t.Context(), func(ctx context.Context) { fail(ctx, learner) })()
-			ctx, cancel := context.WithTimeout(t.Context(), 12*catchUpTimeout) // there are 24 bursts
+			leader, learner, stop := withLearner(t)
+			if failure == "down" {
+				stop()
+			} else {
+				slowDisk(t, learner, time.Hour)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), catchUpBudget)
 			defer cancel()
-			if err := encryptGuestOf(ctx, leader); !api.Busy.In(err) || ctx.Err() != nil {
-				t.Fatalf("got %v", err)
-			}
-			if l, err := leader.vault.read(ctx); err != nil || l.PurgedIndex == 0 {
-				t.Errorf("the log is not purged: %+v, %v", l, err)
-			}
+			mustPurge(ctx, t, leader)
 		})
+	}
+}
+
+// TestThrottleBudget has a member that is in time for each burst, but too slow for the whole job.
+func TestThrottleBudget(t *testing.T) {
+	t.Parallel()
+	leader, learner, _ := withLearner(t)
+	slowDisk(t, learner, 0)
+	ctx := t.Context()
+	throttle := leader.newThrottle(ctx)
+	if throttle.budget = time.Second; len(throttle.peers) != 1 {
+		t.Fatalf("it waits for %q", throttle.peers)
+	}
+	for burst := 0; len(throttle.peers) > 0; burst++ {
+		if burst == 1000 {
+			t.Fatal("it still waits for the learner")
+		}
+		if err := throttle.start(ctx, 1, func() error { return leader.proposeNoop(ctx) }); err != nil {
+			t.Fatal(err)
+		}
+		if err := throttle.wait(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestThrottleIgnoresWitness(t *testing.T) {
+	t.Parallel()
+	leader, _, _ := withLearner(t)
+	_, err := leader.Update(t.Context(), func(tx *Tx) error {
+		Votes().PutAs(tx, "b", &api.Member{Host: "b", Witness: true})
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if peers := leader.newThrottle(t.Context()).peers; len(peers) > 0 {
+		t.Errorf("it waits for %q", peers)
 	}
 }
