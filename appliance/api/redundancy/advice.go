@@ -64,14 +64,18 @@ func approve(reason string, n int) advice {
 		"roost host approve HOST --personality controller --root-key FILE"}
 }
 
-// moreVoters returns the next step towards a store that tolerates the loss of a voter.
-func (m *Model) moreVoters() advice {
-	const reason = "the site has fewer than three voters"
-	controllers := m.controllers()
-	candidates := m.where(func(h *api.Host) bool {
+// candidates returns the hosts that vote or will vote in the store.
+func (m *Model) candidates() []*api.Host {
+	return m.where(func(h *api.Host) bool {
 		return h.Personality.RunsControlPlane() || h.Personality == "witness" ||
 			slices.ContainsFunc(m.site.Members, func(v api.Member) bool { return v.Host == h.ID })
 	})
+}
+
+// moreVoters returns the next step towards a store that tolerates the loss of a voter.
+func (m *Model) moreVoters() advice {
+	const reason = "the site has fewer than three voters"
+	controllers, candidates := m.controllers(), m.candidates()
 	if len(candidates) < redundant || len(controllers) < 2 {
 		return approve(reason, redundant-len(controllers))
 	}
@@ -82,6 +86,9 @@ func (m *Model) moreVoters() advice {
 func (m *Model) moreInstances(reason, component string, role api.Instances) advice {
 	controllers := m.controllers()
 	if n := redundant - len(controllers); n > 0 && !slices.ContainsFunc(role, isJoining) {
+		if voters := m.voters(); n == 1 && len(m.candidates()) >= redundant && len(voters.providers) < redundant {
+			return advice{reason, voters.growth.remedy, voters.growth.next} // a witness is joining
+		}
 		return approve(reason, n)
 	}
 	if len(m.outdated()) > 0 {

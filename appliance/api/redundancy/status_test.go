@@ -42,6 +42,10 @@ func TestAdvice(t *testing.T) {
 		{cloud(1, 1), same, "ceph-data", "up | stops and can lose data without a | " +
 			"Add disks of 2 more hosts to ceph.disks, then raise ceph.copies to 3"},
 		{cloud(2, 2), same, "site", "up | stops without a | Approve 1 more controller"},
+		{cloud(2, 2), same, "kubernetes", "up | stops without a | Approve 1 more controller"},
+		{cloud(2, 2), func(t *api.Topology) {
+			t.Hosts = append(t.Hosts, &api.Host{ID: "w", Name: "w", Personality: "witness"})
+		}, "kubernetes", "up | stops without a | Wait until the new members of the store are voters"},
 		{cloud(3, 2), same, "ceph-data", "up | stops without a, b or c | Raise ceph.copies to 3"},
 		{cloud(3, 3), func(t *api.Topology) { t.Config.SiteAddresses = nil }, "kubernetes",
 			"up | survives the loss of any one | Set addresses"},

@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -20,7 +21,7 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 	if len(members) == 1 && !m.config.Store.Listens() {
 		out.Active = m.config.Host
 	}
-	out.Fragile, out.Reason = fragile(members)
+	out.Fragile, out.Reason = fragile(members, false)
 	if out.Active == "" { // without a leader, the records cannot be read
 		for _, member := range members {
 			out.Members = append(out.Members,
@@ -34,6 +35,9 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 		}
 		return nil
 	})
+	if slices.ContainsFunc(out.Members, func(v api.Member) bool { return v.Witness }) {
+		out.Fragile, out.Reason = fragile(members, true)
+	}
 	return out, err
 }
 
@@ -57,7 +61,7 @@ func (m *Manager) Missing(ctx context.Context) (names []string, err error) {
 }
 
 // fragile reports whether the loss of one more voter would break quorum, and why.
-func fragile(members []store.Member) (bool, string) {
+func fragile(members []store.Member, hasWitness bool) (bool, string) {
 	voters, reachable, learners := 0, 0, 0
 	for _, member := range members {
 		switch {
@@ -79,6 +83,8 @@ func fragile(members []store.Member) (bool, string) {
 	case voters == 1 && learners > 1:
 		return true, fmt.Sprintf("one controller votes, and the promotion of %d learners is pending until they are "+
 			"reachable, have caught up, and have confirmed their networks", learners)
+	case voters == 1 && learners == 1 && hasWitness:
+		return true, "one controller votes, and the other is a learner until the witness has joined"
 	case voters == 1 && learners == 1:
 		return true, "one controller votes and the other is a learner: tolerating the loss of either takes three, " +
 			"or a witness beside these two, such as a worker with vote: true in roost host config"

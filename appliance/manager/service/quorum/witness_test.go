@@ -47,6 +47,9 @@ func TestWitness(t *testing.T) {
 	if !said.Witness || said.URL != "" || !strings.Contains(said.Reason, "update host-b first") {
 		t.Errorf("it waits as %+v", said)
 	}
+	if !status.Fragile || !strings.Contains(status.Reason, "until the witness has joined") {
+		t.Errorf("while the witness waits: %+v", status)
+	}
 	a.refuses = nil
 	settle(t, a, "host-a voter, host-b learner, host-w invited")
 	w.join(t, a)
