@@ -23,6 +23,9 @@ import (
 // it.
 type recipients = map[string]func(key []byte) ([]byte, error)
 
+// encryptionActor starts the encryption in the audit log.
+const encryptionActor = "manager/controllers"
+
 // EnableEncryption encrypts all records with a key that only the readers have, so that a witness can store a copy
 // without being able to read it. A site does this once, before its first witness joins. Releases without encryption
 // cannot read the store afterwards.
@@ -100,6 +103,9 @@ func (s *Store) share(ctx context.Context, readers recipients, create bool) erro
 		}
 		if own, err := s.vault.unlock(keys); err != nil || !bytes.Equal(own, key) {
 			return fmt.Errorf("this controller could not read them any more: %w", cmp.Or(err, errNoKey))
+		}
+		if l.Keys == nil {
+			tx.Audit(Actor{Name: encryptionActor}, "encrypt records", "site", "for a witness")
 		}
 		l.Keys = keys
 		return tx.putKeys(l)
@@ -330,7 +336,7 @@ func (s *Store) checkClean(ctx context.Context) error {
 	witnesses := s.witnesses(ctx)
 	for _, m := range s.etcd.Server.Cluster().Members() {
 		if !clean[cleanKey(m.ID.String())] && m.Name != "" && !witnesses[m.Name] {
-			return api.Busy.Errorf("waiting for the controllers to encrypt their copies of the site's records")
+			return api.Busy.Errorf("waiting for %s to encrypt its copy of the site's records", s.hostName(ctx, m.Name))
 		}
 	}
 	return nil

@@ -100,6 +100,7 @@ func (s *Store) EnableGuestEncryption(
 		if tx.writes[guestKey], err = json.Marshal(g); err != nil {
 			return err
 		}
+		tx.Audit(Actor{Name: encryptionActor}, "encrypt objects of Kubernetes", "site", "for a witness")
 		l.EncryptedAt, l.PurgedIndex = 0, 0 // the history, logs and free pages must be purged again
 		return tx.putKeys(l)
 	})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -78,6 +79,16 @@ func TestWitnessCannotReadGuest(t *testing.T) {
 	sealed()
 	<-wrote
 	w := join(t, a, configs[2])
+	var audited []string
+	err = a.View(ctx, func(tx *Tx) error {
+		for _, r := range Records().List(tx) {
+			audited = append(audited, r.Action)
+		}
+		return nil
+	})
+	if err != nil || !slices.Equal(audited, []string{"encrypt records", "encrypt objects of Kubernetes"}) {
+		t.Errorf("audited %q, %v", audited, err)
+	}
 
 	list, err := guest.Get(ctx, "/kubernetes/event")
 	if err != nil || string(list.Kvs[0].Value) != "hunter-1" || list.Kvs[0].Lease != int64(lease.ID) {

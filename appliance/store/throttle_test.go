@@ -46,7 +46,7 @@ func mustPurge(ctx context.Context, t *testing.T, leader *Store) {
 	t.Helper()
 	err := leader.EnableGuestEncryption(ctx, recipients{"a": turned, "b": turned}, "/kubernetes/",
 		func(*Tx) error { return nil })
-	if err != nil && !api.Busy.In(err) {
+	if err != nil && (!api.Busy.In(err) || !strings.Contains(err.Error(), "waiting for b to encrypt")) {
 		t.Fatal(err)
 	}
 	if l, err := leader.vault.read(ctx); err != nil || l == nil || l.PurgedIndex == 0 {
