@@ -52,8 +52,10 @@ type Config struct {
 
 // Manager reconciles the members of the store's cluster.
 type Manager struct {
-	config           Config
-	mu               sync.Mutex           // one change at a time; guards the fields below
+	config Config
+	mu     sync.Mutex // one change at a time
+
+	probing          sync.Mutex           // probes are recorded in order; guards the fields below
 	epoch            int64                // the epoch in which unreachableSince was measured
 	unreachableSince map[string]time.Time // by member ID
 }
@@ -245,11 +247,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		return nil
 	}
 	for ctx.Err() == nil {
-		members := m.config.Store.Members(ctx)
-		if err := m.measure(ctx, members); err != nil {
-			return err
-		}
-		seats, err := m.record(ctx, members)
+		members, seats, err := m.probe(ctx)
 		if err != nil {
 			return err
 		}
@@ -272,6 +270,18 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// probe probes the members and records their states.
+func (m *Manager) probe(ctx context.Context) ([]store.Member, []seat, error) {
+	m.probing.Lock()
+	defer m.probing.Unlock()
+	members := m.config.Store.Members(ctx)
+	if err := m.measure(ctx, members); err != nil {
+		return nil, nil, err
+	}
+	seats, err := m.record(ctx, members)
+	return members, seats, err
 }
 
 // measure tracks since when members are unreachable. The records have that time too, but from the clocks of other

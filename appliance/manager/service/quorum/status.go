@@ -11,7 +11,7 @@ import (
 
 // Status returns this controller's current view of the cluster's members. It needs no quorum.
 func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
-	members := m.config.Store.Members(ctx)
+	members := m.recordReturns(ctx, m.config.Store.Members(ctx))
 	out := &api.StoreStatus{Members: []api.Member{}}
 	for _, member := range members {
 		if member.IsLeader {
@@ -39,6 +39,29 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 		out.Fragile, out.Reason = fragile(members, true)
 	}
 	return out, err
+}
+
+// recordReturns updates the records if a member that they have as unreachable has responded, and returns the latest
+// probe. Requests that endanger the quorum are checked against the records, and tell the operator to wait for the
+// status, so it must not be ahead of them.
+func (m *Manager) recordReturns(ctx context.Context, members []store.Member) []store.Member {
+	if len(members) < 2 || !m.config.Store.IsLeader() || m.config.Store.Stale(ctx) {
+		return members
+	}
+	returned := false
+	err := m.config.Store.LocalView(ctx, func(tx *store.Tx) error {
+		returned = slices.ContainsFunc(store.Votes().Scan(tx), func(v *api.Member) bool {
+			return !v.UnreachableSince.IsZero() && observe(*v, members, tx.Now()).UnreachableSince.IsZero()
+		})
+		return nil
+	})
+	if err != nil || !returned {
+		return members
+	}
+	if latest, _, err := m.probe(ctx); err == nil { // Ensure reports errors; the status is needed most when writes fail
+		return latest
+	}
+	return members
 }
 
 // Missing returns the names of the voters that this controller cannot reach. It needs no quorum.
