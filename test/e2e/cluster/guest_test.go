@@ -168,6 +168,10 @@ func (g *guest) openStream(ctx context.Context, writes bool) (*stream, error) {
 			if st.err = err; err == nil {
 				last, st.last, st.sent, st.longest = next, next, began, max(st.longest, time.Since(began))
 			}
+			if time.Since(began) > time.Second {
+				fmt.Fprintf(g.Out, "      VM %s paused for %s at %s\n", g.name, e2e.Since(began),
+					began.Format(time.TimeOnly))
+			}
 			if st.mu.Unlock(); err != nil {
 				return
 			}
