@@ -55,7 +55,7 @@ type Manager struct {
 	config Config
 	mu     sync.Mutex // one change at a time
 
-	probing          sync.Mutex           // probes are recorded in order; guards the fields below
+	probing          chan struct{}        // a lock, so that probes are recorded in order; guards the fields below
 	epoch            int64                // the epoch in which unreachableSince was measured
 	unreachableSince map[string]time.Time // by member ID
 }
@@ -68,7 +68,7 @@ func New(config Config) *Manager {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Manager{config: config}
+	return &Manager{config: config, probing: make(chan struct{}, 1)}
 }
 
 // Join handles the join request of a controller or witness. source is the request's address, at which the other
@@ -247,7 +247,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		return nil
 	}
 	for ctx.Err() == nil {
+		m.probing <- struct{}{}
 		members, seats, err := m.probe(ctx)
+		<-m.probing
 		if err != nil {
 			return err
 		}
@@ -272,10 +274,8 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// probe probes the members and records their states.
+// probe probes the members and records their states. The caller holds m.probing.
 func (m *Manager) probe(ctx context.Context) ([]store.Member, []seat, error) {
-	m.probing.Lock()
-	defer m.probing.Unlock()
 	members := m.config.Store.Members(ctx)
 	if err := m.measure(ctx, members); err != nil {
 		return nil, nil, err

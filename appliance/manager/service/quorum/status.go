@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -41,27 +42,41 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 	return out, err
 }
 
+// recordTimeout limits the wait of a status for other probes, each of which takes a second while a member is down.
+const recordTimeout = 2 * time.Second
+
 // recordReturns updates the records if a member that they have as unreachable has responded, and returns the latest
 // probe. Requests that endanger the quorum are checked against the records, and tell the operator to wait for the
-// status, so it must not be ahead of them.
+// status, so it must not be ahead of them. If they cannot be updated, the status is still needed; Ensure reports why.
 func (m *Manager) recordReturns(ctx context.Context, members []store.Member) []store.Member {
-	if len(members) < 2 || !m.config.Store.IsLeader() || m.config.Store.Stale(ctx) {
+	if len(members) < 2 || !m.config.Store.IsLeader() || m.config.Store.Stale(ctx) || !m.hasReturned(ctx, members) {
 		return members
 	}
-	returned := false
+	select {
+	case m.probing <- struct{}{}:
+		defer func() { <-m.probing }()
+	case <-time.After(recordTimeout):
+		return members
+	case <-ctx.Done():
+		return members
+	}
+	if m.hasReturned(ctx, members) { // unless the probe that held the lock has recorded it
+		if latest, _, err := m.probe(ctx); err == nil {
+			return latest
+		}
+	}
+	return members
+}
+
+// hasReturned reports whether a member that the records have as unreachable is no longer so.
+func (m *Manager) hasReturned(ctx context.Context, members []store.Member) (returned bool) {
 	err := m.config.Store.LocalView(ctx, func(tx *store.Tx) error {
 		returned = slices.ContainsFunc(store.Votes().Scan(tx), func(v *api.Member) bool {
 			return !v.UnreachableSince.IsZero() && observe(*v, members, tx.Now()).UnreachableSince.IsZero()
 		})
 		return nil
 	})
-	if err != nil || !returned {
-		return members
-	}
-	if latest, _, err := m.probe(ctx); err == nil { // Ensure reports errors; the status is needed most when writes fail
-		return latest
-	}
-	return members
+	return err == nil && returned
 }
 
 // Missing returns the names of the voters that this controller cannot reach. It needs no quorum.
