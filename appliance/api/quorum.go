@@ -66,6 +66,6 @@ func (h *Host) CheckQuorum(verb string, hosts []*Host, votes []*Member) error {
 	}
 	return &Problem{
 		Kind: Conflict, Detail: "cannot " + verb + " host " + h.Name + ": " + risk,
-		Hint: "wait until roost site status shows the other voters again; --force overrides this",
+		Hint: "wait until roost host list and roost site status show the other voters again; --force overrides this",
 	}
 }

@@ -113,7 +113,7 @@ func (s *site) startWithout(witness string) func(context.Context) error {
 		if err := errors.Join(s.AwaitReport(ctx, witness, start), s.Controller.PowerOn(ctx)); err != nil {
 			return err
 		}
-		return s.AwaitVoters(ctx, 3)
+		return errors.Join(s.AwaitVoters(ctx, 3), s.AwaitReport(ctx, "controller-0", start))
 	}
 }
 
