@@ -12,7 +12,7 @@ import (
 
 // Status returns this controller's current view of the cluster's members. It needs no quorum.
 func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
-	members := m.recordReturns(ctx, m.config.Store.Members(ctx))
+	members := m.recordChanges(ctx, m.config.Store.Members(ctx))
 	out := &api.StoreStatus{Members: []api.Member{}}
 	for _, member := range members {
 		if member.IsLeader {
@@ -45,11 +45,12 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 // recordTimeout limits the wait of a status for other probes, each of which takes a second while a member is down.
 const recordTimeout = 2 * time.Second
 
-// recordReturns updates the records if a member that they have as unreachable has responded, and returns the latest
-// probe. Requests that endanger the quorum are checked against the records, and tell the operator to wait for the
-// status, so it must not be ahead of them. If they cannot be updated, the status is still needed; Ensure reports why.
-func (m *Manager) recordReturns(ctx context.Context, members []store.Member) []store.Member {
-	if len(members) < 2 || !m.config.Store.IsLeader() || m.config.Store.Stale(ctx) || !m.hasReturned(ctx, members) {
+// recordChanges updates the records if a member has failed or returned since, and returns the latest probe. Requests
+// that endanger the quorum are checked against the records, and operators go by the status, so it must not be ahead of
+// them. If they cannot be updated, the status is still needed; Ensure reports why.
+func (m *Manager) recordChanges(ctx context.Context, members []store.Member) []store.Member {
+	writable := m.config.Store.IsLeader() && !m.config.Store.Stale(ctx) && hasQuorum(members)
+	if len(members) < 2 || !writable || !m.outdated(ctx, members) {
 		return members
 	}
 	select {
@@ -60,7 +61,7 @@ func (m *Manager) recordReturns(ctx context.Context, members []store.Member) []s
 	case <-ctx.Done():
 		return members
 	}
-	if m.hasReturned(ctx, members) { // unless the probe that held the lock has recorded it
+	if m.outdated(ctx, members) { // unless the probe that held the lock has recorded it
 		if latest, _, err := m.probe(ctx); err == nil {
 			return latest
 		}
@@ -68,15 +69,15 @@ func (m *Manager) recordReturns(ctx context.Context, members []store.Member) []s
 	return members
 }
 
-// hasReturned reports whether a member that the records have as unreachable is no longer so.
-func (m *Manager) hasReturned(ctx context.Context, members []store.Member) (returned bool) {
+// outdated reports whether the records disagree with a probe on which members are reachable.
+func (m *Manager) outdated(ctx context.Context, members []store.Member) (differs bool) {
 	err := m.config.Store.LocalView(ctx, func(tx *store.Tx) error {
-		returned = slices.ContainsFunc(store.Votes().Scan(tx), func(v *api.Member) bool {
-			return !v.UnreachableSince.IsZero() && observe(*v, members, tx.Now()).UnreachableSince.IsZero()
+		differs = slices.ContainsFunc(store.Votes().Scan(tx), func(v *api.Member) bool {
+			return v.UnreachableSince.IsZero() != observe(*v, members, tx.Now()).UnreachableSince.IsZero()
 		})
 		return nil
 	})
-	return err == nil && returned
+	return err == nil && differs
 }
 
 // Missing returns the names of the voters that this controller cannot reach. It needs no quorum.

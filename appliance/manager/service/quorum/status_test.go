@@ -1,7 +1,7 @@
 package quorum
 
 import (
-	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -19,8 +19,8 @@ func TestFragileWithOneVoter(t *testing.T) {
 	}
 }
 
-// TestStatusAgreesWithQuorumCheck follows the hint of a refused request: it waits until the status shows a voter again,
-// which is before the next reconcile, and repeats the request.
+// TestStatusAgreesWithQuorumCheck makes a request as soon as the status shows the loss or the return of a voter, which
+// is before the next reconcile.
 func TestStatusAgreesWithQuorumCheck(t *testing.T) {
 	t.Parallel()
 	all := newSite(t, "a", "b", "c")
@@ -30,21 +30,24 @@ func TestStatusAgreesWithQuorumCheck(t *testing.T) {
 			return store.Hosts().Get(tx, "b").CheckQuorum("restart", store.Hosts().Scan(tx), store.Votes().Scan(tx))
 		})
 	}
+	awaitStatus := func(fragile bool) {
+		await(t, func() error {
+			status, err := a.votes.Status(t.Context())
+			if err == nil && status.Fragile != fragile {
+				return fmt.Errorf("got %+v, want fragile %t", status, fragile)
+			}
+			return err
+		})
+	}
 	c.store.Close()
-	settle(t, a, "host-a voter, host-b voter, host-c voter")
+	awaitStatus(true)
 	if err := restartB(); !api.Conflict.In(err) {
 		t.Fatalf("while host-c is down: got %v, want a conflict", err)
 	}
 	if err := c.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	await(t, func() error {
-		status, err := a.votes.Status(t.Context())
-		if err == nil && status.Fragile {
-			return errors.New(status.Reason)
-		}
-		return err
-	})
+	awaitStatus(false)
 	if err := restartB(); err != nil {
 		t.Errorf("after the status has shown all voters: %v", err)
 	}

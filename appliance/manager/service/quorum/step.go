@@ -259,12 +259,15 @@ func (s state) voters() (n int) {
 
 // safeWithout reports whether the remaining voters would have quorum.
 func (s state) safeWithout(gone store.Member) bool {
-	if gone.Learner {
-		return true
-	}
+	isGone := func(m store.Member) bool { return m.ID == gone.ID }
+	return gone.Learner || hasQuorum(slices.DeleteFunc(slices.Clone(s.members), isGone))
+}
+
+// hasQuorum reports whether most voters are reachable.
+func hasQuorum(members []store.Member) bool {
 	voters, reachable := 0, 0
-	for _, m := range s.members {
-		if m.Learner || m.ID == gone.ID {
+	for _, m := range members {
+		if m.Learner {
 			continue
 		}
 		voters++
