@@ -66,6 +66,7 @@ func (h *Host) CheckQuorum(verb string, hosts []*Host, votes []*Member) error {
 	}
 	return &Problem{
 		Kind: Conflict, Detail: "cannot " + verb + " host " + h.Name + ": " + risk,
-		Hint: "wait until roost host list and roost site status show the other voters again; --force overrides this",
+		Hint: "bring the other voters back, until roost host list shows them as available, and roost site status " +
+			"no longer as unreachable; --force overrides this",
 	}
 }
