@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/manager/fault"
@@ -66,14 +68,15 @@ func (s staleSessions) Session(ctx context.Context, secret string) (*api.Session
 func nameMembers(tx *store.Tx, members []api.Member) {
 	for i := range members {
 		m := &members[i]
+		var since time.Time
+		if h := store.Hosts().Get(tx, m.Host); h != nil {
+			m.Name, since = h.Name, h.LastSeen // the loss that broke the quorum could not be recorded
+		}
 		if v := store.Votes().Get(tx, m.Host); v != nil {
-			m.Name, m.URL, m.Witness = v.Name, v.URL, v.Witness
-			if !m.UnreachableSince.IsZero() && !v.UnreachableSince.IsZero() &&
-				v.UnreachableSince.Before(m.UnreachableSince) {
-				m.UnreachableSince = v.UnreachableSince
-			}
-		} else if h := store.Hosts().Get(tx, m.Host); h != nil {
-			m.Name = h.Name
+			m.Name, m.URL, m.Witness, since = v.Name, v.URL, v.Witness, cmp.Or(v.UnreachableSince, since)
+		}
+		if !since.IsZero() && since.Before(m.UnreachableSince) {
+			m.UnreachableSince = since
 		}
 	}
 }

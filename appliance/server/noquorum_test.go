@@ -35,3 +35,22 @@ func TestSecondOutage(t *testing.T) {
 		t.Error("the alarm's page shows the first outage")
 	}
 }
+
+// TestUnreachableSinceWithoutQuorum checks the times of a recorded loss, of one that broke the quorum, and of no loss.
+func TestUnreachableSinceWithoutQuorum(t *testing.T) {
+	now := time.Now().UTC().Truncate(time.Second)
+	recorded, heartbeat := now.Add(-time.Hour), now.Add(-time.Minute)
+	members := []api.Member{{Host: "a", UnreachableSince: now}, {Host: "b", UnreachableSince: now}, {Host: "c"}}
+	newOffice(t).update(func(tx *store.Tx) {
+		for host, since := range map[string]time.Time{"a": recorded, "b": {}, "c": {}} {
+			store.Hosts().Put(tx, &api.Host{ID: host, Name: host, HostStatus: api.HostStatus{LastSeen: heartbeat}})
+			store.Votes().PutAs(tx, host, &api.Member{Host: host, Name: host, UnreachableSince: since})
+		}
+		nameMembers(tx, members)
+	})
+	for i, want := range []time.Time{recorded, heartbeat, {}} {
+		if got := members[i].UnreachableSince; !got.Equal(want) {
+			t.Errorf("%s is unreachable since %v, want %v", members[i].Name, got, want)
+		}
+	}
+}
