@@ -82,12 +82,13 @@ func (s *Site) Open(ctx context.Context, n string) (*depot.Release, error) {
 
 // The commits of the releases of Roost, whose sites every later one must be able to take over.
 const (
-	Release01 = "83cf8bc" // 0.1
-	Release02 = "34dc1e5" // 0.2, the last one that runs Kubernetes and Ceph on the first controller only
-	Release03 = "b54c818" // 0.3
+	Release01 = "83cf8bc"  // 0.1
+	Release02 = "34dc1e5"  // 0.2, the last one that runs Kubernetes and Ceph on the first controller only
+	Release03 = "b54c818"  // 0.3
+	Release04 = "2dd47d63" // 0.4
 
 	// PreviousRelease is the newest release. Its hosts must work in one site with hosts of these sources.
-	PreviousRelease = Release03
+	PreviousRelease = Release04
 )
 
 // WithReleased runs steps with the command and the sources of a released commit, the same one throughout a scenario.
