@@ -79,6 +79,8 @@ func sourceOf(item string) snapshot.SourceInfo {
 // List returns the backups of an item, or of all items if it is empty. They are sorted by item, the newest first.
 func (r *Repository) List(ctx context.Context, item string) (out []*Backup, err error) {
 	defer wrap(&err, "list backups")
+	ctx, end := abortable(ctx)
+	defer end(&err)
 	var source *snapshot.SourceInfo
 	if item != "" {
 		source = new(sourceOf(item))

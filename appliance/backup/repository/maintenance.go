@@ -28,15 +28,18 @@ func (r *Repository) maintain(ctx context.Context) error {
 			}
 			return maintenance.RunExclusive(ctx, w, maintenance.ModeFull, false,
 				func(ctx context.Context, p maintenance.RunParameters) error {
-					if collect { // the further steps rely only on the collections that have succeeded
+					if collect {
 						collection = snapshotgc.Run(ctx, w, true, safety, p.MaintenanceStartTime)
+					}
+					if collection != nil { // the deletion of packs relies on a complete index
+						return collection
 					}
 					return maintenance.Run(ctx, p, safety)
 				})
 		})
 	}
 	err := run(true, r.safety)
-	if err != nil {
+	if err != nil && collection == nil {
 		withoutRewrites := r.safety
 		withoutRewrites.RewriteMinAge = math.MaxInt64
 		err = run(false, withoutRewrites)

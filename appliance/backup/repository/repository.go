@@ -30,14 +30,19 @@ type Config struct {
 	Target   *spec.BackupTarget
 	Password string // random, with at least 128 bits
 	ReadOnly bool   // nothing is written to the target, and Site and Root are not needed
-	// Create allows a new repository in an empty target. Set it only for the first use of a target, so that a lost
-	// repository is noticed.
+	// Create allows a new repository in a target without one. Set it only for the first use of a target, so that a
+	// lost repository is noticed.
 	Create bool
 
 	Site string           // name of the site, for the errors of other sites
 	Root *ecdsa.PublicKey // root key of the site
 
 	Limit int64 // bytes per second to and from the target, averaged over packs of 12 MiB; 0: no limit
+
+	// Progress is called whenever the target has answered a request, and whenever data of an item has been read. It
+	// must be fast, and safe for concurrent use. It may be nil. A request takes up to 30 minutes on a slow link, and is
+	// repeated for five while the target is unreachable.
+	Progress func()
 }
 
 // Repository is an open repository. It is not safe for concurrent use. Several processes may read it and add backups,
@@ -45,6 +50,7 @@ type Config struct {
 type Repository struct {
 	kopia   repo.DirectRepository
 	target  *target
+	view    *view
 	scratch string // directory of kopia's configuration
 	clock   clock
 
@@ -71,7 +77,9 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 	if err != nil {
 		return nil, withAdvice(err)
 	}
-	r := &Repository{target: &target{Storage: storage}, chunkSize: ChunkSize, safety: maintenance.SafetyFull}
+	r := &Repository{chunkSize: ChunkSize, safety: maintenance.SafetyFull}
+	r.target = &target{Storage: storage, progress: c.Progress}
+	r.view = &view{target: r.target}
 	r.maxEntries, r.clock.wall, r.clock.opened = maxEntries, time.Now, time.Now()
 	if c.Limit > 0 {
 		r.target.limiter = rate.NewLimiter(rate.Limit(c.Limit), burst)
@@ -116,7 +124,7 @@ func (r *Repository) open(ctx context.Context, c *Config) error {
 	return writeOwner(ctx, r.target, c)
 }
 
-// ensureFormat creates a repository if there is none, and the target is empty.
+// ensureFormat creates a repository if the target has no part of one.
 func (r *Repository) ensureFormat(ctx context.Context, c *Config) error {
 	if text, err := readBlob(ctx, r.target, format.KopiaRepositoryBlobID); text != nil || err != nil {
 		return err
@@ -128,7 +136,8 @@ func (r *Repository) ensureFormat(ctx context.Context, c *Config) error {
 		if m.BlobID == format.KopiaBlobCfgBlobID { // left by an interrupted creation
 			return nil
 		}
-		return fmt.Errorf("it has no repository, but contains %.80q; use an empty directory or prefix", m.BlobID)
+		return fmt.Errorf("it contains a part of a repository, such as %.80q; if it is a copy, complete that, and "+
+			"otherwise use an empty directory or prefix", m.BlobID)
 	})
 	if err == nil {
 		err = r.target.DeleteBlob(ctx, format.KopiaBlobCfgBlobID)
@@ -161,7 +170,9 @@ var registerStorage = sync.OnceFunc(func() {
 })
 
 // openKopia configures no cache, which would hide damage and copy each restored chunk to the local disk.
-func (r *Repository) openKopia(ctx context.Context, c *Config) error {
+func (r *Repository) openKopia(ctx context.Context, c *Config) (err error) {
+	ctx, end := abortable(ctx)
+	defer end(&err)
 	registerStorage()
 	text, _ := json.Marshal(repo.LocalConfig{ // these types always encode
 		Storage:       &blob.ConnectionInfo{Type: storageType, Config: storageKey{}},
@@ -171,7 +182,7 @@ func (r *Repository) openKopia(ctx context.Context, c *Config) error {
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		return err
 	}
-	opened, err := repo.Open(context.WithValue(ctx, storageKey{}, r.target), path, c.Password, &repo.Options{
+	opened, err := repo.Open(context.WithValue(ctx, storageKey{}, r.view), path, c.Password, &repo.Options{
 		DisableRepositoryLog: true, DoNotWaitForUpgrade: true, TimeNowFunc: r.clock.now,
 		OnFatalError: func(error) {}, // the failed call returns it; the default is to exit
 	})
@@ -187,11 +198,15 @@ func (r *Repository) Close(ctx context.Context) error {
 	if r.kopia == nil {
 		return cmp.Or(r.target.Close(ctx), os.RemoveAll(r.scratch))
 	}
-	return cmp.Or(r.kopia.Close(ctx), os.RemoveAll(r.scratch))
+	return cmp.Or(r.kopia.Close(ctx), r.target.Close(ctx), os.RemoveAll(r.scratch))
 }
 
 // write runs a session. After a failure it still indexes what it has sent, so that the next attempt sends less.
-func (r *Repository) write(ctx context.Context, f func(context.Context, repo.DirectRepositoryWriter) error) error {
+func (r *Repository) write(
+	ctx context.Context, f func(context.Context, repo.DirectRepositoryWriter) error,
+) (err error) {
+	ctx, end := abortable(ctx)
+	defer end(&err)
 	if r.kopia.ClientOptions().ReadOnly {
 		return errors.New("the repository is open for reading only")
 	}

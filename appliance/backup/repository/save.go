@@ -276,6 +276,7 @@ func (s *saver) saveChunk(ctx context.Context, d *Disk, index int64, to *snapsho
 		return fmt.Errorf("cannot read at byte %d: %w", offset, err)
 	}
 	s.read.Add(int64(len(chunk)))
+	s.target.reportProgress()
 	if isZero(chunk) {
 		return nil
 	}
@@ -290,7 +291,8 @@ func (s *saver) saveFile(ctx context.Context, name string, data *io.SectionReade
 	id, err := s.damage.repairing(ctx, s.writer, func() (object.ID, error) {
 		w := s.writer.NewObjectWriter(ctx, object.WriterOptions{Compressor: compressor})
 		defer w.Close()
-		if _, err := io.CopyN(w, io.NewSectionReader(data, 0, data.Size()), data.Size()); err != nil {
+		source := progressReader{io.NewSectionReader(data, 0, data.Size()), s.target}
+		if _, err := io.CopyN(w, source, data.Size()); err != nil {
 			return object.EmptyID, err
 		}
 		return w.Result()
@@ -309,4 +311,15 @@ func (s *saver) saveDirectory(ctx context.Context, name string, m *snapshot.DirM
 		Name: name, Type: snapshot.EntryTypeDirectory, Permissions: 0o700, FileSize: m.Summary.TotalFileSize,
 		ModTime: m.Summary.MaxModTime, ObjectID: id, DirSummary: m.Summary,
 	}, err
+}
+
+// progressReader reports each read as progress. Data that the repository has already causes no request.
+type progressReader struct {
+	io.Reader
+	target *target
+}
+
+func (r progressReader) Read(p []byte) (int, error) {
+	defer r.target.reportProgress()
+	return r.Reader.Read(p)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"math"
@@ -84,6 +83,11 @@ func (s *smbStorage) do(ctx context.Context, request func(*smb2.Share) error) er
 	return request(s.share.Load().WithContext(ctx))
 }
 
+// reconnectError is a failed login after a lost connection. It hides its cause: a missing share is no missing blob.
+type reconnectError struct{ cause error }
+
+func (e reconnectError) Error() string { return "cannot connect again: " + e.cause.Error() }
+
 // reconnect replaces a connection, unless another request has done that.
 func (s *smbStorage) reconnect(ctx context.Context, lost *smb.Share) error {
 	s.connecting.Lock()
@@ -93,7 +97,12 @@ func (s *smbStorage) reconnect(ctx context.Context, lost *smb.Share) error {
 	}
 	share, err := smb.Mount(ctx, s.to)
 	if err != nil {
-		return fmt.Errorf("cannot connect again: %v", err) // a missing share is no missing blob
+		const logonFailure = 0xC000006D // NTSTATUS; further attempts could lock the account
+		if response, ok := errors.AsType[*smb2.ResponseError](err); ok && response.Code == logonFailure {
+			abort(ctx, err)
+			return err
+		}
+		return reconnectError{err}
 	}
 	s.share.Swap(share).Close()
 	return nil
@@ -134,18 +143,12 @@ func (s *smbStorage) GetMetadataFromPath(ctx context.Context, _, name string) (o
 }
 
 func (s *smbStorage) PutBlobInPath(ctx context.Context, dir, name string, data blob.Bytes, o blob.PutOptions) error {
-	if o.HasRetentionOptions() || o.DoNotRecreate || !o.SetModTime.IsZero() {
+	if o.HasRetentionOptions() || o.DoNotRecreate || o.GetModTime != nil || !o.SetModTime.IsZero() {
 		return blob.ErrUnsupportedPutBlobOption
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	err := s.do(ctx, func(share *smb2.Share) error { return putFile(share, dir, name, data) })
-	if err == nil && o.GetModTime != nil {
-		var info blob.Metadata
-		info, err = s.GetMetadataFromPath(ctx, dir, name)
-		*o.GetModTime = info.Timestamp
-	}
-	return err
+	return s.do(ctx, func(share *smb2.Share) error { return putFile(share, dir, name, data) })
 }
 
 // putFile gives a file its name once it is on the server's disk.
@@ -185,5 +188,5 @@ func (s *smbStorage) ReadDir(ctx context.Context, dir string) (entries []os.File
 		entries, err = share.ReadDir(dir)
 		return err
 	})
-	return entries, err
+	return withoutForeignDirectories(entries), err
 }

@@ -72,6 +72,7 @@ type streamedDisk struct {
 }
 
 func (d *streamedDisk) write(ctx context.Context, p []byte, offset int64) error {
+	d.target.reportProgress()
 	for d.read.Add(int64(len(p))); len(p) > 0; {
 		if err := d.seek(ctx, offset/d.chunkSize); err != nil {
 			return err

@@ -23,9 +23,6 @@ import (
 	"roost/appliance/spec"
 )
 
-// requestTimeout limits one request to a target. A pack of 14 MiB then needs 8 kB/s.
-const requestTimeout = 30 * time.Minute
-
 // ErrMissing reports that a target has no repository.
 var ErrMissing = errors.New("it has no repository; check its location, and that it is mounted")
 
@@ -48,7 +45,11 @@ func connect(ctx context.Context, to *spec.BackupTarget, create bool) (blob.Stor
 	if _, err := os.Stat(filepath.Join(to.Directory, sharded.ParametersFile)); !create && err != nil {
 		return nil, missing(err, ErrMissing) // kopia would create the file
 	}
-	return filesystem.New(ctx, &filesystem.Options{Path: to.Directory}, create)
+	storage, err := filesystem.New(ctx, &filesystem.Options{Path: to.Directory}, create)
+	if err != nil {
+		return nil, err
+	}
+	return directoryStorage{storage, to.Directory}, nil
 }
 
 // missing replaces the error for a file that does not exist.
@@ -77,24 +78,27 @@ func connectS3(ctx context.Context, to *spec.S3Bucket) (blob.Storage, error) {
 	return s3.New(ctx, options, false)
 }
 
-// target adds a rate limit and timeouts to a storage.
+// target adds a rate limit, timeouts and retries to a storage, and hides its foreign objects.
 type target struct {
 	blob.Storage
-	limiter *rate.Limiter      // nil: none
-	copies  map[blob.ID][]byte // authenticated blobs, which are not read from the storage
+	limiter  *rate.Limiter      // nil: none
+	copies   map[blob.ID][]byte // authenticated blobs, which are not read from the storage
+	progress func()             // may be nil
 }
 
 // burst is the number of bytes that a rate limit lets pass without delay.
 const burst = 1 << 20
 
-// outage is a failed read that is no evidence of damage.
-type outage struct{ error }
-
-func (o outage) Unwrap() error { return o.error }
+func (t *target) reportProgress() {
+	if t.progress != nil {
+		t.progress()
+	}
+}
 
 func (t *target) wait(ctx context.Context, size int) (err error) {
 	for ; t.limiter != nil && size > 0 && err == nil; size -= burst {
 		err = t.limiter.WaitN(ctx, min(size, burst))
+		t.reportProgress()
 	}
 	return cmp.Or(ctx.Err(), err)
 }
@@ -105,54 +109,77 @@ func (t *target) GetBlob(ctx context.Context, id blob.ID, offset, length int64, 
 		_, err := out.Write(data)
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	err := t.Storage.GetBlob(limited, id, offset, length, out)
+	err := t.do(ctx, func(ctx context.Context) error { return t.Storage.GetBlob(ctx, id, offset, length, out) })
 	if err == nil {
 		err = t.wait(ctx, out.Length())
 	}
 	if err == nil || errors.Is(err, blob.ErrBlobNotFound) {
 		return err
 	}
-	if info, statErr := t.GetMetadata(limited, id); statErr == nil && info.Length < offset+length {
+	if info, statErr := t.GetMetadata(ctx, id); statErr == nil && info.Length < offset+length {
 		return fmt.Errorf("blob %s is truncated: %w", id, blob.ErrInvalidRange)
 	}
 	return outage{err}
 }
 
+// PutBlob asks for the time itself. Kopia's S3 storage would replace the error of the upload with "not found".
 func (t *target) PutBlob(ctx context.Context, id blob.ID, data blob.Bytes, options blob.PutOptions) error {
 	if err := t.wait(ctx, data.Length()); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return t.Storage.PutBlob(ctx, id, data, options)
+	written := options.GetModTime
+	options.GetModTime = nil
+	err := t.do(ctx, func(ctx context.Context) error { return t.Storage.PutBlob(ctx, id, data, options) })
+	if err != nil || written == nil {
+		return err
+	}
+	info, err := t.GetMetadata(ctx, id)
+	*written = info.Timestamp
+	return err
 }
 
-func (t *target) GetMetadata(ctx context.Context, id blob.ID) (blob.Metadata, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return t.Storage.GetMetadata(ctx, id)
+func (t *target) GetMetadata(ctx context.Context, id blob.ID) (info blob.Metadata, err error) {
+	err = t.do(ctx, func(ctx context.Context) (err error) {
+		info, err = t.Storage.GetMetadata(ctx, id)
+		return err
+	})
+	return info, err
 }
 
 func (t *target) DeleteBlob(ctx context.Context, id blob.ID) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return t.Storage.DeleteBlob(ctx, id)
+	return t.do(ctx, func(ctx context.Context) error { return t.Storage.DeleteBlob(ctx, id) })
 }
 
-// ListBlobs limits the wait for each blob. An interrupted list never counts as complete.
-func (t *target) ListBlobs(ctx context.Context, prefix blob.ID, visit func(blob.Metadata) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	timer := time.AfterFunc(requestTimeout, func() { cancel(context.DeadlineExceeded) })
-	defer timer.Stop()
-	err := t.Storage.ListBlobs(ctx, prefix, func(m blob.Metadata) error {
-		timer.Stop()
-		defer timer.Reset(requestTimeout)
-		return visit(m)
+// list returns the repository's blobs that have a prefix. An interrupted list never counts as complete.
+func (t *target) list(ctx context.Context, prefix blob.ID) (out []blob.Metadata, err error) {
+	err = t.do(ctx, func(ctx context.Context) error {
+		out = nil
+		return t.Storage.ListBlobs(ctx, prefix, func(m blob.Metadata) error {
+			if ownName.MatchString(string(m.BlobID)) {
+				out = append(out, m)
+			}
+			t.reportProgress()
+			return nil
+		})
 	})
-	return cmp.Or(context.Cause(ctx), err)
+	return out, err
+}
+
+func (t *target) ListBlobs(ctx context.Context, prefix blob.ID, visit func(blob.Metadata) error) error {
+	blobs, err := t.list(ctx, prefix)
+	if err != nil {
+		return err
+	}
+	return visitAll(blobs, visit)
+}
+
+func visitAll(blobs []blob.Metadata, visit func(blob.Metadata) error) error {
+	for _, m := range blobs {
+		if err := visit(m); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // buffer is a small blob in memory.

@@ -79,6 +79,7 @@ func (s *saver) saveTree(ctx context.Context, tree *Tree, root *snapshotfs.DirMa
 		if err != nil {
 			return err
 		}
+		s.target.reportProgress()
 		if err := t.add(ctx, e, b.Tree); err != nil && !errors.Is(err, ErrSkip) {
 			return fmt.Errorf("%.200q: %w", e.Path, err)
 		}
@@ -166,7 +167,7 @@ func (t *treeSaver) saveContent(ctx context.Context, open func() (io.Reader, err
 		}
 		w := t.writer.NewObjectWriter(ctx, object.WriterOptions{Compressor: compressor})
 		defer w.Close()
-		if _, err := io.CopyBuffer(w, content, *buffer); err != nil {
+		if _, err := io.CopyBuffer(w, progressReader{content, t.target}, *buffer); err != nil {
 			return object.EmptyID, err
 		}
 		return w.Result()

@@ -1,0 +1,86 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"roost/images/sleep"
+)
+
+const (
+	// requestTimeout limits one request to a target. A pack of 14 MiB then needs 8 kB/s.
+	requestTimeout = 30 * time.Minute
+	// retryPeriod is the time for which a request is repeated while the target is unreachable. A NAS restarts in it.
+	retryPeriod = 5 * time.Minute
+	maxPause    = 15 * time.Second
+)
+
+// outage is a failed read that is no evidence of damage.
+type outage struct{ error }
+
+func (o outage) Unwrap() error { return o.error }
+
+// isUnreachable reports whether a request has failed because of the network, or a server that is out of service.
+func isUnreachable(err error) bool {
+	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		return response.StatusCode >= http.StatusInternalServerError &&
+			response.StatusCode <= http.StatusGatewayTimeout && response.StatusCode != http.StatusNotImplemented
+	}
+	return isDisconnected(err) || errors.As(err, &reconnectError{}) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.As(err, new(*net.OpError)) || errors.As(err, new(*url.Error))
+}
+
+// do runs a request, and repeats it with pauses while the target is unreachable. If that lasts, it aborts the
+// operation, whose further requests would each wait as long.
+func (t *target) do(ctx context.Context, request func(context.Context) error) error {
+	var deadline time.Time
+	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+		limited, cancel := context.WithTimeout(ctx, requestTimeout)
+		err := request(limited)
+		expired := limited.Err() // an interrupted list may have no error
+		cancel()
+		if expired == nil && !isUnreachable(err) {
+			t.reportProgress()
+			return err
+		}
+		if deadline.IsZero() {
+			deadline = time.Now().Add(retryPeriod)
+		}
+		if expired != nil || time.Now().After(deadline) {
+			err = fmt.Errorf("the target does not respond: %w; check it and the network", cmp.Or(expired, err))
+			abort(ctx, err)
+			return cmp.Or(context.Cause(ctx), err)
+		}
+		sleep.For(ctx, pause)
+	}
+	return context.Cause(ctx)
+}
+
+// abortKey is the key of the function that cancels the context of an operation.
+type abortKey struct{}
+
+// abortable returns a context for calls of kopia, and a function that ends it. That replaces the error of the calls
+// with the cause of an [abort].
+func abortable(parent context.Context) (_ context.Context, end func(*error)) {
+	ctx, cancel := context.WithCancelCause(parent)
+	return context.WithValue(ctx, abortKey{}, cancel), func(err *error) {
+		*err = cmp.Or(context.Cause(ctx), *err)
+		cancel(nil)
+	}
+}
+
+// abort ends the operation to which a request belongs, unless the request has failed because it was canceled.
+func abort(ctx context.Context, cause error) {
+	if cancel, ok := ctx.Value(abortKey{}).(context.CancelCauseFunc); ok && cause != nil && ctx.Err() == nil {
+		cancel(outage{cause})
+	}
+}
