@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -21,10 +22,10 @@ func (h *Host) Workloads(ctx context.Context, c *spec.Config) ([]api.Workload, e
 	if err := h.asNode(c, func(r *apiClient) error { return r.ready(ctx) }); err != nil {
 		return nil, fmt.Errorf("the API server is not ready: %w", err)
 	}
-	return workloadsOf(pods), nil
+	return workloadsOf(pods, time.Now()), nil
 }
 
-func workloadsOf(pods map[string]pod) (list []api.Workload) {
+func workloadsOf(pods map[string]pod, now time.Time) (list []api.Workload) {
 	for _, key := range slices.Sorted(maps.Keys(pods)) {
 		p := pods[key]
 		if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" {
@@ -35,9 +36,12 @@ func workloadsOf(pods map[string]pod) (list []api.Workload) {
 			Kind: api.WorkloadPod, Name: p.Metadata.Name, Entity: prefix + p.Metadata.Name,
 			Project: p.Metadata.Namespace, Host: p.Spec.NodeName, State: p.state(),
 		}
-		if _, owner := p.workload(); owner != w.Name {
+		kind, owner := p.workload()
+		if owner != w.Name {
 			w.Owner = api.Sanitize(prefix+owner, maxOwner)
 		}
+		w.Temporary = kind == "Job" || kind == "CronJob"
+		w.Unready = api.Sanitize(p.unready(now), maxUnready)
 		list = append(list, w)
 	}
 	return list
@@ -45,6 +49,24 @@ func workloadsOf(pods map[string]pod) (list []api.Workload) {
 
 // maxOwner is the length at which the store truncates an alarm's entity. Kubernetes does not limit an owner's name.
 const maxOwner = 250
+
+// maxUnready limits a reason, so that the list of all pods fits into one request.
+const maxUnready = 160
+
+// unready returns why a pod is not ready, or "".
+func (p *pod) unready(now time.Time) string {
+	if cause, _ := p.failure(now); cause != "" {
+		return cause
+	}
+	isReady := func(c podCondition) bool { return c.Type == "Ready" && c.Status == "True" }
+	switch state := p.state(); {
+	case state != "Running":
+		return "it is in the state " + state
+	case !slices.ContainsFunc(p.Status.Conditions, isReady):
+		return "it runs, but is not ready"
+	}
+	return ""
+}
 
 // state returns a short form of the STATUS column of kubectl get pods.
 func (p *pod) state() string {

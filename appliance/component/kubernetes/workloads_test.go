@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestWorkloadsOfPods(t *testing.T) {
@@ -20,7 +21,7 @@ func TestWorkloadsOfPods(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, w := range workloadsOf(pods) {
+	for _, w := range workloadsOf(pods, time.Now()) {
 		got = append(got, fmt.Sprintf("%s,%s,%s,%s", w.Entity, w.Owner, w.Host, w.State))
 	}
 	if !slices.Equal(got, []string{
@@ -28,6 +29,24 @@ func TestWorkloadsOfPods(t *testing.T) {
 		"kubernetes/pod/shop/old,,b,Terminating",
 	}) {
 		t.Errorf("the workloads are %q", got)
+	}
+}
+
+func TestUnreadyPods(t *testing.T) {
+	for status, want := range map[string]string{
+		`{"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}`: "",
+		`{"phase": "Running"}`: "it runs, but is not ready",
+		`{"phase": "Pending"}`: "it is in the state Pending",
+		`{"phase": "Running", "containerStatuses": [{"image": "shop:1",
+			"state": {"waiting": {"reason": "ImagePullBackOff"}}}]}`: "image shop:1 cannot be pulled",
+	} {
+		var p pod
+		if err := json.Unmarshal([]byte(status), &p.Status); err != nil {
+			t.Fatal(err)
+		}
+		if got := p.unready(time.Now()); got != want {
+			t.Errorf("%s: got %q, want %q", status, got, want)
+		}
 	}
 }
 
