@@ -6,15 +6,7 @@
 package worker
 
 import (
-	"cmp"
-	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
-	"os"
-	"os/exec"
-	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component/ceph/rbd"
@@ -118,6 +110,10 @@ type Sweep struct {
 // Response is the result of a request.
 type Response struct {
 	Error   string
+	Crashed bool // a client of Ceph has exited, and only a new process starts it again
+	// Progress marks a response without a result: the request is still making progress, and further responses follow.
+	Progress bool
+
 	Backups api.DataBackups // of List
 	Data    []byte          // of File
 	Image   *rbd.Image      // of Describe; nil: it does not exist
@@ -130,65 +126,4 @@ type Response struct {
 	Buckets []string // of [Names]
 	Lost    bool     // of [Check]
 	Aside   string   // directory of CephFS with the files that [Replace] has replaced
-}
-
-// ErrMissing reports that the release does not contain backupd.
-var ErrMissing = errors.New("the controller's release has no backupd; its recipe needs the part backup.yaml")
-
-// ErrStopped reports that backupd has exited.
-var ErrStopped = errors.New("backupd has stopped; the journal of roost-control.service has the reason")
-
-// Process is a running backupd. It is not safe for concurrent use.
-type Process struct {
-	command *exec.Cmd
-	in      io.WriteCloser
-	out     *json.Decoder
-}
-
-// Start starts a program with a low priority. The end of ctx ends it.
-func Start(ctx context.Context, program string, config Config) (*Process, error) {
-	path, err := exec.LookPath(program)
-	if err != nil {
-		return nil, ErrMissing
-	}
-	command := exec.CommandContext(ctx, "nice", path)
-	in, inErr := command.StdinPipe()
-	out, outErr := command.StdoutPipe()
-	if err := cmp.Or(inErr, outErr); err != nil {
-		return nil, err
-	}
-	command.Env, command.Stderr = append(os.Environ(), config.Env...), os.Stderr
-	command.Cancel, command.WaitDelay = in.Close, 10*time.Second
-	if err := command.Start(); err != nil {
-		return nil, fmt.Errorf("cannot start backupd: %w", err)
-	}
-	_ = json.NewEncoder(in).Encode(config) // the first call fails if this does
-	return &Process{command: command, in: in, out: json.NewDecoder(out)}, nil
-}
-
-// Call sends a request, and waits for its response. That is never nil.
-func (p *Process) Call(request Request) (*Response, error) {
-	out := &Response{}
-	if json.NewEncoder(p.in).Encode(request) != nil || p.out.Decode(out) != nil {
-		return out, ErrStopped
-	}
-	var err error
-	for out.Offset != nil {
-		if err == nil { // otherwise the remaining chunks are skipped
-			_, err = request.To.WriteAt(out.Data, *out.Offset)
-		}
-		if out = (&Response{}); p.out.Decode(out) != nil {
-			return out, ErrStopped
-		}
-	}
-	if out.Error != "" {
-		return out, errors.New(out.Error)
-	}
-	return out, err
-}
-
-// Close ends the process.
-func (p *Process) Close() {
-	p.in.Close()
-	_ = p.command.Wait() // each call has had its result
 }

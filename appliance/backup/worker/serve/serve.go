@@ -22,6 +22,7 @@ import (
 	"roost/appliance/backup/repository"
 	"roost/appliance/backup/worker"
 	"roost/appliance/component/ceph/rbd"
+	"roost/appliance/component/ceph/script"
 )
 
 // Labels of a backup. frozen: part of the format
@@ -34,7 +35,7 @@ const (
 
 type server struct {
 	config     worker.Config
-	out        *json.Encoder
+	out        *responder
 	repository *repository.Repository // nil until it is needed
 	backups    []*repository.Backup   // of the last listing
 	ceph       *rbd.Cluster           // nil until it is needed
@@ -44,7 +45,7 @@ type server struct {
 
 // Serve serves requests until in ends, which also cancels the one in progress.
 func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
-	s, decoder := &server{out: json.NewEncoder(out)}, json.NewDecoder(in)
+	s, decoder := &server{out: &responder{to: json.NewEncoder(out)}}, json.NewDecoder(in)
 	if err := decoder.Decode(&s.config); err != nil {
 		return errors.New("cannot read the configuration") // the cause could quote a secret
 	}
@@ -62,8 +63,9 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		var response worker.Response
 		if err := s.serve(ctx, r, &response); err != nil {
 			response.Error = err.Error()
+			response.Crashed = errors.Is(err, script.ErrStopped)
 		}
-		if err := s.out.Encode(response); err != nil {
+		if err := s.out.send(response); err != nil {
 			return err
 		}
 	}
@@ -173,14 +175,7 @@ func (s *server) readDisk(ctx context.Context, part *worker.Part) error {
 	if err != nil {
 		return err
 	}
-	return s.repository.ReadDisk(ctx, b, part.Name, chunkSender{s.out})
-}
-
-// chunkSender sends each write as a response.
-type chunkSender struct{ out *json.Encoder }
-
-func (c chunkSender) WriteAt(p []byte, offset int64) (int, error) {
-	return len(p), c.out.Encode(worker.Response{Data: p, Offset: &offset})
+	return s.repository.ReadDisk(ctx, b, part.Name, s.out)
 }
 
 // Describe returns backups in the form of the API.

@@ -23,6 +23,9 @@ import (
 //go:embed serve.py
 var prelude string
 
+// ErrStopped reports that a script has exited, as after a crash of its library.
+var ErrStopped = errors.New("the client has stopped; the journal has the reason")
+
 // Arguments are the keyword arguments of a method.
 type Arguments map[string]any
 
@@ -68,10 +71,10 @@ func (p *Process) Call(method string, args Arguments, data []byte, result any) e
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := json.NewEncoder(p.in).Encode(Arguments{"method": method, "args": args, "length": len(data)}); err != nil {
-		return err
+		return ErrStopped
 	}
 	if _, err := p.in.Write(data); err != nil {
-		return err
+		return ErrStopped
 	}
 	var response struct {
 		Error  string
@@ -86,15 +89,17 @@ func (p *Process) Call(method string, args Arguments, data []byte, result any) e
 	line, err := p.out.ReadBytes('\n')
 	switch {
 	case err != nil || json.Unmarshal(line, &response) != nil:
-		return errors.New("the client has stopped; the journal has the reason")
+		return ErrStopped
 	case response.Error != "":
 		return &failure{response.Error, response.Errno}
 	case response.Length != len(buffer):
 		_, _ = p.out.Discard(response.Length) // the next call fails if this does
 		return io.ErrUnexpectedEOF
 	}
-	_, err = io.ReadFull(p.out, buffer)
-	return err
+	if _, err := io.ReadFull(p.out, buffer); err != nil {
+		return ErrStopped
+	}
+	return nil
 }
 
 // failure is an error of a library. It matches its errno, such as [syscall.ENOENT].
