@@ -32,6 +32,8 @@ type DataBackup struct {
 	Files       []string         `json:"files,omitempty"` // names of further files, such as the item's definition
 	Size        int64            `json:"size"`            // bytes of its disks, files or objects
 	Read        int64            `json:"read"`            // bytes that were read from the disks for this backup
+	// The site no longer has the VM, image or claim. It is absent for other kinds, and if their component is down.
+	Deleted bool `json:"deleted,omitempty"`
 }
 
 // DataBackupDisk is a disk in a backup.
@@ -43,6 +45,31 @@ type DataBackupDisk struct {
 // DataBackups lists backups of data.
 type DataBackups struct {
 	Items []DataBackup `json:"items"` // by item, the newest of each first
+	// Cursor of the next page, for the parameter after; absent on the last page, and without a limit.
+	Next string `json:"next,omitempty"`
+}
+
+// DataBackupFilter selects backups of data. Its zero value selects all.
+type DataBackupFilter struct {
+	Item   string // see [DataBackup.Matches]
+	Newest bool   // only the newest backup of each item
+}
+
+// Select returns the backups that match a filter.
+func (l *DataBackups) Select(f DataBackupFilter) *DataBackups {
+	out := &DataBackups{Items: []DataBackup{}}
+	for i := range l.Items {
+		b := &l.Items[i]
+		isNewest := i == 0 || !b.sameItem(&l.Items[i-1])
+		if (f.Item == "" || b.Matches(f.Item)) && (isNewest || !f.Newest) {
+			out.Items = append(out.Items, *b)
+		}
+	}
+	return out
+}
+
+func (b *DataBackup) sameItem(other *DataBackup) bool {
+	return b.Kind == other.Kind && b.Item == other.Item
 }
 
 // Matches reports whether ref is the start of the backup's ID, or its item's name or UUID, with or without KIND/.
@@ -54,13 +81,15 @@ func (b *DataBackup) Matches(ref string) bool {
 // Find returns the newest backup that matches ref. All matches must be of one item.
 func (l *DataBackups) Find(ref string) (*DataBackup, error) {
 	i := slices.IndexFunc(l.Items, func(b DataBackup) bool { return b.Matches(ref) })
-	switch {
-	case i < 0:
+	if i < 0 {
 		return nil, NotFound.Errorf("cannot find backup %.80q: no backup has this ID or item", ref)
-	case slices.ContainsFunc(l.Items, func(b DataBackup) bool { return b.Item != l.Items[i].Item && b.Matches(ref) }):
-		return nil, Conflict.Errorf("cannot find backup %.80q: several items have this name; use a backup's ID", ref)
 	}
-	return &l.Items[i], nil
+	found := &l.Items[i]
+	if slices.ContainsFunc(l.Items, func(b DataBackup) bool { return !b.sameItem(found) && b.Matches(ref) }) {
+		return nil, Conflict.Errorf("cannot find backup %.80q: several items have had this name; use the ID of a "+
+			"backup, as roost backup list %.80[1]q shows it", ref)
+	}
+	return found, nil
 }
 
 // BackupJob is a run, a verification or a restore of backups of data.
@@ -81,6 +110,22 @@ type BackupJob struct {
 	Failures  []string `json:"failures,omitempty"` // reasons for the first ten
 	Notes     []string `json:"notes,omitempty"`    // up to ten remarks, such as items that were skipped
 	Error     string   `json:"error,omitempty"`    // failure of the job itself, such as an unreachable target
+
+	// What a restore has not brought back: data, parts of an item, and workloads that do not run again. The job then
+	// fails. Only the first 200 are listed.
+	Missing      []MissingItem `json:"missing,omitempty"`
+	MissingCount int           `json:"missingCount,omitempty"` // number of those, listed or not
+
+	// Start of the incomplete run that this run completes. It saves only the items that have no backup since then.
+	Completes time.Time `json:"completes,omitzero"`
+	// Last item that a verification has checked, as KIND/UUID. After an interruption it continues with the next one.
+	Checked string `json:"checked,omitempty"`
+}
+
+// MissingItem is something that a restore has not brought back.
+type MissingItem struct {
+	Item   string `json:"item"`   // KIND/NAME of an item or a workload
+	Reason string `json:"reason"` // why it is missing, and the next step
 }
 
 // DataBackupStatus is the status of the backups of data.
@@ -97,6 +142,8 @@ type DataBackupStatus struct {
 	Tested    time.Time  `json:"tested,omitzero"`     // start of the last weekly test
 	Recovered int64      `json:"recovered,omitempty"` // last cephEmptied of the placement that was restored
 
+	Pruned time.Time `json:"pruned,omitzero"` // time at which the expired backups were last deleted
+
 	// VerifyFailure is the reason why the last verification that has ended failed.
 	VerifyFailure string `json:"verifyFailure,omitempty"`
 }
@@ -110,11 +157,14 @@ type BackupVerification struct {
 type DataRestoreRequest struct {
 	Backup string `json:"backup,omitempty"` // ID of a backup, or an item for its newest one
 	All    bool   `json:"all,omitempty"`    // restore each item whose data the site has lost, and change no other
-	// Name of the new item. With replace it names an existing item, by default the one that the backup is of.
+	// Name of the new item. With replace it names an existing item. The default is the one that the backup is of, and
+	// never another that has its name now.
 	Name      string `json:"name,omitempty"`
 	Replace   bool   `json:"replace,omitempty"`   // replace the data of an item, which must not be in use
 	Disk      string `json:"disk,omitempty"`      // restore only this disk of a VM, as a volume
 	NoNetwork bool   `json:"noNetwork,omitempty"` // create the VM without NICs
+	// Only check the request. The job in the response is not started, and its notes say what it would erase.
+	DryRun bool `json:"dryRun,omitempty"`
 	// Repository to read instead of that of backup.data, such as another site's. It is not stored, and never changed.
 	From *DataRepository `json:"from,omitempty"`
 }

@@ -17,7 +17,8 @@ const ExitCodes = `Exit status of roost:
     3    with --all-sites: some sites did not respond; the results of the
          others were printed
     4    with --fail-on: the release has such vulnerabilities; with
-         roost site verify: a check has failed
+         roost site verify: a check has failed; with a restore: it has ended,
+         but not everything came back
     130  interrupted by Ctrl-C or SIGTERM
 
 roost lab exec returns the exit status of the program that it runs, or 128 plus

@@ -3,13 +3,31 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/url"
 
 	"roost/appliance/api"
 )
 
 // DataBackups lists the backups of data at the site's target.
 func (c *Client) DataBackups(ctx context.Context) (*api.DataBackups, error) {
-	return callVMs[api.DataBackups](ctx, c, http.MethodGet, "/v1/backups", nil)
+	return c.SelectDataBackups(ctx, api.DataBackupFilter{})
+}
+
+// backupsPerPage is large, because each page costs a round trip. It has about 3 MB.
+const backupsPerPage = "10000"
+
+// SelectDataBackups lists the backups of data that match a filter.
+func (c *Client) SelectDataBackups(ctx context.Context, f api.DataBackupFilter) (*api.DataBackups, error) {
+	query := url.Values{"limit": {backupsPerPage}}
+	if f.Item != "" {
+		query.Set("item", f.Item)
+	}
+	if f.Newest {
+		query.Set("newest", "true")
+	}
+	items, _, err := list[api.DataBackup](ctx, c, "/v1/backups?"+query.Encode())
+	all := &api.DataBackups{Items: items}
+	return all.Select(f), err // during an update, the active controller may ignore the filter
 }
 
 // DataBackupStatus returns the status of the backups of data, with their last jobs.

@@ -51,14 +51,12 @@ func backupListCommand() *cobra.Command {
 		Example: "  roost backup list\n  roost backup list vm/web -o wide", Args: cli.AtMostOne,
 	}
 	format := cli.WideFlag(c)
+	newest := c.Flags().Bool("newest", false, "list only the newest backup of each item")
 	return onBackups(c, func(site *client.Client, args []string) error {
-		all, err := site.DataBackups(c.Context())
+		all, err := site.SelectDataBackups(c.Context(), api.DataBackupFilter{Item: append(args, "")[0], Newest: *newest})
 		if err != nil {
 			return err
 		}
-		all.Items = slices.DeleteFunc(all.Items, func(b api.DataBackup) bool {
-			return len(args) > 0 && !b.Matches(args[0])
-		})
 		if len(all.Items) == 0 && len(args) > 0 {
 			fmt.Fprintf(c.ErrOrStderr(), "No backup is of %q; name one item, as roost backup list shows it.\n", args[0])
 		}
@@ -79,8 +77,12 @@ func dataBackupTable(all *api.DataBackups) cli.Table {
 		for _, d := range b.Disks {
 			disks = append(disks, d.Name)
 		}
+		item := b.Kind + "/" + dash(b.Name)
+		if b.Deleted {
+			item += " (deleted)"
+		}
 		t.Rows = append(t.Rows, []string{
-			short(b.ID), b.Kind + "/" + dash(b.Name), b.Time.Local().Format("2006-01-02 15:04"), b.Consistency,
+			short(b.ID), item, b.Time.Local().Format("2006-01-02 15:04"), b.Consistency,
 			size, cli.Size(b.Read), dash(strings.Join(disks, ",")), b.Item,
 		})
 	}
@@ -95,10 +97,22 @@ func printBackupJob(w io.Writer, title string, job *api.BackupJob) {
 	state := strings.TrimSuffix(string(job.State)+", "+job.Step, ", ")
 	fmt.Fprintln(w, cli.Printable(fmt.Sprintf("%s: %s; items: %d succeeded, %d failed; started %s",
 		title, state, job.Succeeded, job.Failed, job.Started.Local().Format("2006-01-02 15:04"))))
-	for _, text := range slices.Concat(job.Failures, job.Notes, []string{job.Error}) {
+	failures := slices.DeleteFunc(slices.Clone(job.Failures), func(text string) bool {
+		return slices.ContainsFunc(job.Missing, func(m api.MissingItem) bool { return strings.HasPrefix(text, m.Item+": ") })
+	})
+	for _, text := range slices.Concat(failures, job.Notes, []string{job.Error}) {
 		if text != "" {
 			fmt.Fprintln(w, " ", cli.Printable(text))
 		}
+	}
+	if len(job.Missing) > 0 {
+		fmt.Fprintln(w, "What did not come back:")
+	}
+	for _, m := range job.Missing {
+		fmt.Fprintln(w, " ", cli.Printable(m.Item+": "+m.Reason))
+	}
+	if more := job.MissingCount - len(job.Missing); more > 0 {
+		fmt.Fprintf(w, "  and %d more\n", more)
 	}
 }
 
@@ -110,7 +124,7 @@ func backupRunCommand() *cobra.Command {
 		Example: "  roost backup run", Args: cli.Exact(0),
 	}
 	return onBackups(c, func(site *client.Client, _ []string) error {
-		return runBackupJob(c, site, site.BackUpData)
+		return runBackupJob(c, site, true, site.BackUpData)
 	})
 }
 
@@ -122,19 +136,24 @@ func backupVerifyCommand() *cobra.Command {
 		Example: "  roost backup verify\n  roost backup verify vm/web", Args: cli.AtMostOne,
 	}
 	return onBackups(c, func(site *client.Client, args []string) error {
-		return runBackupJob(c, site, func(ctx context.Context) (*api.BackupJob, error) {
+		return runBackupJob(c, site, false, func(ctx context.Context) (*api.BackupJob, error) {
 			return site.VerifyDataBackups(ctx, api.BackupVerification{Backup: append(args, "")[0]})
 		})
 	})
 }
 
-// runBackupJob starts a job once no other is in progress, and waits for it.
-func runBackupJob(c *cobra.Command, site *client.Client, start func(context.Context) (*api.BackupJob, error)) error {
+// runBackupJob starts a job once no other is in its way, and waits for it. A run interrupts a verification.
+func runBackupJob(
+	c *cobra.Command, site *client.Client, isRun bool, start func(context.Context) (*api.BackupJob, error),
+) error {
 	isRunning := func(job api.BackupJob) bool { return job.State == api.Running }
 	for announced := false; ; announced = true {
 		jobs, err := listBackupJobs(c.Context(), site, true)
 		if err != nil {
 			return err
+		}
+		if isRun {
+			jobs = jobs[:len(jobs)-1]
 		}
 		if !slices.ContainsFunc(jobs, isRunning) {
 			break
@@ -153,7 +172,8 @@ func runBackupJob(c *cobra.Command, site *client.Client, start func(context.Cont
 	return awaitBackupJob(c, site, job)
 }
 
-// awaitBackupJob prints the steps of a job until it has ended, and returns an error if it has failed.
+// awaitBackupJob prints the steps of a job until it has ended, and returns an error if it has failed. That is a
+// [cli.FindingsError] if a restore has done all that it can, so that a repetition would not help.
 func awaitBackupJob(c *cobra.Command, site *client.Client, job *api.BackupJob) error {
 	ctx := c.Context()
 	for shown := ""; job.State == api.Running; {
@@ -170,13 +190,17 @@ func awaitBackupJob(c *cobra.Command, site *client.Client, job *api.BackupJob) e
 			return cmp.Or(err, errors.New("cannot follow the job: another has replaced it; see roost backup status"))
 		}
 	}
-	if printBackupJob(c.ErrOrStderr(), "Result", job); job.State != api.Done {
-		return errors.New("the job has failed")
+	printBackupJob(c.ErrOrStderr(), "Result", job)
+	switch {
+	case job.State == api.Done:
+		return nil
+	case job.Failed == 0 && job.Error == "" && job.MissingCount > 0:
+		return &cli.FindingsError{Text: "the restore has ended, but not everything came back; see the list above"}
 	}
-	return nil
+	return errors.New("the job has failed")
 }
 
-// listBackupJobs returns the recent restores, and with all the last run and verification too.
+// listBackupJobs returns the recent restores, and with all then the last run and the last verification.
 func listBackupJobs(ctx context.Context, site *client.Client, all bool) ([]api.BackupJob, error) {
 	restores, err := site.DataRestores(ctx)
 	if err != nil || !all {

@@ -18,7 +18,8 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 		Long: "Create a new item with a name from a backup. BACKUP is the ID of a backup, or an item for its newest " +
 			"one. The job continues if the command is interrupted.\n\n" +
 			"With --replace, replace the data of the original, or of the item NAME. It must not be in use. With " +
-			"--all, restore each item whose data is missing, and change no other.\n\n" +
+			"--all, restore each item whose data is missing, change no other, and wait until the workloads run " +
+			"again. If anything did not come back, the command lists it, and its exit status is not 0.\n\n" +
 			"With --from, read the backups of another site. FILE is its site configuration with backup.data and the " +
 			"password of the target. The root key stays on this computer.",
 		Example: "  roost backup restore vm/web web-restored\n  roost backup restore 3f9c1a7e52b0 old-data --disk sdb\n" +
@@ -33,6 +34,7 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 	c.Flags().BoolVar(&in.NoNetwork, "no-network", false, "create the VM without network interfaces")
 	from := c.Flags().String("from", "", "`FILE` with the target of another site")
 	keyFile := c.Flags().String("root-key", "", "file with the root key of that site")
+	dryRun := c.Flags().Bool("dry-run", false, "only check the request")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return onBackups(c, func(site *client.Client, args []string) (err error) {
 		in.Backup, in.Name = append(args, "")[0], append(args, "", "")[1]
@@ -43,6 +45,12 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 			return cli.Usage(c, errors.New("cannot restore: --from and --root-key need each other"))
 		case *from != "":
 			in.From, err = unlockRepository(c, reader, *from, *keyFile)
+		}
+		if err == nil && *dryRun {
+			if err = printRestoreCheck(c, site, in); err == nil {
+				fmt.Fprintln(c.OutOrStdout(), "The site would start this restore. Nothing was changed.")
+			}
+			return err
 		}
 		if err == nil && in.Replace {
 			err = confirmReplacement(c, site, reader, &in, *yes)
@@ -66,7 +74,7 @@ func confirmReplacement(
 	if in.From != nil {
 		all, err = reader.List(c.Context(), &in.From.Target, in.From.Password)
 	} else {
-		all, err = site.DataBackups(c.Context())
+		all, err = site.SelectDataBackups(c.Context(), api.DataBackupFilter{Item: in.Backup})
 	}
 	if err != nil {
 		return err
@@ -76,6 +84,22 @@ func confirmReplacement(
 		return err
 	}
 	in.Backup = b.ID
+	if err := printRestoreCheck(c, site, *in); err != nil && !api.Invalid.In(err) { // the request itself reports that
+		return err
+	}
 	return confirm(c, yes, cli.Printable(fmt.Sprintf("Replace the data of %s/%s with the backup of %s?", b.Kind,
 		cmp.Or(in.Name, b.Name, b.Item), b.Time.Local().Format("2006-01-02 15:04"))))
+}
+
+// printRestoreCheck has the site check a request, and prints what it would erase besides the original.
+func printRestoreCheck(c *cobra.Command, site *client.Client, in api.DataRestoreRequest) error {
+	in.DryRun = true
+	job, err := site.RestoreData(c.Context(), in)
+	if err != nil {
+		return err
+	}
+	for _, text := range job.Notes {
+		fmt.Fprintln(c.ErrOrStderr(), "Warning:", cli.Printable(text))
+	}
+	return nil
 }

@@ -28,7 +28,7 @@ func (c *Control) addDataBackups() {
 	c.data = data.New(data.Config{
 		Store: c.store, Site: c.configs.Site, Cloud: c.vms, Start: c.startBackupWorker, Dir: c.config.Dir,
 		Log: c.config.Log, Name: c.config.Authority.Site(), BackUpSite: c.backUpSite,
-		Cluster: claims, LocalCluster: claims, Check: c.checkBackups,
+		Cluster: claims, LocalCluster: claims, Check: c.checkBackups, Workloads: c.workloads.List,
 	})
 	if c.config.ownsDepot {
 		c.topics[data.Topic] = c.data.Polls

@@ -2,6 +2,7 @@ package server
 
 import (
 	"net/http"
+	"strconv"
 
 	"roost/appliance/api"
 	"roost/appliance/backup/data"
@@ -13,7 +14,8 @@ func (s *Server) dataBackupRoutes() []route {
 	run := func(c *call, _ *nothing) (*api.BackupJob, error) { return m.Start(c.ctx, c.by) }
 	cancel := func(c *call, _ *nothing) (*api.BackupJob, error) { return m.Cancel(c.ctx, c.by) }
 	return []route{
-		on(get, all, reader, "listDataBackups", list(m.List)).activeOnly(),
+		on(get, all, reader, "listDataBackups", s.dataBackups).
+			reads("item", "newest", "after", "limit").activeOnly(),
 		on(get, all+"/status", reader, "showStatusOfDataBackups", list(m.Status)),
 		on(post, all, operator, "backUpData", run).audited(data.ActionRun),
 		on(post, all+"/verify", operator, "verifyDataBackups", submit(m.Verify)).
@@ -23,4 +25,24 @@ func (s *Server) dataBackupRoutes() []route {
 		on(post, all+"/restores", admin, "restoreData", submit(m.Restore)).audited(data.ActionRestore),
 		on(post, all+"/cancel", admin, "cancelBackupJob", cancel).audited(data.ActionCancel),
 	}
+}
+
+const backupPageLimit = 20000
+
+func (s *Server) dataBackups(c *call, _ *nothing) (*api.DataBackups, error) {
+	query := c.request.URL.Query()
+	page := data.Page{After: query.Get("after")}
+	page.Item = query.Get("item")
+	var err error
+	if text := query.Get("newest"); text != "" {
+		if page.Newest, err = strconv.ParseBool(text); err != nil {
+			return nil, api.Invalid.Errorf("cannot list: newest is %q, not true or false", text)
+		}
+	}
+	if text := query.Get("limit"); text != "" {
+		if page.Limit, err = strconv.Atoi(text); err != nil || page.Limit < 1 || page.Limit > backupPageLimit {
+			return nil, api.Invalid.Errorf("cannot list: limit %q is not between 1 and %d", text, backupPageLimit)
+		}
+	}
+	return s.config.Data.List(c.ctx, page)
 }

@@ -1004,6 +1004,10 @@ operations:
     tag: Backup
     summary: List the backups of data
     description: Reads the list from the target of `backup.data`, and fails if that is unreachable.
+    parameters:
+      item: {description: "List only the backups of the item with this name or UUID, with or without `KIND/`."}
+      newest: {type: boolean, description: List only the newest backup of each item.}
+      limit: {type: integer, description: "The maximum number of items, from 1 to 20000. The default is all."}
   showStatusOfDataBackups:
     tag: Backup
     summary: Show the status of the backups of data
@@ -1025,7 +1029,8 @@ operations:
     summary: Restore data
     description: >-
       Starts a job that restores one item under a new name or in place, or all items whose data the site has lost. It
-      waits for earlier restores, and interrupts a backup, which continues afterwards.
+      waits for earlier restores, and interrupts a backup, which continues afterwards. A restore of all items then
+      waits until the workloads run again. The job fails if `missing` lists anything.
   cancelBackupJob:
     tag: Backup
     summary: Cancel the job in progress

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
+	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -16,6 +16,7 @@ import (
 
 const (
 	maxListed   = 10 // failures and notes of a job, and items that are not saved
+	maxMissing  = 200
 	stepOpening = "opening the target"
 )
 
@@ -28,6 +29,8 @@ type run struct {
 	placement *api.Placement
 	worker    Worker
 	backups   api.DataBackups // at the start
+
+	supervisor *supervisor // is the worker of a job
 }
 
 // execute runs a job and records its end. If ctx ends first, the job remains to be run.
@@ -42,9 +45,6 @@ func (r *run) execute(ctx context.Context) {
 	failure := r.work(ctx)
 	end := func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
 		finish(tx, status, job, r.action, failure)
-		if job.State == api.Done && job.Restore != nil && job.Restore.All {
-			status.Recovered = r.placement.Emptied
-		}
 	}
 	for ctx.Err() == nil && r.update(ctx, end) != nil {
 		sleep.For(ctx, time.Second)
@@ -68,7 +68,7 @@ func finish(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob, acti
 		job.State = api.Failed
 		tx.AuditResult(store.Actor{Name: job.By}, action, "site", "failed", reason(job))
 	} else if action == ActionRun {
-		status.Complete = job.Started
+		status.Complete = savedSince(job)
 	}
 }
 
@@ -113,31 +113,64 @@ func (r *run) note(ctx context.Context, text string) error {
 	})
 }
 
-// attempt runs the step for one item, and records its result. It returns only errors that end the job.
+// reportMissing records that a restore has not brought something back. The job then fails, but continues.
+func (r *run) reportMissing(ctx context.Context, item, reason string) error {
+	return r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) { addMissing(job, item, reason) })
+}
+
+func addMissing(job *api.BackupJob, item, reason string) {
+	entry := api.MissingItem{Item: api.Sanitize(item, maxError), Reason: api.Sanitize(reason, maxError)}
+	if slices.Contains(job.Missing, entry) { // a step may run twice
+		return
+	}
+	job.MissingCount++
+	if len(job.Missing) < maxMissing {
+		job.Missing = append(job.Missing, entry)
+	}
+}
+
+// attempt runs the step for one item, and records its result. It repeats the step once if backupd or its client of
+// Ceph has crashed. It returns only errors that end the job.
 func (r *run) attempt(ctx context.Context, verb, item string, step func() error) error {
 	if err := r.announce(ctx, verb+" "+item); err != nil {
 		return err
 	}
 	failure := step()
-	if errors.Is(failure, worker.ErrStopped) {
-		return failure
-	}
-	err := r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) {
-		if failure == nil {
-			job.Succeeded++
-		} else if job.Failed++; job.Failed <= maxListed {
-			job.Failures = append(job.Failures, api.Sanitize(item+": "+failure.Error(), maxError))
+	if failure != nil && r.supervisor.crashed && ctx.Err() == nil {
+		r.config.Log.Warn("restarting backupd", "item", item, "error", failure)
+		if _, err := r.supervisor.restart(ctx); err != nil {
+			return err
 		}
-	})
-	if err == nil && failure != nil { // no further VM is frozen for a target that has vanished
-		_, err = r.worker.Call(worker.Request{List: true})
+		failure = step()
 	}
-	return err
+	err := r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) { count(job, item, failure) })
+	if err != nil {
+		return err
+	}
+	return r.supervisor.afterStep(ctx, failure)
+}
+
+// count adds the result of an item to a job.
+func count(job *api.BackupJob, item string, failure error) {
+	if failure == nil {
+		job.Succeeded++
+		return
+	}
+	job.Failed++
+	if job.Failed <= maxListed {
+		job.Failures = append(job.Failures, api.Sanitize(item+": "+failure.Error(), maxError))
+	}
+	if job.Restore != nil && job.Restore.All {
+		addMissing(job, item, failure.Error())
+	}
 }
 
 func (r *run) work(ctx context.Context) (err error) {
 	err = r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) {
-		job.Step, job.Succeeded, job.Failed, job.Failures, job.Notes = stepOpening, 0, 0, nil, nil
+		job.Step = stepOpening
+		if job.Checked == "" { // otherwise it continues
+			*job = restarted(job)
+		}
 	})
 	if err != nil {
 		return err
@@ -146,12 +179,16 @@ func (r *run) work(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.worker, err = r.start(ctx, from, r.action != ActionRestore, r.site.Ceph != nil); err != nil {
+	if err := r.awaitComponents(ctx); err != nil {
 		return err
 	}
+	r.supervisor = &supervisor{start: func(ctx context.Context) (Worker, error) {
+		return r.start(ctx, from, r.action != ActionRestore, r.site.Ceph != nil)
+	}}
+	r.worker = r.supervisor
 	defer r.worker.Close()
-	response, err := r.worker.Call(worker.Request{List: true})
-	if r.backups = response.Backups; err == nil && from == nil {
+	r.backups, err = r.supervisor.restart(ctx)
+	if err == nil && from == nil {
 		err = r.update(ctx, func(_ *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) { status.Created = true })
 	}
 	switch {
@@ -165,12 +202,29 @@ func (r *run) work(ctx context.Context) (err error) {
 	return r.restore(ctx)
 }
 
+// restarted returns a job without the results of an attempt that was interrupted.
+func restarted(job *api.BackupJob) api.BackupJob {
+	return api.BackupJob{
+		ID: job.ID, By: job.By, Backup: job.Backup, Sample: job.Sample, Restore: job.Restore, Completes: job.Completes,
+		State: job.State, Step: job.Step, Started: job.Started,
+	}
+}
+
 // newest returns the newest backup of each item.
 func (r *run) newest() (out []*api.DataBackup) {
 	for i := range r.backups.Items {
 		if b := &r.backups.Items[i]; i == 0 || itemOf(b).key() != itemOf(&r.backups.Items[i-1]).key() {
 			out = append(out, b)
 		}
+	}
+	return out
+}
+
+// newestByKey returns the newest backup of each item, by the key of the item.
+func (r *run) newestByKey() map[string]*api.DataBackup {
+	out := map[string]*api.DataBackup{}
+	for _, b := range r.newest() {
+		out[itemOf(b).key()] = b
 	}
 	return out
 }

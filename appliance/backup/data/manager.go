@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +19,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
 	"roost/appliance/backup/worker"
+	"roost/appliance/component/workload"
 	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -35,7 +37,6 @@ const (
 	kind        = store.DataBackupKind
 	restoreKind = "data-restore"
 	maxError    = 400 // bytes
-	listTimeout = 2 * time.Minute
 )
 
 // Worker is a [worker.Process].
@@ -44,7 +45,7 @@ type Worker interface {
 	Close()
 }
 
-// Config configures a [Manager]. All but Check and Log are required.
+// Config configures a [Manager]. All but Workloads, Check and Log are required.
 type Config struct {
 	Store   *store.Store
 	Site    func(*store.Tx) *spec.SiteRevision // returns nil on a seed
@@ -53,6 +54,8 @@ type Config struct {
 	Cluster Cluster
 	// LocalCluster is needed only to restore local volumes on another host.
 	LocalCluster LocalCluster
+	// Workloads lists the VMs and pods.
+	Workloads func(context.Context, workload.Filter) (*api.Workloads, error)
 	// BackUpSite creates a backup of the site, and returns its path.
 	BackUpSite func(context.Context) (string, error)
 	// Start adds the site's secrets to a configuration, and starts a worker with it.
@@ -71,8 +74,18 @@ type Manager struct {
 	reading chan struct{} // limits the workers of requests, whose memory counts as the control plane's
 	foreign sync.Map      // *api.DataRepository by the ID of a restore that has not started
 
+	paged atomic.Pointer[api.DataBackups] // the last list that had several pages, for a short time
+	waits waits
+
 	transfers sync.Map  // *transfer by its transferKey, until its host connects
 	activated time.Time // start of [Manager.Run]; only its jobs read it
+}
+
+// waits are the times for which a job waits.
+type waits struct {
+	poll       time.Duration // between two checks
+	components time.Duration // for components that are starting
+	workloads  time.Duration // for one more workload to run again
 }
 
 // New returns a manager.
@@ -81,8 +94,12 @@ func New(config Config) *Manager {
 	if config.Check == nil {
 		config.Check = func(*store.Tx) error { return nil }
 	}
+	if config.Workloads == nil {
+		config.Workloads = func(context.Context, workload.Filter) (*api.Workloads, error) { return &api.Workloads{}, nil }
+	}
 	return &Manager{
 		Polls: poll.NewServer[result, order](), config: config, reading: make(chan struct{}, 2),
+		waits: waits{poll: 3 * time.Second, components: 20 * time.Minute, workloads: 10 * time.Minute},
 	}
 }
 
@@ -137,7 +154,7 @@ func (m *Manager) Verify(ctx context.Context, by store.Actor, in *api.BackupVeri
 	if in.Backup == "" {
 		return m.begin(ctx, by, ActionVerify, "")
 	}
-	all, err := m.List(ctx)
+	all, err := m.list(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -155,10 +172,10 @@ func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup stri
 			return err
 		}
 		switch other, its := next(tx, status); {
-		case other != nil && its == ActionRun && action == its && (other.Step == "" || other.Step == stepOpening):
-			job = other // it has not looked at the site yet
+		case its == ActionRun && action == its && willSaveAll(other):
+			job = other
 			return nil
-		case other != nil:
+		case other != nil && !(action == ActionRun && its == ActionVerify):
 			return api.Conflict.Errorf("cannot %s: a job of %s is in progress; roost backup status shows it",
 				action, other.By)
 		case action == ActionRun && status.ReadOnly:
@@ -173,13 +190,23 @@ func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup stri
 	return job, err
 }
 
+// willSaveAll reports whether a run is of all items, and has not looked at the site yet.
+func willSaveAll(job *api.BackupJob) bool {
+	return job.Completes.IsZero() && job.Succeeded+job.Failed == 0 && (job.Step == "" || job.Step == stepOpening)
+}
+
+// addJob records a new job. A run interrupts a verification, which continues afterwards.
 func addJob(tx *store.Tx, to *api.DataBackupStatus, by store.Actor, action, backup string) *api.BackupJob {
 	job := &api.BackupJob{ID: randomID(), By: by.Name, Backup: backup, State: api.Running, Started: tx.Now()}
-	if tx.Audit(by, action, "site", backup); action == ActionRun {
-		to.Run = job
-	} else {
+	tx.Audit(by, action, "site", backup)
+	if action == ActionVerify {
 		to.Verify = job
+		return job
 	}
+	if to.Verify != nil && to.Verify.State == api.Running {
+		to.Verify.Step = "waiting for a backup"
+	}
+	to.Run = job
 	return job
 }
 
@@ -277,28 +304,4 @@ func (m *Manager) checkMounted(dir string) error {
 		return errors.New("the target is on the controller's own disk; mount another file system there")
 	}
 	return nil
-}
-
-// List returns the backups at the target.
-func (m *Manager) List(ctx context.Context) (*api.DataBackups, error) { return m.list(ctx, nil) }
-
-func (m *Manager) list(ctx context.Context, from *api.DataRepository) (*api.DataBackups, error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	select {
-	case m.reading <- struct{}{}:
-		defer func() { <-m.reading }()
-	case <-ctx.Done():
-		return nil, api.Busy.Errorf("cannot list backups: other requests are still waiting for the target")
-	}
-	response := &worker.Response{}
-	w, err := m.start(ctx, from, false, false)
-	if err == nil {
-		defer w.Close()
-		response, err = w.Call(worker.Request{List: true})
-	}
-	if problem := new(api.Problem); err != nil && !errors.As(err, &problem) {
-		err = api.Conflict.Wrap(err)
-	}
-	return &response.Backups, err
 }

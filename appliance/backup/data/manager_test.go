@@ -17,6 +17,7 @@ import (
 	"roost/appliance/component/kubernetes"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vm"
+	"roost/appliance/component/workload"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/test/scenario"
@@ -33,7 +34,9 @@ type site struct {
 	mu       sync.Mutex
 	requests []string
 	onSave   func(ctx context.Context, item *worker.Item) error
+	onVerify func(ctx context.Context, backup string) error
 	backups  []api.DataBackup
+	pods     []api.Workload
 	thaw     error
 	lost     []string // images
 	target   error    // of every request that needs the target
@@ -90,6 +93,7 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 	return fakeWorker(func(r worker.Request, out *worker.Response) error {
 		s.mu.Lock()
 		onSave, target, backups, lost := s.onSave, s.target, slices.Clone(s.backups), slices.Clone(s.lost)
+		onVerify := s.onVerify
 		s.mu.Unlock()
 		switch {
 		case r.Sweep != nil:
@@ -110,6 +114,9 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 			s.record(fmt.Sprint("restore ", r.Restore.Backup, " to ", r.Restore.Images[0].Name))
 		case r.Verify != "":
 			s.record("verify " + r.Verify)
+			if onVerify != nil {
+				return onVerify(ctx, r.Verify)
+			}
 		case r.Save != nil && onSave != nil:
 			return onSave(ctx, r.Save)
 		case r.Save != nil:
@@ -138,12 +145,29 @@ func newSite(t *testing.T) *site {
 	s := &site{t: t}
 	s.Manager = New(Config{
 		Store: records, Site: store.SiteRevisions().Last, Cloud: s, Cluster: cluster{}, Start: s.startWorker,
+		Workloads:  s.workloads,
 		BackUpSite: func(context.Context) (string, error) { return "site.backup", nil },
 	})
-	s.update(func(tx *store.Tx) { store.Hosts().Put(tx, &api.Host{ID: "id-1", Name: "c1"}) })
+	s.waits = waits{poll: time.Millisecond, components: time.Hour}
+	s.report(api.Ready)
 	s.configure(nil)
 	s.activate()
 	return s
+}
+
+func (s *site) workloads(context.Context, workload.Filter) (*api.Workloads, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return &api.Workloads{Items: slices.Clone(s.pods)}, nil
+}
+
+// report sets the state of the components of c1.
+func (s *site) report(state api.State) {
+	h := &api.Host{ID: "id-1", Name: "c1"}
+	for _, name := range []string{"ceph", "kubernetes", "openstack-controller"} {
+		h.Components = append(h.Components, api.Component{Name: name, State: state, Step: "OSDs", Since: time.Now()})
+	}
+	s.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
 }
 
 func (s *site) activate() {
@@ -344,6 +368,7 @@ func TestFailover(t *testing.T) {
 func TestIsDue(t *testing.T) {
 	now := time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
 	ago := func(hours time.Duration) time.Time { return now.Add(-hours * time.Hour) }
+	minutes := func(n time.Duration) time.Time { return now.Add(-n * time.Minute) }
 	for name, c := range map[string]struct {
 		last api.BackupJob
 		want bool
@@ -354,9 +379,16 @@ func TestIsDue(t *testing.T) {
 		"a clock went back": {api.BackupJob{Started: ago(-9000)}, true},
 		"just failed":       {api.BackupJob{Started: ago(1), Ended: now, Error: "down"}, false},
 		"failed":            {api.BackupJob{Started: ago(1), Ended: ago(1), Error: "down"}, true},
-		"an item failed":    {api.BackupJob{Started: ago(2), Ended: ago(2), Failed: 1}, false},
+		"failed again":      {api.BackupJob{Completes: ago(2), Started: ago(1), Ended: minutes(30), Error: "down"}, false},
+		"and waited":        {api.BackupJob{Completes: ago(3), Started: ago(1), Ended: minutes(50), Error: "down"}, true},
+		"yesterday's":       {api.BackupJob{Completes: ago(34), Started: ago(1)}, true},
+		"an item failed":    {api.BackupJob{Started: ago(2), Ended: ago(2), Failed: 1}, true},
 	} {
-		if got := isDue(settings(), &api.DataBackupStatus{Run: &c.last}, now); got != c.want {
+		if c.last.Error != "" || c.last.Failed > 0 {
+			c.last.State = api.Failed
+		}
+		got := isDue(settings(), &api.DataBackupStatus{Run: &c.last}, now) || needsRepetition(&c.last, now)
+		if got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"unicode"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -54,24 +53,6 @@ func (m *Manager) Restores(ctx context.Context) (*api.DataRestores, error) {
 	})
 }
 
-func checkRestore(in *api.DataRestoreRequest) error {
-	switch {
-	case in.All && *in != api.DataRestoreRequest{All: true, From: in.From}:
-		return errors.New("a restore of all items takes no backup, name or other option")
-	case !in.All && (in.Backup == "" || in.Name == "" && !in.Replace):
-		return errors.New("want a backup, and a name for the new item or replace")
-	case in.Replace && (in.Disk != "" || in.NoNetwork):
-		return errors.New("a replacement includes all disks, and changes no NIC")
-	case len(in.Name) > 320 || len(in.Disk) > 80 || strings.ContainsFunc(in.Name+in.Disk, unicode.IsControl):
-		return errors.New("the name is too long, or has a control character")
-	case in.From != nil && in.From.Password == "":
-		return errors.New("the other repository needs its password")
-	case in.From != nil:
-		return in.From.Target.ValidateSource()
-	}
-	return nil
-}
-
 // Restore starts a restore. It follows the earlier ones, and interrupts a backup, which continues afterwards.
 func (m *Manager) Restore(ctx context.Context, by store.Actor, in *api.DataRestoreRequest) (*api.BackupJob, error) {
 	if err := checkRestore(in); err != nil {
@@ -88,11 +69,8 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *api.DataResto
 		if err != nil {
 			return nil, err
 		}
-		if _, ok := sourceOf(b.Kind); !ok {
-			return nil, api.Conflict.Errorf("cannot restore %s in a running site; use roost backup export", itemOf(b))
-		}
-		if (in.Disk != "" || in.NoNetwork) && b.Kind != spec.DataVM {
-			return nil, api.Invalid.Errorf("cannot restore %s: only a VM has disks and networks to choose", itemOf(b))
+		if job.Notes, err = m.precheck(ctx, in, b); err != nil {
+			return nil, err
 		}
 		job.Backup, request.Backup = b.ID, itemOf(b).String()
 		detail = fmt.Sprintf("backup %s of %s as %s", b.ID, itemOf(b), cmp.Or(in.Name, b.Name))
@@ -103,6 +81,10 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *api.DataResto
 	if in.From != nil {
 		request.From = &api.DataRepository{Target: *in.From.Target.WithoutPassword()}
 		detail += ", from " + in.From.Target.String()
+	}
+	if in.DryRun {
+		job.State, job.Step = api.Done, ""
+		return job, nil
 	}
 	epoch, err := m.config.Store.Epoch(ctx)
 	if err != nil {
@@ -141,7 +123,7 @@ func (r *run) foreignRepository() (*api.DataRepository, error) {
 func (r *run) restore(ctx context.Context) error {
 	in := r.job.Restore
 	if in.All {
-		return r.restoreLost(ctx)
+		return r.restoreAll(ctx)
 	}
 	b, err := r.backups.Find(r.job.Backup)
 	if err != nil {
@@ -163,13 +145,18 @@ func (r *run) restore(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
+		if i.id != b.Item {
+			_ = r.note(ctx, "the backup is of another item than "+i.String()) // the end of the job has the same error
+		}
 		return i.replace(ctx, b)
 	})
 }
 
-var errNothingToReplace = errors.New("without --replace, a restore creates an item with a name")
+// errNothingToReplace reports that the site does not have the item of a restore in place.
+var errNothingToReplace = errors.New("to restore it as a new item, give it a name, and omit --replace")
 
-// toReplace returns the item with a name or ID. Without one, it returns that of the backup, or else its namesake.
+// toReplace returns the item with a name or ID, or by default that of the backup. It never takes another item for that
+// one because of its name.
 func toReplace(items []*item, b *api.DataBackup, name string) (*item, error) {
 	isImage := func(kind string) bool { return kind == spec.DataService || kind == spec.DataRBD }
 	items = slices.DeleteFunc(items, func(i *item) bool {
@@ -178,72 +165,24 @@ func toReplace(items []*item, b *api.DataBackup, name string) (*item, error) {
 	if i := slices.IndexFunc(items, func(i *item) bool { return i.id == cmp.Or(name, b.Item) }); i >= 0 {
 		return items[i], nil
 	}
-	if name = cmp.Or(name, b.Name); b.Kind == spec.DataClaim && !strings.Contains(name, "/") {
-		name = path.Join(path.Dir(b.Name), name)
+	wanted := qualify(b, cmp.Or(name, b.Name))
+	items = slices.DeleteFunc(items, func(i *item) bool { return i.name != wanted || wanted == "" })
+	switch {
+	case len(items) == 0:
+		return nil, fmt.Errorf("the site has no %s/%s; %w", b.Kind, wanted, errNothingToReplace)
+	case name == "":
+		return nil, fmt.Errorf("the original was deleted, and %s is now another item; restore the backup under a new "+
+			"name, or erase that item's data with roost backup restore %.12s %s --replace", items[0], b.ID, wanted)
+	case len(items) > 1:
+		return nil, fmt.Errorf("several items have the name %s; give the ID of one, such as %s", name, items[0].id)
 	}
-	switch items = slices.DeleteFunc(items, func(i *item) bool { return i.name != name || name == "" }); len(items) {
-	case 0:
-		return nil, fmt.Errorf("the site has no %s/%s; %w", b.Kind, name, errNothingToReplace)
-	case 1:
-		return items[0], nil
-	}
-	return nil, fmt.Errorf("several items have the name %s; give the ID of one, such as %s", name, items[0].id)
+	return items[0], nil
 }
 
-// restoreLost restores each item whose data is missing from its newest backup.
-func (r *run) restoreLost(ctx context.Context) error {
-	items, complete, err := r.listItems(ctx)
-	if err != nil {
-		return err
+// qualify adds the namespace of a backup's claim to a name that has none.
+func qualify(b *api.DataBackup, name string) string {
+	if b.Kind == spec.DataClaim && !strings.Contains(name, "/") {
+		return path.Join(path.Dir(b.Name), name)
 	}
-	absent, byKey := r.lastSaved(), map[string]*api.DataBackup{}
-	for _, b := range r.newest() {
-		byKey[itemOf(b).key()] = b
-	}
-	for _, i := range items {
-		absent = slices.DeleteFunc(absent, func(b *api.DataBackup) bool { return itemOf(b).key() == i.key() })
-	}
-	for _, b := range absent {
-		switch s, known := sourceOf(b.Kind); {
-		case err != nil || !known || r.excludes(itemOf(b)):
-		case s.listsData:
-			err = r.attempt(ctx, "restoring", itemOf(b).String(), func() error { return s.create(r, ctx, b, b.Name) })
-		case complete:
-			err = r.note(ctx, fmt.Sprintf("%s does not have %s; restore it under a name", s.name, itemOf(b)))
-		}
-	}
-	for _, i := range items {
-		if err == nil && i.restoreLost != nil {
-			err = i.restoreLost(ctx)
-		} else if err == nil && i.isLost != nil {
-			err = r.restoreIfLost(ctx, i, byKey[i.key()])
-		}
-	}
-	return err
-}
-
-func (r *run) restoreIfLost(ctx context.Context, i *item, b *api.DataBackup) error {
-	switch lost, err := i.isLost(ctx); {
-	case err != nil:
-		return r.attempt(ctx, "checking", i.String(), func() error { return err })
-	case !lost:
-		return nil
-	case b == nil:
-		return r.note(ctx, i.String()+" is lost, and has no backup")
-	}
-	return r.attempt(ctx, "restoring", i.String(), func() error { return i.replace(ctx, b) })
-}
-
-// lastSaved returns the newest backups of the items that were not deleted before the last run.
-func (r *run) lastSaved() []*api.DataBackup {
-	all := r.newest()
-	var keys []string
-	i := slices.IndexFunc(all, func(b *api.DataBackup) bool { return b.Kind == spec.DataSite })
-	if i < 0 || r.readJSON(all[i], itemsFile, &keys) != nil || keys == nil {
-		return all // it is better to restore too much
-	}
-	last := all[i].Time
-	return slices.DeleteFunc(all, func(b *api.DataBackup) bool {
-		return b.Time.Before(last) && !slices.Contains(keys, itemOf(b).key())
-	})
+	return name
 }

@@ -42,6 +42,15 @@ func (s *site) restore(in api.DataRestoreRequest) (string, api.BackupJob) {
 	return strings.ReplaceAll(requests, "start create=false; ", ""), all.Items[len(all.Items)-1]
 }
 
+// missing returns the names of what a restore has not brought back.
+func missing(job api.BackupJob) string {
+	var names []string
+	for _, m := range job.Missing {
+		names = append(names, m.Item)
+	}
+	return strings.Join(names, " ")
+}
+
 func TestRestoreAfterLoss(t *testing.T) {
 	s := withBackups(t)
 	s.with(func() { s.lost = []string{"kubernetes/pv", "cinder/volume-5"} })
@@ -54,8 +63,7 @@ func TestRestoreAfterLoss(t *testing.T) {
 	if want := "restore rbd-failed to volumes/kept; restore claim-today to kubernetes/pv"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	want := "[Kubernetes does not have claim/shop/cache; restore it under a name volume/5 is lost, and has no backup]"
-	if fmt.Sprint(job.Notes) != want || job.State != api.Done {
+	if got := missing(job); !strings.HasPrefix(got, "claim/shop/cache") || job.State != api.Failed || job.Failed > 0 {
 		t.Errorf("%+v", job)
 	}
 	s.wantAlarms(0, incomplete)
@@ -66,7 +74,6 @@ func TestRestoreOne(t *testing.T) {
 	for want, in := range map[string]api.DataRestoreRequest{
 		"restore claim-earlier to kubernetes/pv": {Backup: "claim-earlier", Replace: true},
 		"restore claim-newer to kubernetes/pv":   {Backup: "shop/cache", Name: "claim/shop/db", Replace: true},
-		"the site has no claim/shop/cache":       {Backup: "shop/cache", Replace: true},
 		"restore rbd-failed to volumes/copy":     {Backup: "rbd/volumes/kept", Name: "volumes/copy"},
 		"restore claim-today to kubernetes/pv":   {Backup: "shop/db", Name: "db", Replace: true},
 		"no service group db":                    {Backup: "rbd/volumes/kept", Name: "db-0"},

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
@@ -17,6 +18,8 @@ import (
 const (
 	siteFile  = "site.backup"
 	itemsFile = "items.json" // keys of the items of the run; null if they are unknown
+
+	workloadsFile = "workloads.json" // whether each workload was running, by its entity
 )
 
 // backUp saves all items unless the target has failed, and then removes what is obsolete.
@@ -30,10 +33,27 @@ func (r *run) backUp(ctx context.Context, err error) error {
 		step += " and expired backups"
 	}
 	_ = r.announce(ctx, step) // the end of the job has the same error
-	if err = cmp.Or(err, r.sweep(sweep)); err == nil {
-		_, err = r.worker.Call(worker.Request{Prune: new(r.site.DataBackup().Retention())})
+	if err = cmp.Or(err, r.sweep(sweep)); err != nil {
+		return err
 	}
-	return err
+	return r.prune(ctx)
+}
+
+// prune deletes the expired backups, unless the run that this one completes has done that.
+func (r *run) prune(ctx context.Context) error {
+	status, err := r.Status(ctx)
+	if err != nil || r.hasDone(status.Pruned) {
+		return err
+	}
+	if _, err := r.worker.Call(worker.Request{Prune: new(r.site.DataBackup().Retention())}); err != nil {
+		return err
+	}
+	return r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) { status.Pruned = tx.Now() })
+}
+
+// hasDone reports whether work of a certain time was that of the run which this one completes.
+func (r *run) hasDone(at time.Time) bool {
+	return !r.job.Completes.IsZero() && !at.Before(r.job.Completes) && at.Before(r.job.Started)
 }
 
 func (r *run) sweep(in *worker.Sweep) (err error) {
@@ -65,10 +85,21 @@ func (r *run) saveAll(ctx context.Context, sweep *worker.Sweep) error {
 	if err == nil {
 		err = r.attempt(ctx, "saving", "the site", func() error { return r.saveSite(ctx, sweep) })
 	}
+	saved := r.newestByKey()
 	for _, i := range items {
-		if err == nil && i.save != nil {
-			err = r.attempt(ctx, "saving", i.String(), func() error { return i.save(ctx) })
+		last := saved[i.key()]
+		if err == nil && i.save != nil && (last == nil || !r.hasDone(last.Time)) {
+			err = r.attempt(ctx, "saving", i.String(), func() error { return saveItem(ctx, i, last) })
 		}
+	}
+	return err
+}
+
+// saveItem saves an item, given its last backup, which may be nil.
+func saveItem(ctx context.Context, i *item, last *api.DataBackup) error {
+	err := i.save(ctx)
+	if last == nil && (errors.Is(err, errNoImage) || errors.Is(err, errLostOnHost)) {
+		return errors.New(lostForGood)
 	}
 	return err
 }
@@ -83,10 +114,11 @@ func (r *run) saveSite(ctx context.Context, sweep *worker.Sweep) error {
 	if !sweep.Blind {
 		keys = append([]string{}, sweep.Items...)
 	}
-	list, _ := json.Marshal(keys) // strings always encode
+	list, _ := json.Marshal(keys)                       // strings always encode
+	running, _ := json.Marshal(r.runningWorkloads(ctx)) // likewise
 	_, err = r.worker.Call(worker.Request{Save: &worker.Item{
 		Kind: spec.DataSite, ID: spec.DataSite, Name: r.config.Name, Consistency: api.ConsistencyStopped,
-		Files: map[string][]byte{itemsFile: list}, Paths: map[string]string{siteFile: path},
+		Files: map[string][]byte{itemsFile: list, workloadsFile: running}, Paths: map[string]string{siteFile: path},
 	}})
 	return err
 }

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	retryPause   = time.Hour      // after a run that saved nothing but the site
-	maxAge       = 48 * time.Hour // of the last complete run
+	firstPause   = 10 * time.Minute // after a run that was incomplete
+	retryPause   = 45 * time.Minute // after a repetition that was incomplete too
+	maxAge       = 48 * time.Hour   // of the last complete run
 	testInterval = 7 * 24 * time.Hour
 	scheduler    = "manager/backup"
 )
@@ -107,14 +108,18 @@ func schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus)
 		zone = time.UTC
 	}
 	by := store.Actor{Name: scheduler}
-	switch job, _ := next(tx, status); {
+	switch job, action := next(tx, status); {
 	case store.AwaitsData(tx):
 		if status.Run != nil && status.Run.State == api.Running {
 			status.Run = nil
 		}
-	case job != nil || status.ReadOnly:
+	case job != nil && action != ActionVerify || status.ReadOnly:
 	case isDue(site.DataBackup(), status, tx.Now().In(zone)):
 		addJob(tx, status, by, ActionRun, "")
+	case needsRepetition(status.Run, tx.Now()):
+		since := savedSince(status.Run)
+		addJob(tx, status, by, ActionRun, "").Completes = since
+	case job != nil:
 	case status.Run.Succeeded > 0 && tx.Now().Sub(cmp.Or(status.Tested, status.Since)).Abs() >= testInterval:
 		failed := status.VerifyFailure != "" // a sample must not clear its alarm
 		addJob(tx, status, by, ActionVerify, "").Sample, status.Tested = !failed, tx.Now()
@@ -122,15 +127,22 @@ func schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus)
 }
 
 // isDue reports whether a run must start. The first one starts at once, so that the operator sees whether it works.
-// Items that have failed wait for the next day, because each run freezes all VMs.
 func isDue(settings *spec.DataBackup, status *api.DataBackupStatus, now time.Time) bool {
 	last := status.Run
-	if last == nil || last.Started.Before(settings.LastStart(now)) || last.Started.After(now.Add(time.Hour)) {
-		return true
-	}
-	return last.Error != "" && last.Error != errCanceled.Error() && last.Succeeded <= 1 &&
-		now.Sub(last.Ended) >= retryPause
+	return last == nil || savedSince(last).Before(settings.LastStart(now)) || last.Started.After(now.Add(time.Hour))
 }
+
+// needsRepetition reports whether it is time to save the items that a run has failed on, or has not reached.
+func needsRepetition(last *api.BackupJob, now time.Time) bool {
+	pause := retryPause
+	if last.Completes.IsZero() {
+		pause = firstPause
+	}
+	return last.State == api.Failed && last.Error != errCanceled.Error() && now.Sub(last.Ended) >= pause
+}
+
+// savedSince returns the time since which each item has a backup, once a run is complete.
+func savedSince(run *api.BackupJob) time.Time { return cmp.Or(run.Completes, run.Started) }
 
 // conditions returns the alarms of a site that has the setting.
 func conditions(
@@ -162,6 +174,9 @@ func conditions(
 // reason returns the first failure of a job, or "".
 func reason(job *api.BackupJob) string {
 	switch {
+	case job.Failed == 0 && job.Error == "" && len(job.Missing) > 0:
+		first := job.Missing[0]
+		return fmt.Sprintf("%d did not come back, such as %s: %s", job.MissingCount, first.Item, first.Reason)
 	case job.Failed > 1:
 		return fmt.Sprintf("%d items, such as %s", job.Failed, job.Failures[0])
 	case job.Failed == 1:

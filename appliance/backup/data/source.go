@@ -17,7 +17,10 @@ type source struct {
 	kinds []string // of its items
 	// Its items are nothing but their data, so those that were lost are missing from the list.
 	listsData bool
-	list      func(*run, context.Context) ([]*item, error)
+	// Its list needs no backupd, so a request can check against it.
+	listsWithoutWorker bool
+
+	list func(*run, context.Context) ([]*item, error)
 	// create creates a new item with a name from a backup. It leaves nothing behind if it fails, and may run twice.
 	create func(r *run, ctx context.Context, from *api.DataBackup, name string) error
 }
@@ -25,13 +28,22 @@ type source struct {
 // sources returns the sources, in the order in which they are saved and restored.
 func sources() []source {
 	return []source{
-		{"Ceph's pools", []string{spec.DataService, spec.DataRBD}, true, (*run).listImages, (*run).createImage},
-		{"CephFS", []string{spec.DataFiles}, false, (*run).listFiles, (*run).createDirectory},
-		{"the S3 gateway", []string{spec.DataBucket}, true, (*run).listBuckets, (*run).createBucket},
-		{"Kubernetes", []string{spec.DataClaim}, false, (*run).listClaims, (*run).createClaim},
 		{
-			"OpenStack", []string{spec.DataVM, spec.DataVolume, spec.DataImage}, false, (*run).listCloud,
-			(*run).createInCloud,
+			name: "Ceph's pools", kinds: []string{spec.DataService, spec.DataRBD}, listsData: true,
+			list: (*run).listImages, create: (*run).createImage,
+		},
+		{name: "CephFS", kinds: []string{spec.DataFiles}, list: (*run).listFiles, create: (*run).createDirectory},
+		{
+			name: "the S3 gateway", kinds: []string{spec.DataBucket}, listsData: true,
+			list: (*run).listBuckets, create: (*run).createBucket,
+		},
+		{
+			name: "Kubernetes", kinds: []string{spec.DataClaim}, listsWithoutWorker: true,
+			list: (*run).listClaims, create: (*run).createClaim,
+		},
+		{
+			name: "OpenStack", kinds: []string{spec.DataVM, spec.DataVolume, spec.DataImage}, listsWithoutWorker: true,
+			list: (*run).listCloud, create: (*run).createInCloud,
 		},
 	}
 }
@@ -78,6 +90,12 @@ func (r *run) listItems(ctx context.Context) (all []*item, complete bool, err er
 			continue
 		}
 		items, failure := s.list(r, ctx)
+		if failure != nil && r.supervisor.crashed {
+			if _, err = r.supervisor.restart(ctx); err != nil {
+				return nil, false, err
+			}
+			items, failure = s.list(r, ctx)
+		}
 		if failure != nil {
 			items, complete = nil, false
 			err = r.attempt(ctx, "listing", s.name, func() error {

@@ -3,9 +3,11 @@ package data
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
+	"roost/appliance/store"
 )
 
 // verify verifies the backup of the job, a sample, or the newest backup of each item.
@@ -20,8 +22,16 @@ func (r *run) verify(ctx context.Context) error {
 	} else if r.job.Sample {
 		wanted = sample(wanted, r.job)
 	}
+	slices.SortFunc(wanted, func(a, b *api.DataBackup) int { return strings.Compare(itemOf(a).key(), itemOf(b).key()) })
 	for _, b := range wanted {
-		err := r.attempt(ctx, "verifying", itemOf(b).String(), func() error { return r.verifyBackup(b) })
+		key := itemOf(b).key()
+		if key <= r.job.Checked {
+			continue
+		}
+		if err := r.attempt(ctx, "verifying", itemOf(b).String(), func() error { return r.verifyBackup(b) }); err != nil {
+			return err
+		}
+		err := r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) { job.Checked = key })
 		if err != nil {
 			return err
 		}

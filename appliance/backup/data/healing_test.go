@@ -1,0 +1,171 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/backup/worker"
+	"roost/appliance/store"
+)
+
+func (s *site) status() *api.DataBackupStatus {
+	s.t.Helper()
+	status, err := s.Status(s.t.Context())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return status
+}
+
+// age moves the last run into the past, but not before the time at which it was due.
+func (s *site) age(by time.Duration) {
+	s.update(func(tx *store.Tx) {
+		status := store.DataBackups().Get(tx, kind)
+		status.Run.Ended = status.Run.Ended.Add(-by)
+		store.DataBackups().PutAs(tx, kind, status)
+	})
+}
+
+func TestFirstRunWaitsForComponents(t *testing.T) {
+	s := newSite(t)
+	s.report(api.Starting)
+	s.configure(settings())
+	got := s.await(func(_ *store.Tx, status *api.DataBackupStatus) bool {
+		return status != nil && status.Run.Step == "waiting for ceph: OSDs"
+	})
+	if got != "" {
+		t.Errorf("before Ceph was ready: %s", got)
+	}
+	s.report(api.Ready)
+	s.await(ended)
+	if run := s.status().Run; run.State != api.Done {
+		t.Errorf("%+v", run)
+	}
+}
+
+func TestRunDoesNotWaitForEver(t *testing.T) {
+	s := newSite(t)
+	s.stop()
+	s.waits.components = 0
+	s.activate()
+	s.update(func(tx *store.Tx) { store.Hosts().Put(tx, &api.Host{ID: "id-1", Name: "c1"}) })
+	s.configure(settings())
+	s.await(ended)
+	if run := s.status().Run; run.Succeeded == 0 || !strings.HasPrefix(run.Notes[0], "ceph is not ready") {
+		t.Errorf("%+v", run)
+	}
+}
+
+func TestCrashIsRepeatedAtOnce(t *testing.T) {
+	s, crashed := newSite(t), false
+	s.onSave = func(_ context.Context, item *worker.Item) error {
+		if item.Name == "web" && !crashed {
+			crashed = true
+			return worker.ErrStopped
+		}
+		return nil
+	}
+	s.configure(settings())
+	got := s.await(ended)
+	if run := s.status().Run; run.State != api.Done || run.Succeeded != 6 || strings.Count(got, "start ") != 2 {
+		t.Errorf("%+v after %s", run, got)
+	}
+}
+
+func TestStalledItems(t *testing.T) {
+	s, stalls := newSite(t), 0
+	s.onSave = func(_ context.Context, item *worker.Item) error {
+		return map[string]error{"web": worker.ErrStalled}[item.Name]
+	}
+	s.configure(settings())
+	s.await(ended)
+	if run := s.status().Run; run.Failed != 1 || run.Succeeded != 5 {
+		t.Errorf("one item must not stop the others: %+v", run)
+	}
+	s.with(func() {
+		s.onSave = func(context.Context, *worker.Item) error {
+			stalls++
+			return worker.ErrStalled
+		}
+	})
+	s.runAgain()
+	if run := s.status().Run; stalls != maxStalls || !strings.Contains(run.Error, "in a row have stalled") {
+		t.Errorf("%d stalls: %+v", stalls, run)
+	}
+}
+
+// TestUnreachedItemsAreRepeated lets the target vanish in the middle of a run.
+func TestUnreachedItemsAreRepeated(t *testing.T) {
+	s, away := newSite(t), errors.New("connection refused")
+	s.onSave = func(_ context.Context, item *worker.Item) (err error) {
+		s.with(func() {
+			if item.Name == "web" {
+				s.target, err = away, away
+				return
+			}
+			s.backups = append(s.backups, api.DataBackup{Kind: item.Kind, Item: item.ID, Time: time.Now()})
+		})
+		return err
+	}
+	s.configure(settings())
+	s.await(ended)
+	first := s.status().Run
+	s.with(func() { s.target, s.onSave = nil, nil })
+	s.age(firstPause)
+	got := s.await(func(tx *store.Tx, status *api.DataBackupStatus) bool {
+		return status.Run.ID != first.ID && ended(tx, status)
+	})
+	for request, want := range map[string]bool{"save pv": false, "save 1": true, "save 6": true, "prune": true} {
+		if strings.Contains(got, request) != want {
+			t.Errorf("%s: want %t in %s", request, want, got)
+		}
+	}
+	if status := s.status(); !status.Complete.Equal(first.Started) {
+		t.Errorf("the oldest item is of %v: %+v", first.Started, status)
+	}
+	s.wantAlarms(0, incomplete)
+}
+
+func TestDueRunInterruptsVerification(t *testing.T) {
+	s, verifying := withBackups(t), make(chan struct{})
+	s.with(func() {
+		s.onVerify = func(ctx context.Context, backup string) error {
+			if backup != "rbd-deleted" {
+				return nil
+			}
+			s.with(func() { s.onVerify = nil })
+			close(verifying)
+			<-ctx.Done()
+			return worker.ErrStopped
+		}
+	})
+	if _, err := s.Verify(t.Context(), alice, &api.BackupVerification{}); err != nil {
+		t.Fatal(err)
+	}
+	<-verifying
+	s.update(func(tx *store.Tx) {
+		status := store.DataBackups().Get(tx, kind)
+		status.Run.Started = status.Run.Started.Add(-24 * time.Hour)
+		store.DataBackups().PutAs(tx, kind, status)
+	})
+	got := s.await(ended)
+	_, after, _ := strings.Cut(got, "prune")
+	if !strings.Contains(after, "verify rbd-deleted") || strings.Contains(after, "verify claim") {
+		t.Errorf("the verification must continue where it was: %s", got)
+	}
+	if v := s.status().Verify; v.State != api.Done || v.Succeeded != 5 {
+		t.Errorf("%+v", v)
+	}
+}
+
+func TestLostItemWithoutBackupIsNotToBeRestored(t *testing.T) {
+	s := newSite(t)
+	s.lost = []string{"cinder/volume-5"}
+	s.configure(settings())
+	s.await(ended)
+	s.wantAlarms(0, "the last backup of data has failed: volume/5: "+lostForGood, incomplete)
+}
