@@ -32,6 +32,8 @@ type BackupStatus struct {
 
 	Target      string `json:"target,omitempty"`        // configured backup target outside the site
 	TargetError string `json:"targetTrouble,omitempty"` // error of the last upload to the target, if it failed
+	// Time of the newest backup that has reached this target; absent if none has.
+	Uploaded time.Time `json:"uploaded,omitzero"`
 
 	// Dump of OpenStack's databases that backups contain. It is empty if there is none, and absent without OpenStack.
 	OpenStack      *CloudDump `json:"openstack,omitempty"`
