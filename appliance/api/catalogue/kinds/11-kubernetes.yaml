@@ -255,14 +255,18 @@
       title: Controller is missing container images
       entity: host
       severity: minor
-      after: 15m
-      means: This controller cannot replicate all images of the site's registry from the other controllers.
-      effect: Pods that need one of those images may not start without the uplink or another controller.
+      worse: {severity: major, when: no reachable controller has a pushed image}
+      after: 2m
+      means: This controller is missing images of the site's registry, and cannot copy them from another controller.
+      effect: Pods cannot start if no controller has their pushed image. Other images have one copy fewer.
       remedy:
         - do: Show how many controllers have each image.
           run: roost registry list
-        - do: Import a pushed image again if no controller has it, as after a restore.
+        - do: If no controller has a pushed image, restore it from the backups of data.
+          run: roost backup restore --all
+        - do: If it has no backup, import it again.
           run: roost registry import FILE
+      service: major
       causes: [store-disk-full, filesystem-full, control-plane-down]
 
     - id: kubernetes-unencrypted
