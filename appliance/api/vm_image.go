@@ -39,6 +39,9 @@ type VMImage struct {
 	Done  int64  `json:"done,omitempty"`
 	Total int64  `json:"total,omitempty"` // bytes that the current state has to process; absent if unknown
 	Error string `json:"error,omitempty"` // reason of the failure
+
+	Snapshot   string `json:"snapshot,omitempty"`   // name of the snapshot of a VM that this image is
+	SnapshotOf string `json:"snapshotOf,omitempty"` // UUID of that VM, which may have been deleted
 }
 
 // VMImageRequest starts the import of an image, or resumes an identical one.

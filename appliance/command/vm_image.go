@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/client"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/spec"
 )
@@ -70,7 +70,7 @@ func vmImageListCommand() *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List the images of VMs",
 		Long: "List the public images, those of the project admin, and the imports that are in progress or have " +
-			"failed.",
+			"failed. The snapshots of VMs are images too; they have the name VM@SNAPSHOT and the format snapshot.",
 		Example: "  roost vm image list -o wide",
 		Args:    cli.Exact(0),
 	}
@@ -111,33 +111,57 @@ func vmImageTable(list []api.VMImage) cli.Table {
 		if i.UEFI {
 			firmware = "UEFI"
 		}
+		format, source := dash(i.Format), dash(i.Source)
+		if i.Snapshot != "" {
+			format, source = "snapshot", "VM "+i.SnapshotOf
+		}
 		t.Rows = append(t.Rows, []string{
-			i.Name, vmimage.Describe(i.State, i.Done, i.Total), dash(i.Format), size, firmware, day(i.Created), i.ID,
-			cmp.Or(i.Source, "-"),
+			i.Name, vmimage.Describe(i.State, i.Done, i.Total), format, size, firmware, day(i.Created), i.ID, source,
 		})
 	}
 	return t
 }
 
 func vmImageRemoveCommand() *cobra.Command {
-	return &cobra.Command{
+	c := &cobra.Command{
 		Use:     "remove IMAGE",
 		Aliases: []string{"delete", "rm"},
 		Short:   "Remove an image, or cancel its import",
 		Long: "Remove an image by its name or ID, or cancel its import and delete the data that has arrived. VMs " +
-			"keep their disks. In Ceph, an image cannot be removed while disks are clones of it.",
+			"keep their disks. In Ceph, an image cannot be removed while disks are clones of it.\n\n" +
+			"Delete the snapshot of a VM with roost vm snapshot. This command removes one only if its VM no longer " +
+			"exists, and asks first.",
 		Example: "  roost vm image remove debian-12",
 		Args:    cli.Exact(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			site, err := connect(c)
-			if err != nil {
-				return err
-			}
-			if err := site.RemoveVMImage(c.Context(), args[0]); err != nil {
-				return err
-			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "Removed image %s.\n", cli.Printable(args[0]))
-			return err
-		},
 	}
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		image, err := site.VMImage(c.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		if image.SnapshotOf != "" {
+			if err := confirmLastSnapshot(c, site, image, *yes); err != nil {
+				return err
+			}
+		}
+		if err := site.RemoveVMImage(c.Context(), image.ID); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "Removed image %s.\n", cli.Printable(image.Name))
+		return err
+	}
+	return c
+}
+
+// confirmLastSnapshot asks before the removal of a snapshot whose VM was deleted. The site refuses that of any other.
+func confirmLastSnapshot(c *cobra.Command, site *client.Client, image *api.VMImage, yes bool) error {
+	if _, err := site.VM(c.Context(), image.SnapshotOf); !api.NotFound.In(err) {
+		return err
+	}
+	return confirm(c, yes, cli.Printable(image.Name+" is a snapshot of a deleted VM. Delete it? This cannot be undone."))
 }

@@ -75,6 +75,7 @@ func addresses() map[string]string {
 		"access": "/access", "help": "/help", "workloads": "/workloads",
 		"failed": "/hosts/worker-0", "images": "/workloads/images",
 		"vms": "/workloads/vms", "vm": "/workloads/vms/web", "create": "/vms/create",
+		"vmimages": "/workloads/vm-images",
 
 		"firewall": "/hosts/controller-0/firewall", "encrypt": "/hosts/controller-0/encrypt",
 		"recover": "/hosts/controller-0/recover", "reset": "/hosts/controller-0/reset",

@@ -164,7 +164,7 @@ func vmSnapshotActions() []action {
 			Effects: []string{"the site keeps the state of all disks, but not that of the memory"},
 		})).withForm("vm-snapshot", func(f *vmForm) any { return api.VMSnapshotRequest{Name: f.text("name")} }),
 		vmAction("snapshots/{snapshot}/delete", "Delete {snapshot} of {vm}", "snapshot {vm} {snapshot} --delete",
-			always(effect{Lost: []string{"the snapshot"}, Stays: []string{"the current disks"}}),
+			always(effect{Lost: []string{"the snapshot"}, Stays: []string{"the current disks"}, Undo: irreversible}),
 		).deleting("/snapshots/{snapshot}"),
 	}
 }

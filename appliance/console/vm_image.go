@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"roost/appliance/api"
@@ -45,12 +46,44 @@ func removeVMImageEffect(p *page) (*effect, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &effect{Lost: []string{"the image " + image.Name}, Stays: []string{"the disks of VMs"},
-		Undo: "Add it again from its source."}, nil
+	view, err := p.viewOfImage(*image)
+	if err != nil {
+		return nil, err
+	}
+	e := &effect{Lost: []string{"the image " + image.Name}, Stays: []string{"the disks of VMs"}, Undo: irreversible}
+	switch {
+	case view.VM != nil:
+		return &effect{Blockers: []string{
+			"it is the snapshot " + image.Snapshot + " of the VM " + view.VM.Name + "; delete it on the page of that VM",
+		}}, nil
+	case image.SnapshotOf != "":
+		e.Lost = []string{"the snapshot " + image.Name + ", which may be the last copy of its deleted VM"}
+	case image.Source != "":
+		e.Undo = "Add it again from " + image.Source + ", if that still exists."
+	}
+	return e, nil
 }
 
+const irreversible = "This cannot be undone."
+
 // vmImageView is an image with the derived values that pages show.
-type vmImageView struct{ api.VMImage }
+type vmImageView struct {
+	api.VMImage
+	VM *vmView // the VM of which it is a snapshot; nil for another image, or if the VM was deleted
+}
+
+// viewOfImage returns an image with its VM.
+func (p *page) viewOfImage(image api.VMImage) (vmImageView, error) {
+	view := vmImageView{VMImage: image}
+	if image.SnapshotOf == "" {
+		return view, nil
+	}
+	vms, err := p.VMs()
+	if i := slices.IndexFunc(vms, func(vm vmView) bool { return vm.ID == image.SnapshotOf }); i >= 0 {
+		view.VM = &vms[i]
+	}
+	return view, err
+}
 
 // Badge returns the badge for its state.
 func (i vmImageView) Badge() badge {
@@ -70,7 +103,11 @@ func (p *page) VMImages() (out []vmImageView, err error) {
 		return nil, err
 	}
 	for _, i := range list.Items {
-		out = append(out, vmImageView{i})
+		view, err := p.viewOfImage(i)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, view)
 	}
 	return out, nil
 }

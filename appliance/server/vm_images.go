@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"reflect"
@@ -44,5 +45,37 @@ func (s *Server) writeVMImage(c *call) (*api.VMImage, error) {
 }
 
 func (s *Server) removeVMImage(c *call, _ *nothing) (nothing, error) {
-	return nothing{}, s.config.VMImages.Remove(c.ctx, c.by, c.path("image"))
+	image, err := s.config.VMImages.Get(c.ctx, c.path("image"))
+	if err == nil {
+		err = refuseSnapshot(c.ctx, image, s.config.VMs.Show)
+	}
+	if err != nil {
+		return nothing{}, err
+	}
+	return nothing{}, s.config.VMImages.Remove(c.ctx, c.by, image.ID)
+}
+
+// refuseSnapshot returns an error if an image is a snapshot of a VM that may still exist. Only the VM's own operation
+// deletes the snapshots of its volumes too, waits for a revert, and appears among its events.
+func refuseSnapshot(
+	ctx context.Context, image *api.VMImage, showVM func(ctx context.Context, id string) (*api.VM, error),
+) error {
+	if image.SnapshotOf == "" {
+		return nil
+	}
+	vm, err := showVM(ctx, image.SnapshotOf)
+	switch {
+	case api.NotFound.In(err):
+		return nil
+	case err != nil:
+		return err
+	}
+	ref := vm.Name
+	if api.ValidateVMName(ref) != nil {
+		ref = vm.ID
+	}
+	problem := api.Conflict.Errorf("cannot remove image %s: it is the snapshot %s of the VM %s", image.Name,
+		image.Snapshot, vm.Name)
+	problem.Hint = "to delete it for good, run roost vm snapshot " + ref + " " + image.Snapshot + " --delete"
+	return problem
 }
