@@ -35,22 +35,41 @@ func BackupPassword(have component.Secrets) string {
 func EnsureBackupUser(
 	ctx context.Context, have component.Secrets, p *api.Placement, c *spec.Config,
 ) (user, key string, err error) {
+	key = keyOf(have[secretSeed], userBackup)
+	entry := keyring(userBackup, key, backupCaps(c, p))
+	if _, err := (Admin{have, p}).run(ctx, entry, "auth", "import", "--in-file", "-"); err != nil {
+		return "", "", fmt.Errorf("cannot create the Ceph user %s: %w", userBackup, err)
+	}
+	return userBackup, key, nil
+}
+
+// Admin is the access of the active controller to Ceph, as client.admin.
+type Admin struct {
+	Secrets   component.Secrets
+	Placement *api.Placement
+}
+
+// run runs a command of Ceph, and returns its output.
+func (a Admin) run(ctx context.Context, input string, args ...string) ([]byte, error) {
 	admin := userAdmin
-	if p.Accounts.IsRetired() && slices.Contains(sharedSecrets(), userAdmin) {
+	if a.Placement.Accounts.IsRetired() && slices.Contains(sharedSecrets(), userAdmin) {
 		admin += retiredSuffix
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	key = keyOf(have[secretSeed], userBackup)
-	command := exec.CommandContext(ctx, "ceph", "--conf=/dev/null", "--name="+userAdmin, "--mon-host="+p.MonHost(),
-		"--keyring=/dev/null", "--connect-timeout=30", "auth", "import", "--in-file", "-")
-	command.Env = append(os.Environ(), "CEPH_ARGS=--key="+keyOf(have[secretSeed], admin)) // arguments are public
-	command.Stdin = strings.NewReader(keyring(userBackup, key, backupCaps(c, p)))
-	if out, err := command.CombinedOutput(); err != nil {
-		return "", "", fmt.Errorf("cannot create the Ceph user %s: %w: %s", userBackup, err,
-			api.Sanitize(strings.TrimSpace(string(out)), 200))
+	access := []string{
+		"--conf=/dev/null", "--name=" + userAdmin, "--mon-host=" + a.Placement.MonHost(), "--keyring=/dev/null",
+		"--connect-timeout=30",
 	}
-	return userBackup, key, nil
+	var messages strings.Builder
+	command := exec.CommandContext(ctx, "ceph", append(access, args...)...)
+	command.Env = append(os.Environ(), "CEPH_ARGS=--key="+keyOf(a.Secrets[secretSeed], admin)) // arguments are public
+	command.Stdin, command.Stderr = strings.NewReader(input), &messages
+	out, err := command.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", err, api.Sanitize(strings.TrimSpace(messages.String()), 200))
+	}
+	return out, nil
 }
 
 // backupCaps returns the capabilities of [userBackup].

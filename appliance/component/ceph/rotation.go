@@ -182,10 +182,9 @@ func (p plan) isObsolete(e entity) bool {
 			}
 		}
 	}
-	const derived = "AQAAAAAAAAAAA" // only the results of keyOf have no creation time
 	daemons := map[string]bool{manager(""): true, metadata(""): p.spec.Files, gateway(""): p.spec.Objects}
 	for prefix, runs := range daemons {
-		if node, found := strings.CutPrefix(e.Entity, prefix); found && strings.HasPrefix(e.Key, derived) {
+		if node, found := strings.CutPrefix(e.Entity, prefix); found && isDerived(e.Key) {
 			return !runs || !slices.ContainsFunc(p.placement.Managers, func(in api.Instance) bool {
 				return in.Name == node
 			})
