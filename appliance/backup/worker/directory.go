@@ -1,0 +1,16 @@
+package worker
+
+// Directory is a request for a tree of files outside Ceph. The control plane serves them by HTTP on a socket: backupd
+// gets a file to save it, and puts it to restore it.
+type Directory struct {
+	Socket string
+	Files  map[string]File // by path
+	Item   *Item           // to save; files that have the same version as in its last backup are not read
+	Backup string          // to restore the files from
+}
+
+// File is a file of a [Directory].
+type File struct {
+	Size    int64
+	Version string // differs whenever the content does
+}
