@@ -20,8 +20,9 @@ const (
 type DataBackup struct {
 	ID string `json:"id"` // ID of the backup
 	// Kind of the item. vm, volume and image are OpenStack's; claim is the volume of a pod, and service that of a
-	// service group; rbd is another image in Ceph; files is CephFS; bucket is in S3; site is the site's own backup.
-	Kind string    `json:"kind" enum:"vm,volume,image,claim,service,rbd,files,bucket,site"`
+	// service group; rbd is another image in Ceph; files is CephFS; bucket is in S3; site is the site's own backup;
+	// registry is a repository of pushed container images; ceph has the users of Ceph; state is a directory of a host.
+	Kind string    `json:"kind" enum:"vm,volume,image,claim,service,rbd,files,bucket,site,registry,ceph,state"`
 	Item string    `json:"item"`           // identifies the item among those of its kind, such as by its UUID
 	Name string    `json:"name,omitempty"` // name of the item at that time
 	Time time.Time `json:"time"`           // time of its snapshots

@@ -29,6 +29,7 @@ func (c *Control) addDataBackups() {
 		Store: c.store, Site: c.configs.Site, Cloud: c.vms, Start: c.startBackupWorker, Dir: c.config.Dir,
 		Log: c.config.Log, Name: c.config.Authority.Site(), BackUpSite: c.backUpSite,
 		Cluster: claims, LocalCluster: claims, Check: c.checkBackups, Workloads: c.workloads.List,
+		Registry: c.images, CephUsers: c.cephUsers,
 	})
 	if c.config.ownsDepot {
 		c.topics[data.Topic] = c.data.Polls

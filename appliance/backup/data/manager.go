@@ -19,6 +19,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
 	"roost/appliance/backup/worker"
+	"roost/appliance/component/registry"
 	"roost/appliance/component/workload"
 	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
@@ -54,6 +55,8 @@ type Config struct {
 	Cluster Cluster
 	// LocalCluster is needed only to restore local volumes on another host.
 	LocalCluster LocalCluster
+	Registry     *registry.Registry // nil: the site has none
+	CephUsers    func(context.Context) (CephUsers, error)
 	// Workloads lists the VMs and pods.
 	Workloads func(context.Context, workload.Filter) (*api.Workloads, error)
 	// BackUpSite creates a backup of the site, and returns its path.

@@ -29,6 +29,10 @@ type source struct {
 func sources() []source {
 	return []source{
 		{
+			name: "the registry", kinds: []string{spec.DataRegistry}, listsData: true,
+			list: (*run).listRepositories, create: (*run).createRepository,
+		},
+		{
 			name: "Ceph's pools", kinds: []string{spec.DataService, spec.DataRBD}, listsData: true,
 			list: (*run).listImages, create: (*run).createImage,
 		},
@@ -45,6 +49,7 @@ func sources() []source {
 			name: "OpenStack", kinds: []string{spec.DataVM, spec.DataVolume, spec.DataImage}, listsWithoutWorker: true,
 			list: (*run).listCloud, create: (*run).createInCloud,
 		},
+		{name: "Ceph's users", kinds: []string{spec.DataCeph}, list: (*run).listCephUsers, create: (*run).createCephUsers},
 	}
 }
 

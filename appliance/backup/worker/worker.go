@@ -49,6 +49,7 @@ type Request struct {
 	Sweep    *Sweep
 
 	Files, Bucket *Tree
+	Directory     *Directory
 }
 
 // Item is something to back up.

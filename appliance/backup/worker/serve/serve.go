@@ -130,6 +130,8 @@ func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Respon
 		return s.readDisk(ctx, r.Read)
 	case r.Send != nil:
 		return s.send(ctx, r.Send)
+	case r.Directory != nil:
+		return s.serveDirectory(ctx, r.Directory)
 	case r.Restore != nil:
 		return s.restore(ctx, r.Restore)
 	case r.Compare != nil:

@@ -1,0 +1,96 @@
+package data
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/backup/worker"
+	"roost/appliance/component/ceph"
+	"roost/appliance/spec"
+)
+
+const cephUsersFile = "users.json" // frozen: backups contain it
+
+// CephUsers has the users that admins have created in Ceph; [ceph.Admin] implements it. backupd may not read keys.
+type CephUsers interface {
+	Users(context.Context) ([]ceph.User, error)
+	AddUser(context.Context, ceph.User) error
+}
+
+// listCephUsers returns the one item for the users of applications.
+func (r *run) listCephUsers(ctx context.Context) ([]*item, error) {
+	if r.site.Ceph == nil || r.config.CephUsers == nil {
+		return nil, nil
+	}
+	cluster, err := r.config.CephUsers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	i := &item{kind: spec.DataCeph, id: worker.UsersName, name: worker.UsersName}
+	i.save = func(ctx context.Context) error {
+		users, err := cluster.Users(ctx)
+		if err != nil {
+			return err
+		}
+		text, _ := json.MarshalIndent(users, "", " ") // these types always encode
+		_, err = r.worker.Call(worker.Request{Save: &worker.Item{
+			Kind: i.kind, ID: i.id, Name: i.name, Consistency: api.ConsistencyStopped,
+			Files: map[string][]byte{cephUsersFile: text},
+		}})
+		return err
+	}
+	i.isLost = func(ctx context.Context) (bool, error) {
+		b := r.newestOf(i)
+		if b == nil {
+			return false, nil
+		}
+		missing, _, err := r.compareCephUsers(ctx, cluster, b)
+		return len(missing) > 0, err
+	}
+	i.replace = func(ctx context.Context, b *api.DataBackup) error { return r.restoreCephUsers(ctx, cluster, b) }
+	return []*item{i}, nil
+}
+
+// compareCephUsers returns the users of a backup that Ceph does not have, and those that it has in another form.
+func (r *run) compareCephUsers(
+	ctx context.Context, cluster CephUsers, b *api.DataBackup,
+) (missing, changed []ceph.User, err error) {
+	var saved []ceph.User
+	if err := r.readJSON(b, cephUsersFile, &saved); err != nil {
+		return nil, nil, err
+	}
+	present, err := cluster.Users(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, u := range saved {
+		switch at := slices.IndexFunc(present, func(p ceph.User) bool { return p.Name == u.Name }); {
+		case at < 0:
+			missing = append(missing, u)
+		case present[at].Key != u.Key || !maps.Equal(present[at].Caps, u.Caps):
+			changed = append(changed, u)
+		}
+	}
+	return missing, changed, nil
+}
+
+// restoreCephUsers adds the missing users. It changes no other, because an admin may have replaced a leaked key.
+func (r *run) restoreCephUsers(ctx context.Context, cluster CephUsers, b *api.DataBackup) error {
+	missing, changed, err := r.compareCephUsers(ctx, cluster, b)
+	for _, u := range missing {
+		err = errors.Join(err, cluster.AddUser(ctx, u))
+	}
+	for _, u := range changed {
+		err = errors.Join(err, r.note(ctx, "the Ceph user "+u.Name+" keeps its present key and capabilities; to get "+
+			"the saved ones, remove it with ceph auth rm, and repeat the restore"))
+	}
+	return err
+}
+
+func (r *run) createCephUsers(context.Context, *api.DataBackup, string) error {
+	return errors.New("the users cannot have another name; use --replace, which adds the missing ones")
+}

@@ -1,0 +1,42 @@
+package data
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/component/ceph"
+	"roost/appliance/spec"
+)
+
+type cephUsers []ceph.User
+
+func (c *cephUsers) Users(context.Context) ([]ceph.User, error) { return slices.Clone(*c), nil }
+
+func (c *cephUsers) AddUser(_ context.Context, u ceph.User) error {
+	*c = append(*c, u)
+	return nil
+}
+
+func TestMissingCephUsersAreRestored(t *testing.T) {
+	till := ceph.User{Name: "client.till", Key: "first", Caps: map[string]string{"mon": "allow r"}}
+	rekeyed := ceph.User{Name: "client.camera", Key: "new"}
+	users := &cephUsers{till, {Name: rekeyed.Name, Key: "leaked"}}
+	s, config := newRealSite(t, newRealTarget(t)), &spec.SiteConfig{}
+	s.config.CephUsers = func(context.Context) (CephUsers, error) { return users, nil }
+	config.Ceph = &spec.Ceph{}
+	s.enable(config)
+	for _, in := range []api.DataRestoreRequest{{All: true}, {Backup: "ceph/.users", Replace: true}} {
+		*users = cephUsers{rekeyed}
+		_, job := s.restore(in)
+		if job.State != api.Done || len(job.Notes) != 1 || !strings.Contains(job.Notes[0], rekeyed.Name) {
+			t.Errorf("%+v", job)
+		}
+		if want := (cephUsers{rekeyed, till}); !reflect.DeepEqual(*users, want) {
+			t.Errorf("got %v, want %v", *users, want)
+		}
+	}
+}
