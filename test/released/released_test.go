@@ -1,5 +1,6 @@
 // Package released holds what the released versions stored, and tests that every later one opens it completely. The
-// data of release 0.2 is described in second_test.go, and that of 0.3 in third_test.go; the rest is of 0.1 (83cf8bc).
+// data of release 0.2 is described in second_test.go, that of 0.3 in third_test.go, and that of 0.4 in fourth_test.go
+// and fourth_backups_test.go; the rest is of 0.1 (83cf8bc).
 //
 // testdata/first.tar.zst is a site of one controller and one worker as that version left it: store, depot, identities,
 // state partitions, the worker's disk after an update from 1.1 to 2.0, an operator's keys and site, the leases of a

@@ -33,6 +33,7 @@ type storedSite struct {
 	network string           // prefix of its loopback addresses
 	now     func() time.Time // continues from the time at which the site stopped
 	answers answers
+	held    map[string][]string // fields of its configuration that a host had not applied yet, by host name
 }
 
 // openStored unpacks a site and serves its receivers and its bucket. The store records the addresses of its members,

@@ -85,9 +85,12 @@ func (s *storedSite) checkHub(t *testing.T, admin *hubclient.Client, recorded an
 	}
 }
 
-// TestThirdHub opens the hub's directory. The stored site connects to it again, and is reachable through it.
-func TestThirdHub(t *testing.T) {
-	s := openThird(t)
+func TestThirdHub(t *testing.T) { openThird(t).checkFleet(t) }
+
+// checkFleet opens the hub's directory, and returns a client of its admin. The stored site connects to the hub again,
+// and is reachable through it.
+func (s *storedSite) checkFleet(t *testing.T) *hubclient.Client {
+	t.Helper()
 	admin := s.serveHub(t, s.path("hub"))
 	s.checkHub(t, admin, readAnswers(t, s.path("hub-answers.json")))
 	checkMetrics(t, admin)
@@ -119,6 +122,7 @@ func TestThirdHub(t *testing.T) {
 	}
 	defer site.Close()
 	s.compare(t, site, func(path string) bool { return path == "/v1/site/config" })
+	return admin
 }
 
 // checkMetrics checks the labels of the hub's metrics, which TestNames cannot find in the source.
@@ -140,21 +144,30 @@ func checkMetrics(t *testing.T, admin *hubclient.Client) {
 	}
 }
 
-// TestThirdHubBackup restores the hub's backup, which has neither the depot nor the backups of sites.
-func TestThirdHubBackup(t *testing.T) {
-	s, dir := openThird(t), t.TempDir()
+func TestThirdHubBackup(t *testing.T) { openThird(t).checkHubBackup(t, "fleet.key") }
+
+// checkHubBackup restores the hub's backup, which has neither the depot nor the backups of sites, with a key. It
+// returns a client of the admin.
+func (s *storedSite) checkHubBackup(t *testing.T, key string) *hubclient.Client {
+	t.Helper()
+	dir := t.TempDir()
 	file := bytes.NewReader(readFile(t, s.path("operator/hub.backup")))
-	if err := archive.Restore(t.Context(), database.Location{Dir: dir}, file, s.key(t, "fleet.key")); err != nil {
+	if err := archive.Restore(t.Context(), database.Location{Dir: dir}, file, s.key(t, key)); err != nil {
 		t.Fatal(err)
 	}
 	recorded := readAnswers(t, s.path("hub-answers.json"))
 	recorded.derived = []string{"backups", "changed"} // the latter is the time of the pause
 	delete(recorded.byPath, "/v1/releases")
+	if planned, found := recorded.byPath["/v1/sites/berlin-1"].(map[string]any); found {
+		delete(planned, "target") // a release in the depot
+	}
 	for _, item := range recorded.byPath["/v1/campaigns"].(map[string]any)["items"].([]any) {
 		if campaign := item.(map[string]any); campaign["closed"] == nil { // a restore pauses open campaigns
 			campaign["state"] = "paused"
 			recorded.byPath["/v1/campaigns/"+campaign["id"].(string)] = campaign
 		}
 	}
-	s.checkHub(t, s.serveHub(t, dir), recorded)
+	admin := s.serveHub(t, dir)
+	s.checkHub(t, admin, recorded)
+	return admin
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"regexp"
 	"slices"
@@ -41,7 +42,13 @@ import (
 //	tar -C DIR --sort=name --owner=0 --group=0 --numeric-owner -I 'zstd -9 --long=27' -cf third.tar.zst .
 func openThird(t *testing.T) *storedSite {
 	t.Helper()
-	s := openStored(t, "third.tar.zst", "127.35.0.")
+	return openFleet(t, "third.tar.zst", "127.35.0.")
+}
+
+// openFleet opens a site with a hub, and serves the BMC of its worker.
+func openFleet(t *testing.T, file, network string) *storedSite {
+	t.Helper()
+	s := openStored(t, file, network)
 	s.answers.derived = []string{"reason", "problem", "title", "remedy", "next", "checked", "siteEpoch"}
 	// The first service group is not stored: it describes the term of the active controller.
 	groups := s.answers.byPath["/v1/services"].(map[string]any)
@@ -74,9 +81,11 @@ func (poweredOn) Running() bool { return true }
 
 func everyPath(string) bool { return true }
 
-// TestThirdSite starts the controller and the hosts from their state partitions.
-func TestThirdSite(t *testing.T) {
-	s := openThird(t)
+func TestThirdSite(t *testing.T) { openThird(t).checkSite(t) }
+
+// checkSite starts the controller and the hosts from their state partitions, and returns a client of the site.
+func (s *storedSite) checkSite(t *testing.T) *client.Client {
+	t.Helper()
 	s.serve(t, s.path("controller-0/control"))
 	site := s.client(t, "lab")
 	s.compare(t, site, everyPath)
@@ -86,6 +95,7 @@ func TestThirdSite(t *testing.T) {
 	s.checkVoter(t)
 	s.checkStaged(t)
 	s.configureHosts(t, site, "controller-0", "worker-0")
+	return site
 }
 
 // checkBMC makes the site use the stored password and certificate of a BMC.
@@ -106,9 +116,13 @@ func (s *storedSite) checkHostState(t *testing.T, name string) {
 	if err := errors.Join(placementErr, configErr, err); err != nil {
 		t.Fatal(err)
 	}
+	applied := maps.Clone(s.answers.byPath["/v1/hosts/"+name+"/config"].(map[string]any))
+	for _, field := range s.held[name] {
+		delete(applied, field)
+	}
 	then := map[string]any{
 		"placement": s.answers.byPath["/v1/site/status"].(map[string]any)["placement"],
-		"config":    s.answers.byPath["/v1/hosts/"+name+"/config"],
+		"config":    applied,
 	}
 	for _, difference := range lost(name, then, decode(t, now)) {
 		t.Error(difference)
@@ -175,15 +189,18 @@ func (d documentsOnly) Open(ctx context.Context, reference string) (*updater.Sou
 	}}, nil
 }
 
-// TestThirdBackup restores the site's backup, which has neither the depot nor the graphs. A restore ends fences
-// and staging, and the logs and alarms were recorded after the backup.
-func TestThirdBackup(t *testing.T) {
-	s := openThird(t)
+func TestThirdBackup(t *testing.T) { openThird(t).checkBackup(t) }
+
+// checkBackup restores the site's backup, which has no depot, container images or graphs, and returns a client of the
+// site. A restore ends fences and staging, and the logs and alarms were recorded after the backup.
+func (s *storedSite) checkBackup(t *testing.T) *client.Client {
+	t.Helper()
 	site := s.restore(t, "site")
-	s.answers.derived = append(s.answers.derived, "backup", "ineligible", "isolations", "stage")
+	s.answers.derived = append(s.answers.derived, "backup", "copies", "ineligible", "isolations", "stage")
 	delete(s.answers.byPath["/v1/site/status"].(map[string]any), "fencing")
 	changed := regexp.MustCompile(`/(releases|graphs|fence|staging|events|audit|alarms)`)
 	s.compare(t, site, func(path string) bool { return !changed.MatchString(path) })
 	awaitAlarm(t, site, "custom")
 	checkBMC(t, site)
+	return site
 }
