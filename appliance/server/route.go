@@ -321,6 +321,8 @@ func isDryRun(r route, in any) bool {
 		return in.DryRun
 	case *api.VMImportRequest:
 		return in.DryRun
+	case *api.DataRestoreRequest:
+		return in.DryRun
 	case *api.Handover:
 		return in.Check
 	}
