@@ -163,5 +163,6 @@ func confirmLastSnapshot(c *cobra.Command, site *client.Client, image *api.VMIma
 	if _, err := site.VM(c.Context(), image.SnapshotOf); !api.NotFound.In(err) {
 		return err
 	}
-	return confirm(c, yes, cli.Printable(image.Name+" is a snapshot of a deleted VM. Delete it? This cannot be undone."))
+	question := image.Name + " is a snapshot of a deleted VM, and cannot be added again. Delete it?"
+	return confirm(c, yes, cli.Printable(question))
 }

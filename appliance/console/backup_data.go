@@ -2,11 +2,9 @@ package console
 
 import (
 	"cmp"
-	"context"
-	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -17,9 +15,8 @@ const (
 	dataBackupsPage = "/data-backups"
 	dataBackupsCall = "/v1/backups"
 
-	// targetTimeout limits the wait for the list of backups. It is below the minute after which htmx gives up.
-	targetTimeout = 50 * time.Second
-	vmBackups     = 5
+	// shortList is the number of restores, and of missing items of each, that a page shows until asked for all.
+	shortList = 5
 )
 
 func dataBackupsRoute() route {
@@ -32,18 +29,69 @@ func dataBackupsRoute() route {
 // jobView is a job with the derived values that pages show.
 type jobView struct {
 	*api.BackupJob
-	Title string
+	Title    string
+	Expanded bool // the page lists all that is missing
 }
 
 // Badge returns the badge for its state.
 func (j jobView) Badge() badge {
-	switch j.State {
-	case api.Done:
+	switch {
+	case j.State == api.Running:
+		return busy("running")
+	case len(j.Missing) > 0 && j.Error == "":
+		return severe(api.Major, "incomplete")
+	case j.State == api.Done:
 		return good("done")
-	case api.Failed:
-		return severe(api.Major, "failed")
 	}
-	return busy("running")
+	return severe(api.Major, "failed")
+}
+
+func (j jobView) restoresAll() bool { return j.Restore != nil && j.Restore.All }
+
+// Result returns the numbers of its items.
+func (j jobView) Result() string {
+	if j.restoresAll() && j.State == api.Done && j.Succeeded == 0 {
+		return "nothing to restore"
+	}
+	text := strconv.Itoa(j.Succeeded) + " succeeded"
+	if j.Failed > 0 {
+		text += ", " + strconv.Itoa(j.Failed) + " failed"
+	}
+	if j.MissingCount > 0 {
+		text += ", " + strconv.Itoa(j.MissingCount) + " missing"
+	}
+	return text
+}
+
+// OtherFailures returns the failures that the list of what is missing does not have.
+func (j jobView) OtherFailures() []string {
+	if j.restoresAll() && len(j.Missing) > 0 {
+		return nil
+	}
+	return j.Failures
+}
+
+// missingView is something that a restore has not brought back.
+type missingView struct {
+	api.MissingItem
+	Path string // URL of its backups; empty for a workload, or for a part of an item
+}
+
+// ShownMissing returns the part of the list of what is missing that the page shows.
+func (j jobView) ShownMissing() (shown []missingView) {
+	for i, m := range j.Missing {
+		if i == shortList && !j.Expanded {
+			break
+		}
+		view := missingView{MissingItem: m}
+		kind, name, _ := strings.Cut(m.Item, "/")
+		kinds := []string{spec.DataVM, spec.DataVolume, spec.DataImage, spec.DataClaim}
+		if slices.Contains(kinds, kind) && !strings.Contains(name, " ") {
+			view.Path = backupsPath(m.Item)
+		}
+		shown = append(shown, view)
+	}
+	return shown
 }
 
 func restoreTitle(in *api.DataRestoreRequest) string {
@@ -85,17 +133,17 @@ func (p *page) DataJobs() (*dataJobs, error) {
 	if err != nil {
 		return nil, err
 	}
-	restores, err := get[api.DataRestores](p, dataBackupsCall+"/restores")
+	restores, err := get[api.DataRestores](p, restoresCall)
 	if err != nil {
 		return nil, err
 	}
 	out := &dataJobs{Status: status}
 	for _, job := range restores.Items {
-		out.Restores = append(out.Restores, jobView{&job, restoreTitle(job.Restore)})
+		out.Restores = append(out.Restores, jobView{&job, restoreTitle(job.Restore), job.ID == p.Query("job")})
 	}
 	if status != nil {
-		out.Last = only([]jobView{{status.Run, "Backup"}, {status.Verify, "Verification"}},
-			func(j jobView) bool { return j.BackupJob != nil })
+		last := []jobView{{BackupJob: status.Run, Title: "Backup"}, {BackupJob: status.Verify, Title: "Verification"}}
+		out.Last = only(last, func(j jobView) bool { return j.BackupJob != nil })
 	}
 	all := slices.Concat(out.Restores, out.Last) // in the order in which they run
 	if i := slices.IndexFunc(all, func(j jobView) bool { return j.State == api.Running }); i >= 0 {
@@ -105,130 +153,52 @@ func (p *page) DataJobs() (*dataJobs, error) {
 	return out, nil
 }
 
-// Generation changes when a run ends, and with it the list of backups.
+// NewestRestores returns the first restores, and the older ones that have not ended.
+func (j *dataJobs) NewestRestores() (shown []jobView) {
+	for i, job := range j.Restores {
+		if i < shortList || job.State == api.Running {
+			shown = append(shown, job)
+		}
+	}
+	return shown
+}
+
+// Generation changes when a run or a restore ends, and with it the list of backups or of deleted items.
 func (j *dataJobs) Generation() string {
-	if j.Status.Run == nil {
-		return ""
-	}
-	return strconv.FormatInt(j.Status.Run.Ended.Unix(), 10)
-}
-
-// ReadsTarget reports whether the request may wait for the target. A page leaves that to a later request for a panel.
-func (p *page) ReadsTarget() bool { return p.Query("panel") != "" || p.Query("show") == "backups" }
-
-// PathWith returns this page's URL with a parameter replaced.
-func (p *page) PathWith(name, value string) string { return p.urlWith(name, value) }
-
-// backupView is a backup with the derived values that pages show.
-type backupView struct {
-	*api.DataBackup
-	Count int // of its item's backups
-}
-
-// ItemName returns the name of its item, or else the ID.
-func (b backupView) ItemName() string { return cmp.Or(b.Name, b.Item) }
-
-func (b backupView) key() string { return b.Kind + "/" + b.Item }
-
-// ItemPath returns the URL that lists the backups of its item.
-func (b backupView) ItemPath() string { return dataBackupsPage + "?item=" + url.QueryEscape(b.key()) }
-
-// Actions returns the prefix of the paths of its actions.
-func (b backupView) Actions() string { return dataBackupsPage + "/" + escape(b.ID) }
-
-// Restorable reports whether a running site can restore it.
-func (b backupView) Restorable() bool { return b.Kind != spec.DataSite }
-
-// value returns the text that a filter key matches against.
-func (b backupView) value(key string) string {
-	switch key {
-	case "kind":
-		return b.Kind
-	case "name":
-		return b.Name
-	}
-	return b.Kind + "/" + b.Name + " " + b.Item
-}
-
-// dataBackups reads the list from the target.
-func (p *page) dataBackups() (*api.DataBackups, error) {
-	return once(p, dataBackupsCall, func() (*api.DataBackups, error) {
-		ctx, cancel := context.WithTimeout(p.ctx, targetTimeout)
-		defer cancel()
-		out := &api.DataBackups{}
-		err := p.console.config.API.Call(ctx, p.session, http.MethodGet, dataBackupsCall, nil, out)
-		if err != nil && ctx.Err() != nil {
-			problem := api.Busy.Errorf("cannot list backups: the target has not responded in %s", span(targetTimeout))
-			problem.Hint = "check the target, or run roost backup list, which waits longer"
-			return out, problem
-		}
-		return out, err
-	})
-}
-
-// backupList is one page of the backups of an item, or of the newest backup of each item.
-type backupList struct {
-	pagination
-	Rows []backupView
-	All  int // on all pages
-}
-
-func (p *page) listOf(all []backupView) *backupList {
-	from, shown := api.Paginate(all, p.from(), perPage)
-	return &backupList{p.paginate(from, len(shown), len(all)), shown, len(all)}
-}
-
-// BackupItems returns the items whose newest backup matches the filter.
-func (p *page) BackupItems() (*backupList, error) {
-	filter, err := api.ParseFilter(p.Search(), p.now, []string{"kind", "name"})
-	if err != nil {
-		return nil, err
-	}
-	all, err := p.dataBackups()
-	var items []backupView
-	for i := range all.Items {
-		if b := (backupView{DataBackup: &all.Items[i]}); i == 0 || b.key() != items[len(items)-1].key() {
-			items = append(items, b)
-		}
-		items[len(items)-1].Count++
-	}
-	return p.listOf(only(items, func(b backupView) bool {
-		return !b.Time.Before(filter.Since) && filter.Matches(b.value)
-	})), err
-}
-
-// BackupsOf returns the backups of the item KIND/ID, the newest first.
-func (p *page) BackupsOf(item string) (*backupList, error) {
-	all, err := p.dataBackups()
-	var found []backupView
-	for i := range all.Items {
-		if b := (backupView{DataBackup: &all.Items[i]}); b.key() == item {
-			found = append(found, b)
+	var last time.Time
+	for _, job := range slices.Concat(j.Restores, []jobView{{BackupJob: j.Status.Run}}) {
+		if job.BackupJob != nil && job.Ended.After(last) {
+			last = job.Ended
 		}
 	}
-	return p.listOf(found), err
+	return strconv.FormatInt(last.Unix(), 10)
 }
 
-// VMBackups returns the newest backups of the page's VM.
-func (p *page) VMBackups() (*backupList, error) {
+// VMOrigin returns the restore that has created the page's VM, or nil if it is not among the recent ones.
+func (p *page) VMOrigin() (*jobView, error) {
 	vm, err := p.VM()
 	if err != nil {
 		return nil, err
 	}
-	list, err := p.BackupsOf(spec.DataVM + "/" + vm.ID)
-	list.Rows = list.Rows[:min(len(list.Rows), vmBackups)]
-	return list, err
+	jobs, err := p.DataJobs()
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(jobs.Restores, func(j jobView) bool { return j.created(vm.VM) }); i >= 0 {
+		return &jobs.Restores[i], nil
+	}
+	return nil, nil
 }
 
-// DataBackup returns the backup in the page's path.
-func (p *page) DataBackup() (backupView, error) {
-	all, err := p.dataBackups()
-	if err != nil {
-		return backupView{}, err
-	}
-	i := slices.IndexFunc(all.Items, func(b api.DataBackup) bool { return b.ID == p.request.PathValue("backup") })
-	if i < 0 {
-		return backupView{}, api.NotFound.Errorf("cannot find this backup; it may have expired")
-	}
-	return backupView{DataBackup: &all.Items[i]}, nil
+// created reports whether a restore was for a new VM with the name of vm, and ran when that was created.
+func (j jobView) created(vm *api.VM) bool {
+	const slack = 2 * time.Second // nova drops fractions, and may run on another host
+	const prefix = spec.DataVM + "/"
+	in := j.Restore
+	isNewVM := strings.HasPrefix(in.Backup, prefix) && !in.Replace && in.Disk == ""
+	during := vm.Created.After(j.Started.Add(-slack)) && (j.Ended.IsZero() || vm.Created.Before(j.Ended.Add(slack)))
+	return isNewVM && strings.TrimPrefix(in.Name, prefix) == vm.Name && during
 }
+
+// SourcePath returns the URL that lists the backups of the item that a restore has read.
+func (j jobView) SourcePath() string { return backupsPath(j.Restore.Backup) }

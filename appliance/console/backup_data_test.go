@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -25,12 +26,19 @@ func (h *harbour) answerDataBackups(faults bool) {
 	const day = 24 * time.Hour
 	all := &api.DataBackups{}
 	for _, b := range []api.DataBackup{
-		{Kind: "claim", Item: "pvc-1", Name: "shop/data-db-0"}, {Kind: "site", Item: "site", Name: "harbour"},
-		{Kind: "vm", Item: webID, Name: "web", Disks: []api.DataBackupDisk{{Name: "sda"}}},
-		{Kind: "vm", Item: "other", Name: "<img src=x>/.."},
+		{ID: "claim", Kind: "claim", Item: "pvc-1", Name: "shop/data-db-0"},
+		{ID: "users", Kind: "bucket", Item: ".users", Name: ".users"},
+		{ID: "ceph", Kind: "ceph", Item: ".users", Name: ".users"},
+		{ID: "images", Kind: "registry", Item: "registry.example/shop/app", Name: "registry.example/shop/app"},
+		{ID: "site", Kind: "site", Item: "site", Name: "harbour"},
+		{ID: "web", Kind: "vm", Item: webID, Name: "web", Disks: []api.DataBackupDisk{{Name: "sda"}}},
+		{ID: "former", Kind: "vm", Item: "former", Name: "web", Deleted: true},
+		{ID: "till", Kind: "vm", Item: "till-uuid", Name: "till-1", Deleted: true},
+		{ID: "other", Kind: "vm", Item: "other", Name: "<img src=x>/.."},
 	} {
+		prefix := b.ID
 		for i := range 7 {
-			b.ID, b.Time = fmt.Sprintf("%.4s%d", b.Item, i), before(time.Hour+time.Duration(i)*day)
+			b.ID, b.Time = fmt.Sprintf("%s-%04d", prefix, i), before(time.Hour+time.Duration(i)*day)
 			b.Size, b.Consistency = 40<<30, api.ConsistencyFrozen
 			all.Items = append(all.Items, b)
 		}
@@ -47,13 +55,33 @@ func (h *harbour) answerDataBackups(faults bool) {
 		restores.Items = []api.BackupJob{{
 			By: "operator/anna", State: api.Failed, Started: before(day), Error: "it was canceled",
 			Restore: &api.DataRestoreRequest{Backup: "claim/shop/data-db-0", Replace: true},
+		}, incompleteRestore(8), {
+			By: "operator/anna", State: api.Done, Started: before(61 * time.Minute), Ended: before(59 * time.Minute),
+			Succeeded: 1, Restore: &api.DataRestoreRequest{Backup: "vm/web", Name: "web"},
 		}, {
 			By: "operator/anna", State: api.Running, Started: before(time.Minute), Step: "restoring vm/web",
 			Restore: &api.DataRestoreRequest{Backup: "vm/web", Name: "web-2"},
 		}}
 	}
 	h.answers["GET /v1/backups"], h.answers["GET /v1/backups/status"] = all, status
-	h.answers["GET /v1/backups/restores"] = restores
+	h.answers["GET /v1/backups/restores"], h.answers["POST /v1/backups/restores"] = restores, &api.BackupJob{}
+}
+
+// incompleteRestore returns a restore of all items after which some are missing.
+func incompleteRestore(missing int) api.BackupJob {
+	job := api.BackupJob{
+		ID: "all", By: "operator/anna", State: api.Failed, Started: before(2 * time.Hour), Succeeded: 12,
+		Restore: &api.DataRestoreRequest{All: true}, MissingCount: missing,
+		Missing: []api.MissingItem{{
+			Item:   "vm/till-1",
+			Reason: "OpenStack does not have it; run roost backup restore till-0000 NAME",
+		}},
+	}
+	for i := 1; i < min(missing, 200); i++ {
+		pods := api.MissingItem{Item: fmt.Sprint("pods/shop/app-", i), Reason: "ImagePullBackOff"}
+		job.Missing = append(job.Missing, pods)
+	}
+	return job
 }
 
 func TestDataBackupPages(t *testing.T) {
@@ -62,10 +90,10 @@ func TestDataBackupPages(t *testing.T) {
 	for path, want := range map[string][]string{
 		dataBackupsPage: {"is not complete", "Restore of vm/web as web-2", "restoring vm/web", "It was canceled"},
 
-		dataBackupsPage + "?show=backups":             {"shop/data-db-0", "7 backups", `href="` + backupsOfWeb},
+		dataBackupsPage + "?show=backups":             {"shop/data-db-0", `href="` + backupsOfWeb},
 		dataBackupsPage + "?panel=backups&q=kind:rbd": {"No item matches"},
-		backupsOfWeb + "&panel=backups":               {"vm/web", "/data-backups/11116/verify"},
-		vmsPage + "/web?panel=backups":                {"/data-backups/11114/verify", "All 7 backups"},
+		backupsOfWeb + "&panel=backups":               {"vm/web", "/data-backups/web-0006/verify"},
+		vmsPage + "/web?panel=backups":                {"/data-backups/web-0004/verify", "All its backups"},
 	} {
 		page := ask(h, path).Body.String()
 		contains(t, page, want...)
@@ -80,7 +108,7 @@ func TestDataBackupPages(t *testing.T) {
 }
 
 func TestDataBackupRoles(t *testing.T) {
-	offered := regexp.MustCompile(`"/data-backups/(?:11110/)?([a-z]+)"`)
+	offered := regexp.MustCompile(`"/data-backups/(?:web-0000/)?([a-z]+)"`)
 	for role, want := range map[string]string{
 		"reader": "", "operator": "run verify verify ",
 		"admin": "run verify restore cancel restore verify restore replace ",
@@ -106,22 +134,27 @@ func TestDataBackupActions(t *testing.T) {
 		{"operator", "run", "", "POST /v1/backups null"},
 		{"reader", "run", "", ""},
 		{"operator", "verify", "", "POST /v1/backups/verify {}"},
-		{"operator", "11112/verify", "", `POST /v1/backups/verify {"backup":"11112"}`},
+		{"operator", "web-0002/verify", "", `POST /v1/backups/verify {"backup":"web-0002"}`},
 		{"admin", "cancel", "", "POST /v1/backups/cancel null"},
 		{"admin", "restore", "", restore + `{"all":true}`},
-		{"admin", "11112/restore", "name=a&isolated=true", restore + `{"backup":"11112","name":"a","noNetwork":true}`},
-		{"admin", "11112/restore", "name=a&disk=sda", restore + `{"backup":"11112","name":"a","disk":"sda"}`},
-		{"operator", "11112/restore", "name=a", ""},
-		{"admin", "11112/replace", "typed=web", restore + `{"backup":"11112","replace":true}`},
-		{"admin", "11112/replace", "typed=harbour", ""},
+		{
+			"admin", "web-0002/restore", "name=a&isolated=true",
+			restore + `{"backup":"web-0002","name":"a","noNetwork":true}`,
+		},
+		{"admin", "web-0002/restore", "name=a&disk=sda", restore + `{"backup":"web-0002","name":"a","disk":"sda"}`},
+		{"operator", "web-0002/restore", "name=a", ""},
+		{"admin", "web-0002/replace", "typed=web", restore + `{"backup":"web-0002","replace":true}`},
+		{"admin", "web-0002/replace", "typed=harbour", ""},
 		{"admin", "web/replace", "typed=web", ""}, // it would be whichever backup is the newest by then
 	} {
 		h, path := broken(), dataBackupsPage+"/"+c.path
 		h.role = c.role
+		h.answers["GET /v1/vms/"+webID] = &api.VM{ID: webID, Name: "web", State: api.VMStopped}
 		form, _ := url.ParseQuery(c.form)
 		if match := seal.FindStringSubmatch(ask(h, path).Body.String()); match != nil {
 			form.Set("seal", match[1])
 		}
+		h.calls = nil // without the dry run
 		press(h, path, form)
 		if got := strings.Join(h.calls, "\n"); got != c.call {
 			t.Errorf("%s of %s with %s calls %s, want %s", path, c.role, c.form, got, c.call)
@@ -129,25 +162,38 @@ func TestDataBackupActions(t *testing.T) {
 	}
 }
 
+// TestThousandsOfDataBackups checks that no page fetches or shows more than it needs of 500 items with 60,000 backups.
 func TestThousandsOfDataBackups(t *testing.T) {
+	const items, each = 500, 120
 	h, all := healthy(), &api.DataBackups{}
-	for i := range 2000 * 17 {
-		name := fmt.Sprint("ci/job-", i/17)
-		all.Items = append(all.Items, api.DataBackup{ID: fmt.Sprint(i), Kind: "claim", Item: name, Name: name})
+	for i := range items * each {
+		name := fmt.Sprintf("ci/job-%03d", i/each)
+		all.Items = append(all.Items, api.DataBackup{ID: fmt.Sprintf("%08d", i), Kind: "claim", Item: name, Name: name})
 	}
-	h.answers["GET /v1/backups"] = all
-	page := ask(h, dataBackupsPage+"?panel=backups&from=100").Body.String()
-	if contains(t, page, "101 to 200 of 2000", "17 backups", "ci/job-199<"); len(page) > 64<<10 {
-		t.Errorf("the list has %d bytes", len(page))
+	restores := &api.DataRestores{Items: slices.Repeat([]api.BackupJob{incompleteRestore(items)}, 20)}
+	h.role, h.answers["GET /v1/backups"], h.answers["GET /v1/backups/restores"] = "admin", all, restores
+	for path, want := range map[string]string{
+		dataBackupsPage:                                          "Show the first 200 of 500",
+		dataBackupsPage + "?panel=state":                         "Show older restores",
+		dataBackupsPage + "?panel=backups&from=100":              "101 to 200 of 500",
+		dataBackupsPage + "?panel=backups&q=job-499":             "ci/job-499<",
+		dataBackupsPage + "?panel=backups&item=claim/ci/job-007": "1 to 100 of 120",
+		dataBackupsPage + "/00059999/restore":                    "ci/job-499-restored",
+		vmsPage + "/web?panel=backups":                           "no backups of its own",
+	} {
+		h.backupsSent = 0
+		page := ask(h, path).Body.String()
+		if contains(t, page, want); len(page) > 80<<10 || h.backupsSent > items {
+			t.Errorf("%s has %d bytes, and has fetched %d backups", path, len(page), h.backupsSent)
+		}
 	}
-	contains(t, ask(h, dataBackupsPage+"?panel=backups&q=job-1999").Body.String(), "ci/job-1999<")
 }
 
 // silentTarget is a site whose target of backups never responds.
 type silentTarget struct{ *harbour }
 
 func (s silentTarget) Call(ctx context.Context, who *api.Session, method, path string, in, out any) error {
-	if path == dataBackupsCall {
+	if strings.HasPrefix(path, dataBackupsCall+"?") {
 		<-ctx.Done()
 		return ctx.Err()
 	}

@@ -93,7 +93,9 @@ func addresses() map[string]string {
 		"hub": "/hub", "verification": "/verification",
 
 		"data": "/data-backups?show=backups", "item": backupsOfWeb + "&show=backups",
-		"restore": "/data-backups/11110/restore", "replace": "/data-backups/11110/replace",
+		"restore": "/data-backups/web-0000/restore", "replace": "/data-backups/claim-0000/replace",
+		"deleted": "/data-backups/till-0000/restore", "namesakes": "/data-backups?item=vm%2Fweb&show=backups",
+		"restored": "/workloads/vms/web?show=backups",
 
 		"graphs": "/hosts/controller-0/graphs", "search": "/search?q=e", "proxy": "/configuration/edit?setting=proxy",
 		"window": "/configuration/edit?setting=updates", "fencing": "/configuration/edit?setting=fencing",

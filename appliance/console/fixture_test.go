@@ -39,6 +39,8 @@ type harbour struct {
 	left      time.Duration // of the session; 0: all of it
 	moved     chan string   // addresses from which it went on; nil: nobody listens
 
+	backupsSent int // in all lists of backups of data
+
 	logged     chan api.JournalLine // new lines of a journal that is followed
 	unfollowed chan struct{}        // receives when its reader has left
 }
@@ -60,6 +62,11 @@ func (h *harbour) Call(_ context.Context, who *api.Session, method, path string,
 	}
 	if err, ok := answer.(error); ok {
 		return err
+	}
+	if all, ok := answer.(*api.DataBackups); ok {
+		asked, _ := url.ParseQuery(query)
+		selected := all.Select(api.DataBackupFilter{Item: asked.Get("item"), Newest: asked.Has("newest")})
+		answer, h.backupsSent = selected, h.backupsSent+len(selected.Items)
 	}
 	text, err := json.Marshal(answer)
 	if err != nil || out == nil {

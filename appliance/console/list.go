@@ -76,7 +76,7 @@ func (p *page) Suggestions() []string {
 	case "packages":
 		return nil
 	case "databackups":
-		return []string{"kind:vm", "kind:volume", "kind:claim", "since:1d"}
+		return []string{"kind:vm", "kind:volume", "kind:claim", "state:deleted", "since:1d"}
 	case "hosts":
 		suggestions = []string{"state:offline", "-state:available"}
 	case "workloads":

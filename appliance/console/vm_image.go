@@ -54,7 +54,7 @@ func removeVMImageEffect(p *page) (*effect, error) {
 	switch {
 	case view.VM != nil:
 		return &effect{Blockers: []string{
-			"it is the snapshot " + image.Snapshot + " of the VM " + view.VM.Name + "; delete it on the page of that VM",
+			"it is the snapshot " + image.Snapshot + " of the VM " + view.VM.Name + "; delete it on the VM's page",
 		}}, nil
 	case image.SnapshotOf != "":
 		e.Lost = []string{"the snapshot " + image.Name + ", which may be the last copy of its deleted VM"}
