@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,9 +18,14 @@ import (
 	"roost/images/sleep"
 )
 
+// siteRestoreFlags are the flags of roost site restore.
+type siteRestoreFlags struct {
+	rootKey  string
+	dry, yes bool
+}
+
 func siteRestoreCommand() *cobra.Command {
-	var rootKey string
-	var dry bool
+	var flags siteRestoreFlags
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore the site from a backup; later changes are lost",
@@ -30,62 +36,73 @@ func siteRestoreCommand() *cobra.Command {
 			"A restore never brings back revoked access: removed operators, hosts and SSH keys stay removed. " +
 			"Operators that were added after the backup are removed, except you. Hosts that were added after the " +
 			"backup must be approved again, except controllers. The audit log, events and releases are kept. " +
-			"--dry-run lists every operator, host and setting that would change.\n\n" +
+			"The command lists every operator, host and setting that would change, and asks for confirmation.\n\n" +
 			"A controller can decrypt the backups that it created. For other backups, pass --root-key; the key " +
 			"stays on this computer. If all controllers are lost, use roost pxe serve --restore.",
 		Args:    cli.Exact(1),
 		Example: "  roost site restore mysite.backup --dry-run\n  roost site restore mysite.backup",
+		RunE:    func(c *cobra.Command, args []string) error { return restoreSite(c, args[0], flags) },
 	}
-	c.Flags().StringVar(&rootKey, "root-key", "",
+	c.Flags().StringVar(&flags.rootKey, "root-key", "",
 		"file with the site's root key, which decrypts any backup of the site")
-	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only verify the file and list the changes")
-	c.RunE = func(c *cobra.Command, args []string) error {
-		own, site, err := connectWithContext(c)
-		if err != nil {
-			return err
-		}
-		defer site.Close()
-		file, err := os.Open(args[0])
-		if err != nil {
-			return fmt.Errorf("cannot restore site: %w", err)
-		}
-		defer file.Close()
-		b, _, err := checkBackup(file, own.Root)
-		if err != nil {
-			return err
-		}
-		at := b.Time.Local().Format(time.DateTime)
-		fmt.Fprintf(c.ErrOrStderr(), "%s is a backup of site %s as of %s.\n", args[0], b.Site, at)
-		if b.OpenStack != nil {
-			fmt.Fprintf(c.ErrOrStderr(),
-				"OpenStack's databases stay unchanged; to restore them, run roost openstack restore %s.\n",
-				args[0])
-		}
-		key := ""
-		if rootKey != "" {
-			if key, err = unlockBackup(b, rootKey); err != nil {
-				return err
-			}
-		}
-		if _, err := file.Seek(0, io.SeekStart); err != nil {
-			return err
-		}
-		if dry {
-			plan, err := site.PlanRestore(c.Context(), file, key)
-			return printRestorePlan(c, plan, err)
-		}
-		restored, err := site.Restore(c.Context(), file, key)
-		if err != nil {
-			return err
-		}
-		if err := awaitRestored(c.Context(), site, restored); err != nil {
-			return err
-		}
-		printRestoreChanges(c.OutOrStdout(), restored.Changes)
-		fmt.Fprintf(c.OutOrStdout(), "Restored site %s as of %s.\n", b.Site, at)
-		return nil
-	}
+	c.Flags().BoolVarP(&flags.dry, "dry-run", "n", false, "only verify the file and list the changes")
+	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "do not ask for confirmation")
 	return c
+}
+
+func restoreSite(c *cobra.Command, path string, flags siteRestoreFlags) error {
+	own, site, err := connectWithContext(c)
+	if err != nil {
+		return err
+	}
+	defer site.Close()
+	file, err := os.Open(path)
+	if err != nil {
+		return fmt.Errorf("cannot restore site: %w", err)
+	}
+	defer file.Close()
+	b, size, err := checkBackup(file, own.Root)
+	if err != nil {
+		return err
+	}
+	at := b.Time.Local().Format(time.DateTime)
+	fmt.Fprintf(c.ErrOrStderr(), "%s is a backup of site %s as of %s.\n", path, b.Site, at)
+	if b.OpenStack != nil {
+		fmt.Fprintf(c.ErrOrStderr(),
+			"OpenStack's databases stay unchanged; to restore them, run roost openstack restore %s.\n", path)
+	}
+	key := ""
+	if flags.rootKey != "" {
+		if key, err = unlockBackup(b, flags.rootKey); err != nil {
+			return err
+		}
+	}
+	plan, err := site.PlanRestore(c.Context(), io.NewSectionReader(file, 0, size), key)
+	if err := printRestorePlan(c, plan, err); err != nil {
+		return err
+	}
+	if flags.dry {
+		_, err := fmt.Fprintln(c.OutOrStdout(), "Nothing was changed.")
+		return err
+	}
+	question := fmt.Sprintf("Restore site %s, and lose its changes since %s?", b.Site, at)
+	if err := confirm(c, flags.yes, question); err != nil {
+		return err
+	}
+	restored, err := site.Restore(c.Context(), io.NewSectionReader(file, 0, size), key)
+	if err != nil {
+		return err
+	}
+	if err := awaitRestored(c.Context(), site, restored); err != nil {
+		return err
+	}
+	listed := plan != nil && reflect.DeepEqual(restored.Changes, plan.Changes)
+	if !listed && len(restored.Changes) > 0 {
+		fmt.Fprintln(c.OutOrStdout(), "The restore has made these changes:")
+		printRestoreChanges(c.OutOrStdout(), restored.Changes)
+	}
+	_, err = fmt.Fprintf(c.OutOrStdout(), "Restored site %s as of %s.\n", b.Site, at)
+	return err
 }
 
 // printRestorePlan lists the changes of a restore, and fails if the site rejects the backup. The file was already
@@ -102,8 +119,7 @@ func printRestorePlan(c *cobra.Command, plan *api.Restoration, err error) error 
 	if len(plan.Changes) == 0 {
 		fmt.Fprintln(c.OutOrStdout(), "No operator, host or setting would change.")
 	}
-	fmt.Fprintln(c.OutOrStdout(),
-		"Kubernetes objects, if any, would be restored from the backup. Nothing was changed.")
+	fmt.Fprintln(c.OutOrStdout(), "Kubernetes objects, if any, would be restored from the backup.")
 	return nil
 }
 

@@ -421,7 +421,7 @@ func TestBackupVerbs(t *testing.T) {
 	restored := make(chan struct{})
 	go func() {
 		defer close(restored)
-		roost("Restored site lab as of", "restore", file, "--root-key", key)
+		roost("Restored site lab as of", "restore", file, "--root-key", key, "--yes")
 	}()
 	for _, err := l.admin.Status(t.Context()); err == nil; _, err = l.admin.Status(t.Context()) {
 		sleep.For(t.Context(), 10*time.Millisecond)

@@ -205,7 +205,7 @@ func (s *site) restoreControllers(ctx context.Context) error {
 	start := time.Now()
 	// Another controller than the one that made the backup may be the active one.
 	if err := s.Roost(
-		ctx, "site", "restore", s.Path("site.backup"), "--root-key", s.Path("site", "root.key"),
+		ctx, "site", "restore", s.Path("site.backup"), "--root-key", s.Path("site", "root.key"), "--yes",
 	); err != nil {
 		return err
 	}
