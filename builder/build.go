@@ -225,9 +225,12 @@ func CheckDepot(ref string) error {
 	case archive && info.IsDir():
 		return fmt.Errorf("cannot publish to %s: it is a directory; use oci:%s to add to that depot",
 			ref, to.Path)
-	case !archive && !info.IsDir():
-		return fmt.Errorf("cannot publish to %s: it is a file; use archive:%s to overwrite it",
-			ref, to.Path)
+	case archive:
+		if err := depot.ArchiveOutput().Check(to.Path); err != nil {
+			return fmt.Errorf("cannot publish to %s: %w", ref, err)
+		}
+	case !info.IsDir():
+		return fmt.Errorf("cannot publish to %s: it is a file; name a directory, or use archive:FILE", ref)
 	}
 	if err := tryWrite(to.Path, to.Kind == depot.KindArchive); err != nil {
 		return fmt.Errorf("cannot publish to %s: %w", ref, err)

@@ -18,6 +18,7 @@ import (
 	"roost/images/disk/medium"
 	"roost/images/durable"
 	"roost/images/keys"
+	"roost/images/output"
 	"roost/images/release"
 	"roost/images/rootfs"
 	"roost/images/uki"
@@ -31,7 +32,7 @@ func WriteDisk(ctx context.Context, r *depot.Release, path string, size int64) e
 	if size == 0 {
 		size = needs.Disk
 	}
-	return writeMedium(ctx, r, path, func(f *os.File, p media.Parts) error {
+	return writeMedium(ctx, r, path, media.DiskOutput(), func(f *os.File, p media.Parts) error {
 		return media.WriteDisk(f, size, disk.Layout{Slot: needs.Slot, Verity: needs.Verity}, p)
 	})
 }
@@ -39,9 +40,9 @@ func WriteDisk(ctx context.Context, r *depot.Release, path string, size int64) e
 // WriteISO writes an ISO image that boots the release from an optical drive or a USB stick.
 func WriteISO(ctx context.Context, r *depot.Release, path string) error {
 	if !r.Document.Declaration.Has(medium.Feature) {
-		return writeMedium(ctx, r, path, media.WriteISO)
+		return writeMedium(ctx, r, path, media.ISOOutput(), media.WriteISO)
 	}
-	return writeMedium(ctx, r, path, func(f *os.File, p media.Parts) error {
+	return writeMedium(ctx, r, path, media.ISOOutput(), func(f *os.File, p media.Parts) error {
 		name := f.Name() + ".tar"
 		if err := depot.Export(ctx, name, depot.CopyOptions{}, r); err != nil {
 			return err
@@ -63,7 +64,9 @@ func WriteISO(ctx context.Context, r *depot.Release, path string) error {
 	})
 }
 
-func writeMedium(ctx context.Context, r *depot.Release, path string, write func(*os.File, media.Parts) error) error {
+func writeMedium(
+	ctx context.Context, r *depot.Release, path string, of output.Kind, write func(*os.File, media.Parts) error,
+) error {
 	d := r.Document
 	p := media.Parts{Name: d.Name, Version: d.Version, RootHash: d.RootHash, Created: d.Created,
 		Architecture: d.Architecture}
@@ -80,7 +83,7 @@ func writeMedium(ctx context.Context, r *depot.Release, path string, write func(
 	if p.Loader, err = loaderOf(ctx, r); err != nil {
 		return err
 	}
-	return writeFile(path, func(f *os.File) error { return write(f, p) })
+	return writeImage(path, of, func(f *os.File) error { return write(f, p) })
 }
 
 // WriteEnrollment writes an ISO image that enrolls the Secure Boot keys of a set on a machine whose firmware is in
@@ -97,7 +100,7 @@ func WriteEnrollment(ctx context.Context, r *depot.Release, set *keys.Set, path 
 			return err
 		}
 	}
-	return writeFile(path, func(f *os.File) error { return media.WriteEnrollment(f, e) })
+	return writeImage(path, media.ISOOutput(), func(f *os.File) error { return media.WriteEnrollment(f, e) })
 }
 
 func loaderOf(ctx context.Context, r *depot.Release) ([]byte, error) {
@@ -110,6 +113,16 @@ func loaderOf(ctx context.Context, r *depot.Release) ([]byte, error) {
 		return nil, fmt.Errorf("cannot read the boot loader: %w", err)
 	}
 	return loader, nil
+}
+
+// writeImage is like writeFile, but replaces only an image of the same kind.
+func writeImage(path string, of output.Kind, write func(f *os.File) error) error {
+	return writeFile(path, func(f *os.File) error {
+		if err := of.Check(path); err != nil {
+			return err
+		}
+		return write(f)
+	})
 }
 
 // writeFile writes a file atomically, under a temporary name until it is complete and synced. The temporary name is

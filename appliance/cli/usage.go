@@ -111,7 +111,7 @@ func AtMostOne(c *cobra.Command, args []string) error { return Between(0, 1)(c, 
 
 // PathArg accepts an output path as an optional argument. The flag is the older form and remains supported.
 func PathArg(flag string, into *string) cobra.PositionalArgs {
-	return func(c *cobra.Command, args []string) error {
+	return OutputArg(func(c *cobra.Command, args []string) error {
 		if err := AtMostOne(c, args); err != nil {
 			return err
 		}
@@ -122,7 +122,7 @@ func PathArg(flag string, into *string) cobra.PositionalArgs {
 			*into = args[0]
 		}
 		return nil
-	}
+	})
 }
 
 // Conform makes all commands below root, including cobra's own, return a [UsageError] for an invalid command line.

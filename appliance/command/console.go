@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -89,7 +88,7 @@ func (o linkOptions) run(c *cobra.Command) error {
 			"--qr and --device")
 	}
 	if o.root != "" {
-		if err := os.WriteFile(o.root, []byte(own.Root), 0o644); err != nil {
+		if err := certificateOutput().WriteFile(o.root, []byte(own.Root), 0o644); err != nil {
 			return fmt.Errorf("cannot save root certificate: %w", err)
 		}
 	}

@@ -115,7 +115,7 @@ func siteReportCommand() *cobra.Command {
 		Use:   "report FILE",
 		Short: "Write a signed report for the hub",
 		Long:  "Write the report of a site without a link to a new file, for roost fleet import.",
-		Args:  cli.Exact(1),
+		Args:  cli.OutputArg(cli.Exact(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			site, err := connect(c)
 			if err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/component/access"
-	"roost/images/filesystem"
 )
 
 // Kubernetes returns the roost kubernetes command.
@@ -64,7 +63,7 @@ func Kubernetes() *cobra.Command {
 			_, err = c.OutOrStdout().Write(text)
 			return err
 		}
-		if err := filesystem.WriteFile(file, text, 0o600); err != nil {
+		if err := kubeconfigOutput(site.Name).WriteFile(file, text, 0o600); err != nil {
 			return fmt.Errorf("cannot write kubeconfig: %w", err)
 		}
 		return nil

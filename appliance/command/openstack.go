@@ -8,7 +8,8 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/component/access"
-	"roost/images/durable"
+	"roost/images/filesystem"
+	"roost/images/output"
 )
 
 // OpenStack returns the roost openstack command.
@@ -27,7 +28,7 @@ func OpenStack() *cobra.Command {
 			"site that ran Ceph or OpenStack before release 0.4 returns those that all operators of a role share, " +
 			"until an admin retires them.",
 		Example: "  roost openstack credentials ~/edge\n  cd ~/edge && OS_CLOUD=edge openstack server list",
-		Args:    cli.Exact(1),
+		Args:    cli.OutputArg(cli.Exact(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			site, err := connect(c)
 			if err != nil {
@@ -64,15 +65,16 @@ func saveCredentials(dir string, cloud *access.OpenStack) error {
 	if err != nil {
 		return err
 	}
-	files, err := durable.Open(dir, 0o600)
-	if err != nil {
+	if err := filesystem.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("cannot write credentials: %w", err)
 	}
-	texts := map[string][]byte{"ca.crt": cloud.Root(), "clouds.yaml": clouds, "openrc": cloud.Shell(ca)}
-	for name, text := range texts {
-		if err := files.Write(name, text); err != nil {
-			return fmt.Errorf("cannot write credentials: %w", err)
-		}
+	err = cloudsOutput().WriteDir(dir, []output.File{
+		{Name: "clouds.yaml", Data: clouds, Perm: 0o600},
+		{Name: "ca.crt", Data: cloud.Root(), Perm: 0o600},
+		{Name: "openrc", Data: cloud.Shell(ca), Perm: 0o600},
+	})
+	if err != nil {
+		return fmt.Errorf("cannot write credentials: %w", err)
 	}
 	return nil
 }

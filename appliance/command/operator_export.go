@@ -28,7 +28,7 @@ func operatorExportCommand() *cobra.Command {
 		Example: "  roost operator export api\n" +
 			"  roost operator add deploy --role operator --file deploy.json\n" +
 			"  roost operator export --site ./deploy.json /etc/deploy/roost",
-		Args: cli.Exact(1),
+		Args: cli.OutputArg(cli.Exact(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := c.Flags().GetString("site")
 			if err != nil {

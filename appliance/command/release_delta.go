@@ -56,6 +56,9 @@ func prepareDelta(c *cobra.Command, base, target *depot.Release, depots []string
 		if err := filesystem.CheckWritable(dir); err != nil {
 			return fmt.Errorf("cannot write to directory %s: %w; create it, or name another one", dir, err)
 		}
+		if err := depot.ArchiveOutput().Check(to.Path); err != nil {
+			return fmt.Errorf("cannot export the delta: %w", err)
+		}
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Making a delta from %s %s to %s. This can take minutes.\n", base.Document.Name,
 		base.Document.Version, target.Document.Version)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -18,8 +17,6 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/durable"
-	"roost/images/filesystem"
 )
 
 func siteBackupCommand() *cobra.Command {
@@ -28,8 +25,8 @@ func siteBackupCommand() *cobra.Command {
 		Short: "Save a backup of the site to a file",
 		Long: "Save a backup of the site to a file. It contains hosts, configurations, operators, component secrets, " +
 			"Kubernetes objects and OpenStack's databases, but no releases, images, volumes or VM disks. The file " +
-			"is encrypted, and the site's root.key decrypts it: keep both, in different places. An existing file " +
-			"is replaced only when the new one is complete.\n\n" +
+			"is encrypted, and the site's root.key decrypts it: keep both, in different places. FILE may be " +
+			"an earlier backup of this site, which is replaced when the new one is complete.\n\n" +
 			"If OpenStack's databases cannot be dumped within 30 seconds, the backup contains the last dump, and " +
 			"the command prints a warning.\n\n" +
 			"The controller also creates a backup every hour and before every update, and keeps backups for the " +
@@ -41,7 +38,7 @@ func siteBackupCommand() *cobra.Command {
 			"  backup:\n" +
 			"    s3: {endpoint: \"https://s3.example\", bucket: sites,\n" +
 			"      accessKey: KEY, password: SECRET}",
-		Args:    cli.Exact(1),
+		Args:    cli.OutputArg(cli.Exact(1)),
 		Example: "  roost site backup /mnt/safe/mysite.backup",
 		RunE: func(c *cobra.Command, args []string) error {
 			own, site, err := connectWithContext(c)
@@ -82,38 +79,38 @@ func warnOfDump(w io.Writer, m *backup.Manifest, status *api.SiteStatus) {
 	}
 }
 
-// fetchBackup downloads a backup to a temporary file, verifies it and renames it to path.
+// fetchBackup downloads a backup, and verifies it before it gets the name path.
 func fetchBackup(
 	ctx context.Context, own *client.Context, site *client.Client, path string,
 ) (m *backup.Manifest, size int64, err error) {
-	file, err := filesystem.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
+	var b *backup.Backup
+	err = backupOutput(own).Write(path, 0o600, func(file *os.File) (err error) {
+		if err := site.Backup(ctx, file); err != nil {
+			return err
+		}
+		b, size, err = checkBackup(file, own.Root)
+		return err
+	})
 	if err != nil {
-		return nil, 0, fmt.Errorf("cannot save backup: %w", err)
-	}
-	defer os.Remove(file.Name()) // no effect after a successful rename
-	defer file.Close()
-	if err := site.Backup(ctx, file); err != nil {
-		return nil, 0, err
-	}
-	b, size, err := checkBackup(file, own.Root)
-	if err != nil {
-		return nil, 0, err
-	}
-	if err := durable.Move(file.Name(), path); err != nil {
 		return nil, 0, fmt.Errorf("cannot save backup: %w", err)
 	}
 	return &b.Manifest, size, nil
 }
 
 func checkBackup(file *os.File, root string) (*backup.Backup, int64, error) {
-	roots, err := certificate.ParseChain([]byte(root))
-	if err != nil || len(roots) != 1 {
-		return nil, 0, errors.New("cannot verify backup: the context has no valid root certificate")
-	}
 	info, err := file.Stat()
 	if err != nil {
 		return nil, 0, err
 	}
-	b, err := backup.Open(file, info.Size(), roots[0])
+	b, err := openBackup(io.NewSectionReader(file, 0, info.Size()), root)
 	return b, info.Size(), err
+}
+
+// openBackup verifies a backup against a root certificate in PEM.
+func openBackup(content *io.SectionReader, root string) (*backup.Backup, error) {
+	roots, err := certificate.ParseChain([]byte(root))
+	if err != nil || len(roots) != 1 {
+		return nil, errors.New("cannot verify backup: the context has no valid root certificate")
+	}
+	return backup.Open(content, content.Size(), roots[0])
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -13,7 +12,8 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/durable"
+	"roost/images/filesystem"
+	"roost/images/output"
 )
 
 //go:embed grafana.json
@@ -97,20 +97,13 @@ func writeScrapeConfig(own *client.Context, urls []string, dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, f := range []struct {
-		name, text string
-		mode       os.FileMode
-	}{
-		{"ca.pem", own.Root, 0o644}, {"certificate.pem", own.Certificate, 0o644}, {"key.pem", own.Key, 0o600},
-		{"prometheus.yml", string(config), 0o644},
-	} {
-		files, err := durable.Open(dir, f.mode) // also resets the mode of an existing file
-		if err != nil {
-			return err
-		}
-		if err := files.Write(f.name, []byte(f.text)); err != nil {
-			return err
-		}
+	if err := filesystem.MkdirAll(dir, 0o755); err != nil {
+		return err
 	}
-	return nil
+	return scrapeOutput().WriteDir(dir, []output.File{
+		{Name: "prometheus.yml", Data: config, Perm: 0o644},
+		{Name: "ca.pem", Data: []byte(own.Root), Perm: 0o644},
+		{Name: "certificate.pem", Data: []byte(own.Certificate), Perm: 0o644},
+		{Name: "key.pem", Data: []byte(own.Key), Perm: 0o600},
+	})
 }

@@ -3,14 +3,12 @@ package command
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/cli"
 	"roost/appliance/command/support"
-	"roost/images/durable"
-	"roost/images/filesystem"
 )
 
 // Support returns the roost support command.
@@ -25,7 +23,7 @@ func Support() *cobra.Command {
 			"Names, addresses and serial numbers are kept. Items that could not be collected are listed in " +
 			"errors.txt.\n\n" +
 			"Collecting journals and receivers requires the operator role.",
-		Args:    cobra.MaximumNArgs(1),
+		Args:    cli.OutputArg(cobra.MaximumNArgs(1)),
 		Example: "  roost support\n  roost support /tmp/mysite.tar.gz",
 		RunE: func(c *cobra.Command, args []string) error {
 			own, site, err := connectWithContext(c)
@@ -42,19 +40,14 @@ func Support() *cobra.Command {
 	}
 }
 
-// saveSupport writes the bundle to a temporary file and renames it to path when it is complete.
+// saveSupport writes the bundle, and lists what is missing from it.
 func saveSupport(c *cobra.Command, collector *support.Collector, path string) error {
-	file, err := filesystem.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
-	if err != nil {
-		return fmt.Errorf("cannot save archive: %w", err)
-	}
-	defer os.Remove(file.Name()) // no effect after a successful rename
-	defer file.Close()
-	missing, err := collector.Write(c.Context(), file)
-	if err != nil {
+	var missing []string
+	err := support.Output().Write(path, 0o600, func(file *os.File) (err error) {
+		missing, err = collector.Write(c.Context(), file)
 		return err
-	}
-	if err := durable.Move(file.Name(), path); err != nil {
+	})
+	if err != nil {
 		return fmt.Errorf("cannot save archive: %w", err)
 	}
 	for _, item := range missing {

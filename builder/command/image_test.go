@@ -253,8 +253,19 @@ func TestMediumInstructions(t *testing.T) {
 		{[]string{"keys", "enroll", set, depotDir, file}, "Setup Mode"},
 	} {
 		var out, said strings.Builder
-		if status := run(t.Context(), c.args, &out, &said); status != 0 {
-			t.Fatalf("%v: %s", c.args, &said)
+		if err := os.WriteFile(file, []byte("a key"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if run(t.Context(), c.args, &out, &said) == 0 || !strings.Contains(said.String(), "exists, and is not") {
+			t.Errorf("%v over a key: %s", c.args, &said)
+		}
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the second replaces the first
+			if status := run(t.Context(), c.args, &out, &said); status != 0 {
+				t.Fatalf("%v: %s", c.args, &said)
+			}
 		}
 		for _, want := range []string{file + " contains small 1.0 (", " MB", c.want, "dd if=" + file} {
 			if !strings.Contains(said.String(), want) {

@@ -8,11 +8,10 @@ import (
 	"io"
 	"os"
 	"path"
-	"path/filepath"
 	"strings"
 
 	"roost/images"
-	"roost/images/durable"
+	"roost/images/output"
 	"roost/images/release"
 )
 
@@ -152,7 +151,8 @@ func (a *archive) blob(_ context.Context, _ string, d release.Descriptor, offset
 	return io.NopCloser(io.NewSectionReader(a.f, s.offset+offset, s.size-offset)), nil
 }
 
-// Export atomically writes releases and their attachments to one archive file. The output is deterministic.
+// Export atomically writes releases and their attachments to one archive file. The output is deterministic. It
+// replaces no other file than an archive.
 func Export(ctx context.Context, file string, o CopyOptions, releases ...*Release) error {
 	var copiers []copier
 	for _, r := range releases {
@@ -168,16 +168,18 @@ func export(ctx context.Context, file string, o CopyOptions, releases []copier) 
 	if len(releases) == 0 {
 		return errors.New("no release given")
 	}
-	f, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // no effect after the move
-	w := &archiveWriter{tar: tar.NewWriter(f), done: map[images.Digest]bool{}}
-	if err = errors.Join(w.write(ctx, o, releases), f.Chmod(0o644), f.Close()); err != nil {
-		return noSpace(err)
-	}
-	return noSpace(durable.Move(f.Name(), file))
+	return noSpace(ArchiveOutput().Write(file, 0o644, func(f *os.File) error {
+		w := &archiveWriter{tar: tar.NewWriter(f), done: map[images.Digest]bool{}}
+		return w.write(ctx, o, releases)
+	}))
+}
+
+// ArchiveOutput returns the kind of file that [Export] writes. It includes one whose copy was interrupted.
+func ArchiveOutput() output.Kind {
+	return output.Kind{Name: "an archive of releases", Is: func(content *io.SectionReader) bool {
+		first, err := tar.NewReader(content).Next()
+		return err == nil && first.Name == layoutFile
+	}}
 }
 
 // archiveWriter writes an archive sequentially.

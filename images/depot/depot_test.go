@@ -292,6 +292,22 @@ func readAll(t *testing.T, r io.ReadCloser) []byte {
 	return data
 }
 
+func TestExportReplacesOnlyArchives(t *testing.T) {
+	dir := tempDir(t)
+	r := depottest.Publish(t, "oci:"+filepath.Join(dir, "layout"), imagestest.Release("edge", "1"), releasetest.Key(t))
+	archive, key := filepath.Join(dir, "edge.roost"), filepath.Join(dir, "root.key")
+	export := func(file string) error { return depot.Export(t.Context(), file, depot.CopyOptions{}, r) }
+	if err := errors.Join(export(archive), export(archive), os.Truncate(archive, 1000), export(archive)); err != nil {
+		t.Error(err)
+	}
+	if err := os.WriteFile(key, []byte("key"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := export(key); err == nil || string(mustRead(t, key)) != "key" {
+		t.Errorf("the export has replaced a key: %v", err)
+	}
+}
+
 func TestExportIsReproducible(t *testing.T) {
 	key := releasetest.Key(t)
 	dir := tempDir(t)

@@ -3,6 +3,7 @@ package keys
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/foxboron/go-uefi/efivar"
 
 	"roost/images"
+	"roost/images/output"
 )
 
 // dbx is the variable of revoked certificates.
@@ -73,7 +75,7 @@ func signUpdate(variable efivar.Efivar, database *signature.SignatureDatabase, s
 }
 
 // Export writes the public parts of the set to dir, creating it if necessary: PK, KEK and db, each as .crt (PEM), .cer
-// (DER), .esl and .auth, plus release.pub and owner.guid. It overwrites existing files.
+// (DER), .esl and .auth, plus release.pub and owner.guid. It replaces only an earlier export.
 func (s *Set) Export(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("cannot export keys: %w", err)
@@ -82,7 +84,12 @@ func (s *Set) Export(dir string) error {
 	if err != nil {
 		return err
 	}
-	files := []file{{releasePub, public, 0o644}, {ownerFile, []byte(s.owner + "\n"), 0o644}}
+	var files []output.File
+	add := func(name string, data []byte) {
+		files = append(files, output.File{Name: name, Data: data, Perm: 0o644})
+	}
+	add(releasePub, public)
+	add(ownerFile, []byte(s.owner+"\n"))
 	for _, use := range []string{PK, KEK, DB} {
 		list, err := s.SignatureList(use)
 		if err != nil {
@@ -93,15 +100,26 @@ func (s *Set) Export(dir string) error {
 			return err
 		}
 		der := s.keys[use].cert.Raw
-		files = append(files, file{use + ".crt", encode(certBlock, der), 0o644}, file{use + ".cer", der, 0o644},
-			file{use + ".esl", list, 0o644}, file{use + ".auth", update, 0o644})
+		add(use+".crt", encode(certBlock, der))
+		add(use+".cer", der)
+		add(use+".esl", list)
+		add(use+".auth", update)
 	}
-	for _, f := range files {
-		if err := os.WriteFile(filepath.Join(dir, f.name), f.data, f.mode); err != nil {
-			return fmt.Errorf("cannot export keys: %w", err)
-		}
+	if err := exportOutput(dir, public).WriteDir(dir, files); err != nil {
+		return fmt.Errorf("cannot export keys: %w", err)
 	}
 	return nil
+}
+
+// exportOutput matches the public release key in dir, unless that is another key set, which needs its certificates.
+func exportOutput(dir string, public []byte) output.Kind {
+	return output.Text("from an export of keys", func(text []byte) bool {
+		if base := filepath.Join(dir, Release); exists(base+keySuffix) || exists(base+commandSuffix) {
+			return bytes.Equal(text, public)
+		}
+		block, _ := pem.Decode(text)
+		return block != nil && block.Type == publicBlock
+	})
 }
 
 func (s *Set) database(use string) (*signature.SignatureDatabase, error) {

@@ -250,6 +250,18 @@ func TestExportIsPublic(t *testing.T) {
 	}
 }
 
+func TestExportKeepsOtherSet(t *testing.T) {
+	_, set := newSet(t)
+	dir, other := newSet(t)
+	if err := set.Export(dir); err == nil || !strings.Contains(err.Error(), "release.pub exists") {
+		t.Errorf("got %v", err)
+	}
+	after, err := keys.Open(dir)
+	if err != nil || !after.Certificate(keys.DB).Equal(other.Certificate(keys.DB)) {
+		t.Errorf("the other set has changed: %v", err)
+	}
+}
+
 func run(t *testing.T, name string, args ...string) {
 	t.Helper()
 	out, err := exec.Command(name, args...).CombinedOutput()

@@ -73,11 +73,11 @@ func TestOpenStackInBackups(t *testing.T) {
 		}
 		run(want, args...)
 	}
-	file := filepath.Join(s.dir, "lab.backup")
-	if err := os.WriteFile(file, []byte("openstack: {}"), 0o600); err != nil {
+	file, config := filepath.Join(s.dir, "lab.backup"), filepath.Join(s.dir, "config.yaml")
+	if err := os.WriteFile(config, []byte("openstack: {}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run("is now revision", "site", "config", "--file", file)
+	run("is now revision", "site", "config", "--file", config)
 	await("2025.1", "site", "status", "-o", "json")
 	run("warning: the backup does not contain OpenStack's databases: controller-0 does not", "site", "backup", file)
 	run("does not contain its databases", "openstack", "restore", file, "--yes")

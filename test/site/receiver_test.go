@@ -107,12 +107,6 @@ func TestScrapeConfig(t *testing.T) {
 	l.startController(controller)
 	reader, dir := filepath.Join(l.dir, "prometheus.json"), filepath.Join(l.dir, "prometheus")
 	in := func(name string) string { return filepath.Join(dir, name) }
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(in("key.pem"), []byte("of an earlier run"), 0o644); err != nil {
-		t.Fatal(err)
-	}
 	l.expects(true, "prometheus", "", command.Operator(), "add", "prometheus", "--role", "reader", "--file", reader)
 	own, _, err := client.Load(reader)
 	if err != nil {
@@ -120,6 +114,10 @@ func TestScrapeConfig(t *testing.T) {
 	}
 	own.Controllers = []string{l.file.Controller, "https://127.0.0.9:7443"} // the latter moves between controllers
 	if err := own.Save(reader); err != nil {
+		t.Fatal(err)
+	}
+	l.expects(true, in("prometheus.yml"), "", command.Site(), "metrics", "--site", reader, "--scrape-config", dir)
+	if err := os.Chmod(in("key.pem"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	l.expects(true, in("prometheus.yml"), "", command.Site(), "metrics", "--site", reader, "--scrape-config", dir)

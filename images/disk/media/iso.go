@@ -207,7 +207,7 @@ func (i *iso) createFS(f *os.File) error {
 		boot = slices.Insert(boot, 0, &iso9660.ElToritoEntry{Platform: iso9660.BIOS, BootFile: isoBIOS})
 	}
 	err = image.Finalize(iso9660.FinalizeOptions{
-		VolumeIdentifier: volumeName(i.name), PublisherIdentifier: "ROOST",
+		VolumeIdentifier: volumeName(i.name), PublisherIdentifier: isoPublisher,
 		ElTorito: &iso9660.ElTorito{HideBootCatalog: true, Entries: boot},
 	})
 	return errors.Join(err, target.err)
