@@ -6,13 +6,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"runtime/debug"
 
+	"roost/appliance/backup/repository"
 	"roost/appliance/backup/worker/serve"
 )
 
 func main() {
-	debug.SetMemoryLimit(160 << 20) // soft; without it, garbage doubles the buffers of chunks and packs
+	go repository.LimitMemory(context.Background())
 	// It inherits the control plane's protection from the OOM killer. The backup works without this, too.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("500"), 0)
 	if err := serve.Serve(context.Background(), os.Stdin, os.Stdout); err != nil {

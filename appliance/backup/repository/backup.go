@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -77,41 +78,29 @@ func sourceOf(item string) snapshot.SourceInfo {
 }
 
 // List returns the backups of an item, or of all items if it is empty. They are sorted by item, the newest first.
+// With [ErrIncomplete], it returns those that it can read.
 func (r *Repository) List(ctx context.Context, item string) (out []*Backup, err error) {
 	defer wrap(&err, "list backups")
 	ctx, end := abortable(ctx)
 	defer end(&err)
-	var source *snapshot.SourceInfo
-	if item != "" {
-		source = new(sourceOf(item))
-	}
 	if err := r.kopia.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	ids, err := snapshot.ListSnapshotManifests(ctx, r.kopia, source, nil)
-	if err != nil {
+	if err := r.loadCatalog(ctx); err != nil {
 		return nil, err
 	}
-	for _, id := range ids {
-		m, err := snapshot.LoadSnapshot(ctx, r.kopia, id)
-		if err != nil {
-			return nil, err
-		}
-		if b := parseBackup(m); b != nil {
-			out = append(out, b)
-		}
-	}
-	slices.SortFunc(out, func(a, b *Backup) int {
-		return cmp.Or(cmp.Compare(a.Item, b.Item), cmp.Compare(b.Sequence, a.Sequence), b.Time.Compare(a.Time))
-	})
-	return out, nil
+	return r.catalog.backups(item), r.catalog.check()
+}
+
+func compareBackups(a, b *Backup) int {
+	return cmp.Or(cmp.Compare(a.Item, b.Item), cmp.Compare(b.Sequence, a.Sequence), b.Time.Compare(a.Time))
 }
 
 // directory has the entries of a directory by name.
 type directory map[string]*snapshot.DirEntry
 
 func (r *Repository) readDirectory(ctx context.Context, id object.ID) (directory, error) {
-	reader, err := r.kopia.OpenObject(ctx, id)
+	reader, err := object.Open(ctx, r.contents, id)
 	if err != nil {
 		return nil, err
 	}
@@ -148,13 +137,15 @@ func (r *Repository) OpenFile(ctx context.Context, b *Backup, name string) (_ io
 	if err != nil {
 		return nil, err
 	}
-	return r.kopia.OpenObject(ctx, id)
+	return object.Open(ctx, r.contents, id)
 }
 
 // ReadDisk writes the chunks of a disk that are not all zeros, one at a time and in ascending order. The destination
 // must read as zeros, and have the disk's size.
 func (r *Repository) ReadDisk(ctx context.Context, b *Backup, name string, to io.WriterAt) (err error) {
 	defer wrap(&err, "read backup "+b.ID)
+	ctx, end := abortable(ctx)
+	defer end(&err)
 	disk := b.Disk(name)
 	if disk == nil {
 		return fmt.Errorf("it has no disk %.80q", name)
@@ -164,14 +155,15 @@ func (r *Repository) ReadDisk(ctx context.Context, b *Backup, name string, to io
 		return err
 	}
 	buffer := make([]byte, b.ChunkSize)
-	var writing errgroup.Group // of one chunk, while the next is fetched
-	err = r.walk(ctx, id, func(e *snapshot.DirEntry) error {
+	var writing errgroup.Group // of one chunk, while the next is decrypted
+	needs := func(e *snapshot.DirEntry) (object.ID, int) { return e.ObjectID, 0 }
+	err = readAhead(ctx, r, r.walk(ctx, id), needs, func(ctx context.Context, e *snapshot.DirEntry) error {
 		index, err := strconv.ParseInt(e.Name, 10, 40)
 		offset := index * b.ChunkSize
 		if err != nil || index < 0 || offset >= disk.Size || e.FileSize != min(b.ChunkSize, disk.Size-offset) {
 			return fmt.Errorf("%.80q is no chunk of disk %s", e.Name, name)
 		}
-		reader, err := r.kopia.OpenObject(ctx, e.ObjectID)
+		reader, err := object.Open(ctx, r.contents, e.ObjectID)
 		if err != nil {
 			return err
 		}
@@ -187,21 +179,24 @@ func (r *Repository) ReadDisk(ctx context.Context, b *Backup, name string, to io
 	return cmp.Or(err, writing.Wait())
 }
 
-// walk visits the files below a directory, in the order of their names.
-func (r *Repository) walk(ctx context.Context, id object.ID, visit func(*snapshot.DirEntry) error) error {
-	entries, err := r.readDirectory(ctx, id)
-	if err != nil {
-		return err
-	}
-	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		if e := entries[name]; e.Type == snapshot.EntryTypeDirectory {
-			err = r.walk(ctx, e.ObjectID, visit)
-		} else {
-			err = visit(e)
+// walk yields the files below a directory, in the order of their names.
+func (r *Repository) walk(ctx context.Context, id object.ID) iter.Seq2[*snapshot.DirEntry, error] {
+	return func(yield func(*snapshot.DirEntry, error) bool) {
+		entries, err := r.readDirectory(ctx, id)
+		if err != nil {
+			yield(nil, err)
+			return
 		}
-		if err = cmp.Or(ctx.Err(), err); err != nil {
-			return err
+		for _, name := range slices.Sorted(maps.Keys(entries)) {
+			files := each([]*snapshot.DirEntry{entries[name]})
+			if entries[name].Type == snapshot.EntryTypeDirectory {
+				files = r.walk(ctx, entries[name].ObjectID)
+			}
+			for e, err := range files {
+				if !yield(e, err) {
+					return
+				}
+			}
 		}
 	}
-	return nil
 }

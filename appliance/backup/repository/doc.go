@@ -16,12 +16,16 @@
 //   - The target and the site's root key suffice to read it; see [Unlock].
 //   - Reads return the saved bytes or an error. Error correction repairs flipped bits. Larger damage that
 //     [Repository.Verify] has found is replaced by the next backup that contains the same data.
+//   - [Repository.Prune] deletes nothing while anything is inconsistent, and no object that kopia has not written.
+//   - An index with missing or damaged blobs is rebuilt from the packs; in memory, if the repository is read-only.
+//   - A request is repeated for five minutes while the target is unreachable. Then its operation fails.
+//   - Small contents that are stored together are read with one request.
 //   - Disks and trees are streamed. Only kopia's index grows with the data, by about 10 MB for each TiB in the
 //     repository, and 35 MB for a million files. A restore also keeps one path of each file with several hard links.
-//     [Repository.Prune] keeps the ID of each file, and needs more than 300 MB for a million.
+//     [Repository.Prune] and [Repository.Verify] keep the ID of each file, and the list has each backup.
 //
 // Rejected: restic, which reads an entire disk each time; files of rbd export-diff, whose chains and pruning would be a
 // format of our own; kopia's uploader, which would have to infer the changed chunks from invented modification times,
-// and misses a changed file whose time was preserved; and kopia's retention, which counts back from the latest date, so
-// that one wrong clock expires all other backups.
+// and misses a changed file whose time was preserved; kopia's retention, which counts back from the latest date, so
+// that one wrong clock expires all other backups; and a local cache, which would hide damage, and is lost with the site.
 package repository

@@ -10,25 +10,49 @@ import (
 	"iter"
 	"strings"
 	"sync"
+
+	"github.com/kopia/kopia/repo/object"
 )
 
-const (
-	readAhead = 8         // files; each takes a request to the target
-	smallFile = 256 << 10 // bytes; larger files are not read ahead
-	holeSize  = 64 << 10  // bytes
-)
+const holeSize = 64 << 10 // bytes
 
 // Entries yields the entries of a backup's tree in order.
 func (r *Repository) Entries(ctx context.Context, b *Backup) iter.Seq2[*Entry, error] {
 	return func(yield func(*Entry, error) bool) {
-		index, err := r.OpenFile(ctx, b, IndexFile)
-		if err != nil {
-			yield(nil, err)
-			return
-		}
+		var copying sync.WaitGroup
+		defer copying.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		index, writer := io.Pipe()
 		defer index.Close()
+		copying.Go(func() { writer.CloseWithError(r.copyIndex(ctx, b, writer)) })
 		parseIndex(index)(yield)
 	}
+}
+
+// copyIndex writes the [IndexFile] of a backup, which consists of many small segments.
+func (r *Repository) copyIndex(ctx context.Context, b *Backup, to io.Writer) (err error) {
+	defer wrap(&err, "read backup "+b.ID)
+	id, err := r.lookUp(ctx, b, IndexFile)
+	if err != nil {
+		return err
+	}
+	segments := []object.IndirectObjectEntry{{Object: id}}
+	if list, indirect := id.IndexObjectID(); indirect {
+		if segments, err = object.LoadIndexObject(ctx, r.contents, list); err != nil {
+			return err
+		}
+	}
+	needs := func(s object.IndirectObjectEntry) (object.ID, int) { return s.Object, 0 }
+	return readAhead(ctx, r, each(segments), needs, func(ctx context.Context, s object.IndirectObjectEntry) error {
+		segment, err := object.Open(ctx, r.contents, s.Object)
+		if err != nil {
+			return err
+		}
+		defer segment.Close()
+		_, err = io.Copy(to, segment)
+		return err
+	})
 }
 
 func parseIndex(index io.Reader) iter.Seq2[*Entry, error] {
@@ -44,7 +68,6 @@ func parseIndex(index io.Reader) iter.Seq2[*Entry, error] {
 
 // contentReader opens the content of an entry at its first use.
 type contentReader struct {
-	entry  *Entry
 	open   func() (io.Reader, error)
 	reader io.Reader
 }
@@ -63,39 +86,25 @@ func (c *contentReader) Read(p []byte) (int, error) {
 // ReadTree visits the entries of a backup's tree in order, each with its content.
 func (r *Repository) ReadTree(ctx context.Context, b *Backup, visit func(*Entry, io.Reader) error) (err error) {
 	defer wrap(&err, "restore backup "+b.ID)
-	var reads sync.WaitGroup
-	defer reads.Wait()
-	var queue []*contentReader
-	drain := func(keep int) error {
-		for ; len(queue) > keep; queue[0], queue = nil, queue[1:] {
-			if e := queue[0].entry; ctx.Err() != nil {
-				return ctx.Err()
-			} else if err := visit(e, &exactReader{queue[0], e.Size}); err != nil {
-				return fmt.Errorf("%.200q: %w", e.Path, err)
-			}
+	ctx, end := abortable(ctx)
+	defer end(&err)
+	needs := func(e *Entry) (object.ID, int) {
+		size := len(e.Path) + len(e.Target)
+		for _, a := range e.Attributes {
+			size += len(a.Name) + len(a.Value)
+		}
+		if e.Size == 0 {
+			return object.EmptyID, size
+		}
+		return e.Object, size
+	}
+	return readAhead(ctx, r, r.Entries(ctx, b), needs, func(ctx context.Context, e *Entry) error {
+		open := func() (io.Reader, error) { return object.Open(ctx, r.contents, e.Object) } // it has nothing to close
+		if err := visit(e, &exactReader{&contentReader{open: open}, e.Size}); err != nil {
+			return fmt.Errorf("%.200q: %w", e.Path, err)
 		}
 		return nil
-	}
-	for e, err := range r.Entries(ctx, b) {
-		if err != nil {
-			return errors.Join(drain(0), err)
-		}
-		open := func() (io.Reader, error) { return r.kopia.OpenObject(ctx, e.Object) } // it has nothing to close
-		c := &contentReader{entry: e, open: open}
-		if e.Size > 0 && e.Size <= smallFile {
-			c.open = sync.OnceValues(func() (io.Reader, error) {
-				data := make([]byte, e.Size)
-				_, err := io.ReadFull(&exactReader{&contentReader{open: open}, e.Size}, data)
-				return bytes.NewReader(data), err
-			})
-			reads.Go(func() { _, _ = c.open() }) // the visit gets the error
-		}
-		queue = append(queue, c)
-		if err := drain(readAhead); err != nil {
-			return err
-		}
-	}
-	return drain(0)
+	})
 }
 
 // Destination is a new directory that receives a tree of files.

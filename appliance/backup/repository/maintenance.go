@@ -7,44 +7,156 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/kopia/kopia/repo"
-	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/content"
 	"github.com/kopia/kopia/repo/maintenance"
-	"github.com/kopia/kopia/snapshot/snapshotgc"
+	"github.com/kopia/kopia/repo/maintenancestats"
+	"github.com/kopia/kopia/repo/manifest"
 )
 
-const maxMissing = 100_000 // contents that one check records
+// Prune deletes the expired backups, and runs kopia's full maintenance. That frees their space after some days, so that
+// it cannot harm a backup in progress.
+//
+// It deletes nothing, and fails, while a backup that it would keep is incomplete, while a part of the list of backups
+// is unreadable, if the clock differs from the target's by more than five minutes, and once after each loss of a pack
+// or repair of the index.
+func (r *Repository) Prune(ctx context.Context, keep Retention) (err error) {
+	defer wrap(&err, "prune backups")
+	ctx, end := abortable(ctx)
+	defer end(&err)
+	if err := cmp.Or(r.checkWritable(ctx), r.clock.check()); err != nil {
+		return err
+	}
+	_ = r.mergeIndex(ctx, maxLargeLoose) // it is only for speed here, and a full target must be pruned
+	found, err := r.inspect(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.checkConsistency(found); err != nil {
+		return fmt.Errorf("nothing was deleted: %w", err)
+	}
+	err = r.exclusively(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter, p maintenance.RunParameters) error {
+		return maintenance.ReportRun(ctx, w, maintenance.TaskSnapshotGarbageCollection, nil,
+			func() (maintenancestats.Kind, error) {
+				return nil, r.collect(ctx, w, keep, found, p.MaintenanceStartTime)
+			})
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.freeSpace(ctx); err != nil {
+		return err
+	}
+	return r.mergeIndex(ctx, 1)
+}
 
-// maintain runs kopia's full maintenance. That stops at its first error, so one damaged content, or a target without
-// room to rewrite packs, would keep it from ever freeing space again.
-func (r *Repository) maintain(ctx context.Context) error {
-	var collection error
-	run := func(collect bool, safety maintenance.SafetyParameters) error {
-		return r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
-			if err := repairSchedule(ctx, w); err != nil {
+// exclusively runs a step of the maintenance, after kopia has compared the clock with the target's.
+func (r *Repository) exclusively(
+	ctx context.Context, step func(context.Context, repo.DirectRepositoryWriter, maintenance.RunParameters) error,
+) error {
+	return r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
+		if err := cmp.Or(claimMaintenance(ctx, w), repairSchedule(ctx, w)); err != nil {
+			return err
+		}
+		return maintenance.RunExclusive(ctx, w, maintenance.ModeFull, false,
+			func(ctx context.Context, p maintenance.RunParameters) error { return step(ctx, w, p) })
+	})
+}
+
+// claimMaintenance makes the program kopia leave the maintenance to the site.
+func claimMaintenance(ctx context.Context, w repo.DirectRepositoryWriter) error {
+	if owned, err := maintenance.HasParams(ctx, w); owned || err != nil {
+		return err
+	}
+	params := maintenance.DefaultParams()
+	params.Owner = w.ClientOptions().UsernameAtHost()
+	return maintenance.SetParams(ctx, w, &params)
+}
+
+// collect deletes the expired backups and the unused contents, if all other snapshots are complete. Kopia's own
+// collection could check that only afterwards, and reads each directory with a request.
+func (r *Repository) collect(
+	ctx context.Context, w repo.DirectRepositoryWriter, keep Retention, found *inspection, start time.Time,
+) error {
+	if err := r.loadCatalog(ctx); err != nil {
+		return err
+	}
+	expired := map[manifest.ID]bool{}
+	for _, b := range keep.expired(r.catalog.backups("")) {
+		expired[manifest.ID(b.ID)] = true
+	}
+	s := r.newSurvey(found.lost)
+	kept := slices.DeleteFunc(r.catalog.snapshots(), func(snapshot *record) bool { return expired[snapshot.id] })
+	if err := s.walk(ctx, kept...); err != nil {
+		return err
+	}
+	if s.cause != nil {
+		name := "snapshot " + string(s.victim.id)
+		if b := s.victim.backup; b != nil {
+			name = fmt.Sprintf("backup %s of %s", b.ID, b.Item)
+		}
+		unrecorded := slices.DeleteFunc(s.suspect, func(id content.ID) bool { return found.lost[id] })
+		return errors.Join(fmt.Errorf("nothing was deleted: %s is incomplete; %s; the cause is: %v",
+			name, repairAdvice, s.cause), r.recordDamage(ctx, unrecorded))
+	}
+	if err := r.checkConsistency(found); err != nil { // the survey may have repaired the index
+		return fmt.Errorf("nothing was deleted: %w", err)
+	}
+	for id := range expired {
+		if err := r.clock.deleteManifest(ctx, w, id); err != nil {
+			return err
+		}
+	}
+	if err := w.Flush(ctx); err != nil {
+		return err
+	}
+	return sweep(ctx, w, s.used, start.Add(-r.safety.MinContentAgeSubjectToGC))
+}
+
+// sweep marks the unused contents up to a time as deleted. It restores the used ones that were marked while their
+// backup was in progress.
+func sweep(ctx context.Context, w repo.DirectRepositoryWriter, used map[content.ID]bool, until time.Time) error {
+	marked := 0
+	err := w.ContentReader().IterateContents(ctx, content.IterateOptions{IncludeDeleted: true},
+		func(c content.Info) error {
+			_, isUsed := used[c.ContentID]
+			switch {
+			case isUsed && c.Deleted:
+				return w.ContentManager().UndeleteContent(ctx, c.ContentID)
+			case isUsed || c.Deleted || c.ContentID.Prefix() == manifest.ContentPrefix || c.Timestamp().After(until):
+				return nil
+			}
+			if err := w.ContentManager().DeleteContent(ctx, c.ContentID); err != nil {
 				return err
 			}
-			return maintenance.RunExclusive(ctx, w, maintenance.ModeFull, false,
-				func(ctx context.Context, p maintenance.RunParameters) error {
-					if collect {
-						collection = snapshotgc.Run(ctx, w, true, safety, p.MaintenanceStartTime)
-					}
-					if collection != nil { // the deletion of packs relies on a complete index
-						return collection
-					}
-					return maintenance.Run(ctx, p, safety)
-				})
+			if marked++; marked%flushInterval == 0 {
+				return cmp.Or(ctx.Err(), w.Flush(ctx))
+			}
+			return nil
 		})
+	return cmp.Or(err, w.Flush(ctx))
+}
+
+// freeSpace runs kopia's full maintenance. That stops at its first error, so damage to an unused content, or a target
+// without room to rewrite packs, would keep it from ever freeing space again.
+func (r *Repository) freeSpace(ctx context.Context) error {
+	run := func(safety maintenance.SafetyParameters) error {
+		return r.exclusively(ctx,
+			func(ctx context.Context, _ repo.DirectRepositoryWriter, p maintenance.RunParameters) error {
+				if err := maintenance.Run(ctx, p, safety); err != nil {
+					return err
+				}
+				return r.deleteSuperseded(ctx, p.MaintenanceStartTime.Add(-safety.MinRewriteToOrphanDeletionDelay))
+			})
 	}
-	err := run(true, r.safety)
-	if err != nil && collection == nil {
-		withoutRewrites := r.safety
-		withoutRewrites.RewriteMinAge = math.MaxInt64
-		err = run(false, withoutRewrites)
+	if run(r.safety) == nil {
+		return nil
 	}
-	return cmp.Or(err, collection)
+	withoutRewrites := r.safety
+	withoutRewrites.RewriteMinAge = math.MaxInt64
+	return run(withoutRewrites)
 }
 
 // repairSchedule empties the history of the maintenance if it is damaged, or has a time in the future, until which no
@@ -65,35 +177,4 @@ func repairSchedule(ctx context.Context, w repo.DirectRepositoryWriter) error {
 		return nil
 	}
 	return maintenance.SetSchedule(ctx, w, &maintenance.Schedule{})
-}
-
-// checkPacks records the contents of missing and truncated packs as damaged. It reports only the new ones.
-// Backups consult only the index, and would refer to them until a verification reaches their item.
-func (r *Repository) checkPacks(ctx context.Context) error {
-	known, err := r.loadDamage(ctx)
-	sizes := map[blob.ID]int64{}
-	for _, prefix := range content.PackBlobIDPrefixes {
-		if err == nil {
-			err = r.target.ListBlobs(ctx, prefix, func(m blob.Metadata) error {
-				sizes[m.BlobID] = m.Length
-				return nil
-			})
-		}
-	}
-	if err != nil {
-		return err
-	}
-	var missing []content.ID
-	err = r.kopia.ContentReader().IterateContents(ctx, content.IterateOptions{}, func(c content.Info) error {
-		end := int64(c.PackOffset) + int64(c.PackedLength)
-		if sizes[c.PackBlobID] < end && !known.contents[c.ContentID] && len(missing) < maxMissing {
-			missing = append(missing, c.ContentID)
-		}
-		return nil
-	})
-	if err != nil || len(missing) == 0 {
-		return err
-	}
-	return cmp.Or(r.recordDamage(ctx, missing), fmt.Errorf("the target has lost %d chunks; check it, and then replace "+
-		"those that the site still has with roost backup run", len(missing)))
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kopia/kopia/repo"
@@ -54,6 +55,10 @@ type Repository struct {
 	scratch string // directory of kopia's configuration
 	clock   clock
 
+	contents *contents
+	catalog  *catalog
+	repairs  atomic.Int64 // of the index, since Prune has reported them
+
 	chunkSize  int64 // of new backups
 	maxEntries int   // of a directory in new backups
 	safety     maintenance.SafetyParameters
@@ -79,7 +84,8 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 	}
 	r := &Repository{chunkSize: ChunkSize, safety: maintenance.SafetyFull}
 	r.target = &target{Storage: storage, progress: c.Progress}
-	r.view = &view{target: r.target}
+	r.view = &view{target: r.target, readOnly: c.ReadOnly, overlay: map[blob.ID][]byte{}}
+	r.contents, r.catalog = &contents{Repository: r}, newCatalog()
 	r.maxEntries, r.clock.wall, r.clock.opened = maxEntries, time.Now, time.Now()
 	if c.Limit > 0 {
 		r.target.limiter = rate.NewLimiter(rate.Limit(c.Limit), burst)
@@ -111,7 +117,7 @@ func (r *Repository) open(ctx context.Context, c *Config) error {
 		err = o.repairFormat(ctx, r.target)
 	}
 	if err == nil {
-		err = r.openKopia(ctx, c)
+		err = r.openIndex(ctx, c)
 	}
 	switch wrong := errors.Is(err, repo.ErrInvalidPassword); {
 	case wrong && !c.ReadOnly && o.Site != "" && !o.is(c.Root):
@@ -170,9 +176,7 @@ var registerStorage = sync.OnceFunc(func() {
 })
 
 // openKopia configures no cache, which would hide damage and copy each restored chunk to the local disk.
-func (r *Repository) openKopia(ctx context.Context, c *Config) (err error) {
-	ctx, end := abortable(ctx)
-	defer end(&err)
+func (r *Repository) openKopia(ctx context.Context, c *Config) error {
 	registerStorage()
 	text, _ := json.Marshal(repo.LocalConfig{ // these types always encode
 		Storage:       &blob.ConnectionInfo{Type: storageType, Config: storageKey{}},
@@ -207,10 +211,7 @@ func (r *Repository) write(
 ) (err error) {
 	ctx, end := abortable(ctx)
 	defer end(&err)
-	if r.kopia.ClientOptions().ReadOnly {
-		return errors.New("the repository is open for reading only")
-	}
-	if err := r.checkPresent(ctx); err != nil {
+	if err := r.checkWritable(ctx); err != nil {
 		return err
 	}
 	ctx, w, err := r.kopia.NewDirectWriter(ctx, repo.WriteSessionOptions{})
@@ -218,6 +219,13 @@ func (r *Repository) write(
 		return err
 	}
 	return cmp.Or(f(ctx, w), w.Flush(ctx), w.Close(ctx), r.checkPresent(ctx))
+}
+
+func (r *Repository) checkWritable(ctx context.Context) error {
+	if r.view.readOnly {
+		return errors.New("the repository is open for reading only")
+	}
+	return r.checkPresent(ctx)
 }
 
 // checkPresent detects a directory that was unmounted or emptied, and would still accept files.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kopia/kopia/fs"
 	"github.com/kopia/kopia/repo"
+	"github.com/kopia/kopia/repo/content"
 	"github.com/kopia/kopia/repo/object"
 	"github.com/kopia/kopia/snapshot"
 	"github.com/kopia/kopia/snapshot/snapshotfs"
@@ -76,8 +77,10 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 	if err := item.validate(); err != nil {
 		return nil, err
 	}
+	ctx, end := abortable(ctx)
+	defer end(&err)
 	earlier, err := r.List(ctx, item.Name)
-	if err != nil {
+	if err != nil && !errors.Is(err, ErrIncomplete) {
 		return nil, err
 	}
 	s := &saver{Repository: r, time: fs.UTCTimestampFromTime(item.Time)}
@@ -92,6 +95,9 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 	m := &snapshot.Manifest{Source: sourceOf(item.Name), StartTime: s.time}
 	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) (err error) {
 		s.writer = w
+		if err := r.mergeIndex(ctx, maxLoose); err != nil {
+			return err
+		}
 		if m.RootEntry, err = s.saveItem(ctx, item, b); err == nil && item.Confirm != nil {
 			err = item.Confirm(ctx)
 		}
@@ -111,7 +117,7 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 		if _, err := snapshot.SaveSnapshot(ctx, w, m); err != nil {
 			return err
 		}
-		return s.damage.dropRepaired(ctx, w, &r.clock)
+		return r.dropRepaired(ctx, w, s.damage)
 	})
 	if err != nil {
 		return nil, err
@@ -288,8 +294,15 @@ func (s *saver) saveChunk(ctx context.Context, d *Disk, index int64, to *snapsho
 }
 
 func (s *saver) saveFile(ctx context.Context, name string, data *io.SectionReader) (*snapshot.DirEntry, error) {
+	return s.saveFileAs(ctx, name, data, "")
+}
+
+// saveFileAs gives the IDs of a file's contents a prefix. With one, they are in the packs of the directories.
+func (s *saver) saveFileAs(
+	ctx context.Context, name string, data *io.SectionReader, prefix content.IDPrefix,
+) (*snapshot.DirEntry, error) {
 	id, err := s.damage.repairing(ctx, s.writer, func() (object.ID, error) {
-		w := s.writer.NewObjectWriter(ctx, object.WriterOptions{Compressor: compressor})
+		w := s.writer.NewObjectWriter(ctx, object.WriterOptions{Compressor: compressor, Prefix: prefix})
 		defer w.Close()
 		source := progressReader{io.NewSectionReader(data, 0, data.Size()), s.target}
 		if _, err := io.CopyN(w, source, data.Size()); err != nil {

@@ -25,7 +25,8 @@ const (
 
 const (
 	maxSegment    = 1 << 20 // bytes of the index in one content
-	flushInterval = 20_000  // files; kopia needs 300 bytes for each until it has written its index
+	segmentPrefix = "t"     // keeps the segments together, instead of one in each pack of data
+	flushInterval = 50_000  // files; kopia needs 300 bytes for each until it has written its index
 	maxInodes     = 100_000 // of files with several hard links, whose content is read only once
 )
 
@@ -152,9 +153,16 @@ func (t *treeSaver) saveEntry(ctx context.Context, e *Entry) (err error) {
 	}
 	t.read.Add(e.Size)
 	if t.written++; err == nil && t.written%flushInterval == 0 {
-		err = t.writer.Flush(ctx)
+		err = t.flush(ctx)
 	}
 	return err
+}
+
+func (t *treeSaver) flush(ctx context.Context) error {
+	if err := t.writer.Flush(ctx); err != nil {
+		return err
+	}
+	return t.mergeIndex(ctx, maxLargeLoose)
 }
 
 func (t *treeSaver) saveContent(ctx context.Context, open func() (io.Reader, error)) (object.ID, error) {
@@ -176,8 +184,8 @@ func (t *treeSaver) saveContent(ctx context.Context, open func() (io.Reader, err
 
 func (t *treeSaver) saveSegment(ctx context.Context) error {
 	defer t.segment.Reset()
-	size := int64(t.segment.Len())
-	entry, err := t.saveFile(ctx, IndexFile, io.NewSectionReader(bytes.NewReader(t.segment.Bytes()), 0, size))
+	data := io.NewSectionReader(bytes.NewReader(t.segment.Bytes()), 0, int64(t.segment.Len()))
+	entry, err := t.saveFileAs(ctx, IndexFile, data, segmentPrefix)
 	entry.FileSize += t.index.FileSize
 	t.index, t.segments = *entry, append(t.segments, entry.ObjectID)
 	return err

@@ -13,7 +13,6 @@ import (
 	"github.com/kopia/kopia/repo/content"
 	"github.com/kopia/kopia/repo/manifest"
 	"github.com/kopia/kopia/repo/object"
-	"github.com/kopia/kopia/snapshot"
 )
 
 // ErrDamaged reports that a backup cannot be restored entirely.
@@ -23,66 +22,42 @@ var ErrDamaged = errors.New("it is damaged")
 // files and chunks there, because deduplication would pass them on to every later backup.
 func (r *Repository) Verify(ctx context.Context, b *Backup) (err error) {
 	defer wrap(&err, "verify backup "+b.ID)
-	v := &verification{Repository: r}
-	err = v.check(ctx, &snapshot.DirEntry{Type: snapshot.EntryTypeDirectory, ObjectID: b.root})
-	if err != nil || v.cause == nil {
+	ctx, end := abortable(ctx)
+	defer end(&err)
+	s := r.newSurvey(nil)
+	if err := s.walk(ctx, &record{root: b.root, directory: true}); err != nil {
+		return err
+	}
+	var unread, damaged []content.ID
+	for id, read := range s.used {
+		if !read {
+			unread = append(unread, id)
+		}
+	}
+	cause := s.cause
+	err = r.readContents(ctx, unread, func(id content.ID, _ []byte, failure error) {
+		if failure != nil && !errors.Is(failure, content.ErrContentNotFound) { // no backup would refer to that
+			damaged = append(damaged, id)
+		}
+		cause = cmp.Or(cause, failure)
+	})
+	if err != nil || cause == nil {
 		return err
 	}
 	if err := r.checkPresent(ctx); err != nil {
 		return err
 	}
-	return errors.Join(fmt.Errorf("%w: %v", ErrDamaged, v.cause), r.recordDamage(ctx, v.damaged))
+	err = fmt.Errorf("%w; %s; the cause is: %v", ErrDamaged, repairAdvice, cause)
+	return errors.Join(err, r.recordDamage(ctx, damaged))
 }
 
-// verification collects the damage of a backup.
-type verification struct {
-	*Repository
-	damaged []content.ID
-	cause   error
-}
+// damageType is the type of the manifests that list damaged contents. frozen: part of the format
+const damageType = "roost-damage"
 
-// check reads a file, or a directory with all its entries. It returns only errors that are no evidence of damage.
-func (v *verification) check(ctx context.Context, e *snapshot.DirEntry) error {
-	contents, failure := contentsOf(ctx, v.kopia, e.ObjectID)
-	for _, id := range contents {
-		if _, err := v.kopia.ContentReader().GetContent(ctx, id); errors.As(err, &outage{}) {
-			return err
-		} else if err != nil {
-			v.damaged, failure = append(v.damaged, id), err
-		}
-	}
-	var entries directory
-	if failure == nil && e.Type == snapshot.EntryTypeDirectory {
-		entries, failure = v.readDirectory(ctx, e.ObjectID)
-	}
-	if ctx.Err() != nil || errors.As(failure, &outage{}) {
-		return cmp.Or(ctx.Err(), failure)
-	}
-	v.cause = cmp.Or(v.cause, failure)
-	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		if err := v.check(ctx, entries[name]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// contentsOf returns the contents of an object. If its list of them is unreadable, it returns that with the error.
-func contentsOf(ctx context.Context, r repo.Repository, id object.ID) ([]content.ID, error) {
-	contents, err := r.VerifyObject(ctx, id)
-	if list, indirect := id.IndexObjectID(); err != nil && indirect {
-		contents, _ = contentsOf(ctx, r, list)
-	}
-	return contents, err
-}
-
-// damageLabels are those of the manifests that list damaged contents. frozen: part of the format
-func damageLabels() map[string]string {
-	return map[string]string{manifest.TypeLabelKey: "roost-damage"}
-}
+func damageLabels() map[string]string { return map[string]string{manifest.TypeLabelKey: damageType} }
 
 func (r *Repository) recordDamage(ctx context.Context, ids []content.ID) error {
-	if len(ids) == 0 || r.kopia.ClientOptions().ReadOnly {
+	if len(ids) == 0 || r.view.readOnly {
 		return nil
 	}
 	return r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
@@ -93,26 +68,35 @@ func (r *Repository) recordDamage(ctx context.Context, ids []content.ID) error {
 
 // damage is the contents that are known to be damaged.
 type damage struct {
-	manifests []*manifest.EntryMetadata
+	manifests []manifest.ID
 
 	mu       sync.Mutex
 	contents map[content.ID]bool
 	repaired bool
 }
 
-func (r *Repository) loadDamage(ctx context.Context) (d *damage, err error) {
-	d = &damage{contents: map[content.ID]bool{}}
-	d.manifests, err = r.kopia.FindManifests(ctx, damageLabels())
-	for _, m := range d.manifests {
-		var ids []content.ID
-		if _, err := r.kopia.GetManifest(ctx, m.ID, &ids); err != nil {
-			return nil, err
-		}
-		for _, id := range ids {
+func (r *Repository) loadDamage(ctx context.Context) (*damage, error) {
+	if err := r.loadCatalog(ctx); err != nil {
+		return nil, err
+	}
+	d := &damage{contents: map[content.ID]bool{}}
+	for _, m := range r.catalog.current(r.catalog.damage) {
+		d.manifests = append(d.manifests, m.id)
+		for _, id := range m.damage {
 			d.contents[id] = true
 		}
 	}
-	return d, err
+	return d, nil
+}
+
+// keepOnly counts all other contents as repaired.
+func (d *damage) keepOnly(lost map[content.ID]bool) {
+	for id := range d.contents {
+		if !lost[id] {
+			delete(d.contents, id)
+			d.repaired = true
+		}
+	}
 }
 
 func (d *damage) affects(ids []content.ID) bool {
@@ -130,7 +114,7 @@ func (d *damage) repairing(
 	if err != nil || len(d.manifests) == 0 {
 		return id, err
 	}
-	contents, err := contentsOf(ctx, w, id)
+	contents, err := contentsOf(ctx, w.ContentManager(), id)
 	if !d.affects(contents) {
 		return id, err
 	}
@@ -148,16 +132,16 @@ func (d *damage) repairing(
 	return id, cmp.Or(err, writeErr)
 }
 
-// dropRepaired removes the repaired contents from the record.
-func (d *damage) dropRepaired(ctx context.Context, w repo.RepositoryWriter, c *clock) (err error) {
-	if !d.repaired {
+// dropRepaired removes the repaired contents from the record. Kopia deletes no manifest while one is unreadable.
+func (r *Repository) dropRepaired(ctx context.Context, w repo.RepositoryWriter, d *damage) (err error) {
+	if !d.repaired || r.catalog.check() != nil {
 		return nil
 	}
 	if len(d.contents) > 0 {
 		_, err = w.PutManifest(ctx, damageLabels(), slices.Collect(maps.Keys(d.contents)))
 	}
-	for _, m := range d.manifests {
-		err = cmp.Or(err, c.deleteManifest(ctx, w, m.ID))
+	for _, id := range d.manifests {
+		err = cmp.Or(err, r.clock.deleteManifest(ctx, w, id))
 	}
 	return err
 }

@@ -3,6 +3,10 @@ package repository
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
 
 	"github.com/kopia/kopia/repo/blob"
 )
@@ -11,12 +15,84 @@ import (
 // repeats a list of the index for ever, and a failed pack for each further content.
 type view struct {
 	*target
+	readOnly bool
+
+	mu      sync.Mutex
+	pinned  bool               // lists of the index are answered from listing
+	listing []blob.Metadata    // of the index
+	overlay map[blob.ID][]byte // repairs of the index of a read-only repository
 }
 
 // Close leaves the connection to the [Repository].
 func (v *view) Close(context.Context) error { return nil }
 
+// pin lists the entire index, and answers kopia's many lists of it from the result.
+func (v *view) pin(ctx context.Context) (_ []blob.Metadata, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !v.pinned {
+		v.listing, err = v.list(ctx, indexPrefix)
+		v.pinned = err == nil
+	}
+	return v.listing, err
+}
+
+// unpin returns to the target's lists, unless those lack a repair.
+func (v *view) unpin() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if len(v.overlay) == 0 {
+		v.pinned, v.listing = false, nil
+	}
+}
+
+// addToIndex writes a blob of the index. A read-only repository keeps it in memory.
+func (v *view) addToIndex(ctx context.Context, id blob.ID, data []byte) (err error) {
+	if v.readOnly {
+		_, err = v.pin(ctx)
+	} else {
+		err = v.target.PutBlob(ctx, id, &buffer{data}, blob.PutOptions{})
+	}
+	if err != nil {
+		return err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.readOnly {
+		v.overlay[id] = data
+	}
+	if v.pinned {
+		v.listing = append(v.listing, blob.Metadata{BlobID: id, Length: int64(len(data)), Timestamp: time.Now()})
+	}
+	return nil
+}
+
+func (v *view) GetBlob(ctx context.Context, id blob.ID, offset, length int64, out blob.OutputBuffer) error {
+	v.mu.Lock()
+	data, ok := v.overlay[id]
+	v.mu.Unlock()
+	if fetched, found := prefetchedIn(ctx)[place{id, offset, length}]; found {
+		if fetched == nil {
+			return blob.ErrBlobNotFound
+		}
+		data, ok = fetched, true
+	}
+	if !ok {
+		return v.target.GetBlob(ctx, id, offset, length, out)
+	}
+	out.Reset()
+	_, err := out.Write(data)
+	return err
+}
+
 func (v *view) ListBlobs(ctx context.Context, prefix blob.ID, visit func(blob.Metadata) error) error {
+	v.mu.Lock()
+	pinned, blobs := v.pinned, slices.Clone(v.listing)
+	v.mu.Unlock()
+	if pinned && strings.HasPrefix(string(prefix), indexPrefix) {
+		isOther := func(m blob.Metadata) bool { return !strings.HasPrefix(string(m.BlobID), string(prefix)) }
+		return visitAll(slices.DeleteFunc(blobs, isOther), visit)
+	}
 	blobs, err := v.list(ctx, prefix)
 	if err != nil {
 		abort(ctx, fmt.Errorf("cannot list the target: %w", err))
@@ -33,7 +109,7 @@ func (v *view) PutBlob(ctx context.Context, id blob.ID, data blob.Bytes, options
 	return err
 }
 
-// DeleteBlob reports a failure only by the abort. Kopia's workers exit at an error, and it then waits for them for ever.
+// DeleteBlob reports a failure only by the abort. Kopia's workers exit at an error, and it waits for them for ever.
 func (v *view) DeleteBlob(ctx context.Context, id blob.ID) error {
 	if err := v.target.DeleteBlob(ctx, id); err != nil {
 		abort(ctx, fmt.Errorf("cannot delete %s: %w", id, err))
