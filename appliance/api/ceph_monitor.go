@@ -12,6 +12,8 @@ import (
 type MonitorStatus struct {
 	Eligible bool `json:"eligible,omitempty"` // the host is a controller, or has the setting ceph.monitor
 	HasOSDs  bool `json:"hasOSDs,omitempty"`  // the host has a disk with an OSD of the site's cluster
+	// Paths in ceph.disks that the host cannot read. Only a host that has no OSD yet, such as a spare, reports them.
+	UnreadableDisks []string `json:"unreadableDisks,omitempty"`
 
 	Exists   bool `json:"exists,omitempty"`   // the host has a monitor's database
 	Running  bool `json:"running,omitempty"`  // its monitor responds

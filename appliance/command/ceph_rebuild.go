@@ -26,7 +26,7 @@ func cephRebuildCommand() *cobra.Command {
 			"rebuilt from the OSDs. Users created with ceph auth and options set with ceph config are then lost, " +
 			"and all clients must connect again.\n\n" +
 			"Every host with a monitor or an OSD must be online, or forgotten. The command is refused while the " +
-			"monitors could recover by themselves. It needs the role admin.",
+			"monitors could recover by themselves, or a new host cannot read its disks. It needs the role admin.",
 		Example: "  roost ceph rebuild --wait",
 		Args:    cli.Exact(0),
 	}
@@ -63,7 +63,10 @@ func rebuildConsequences(r *api.Rebuild) string {
 	case r.Source == api.FromMonitor:
 		return "A surviving monitor was used, so all users and options are kept.\n"
 	case r.Source == api.FromNothing:
-		return "No disk had an OSD, so the cluster is empty.\n"
+		return "No disk had an OSD, so the cluster is empty. Run roost backup restore --all to restore its data.\n"
+	case r.Source == "" && r.Force && len(r.Survivors) == 0:
+		return "If no disk has an OSD, the cluster starts empty; run roost backup restore --all to restore its data. " +
+			"Otherwise, " + steps
 	case r.Source == "" && len(r.Survivors) > 0:
 		return "If the surviving monitor is out of date, " + steps
 	}

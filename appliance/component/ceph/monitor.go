@@ -61,6 +61,8 @@ type observations struct {
 	events    []string             // see [observations.remember]
 	confirmed map[string]time.Time // by step, the start of the unit for which it has succeeded; see [reconciler.once]
 
+	unreadable []string // see [api.MonitorStatus.UnreadableDisks]
+
 	accounts sync.Map // by step, the state that it has applied; see [reconciler.accountStep]
 }
 
@@ -208,7 +210,7 @@ func (h *Host) reportMonitor(c *spec.Config, status *api.ServiceStatus) {
 	status.Monitor = &api.MonitorStatus{
 		Eligible: h.Controller || c.Ceph.Monitor, HasOSDs: h.seen.recorded || h.seen.adoptable,
 		Exists: m.exists, Running: m.running, InQuorum: m.inQuorum, Stalled: m.stalled(h.Now()),
-		Map: m.names, Epoch: m.epoch,
+		Map: m.names, Epoch: m.epoch, UnreadableDisks: h.seen.unreadable,
 	}
 	h.seen.rebuild.report(h.Placement().Rebuild, status)
 }

@@ -94,6 +94,12 @@ func (b *reconciler) findOSDs(context.Context) error {
 	b.seen.mu.Lock()
 	defer b.seen.mu.Unlock()
 	b.seen.adoptable = slices.ContainsFunc(list, func(d disk) bool { return d.action == adopt })
+	b.seen.unreadable = nil
+	for _, d := range list {
+		if d.found == nil && !d.Gone {
+			b.seen.unreadable = append(b.seen.unreadable, d.Path)
+		}
+	}
 	return err
 }
 

@@ -179,8 +179,8 @@ func (b *reconciler) newestOSD(ctx context.Context) (newest *osd, epoch int, err
 	for _, d := range list {
 		o, found, err := b.readOSD(ctx, d)
 		if err != nil {
-			return nil, 0, fmt.Errorf("cannot read the maps on disk %s: %w; if the disk is lost, set gone: true in its "+
-				"entry with 'roost site config --edit'", d.Path, err)
+			return nil, 0, fmt.Errorf("cannot read the maps on disk %s: %w; if the disk is lost, give its entry the "+
+				"path of a new one, or else set gone: true, with 'roost site config --edit'", d.Path, err)
 		}
 		if found > epoch {
 			newest, epoch = o, found

@@ -58,10 +58,25 @@ func diskWarnings(hosts []member, inventory func(string) *api.Inventory, have, n
 	}
 	for _, d := range before {
 		kept := func(other spec.CephDisk) bool { return other.Host == d.Host && other.Path == d.Path }
-		if approved(d) && !d.Gone && !d.Leave && !slices.ContainsFunc(next.Disks, kept) {
+		if approved(d) && !d.Gone && !d.Leave && !slices.ContainsFunc(next.Disks, kept) && !isLost(hosts, d) {
 			warn(d, "its OSD is not removed with the entry. Unless the disk has another path or host now, "+
 				"keep the entry and set leave or gone.")
 		}
 	}
 	return warnings
+}
+
+// isLost reports whether a disk is lost together with the cluster, as on a spare. No OSD of it remains to be removed.
+func isLost(hosts []member, d spec.CephDisk) bool {
+	unreadable := false
+	for _, h := range hosts {
+		if h.Monitor == nil || h.Availability == api.Offline {
+			continue
+		}
+		if h.Monitor.Exists || h.Monitor.HasOSDs {
+			return false
+		}
+		unreadable = unreadable || slices.Contains(h.Monitor.UnreadableDisks, d.Path)
+	}
+	return unreadable
 }

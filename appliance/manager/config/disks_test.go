@@ -36,3 +36,18 @@ func TestDiskWarnings(t *testing.T) {
 		}
 	}
 }
+
+// TestDiskOfSpare does not warn against the change that a restore to other disks needs.
+func TestDiskOfSpare(t *testing.T) {
+	have := &spec.Ceph{Disks: []spec.CephDisk{{Host: "c1", Path: "/dev/old"}}}
+	next := &spec.Ceph{Disks: []spec.CephDisk{{Host: "c1", Path: "/dev/new"}}}
+	inventory := func(string) *api.Inventory { return &api.Inventory{Disks: []api.Disk{{Path: "/dev/new"}}} }
+	for _, survives := range []bool{false, true} {
+		hosts := []member{{Host: &api.Host{Name: "c1"}}, {Host: &api.Host{Name: "c2"}}}
+		hosts[0].Monitor = &api.MonitorStatus{UnreadableDisks: []string{"/dev/old"}}
+		hosts[1].Monitor = &api.MonitorStatus{Exists: survives}
+		if got := diskWarnings(hosts, inventory, have, next); (len(got) > 0) != survives {
+			t.Errorf("the cluster survives: %v; got %q", survives, got)
+		}
+	}
+}

@@ -3,10 +3,12 @@ package service
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
@@ -116,11 +118,42 @@ func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string)
 		return "the monitor on " + list + " has a database, but does not run",
 			"see why with roost host health HOST; if the database is damaged, --force gives it up"
 	}
-	if names(func(h *api.Host) bool { return h.Monitor.HasOSDs || h.Monitor.Running }) == "" && !force {
+	survives := names(func(h *api.Host) bool { return h.Monitor.HasOSDs || h.Monitor.Running }) != ""
+	if reason, hint := refuseUnreadable(f.config.Ceph, hosts, survives); reason != "" {
+		return reason, hint
+	}
+	if !survives && !force {
 		return "no host has a disk with an OSD of this cluster",
 			"connect the disks and list them in ceph.disks; --force starts an empty cluster instead"
 	}
 	return "", ""
+}
+
+// refuseUnreadable returns the listed disks that their hosts cannot read, and the command that corrects their entries.
+// A rebuild would wait for them, because each may have the newest map. survives is true if a part of the cluster does.
+func refuseUnreadable(ceph *spec.Ceph, hosts []*api.Host, survives bool) (reason, hint string) {
+	var disks, settings []string
+	for i, d := range ceph.Disks {
+		for _, h := range hosts {
+			if d.Gone || cmp.Or(d.Host, h.Name) != h.Name || !slices.Contains(h.Monitor.UnreadableDisks, d.Path) {
+				continue
+			}
+			disks = append(disks, "host "+h.Name+" cannot read disk "+d.Path)
+			setting := fmt.Sprintf("ceph.disks.%d.path=DISK", i)
+			if survives {
+				setting = fmt.Sprintf("ceph.disks.%d.gone=true", i)
+			}
+			settings = append(settings, setting)
+		}
+	}
+	if len(disks) == 0 {
+		return "", ""
+	}
+	command := "roost site config set " + strings.Join(slices.Compact(settings), " ")
+	if survives {
+		return strings.Join(disks, ", "), "connect each disk; give up those that are lost with " + command
+	}
+	return strings.Join(disks, ", "), "list the new disks, which roost host show HOST names, with " + command
 }
 
 // stepRebuild advances a rebuild. Each stage waits for all hosts.

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -50,6 +51,24 @@ func TestRebuildRefusals(t *testing.T) {
 		mayForce := strings.Contains(want, "does not run") || strings.Contains(want, "no host has")
 		if err := beginRebuild(s.p, s.f, true); (err == nil) != mayForce {
 			t.Errorf("%s, forced: %v", want, err)
+		}
+	}
+}
+
+// TestRebuildOnSpare refuses a rebuild that would wait for the disks of a lost machine.
+func TestRebuildOnSpare(t *testing.T) {
+	for survives, want := range map[bool]string{false: "ceph.disks.1.path=DISK", true: "ceph.disks.1.gone=true"} {
+		s := lostCephSite(t)
+		s.f.host("w").Monitor.HasOSDs = survives
+		s.f.config.Ceph.Disks = append(s.f.config.Ceph.Disks, spec.CephDisk{Host: "a", Path: "/dev/old"})
+		s.f.host("a").Monitor.UnreadableDisks = []string{"/dev/old"}
+		refusal, ok := errors.AsType[*api.Problem](beginRebuild(s.p, s.f, true))
+		if !ok || !strings.HasSuffix(refusal.Hint, "roost site config set "+want) || s.p.Rebuild != nil {
+			t.Fatalf("got %+v, want the advice to set %s", refusal, want)
+		}
+		s.f.config.Ceph.Disks[1].Path = "/dev/new" // the host's report is older
+		if err := beginRebuild(s.p, s.f, true); err != nil {
+			t.Errorf("with the new disk: %v", err)
 		}
 	}
 }
