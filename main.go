@@ -91,7 +91,8 @@ func commands(stdout io.Writer) *cobra.Command {
 	}
 	root.SetOut(stdout)
 	cli.Group(root, "Build", buildCommands()...)
-	cli.Group(root, "Site", command.Site(), pxeCommand(), command.Host(), command.Release(), command.Update())
+	cli.Group(root, "Site", command.Site(command.SiteReplace(export.Reader{})), pxeCommand(), command.Host(),
+		command.Release(), command.Update())
 	cli.Group(root, "Monitor", command.Console(), command.Alarm(), command.Event(), command.Receiver(),
 		command.Support())
 	cli.Group(root, "Workloads", command.Workload(), command.VM(), command.Kubernetes(), command.OpenStack(),

@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"roost/appliance/backup/export"
 	"roost/appliance/command"
 	"roost/appliance/lab"
 	labcommand "roost/appliance/lab/command"
@@ -19,7 +20,7 @@ func buildCommands() []*cobra.Command {
 	}
 }
 
-func pxeCommand() *cobra.Command { return command.PXE() }
+func pxeCommand() *cobra.Command { return command.PXE(export.Reader{}) }
 
 func labCommand() *cobra.Command { return labcommand.Lab() }
 

@@ -58,7 +58,8 @@ func TestTablesFit(t *testing.T) {
 // TestHelpFits checks that help fits 80 columns, except for examples.
 func TestHelpFits(t *testing.T) {
 	root := &cobra.Command{Use: "roost", Short: "test"}
-	root.AddCommand(Site(), Operator(), Host(), Release(), Update(), Kubernetes(), Ceph(), OpenStack(), Audit())
+	root.AddCommand(Site(SiteReplace(nil)), Operator(), Host(), Release(), Update(), Kubernetes(), Ceph(), OpenStack(),
+		Audit())
 	cli.Conform(root)
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {

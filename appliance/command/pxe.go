@@ -24,12 +24,12 @@ import (
 )
 
 // PXE returns the roost pxe command.
-func PXE() *cobra.Command {
+func PXE(reader BackupReader) *cobra.Command {
 	var server seed.BootServer
 	var interfaces []string
 	var defaults seed.Serving
-	var selector, seedFile, rootKey, state, ipxe, restore string
-	var drill bool
+	var selector, seedFile, rootKey, state, ipxe string
+	restore := &networkRestore{reader: reader}
 	serve := &cobra.Command{
 		Use:   "serve",
 		Short: "Serve a release to machines that boot from the network; with --seed, install a site's first controller",
@@ -37,28 +37,31 @@ func PXE() *cobra.Command {
 			"kernel image directly.\n\n" +
 			"With --seed, also install the machine that site.yaml specifies as the site's first controller, and " +
 			"exit when that controller has taken over.\n\n" +
-			"With --seed and --restore, replace a lost controller: the machine starts from a backup created by " +
-			"roost site backup, and the other hosts reconnect automatically. Backups contain no releases, so push " +
-			"them again. To test a backup in another network while the site runs, add --drill.\n\n" +
+			"With --restore, the machine starts from a backup of the site. A recovery kit names the site and the " +
+			"target from which the backup is read; a backup file also needs --seed. The machine is a " +
+			"drill, which is isolated from the running site, unless you confirm that all controllers are off. It " +
+			"then replaces them, and the other hosts reconnect automatically. Backups contain no releases, so push " +
+			"them again.\n\n" +
 			"This command requires root to bind the DHCP and TFTP ports.",
 		Example: "  roost pxe serve -i eth1=dhcp:10.77.0.100-10.77.0.199 -i eth2=proxy -i eth3=off\n" +
 			"  roost pxe serve --seed mysite/site.yaml\n" +
-			"  roost pxe serve --seed mysite/site.yaml --restore mysite.backup",
+			"  roost pxe serve --restore mysite.kit --mac 52:54:00:12:34:57 --old-host-is-off\n" +
+			"  roost pxe serve --seed mysite/site.yaml --restore mysite.backup --drill",
 		Args: cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			var site *trust.SiteFile
-			if drill && restore == "" {
-				return cli.Usage(c, errors.New("--drill needs --restore"))
+			if seedFile, err = restore.checkFlags(c, seedFile); err != nil {
+				return err
 			}
 			if seedFile != "" {
-				if server.Seed, err = readSeed(c.ErrOrStderr(), seedFile, rootKey, state); err != nil {
+				if restore.site, server.Seed, err = readSeed(c, seedFile, rootKey, state); err != nil {
 					return err
 				}
-				server.Seed.Restore, server.Seed.Drill = restore, drill
-				server.Seed.CheckHub = checkNotLinked(c, server.Seed.Site)
+				defer restore.close()
+				if err := restore.prepare(c, server.Seed); err != nil {
+					return err
+				}
 				site, state = server.Seed.Site, server.Seed.Dir
-			} else if restore != "" {
-				return &cli.UsageError{Command: c, Err: errors.New("--restore needs --seed")}
 			} else if len(interfaces) == 0 {
 				return &cli.UsageError{Command: c, Err: errors.New("want an interface to serve on: -i NIC")}
 			}
@@ -73,7 +76,7 @@ func PXE() *cobra.Command {
 			return depotarg.WithRelease(c, server.Depot, selector, func(r *depot.Release) error {
 				state = cmp.Or(state, filepath.Join(filepath.Dir(filepath.Clean(r.Reference().Path)), "pxe"))
 				server.PXE.Leases = cmp.Or(server.PXE.Leases, filepath.Join(state, "leases"))
-				return serveRelease(c, &server, r)
+				return serveRelease(c, &server, r, restore)
 			})
 		},
 	}
@@ -92,9 +95,9 @@ func PXE() *cobra.Command {
 	f.StringVar(&selector, "release", "", "release to serve: digest, version or NAME:VERSION (default: the newest)")
 	f.StringVar(&ipxe, "ipxe", "", "path of undionly.kpxe from Debian's ipxe package, to discover BIOS machines")
 	f.StringVar(&seedFile, "seed", "", "site file (site.yaml) of the site whose first controller to install")
-	f.StringVar(&rootKey, "root-key", "", "file with the site's root key (default: root.key next to site.yaml)")
-	f.StringVar(&restore, "restore", "", "backup file to restore the controller from; requires --seed")
-	f.BoolVar(&drill, "drill", false, "with --restore, omit the site's hub, backup target, receivers and BMCs")
+	f.StringVar(&rootKey, "root-key", "",
+		"file with the site's root key (default: root.key next to site.yaml or the recovery kit)")
+	restore.define(serve)
 	f.StringVar(&state, "state", "",
 		"directory for leases and the seed's state (default: seed next to site.yaml, or pxe next to the depot)")
 	f.StringVar(&server.PXE.Leases, "leases", "",
@@ -103,7 +106,7 @@ func PXE() *cobra.Command {
 }
 
 // serveRelease serves until it is interrupted, or until the first controller of the seeded site has taken over.
-func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) error {
+func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release, restore *networkRestore) error {
 	if server.Seed != nil {
 		if err := fitNetwork(c.ErrOrStderr(), &server.Seed.Site.Config, r.Document.Declaration); err != nil {
 			return fmt.Errorf("cannot install %s %s: %w", r.Document.Name, r.Document.Version, err)
@@ -122,9 +125,9 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) e
 		if cmp.Or(site.Config.PXE, "off") == "off" && site.Config.Network.SubnetOf(spec.RoleProvisioning) == "" {
 			serves = "serves no new machines, because pxe is off"
 		}
-		fmt.Fprintf(c.OutOrStdout(), "The first controller of site %s runs at %s and %s.\n"+
-			"Next: roost release push %s --release %s:%s --current\n",
-			site.Name, site.Controller, serves, server.Depot, r.Document.Name, r.Document.Version)
+		fmt.Fprintf(c.OutOrStdout(), "The first controller of site %s runs at %s and %s.\n%s"+
+			"Next: roost release push %s --release %s:%s --current\n", site.Name, site.Controller, serves,
+			restore.describeResult(server.Seed), server.Depot, r.Document.Name, r.Document.Version)
 	}
 	return err
 }
@@ -174,32 +177,14 @@ func fitNetwork(stderr io.Writer, c *spec.Config, release *images.Declaration) e
 	return nil
 }
 
-func readSeed(stderr io.Writer, seedFile, rootKey, state string) (*seed.Config, error) {
-	defaultTo := func(path *string, name string) {
-		if *path == "" {
-			*path = filepath.Join(filepath.Dir(seedFile), name)
-		}
-	}
-	defaultTo(&rootKey, "root.key")
-	defaultTo(&state, "seed")
-	text, err := os.ReadFile(seedFile)
+// readSeed reads the site file or the recovery kit of the site whose first controller is to be installed.
+func readSeed(c *cobra.Command, path, rootKey, state string) (*lostSite, *seed.Config, error) {
+	s, err := openLostSite(c, path, rootKey)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read site file: %w", err)
+		return nil, nil, err
 	}
-	site, err := trust.ParseSite(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", seedFile, err)
+	for _, problem := range s.file.Problems() { // earlier releases accepted such a file, and a restore may need it
+		fmt.Fprintf(c.ErrOrStderr(), "Warning: %s: %s\n", path, problem)
 	}
-	warnOfMisreads(stderr, seedFile, text, site)
-	for _, problem := range site.Problems() { // earlier releases accepted such a file, and a restore may need it
-		fmt.Fprintf(stderr, "Warning: %s: %s\n", seedFile, problem)
-	}
-	if text, err = os.ReadFile(rootKey); err != nil {
-		return nil, fmt.Errorf("cannot read the site's root key: %w", err)
-	}
-	key, err := trust.ParseRootKey(text)
-	if err != nil {
-		return nil, fmt.Errorf("cannot use %s: %w", rootKey, err)
-	}
-	return &seed.Config{Site: site, RootKey: key, Dir: state}, nil
+	return s, &seed.Config{Site: s.file, RootKey: s.key, Dir: cmp.Or(state, filepath.Join(s.dir, "seed"))}, nil
 }

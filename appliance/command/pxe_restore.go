@@ -6,28 +6,183 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/backup"
 	"roost/appliance/cli"
+	"roost/appliance/control/seed"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
 )
 
+// networkRestore is the part of roost pxe serve that starts the first controller from a backup.
+type networkRestore struct {
+	reader           BackupReader
+	file             string // a backup or a recovery kit; empty for a new site
+	drill, hostIsOff bool
+	mac, nic, disk   string
+	wipe             bool
+
+	site      *lostSite
+	temporary string // directory of a backup from the target
+}
+
+func (r *networkRestore) define(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&r.file, "restore", "", "recovery kit of the site to restore, or with --seed a backup `file`")
+	f.BoolVar(&r.drill, "drill", false,
+		"with --restore, omit the site's hub, backup target, receivers and BMCs (default without a terminal)")
+	f.BoolVar(&r.hostIsOff, "old-host-is-off", false,
+		"with --restore, confirm that all controllers of the site are off for good, and replace them")
+	f.StringVar(&r.mac, "mac", "", "with --restore, MAC `address` of the NIC from which the new machine boots")
+	f.StringVar(&r.nic, "nic", "", "with --mac, its other NICs, as OLD=NEW,... (default: by their links)")
+	f.StringVar(&r.disk, "disk", "", "with --mac, disk to install to (default: the smallest that is large enough)")
+	f.BoolVar(&r.wipe, "wipe", false, "with --mac, install even if the disk contains data, and erase that data")
+	c.MarkFlagsMutuallyExclusive("drill", "old-host-is-off")
+}
+
+// checkFlags returns the file that describes the site: that of --seed, or else a recovery kit, or "".
+func (r *networkRestore) checkFlags(c *cobra.Command, seedFile string) (string, error) {
+	for _, needs := range [][2]string{
+		{"drill", "restore"}, {"old-host-is-off", "restore"}, {"mac", "restore"},
+		{"nic", "mac"}, {"disk", "mac"}, {"wipe", "mac"},
+	} {
+		if c.Flags().Changed(needs[0]) && c.Flag(needs[1]).Value.String() == "" {
+			return "", cli.Usage(c, fmt.Errorf("--%s needs --%s", needs[0], needs[1]))
+		}
+	}
+	switch restoresKit := isKit(r.file); {
+	case restoresKit && seedFile != "":
+		return "", cli.Usage(c, errors.New("a recovery kit describes its site; omit --seed"))
+	case r.file != "" && !restoresKit && seedFile == "":
+		return "", cli.Usage(c, errors.New("--restore needs --seed, unless it names a recovery kit"))
+	case r.file == "" && isKit(seedFile):
+		return "", cli.Usage(c, errors.New("a recovery kit is for a restore; give it to --restore"))
+	case r.mac == "" && (restoresKit || isKit(seedFile)):
+		return "", cli.Usage(c, errors.New("a recovery kit needs --mac, with the MAC address of the new machine"))
+	case restoresKit:
+		return r.file, nil
+	}
+	return seedFile, nil
+}
+
+// prepare completes the configuration of a seed that restores a site.
+func (r *networkRestore) prepare(c *cobra.Command, config *seed.Config) (err error) {
+	if r.file == "" {
+		return nil
+	}
+	config.Restore, config.NICs = r.file, r.nic
+	if r.site.kit != nil {
+		if err := r.useKit(c, config); err != nil {
+			return err
+		}
+	}
+	if r.mac != "" {
+		if err := config.UseMachine(r.mac); err != nil {
+			return cli.Usage(c, err)
+		}
+		config.Site.First.Disk, config.Site.First.Wipe = r.disk, r.wipe
+	}
+	config.CheckHub = checkNotLinked(c, config.Site)
+	config.TakeOver = r.hostIsOff
+	if !r.hostIsOff && !r.drill && terminal(c) != nil {
+		const question = "A site without its uplink also looks dead. Has someone turned all its controllers off for good?"
+		if err := confirm(c, false, question); err != nil {
+			return fmt.Errorf("%w; to test the backup while the site runs, add --drill", err)
+		}
+		config.TakeOver = true
+	}
+	if !config.TakeOver {
+		fmt.Fprintln(c.ErrOrStderr(), "This is a drill: the copy has no hub, receivers or BMCs, and writes no backups. "+
+			"To replace a lost site, stop now, and add --old-host-is-off.")
+	}
+	return nil
+}
+
+// useKit reads the backup from the target, unless the user has named one. A backup of a site with one host describes
+// that host, and is newer than the kit.
+func (r *networkRestore) useKit(c *cobra.Command, config *seed.Config) (err error) {
+	fetches := r.file == r.site.path
+	data := ""
+	if fetches {
+		if r.temporary, err = os.MkdirTemp("", "roost-restore-"); err != nil {
+			return err
+		}
+		path, all, err := r.site.fetchBackup(c.Context(), r.reader, r.temporary)
+		if err != nil {
+			return err
+		}
+		config.Restore, data = path, "Data backup  "+describeDataBackups(all)+"\n"
+	}
+	file, err := os.Open(config.Restore)
+	if err != nil {
+		return fmt.Errorf("cannot restore site %s: %w", config.Site.Name, err)
+	}
+	defer file.Close()
+	b, _, err := checkBackup(file, config.Site.Root)
+	if err != nil {
+		return err
+	}
+	if fetches && signedByAny(b, r.site.retired()) {
+		return errRetiredSigner(b)
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "Backup       %s, signed by the site; later changes are lost\n%s", dateAndAge(b.Time), data)
+	key, err := b.Unlock(r.site.key)
+	if err != nil {
+		return err
+	}
+	if origin, err := b.SoleHost(key); err == nil {
+		config.Site = withOrigin(config.Site, b, origin)
+	}
+	return nil
+}
+
+// withOrigin returns a copy of a site file with the only host of a backup as the first controller.
+func withOrigin(file *trust.SiteFile, b *backup.Backup, o *backup.Origin) *trust.SiteFile {
+	next := *file
+	next.Controller, next.Config = b.Controllers[0], *o.Config
+	next.Config.Revision = 0
+	next.First = trust.Selector{MAC: file.First.MAC, Name: b.Host, Personality: string(o.Personality)}
+	return &next
+}
+
+func (r *networkRestore) close() {
+	if r.temporary != "" {
+		os.RemoveAll(r.temporary)
+	}
+}
+
+// describeResult returns what the user must know about a restored controller.
+func (r *networkRestore) describeResult(config *seed.Config) string {
+	if r.file == "" {
+		return ""
+	}
+	text := describeHostKey(&config.Site.Config, config.Site.Controller)
+	if !config.TakeOver {
+		text += "It is a drill, and has not replaced the site. Erase it afterwards.\n"
+	}
+	if r.site.own == nil {
+		text += "If you have no context for the site, get one with roost operator add NAME --role admin --root-key " +
+			r.site.keyFile + "\n"
+	}
+	return text
+}
+
 // checkNotLinked returns a function that fails while the user's hub has the link of a site. It only warns if it cannot
-// ask the hub, because the site's uplink may be lost with its controllers.
+// ask the hub: the user has confirmed that the controllers are off, and the site's uplink may be lost with them.
 func checkNotLinked(c *cobra.Command, site *trust.SiteFile) func(context.Context) error {
 	return func(ctx context.Context) error {
 		name, err := linkedName(ctx, c, site)
 		switch {
-		case errors.Is(err, hubclient.ErrNoLogin):
-			fmt.Fprintln(c.ErrOrStderr(), "If the site still runs in another network, stop now, and use --drill.")
+		case errors.Is(err, hubclient.ErrNoLogin): // there may be no hub
 		case err != nil:
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: cannot ask the hub whether the site still runs; if it does, stop "+
 				"now, and use --drill: %s\n", cli.Printable(err.Error()))
 		case name != "":
 			return fmt.Errorf("cannot replace the controller of site %s: it is connected to the hub as %s, and would "+
-				"be locked out. To test a backup, add --drill; otherwise power its controllers off permanently, "+
+				"be locked out. To test a backup, use --drill; otherwise power its controllers off permanently, "+
 				"and wait until roost fleet sites lists it as silent", site.Name, cli.Printable(name))
 		}
 		return nil

@@ -6,7 +6,6 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +27,7 @@ import (
 type replacement struct {
 	installation
 	command    *cobra.Command
+	reader     BackupReader
 	flags      machineFlags
 	backupFile string
 	cephDisks  []string
@@ -35,6 +35,7 @@ type replacement struct {
 
 	name      string
 	site      *admittedSite // nil without a hub
+	lost      *lostSite     // nil with a hub
 	rootKey   *ecdsa.PrivateKey
 	grants    *grantLog
 	checkDown func(context.Context) error // fails while a controller of the site runs
@@ -42,6 +43,7 @@ type replacement struct {
 	backup    *backup.Backup
 	backupKey string
 	origin    *backup.Origin
+	saved     *api.DataBackups // nil if this computer has not read the target
 	nics      []setup.NICMapping
 	approved  string // the disks that may be erased
 }
@@ -92,11 +94,13 @@ func (r *replacement) openBackup(content []byte) (err error) {
 	if r.backup, err = backup.Open(bytes.NewReader(content), int64(len(content)), r.root.Root()); err != nil {
 		return err
 	}
-	retired := func(ca images.Digest) bool { return slices.Contains(r.site.Retired, ca) }
-	if r.backupFile == "" && slices.ContainsFunc(r.backup.Signers, retired) &&
-		images.DigestOf(content) != r.grants.Replacement.Backup {
+	switch {
+	case r.backupFile != "" || images.DigestOf(content) == r.grants.Replacement.Backup: // the user has accepted it
+	case r.site != nil && signedByAny(r.backup, r.site.Retired):
 		return fmt.Errorf("cannot trust the hub's backup of %s: a retired controller has made it; if you have no other, "+
 			"download it with roost fleet backups, and use hub:%s with --backup", dateAndAge(r.backup.Time), r.name)
+	case r.lost != nil && signedByAny(r.backup, r.lost.retired()):
+		return errRetiredSigner(r.backup)
 	}
 	r.grants.Replacement.Backup = images.DigestOf(content)
 	if r.backupKey, err = r.backup.Unlock(r.rootKey); err == nil {
@@ -143,10 +147,13 @@ func dateAndAge(t time.Time) string {
 
 // describeBackup states what a replacement brings back.
 func (r *replacement) describeBackup() string {
-	data := "NONE. The site has no backups of data, so the contents of its volumes and VMs are lost."
-	if d := r.origin.Data; d != nil && d.Complete.IsZero() {
-		data = "no backup of data had completed by then; volumes and VMs may be lost"
-	} else if d != nil {
+	data := "the newest at the site's target, which this computer has not read"
+	switch d := r.origin.Data; {
+	case d == nil:
+		data = "NONE. The site has no backups of data, so the contents of its volumes and VMs are lost."
+	case r.saved != nil:
+		data = describeDataBackups(r.saved)
+	case !d.Complete.IsZero():
 		data = dateAndAge(d.Complete) + ", or a later one at the target"
 	}
 	text := fmt.Sprintf("Backup       %s, signed by the site; later changes are lost\nData backup  %s\nRelease      %s\n",

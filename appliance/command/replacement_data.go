@@ -5,39 +5,63 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/spec"
 	"roost/images/sleep"
 )
 
-// finish restores the data of a spare that runs the site.
+// finish restores the data of a spare that runs the site. If anything does not come back, the list of that is the last
+// output, and the replacement is complete although it returns an error.
 func (r *replacement) finish(ctx context.Context) error {
 	site, err := r.connect(ctx)
 	if err == nil {
 		defer site.Close()
 		err = r.restoreData(ctx, site)
 	}
-	if err != nil {
-		return fmt.Errorf("cannot complete the replacement: %w; the spare runs site %s, so repeat the command to continue",
-			err, r.name)
+	_, incomplete := errors.AsType[*cli.FindingsError](err)
+	if err != nil && !incomplete {
+		return fmt.Errorf("cannot complete the replacement: %w; the spare runs site %s, so correct the cause, and repeat "+
+			"the command to continue", err, r.name)
 	}
-	fmt.Fprintf(r.command.OutOrStdout(), "Site %s runs on the spare. Remove the medium, and keep the old host off.\n"+
-		"Then review its operators, as roost alarm explain access-restored describes.\n", r.name)
 	r.grants.Replacement.Pending = false
-	return writeJSON(r.grants.dir, grantLogFile, r.grants)
+	if err := writeJSON(r.grants.dir, grantLogFile, r.grants); err != nil {
+		return err
+	}
+	if incomplete {
+		return &cli.FindingsError{Text: "site " + r.name + " runs on the spare, but without what is listed above"}
+	}
+	fmt.Fprintf(r.command.OutOrStdout(), "Site %s runs on the spare.\n", r.name)
+	return nil
+}
+
+// printDuties states what the operator must do about a spare that has started.
+func (r *replacement) printDuties(s *spareState) {
+	fmt.Fprint(r.command.OutOrStdout(), "The spare has started. Remove the medium, and keep the old host off.\n",
+		describeHostKey(s.config, s.controller),
+		"Afterwards, review the site's operators, as roost alarm explain access-restored describes.\n")
 }
 
 func (r *replacement) restoreData(ctx context.Context, site *client.Client) error {
+	announced, reported := false, false
 	for last, since := "", time.Now(); ; {
 		s, err := retryUntilResponse(ctx, r.command, func() (*spareState, error) { return observeSpare(ctx, site) })
 		if err != nil {
 			return err
 		}
+		if !announced {
+			r.printDuties(s)
+			announced = true
+		}
 		step := s.next(r.grants.Replacement.CephGeneration)
+		if step == "" && s.hasData && !reported { // an interrupted command has started the restore
+			step = stepRestore
+		}
 		if r.log.print(step); step != last {
 			last, since = step, time.Now()
 		}
@@ -50,10 +74,8 @@ func (r *replacement) restoreData(ctx context.Context, site *client.Client) erro
 				err = nil
 			}
 		case stepRestore:
-			var job *api.BackupJob
-			if job, err = site.RestoreData(ctx, api.DataRestoreRequest{All: true}); err == nil {
-				err = awaitBackupJob(r.command, site, job)
-			}
+			err = r.restoreAll(ctx, site, s)
+			reported = true
 		default:
 			if time.Since(since) > restartTimeout {
 				err = errors.New("timed out " + step)
@@ -65,11 +87,47 @@ func (r *replacement) restoreData(ctx context.Context, site *client.Client) erro
 	}
 }
 
+// restoreAll waits for the restore of all data, and prints its outcome. It starts one unless that is in progress, or
+// has done all that it can.
+func (r *replacement) restoreAll(ctx context.Context, site *client.Client, s *spareState) error {
+	restores, err := site.DataRestores(ctx)
+	if err != nil {
+		return err
+	}
+	job := s.lastRestore(restores.Items)
+	if job == nil {
+		if all, err := site.DataBackups(ctx); err == nil && r.saved == nil { // the restore reports the error
+			fmt.Fprintln(r.command.ErrOrStderr(), "Data backup ", describeDataBackups(all))
+		}
+		if job, err = site.RestoreData(ctx, api.DataRestoreRequest{All: true}); err != nil {
+			return err
+		}
+	}
+	return awaitBackupJob(r.command, site, job)
+}
+
+// lastRestore returns the spare's last restore of all data, or nil if another is needed.
+func (s *spareState) lastRestore(jobs []api.BackupJob) *api.BackupJob {
+	for _, job := range slices.Backward(jobs) {
+		switch {
+		case job.Restore == nil || !job.Restore.All || job.Started.Before(s.since):
+		case job.State == api.Running || !s.awaitsData && job.Failed == 0 && job.Error == "":
+			return &job
+		default:
+			return nil
+		}
+	}
+	return nil
+}
+
 // spareState is the state of a site on its spare.
 type spareState struct {
 	host       api.Host
 	config     *spec.Config
+	controller string    // its URL
+	since      time.Time // when the spare has restored the site's store
 	placement  *api.Placement
+	hasData    bool // the site has backups of data
 	awaitsData bool
 }
 
@@ -79,7 +137,10 @@ func observeSpare(ctx context.Context, site *client.Client) (*spareState, error)
 		return nil, err
 	}
 	s := &spareState{placement: cmp.Or(status.Placement, &api.Placement{})}
-	if status.Backup.Data != nil {
+	if status.Restored != nil {
+		s.since = status.Restored.Time
+	}
+	if s.hasData = status.Backup.Data != nil; s.hasData {
 		data, err := site.DataBackupStatus(ctx)
 		if err != nil {
 			return nil, err
@@ -95,6 +156,14 @@ func observeSpare(ctx context.Context, site *client.Client) (*spareState, error)
 			s.host = h
 		}
 	}
+	if s.host.ID == "" {
+		return nil, errors.New("the spare has not reported yet")
+	}
+	record, err := site.Site(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.controller = append(record.Controllers, "")[0]
 	s.config, err = site.Config(ctx, s.host.ID)
 	return s, err
 }

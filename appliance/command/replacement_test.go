@@ -81,3 +81,26 @@ func TestStepsOfASpare(t *testing.T) {
 		}
 	}
 }
+
+// TestResumedRestore reports the outcome of a restore that an interrupted command has started, and repeats only one
+// that has failed.
+func TestResumedRestore(t *testing.T) {
+	now, all := time.Now(), &api.DataRestoreRequest{All: true}
+	for name, test := range map[string]struct {
+		job                 api.BackupJob
+		awaitsData, follows bool
+	}{
+		"running":        {api.BackupJob{Restore: all, Started: now, State: api.Running}, true, true},
+		"done":           {api.BackupJob{Restore: all, Started: now, State: api.Done}, false, true},
+		"with a loss":    {api.BackupJob{Restore: all, Started: now, State: api.Failed, MissingCount: 1}, false, true},
+		"with a failure": {api.BackupJob{Restore: all, Started: now, State: api.Failed, Failed: 1}, true, false},
+		"canceled":       {api.BackupJob{Restore: all, Started: now, State: api.Failed, Error: "canceled"}, false, false},
+		"of the backup":  {api.BackupJob{Restore: all, Started: now.Add(-time.Hour), State: api.Done}, false, false},
+		"of one item":    {api.BackupJob{Restore: &api.DataRestoreRequest{}, Started: now, State: api.Done}, false, false},
+	} {
+		s := &spareState{since: now.Add(-time.Minute), awaitsData: test.awaitsData}
+		if follows := s.lastRestore([]api.BackupJob{test.job}) != nil; follows != test.follows {
+			t.Errorf("%s: it is followed: %v", name, follows)
+		}
+	}
+}

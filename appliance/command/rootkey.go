@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"fmt"
 	"os"
@@ -8,13 +9,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/backup/kit"
 	"roost/appliance/client"
 	"roost/appliance/trust"
 )
 
 func defineRootKey(c *cobra.Command, file *string) {
 	c.Flags().StringVar(file, "root-key", "",
-		"authenticate with this root key file instead of as an admin; site.yaml is expected next to it")
+		"authenticate with this root key file instead of as an admin; site.yaml or the recovery kit is next to it")
 }
 
 // readRootKey reads a root key file and returns the key and the file's contents.
@@ -60,8 +62,8 @@ func connectAsAdmin(c *cobra.Command, rootKey string) (*client.Context, *client.
 	return own, site, err
 }
 
-// rootContext returns a context that authenticates with a root key. It finds the site in the site.yaml next to the
-// key, or in a local context. If both exist, it uses the context's address, which is more recent.
+// rootContext returns a context that authenticates with a root key. It finds the site in the site.yaml or the
+// recovery kit next to the key, or in a local context. It prefers the context's address, which is more recent.
 func rootContext(name, rootKey string) (*client.Context, error) {
 	key, text, err := readRootKey(rootKey)
 	if err != nil {
@@ -79,14 +81,40 @@ func rootContext(name, rootKey string) (*client.Context, error) {
 			name = file.Name
 		}
 	}
+	if own.Root == "" {
+		if file := siteOfKit(filepath.Dir(rootKey), key); file != nil {
+			own = &client.Context{Site: file.Name, URL: file.Controller, Root: file.Root}
+			name = cmp.Or(name, file.Name)
+		}
+	}
 	if known, _, err := client.Load(name); err == nil && (own.Root == "" || known.Root == own.Root) {
 		own = &client.Context{Site: known.Site, URL: known.URL, Controllers: known.Controllers, Root: known.Root}
 	} else if own.Root == "" {
-		return nil, fmt.Errorf("cannot find the site of %s: %s does not exist, and %w", rootKey, siteFile, err)
+		return nil, fmt.Errorf("cannot find the site of %s: neither %s nor its recovery kit is next to it, and %w",
+			rootKey, filepath.Base(siteFile), err)
 	}
 	if _, err := trust.OpenAuthority([]byte(own.Root), key); err != nil {
 		return nil, fmt.Errorf("cannot use %s for site %s: it is another site's root key", rootKey, own.Site)
 	}
 	own.Certificate, own.Key = own.Root, string(text)
 	return own, nil
+}
+
+// siteOfKit returns the site of the newest recovery kit in a directory that a root key opens, or nil.
+func siteOfKit(dir string, key *ecdsa.PrivateKey) *trust.SiteFile {
+	var newest *kit.Kit
+	entries, _ := os.ReadDir(dir) // the key may be readable although its directory is not
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) != ".kit" {
+			continue
+		}
+		k, err := kit.Open(readKitFile(filepath.Join(dir, entry.Name())), key)
+		if err == nil && (newest == nil || k.Created.After(newest.Created)) {
+			newest = k
+		}
+	}
+	if newest == nil {
+		return nil
+	}
+	return &newest.Site
 }

@@ -6,15 +6,16 @@ import (
 	"roost/appliance/cli"
 )
 
-// Site returns the roost site command.
-func Site() *cobra.Command {
+// Site returns the roost site command. maintenance are further verbs of that group, such as [SiteReplace].
+func Site(maintenance ...*cobra.Command) *cobra.Command {
 	c := cli.Noun("site", "Create, configure, monitor and back up sites")
 	cli.Group(c, "Set up", siteInitCommand(), siteMediumCommand(), siteInstallCommand(),
 		siteConfigCommand(), siteCertificateCommand(), siteForgetCommand())
 	cli.Group(c, "Monitor", siteListCommand(), siteShowCommand(), siteStatusCommand(), siteMetricsCommand())
-	cli.Group(c, "Maintain", siteBackupCommand(), siteRestoreCommand(), siteReplaceCommand(), siteHandoverCommand(),
-		siteShutdownCommand(), siteVerifyCommand(), siteAuthorityCommand(), siteRotateSecretsCommand(),
-		siteSecretsCommand())
+	cli.Group(c, "Maintain", append([]*cobra.Command{
+		siteBackupCommand(), siteRestoreCommand(), siteHandoverCommand(), siteShutdownCommand(), siteVerifyCommand(),
+		siteAuthorityCommand(), siteRotateSecretsCommand(), siteSecretsCommand(),
+	}, maintenance...)...)
 	cli.Group(c, "Fleet", siteAddCommand(), siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(),
 		siteForwardCommand(), siteReportCommand(), siteOrderCommand())
 	return c

@@ -26,11 +26,13 @@ import (
 )
 
 func siteMediumCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "medium DIR|hub:NAME ISO FILE",
+	var rootKey string
+	c := &cobra.Command{
+		Use:   "medium DIR|KIT|hub:NAME ISO FILE",
 		Short: "Create the installation medium of a site",
 		Long: "Copy an ISO image to a new file, and add the site's root certificate, addresses and network. A machine " +
-			"that boots it waits for roost site install or, if the site runs, for roost host approve.\n\n" +
+			"that boots it waits for roost site install or, if the site runs, for roost host approve. With " +
+			"the recovery kit KIT of a lost site, it waits for roost site replace.\n\n" +
 			"The medium of a planned site of the fleet has a one-time key, with which a machine becomes that site. " +
 			"Creating it revokes the site's previous medium. Other media have no secret.",
 		Example: "  roost site medium mysite edge-1.0.0.iso mysite.iso\n" +
@@ -39,6 +41,9 @@ func siteMediumCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			if strings.HasPrefix(args[0], "hub:") {
 				return withHub(writeRemoteMedium)(c, args)
+			}
+			if isKit(args[0]) {
+				return writeSpareMedium(c, args, rootKey)
 			}
 			file, dir, err := readSiteFile(c, args[0])
 			if err != nil {
@@ -55,6 +60,20 @@ func siteMediumCommand() *cobra.Command {
 			return writeMedium(c, settings, args[1], args[2], nil, next)
 		},
 	}
+	c.Flags().StringVar(&rootKey, "root-key", "", "file with the root key that opens KIT (default: root.key next to it)")
+	return c
+}
+
+func writeSpareMedium(c *cobra.Command, args []string, rootKey string) error {
+	s, err := openLostSite(c, args[0], rootKey)
+	if err != nil {
+		return err
+	}
+	next := "roost site replace " + args[0] + " --wait"
+	if rootKey != "" {
+		next += " --root-key " + rootKey
+	}
+	return writeMedium(c, setup.SettingsOf(s.file), args[1], args[2], nil, next)
 }
 
 func addControllers(s *setup.Settings, urls []string) {

@@ -25,24 +25,29 @@ import (
 	"roost/images"
 )
 
-func siteReplaceCommand() *cobra.Command {
-	r := &replacement{}
+// SiteReplace returns the roost site replace command.
+func SiteReplace(reader BackupReader) *cobra.Command {
+	r := &replacement{reader: reader}
 	c := &cobra.Command{
-		Use:   "replace NAME|DIR [ADDRESS]",
+		Use:   "replace KIT|NAME|DIR [ADDRESS]",
 		Short: "Replace the dead host of a one-host site by a spare",
 		Long: "Install a spare from the site's newest backup, with the release and the configuration of the old host, " +
 			"and restore its VMs and volumes. The old host must be off. If the command is interrupted, repeat it on " +
-			"the same computer.\n\n" +
-			"NAME or hub:NAME is a site of the fleet; its spare boots a medium from roost fleet medium. Without a hub, " +
-			"give the directory from roost site init, --backup, and the ADDRESS on the spare's screen.",
-		Example: "  roost site replace berlin-1 --machine \"bag gem civ lau fin cer dic har\" --recovery-key recovery.key\n" +
+			"the same computer. It ends with a list of what did not come back, and then its exit status is not 0.\n\n" +
+			"KIT is the recovery kit from roost backup setup, with which the backup is read from its target. The " +
+			"spare boots a medium from roost site medium, or you give the ADDRESS on its screen. DIR, the directory " +
+			"from roost site init, also needs --backup.\n\n" +
+			"NAME or hub:NAME is a site of the fleet; its spare boots a medium from roost fleet medium.",
+		Example: "  roost site replace mysite.kit --root-key root.key --wait\n" +
+			"  roost site replace berlin-1 --machine \"bag gem civ lau fin cer dic har\" --recovery-key recovery.key\n" +
 			"  roost site replace mysite 192.0.2.57 --backup mysite.backup",
 		Args: r.flags.args(1),
 	}
 	r.flags.define(c)
 	f := c.Flags()
 	f.Lookup("nic").Usage = "NICs of the spare, as OLD=NEW,... with names or MAC addresses (default: by their links)"
-	f.StringVar(&r.backupFile, "backup", "", "`file` with a backup of the site (default: the newest at the hub)")
+	f.StringVar(&r.backupFile, "backup", "", "`file` with a backup of the site (default: from the target or the hub)")
+	f.Lookup("root-key").Usage = "file with the site's root key (default: root.key next to the kit or the site file)"
 	f.StringSliceVar(&r.cephDisks, "ceph", nil, "`disk` for Ceph; repeatable (default: blank ones of the former sizes)")
 	f.BoolVar(&r.hostIsOff, "old-host-is-off", false, "confirm that the old host is powered off, which --yes does not")
 	undo := f.Bool("undo", false, "return a site of the fleet to its old host, and retire the spare")
@@ -51,10 +56,10 @@ func siteReplaceCommand() *cobra.Command {
 		r.command, r.log = c, &progressLog{w: c.ErrOrStderr()}
 		name, remote := strings.CutPrefix(args[0], "hub:")
 		switch {
-		case !remote && r.backupFile != "":
+		case !remote && !*undo && (r.backupFile != "" || isKit(args[0])):
 			return r.directly(args[0], strings.Join(args[1:], ""))
 		case len(args) > 1 || !*undo && r.flags.fingerprint == "":
-			return cli.Usage(c, errors.New("want NAME with --machine, or DIR [ADDRESS] with --backup"))
+			return cli.Usage(c, errors.New("want KIT [ADDRESS], NAME with --machine, or DIR [ADDRESS] with --backup"))
 		case *undo:
 			return withHub(r.undo)(c, []string{name})
 		}
@@ -133,11 +138,26 @@ func (r *replacement) checkSilent(ctx context.Context) error {
 	return err
 }
 
-// readBackup returns the file of --backup, or else the hub's newest backup.
+// readBackup returns the file of --backup, or else the newest backup at the hub or at the target.
 func (r *replacement) readBackup(ctx context.Context) (content []byte, err error) {
+	path := r.backupFile
+	switch {
+	case r.lost == nil || r.lost.repository() == nil && path != "":
+	case path != "":
+		r.saved, _ = r.lost.listBackups(ctx, r.reader) // only for their date; the spare may reach the target
+	default:
+		dir, err := os.MkdirTemp("", "roost-restore-")
+		if err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(dir)
+		if path, r.saved, err = r.lost.fetchBackup(ctx, r.reader, dir); err != nil {
+			return nil, err
+		}
+	}
 	var from io.ReadCloser
-	if r.backupFile != "" {
-		from, err = os.Open(r.backupFile)
+	if path != "" {
+		from, err = os.Open(path)
 	} else {
 		from, err = r.site.hub.Stream(ctx, http.MethodGet, sitePath(r.name)+"/backups/latest", nil)
 	}
@@ -180,53 +200,49 @@ func (r *replacement) undo(c *cobra.Command, hub *hubclient.Client, args []strin
 	return writeJSON(r.grants.dir, grantLogFile, r.grants)
 }
 
-func (r *replacement) directly(path, address string) error {
+func (r *replacement) directly(path, address string) (err error) {
 	c := r.command
-	file, dir, err := readSiteFile(c, path)
-	if err != nil {
+	if r.lost, err = openLostSite(c, path, r.flags.rootKey); err != nil {
 		return err
 	}
-	own, _, err := client.Load(file.Name)
-	if err != nil || own.Root != file.Root {
-		return fmt.Errorf("cannot replace site %s: this computer has no context for it; use that of an admin, or roost "+
-			"pxe serve --restore", file.Name)
-	}
-	keyFile := cmp.Or(r.flags.rootKey, filepath.Join(dir, "root.key"))
-	if r.root, err = openRoot(own, keyFile); err == nil {
-		r.rootKey, _, err = readRootKey(keyFile)
-	}
-	if err == nil {
-		r.grants, err = readGrantLog(dir, file.Root)
-	}
-	if err != nil {
+	if _, err := r.lost.contextPath(); err != nil {
 		return err
 	}
-	r.name, r.checkDown = file.Name, func(ctx context.Context) error {
-		if name, _ := linkedName(ctx, c, file); name != "" || responds(ctx, own) { // there may be no hub
+	if r.grants, err = r.lost.readGrants(); err != nil {
+		return err
+	}
+	file := r.lost.file
+	r.name, r.root, r.rootKey = file.Name, r.lost.root, r.lost.key
+	r.checkDown = func(ctx context.Context) error {
+		if name, _ := linkedName(ctx, c, file); name != "" || responds(ctx, r.lost.context()) { // there may be no hub
 			return fmt.Errorf("cannot replace the host of site %s: it is running; turn it off first", file.Name)
 		}
 		return nil
 	}
-	r.connect = func(context.Context) (*client.Client, error) {
-		next := client.Context{
-			Site: own.Site, URL: own.URL, Controllers: own.Controllers, Root: own.Root,
-			Certificate: own.Certificate, Key: own.Key,
-		}
-		if next.Retired = sortedDigests(own.Retired, r.grants.Replacement.Retired); r.backup != nil {
-			next.Controllers = slices.Concat([]string{own.URL}, own.Controllers, r.backup.Controllers)
-		}
-		return next.Client()
-	}
+	r.connect = func(context.Context) (*client.Client, error) { return r.locate(r.lost.context()).Client() }
 	u, _ := url.Parse(file.Controller) // validated
 	once := r.flags
 	once.wait = cli.Wait{}
 	err = r.install(c.Context(), func(context.Context) (*setup.Client, error) {
 		return once.dial(c, cmp.Or(address, u.Host), r.rootKey)
 	})
+	if err == nil {
+		err = r.lost.admit(c.Context(), c.ErrOrStderr(), r.locate)
+	}
 	if err != nil {
 		return err
 	}
 	return r.finish(c.Context())
+}
+
+// locate changes a context so that it finds the spare, and refuses its predecessors.
+func (r *replacement) locate(next *client.Context) *client.Context {
+	next.Retired = sortedDigests(next.Retired, r.grants.Replacement.Retired)
+	if r.backup != nil {
+		next.Controllers = append(next.Controllers, r.backup.Controllers...)
+	}
+	next.Controllers = slices.Compact(slices.Sorted(slices.Values(next.Controllers)))
+	return next
 }
 
 // responds reports whether a controller of a site responds, even with an error.

@@ -85,6 +85,15 @@ func (s *Site) EnableBackups(ctx context.Context) error {
 	return s.BackUpData(ctx)
 }
 
+// SetUpBackups does so with roost backup setup, which writes the recovery kit to a file.
+func (s *Site) SetUpBackups(ctx context.Context, kit string) error {
+	if err := os.WriteFile(s.Path("s3-password"), []byte(s3Secret), 0o600); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "backup", "setup", "s3://backups/sites", "--endpoint", "http://"+s3Address,
+		"--access-key", s3Key, "--password-file", s.Path("s3-password"), "--kit", kit)
+}
+
 // BackUpData runs a backup of data.
 func (s *Site) BackUpData(ctx context.Context) error { return s.Roost(ctx, "backup", "run") }
 
@@ -115,7 +124,7 @@ func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
 	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
 		return err
 	}
-	if err := s.SeedFromTarget(ctx); err != nil {
+	if err := s.SeedFromTarget(ctx, "--old-host-is-off"); err != nil {
 		return err
 	}
 	return s.StartEmptyCeph(ctx)

@@ -34,7 +34,8 @@ func (m *member) restoreCopy(n int, backup string, drill bool) {
 	spare, address, root := m.machine(n), linuxtest.Port(m.t), m.t.TempDir()
 	boots, err := seed.Open(m.ctx, seed.Config{
 		Site: m.file, RootKey: rootKey, Dir: filepath.Join(m.dir, "seed"), Depot: filepath.Join(m.dir, "depot"),
-		Release: m.controller.identity.Assignment.Release, Address: address, Restore: backup, Drill: drill, Log: m.log,
+		Release: m.controller.identity.Assignment.Release, Address: address, Restore: backup, TakeOver: !drill,
+		Log: m.log,
 	})
 	if err != nil {
 		m.t.Fatal(err)
@@ -64,7 +65,7 @@ func (m *member) restoreCopy(n int, backup string, drill bool) {
 	m.stop = m.serve(c, m.address)
 }
 
-// TestHubDrill restores the hub's backup of a site with and without --drill. The site is stopped while a copy runs,
+// TestHubDrill restores the hub's backup of a site as a drill, and to take over. The site is stopped while a copy runs,
 // because they share an address here.
 func TestHubDrill(t *testing.T) {
 	m, _ := newFleet(t)
@@ -117,12 +118,12 @@ func (m *member) refusesRestore(backup string) {
 	}
 	m.write("site/site.yaml", string(text))
 	m.write("site/root.key", string(m.secrets.RootKey))
-	serve := command.PXE()
+	serve := command.PXE(nil)
 	serve.SetOut(io.Discard)
 	serve.SetErr(io.Discard)
 	serve.SetArgs([]string{
 		"serve", "--seed", filepath.Join(m.dir, "site/site.yaml"), "--restore", backup, "-i", "lo=off",
-		"--depot", filepath.Join(m.dir, "depot"),
+		"--depot", filepath.Join(m.dir, "depot"), "--old-host-is-off",
 	})
 	says(m.t, serve.ExecuteContext(m.ctx), "connected to the hub as lab", "--drill")
 }

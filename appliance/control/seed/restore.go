@@ -69,7 +69,7 @@ func openBackup(
 	if err != nil {
 		return nil, "", err
 	}
-	if b.Drill = config.Drill; b.Drill {
+	if b.Drill = !config.TakeOver; b.Drill {
 		machine = append(machine, "drill"...)
 	}
 	replacement := images.DigestOf(append(machine, b.Digest...)).Hex()
@@ -85,7 +85,7 @@ func openBackup(
 
 // checkRestore returns an error if the site still runs in this network or, except for a drill, in another.
 func (c *Config) checkRestore(ctx context.Context) error {
-	if c.CheckHub != nil && !c.Drill {
+	if c.CheckHub != nil && c.TakeOver {
 		if err := c.CheckHub(ctx); err != nil {
 			return err
 		}

@@ -32,7 +32,12 @@ type Config struct {
 	Release images.Digest // release for the first controller
 	Address string        // HOST:PORT at which machines reach this server
 	Restore string        // path of a backup to restore; empty for a new site
-	Drill   bool          // restore a copy that is isolated from the running site
+	// TakeOver lets the restored machine replace the site's controllers. Otherwise it is a drill: a copy that is
+	// isolated from the running site.
+	TakeOver bool
+	// OtherMachine is true if Site.First selects another machine than the one whose NICs Site.Config names.
+	OtherMachine bool
+	NICs         string // for such a machine, the choice of [setup.Machine.MapNICs]
 	// CheckHub returns an error while the site's hub has its link. It may be nil, and is not called for a drill.
 	CheckHub func(context.Context) error
 
@@ -69,10 +74,10 @@ func Open(ctx context.Context, config Config) (*control.Control, error) {
 		Addresses: []net.IP{net.ParseIP(address)}, Now: config.Now, Log: config.Log,
 		SeedBackup: handover,
 		Enroll: enroll.Config{
-			Limits: config.Limits, Restore: handover != nil, Auto: autoApprove(&config.Site.First),
-			Configure: func(*store.Tx, string) *spec.Config {
-				first := config.Site.Config
-				return &first
+			Limits: config.Limits, Restore: handover != nil, Auto: config.approve,
+			Configure: func(tx *store.Tx, host string) *spec.Config {
+				first, _ := config.configFor(store.Inventories().Get(tx, host)) // approve has reported the error
+				return first
 			},
 		},
 	})

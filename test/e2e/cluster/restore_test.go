@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -83,22 +82,15 @@ func (s *recovery) checkTarget(ctx context.Context) error {
 
 // seed restores the site to a blank machine. Flags are for roost pxe serve.
 func (s *recovery) seed(ctx context.Context, m *lab.Machine, flags ...string) error {
-	file := s.Path("site", "site.yaml")
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = os.WriteFile(file, []byte(strings.ReplaceAll(string(text), s.Controller.MAC(), m.MAC())), 0o644)
-	}
-	if s.Controller = m; err != nil {
-		return err
-	}
-	return s.SeedFromTarget(ctx, flags...)
+	s.Controller = m
+	return s.SeedFromTarget(ctx, append(flags, "--mac", m.MAC())...)
 }
 
 func (s *recovery) startDrill(ctx context.Context) error {
 	if err := s.turnOff(ctx); err != nil {
 		return err
 	}
-	return s.seed(ctx, s.machines[fourth], "--drill")
+	return s.seed(ctx, s.machines[fourth]) // a drill is the default
 }
 
 func (s *recovery) shrink(ctx context.Context) error {
@@ -142,7 +134,7 @@ func (s *recovery) destroy(ctx context.Context) error {
 		}
 	}
 	s.hosts = []string{first}
-	return s.seed(ctx, s.machines[first])
+	return s.seed(ctx, s.machines[first], "--old-host-is-off")
 }
 
 func (s *recovery) regrow(ctx context.Context) error {
