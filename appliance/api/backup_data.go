@@ -164,6 +164,8 @@ type DataRestoreRequest struct {
 	Replace   bool   `json:"replace,omitempty"`   // replace the data of an item, which must not be in use
 	Disk      string `json:"disk,omitempty"`      // restore only this disk of a VM, as a volume
 	NoNetwork bool   `json:"noNetwork,omitempty"` // create the VM without NICs
+	// Virtual hardware of the new VM, instead of that which the backup has or suggests.
+	Hardware VMHardware `json:"hardware,omitzero"`
 	// Only check the request. The job in the response is not started, and its notes say what it would erase.
 	DryRun bool `json:"dryRun,omitempty"`
 	// Repository to read instead of that of backup.data, such as another site's. It is not stored, and never changed.

@@ -32,6 +32,7 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 	c.Flags().BoolVar(&in.Replace, "replace", false, "replace the data of an existing item")
 	c.Flags().StringVar(&in.Disk, "disk", "", "restore only this disk of a VM, as a volume")
 	c.Flags().BoolVar(&in.NoNetwork, "no-network", false, "create the VM without network interfaces")
+	addHardwareFlags(c, &in.Hardware)
 	from := c.Flags().String("from", "", "`FILE` with the target of another site")
 	keyFile := c.Flags().String("root-key", "", "file with the root key of that site")
 	dryRun := c.Flags().Bool("dry-run", false, "only check the request")

@@ -22,6 +22,10 @@ func checkRestore(in *api.DataRestoreRequest) error {
 		return errors.New("want a backup, and a name for the new item or replace")
 	case in.Replace && (in.Disk != "" || in.NoNetwork):
 		return errors.New("a replacement includes all disks, and changes no NIC")
+	case in.Hardware != api.VMHardware{} && (in.Replace || in.Disk != ""):
+		return errors.New("only a new VM can get other hardware")
+	case in.Hardware.Validate() != nil:
+		return in.Hardware.Validate()
 	case len(in.Name) > 320 || len(in.Disk) > 80 || strings.ContainsFunc(in.Name+in.Disk, unicode.IsControl):
 		return errors.New("the name is too long, or has a control character")
 	case in.From != nil && in.From.Password == "":
@@ -73,8 +77,8 @@ func checkOptions(in *api.DataRestoreRequest, b *api.DataBackup, name string) er
 		disks = append(disks, d.Name)
 	}
 	switch {
-	case (in.Disk != "" || in.NoNetwork) && b.Kind != spec.DataVM:
-		return errors.New("only a VM has disks and networks to choose")
+	case (in.Disk != "" || in.NoNetwork || in.Hardware != api.VMHardware{}) && b.Kind != spec.DataVM:
+		return errors.New("only a VM has disks, networks and hardware to choose")
 	case in.Disk != "" && !slices.Contains(disks, in.Disk):
 		return fmt.Errorf("the backup has no disk %q, only %s", in.Disk, strings.Join(disks, ", "))
 	case !in.Replace && slices.Contains([]string{spec.DataVM, spec.DataVolume, spec.DataImage}, b.Kind):
