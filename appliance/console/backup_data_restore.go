@@ -23,6 +23,7 @@ func dataRestoreActions() []action {
 		}.withForm("data-restore", func(f *vmForm) any {
 			return api.DataRestoreRequest{
 				Backup: id(f.page), Name: f.text("name"), Disk: f.text("disk"), NoNetwork: f.text("isolated") != "",
+				Hardware: f.hardware(),
 			}
 		}),
 		{
@@ -31,6 +32,40 @@ func dataRestoreActions() []action {
 			body: func(p *page) any { return api.DataRestoreRequest{Backup: id(p), Replace: true} },
 		},
 	}
+}
+
+// hardware returns the virtual hardware that the form overrides.
+func (f *vmForm) hardware() api.VMHardware {
+	return api.VMHardware{
+		Firmware: f.text("firmware"), Machine: f.text("machine"), DiskBus: f.text("bus"), NICModel: f.text("nic"),
+		NoExtraSpecs: f.text("plain") != "",
+	}
+}
+
+// OverridesHardware reports whether the submitted form has a choice of virtual hardware.
+func (p *page) OverridesHardware() bool { return (&vmForm{page: p}).hardware() != api.VMHardware{} }
+
+// hardwareMenus is the data of the template inputs.
+type hardwareMenus struct {
+	Inputs  []input
+	Problem *api.Problem // always nil, because the confirmation shows its refusal above the form
+}
+
+// HardwareMenus returns the menus that override the virtual hardware of a restored VM.
+func (p *page) HardwareMenus() hardwareMenus {
+	menu := func(name, label string, values ...string) input {
+		in := input{Name: name, Label: label, Value: p.Entered(name), Choices: []option{{"", "as in the backup"}}}
+		for _, value := range values {
+			in.Choices = append(in.Choices, option{value, value})
+		}
+		return in
+	}
+	return hardwareMenus{Inputs: []input{
+		menu("firmware", "Firmware", "bios", "uefi"),
+		menu("machine", "Machine type", "q35", "pc"),
+		menu("bus", "Disk bus", api.VMDiskBuses()...),
+		menu("nic", "NIC model", api.VMNICModels()...),
+	}}
 }
 
 // isUsers reports whether its item is the users of the S3 gateway or of Ceph. A restore adds the missing ones.

@@ -140,7 +140,9 @@ func TestWayBackToDeletedVM(t *testing.T) {
 	b.Do(chromedp.Click(`a[aria-label="Restore the deleted vm till-1"]`))
 	b.Within(time.Minute, `document.querySelector('#name')?.value === 'till-1'`)
 	b.Type("Name", "web")
-	b.Do(chromedp.Click(`input[name="isolated"]`), chromedp.Click("button.main"))
+	b.Press("Firmware and virtual hardware")
+	b.Focus("Firmware")
+	b.Do(chromedp.KeyEvent("u"), chromedp.Click(`input[name="isolated"]`), chromedp.Click("button.main"))
 	b.Shows(time.Minute, "choose another name")
 	const entered = `document.querySelector('#name').value + ' ' + document.querySelector('[name="isolated"]').checked`
 	if got := consoletest.Eval[string](b, entered); got != "web true" {
@@ -150,10 +152,13 @@ func TestWayBackToDeletedVM(t *testing.T) {
 	h.answers[restores], h.calls = &api.BackupJob{}, nil
 	h.mu.Unlock()
 	b.Type("Name", "till-1")
+	if *shots != "" {
+		b.Photograph(*shots, "refused-restore")
+	}
 	b.Press("Restore the backup")
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	want := restores + ` {"backup":"till-0000","name":"till-1","noNetwork":true}`
+	want := restores + ` {"backup":"till-0000","name":"till-1","noNetwork":true,"hardware":{"firmware":"uefi"}}`
 	if !slices.Equal(h.calls, []string{want}) {
 		t.Errorf("the form has called %q", h.calls)
 	}
