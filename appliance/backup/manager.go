@@ -418,6 +418,9 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if target := m.config.Target(tx); target != nil {
 			out.Backup.Target = target.String()
+			if c := offsite().Get(tx, sent); c != nil && c.Where == target.String() && !c.Time.After(now) {
+				out.Backup.Uploaded = c.Time
+			}
 		}
 		out.Restored, out.Backup.Data = restorations().Get(tx, last), store.DataBackupSummary(tx)
 		for _, id := range []string{fetched, sent} {

@@ -71,7 +71,8 @@ func TestWrongClocks(t *testing.T) {
 			k.change(t)
 		}
 		status := k.round(t, now)
-		if !status.Newest.Equal(now) || status.Offsite == nil || !status.Offsite.Time.Equal(now) {
+		if !status.Newest.Equal(now) || status.Offsite == nil || !status.Offsite.Time.Equal(now) ||
+			!status.Uploaded.Equal(now) {
 			t.Fatalf("at %v: %+v, outside %+v", now, status, status.Offsite)
 		}
 		made = append(made, now.Format(stamp)+suffix)
