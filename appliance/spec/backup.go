@@ -106,6 +106,9 @@ func (t *BackupTarget) validate() error {
 	switch {
 	case t == nil || t.OnlyReads():
 		return nil
+	case t.Data != nil && *t == BackupTarget{Data: t.Data}:
+		return errors.New("cannot use backup.data alone: the site's own backups need a target too; run roost backup " +
+			"setup, or add backup.s3, backup.smb or backup.directory")
 	case t.SMB != nil && t.S3 == nil && (t.Directory == "" || t.Directory == smbPlaceholder):
 		return t.SMB.validate()
 	case t.SMB != nil || (t.Directory == "") == (t.S3 == nil):
@@ -128,6 +131,7 @@ func (t *BackupTarget) problems() []string {
 				fmt.Sprintf("cannot send backups with prefix %q: remove its empty, . and .. parts", t.S3.Prefix),
 			}
 		}
+	case t.Directory == "": // validate asks for a target
 	case t.Directory == smbPlaceholder:
 		return []string{"cannot send backups: an earlier release has dropped the smb settings; enter them again"}
 	case !strings.HasPrefix(t.Directory, writableDir):

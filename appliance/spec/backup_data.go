@@ -29,7 +29,8 @@ type DataBackup struct {
 	// Directory is an absolute path below /var/lib/roost/control at which the image mounts another disk or a remote
 	// file system.
 	Directory string `json:"directory,omitempty" example:"/var/lib/roost/control/offsite/data"`
-	// S3 is a bucket or prefix without a lifecycle rule. Its key must be allowed to list, read, write and delete.
+	// S3 is a bucket or prefix in which no lifecycle rule expires or archives current objects. Its key must be allowed
+	// to list, read, write and delete.
 	S3 *S3Bucket `json:"s3,omitempty"`
 	// SMB is a share on a Windows or Samba server, such as a NAS.
 	SMB *SMBShare `json:"smb,omitempty"`
