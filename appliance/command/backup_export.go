@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +18,7 @@ import (
 // of this package do not link kopia.
 type BackupReader interface {
 	Password(ctx context.Context, target *spec.BackupTarget, root *ecdsa.PrivateKey) (string, error)
+	Signature(ctx context.Context, target *spec.BackupTarget) ([]byte, error)
 	List(ctx context.Context, target *spec.BackupTarget, password string) (*api.DataBackups, error)
 	Export(ctx context.Context, from *api.DataRepository, ref, dir string, notes io.Writer) error
 }
@@ -28,13 +28,15 @@ func backupExportCommand(reader BackupReader) *cobra.Command {
 		Use: "export TARGET [BACKUP DIR]", Short: "Write the disks of a backup to files, without the site",
 		Long: "Read a backup directly from its target, and write its disks as sparse raw files to a new directory, " +
 			"with its other files. Without BACKUP, list the backups.\n\n" +
-			"TARGET is the directory of the repository, or a site configuration file with backup.data and its password.",
-		Example: "  roost backup export site-config.yaml --root-key root.key\n" +
+			"TARGET is the site's recovery kit, the directory of the repository, or a site configuration file with " +
+			"backup.data and its password. Without the kit, the repository must have the site's signature.",
+		Example: "  roost backup export harbour.kit --root-key root.key\n" +
 			"  roost backup export /mnt/nas/data vm/web web --root-key root.key",
 		Args: cli.Between(1, 3),
 	}
 	keyFile := c.Flags().String("root-key", "", "file with the site's root key")
 	show := c.Flags().Bool("show-password", false, "print the repository's password, for the program kopia")
+	defineAcceptUnsigned(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 2 || *keyFile == "" {
 			return cli.Usage(c, errors.New("cannot export: want --root-key, and a directory after a backup"))
@@ -58,31 +60,4 @@ func backupExportCommand(reader BackupReader) *cobra.Command {
 		return dataBackupTable(all).Print(c.OutOrStdout(), "table")
 	}
 	return c
-}
-
-// unlockRepository returns the repository in a directory or a site configuration file, with its password.
-func unlockRepository(c *cobra.Command, reader BackupReader, path, keyFile string) (*api.DataRepository, error) {
-	key, _, err := readRootKey(keyFile)
-	if err != nil {
-		return nil, err
-	}
-	target, err := readDataTarget(c, path)
-	if err != nil {
-		return nil, err
-	}
-	password, err := reader.Password(c.Context(), target, key)
-	return &api.DataRepository{Target: *target, Password: password}, err
-}
-
-func readDataTarget(c *cobra.Command, path string) (target *spec.BackupTarget, err error) {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return &spec.BackupTarget{Directory: path}, nil
-	}
-	err = applyFile(c, path, "roost site config", func(site *spec.SiteConfig) error {
-		if target = site.DataBackup().Target(); target == nil || *target == (spec.BackupTarget{}) {
-			return fmt.Errorf("cannot use %s: it has no target in backup.data", path)
-		}
-		return nil
-	})
-	return target, err
 }

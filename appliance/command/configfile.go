@@ -15,16 +15,26 @@ import (
 // applyFile reads a configuration and passes it to apply, whose error gets the line that it refers to. Unknown fields
 // are errors, so that a misspelled field is not ignored.
 func applyFile[T any](c *cobra.Command, file, verb string, apply func(*T) error) error {
-	into := new(T)
-	read := func() ([]byte, error) { return os.ReadFile(file) }
-	name := file
-	if file == "-" {
-		name = "from standard input"
-		read = func() ([]byte, error) { return io.ReadAll(c.InOrStdin()) }
-	}
-	text, err := read()
+	text, err := readInput(c, file)
 	if err != nil {
 		return fmt.Errorf("cannot read configuration: %w", err)
+	}
+	return applyInput(c, file, text, verb, apply)
+}
+
+// readInput reads a file, or standard input for the name -.
+func readInput(c *cobra.Command, file string) ([]byte, error) {
+	if file == "-" {
+		return io.ReadAll(c.InOrStdin())
+	}
+	return os.ReadFile(file)
+}
+
+// applyInput is [applyFile] for a file that has been read.
+func applyInput[T any](c *cobra.Command, file string, text []byte, verb string, apply func(*T) error) error {
+	into, name := new(T), file
+	if file == "-" {
+		name = "from standard input"
 	}
 	switch err := document.Read(text, into); {
 	case err == nil:

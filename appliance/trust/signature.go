@@ -50,6 +50,16 @@ func (s *Signature) Verify(kind string, document []byte, root *x509.Certificate)
 	return nil
 }
 
+// VerifyWithKey is [Signature.Verify] for a reader that has only the root key, and got the root certificate (PEM) with
+// the document.
+func (s *Signature) VerifyWithKey(kind string, document []byte, root string, key *ecdsa.PublicKey) error {
+	certs, err := certificate.ParseChain([]byte(root))
+	if err != nil || len(certs) != 1 || !key.Equal(certs[0].PublicKey) {
+		return errors.New("its root certificate is not that of the root key")
+	}
+	return s.Verify(kind, document, certs[0])
+}
+
 func (s *Signature) signer(root *x509.Certificate) (*x509.Certificate, error) {
 	chain, err := certificate.ParseChain([]byte(s.Chain))
 	if err != nil || len(chain) == 0 {

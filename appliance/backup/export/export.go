@@ -26,6 +26,11 @@ func (Reader) Password(ctx context.Context, target *spec.BackupTarget, root *ecd
 	return repository.Unlock(ctx, target, root)
 }
 
+// Signature returns the signature of a repository's password, or nil if it has none.
+func (Reader) Signature(ctx context.Context, target *spec.BackupTarget) ([]byte, error) {
+	return repository.ReadSignature(ctx, target)
+}
+
 // List returns the backups at a target.
 func (Reader) List(ctx context.Context, target *spec.BackupTarget, password string) (*api.DataBackups, error) {
 	r, err := repository.Open(ctx, repository.Config{Target: target, Password: password, ReadOnly: true})

@@ -18,14 +18,13 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/ecdsa"
-	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
-	"roost/appliance/api/certificate"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/appliance/trust/seal"
@@ -101,7 +100,7 @@ func (k Kit) Seal(by *trust.Authority) ([]byte, error) {
 	headers := map[string]string{
 		siteHeader:    k.Site.Name,
 		rootHeader:    string(trust.Fingerprint(by.Root().PublicKey)),
-		targetHeader:  cmp.Or(k.Backup.Data.Target(), &k.Backup).String(),
+		targetHeader:  strings.ReplaceAll(cmp.Or(k.Backup.Data.Target(), &k.Backup).Place(), "\n", " "),
 		createdHeader: k.Created.UTC().Format(time.RFC3339),
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: blockType, Headers: headers, Bytes: sealed}), nil
@@ -144,11 +143,7 @@ func open(file []byte, root *ecdsa.PrivateKey) (*Kit, error) {
 	if json.Unmarshal(s.Kit, k) != nil {
 		return nil, errDamaged
 	}
-	cert, err := rootCertificate(k.Site.Root, root)
-	if err == nil {
-		err = s.Signature.Verify(purpose, s.Kit, cert)
-	}
-	if err != nil {
+	if err := s.Signature.VerifyWithKey(purpose, s.Kit, k.Site.Root, &root.PublicKey); err != nil {
 		return nil, fmt.Errorf("the site has not created it: %w; use another copy", err)
 	}
 	return k, nil
@@ -171,13 +166,4 @@ func decode(file []byte) (*Label, []byte, error) {
 		Site: block.Headers[siteHeader], Root: images.Digest(block.Headers[rootHeader]),
 		Target: block.Headers[targetHeader], Created: created,
 	}, block.Bytes, nil
-}
-
-// rootCertificate parses the root certificate of the site that has a key.
-func rootCertificate(text string, key *ecdsa.PrivateKey) (*x509.Certificate, error) {
-	certs, err := certificate.ParseChain([]byte(text))
-	if err != nil || len(certs) != 1 || !key.PublicKey.Equal(certs[0].PublicKey) {
-		return nil, errors.New("its root certificate is not that of the root key")
-	}
-	return certs[0], nil
 }

@@ -29,6 +29,10 @@ type owner struct {
 	Password []byte `json:"password"` // sealed for that key
 	// Format has copies of the blobs that kopia's error correction does not cover, and without which all is lost.
 	Format map[blob.ID][]byte `json:"format"`
+
+	// Signature is a controller's signature of the password; see package provenance. Release 0.4 writes none.
+	Signature []byte `json:"signature,omitempty"`
+	Signer    string `json:"signer,omitempty"` // identifies that controller's CA
 }
 
 // envelope authenticates an owner with the password.
@@ -80,9 +84,58 @@ func writeOwner(ctx context.Context, to blob.Storage, c *Config) (err error) {
 			return err
 		}
 	}
+	return o.write(ctx, to, c.Password)
+}
+
+func (o *owner) write(ctx context.Context, to blob.Storage, password string) error {
 	text, _ := json.Marshal(o) // these types always encode
-	text, _ = json.Marshal(envelope{Owner: text, MAC: mac(text, c.Password)})
+	text, _ = json.Marshal(envelope{Owner: text, MAC: mac(text, password)})
 	return to.PutBlob(ctx, ownerBlob, &buffer{text}, blob.PutOptions{})
+}
+
+// Sign stores a signature of the password in a repository that is open for writing, unless it has one of that signer.
+func (r *Repository) Sign(ctx context.Context, password, signer string, signature []byte) (err error) {
+	defer wrap(&err, "sign the repository")
+	text, err := readBlob(ctx, r.target, ownerBlob)
+	if err != nil {
+		return err
+	}
+	o, authentic := parseOwner(text, password)
+	switch {
+	case r.kopia.ClientOptions().ReadOnly:
+		return errors.New("it is open for reading only")
+	case !authentic:
+		return errors.New(ownerBlob + " has changed since it was opened")
+	case o.Signer == signer:
+		return nil
+	}
+	o.Signer, o.Signature = signer, signature
+	return o.write(ctx, r.target, password)
+}
+
+// ReadSignature returns the signature of the repository at a target, or nil if it has none. It writes nothing.
+func ReadSignature(ctx context.Context, at *spec.BackupTarget) (signature []byte, err error) {
+	defer wrap(&err, "read the signature of the backups in "+at.String())
+	o, err := readOwner(ctx, at)
+	return o.Signature, err
+}
+
+// readOwner returns what it can decode of the owner at a target. Nothing authenticates it.
+func readOwner(ctx context.Context, at *spec.BackupTarget) (owner, error) {
+	storage, err := connect(ctx, at, false)
+	if err != nil {
+		return owner{}, withAdvice(err)
+	}
+	defer storage.Close(ctx)
+	text, err := readBlob(ctx, &target{Storage: storage}, ownerBlob)
+	if err != nil {
+		return owner{}, withAdvice(err)
+	}
+	if text == nil {
+		return owner{}, ErrMissing
+	}
+	o, _ := parseOwner(text, "")
+	return o, nil
 }
 
 // repairFormat replaces the blobs that differ from their copies, so that the program kopia can read them.
@@ -101,28 +154,19 @@ func (o *owner) repairFormat(ctx context.Context, in blob.Storage) error {
 
 // Unlock returns the password of the repository at a target, given the root key of its site. It writes nothing.
 //
-// It does not prove who wrote the repository: with the public root key and write access to the target, anybody can
-// replace it entirely.
+// With the public root key, anybody can seal a password of their own. Verify the result with [ReadSignature].
 func Unlock(ctx context.Context, at *spec.BackupTarget, root *ecdsa.PrivateKey) (password string, err error) {
 	defer wrap(&err, "unlock the backups in "+at.String())
-	storage, err := connect(ctx, at, false)
+	o, err := readOwner(ctx, at)
 	if err != nil {
-		return "", withAdvice(err)
+		return "", err
 	}
-	defer storage.Close(ctx)
-	text, err := readBlob(ctx, &target{Storage: storage}, ownerBlob)
-	if err != nil {
-		return "", withAdvice(err)
-	}
-	o, _ := parseOwner(text, "")
 	secret, err := seal.Open(sealPurpose, o.Password, root)
 	switch {
 	case err == nil:
 		return string(secret), nil
-	case text == nil:
-		return "", ErrMissing
 	case o.Site != "" && !o.is(&root.PublicKey):
 		return "", fmt.Errorf("they need the root key of the site %.64q, and this is another key", o.Site)
 	}
-	return "", errors.New(ownerBlob + " is damaged; the site replaces it with its next backup")
+	return "", errors.New(ownerBlob + " is damaged; use the recovery kit, or let the site replace it with its next backup")
 }

@@ -1,0 +1,108 @@
+package command
+
+import (
+	"crypto/ecdsa"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/backup/kit"
+	"roost/appliance/backup/provenance"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/spec"
+)
+
+const acceptUnsigned = "accept-unsigned"
+
+// defineAcceptUnsigned adds the flag that [unlockRepository] reads.
+func defineAcceptUnsigned(c *cobra.Command) {
+	c.Flags().Bool(acceptUnsigned, false,
+		"open a repository that no current controller of its site has signed, such as one of release 0.4")
+}
+
+// unlockRepository returns the repository that a recovery kit, a directory or a site configuration file names, with a
+// password that is known to be the site's.
+func unlockRepository(c *cobra.Command, reader BackupReader, path, keyFile string) (*api.DataRepository, error) {
+	key, _, err := readRootKey(keyFile)
+	if err != nil {
+		return nil, err
+	}
+	from, err := readDataSource(c, path, key)
+	if err != nil || from.Password != "" {
+		return from, err
+	}
+	if from.Password, err = reader.Password(c.Context(), &from.Target, key); err != nil {
+		return nil, err
+	}
+	if err := checkOwnership(c, reader, from, key); err != nil {
+		return nil, err
+	}
+	return from, nil
+}
+
+// readDataSource returns the repository that a path names. It has a password only if the path is a recovery kit.
+func readDataSource(c *cobra.Command, path string, key *ecdsa.PrivateKey) (*api.DataRepository, error) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return &api.DataRepository{Target: spec.BackupTarget{Directory: path}}, nil
+	}
+	text, err := readInput(c, path)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the target of the backups: %w", err)
+	}
+	switch k, err := kit.Open(text, key); {
+	case errors.Is(err, kit.ErrNotKit):
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", path, err)
+	case k.Backup.Data == nil:
+		return nil, fmt.Errorf("cannot use %s: the site had no backups of data when this kit was created; its own "+
+			"backups are in %s", path, cli.Printable(k.Backup.String()))
+	default:
+		return &api.DataRepository{Target: *k.Backup.Data.Target(), Password: k.Password}, nil
+	}
+	from := &api.DataRepository{}
+	err = applyInput(c, path, text, "roost site config", func(site *spec.SiteConfig) error {
+		target := site.DataBackup().Target()
+		if target == nil || *target == (spec.BackupTarget{}) {
+			return fmt.Errorf("cannot use %s: it has no target in backup.data", path)
+		}
+		from.Target = *target
+		return nil
+	})
+	return from, err
+}
+
+// checkOwnership refuses a repository with a wrong signature. It asks if there is none, or that of a retired controller.
+func checkOwnership(c *cobra.Command, reader BackupReader, from *api.DataRepository, key *ecdsa.PrivateKey) error {
+	signature, err := reader.Signature(c.Context(), &from.Target)
+	if err != nil {
+		return err
+	}
+	if signature == nil {
+		return confirmUnsigned(c, from, "have no signature, like those that release 0.4 wrote last")
+	}
+	signer, err := provenance.Verify(signature, from.Password, &key.PublicKey)
+	if err != nil {
+		return fmt.Errorf("cannot trust the backups in %s: %w; someone may have replaced them, so use the site's "+
+			"recovery kit, or another copy", &from.Target, err)
+	}
+	// Without a context of the site, this computer has no list of retired controllers.
+	if own, _, err := client.Load(signer.Site); err == nil && slices.Contains(own.Retired, signer.CA) {
+		return confirmUnsigned(c, from, "are signed by a controller that has left the site")
+	}
+	return nil
+}
+
+func confirmUnsigned(c *cobra.Command, from *api.DataRepository, reason string) error {
+	accepted, _ := c.Flags().GetBool(acceptUnsigned) // false if the command has no such flag
+	if !accepted && terminal(c) == nil {
+		return fmt.Errorf("cannot prove that the site wrote the backups in %s: they %s; use its recovery kit, or add "+
+			"--%s if only the site could write there", &from.Target, reason, acceptUnsigned)
+	}
+	return confirm(c, accepted, cli.Printable(fmt.Sprintf("The backups in %s %s. Anybody who can write there could "+
+		"have replaced them. Use them?", &from.Target, reason)))
+}
