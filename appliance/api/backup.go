@@ -40,6 +40,9 @@ type BackupStatus struct {
 	OpenStackError string     `json:"openstackError,omitempty"` // why the last backup has no new dump
 
 	Data *DataBackupSummary `json:"data,omitempty"` // backups of data; absent without the setting backup.data
+
+	DataTarget string             `json:"dataTarget,omitempty"` // location of backup.data
+	Kit        *RecoveryKitStatus `json:"kit,omitempty"`        // absent without a target, and before the first kit
 }
 
 // DataBackupSummary is the age of a site's backups of data.

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -133,9 +134,9 @@ func (m *Manager) inspect(in folder, name string) (*Manifest, error) {
 }
 
 // withDirectory calls use with a mounted directory. System calls on a hard NFS mount block for as long as its server is
-// down, so they run in a goroutine that is abandoned when ctx ends. There is at most one.
-func (m *Manager) withDirectory(ctx context.Context, path string, use func(folder) error) error {
-	if m.sender.copying.Swap(true) {
+// down, so they run in a goroutine that is abandoned when ctx ends. There is at most one for each flag busy.
+func (m *Manager) withDirectory(ctx context.Context, path string, busy *atomic.Bool, use func(folder) error) error {
+	if busy.Swap(true) {
 		return errors.New("an earlier copy still hangs; check the server of the mounted file system")
 	}
 	done := make(chan error, 1)
@@ -149,7 +150,7 @@ func (m *Manager) withDirectory(ctx context.Context, path string, use func(folde
 		default:
 			err = use(directory(path))
 		}
-		m.sender.copying.Store(false)
+		busy.Store(false)
 		done <- err
 	}()
 	select {

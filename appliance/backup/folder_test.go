@@ -168,7 +168,7 @@ func TestHangingDirectory(t *testing.T) {
 	k, dir := keep(t), mounted(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	resume := make(chan struct{})
-	err := k.withDirectory(ctx, dir, func(folder) error {
+	err := k.withDirectory(ctx, dir, &k.sender.copying, func(folder) error {
 		cancel()
 		<-resume
 		return nil

@@ -81,7 +81,8 @@ type Manager struct {
 	dumpErr    atomic.Pointer[error] // result of the last request for a dump
 	awaitsDump atomic.Bool           // the newest backup has no dump, although the site has OpenStack
 
-	sender sender // used only by Send
+	sender  sender      // used only by Send
+	probing atomic.Bool // a probe of a directory is running; it can outlast its request
 }
 
 // New returns a manager.
@@ -417,9 +418,12 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 	}
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if target := m.config.Target(tx); target != nil {
-			out.Backup.Target = target.String()
+			out.Backup.Target, out.Backup.Kit = target.String(), KitStatus(tx, target)
 			if c := offsite().Get(tx, sent); c != nil && c.Where == target.String() && !c.Time.After(now) {
 				out.Backup.Uploaded = c.Time
+			}
+			if target.Data != nil {
+				out.Backup.DataTarget = target.Data.Target().String()
 			}
 		}
 		out.Restored, out.Backup.Data = restorations().Get(tx, last), store.DataBackupSummary(tx)

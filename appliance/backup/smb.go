@@ -27,7 +27,9 @@ func withSMB(ctx context.Context, to *spec.SMBShare, use func(folder) error) (er
 	defer share.Close()
 	defer context.AfterFunc(ctx, func() { share.Close() })()
 	if to.Path != "" {
-		err = share.MkdirAll(to.Path, 0o700)
+		if err = share.MkdirAll(to.Path, 0o700); err != nil {
+			err = stepFailed("create a directory", err)
+		}
 	}
 	if err == nil {
 		err = use(smbFolder{share, to.Path})

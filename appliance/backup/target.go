@@ -112,13 +112,14 @@ func (m *Manager) transfer(ctx context.Context, target *spec.BackupTarget, c Cop
 		return err
 	}
 	content := io.NewSectionReader(file, 0, info.Size())
+	copyTo := func(to folder) error { return m.storeIn(to, c.Time, content) }
 	switch {
 	case target.S3 != nil:
 		return m.upload(ctx, target.S3, m.remoteName(c.Time), content)
 	case target.SMB != nil:
-		return withSMB(ctx, target.SMB, func(to folder) error { return m.storeIn(to, c.Time, content) })
+		return withSMB(ctx, target.SMB, copyTo)
 	}
-	return m.withDirectory(ctx, target.Directory, func(to folder) error { return m.storeIn(to, c.Time, content) })
+	return m.withDirectory(ctx, target.Directory, &m.sender.copying, copyTo)
 }
 
 // remoteName returns the name of a backup at a target.

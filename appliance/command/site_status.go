@@ -52,6 +52,7 @@ func siteStatusCommand() *cobra.Command {
 			return err
 		}
 		printDataBackup(c.OutOrStdout(), status)
+		printKitStatus(c.OutOrStdout(), &status.Backup)
 		printCloudStatus(c.OutOrStdout(), status)
 		printReceivers(c.OutOrStdout(), status)
 		if err := printControllers(c.OutOrStdout(), status); err != nil {

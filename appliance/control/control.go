@@ -412,6 +412,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,
 		Accounts: accounts, Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
 		VMs: c.vms, VMImages: c.vmImages, Data: c.data, Secrets: c.secretRotations(), Encryption: c.disks,
+		Setup: c.backupSetup(),
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"reflect"
+	"slices"
 	"strconv"
 	"time"
 
@@ -26,7 +27,7 @@ var errNoBackups error = api.Conflict.Errorf("cannot do this: the site has no co
 
 func (s *Server) backupRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
-	return append(s.recoveryRoutes(), []route{
+	return slices.Concat(s.recoveryRoutes(), s.backupSetupRoutes(), []route{
 		{
 			method: get, path: "/v1/site/backup", access: admin, id: "backUpSite", active: true,
 			stream: s.backUp, produces: mediaZip,
@@ -40,7 +41,7 @@ func (s *Server) backupRoutes() []route {
 			method: get, path: "/v1/node/backup", access: node, id: "fetchBackupToBeginWith",
 			stream: s.sendSeedBackup, produces: mediaZip,
 		},
-	}...)
+	})
 }
 
 // backUp sends a new backup.

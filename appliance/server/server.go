@@ -110,6 +110,7 @@ type Config struct {
 	Accounts   Accounts         // nil on a seed
 	Secrets    Secrets          // nil on a seed
 	Fleet      Fleet            // nil on a seed
+	Setup      BackupSetup      // nil on a seed
 	Calls      net.Listener     // connections that arrive through the hub; may be nil
 	// Packages returns the packages of a release in this controller's depot. It may be nil.
 	Packages func(context.Context, images.Digest) ([]api.ReleasePackage, error)

@@ -1,0 +1,51 @@
+//go:build linux
+
+package backup
+
+import (
+	"encoding/json"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+	"roost/images"
+)
+
+// ActionKit is the action of the audit log for a new recovery kit. It is stored, and never changes.
+const ActionKit = "create recovery kit"
+
+// KitKind is the kind of the record of the last recovery kit.
+const KitKind = "recovery-kit"
+
+// kitRecord describes the last recovery kit that has left the site.
+type kitRecord struct {
+	Created time.Time     `json:"created"`
+	By      string        `json:"by"`
+	Targets images.Digest `json:"targets"` // see [targetsDigest]
+}
+
+func kits() store.Table[kitRecord] { return store.PerHost[kitRecord](KitKind) }
+
+// targetsDigest identifies the targets of a section with their credentials, but not its schedule or retention.
+func targetsDigest(section *spec.BackupTarget) images.Digest {
+	own := *section
+	own.Data = nil
+	text, _ := json.Marshal([]*spec.BackupTarget{&own, section.Data.Target()}) // these types always encode
+	return images.DigestOf(text)
+}
+
+// RecordKit records that a caller gets a recovery kit for the section backup.
+func RecordKit(tx *store.Tx, by store.Actor, section *spec.BackupTarget) {
+	kits().PutAs(tx, last, &kitRecord{Created: tx.Now(), By: by.Name, Targets: targetsDigest(section)})
+	tx.Audit(by, ActionKit, "site", "")
+}
+
+// KitStatus compares the last recovery kit with the section backup. It returns nil without either.
+func KitStatus(tx *store.Tx, section *spec.BackupTarget) *api.RecoveryKitStatus {
+	r := kits().Get(tx, last)
+	if r == nil || section == nil {
+		return nil
+	}
+	return &api.RecoveryKitStatus{Created: r.Created, By: r.By, Outdated: r.Targets != targetsDigest(section)}
+}

@@ -1,0 +1,159 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/api/certificate"
+	"roost/appliance/backup/kit"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/trust"
+	"roost/images/durable"
+	"roost/images/filesystem"
+)
+
+const kitSuffix = ".kit"
+
+func backupKitCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "kit [FILE]", Short: "Write the recovery kit, which a restore needs besides the root key",
+		Long: "Write the site's recovery kit to FILE, by default SITE.kit. It has the targets of the backups with " +
+			"their passwords, the password of the repository, and the facts of site.yaml. Only the site's root.key " +
+			"opens it.\n\n" +
+			"Write it again after a target or its password has changed; roost site status shows whether it is " +
+			"outdated. The command replaces only an earlier kit of the same site, and keeps one that is for " +
+			"another target under a new name.",
+		Example: "  roost backup kit\n  roost backup kit /mnt/safe/harbour.kit", Args: cli.AtMostOne,
+		RunE: func(c *cobra.Command, args []string) error {
+			own, site, err := connectWithContext(c)
+			if err != nil {
+				return err
+			}
+			defer site.Close()
+			return needsKitRelease(saveKit(c, own, site, append(args, own.Site+kitSuffix)[0]))
+		},
+	}
+}
+
+// needsKitRelease explains the error of a site that does not have the routes.
+func needsKitRelease(err error) error {
+	if api.NotFound.In(err) {
+		return errors.New("cannot do this: the site runs Roost 0.4 or earlier; update it")
+	}
+	return err
+}
+
+// checkKitPath returns an error unless a kit can be written to a path. It returns the label of the kit that is there.
+func checkKitPath(path string, own *client.Context) (*kit.Label, error) {
+	info, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		_, err = os.Stat(filepath.Dir(path))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot write the recovery kit: %w", err)
+	}
+	if info == nil {
+		return nil, nil
+	}
+	var label *kit.Label
+	if info.Mode().IsRegular() {
+		label, _ = readKitLabel(path) // nil for any other file
+	}
+	if label == nil {
+		return nil, fmt.Errorf("cannot write the recovery kit to %s: it exists, and is no recovery kit; choose "+
+			"another file", path)
+	}
+	roots, err := certificate.ParseChain([]byte(own.Root))
+	if err != nil || len(roots) != 1 || label.Root != trust.Fingerprint(roots[0].PublicKey) {
+		return nil, fmt.Errorf("cannot write the recovery kit to %s: it is the kit of another site, %.64q; choose "+
+			"another file", path, label.Site)
+	}
+	return label, nil
+}
+
+func readKitLabel(path string) (*kit.Label, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, kit.MaxSize))
+	if err != nil {
+		return nil, err
+	}
+	return kit.ReadLabel(text)
+}
+
+// saveKit fetches a new kit. An earlier one for another target is renamed, because the backups there still need it.
+func saveKit(c *cobra.Command, own *client.Context, site *client.Client, path string) error {
+	former, err := checkKitPath(path, own)
+	if err != nil {
+		return err
+	}
+	// The file comes first, because the site counts each kit that it has created as saved.
+	file, err := filesystem.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
+	if err != nil {
+		return fmt.Errorf("cannot write the recovery kit: %w", err)
+	}
+	defer os.Remove(file.Name()) // no effect after the rename
+	defer file.Close()
+	created, err := site.CreateRecoveryKit(c.Context())
+	if err != nil {
+		return err
+	}
+	label, err := kit.ReadLabel([]byte(created.File))
+	if err != nil {
+		return fmt.Errorf("cannot use the site's response: %w", err)
+	}
+	_, err = file.WriteString(created.File)
+	err = errors.Join(err, file.Close())
+	if err == nil && former != nil && former.Target != label.Target {
+		err = keepFormerKit(c, path, former)
+	}
+	if err == nil {
+		err = durable.Move(file.Name(), path)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write the recovery kit: %w", err)
+	}
+	fmt.Fprintf(c.OutOrStdout(), "Wrote the recovery kit to %s. A restore needs it and root.key: keep both outside "+
+		"the site.\n", path)
+	return nil
+}
+
+func keepFormerKit(c *cobra.Command, path string, former *kit.Label) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	extension := filepath.Ext(path)
+	aside := strings.TrimSuffix(path, extension) + "-" + time.Now().UTC().Format("20060102T150405Z") + extension
+	if err := writeNew(aside, text, 0o600); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.OutOrStdout(), "The earlier kit, for the backups in %s, is now %s.\n", cli.Printable(former.Target),
+		aside)
+	return nil
+}
+
+// printKitStatus tells the user if a site with a target has no kit for it.
+func printKitStatus(w io.Writer, status *api.BackupStatus) {
+	switch {
+	case status.Kit != nil && status.Kit.Outdated:
+		fmt.Fprintln(w, "\nThe recovery kit is outdated, because a target has changed; run roost backup kit.")
+	case status.Kit != nil:
+		fmt.Fprintf(w, "\nRecovery kit: up to date; written %s.\n", ago(status.Kit.Created))
+	case status.DataTarget != "": // earlier releases report none, and have no kit
+		fmt.Fprintln(w, "\nNo recovery kit has been written, and a restore needs one; run roost backup kit.")
+	}
+}

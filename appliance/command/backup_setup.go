@@ -1,0 +1,191 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/spec"
+)
+
+func backupSetupCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "setup LOCATION", Short: "Set up the backups of the site and of its data, and write the recovery kit",
+		Long: "Send the site's own backups to LOCATION/site, and those of its data to LOCATION/data. The site first " +
+			"tests its permissions there, and stores nothing if one is missing. The first backups start at once.\n\n" +
+			"LOCATION is s3://BUCKET/PREFIX, smb://SERVER/SHARE/PATH, or a directory that the controllers have " +
+			"mounted. Give each site a location of its own. Without --password-file, the command asks for the " +
+			"password. To change the password, repeat the command.\n\n" +
+			"The command writes the recovery kit, the one file that a restore needs besides root.key.",
+		Example: "  roost backup setup smb://nas.example/backups/harbour --username roost\n" +
+			"  roost backup setup s3://backups/harbour --endpoint https://s3.example \\\n" +
+			"    --access-key roost --password-file secret",
+		Args: cli.Exact(1), ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	var flags locationFlags
+	flags.define(c)
+	kitFile := c.Flags().String("kit", "", "`file` for the recovery kit (default: SITE.kit)")
+	yes := c.Flags().Bool("yes", false, "replace other targets without asking")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		location, err := flags.location(c, args[0])
+		if err != nil {
+			return cli.Usage(c, err)
+		}
+		own, site, err := connectWithContext(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		path := cmp.Or(*kitFile, own.Site+kitSuffix)
+		if _, err := checkKitPath(path, own); err != nil {
+			return err
+		}
+		if err := flags.readPassword(c, location); err != nil {
+			return err
+		}
+		if err := setUpBackups(c, site, location, *yes); err != nil {
+			return needsKitRelease(err)
+		}
+		if err := saveKit(c, own, site, path); err != nil {
+			return fmt.Errorf("%w; the backups are set up, so get the kit with roost backup kit", err)
+		}
+		return nil
+	}
+	return c
+}
+
+func setUpBackups(c *cobra.Command, site *client.Client, location *spec.BackupTarget, yes bool) error {
+	have, err := site.SiteConfig(c.Context(), 0)
+	if err != nil {
+		return err
+	}
+	section, err := have.Backup.SectionAt(location)
+	if err != nil {
+		return err
+	}
+	in := api.BackupSetup{Location: *location}
+	if places := have.Backup.Abandoned(section); len(places) > 0 {
+		question := "The site sends backups to " + strings.Join(places, " and ") + ". They remain there, but the " +
+			"site will no longer list or delete them. Use the new location instead?"
+		if err := confirm(c, yes, cli.Printable(question)); err != nil {
+			return err
+		}
+		in.Replace = true
+	}
+	targets, err := site.SetUpBackups(c.Context(), in)
+	if err != nil {
+		return err
+	}
+	out := c.OutOrStdout()
+	fmt.Fprintf(out, "The site's own backups go to %s every hour.\n", cli.Printable(targets.Site))
+	if targets.Data != "" {
+		fmt.Fprintf(out, "Backups of data go to %s every day; roost backup status shows them.\n",
+			cli.Printable(targets.Data))
+	}
+	for _, note := range targets.Notes {
+		fmt.Fprintln(c.ErrOrStderr(), "Note:", cli.Printable(note))
+	}
+	return nil
+}
+
+// locationFlags holds the parts of a location that its URL does not have.
+type locationFlags struct {
+	endpoint, region, accessKey, caFile string
+	username, domain                    string
+	passwordFile                        string
+}
+
+func (l *locationFlags) define(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&l.endpoint, "endpoint", "", "`URL` of the S3 service, as https://HOST[:PORT]")
+	f.StringVar(&l.region, "region", "", "region of the S3 bucket (default: us-east-1)")
+	f.StringVar(&l.accessKey, "access-key", "", "`ID` of the S3 access key")
+	f.StringVar(&l.caFile, "ca-file", "", "`file` with the private CA of the S3 service, in PEM")
+	f.StringVar(&l.username, "username", "", "`name` of the SMB account")
+	f.StringVar(&l.domain, "domain", "", "domain of the SMB account (default: the server's)")
+	f.StringVar(&l.passwordFile, "password-file", "",
+		"`file` with the SMB password or the S3 secret key; - reads standard input")
+}
+
+// location returns a location without its password.
+func (l *locationFlags) location(c *cobra.Command, text string) (*spec.BackupTarget, error) {
+	to, err := spec.ParseBackupLocation(text)
+	switch {
+	case err != nil:
+		return nil, err
+	case to.S3 == nil && l.endpoint+l.region+l.accessKey+l.caFile != "":
+		return nil, errors.New("cannot use --endpoint, --region, --access-key or --ca-file: they are for s3://")
+	case to.SMB == nil && l.username+l.domain != "":
+		return nil, errors.New("cannot use --username or --domain: they are for smb://")
+	case to.Directory != "" && l.passwordFile != "":
+		return nil, errors.New("cannot use --password-file: a directory has no password")
+	case to.S3 != nil && (l.endpoint == "" || l.accessKey == ""):
+		return nil, errors.New("cannot use a bucket without --endpoint and --access-key")
+	case to.SMB != nil && l.username == "":
+		return nil, errors.New("cannot use a share without --username")
+	case to.Directory == "" && l.passwordFile == "" && terminal(c) == nil:
+		return nil, errors.New("cannot ask for the password without a terminal; add --password-file")
+	case to.SMB != nil:
+		to.SMB.Username, to.SMB.Domain = l.username, l.domain
+	case to.S3 != nil:
+		to.S3.Endpoint, to.S3.Region, to.S3.AccessKey = l.endpoint, l.region, l.accessKey
+	}
+	if l.caFile != "" {
+		authority, err := os.ReadFile(l.caFile)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the CA: %w", err)
+		}
+		to.S3.Authority = string(authority)
+	}
+	return to, nil
+}
+
+// readPassword adds the password to a location.
+func (l *locationFlags) readPassword(c *cobra.Command, to *spec.BackupTarget) (err error) {
+	read := func(prompt string) (string, error) {
+		if l.passwordFile != "" {
+			return readLine(c.InOrStdin(), l.passwordFile)
+		}
+		return askSecret(c, prompt)
+	}
+	if to.S3 != nil {
+		to.S3.Password, err = read("Secret key of " + to.S3.AccessKey + ":")
+	} else if to.SMB != nil {
+		to.SMB.Password, err = read("Password of " + to.SMB.Username + ":")
+	}
+	return err
+}
+
+// askSecret reads a line from the terminal without showing it.
+func askSecret(c *cobra.Command, prompt string) (string, error) {
+	fd := int(terminal(c).Fd())
+	state, err := term.GetState(fd)
+	if err != nil {
+		return "", fmt.Errorf("cannot ask for the password: %w; add --password-file", err)
+	}
+	defer term.Restore(fd, state) // an interruption would leave the echo off
+	fmt.Fprint(c.ErrOrStderr(), prompt, " ")
+	defer fmt.Fprintln(c.ErrOrStderr())
+	answers := make(chan []byte, 1)
+	go func() { // a read from a terminal cannot be canceled, so it ends with the process
+		line, _ := term.ReadPassword(fd)
+		answers <- line
+	}()
+	select {
+	case line := <-answers:
+		if len(line) == 0 {
+			return "", errors.New("cannot use an empty password; nothing was changed")
+		}
+		return string(line), nil
+	case <-c.Context().Done():
+		return "", c.Context().Err()
+	}
+}
