@@ -58,7 +58,7 @@ var routeClasses = map[string]pathClasses{
 			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups
 			cancelBackupJob undoUpdate unlockHost unshelveAlarm upgradeCeph uploadDisks uploadOpenStackDump verifySite
-			writeToTheEventLog`,
+			writeToTheEventLog setUpBackups createRecoveryKit`,
 	},
 	"hub-openapi.json": {
 		trial: `

@@ -22,6 +22,7 @@ import (
 // Backup returns the roost backup command.
 func Backup(reader BackupReader) *cobra.Command {
 	return cli.Noun("backup", "Back up and restore VMs, volumes, files and buckets",
+		backupSetupCommand(), backupKitCommand(),
 		backupStatusCommand(), backupListCommand(), backupRunCommand(), backupVerifyCommand(),
 		backupRestoreCommand(reader), backupCancelCommand(), backupExportCommand(reader))
 }

@@ -20,11 +20,11 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 			"With --replace, replace the data of the original, or of the item NAME. It must not be in use. With " +
 			"--all, restore each item whose data is missing, change no other, and wait until the workloads run " +
 			"again. If anything did not come back, the command lists it, and its exit status is not 0.\n\n" +
-			"With --from, read the backups of another site. FILE is its site configuration with backup.data and the " +
-			"password of the target. The root key stays on this computer.",
+			"With --from, read the backups of another site. FILE is its recovery kit, or its site configuration " +
+			"with backup.data and the password of the target. The root key stays on this computer.",
 		Example: "  roost backup restore vm/web web-restored\n  roost backup restore 3f9c1a7e52b0 old-data --disk sdb\n" +
 			"  roost backup restore claim/shop/data-db-0 --replace\n  roost backup restore --all\n" +
-			"  roost backup restore vm/web web --from harbour.yaml --root-key harbour.key",
+			"  roost backup restore vm/web web --from harbour.kit --root-key harbour.key",
 		Args: cli.Between(0, 2),
 	}
 	var in api.DataRestoreRequest
@@ -33,9 +33,10 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 	c.Flags().StringVar(&in.Disk, "disk", "", "restore only this disk of a VM, as a volume")
 	c.Flags().BoolVar(&in.NoNetwork, "no-network", false, "create the VM without network interfaces")
 	addHardwareFlags(c, &in.Hardware)
-	from := c.Flags().String("from", "", "`FILE` with the target of another site")
+	from := c.Flags().String("from", "", "`FILE` with the recovery kit or the target of another site")
 	keyFile := c.Flags().String("root-key", "", "file with the root key of that site")
 	dryRun := c.Flags().Bool("dry-run", false, "only check the request")
+	defineAcceptUnsigned(c)
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return onBackups(c, func(site *client.Client, args []string) (err error) {
 		in.Backup, in.Name = append(args, "")[0], append(args, "", "")[1]

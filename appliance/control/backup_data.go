@@ -11,6 +11,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup"
 	"roost/appliance/backup/data"
+	"roost/appliance/backup/provenance"
 	"roost/appliance/backup/worker"
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
@@ -63,6 +64,12 @@ func (c *Control) startBackupWorker(ctx context.Context, config worker.Config, u
 	}
 	if config.Site = c.config.Authority.Site(); config.Password == "" {
 		if config.Password, err = c.backupPassword(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if !config.ReadOnly {
+		config.Signer = string(c.config.Authority.Fingerprint())
+		if config.Signature, err = provenance.Sign(config.Password, c.config.Authority); err != nil {
 			return nil, err
 		}
 	}

@@ -1012,6 +1012,19 @@ operations:
     tag: Backup
     summary: Show the status of the backups of data
     description: Returns the last run and the last verification. Poll it to follow a job.
+  setUpBackups:
+    tag: Backup
+    summary: Set up backups
+    description: >-
+      Tests a location from the active controller, and then stores the targets of the site's own backups and of those of
+      data below it. It stores nothing if a permission is missing, or if the location has another site's data. Create
+      a recovery kit afterwards.
+  createRecoveryKit:
+    tag: Backup
+    summary: Create a recovery kit
+    description: >-
+      Returns the one file that a restore needs besides the site's root key, sealed for that key. The site records the
+      request, and reports when its targets have changed since.
   backUpData:
     tag: Backup
     summary: Back up data

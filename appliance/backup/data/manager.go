@@ -116,7 +116,7 @@ func Forget(tx *store.Tx) {
 
 var errNotConfigured error = &api.Problem{
 	Kind: api.Conflict, Detail: "cannot use backups of data: the site has no target for them",
-	Hint: "add backup.data with roost site config --edit",
+	Hint: "run roost backup setup",
 }
 
 // load returns the site's configuration, and the status for its target.

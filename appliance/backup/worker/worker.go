@@ -23,6 +23,9 @@ type Config struct {
 	Create   bool  // an empty target gets a repository
 	Limit    int64 // bytes per second; 0: none
 
+	Signature []byte // of the password, for a repository that is written; see package provenance
+	Signer    string // fingerprint of the CA that has made it
+
 	Ceph     *rbd.Access // nil: no request needs it
 	Gateways Gateways
 	Env      []string `json:"-"` // additions to the environment

@@ -91,6 +91,9 @@ func (s *server) open(ctx context.Context) (err error) {
 			Target: c.Target, Password: c.Password, ReadOnly: c.ReadOnly, Create: c.Create, Site: c.Site, Root: root,
 			Limit: c.Limit, Progress: s.out.progress,
 		})
+		if err == nil && !c.ReadOnly {
+			err = s.repository.Sign(ctx, c.Password, c.Signer, c.Signature)
+		}
 	}
 	return err
 }
