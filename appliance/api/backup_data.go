@@ -48,6 +48,8 @@ type DataBackups struct {
 	Items []DataBackup `json:"items"` // by item, the newest of each first
 	// Cursor of the next page, for the parameter after; absent on the last page, and without a limit.
 	Next string `json:"next,omitempty"`
+	// Damage at the target that may hide further backups; absent if the list is complete.
+	Incomplete string `json:"incomplete,omitempty"`
 }
 
 // DataBackupFilter selects backups of data. Its zero value selects all.
@@ -58,7 +60,7 @@ type DataBackupFilter struct {
 
 // Select returns the backups that match a filter.
 func (l *DataBackups) Select(f DataBackupFilter) *DataBackups {
-	out := &DataBackups{Items: []DataBackup{}}
+	out := &DataBackups{Items: []DataBackup{}, Incomplete: l.Incomplete}
 	for i := range l.Items {
 		b := &l.Items[i]
 		isNewest := i == 0 || !b.sameItem(&l.Items[i-1])
@@ -119,6 +121,8 @@ type BackupJob struct {
 
 	// Start of the incomplete run that this run completes. It saves only the items that have no backup since then.
 	Completes time.Time `json:"completes,omitzero"`
+	// The run deletes the backups that it cannot repair, because nothing expires while they remain.
+	ForgetDamaged bool `json:"forgetDamaged,omitempty"`
 	// Last item that a verification has checked, as KIND/UUID. After an interruption it continues with the next one.
 	Checked string `json:"checked,omitempty"`
 }

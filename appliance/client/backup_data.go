@@ -25,9 +25,15 @@ func (c *Client) SelectDataBackups(ctx context.Context, f api.DataBackupFilter) 
 	if f.Newest {
 		query.Set("newest", "true")
 	}
-	items, _, err := list[api.DataBackup](ctx, c, "/v1/backups?"+query.Encode())
-	all := &api.DataBackups{Items: items}
-	return all.Select(f), err // during an update, the active controller may ignore the filter
+	all := &api.DataBackups{}
+	for {
+		page, err := callVMs[api.DataBackups](ctx, c, http.MethodGet, "/v1/backups?"+query.Encode(), nil)
+		all.Items, all.Incomplete = append(all.Items, page.Items...), page.Incomplete
+		if err != nil || page.Next == "" {
+			return all.Select(f), err // during an update, the active controller may ignore the filter
+		}
+		query.Set("after", page.Next)
+	}
 }
 
 // DataBackupStatus returns the status of the backups of data, with their last jobs.
@@ -38,6 +44,11 @@ func (c *Client) DataBackupStatus(ctx context.Context) (*api.DataBackupStatus, e
 // BackUpData starts a backup of all data.
 func (c *Client) BackUpData(ctx context.Context) (*api.BackupJob, error) {
 	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups", nil)
+}
+
+// ForgetDamagedDataBackups starts a backup of all data, which then deletes the backups that are still damaged.
+func (c *Client) ForgetDamagedDataBackups(ctx context.Context) (*api.BackupJob, error) {
+	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/forget-damaged", nil)
 }
 
 // VerifyDataBackups starts a verification.

@@ -58,6 +58,9 @@ func backupListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if all.Incomplete != "" {
+			fmt.Fprintln(c.ErrOrStderr(), "Warning:", cli.Printable(all.Incomplete))
+		}
 		if len(all.Items) == 0 && len(args) > 0 {
 			fmt.Fprintf(c.ErrOrStderr(), "No backup is of %q; name one item, as roost backup list shows it.\n", args[0])
 		}
@@ -124,7 +127,12 @@ func backupRunCommand() *cobra.Command {
 			"result. The job continues if the command is interrupted.",
 		Example: "  roost backup run", Args: cli.Exact(0),
 	}
+	forget := c.Flags().Bool("forget-damaged", false,
+		"then delete the backups that cannot be restored entirely; no backup expires while one remains")
 	return onBackups(c, func(site *client.Client, _ []string) error {
+		if *forget {
+			return runBackupJob(c, site, true, site.ForgetDamagedDataBackups)
+		}
 		return runBackupJob(c, site, true, site.BackUpData)
 	})
 }

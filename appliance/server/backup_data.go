@@ -12,12 +12,14 @@ func (s *Server) dataBackupRoutes() []route {
 	const get, post, all = http.MethodGet, http.MethodPost, "/v1/backups"
 	m := s.config.Data
 	run := func(c *call, _ *nothing) (*api.BackupJob, error) { return m.Start(c.ctx, c.by) }
+	forget := func(c *call, _ *nothing) (*api.BackupJob, error) { return m.ForgetDamaged(c.ctx, c.by) }
 	cancel := func(c *call, _ *nothing) (*api.BackupJob, error) { return m.Cancel(c.ctx, c.by) }
 	return []route{
 		on(get, all, reader, "listDataBackups", s.dataBackups).
 			reads("item", "newest", "after", "limit").activeOnly(),
 		on(get, all+"/status", reader, "showStatusOfDataBackups", list(m.Status)),
 		on(post, all, operator, "backUpData", run).audited(data.ActionRun),
+		on(post, all+"/forget-damaged", admin, "forgetDamagedDataBackups", forget).audited(data.ActionForget),
 		on(post, all+"/verify", operator, "verifyDataBackups", submit(m.Verify)).
 			audited(data.ActionVerify).optionalBody(),
 		on(get, all+"/restores", reader, "listDataRestores", list(m.Restores)),

@@ -1029,6 +1029,10 @@ operations:
     tag: Backup
     summary: Back up data
     description: Starts a job that saves all data that is not excluded, and deletes the expired backups.
+  forgetDamagedDataBackups:
+    tag: Backup
+    summary: Back up data, and delete the damaged backups
+    description: Starts a job that saves all data, and then deletes the backups that cannot be restored entirely.
   verifyDataBackups:
     tag: Backup
     summary: Verify backups of data

@@ -191,6 +191,9 @@ func (r *run) work(ctx context.Context) (err error) {
 	if err == nil && from == nil {
 		err = r.update(ctx, func(_ *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) { status.Created = true })
 	}
+	if err == nil && r.action != ActionRun { // a run reports it when it prunes
+		err = r.reportUnlisted(ctx)
+	}
 	switch {
 	case r.action == ActionRun:
 		return r.backUp(ctx, err)
@@ -206,7 +209,7 @@ func (r *run) work(ctx context.Context) (err error) {
 func restarted(job *api.BackupJob) api.BackupJob {
 	return api.BackupJob{
 		ID: job.ID, By: job.By, Backup: job.Backup, Sample: job.Sample, Restore: job.Restore, Completes: job.Completes,
-		State: job.State, Step: job.Step, Started: job.Started,
+		State: job.State, Step: job.Step, Started: job.Started, ForgetDamaged: job.ForgetDamaged,
 	}
 }
 

@@ -31,6 +31,7 @@ const (
 	ActionRun     = "back up data"
 	ActionVerify  = "verify backups of data"
 	ActionRestore = "restore data"
+	ActionForget  = "delete damaged backups of data"
 	ActionCancel  = "cancel job of backups"
 )
 
@@ -149,13 +150,18 @@ func (m *Manager) Status(ctx context.Context) (status *api.DataBackupStatus, err
 
 // Start starts a backup of all items, or returns one that has only just started.
 func (m *Manager) Start(ctx context.Context, by store.Actor) (*api.BackupJob, error) {
-	return m.begin(ctx, by, ActionRun, "")
+	return m.begin(ctx, by, ActionRun, api.BackupJob{})
+}
+
+// ForgetDamaged starts a backup of all items, which then deletes the backups that are still damaged.
+func (m *Manager) ForgetDamaged(ctx context.Context, by store.Actor) (*api.BackupJob, error) {
+	return m.begin(ctx, by, ActionRun, api.BackupJob{ForgetDamaged: true})
 }
 
 // Verify starts a verification.
 func (m *Manager) Verify(ctx context.Context, by store.Actor, in *api.BackupVerification) (*api.BackupJob, error) {
 	if in.Backup == "" {
-		return m.begin(ctx, by, ActionVerify, "")
+		return m.begin(ctx, by, ActionVerify, api.BackupJob{})
 	}
 	all, err := m.list(ctx, nil)
 	if err != nil {
@@ -165,17 +171,19 @@ func (m *Manager) Verify(ctx context.Context, by store.Actor, in *api.BackupVeri
 	if err != nil {
 		return nil, err
 	}
-	return m.begin(ctx, by, ActionVerify, b.ID)
+	return m.begin(ctx, by, ActionVerify, api.BackupJob{Backup: b.ID})
 }
 
-func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup string) (job *api.BackupJob, err error) {
+func (m *Manager) begin(
+	ctx context.Context, by store.Actor, action string, want api.BackupJob,
+) (job *api.BackupJob, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		_, status, err := m.load(tx)
 		if err = cmp.Or(err, m.config.Check(tx)); err != nil {
 			return err
 		}
 		switch other, its := next(tx, status); {
-		case its == ActionRun && action == its && willSaveAll(other):
+		case its == ActionRun && action == its && willSaveAll(other) && !want.ForgetDamaged:
 			job = other
 			return nil
 		case other != nil && !(action == ActionRun && its == ActionVerify):
@@ -186,7 +194,11 @@ func (m *Manager) begin(ctx context.Context, by store.Actor, action, backup stri
 		case action == ActionRun && store.AwaitsData(tx):
 			return api.Conflict.Errorf("cannot %s: the site has lost its data; run roost backup restore --all", action)
 		}
-		job = addJob(tx, status, by, action, backup)
+		job = addJob(tx, status, by, action, want.Backup)
+		if want.ForgetDamaged {
+			job.ForgetDamaged = true
+			tx.Audit(by, ActionForget, "site", "")
+		}
 		store.DataBackups().PutAs(tx, kind, status)
 		return nil
 	})

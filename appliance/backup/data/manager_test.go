@@ -121,6 +121,8 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 			return onSave(ctx, r.Save)
 		case r.Save != nil:
 			s.record(fmt.Sprint("save ", r.Save.ID, " ", r.Save.Consistency))
+		case r.Forget:
+			s.record("forget")
 		case r.Prune != nil:
 			s.record(fmt.Sprint("prune ", *r.Prune))
 		}
@@ -320,7 +322,7 @@ func TestCancelKeepsAlarms(t *testing.T) {
 	s.await(ended)
 	s.stop()
 	cancel := func(action string) {
-		_, err := s.begin(t.Context(), alice, action, "")
+		_, err := s.begin(t.Context(), alice, action, api.BackupJob{})
 		if _, failure := s.Cancel(t.Context(), alice); err != nil || failure != nil {
 			t.Fatal(err, failure)
 		}

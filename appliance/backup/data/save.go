@@ -45,6 +45,9 @@ func (r *run) prune(ctx context.Context) error {
 	if err != nil || r.hasDone(status.Pruned) {
 		return err
 	}
+	if err := r.forgetDamaged(ctx); err != nil {
+		return err
+	}
 	if _, err := r.worker.Call(worker.Request{Prune: new(r.site.DataBackup().Retention())}); err != nil {
 		return err
 	}

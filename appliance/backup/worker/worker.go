@@ -39,6 +39,7 @@ type Request struct {
 	File   *Part  // returns a file of a backup
 	Send   *Transfer
 	Prune  *spec.BackupRetention
+	Forget bool // deletes the damaged backups, and returns them
 
 	Read *Part       // writes the chunks of a disk that are not all zeros, in ascending order
 	To   io.WriterAt `json:"-"` // destination of Read
@@ -118,7 +119,7 @@ type Response struct {
 	// Progress marks a response without a result: the request is still making progress, and further responses follow.
 	Progress bool
 
-	Backups api.DataBackups // of List
+	Backups api.DataBackups // of List and Forget
 	Data    []byte          // of File
 	Image   *rbd.Image      // of Describe; nil: it does not exist
 

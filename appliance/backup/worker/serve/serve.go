@@ -128,6 +128,14 @@ func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Respon
 	case r.List:
 		s.backups, err = s.repository.List(ctx, "")
 		out.Backups = *Describe(s.backups)
+		if errors.Is(err, repository.ErrIncomplete) { // the other backups can be restored, and new ones be added
+			out.Backups.Incomplete = err.Error()
+			return nil
+		}
+		return err
+	case r.Forget:
+		forgotten, err := s.repository.ForgetDamaged(ctx)
+		out.Backups = *Describe(forgotten)
 		return err
 	case r.Read != nil:
 		return s.readDisk(ctx, r.Read)
