@@ -73,6 +73,10 @@ func describe(i images.Image) api.VMImage {
 		out.SHA256 = strings.ToLower(cmp.Or(property(sha256Property), property(DeclaredProperty)))
 		out.SHA512 = property(sha512Property)
 	}
+	// Images that derive from a snapshot inherit its properties, but not its name.
+	if name := property("roost_snapshot"); name != "" && strings.HasSuffix(i.Name, "@"+name) {
+		out.Snapshot, out.SnapshotOf = name, property("roost_snapshot_of")
+	}
 	switch i.Status {
 	case images.ImageStatusActive:
 		out.State = api.VMImageReady

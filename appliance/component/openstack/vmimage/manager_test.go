@@ -84,6 +84,17 @@ func TestUploadResumesAfterRestart(t *testing.T) {
 	expectError(t, m.Remove(ctx, by, "os"), api.Conflict, "cannot remove image os: disks of VMs")
 }
 
+func TestSnapshotsAreMarked(t *testing.T) {
+	properties := map[string]any{"roost_snapshot": "keepme", "roost_snapshot_of": "uuid"}
+	if i := describe(images.Image{Name: "web@keepme", Properties: properties}); i.Snapshot != "keepme" ||
+		i.SnapshotOf != "uuid" {
+		t.Errorf("a snapshot is %+v", i)
+	}
+	if i := describe(images.Image{Name: "derived", Properties: properties}); i.Snapshot != "" || i.SnapshotOf != "" {
+		t.Errorf("an image that derives from a snapshot is %+v", i)
+	}
+}
+
 func TestRemoveCancelsDownload(t *testing.T) {
 	f, ctx, by, started := newFixture(t), t.Context(), store.Actor{}, make(chan struct{})
 	s := f.serve(nil, func(w http.ResponseWriter, r *http.Request) {
