@@ -153,3 +153,23 @@ func TestSourceFailsAtTheEndOfAMigration(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestPartialRecords has the responses of nova while its cell is down. They would show a VM that is on no host, and a
+// hypervisor without VMs.
+func TestPartialRecords(t *testing.T) {
+	n, h, config := newFakeNova(0, 6), &Controller{Placed: placed}, controller().Config
+	n.attach(t, &h.Host, "controller-0")
+	h.evacuator.config = config
+	n.servers, n.service = []server{{ID: "web", Status: "UNKNOWN"}}, computeService{Status: "UNKNOWN"}
+	n.placement.Cloud.Evacuations = []api.Evacuation{{ID: "f", Name: "a", State: api.Evicting}}
+	if err := h.evacuateAll(t.Context()); !errors.Is(err, ErrCellDown) || len(h.evacuator.finished) > 0 {
+		t.Errorf("the evacuation has finished %v: %v", h.evacuator.finished, err)
+	}
+	_, c, err := h.logIn(t.Context(), config)
+	if err == nil {
+		_, err = c.server(t.Context(), "web")
+	}
+	if !errors.Is(err, ErrCellDown) {
+		t.Errorf("a VM: %v", err)
+	}
+}

@@ -3,6 +3,7 @@ package openstack
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -15,17 +16,24 @@ import (
 // starts the VMs that were running, and only those.
 const microversion = "2.87"
 
+// statusUnknown is the status of the partial records with which nova responds while the database of a cell is down.
+// They have no host and no state.
+const statusUnknown = "UNKNOWN"
+
+// ErrCellDown reports such a response.
+var ErrCellDown = errors.New("nova cannot reach the database of its cell")
+
 // server is a VM in nova's API.
 type server struct {
-	ID, Name string
-	Host     string `json:"OS-EXT-SRV-ATTR:host"`
-	State    string `json:"OS-EXT-STS:vm_state"`
-	Task     string `json:"OS-EXT-STS:task_state"`
-	Progress int
-	Metadata map[string]string
-	Flavor   struct{ RAM, Ephemeral int }
-	Image    any                   // "" if it boots from a volume
-	Volumes  []struct{ ID string } `json:"os-extended-volumes:volumes_attached"`
+	ID, Name, Status string
+	Host             string `json:"OS-EXT-SRV-ATTR:host"`
+	State            string `json:"OS-EXT-STS:vm_state"`
+	Task             string `json:"OS-EXT-STS:task_state"`
+	Progress         int
+	Metadata         map[string]string
+	Flavor           struct{ RAM, Ephemeral int }
+	Image            any                   // "" if it boots from a volume
+	Volumes          []struct{ ID string } `json:"os-extended-volumes:volumes_attached"`
 }
 
 // node is a hypervisor in nova's API.
@@ -89,6 +97,9 @@ func (c *cloud) servers(ctx context.Context, host string) ([]server, error) {
 func (c *cloud) server(ctx context.Context, id string) (server, error) {
 	var response struct{ Server server }
 	err := c.nova(ctx, http.MethodGet, "servers/"+id, nil, &response)
+	if response.Server.Status == statusUnknown && response.Server.State == "" {
+		return server{}, ErrCellDown
+	}
 	return response.Server, err
 }
 
@@ -110,6 +121,9 @@ func (c *cloud) computeService(ctx context.Context, host string) (*computeServic
 	}
 	if len(page.Services) == 0 {
 		return nil, nil
+	}
+	if page.Services[0].Status == statusUnknown {
+		return nil, fmt.Errorf("cannot read the compute service of %s: %w", host, ErrCellDown)
 	}
 	return page.Services[0], nil
 }

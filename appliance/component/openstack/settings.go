@@ -130,9 +130,11 @@ func (p plan) projectFiles() []component.File {
 		settings("nova.conf",
 			section{"DEFAULT", append(queue, "my_ip", p.address, "host", p.serviceHost(), "state_path", "/var/lib/nova",
 				"periodic_fuzzy_delay", "0", "service_down_time", strconv.Itoa(int(serviceDownTime.Seconds())),
+				"max_local_block_devices", "26", // without Ceph, each volume of a restored VM becomes a local disk
 				"allow_resize_to_same_host", "true")}, // it may be the only one
 			section{"api_database", connection("nova", "nova_api")}, section{"database", connection("nova", "nova")},
-			section{"api", []string{"auth_strategy", "keystone"}},
+			// By default, a list omits the VMs and migrations of a cell whose database fails, and still succeeds.
+			section{"api", []string{"auth_strategy", "keystone", "list_records_by_skipping_down_cells", "false"}},
 			section{"wsgi", []string{"api_paste_config", "/etc/nova/api-paste.ini", "secure_proxy_ssl_header",
 				"HTTP_X_FORWARDED_PROTO"}},
 			section{"conductor", []string{"workers", "1"}},

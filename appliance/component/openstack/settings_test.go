@@ -2,9 +2,11 @@ package openstack
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"roost/appliance/component"
 	"roost/appliance/spec"
 )
 
@@ -31,5 +33,19 @@ func TestDNSRestartsNeutron(t *testing.T) {
 	got := Restarts(by.Host, by.Placement, by.Config, after, func(*spec.Config, int64) int64 { return 0 })
 	if !strings.Contains(fmt.Sprint(got), "requests to neutron") {
 		t.Errorf("the predicted restarts are %v", got)
+	}
+}
+
+// TestNovaFailsWithItsCell checks the setting without which an evacuation or a backup would find no VMs, and succeed.
+func TestNovaFailsWithItsCell(t *testing.T) {
+	p, err := (&Host{Machine: &machine{}}).newPlan(controller().Config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "[api]\nauth_strategy = keystone\nlist_records_by_skipping_down_cells = false\n"
+	if !slices.ContainsFunc(p.projectFiles(), func(f component.File) bool {
+		return strings.HasSuffix(f.Path, "nova.conf") && strings.Contains(f.Text, want)
+	}) {
+		t.Error("nova omits a cell that is down")
 	}
 }
