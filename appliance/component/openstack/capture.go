@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,12 @@ const (
 	freezeLimit = 6 * time.Second  // of that, for the guest agent
 )
 
+// Files in the backup of a VM. frozen: backups contain them
+const (
+	DomainFile    = "libvirt.xml" // its definition in libvirt
+	VariablesFile = "nvram.gz"    // its UEFI variables
+)
+
 // CaptureOrder is a request for snapshots of a VM's disks that are all of one instant.
 type CaptureOrder struct {
 	VM       string   `json:"vm"`       // UUID
@@ -34,11 +41,11 @@ type CaptureOrder struct {
 // Capture is the result of a [CaptureOrder].
 type Capture struct {
 	Consistency string            `json:"consistency"`     // as in [api.DataBackup]
-	Files       map[string][]byte `json:"files,omitempty"` // nvram.gz and tpm.gz, if the VM has them
+	Files       map[string][]byte `json:"files,omitempty"` // libvirt.xml, nvram.gz and tpm.gz, if the VM has them
 }
 
-// Capture takes the snapshots of a VM of this host. Meanwhile its guest agent freezes its file systems. Without one, a
-// VM with several disks is paused. The host does all of this, so that no network is needed to release the VM.
+// Capture takes the snapshots of a VM of this host. Meanwhile its guest agent freezes its file systems. A VM with
+// several disks is also paused. The host does all of this, so that no network is needed to release the VM.
 func (h *Compute) Capture(ctx context.Context, order CaptureOrder) (*Capture, error) {
 	d, err := h.definitionIfAny(ctx, order.VM)
 	if err != nil {
@@ -78,7 +85,17 @@ func (h *Compute) Capture(ctx context.Context, order CaptureOrder) (*Capture, er
 	if err == nil {
 		out.Files, err = h.packNVRAM(d, newer)
 	}
+	if err == nil {
+		d.addTo(out.Files)
+	}
 	return out, err
+}
+
+// addTo adds the XML to the files of a backup, unless the definition is empty.
+func (d *definition) addTo(files map[string][]byte) {
+	if d.text != "" {
+		files[DomainFile] = []byte(d.text)
+	}
 }
 
 // definitionIfAny returns an empty definition for a VM that has not started since this host was reinstalled.
@@ -96,28 +113,46 @@ func (h *Compute) definitionIfAny(ctx context.Context, id string) (*definition, 
 // errNotHeld reports that a VM could not be frozen or paused, so that no snapshot was taken.
 var errNotHeld = errors.New("it cannot be frozen or paused")
 
-// snapshotRunning calls take, which is atomic if it covers all disks at one instant.
+// frozeSome matches virsh's report of a freeze of at least one file system.
+var frozeSome = regexp.MustCompile(`\b[1-9]\d*\b`)
+
+// snapshotRunning calls take, which is atomic if it covers all disks at one instant. Otherwise the VM is paused for it,
+// also during a freeze: the guest agent omits raw devices and file systems such as ZFS, and still succeeds.
 func (h *Compute) snapshotRunning(
 	ctx context.Context, d *definition, atomic bool, take func(context.Context) error,
-) (string, error) {
-	if slices.Contains(d.Channels, channel{Name: "org.qemu.guest_agent.0", State: "connected"}) {
-		// A thaw can be repeated, and must be if the guest completes its freeze late.
-		err := h.snapshotHeld(ctx, d.ID, take, "domfsfreeze", "domfsthaw", "--property=Restart=on-failure",
-			"--property=RestartSec=2", "--property=StartLimitIntervalSec=1d", "--property=StartLimitBurst=100")
-		if !errors.Is(err, errNotHeld) {
-			return api.ConsistencyFrozen, err
+) (consistency string, err error) {
+	consistency, takeAtOnce := api.ConsistencyCrash, take
+	if !atomic {
+		consistency = api.ConsistencyPaused
+		takeAtOnce = func(ctx context.Context) error {
+			return h.snapshotHeld(ctx, d.ID, func(ctx context.Context, _ []byte) error { return take(ctx) },
+				"suspend", "resume")
 		}
 	}
-	if atomic {
-		return api.ConsistencyCrash, take(ctx)
+	if !slices.Contains(d.Channels, channel{Name: "org.qemu.guest_agent.0", State: "connected"}) {
+		return consistency, takeAtOnce(ctx)
 	}
-	return api.ConsistencyPaused, h.snapshotHeld(ctx, d.ID, take, "suspend", "resume")
+	frozen := false
+	takeFrozen := func(ctx context.Context, report []byte) error {
+		frozen = frozeSome.Match(report)
+		return takeAtOnce(ctx)
+	}
+	// A thaw can be repeated, and must be if the guest completes its freeze late, or is still paused.
+	err = h.snapshotHeld(ctx, d.ID, takeFrozen, "domfsfreeze", "domfsthaw", "--property=Restart=on-failure",
+		"--property=RestartSec=2", "--property=StartLimitIntervalSec=1d", "--property=StartLimitBurst=100")
+	switch {
+	case errors.Is(err, errNotHeld):
+		return consistency, takeAtOnce(ctx)
+	case frozen:
+		return api.ConsistencyFrozen, err
+	}
+	return consistency, err
 }
 
-// snapshotHeld takes the snapshots between two commands of virsh. It first starts a timer for the second one, with
-// further flags of systemd-run.
+// snapshotHeld takes the snapshots between two commands of virsh, and passes the output of the first one to take. It
+// first starts a timer for the second one, with further flags of systemd-run.
 func (h *Compute) snapshotHeld(
-	ctx context.Context, vm string, take func(context.Context) error, hold, release string, flags ...string,
+	ctx context.Context, vm string, take func(context.Context, []byte) error, hold, release string, flags ...string,
 ) error {
 	held, cancel := context.WithTimeout(ctx, holdLimit-time.Second/2) // it ends before the timer does
 	defer cancel()
@@ -130,9 +165,10 @@ func (h *Compute) snapshotHeld(
 	}
 	holding, cancel := context.WithTimeout(held, freezeLimit)
 	defer cancel()
-	if _, err = h.virsh(holding, "", hold, vm); err != nil {
+	report, err := h.Machine.Run(holding, nil, "virsh", "--connect", "qemu:///system", hold, vm) // --quiet omits it
+	if err != nil {
 		err = fmt.Errorf("%w: %v", errNotHeld, err)
-	} else if err = take(held); held.Err() != nil {
+	} else if err = take(held, report); held.Err() != nil {
 		err = fmt.Errorf("its snapshots took longer than %v", holdLimit)
 	}
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), holdLimit)

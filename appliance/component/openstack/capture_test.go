@@ -3,6 +3,7 @@ package openstack
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,7 @@ import (
 type capturingMachine struct {
 	Machine
 	xml, fails, hangs string
+	frozen            int // file systems
 
 	mu       sync.Mutex
 	commands []string
@@ -25,7 +27,7 @@ type capturingMachine struct {
 func (m *capturingMachine) Run(ctx context.Context, _ []byte, program string, args ...string) ([]byte, error) {
 	word := map[string]string{"systemd-run": "arm", "systemctl": "disarm", "rbd": "snap"}[program]
 	if word == "" {
-		if word = args[3]; word == "dumpxml" {
+		if word = args[len(args)-2]; word == "dumpxml" {
 			return []byte(m.xml), nil
 		}
 	}
@@ -38,6 +40,9 @@ func (m *capturingMachine) Run(ctx context.Context, _ []byte, program string, ar
 	if word == m.hangs || slices.Contains(strings.Fields(m.fails), word) {
 		return nil, errors.New("failed")
 	}
+	if word == "domfsfreeze" && !slices.Contains(args, "--quiet") {
+		return fmt.Appendf(nil, "Froze %d filesystem(s)\n", m.frozen), nil
+	}
 	return nil, nil
 }
 
@@ -49,14 +54,18 @@ func TestCapture(t *testing.T) {
 		disks                        int
 		want                         string // commands, and the consistency unless it fails
 	}{
-		"agent":      {"running", agent, "", "", 2, freeze + "snap snap domfsthaw disarm frozen"},
-		"two disks":  {"running", "", "", "", 2, pause + " paused"},
-		"one disk":   {"running", "", "", "", 1, "snap crash"},
-		"paused":     {"paused", agent, "", "", 2, "snap snap paused"},
-		"stopped":    {"", "", "", "", 1, "snap stopped"},
-		"no timer":   {"running", agent, "arm", "", 1, "arm"},
-		"Ceph hangs": {"running", agent, "", "snap", 1, freeze + "snap domfsthaw disarm"},
-		"no thaw":    {"running", agent, "domfsthaw", "", 1, freeze + "snap domfsthaw"},
+		"agent":                 {"running", agent, "", "", 2, freeze + pause + " domfsthaw disarm frozen"},
+		"agent, one disk":       {"running", agent, "", "", 1, freeze + "snap domfsthaw disarm frozen"},
+		"only ZFS":              {"running", agent, "", "", 2, freeze + pause + " domfsthaw disarm paused"},
+		"only ZFS, one disk":    {"running", agent, "", "", 1, freeze + "snap domfsthaw disarm crash"},
+		"Ceph hangs in a pause": {"running", agent, "", "snap", 2, freeze + pause + " domfsthaw disarm"},
+		"two disks":             {"running", "", "", "", 2, pause + " paused"},
+		"one disk":              {"running", "", "", "", 1, "snap crash"},
+		"paused":                {"paused", agent, "", "", 2, "snap snap paused"},
+		"stopped":               {"", "", "", "", 1, "snap stopped"},
+		"no timer":              {"running", agent, "arm", "", 1, "arm"},
+		"Ceph hangs":            {"running", agent, "", "snap", 1, freeze + "snap domfsthaw disarm"},
+		"no thaw":               {"running", agent, "domfsthaw", "", 1, freeze + "snap domfsthaw"},
 		"agent hangs": {
 			"running", agent, "domfsthaw", "domfsfreeze", 2, freeze + "domfsthaw " + pause + " paused",
 		},
@@ -64,7 +73,10 @@ func TestCapture(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := &capturingMachine{fails: c.fails, hangs: c.hangs}
+				m := &capturingMachine{fails: c.fails, hangs: c.hangs, frozen: 10}
+				if strings.HasPrefix(name, "only ZFS") {
+					m.frozen = 0
+				}
 				m.xml = "<domain><uuid>web</uuid><name>i</name><os><nvram/></os><devices>" + c.devices +
 					"</devices></domain>"
 				h := &Compute{Host: Host{Root: t.TempDir(), Machine: m}}
@@ -85,6 +97,9 @@ func TestCapture(t *testing.T) {
 					m.commands = append(m.commands, out.Consistency)
 					if content, _, _ := unpackNVRAM(out.Files["nvram.gz"]); string(content) != "variables" {
 						t.Errorf("UEFI variables: %q", content)
+					}
+					if string(out.Files[DomainFile]) != m.xml {
+						t.Errorf("definition: %q", out.Files[DomainFile])
 					}
 				}
 				if got := strings.Join(m.commands, " "); got != c.want || time.Since(start) >= holdLimit {

@@ -22,6 +22,8 @@ type definition struct {
 	Console    struct {
 		Address string `xml:"listen,attr"`
 	} `xml:"devices>graphics"`
+
+	text string // the XML
 }
 
 type disk struct {
@@ -58,7 +60,7 @@ type definedInterface struct {
 }
 
 func parseDefinition(text string) (*definition, error) {
-	d := &definition{}
+	d := &definition{text: text}
 	if err := xml.Unmarshal([]byte(text), d); err != nil {
 		return nil, fmt.Errorf("cannot read its definition: %w", err)
 	}

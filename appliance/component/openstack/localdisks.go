@@ -92,6 +92,9 @@ func (l LocalDisks) Read(ctx context.Context, id string, to *sparse.Writer) erro
 	if err != nil {
 		return err
 	}
+	if defined, err := l.Compute.definition(ctx, d.ID); err == nil { // a reinstalled host has none before the VM starts
+		defined.addTo(end.Files)
+	}
 	return to.End(end)
 }
 

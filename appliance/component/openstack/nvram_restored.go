@@ -14,7 +14,7 @@ import (
 // prefers them to all other copies, and the host removes them once the VM runs.
 
 // FirmwareFiles returns the names that [Capture.Files] can have.
-func FirmwareFiles() []string { return []string{"nvram.gz", "tpm.gz"} } // frozen: backups contain them
+func FirmwareFiles() []string { return []string{VariablesFile, "tpm.gz"} } // frozen: backups contain them
 
 // RestoredKey returns the key in the metadata of a root disk for one of these files. Its value is in base64.
 func RestoredKey(file string) string { return "roost.restored." + file } // frozen: Ceph stores it

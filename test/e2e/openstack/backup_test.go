@@ -36,7 +36,7 @@ func (s *site) backUpDebian(ctx context.Context) error {
 	}
 	second := list.Items[0]
 	s.Figure("MiB read by the first and the second backup", fmt.Sprint(first.Read>>20, " and ", second.Read>>20))
-	files := []string{"nvram.gz", "openstack.json", "rbd.json", "tpm.gz"}
+	files := []string{"libvirt.xml", "nvram.gz", "openstack.json", "rbd.json", "tpm.gz"}
 	if second.Consistency != api.ConsistencyFrozen || second.Read > first.Read/2 || !slices.Equal(second.Files, files) {
 		return fmt.Errorf("the second backup is %+v, want a frozen increment with UEFI variables and TPM", second)
 	}
