@@ -47,8 +47,19 @@ func (r *run) listCloud(ctx context.Context) (all []*item, err error) {
 		i.save = func(ctx context.Context) error { return r.saveInCloud(ctx, s) }
 		i.restoreLost = func(ctx context.Context) error { return r.restoreLostDisks(ctx, s, index) }
 		i.replace = func(ctx context.Context, b *api.DataBackup) error { return r.replaceInCloud(ctx, s, b) }
+		if s.Failed && r.action == ActionRun {
+			r.checkFailedVolume(i)
+		}
 	}
 	return all, err
+}
+
+// checkFailedVolume reports a volume in an error status as unsaved if Ceph does not have it, as after a failed
+// creation. Otherwise it is saved like any other.
+func (r *run) checkFailedVolume(i *item) {
+	if lost, _ := r.isImageLost(vm.VolumeImage(i.id)); lost { // the attempt to save it reports an error
+		i.save, i.unsaved = nil, "the content, which Ceph does not have,"
+	}
 }
 
 var errDeleted = errors.New("it has just been deleted")

@@ -98,7 +98,7 @@ func (r *run) replaceLocal(ctx context.Context, listed vm.Source, b *api.DataBac
 	case s.order.Size > 0 && b.Disks[0].Size > s.order.Size:
 		return fmt.Errorf("its disk has %d MiB in the backup; enlarge it to that first", b.Disks[0].Size>>20)
 	}
-	from := diskTransfer(b)
+	from := diskTransfer(b, []string{b.Disks[0].Name})
 	for _, d := range b.Disks[1:] {
 		if !scratchDisk.MatchString(d.Name) {
 			return fmt.Errorf("it has local disks, and %s is a volume in the backup; restore it under another name", d.Name)
@@ -113,12 +113,15 @@ func (r *run) replaceLocal(ctx context.Context, listed vm.Source, b *api.DataBac
 			return nil
 		}
 		if err := r.config.Cloud.Revive(ctx, s.ID); err != nil {
-			return r.note(ctx, fmt.Sprintf("vm/%s has its disks, but has not started; run roost vm restart --force: %v",
-				s.Name, err))
+			return r.reportMissing(ctx, "vm/"+s.Name,
+				fmt.Sprintf("it has its disks, but has not started; run roost vm restart --force: %v", err))
 		}
 		return nil
 	}
-	in, shared := r.restoration(ctx, b, s.Name)
+	in, shared, err := r.restoration(ctx, b, s.Name)
+	if err != nil {
+		return err
+	}
 	defer shared.end()
 	in.Replaced, in.Overwrite = &s.Source, func(step context.Context) error {
 		return shared.use(step, func() error { return r.restoreToHost(ctx, s.host, s.order, from) })
@@ -135,31 +138,33 @@ func (r *run) awaitsData(ctx context.Context) (awaits bool) {
 	return awaits
 }
 
-// diskTransfer selects the root disk of a VM's backup, with its UEFI variables and its TPM state.
-func diskTransfer(b *api.DataBackup) worker.Transfer {
+// diskTransfer selects disks of a VM's backup, with its UEFI variables and its TPM state.
+func diskTransfer(b *api.DataBackup, disks []string) worker.Transfer {
 	files := slices.DeleteFunc(openstack.FirmwareFiles(), func(f string) bool { return !slices.Contains(b.Files, f) })
-	return worker.Transfer{Backup: b.ID, Disks: []string{b.Disks[0].Name}, Files: files}
+	return worker.Transfer{Backup: b.ID, Disks: disks, Files: files}
 }
 
-// addLocalSteps lets an operation create a VM with a local disk.
+// addLocalSteps lets an operation create a VM with local disks.
 func (r *run) addLocalSteps(ctx context.Context, in *vm.Restoration, shared *sharedWorker) {
-	onHost := func(do func(*localSource) error) func(context.Context, *vm.Source) error {
-		return func(step context.Context, to *vm.Source) error {
-			return shared.use(step, func() error {
-				s := &localSource{Source: *to}
-				if err := r.locate(ctx, s); err != nil || s.host.id == "" {
-					return cmp.Or(err, errNoHost)
-				}
-				return do(s)
-			})
-		}
+	onHost := func(step context.Context, to *vm.Source, do func(*localSource) error) error {
+		return shared.use(step, func() error {
+			s := &localSource{Source: *to}
+			if err := r.locate(ctx, s); err != nil || s.host.id == "" {
+				return cmp.Or(err, errNoHost)
+			}
+			return do(s)
+		})
 	}
-	in.PowerOff = onHost(func(s *localSource) error {
-		s.order.Action = actionDiscard
-		_, err := r.askStore(ctx, s.host, s.order)
-		return err
-	})
-	in.FillLocal = onHost(func(s *localSource) error {
-		return r.restoreToHost(ctx, s.host, s.order, diskTransfer(in.Backup))
-	})
+	in.PowerOff = func(step context.Context, to *vm.Source) error {
+		return onHost(step, to, func(s *localSource) error {
+			s.order.Action = actionDiscard
+			_, err := r.askStore(ctx, s.host, s.order)
+			return err
+		})
+	}
+	in.FillLocal = func(step context.Context, to *vm.Source, disks []string) error {
+		return onHost(step, to, func(s *localSource) error {
+			return r.restoreToHost(ctx, s.host, s.order, diskTransfer(in.Backup, disks))
+		})
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
@@ -20,15 +21,16 @@ import (
 )
 
 // createInCloud creates a VM, a volume or an image.
-func (r *run) createInCloud(ctx context.Context, b *api.DataBackup, name string) (err error) {
-	in, shared := r.restoration(ctx, b, name)
-	defer shared.end()
-	if in.Definition, err = r.readFile(b, definitionFile); err != nil {
+func (r *run) createInCloud(ctx context.Context, b *api.DataBackup, name string) error {
+	in, shared, err := r.restoration(ctx, b, name)
+	if err != nil {
 		return err
 	}
-	in.Fill = func(step context.Context, disk, image string) error {
+	defer shared.end()
+	in.VolumeBackup = func(id string) *api.DataBackup { return r.nearestBackup(spec.DataVolume, id, b.Time) }
+	in.Fill = func(step context.Context, from *api.DataBackup, disk, image string) error {
 		return shared.use(step, func() error {
-			return r.restoreDisks(b, []vm.SourceDisk{{Name: disk, Image: image}}, in.Disk == "")
+			return r.restoreDisks(from, []vm.SourceDisk{{Name: disk, Image: image}}, in.Disk == "")
 		})
 	}
 	r.addLocalSteps(ctx, in, shared)
@@ -42,16 +44,37 @@ func (r *run) createInCloud(ctx context.Context, b *api.DataBackup, name string)
 	return err
 }
 
+// nearestBackup returns the backup of an item whose time is nearest to another, or nil.
+func (r *run) nearestBackup(kind, id string, to time.Time) (nearest *api.DataBackup) {
+	for i := range r.backups.Items {
+		b := &r.backups.Items[i]
+		if b.Kind == kind && b.Item == id && (nearest == nil || b.Time.Sub(to).Abs() < nearest.Time.Sub(to).Abs()) {
+			nearest = b
+		}
+	}
+	return nearest
+}
+
 // restoration returns the request for an operation of package vm. The caller ends the shared worker.
-func (r *run) restoration(ctx context.Context, b *api.DataBackup, name string) (*vm.Restoration, *sharedWorker) {
-	in := &vm.Restoration{DataRestoreRequest: *r.job.Restore, Job: r.job.ID, Backup: b}
+func (r *run) restoration(ctx context.Context, b *api.DataBackup, name string) (*vm.Restoration, *sharedWorker, error) {
+	in := &vm.Restoration{DataRestoreRequest: *r.job.Restore, Job: r.job.ID, Backup: b, Files: map[string][]byte{}}
 	in.Name = name
-	in.Note = func(text string) { _ = r.note(ctx, text) } // the end of the job has the same error
-	return in, &sharedWorker{cancel: func() {
-		_ = r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) { // likewise
+	// The end of the job has the same errors as these three.
+	in.Note = func(text string) { _ = r.note(ctx, text) }
+	in.Missing = func(reason string) { _ = r.reportMissing(ctx, b.Kind+"/"+name, reason) }
+	shared := &sharedWorker{cancel: func() {
+		_ = r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
 			finish(tx, status, job, r.action, errCanceled)
 		})
 	}}
+	var err error
+	in.Definition, err = r.readFile(b, definitionFile)
+	for _, file := range vm.DescriptiveFiles() {
+		if err == nil && slices.Contains(b.Files, file) {
+			in.Files[file], err = r.readFile(b, file)
+		}
+	}
+	return in, shared, err
 }
 
 // sharedWorker lets the steps of an operation use the job's worker while the job waits for them.
@@ -135,11 +158,14 @@ func (r *run) replaceInCloud(ctx context.Context, s vm.Source, b *api.DataBackup
 	if s.ID == b.Item { // an interrupted replacement may have left them missing
 		addScratchDisks(&s, imagesIn(saved))
 	}
-	disks, notes, err := matchDisks(&s, b, saved)
+	disks, kept, omitted, err := matchDisks(&s, b, saved)
 	if err != nil {
 		return err
 	}
-	in, shared := r.restoration(ctx, b, s.Name)
+	in, shared, err := r.restoration(ctx, b, s.Name)
+	if err != nil {
+		return err
+	}
 	defer shared.end()
 	in.Replaced = &s
 	in.Overwrite = func(step context.Context) error {
@@ -148,8 +174,12 @@ func (r *run) replaceInCloud(ctx context.Context, s vm.Source, b *api.DataBackup
 	if _, err = r.config.Cloud.Restore(ctx, store.Actor{Name: r.job.By}, in); err != nil {
 		return err
 	}
-	for _, text := range notes {
-		in.Note(i.String() + ": " + text)
+	for _, name := range kept {
+		in.Note(i.String() + ": its disk " + name + " is not in the backup, and remains as it is")
+	}
+	for _, name := range omitted {
+		in.Missing(fmt.Sprintf("it does not have the disk %s; run roost backup restore %.12s NAME --disk %[1]s",
+			name, b.ID))
 	}
 	return nil
 }
@@ -172,33 +202,32 @@ func imagesIn(saved map[string]savedImage) (images []string) {
 	return images
 }
 
-// matchDisks returns the disks of a source that a backup replaces, with their names in that backup, and a note for each
-// other disk of both. The root disks always match. Others match by their images, or by their names if the backup is of
-// another VM: a name such as sdb passes from a removed disk to the next.
+// matchDisks returns the disks of a source that a backup replaces, with their names in that backup, and the names of
+// the other disks of the source and of the backup. The root disks always match. Others match by their images, or by
+// their names if the backup is of another VM: a name such as sdb passes from a removed disk to the next.
 func matchDisks(
 	s *vm.Source, b *api.DataBackup, saved map[string]savedImage,
-) (matched []vm.SourceDisk, notes []string, err error) {
+) (matched []vm.SourceDisk, kept, omitted []string, err error) {
 	left := slices.Clone(b.Disks)
 	for n, d := range s.Disks {
 		i := slices.IndexFunc(left, func(was api.DataBackupDisk) bool {
 			return n == 0 || s.ID == b.Item && saved[was.Name].Image == d.Image || s.ID != b.Item && was.Name == d.Name
 		})
 		if i < 0 {
-			notes = append(notes, "its disk "+d.Name+" is not in the backup, and remains as it is")
+			kept = append(kept, d.Name)
 			continue
 		}
 		if d.Size > 0 && left[i].Size > d.Size {
-			return nil, nil, fmt.Errorf("%s has %d MiB in the backup; enlarge it to that first",
+			return nil, nil, nil, fmt.Errorf("%s has %d MiB in the backup; enlarge it to that first",
 				d.Name, left[i].Size>>20)
 		}
 		d.Name = left[i].Name
 		matched, left = append(matched, d), slices.Delete(left, i, i+1)
 	}
 	for _, d := range left {
-		notes = append(notes, fmt.Sprintf("it does not have the disk %s of the backup; restore that with --disk %[1]s",
-			d.Name))
+		omitted = append(omitted, d.Name)
 	}
-	return matched, notes, nil
+	return matched, kept, omitted, nil
 }
 
 // savedDisk is a disk in a backup.
@@ -235,13 +264,15 @@ func (r *run) savedDisks() (map[string]savedDisk, error) {
 // VM cannot start while a disk is missing.
 func (r *run) restoreLostDisks(ctx context.Context, s vm.Source, index func() (map[string]savedDisk, error)) error {
 	i := &item{kind: s.Kind, id: s.ID, name: s.Name}
-	lost, notes, err := r.findLostDisks(ctx, &s, index)
+	found, err := r.findLostDisks(ctx, &s, index)
 	switch {
+	case api.Conflict.In(err): // so it has no backup in this state
+		return r.reportMissing(ctx, i.String(), err.Error())
 	case err != nil:
 		return r.attempt(ctx, "checking", i.String(), func() error { return err })
-	case len(lost) > 0:
+	case len(found.lost) > 0:
 		err = r.attempt(ctx, "restoring", i.String(), func() (err error) {
-			for b, disks := range lost {
+			for b, disks := range found.lost {
 				if err == nil {
 					err = r.restoreDisks(b, disks, b.Item == s.ID)
 				}
@@ -249,46 +280,52 @@ func (r *run) restoreLostDisks(ctx context.Context, s vm.Source, index func() (m
 			return err
 		})
 	}
-	for _, text := range notes {
-		err = cmp.Or(err, r.note(ctx, i.String()+text))
+	if len(found.lost) > 0 && len(found.kept) > 0 {
+		err = cmp.Or(err, r.note(ctx, i.String()+" keeps the disks that were not lost, which may be newer: "+
+			strings.Join(found.kept, ", ")))
+	}
+	for _, name := range found.unsaved {
+		reason := "it cannot start: its disk " + name + " is lost, and has no backup"
+		if len(s.Disks) == 1 {
+			reason = lostForGood
+		}
+		err = cmp.Or(err, r.reportMissing(ctx, i.String(), reason))
 	}
 	return err
 }
 
-// findLostDisks returns the missing disks of a source by the backups that have them, with their names there.
+// lostDisks is the state of the disks of a source.
+type lostDisks struct {
+	lost    map[*api.DataBackup][]vm.SourceDisk // by the backups that have them, with their names there
+	unsaved []string                            // names of those that are lost, and have no backup
+	kept    []string                            // names of those that are not lost
+}
+
 func (r *run) findLostDisks(
 	ctx context.Context, s *vm.Source, index func() (map[string]savedDisk, error),
-) (lost map[*api.DataBackup][]vm.SourceDisk, notes []string, err error) {
-	if exists, err := r.config.Cloud.Describe(ctx, s); api.Conflict.In(err) { // so it has no backup in this state
-		return nil, []string{" is skipped: " + err.Error()}, nil
-	} else if !exists || err != nil {
-		return nil, nil, err
+) (out lostDisks, err error) {
+	if exists, err := r.config.Cloud.Describe(ctx, s); !exists || err != nil {
+		return out, err
 	}
 	saved, err := index()
 	if err != nil {
-		return nil, nil, err
+		return out, err
 	}
 	addScratchDisks(s, slices.Sorted(maps.Keys(saved)))
-	lost = map[*api.DataBackup][]vm.SourceDisk{}
-	var kept []string
+	out.lost = map[*api.DataBackup][]vm.SourceDisk{}
 	for _, d := range s.Disks {
 		missing, err := r.isImageLost(d.Image)
 		switch from, found := saved[d.Image]; {
 		case err != nil:
-			return nil, nil, err
+			return out, err
 		case !missing:
-			kept = append(kept, d.Name)
-		case !found && len(s.Disks) == 1:
-			notes = append(notes, " is lost, and has no backup")
+			out.kept = append(out.kept, d.Name)
 		case !found:
-			notes = append(notes, " cannot start: its disk "+d.Name+" is lost, and has no backup")
+			out.unsaved = append(out.unsaved, d.Name)
 		default:
 			d.Name = from.name
-			lost[from.backup] = append(lost[from.backup], d)
+			out.lost[from.backup] = append(out.lost[from.backup], d)
 		}
 	}
-	if len(lost) > 0 && len(kept) > 0 {
-		notes = append(notes, " keeps the disks that were not lost, which may be newer: "+strings.Join(kept, ", "))
-	}
-	return lost, notes, nil
+	return out, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -20,22 +19,19 @@ func TestMatchDisks(t *testing.T) {
 	saved := map[string]savedImage{"sda": {Image: "root"}, "sdb": {Image: "removed"}, "sdc": {Image: "moved"}}
 	disks := []vm.SourceDisk{{Name: "vda", Image: "root"}, {Name: "sdb", Image: "new"}, {Name: "sdd", Image: "moved"}}
 	for id, want := range map[string]string{
-		"web":     "sda>root sdc>moved; its disk sdb is not in the backup;the disk sdb of the backup",
-		"another": "sda>root sdb>new; its disk sdd is not in the backup;the disk sdc of the backup",
+		"web":     "[sda>root sdc>moved] [sdb] [sdb]",
+		"another": "[sda>root sdb>new] [sdd] [sdc]",
 	} {
-		matched, notes, err := matchDisks(&vm.Source{ID: id, Disks: disks}, b, saved)
+		matched, kept, omitted, err := matchDisks(&vm.Source{ID: id, Disks: disks}, b, saved)
 		var pairs []string
 		for _, d := range matched {
 			pairs = append(pairs, d.Name+">"+d.Image)
 		}
-		got := strings.Join(pairs, " ") + "; " + strings.Join(notes, "; ")
-		for part := range strings.SplitSeq(want, ";") {
-			if err != nil || len(matched) != 2 || !strings.Contains(got, part) {
-				t.Errorf("%s: got %q and %v, want %q", id, got, err, part)
-			}
+		if got := fmt.Sprint(pairs, kept, omitted); err != nil || got != want {
+			t.Errorf("%s: got %q and %v, want %q", id, got, err, want)
 		}
 	}
-	if _, _, err := matchDisks(&vm.Source{Disks: []vm.SourceDisk{{Size: 1}}}, b, saved); err == nil {
+	if _, _, _, err := matchDisks(&vm.Source{Disks: []vm.SourceDisk{{Size: 1}}}, b, saved); err == nil {
 		t.Error("a disk takes a larger one")
 	}
 }
@@ -68,9 +64,9 @@ func TestLostDisksComeFromTheirNewestBackups(t *testing.T) {
 		{Name: "sda", Image: "a"}, {Name: "sdb", Image: "b"},
 		{Name: "sdc", Image: "later"}, {Name: "sdd", Image: "kept"},
 	}}
-	lost, notes, err := r.findLostDisks(t.Context(), s, r.savedDisks)
+	found, err := r.findLostDisks(t.Context(), s, r.savedDisks)
 	got := map[string]string{}
-	for b, disks := range lost {
+	for b, disks := range found.lost {
 		for _, d := range disks {
 			got[d.Image] = b.ID + "/" + d.Name
 		}
@@ -78,8 +74,8 @@ func TestLostDisksComeFromTheirNewestBackups(t *testing.T) {
 	if want := "map[a:web/sda b:detached/disk cinder/web_disk.eph0:web/eph0]"; err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v and %v, want %s", got, err, want)
 	}
-	if len(notes) != 2 || !strings.Contains(notes[0], "sdc is lost") || !strings.HasSuffix(notes[1], "sdd") {
-		t.Errorf("notes: %q", notes)
+	if fmt.Sprint(found.unsaved, found.kept) != "[sdc] [sdd]" {
+		t.Errorf("unsaved: %q; kept: %q", found.unsaved, found.kept)
 	}
 }
 

@@ -76,6 +76,16 @@ func TestLocalDisksAreRestoredOnBlankHost(t *testing.T) {
 		for d in *; do qemu-img check $d; qemu-img compare $d `+dir+`/$d; done`)
 }
 
+func TestVolumesBecomeEphemeralDisks(t *testing.T) {
+	var files []string
+	for _, name := range []string{"sda", "sdb", "../vdb", "eph0", "swap"} {
+		files = append(files, nextDiskFile(files, name))
+	}
+	if got, want := strings.Join(files, " "), "disk disk.eph0 disk.eph1 disk.eph2 disk.swap"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // hookedWriter calls a function at each write.
 type hookedWriter func()
 

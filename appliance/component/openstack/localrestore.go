@@ -126,10 +126,8 @@ func (l LocalDisks) receive(
 		} else if err != nil {
 			return nil, nil, err
 		}
-		if name = rootDisk + "." + name; len(names) == 0 {
-			name, size = rootDisk, max(size, rootSize)
-		} else if !diskFile.MatchString(name) {
-			return nil, nil, fmt.Errorf("a VM cannot have the local disk %.80q", name)
+		if name = nextDiskFile(names, name); name == rootDisk {
+			size = max(size, rootSize)
 		}
 		path := filepath.Join(dir, name)
 		_, err = l.Compute.Machine.Run(ctx, nil, "qemu-img", "create", "-f", "qcow2", path, strconv.FormatInt(size, 10))
@@ -145,6 +143,19 @@ func (l LocalDisks) receive(
 			return nil, nil, err
 		}
 	}
+}
+
+// nextDiskFile returns the file for a disk with a name in a backup, after the files of the earlier disks. One that was
+// a volume becomes the next ephemeral disk.
+func nextDiskFile(earlier []string, name string) string {
+	if len(earlier) == 0 {
+		return rootDisk
+	}
+	file := rootDisk + "." + name
+	for n := 0; !diskFile.MatchString(file) || slices.Contains(earlier, file); n++ {
+		file = rootDisk + ".eph" + strconv.Itoa(n)
+	}
+	return file
 }
 
 // Discard powers off a VM that has just been created for a restore. Without a guest, it ignores nova's request.

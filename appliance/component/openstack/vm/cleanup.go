@@ -25,13 +25,15 @@ const (
 // mark returns the tag of this operation's servers and images, which is also the description of its ports.
 func (c *cloud) mark() string { return markPrefix + c.operation }
 
+func isMark(tag string) bool { return strings.HasPrefix(tag, markPrefix) }
+
 // cleanUp removes what an operation has left, whichever of its steps have run. It returns the ID of the VM that it has
 // completed, if there is one. OpenStack ignores some unknown filters, so each mark is compared again here.
 func (c *cloud) cleanUp(ctx context.Context, op *api.VMOperation) (complete string, err error) {
 	switch op.Action {
 	case ActionCreate:
 		if complete, err = c.sweepServers(ctx, op); err == nil {
-			err = c.sweepImages(ctx)
+			err = cmp.Or(c.sweepImages(ctx), c.sweepGroups(ctx))
 		}
 	case ActionDelete, ActionAddDisk, ActionRemoveDisk, ActionAddNIC, ActionRemoveNIC:
 		var s *server
@@ -78,6 +80,20 @@ func (c *cloud) sweepImages(ctx context.Context) error {
 		if slices.Contains(i.Tags, c.mark()) {
 			// Ceph refuses while a disk is a clone of it, as on a site that got Ceph during the creation.
 			err = cmp.Or(err, ignore(http.StatusConflict, c.remove(ctx, glance, "images/"+i.ID)))
+		}
+	}
+	return err
+}
+
+// sweepGroups removes the security groups that a restore has not completed.
+func (c *cloud) sweepGroups(ctx context.Context) error {
+	var page struct {
+		Groups []struct{ ID, Description string } `json:"security_groups"`
+	}
+	err := c.get(ctx, neutron, "security-groups?description="+url.QueryEscape(c.mark()), &page)
+	for _, g := range page.Groups {
+		if g.Description == c.mark() {
+			err = cmp.Or(err, c.remove(ctx, neutron, "security-groups/"+g.ID))
 		}
 	}
 	return err

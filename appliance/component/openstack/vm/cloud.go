@@ -27,6 +27,9 @@ var (
 	cinder  = service{"cinder", "volumev3", "volume 3.60"}
 	neutron = service{"neutron", "network", ""}
 	glance  = service{"glance", "image", ""}
+
+	// novaLatest has the image properties of a server, and takes its hostname.
+	novaLatest = service{"nova", "compute", "compute 2.100"}
 )
 
 const (

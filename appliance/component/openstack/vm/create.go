@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -35,6 +36,10 @@ func (m *Manager) Create(ctx context.Context, by store.Actor, in *api.VMRequest)
 	return op, m.begin(ctx, by, op, n.job)
 }
 
+// installedShutdownTimeout is the seconds for which nova waits for an empty local VM to shut down, before it boots
+// the ISO.
+const installedShutdownTimeout = "60"
+
 // creation is the job that creates a VM.
 type creation struct {
 	*job
@@ -48,6 +53,7 @@ type creation struct {
 
 	// The steps set these.
 	server  object // the request to nova
+	hints   object // for nova's scheduler
 	devices []object
 	created server
 }
@@ -83,8 +89,8 @@ func (n *creation) check(ctx context.Context) (err error) {
 	}
 	n.hardware = hardwareFor(in, n.sources[0])
 	n.detail = fmt.Sprintf("from %s on network %s, with %s", n.sources[0].Name, n.network.Name, n.size)
-	if !n.volumes && in.Image == "" { // nova waits that long for the empty VM to shut down before it boots the ISO
-		n.hardware["os_shutdown_timeout"] = "60"
+	if !n.volumes && in.Image == "" {
+		n.hardware["os_shutdown_timeout"] = installedShutdownTimeout
 	}
 	if !n.volumes {
 		return n.checkRoom(ctx, n.size, anyHost)
@@ -162,8 +168,11 @@ func (n *creation) addSteps() {
 }
 
 // complete keeps the cleanup from deleting the VM.
-func (n *creation) complete(ctx context.Context) error {
-	return n.send(ctx, nova, http.MethodPut, n.created.path(), object{"server": object{"description": nil}}, nil)
+func (n *creation) complete(ctx context.Context) error { return n.describe(ctx, nil) }
+
+// describe replaces the description of the VM with a string or nil.
+func (n *creation) describe(ctx context.Context, text any) error {
+	return n.send(ctx, nova, http.MethodPut, n.created.path(), object{"server": object{"description": text}}, nil)
 }
 
 // root returns the image of the root disk, or nil if that is empty.
@@ -197,15 +206,18 @@ func (n *creation) createCDROM(ctx context.Context, iso *image) error {
 	return err
 }
 
-func (n *creation) addDevice(volume, kind, bus string) {
-	n.devices = append(n.devices, object{
+// addDevice adds a volume to the VM and to its boot order, and returns its entry.
+func (n *creation) addDevice(volume, kind, bus string) object {
+	device := object{
 		"uuid": volume, "source_type": "volume", "destination_type": "volume", "delete_on_termination": true,
 		"boot_index": len(n.devices), "device_type": kind, "disk_bus": bus,
-	})
+	}
+	n.devices = append(n.devices, device)
+	return device
 }
 
 func (n *creation) createServer(ctx context.Context) (err error) {
-	in, s, flavor := n.request, n.server, n.size
+	in, s, wanted := n.request, n.server, n.size
 	metadata := map[string]string{keyOS: cmp.Or(in.OS, "linux")}
 	if in.Image != "" {
 		metadata[keyImage], s["config_drive"] = n.sources[0].Name, true // it needs no route to the metadata service
@@ -222,22 +234,38 @@ func (n *creation) createServer(ctx context.Context) (err error) {
 		s["user_data"] = in.UserData
 	}
 	if n.volumes {
-		s["block_device_mapping_v2"], flavor = n.devices, flavor.withoutDisk()
+		wanted = wanted.withoutDisk()
 	}
-	s["name"], s["description"], s["tags"], s["metadata"] = in.Name, incomplete, []string{n.mark()}, metadata
+	s["metadata"] = metadata
 	if in.SSHKey != "" {
 		if s["key_name"], err = n.ensureKeyPair(ctx, strings.TrimSpace(in.SSHKey)); err != nil {
 			return err
 		}
 	}
-	if s["flavorRef"], err = n.ensureFlavor(ctx, flavor); err != nil {
+	if s["flavorRef"], err = n.ensureFlavor(ctx, flavor{size: wanted}); err != nil {
 		return err
 	}
-	if err := n.post(ctx, nova, "servers", object{"server": s}, &struct{ Server *server }{&n.created}); err != nil {
+	return n.boot(ctx, nil)
+}
+
+// boot requests the server, marked and with further tags, and waits until it runs.
+func (n *creation) boot(ctx context.Context, tags []string) error {
+	s := n.server
+	s["name"], s["description"], s["tags"] = n.request.Name, incomplete, append(tags, n.mark())
+	if len(n.devices) > 0 {
+		s["block_device_mapping_v2"] = n.devices
+	}
+	request := object{"server": s}
+	if n.hints != nil {
+		request["os:scheduler_hints"] = n.hints
+	}
+	if err := n.post(ctx, novaLatest, "servers", request, &struct{ Server *server }{&n.created}); err != nil {
 		return err
 	}
 	return n.awaitState(ctx, n.created.ID, "active")
 }
+
+func keyPairPath(name string) string { return "os-keypairs/" + url.PathEscape(name) }
 
 // ensureKeyPair imports a public key, and returns the name of its key pair.
 func (c *cloud) ensureKeyPair(ctx context.Context, key string) (name string, err error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"path"
 	"slices"
@@ -57,13 +58,21 @@ func (c *cloud) volumeFailure(ctx context.Context, v *volume) error {
 
 // createVolume creates a marked volume of a size in GiB. source may be nil.
 func (c *cloud) createVolume(ctx context.Context, name string, size int, source *image) (id string, err error) {
-	metadata := map[string]string{markKey: c.operation}
-	request := object{"name": name, "size": size, "metadata": metadata}
+	request, metadata := object{"name": name, "size": size}, map[string]string{}
 	if source != nil {
 		if request["imageRef"] = source.ID; source.Format == "iso" {
 			metadata[isoKey] = source.Name
 		}
 	}
+	return c.requestVolume(ctx, request, metadata)
+}
+
+// requestVolume creates a marked volume with further metadata.
+func (c *cloud) requestVolume(ctx context.Context, request object, metadata map[string]string) (id string, err error) {
+	marked := map[string]string{}
+	maps.Copy(marked, metadata)
+	marked[markKey] = c.operation
+	request["metadata"] = marked
 	var response struct{ Volume volume }
 	if err := c.post(ctx, cinder, "volumes", object{"volume": request}, &response); err != nil {
 		return "", err

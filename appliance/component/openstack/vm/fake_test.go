@@ -52,6 +52,7 @@ type site struct {
 	mu        sync.Mutex
 	resources map[string][]object
 	changes   int
+	requests  []string          // that change something, each with its method, path and body
 	transfers []string          // the methods of the requests for the data of images
 	uploaded  []byte            // the content of the last image
 	ceph      map[string][]byte // the data of volumes, by ID
@@ -119,7 +120,7 @@ func (s *site) start() {
 func (s *site) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.resources, s.changes, s.afterChange, s.ceph = nil, 0, nil, map[string][]byte{}
+	s.resources, s.requests, s.changes, s.afterChange, s.ceph = nil, nil, 0, nil, map[string][]byte{}
 	if err := json.Unmarshal([]byte(seed), &s.resources); err != nil {
 		s.t.Fatal(err)
 	}
@@ -140,6 +141,23 @@ func (s *site) inventory() string {
 		counts = append(counts, fmt.Sprint(len(s.resources[kind]), " ", kind))
 	}
 	return strings.Join(counts, ", ")
+}
+
+// checkRequests fails unless each line is in one request, in this order. " … " separates parts of a line.
+func (s *site) checkRequests(lines ...string) {
+	s.t.Helper()
+	left := s.requests
+	for _, line := range lines {
+		i := slices.IndexFunc(left, func(request string) bool {
+			return !slices.ContainsFunc(strings.Split(line, " … "), func(part string) bool {
+				return !strings.Contains(request, part)
+			})
+		})
+		if i < 0 {
+			s.t.Fatalf("no request has %s:\n%s", line, strings.Join(left, "\n"))
+		}
+		left = left[i+1:]
+	}
 }
 
 // await returns an operation once it has ended.
@@ -177,6 +195,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n, hook := s.changes+1, s.afterChange
 	if r.Method != http.MethodGet {
 		s.changes++
+		s.requests = append(s.requests, fmt.Sprintf("%s %s %.4000s", r.Method, r.URL.Path, content))
 	}
 	s.mu.Unlock()
 	if r.Method != http.MethodGet && hook != nil && hook(n) {
@@ -216,13 +235,18 @@ func (s *site) serve(r *http.Request, body object) (status int, out any) {
 				return r.URL.Query().Has(key) && item[key] != r.URL.Query().Get(key)
 			})
 		})}
+	case kind == "os-keypairs" && r.Method == http.MethodPost:
+		return http.StatusOK, body
 	case id == "" && kind == "images":
 		return http.StatusCreated, s.create(kind, body)
 	case id == "" && fields != nil:
 		return http.StatusCreated, object{one: s.create(kind, fields)}
 	case id == "" || part != "":
 		_, stops := body["os-stop"]
+		_, starts := body["os-start"]
 		switch {
+		case starts:
+			item["OS-EXT-STS:vm_state"] = "active"
 		case body["rescue"] != nil:
 			item["OS-EXT-STS:vm_state"] = "rescued"
 		case stops: // its message is lost
@@ -283,6 +307,9 @@ func (s *site) create(kind string, item object) object {
 		devices, _ := item["block_device_mapping_v2"].([]any)
 		for _, d := range devices {
 			id := d.(map[string]any)["uuid"]
+			if s.find("volumes", id) == nil { // it is a local disk
+				continue
+			}
 			maps.Copy(s.find("volumes", id),
 				object{"status": "in-use", "server": item["id"], "attachments": []object{{}}})
 			s.resources["attachments"] = append(s.resources["attachments"],

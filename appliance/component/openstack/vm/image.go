@@ -145,7 +145,7 @@ func (c *cloud) uploadImage(ctx context.Context, id string, content io.Reader) e
 func isGuestProperty(key string) bool {
 	has := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
 	return slices.ContainsFunc([]string{"hw_", "os_", "img_", "trait:", "kernel_id", "ramdisk_id"}, has) &&
-		!slices.ContainsFunc([]string{"os_hash", "os_glance", "img_signature"}, has)
+		!slices.ContainsFunc([]string{"os_hash", "os_glance", "os_hidden", "img_signature"}, has)
 }
 
 // rescueDisk is the name of the CD-ROM of a VM with a local disk.

@@ -361,9 +361,8 @@ func (n *importation) addVolumes(ctx context.Context) error {
 		return nil
 	}
 	err := n.addRoot(ctx, n.disks[0].volume)
-	for i, d := range n.disks[1:] {
-		n.addDevice(d.volume, "disk", d.Bus)
-		n.devices[i+1]["boot_index"] = -1
+	for _, d := range n.disks[1:] {
+		n.addDevice(d.volume, "disk", d.Bus)["boot_index"] = -1
 	}
 	return err
 }

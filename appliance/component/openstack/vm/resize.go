@@ -67,18 +67,18 @@ func (j *job) addGrowth(ctx context.Context, disk *api.VMDisk, bytes int64) erro
 }
 
 func (j *job) addResize(ctx context.Context, s *server, next size) error {
-	if f := s.Flavor; len(f.ExtraSpecs) > 0 || f.Ephemeral > 0 || f.Swap > 0 {
+	if !s.Flavor.isPlain() {
 		return conflict("run openstack server resize with another flavor", "its flavor has settings that would be lost")
 	}
 	if s.bootsFromVolume() {
 		next = next.withoutDisk()
 	}
 	j.add("restarting with the new size", func(ctx context.Context) error {
-		flavor, err := j.ensureFlavor(ctx, next)
+		id, err := j.ensureFlavor(ctx, flavor{size: next})
 		if err != nil {
 			return err
 		}
-		return j.move(ctx, s, object{"resize": object{"flavorRef": flavor}})
+		return j.move(ctx, s, object{"resize": object{"flavorRef": id}})
 	})
 	// Nova allocates the new size beside the old one, also on the same host.
 	return j.checkRoom(ctx, next, func(host string) bool { return j.shared || host == s.Host })

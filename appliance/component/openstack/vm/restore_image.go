@@ -38,8 +38,11 @@ func (r *restoration) planImage(ctx context.Context) error {
 			request[key] = value
 		}
 	}
-	if r.saved.Image["visibility"] == "public" {
-		request["visibility"] = "public"
+	if visibility := r.saved.Image["visibility"]; visibility != nil {
+		request["visibility"] = visibility
+	}
+	if err == nil && r.volumes {
+		err = freeRoom(r.checkPool(ctx, gibibytes(r.in.Backup.Disks[0].Size)))
 	}
 	r.add("restoring the image", func(ctx context.Context) error {
 		id, err := r.createImage(ctx, request, nil)
@@ -49,16 +52,30 @@ func (r *restoration) planImage(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		tags, _ := r.saved.Image["tags"].([]any)
-		var patch []object
-		for key, value := range (object{"name": r.in.Name, "os_hidden": false, "tags": append([]any{}, tags...)}) {
-			patch = append(patch, object{"op": "replace", "path": "/" + key, "value": value})
+		return r.finishImage(ctx, id)
+	})
+	return err
+}
+
+// finishImage replaces the mark of an image with its saved state.
+func (r *restoration) finishImage(ctx context.Context, id string) error {
+	was := r.saved.Image
+	if was["status"] == "deactivated" {
+		if err := r.send(ctx, glance, http.MethodPost, "images/"+id+"/actions/deactivate", nil, nil); err != nil {
+			return err
 		}
-		_, err = r.cloud.request(ctx, glance, http.MethodPatch, "images/"+id, &gophercloud.RequestOpts{
-			JSONBody:    patch,
-			MoreHeaders: map[string]string{"Content-Type": "application/openstack-images-v2.1-json-patch"},
-		})
-		return err
+	}
+	tags, _ := was["tags"].([]any)
+	var patch []object
+	for key, value := range (object{
+		"name": r.in.Name, "tags": append([]any{}, tags...),
+		"os_hidden": was["os_hidden"] == true, "protected": was["protected"] == true,
+	}) {
+		patch = append(patch, object{"op": "replace", "path": "/" + key, "value": value})
+	}
+	_, err := r.cloud.request(ctx, glance, http.MethodPatch, "images/"+id, &gophercloud.RequestOpts{
+		JSONBody:    patch,
+		MoreHeaders: map[string]string{"Content-Type": "application/openstack-images-v2.1-json-patch"},
 	})
 	return err
 }

@@ -27,11 +27,11 @@ const savedVM = `{
 func restorationOf(definition, failingDisk string) *Restoration {
 	return &Restoration{
 		DataRestoreRequest: api.DataRestoreRequest{Name: "web"}, Definition: []byte(definition), Job: rand.Text(),
-		Note: func(string) {},
+		Note: func(string) {}, Missing: func(string) {},
 		Backup: &api.DataBackup{
 			Kind: KindVM, Disks: []api.DataBackupDisk{{Name: "sda", Size: 1}, {Name: "sdb", Size: 1}},
 		},
-		Fill: func(_ context.Context, disk, _ string) error {
+		Fill: func(_ context.Context, _ *api.DataBackup, disk, _ string) error {
 			return map[string]error{failingDisk: errors.New("it is damaged")}[disk]
 		},
 	}
@@ -59,7 +59,7 @@ func TestRestore(t *testing.T) {
 	got := fmt.Sprintln(s.inventory(), server["flavorRef"], server["metadata"], s.resources["volumes"][2]["name"],
 		ports[0]["mac_address"], ports[0]["security_groups"], ports[1]["mac_address"])
 	want := "2 servers, 3 volumes, 4 ports, 1 floatingips, 3 images roost.1c.512m.0g " +
-		"map[roost:os:linux roost:tpm:2.0] web-sdb 02:00:00:00:00:01 [here] <nil>\n"
+		"map[roost:tpm:2.0] web-sdb 02:00:00:00:00:01 [here] <nil>\n"
 	if got != want {
 		t.Errorf("got  %swant %s", got, want)
 	}
@@ -69,7 +69,7 @@ func TestRestoreAfterFailover(t *testing.T) {
 	s, in := newSite(t, true), restorationOf(savedVM, "")
 	ctx, deactivate := context.WithCancel(t.Context())
 	first, filling := *in, make(chan struct{})
-	first.Fill = func(ctx context.Context, _, _ string) error {
+	first.Fill = func(ctx context.Context, _ *api.DataBackup, _, _ string) error {
 		close(filling)
 		<-ctx.Done()
 		return ctx.Err()
@@ -96,7 +96,7 @@ func TestCanceledRestore(t *testing.T) {
 		s, in := newSite(t, true), restorationOf(savedVM, "")
 		empty, ids := s.inventory(), make(chan string, 1)
 		ctx, cancel := context.WithCancel(t.Context())
-		in.Fill = func(step context.Context, _, _ string) error {
+		in.Fill = func(step context.Context, _ *api.DataBackup, _, _ string) error {
 			running, _ := s.running(step)
 			if ids <- running[0].ID; by == "its job" {
 				cancel()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack"
 )
 
 // Keys in the metadata of a server.
@@ -30,27 +31,23 @@ var uuid = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // server is a VM in nova's API.
 type server struct {
-	ID, Name, Description string
-	Project               string `json:"tenant_id"`
-	Host                  string `json:"OS-EXT-SRV-ATTR:host"`
-	Domain                string `json:"OS-EXT-SRV-ATTR:instance_name"`
-	RootDevice            string `json:"OS-EXT-SRV-ATTR:root_device_name"`
-	State                 string `json:"OS-EXT-STS:vm_state"`
-	Task                  string `json:"OS-EXT-STS:task_state"`
-	Power                 int    `json:"OS-EXT-STS:power_state"`
-	LockReason            string `json:"locked_reason"`
-	ConfigDrive           string `json:"config_drive"` // empty: it has none
-	Locked                bool
-	Created               time.Time
-	Image                 any // "" if it boots from a volume
-	Fault                 struct{ Message string }
-	Metadata              map[string]string
-	Tags                  []string
-	Flavor                struct {
-		size
-		Ephemeral, Swap int
-		ExtraSpecs      map[string]string `json:"extra_specs"`
-	}
+	ID, Name, Description, Status string
+	Project                       string `json:"tenant_id"`
+	Host                          string `json:"OS-EXT-SRV-ATTR:host"`
+	Domain                        string `json:"OS-EXT-SRV-ATTR:instance_name"`
+	RootDevice                    string `json:"OS-EXT-SRV-ATTR:root_device_name"`
+	State                         string `json:"OS-EXT-STS:vm_state"`
+	Task                          string `json:"OS-EXT-STS:task_state"`
+	Power                         int    `json:"OS-EXT-STS:power_state"`
+	LockReason                    string `json:"locked_reason"`
+	ConfigDrive                   string `json:"config_drive"` // empty: it has none
+	Locked                        bool
+	Created                       time.Time
+	Image                         any // "" if it boots from a volume
+	Fault                         struct{ Message string }
+	Metadata                      map[string]string
+	Tags                          []string
+	Flavor                        flavor
 }
 
 func (s *server) path(parts ...string) string {
@@ -101,10 +98,10 @@ func (s *server) view(nics []api.VMNIC, running []*api.VMOperation) api.VM {
 
 // servers returns the VMs of the default project that match a query.
 func (c *cloud) servers(ctx context.Context, query string) (list []*server, err error) {
-	const pageSize = 1000 // nova's limit
+	const pageSize = 1000 // nova's limit; without it in the query, nova lists partial records while a cell is down
 	for marker := ""; ; marker = "&marker=" + list[len(list)-1].ID {
 		var page struct{ Servers []*server }
-		if err := c.get(ctx, nova, "servers/detail?"+query+marker, &page); err != nil {
+		if err := c.get(ctx, nova, "servers/detail?limit=1000&"+query+marker, &page); err != nil {
 			return nil, err
 		}
 		if list = append(list, page.Servers...); len(page.Servers) < pageSize {
@@ -121,7 +118,16 @@ func (c *cloud) named(ctx context.Context, name string) ([]*server, error) {
 
 func (c *cloud) server(ctx context.Context, id string) (*server, error) {
 	var response struct{ Server server }
-	return &response.Server, c.get(ctx, nova, "servers/"+id, &response)
+	err := c.get(ctx, nova, "servers/"+id, &response)
+	return &response.Server, cmp.Or(err, response.Server.checkComplete())
+}
+
+// checkComplete returns an error for the partial record with which nova responds while the database of a cell is down.
+func (s *server) checkComplete() error {
+	if s.Status == "UNKNOWN" && s.State == "" {
+		return outage{openstack.ErrCellDown}
+	}
+	return nil
 }
 
 // find returns the VM with a name or UUID.

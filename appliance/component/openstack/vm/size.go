@@ -3,7 +3,6 @@ package vm
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 )
@@ -21,18 +20,6 @@ func (s size) withoutDisk() size { return size{CPUs: s.CPUs, Memory: s.Memory} }
 
 func (s size) String() string {
 	return fmt.Sprintf("%d CPUs, %d MiB of memory and a disk of %d GiB", s.CPUs, s.Memory, s.Disk)
-}
-
-// ensureFlavor returns the ID of the private flavor with a size.
-func (c *cloud) ensureFlavor(ctx context.Context, s size) (id string, err error) {
-	id = fmt.Sprintf("roost.%dc.%dm.%dg", s.CPUs, s.Memory, s.Disk)
-	if err := ignore(http.StatusConflict, c.post(ctx, nova, "flavors", object{"flavor": object{
-		"id": id, "name": id, "vcpus": s.CPUs, "ram": s.Memory, "disk": s.Disk, "os-flavor-access:is_public": false,
-	}}, nil)); err != nil {
-		return "", err
-	}
-	access := object{"addTenantAccess": object{"tenant": c.site.Project}}
-	return id, ignore(http.StatusConflict, c.post(ctx, nova, "flavors/"+id+"/action", access, nil))
 }
 
 // hypervisor is a host in nova's API. Its used resources include the reserved ones.

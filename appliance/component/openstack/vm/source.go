@@ -24,6 +24,7 @@ type Source struct {
 	Unsaved        string // the part of its data that no backup has; empty if there is none
 	Outside        bool   // that is its main part, so it can have no backup
 	Local          bool   // it is on the own disk of a host
+	Failed         bool   // it is a volume in an error status, which may never have had data
 
 	// [Manager.Describe] sets these.
 	Host       string // name of a VM's hypervisor
@@ -50,6 +51,13 @@ type definition struct {
 	Image   json.RawMessage            `json:"image,omitempty"`   // that of a VM only if it does not boot from a volume
 
 	Names map[string]string `json:"names,omitempty"` // of the networks and security groups of the ports, by ID
+
+	// Release 0.4 has saved none of these, and no image properties in Server.
+	Groups       map[string]json.RawMessage `json:"securityGroups,omitempty"` // of the ports, by ID
+	Attachments  json.RawMessage            `json:"volumeAttachments,omitempty"`
+	Interfaces   json.RawMessage            `json:"interfaceAttachments,omitempty"`
+	KeyPair      json.RawMessage            `json:"keypair,omitempty"`      // it has only the public key
+	OtherProject bool                       `json:"otherProject,omitempty"` // it is not in the default project
 }
 
 // VolumeImage returns the image in Ceph of a volume, as POOL/NAME.
@@ -156,9 +164,9 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 	}
 	for _, l := range volumes {
 		attached := len(l.Attachments) > 0 && covered[l.Attachments[0].Server]
-		hasData := !slices.Contains([]string{"creating", "downloading", "deleting", "error"}, l.Status)
+		hasData := !slices.Contains([]string{"creating", "downloading", "deleting"}, l.Status)
 		if !attached && hasData && !isIncomplete(l) {
-			add(KindVolume, l)
+			add(KindVolume, l).Failed = strings.HasPrefix(l.Status, "error")
 		}
 	}
 	for _, l := range append(images, hidden...) {
@@ -180,20 +188,29 @@ func (m *Manager) Describe(ctx context.Context, s *Source) (exists bool, err err
 	if err != nil {
 		return false, err
 	}
-	d := &definition{Volumes: map[string]json.RawMessage{}, Names: map[string]string{}}
+	d := &definition{
+		Volumes: map[string]json.RawMessage{}, Names: map[string]string{}, Groups: map[string]json.RawMessage{},
+	}
 	s.Disks = nil
 	switch s.Kind {
 	case KindVM:
 		err = c.describeServer(ctx, s, d)
 	case KindVolume:
-		var v volume
+		var v struct {
+			volume
+			Project string `json:"os-vol-tenant-attr:tenant_id"`
+		}
 		if err = c.describeVolume(ctx, s, d, "disk", s.ID); err == nil {
 			err = json.Unmarshal(d.Volumes["disk"], &v)
 		}
-		s.Idle = len(v.Attachments) == 0
+		s.Idle, d.OtherProject = len(v.Attachments) == 0, v.Project != c.site.Project
 	default:
 		s.Idle, s.Disks = true, []SourceDisk{{Name: "disk", Image: GlanceImage(s.ID), Snapshot: "snap"}}
-		err = c.get(ctx, glance, "images/"+s.ID, &d.Image)
+		var fields object
+		if err = c.get(ctx, glance, "images/"+s.ID, &d.Image); err == nil {
+			err = json.Unmarshal(d.Image, &fields)
+		}
+		d.OtherProject = fields["owner"] != c.site.Project
 	}
 	if hasStatus(err, http.StatusNotFound) && (s.Kind != KindVM || d.Server == nil) {
 		return false, nil
@@ -217,17 +234,34 @@ func (c *cloud) describeVolume(ctx context.Context, s *Source, d *definition, na
 }
 
 func (c *cloud) describeServer(ctx context.Context, s *Source, d *definition) error {
-	var found server
-	if err := c.get(ctx, nova, "servers/"+s.ID, d); err != nil {
+	var found struct {
+		server
+		User    string `json:"user_id"`
+		KeyPair string `json:"key_name"`
+	}
+	if err := c.get(ctx, novaLatest, "servers/"+s.ID, d); err != nil {
 		return err
 	}
 	if err := json.Unmarshal(d.Server, &found); err != nil {
 		return err
 	}
+	if err := found.checkComplete(); err != nil {
+		return err
+	}
+	paths := []string{found.path("os-volume_attachments"), found.path("os-interface")}
+	if found.KeyPair != "" { // its user may have deleted it
+		paths = append(paths, keyPairPath(found.KeyPair)+"?user_id="+found.User)
+	}
+	for _, path := range paths {
+		if err := ignore(http.StatusNotFound, c.get(ctx, nova, path, d)); err != nil {
+			return err
+		}
+	}
+	d.OtherProject = found.Project != c.site.Project
 	s.Host, s.Idle = found.Host, found.Task == "" && (found.State == "stopped" || found.Host == "")
 	s.Domain = found.Domain
 	s.Scratch = c.shared && found.Flavor.Ephemeral+found.Flavor.Swap > 0
-	disks, err := c.disks(ctx, &found)
+	disks, err := c.disks(ctx, &found.server)
 	if i := slices.IndexFunc(disks, func(d api.VMDisk) bool { return d.Root }); i > 0 {
 		disks = slices.Concat(disks[i:i+1], disks[:i], disks[i+1:])
 	}
@@ -252,21 +286,49 @@ func (c *cloud) describeServer(ctx context.Context, s *Source, d *definition) er
 
 func (c *cloud) describePorts(ctx context.Context, s *Source, d *definition) error {
 	err := c.get(ctx, neutron, "ports?device_id="+s.ID, d)
-	name := func(path, id string) {
-		var response map[string]struct{ Name string }
-		if err == nil && d.Names[id] == "" {
-			err = ignore(http.StatusNotFound, c.get(ctx, neutron, path+id+"?fields=name", &response))
-		}
-		for _, resource := range response {
-			d.Names[id] = resource.Name
-		}
-	}
 	for _, text := range d.Ports {
 		var p savedPort
-		err = cmp.Or(err, json.Unmarshal(text, &p))
-		name("networks/", p.Network)
-		for _, group := range p.Groups {
-			name("security-groups/", group)
+		if err = cmp.Or(err, json.Unmarshal(text, &p)); err != nil {
+			return err
+		}
+		err = c.describeName(ctx, d, "networks/", p.Network)
+		for _, id := range p.Groups {
+			err = cmp.Or(err, c.describeGroup(ctx, d, id))
+		}
+	}
+	return err
+}
+
+// describeName adds the name of a resource of neutron.
+func (c *cloud) describeName(ctx context.Context, d *definition, collection, id string) error {
+	if d.Names[id] != "" {
+		return nil
+	}
+	var response map[string]struct{ Name string }
+	err := c.get(ctx, neutron, collection+id+"?fields=name", &response)
+	for _, resource := range response {
+		d.Names[id] = resource.Name
+	}
+	return ignore(http.StatusNotFound, err)
+}
+
+// describeGroup adds a security group, and the names of those in its rules.
+func (c *cloud) describeGroup(ctx context.Context, d *definition, id string) error {
+	if d.Groups[id] != nil {
+		return nil
+	}
+	var response struct {
+		Group json.RawMessage `json:"security_group"`
+	}
+	if err := c.get(ctx, neutron, "security-groups/"+id, &response); err != nil {
+		return ignore(http.StatusNotFound, err)
+	}
+	var group savedGroup
+	err := json.Unmarshal(response.Group, &group)
+	d.Groups[id], d.Names[id] = response.Group, group.Name
+	for _, rule := range group.Rules {
+		if remote, ok := rule["remote_group_id"].(string); ok {
+			err = cmp.Or(err, c.describeName(ctx, d, "security-groups/", remote))
 		}
 	}
 	return err

@@ -1,6 +1,11 @@
 package vm
 
-import "testing"
+import (
+	"errors"
+	"testing"
+
+	"roost/appliance/api"
+)
 
 func TestSourcesWithoutCeph(t *testing.T) {
 	s := newSite(t, false)
@@ -36,5 +41,28 @@ func TestSourcesOmitImports(t *testing.T) {
 	before, op := count(), s.beginImport(importOf(rawDisk()))
 	if _, err := s.Chunks(t.Context(), Chunk{op.ID, "a", 0}); err != nil || count() != before {
 		t.Errorf("the incomplete volume is a source: %v", err)
+	}
+}
+
+func TestSourcesHaveFailedVolumes(t *testing.T) {
+	s := newSite(t, true)
+	s.resources["servers"], s.resources["images"] = nil, nil
+	s.resources["volumes"] = []object{{"id": "a", "status": "error"}, {"id": "b", "status": "available"}}
+	all, err := s.Sources(t.Context())
+	if err != nil || len(all) != 2 || !all[0].Failed || all[1].Failed {
+		t.Errorf("got %+v, %v", all, err)
+	}
+}
+
+// TestCellIsDown has the partial record with which nova then responds. It would be a stopped VM without a host.
+func TestCellIsDown(t *testing.T) {
+	const id = "00000000-0000-0000-0000-000000000001"
+	s := newSite(t, true)
+	s.resources["servers"] = []object{{"id": id, "status": "UNKNOWN", "tenant_id": "p", "image": ""}}
+	if _, err := s.Describe(t.Context(), &Source{Kind: KindVM, ID: id}); !errors.As(err, &outage{}) {
+		t.Errorf("a backup: %v", err)
+	}
+	if _, err := s.Show(t.Context(), id); !api.Busy.In(err) {
+		t.Errorf("roost vm show: %v", err)
 	}
 }
