@@ -11,8 +11,8 @@ import (
 // probably meant as a verb, as in "roost site backup list".
 func OutputArg(check cobra.PositionalArgs) cobra.PositionalArgs {
 	verbs := []string{
-		"add", "cancel", "check", "create", "delete", "download", "get", "help", "list", "ls", "now", "remove", "restore",
-		"rm", "run", "save", "show", "start", "status", "stop", "verify",
+		"add", "cancel", "check", "create", "delete", "download", "get", "help", "list", "ls", "now", "remove",
+		"restore", "rm", "run", "save", "show", "start", "status", "stop", "verify",
 	}
 	return func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && slices.Contains(verbs, args[0]) {

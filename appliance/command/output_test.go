@@ -23,7 +23,8 @@ func TestOutputsKeepForeignFiles(t *testing.T) {
 			Authorities:  map[string]string{"site": "root", access.KubernetesCA: "ca"},
 			Certificates: map[string]string{access.KubernetesOperator: secret},
 			Secrets: map[string][]byte{
-				access.CephFSID: []byte(secret), "client.ann": []byte(secret), access.KeystoneUser + "ann": []byte(secret),
+				access.CephFSID: []byte(secret), "client.ann": []byte(secret),
+				access.KeystoneUser + "ann": []byte(secret),
 			},
 		}
 	}

@@ -51,7 +51,8 @@ func TestOutputFiles(t *testing.T) {
 	if names, err := filepath.Glob("*"); err != nil || len(names) != 2 {
 		t.Errorf("the directory has %v: %v", names, err)
 	}
-	if out, err := l.run(command.Site(), "status"); err != nil || !strings.Contains(out, "none; run roost site backup") {
+	out, err := l.run(command.Site(), "status")
+	if err != nil || !strings.Contains(out, "none; run roost site backup") {
 		t.Errorf("a refused backup counts as one: %v\n%s", err, out)
 	}
 
