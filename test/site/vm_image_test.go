@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
+
 	"roost/appliance/api"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/openstack/vmimage/vmimagetest"
@@ -58,4 +60,14 @@ func TestVMImages(t *testing.T) {
 	m.run("! vm image remove till --site $/rita.json", "needs the role operator")
 	m.run("vm image remove till --site hub:lab", "Removed")
 	m.run("audit", "add vm image", "import vm image", "remove vm image", "vm-images/till")
+
+	_, err = images.Create(m.ctx, glance.Client, images.CreateOpts{
+		Name: "web@keepme", Properties: map[string]string{"roost_snapshot": "keepme", "roost_snapshot_of": "web"},
+	}).Extract()
+	m.check(err)
+	m.run("vm image list", "snapshot")
+	m.run("! vm image remove web@keepme --yes", "cannot show VM") // the site has no nova, so the VM may exist
+	if err := m.admin.RemoveVMImage(m.ctx, "web@keepme"); err == nil || len(glance.Images()) != 1 {
+		t.Errorf("the removal of a snapshot returns %v, and leaves %v", err, glance.Images())
+	}
 }
