@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,7 +70,7 @@ func siteStatusCommand() *cobra.Command {
 func statusTable(sites []*api.SiteStatus) cli.Table {
 	t := cli.Table{Head: []string{"NAME", "BACKUPS", "NEWEST", "NEWEST OFF-SITE", "RESTORED TO"}, Value: sites}
 	for _, s := range sites {
-		offSite, restored := "none; run roost site backup", "-"
+		offSite, restored := "none; run roost backup setup", "-"
 		if s.Backup.Offsite != nil {
 			offSite = ago(s.Backup.Offsite.Time)
 		}
@@ -96,9 +97,12 @@ func dataBackupAge(b *api.DataBackupSummary) string {
 	return ago(b.Complete)
 }
 
+// printDataBackup prints the age of the backups of data, or warns if a site with components has none.
 func printDataBackup(w io.Writer, status *api.SiteStatus) {
 	if b := status.Backup.Data; b != nil {
 		fmt.Fprintf(w, "\nLast complete backup of data: %s; roost backup list has the details.\n", dataBackupAge(b))
+	} else if slices.ContainsFunc(status.Services, func(s api.Service) bool { return s.Component != "" }) {
+		fmt.Fprintln(w, "\nThe data of the site's workloads has no backups: add a target with roost backup setup.")
 	}
 }
 

@@ -9,6 +9,25 @@ import (
 	"roost/appliance/api"
 )
 
+func TestStatusAsksForBackupsOfData(t *testing.T) {
+	bare := api.SiteServices{Services: []api.Service{{Name: "site"}}}
+	ceph := api.SiteServices{Services: []api.Service{{Name: "ceph-data", Component: "ceph"}}}
+	saved := api.BackupStatus{Data: &api.DataBackupSummary{}}
+	for name, c := range map[string]struct {
+		status api.SiteStatus
+		asks   bool
+	}{
+		"no component": {api.SiteStatus{SiteServices: bare}, false},
+		"no target":    {api.SiteStatus{SiteServices: ceph}, true},
+		"a target":     {api.SiteStatus{SiteServices: ceph, Backup: saved}, false},
+	} {
+		var out strings.Builder
+		if printDataBackup(&out, &c.status); strings.Contains(out.String(), "roost backup setup") != c.asks {
+			t.Errorf("%s: got %q", name, &out)
+		}
+	}
+}
+
 func TestStatusShowsUnreachableControllers(t *testing.T) {
 	var out strings.Builder
 	err := printControllers(&out, &api.SiteStatus{Store: &api.StoreStatus{Active: "a", Members: []api.Member{

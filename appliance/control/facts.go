@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/software"
+	"roost/appliance/store"
 	"roost/pxe"
 )
 
@@ -39,6 +40,7 @@ func (l *factCollector) collect(ctx context.Context, f *fault.Facts) {
 	if authorities, err := c.trust.Authorities(ctx); err == nil {
 		f.Authorities = authorities.Items
 	}
+	f.HubBackups = c.uploadsToHub(ctx)
 	if c.provisioner != nil {
 		f.Boots = c.provisioner.state(c.config.hostID())
 	}
@@ -46,6 +48,16 @@ func (l *factCollector) collect(ctx context.Context, f *fault.Facts) {
 		f.Depot, err = c.releases.state(ctx, c.config.full)
 		return err
 	})
+}
+
+// uploadsToHub reports whether the site has a hub that takes its backups.
+func (c *Control) uploadsToHub(ctx context.Context) (uploads bool) {
+	err := c.store.View(ctx, func(tx *store.Tx) error {
+		r := memberships().Peek(tx, membershipKind)
+		uploads = r != nil && !r.Offline && r.Allows(api.AllowBackup)
+		return nil
+	})
+	return uploads && err == nil
 }
 
 // throttle runs check unless it already ran within the interval.

@@ -394,7 +394,7 @@ func TestBackupVerbs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	roost("none; run roost site backup", "status")
+	roost("none; run roost backup setup", "status")
 	roost("Saved site lab as of", "backup", file)
 	roost(" kB).\nThe existing file was replaced.", "backup", file)
 	roost(`"where": "operator/ann"`, "status", "-o", "json")

@@ -55,8 +55,8 @@ var holdGroups = map[string]string{"": "host", "ceph": "host with Ceph", Control
 // placeholders is the set of upper-case words that commands may contain.
 var placeholders = map[string]bool{
 	"CERTIFICATE": true, "CLAIM": true, "DEPOT": true, "DISK": true, "FILE": true, "GROUP": true, "HOST": true,
-	"KEY": true, "NAME": true, "NAMESPACE": true, "OPERATOR": true, "OSD": true, "POD": true, "RELEASE": true,
-	"SERVER": true, "SERVICE": true, "UPDATE": true, "VOLUME": true,
+	"KEY": true, "LOCATION": true, "NAME": true, "NAMESPACE": true, "OPERATOR": true, "OSD": true, "POD": true,
+	"RELEASE": true, "SERVER": true, "SERVICE": true, "UPDATE": true, "VOLUME": true,
 }
 
 var (

@@ -116,3 +116,36 @@ func TestUnusableBackupTarget(t *testing.T) {
 		}
 	}
 }
+
+// TestPlanAsksForBackups checks that a plan asks for a target once, when data is first left without backups.
+func TestPlanAsksForBackups(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{"c": {}})
+	next, err := o.change(func(*spec.SiteConfig) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	next.Kubernetes = &spec.Kubernetes{}
+	plan, err := o.PlanSite(t.Context(), next)
+	if err != nil || !strings.Contains(strings.Join(plan.Warnings, "\n"), "Kubernetes will have no backups") {
+		t.Fatalf("got %+v, %v", plan, err)
+	}
+	saved, declined, more := *next, *next, *next
+	saved.Backup = &spec.BackupTarget{Data: &spec.DataBackup{}}
+	declined.Alarms = spec.Alarms{"data-backup-missing": {Off: "unneeded"}}
+	more.Ceph = &spec.Ceph{}
+	for name, c := range map[string]struct {
+		have, next *spec.SiteConfig
+		want       string
+	}{
+		"another change":      {next, next, ""},
+		"with a target":       {&spec.SiteConfig{}, &saved, ""},
+		"declined":            {&spec.SiteConfig{}, &declined, ""},
+		"a further component": {next, &more, "The data of Ceph will"},
+		"the target removed":  {&saved, next, "The data of Kubernetes will"},
+	} {
+		got := strings.Join(backupWarnings(c.have, c.next), "")
+		if (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -297,7 +297,7 @@ func (m *Manager) propose(
 	plan.Warnings = slices.Concat(addressWarnings(tx, hosts, have.Config, &next),
 		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems(),
 		serviceWarnings(have.Config, &next), placementWarnings(tx, hosts, have.Config, &next),
-		loadBalancerWarnings(have.Config, &next),
+		loadBalancerWarnings(have.Config, &next), backupWarnings(have.Config, &next),
 		windowWarnings(have.Config, &next), m.config.Trial(tx, have.Config, &next))
 	if m.config.Released != nil {
 		plan.Releases = m.config.Released(tx, &next)

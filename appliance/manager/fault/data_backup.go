@@ -1,36 +1,21 @@
 package fault
 
-import (
-	"maps"
-	"slices"
-	"strings"
+import "strings"
 
-	"roost/appliance/spec"
-)
-
-// dataWithoutBackups reports a site that can have users' data and has no target for it. The manager of those backups
+// dataWithoutBackups reports a site that can have users' data and makes no backups of it. The manager of those backups
 // does not, because release 0.3 would never clear an alarm of that source after a rollback.
 func (f *collector) dataWithoutBackups() {
+	const kind = "data-backup-missing"
 	site := f.facts.config
-	if site == nil || site.DataBackup() != nil {
+	if site == nil || site.SavesData() || len(site.DataOwners()) == 0 {
 		return
 	}
-	var owners []string
-	if site.Kubernetes != nil {
-		owners = append(owners, "Kubernetes")
+	data := "the data of " + strings.Join(site.DataOwners(), ", ")
+	if site.DataBackup() == nil {
+		f.add(fromRecords, kind, "site", nil, "backup.data is not set, so "+data+" has no backups")
+		return
 	}
-	if site.OpenStack != nil {
-		owners = append(owners, "OpenStack")
-	}
-	if site.Ceph != nil {
-		owners = append(owners, "Ceph")
-	}
-	hasVolume := func(s spec.Service) bool { return s.Volume != "" }
-	if slices.ContainsFunc(slices.Collect(maps.Values(site.Services)), hasVolume) {
-		owners = append(owners, "service groups")
-	}
-	if len(owners) > 0 {
-		f.add(fromRecords, "data-backup-missing", "site", nil,
-			"backup.data is not set, so the data of "+strings.Join(owners, ", ")+" has no backups")
-	}
+	text := "backup.data is read-only, as in a drill, so " + data + " gets no new backups"
+	c := f.add(fromRecords, kind, "site", nil, text)
+	c.Next = "" // a drill must not write to the target of the running site
 }

@@ -46,7 +46,7 @@ func TestDataWithoutBackups(t *testing.T) {
 	}
 }
 
-// TestMissingDataBackupIsHarmless checks that the alarm spares a new site, stops no update, and can be disabled.
+// TestMissingDataBackupIsHarmless checks that the alarm comes on the first day, stops no update, and can be disabled.
 func TestMissingDataBackupIsHarmless(t *testing.T) {
 	const day = 24 * time.Hour
 	pending := &api.Alarm{Condition: NewCondition(missingDataBackup, "site", nil, "text"), State: api.Pending}
@@ -55,11 +55,11 @@ func TestMissingDataBackupIsHarmless(t *testing.T) {
 		next, _ := advance(pending, kind, age, start)
 		return next
 	}
-	if a := after(day-time.Second, nil); a.State != api.Pending {
-		t.Errorf("on the first day it is %s", a.State)
+	if a := after(10*time.Minute, nil); a.State != api.Pending {
+		t.Errorf("while the site is being set up, it is %s", a.State)
 	}
-	if a := after(day, nil); a.State != api.Active || a.Holds != "" || a.Severity.Rank() >= api.Major.Rank() {
-		t.Errorf("after a day it is %+v; a major alarm fails a campaign", a)
+	if a := after(time.Hour, nil); a.State != api.Active || a.Holds != "" || a.Severity.Rank() >= api.Major.Rank() {
+		t.Errorf("after an hour it is %+v; a major alarm fails a campaign", a)
 	}
 	if a := after(1000*day, spec.Alarms{missingDataBackup: {Off: "unneeded"}}); a.State != api.Pending {
 		t.Errorf("although disabled, it is %s", a.State)

@@ -29,6 +29,8 @@ type Facts struct {
 	Backup    *api.BackupStatus // nil if currently unknown
 	Configs   map[string]int64  // desired configuration revision, by host ID
 
+	HubBackups bool // the site uploads a backup to its hub each day
+
 	BMC func(host string) *api.BMC // returns the record of a host's BMC, or nil; may be nil
 
 	// In-memory state of the controller. Each field is nil if it is unknown or was not requested.
@@ -123,7 +125,10 @@ func (f *Facts) Conditions() map[Scope][]api.Condition {
 	}
 	if f.Backup != nil {
 		found.conditions[Scope{fromBackups, "site"}] = nil
-		found.backups()
+		found.offsiteBackup()
+		found.localBackup()
+		found.uploads()
+		found.dumps()
 	}
 	found.controllerState()
 	found.finish()
@@ -309,46 +314,5 @@ func (f *collector) controllers() {
 	if status.Fragile && len(unreachable) > 0 {
 		f.add(fromStore, "quorum-at-risk", "site", nil,
 			"cannot reach "+strings.Join(unreachable, ", ")+": "+status.Reason)
-	}
-}
-
-// backups reports a missing or old backup. If an off-site target is configured, only backups that reached it count,
-// because the others would be lost with the controllers.
-func (f *collector) backups() {
-	b := f.facts.Backup
-	newest, where, failure := b.Newest, "", b.LastError
-	if b.Target != "" || b.TargetError != "" {
-		newest, where, failure = time.Time{}, " off-site", cmp.Or(b.TargetError, b.LastError)
-		if b.Offsite != nil {
-			newest = b.Offsite.Time
-		}
-	}
-	text := "the last" + where + " backup is from " + newest.UTC().Format(time.DateOnly)
-	if failure != "" {
-		text += ": " + failure
-	}
-	switch {
-	case !newest.IsZero():
-		f.measure(fromBackups, "backup-old", "site", nil, -f.daysUntil(newest), text)
-	case failure != "": // otherwise the first backup follows within an hour
-		f.add(fromBackups, "backup-old", "site", nil, "there is no"+where+" backup yet: "+failure)
-	}
-	f.dumps()
-}
-
-// dumps reports backups without recent databases of OpenStack.
-func (f *collector) dumps() {
-	const kind = "backup-incomplete"
-	dump, failure := f.facts.Backup.OpenStack, ""
-	if reason := f.facts.Backup.OpenStackError; reason != "" {
-		failure = ": " + reason
-	}
-	switch {
-	case dump == nil:
-	case dump.Time.IsZero():
-		f.add(fromBackups, kind, "site", nil, "backups do not contain OpenStack's databases"+failure)
-	default:
-		f.measure(fromBackups, kind, "site", nil, -f.daysUntil(dump.Time),
-			"backups contain OpenStack's databases as of "+dump.Time.UTC().Format(time.DateOnly)+failure)
 	}
 }

@@ -108,37 +108,6 @@ func TestConditions(t *testing.T) {
 			"there never were votes to spare",
 			func(f *Facts, _ *api.Host) { f.Store = &api.StoreStatus{Fragile: true} }, nil,
 		},
-		{"the last backup is old", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{Newest: start.Add(-31 * 24 * time.Hour)}
-		},
-			[]string{"major backup-old site: roost site backup FILE"}},
-		{"no backup can be made", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{LastError: "the disk is full"}
-		},
-			[]string{"minor backup-old site: roost site backup FILE"}},
-		{"the first backup is not made yet", func(f *Facts, _ *api.Host) { f.Backup = &api.BackupStatus{} }, nil},
-		{"no backup leaves the site any more", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{
-				Newest: start, TargetError: "it refuses",
-				Offsite: &api.OffsiteBackup{Time: start.Add(-8 * 24 * time.Hour)},
-			}
-		}, []string{"minor backup-old site: roost site backup FILE"}},
-		{"the target neither fails nor receives backups", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{
-				Newest: start, Target: "smb://nas/backups",
-				Offsite: &api.OffsiteBackup{Time: start.Add(-8 * 24 * time.Hour)},
-			}
-		}, []string{"minor backup-old site: roost site backup FILE"}},
-		{"the first backup is on its way to the target", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{Newest: start, Target: "smb://nas/backups"}
-		}, nil},
-		{"no backup ever left the site", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{Newest: start, TargetError: "it refuses"}
-		}, []string{"minor backup-old site: roost site backup FILE"}},
-		{"one backup did not leave the site", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{Newest: start, TargetError: "it refuses",
-				Offsite: &api.OffsiteBackup{Time: start.Add(-time.Hour)}}
-		}, nil},
 	})
 }
 

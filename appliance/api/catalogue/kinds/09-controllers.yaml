@@ -110,16 +110,38 @@
       title: Site has no recent backup
       entity: site
       severity: minor
-      limit: {value: 7, unit: days since the last good backup}
+      limit: {value: 7, unit: days since the last off-site backup}
       worse: {severity: major, limit: 30}
       after: 30m
-      means: No backup of the site has succeeded for days, or none has reached its target.
-      effect: If the controllers are lost now, all changes since the last backup are lost.
+      means: >-
+        No backup has reached a target, the hub or an operator for days. A site with workloads reports the lack of a
+        first one at once. Without a target or hub, the severity does not rise.
+      effect: If the site is lost now, all changes since that backup are lost. Without one, it cannot be restored.
       remedy:
-        - do: Back up the site now.
-          run: roost site backup FILE
-        - do: Check why the automatic backups fail.
+        - do: Set up a target for the backups, if the site has none.
+          run: roost backup setup LOCATION
+        - do: Otherwise check why the uploads fail.
           run: roost site status
+        - do: Until then, download a backup.
+          run: roost site backup FILE
+      causes: [backup-upload-failed]
+
+    - id: backup-upload-failed
+      title: Backups do not leave the site
+      entity: site
+      severity: minor
+      limit: {value: 3, unit: missed uploads}
+      after: 30m
+      means: >-
+        The hourly backups do not reach the target, or it has refused the first one. On a site without a target, the
+        daily backups do not reach the hub.
+      effect: If the site is lost now, all changes since the last upload are lost.
+      remedy:
+        - do: Show why the uploads fail, and fix that; the site retries by itself.
+          run: roost site status
+        - do: If the target or its password has changed, set it up again.
+          run: roost backup setup LOCATION
+      causes: [data-restore-needed, site-replaced]
 
     - id: backup-incomplete
       title: Backups miss OpenStack's databases
@@ -139,12 +161,12 @@
       title: Data has no backups
       entity: site
       severity: minor
-      after: 24h
-      means: The site can have VMs, volumes, files or buckets, but its configuration has no backup.data.
+      after: 30m
+      means: The site can have VMs, volumes, files or buckets, but backup.data is not set, or is read-only.
       effect: If this data is deleted or the site is destroyed, Roost cannot restore it.
       remedy:
-        - do: Add a target for the backups as backup.data.
-          run: roost site config --edit
+        - do: Unless this site is a drill, set up a target for the backups.
+          run: roost backup setup LOCATION
         - do: If the data needs no backups, or has others, disable this alarm.
           run: roost alarm disable data-backup-missing --reason unneeded
 
