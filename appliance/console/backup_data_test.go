@@ -103,7 +103,7 @@ func TestDataBackupPages(t *testing.T) {
 		t.Error("a name is not escaped")
 	}
 	h.answers["GET /v1/backups/status"] = api.Conflict.Errorf("cannot use backups of data")
-	contains(t, ask(h, dataBackupsPage).Body.String(), "Add <code>backup.data</code>", "restoring vm/web")
+	contains(t, ask(h, dataBackupsPage).Body.String(), `href="/backups/setup"`, "restoring vm/web")
 	contains(t, ask(h, vmsPage+"/web").Body.String(), "It has no backups, because")
 }
 

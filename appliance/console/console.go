@@ -109,7 +109,7 @@ func New(config Config) *Console {
 	c.mux.HandleFunc("GET /hosts/{host}/logs/stream", c.followLogs)
 	c.mux.HandleFunc("GET "+vmScreenRoute().path+"/socket", c.relayScreen)
 	c.mux.HandleFunc("GET /novnc/{file...}", c.serveNoVNC)
-	c.mux.HandleFunc("POST /backups/download", c.downloadBackup)
+	c.handleBackups()
 	c.mux.HandleFunc("GET /enter/{ticket}", c.confirmSignIn)
 	c.mux.HandleFunc("POST /enter/{ticket}", c.signIn)
 	c.mux.HandleFunc("POST /leave", c.signOut)

@@ -17,9 +17,9 @@ type Equivalent struct {
 func Equivalents() []Equivalent {
 	all := []Equivalent{
 		{"/configuration/edit", configureRoute().verb, "PUT " + configureRoute().call},
-		{"/backups/download", "roost site backup FILE", "GET " + backupCall},
 		{"/sessions/{session}/end", "roost session end ID", "POST /v1/sessions/{session}/end"},
 	}
+	all = append(all, backupEquivalents()...)
 	for _, r := range routes() {
 		all = append(all, Equivalent{r.path, r.verb, cmp.Or(r.method, http.MethodGet) + " " + r.call})
 	}

@@ -55,15 +55,12 @@ func settingForms() map[string][]formField {
 			{"fencing.partial", "After partial failures", ""}, {"fencing.silence", "Tolerated silence", ""},
 			{"fencing.bootTime", "Time to boot", ""},
 		},
-		"backup": {
-			{"backup.s3.endpoint", "S3 endpoint", "Fill in one destination: S3, SMB or a directory."},
-			{"backup.s3.bucket", "S3 bucket", ""}, {"backup.s3.prefix", "S3 prefix", ""},
-			{"backup.s3.region", "S3 region", ""}, {"backup.s3.accessKey", "S3 access key", ""},
-			{"backup.s3.password", "S3 secret key", keeps}, {"backup.s3.authority", "S3 certificate authority", ""},
-			{"backup.smb.server", "SMB server", ""}, {"backup.smb.share", "SMB share", ""},
-			{"backup.smb.path", "SMB directory", ""}, {"backup.smb.username", "SMB user name", ""},
-			{"backup.smb.domain", "SMB domain", ""}, {"backup.smb.password", "SMB password", keeps},
-			{"backup.directory", "Directory on the controllers", ""},
+		"backup": { // the targets have the form of [Console.setUpBackups], which tests them
+			{"backup.data.at", "Back up data at", "As HH:MM, in the site's time zone. The default is 02:00."},
+			{"backup.data.keep.daily", "Daily backups to keep", "If all three are empty, the site keeps 7, 4 and 6."},
+			{"backup.data.keep.weekly", "Weekly backups to keep", ""},
+			{"backup.data.keep.monthly", "Monthly backups to keep", ""}, {"backup.data.limit", "Bandwidth limit", ""},
+			{"backup.data.exclude", "Exclusions, one on each line", ""},
 		},
 		"processors": { // frozen: JSON name
 			{"processors.platform", "CPUs of the platform", ""}, // frozen: JSON name

@@ -96,10 +96,9 @@ func TestFormsChangeSettings(t *testing.T) {
 			`{"rate":"2Mbit","window":{"from":"","to":""}}`},
 		{"fencing", "fencing: {lease: false}", url.Values{"fencing.lease": {""}}, `{}`},
 		{"fencing", "{}", url.Values{"fencing.power": {"false"}}, `{"power":false}`},
-		{"backup", "backup: {smb: {server: a, share: b, username: c}}", url.Values{
-			"backup.smb.server": {""}, "backup.smb.share": {""}, "backup.smb.username": {""},
-			"backup.directory": {"/d"},
-		}, `{"directory":"/d"}`},
+		{"backup", "backup: {directory: /s, data: {directory: /d, keep: {daily: 3}}}", url.Values{
+			"backup.data.at": {"23:30"}, "backup.data.keep.daily": {""}, "backup.data.exclude": {"vm/test-*\r\nbucket"},
+		}, `{"data":{"at":"23:30","directory":"/d","exclude":["vm/test-*","bucket"]},"directory":"/s"}`},
 		{"kubernetes", "{}", url.Values{"value": {"{}"}}, `{}`},
 		{"sysctl", "sysctl: {a.b: c}", url.Values{"value": {"vm.swappiness: '1'\r\n"}}, `{"vm.swappiness":"1"}`},
 	} {

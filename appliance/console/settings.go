@@ -114,7 +114,7 @@ func summaries(c *spec.SiteConfig) map[string][]string {
 		"processors":     summarizeCPUs(&c.Resources), // frozen: JSON name
 		"hugePages":      hugePages,
 		"memory":         orElse(memory, "Split evenly between VMs and pods"),
-		"backup":         summarizeBackup(c.Backup),
+		"backup":         summarizeBackupTargets(c.Backup),
 		"fencing":        summarizeFencing(c.Fencing),
 		"updates":        summarizeUpdates(c),
 		"timeZone":       {cmp.Or(c.TimeZone, "That of the release, normally UTC")},
@@ -238,13 +238,6 @@ func summarizeSyslog(s *spec.Syslog) []string {
 		return nil
 	}
 	return []string{s.Address()}
-}
-
-func summarizeBackup(b *spec.BackupTarget) []string {
-	if b == nil {
-		return []string{"Stored only on the controllers, and lost with them"}
-	}
-	return []string{"Sent to " + b.String()}
 }
 
 func summarizeFencing(f *spec.Fencing) []string {

@@ -186,7 +186,7 @@ func firstSteps() []instruction {
 			Text: "Add an alarm receiver, so that you are notified of faults.",
 			Run:  "roost receiver add on-call webhook https://alarms.example.org/roost --secret-file key",
 		},
-		{Text: "Store a backup off site.", Run: "roost site backup {site}.backup"},
+		{Text: "Set up backups outside the site.", Run: "roost backup setup smb://nas/backups/{site} --username roost"},
 	}
 }
 

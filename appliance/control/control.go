@@ -366,6 +366,7 @@ func (c *Control) listManagers() {
 		c.RunWhileActive(c.logFailover)
 		c.addReroute()
 		c.watchBMCs()
+		c.watchKit()
 		c.local = append(c.local, c.watchStore(),
 			manager{name: "backups", reconcile: c.backups.Ensure, every: time.Minute})
 	}

@@ -82,11 +82,16 @@ func (s *refusing) useForms(browser *http.Client, site string) {
 	const password = "Winter-4411"
 	s3 := httptest.NewTLSServer(http.NotFoundHandler())
 	defer s3.Close()
-	f.save("backup", url.Values{
-		"backup.s3.endpoint": {s3.URL}, "backup.s3.bucket": {"backups"}, "backup.s3.accessKey": {"roost"},
-		"backup.s3.password": {password},
-	})
-	f.save("backup", url.Values{"backup.s3.bucket": {"copies"}}) // refused unless the password is kept
+	bucket := func(prefix, password string) *spec.S3Bucket {
+		return &spec.S3Bucket{Endpoint: s3.URL, Bucket: "backups", Prefix: prefix, AccessKey: "roost", Password: password}
+	}
+	targets := f.stored()
+	targets.Backup = &spec.BackupTarget{S3: bucket("site/", password)}
+	targets.Backup.Data = &spec.DataBackup{S3: bucket("data/", password)}
+	if _, err := s.admin.ConfigureSite(s.ctx, targets); err != nil {
+		s.t.Fatal(err)
+	}
+	f.save("backup", url.Values{"backup.data.at": {"23:30"}}) // refused unless the passwords are kept
 	f.save("fencing", url.Values{"fencing.power": {"false"}})
 	f.save("updates", url.Values{
 		"updates.window.days": {"sat", "sun"}, "updates.window.from": {"22:00"}, "updates.window.to": {"04:00"},
@@ -97,7 +102,7 @@ func (s *refusing) useForms(browser *http.Client, site string) {
 	s.succeeds("site config set updates.rate=2Mbit searchDomains=b.example")
 	f.submit(f.submit(f.submit(plan, nil, http.StatusConflict), nil, http.StatusOK), nil, http.StatusOK)
 
-	want.Backup = &spec.BackupTarget{S3: &spec.S3Bucket{Endpoint: s3.URL, Bucket: "copies", AccessKey: "roost"}}
+	want.Backup = &spec.BackupTarget{S3: bucket("site/", ""), Data: &spec.DataBackup{S3: bucket("data/", ""), At: "23:30"}}
 	want.Fencing, want.SearchDomains = &spec.Fencing{Power: new(false)}, []string{"b.example"}
 	want.Updates = &spec.Updates{
 		Rate: "2Mbit", Window: &spec.Window{Days: []string{"sat", "sun"}, From: "22:00", To: "05:00"},
@@ -118,10 +123,10 @@ func (s *refusing) useForms(browser *http.Client, site string) {
 	}
 
 	f.save("updates", url.Values{"updates.window.days": nil, "updates.window.from": {""}, "updates.window.to": {""}})
-	f.save("backup", url.Values{"backup.s3.endpoint": {""}, "backup.s3.bucket": {""}, "backup.s3.accessKey": {""}})
+	f.save("backup", url.Values{"backup.data.at": {""}})
 	f.save("fencing", url.Values{"fencing.power": {""}})
 	got := f.stored()
-	if *got.Updates != (spec.Updates{Rate: "2Mbit"}) || got.Backup != nil || !got.Fencing.ByPower() {
+	if *got.Updates != (spec.Updates{Rate: "2Mbit"}) || got.Backup.Data.At != "" || !got.Fencing.ByPower() {
 		s.t.Errorf("emptied fields remain: %+v, %+v, %+v", got.Updates, got.Backup, got.Fencing)
 	}
 }

@@ -170,6 +170,17 @@
         - do: If the data needs no backups, or has others, disable this alarm.
           run: roost alarm disable data-backup-missing --reason unneeded
 
+    - id: recovery-kit-outdated
+      title: Recovery kit is outdated
+      entity: site
+      severity: warning
+      after: 10m
+      means: A target of the backups or its credentials have changed since the last recovery kit was written.
+      effect: If the site is destroyed, that kit leads to older backups, or to none.
+      remedy:
+        - do: Write a new kit, and keep it outside the site.
+          run: roost backup kit
+
     - id: data-backup-failed
       title: Backup of data failed
       entity: site
