@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	backupPackages = "ceph-mon,ceph-osd,ceph-common,python3-rbd,restic,iproute2"
+	backupPackages = "ceph-mon,ceph-osd,ceph-common,python3-rbd,radosgw,restic,iproute2"
 	backupPeer     = "rbd export | restic"
 )
 

@@ -4,6 +4,7 @@
 //	go run ./test/bench                          # everything, about 45 minutes on two cores, and an hour for steady
 //	go run ./test/bench -only tftp,http,dhcp     # some parts
 //	go run ./test/bench -only backup             # needs 15 GB of disk space
+//	go run ./test/bench -only repository         # needs 4 GB of memory
 //	go run ./test/bench -o json
 //
 // It exists because a promise of speed holds only beside a peer that did the same work at the same hour: every part

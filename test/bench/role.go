@@ -33,6 +33,9 @@ type role struct {
 	Host    *hosting     `json:"host,omitempty"`
 	Guard   *guarding    `json:"guard,omitempty"`
 	Backup  *backingUp   `json:"backup,omitempty"`
+
+	Repository *scaling `json:"repository,omitempty"`
+	Use        *using   `json:"use,omitempty"`
 }
 
 // serving is our boot server with one file as UKI and root image.
@@ -69,6 +72,10 @@ func runRole(ctx context.Context, text string, stdin io.Reader, stdout, stderr i
 		return r.Guard.run(ctx, stdout, stderr)
 	case r.Backup != nil:
 		return r.Backup.run(ctx, stdout)
+	case r.Repository != nil:
+		return r.Repository.run(ctx, stdout)
+	case r.Use != nil:
+		return r.Use.run(ctx, stdout)
 	case r.Echo != nil:
 		return r.Echo.run(ctx, stdout)
 	case r.Fetch != nil:

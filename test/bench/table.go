@@ -27,6 +27,7 @@ const (
 	Exchanges    Unit = "/s"
 	Percent      Unit = "%"
 	Count        Unit = "times"
+	Factor       Unit = "×"
 )
 
 // rises reports whether more is better.
