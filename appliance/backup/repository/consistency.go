@@ -24,9 +24,10 @@ var ErrIncomplete = errors.New("some backups cannot be listed")
 
 // inspection is the result of a comparison of the index with the target.
 type inspection struct {
+	*inventory
 	lost       map[content.ID]bool // contents that cannot be read
-	discovered int                 // the number of those that were not recorded before
-	unreadable []blob.ID           // see [inventory]
+	recorded   map[content.ID]bool // those that were recorded before
+	discovered int                 // the number of those that are new, and not deleted
 }
 
 // inspect repairs the index, and brings the record of damaged contents up to date. Backups consult only the index and
@@ -44,14 +45,14 @@ func (r *Repository) inspect(ctx context.Context) (*inspection, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := &inspection{lost: map[content.ID]bool{}, unreadable: packs.unreadable}
+	found := &inspection{inventory: packs, lost: map[content.ID]bool{}}
 	var discovered, present []content.ID
 	err = r.kopia.ContentReader().IterateContents(ctx, content.IterateOptions{IncludeDeleted: true},
 		func(c content.Info) error {
 			switch id := c.ContentID; {
 			case packs.sizes[c.PackBlobID] < placeOf(c).end():
 				found.lost[id] = true
-				if !recorded.contents[id] && len(discovered) < maxMissing {
+				if !c.Deleted && !recorded.contents[id] && len(discovered) < maxMissing {
 					discovered = append(discovered, id)
 				}
 			case recorded.contents[id]:
@@ -72,6 +73,7 @@ func (r *Repository) inspect(ctx context.Context) (*inspection, error) {
 	}
 	found.discovered = len(discovered)
 	recorded.keepOnly(found.lost)
+	found.recorded = recorded.contents
 	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
 		return r.dropRepaired(ctx, w, recorded)
 	})

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -48,6 +49,8 @@ func (s *site) find(patterns ...string) (paths []string) {
 }
 
 const indexFiles, markerFiles, packFiles = "x/*/*.f", "xe*.f", "[pq]/*/*.f"
+
+func isData(path string) bool { return strings.Contains(path, "/p/") }
 
 // remove deletes files, and returns a function that puts them back.
 func (s *site) remove(paths ...string) (putBack func()) {
@@ -159,7 +162,6 @@ func TestReadRepairsIndex(t *testing.T) {
 // TestHalfCopiedTarget runs for several nights without some files, which then arrive.
 func TestHalfCopiedTarget(t *testing.T) {
 	t.Parallel()
-	isData := func(path string) bool { return strings.Contains(path, "/p/") }
 	for name, absent := range map[string]func(index, packs []string) []string{
 		"data":      func(_, packs []string) []string { return packs[:slices.IndexFunc(packs, isData)+1] },
 		"manifests": func(_, packs []string) []string { return slices.DeleteFunc(packs, isData) },
@@ -183,11 +185,33 @@ func TestHalfCopiedTarget(t *testing.T) {
 	}
 }
 
+// TestCopyContinuesDuringPrune adds the packs of a backup, but not its index, after the inspection.
+func TestCopyContinuesDuringPrune(t *testing.T) {
+	t.Parallel()
+	s := inDirectory(t)
+	s.fill(testChunk)
+	s.save(s.item(day))
+	arrive := sync.OnceFunc(s.remove(s.find(packFiles)...))
+	s.remove(s.find(indexFiles)...)
+	s.night(2)
+	s.intercept(func(verb string, id blob.ID) error {
+		if verb == "put" && id == "kopia.maintenance" {
+			arrive()
+		}
+		return nil
+	})
+	check(t, s.Prune(t.Context(), Retention{}))
+	s.refusePrune(Retention{}, "rebuilt from the packs")
+	if s.compareAll() != 1 {
+		t.Error("the backup is lost")
+	}
+}
+
 // TestLateBackupIsRevived lacks every trace of a backup but its data, which therefore looks unused.
 func TestLateBackupIsRevived(t *testing.T) {
 	t.Parallel()
 	s, index, packs := twoBackups(t)
-	putBack := s.remove(append(index, slices.DeleteFunc(packs, func(p string) bool { return strings.Contains(p, "/p/") })...)...)
+	putBack := s.remove(append(index, slices.DeleteFunc(packs, isData)...)...)
 	s.night(2)
 	s.refusePrune(Retention{Daily: 9}, "finish its copy")
 	for night := 3; night < 6; night++ {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kopia/kopia/repo"
+	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/content"
 	"github.com/kopia/kopia/repo/maintenance"
 	"github.com/kopia/kopia/repo/maintenancestats"
@@ -46,7 +47,7 @@ func (r *Repository) Prune(ctx context.Context, keep Retention) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := r.freeSpace(ctx); err != nil {
+	if err := r.freeSpace(ctx, found.garbage); err != nil {
 		return err
 	}
 	return r.mergeIndex(ctx, 1)
@@ -97,7 +98,8 @@ func (r *Repository) collect(
 		if b := s.victim.backup; b != nil {
 			name = fmt.Sprintf("backup %s of %s", b.ID, b.Item)
 		}
-		unrecorded := slices.DeleteFunc(s.suspect, func(id content.ID) bool { return found.lost[id] })
+		unrecorded := slices.DeleteFunc(s.suspect, func(id content.ID) bool { return found.recorded[id] })
+		unrecorded = unrecorded[:min(len(unrecorded), maxMissing)]
 		return errors.Join(fmt.Errorf("nothing was deleted: %s is incomplete; %s; the cause is: %v",
 			name, repairAdvice, s.cause), r.recordDamage(ctx, unrecorded))
 	}
@@ -141,8 +143,9 @@ func sweep(ctx context.Context, w repo.DirectRepositoryWriter, used map[content.
 
 // freeSpace runs kopia's full maintenance. That stops at its first error, so damage to an unused content, or a target
 // without room to rewrite packs, would keep it from ever freeing space again.
-func (r *Repository) freeSpace(ctx context.Context) error {
+func (r *Repository) freeSpace(ctx context.Context, garbage map[blob.ID]bool) error {
 	run := func(safety maintenance.SafetyParameters) error {
+		ctx := context.WithValue(ctx, cleanupKey{}, &cleanup{garbage: garbage, packs: wholePacks{target: r.target}})
 		return r.exclusively(ctx,
 			func(ctx context.Context, _ repo.DirectRepositoryWriter, p maintenance.RunParameters) error {
 				if err := maintenance.Run(ctx, p, safety); err != nil {

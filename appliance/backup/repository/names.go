@@ -9,6 +9,7 @@ import (
 
 	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/blob/sharded"
+	"github.com/kopia/kopia/repo/content"
 )
 
 // ownName matches the names of a repository's blobs. Kopia itself takes every name that begins with p, q, s or an
@@ -19,6 +20,8 @@ var ownName = regexp.MustCompile(`^(` +
 	`xe\d{1,9}|xw\d{1,18}|` + // markers of epochs, and watermarks
 	`_log_\d{14}_[0-9a-f_]+|` + // of the program kopia
 	`kopia\.(repository|blobcfg|maintenance)|roost\.owner)$`)
+
+func isPack(id blob.ID) bool { return slices.Contains(content.PackBlobIDPrefixes, id[:1]) }
 
 // withoutForeignDirectories removes the entries that cannot be shards, such as lost+found. They may be unreadable.
 func withoutForeignDirectories(entries []os.FileInfo) []os.FileInfo {

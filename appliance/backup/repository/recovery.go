@@ -75,7 +75,8 @@ func (r *Repository) replaceIndex(ctx context.Context, password string, found la
 // inventory is the packs of a target.
 type inventory struct {
 	sizes      map[blob.ID]int64
-	unreadable []blob.ID // packs that may have backups, of which the index has no trace
+	garbage    map[blob.ID]bool // packs whose contents are all deleted or superseded, or were never indexed
+	unreadable []blob.ID        // packs that may have backups, of which the index has no trace
 }
 
 // reindex adds the entries that the index has lost, from the copy that each pack has of its own.
@@ -103,12 +104,15 @@ func (r *Repository) reindex(ctx context.Context, revive bool) (_ *inventory, er
 	if err != nil {
 		return nil, err
 	}
+	for id := range packs.sizes {
+		packs.garbage[id] = !x.live[id]
+	}
 	return packs, x.run(ctx, finished)
 }
 
 // listPacks returns all packs, and those whose sessions have ended. The others are not in the index yet.
 func (r *Repository) listPacks(ctx context.Context) (all *inventory, finished []blob.ID, _ error) {
-	all = &inventory{sizes: map[blob.ID]int64{}}
+	all = &inventory{sizes: map[blob.ID]int64{}, garbage: map[blob.ID]bool{}}
 	for _, prefix := range content.PackBlobIDPrefixes {
 		packs, err := r.target.list(ctx, prefix)
 		if err != nil {
@@ -212,6 +216,7 @@ func (x *reindexing) add(ctx context.Context, pack blob.ID, entries []content.In
 		}
 		return nil
 	}
+	before := len(x.added)
 	for _, entry := range entries {
 		var known content.Info
 		found, err := x.entries.GetInfo(entry.ContentID, &known)
@@ -226,6 +231,9 @@ func (x *reindexing) add(ctx context.Context, pack blob.ID, entries []content.In
 			entry.TimestampSeconds = x.clock.now().Unix()
 			x.added.Add(entry)
 		}
+	}
+	if len(x.added) > before {
+		delete(x.garbage, pack)
 	}
 	if len(x.added) < shardEntries {
 		return nil

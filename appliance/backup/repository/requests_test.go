@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/content"
@@ -52,6 +53,20 @@ func TestEachPackIsReadOnce(t *testing.T) {
 	}
 	if reads := s.count(func() { check(t, s.Prune(t.Context(), Retention{})) }); reads['p'] > 0 || reads['q'] > 15 {
 		t.Errorf("prune: %v", reads)
+	}
+}
+
+func TestShortPacksAreRewrittenWhole(t *testing.T) {
+	t.Parallel()
+	s := inDirectory(t)
+	for range 2 {
+		s.fill(200 * testChunk)
+		s.save(s.item(s.night(0)))
+	}
+	s.night(1)
+	reads := s.count(func() { check(t, s.Prune(t.Context(), Retention{Recent: time.Hour})) })
+	if reads['p'] == 0 || reads['p'] > 2*(singleReads+1) || s.compareAll() != 2 {
+		t.Errorf("%d reads of two packs", reads['p'])
 	}
 }
 

@@ -19,7 +19,7 @@ type survey struct {
 
 	visited map[object.ID]bool  // directories, and files with several contents
 	used    map[content.ID]bool // true: it has been read, too
-	suspect []content.ID        // of the directories and the lists of contents that cannot be read
+	suspect []content.ID        // are lost, or belong to a directory or a list of contents that cannot be read
 	cause   error               // of the first damage
 	victim  *record             // a snapshot that has it
 }
@@ -105,6 +105,7 @@ func (s *survey) use(ctx context.Context, n node, id content.ID) error {
 	_, failure := s.contents.ContentInfo(ctx, id)
 	if failure == nil && s.lost[id] {
 		failure = errors.New("a pack is missing, truncated or overwritten")
+		s.suspect = append(s.suspect, id)
 	}
 	if failure != nil {
 		return s.fail(ctx, n, fmt.Errorf("chunk %v: %w", id, failure))

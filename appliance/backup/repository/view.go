@@ -68,21 +68,32 @@ func (v *view) addToIndex(ctx context.Context, id blob.ID, data []byte) (err err
 }
 
 func (v *view) GetBlob(ctx context.Context, id blob.ID, offset, length int64, out blob.OutputBuffer) error {
-	v.mu.Lock()
-	data, ok := v.overlay[id]
-	v.mu.Unlock()
-	if fetched, found := prefetchedIn(ctx)[place{id, offset, length}]; found {
-		if fetched == nil {
-			return blob.ErrBlobNotFound
-		}
-		data, ok = fetched, true
+	data, err := v.fromMemory(ctx, place{id, offset, length})
+	if err != nil {
+		return err
 	}
-	if !ok {
+	if data == nil {
 		return v.target.GetBlob(ctx, id, offset, length, out)
 	}
 	out.Reset()
-	_, err := out.Write(data)
+	_, err = out.Write(data)
 	return err
+}
+
+// fromMemory returns nil for bytes that need a request of their own.
+func (v *view) fromMemory(ctx context.Context, at place) ([]byte, error) {
+	data, fetched := prefetchedIn(ctx)[at]
+	switch c := cleanupIn(ctx); {
+	case fetched && data == nil:
+		return nil, blob.ErrBlobNotFound
+	case fetched:
+		return data, nil
+	case c != nil && isPack(at.pack) && at.length > 0:
+		return c.packs.get(ctx, at)
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.overlay[at.pack], nil
 }
 
 func (v *view) ListBlobs(ctx context.Context, prefix blob.ID, visit func(blob.Metadata) error) error {
@@ -111,8 +122,26 @@ func (v *view) PutBlob(ctx context.Context, id blob.ID, data blob.Bytes, options
 
 // DeleteBlob reports a failure only by the abort. Kopia's workers exit at an error, and it waits for them for ever.
 func (v *view) DeleteBlob(ctx context.Context, id blob.ID) error {
+	if c := cleanupIn(ctx); isPack(id) && (c == nil || !c.garbage[id]) {
+		return nil
+	}
 	if err := v.target.DeleteBlob(ctx, id); err != nil {
 		abort(ctx, fmt.Errorf("cannot delete %s: %w", id, err))
 	}
 	return nil
+}
+
+// cleanup is in the context of kopia's maintenance.
+type cleanup struct {
+	// garbage is the only packs that it may delete. Another one looks unused if it has arrived since the inspection, as
+	// in a copy that is in progress, or if a blob of the index has vanished since then.
+	garbage map[blob.ID]bool
+	packs   wholePacks
+}
+
+type cleanupKey struct{}
+
+func cleanupIn(ctx context.Context) *cleanup {
+	c, _ := ctx.Value(cleanupKey{}).(*cleanup)
+	return c
 }
