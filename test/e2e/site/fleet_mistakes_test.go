@@ -124,7 +124,8 @@ func (f *fleet) restoreDrill(ctx context.Context) error {
 		"pxe", "serve", "--depot", f.Depot("1"), "--release", f.Digest("1"), "--seed", office.Path("site.yaml"),
 		"--root-key", home.Path("site", "root.key"), "--restore", backup,
 	}
-	if err := f.Refusal(f.roostIn(ctx, office, restore...), "connected to the hub as direct"); err != nil {
+	takeOver := f.roostIn(ctx, office, append(restore, "--old-host-is-off")...)
+	if err := f.Refusal(takeOver, "connected to the hub as direct"); err != nil {
 		return err
 	}
 	if err := f.roostIn(ctx, office, append(restore, "--drill")...); err != nil { // it ends when the copy runs

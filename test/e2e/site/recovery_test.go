@@ -80,7 +80,7 @@ func (s *site) restoreToBlanks(ctx context.Context) error {
 		return err
 	}
 	start := time.Now()
-	if err := s.SeedController(ctx, "--restore", s.Path("site.backup")); err != nil {
+	if err := s.SeedController(ctx, "--restore", s.Path("site.backup"), "--old-host-is-off"); err != nil {
 		return err
 	}
 	if err := s.GrowToThree(ctx); err != nil {
