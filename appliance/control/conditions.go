@@ -2,10 +2,12 @@ package control
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/registry"
 	"roost/appliance/manager/fault"
 )
 
@@ -28,12 +30,21 @@ func (u *Unit) conditions(control *Control, f *services, now time.Time) (all []a
 	all = append(all, conditionOf(self, "site-port-unavailable", f.proxy.Err())...)
 	all = append(all, conditionOf(self, "depot-incomplete", control.mirror.Err())...)
 	all = append(all, conditionOf(self, "registry-full", control.images.Full())...)
-	all = append(all, conditionOf(self, "registry-incomplete", control.images.Incomplete())...)
+	all = append(all, missingImages(self, control.images.Incomplete())...)
 	all = append(all, control.bmcs.StandbyConditions(self.Host, self.Name)...)
 	if f.repaired != nil && !f.repaired.Time.After(now) { // if the clock was set back, the alarm would last for years
 		all = append(all, conditionOf(self, "store-rolled-back", dataLoss(f.repaired, now))...)
 	}
 	return all
+}
+
+// missingImages returns the condition for an incomplete registry. It is major if an image is lost.
+func missingImages(self *api.Assignment, err error) []api.Condition {
+	conditions := conditionOf(self, "registry-incomplete", err)
+	if errors.Is(err, registry.ErrLost) {
+		conditions[0].Severity = api.Major
+	}
+	return conditions
 }
 
 // diskConditions maintains the store's disk reserve, and returns a condition if space is low.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/api/catalogue"
 	"roost/appliance/linux/proxy"
 	"roost/appliance/linux/vip"
 	"roost/appliance/spec"
@@ -62,11 +63,14 @@ func TestRegistryAlarms(t *testing.T) {
 	u.Identity = &trust.Identity{Assignment: &api.Assignment{Host: "a", Name: "controller-0"}}
 	f := &services{addresses: &siteAddresses{Holder: vip.New(log), pool: vip.NewPool(log)},
 		proxy: &componentProxy{Forwarder: proxy.New(log)}}
-	for _, kind := range []string{"registry-incomplete", "registry-full"} {
+	for kind, affectsUsers := range map[string]bool{"registry-incomplete": true, "registry-full": false} {
 		until(t, func() error {
 			for _, condition := range u.conditions(c, f, time.Now()) {
 				if condition.Kind == kind {
 					scenario.SawAlarm(t, condition.Kind)
+					if k, _ := catalogue.Get(kind); k.AffectsService(catalogue.Severity(condition.Severity)) != affectsUsers {
+						t.Errorf("%s is %s; whether it affects users should be %t", kind, condition.Severity, affectsUsers)
+					}
 					return nil
 				}
 			}

@@ -92,6 +92,9 @@ func (r *Registry) inventories(ctx context.Context, peers []string) []map[string
 	return found
 }
 
+// ErrLost is the cause of [Registry.Incomplete] if a pushed image has no copy, so that pods cannot pull it.
+var ErrLost = errors.New("no reachable controller has it")
+
 // replicate fetches the blobs that this controller is missing from its peers. A cached image that no controller has
 // is no fault, because the next pull downloads it again.
 func (r *Registry) replicate(ctx context.Context, s *state) error {
@@ -115,7 +118,7 @@ func (r *Registry) replicate(ctx context.Context, s *state) error {
 				}
 			}
 			if len(holders) == 0 && i.Source == api.ImagePushed {
-				failure = errors.New("no reachable controller has it")
+				failure = ErrLost
 			} else if len(holders) > 0 && failure == nil {
 				failure = r.files.fetch(ctx, key, b.Size, r.peerSources(holders, key))
 			}
@@ -125,7 +128,8 @@ func (r *Registry) replicate(ctx context.Context, s *state) error {
 		}
 	}
 	if len(failures) > 1 {
-		return fmt.Errorf("%d images are missing; %w", len(failures), failures[0])
+		lost := slices.IndexFunc(failures, func(err error) bool { return errors.Is(err, ErrLost) })
+		return fmt.Errorf("%d images are missing; %w", len(failures), failures[max(lost, 0)])
 	}
 	return errors.Join(failures...)
 }
