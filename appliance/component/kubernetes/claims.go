@@ -83,12 +83,17 @@ func ParseClaim(definition []byte) (*Claim, error) {
 		var v localVolume
 		_ = json.Unmarshal(c.objects.Volume, &v) // without a host, it counts as lost
 		c.Storage, c.Pinned = OnHost, v.host()
-	case driver == driverName && strings.HasPrefix(c.Handle, "cephfs.data/"):
-		c.Storage = InCephFS
 	case driver == driverName:
-		c.Storage = InRBD
+		c.Storage = storageInCeph(c.Handle)
 	}
 	return c, nil
+}
+
+func storageInCeph(handle string) Storage {
+	if strings.HasPrefix(handle, "cephfs.data/") {
+		return InCephFS
+	}
+	return InRBD
 }
 
 // Rename makes a claim describe a new one, with a new volume in the same pool.
@@ -242,29 +247,48 @@ func (r *apiClient) createClaim(ctx context.Context, c *Claim, query string) err
 	}
 }
 
+// savedObject is the part of a persistent volume or a claim that a new one takes.
+type savedObject struct {
+	Metadata struct{ Labels, Annotations map[string]string }
+	Spec     object
+}
+
+// annotations omits those with which Kubernetes has recorded how it provisioned and bound the original.
+func (o savedObject) annotations() object {
+	kept := object{}
+	for key, value := range o.Metadata.Annotations {
+		domain, _, _ := strings.Cut(key, "/")
+		if !slices.Contains([]string{"pv.kubernetes.io", "volume.kubernetes.io", "volume.beta.kubernetes.io"}, domain) {
+			kept[key] = value
+		}
+	}
+	return kept
+}
+
 // newObjects returns a persistent volume and a claim that are bound to each other, with the saved settings.
 func (c *Claim) newObjects() (volume, claim object) {
-	var saved struct {
-		Metadata meta
-		Spec     object
-	}
-	_ = json.Unmarshal(c.objects.Volume, &saved) // ParseClaim has read it
+	var savedVolume, savedClaim savedObject
+	_ = json.Unmarshal(c.objects.Volume, &savedVolume) // ParseClaim has read it
+	_ = json.Unmarshal(c.objects.Claim, &savedClaim)   // the volume may have had none
 	size, pv := object{"storage": formatSize(c.Size)}, object{}
-	maps.Copy(pv, saved.Spec)
+	maps.Copy(pv, savedVolume.Spec)
 	csi, _ := pv["csi"].(object)
 	pv["csi"] = object{"driver": csi["driver"], "fsType": csi["fsType"], "volumeHandle": c.Handle}
 	pv["capacity"], pv["claimRef"] = size, object{"namespace": c.Namespace, "name": c.Name}
+	annotations := savedVolume.annotations()
+	annotations["pv.kubernetes.io/provisioned-by"] = csi["driver"]
 	volume = object{"apiVersion": "v1", "kind": "PersistentVolume", "spec": pv, "metadata": object{
-		"name": c.Volume, "annotations": object{"pv.kubernetes.io/provisioned-by": csi["driver"]},
+		"name": c.Volume, "labels": savedVolume.Metadata.Labels, "annotations": annotations,
 	}}
 	if c.Storage == OnHost {
 		pv["nodeAffinity"], volume["metadata"].(object)["finalizers"] = affinityTo(c.Pinned), []string{reclaimFinalizer}
 	}
-	saved.Metadata, saved.Spec = meta{}, nil
-	_ = json.Unmarshal(c.objects.Claim, &saved) // the volume may have had none
 	claim = object{
 		"apiVersion": "v1", "kind": "PersistentVolumeClaim",
-		"metadata": object{"namespace": c.Namespace, "name": c.Name, "labels": saved.Metadata.Labels},
+		"metadata": object{
+			"namespace": c.Namespace, "name": c.Name, "labels": savedClaim.Metadata.Labels,
+			"annotations": savedClaim.annotations(),
+		},
 		"spec": object{
 			"accessModes": pv["accessModes"], "volumeMode": pv["volumeMode"], "volumeName": c.Volume,
 			"storageClassName": cmp.Or(pv["storageClassName"], any("")), "resources": object{"requests": size},
