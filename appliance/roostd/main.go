@@ -43,7 +43,8 @@ import (
 )
 
 const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | " +
-	"encrypt | latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms"
+	"encrypt | latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms | directory | " +
+	"release-services"
 
 func main() {
 	runtime.MemProfileRate = 0 // etcd links the profiler, whose samples would take megabytes
@@ -123,6 +124,15 @@ func run(args []string, stdout, stderr io.Writer) int {
 			fmt.Fprintln(stderr, err)
 			return 1
 		}
+	case "directory":
+		signal.Ignore(syscall.SIGPIPE) // a lost connection must not leave incomplete files
+
+		if err := daemon.ServeDirectory(ctx, os.Stdin, stdout); err != nil { // the daemon reports it
+			fmt.Fprintln(stderr, err)
+			return 1
+		}
+	case "release-services":
+		err = daemon.ReleaseServices()
 	case "stop-vms":
 		err = daemon.StopVMs(ctx)
 	case "front":

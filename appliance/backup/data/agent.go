@@ -9,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
 	"roost/appliance/component/openstack"
+	"roost/appliance/spec"
 )
 
 // Agent executes the orders of the active controller on a host. A function is nil if the release does not need it.
@@ -18,8 +19,9 @@ type Agent struct {
 	// Freeze freezes the file system of a volume for at most 10 seconds. thaw fails if that time has passed.
 	Freeze func(ctx context.Context, volume string) (thaw func() error, err error)
 	// Stores has the data on the host's own disk, by the kind of its items. Connect opens a connection for a transfer.
-	Stores  map[string]Store
-	Connect func() (Transfers, error)
+	Stores      map[string]Store
+	Directories Directories
+	Connect     func() (Transfers, error)
 
 	turn   sync.Mutex // the release of one order must not end the freeze of the next
 	thawed string     // ID of the last order to freeze that has lasted until the next one
@@ -69,6 +71,9 @@ func (a *Agent) execute(ctx context.Context, o order, report func(*result, error
 		}
 	case o.Store != nil && a.Stores[o.Store.Kind] != nil:
 		found, err := a.useStore(ctx, o.Store)
+		report(&result{Store: found}, err)
+	case o.Store != nil && o.Store.Kind == spec.DataState && a.Directories != nil:
+		found, err := a.useDirectories(ctx, o.Store)
 		report(&result{Store: found}, err)
 	case o.Thaw != "" && o.Thaw == a.thawed:
 		report(&result{}, nil)

@@ -35,21 +35,27 @@ type Transfers interface {
 }
 
 // frozen: hosts and controllers may have different releases
-const actionSize, actionRead, actionWrite, actionDiscard = "size", "read", "write", "discard"
+const (
+	actionSize, actionRead, actionWrite, actionDiscard = "size", "read", "write", "discard"
+	actionIdentify                                     = "identify"
+)
 
-// storeOrder is an order to call a method of a [Store].
+// storeOrder is an order to call a method of a [Store], or of [Directories].
 type storeOrder struct {
 	Kind     string `json:"kind"` // of the item
 	ID       string `json:"id"`
 	Action   string `json:"action"`
 	Size     int64  `json:"size,omitempty"`
 	Transfer string `json:"transfer,omitempty"` // ID
+	Item     string `json:"item,omitempty"`     // ID that a written directory gets
+	Replace  bool   `json:"replace,omitempty"`  // that directory need not be empty
 }
 
-// storeResult is the result of [Store.Size].
+// storeResult is the result of [Store.Size] or [Directories.Identify].
 type storeResult struct {
-	Missing bool  `json:"missing,omitempty"`
-	Size    int64 `json:"size,omitempty"`
+	Missing bool   `json:"missing,omitempty"`
+	Size    int64  `json:"size,omitempty"`
+	Item    string `json:"item,omitempty"`
 }
 
 // timeout returns the time limit of an order. A transfer has none, as long as it makes progress.
@@ -114,26 +120,35 @@ func (a *Agent) useStore(ctx context.Context, o *storeOrder) (out storeResult, e
 	case actionDiscard:
 		return out, s.Discard(ctx, o.ID)
 	}
+	return out, a.transfer(ctx, o,
+		func(to io.Writer) error { return s.Read(ctx, o.ID, &sparse.Writer{To: to}) },
+		func(from io.Reader) error { return s.Write(ctx, o.ID, o.Size, from) })
+}
+
+// transfer connects to the site, and calls the function for the direction of an order.
+func (a *Agent) transfer(
+	ctx context.Context, o *storeOrder, read func(io.Writer) error, write func(io.Reader) error,
+) error {
 	site, err := a.Connect()
 	if err != nil {
-		return out, err
+		return err
 	}
 	defer site.Close()
 	switch o.Action {
 	case actionRead:
-		return out, upload(ctx, site, s, o)
+		return upload(ctx, site, o, read)
 	case actionWrite:
 		stream, err := site.DownloadDisks(ctx, o.Transfer)
 		if err != nil {
-			return out, fmt.Errorf("%w: %v", sparse.ErrInterrupted, err)
+			return fmt.Errorf("%w: %v", sparse.ErrInterrupted, err)
 		}
 		defer stream.Close()
-		return out, s.Write(ctx, o.ID, o.Size, stream)
+		return write(stream)
 	}
-	return out, errors.New("its release does not support this order")
+	return errors.New("its release does not support this order")
 }
 
-func upload(ctx context.Context, site Transfers, s Store, o *storeOrder) error {
+func upload(ctx context.Context, site Transfers, o *storeOrder, read func(io.Writer) error) error {
 	from, to := io.Pipe()
 	var sending sync.WaitGroup
 	var failure error
@@ -141,7 +156,7 @@ func upload(ctx context.Context, site Transfers, s Store, o *storeOrder) error {
 		failure = site.UploadDisks(ctx, o.Transfer, from)
 		from.CloseWithError(failure)
 	})
-	err := s.Read(ctx, o.ID, &sparse.Writer{To: to})
+	err := read(to)
 	to.Close() // without a trailer, the stream is invalid
 	if sending.Wait(); failure != nil {
 		failure = fmt.Errorf("%w: %v", sparse.ErrInterrupted, failure)

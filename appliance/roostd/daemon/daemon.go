@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
+	"roost/appliance/backup/statedir"
 	"roost/appliance/client"
 	"roost/appliance/component"
 	"roost/appliance/control"
@@ -62,6 +63,7 @@ type daemon struct {
 	faults       *fault.Agent
 	services     *service.Agent
 	groups       *group.Agent
+	directories  statedir.Host
 	isController bool        // the control plane runs on this host, in its own unit
 	isWitness    atomic.Bool // that unit runs only the store
 	replaced     atomic.Bool // another machine has replaced this controller; set until the next boot
@@ -324,6 +326,9 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		d.log.Error("components wait for the site to send the placement again", "error", unplaced)
 		components.AwaitPlacement(unplaced)
 	}
+	if d.directories, err = stateDirectories(d.root); err != nil {
+		return err
+	}
 	if d.groups, err = d.serviceGroups(id, p.site, components); err != nil {
 		return err
 	}
@@ -395,6 +400,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			host.Facts(firewall.Report),
 			host.Facts(devices.Report),
 			host.Facts(d.groups.Report),
+			host.Facts(d.directories.Report),
 			host.Facts(gauges.Report),
 			host.Facts(verify.Report),
 			restarts,

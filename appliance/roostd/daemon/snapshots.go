@@ -16,7 +16,7 @@ import (
 	"roost/appliance/trust"
 )
 
-// takeSnapshots executes the orders for backups of data, if the release can run VMs or has volumes.
+// takeSnapshots executes the orders for backups of data, if the release can run VMs, or has volumes or state.
 func (d *daemon) takeSnapshots(
 	ctx context.Context, id *trust.Identity, sibling *client.Client, components *component.Agent,
 ) error {
@@ -42,7 +42,9 @@ func (d *daemon) takeSnapshots(
 		pool := local.Pool{Dir: filepath.Join("/", d.root, local.Dir)}
 		agent.Stores[spec.DataClaim] = local.Backups{Pool: pool, Freeze: agent.Freeze}
 	}
-	if len(agent.Stores) == 0 {
+	if len(d.directories.Paths) > 0 {
+		agent.Directories = d.directories
+	} else if len(agent.Stores) == 0 {
 		return nil
 	}
 	site, err := d.poller(id, sibling)

@@ -16,6 +16,12 @@ import (
 )
 
 func (s *server) serveDirectory(ctx context.Context, r *worker.Directory) error {
+	switch {
+	case r.Archive && r.Item != nil:
+		return s.saveArchive(ctx, r)
+	case r.Archive:
+		return s.sendArchive(ctx, r)
+	}
 	files := &servedFiles{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", r.Socket)

@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -173,6 +174,15 @@ func (p *placer) awaitsRestore() bool {
 	return p.awaitsData && p.spec.Volume != "" && p.Name != spec.CloudGroup
 }
 
+// awaitsDirectories reports whether an instance could start with the empty directories of a new host. A running one has
+// its own, because only Ceph has lost data then.
+func (p *placer) awaitsDirectories() bool {
+	isDirectory := func(feature string) bool { return strings.HasPrefix(feature, api.DirectoryFeature) }
+	return p.awaitsData && p.Name != spec.CloudGroup && slices.ContainsFunc(p.nodes, func(n *node) bool {
+		return n.offers(p.Name) && slices.ContainsFunc(n.Supports, isDirectory)
+	})
+}
+
 // evict orders the stop of an instance that has to leave its host.
 func (p *placer) evict(in *api.ServiceInstance) {
 	switch n := p.node(in.Host); {
@@ -232,6 +242,8 @@ func (p *placer) assign(in *api.ServiceInstance) {
 		in.State, in.Reason = api.InstanceStopped, "the site is shutting down"
 	case p.awaitsRestore():
 		in.State, in.Reason = api.InstanceWaiting, "Ceph has lost its volume; run roost backup restore --all"
+	case p.awaitsDirectories():
+		in.State, in.Reason = api.InstanceWaiting, "its host may have lost its data; run roost backup restore --all"
 	case p.Paused:
 		in.State, in.Reason = api.InstanceUnplaced, "the group is paused"
 	case p.spec.IsExclusive() && len(p.Unconfirmed) > 0:
