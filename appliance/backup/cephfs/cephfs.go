@@ -56,8 +56,9 @@ func (f *FileSystem) call(method string, args arguments, result any) error {
 
 // IsLost reports whether a subvolume is missing, or whether the other files have been neither saved nor restored since
 // the file system was created.
-func (f *FileSystem) IsLost(volume string) (lost bool, err error) {
-	err = f.call("is_lost", arguments{"volume": volume}, &lost)
+// With the name of a snapshot, it reports whether the subvolume is missing that.
+func (f *FileSystem) IsLost(volume, snapshot string) (lost bool, err error) {
+	err = f.call("is_lost", arguments{"volume": volume, "snapshot": snapshot}, &lost)
 	return lost, err
 }
 

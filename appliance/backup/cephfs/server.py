@@ -76,7 +76,9 @@ class Server:
             self.file = path, self.fs.at("open", path, flags | os.O_NOFOLLOW, 0o600)
         return path and self.file[1]
 
-    def is_lost(self, volume):
+    def is_lost(self, volume, snapshot):
+        if snapshot:
+            return not self.fs.exists(GROUP + f"{volume}/.snap/{snapshot}".encode())
         return self.fs.attribute(b"/", MARK) != COMPLETE if not volume else self.path(volume) is None
 
     def start_backup(self, volume):

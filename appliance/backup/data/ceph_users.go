@@ -15,13 +15,15 @@ import (
 
 const cephUsersFile = "users.json" // frozen: backups contain it
 
-// CephUsers has the users that admins have created in Ceph; [ceph.Admin] implements it. backupd may not read keys.
+// CephUsers has the users and pools that admins have created in Ceph; [ceph.Admin] implements it.
+// backupd may not read keys.
 type CephUsers interface {
 	Users(context.Context) ([]ceph.User, error)
 	AddUser(context.Context, ceph.User) error
+	OtherPools(ctx context.Context, known []string) ([]string, error)
 }
 
-// listCephUsers returns the one item for the users of applications.
+// listCephUsers returns the one item for the users of applications, and the pools that have no backups.
 func (r *run) listCephUsers(ctx context.Context) ([]*item, error) {
 	if r.site.Ceph == nil || r.config.CephUsers == nil {
 		return nil, nil
@@ -52,7 +54,18 @@ func (r *run) listCephUsers(ctx context.Context) ([]*item, error) {
 		return len(missing) > 0, err
 	}
 	i.replace = func(ctx context.Context, b *api.DataBackup) error { return r.restoreCephUsers(ctx, cluster, b) }
-	return []*item{i}, nil
+	others, err := r.listOtherPools(ctx, cluster)
+	return append(others, i), err
+}
+
+// listOtherPools returns the pools that are not in ceph.pools. backupd may not read them.
+func (r *run) listOtherPools(ctx context.Context, cluster CephUsers) (all []*item, err error) {
+	known, _ := r.pools()
+	names, err := cluster.OtherPools(ctx, known)
+	for _, name := range names {
+		all = append(all, &item{kind: spec.DataCeph, id: name, unsaved: "the pool"})
+	}
+	return all, err
 }
 
 // compareCephUsers returns the users of a backup that Ceph does not have, and those that it has in another form.

@@ -21,6 +21,10 @@ func (c *cephUsers) AddUser(_ context.Context, u ceph.User) error {
 	return nil
 }
 
+func (*cephUsers) OtherPools(context.Context, []string) ([]string, error) {
+	return []string{"own"}, nil
+}
+
 func TestMissingCephUsersAreRestored(t *testing.T) {
 	till := ceph.User{Name: "client.till", Key: "first", Caps: map[string]string{"mon": "allow r"}}
 	rekeyed := ceph.User{Name: "client.camera", Key: "new"}
@@ -29,6 +33,7 @@ func TestMissingCephUsersAreRestored(t *testing.T) {
 	s.config.CephUsers = func(context.Context) (CephUsers, error) { return users, nil }
 	config.Ceph = &spec.Ceph{}
 	s.enable(config)
+	s.wantAlarms(0, "backups do not contain the pool of ceph/own")
 	for _, in := range []api.DataRestoreRequest{{All: true}, {Backup: "ceph/.users", Replace: true}} {
 		*users = cephUsers{rekeyed}
 		_, job := s.restore(in)

@@ -48,7 +48,8 @@ func newShop(t *testing.T) *shop {
 	s, dir := &shop{target: newRealTarget(t), v1: must(random.Image(layerSize, 2))}, t.TempDir()
 	s.site, s.blobs = newRealSite(t, s.target), filepath.Join(dir, "blobs/sha256")
 	images := registry.New(registry.Config{
-		Store: s.config.Store, Dir: dir, Host: "a", Space: func() (int64, int64, error) { return 1 << 40, 1 << 39, nil },
+		Store: s.config.Store, Dir: dir, Host: "a",
+		Space: func() (int64, int64, error) { return 1 << 40, 1 << 39, nil },
 	})
 	s.config.Registry = images
 	var running sync.WaitGroup
@@ -195,7 +196,8 @@ func TestRestoreOneRepository(t *testing.T) {
 	for name, want := range map[string]string{
 		webRepository: "add --replace", "web": "want a repository", "registry.example/web:1": "want a repository",
 	} {
-		if _, job := s.restore(api.DataRestoreRequest{Backup: webRepository, Name: name}); !strings.Contains(reason(&job), want) {
+		_, job := s.restore(api.DataRestoreRequest{Backup: webRepository, Name: name})
+		if !strings.Contains(reason(&job), want) {
 			t.Errorf("%s: %+v", name, job)
 		}
 	}
@@ -213,7 +215,8 @@ func TestExportedImagesCanBeImported(t *testing.T) {
 	var got, want []string
 	for _, repository := range []string{webRepository, chartRepository} {
 		dir := filepath.Join(t.TempDir(), "out")
-		if err := (export.Reader{}).Export(t.Context(), &s.target.DataRepository, repository, dir, io.Discard); err != nil {
+		err := export.Reader{}.Export(t.Context(), &s.target.DataRepository, repository, dir, io.Discard)
+		if err != nil {
 			t.Fatal(err)
 		}
 		for _, i := range must(archive.Read(filepath.Join(dir, "tree"), "")) {

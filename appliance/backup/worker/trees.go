@@ -27,6 +27,8 @@ type Tree struct {
 	Item   *Item  // to save
 	Backup string // to restore; Check needs it for the users, and with Merge
 	Quota  int64  // bytes of a restored subvolume
+	// Snapshot makes Check report whether the subvolume has lost its snapshot with this name.
+	Snapshot string
 	// Merge keeps the objects of a bucket, and adds the missing ones. Check then reports whether any is missing.
 	Merge bool
 }

@@ -26,7 +26,8 @@ func isDerived(key string) bool { return strings.HasPrefix(key, "AQAAAAAAAAAAA")
 func (u User) isApplication() bool {
 	byMonitors := []string{"mds", "mgr", "osd", "rbd", "rbd-mirror", "rgw"}
 	kind, isBootstrap := strings.CutPrefix(u.Name, "client.bootstrap-")
-	return strings.HasPrefix(u.Name, "client.") && !isDerived(u.Key) && !(isBootstrap && slices.Contains(byMonitors, kind))
+	ofMonitors := isBootstrap && slices.Contains(byMonitors, kind)
+	return strings.HasPrefix(u.Name, "client.") && !isDerived(u.Key) && !ofMonitors
 }
 
 // Users returns the users of applications.

@@ -1,8 +1,10 @@
 package ceph
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"net"
 	"os"
@@ -70,6 +72,27 @@ func (a Admin) run(ctx context.Context, input string, args ...string) ([]byte, e
 		return nil, fmt.Errorf("%w: %s", err, api.Sanitize(strings.TrimSpace(messages.String()), 200))
 	}
 	return out, nil
+}
+
+// OtherPools returns the pools with objects, except the given ones and those of the manager, CephFS and the gateway.
+func (a Admin) OtherPools(ctx context.Context, known []string) (names []string, err error) {
+	var usage struct {
+		Pools []struct {
+			Name  string
+			Stats struct{ Objects int64 }
+		}
+	}
+	out, err := a.run(ctx, "", "df", "--format=json")
+	if err = cmp.Or(err, json.Unmarshal(out, &usage)); err != nil {
+		return nil, fmt.Errorf("cannot list the pools of Ceph: %w", err)
+	}
+	known = append(slices.Clone(known), ".mgr", poolMetadata, poolFiles, poolZones)
+	for _, p := range usage.Pools {
+		if p.Stats.Objects > 0 && !slices.Contains(known, p.Name) && !strings.HasPrefix(p.Name, "default.rgw.") {
+			names = append(names, p.Name)
+		}
+	}
+	return names, nil
 }
 
 // backupCaps returns the capabilities of [userBackup].

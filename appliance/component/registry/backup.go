@@ -83,7 +83,8 @@ type Restoration struct {
 func (r *Registry) Restore(ctx context.Context, in Restoration) error {
 	name := Name{Repository: in.Repository}
 	if q, ok := parseRoute("/v2/" + name.Path() + "/tags/list"); !ok || q.Repository != in.Repository {
-		return fmt.Errorf("want a repository without a tag, such as registry.example/shop/web, not %.200q", in.Repository)
+		return fmt.Errorf("want a repository without a tag, such as registry.example/shop/web, not %.200q",
+			in.Repository)
 	}
 	missing := in.Saved.blobs()
 	for path, f := range missing {
@@ -122,7 +123,7 @@ func (r *Registry) addSaved(own repository, in Restoration, batch []*image) erro
 		})
 		for _, b := range saved.Blobs {
 			if r.files.size(b.Digest.Hex()) != b.Size {
-				return fmt.Errorf("the backup does not have the blob %s of %s; use an earlier one", b.Digest, saved.name())
+				return fmt.Errorf("the backup is missing blob %s of %s; use an earlier one", b.Digest, saved.name())
 			}
 			i.Blobs = with(i.Blobs, b)
 		}

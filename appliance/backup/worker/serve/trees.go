@@ -53,7 +53,7 @@ func (s *server) serveFiles(ctx context.Context, r *worker.Tree, out *worker.Res
 	case worker.Save:
 		return s.files.Read(r.Name, s.saver(ctx, r.Item))
 	case worker.Check:
-		out.Lost, err = s.files.IsLost(r.Name)
+		out.Lost, err = s.files.IsLost(r.Name, r.Snapshot)
 		return err
 	case worker.Remove:
 		return s.files.Remove(r.Name)

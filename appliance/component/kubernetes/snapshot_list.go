@@ -1,0 +1,49 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Snapshot is a snapshot of a volume in Ceph.
+type Snapshot struct {
+	Name     string // NAMESPACE/NAME of its VolumeSnapshot
+	Storage  Storage
+	Handle   string // of its volume, which may have been deleted
+	CephName string
+}
+
+// snapshotContent is the part of a VolumeSnapshotContent that locates its data.
+type snapshotContent struct {
+	Metadata meta
+	Spec     struct {
+		Driver            string
+		VolumeSnapshotRef struct{ Namespace, Name string }
+	}
+	Status struct{ SnapshotHandle string }
+}
+
+// Snapshots returns the complete snapshots of Roost's driver that are not about to be deleted.
+func (c Claims) Snapshots(ctx context.Context) (all []Snapshot, err error) {
+	contents := &informer[snapshotContent]{
+		path: "/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents",
+		name: func(c *snapshotContent) meta { return c.Metadata },
+	}
+	err = c.with(ctx, func(r *apiClient) error { _, err := contents.list(ctx, r); return err })
+	if errors.Is(err, errNotFound) { // the cluster has no such CRD
+		return nil, nil
+	}
+	for _, key := range slices.Sorted(maps.Keys(contents.items)) {
+		content := contents.items[key]
+		ref := content.Spec.VolumeSnapshotRef
+		volume, name, taken := strings.Cut(content.Status.SnapshotHandle, "@")
+		if taken && content.Spec.Driver == driverName && content.Metadata.Deleted.IsZero() {
+			all = append(all, Snapshot{path.Join(ref.Namespace, ref.Name), storageInCeph(volume), volume, name})
+		}
+	}
+	return all, err
+}
