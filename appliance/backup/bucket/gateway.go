@@ -89,9 +89,13 @@ func Connect(ctx context.Context, ceph rbd.Access, endpoints []string, root stri
 
 // admin runs radosgw-admin metadata, and decodes its output unless out is nil.
 func (g *Gateway) admin(ctx context.Context, input []byte, out any, args ...string) error {
+	return g.run(ctx, input, out, append([]string{"metadata"}, args...))
+}
+
+func (g *Gateway) run(ctx context.Context, input []byte, out any, args []string) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	command := exec.CommandContext(ctx, "radosgw-admin", slices.Concat([]string{"metadata"}, args, []string{
+	command := exec.CommandContext(ctx, "radosgw-admin", slices.Concat(args, []string{
 		"--conf=/dev/null", "--keyring=/dev/null", "--name=" + g.ceph.User, "--mon-host=" + g.ceph.Monitors,
 	})...)
 	var stderr strings.Builder
@@ -102,7 +106,7 @@ func (g *Gateway) admin(ctx context.Context, input []byte, out any, args ...stri
 		err = json.Unmarshal(text, out)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot run radosgw-admin metadata %s: %w: %s", strings.Join(args, " "), err,
+		return fmt.Errorf("cannot run radosgw-admin %s: %w: %s", strings.Join(args, " "), err,
 			api.Sanitize(strings.TrimSpace(stderr.String()), 200))
 	}
 	return nil

@@ -116,11 +116,16 @@ func (r *restorer) setACL(ctx context.Context, grants http.Header) error {
 func (r *restorer) writeSettings(ctx context.Context) error {
 	saved := r.Saved.Documents
 	for _, name := range subresources() {
-		if name != policy {
-			if err := r.setDocument(ctx, r.Bucket, name, saved[name]); err != nil {
-				return err
-			}
+		document, known := saved[name]
+		if name == policy || !known && slices.Contains(laterSubresources(), name) {
+			continue
 		}
+		if err := r.setDocument(ctx, r.Bucket, name, document); err != nil {
+			return err
+		}
+	}
+	if err := r.setQuota(ctx, r.Bucket, r.owner, r.Saved.Quota); err != nil {
+		return err
 	}
 	unlock := func() error {
 		if err := r.setDocument(ctx, r.Bucket, policy, r.Saved.policyFor(r.Bucket)); err != nil {

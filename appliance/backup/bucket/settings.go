@@ -89,14 +89,19 @@ type Settings struct {
 	Name      string            `json:"name"`
 	ACL       attributes        `json:"acl"`
 	Documents map[string]string `json:"documents"` // as S3 returns them, by the name of their subresource
+	Quota     *Quota            `json:"quota,omitempty"`
 }
 
 // Subresources of a bucket that a restore treats specially.
 const objectLock, versioning, accessBlock, policy = "object-lock", "versioning", "publicAccessBlock", "policy"
 
 func subresources() []string {
-	return []string{versioning, objectLock, "cors", "lifecycle", "tagging", accessBlock, policy}
+	return append(laterSubresources(), versioning, objectLock, "cors", "lifecycle", "tagging", accessBlock, policy)
 }
+
+// laterSubresources returns those that release 0.4 did not save. A bucket without one has an empty document, so that a
+// restore removes it only if the backup shows that.
+func laterSubresources() []string { return []string{"encryption", "requestPayment"} }
 
 // Settings returns the settings of a bucket, or nil if it does not exist.
 func (g *Gateway) Settings(ctx context.Context, bucket string) (*Settings, error) {
@@ -112,12 +117,17 @@ func (g *Gateway) Settings(ctx context.Context, bucket string) (*Settings, error
 	s := &Settings{Name: bucket, ACL: acl, Documents: map[string]string{}}
 	for _, name := range subresources() {
 		switch _, body, err := g.fetch(ctx, subresource(http.MethodGet, bucket, "", name)); {
+		case statusOf(err) == http.StatusNotFound && slices.Contains(laterSubresources(), name):
+			s.Documents[name] = ""
 		case statusOf(err) == http.StatusNotFound:
 		case err != nil:
 			return nil, fmt.Errorf("cannot read its %s: %w", name, err)
 		case name != versioning || strings.Contains(string(body), "<Status>"):
 			s.Documents[name] = string(body)
 		}
+	}
+	if s.Quota, err = g.quota(ctx, bucket); err != nil {
+		return nil, err
 	}
 	return s, nil
 }

@@ -14,7 +14,8 @@ import (
 // backupSteps back up the file system and the buckets, and restore them.
 func (s *site) backupSteps() {
 	s.T.Helper()
-	b := &buckets{site: s}
+	b, users := &buckets{site: s}, &cephUsers{site: s}
+	s.Step("applications get users of Ceph", users.create)
 	s.Step("write files of every kind", s.writeOddFiles)
 	s.Step("a second user of S3 fills a bucket", b.fill)
 	s.Step("back up files and buckets", func(ctx context.Context) error { return s.EnableLocalBackups(ctx, "rbd") })
@@ -23,6 +24,7 @@ func (s *site) backupSteps() {
 	s.Step("a bucket is restored under a new name and in place", b.restore)
 	s.Step("a bucket is locked until its interrupted restore has continued", b.continueRestore)
 	s.Step("one command restores lost files, buckets and users", b.restoreLost)
+	s.Step("users of Ceph return with their keys and capabilities", users.restore)
 	s.Step("turn backups off", func(ctx context.Context) error {
 		return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = nil })
 	})

@@ -22,6 +22,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"roost/appliance/lab"
+	"roost/test/definition"
 )
 
 const shop = "shop"
@@ -29,8 +30,9 @@ const shop = "shop"
 // buckets is the user alice of the gateway.
 type buckets struct {
 	*site
-	s3    *minio.Client
-	saved string // description of the bucket shop
+	s3       *minio.Client
+	saved    string            // description of the bucket shop
+	original definition.Fields // its definition
 }
 
 func (b *buckets) put(ctx context.Context, key string, content []byte, options minio.PutObjectOptions) error {
@@ -55,6 +57,7 @@ func (b *buckets) fill(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+	labels, _ := tags.NewTags(map[string]string{"team": "sales"}, false)
 	plain := minio.PutObjectOptions{}
 	err = errors.Join(b.s3.MakeBucket(ctx, shop, minio.MakeBucketOptions{}),
 		b.put(ctx, "a", nil, plain), b.put(ctx, "a/", nil, plain), b.put(ctx, "a//ü +%41?", []byte("odd"), plain),
@@ -73,7 +76,12 @@ func (b *buckets) fill(ctx context.Context) error {
 		})),
 		b.s3.SetBucketLifecycle(ctx, shop, &lifecycle.Configuration{Rules: []lifecycle.Rule{
 			{ID: "logs", Status: "Enabled", Prefix: "logs/", Expiration: lifecycle.Expiration{Days: 30}},
-		}}))
+		}}),
+		b.s3.SetBucketTagging(ctx, shop, labels),
+		b.Script(ctx, b.Controller, `radosgw-admin quota set --quota-scope bucket --bucket shop --max-size 1G --max-objects 99
+			radosgw-admin quota enable --quota-scope bucket --bucket shop
+			radosgw-admin user modify --uid alice --max-buckets 7 --email alice@shop.example
+			radosgw-admin subuser create --uid alice --subuser till --access read`))
 	return err
 }
 
@@ -104,7 +112,11 @@ func (b *buckets) describe(ctx context.Context, name string) (string, error) {
 	return out, nil
 }
 
-func (b *buckets) compare(ctx context.Context, name string) error {
+func (b *buckets) compare(ctx context.Context, name string, cases ...string) error {
+	restored, err := b.define(ctx, name)
+	if err = cmp.Or(err, compareDefinitions(b.original, restored, cases...)); err != nil {
+		return err
+	}
 	got, err := b.describe(ctx, name)
 	if err == nil && got != b.saved {
 		err = fmt.Errorf("the bucket %s has\n%s\nand not\n%s", name, got, b.saved)
@@ -124,9 +136,12 @@ func (b *buckets) restore(ctx context.Context) error {
 	if err == nil {
 		b.saved, err = b.describe(ctx, shop)
 	}
+	if err == nil {
+		b.original, err = b.define(ctx, shop)
+	}
 	if err = cmp.Or(err, b.BackUpData(ctx),
 		b.Refused(ctx, []string{"exists already"}, "backup", "restore", "bucket/"+shop, "judge"),
-		b.Roost(ctx, "backup", "restore", "bucket/"+shop, "twin"), b.compare(ctx, "twin")); err != nil {
+		b.Roost(ctx, "backup", "restore", "bucket/"+shop, "twin"), b.compare(ctx, "twin", "beside")); err != nil {
 		return err
 	}
 	return cmp.Or(b.put(ctx, "extra", nil, minio.PutObjectOptions{}), b.put(ctx, "page", nil, minio.PutObjectOptions{}),

@@ -1,0 +1,101 @@
+package ceph
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"roost/test/definition"
+)
+
+//go:embed testdata/permitted-differences.yaml
+var permittedDifferences []byte
+
+func compareDefinitions(original, restored definition.Fields, cases ...string) error {
+	permitted, err := definition.ParsePermitted(permittedDifferences)
+	if err != nil {
+		return err
+	}
+	return permitted.Compare(original, restored, cases...)
+}
+
+// addMetadata adds a record of the gateway, with its attributes by their names.
+func (s *site) addMetadata(ctx context.Context, to definition.Fields, path, key string) error {
+	text, err := s.Exec(ctx, s.Controller, "radosgw-admin metadata get "+key)
+	var record struct{ Data map[string]json.RawMessage }
+	var attributes []struct{ Key, Val string }
+	err = cmp.Or(err, json.Unmarshal([]byte(text), &record), json.Unmarshal(record.Data["attrs"], &attributes))
+	if err != nil {
+		return err
+	}
+	delete(record.Data, "attrs")
+	for _, a := range attributes {
+		err = errors.Join(err, to.Add(path+"/attrs/"+a.Key, a.Val))
+	}
+	return errors.Join(err, to.Add(path, record.Data))
+}
+
+// define returns all that the gateway stores about a bucket and its owner.
+func (b *buckets) define(ctx context.Context, name string) (definition.Fields, error) {
+	id, err := b.Exec(ctx, b.Controller,
+		"radosgw-admin metadata get bucket:"+name+` | sed -n 's/.*"bucket_id": "\(.*\)".*/\1/p'`)
+	if err != nil {
+		return nil, err
+	}
+	fields := definition.Fields{}
+	err = errors.Join(b.addMetadata(ctx, fields, "bucket", "bucket.instance:"+name+":"+id),
+		b.addMetadata(ctx, fields, "user", "user:alice"))
+	fields.Replace(id, "ID")
+	fields.Replace(`"`+name+`"`, "NAME")
+	return fields, err
+}
+
+// cephUsers are the users of applications.
+type cephUsers struct {
+	*site
+	saved definition.Fields
+}
+
+func (u *cephUsers) create(ctx context.Context) (err error) {
+	err = u.Script(ctx, u.Controller, `
+		ceph auth add client.till mon 'profile rbd' osd 'profile rbd pool=volumes' mgr 'allow r; allow command "osd df"'
+		ceph fs authorize cephfs client.camera / rw root_squash >/dev/null
+		ceph auth add 'client.odd ]#;name'`)
+	if err == nil {
+		u.saved, err = u.define(ctx)
+	}
+	return err
+}
+
+// define returns all users of Ceph, also Roost's own.
+func (u *cephUsers) define(ctx context.Context) (definition.Fields, error) {
+	text, err := u.Exec(ctx, u.Controller, "ceph auth ls --format json")
+	var list struct {
+		Users []map[string]any `json:"auth_dump"`
+	}
+	err = cmp.Or(err, json.Unmarshal([]byte(text), &list))
+	fields := definition.Fields{}
+	for _, user := range list.Users {
+		name, _ := user["entity"].(string)
+		err = errors.Join(err, fields.Add("auth/"+name, user))
+	}
+	return fields, err
+}
+
+func (u *cephUsers) restore(ctx context.Context) error {
+	const lose = `for user in client.till client.camera 'client.odd ]#;name'; do ceph auth rm "$user"; done`
+	for _, restore := range []string{"--all", "ceph/.users --replace --yes"} {
+		if err := cmp.Or(u.Script(ctx, u.Controller, lose),
+			u.Roost(ctx, strings.Fields("backup restore "+restore)...)); err != nil {
+			return err
+		}
+		restored, err := u.define(ctx)
+		if err = cmp.Or(err, compareDefinitions(u.saved, restored)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
