@@ -21,6 +21,9 @@ func (r *run) restoreAll(ctx context.Context) error {
 	if err := r.restoreLost(ctx); err != nil {
 		return err
 	}
+	if err := r.reportLostSnapshots(ctx); err != nil {
+		return err
+	}
 	var outcome api.BackupJob
 	err := r.update(ctx, func(_ *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
 		outcome = *job

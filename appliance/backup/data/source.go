@@ -49,6 +49,10 @@ func sources() []source {
 			name: "OpenStack", kinds: []string{spec.DataVM, spec.DataVolume, spec.DataImage}, listsWithoutWorker: true,
 			list: (*run).listCloud, create: (*run).createInCloud,
 		},
+		{
+			name: "the hosts' directories", kinds: []string{spec.DataState}, listsData: true,
+			list: (*run).listState, create: (*run).createState,
+		},
 		{name: "Ceph's users", kinds: []string{spec.DataCeph}, list: (*run).listCephUsers, create: (*run).createCephUsers},
 	}
 }
@@ -123,7 +127,7 @@ func (r *run) listItems(ctx context.Context) (all []*item, complete bool, err er
 
 // noteUnusedExclusions reports the entries of exclude that may have a typo, given the names of all items.
 func (r *run) noteUnusedExclusions(ctx context.Context, names []string) (err error) {
-	for _, entry := range r.site.DataBackup().Exclude {
+	for _, entry := range r.site.DataBackup().Exclusions() {
 		one := &spec.DataBackup{Exclude: []string{entry}}
 		if kind, _, _ := strings.Cut(entry, "/"); err == nil && !one.Excludes(kind+"/\x00") && !one.Excludes(names...) {
 			err = r.note(ctx, entry+" in backup.data.exclude matches no item")
