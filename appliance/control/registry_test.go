@@ -68,8 +68,10 @@ func TestRegistryAlarms(t *testing.T) {
 			for _, condition := range u.conditions(c, f, time.Now()) {
 				if condition.Kind == kind {
 					scenario.SawAlarm(t, condition.Kind)
-					if k, _ := catalogue.Get(kind); k.AffectsService(catalogue.Severity(condition.Severity)) != affectsUsers {
-						t.Errorf("%s is %s; whether it affects users should be %t", kind, condition.Severity, affectsUsers)
+					k, _ := catalogue.Get(kind)
+					if k.AffectsService(catalogue.Severity(condition.Severity)) != affectsUsers {
+						t.Errorf("%s is %s; whether it affects users should be %t",
+							kind, condition.Severity, affectsUsers)
 					}
 					return nil
 				}

@@ -22,7 +22,8 @@ import (
 func fileTypes() map[byte]uint32 {
 	return map[byte]uint32{
 		tar.TypeDir: repository.TypeDirectory, tar.TypeReg: repository.TypeFile,
-		tar.TypeSymlink: repository.TypeSymlink, tar.TypeFifo: 0o010000, tar.TypeChar: 0o020000, tar.TypeBlock: 0o060000,
+		tar.TypeSymlink: repository.TypeSymlink, tar.TypeFifo: 0o010000,
+		tar.TypeChar: 0o020000, tar.TypeBlock: 0o060000,
 	}
 }
 
