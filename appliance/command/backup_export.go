@@ -57,6 +57,9 @@ func backupExportCommand(reader BackupReader) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if all.Incomplete != "" {
+			fmt.Fprintln(c.ErrOrStderr(), "Warning:", cli.Printable(all.Incomplete))
+		}
 		return dataBackupTable(all).Print(c.OutOrStdout(), "table")
 	}
 	return c

@@ -39,7 +39,12 @@ func (Reader) List(ctx context.Context, target *spec.BackupTarget, password stri
 	}
 	defer r.Close(ctx)
 	all, err := r.List(ctx, "")
-	return serve.Describe(all), err
+	out := serve.Describe(all)
+	if errors.Is(err, repository.ErrIncomplete) {
+		out.Incomplete = err.Error()
+		return out, nil
+	}
+	return out, err
 }
 
 // Export writes the backup that ref selects to a new directory. It reports to notes what this system omits.
@@ -50,7 +55,9 @@ func (Reader) Export(ctx context.Context, from *api.DataRepository, ref, dir str
 	}
 	defer r.Close(ctx)
 	all, err := r.List(ctx, "")
-	if err != nil {
+	if errors.Is(err, repository.ErrIncomplete) {
+		fmt.Fprintln(notes, "Warning:", err)
+	} else if err != nil {
 		return err
 	}
 	found, err := serve.Describe(all).Find(ref)
