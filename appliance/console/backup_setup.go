@@ -72,7 +72,7 @@ func newBackupSetup(have *spec.BackupTarget, kind string) *backupSetup {
 		f.Kind = "smb"
 	}
 	const (
-		own    = "Give each site one of its own. The site uses site and data below it."
+		own    = "Give each site one of its own. The backups go to the folders site and data below it."
 		secret = "It is never shown. If it is empty, the site keeps the one that it has for this account."
 	)
 	share, bucket := cmp.Or(at.SMB, &spec.SMBShare{}), cmp.Or(at.S3, &spec.S3Bucket{})
