@@ -28,9 +28,9 @@ import (
 func (s *refusing) roost(args ...string) (out string, ok bool) {
 	s.t.Helper()
 	verbs := map[string]func() *cobra.Command{
-		"release": command.Release, "update": command.Update, "host": command.Host, "site": command.Site,
+		"release": command.Release, "update": command.Update, "host": command.Host,
 		"support": command.Support, "console": command.Console, "openstack": command.OpenStack, "alarm": command.Alarm,
-		"audit": command.Audit,
+		"audit": command.Audit, "site": func() *cobra.Command { return command.Site() },
 	}
 	var b bytes.Buffer
 	c := verbs[args[0]]()
