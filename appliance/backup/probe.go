@@ -87,6 +87,9 @@ func (m *Manager) probeFolder(ctx context.Context, target *spec.BackupTarget) (s
 			}
 			return try(directory(target.Directory))
 		})
+		if errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%s does not exist; the image must mount a file system there", filepath.Dir(target.Directory))
+		}
 	}
 	if err != nil {
 		return "", err

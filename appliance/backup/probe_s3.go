@@ -125,8 +125,9 @@ func (p *bucketProbe) explain(err error) error {
 }
 
 func (p *bucketProbe) refusal(missing ...string) error {
-	return fmt.Errorf("the access key %s is missing the permission %s; allow that in its policy, or in the bucket's",
-		p.AccessKey, strings.Join(missing, ", "))
+	// A service does not reveal to such a key whether the bucket exists.
+	return fmt.Errorf("the access key %s is missing the permission %s; check the bucket's name, and allow that in the "+
+		"policy of the key or the bucket", p.AccessKey, strings.Join(missing, ", "))
 }
 
 func (m *Manager) newBucketProbe(to *spec.S3Bucket) (*bucketProbe, error) {

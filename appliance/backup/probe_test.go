@@ -71,6 +71,8 @@ func TestProbeNeedsMountedDirectory(t *testing.T) {
 	dir := t.TempDir()
 	_, err := probe(t, spec.BackupTarget{Directory: dir})
 	wantRefusal(t, err, "controller's own disk")
+	_, err = probe(t, spec.BackupTarget{Directory: dir + "/missing"})
+	wantRefusal(t, err, "must mount a file system there")
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
 		t.Errorf("the probe has created %v", entries)
 	}

@@ -20,7 +20,8 @@ func backupSetupCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "setup LOCATION", Short: "Set up the backups of the site and of its data, and write the recovery kit",
 		Long: "Send the site's own backups to LOCATION/site, and those of its data to LOCATION/data. The site first " +
-			"tests its permissions there, and stores nothing if one is missing. The first backups start at once.\n\n" +
+			"tests its permissions there, and stores nothing if one is missing. The first backups start " +
+			"within a minute.\n\n" +
 			"LOCATION is s3://BUCKET/PREFIX, smb://SERVER/SHARE/PATH, or a directory that the controllers have " +
 			"mounted. Give each site a location of its own. Without --password-file, the command asks for the " +
 			"password. To change the password, repeat the command.\n\n" +
