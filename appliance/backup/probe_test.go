@@ -196,7 +196,8 @@ func rule(parts ...string) string {
 }
 
 func lifecycles() map[string]string {
-	const expires, refused, missing = "<Expiration><Days>30</Days></Expiration>", "lifecycle rule \"r\"", "Add a lifecycle"
+	const expires = "<Expiration><Days>30</Days></Expiration>"
+	const refused, missing = `lifecycle rule "r"`, "Add a lifecycle"
 	filter := func(prefix string) string { return "<Filter><Prefix>" + prefix + "</Prefix></Filter>" }
 	moves := func(class string) string {
 		return "<Transition><StorageClass>" + class + "</StorageClass></Transition>"

@@ -76,7 +76,7 @@ func readDataSource(c *cobra.Command, path string, key *ecdsa.PrivateKey) (*api.
 	return from, err
 }
 
-// checkOwnership refuses a repository with a wrong signature. It asks if there is none, or that of a retired controller.
+// checkOwnership refuses a wrong signature. It asks if there is none, or that of a retired controller.
 func checkOwnership(c *cobra.Command, reader BackupReader, from *api.DataRepository, key *ecdsa.PrivateKey) error {
 	signature, err := reader.Signature(c.Context(), &from.Target)
 	if err != nil {

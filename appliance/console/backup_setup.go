@@ -78,7 +78,7 @@ func newBackupSetup(have *spec.BackupTarget, kind string) *backupSetup {
 	share, bucket := cmp.Or(at.SMB, &spec.SMBShare{}), cmp.Or(at.S3, &spec.S3Bucket{})
 	f.Inputs = map[string][]input{
 		"smb": {
-			{Name: "server", Label: "Server", Hint: "As HOST or HOST:PORT.", Example: "nas.example", Value: share.Server},
+			{Name: "server", Label: "Server", Hint: "As HOST[:PORT].", Example: "nas.example", Value: share.Server},
 			{Name: "share", Label: "Share", Example: "backups", Value: share.Share},
 			{Name: "path", Label: "Directory", Hint: own, Example: "sites/harbour", Value: share.Path},
 			{
@@ -197,7 +197,7 @@ func summarizeBackupTargets(b *spec.BackupTarget) []string {
 	if b != nil && b.Data != nil && b.Data.ReadOnly {
 		data = "VMs, volumes, files and buckets: only restored, from " + b.Data.Target().String()
 	} else if b != nil && b.Data != nil {
-		data = "VMs, volumes, files and buckets: sent to " + b.Data.Target().String() + " at " + cmp.Or(b.Data.At, "02:00")
+		data = "VMs, volumes, files and buckets: sent to " + b.Data.Target().String()
 	}
 	return []string{own, data}
 }

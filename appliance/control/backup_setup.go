@@ -77,8 +77,9 @@ func (c backupSetup) propose(tx *store.Tx, in *api.BackupSetup) (have, want *spe
 	}
 	if places := have.Backup.Abandoned(want.Backup); len(places) > 0 && !in.Replace {
 		return nil, nil, &api.Problem{
-			Kind: api.Conflict, Detail: "cannot set backups up: the site sends them to " + strings.Join(places, " and "),
-			Hint: "confirm that the new location replaces that",
+			Kind:   api.Conflict,
+			Detail: "cannot set backups up: the site sends them to " + strings.Join(places, " and "),
+			Hint:   "confirm that the new location replaces that",
 		}
 	}
 	if err := data.CheckOutside(tx, want); err != nil {

@@ -83,7 +83,9 @@ func (s *refusing) useForms(browser *http.Client, site string) {
 	s3 := httptest.NewTLSServer(http.NotFoundHandler())
 	defer s3.Close()
 	bucket := func(prefix, password string) *spec.S3Bucket {
-		return &spec.S3Bucket{Endpoint: s3.URL, Bucket: "backups", Prefix: prefix, AccessKey: "roost", Password: password}
+		return &spec.S3Bucket{
+			Endpoint: s3.URL, Bucket: "backups", Prefix: prefix, AccessKey: "roost", Password: password,
+		}
 	}
 	targets := f.stored()
 	targets.Backup = &spec.BackupTarget{S3: bucket("site/", password)}
@@ -102,7 +104,8 @@ func (s *refusing) useForms(browser *http.Client, site string) {
 	s.succeeds("site config set updates.rate=2Mbit searchDomains=b.example")
 	f.submit(f.submit(f.submit(plan, nil, http.StatusConflict), nil, http.StatusOK), nil, http.StatusOK)
 
-	want.Backup = &spec.BackupTarget{S3: bucket("site/", ""), Data: &spec.DataBackup{S3: bucket("data/", ""), At: "23:30"}}
+	want.Backup = &spec.BackupTarget{S3: bucket("site/", "")}
+	want.Backup.Data = &spec.DataBackup{S3: bucket("data/", ""), At: "23:30"}
 	want.Fencing, want.SearchDomains = &spec.Fencing{Power: new(false)}, []string{"b.example"}
 	want.Updates = &spec.Updates{
 		Rate: "2Mbit", Window: &spec.Window{Days: []string{"sat", "sun"}, From: "22:00", To: "05:00"},

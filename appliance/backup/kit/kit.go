@@ -8,7 +8,7 @@
 //   - Only the root key opens it, and no other file is needed to verify it.
 //   - Only a controller of the site can create one that [Open] accepts. Sealing alone would not prove that, because the
 //     root's public key is no secret.
-//   - It stays valid until the target or its credentials change. It names no backup, so later backups do not outdate it.
+//   - It stays valid until the target or its credentials change. Later backups do not outdate it.
 //
 // Rejected: pinning the repository by the digest of its format, which does not exist before the first backup. Its
 // password authenticates all of its content, even if an earlier release wrote it and it has no signature.

@@ -61,7 +61,8 @@ func TestRootKeyOpensKit(t *testing.T) {
 		t.Error("the file shows a password")
 	}
 	want := kit.Label{
-		Site: "harbour", Root: trust.Fingerprint(s.key.Public()), Target: "smb://nas/backups/data", Created: s.kit.Created,
+		Site: "harbour", Root: trust.Fingerprint(s.key.Public()), Target: "smb://nas/backups/data",
+		Created: s.kit.Created,
 	}
 	if got, err := kit.ReadLabel(file); err != nil || *got != want {
 		t.Errorf("got the label %+v, %v; want %+v", got, err, want)
