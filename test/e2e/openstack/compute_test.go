@@ -143,6 +143,11 @@ func (s *site) reachGuest(name string, start int) func(context.Context) error {
 
 // declareOutside declares an external network on the second NIC, and the network yard with a router to it.
 func (s *site) declareOutside(ctx context.Context) error {
+	return s.declareOutsideRange(ctx, "10.77.0.100-10.77.0.119")
+}
+
+// declareOutsideRange takes the addresses for the router and for floating IPs.
+func (s *site) declareOutsideRange(ctx context.Context, addresses string) error {
 	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { // both NICs are on one switch
 		c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
 	}); err != nil {
@@ -151,12 +156,12 @@ func (s *site) declareOutside(ctx context.Context) error {
 	desired := fmt.Sprintf(`{
 		"physical": {"plant": %q, "lan": "br-lan"},
 		"networks": {
-			"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.100-10.77.0.119", "physical": "plant", "external": true},
+			"outside": {"subnet": %q, "gateway": %q, "range": %q, "physical": "plant", "external": true},
 			"lan":     {"physical": "lan", "dhcp": "external"},
 			"yard":    {"subnet": "192.168.9.0/24"}
 		},
 		"routers":  {"edge": {"external": "outside", "networks": ["yard"]}}
-	}`, s.Controller.ExtraMAC(1), lab.Subnet, lab.Gateway)
+	}`, s.Controller.ExtraMAC(1), lab.Subnet, lab.Gateway, addresses)
 	if err := s.configureOpenStack(ctx, desired); err != nil {
 		return err
 	}

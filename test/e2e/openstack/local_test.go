@@ -3,6 +3,8 @@ package openstack
 import (
 	"context"
 	"fmt"
+	"os"
+	"os/exec"
 	"testing"
 	"time"
 
@@ -15,32 +17,19 @@ import (
 func TestLocalRestore(t *testing.T) {
 	s := start(t, "openstack/local")
 	s.Build("1", "cloud")
-	s.MakeSingle(lab.Spec{}, "--personality", "all-in-one", "--openstack")
+	flags := []string{"--personality", "all-in-one", "--openstack"}
+	s.MakeSingle(lab.Spec{ExtraNICs: 1}, flags...)
 	s.BringUp(cloudComponents()...)
 	step := func(name string, steps ...func(context.Context) error) {
 		s.Step(name, func(ctx context.Context) error { return inOrder(ctx, steps...) })
 	}
-	step("declare a network, and add an image", func(ctx context.Context) error {
-		return s.configureOpenStack(ctx, `{"networks": {"yard": {"subnet": "192.168.9.0/24"}}}`)
-	}, s.addBootImages)
-	step("one VM runs, and a stopped one has UEFI variables and a TPM",
-		s.roost("vm create web --image sector"+smallVM), s.boots("web", 1),
-		s.roost("vm create efi --image sector --firmware uefi --tpm"+smallVM+" --memory 256M"), s.roost("vm stop efi"),
-		s.withFirmware("efi", markFirmware))
+	o := s.createOriginals(false)
 	step("back them up", func(ctx context.Context) error { return s.EnableLocalBackups(ctx) },
 		s.roost("backup verify"))
-	const replace = "backup restore vm/web --replace --yes"
-	step("a stopped VM is restored in its place", s.roost("vm restart web --force"), s.boots("web", 2),
-		s.roost("vm restart web --force"), s.boots("web", 3),
-		func(ctx context.Context) error {
-			return s.Refused(ctx, []string{"roost vm stop web"}, words(replace)...)
-		},
-		s.roost("vm stop web"), s.roost(replace), s.roost("vm start web"), s.boots("web", 2))
-	const saved = `grep -q marked $vars && grep -q $original $tpm`
-	step("a new VM has the saved UEFI variables and TPM", s.roost("backup restore vm/efi twin"),
-		s.withFirmware("twin", saved), s.roost("vm delete twin --yes"))
-	step("an image is restored under a new name", s.roost("backup restore image/sector copy"))
-	step("destroy the site, and install a blank host from its backup", s.BackUpData, s.ReinstallFromDirectory)
+	o.restoreBeside()
+	step("each VM is restored in its place, and equals what it was", o.restoreInPlace)
+	step("back up again", o.record, s.roost("vm stop efi"), s.BackUpData)
+	step("destroy the site, and install a blank host from its backup", s.ReinstallFromDirectory)
 	step("OpenStack returns, and starts no VM without its disk", func(ctx context.Context) error {
 		if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, cloudComponents()...)); err != nil {
 			return err
@@ -55,7 +44,45 @@ func TestLocalRestore(t *testing.T) {
 	}, func(ctx context.Context) error {
 		return s.Refused(ctx, []string{"disk"}, "vm", "restart", "web", "--force")
 	})
-	step("one command brings back the images and disks", s.roost("backup restore --all"), s.boots("web", 3),
-		s.BackUpData, s.roost("vm start efi"), s.withFirmware("efi", saved),
-		s.roost("vm create new --image sector"+smallVM), s.boots("new", 1))
+	step("one command brings back the images and disks", s.roost("backup restore --all"), s.BackUpData)
+	step("each item equals its original", o.checkEntireSite)
+	step("the image starts a new VM", s.roost("vm stop efi"), s.roost("vm create new --image sector"+smallVM),
+		s.boots("new", 1))
+	o.restoreAtAnotherSite(func(ctx context.Context) error {
+		if err := s.installAnotherSite(ctx, cloudComponents(), flags...); err != nil {
+			return err
+		}
+		return s.unpackBackups(ctx)
+	}, s.restoreFromDirectory)
+}
+
+// foreignBackups is the directory in which a site has the repository of another.
+const foreignBackups = "/var/lib/roost/control/foreign"
+
+// unpackBackups gives the host the repository from which the first site was reinstalled.
+func (s *site) unpackBackups(ctx context.Context) error {
+	archive, err := os.Open(s.Path("data.tar"))
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	const script = `mkdir $0; mount -t tmpfs tmpfs $0; tar -xC $0`
+	unpack, err := s.Controller.Command(ctx, "sh", "-ec", script, foreignBackups)
+	if err != nil {
+		return err
+	}
+	unpack.Stdin = archive
+	return unpack.Run()
+}
+
+// restoreFromDirectory restores from that repository. The command needs it at the same path as the site, and gets its
+// copy there in a mount namespace of its own.
+func (s *site) restoreFromDirectory(ctx context.Context, item, name string) error {
+	const dir = foreignBackups + "/data"
+	restore := s.Command(ctx, "backup", "restore", item, name, "--from", dir, "--root-key", s.Path("first", "root.key"))
+	const script = `mount -t tmpfs tmpfs /var/lib; mkdir -p ` + dir + `; mount --bind "$0" ` + dir + `; exec "$@"`
+	cmd := exec.CommandContext(ctx, "unshare", append([]string{"--mount", "sh", "-ec", script, s.Path("data")},
+		restore.Args...)...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = restore.Env, s.Output(), s.Output()
+	return s.Run(cmd)
 }

@@ -241,6 +241,15 @@ const importedOVF = `<Envelope><References><File id="f" href="root.vmdk"/></Refe
 
 const importedMAC = "00:50:56:00:00:01"
 
+// packOVA writes the boot sector to a directory as moved.raw, and with a descriptor as moved.ova.
+func packOVA(ctx context.Context, dir, descriptor string) error {
+	pack := exec.CommandContext(ctx, "sh", "-ec", "truncate -s 1M moved.raw; "+
+		"qemu-img convert -O vmdk -o subformat=streamOptimized moved.raw root.vmdk; tar cf moved.ova *.ovf root.vmdk")
+	pack.Dir = dir
+	return errors.Join(os.WriteFile(dir+"/moved.raw", bootSector(), 0o644),
+		os.WriteFile(dir+"/moved.ovf", []byte(descriptor), 0o644), pack.Run())
+}
+
 // importVMs imports a file that the site converts, and one that it writes straight to its volume.
 func (s *site) importVMs(ctx context.Context) error {
 	dir, err := os.MkdirTemp("", "import")
@@ -248,11 +257,7 @@ func (s *site) importVMs(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	pack := exec.CommandContext(ctx, "sh", "-ec", "truncate -s 1M moved.raw; "+
-		"qemu-img convert -O vmdk -o subformat=streamOptimized moved.raw root.vmdk; tar cf moved.ova *.ovf root.vmdk")
-	pack.Dir = dir
-	if err := errors.Join(os.WriteFile(dir+"/moved.raw", bootSector(), 0o644),
-		os.WriteFile(dir+"/moved.ovf", []byte(importedOVF), 0o644), pack.Run()); err != nil {
+	if err := packOVA(ctx, dir, importedOVF); err != nil {
 		return err
 	}
 	for source, disks := range map[string]int{"moved.ova": 2, "moved.raw --mac " + importedMAC: 1} {
