@@ -81,14 +81,15 @@ func (m *Manager) probeFolder(ctx context.Context, target *spec.BackupTarget) (s
 	if target.SMB != nil {
 		err = withSMB(ctx, target.SMB, try)
 	} else {
-		err = m.withDirectory(ctx, filepath.Dir(target.Directory), &m.probing, func(folder) error {
+		location := filepath.Dir(target.Directory)
+		err = m.withDirectory(ctx, location, &m.probing, func(folder) error {
 			if err := os.MkdirAll(target.Directory, 0o700); err != nil {
 				return stepFailed("create a directory", err)
 			}
 			return try(directory(target.Directory))
 		})
 		if errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("%s does not exist; the image must mount a file system there", filepath.Dir(target.Directory))
+			err = fmt.Errorf("%s does not exist; the image must mount a file system there", location)
 		}
 	}
 	if err != nil {

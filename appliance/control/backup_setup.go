@@ -83,7 +83,8 @@ func (c backupSetup) propose(tx *store.Tx, in *api.BackupSetup) (have, want *spe
 		}
 	}
 	if err := data.CheckOutside(tx, want); err != nil {
-		return nil, nil, api.Invalid.Errorf("cannot use %s: %v; choose a service outside the site", in.Location.Place(), err)
+		return nil, nil, api.Invalid.Errorf("cannot use %s: %v; choose a service outside the site",
+			in.Location.Place(), err)
 	}
 	want.Revision = site.Revision // a change during the test is a conflict
 	return have, want, nil

@@ -14,7 +14,7 @@ import (
 	"roost/appliance/trust"
 )
 
-// readOwnerAsFourth reads roost.owner as release 0.4 does: it checks the MAC, and ignores the fields that it does not have.
+// readOwnerAsFourth reads roost.owner as release 0.4 does: it checks the MAC, and ignores the new fields.
 func (s *storedRepository) readOwnerAsFourth(t *testing.T) map[string]any {
 	t.Helper()
 	var envelope struct {

@@ -101,8 +101,17 @@ func (s *settingUp) checkKit(file, repository string) {
 func (s *settingUp) hasKitAlarm() bool {
 	s.t.Helper()
 	s.after(0)
-	out, _ := s.roost("alarm", "list", "--all", "-o", "json")
-	return strings.Contains(out, "recovery-kit-outdated")
+	alarms, _, err := s.admin.Alarms(s.ctx, true)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for _, a := range alarms {
+		if a.Kind == "recovery-kit-outdated" && a.State != api.Cleared {
+			scenario.SawAlarm(s.t, a.Kind)
+			return true
+		}
+	}
+	return false
 }
 
 // TestBackupSetup makes the mistakes of a first setup, moves the backups, and returns to the first location.
@@ -146,7 +155,6 @@ func TestBackupSetup(t *testing.T) {
 	if !s.hasKitAlarm() {
 		t.Fatal("the outdated kit raises no alarm")
 	}
-	scenario.SawAlarm(t, "recovery-kit-outdated")
 	s.backup("", "run")
 	s.backup("", "kit", s.kitFile)
 	s.checkKit(s.kitFile, "lab/second/data")
