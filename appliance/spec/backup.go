@@ -186,7 +186,7 @@ func (t *BackupTarget) public() *BackupTarget {
 		return nil
 	}
 	out := *t
-	out.Data = t.Data.withSecretsOf(t.Data.Target().public())
+	out.Data = t.Data.withSecretsOf(t.Data.Target().public()).withExclusions(shownExclusion)
 	if t.S3 != nil {
 		bucket := *t.S3
 		bucket.Password, out.S3 = "", &bucket
@@ -213,7 +213,7 @@ func (t *BackupTarget) keepPassword(have *BackupTarget) (*BackupTarget, error) {
 		return nil, err
 	}
 	out := *t
-	out.Data = t.Data.withSecretsOf(data)
+	out.Data = t.Data.withSecretsOf(data).withExclusions(storedExclusion)
 	if t.S3 != nil && t.S3.Password == "" {
 		if have.S3 == nil || have.S3.Endpoint != t.S3.Endpoint || have.S3.AccessKey != t.S3.AccessKey {
 			return nil, fmt.Errorf("cannot send backups: want password, the secret of access key %s", t.S3.AccessKey)

@@ -41,7 +41,8 @@ type DataBackup struct {
 	// Limit is the bandwidth that backups and their verification may use, such as 100Mbit. The default is no limit.
 	Limit Rate `json:"limit,omitempty" example:"100Mbit"`
 	// Exclude lists what needs no backup, as KIND or KIND/NAME. The kinds are vm, volume, image, claim, service, rbd,
-	// files and bucket. NAME may be a UUID or contain *, and claim/NAMESPACE excludes all claims of a namespace.
+	// files, bucket, registry, ceph and state. NAME may be a UUID or contain *, and claim/NAMESPACE excludes all claims
+	// of a namespace.
 	Exclude []string `json:"exclude,omitempty" example:"[vm/test-*, claim/ci, bucket]"`
 	// ReadOnly lets the site list and restore the backups, but never change them. A restore drill sets it.
 	ReadOnly bool `json:"readOnly,omitempty"`
@@ -91,7 +92,7 @@ func (d *DataBackup) LastStart(now time.Time) time.Time {
 
 // Excludes reports whether an entry of Exclude matches one of the names of an item, or its leading parts.
 func (d *DataBackup) Excludes(names ...string) bool {
-	return slices.ContainsFunc(d.Exclude, func(pattern string) bool {
+	return slices.ContainsFunc(d.Exclusions(), func(pattern string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {
 			parts := strings.Split(name, "/")
 			parts = parts[:min(len(parts), strings.Count(pattern, "/")+1)]
@@ -133,7 +134,7 @@ func (d *DataBackup) validate(site *BackupTarget) error {
 		return fieldError("backup.data.s3", "want a bucket or prefix apart from that of backup.s3, whose lifecycle "+
 			"rule would delete data that is in use")
 	}
-	for _, entry := range d.Exclude {
+	for _, entry := range d.Exclusions() {
 		if err := checkExclusion(entry); err != nil {
 			return fieldError("backup.data.exclude", "%v", err)
 		}
@@ -142,7 +143,10 @@ func (d *DataBackup) validate(site *BackupTarget) error {
 }
 
 func checkExclusion(entry string) error {
-	kinds := []string{DataVM, DataVolume, DataImage, DataClaim, DataService, DataRBD, DataFiles, DataBucket}
+	kinds := []string{
+		DataVM, DataVolume, DataImage, DataClaim, DataService, DataRBD, DataFiles, DataBucket, DataRegistry, DataCeph,
+		DataState,
+	}
 	kind, _, _ := strings.Cut(entry, "/")
 	if _, err := path.Match(entry, ""); err != nil || !slices.Contains(kinds, kind) || strings.HasSuffix(entry, "/") {
 		return fmt.Errorf("want KIND or KIND/NAME, not %q; the kinds are %s", entry, strings.Join(kinds, ", "))
