@@ -135,6 +135,7 @@ func (r *networkRestore) useKit(c *cobra.Command, config *seed.Config) (err erro
 	}
 	if origin, err := b.SoleHost(key); err == nil {
 		config.Site = withOrigin(config.Site, b, origin)
+		config.Spare = origin.Config.Ceph == nil // otherwise its rebuild makes workloads and backups wait for the data
 	}
 	return nil
 }

@@ -69,6 +69,7 @@ func openBackup(
 	if err != nil {
 		return nil, "", err
 	}
+	b.Spare = config.Spare
 	if b.Drill = !config.TakeOver; b.Drill {
 		machine = append(machine, "drill"...)
 	}

@@ -35,6 +35,7 @@ type Config struct {
 	// TakeOver lets the restored machine replace the site's controllers. Otherwise it is a drill: a copy that is
 	// isolated from the running site.
 	TakeOver bool
+	Spare    bool // as in a backup's manifest; Site.Config must be that of the backup's host
 	// OtherMachine is true if Site.First selects another machine than the one whose NICs Site.Config names.
 	OtherMachine bool
 	NICs         string // for such a machine, the choice of [setup.Machine.MapNICs]
