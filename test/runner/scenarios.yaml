@@ -449,6 +449,14 @@
     - {name: local, limit: 50m, tests: [TestLocalRestore],
        shows: "a container without Ceph: local disks with UEFI variables and TPM, and images in files, are restored in
                place, beside the original, and on a blank host"}
+    - {name: shop, tier: qualify, limit: 75m, after: kubernetes-build, programs: [postgresql],
+       packages: [./test/e2e/allinone], tests: [TestShop],
+       shows: "a container with Ceph, a UEFI guest and the example chart is destroyed; the manual's commands, typed as
+               printed, bring both back with their data from the recovery kit, on a spare with another disk and NIC:
+               by site replace, and again by network boot"}
+    - {name: shop-local, tier: qualify, limit: 75m, after: kubernetes-build, programs: [postgresql],
+       packages: [./test/e2e/allinone], tests: [TestShopWithoutCeph],
+       shows: "the same without Ceph"}
     - {name: tempest, tier: qualify, limit: 45m, needs: &tempest [fdisk, syslinux], tests: [TestTempest],
        shows: "a container with Ceph: Tempest's smoke tests, with SSH validation"}
     - {name: tempest-apis, limit: 90m, needs: *tempest, tests: [TestTempestAPIs],

@@ -1,4 +1,4 @@
-// Package allinone holds the scenario of one host with all components on its own kernel.
+// Package allinone holds the scenarios of one host with all components: on its own kernel, and as a shop that is lost.
 package allinone
 
 import (
