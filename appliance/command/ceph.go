@@ -9,7 +9,6 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/component/access"
-	"roost/images/filesystem"
 )
 
 // Ceph returns the roost ceph command.
@@ -54,13 +53,8 @@ func Ceph() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := filesystem.MkdirAll(dir, 0o700); err != nil {
+		if err := saveCephAccess(dir, files.Files); err != nil {
 			return fmt.Errorf("cannot write Ceph credentials: %w", err)
-		}
-		for name, text := range files.Files {
-			if err := filesystem.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-				return fmt.Errorf("cannot write Ceph credentials: %w", err)
-			}
 		}
 		fmt.Fprintf(c.OutOrStdout(), "Wrote the keyrings of %s to %s.\n", strings.Join(files.Users, " and "), dir)
 		return nil
