@@ -57,7 +57,8 @@ func cephRebuildCommand() *cobra.Command {
 
 // rebuildConsequences returns what the operator must do after a rebuild.
 func rebuildConsequences(r *api.Rebuild) string {
-	const steps = "users created with ceph auth and options set with ceph config are lost; create them again. " +
+	const steps = "users created with ceph auth and options set with ceph config are lost. " +
+		"With backups of data, roost backup restore ceph/.users --replace brings the users back. " +
 		"Restart the hosts whose pods or virtual machines use Ceph, and all other clients.\n"
 	switch {
 	case r.Source == api.FromMonitor:
