@@ -196,7 +196,8 @@ func errRetiredSigner(b *backup.Backup) error {
 func (s *lostSite) contextPath() (string, error) {
 	path, err := client.ContextPath(s.file.Name)
 	if err == nil && s.own == nil && !missing(path) {
-		return "", fmt.Errorf("cannot restore site %s: %s is not a context for it; move that file away", s.file.Name, path)
+		return "", fmt.Errorf("cannot restore site %s: %s is not a context for it; move that file away",
+			s.file.Name, path)
 	}
 	return path, err
 }

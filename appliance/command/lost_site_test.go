@@ -138,7 +138,8 @@ func TestWrongKit(t *testing.T) {
 		"not a recovery kit":      {foreign},
 		"name it with --root-key": {alone},
 	} {
-		if _, err := openLostSite(&cobra.Command{}, args[0], args[1]); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := openLostSite(&cobra.Command{}, args[0], args[1])
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

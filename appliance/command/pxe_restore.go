@@ -128,7 +128,8 @@ func (r *networkRestore) useKit(c *cobra.Command, config *seed.Config) (err erro
 	if fetches && signedByAny(b, r.site.retired()) {
 		return errRetiredSigner(b)
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "Backup       %s, signed by the site; later changes are lost\n%s", dateAndAge(b.Time), data)
+	fmt.Fprintf(c.ErrOrStderr(), "Backup       %s, signed by the site; later changes are lost\n%s",
+		dateAndAge(b.Time), data)
 	key, err := b.Unlock(r.site.key)
 	if err != nil {
 		return err

@@ -85,7 +85,7 @@ func TestStepsOfASpare(t *testing.T) {
 // TestResumedRestore reports the outcome of a restore that an interrupted command has started, and repeats only one
 // that has failed.
 func TestResumedRestore(t *testing.T) {
-	now, all := time.Now(), &api.DataRestoreRequest{All: true}
+	now, all, one := time.Now(), &api.DataRestoreRequest{All: true}, &api.DataRestoreRequest{}
 	for name, test := range map[string]struct {
 		job                 api.BackupJob
 		awaitsData, follows bool
@@ -94,9 +94,9 @@ func TestResumedRestore(t *testing.T) {
 		"done":           {api.BackupJob{Restore: all, Started: now, State: api.Done}, false, true},
 		"with a loss":    {api.BackupJob{Restore: all, Started: now, State: api.Failed, MissingCount: 1}, false, true},
 		"with a failure": {api.BackupJob{Restore: all, Started: now, State: api.Failed, Failed: 1}, true, false},
-		"canceled":       {api.BackupJob{Restore: all, Started: now, State: api.Failed, Error: "canceled"}, false, false},
+		"canceled":       {api.BackupJob{Restore: all, Started: now, State: api.Failed, Error: "ended"}, false, false},
 		"of the backup":  {api.BackupJob{Restore: all, Started: now.Add(-time.Hour), State: api.Done}, false, false},
-		"of one item":    {api.BackupJob{Restore: &api.DataRestoreRequest{}, Started: now, State: api.Done}, false, false},
+		"of one item":    {api.BackupJob{Restore: one, Started: now, State: api.Done}, false, false},
 	} {
 		s := &spareState{since: now.Add(-time.Minute), awaitsData: test.awaitsData}
 		if follows := s.lastRestore([]api.BackupJob{test.job}) != nil; follows != test.follows {

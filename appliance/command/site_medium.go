@@ -60,7 +60,8 @@ func siteMediumCommand() *cobra.Command {
 			return writeMedium(c, settings, args[1], args[2], nil, next)
 		},
 	}
-	c.Flags().StringVar(&rootKey, "root-key", "", "file with the root key that opens KIT (default: root.key next to it)")
+	c.Flags().StringVar(&rootKey, "root-key", "",
+		"file with the root key that opens KIT (default: root.key next to it)")
 	return c
 }
 

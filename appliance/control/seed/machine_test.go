@@ -33,8 +33,10 @@ func TestOtherMachine(t *testing.T) {
 			[]string{spare},
 		},
 		"installed from a medium": {trust.Selector{Address: "10.77.0.2/24"}, nil, []string{spare}, "", []string{spare}},
-		"two NICs":                {trust.Selector{MAC: lost}, two, []string{second, spare}, "", []string{spare, second}},
-		"ambiguous":               {trust.Selector{MAC: lost}, two, []string{spare, second, third}, "", nil},
+		"two NICs": {
+			trust.Selector{MAC: lost}, two, []string{second, spare}, "", []string{spare, second},
+		},
+		"ambiguous": {trust.Selector{MAC: lost}, two, []string{spare, second, third}, "", nil},
 		"chosen": {
 			trust.Selector{MAC: lost}, two, []string{spare, second, third}, lostSecond + "=" + third,
 			[]string{spare, third},
@@ -64,7 +66,8 @@ func TestOtherMachine(t *testing.T) {
 		}
 		config, _ := c.configFor(inventory)
 		for i, mac := range test.want {
-			if text, _ := json.Marshal(config); config.Interfaces[i].MAC != mac || strings.Contains(string(text), ":aa:") {
+			text, _ := json.Marshal(config)
+			if config.Interfaces[i].MAC != mac || strings.Contains(string(text), ":aa:") {
 				t.Errorf("%s: got %s, want NIC %d to be %s", name, text, i, mac)
 			}
 		}

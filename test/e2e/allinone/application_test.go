@@ -151,7 +151,9 @@ func (f *feeds) call(ctx context.Context, method, body string) (string, error) {
 		return "", err
 	}
 	request.SetBasicAuth("admin", feedsPassword)
-	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: f.Dial, DisableKeepAlives: true}}
+	client := http.Client{
+		Timeout: time.Minute, Transport: &http.Transport{DialContext: f.Dial, DisableKeepAlives: true},
+	}
 	response, err := client.Do(request)
 	if err != nil {
 		return "", err

@@ -97,7 +97,7 @@ func (s *shop) replace() {
 	s.Step("the host is destroyed, and so is the admin's computer", func(context.Context) error {
 		return errors.Join(s.destroy(), os.RemoveAll(s.Path("site")), os.RemoveAll(s.Path("config")))
 	})
-	s.Step("type the commands for a medium, and boot a spare with another NIC and disk", func(ctx context.Context) error {
+	s.Step("type the commands for a medium, and boot a spare with other hardware", func(ctx context.Context) error {
 		_, err := s.Type(ctx, s.Path("safe"), blocks[0])
 		if err != nil {
 			return err

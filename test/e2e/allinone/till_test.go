@@ -41,7 +41,8 @@ func (t *till) writeDisk(ctx context.Context) error {
 		return err
 	}
 	const script = `mformat -i "$1" -T "$3" ::; mmd -i "$1" ::EFI ::EFI/BOOT; mcopy -i "$1" "$2" ::EFI/BOOT/BOOTX64.EFI`
-	return e2e.Tool(ctx, "sh", "-ec", script, "sh", fmt.Sprint(disk, "@@", start), loader, fmt.Sprint((size-start)/sector))
+	partition := fmt.Sprint(disk, "@@", start)
+	return e2e.Tool(ctx, "sh", "-ec", script, "sh", partition, loader, fmt.Sprint((size-start)/sector))
 }
 
 func (t *till) create(ctx context.Context) error {
