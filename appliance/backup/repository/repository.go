@@ -122,6 +122,9 @@ func (r *Repository) open(ctx context.Context, c *Config) error {
 	switch wrong := errors.Is(err, repo.ErrInvalidPassword); {
 	case wrong && !c.ReadOnly && o.Site != "" && !o.is(c.Root):
 		return o.refusal()
+	case wrong && c.ReadOnly:
+		return errors.New("its repository has another password, so it is not this site's; check the location, and " +
+			"who can write there")
 	case wrong:
 		return errors.New("its repository has another password; use an empty directory or prefix")
 	case err != nil || authentic || c.ReadOnly:
