@@ -12,6 +12,7 @@ import (
 	"io"
 	mathrand "math/rand/v2"
 	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -169,10 +170,11 @@ func (u *using) addHistory(ctx context.Context, secret string) error {
 	if err != nil {
 		return err
 	}
-	if err := repo.Connect(ctx, "kopia.config", storage, secret, nil); err != nil {
+	config := filepath.Join(os.TempDir(), "kopia.config") // with a relative path, kopia crashes
+	if err := repo.Connect(ctx, config, storage, secret, nil); err != nil {
 		return err
 	}
-	opened, err := repo.Open(ctx, "./kopia.config", secret, &repo.Options{DisableRepositoryLog: true})
+	opened, err := repo.Open(ctx, config, secret, &repo.Options{DisableRepositoryLog: true})
 	if err != nil {
 		return err
 	}

@@ -16,8 +16,9 @@ import (
 
 const maxMissing = 100_000 // contents that one check records
 
-const repairAdvice = "if the target is an unfinished copy or has lost files, put them back; otherwise roost backup run " +
-	"replaces the data that the site still has, and with --forget-damaged it deletes the backups that remain incomplete"
+const repairAdvice = "if the target is an unfinished copy or has lost files, put them back; " +
+	"otherwise roost backup run replaces the data that the site still has, " +
+	"and with --forget-damaged it deletes the backups that remain incomplete"
 
 // ErrIncomplete reports that a part of the list of backups is damaged.
 var ErrIncomplete = errors.New("some backups cannot be listed")

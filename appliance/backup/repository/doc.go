@@ -27,5 +27,5 @@
 // Rejected: restic, which reads an entire disk each time; files of rbd export-diff, whose chains and pruning would be a
 // format of our own; kopia's uploader, which would have to infer the changed chunks from invented modification times,
 // and misses a changed file whose time was preserved; kopia's retention, which counts back from the latest date, so
-// that one wrong clock expires all other backups; and a local cache, which would hide damage, and is lost with the site.
+// that one wrong clock expires all other backups; and a local cache, which would hide damage.
 package repository

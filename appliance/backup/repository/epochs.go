@@ -123,7 +123,7 @@ func (l layout) planCheckpoint(last int) (first int, sources []*indexSet) {
 			continue
 		}
 		if s.isCheckpoint() {
-			if s.size > max(2*size, smallCheckpoint) {
+			if s.size > max(size*3/2, smallCheckpoint) {
 				break
 			}
 			first = s.first

@@ -22,7 +22,7 @@ const (
 
 	// The numbers of loose sets at which the index is merged. Kopia reads each with a request, and searches each large
 	// one for every content.
-	maxLoose, maxLargeLoose = 32, 4
+	maxLoose, maxLargeLoose = 32, 3
 )
 
 // emptyIndex is the header of an index of version 2 with keys of 17 bytes, entries of 16, and no content. Kopia reads

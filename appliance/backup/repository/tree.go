@@ -26,7 +26,7 @@ const (
 const (
 	maxSegment    = 1 << 20 // bytes of the index in one content
 	segmentPrefix = "t"     // keeps the segments together, instead of one in each pack of data
-	flushInterval = 50_000  // files; kopia needs 300 bytes for each until it has written its index
+	flushInterval = 100_000 // files; kopia needs 300 bytes for each until it has written its index
 	maxInodes     = 100_000 // of files with several hard links, whose content is read only once
 )
 
