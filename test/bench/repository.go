@@ -67,7 +67,8 @@ func (f *scalingFigures) rows(files, items int) []Row {
 		row := Row{What: fmt.Sprintf("requests to %s %d files of 1 KiB", verb, files), Unit: Count}
 		row.Target.Times = 0.5
 		for i, who := range []string{ours, "restic"} {
-			row.Results = append(row.Results, Result{Who: who, Value: float64(pair[i].Requests), Failure: pair[i].Failure})
+			result := Result{Who: who, Value: float64(pair[i].Requests), Failure: pair[i].Failure}
+			row.Results = append(row.Results, result)
 		}
 		return row
 	}
@@ -85,7 +86,9 @@ func (f *scalingFigures) rows(files, items int) []Row {
 		{
 			What: fmt.Sprintf("list after a night with %d items, at %v", items, slowLink),
 			Unit: Seconds, Target: Target{Limit: 10},
-			Results: []Result{{Who: ours, Value: f.List.Took.Seconds(), Note: fmt.Sprint(f.List.Requests, " requests")}},
+			Results: []Result{{
+				Who: ours, Value: f.List.Took.Seconds(), Note: fmt.Sprint(f.List.Requests, " requests"),
+			}},
 		},
 		growth(fmt.Sprintf("CPU to back up ten times %d files", files), 12, f.Backup),
 		growth(fmt.Sprintf("CPU to prune ten times %d files", files), 12, f.Prune),

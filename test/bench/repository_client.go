@@ -52,7 +52,8 @@ func (u *using) run(ctx context.Context, stdout io.Writer) error {
 	secret := os.Getenv("AWS_SECRET_ACCESS_KEY")
 	u.repository, err = repository.Open(ctx, repository.Config{
 		Target: &spec.BackupTarget{S3: &spec.S3Bucket{
-			Endpoint: "http://" + linkAddress, Bucket: bucketName, Prefix: u.Prefix, AccessKey: accessKey, Password: secret,
+			Endpoint: "http://" + linkAddress, Bucket: bucketName, Prefix: u.Prefix,
+			AccessKey: accessKey, Password: secret,
 		}},
 		Password: secret, Site: "bench", Root: root, Create: true, ReadOnly: u.Task == list || u.Task == restore,
 	})
@@ -115,7 +116,8 @@ func (u *using) saveTree(ctx context.Context) error {
 	tree := &repository.Tree{
 		Entries: func(yield func(*repository.Entry, error) bool) {
 			for ; current < u.Count; current++ {
-				if !yield(&repository.Entry{Path: repository.Bytes(pathOfFile(current)), Size: fileSize, Version: "1"}, nil) {
+				e := &repository.Entry{Path: repository.Bytes(pathOfFile(current)), Size: fileSize, Version: "1"}
+				if !yield(e, nil) {
 					return
 				}
 			}
@@ -149,9 +151,11 @@ func newItemData() []byte {
 
 func (u *using) saveItems(ctx context.Context) error {
 	for i := range u.Count {
+		data := io.NewSectionReader(bytes.NewReader(newItemData()), 0, itemSize)
 		_, err := u.repository.Save(ctx, &repository.Item{
-			Name: fmt.Sprintf("claim/%036d", i), Time: time.Now(), Labels: map[string]string{"name": fmt.Sprint("shop/", i)},
-			Files: map[string]*io.SectionReader{"data": io.NewSectionReader(bytes.NewReader(newItemData()), 0, itemSize)},
+			Name: fmt.Sprintf("claim/%036d", i), Time: time.Now(),
+			Labels: map[string]string{"name": fmt.Sprint("shop/", i)},
+			Files:  map[string]*io.SectionReader{"data": data},
 		})
 		if err != nil {
 			return err
@@ -164,8 +168,8 @@ func (u *using) saveItems(ctx context.Context) error {
 // library in one session, because as many single backups would take hours.
 func (u *using) addHistory(ctx context.Context, secret string) error {
 	storage, err := s3.New(ctx, &s3.Options{
-		Endpoint: gatewayAddress, DoNotUseTLS: true, BucketName: bucketName, Prefix: u.Prefix + "/", Region: "us-east-1",
-		AccessKeyID: accessKey, SecretAccessKey: secret,
+		Endpoint: gatewayAddress, DoNotUseTLS: true, BucketName: bucketName, Prefix: u.Prefix + "/",
+		Region: "us-east-1", AccessKeyID: accessKey, SecretAccessKey: secret,
 	}, false)
 	if err != nil {
 		return err

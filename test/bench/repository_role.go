@@ -66,7 +66,8 @@ func (s *scaling) run(ctx context.Context, stdout io.Writer) error {
 		return err
 	}
 	var f scalingFigures
-	for _, measure := range []func(context.Context, *scalingFigures) error{s.measureTrees, s.measurePeer, s.measureItems} {
+	parts := []func(context.Context, *scalingFigures) error{s.measureTrees, s.measurePeer, s.measureItems}
+	for _, measure := range parts {
 		if err := measure(ctx, &f); err != nil {
 			return err
 		}
@@ -149,7 +150,10 @@ func (s *scaling) measureTrees(ctx context.Context, f *scalingFigures) error {
 func (s *scaling) measurePeer(ctx context.Context, f *scalingFigures) error {
 	for i := range s.Files {
 		path := filepath.Join("files", pathOfFile(i))
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, dataOfFile(i), 0o600)); err != nil {
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, dataOfFile(i), 0o600); err != nil {
 			return err
 		}
 	}

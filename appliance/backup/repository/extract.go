@@ -33,6 +33,8 @@ func (r *Repository) Entries(ctx context.Context, b *Backup) iter.Seq2[*Entry, e
 // copyIndex writes the [IndexFile] of a backup, which consists of many small segments.
 func (r *Repository) copyIndex(ctx context.Context, b *Backup, to io.Writer) (err error) {
 	defer wrap(&err, "read backup "+b.ID)
+	ctx, end := abortable(ctx)
+	defer end(&err)
 	id, err := r.lookUp(ctx, b, IndexFile)
 	if err != nil {
 		return err

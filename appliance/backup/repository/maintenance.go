@@ -38,13 +38,13 @@ func (r *Repository) Prune(ctx context.Context, keep Retention) (err error) {
 	if err := r.checkConsistency(found); err != nil {
 		return fmt.Errorf("nothing was deleted: %w", err)
 	}
-	err = r.exclusively(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter, p maintenance.RunParameters) error {
+	collect := func(ctx context.Context, w repo.DirectRepositoryWriter, p maintenance.RunParameters) error {
 		return maintenance.ReportRun(ctx, w, maintenance.TaskSnapshotGarbageCollection, nil,
 			func() (maintenancestats.Kind, error) {
 				return nil, r.collect(ctx, w, keep, found, p.MaintenanceStartTime)
 			})
-	})
-	if err != nil {
+	}
+	if err := r.exclusively(ctx, collect); err != nil {
 		return err
 	}
 	if err := r.freeSpace(ctx, found.garbage); err != nil {

@@ -49,7 +49,9 @@ func (t *target) do(ctx context.Context, request func(context.Context) error) er
 		expired := limited.Err() // an interrupted list may have no error
 		cancel()
 		if expired == nil && !isUnreachable(err) {
-			t.reportProgress()
+			if err == nil {
+				t.reportProgress()
+			}
 			return err
 		}
 		if deadline.IsZero() {

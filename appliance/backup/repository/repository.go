@@ -40,7 +40,7 @@ type Config struct {
 
 	Limit int64 // bytes per second to and from the target, averaged over packs of 12 MiB; 0: no limit
 
-	// Progress is called whenever the target has answered a request, and whenever data of an item has been read. It
+	// Progress is called whenever a request to the target has succeeded, and whenever an item's data has been read. It
 	// must be fast, and safe for concurrent use. It may be nil. A request takes up to 30 minutes on a slow link, and is
 	// repeated for five while the target is unreachable.
 	Progress func()

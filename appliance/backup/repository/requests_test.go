@@ -146,7 +146,8 @@ func TestCheckpointsStayFew(t *testing.T) {
 			merged.size += s.size
 		}
 		written += merged.size
-		l.sets = append(slices.DeleteFunc(l.sets, func(s *indexSet) bool { return slices.Contains(sources, s) }), merged)
+		l.sets = slices.DeleteFunc(l.sets, func(s *indexSet) bool { return slices.Contains(sources, s) })
+		l.sets = append(l.sets, merged)
 		l.epoch = merged.last + unsettledEpochs
 		if l.chainEnd() != merged.last+1 || merged.first == merged.last || l.hasGap() || len(l.sets) > 10 {
 			t.Fatalf("got %d sets up to epoch %d of %d", len(l.sets), l.chainEnd(), l.epoch)
@@ -171,7 +172,8 @@ func TestSpans(t *testing.T) {
 		for s := range spans(places) {
 			s.Write([]byte("of a failed attempt"))
 			s.Reset()
-			for piece := range slices.Chunk(pack[s.places[0].offset:s.places[len(s.places)-1].end()], 1+random.IntN(maxGap)) {
+			response := pack[s.places[0].offset:s.places[len(s.places)-1].end()]
+			for piece := range slices.Chunk(response, 1+random.IntN(maxGap)) {
 				s.Write(piece)
 			}
 			for i, p := range s.places {

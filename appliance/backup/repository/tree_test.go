@@ -113,7 +113,7 @@ func TestKopiaRestoresTree(t *testing.T) {
 
 func TestTreeDamageIsRepaired(t *testing.T) {
 	t.Parallel()
-	for _, prefix := range []string{"", "k", "x", segmentPrefix} { // of files, directories, lists of contents, the index
+	for _, prefix := range []string{"", "k", "x", segmentPrefix} { // of files, directories, lists and the index
 		s, o := inDirectory(t), manyObjects(10)
 		o["large"] = strings.Repeat("large", ChunkSize/4)
 		first := s.save(o.item())
