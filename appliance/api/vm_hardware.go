@@ -6,7 +6,7 @@ import "cmp"
 type VMHardware struct {
 	Firmware string `json:"firmware,omitempty" enum:"bios,uefi"`           // firmware; uefi implies the machine q35
 	Machine  string `json:"machine,omitempty" enum:"q35,pc"`               // chipset; pc is the i440FX, and needs bios
-	DiskBus  string `json:"diskBus,omitempty" enum:"scsi,virtio,sata,ide"` // bus of all disks; ide implies the machine pc
+	DiskBus  string `json:"diskBus,omitempty" enum:"scsi,virtio,sata,ide"` // bus of all disks; ide implies pc
 	// Model of all NICs.
 	NICModel string `json:"nicModel,omitempty" enum:"virtio,e1000,e1000e,rtl8139,vmxnet3"`
 	// Omit the extra specs of its flavor, such as PCI devices and dedicated CPUs.
