@@ -284,6 +284,10 @@ func (r *run) restoreLostDisks(ctx context.Context, s vm.Source, index func() (m
 		err = cmp.Or(err, r.note(ctx, i.String()+" keeps the disks that were not lost, which may be newer: "+
 			strings.Join(found.kept, ", ")))
 	}
+	if len(found.lost) > 0 && s.Unsaved != "" && r.awaitsData(ctx) {
+		err = cmp.Or(err, r.reportMissing(ctx, i.String()+" disk eph0",
+			"no backup has "+s.Unsaved+", so it is empty unless the VM's host has kept it"))
+	}
 	for _, name := range found.unsaved {
 		reason := "it cannot start: its disk " + name + " is lost, and has no backup"
 		if len(s.Disks) == 1 {

@@ -86,6 +86,17 @@ func TestVolumesBecomeEphemeralDisks(t *testing.T) {
 	}
 }
 
+func TestScratchDisksAreReplaced(t *testing.T) {
+	l, dir := newLocalDisks(t)
+	s := server{ID: localVM, Image: ""}
+	s.Flavor.Swap, s.Flavor.Ephemeral = 8, 1
+	if err := l.Compute.replaceScratchDisks(t.Context(), s); err != nil {
+		t.Fatal(err)
+	}
+	shell(t, dir, `qemu-io -c 'read -P 8 0 5M' disk.eph0
+		qemu-img convert -f qcow2 disk.swap raw; grep -q SWAPSPACE2 raw; [ $(stat -c %s raw) = 8388608 ]`)
+}
+
 // hookedWriter calls a function at each write.
 type hookedWriter func()
 

@@ -31,7 +31,7 @@ type server struct {
 	Task             string `json:"OS-EXT-STS:task_state"`
 	Progress         int
 	Metadata         map[string]string
-	Flavor           struct{ RAM, Ephemeral int }
+	Flavor           struct{ RAM, Ephemeral, Swap int }
 	Image            any                   // "" if it boots from a volume
 	Volumes          []struct{ ID string } `json:"os-extended-volumes:volumes_attached"`
 }

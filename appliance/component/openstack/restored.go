@@ -107,6 +107,11 @@ func (b *computeReconciler) followRestore(ctx context.Context, c *cloud) error {
 		if s.State == "active" {
 			returned = append(returned, s.ID)
 		}
+		if !b.cloud.HasCeph() {
+			if err := b.replaceScratchDisks(ctx, s); err != nil {
+				return err
+			}
+		}
 		return b.allDisksAreFree(ctx, c, s)
 	})
 	return cmp.Or(err, b.Keys.Write(returnedFile, []byte(strings.Join(returned, " "))))
