@@ -120,23 +120,22 @@ func (o *originals) awaitInstallation(ctx context.Context) error {
 	return o.verbs(ctx, "disk remove till cdrom --yes")
 }
 
-// movedOVF describes a VM with a disk on SATA and two NICs, and has room for further items.
+// movedOVF describes a VM with a disk on SCSI and two NICs, and has room for further items.
 const movedOVF = `<Envelope><References><File id="f" href="root.vmdk"/></References>
 <DiskSection><Disk diskId="root" fileRef="f"/><Disk diskId="data" capacity="1048576"/></DiskSection>
 <VirtualSystem id="moved"><VirtualHardwareSection>
-<Item><ResourceType>17</ResourceType><HostResource>ovf:/disk/root</HostResource></Item>%s
+<Item><InstanceID>1</InstanceID><ResourceType>6</ResourceType><ResourceSubType>virtio-scsi</ResourceSubType></Item>
+<Item><ResourceType>17</ResourceType><HostResource>ovf:/disk/root</HostResource><Parent>1</Parent></Item>%s
 <Item><ResourceType>10</ResourceType><ResourceSubType>E1000</ResourceSubType><Address>00:50:56:00:00:02</Address></Item>
 <Item><ResourceType>10</ResourceType><ResourceSubType>E1000</ResourceSubType><Address>00:50:56:00:00:01</Address></Item>
 </VirtualHardwareSection></VirtualSystem></Envelope>`
 
-const diskOnSCSI = `
-<Item><InstanceID>1</InstanceID><ResourceType>6</ResourceType><ResourceSubType>virtio-scsi</ResourceSubType></Item>
-<Item><ResourceType>17</ResourceType><HostResource>ovf:/disk/data</HostResource><Parent>1</Parent></Item>`
+const diskOnSATA = `<Item><ResourceType>17</ResourceType><HostResource>ovf:/disk/data</HostResource></Item>`
 
 func (o *originals) importMoved(ctx context.Context) error {
 	dir, further := o.Path("import"), ""
 	if o.ceph {
-		further = diskOnSCSI
+		further = diskOnSATA
 	}
 	if err := cmp.Or(os.Mkdir(dir, 0o700), packOVA(ctx, dir, fmt.Sprintf(movedOVF, further))); err != nil {
 		return err
