@@ -25,7 +25,8 @@ import (
 )
 
 const (
-	feedsAddress  = "10.77.0.40"
+	feedsPool     = "10.77.0.40-10.77.0.49"
+	feedsAddress  = "10.77.0.41" // the ingress has the first one
 	feedsPassword = "lab-only"
 )
 
@@ -127,8 +128,7 @@ func (f *feeds) install(ctx context.Context) error {
 	if err := f.Roost(ctx, "registry", "import", f.Path("images.tar")); err != nil {
 		return err
 	}
-	pool := "kubernetes.loadBalancerPool=" + feedsAddress + "-" + feedsAddress
-	if err := f.Roost(ctx, "site", "config", "set", pool); err != nil {
+	if err := f.Roost(ctx, "site", "config", "set", "kubernetes.loadBalancerPool="+feedsPool); err != nil {
 		return err
 	}
 	for _, command := range []string{
