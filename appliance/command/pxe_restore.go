@@ -38,7 +38,7 @@ func (r *networkRestore) define(c *cobra.Command) {
 		"with --restore, confirm that all controllers of the site are off for good, and replace them")
 	f.StringVar(&r.mac, "mac", "", "with --restore, MAC `address` of the NIC from which the new machine boots")
 	f.StringVar(&r.nic, "nic", "", "with --mac, its other NICs, as OLD=NEW,... (default: by their links)")
-	f.StringVar(&r.disk, "disk", "", "with --mac, disk to install to (default: the smallest that is large enough)")
+	f.StringVar(&r.disk, "disk", "", "with --mac, disk to install to (default: one like the former, or the smallest)")
 	f.BoolVar(&r.wipe, "wipe", false, "with --mac, install even if the disk contains data, and erase that data")
 	c.MarkFlagsMutuallyExclusive("drill", "old-host-is-off")
 }
@@ -135,7 +135,7 @@ func (r *networkRestore) useKit(c *cobra.Command, config *seed.Config) (err erro
 		return err
 	}
 	if origin, err := b.SoleHost(key); err == nil {
-		config.Site = withOrigin(config.Site, b, origin)
+		config.Site, config.Origin = withOrigin(config.Site, b, origin), origin
 		config.Spare = origin.Config.Ceph == nil // otherwise its rebuild makes workloads and backups wait for the data
 	}
 	return nil

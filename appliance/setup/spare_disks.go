@@ -83,16 +83,23 @@ func (m *Machine) MapDisks(c *spec.Config, former *api.Inventory, choice DiskCho
 
 // chooseSystem prefers a disk of about the former size, because the smallest one may be meant for Ceph.
 func (m *Machine) chooseSystem(free []api.Disk, choice DiskChoice, former *api.Inventory) (string, error) {
-	if i := slices.IndexFunc(former.Disks, func(d api.Disk) bool { return d.HasName(choice.Former) }); i >= 0 &&
-		choice.Former != "" {
-		size := former.Disks[i].Size
-		alike := slices.DeleteFunc(slices.Clone(free), func(d api.Disk) bool {
-			return max(d.Size-size, size-d.Size) > size/10
-		})
+	if alike := SimilarDisks(free, former, choice.Former); len(alike) > 0 {
 		disk, err := systemdisk.Choose(&api.Inventory{Disks: alike}, &spec.Config{}, choice.System, m.Needs.Disk)
 		if err == nil {
 			return disk, nil
 		}
 	}
 	return systemdisk.Choose(&api.Inventory{Disks: free}, &spec.Config{}, choice.System, m.Needs.Disk)
+}
+
+// SimilarDisks returns the disks that have about the size of the disk with a name in a former machine.
+func SimilarDisks(disks []api.Disk, former *api.Inventory, name string) []api.Disk {
+	i := slices.IndexFunc(former.Disks, func(d api.Disk) bool { return d.HasName(name) })
+	if i < 0 || name == "" {
+		return nil
+	}
+	size := former.Disks[i].Size
+	return slices.DeleteFunc(slices.Clone(disks), func(d api.Disk) bool {
+		return max(d.Size-size, size-d.Size) > size/10
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/api/systemdisk"
 	"roost/appliance/setup"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -64,6 +65,10 @@ func (c *Config) approve(h *api.Host, i *api.Inventory) *api.Approval {
 			c.Log.Warn("cannot install the machine", "error", err)
 		}
 		return nil
+	}
+	if a.Disk == "" && c.Origin != nil && i != nil { // the smallest disk may be meant for Ceph
+		alike := &api.Inventory{Disks: setup.SimilarDisks(i.Disks, &c.Origin.Hardware, c.Origin.Disk)}
+		a.Disk, _ = systemdisk.Choose(alike, &c.Site.Config, "", 0) // without one, the usual choice applies
 	}
 	return a
 }

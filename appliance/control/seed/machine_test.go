@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/backup"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 )
@@ -74,5 +75,20 @@ func TestOtherMachine(t *testing.T) {
 	}
 	if err := (&Config{Site: &trust.SiteFile{}}).UseMachine("eth0"); err == nil {
 		t.Error("a name is accepted as a MAC address")
+	}
+}
+
+// TestSystemDiskOfSpare leaves the smaller disk to Ceph, whose entry still names that of the lost machine.
+func TestSystemDiskOfSpare(t *testing.T) {
+	former := api.Inventory{Disks: []api.Disk{{Path: "/dev/sda", Size: 960 << 30}, {Path: "/dev/sdb", Size: 480 << 30}}}
+	c := &Config{
+		Site:   &trust.SiteFile{First: trust.Selector{Any: true}},
+		Origin: &backup.Origin{Hardware: former, Disk: "/dev/sda"},
+	}
+	for size, want := range map[int64]string{1000 << 30: "/dev/sdd", 4000 << 30: ""} {
+		spare := &api.Inventory{Disks: []api.Disk{{Path: "/dev/sdc", Size: 512 << 30}, {Path: "/dev/sdd", Size: size}}}
+		if got := c.approve(&api.Host{}, spare).Disk; got != want {
+			t.Errorf("with a disk of %d GiB, got %q, want %q", size>>30, got, want)
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/backup"
 	"roost/appliance/control"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/spec"
@@ -36,6 +37,8 @@ type Config struct {
 	// isolated from the running site.
 	TakeOver bool
 	Spare    bool // as in a backup's manifest; Site.Config must be that of the backup's host
+	// Origin describes the host that the machine replaces, or is nil. A disk like its system disk is preferred.
+	Origin *backup.Origin
 	// OtherMachine is true if Site.First selects another machine than the one whose NICs Site.Config names.
 	OtherMachine bool
 	NICs         string // for such a machine, the choice of [setup.Machine.MapNICs]
