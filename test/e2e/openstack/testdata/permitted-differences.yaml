@@ -4,7 +4,9 @@
   reason: They change with each start.
 
 - paths: [server/created, server/OS-SRV-USG:launched_at, server/OS-EXT-SRV-ATTR:reservation_id, image/created_at,
-          image/updated_at, "*/*/created_at", ports/*/floating/created_at, ports/*/floating/updated_at]
+          image/updated_at, "*/*/created_at", ports/*/floating/created_at, ports/*/floating/updated_at,
+          volumes/*/attachments/*/attached_at, volumes/*/attachments/*/attachment_id, volumes/*/nova/attachment_id,
+          volumes/*/nova/bdm_uuid]
   when: [beside, another site]
   reason: OpenStack records the creation of a new resource.
 
@@ -12,6 +14,14 @@
           volumes/*/metadata/roost_operation]
   when: [beside, another site]
   reason: Each operation marks what it creates, so that a failure leaves nothing, and the VM's deletion removes it.
+
+- paths: [libvirt/disks/*/target/@dev, volumes/*/attachments/*/device, volumes/*/nova/device]
+  when: [beside, another site]
+  reason: Nova names the disks of a new VM itself. The guest sees only their buses and addresses, which are compared.
+
+- paths: [volumes/0/volume_image_metadata/hw_input_bus]
+  when: [beside, another site]
+  reason: Nova has added it to its own copy of these properties, and a new VM can get it only from its root volume.
 
 - paths: [server/user_id, volumes/*/user_id, libvirt/metadata/instance/owner/user]
   when: [beside, another site]
