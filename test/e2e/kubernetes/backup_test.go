@@ -21,34 +21,41 @@ const (
 	psql        = "/usr/lib/postgresql/17/bin/psql"
 	podItem     = "claim/default/data-database-0"
 	serviceItem = "service/db-0"
+	stateItem   = "state/controller-0/var/lib/till"
 )
 
-// databases has PostgreSQL in a pod and in a service group. In each, a client commits numbered rows.
+// databases has PostgreSQL in a pod, in a service group and in a plain service. In each, a client commits numbered
+// rows.
 type databases struct {
 	*site
 	saved map[string]int // by item: rows that were acknowledged before its last backup began
 }
 
-// TestBackups backs up two databases under load, restores them in every way, and loses the site.
+// TestBackups backs up three databases under load, restores them in every way, and loses the site.
 func TestBackups(t *testing.T) {
 	const size = 5 << 30 // sparse
 	s := start(t, "kubernetes/backups")
-	d := &databases{s, map[string]int{}}
+	d, objects := &databases{s, map[string]int{}}, &savedObjects{site: s}
 	s.Build("1", "kubernetes-postgres")
 	s.MakeSingle(lab.Spec{Disks: []int64{size}, Memory: 6 << 30}, "--ceph", s.Disk(1), "--ceph-copies", "1",
 		"--kubernetes")
 	s.BringUp("ceph", "kubernetes")
 	s.Step("an S3 server starts outside the site", s.StartS3)
 	s.Step("PostgreSQL commits in a pod and in a service group", d.create)
+	s.Step("the claim gets annotations and a snapshot, and the registry an image", objects.create)
 	s.Step("the first backups start", s.EnableBackups)
 	s.Step("the next ones are frozen, and read only the changes", d.backUp)
 	s.Step("they equal their snapshots", func(ctx context.Context) error { return s.Roost(ctx, "backup", "verify") })
 	s.Step("a freeze ends in time although its process is stopped or killed", d.abandonFreeze)
 	s.Step("a claim is restored beside the original, and deleted with its image", d.restoreBeside)
 	s.Step("a claim is restored in place, but not while it is in use", d.restoreInPlace)
+	s.Step("a directory is restored in place, while its service is stopped", d.restoreDirectory)
 	s.Step("a last backup", d.backUp)
+	s.Step("read all objects and images", objects.read)
 	s.Step("the site is destroyed, and installed on a blank host", s.DestroyAndReinstall)
 	s.Step("nothing starts without its data, and one command restores every record", d.restoreAll)
+	s.Step("all objects and images equal the originals", objects.compare)
+	s.Step("once the lost snapshot is deleted, nothing is missing", objects.deleteSnapshot)
 	s.Step("backups continue in the same repository", s.BackUpData)
 }
 
@@ -56,7 +63,14 @@ func (d *databases) query(ctx context.Context, item, sql string) (string, error)
 	if item == podItem {
 		return d.queryPod(ctx, "database-0", sql)
 	}
-	return d.Exec(ctx, d.Controller, psql+` -XAtq -U postgres -c "`+sql+`"`)
+	return d.Exec(ctx, d.Controller, psql+` -XAtq -U postgres`+socketOf(item)+` -c "`+sql+`"`)
+}
+
+func socketOf(item string) string {
+	if item == stateItem {
+		return " -h /run/till"
+	}
+	return ""
 }
 
 func (d *databases) queryPod(ctx context.Context, pod, sql string) (string, error) {
@@ -68,7 +82,7 @@ func (d *databases) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, item := range []string{podItem, serviceItem} {
+	for _, item := range []string{podItem, serviceItem, stateItem} {
 		err := d.Eventually(ctx, func() error {
 			_, err := d.query(ctx, item, "create table ledger (n serial, at timestamptz default clock_timestamp())")
 			return err
@@ -85,12 +99,15 @@ func (d *databases) load(ctx context.Context) (stop func() error, err error) {
 	const insert = `printf '%s\n' 'insert into ledger default values \watch 0.05' | ` + psql + " -Xq -U postgres"
 	_, err = d.Kubectl(ctx, "", "exec", "database-0", "--", "/usr/bin/bash", "-c",
 		"("+insert+" -h 127.0.0.1) >/dev/null 2>&1 &")
-	err = cmp.Or(err, d.Script(ctx, d.Controller, `systemd-run --quiet bash -c "`+insert+`"`))
+	for _, item := range []string{serviceItem, stateItem} {
+		err = cmp.Or(err, d.Script(ctx, d.Controller, `systemd-run --quiet bash -c "`+insert+socketOf(item)+`"`))
+	}
 	return func() error {
 		const end = "select pg_terminate_backend(pid) from pg_stat_activity where query like 'insert%'"
 		_, pod := d.query(ctx, podItem, end)
 		_, service := d.query(ctx, serviceItem, end)
-		return errors.Join(pod, service)
+		_, state := d.query(ctx, stateItem, end)
+		return errors.Join(pod, service, state)
 	}, err
 }
 
@@ -109,7 +126,7 @@ func (d *databases) count(ctx context.Context, item string, least int) (rows int
 func (d *databases) backUp(ctx context.Context) error {
 	start := time.Now().UTC().Format(time.RFC3339Nano)
 	stop, err := d.load(ctx)
-	for _, item := range []string{podItem, serviceItem} {
+	for _, item := range []string{podItem, serviceItem, stateItem} {
 		if err == nil {
 			d.saved[item], err = d.count(ctx, item, d.saved[item]+100)
 		}
@@ -125,7 +142,7 @@ func (d *databases) backUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if b.Consistency != api.ConsistencyFrozen || b.Read == 0 || b.Read > 40<<20 {
+		if item != stateItem && (b.Consistency != api.ConsistencyFrozen || b.Read == 0 || b.Read > 40<<20) {
 			return fmt.Errorf("the backup is %+v, want a frozen increment", b)
 		}
 		pause, err := d.query(ctx, item, "select max(pause) from (select at - lag(at) over (order by n) as pause "+
@@ -167,7 +184,7 @@ func (d *databases) abandonFreeze(ctx context.Context) error {
 func (d *databases) restoreBeside(ctx context.Context) error {
 	before, err := d.ImageSizes(ctx)
 	if err = cmp.Or(err,
-		d.Refused(ctx, []string{"exists already"}, "backup", "restore", podItem, "data-database-0"),
+		d.Refused(ctx, []string{"choose another name"}, "backup", "restore", podItem, "data-database-0"),
 		d.Refused(ctx, []string{"create the namespace"}, "backup", "restore", podItem, "absent/copy"),
 		d.Roost(ctx, "backup", "restore", podItem, "data-database-1")); err != nil {
 		return err
@@ -178,6 +195,9 @@ func (d *databases) restoreBeside(ctx context.Context) error {
 	if err := d.checkRows(ctx, podItem, func(sql string) (string, error) {
 		return d.queryPod(ctx, "database-1", sql)
 	}); err != nil {
+		return err
+	}
+	if err := d.compareClaims(ctx, "data-database-0", "data-database-1"); err != nil {
 		return err
 	}
 	if err := cmp.Or(d.BackUpData(ctx), d.scale(ctx, 1)); err != nil { // the copy now has the snapshot of a backup
@@ -239,22 +259,29 @@ func (d *databases) restoreInPlace(ctx context.Context) error {
 		d.BackUpData(ctx)) // it reads all of the new image
 }
 
+func (d *databases) restoreDirectory(ctx context.Context) error {
+	_, err := d.query(ctx, stateItem, "drop table ledger")
+	return cmp.Or(err, d.Roost(ctx, "backup", "restore", stateItem, "--replace", "--yes"),
+		d.checkRows(ctx, stateItem, nil))
+}
+
 func (d *databases) restoreAll(ctx context.Context) error {
 	start := time.Now()
 	if _, err := d.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, "ceph", "kubernetes")); err != nil {
 		return err
 	}
-	for item := range d.saved {
+	for _, item := range []string{podItem, serviceItem} {
 		if _, err := d.query(ctx, item, "select 1"); err == nil {
 			return fmt.Errorf("%s has started without its data", item)
 		}
 	}
 	if err := cmp.Or(d.Refused(ctx, []string{"restore --all"}, "backup", "run"),
-		d.Roost(ctx, "backup", "restore", "--all")); err != nil {
+		d.Refused(ctx, []string{"snapshot/default/monday"}, "backup", "restore", "--all")); err != nil {
 		return err
 	}
-	err := errors.Join(d.checkRows(ctx, serviceItem, nil), d.checkRows(ctx, podItem, nil))
-	d.Figure("from an empty Ceph to both databases", e2e.Since(start))
+	err := errors.Join(d.checkRows(ctx, serviceItem, nil), d.checkRows(ctx, podItem, nil),
+		d.checkRows(ctx, stateItem, nil))
+	d.Figure("from an empty Ceph to all databases", e2e.Since(start))
 	cleared := func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "data-restore-needed") }
 	return cmp.Or(err, d.AwaitAlarms(ctx, cleared))
 }
