@@ -37,16 +37,23 @@ func (p *page) callTarget(method, path string, in, out any) error {
 	return err
 }
 
+// foundBackups is the target's response to a query.
+type foundBackups struct {
+	rows   []backupView
+	damage string // why further backups may be hidden; empty if the list is complete
+}
+
 // dataBackups reads the backups that match a query from the target. No page needs all of them.
-func (p *page) dataBackups(query url.Values) ([]backupView, error) {
+func (p *page) dataBackups(query url.Values) (foundBackups, error) {
 	path := dataBackupsCall + "?" + query.Encode()
-	return once(p, path, func() (views []backupView, err error) {
+	return once(p, path, func() (foundBackups, error) {
 		var list api.DataBackups
-		err = p.callTarget(http.MethodGet, path, nil, &list)
+		err := p.callTarget(http.MethodGet, path, nil, &list)
+		found := foundBackups{damage: list.Incomplete}
 		for i := range list.Items {
-			views = append(views, backupView{&list.Items[i]})
+			found.rows = append(found.rows, backupView{&list.Items[i]})
 		}
-		return views, err
+		return found, err
 	})
 }
 
@@ -90,12 +97,13 @@ func (b backupView) value(key string) string {
 // backupList is one page of a list of backups.
 type backupList struct {
 	pagination
-	Rows []backupView
+	Rows   []backupView
+	Damage string // as in [foundBackups]
 }
 
-func (p *page) listOf(all []backupView) *backupList {
-	from, shown := api.Paginate(all, p.from(), perPage)
-	return &backupList{p.paginate(from, len(shown), len(all)), shown}
+func (p *page) listOf(found foundBackups) *backupList {
+	from, shown := api.Paginate(found.rows, p.from(), perPage)
+	return &backupList{p.paginate(from, len(shown), len(found.rows)), shown, found.damage}
 }
 
 // ByItem returns the rows of each item. Several items can have had the same name.
@@ -115,12 +123,13 @@ func (p *page) BackupItems() (*backupList, error) {
 	if err != nil {
 		return nil, err
 	}
-	items, err := p.dataBackups(url.Values{"newest": {"true"}})
-	items = only(items, func(b backupView) bool { return !b.Time.Before(filter.Since) && filter.Matches(b.value) })
-	slices.SortStableFunc(items, func(a, b backupView) int {
+	found, err := p.dataBackups(url.Values{"newest": {"true"}})
+	matches := func(b backupView) bool { return !b.Time.Before(filter.Since) && filter.Matches(b.value) }
+	found.rows = only(found.rows, matches)
+	slices.SortStableFunc(found.rows, func(a, b backupView) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.ItemName(), b.ItemName()), b.Time.Compare(a.Time))
 	})
-	return p.listOf(items), err
+	return p.listOf(found), err
 }
 
 // BackupsOf returns the backups of the items with a name or UUID, the newest of each first.
@@ -136,17 +145,19 @@ func (p *page) DataBackup() (backupView, error) {
 	if err != nil {
 		return backupView{}, err
 	}
-	i := slices.IndexFunc(found, func(b backupView) bool { return b.ID == id })
+	i := slices.IndexFunc(found.rows, func(b backupView) bool { return b.ID == id })
 	if i < 0 {
-		return backupView{}, api.NotFound.Errorf("cannot find this backup; it may have expired")
+		reason := cmp.Or(found.damage, "it may have expired")
+		return backupView{}, api.NotFound.Errorf("cannot find this backup; %s", reason)
 	}
-	return found[i], nil
+	return found.rows[i], nil
 }
 
 // backupsOfVM is the backups that concern a VM.
 type backupsOfVM struct {
 	Own     []backupView // the newest
 	Earlier []backupView // the newest of each deleted VM that had its name
+	Damage  string       // as in [foundBackups]
 }
 
 // VMBackups returns the backups of the page's VM. A restored VM has a new UUID, so those from before its restore are
@@ -160,14 +171,19 @@ func (p *page) VMBackups() (*backupsOfVM, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &backupsOfVM{Own: only(named, func(b backupView) bool { return b.Item == vm.ID })}
+	out := &backupsOfVM{Damage: named.damage}
+	out.Own = only(named.rows, func(b backupView) bool { return b.Item == vm.ID })
 	if len(out.Own) == 0 { // it may have been renamed
-		out.Own, err = p.dataBackups(url.Values{"item": {spec.DataVM + "/" + vm.ID}})
+		renamed, err := p.dataBackups(url.Values{"item": {spec.DataVM + "/" + vm.ID}})
+		if err != nil {
+			return nil, err
+		}
+		out.Own = renamed.rows
 	}
 	out.Own = out.Own[:min(len(out.Own), vmBackups)]
-	deleted := only(named, func(b backupView) bool { return b.Deleted })
+	deleted := only(named.rows, func(b backupView) bool { return b.Deleted })
 	out.Earlier = slices.CompactFunc(deleted, func(a, b backupView) bool { return a.Item == b.Item })
 	slices.SortFunc(out.Earlier, func(a, b backupView) int { return b.Time.Compare(a.Time) })
 	out.Earlier = out.Earlier[:min(len(out.Earlier), vmBackups)]
-	return out, err
+	return out, nil
 }

@@ -36,6 +36,24 @@ func TestDeletedItems(t *testing.T) {
 	hasNone(t, ask(h, dataBackupsPage+"?panel=backups&item=bucket/.users"), "/users-0000/restore")
 }
 
+// TestDamagedTarget checks that no page takes the backups that can still be listed for all of them.
+func TestDamagedTarget(t *testing.T) {
+	const damage = "some backups cannot be listed; put the files back"
+	h := healthy()
+	h.role = "admin"
+	all := h.answers["GET /v1/backups"].(*api.DataBackups)
+	all.Incomplete = damage
+	for _, listed := range [][]api.DataBackup{all.Items, nil} {
+		all.Items = listed
+		for _, path := range []string{dataBackupsPage + "?", backupsOfWeb + "&", vmsPage + "/web?"} {
+			page := ask(h, path+"panel=backups")
+			contains(t, page.Body.String(), "The target is damaged", "put the files back")
+			hasNone(t, page, "has no backups")
+		}
+	}
+	contains(t, ask(h, dataBackupsPage+"/web-0000/restore").Body.String(), damage)
+}
+
 func TestRestoreFormProposesName(t *testing.T) {
 	h := healthy()
 	h.role = "admin"
