@@ -129,11 +129,18 @@ func backupRunCommand() *cobra.Command {
 	}
 	forget := c.Flags().Bool("forget-damaged", false,
 		"then delete the backups that cannot be restored entirely; no backup expires while one remains")
+	yes := c.Flags().Bool("yes", false, "delete the damaged backups without asking")
 	return onBackups(c, func(site *client.Client, _ []string) error {
-		if *forget {
-			return runBackupJob(c, site, true, site.ForgetDamagedDataBackups)
+		if !*forget {
+			return runBackupJob(c, site, true, site.BackUpData)
 		}
-		return runBackupJob(c, site, true, site.BackUpData)
+		const question = "This deletes each backup that lacks any data, even the only one of an item, and those that " +
+			"cannot be listed. Files that return to the target later, as in an unfinished copy, do not bring them " +
+			"back. Are the missing files lost for good?"
+		if err := confirm(c, *yes, question); err != nil {
+			return err
+		}
+		return runBackupJob(c, site, true, site.ForgetDamagedDataBackups)
 	})
 }
 

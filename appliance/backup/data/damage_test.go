@@ -1,8 +1,12 @@
 package data
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
+
+	"roost/appliance/backup/worker"
 )
 
 func TestDamagedBackupsAreDeletedOnlyOnRequest(t *testing.T) {
@@ -19,5 +23,21 @@ func TestDamagedBackupsAreDeletedOnlyOnRequest(t *testing.T) {
 	}
 	if got := s.runAgain(); strings.Contains(got, "forget") {
 		t.Error(got)
+	}
+}
+
+func TestFailedItemKeepsDamagedBackups(t *testing.T) {
+	s := newSite(t)
+	s.configure(settings())
+	s.await(ended)
+	s.with(func() { s.onSave = func(context.Context, *worker.Item) error { return errors.New("no room") } })
+	if _, err := s.ForgetDamaged(t.Context(), alice); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.await(ended); strings.Contains(got, "forget") {
+		t.Error(got)
+	}
+	if status, err := s.Status(t.Context()); err != nil || status.Run.Error != errNotRepaired.Error() {
+		t.Errorf("got %+v, %v", status, err)
 	}
 }

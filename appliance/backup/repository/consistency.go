@@ -5,13 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/kopia/kopia/repo"
-	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/content"
-	"github.com/kopia/kopia/repo/object"
 )
 
 const maxMissing = 100_000 // contents that one check records
@@ -29,6 +26,7 @@ type inspection struct {
 	lost       map[content.ID]bool // contents that cannot be read
 	recorded   map[content.ID]bool // those that were recorded before
 	discovered int                 // the number of those that are new, and not deleted
+	returned   bool                // contents that were recorded as lost can be read again
 }
 
 // inspect repairs the index, and brings the record of damaged contents up to date. Backups consult only the index and
@@ -75,10 +73,17 @@ func (r *Repository) inspect(ctx context.Context) (*inspection, error) {
 	found.discovered = len(discovered)
 	recorded.keepOnly(found.lost)
 	found.recorded = recorded.contents
+	found.returned = recorded.repaired && r.catalog.check() == nil // otherwise the record keeps them for now
 	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
 		return r.dropRepaired(ctx, w, recorded)
 	})
 	return found, cmp.Or(err, r.recordDamage(ctx, discovered))
+}
+
+// recordSuspects records those of the suspects of a survey that are new. The next inspection drops the readable ones.
+func (r *Repository) recordSuspects(ctx context.Context, found *inspection, suspects []content.ID) error {
+	unrecorded := slices.DeleteFunc(suspects, func(id content.ID) bool { return found.recorded[id] })
+	return r.recordDamage(ctx, unrecorded[:min(len(unrecorded), maxMissing)])
 }
 
 // checkConsistency returns an error unless the index and the list of backups are complete, and the target has lost
@@ -97,67 +102,4 @@ func (r *Repository) checkConsistency(found *inspection) error {
 			"or finish its copy, and then use roost backup run")
 	}
 	return nil
-}
-
-// ForgetDamaged deletes the backups that cannot be restored entirely, and those that cannot be listed, so that
-// [Repository.Prune] frees space again. It returns the former. It knows of damage within a pack only after
-// [Repository.Verify] has found that.
-func (r *Repository) ForgetDamaged(ctx context.Context) (forgotten []*Backup, err error) {
-	defer wrap(&err, "delete the damaged backups")
-	ctx, end := abortable(ctx)
-	defer end(&err)
-	found, err := r.inspect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	damaged, err := r.damagedSnapshots(ctx, found.lost)
-	if err != nil {
-		return nil, err
-	}
-	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
-		for _, id := range r.catalog.unreadable {
-			if err := w.ContentManager().DeleteContent(ctx, id); err != nil {
-				return err
-			}
-		}
-		return blob.DeleteMultiple(ctx, r.target, found.unreadable, parallelRequests)
-	})
-	if err != nil {
-		return nil, err
-	}
-	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
-		for _, snapshot := range damaged {
-			if err := r.clock.deleteManifest(ctx, w, snapshot.id); err != nil {
-				return err
-			}
-			if snapshot.backup != nil {
-				forgotten = append(forgotten, snapshot.backup)
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	r.repairs.Store(0)
-	slices.SortFunc(forgotten, compareBackups)
-	return forgotten, nil
-}
-
-// damagedSnapshots surveys each snapshot by itself, without the directories that it shares with an intact one.
-func (r *Repository) damagedSnapshots(ctx context.Context, lost map[content.ID]bool) (out []*record, _ error) {
-	intact := map[object.ID]bool{}
-	for _, snapshot := range r.catalog.snapshots() {
-		s := r.newSurvey(lost)
-		s.intact = intact
-		if err := s.walk(ctx, snapshot); err != nil {
-			return nil, err
-		}
-		if s.cause == nil {
-			maps.Copy(intact, s.visited)
-		} else {
-			out = append(out, snapshot)
-		}
-	}
-	return out, nil
 }

@@ -98,10 +98,8 @@ func (r *Repository) collect(
 		if b := s.victim.backup; b != nil {
 			name = fmt.Sprintf("backup %s of %s", b.ID, b.Item)
 		}
-		unrecorded := slices.DeleteFunc(s.suspect, func(id content.ID) bool { return found.recorded[id] })
-		unrecorded = unrecorded[:min(len(unrecorded), maxMissing)]
 		return errors.Join(fmt.Errorf("nothing was deleted: %s is incomplete; %s; the cause is: %v",
-			name, repairAdvice, s.cause), r.recordDamage(ctx, unrecorded))
+			name, repairAdvice, s.cause), r.recordSuspects(ctx, found, s.suspect))
 	}
 	if err := r.checkConsistency(found); err != nil { // the survey may have repaired the index
 		return fmt.Errorf("nothing was deleted: %w", err)
