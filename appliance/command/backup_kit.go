@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,8 +19,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/trust"
-	"roost/images/durable"
-	"roost/images/filesystem"
+	"roost/images/output"
 )
 
 const kitSuffix = ".kit"
@@ -53,76 +53,43 @@ func needsKitRelease(err error) error {
 	return err
 }
 
-// checkKitPath returns an error unless a kit can be written to a path. It returns the label of the kit that is there.
-func checkKitPath(path string, own *client.Context) (*kit.Label, error) {
-	info, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		_, err = os.Stat(filepath.Dir(path))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot write the recovery kit: %w", err)
-	}
-	if info == nil {
-		return nil, nil
-	}
-	var label *kit.Label
-	if info.Mode().IsRegular() {
-		label, _ = readKitLabel(path) // nil for any other file
-	}
-	if label == nil {
-		return nil, fmt.Errorf("cannot write the recovery kit to %s: it exists, and is no recovery kit; choose "+
-			"another file", path)
-	}
-	roots, err := certificate.ParseChain([]byte(own.Root))
-	if err != nil || len(roots) != 1 || label.Root != trust.Fingerprint(roots[0].PublicKey) {
-		return nil, fmt.Errorf("cannot write the recovery kit to %s: it is the kit of another site, %.64q; choose "+
-			"another file", path, label.Site)
-	}
-	return label, nil
+// kitOutput matches a file with a kit of a site, and nothing else, such as the notes of an operator.
+func kitOutput(own *client.Context) output.Kind {
+	return output.Text("a recovery kit of site "+own.Site, func(text []byte) bool {
+		label, err := kit.ReadLabel(text)
+		if err != nil || label.Site != own.Site || !kit.IsAlone(text) {
+			return false
+		}
+		roots, err := certificate.ParseChain([]byte(own.Root))
+		return err == nil && len(roots) == 1 && label.Root == trust.Fingerprint(roots[0].PublicKey)
+	})
 }
 
-func readKitLabel(path string) (*kit.Label, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, kit.MaxSize))
-	if err != nil {
-		return nil, err
-	}
-	return kit.ReadLabel(text)
-}
-
-// saveKit fetches a new kit. An earlier one for another target is renamed, because the backups there still need it.
-func saveKit(c *cobra.Command, own *client.Context, site *client.Client, path string) error {
-	former, err := checkKitPath(path, own)
-	if err != nil {
-		return err
-	}
-	// The file comes first, because the site counts each kit that it has created as saved.
-	file, err := filesystem.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
-	if err != nil {
+// checkKitPath returns an error unless a kit can be written to a path.
+func checkKitPath(path string, own *client.Context) error {
+	_, err := os.Stat(filepath.Dir(path))
+	if err = cmp.Or(err, kitOutput(own).Check(path)); err != nil {
 		return fmt.Errorf("cannot write the recovery kit: %w", err)
 	}
-	defer os.Remove(file.Name()) // no effect after the rename
-	defer file.Close()
-	created, err := site.CreateRecoveryKit(c.Context())
-	if err != nil {
-		return err
-	}
-	label, err := kit.ReadLabel([]byte(created.File))
-	if err != nil {
-		return fmt.Errorf("cannot use the site's response: %w", err)
-	}
-	_, err = file.WriteString(created.File)
-	err = errors.Join(err, file.Close())
-	if err == nil && former != nil && former.Target != label.Target {
-		err = keepFormerKit(c, path, former)
-	}
-	if err == nil {
-		err = durable.Move(file.Name(), path)
-	}
+	return nil
+}
+
+// saveKit fetches a new kit. The file is created first, because the site counts each kit that it has created as saved.
+func saveKit(c *cobra.Command, own *client.Context, site *client.Client, path string) error {
+	err := kitOutput(own).Write(path, 0o600, func(file *os.File) error {
+		created, err := site.CreateRecoveryKit(c.Context())
+		if err != nil {
+			return err
+		}
+		label, err := kit.ReadLabel([]byte(created.File))
+		if err != nil {
+			return fmt.Errorf("the site's response is unusable: %w", err)
+		}
+		if _, err := file.WriteString(created.File); err != nil {
+			return err
+		}
+		return keepFormerKit(c, path, label)
+	})
 	if err != nil {
 		return fmt.Errorf("cannot write the recovery kit: %w", err)
 	}
@@ -131,9 +98,17 @@ func saveKit(c *cobra.Command, own *client.Context, site *client.Client, path st
 	return nil
 }
 
-func keepFormerKit(c *cobra.Command, path string, former *kit.Label) error {
+// keepFormerKit copies a kit that is for another target than the next one, because the backups there still need it.
+func keepFormerKit(c *cobra.Command, path string, next *kit.Label) error {
 	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
+		return nil
+	}
 	if err != nil {
+		return err
+	}
+	former, err := kit.ReadLabel(text)
+	if err != nil || former.Target == next.Target {
 		return err
 	}
 	extension := filepath.Ext(path)

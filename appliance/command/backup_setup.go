@@ -46,7 +46,7 @@ func backupSetupCommand() *cobra.Command {
 		}
 		defer site.Close()
 		path := cmp.Or(*kitFile, own.Site+kitSuffix)
-		if _, err := checkKitPath(path, own); err != nil {
+		if err := checkKitPath(path, own); err != nil {
 			return err
 		}
 		if err := flags.readPassword(c, location); err != nil {

@@ -121,7 +121,7 @@ func TestBackupSetup(t *testing.T) {
 	s.setUp("cannot log in", s.location, "--password-file", s.write("wrong", "hidden-word"))
 	s.setUp("permission to create a directory", strings.Replace(s.location, "backups", "archive", 1))
 	rootKey := s.write("root.key", string(s.secrets.RootKey))
-	s.setUp("is no recovery kit", s.location, "--kit", rootKey)
+	s.setUp("is not a recovery kit", s.location, "--kit", rootKey)
 	if err := os.CopyFS(filepath.Join(s.share, "lab/used/data"), os.DirFS("../script")); err != nil {
 		t.Fatal(err)
 	}

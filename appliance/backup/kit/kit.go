@@ -112,6 +112,13 @@ func ReadLabel(file []byte) (*Label, error) {
 	return label, err
 }
 
+// IsAlone reports whether a file has no text before or after its kit.
+func IsAlone(file []byte) bool {
+	block, rest := pem.Decode(file)
+	return block != nil && len(bytes.TrimSpace(rest)) == 0 && bytes.Count(file, []byte("-----BEGIN ")) == 1 &&
+		bytes.HasPrefix(bytes.TrimSpace(file), []byte("-----BEGIN "+blockType))
+}
+
 // Open decrypts a kit with the root key of its site, and verifies it. For a file of another kind, its error wraps
 // [ErrNotKit].
 func Open(file []byte, root *ecdsa.PrivateKey) (*Kit, error) {
