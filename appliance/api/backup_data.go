@@ -125,6 +125,8 @@ type BackupJob struct {
 	ForgetDamaged bool `json:"forgetDamaged,omitempty"`
 	// Last item that a verification has checked, as KIND/UUID. After an interruption it continues with the next one.
 	Checked string `json:"checked,omitempty"`
+	// The restore has ended the site's wait for its data. After an interruption it only waits for the workloads.
+	Released bool `json:"released,omitempty"`
 }
 
 // MissingItem is something that a restore has not brought back.

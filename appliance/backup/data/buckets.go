@@ -46,7 +46,7 @@ func (r *run) listBuckets(context.Context) ([]*item, error) {
 }
 
 func (r *run) bucketItem(name string) *item {
-	i := &item{kind: spec.DataBucket, id: name, name: name}
+	i := &item{kind: spec.DataBucket, id: name, name: name, grantsAccess: name == worker.UsersName}
 	i.save = func(context.Context) error {
 		to := &worker.Item{Kind: i.kind, ID: name, Name: name, Consistency: api.ConsistencyCrash}
 		_, err := r.callBucket(worker.Tree{Action: worker.Save, Name: name, Item: to})
@@ -72,13 +72,13 @@ func (r *run) bucketItem(name string) *item {
 	return i
 }
 
-// createBucket creates a bucket. A restore of all items first creates the missing users, one of which may own it.
+// createBucket creates a bucket. A restore of a lost site first creates the missing users, one of which may own it.
 func (r *run) createBucket(ctx context.Context, b *api.DataBackup, name string) error {
 	if b.Item == worker.UsersName || name == worker.UsersName {
 		return errors.New("the users cannot have another name; use --replace, which adds the missing ones")
 	}
 	users := r.bucketItem(worker.UsersName)
-	if saved := r.newestOf(users); r.job.Restore.All && saved != nil && !r.excludes(users) {
+	if saved := r.newestOf(users); r.restoresUsers(ctx) && saved != nil && !r.excludes(users) {
 		if err := users.replace(ctx, saved); err != nil {
 			return err
 		}

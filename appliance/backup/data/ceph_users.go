@@ -32,7 +32,7 @@ func (r *run) listCephUsers(ctx context.Context) ([]*item, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := &item{kind: spec.DataCeph, id: worker.UsersName, name: worker.UsersName}
+	i := &item{kind: spec.DataCeph, id: worker.UsersName, name: worker.UsersName, grantsAccess: true}
 	i.save = func(ctx context.Context) error {
 		users, err := cluster.Users(ctx)
 		if err != nil {

@@ -34,6 +34,11 @@ func TestMissingCephUsersAreRestored(t *testing.T) {
 	config.Ceph = &spec.Ceph{}
 	s.enable(config)
 	s.wantAlarms(0, "backups do not contain the pool of ceph/own")
+	*users = cephUsers{rekeyed}
+	if _, job := s.restore(api.DataRestoreRequest{All: true}); missing(job) != "ceph/.users" || len(*users) != 1 {
+		t.Errorf("a revoked user must not return to a site that has lost nothing: %v, %+v", *users, job)
+	}
+	s.loseData()
 	for _, in := range []api.DataRestoreRequest{{All: true}, {Backup: "ceph/.users", Replace: true}} {
 		*users = cephUsers{rekeyed}
 		_, job := s.restore(in)

@@ -169,3 +169,44 @@ func TestLostItemWithoutBackupIsNotToBeRestored(t *testing.T) {
 	s.await(ended)
 	s.wantAlarms(0, "the last backup of data has failed: volume/5: "+lostForGood, incomplete)
 }
+
+func TestStatesFromBeforePowerCutAreNotTrusted(t *testing.T) {
+	s := newSite(t)
+	s.stop()
+	s.waits.reports = time.Hour
+	s.activate()
+	s.configure(settings())
+	got := s.await(func(tx *store.Tx, status *api.DataBackupStatus) bool {
+		return ended(tx, status) || status != nil && strings.HasPrefix(status.Run.Step, "waiting for ceph")
+	})
+	if got != "" {
+		t.Errorf("before the hosts have reported: %s", got)
+	}
+}
+
+func TestFailingItemDoesNotStarveVerification(t *testing.T) {
+	s := withBackups(t)
+	s.stop()
+	s.update(func(tx *store.Tx) {
+		site, status, _ := s.load(tx)
+		addJob(tx, status, alice, ActionVerify, "")
+		for _, c := range []struct {
+			completes time.Time
+			want      string
+		}{{tx.Now(), ActionVerify}, {time.Time{}, ActionRun}} {
+			status.Run = &api.BackupJob{State: api.Failed, Failed: 1, Started: tx.Now(), Completes: c.completes}
+			schedule(tx, site, status)
+			if _, action := next(tx, status); action != c.want {
+				t.Errorf("%+v: got %s", c, action)
+			}
+		}
+	})
+}
+
+func TestVerificationFailsIfBackupsAreHidden(t *testing.T) {
+	s := withBackups(t)
+	s.with(func() { s.damage = "some backups cannot be listed" })
+	must(s.Verify(t.Context(), alice, &api.BackupVerification{}))
+	s.await(ended)
+	s.wantAlarms(0, "the last verification of the backups has failed", incomplete)
+}

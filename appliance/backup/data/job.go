@@ -168,7 +168,7 @@ func count(job *api.BackupJob, item string, failure error) {
 func (r *run) work(ctx context.Context) (err error) {
 	err = r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) {
 		job.Step = stepOpening
-		if job.Checked == "" { // otherwise it continues
+		if job.Checked == "" && !job.Released { // otherwise it continues
 			*job = restarted(job)
 		}
 	})

@@ -88,6 +88,7 @@ type Manager struct {
 // waits are the times for which a job waits.
 type waits struct {
 	poll       time.Duration // between two checks
+	reports    time.Duration // after the activation, for the hosts to replace their states from before a power cut
 	components time.Duration // for components that are starting
 	workloads  time.Duration // for one more workload to run again
 }
@@ -103,7 +104,9 @@ func New(config Config) *Manager {
 	}
 	return &Manager{
 		Polls: poll.NewServer[result, order](), config: config, reading: make(chan struct{}, 2),
-		waits: waits{poll: 3 * time.Second, components: 20 * time.Minute, workloads: 10 * time.Minute},
+		waits: waits{
+			poll: 3 * time.Second, reports: 15 * time.Second, components: 20 * time.Minute, workloads: 10 * time.Minute,
+		},
 	}
 }
 

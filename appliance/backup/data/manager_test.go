@@ -36,6 +36,8 @@ type site struct {
 	onSave   func(ctx context.Context, item *worker.Item) error
 	onVerify func(ctx context.Context, backup string) error
 	backups  []api.DataBackup
+	files    map[string]string // by BACKUP/NAME
+	damage   string            // that hides backups
 	pods     []api.Workload
 	thaw     error
 	lost     []string // images
@@ -93,7 +95,7 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 	return fakeWorker(func(r worker.Request, out *worker.Response) error {
 		s.mu.Lock()
 		onSave, target, backups, lost := s.onSave, s.target, slices.Clone(s.backups), slices.Clone(s.lost)
-		onVerify := s.onVerify
+		onVerify, files, damage := s.onVerify, s.files, s.damage
 		s.mu.Unlock()
 		switch {
 		case r.Sweep != nil:
@@ -105,7 +107,9 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 		case target != nil:
 			return target
 		case r.List:
-			out.Backups.Items = backups
+			out.Backups.Items, out.Backups.Incomplete = backups, damage
+		case r.File != nil && files[r.File.Backup+"/"+r.File.Name] != "":
+			out.Data = []byte(files[r.File.Backup+"/"+r.File.Name])
 		case r.File != nil && r.File.Name == itemsFile:
 			out.Data = []byte(`["rbd/volumes/kept", "claim/newer"]`)
 		case r.File != nil:

@@ -23,9 +23,13 @@ func afterLoss(t *testing.T, wait time.Duration) *site {
 	s.stop()
 	s.waits.workloads, s.backups = wait, s.backups[1:]
 	s.pods = []api.Workload{pod("shop/web", "image shop:1 cannot be pulled")}
-	s.update(func(tx *store.Tx) { store.Placements().Put(tx, &api.Placement{Schema: 1, Emptied: 7}) })
+	s.loseData()
 	s.activate()
 	return s
+}
+
+func (s *site) loseData() {
+	s.update(func(tx *store.Tx) { store.Placements().Put(tx, &api.Placement{Schema: 1, Emptied: 7}) })
 }
 
 func TestRestoreWaitsForWorkloads(t *testing.T) {

@@ -27,7 +27,11 @@ func (r *run) awaitComponents(ctx context.Context) error {
 		var found *blocker
 		err := r.config.Store.View(ctx, func(tx *store.Tx) error {
 			r.placement = store.Placement(tx)
-			for _, b := range blockers(r.site, r.placement, store.Hosts().Scan(tx)) {
+			var hosts []*api.Host
+			if time.Since(r.activated) >= r.waits.reports {
+				hosts = store.Hosts().Scan(tx)
+			}
+			for _, b := range blockers(r.site, r.placement, hosts) {
 				if found == nil && (all || b.since.IsZero() || tx.Now().Sub(b.since) < r.waits.components) {
 					found = &b
 				}
@@ -73,7 +77,7 @@ func blockers(site *spec.SiteConfig, p *api.Placement, hosts []*api.Host) (out [
 
 // componentBlocker returns nil if a component is ready on a host that is up.
 func componentBlocker(component string, hosts []*api.Host) *blocker {
-	found := &blocker{component: component, reason: "no host has started it"}
+	found := &blocker{component: component, reason: "no host has reported it"}
 	for _, h := range hosts {
 		c := h.Component(component)
 		switch {

@@ -2,6 +2,7 @@ package data
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -14,10 +15,17 @@ import (
 // lostForGood is the reason for an item that neither the site nor the target has.
 const lostForGood = "its data is lost, and it has no backup; delete it"
 
+// errHidden ends the first restore of a lost site from a target that may have more backups than it lists.
+var errHidden = errors.New("the workloads keep waiting, because the target may have further backups; delete nothing, " +
+	"put its missing files back, and repeat the restore; if those are lost, the repetition continues without them")
+
 // restoreAll restores the data that the site has lost, releases the workloads that wait for it, and waits for them.
 // They keep waiting if an item has failed, because a repetition may restore it.
 func (r *run) restoreAll(ctx context.Context) error {
 	expected := r.expectWorkloads(ctx)
+	if r.job.Released {
+		return r.awaitWorkloads(ctx, expected, r.job.Missing)
+	}
 	if err := r.restoreLost(ctx); err != nil {
 		return err
 	}
@@ -25,19 +33,37 @@ func (r *run) restoreAll(ctx context.Context) error {
 		return err
 	}
 	var outcome api.BackupJob
-	err := r.update(ctx, func(_ *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
+	var hidden bool
+	err := r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
 		outcome = *job
-		if job.Failed == 0 {
-			status.Recovered = r.placement.Emptied
+		hidden = expected.wasLost && r.backups.Incomplete != "" && !hasWarnedOfHidden(tx)
+		if job.Failed == 0 && !hidden {
+			status.Recovered, job.Released = r.placement.Emptied, expected.wasLost
 		}
 	})
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	if outcome.Failed > 0 {
+	case hidden:
+		return errHidden
+	case outcome.Failed > 0:
 		return r.note(ctx, "repeat the restore; to continue without an item, first add it to backup.data.exclude")
 	}
 	return r.awaitWorkloads(ctx, expected, outcome.Missing)
+}
+
+// hasWarnedOfHidden reports whether a restore has ended with [errHidden] since the last one that released the site.
+func hasWarnedOfHidden(tx *store.Tx) (warned bool) {
+	for _, job := range restores().Scan(tx) {
+		warned = !job.Released && (warned || job.Error == errHidden.Error())
+	}
+	return warned
+}
+
+// restoresUsers reports whether the job is a restore of all items that adds missing users. On a site that has kept its
+// data, an admin has revoked them.
+func (r *run) restoresUsers(ctx context.Context) bool {
+	return r.job.Restore.All && (r.job.Restore.From != nil || r.awaitsData(ctx))
 }
 
 // restoreLost restores each item whose data is missing from its newest backup.
@@ -50,7 +76,8 @@ func (r *run) restoreLost(ctx context.Context) error {
 	for _, i := range items {
 		present[i.key()] = true
 	}
-	for _, b := range r.lastSaved() {
+	last := r.lastListing()
+	for _, b := range r.lastSaved(last) {
 		switch s, known := sourceOf(b.Kind); {
 		case err != nil || !known || present[itemOf(b).key()] || r.excludes(itemOf(b)):
 		case s.listsData:
@@ -67,7 +94,10 @@ func (r *run) restoreLost(ctx context.Context) error {
 			err = r.restoreIfLost(ctx, i, saved[i.key()])
 		}
 	}
-	return err
+	if err != nil || !complete || !r.awaitsData(ctx) {
+		return err
+	}
+	return r.reportOmitted(ctx, last, items)
 }
 
 // reportAbsent reports an item of the last run that its component does not list. It was deleted since that run, or is
@@ -96,23 +126,9 @@ func (r *run) restoreIfLost(ctx context.Context, i *item, b *api.DataBackup) err
 		return nil
 	case b == nil:
 		return r.reportMissing(ctx, i.String(), lostForGood)
+	case i.grantsAccess && !r.restoresUsers(ctx):
+		return r.reportMissing(ctx, i.String(), "users or keys were removed since the last backup; unless that was on "+
+			"purpose, run roost backup restore "+i.String()+" --replace")
 	}
 	return r.attempt(ctx, "restoring", i.String(), func() error { return i.replace(ctx, b) })
-}
-
-// lastRun returns the site's item of the last run, or nil.
-func (r *run) lastRun() *api.DataBackup {
-	return r.newestOf(&item{kind: spec.DataSite, id: spec.DataSite})
-}
-
-// lastSaved returns the newest backups of the items that were not deleted before the last run.
-func (r *run) lastSaved() []*api.DataBackup {
-	all, last := r.newest(), r.lastRun()
-	var keys []string
-	if last == nil || r.readJSON(last, itemsFile, &keys) != nil || keys == nil {
-		return all // it is better to restore too much
-	}
-	return slices.DeleteFunc(all, func(b *api.DataBackup) bool {
-		return b.Time.Before(last.Time) && !slices.Contains(keys, itemOf(b).key())
-	})
 }

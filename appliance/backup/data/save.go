@@ -75,7 +75,7 @@ func (r *run) saveAll(ctx context.Context, sweep *worker.Sweep) error {
 	var unsaved []string
 	for _, i := range items {
 		if i.unsaved != "" {
-			unsaved = append(unsaved, i.unsaved+" of "+i.String())
+			unsaved = append(unsaved, i.unsaved+unsavedOf+i.String())
 		}
 		if i.save != nil {
 			sweep.Items = append(sweep.Items, i.key())

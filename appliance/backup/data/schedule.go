@@ -116,6 +116,7 @@ func schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus)
 	case job != nil && action != ActionVerify || status.ReadOnly:
 	case isDue(site.DataBackup(), status, tx.Now().In(zone)):
 		addJob(tx, status, by, ActionRun, "")
+	case job != nil && !status.Run.Completes.IsZero(): // an item that keeps failing must not starve a verification
 	case needsRepetition(status.Run, tx.Now()):
 		since := savedSince(status.Run)
 		addJob(tx, status, by, ActionRun, "").Completes = since

@@ -66,6 +66,7 @@ func sourceOf(kind string) (source, bool) {
 type item struct {
 	kind, id, name string
 	unsaved        string // the part of its data that no backup has, such as "the ephemeral disk"
+	grantsAccess   bool   // it has users, so an admin may have removed the missing ones on purpose
 
 	// save saves it. It is no failure if the item has been deleted meanwhile.
 	save func(context.Context) error

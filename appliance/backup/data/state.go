@@ -175,9 +175,14 @@ func (r *run) createState(ctx context.Context, b *api.DataBackup, name string) e
 	if isNew && !slices.ContainsFunc(present, func(i *item) bool { return i.id == b.Item }) {
 		o.Item = b.Item
 	}
-	return r.transfer(ctx, h, o, func(socket string) worker.Request {
+	err = r.transfer(ctx, h, o, func(socket string) worker.Request {
 		return worker.Request{Directory: &worker.Directory{Socket: socket, Archive: true, Backup: b.ID}}
 	})
+	if err != nil || !in.All || r.awaitsData(ctx) {
+		return err
+	}
+	const text = "%s was replaced; files that its services had written meanwhile are in %s.replaced-* for a week"
+	return r.note(ctx, fmt.Sprintf(text, itemOf(b), o.ID))
 }
 
 // useDirectories executes an order for a directory.

@@ -118,7 +118,7 @@ func TestStateReturnsToNewDisk(t *testing.T) {
 	s := newStateSite(t)
 	want, item := s.describe(s.till), s.newestBackup("c1"+s.till).Item
 	s.reinstall()
-	if _, job := s.restore(api.DataRestoreRequest{All: true}); job.State != api.Done || job.Succeeded != 1 {
+	if _, job := s.restore(api.DataRestoreRequest{All: true}); job.State != api.Done || len(job.Notes) != 1 {
 		t.Fatalf("%+v", job)
 	}
 	s.has(s.till, want)

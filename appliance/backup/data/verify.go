@@ -2,6 +2,7 @@ package data
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -35,6 +36,9 @@ func (r *run) verify(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+	}
+	if r.job.Backup == "" && r.backups.Incomplete != "" {
+		return errors.New("the newest backups may not have been verified, because some cannot be listed")
 	}
 	return nil
 }

@@ -113,11 +113,9 @@ type expectation struct {
 }
 
 func (r *run) expectWorkloads(ctx context.Context) *expectation {
-	e := &expectation{start: r.observeWorkloads(ctx), wasLost: r.awaitsData(ctx)}
-	if last := r.lastRun(); last != nil && slices.Contains(last.Files, workloadsFile) {
-		_ = r.readJSON(last, workloadsFile, &e.ran) // without it, more workloads are expected
+	return &expectation{
+		ran: r.ranBefore(), start: r.observeWorkloads(ctx), wasLost: r.job.Released || r.awaitsData(ctx),
 	}
-	return e
 }
 
 // unmet returns the workloads that should run and do not, sorted by name.

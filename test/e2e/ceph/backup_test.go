@@ -23,7 +23,7 @@ func (s *site) backupSteps() {
 	s.Step("files are restored beside the original and in place, but not while they are mounted", s.restoreFiles)
 	s.Step("a bucket is restored under a new name and in place", b.restore)
 	s.Step("a bucket is locked until its interrupted restore has continued", b.continueRestore)
-	s.Step("one command restores lost files, buckets and users", b.restoreLost)
+	s.Step("lost files, buckets and users are restored", b.restoreLost)
 	s.Step("users of Ceph return with their keys and capabilities", users.restore)
 	s.Step("turn backups off", func(ctx context.Context) error {
 		return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = nil })

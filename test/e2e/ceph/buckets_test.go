@@ -167,7 +167,10 @@ func (b *buckets) continueRestore(ctx context.Context) error {
 
 func (b *buckets) restoreLost(ctx context.Context) error {
 	const lose = "radosgw-admin user rm --uid alice --purge-data; radosgw-admin bucket rm --bucket judge --purge-objects"
-	return cmp.Or(b.loseFiles(ctx), b.Script(ctx, b.Controller, lose), b.Roost(ctx, "backup", "restore", "--all"),
+	return cmp.Or(b.loseFiles(ctx), b.Script(ctx, b.Controller, lose),
+		b.Refused(ctx, nil, "backup", "restore", "--all"), // an admin has removed the user
+		b.Roost(ctx, "backup", "restore", "bucket/.users", "--replace", "--yes"),
+		b.Roost(ctx, "backup", "restore", "--all"),
 		b.compare(ctx, shop), b.checkObjects(ctx), b.checkFiles(ctx),
 		b.withOddFiles(ctx, "odd print mounted/odd | diff saved -"))
 }

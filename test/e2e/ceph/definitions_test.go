@@ -6,7 +6,6 @@ import (
 	_ "embed"
 	"encoding/json"
 	"errors"
-	"strings"
 
 	"roost/test/definition"
 )
@@ -87,15 +86,11 @@ func (u *cephUsers) define(ctx context.Context) (definition.Fields, error) {
 
 func (u *cephUsers) restore(ctx context.Context) error {
 	const lose = `for user in client.till client.camera 'client.odd ]#;name'; do ceph auth rm "$user"; done`
-	for _, restore := range []string{"--all", "ceph/.users --replace --yes"} {
-		if err := cmp.Or(u.Script(ctx, u.Controller, lose),
-			u.Roost(ctx, strings.Fields("backup restore "+restore)...)); err != nil {
-			return err
-		}
-		restored, err := u.define(ctx)
-		if err = cmp.Or(err, compareDefinitions(u.saved, restored)); err != nil {
-			return err
-		}
+	if err := cmp.Or(u.Script(ctx, u.Controller, lose),
+		u.Refused(ctx, []string{"ceph/.users --replace"}, "backup", "restore", "--all"), // an admin has removed them
+		u.Roost(ctx, "backup", "restore", "ceph/.users", "--replace", "--yes")); err != nil {
+		return err
 	}
-	return nil
+	restored, err := u.define(ctx)
+	return cmp.Or(err, compareDefinitions(u.saved, restored))
 }

@@ -1,0 +1,53 @@
+package data
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+const unsavedOf = " of " // separates the part and the item in [api.DataBackupStatus.Unsaved]
+
+// reportOmitted reports the data of a lost site that a restore of all items has not even tried, given the items that
+// the site lists. Buckets, images and pools leave no trace when they are lost.
+func (r *run) reportOmitted(ctx context.Context, last listing, items []*item) error {
+	present := map[string]bool{}
+	for _, i := range items {
+		present[i.key()], present[i.String()] = true, true
+	}
+	var omitted []api.MissingItem
+	saved := r.newestByKey()
+	for _, key := range last.keys {
+		kind, _, _ := strings.Cut(key, "/")
+		if s, known := sourceOf(kind); known && s.listsData && !present[key] && saved[key] == nil {
+			omitted = append(omitted, api.MissingItem{Item: key, Reason: "it is lost, and was never saved"})
+		}
+	}
+	for _, b := range r.lastSaved(last) {
+		switch i := itemOf(b); {
+		case r.excludes(i):
+			omitted = append(omitted, api.MissingItem{
+				Item: i.String(), Reason: "it is in backup.data.exclude; remove it there, and repeat the restore",
+			})
+		case last.time.Sub(b.Time) > maxAge:
+			text := fmt.Sprintf("the newest backup of %s is from %s", i, b.Time.UTC().Format(time.DateOnly))
+			if err := r.note(ctx, text); err != nil {
+				return err
+			}
+		}
+	}
+	return r.update(ctx, func(_ *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
+		for _, m := range omitted {
+			addMissing(job, m.Item, m.Reason)
+		}
+		for _, text := range status.Unsaved {
+			if part, name, ok := strings.Cut(text, unsavedOf); ok && !present[name] {
+				addMissing(job, name, part+" is lost, and was in no backup")
+			}
+		}
+	})
+}
