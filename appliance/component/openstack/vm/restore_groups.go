@@ -17,6 +17,9 @@ func (r *restoration) restoreGroups(ctx context.Context) (ids map[string]string,
 		used = append(used, p.Groups...)
 	}
 	slices.Sort(used)
+	if r.saved.OtherProject {
+		r.saved.qualifyNames()
+	}
 	present, err := r.presentGroups(ctx, used)
 	if err != nil {
 		return nil, err
@@ -39,6 +42,14 @@ func (r *restoration) restoreGroups(ctx context.Context) (ids map[string]string,
 		}
 	}
 	return ids, r.createGroups(ctx, missing, ids)
+}
+
+// qualifyNames adds the VM's project to the saved names. A security group of the default project that has the same
+// name, such as default, has other rules and members.
+func (s *saved) qualifyNames() {
+	for id, name := range s.Names {
+		s.Names[id] = fmt.Sprintf("%s-%.8s", name, s.Server.Project)
+	}
 }
 
 // presentGroups returns the security groups of the default project. It first creates Roost's own, if that is used and

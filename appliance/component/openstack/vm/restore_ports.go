@@ -52,6 +52,11 @@ func (r *restoration) matchPorts(ctx context.Context) error {
 	}
 	for i, p := range r.saved.Ports {
 		ids := r.saved.match(p.Network, networks)
+		if r.saved.OtherProject && r.in.From == nil && !slices.Contains(ids, p.Network) { // not even a namesake
+			return conflict("restore with --no-network, and then use roost vm nic",
+				"it belonged to another project, whose network %s the default project cannot use",
+				r.saved.nameOf(p.Network))
+		}
 		if len(ids) != 1 {
 			return conflict("create that, or restore with --no-network and then use roost vm nic",
 				"the default project has no network %s, or several", r.saved.nameOf(p.Network))

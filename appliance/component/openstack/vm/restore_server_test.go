@@ -153,3 +153,30 @@ func TestVolumesOfLocalVM(t *testing.T) {
 		t.Errorf("the volumes have %s", got)
 	}
 }
+
+// TestVMOfAnotherProject checks that a VM gets neither the network nor the security group of the default project that
+// has the name of its own.
+func TestVMOfAnotherProject(t *testing.T) {
+	const definition = `{"otherProject": true, "server": {"tenant_id": "0123456789abcdef"},
+		"volumes": {"sda": {"id": "a"}}, "names": {"own": "private", "g": "default"},
+		"ports": [{"network_id": %q, "mac_address": "m", "security_groups": ["g"]}],
+		"securityGroups": {"g": {"security_group_rules": [{"port_range_min": 443, "remote_group_id": "g"}]}}}`
+	s := newSite(t, true)
+	s.resources["security_groups"] = []object{{"id": "admins", "name": "default"}}
+	in := restorationOf(fmt.Sprintf(definition, "own"), "")
+	if _, err := s.Restore(t.Context(), alice, in); !api.Conflict.In(err) {
+		t.Fatalf("with a network of its project: %v", err)
+	}
+	checkReport(t, s.restore(restorationOf(fmt.Sprintf(definition, "n"), "")), "note: the original belonged to another")
+	s.checkRequests(`POST /security-group-rules … "port_range_min":443`,
+		`PUT /security-groups/ … "name":"default-01234567"`, `POST /ports … "security_groups":["security_groups`)
+	if all := strings.Join(s.requests, "\n"); strings.Contains(all, "admins") {
+		t.Errorf("it has a group of the default project:\n%s", all)
+	}
+	in = restorationOf(fmt.Sprintf(definition, "own"), "")
+	in.Name, in.From = "moved", &api.DataRepository{}
+	s.restore(in)
+	if groups := s.resources["security_groups"]; len(groups) != 2 {
+		t.Errorf("a second VM of that project, from another site, leaves the groups %v", groups)
+	}
+}
