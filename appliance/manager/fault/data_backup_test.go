@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,6 +44,16 @@ func TestDataWithoutBackups(t *testing.T) {
 		if (got == "") != (c.want == "") || got != "" && !strings.HasSuffix(got, "of "+c.want+" has no backups") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestDirectoriesWithoutBackups(t *testing.T) {
+	h := &api.Host{ID: "a", Name: "a"}
+	h.Supports = []string{api.DirectoryFeature + "/var/lib/till"}
+	facts := &Facts{config: &spec.SiteConfig{}, Hosts: []*api.Host{h}}
+	got := facts.Conditions()[Scope{fromRecords, "site"}]
+	if !slices.ContainsFunc(got, func(c api.Condition) bool { return c.Kind == missingDataBackup }) {
+		t.Errorf("got %+v", got)
 	}
 }
 
