@@ -115,7 +115,9 @@ func (r *run) note(ctx context.Context, text string) error {
 
 // reportMissing records that a restore has not brought something back. The job then fails, but continues.
 func (r *run) reportMissing(ctx context.Context, item, reason string) error {
-	return r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) { addMissing(job, item, reason) })
+	return r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) {
+		addMissing(job, item, reason)
+	})
 }
 
 func addMissing(job *api.BackupJob, item, reason string) {

@@ -120,7 +120,7 @@ func (m *Manager) list(ctx context.Context, from *api.DataRepository) (*api.Data
 	case m.reading <- struct{}{}:
 		defer func() { <-m.reading }()
 	case <-ctx.Done():
-		return &response.Backups, api.Busy.Errorf("cannot list backups: other requests are still waiting for the target")
+		return &response.Backups, api.Busy.Errorf("cannot list backups: other requests are waiting for the target")
 	}
 	w, err := m.start(ctx, from, false, false)
 	if err == nil {

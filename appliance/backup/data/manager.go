@@ -100,7 +100,9 @@ func New(config Config) *Manager {
 		config.Check = func(*store.Tx) error { return nil }
 	}
 	if config.Workloads == nil {
-		config.Workloads = func(context.Context, workload.Filter) (*api.Workloads, error) { return &api.Workloads{}, nil }
+		config.Workloads = func(context.Context, workload.Filter) (*api.Workloads, error) {
+			return &api.Workloads{}, nil
+		}
 	}
 	return &Manager{
 		Polls: poll.NewServer[result, order](), config: config, reading: make(chan struct{}, 2),

@@ -385,8 +385,8 @@ func TestIsDue(t *testing.T) {
 		"a clock went back": {api.BackupJob{Started: ago(-9000)}, true},
 		"just failed":       {api.BackupJob{Started: ago(1), Ended: now, Error: "down"}, false},
 		"failed":            {api.BackupJob{Started: ago(1), Ended: ago(1), Error: "down"}, true},
-		"failed again":      {api.BackupJob{Completes: ago(2), Started: ago(1), Ended: minutes(30), Error: "down"}, false},
-		"and waited":        {api.BackupJob{Completes: ago(3), Started: ago(1), Ended: minutes(50), Error: "down"}, true},
+		"failed again":      {api.BackupJob{Completes: ago(2), Started: ago(1), Ended: minutes(30), Failed: 1}, false},
+		"and waited":        {api.BackupJob{Completes: ago(3), Started: ago(1), Ended: minutes(50), Failed: 1}, true},
 		"yesterday's":       {api.BackupJob{Completes: ago(34), Started: ago(1)}, true},
 		"an item failed":    {api.BackupJob{Started: ago(2), Ended: ago(2), Failed: 1}, true},
 	} {

@@ -66,7 +66,8 @@ func TestExpectedWorkloads(t *testing.T) {
 	job.Temporary = true
 	before := &api.Workloads{Items: []api.Workload{vm("off", "stopped"), vm("halted", "active")}}
 	now := &api.Workloads{Items: []api.Workload{
-		vm("runs", "active"), vm("stale", "active"), vm("off", "stopped"), vm("halted", "stopped"), vm("failed", "error"),
+		vm("runs", "active"), vm("stale", "active"), vm("off", "stopped"), vm("halted", "stopped"),
+		vm("failed", "error"),
 		pod("shop/db", ""), pod("shop/web", "down"), pod("shop/web", ""), pod("shop/broken", "down"), job,
 	}}
 	groups := []*api.ServiceGroup{

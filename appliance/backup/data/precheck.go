@@ -65,7 +65,7 @@ func (m *Manager) precheck(ctx context.Context, in *api.DataRestoreRequest, b *a
 		return nil, refuse(api.Conflict, err)
 	}
 	if replaced.id != b.Item {
-		return []string{replaced.String() + " is another item than that of the backup, and its data will be erased"}, nil
+		return []string{replaced.String() + " is another item than that of the backup; its data will be erased"}, nil
 	}
 	return nil, nil
 }

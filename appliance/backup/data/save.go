@@ -51,7 +51,9 @@ func (r *run) prune(ctx context.Context) error {
 	if _, err := r.worker.Call(worker.Request{Prune: new(r.site.DataBackup().Retention())}); err != nil {
 		return err
 	}
-	return r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) { status.Pruned = tx.Now() })
+	return r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) {
+		status.Pruned = tx.Now()
+	})
 }
 
 // hasDone reports whether work of a certain time was that of the run which this one completes.

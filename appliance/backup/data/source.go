@@ -53,7 +53,10 @@ func sources() []source {
 			name: "the hosts' directories", kinds: []string{spec.DataState}, listsData: true,
 			list: (*run).listState, create: (*run).createState,
 		},
-		{name: "Ceph's users", kinds: []string{spec.DataCeph}, list: (*run).listCephUsers, create: (*run).createCephUsers},
+		{
+			name: "Ceph's users", kinds: []string{spec.DataCeph},
+			list: (*run).listCephUsers, create: (*run).createCephUsers,
+		},
 	}
 }
 

@@ -29,10 +29,11 @@ func (r *run) verify(ctx context.Context) error {
 		if key <= r.job.Checked {
 			continue
 		}
-		if err := r.attempt(ctx, "verifying", itemOf(b).String(), func() error { return r.verifyBackup(b) }); err != nil {
+		err := r.attempt(ctx, "verifying", itemOf(b).String(), func() error { return r.verifyBackup(b) })
+		if err != nil {
 			return err
 		}
-		err := r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) { job.Checked = key })
+		err = r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) { job.Checked = key })
 		if err != nil {
 			return err
 		}
