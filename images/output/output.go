@@ -3,8 +3,9 @@
 // A mistyped or completed path may be that of a key which cannot be replaced. So each output has a [Kind], which is
 // recognized by its content.
 //
-// Promises: a file replaces only an empty file or one of its own kind, and only when it is complete and synced. A
-// symbolic link is judged by its target, and is itself replaced. Devices and directories are never replaced.
+// Promises: a file replaces only an empty file or one of its own kind, and only when it is complete and synced.
+// Symbolic links, devices and directories are never replaced or followed: a link may be /dev/stdout, or point to
+// yesterday's backup.
 //
 // Rejected: a flag that forces the write, which scripts would always pass; refusing every existing file, which breaks
 // nightly jobs; and judging by the file's name, which the user has just got wrong.
@@ -47,12 +48,14 @@ func Text(name string, is func(text []byte) bool) Kind {
 // Check returns an error unless a file of this kind may be written to path. Call it before work that is slow or has
 // effects.
 func (k Kind) Check(path string) error {
-	info, err := os.Stat(path)
+	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
+	case info.Mode()&fs.ModeSymlink != 0:
+		return fmt.Errorf("%s exists, and is not a file but a symbolic link; name its target, or remove it", path)
 	case !info.Mode().IsRegular():
 		return fmt.Errorf("%s exists, and is not a regular file; choose another name", path)
 	case info.Size() == 0:

@@ -86,12 +86,12 @@ func TestWriteFile(t *testing.T) {
 func TestLinksAndDirectories(t *testing.T) {
 	targets := map[string]string{"key": "key", "old": "report 1"}
 	dir, links := directory(t, targets), t.TempDir()
-	for target, refused := range map[string]bool{"key": true, ".": true, "old": false} {
+	for _, target := range []string{"key", ".", "old"} {
 		link := filepath.Join(links, "to-"+target)
 		if err := os.Symlink(filepath.Join(dir, target), link); err != nil {
 			t.Fatal(err)
 		}
-		if err := report().WriteFile(link, []byte("report 2"), 0o600); isRefusal(err) != refused {
+		if err := report().WriteFile(link, []byte("report 2"), 0o600); !isRefusal(err) {
 			t.Errorf("a link to %s: got %v", target, err)
 		}
 	}
