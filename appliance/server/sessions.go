@@ -60,7 +60,7 @@ func dangerous(r route, in any) bool {
 		"PUT /v1/hosts/{host}/bmc", "DELETE /v1/hosts/{host}/bmc", "POST /v1/hosts/{host}/reinstall",
 		"PUT /v1/site/certificate", "DELETE /v1/site/certificate",
 		"PUT /v1/site/membership", "DELETE /v1/site/membership", "POST /v1/site/membership/order",
-		"POST /v1/backups/setup", "POST /v1/backups/kit",
+		"POST /v1/backups/setup", "POST /v1/backups/kit", "POST /v1/backups/forget-damaged",
 		"GET /v1/site/backup", "PUT /v1/receivers/{receiver}", "DELETE /v1/receivers/{receiver}",
 		"DELETE /v1/vms/{vm}", "DELETE /v1/vms/{vm}/disks/{disk}", "DELETE /v1/vms/{vm}/snapshots/{snapshot}",
 		"POST /v1/vms/{vm}/snapshots/{snapshot}/revert", "GET /v1/vms/{vm}/screen",
