@@ -54,7 +54,8 @@ func backupListCommand() *cobra.Command {
 	format := cli.WideFlag(c)
 	newest := c.Flags().Bool("newest", false, "list only the newest backup of each item")
 	return onBackups(c, func(site *client.Client, args []string) error {
-		all, err := site.SelectDataBackups(c.Context(), api.DataBackupFilter{Item: append(args, "")[0], Newest: *newest})
+		filter := api.DataBackupFilter{Item: append(args, "")[0], Newest: *newest}
+		all, err := site.SelectDataBackups(c.Context(), filter)
 		if err != nil {
 			return err
 		}
@@ -102,7 +103,8 @@ func printBackupJob(w io.Writer, title string, job *api.BackupJob) {
 	fmt.Fprintln(w, cli.Printable(fmt.Sprintf("%s: %s; items: %d succeeded, %d failed; started %s",
 		title, state, job.Succeeded, job.Failed, job.Started.Local().Format("2006-01-02 15:04"))))
 	failures := slices.DeleteFunc(slices.Clone(job.Failures), func(text string) bool {
-		return slices.ContainsFunc(job.Missing, func(m api.MissingItem) bool { return strings.HasPrefix(text, m.Item+": ") })
+		isOfItem := func(m api.MissingItem) bool { return strings.HasPrefix(text, m.Item+": ") }
+		return slices.ContainsFunc(job.Missing, isOfItem)
 	})
 	for _, text := range slices.Concat(failures, job.Notes, []string{job.Error}) {
 		if text != "" {
