@@ -149,7 +149,8 @@ type DataBackupStatus struct {
 	Tested    time.Time  `json:"tested,omitzero"`     // start of the last weekly test
 	Recovered int64      `json:"recovered,omitempty"` // last cephEmptied of the placement that was restored
 
-	Pruned time.Time `json:"pruned,omitzero"` // time at which the expired backups were last deleted
+	Pruned       time.Time `json:"pruned,omitzero"`        // time of the last attempt to delete the expired backups
+	PruneFailure string    `json:"pruneFailure,omitempty"` // reason why it has failed
 
 	// VerifyFailure is the reason why the last verification that has ended failed.
 	VerifyFailure string `json:"verifyFailure,omitempty"`

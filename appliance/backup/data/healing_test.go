@@ -210,3 +210,38 @@ func TestVerificationFailsIfBackupsAreHidden(t *testing.T) {
 	s.await(ended)
 	s.wantAlarms(0, "the last verification of the backups has failed", incomplete)
 }
+
+func TestRepetitionKeepsRefusalToPrune(t *testing.T) {
+	s := newSite(t)
+	s.pruning = errors.New("the index was rebuilt")
+	s.onSave = func(_ context.Context, item *worker.Item) error {
+		return map[string]error{"web": errors.New("I/O error")}[item.Name]
+	}
+	s.configure(settings())
+	s.await(ended)
+	first := s.status().Run
+	s.with(func() { s.onSave = nil })
+	s.age(firstPause)
+	got := s.await(func(tx *store.Tx, status *api.DataBackupStatus) bool {
+		return status.Run.ID != first.ID && ended(tx, status)
+	})
+	if strings.Contains(got, "prune") || needsRepetition(s.status(), time.Now().Add(time.Hour)) {
+		t.Errorf("%+v after %s", s.status().Run, got)
+	}
+	s.wantAlarms(0, "the last backup of data has failed: the index was rebuilt", incomplete)
+	s.runAgain()
+	s.wantAlarms(0, incomplete)
+}
+
+func TestDrillCanAwaitData(t *testing.T) {
+	s := withBackups(t)
+	s.stop()
+	s.update(func(tx *store.Tx) {
+		Forget(tx)
+		store.Placements().Put(tx, &api.Placement{Schema: 1, Emptied: 1})
+	})
+	s.wantAlarms(0, "the site has started empty")
+	if run := s.status().Run; run != nil {
+		t.Errorf("the drill has a job of the site: %+v", run)
+	}
+}

@@ -112,9 +112,11 @@ func New(config Config) *Manager {
 	}
 }
 
-// Forget removes the jobs from the store of a drill.
+// Forget removes the jobs from the store of a drill. It keeps a status, without which no workload waits for its data.
 func Forget(tx *store.Tx) {
-	store.DataBackups().Delete(tx, kind)
+	if status := store.DataBackups().Get(tx, kind); status != nil {
+		store.DataBackups().PutAs(tx, kind, &api.DataBackupStatus{Recovered: status.Recovered, ReadOnly: true})
+	}
 	for _, id := range restores().IDs(tx) {
 		restores().Delete(tx, id)
 	}

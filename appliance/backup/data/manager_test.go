@@ -40,6 +40,7 @@ type site struct {
 	damage   string            // that hides backups
 	pods     []api.Workload
 	thaw     error
+	pruning  error    // of the next attempt
 	lost     []string // images
 	target   error    // of every request that needs the target
 }
@@ -92,7 +93,7 @@ func (f fakeWorker) Call(r worker.Request) (*worker.Response, error) {
 
 func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (Worker, error) {
 	s.record(fmt.Sprint("start create=", config.Create))
-	return fakeWorker(func(r worker.Request, out *worker.Response) error {
+	return fakeWorker(func(r worker.Request, out *worker.Response) (err error) {
 		s.mu.Lock()
 		onSave, target, backups, lost := s.onSave, s.target, slices.Clone(s.backups), slices.Clone(s.lost)
 		onVerify, files, damage := s.onVerify, s.files, s.damage
@@ -129,6 +130,8 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 			s.record("forget")
 		case r.Prune != nil:
 			s.record(fmt.Sprint("prune ", *r.Prune))
+			s.with(func() { err, s.pruning = s.pruning, nil })
+			return err
 		}
 		return nil
 	}), nil
@@ -393,7 +396,8 @@ func TestIsDue(t *testing.T) {
 		if c.last.Error != "" || c.last.Failed > 0 {
 			c.last.State = api.Failed
 		}
-		got := isDue(settings(), &api.DataBackupStatus{Run: &c.last}, now) || needsRepetition(&c.last, now)
+		status := &api.DataBackupStatus{Run: &c.last}
+		got := isDue(settings(), status, now) || needsRepetition(status, now)
 		if got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}

@@ -37,7 +37,7 @@ func (r *run) listCloud(ctx context.Context) (all []*item, err error) {
 	listed, err := r.config.Cloud.Sources(ctx)
 	index := sync.OnceValues(r.savedDisks)
 	for _, s := range listed {
-		i := &item{kind: s.Kind, id: s.ID, name: s.Name, unsaved: s.Unsaved}
+		i := &item{kind: s.Kind, id: s.ID, name: s.Name, unsaved: s.Unsaved, otherProject: s.OtherProject}
 		if all = append(all, i); s.Outside {
 			continue
 		} else if s.Local {

@@ -90,7 +90,7 @@ func checkOptions(in *api.DataRestoreRequest, b *api.DataBackup, name string) er
 // isNameUsed reports whether an item has a name that must be unique.
 func isNameUsed(items []*item, kind, name string) bool {
 	return (kind == spec.DataVM || kind == spec.DataClaim) &&
-		slices.ContainsFunc(items, func(i *item) bool { return i.kind == kind && i.name == name })
+		slices.ContainsFunc(items, func(i *item) bool { return i.kind == kind && i.name == name && !i.otherProject })
 }
 
 func (m *Manager) hasCeph(ctx context.Context) (has bool) {

@@ -39,21 +39,29 @@ func (r *run) backUp(ctx context.Context, err error) error {
 	return r.prune(ctx)
 }
 
-// prune deletes the expired backups, unless the run that this one completes has done that.
+// prune deletes the expired backups, unless the run that this one completes has tried that. The repository reports some
+// damage only once, so only the next full run tries again, and an operator has time to look at the target.
 func (r *run) prune(ctx context.Context) error {
 	status, err := r.Status(ctx)
-	if err != nil || r.hasDone(status.Pruned) {
+	switch {
+	case err != nil:
 		return err
+	case r.hasDone(status.Pruned) && status.PruneFailure != "":
+		return errors.New(status.PruneFailure)
+	case r.hasDone(status.Pruned):
+		return nil
 	}
 	if err := r.forgetDamaged(ctx); err != nil {
 		return err
 	}
-	if _, err := r.worker.Call(worker.Request{Prune: new(r.site.DataBackup().Retention())}); err != nil {
-		return err
-	}
-	return r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) {
-		status.Pruned = tx.Now()
+	_, failure := r.worker.Call(worker.Request{Prune: new(r.site.DataBackup().Retention())})
+	err = r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) {
+		status.Pruned, status.PruneFailure = tx.Now(), ""
+		if failure != nil {
+			status.PruneFailure = api.Sanitize(failure.Error(), maxError)
+		}
 	})
+	return cmp.Or(failure, err)
 }
 
 // hasDone reports whether work of a certain time was that of the run which this one completes.

@@ -117,7 +117,7 @@ func schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus)
 	case isDue(site.DataBackup(), status, tx.Now().In(zone)):
 		addJob(tx, status, by, ActionRun, "")
 	case job != nil && !status.Run.Completes.IsZero(): // an item that keeps failing must not starve a verification
-	case needsRepetition(status.Run, tx.Now()):
+	case needsRepetition(status, tx.Now()):
 		since := savedSince(status.Run)
 		addJob(tx, status, by, ActionRun, "").Completes = since
 	case job != nil:
@@ -134,8 +134,11 @@ func isDue(settings *spec.DataBackup, status *api.DataBackupStatus, now time.Tim
 }
 
 // needsRepetition reports whether it is time to save the items that a run has failed on, or has not reached.
-func needsRepetition(last *api.BackupJob, now time.Time) bool {
-	pause := retryPause
+func needsRepetition(status *api.DataBackupStatus, now time.Time) bool {
+	last, pause := status.Run, retryPause
+	if last.Failed == 0 && last.Error == status.PruneFailure { // all items are saved
+		return false
+	}
 	if last.Completes.IsZero() {
 		pause = firstPause
 	}

@@ -70,6 +70,7 @@ type item struct {
 	kind, id, name string
 	unsaved        string // the part of its data that no backup has, such as "the ephemeral disk"
 	grantsAccess   bool   // it has users, so an admin may have removed the missing ones on purpose
+	otherProject   bool   // a restore can give its name to a new item
 
 	// save saves it. It is no failure if the item has been deleted meanwhile.
 	save func(context.Context) error

@@ -25,6 +25,7 @@ type Source struct {
 	Outside        bool   // that is its main part, so it can have no backup
 	Local          bool   // it is on the own disk of a host
 	Failed         bool   // it is a volume in an error status, which may never have had data
+	OtherProject   bool   // it is a VM that is not in the default project
 
 	// [Manager.Describe] sets these.
 	Host       string // name of a VM's hypervisor
@@ -70,6 +71,7 @@ func GlanceImage(id string) string { return "glance/" + id }
 type listed struct {
 	ID, Name, Status, Description, Stores string
 	Host                                  string `json:"OS-EXT-SRV-ATTR:host"`
+	Project                               string `json:"tenant_id"`
 	Size                                  int64
 	Image                                 any
 	Flavor                                struct{ Ephemeral int }
@@ -156,7 +158,9 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 		if covered[l.ID] = true; l.Status == "BUILD" || l.Description == incomplete {
 			continue
 		}
-		if s := add(KindVM, l); l.Image != "" && isLocal(l.Host) {
+		s := add(KindVM, l)
+		s.OtherProject = l.Project != c.site.Project
+		if l.Image != "" && isLocal(l.Host) {
 			s.Local, covered[l.ID] = true, false
 		} else if l.Flavor.Ephemeral > 0 && isLocal(l.Host) {
 			s.Unsaved = "the ephemeral disk"
