@@ -19,6 +19,7 @@ import (
 	"roost/appliance/api/certificate"
 	"roost/appliance/backup"
 	"roost/appliance/backup/kit"
+	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -281,10 +282,14 @@ func describeDataBackups(all *api.DataBackups) string {
 			newest = b.Time
 		}
 	}
+	text := dateAndAge(newest)
 	if newest.IsZero() {
-		return "NONE. The target has no backup of a VM, a volume or other data."
+		text = "NONE. The target has no backup of a VM, a volume or other data."
 	}
-	return dateAndAge(newest)
+	if all.Incomplete != "" {
+		text += "\nWarning: The target may have newer backups: " + cli.Printable(all.Incomplete)
+	}
+	return text
 }
 
 // describeHostKey announces the new SSH key of a machine that replaces a controller, or returns "" without SSH.

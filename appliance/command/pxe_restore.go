@@ -74,8 +74,8 @@ func (r *networkRestore) prepare(c *cobra.Command, config *seed.Config) (err err
 		return nil
 	}
 	config.Restore, config.NICs = r.file, r.nic
-	if r.site.kit != nil {
-		if err := r.useKit(c, config); err != nil {
+	if r.mac != "" { // a kit needs it; without it, the user has adapted the site file to the new machine
+		if err := r.useBackup(c, config); err != nil {
 			return err
 		}
 	}
@@ -101,9 +101,9 @@ func (r *networkRestore) prepare(c *cobra.Command, config *seed.Config) (err err
 	return nil
 }
 
-// useKit reads the backup from the target, unless the user has named one. A backup of a site with one host describes
-// that host, and is newer than the kit.
-func (r *networkRestore) useKit(c *cobra.Command, config *seed.Config) (err error) {
+// useBackup reads the backup from the target, unless the user has named one. A backup of a site with one host
+// describes that host, and is newer than the kit or the site file.
+func (r *networkRestore) useBackup(c *cobra.Command, config *seed.Config) (err error) {
 	fetches := r.file == r.site.path
 	data := ""
 	if fetches {
@@ -178,6 +178,9 @@ func checkNotLinked(c *cobra.Command, site *trust.SiteFile) func(context.Context
 	return func(ctx context.Context) error {
 		name, err := linkedName(ctx, c, site)
 		switch {
+		case errors.Is(err, hubclient.ErrNoLogin) && os.Getenv("SUDO_USER") != "":
+			fmt.Fprintln(c.ErrOrStderr(), "With sudo, your login to a hub is not used. If the site has one, stop now "+
+				"unless roost fleet sites lists it as silent.")
 		case errors.Is(err, hubclient.ErrNoLogin): // there may be no hub
 		case err != nil:
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: cannot ask the hub whether the site still runs; if it does, stop "+

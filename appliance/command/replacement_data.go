@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +35,8 @@ func (r *replacement) finish(ctx context.Context) error {
 		return err
 	}
 	if incomplete {
-		return &cli.FindingsError{Text: "site " + r.name + " runs on the spare, but without what is listed above"}
+		return &cli.FindingsError{Text: "site " + r.name + " runs on the spare, but without what is listed above; " +
+			"with backups of data, roost backup restore --all checks again"}
 	}
 	fmt.Fprintf(r.command.OutOrStdout(), "Site %s runs on the spare.\n", r.name)
 	return nil
@@ -67,7 +69,7 @@ func (r *replacement) restoreData(ctx context.Context, site *client.Client) erro
 		}
 		switch step {
 		case "":
-			return nil
+			return s.reportUnsaved(r.command.ErrOrStderr())
 		case stepRebuild:
 			_, err = site.RebuildCeph(ctx, api.RebuildRequest{Schema: 1, Force: true})
 			if api.Conflict.In(err) && time.Since(since) < 2*time.Minute { // the host has only just started
@@ -85,6 +87,16 @@ func (r *replacement) restoreData(ctx context.Context, site *client.Client) erro
 			return cmp.Or(err, ctx.Err())
 		}
 	}
+}
+
+// reportUnsaved prints what a site without backups of data has lost, and then returns an error.
+func (s *spareState) reportUnsaved(w io.Writer) error {
+	if s.hasData || s.config.Ceph == nil && s.config.Kubernetes == nil && s.config.OpenStack == nil {
+		return nil
+	}
+	fmt.Fprintln(w, "What did not come back:\n  all VM disks, volumes, files and pushed images: the site has no backups "+
+		"of data; delete what refers to them, and run roost backup setup")
+	return &cli.FindingsError{Text: "the site has no backups of data"}
 }
 
 // restoreAll waits for the restore of all data, and prints its outcome. It starts one unless that is in progress, or

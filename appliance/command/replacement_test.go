@@ -104,3 +104,15 @@ func TestResumedRestore(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacementWithoutBackupsOfData(t *testing.T) {
+	var out strings.Builder
+	s := &spareState{config: &spec.Config{}}
+	if err := s.reportUnsaved(&out); err != nil {
+		t.Errorf("without workloads: %v", err)
+	}
+	s.config.OpenStack = &spec.OpenStack{}
+	if err := s.reportUnsaved(&out); err == nil || !strings.Contains(out.String(), "did not come back") {
+		t.Errorf("with VMs: %v, %q", err, out.String())
+	}
+}
