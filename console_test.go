@@ -79,6 +79,8 @@ var verbsNotInConsole = map[string]string{
 
 // routesNotInConsole lists the operators' routes other than GET that no button calls.
 var routesNotInConsole = map[string]string{
+	"POST /v1/backups/forget-damaged": "it follows an inspection of the target, outside the console",
+
 	"POST /v1/alarms": scripts, "POST /v1/events": scripts, "POST /v1/hosts/{}/reinstall": repeated,
 	"POST /v1/components/{}/access": credentials, "POST /v1/operator/certificate": credentials,
 	"POST /v1/operator/ticket": credentials, "PUT /v1/site/authorities/{}": rootKey,

@@ -78,8 +78,6 @@ func (r *networkRestore) prepare(c *cobra.Command, config *seed.Config) (err err
 		if err := r.useBackup(c, config); err != nil {
 			return err
 		}
-	}
-	if r.mac != "" {
 		if err := config.UseMachine(r.mac); err != nil {
 			return cli.Usage(c, err)
 		}

@@ -1031,7 +1031,7 @@ operations:
     description: Starts a job that saves all data that is not excluded, and deletes the expired backups.
   forgetDamagedDataBackups:
     tag: Backup
-    summary: Back up data, and delete the damaged backups
+    summary: Delete damaged backups of data
     description: Starts a job that saves all data, and then deletes the backups that cannot be restored entirely.
   verifyDataBackups:
     tag: Backup

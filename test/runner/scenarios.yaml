@@ -440,15 +440,15 @@
                restarts; a VM is restored from its backup; an OVA and a raw disk are imported; a removed operator; one
                command starts Debian with SSH on the LAN; it is frozen for a backup; its TPM unseals a secret after a
                stop and a restart of the host"}
-    - {name: restore, limit: 60m, tests: [TestRestore],
-       shows: "a container: VMs, volumes and images are restored in place and under new names, with UEFI variables and
-               TPM; the destroyed site returns on a blank host, and its VMs start only with their data; a guest that
-               wrote during the backup has every record"}
+    - {name: restore, limit: 90m, tests: [TestRestore],
+       shows: "a container: VMs of five kinds, a volume and an image equal their entire definitions after a restore
+               beside the original, in place, with the destroyed site, and at another site; VMs start only with their
+               data; a guest that wrote during the backup has every record"}
     - {name: replace, limit: 50m, tests: [TestReplace],
        shows: "one command replaces a container without a hub, and its VM runs again with every saved record"}
-    - {name: local, limit: 50m, tests: [TestLocalRestore],
-       shows: "a container without Ceph: local disks with UEFI variables and TPM, and images in files, are restored in
-               place, beside the original, and on a blank host"}
+    - {name: local, limit: 90m, tests: [TestLocalRestore],
+       shows: "a container without Ceph: VMs of five kinds and an image equal their entire definitions after a restore
+               beside the original, in place, with the destroyed site, and at another site"}
     - {name: shop, tier: qualify, limit: 75m, after: kubernetes-build, programs: [postgresql],
        packages: [./test/e2e/allinone], tests: [TestShop],
        shows: "a container with Ceph, a UEFI guest and the example chart is destroyed; the manual's commands, typed as
