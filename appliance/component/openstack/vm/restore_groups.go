@@ -118,7 +118,7 @@ func (r *restoration) rulesOf(id string, ids map[string]string) (rules []object)
 		remote, _ := saved["remote_group_id"].(string)
 		if remote != "" && ids[remote] == "" || saved["remote_address_group_id"] != nil {
 			r.in.Note("the new security group " + r.saved.nameOf(id) +
-				" is without a rule for a group that the site lacks")
+				" is without a rule for a group that the site does not have")
 			continue
 		}
 		rule := object{"security_group_id": ids[id]}
