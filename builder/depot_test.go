@@ -47,7 +47,7 @@ func TestDepots(t *testing.T) {
 		t.Errorf("beside the archive: %v, %v", left, err)
 	}
 	shop.Watch = func(e builder.Event) { t.Errorf("worked on %s", e.Stage) }
-	for ref, want := range map[string]string{file: "use archive:" + file, "archive:" +
+	for ref, want := range map[string]string{file: "use archive:FILE", "archive:" +
 		w.dir: "use oci:" + w.dir, "depot:small": "want oci:DIR",
 		"/proc/none/depot": "cannot publish to /proc/none/depot: "} {
 		if _, err := shop.Build(t.Context(), w.order(ref)); err == nil || !strings.Contains(err.Error(), want) {

@@ -108,8 +108,8 @@ func TestDangerousRoutesExist(t *testing.T) {
 			n++
 		}
 	}
-	if n != 40 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 40", n)
+	if n != 42 {
+		t.Errorf("%d routes are dangerous whatever they are given, want 42", n)
 	}
 	if dangerous(route{}, &api.DataRestoreRequest{}) || !dangerous(route{}, &api.DataRestoreRequest{Replace: true}) {
 		t.Error("want a restore to be dangerous exactly if it replaces data")

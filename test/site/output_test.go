@@ -52,7 +52,7 @@ func TestOutputFiles(t *testing.T) {
 		t.Errorf("the directory has %v: %v", names, err)
 	}
 	out, err := l.run(command.Site(), "status")
-	if err != nil || !strings.Contains(out, "none; run roost site backup") {
+	if err != nil || !strings.Contains(out, "none; run roost backup setup") {
 		t.Errorf("a refused backup counts as one: %v\n%s", err, out)
 	}
 

@@ -199,7 +199,7 @@ func TestRestoredOnBlankMachine(t *testing.T) {
 	address := linuxtest.Port(t)
 	config := seed.Config{
 		Site: l.file, RootKey: rootKey, Dir: filepath.Join(l.dir, "seed"), Depot: filepath.Join(l.dir, "depot"),
-		Release: one.Manifest.Digest, Address: address, Restore: path, Log: l.log,
+		Release: one.Manifest.Digest, Address: address, Restore: path, TakeOver: true, Log: l.log,
 	}
 	moved := *l.file
 	moved.Controller = "https://10.9.9.9:7443"
