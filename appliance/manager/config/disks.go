@@ -58,7 +58,8 @@ func diskWarnings(hosts []member, inventory func(string) *api.Inventory, have, n
 	}
 	for _, d := range before {
 		kept := func(other spec.CephDisk) bool { return other.Host == d.Host && other.Path == d.Path }
-		if approved(d) && !d.Gone && !d.Leave && !slices.ContainsFunc(next.Disks, kept) && !isLost(hosts, d) {
+		lost := missing(d) && !hasCluster(hosts) // as on a spare; no OSD remains to be removed
+		if approved(d) && !d.Gone && !d.Leave && !slices.ContainsFunc(next.Disks, kept) && !lost {
 			warn(d, "its OSD is not removed with the entry. Unless the disk has another path or host now, "+
 				"keep the entry and set leave or gone.")
 		}
@@ -66,17 +67,10 @@ func diskWarnings(hosts []member, inventory func(string) *api.Inventory, have, n
 	return warnings
 }
 
-// isLost reports whether a disk is lost together with the cluster, as on a spare. No OSD of it remains to be removed.
-func isLost(hosts []member, d spec.CephDisk) bool {
-	unreadable := false
-	for _, h := range hosts {
-		if h.Monitor == nil || h.Availability == api.Offline {
-			continue
-		}
-		if h.Monitor.Exists || h.Monitor.HasOSDs {
-			return false
-		}
-		unreadable = unreadable || slices.Contains(h.Monitor.UnreadableDisks, d.Path)
-	}
-	return unreadable
+// hasCluster reports whether a host that is up has a monitor or OSDs. A spare has neither, and reports that only some
+// time after its start.
+func hasCluster(hosts []member) bool {
+	return slices.ContainsFunc(hosts, func(h member) bool {
+		return h.Monitor != nil && h.Availability != api.Offline && (h.Monitor.Exists || h.Monitor.HasOSDs)
+	})
 }

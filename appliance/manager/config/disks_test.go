@@ -44,7 +44,6 @@ func TestDiskOfSpare(t *testing.T) {
 	inventory := func(string) *api.Inventory { return &api.Inventory{Disks: []api.Disk{{Path: "/dev/new"}}} }
 	for _, survives := range []bool{false, true} {
 		hosts := []member{{Host: &api.Host{Name: "c1"}}, {Host: &api.Host{Name: "c2"}}}
-		hosts[0].Monitor = &api.MonitorStatus{UnreadableDisks: []string{"/dev/old"}}
 		hosts[1].Monitor = &api.MonitorStatus{Exists: survives}
 		if got := diskWarnings(hosts, inventory, have, next); (len(got) > 0) != survives {
 			t.Errorf("the cluster survives: %v; got %q", survives, got)
