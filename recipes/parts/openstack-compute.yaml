@@ -58,6 +58,15 @@ edits:
                       shutil.rmtree(instance_dir, ignore_errors=True)
                   if os.path.exists(instance_dir):
                       raise exception.DestinationDiskExists(path=instance_dir)
+  # Nova lists volumes as its database returns them, which depends on their IDs. With several buses, libvirt boots from
+  # the first disk, and nova numbers SCSI disks in that order. Put the root volume first, and sort the others by name.
+  - path: /usr/lib/python3/dist-packages/nova/block_device.py
+    old: |2
+          return (bdm for bdm in bdms if bdm.get('boot_index', -1) != 0 or
+    new: |2
+          bdms = sorted(bdms, key=lambda bdm: (
+              bdm.get('boot_index') != 0, len(bdm['mount_device']), bdm['mount_device']))
+          return (bdm for bdm in bdms if bdm.get('boot_index', -1) != 0 or
   # roostd binds the functions of SR-IOV ports. libvirt would move some to another vfio driver and back, against roostd.
   - path: /usr/lib/python3/dist-packages/nova/virt/libvirt/config.py
     old: dev.set("managed", "yes")
