@@ -185,7 +185,7 @@ func restoreAllEffect(p *page) (*effect, error) {
 		return &effect{Blockers: []string{"the site has no target for backups of data"}}, nil
 	}
 	return &effect{
-		Compare: []string{"this does not bring back a deleted VM or claim; select Restore beside it in the list"},
+		Compare: []string{"this does not bring back a deleted item; select Restore beside it in the list"},
 		Effects: []string{
 			"each item whose data is missing gets that of its newest backup",
 			"the site waits for the workloads that ran before, and lists what has not come back",

@@ -44,6 +44,8 @@ func (c *Config) backups(
 			err := c.adopt(ctx, restored, s, c.stageSeedDump(from))
 			if err == nil && from.Spare && s == nil {
 				_, err = restored.Update(ctx, c.takeOver)
+			} else if err == nil && from.Seed && s == nil {
+				_, err = restored.Update(ctx, c.holdData)
 			}
 			return err
 		},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/backup/data"
 	"roost/appliance/component"
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/fault"
@@ -20,7 +21,7 @@ import (
 )
 
 // merge copies from the site's current store into a restored one everything that a restore must not undo: revocations,
-// history, and facts about the machines. It returns the changes that the restore makes.
+// history, and facts about the machines and their data. It returns the changes that the restore makes.
 func (c *Config) merge(
 	ctx context.Context, restored, current *store.Store, by store.Actor,
 ) (changes []api.RestoreChange, err error) {
@@ -33,7 +34,9 @@ func (c *Config) merge(
 		if err := restored.Import(ctx, now, history...); err != nil {
 			return err
 		}
-		present := []string{"alarm", "lease", "address-ownership", "service", "fence", membershipKind}
+		present := []string{
+			"alarm", "lease", "address-ownership", "service", "fence", membershipKind, store.DataBackupKind,
+		}
 		if err := restored.Replace(ctx, now, present...); err != nil {
 			return err
 		}
@@ -68,6 +71,19 @@ func (c *Config) merge(
 	})
 	sortChanges(changes)
 	return changes, err
+}
+
+// holdData keeps a site that was restored to a new machine from saving empty items, and from pruning its backups. The
+// disks of Ceph may have survived, so a site that had a cluster waits only until its rebuild shows that.
+func (c *Config) holdData(tx *store.Tx) error {
+	switch site := store.SiteRevisions().Last(tx); {
+	case c.placement != nil && c.placement.Revision > 0: // the machine has run the site before
+	case site != nil && site.Config.Ceph != nil && store.Placement(tx).Founder == "":
+		data.AwaitRebuild(tx)
+	default:
+		service.AwaitData(tx)
+	}
+	return nil
 }
 
 func sortChanges(changes []api.RestoreChange) {

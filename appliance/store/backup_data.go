@@ -2,7 +2,7 @@ package store
 
 import "roost/appliance/api"
 
-// DataBackupKind is the kind of the status of the backups of data, and the ID of its only record.
+// DataBackupKind is the kind of the records about the backups of data, and the ID of their status.
 const DataBackupKind = "data-backup"
 
 // DataBackups has the status of the backups of data. It exists while the site has the setting backup.data.
@@ -17,6 +17,35 @@ func DataBackupSummary(tx *Tx) *api.DataBackupSummary {
 	return &api.DataBackupSummary{Complete: status.Complete}
 }
 
+// DataRecovery is the progress of a site's recovery from a loss of data. It outlasts the setting backup.data.
+type DataRecovery struct {
+	// Recovered is the last [api.Placement.Emptied] whose data was restored or given up.
+	Recovered int64 `json:"recovered,omitempty"`
+	// Generation is that of the placement with which the site was restored to a new machine, if it had Ceph.
+	Generation *int64 `json:"generation,omitempty"`
+}
+
+const dataRecoveryID = "recovery"
+
+// DataRecoveryOf returns the site's record, which may be empty.
+func DataRecoveryOf(tx *Tx) DataRecovery {
+	if recovery := PerHost[DataRecovery](DataBackupKind).Get(tx, dataRecoveryID); recovery != nil {
+		return *recovery
+	}
+	return DataRecovery{}
+}
+
+// PutDataRecovery stores the site's record.
+func PutDataRecovery(tx *Tx, recovery DataRecovery) {
+	PerHost[DataRecovery](DataBackupKind).PutAs(tx, dataRecoveryID, &recovery)
+}
+
+// AwaitsRebuild reports whether the site was restored to a new machine, and its Ceph has not been rebuilt since.
+func AwaitsRebuild(tx *Tx) bool {
+	generation := DataRecoveryOf(tx).Generation
+	return generation != nil && *generation == Placement(tx).Generation
+}
+
 // AwaitsData reports whether Ceph has started empty, or may be about to, and the data has not been restored since.
 func AwaitsData(tx *Tx) bool {
 	status := DataBackups().Get(tx, DataBackupKind)
@@ -24,5 +53,6 @@ func AwaitsData(tx *Tx) bool {
 		return false
 	}
 	p := Placement(tx)
-	return p.Emptied > status.Recovered || p.Rebuild != nil && p.Rebuild.Force && p.Rebuild.Source == ""
+	mayStartEmpty := p.Rebuild != nil && p.Rebuild.Force && p.Rebuild.Source == ""
+	return p.Emptied > status.Recovered || mayStartEmpty || AwaitsRebuild(tx)
 }

@@ -8,8 +8,8 @@
 // Promises: a site without the setting is not touched. A job that a failover interrupts runs again. The failure of one
 // item does not stop the others, and a later run repeats only what is missing. A restore of all items ends with the
 // list of what did not come back, including workloads that do not run (workloads.go). Data that has no backup and is
-// not excluded raises an alarm. Restored data gets its name only when it is complete. After Ceph has started empty, no
-// backup records that state, and service groups create no empty volumes ([store.AwaitsData]).
+// not excluded raises an alarm. Restored data gets its name only when it is complete. After Ceph has started empty, or
+// on a new machine, no backup records that state, and service groups create no empty volumes (hold.go).
 //
 // Each image keeps the snapshot of its last backup, so that the next one reads only the changes. Cinder and the volume
 // driver remove it with the volume. Nova would leave a disk with a snapshot behind, so its own disks keep none, and are

@@ -40,9 +40,12 @@ func (r *run) lastListing() listing {
 
 // lastSaved returns the newest backups of the items that were not deleted before a listing.
 func (r *run) lastSaved(last listing) []*api.DataBackup {
-	return slices.DeleteFunc(r.newest(), func(b *api.DataBackup) bool {
-		return b.Time.Before(last.time) && !slices.Contains(last.keys, itemOf(b).key())
-	})
+	return slices.DeleteFunc(r.newest(), last.omits)
+}
+
+// omits reports whether an item was deleted or excluded before the listing, given its newest backup.
+func (l listing) omits(newest *api.DataBackup) bool {
+	return newest.Time.Before(l.time) && !slices.Contains(l.keys, itemOf(newest).key())
 }
 
 // ranBefore returns the content of the last run's [workloadsFile], which may be empty. That run may have followed the
@@ -52,7 +55,8 @@ func (r *run) ranBefore() map[string]bool {
 	if len(runs) == 0 {
 		return nil
 	}
-	ran, oldest := r.ranAt(runs[0]), runs[0].Time
+	ran := r.ranAt(runs[0])
+	oldest := runs[0].Time
 	for _, b := range r.lastSaved(r.lastListing()) {
 		if b.Time.Before(oldest) {
 			oldest = b.Time

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
@@ -191,7 +192,10 @@ func (r *run) work(ctx context.Context) (err error) {
 	defer r.worker.Close()
 	r.backups, err = r.supervisor.restart(ctx)
 	if err == nil && from == nil {
-		err = r.update(ctx, func(_ *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) { status.Created = true })
+		err = r.recordOpened(ctx)
+	}
+	if errors.Is(err, errNotRestored) {
+		return err
 	}
 	if err == nil && r.action != ActionRun { // a run reports it when it prunes
 		err = r.reportUnlisted(ctx)

@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
+	"roost/appliance/component/openstack/vm"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -56,21 +57,57 @@ func (m *Manager) List(ctx context.Context, p Page) (*api.DataBackups, error) {
 	return out, nil
 }
 
-// listWithState returns all backups, and marks those of deleted items. It omits volumes from that, because one that is
-// attached to a VM is no item.
+// listWithState returns all backups, and marks those of deleted items.
 func (m *Manager) listWithState(ctx context.Context) (*api.DataBackups, error) {
-	var cloud, claims map[string]bool
+	var cloud, claims, omitted map[string]bool
 	var listing sync.WaitGroup
 	listing.Go(func() { cloud = m.presentKeys(ctx, spec.DataVM) })
 	listing.Go(func() { claims = m.presentKeys(ctx, spec.DataClaim) })
-	all, err := m.list(ctx, nil)
+	all, err := m.read(ctx, nil, func(r *run) { omitted = r.omittedKeys(ctx) })
 	listing.Wait()
+	volumes := m.deletedVolumes(ctx, all, cloud)
 	present := map[string]map[string]bool{spec.DataVM: cloud, spec.DataImage: cloud, spec.DataClaim: claims}
 	for i := range all.Items {
 		b := &all.Items[i]
-		b.Deleted = present[b.Kind] != nil && !present[b.Kind][itemOf(b).key()]
+		key := itemOf(b).key()
+		b.Deleted = present[b.Kind] != nil && !present[b.Kind][key] || omitted[key] || volumes[key]
 	}
 	return all, err
+}
+
+// omittedKeys returns the keys of the items that are nothing but their data, and that the last run has not found. A
+// request must not list those itself: a second client of the S3 gateway would replace the key of a running job.
+func (r *run) omittedKeys(ctx context.Context) map[string]bool {
+	candidates := slices.DeleteFunc(r.newest(), func(b *api.DataBackup) bool {
+		s, known := sourceOf(b.Kind)
+		return !known || !s.listsData || b.Kind == spec.DataState // a directory on a new disk takes its backups over
+	})
+	if len(candidates) == 0 || r.loadSite(ctx) != nil {
+		return nil
+	}
+	last := r.lastListing()
+	keys := map[string]bool{}
+	for _, b := range candidates {
+		keys[itemOf(b).key()] = last.omits(b) && !r.excludes(itemOf(b))
+	}
+	return keys
+}
+
+// deletedVolumes returns the keys of the volumes that OpenStack no longer has, given the keys of its items. It asks for
+// each of the others, because a volume that is attached to a VM is no item.
+func (m *Manager) deletedVolumes(ctx context.Context, all *api.DataBackups, present map[string]bool) map[string]bool {
+	ctx, cancel := context.WithTimeout(ctx, itemsTimeout)
+	defer cancel()
+	deleted := map[string]bool{}
+	for _, b := range all.Items {
+		key := itemOf(&b).key()
+		if _, asked := deleted[key]; asked || b.Kind != spec.DataVolume || present == nil || present[key] {
+			continue
+		}
+		exists, err := m.config.Cloud.Describe(ctx, &vm.Source{Kind: vm.KindVolume, ID: b.Item})
+		deleted[key] = !exists && err == nil
+	}
+	return deleted
 }
 
 // presentKeys returns the keys of the items of a kind's component, or nil if that does not respond.
@@ -96,23 +133,33 @@ func (m *Manager) presentItems(ctx context.Context, kind string) ([]*item, bool)
 	ctx, cancel := context.WithTimeout(ctx, itemsTimeout)
 	defer cancel()
 	r := &run{Manager: m}
-	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		site := m.config.Site(tx)
-		if site == nil {
-			return errNotConfigured
-		}
-		r.site, r.placement = site.Config, store.Placement(tx)
-		return nil
-	})
-	if err != nil {
+	if r.loadSite(ctx) != nil {
 		return nil, false
 	}
 	items, err := s.list(r, ctx)
 	return items, err == nil
 }
 
+// loadSite gives the run of a request the site's configuration and placement.
+func (r *run) loadSite(ctx context.Context) error {
+	return r.config.Store.View(ctx, func(tx *store.Tx) error {
+		site := r.config.Site(tx)
+		if site == nil {
+			return errNotConfigured
+		}
+		r.site = site.Config
+		r.placement = store.Placement(tx)
+		return nil
+	})
+}
+
 // list returns all backups in a repository, by default the site's. The list is never nil.
 func (m *Manager) list(ctx context.Context, from *api.DataRepository) (*api.DataBackups, error) {
+	return m.read(ctx, from, func(*run) {})
+}
+
+// read is [Manager.list] with a function that can read the files of the backups.
+func (m *Manager) read(ctx context.Context, from *api.DataRepository, inspect func(*run)) (*api.DataBackups, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	response := &worker.Response{}
@@ -126,6 +173,9 @@ func (m *Manager) list(ctx context.Context, from *api.DataRepository) (*api.Data
 	if err == nil {
 		defer w.Close()
 		response, err = w.Call(worker.Request{List: true})
+	}
+	if err == nil {
+		inspect(&run{Manager: m, worker: w, backups: response.Backups})
 	}
 	if problem := new(api.Problem); err != nil && !errors.As(err, &problem) {
 		err = api.Conflict.Wrap(err)

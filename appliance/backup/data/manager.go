@@ -198,6 +198,9 @@ func (m *Manager) begin(
 				action, other.By)
 		case action == ActionRun && status.ReadOnly:
 			return api.Conflict.Errorf("cannot %s: backup.data has the setting readOnly", action)
+		case action == ActionRun && store.AwaitsData(tx) && store.AwaitsRebuild(tx):
+			return api.Conflict.Errorf("cannot %s: the site was restored to a new machine; run roost ceph rebuild, and "+
+				"roost backup restore --all if its disks are lost", action)
 		case action == ActionRun && store.AwaitsData(tx):
 			return api.Conflict.Errorf("cannot %s: the site has lost its data; run roost backup restore --all", action)
 		}

@@ -259,7 +259,7 @@ func (s *site) wantAlarms(after time.Duration, want ...string) {
 	var got []string
 	s.config.Store.View(s.t.Context(), func(tx *store.Tx) error {
 		config, status, _ := s.load(tx)
-		for _, c := range conditions(config, status, store.AwaitsData(tx), tx.Now().Add(after)) {
+		for _, c := range conditions(config, status, waitReason(tx), tx.Now().Add(after)) {
 			scenario.SawAlarm(s.t, c.Kind)
 			got = append(got, c.Text)
 		}

@@ -146,7 +146,7 @@ func TestListInPages(t *testing.T) {
 			}
 		}
 	}
-	want := "[claim-newer! claim-today claim-earlier rbd-deleted rbd-failed site-today vm-former-1! vm-present-1]"
+	want := "[claim-newer! claim-today claim-earlier rbd-deleted! rbd-failed site-today vm-former-1! vm-present-1]"
 	if got := fmt.Sprint(read(Page{Limit: 3})); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -85,9 +85,9 @@ func componentBlocker(component string, hosts []*api.Host) *blocker {
 		case c.State == api.Ready || c.Serving && c.Step == "health": // a warning of Ceph may never end
 			return nil
 		case c.State == api.Failed:
-			found.reason, found.since = cmp.Or(c.Reason, c.Step), c.Since
+			found = &blocker{component: component, reason: cmp.Or(c.Reason, c.Step), since: c.Since}
 		default:
-			found.reason, found.since = cmp.Or(c.Step, c.Reason), c.Since
+			found = &blocker{component: component, reason: cmp.Or(c.Step, c.Reason), since: c.Since}
 		}
 	}
 	return found

@@ -132,6 +132,10 @@ func TestPushedImagesReturnAfterLoss(t *testing.T) {
 		}
 	}
 	s.loseBlobs()
+	if _, job := s.restore(everything); len(s.images()) > 0 || len(job.Missing) != 2 {
+		t.Errorf("deleted images return to a live site: %+v", job)
+	}
+	s.loseData()
 	s.restores(api.DataRestoreRequest{All: true})
 	if after := s.images(); !reflect.DeepEqual(after, before) {
 		t.Errorf("got  %+v\nwant %+v", after, before)

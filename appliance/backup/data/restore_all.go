@@ -38,7 +38,8 @@ func (r *run) restoreAll(ctx context.Context) error {
 		outcome = *job
 		hidden = expected.wasLost && r.backups.Incomplete != "" && !hasWarnedOfHidden(tx)
 		if job.Failed == 0 && !hidden {
-			status.Recovered, job.Released = r.placement.Emptied, expected.wasLost
+			release(tx, status, r.placement.Emptied)
+			job.Released = expected.wasLost
 		}
 	})
 	switch {
@@ -60,10 +61,15 @@ func hasWarnedOfHidden(tx *store.Tx) (warned bool) {
 	return warned
 }
 
-// restoresUsers reports whether the job is a restore of all items that adds missing users. On a site that has kept its
-// data, an admin has revoked them.
+// restoresUsers reports whether the job is a restore of all items that adds missing users.
 func (r *run) restoresUsers(ctx context.Context) bool {
-	return r.job.Restore.All && (r.job.Restore.From != nil || r.awaitsData(ctx))
+	return r.job.Restore.All && r.restoresAbsent(ctx)
+}
+
+// restoresAbsent reports whether a restore of all items creates those of which the site has no record. On a site that
+// has kept its data, somebody has deleted them.
+func (r *run) restoresAbsent(ctx context.Context) bool {
+	return r.job.Restore.From != nil || r.awaitsData(ctx)
 }
 
 // restoreLost restores each item whose data is missing from its newest backup.
@@ -77,10 +83,11 @@ func (r *run) restoreLost(ctx context.Context) error {
 		present[i.key()] = true
 	}
 	last := r.lastListing()
+	createsAbsent := r.restoresAbsent(ctx)
 	for _, b := range r.lastSaved(last) {
 		switch s, known := sourceOf(b.Kind); {
 		case err != nil || !known || present[itemOf(b).key()] || r.excludes(itemOf(b)):
-		case s.listsData:
+		case s.listsData && (createsAbsent || b.Kind == spec.DataState): // a host's release declares its directories
 			err = r.attempt(ctx, "restoring", itemOf(b).String(), func() error { return s.create(r, ctx, b, b.Name) })
 		case complete:
 			err = r.reportAbsent(ctx, s, b, items)
@@ -108,6 +115,10 @@ func (r *run) reportAbsent(ctx context.Context, s source, b *api.DataBackup, ite
 	}
 	if b.Kind == spec.DataVolume && r.hasVolume(ctx, b.Item) {
 		return nil
+	}
+	if s.listsData {
+		const text = "the site no longer has it; unless it was deleted on purpose, run roost backup restore %.12s %s"
+		return r.reportMissing(ctx, itemOf(b).String(), fmt.Sprintf(text, b.ID, b.Name))
 	}
 	return r.reportMissing(ctx, itemOf(b).String(), fmt.Sprintf(
 		"%s does not have it; unless it was deleted on purpose, run roost backup restore %.12s NAME", s.name, b.ID))

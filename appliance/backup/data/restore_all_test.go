@@ -134,7 +134,7 @@ func TestRevokedGatewayUsersDoNotReturn(t *testing.T) {
 		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: tx.Revision() + 1, Config: config})
 	})
 	s.activate()
-	if _, job := s.restore(everything); missing(job) != "bucket/.users" || len(replaced) > 0 {
+	if _, job := s.restore(everything); missing(job) != "bucket/photos bucket/.users" || len(replaced) > 0 {
 		t.Errorf("%q: %+v", replaced, job)
 	}
 	s.loseData()

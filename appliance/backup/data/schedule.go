@@ -83,10 +83,12 @@ func (m *Manager) step(tx *store.Tx) *run {
 		status = &api.DataBackupStatus{}
 		tx.Reconcile(kind, "site", nil)
 	} else {
-		if schedule(tx, r.site, status); !reflect.DeepEqual(status, stored) {
+		schedule(tx, r.site, status)
+		if !reflect.DeepEqual(status, stored) {
 			store.DataBackups().PutAs(tx, kind, status)
 		}
-		tx.Reconcile(kind, "site", conditions(r.site, status, store.AwaitsData(tx), tx.Now()))
+		rememberRecovery(tx, status)
+		tx.Reconcile(kind, "site", conditions(r.site, status, waitReason(tx), tx.Now()))
 	}
 	switch job, action := next(tx, status); {
 	case action != ActionRestore && m.config.Check(tx) != nil:
@@ -119,11 +121,13 @@ func schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus)
 	case job != nil && !status.Run.Completes.IsZero(): // an item that keeps failing must not starve a verification
 	case needsRepetition(status, tx.Now()):
 		since := savedSince(status.Run)
-		addJob(tx, status, by, ActionRun, "").Completes = since
+		repetition := addJob(tx, status, by, ActionRun, "")
+		repetition.Completes = since
 	case job != nil:
 	case status.Run.Succeeded > 0 && tx.Now().Sub(cmp.Or(status.Tested, status.Since)).Abs() >= testInterval:
-		failed := status.VerifyFailure != "" // a sample must not clear its alarm
-		addJob(tx, status, by, ActionVerify, "").Sample, status.Tested = !failed, tx.Now()
+		test := addJob(tx, status, by, ActionVerify, "")
+		test.Sample = status.VerifyFailure == "" // a sample must not clear the alarm of a failure
+		status.Tested = tx.Now()
 	}
 }
 
@@ -135,10 +139,11 @@ func isDue(settings *spec.DataBackup, status *api.DataBackupStatus, now time.Tim
 
 // needsRepetition reports whether it is time to save the items that a run has failed on, or has not reached.
 func needsRepetition(status *api.DataBackupStatus, now time.Time) bool {
-	last, pause := status.Run, retryPause
+	last := status.Run
 	if last.Failed == 0 && last.Error == status.PruneFailure { // all items are saved
 		return false
 	}
+	pause := retryPause
 	if last.Completes.IsZero() {
 		pause = firstPause
 	}
@@ -148,9 +153,9 @@ func needsRepetition(status *api.DataBackupStatus, now time.Time) bool {
 // savedSince returns the time since which each item has a backup, once a run is complete.
 func savedSince(run *api.BackupJob) time.Time { return cmp.Or(run.Completes, run.Started) }
 
-// conditions returns the alarms of a site that has the setting.
+// conditions returns the alarms of a site that has the setting, given its [waitReason].
 func conditions(
-	site *spec.SiteConfig, status *api.DataBackupStatus, awaits bool, now time.Time,
+	site *spec.SiteConfig, status *api.DataBackupStatus, waiting string, now time.Time,
 ) (out []api.Condition) {
 	add := func(id, text string) {
 		k, _ := catalogue.Of(site.Alarms, id)
@@ -160,8 +165,8 @@ func conditions(
 	}
 	const failed = "data-backup-failed"
 	switch last := cmp.Or(status.Complete, status.Since); {
-	case awaits:
-		add("data-restore-needed", "the site has started empty; workloads and backups wait for the restore of its data")
+	case waiting != "":
+		add("data-restore-needed", waiting)
 	case status.Failure != "":
 		add(failed, "the last backup of data has failed: "+status.Failure)
 	case now.Sub(last) > maxAge && !status.ReadOnly:

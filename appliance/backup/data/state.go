@@ -153,7 +153,8 @@ func (r *run) createState(ctx context.Context, b *api.DataBackup, name string) e
 	if err != nil {
 		return err
 	}
-	in, at := r.job.Restore, slices.IndexFunc(present, func(i *item) bool { return i.name == name })
+	in := r.job.Restore
+	at := slices.IndexFunc(present, func(i *item) bool { return i.name == name })
 	if at < 0 {
 		const reason = "no host of that name has such state or data on its own disk; restore it as another HOST/PATH, " +
 			"or use roost backup export"
@@ -171,7 +172,9 @@ func (r *run) createState(ctx context.Context, b *api.DataBackup, name string) e
 		const text = "%s is another directory than that of backup %.12s, and remains"
 		return r.note(ctx, fmt.Sprintf(text, itemOf(b), b.ID))
 	}
-	o.Action, o.Item, o.Replace = actionWrite, present[at].id, in.All || in.Replace
+	o.Action = actionWrite
+	o.Item = present[at].id
+	o.Replace = in.All || in.Replace
 	if isNew && !slices.ContainsFunc(present, func(i *item) bool { return i.id == b.Item }) {
 		o.Item = b.Item
 	}

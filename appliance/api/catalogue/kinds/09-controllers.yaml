@@ -209,12 +209,14 @@
       title: Data must be restored
       entity: site
       severity: major
-      means: Ceph was rebuilt without its data or the only host was replaced, and the site has backups of data.
+      means: A site with backups of data was restored to a new machine, or its Ceph was rebuilt empty.
       effect: Service groups with a volume do not start, other workloads have no data, and no backup is made.
       remedy:
-        - do: Restore the data once Ceph is ready.
+        - do: Restore the data once Ceph is ready, which on a new machine needs roost ceph rebuild.
           run: roost backup restore --all
         - do: To continue without items that fail, add them to backup.data.exclude, and repeat the restore.
+          run: roost site config --edit
+        - do: If the target is lost too, remove backup.data, and then set up an empty location.
           run: roost site config --edit
 
     - id: daemon-stuck
