@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,14 +20,8 @@ import (
 // cloudRestoreTimeout is how long the command waits for the result of a restore.
 const cloudRestoreTimeout = 30 * time.Minute
 
-// cloudRestoreFlags are the flags of roost openstack restore.
-type cloudRestoreFlags struct {
-	rootKey  string
-	dry, yes bool
-}
-
 func openstackRestoreCommand() *cobra.Command {
-	var flags cloudRestoreFlags
+	var flags restoreFlags
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore OpenStack's databases from a backup of the site",
@@ -42,41 +35,19 @@ func openstackRestoreCommand() *cobra.Command {
 			"stays on this computer.",
 		Args:    cli.Exact(1),
 		Example: "  roost openstack restore mysite.backup --dry-run\n  roost openstack restore mysite.backup",
-		RunE:    func(c *cobra.Command, args []string) error { return restoreCloud(c, args[0], flags) },
+		RunE:    flags.withBackup(restoreCloud),
 	}
-	c.Flags().StringVar(&flags.rootKey, "root-key", "",
-		"file with the site's root key, which decrypts any backup of the site")
-	c.Flags().BoolVarP(&flags.dry, "dry-run", "n", false, "only verify the file and list the changes")
-	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "do not ask for confirmation")
+	flags.define(c)
 	return c
 }
 
-func restoreCloud(c *cobra.Command, path string, flags cloudRestoreFlags) error {
-	own, site, err := connectWithContext(c)
-	if err != nil {
-		return err
-	}
-	defer site.Close()
-	file, err := os.Open(path)
-	if err != nil {
-		return fmt.Errorf("cannot restore OpenStack: %w", err)
-	}
-	defer file.Close()
-	b, size, err := checkBackup(file, own.Root)
-	if err != nil {
-		return err
-	}
+func restoreCloud(c *cobra.Command, b *backupUpload, flags *restoreFlags) error {
 	if b.OpenStack == nil {
 		return backup.ErrNoDump
 	}
-	key, at := "", b.OpenStack.Time.Local().Format(time.DateTime)
-	if flags.rootKey != "" {
-		if key, err = unlockBackup(b, flags.rootKey); err != nil {
-			return err
-		}
-	}
-	fmt.Fprintf(c.ErrOrStderr(), "%s has the databases of OpenStack %s as of %s.\n", path, b.OpenStack.Series, at)
-	plan, err := site.RestoreOpenStack(c.Context(), io.NewSectionReader(file, 0, size), key, true)
+	at := b.OpenStack.Time.Local().Format(time.DateTime)
+	fmt.Fprintf(c.ErrOrStderr(), "%s has the databases of OpenStack %s as of %s.\n", b.path, b.OpenStack.Series, at)
+	plan, err := b.site.RestoreOpenStack(c.Context(), b.content(), b.key, true)
 	if err != nil {
 		return err
 	}
@@ -86,12 +57,12 @@ func restoreCloud(c *cobra.Command, path string, flags cloudRestoreFlags) error 
 	if err := confirm(c, flags.yes, "Stop OpenStack's APIs and replace its databases?"); err != nil {
 		return err
 	}
-	ordered, err := site.RestoreOpenStack(c.Context(), io.NewSectionReader(file, 0, size), key, false)
+	ordered, err := b.site.RestoreOpenStack(c.Context(), b.content(), b.key, false)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(c.ErrOrStderr(), "Restoring; this continues if the command is interrupted.")
-	if err := awaitCloudRestore(c.Context(), site, ordered.ID); err != nil {
+	if err := awaitCloudRestore(c.Context(), b.site, ordered.ID); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Restored OpenStack as of %s. Its services are starting; see roost host list.\n",

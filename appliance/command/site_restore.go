@@ -18,14 +18,62 @@ import (
 	"roost/images/sleep"
 )
 
-// siteRestoreFlags are the flags of roost site restore.
-type siteRestoreFlags struct {
+// restoreFlags are the flags of roost site restore and roost openstack restore.
+type restoreFlags struct {
 	rootKey  string
 	dry, yes bool
 }
 
+func (f *restoreFlags) define(c *cobra.Command) {
+	c.Flags().StringVar(&f.rootKey, "root-key", "",
+		"file with the site's root key, which decrypts any backup of the site")
+	c.Flags().BoolVarP(&f.dry, "dry-run", "n", false, "only verify the file and list the changes")
+	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
+}
+
+// backupUpload is a verified backup, with the running site that is to restore it.
+type backupUpload struct {
+	*backup.Backup
+	site *client.Client
+	path string
+	key  string // empty if the controller must decrypt it
+
+	file io.ReaderAt
+	size int64
+}
+
+func (b *backupUpload) content() io.Reader { return io.NewSectionReader(b.file, 0, b.size) }
+
+// withBackup returns the function of a verb whose argument is a backup of the running site.
+func (f *restoreFlags) withBackup(
+	restore func(*cobra.Command, *backupUpload, *restoreFlags) error,
+) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		own, site, err := connectWithContext(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		file, err := os.Open(args[0])
+		if err != nil {
+			return fmt.Errorf("cannot read the backup: %w", err)
+		}
+		defer file.Close()
+		b := &backupUpload{site: site, path: args[0], file: file}
+		if b.Backup, b.size, err = checkBackup(file, own.Root); err != nil {
+			return err
+		}
+		if f.rootKey != "" {
+			if b.key, err = unlockBackup(b.Backup, f.rootKey); err != nil {
+				return err
+			}
+		}
+		return restore(c, b, f)
+	}
+}
+
 func siteRestoreCommand() *cobra.Command {
-	var flags siteRestoreFlags
+	var flags restoreFlags
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore the site from a backup; later changes are lost",
@@ -41,43 +89,20 @@ func siteRestoreCommand() *cobra.Command {
 			"stays on this computer. If all controllers are lost, use roost pxe serve --restore.",
 		Args:    cli.Exact(1),
 		Example: "  roost site restore mysite.backup --dry-run\n  roost site restore mysite.backup",
-		RunE:    func(c *cobra.Command, args []string) error { return restoreSite(c, args[0], flags) },
+		RunE:    flags.withBackup(restoreSite),
 	}
-	c.Flags().StringVar(&flags.rootKey, "root-key", "",
-		"file with the site's root key, which decrypts any backup of the site")
-	c.Flags().BoolVarP(&flags.dry, "dry-run", "n", false, "only verify the file and list the changes")
-	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "do not ask for confirmation")
+	flags.define(c)
 	return c
 }
 
-func restoreSite(c *cobra.Command, path string, flags siteRestoreFlags) error {
-	own, site, err := connectWithContext(c)
-	if err != nil {
-		return err
-	}
-	defer site.Close()
-	file, err := os.Open(path)
-	if err != nil {
-		return fmt.Errorf("cannot restore site: %w", err)
-	}
-	defer file.Close()
-	b, size, err := checkBackup(file, own.Root)
-	if err != nil {
-		return err
-	}
+func restoreSite(c *cobra.Command, b *backupUpload, flags *restoreFlags) error {
 	at := b.Time.Local().Format(time.DateTime)
-	fmt.Fprintf(c.ErrOrStderr(), "%s is a backup of site %s as of %s.\n", path, b.Site, at)
+	fmt.Fprintf(c.ErrOrStderr(), "%s is a backup of site %s as of %s.\n", b.path, b.Site, at)
 	if b.OpenStack != nil {
 		fmt.Fprintf(c.ErrOrStderr(),
-			"OpenStack's databases stay unchanged; to restore them, run roost openstack restore %s.\n", path)
+			"OpenStack's databases stay unchanged; to restore them, run roost openstack restore %s.\n", b.path)
 	}
-	key := ""
-	if flags.rootKey != "" {
-		if key, err = unlockBackup(b, flags.rootKey); err != nil {
-			return err
-		}
-	}
-	plan, err := site.PlanRestore(c.Context(), io.NewSectionReader(file, 0, size), key)
+	plan, err := b.site.PlanRestore(c.Context(), b.content(), b.key)
 	if err := printRestorePlan(c, plan, err); err != nil {
 		return err
 	}
@@ -89,11 +114,11 @@ func restoreSite(c *cobra.Command, path string, flags siteRestoreFlags) error {
 	if err := confirm(c, flags.yes, question); err != nil {
 		return err
 	}
-	restored, err := site.Restore(c.Context(), io.NewSectionReader(file, 0, size), key)
+	restored, err := b.site.Restore(c.Context(), b.content(), b.key)
 	if err != nil {
 		return err
 	}
-	if err := awaitRestored(c.Context(), site, restored); err != nil {
+	if err := awaitRestored(c.Context(), b.site, restored); err != nil {
 		return err
 	}
 	listed := plan != nil && reflect.DeepEqual(restored.Changes, plan.Changes)
