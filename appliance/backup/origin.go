@@ -13,7 +13,10 @@ import (
 
 // Origin describes the controller that has made a backup, so that a computer without a store can replace it.
 type Origin struct {
-	Hosts int `json:"hosts"` // of the site; with more than one, the other fields are empty
+	Hosts int `json:"hosts"` // of the site; with more than one, release 0.4 leaves the other fields empty
+
+	URL     string `json:"url,omitempty"`     // its entry in [Manifest.Controllers]; empty: the first one
+	BootMAC string `json:"bootMAC,omitempty"` // of the NIC from which it was installed, if that is known
 
 	Personality api.Personality `json:"personality,omitempty"`
 	Config      *spec.Config    `json:"config,omitempty"`   // with its passwords
@@ -23,12 +26,13 @@ type Origin struct {
 	Authority   images.Digest   `json:"authority,omitzero"` // fingerprint of its CA
 	Retired     []images.Digest `json:"retired,omitempty"`  // CAs of earlier controllers
 
+	// These are set only for a site with one host.
 	Data           *api.DataBackupSummary `json:"data,omitempty"`           // nil: the site has no backups of data
 	CephGeneration int64                  `json:"cephGeneration,omitempty"` // see [api.Placement]
 }
 
-// SoleHost returns the origin of a backup, or an error unless that was the only host of its site.
-func (b *Backup) SoleHost(key string) (*Origin, error) {
+// ReadOrigin returns the origin of a backup. Its Config is nil if the backup does not describe its controller.
+func (b *Backup) ReadOrigin(key string) (*Origin, error) {
 	var text bytes.Buffer
 	o := &Origin{}
 	if len(b.Origin) > 0 {
@@ -39,7 +43,15 @@ func (b *Backup) SoleHost(key string) (*Origin, error) {
 			return nil, fmt.Errorf("cannot read the backup's description of its host: %w", err)
 		}
 	}
+	return o, nil
+}
+
+// SoleHost returns the origin of a backup, or an error unless that was the only host of its site.
+func (b *Backup) SoleHost(key string) (*Origin, error) {
+	o, err := b.ReadOrigin(key)
 	switch {
+	case err != nil:
+		return nil, err
 	case o.Hosts > 1:
 		return nil, fmt.Errorf("cannot replace site %s: it has %d hosts; see docs/operate/recovery.md", b.Site, o.Hosts)
 	case o.Config == nil || o.Release == nil || len(b.Controllers) == 0:

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +12,6 @@ import (
 	"roost/appliance/backup/kit"
 	"roost/appliance/backup/provenance"
 	"roost/appliance/cli"
-	"roost/appliance/client"
 	"roost/appliance/spec"
 )
 
@@ -62,6 +60,9 @@ func readDataSource(c *cobra.Command, path string, key *ecdsa.PrivateKey) (*api.
 		return nil, fmt.Errorf("cannot use %s: the site had no backups of data when this kit was created; its own "+
 			"backups are in %s", path, cli.Printable(k.Backup.String()))
 	default:
+		if err := checkKitSigner(c, k, key); err != nil {
+			return nil, err
+		}
 		return &api.DataRepository{Target: *k.Backup.Data.Target(), Password: k.Password}, nil
 	}
 	from := &api.DataRepository{}
@@ -76,6 +77,22 @@ func readDataSource(c *cobra.Command, path string, key *ecdsa.PrivateKey) (*api.
 	return from, err
 }
 
+// checkKitSigner asks before the kit of a retired controller is trusted to name the site's data. It may be an old kit,
+// or one that a thief has made, and only the user knows where it was kept.
+func checkKitSigner(c *cobra.Command, k *kit.Kit, key *ecdsa.PrivateKey) error {
+	if !signedByAny(k.Signers, ownDirs().retired(&key.PublicKey)) {
+		return nil
+	}
+	place := cli.Printable(k.Backup.Data.Target().String())
+	accepted, _ := c.Flags().GetBool(acceptUnsigned) // false if the command has no such flag
+	if !accepted && terminal(c) == nil {
+		return fmt.Errorf("cannot prove that the recovery kit is the site's: a controller that has left the site has "+
+			"signed it; use a newer one, or add --%s if %s is the site's own target", acceptUnsigned, place)
+	}
+	return confirm(c, accepted, fmt.Sprintf("A controller that has left the site has signed this recovery kit. "+
+		"Is %s the site's own target?", place))
+}
+
 // checkOwnership refuses a wrong signature. It asks if there is none, or that of a retired controller.
 func checkOwnership(c *cobra.Command, reader BackupReader, from *api.DataRepository, key *ecdsa.PrivateKey) error {
 	signature, err := reader.Signature(c.Context(), &from.Target)
@@ -85,13 +102,13 @@ func checkOwnership(c *cobra.Command, reader BackupReader, from *api.DataReposit
 	if signature == nil {
 		return confirmUnsigned(c, from, "have no signature, like those that release 0.4 wrote last")
 	}
-	signer, err := provenance.Verify(signature, from.Password, &key.PublicKey)
+	signers, err := provenance.Verify(signature, from.Password, &key.PublicKey)
 	if err != nil {
 		return fmt.Errorf("cannot trust the backups in %s: %w; someone may have replaced them, so use the site's "+
 			"recovery kit, or another copy", &from.Target, err)
 	}
 	// Without a context of the site, this computer has no list of retired controllers.
-	if own, _, err := client.Load(signer.Site); err == nil && slices.Contains(own.Retired, signer.CA) {
+	if signedByAny(signers, ownDirs().retired(&key.PublicKey)) {
 		return confirmUnsigned(c, from, "are signed by a controller that has left the site")
 	}
 	return nil

@@ -39,7 +39,8 @@ type lostSite struct {
 	keyText []byte
 	keyFile string
 
-	own *client.Context // the user's context for the site; may be nil
+	own   *client.Context // the user's context for the site; may be nil
+	users userDirs        // where to look for retired controllers, and for a login to a hub
 }
 
 // readKitFile returns the content of a recovery kit, or nil if path is none. Other readers report why.
@@ -59,7 +60,7 @@ func isKit(path string) bool { return filepath.Ext(path) == ".kit" || readKitFil
 
 // openLostSite reads a recovery kit, a site file or its directory. The root key is next to it, unless keyFile is set.
 func openLostSite(c *cobra.Command, path, keyFile string) (s *lostSite, err error) {
-	s = &lostSite{path: path, dir: filepath.Dir(path)}
+	s = &lostSite{path: path, dir: filepath.Dir(path), users: ownDirs()}
 	sealed := readKitFile(path)
 	if sealed == nil && isKit(path) {
 		_, err := os.Stat(path)
@@ -105,12 +106,10 @@ func (s *lostSite) readGrants() (*grantLog, error) {
 }
 
 // retired returns the CAs of the controllers that are known to have left the site.
-func (s *lostSite) retired() (list []images.Digest) {
+func (s *lostSite) retired() []images.Digest {
+	list := s.users.retired(&s.key.PublicKey)
 	if s.kit != nil {
-		list = s.kit.Retired
-	}
-	if s.own != nil {
-		list = sortedDigests(list, s.own.Retired)
+		list = sortedDigests(list, s.kit.Retired)
 	}
 	return list
 }
@@ -181,9 +180,9 @@ func (s *lostSite) listBackups(ctx context.Context, reader BackupReader) (*api.D
 	return all, nil
 }
 
-// signedByAny reports whether one of these CAs has signed a backup.
-func signedByAny(b *backup.Backup, list []images.Digest) bool {
-	return slices.ContainsFunc(b.Signers, func(ca images.Digest) bool { return slices.Contains(list, ca) })
+// signedByAny reports whether one of the signers of a document is in a list of CAs.
+func signedByAny(signers, list []images.Digest) bool {
+	return slices.ContainsFunc(signers, func(ca images.Digest) bool { return slices.Contains(list, ca) })
 }
 
 // errRetiredSigner refuses a backup that the user has not chosen. Whoever has the disk of a retired controller can sign

@@ -42,7 +42,8 @@ func PXE(reader BackupReader) *cobra.Command {
 			"drill, which is isolated from the running site, unless you confirm that all controllers are off. It " +
 			"then replaces them, and the other hosts reconnect automatically. Backups contain no releases, so push " +
 			"them again.\n\n" +
-			"This command requires root to bind the DHCP and TFTP ports.",
+			"This command requires root to bind the DHCP and TFTP ports. With sudo, a restore also reads your own " +
+			"contexts and your login to a hub.",
 		Example: "  roost pxe serve -i eth1=dhcp:10.77.0.100-10.77.0.199 -i eth2=proxy -i eth3=off\n" +
 			"  roost pxe serve --seed mysite/site.yaml\n" +
 			"  roost pxe serve --restore mysite.kit --mac 52:54:00:12:34:57 --old-host-is-off\n" +
@@ -73,6 +74,9 @@ func PXE(reader BackupReader) *cobra.Command {
 					return fmt.Errorf("cannot read iPXE: %w", err)
 				}
 			}
+			if selector, err = restore.selectRelease(c, server.Depot, selector); err != nil {
+				return err
+			}
 			return depotarg.WithRelease(c, server.Depot, selector, func(r *depot.Release) error {
 				state = cmp.Or(state, filepath.Join(filepath.Dir(filepath.Clean(r.Reference().Path)), "pxe"))
 				server.PXE.Leases = cmp.Or(server.PXE.Leases, filepath.Join(state, "leases"))
@@ -92,7 +96,8 @@ func PXE(reader BackupReader) *cobra.Command {
 		"DHCP address range, IPv4 or IPv6: FIRST-LAST; with --seed, defaults to the site's range")
 	f.StringVar(&defaults.Router, "router", "", "default gateway to announce by DHCP; not used with IPv6")
 	f.StringVar(&server.Depot, "depot", "out/depot", "depot with the release: a directory, an archive or a registry")
-	f.StringVar(&selector, "release", "", "release to serve: digest, version or NAME:VERSION (default: the newest)")
+	f.StringVar(&selector, "release", "",
+		"release to serve: digest, version or NAME:VERSION (default: that of a restored site, or else the newest)")
 	f.StringVar(&ipxe, "ipxe", "", "path of undionly.kpxe from Debian's ipxe package, to discover BIOS machines")
 	f.StringVar(&seedFile, "seed", "", "site file (site.yaml) of the site whose first controller to install")
 	f.StringVar(&rootKey, "root-key", "",
@@ -108,6 +113,9 @@ func PXE(reader BackupReader) *cobra.Command {
 // serveRelease serves until it is interrupted, or until the first controller of the seeded site has taken over.
 func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release, restore *networkRestore) error {
 	if server.Seed != nil {
+		if err := restore.checkRelease(c.ErrOrStderr(), r, !server.Seed.TakeOver); err != nil {
+			return err
+		}
 		if err := fitNetwork(c.ErrOrStderr(), &server.Seed.Site.Config, r.Document.Declaration); err != nil {
 			return fmt.Errorf("cannot install %s %s: %w", r.Document.Name, r.Document.Version, err)
 		}

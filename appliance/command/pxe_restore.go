@@ -3,17 +3,18 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/backup"
 	"roost/appliance/cli"
 	"roost/appliance/control/seed"
-	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
 )
 
@@ -26,7 +27,9 @@ type networkRestore struct {
 	wipe             bool
 
 	site      *lostSite
-	temporary string // directory of a backup from the target
+	temporary string         // directory of a backup from the target
+	backup    *backup.Backup // its file is closed
+	origin    *backup.Origin
 }
 
 func (r *networkRestore) define(c *cobra.Command) {
@@ -73,6 +76,14 @@ func (r *networkRestore) prepare(c *cobra.Command, config *seed.Config) (err err
 	if r.file == "" {
 		return nil
 	}
+	invoker, err := sudoDirs()
+	if err != nil {
+		return err
+	}
+	r.site.users = append(r.site.users, invoker...)
+	for _, own := range r.site.users.contexts(&r.site.key.PublicKey) {
+		config.Controllers = slices.Concat(config.Controllers, []string{own.URL}, own.Controllers)
+	}
 	config.Restore, config.NICs = r.file, r.nic
 	if r.mac != "" { // a kit needs it; without it, the user has adapted the site file to the new machine
 		if err := r.useBackup(c, config); err != nil {
@@ -83,7 +94,7 @@ func (r *networkRestore) prepare(c *cobra.Command, config *seed.Config) (err err
 		}
 		config.Site.First.Disk, config.Site.First.Wipe = r.disk, r.wipe
 	}
-	config.CheckHub = checkNotLinked(c, config.Site)
+	config.CheckHub = checkNotLinked(c, r.site.users, config.Site)
 	config.TakeOver = r.hostIsOff
 	if !r.hostIsOff && !r.drill && terminal(c) != nil {
 		const question = "A site without its uplink also looks dead. Has someone turned all its controllers off for good?"
@@ -96,11 +107,13 @@ func (r *networkRestore) prepare(c *cobra.Command, config *seed.Config) (err err
 		fmt.Fprintln(c.ErrOrStderr(), "This is a drill: the copy has no hub, receivers or BMCs, and writes no backups. "+
 			"To replace a lost site, stop now, and add --old-host-is-off.")
 	}
+	if r.backup == nil {
+		return r.readBackup(config.Restore)
+	}
 	return nil
 }
 
-// useBackup reads the backup from the target, unless the user has named one. A backup of a site with one host
-// describes that host, and is newer than the kit or the site file.
+// useBackup reads the backup from the target, unless the user has named one, and selects the controller to replace.
 func (r *networkRestore) useBackup(c *cobra.Command, config *seed.Config) (err error) {
 	fetches := r.file == r.site.path
 	data := ""
@@ -112,40 +125,73 @@ func (r *networkRestore) useBackup(c *cobra.Command, config *seed.Config) (err e
 		if err != nil {
 			return err
 		}
-		config.Restore, data = path, "Data backup  "+describeDataBackups(all)+"\n"
+		config.Restore = path
+		data = "Data backup  " + describeDataBackups(all) + "\n"
 	}
-	file, err := os.Open(config.Restore)
+	if err := r.readBackup(config.Restore); err != nil {
+		return err
+	}
+	if fetches && signedByAny(r.backup.Signers, r.site.retired()) {
+		return errRetiredSigner(r.backup)
+	}
+	if err := r.selectController(config); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "Backup       %s, signed by the site; later changes are lost\n%sController   %s\n",
+		dateAndAge(r.backup.Time), data,
+		cli.Printable(cmp.Or(config.Site.First.Name, "controller-0")+", at "+config.Site.Controller))
+	return nil
+}
+
+// readBackup verifies a backup, and reads its description of the controller that has made it.
+func (r *networkRestore) readBackup(path string) error {
+	file, err := os.Open(path)
 	if err != nil {
-		return fmt.Errorf("cannot restore site %s: %w", config.Site.Name, err)
+		return fmt.Errorf("cannot restore site %s: %w", r.site.file.Name, err)
 	}
 	defer file.Close()
-	b, _, err := checkBackup(file, config.Site.Root)
+	if r.backup, _, err = checkBackup(file, r.site.file.Root); err != nil {
+		return err
+	}
+	key, err := r.backup.Unlock(r.site.key)
 	if err != nil {
 		return err
 	}
-	if fetches && signedByAny(b, r.site.retired()) {
-		return errRetiredSigner(b)
-	}
-	fmt.Fprintf(c.ErrOrStderr(), "Backup       %s, signed by the site; later changes are lost\n%s",
-		dateAndAge(b.Time), data)
-	key, err := b.Unlock(r.site.key)
-	if err != nil {
-		return err
-	}
-	if origin, err := b.SoleHost(key); err == nil {
-		config.Site, config.Origin = withOrigin(config.Site, b, origin), origin
-		config.Spare = origin.Config.Ceph == nil // otherwise its rebuild makes workloads and backups wait for the data
+	r.origin, err = r.backup.ReadOrigin(key)
+	return err
+}
+
+// selectController prefers the controller that has made the backup, because that of a kit may have left the site years
+// ago. Among several hosts, a site file selects one itself.
+func (r *networkRestore) selectController(config *seed.Config) error {
+	o, kit := r.origin, r.site.kit
+	described := o.Config != nil && len(r.backup.Controllers) > 0
+	switch {
+	case described && (o.Hosts == 1 || kit != nil):
+		config.Site = withOrigin(config.Site, r.backup, o)
+		config.Origin = o
+		// With Ceph, its rebuild makes workloads and backups wait for the data.
+		config.Spare = o.Hosts == 1 && o.Config.Ceph == nil
+	case kit != nil && signedByAny(kit.Signers, r.site.retired()):
+		return errors.New("cannot use the recovery kit with this backup: the kit's controller has left the site, and " +
+			"a backup of release 0.4 describes no other; give the site's site.yaml to --seed, as in " +
+			"docs/operate/data-restore.md#use-another-backup")
 	}
 	return nil
 }
 
-// withOrigin returns a copy of a site file with the only host of a backup as the first controller.
+// withOrigin returns a site file whose first controller is the one that has made a backup. It has no operators: the
+// restored site has those of the backup, and a former one must not control the seed.
 func withOrigin(file *trust.SiteFile, b *backup.Backup, o *backup.Origin) *trust.SiteFile {
-	next := *file
-	next.Controller, next.Config = b.Controllers[0], *o.Config
+	next := &trust.SiteFile{
+		Name: b.Site, Root: file.Root, Controller: b.Controllers[0], Config: *o.Config,
+		First: trust.Selector{MAC: cmp.Or(o.BootMAC, file.First.MAC), Name: b.Host, Personality: string(o.Personality)},
+	}
+	if slices.Contains(b.Controllers, o.URL) {
+		next.Controller = o.URL
+	}
 	next.Config.Revision = 0
-	next.First = trust.Selector{MAC: file.First.MAC, Name: b.Host, Personality: string(o.Personality)}
-	return &next
+	return next
 }
 
 func (r *networkRestore) close() {
@@ -163,23 +209,19 @@ func (r *networkRestore) describeResult(config *seed.Config) string {
 	if !config.TakeOver {
 		text += "It is a drill, and has not replaced the site. Erase it afterwards.\n"
 	}
-	if r.site.own == nil {
+	if !slices.Contains(config.Controllers, config.Site.Controller) {
 		text += "If you have no context for the site, get one with roost operator add NAME --role admin --root-key " +
-			r.site.keyFile + "\n"
+			r.site.keyFile + " --controller " + config.Site.Controller + "\n"
 	}
 	return text
 }
 
 // checkNotLinked returns a function that fails while the user's hub has the link of a site. It only warns if it cannot
 // ask the hub: the user has confirmed that the controllers are off, and the site's uplink may be lost with them.
-func checkNotLinked(c *cobra.Command, site *trust.SiteFile) func(context.Context) error {
+func checkNotLinked(c *cobra.Command, users userDirs, site *trust.SiteFile) func(context.Context) error {
 	return func(ctx context.Context) error {
-		name, err := linkedName(ctx, c, site)
+		name, err := users.linkedName(ctx, site)
 		switch {
-		case errors.Is(err, hubclient.ErrNoLogin) && os.Getenv("SUDO_USER") != "":
-			fmt.Fprintln(c.ErrOrStderr(), "With sudo, your login to a hub is not used. If the site has one, stop now "+
-				"unless roost fleet sites lists it as silent.")
-		case errors.Is(err, hubclient.ErrNoLogin): // there may be no hub
 		case err != nil:
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: cannot ask the hub whether the site still runs; if it does, stop "+
 				"now, and use --drill: %s\n", cli.Printable(err.Error()))

@@ -74,6 +74,9 @@ func (r *replacement) install(ctx context.Context, dial func(context.Context) (*
 	if err != nil {
 		return err
 	}
+	if r.site == nil { // only a hub can supply the release
+		r.log.print("The site ran " + releaseName(r.origin.Release) + ". The spare needs a medium of that release.")
+	}
 	err = r.flags.await(r.command, func(ctx context.Context) (err error) {
 		if r.machine = nil; !runs(ctx) {
 			r.machine, err = dial(ctx)
@@ -96,10 +99,10 @@ func (r *replacement) openBackup(content []byte) (err error) {
 	}
 	switch {
 	case r.backupFile != "" || images.DigestOf(content) == r.grants.Replacement.Backup: // the user has accepted it
-	case r.site != nil && signedByAny(r.backup, r.site.Retired):
+	case r.site != nil && signedByAny(r.backup.Signers, r.site.Retired):
 		return fmt.Errorf("cannot trust the hub's backup of %s: a retired controller has made it; if you have no other, "+
 			"download it with roost fleet backups, and use hub:%s with --backup", dateAndAge(r.backup.Time), r.name)
-	case r.lost != nil && signedByAny(r.backup, r.lost.retired()):
+	case r.lost != nil && signedByAny(r.backup.Signers, r.lost.retired()):
 		return errRetiredSigner(r.backup)
 	}
 	r.grants.Replacement.Backup = images.DigestOf(content)
@@ -112,8 +115,10 @@ func (r *replacement) openBackup(content []byte) (err error) {
 func (r *replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Version, error) {
 	o := r.origin
 	if r.site == nil && o.Release.Digest != m.Release.Digest {
-		return nil, "", fmt.Errorf("cannot use the medium: the site ran another release, %s; boot a medium of that one",
-			o.Release.Ref())
+		return nil, "", fmt.Errorf("cannot use the medium: the site ran another release, %s; create the medium from "+
+			"the image that roost image iso --release %s:%s writes. If you no longer have that release, restore "+
+			"the site to a later one with roost pxe serve --restore",
+			o.Release.Ref(), o.Release.Name, o.Release.Version)
 	}
 	config, nics, err := m.MapNICs(o.Config, &o.Hardware, r.flags.nic)
 	if err != nil {

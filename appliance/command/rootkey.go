@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"crypto/ecdsa"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/backup/kit"
+	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/trust"
 )
@@ -17,6 +19,8 @@ import (
 func defineRootKey(c *cobra.Command, file *string) {
 	c.Flags().StringVar(file, "root-key", "",
 		"authenticate with this root key file instead of as an admin; site.yaml or the recovery kit is next to it")
+	c.Flags().String("controller", "",
+		"with --root-key, `URL` of a controller, if the site has none at the address in site.yaml or the recovery kit")
 }
 
 // readRootKey reads a root key file and returns the key and the file's contents.
@@ -47,6 +51,10 @@ func openRoot(own *client.Context, path string) (*trust.Authority, error) {
 
 // connectAsAdmin connects to the site to manage its operators, either as the user or with the root key in a file.
 func connectAsAdmin(c *cobra.Command, rootKey string) (*client.Context, *client.Client, error) {
+	controller, _ := c.Flags().GetString("controller") // empty if the command has no such flag
+	if rootKey == "" && controller != "" {
+		return nil, nil, cli.Usage(c, errors.New("--controller needs --root-key"))
+	}
 	if rootKey == "" {
 		return connectWithContext(c)
 	}
@@ -57,6 +65,9 @@ func connectAsAdmin(c *cobra.Command, rootKey string) (*client.Context, *client.
 	own, err := rootContext(name, rootKey)
 	if err != nil {
 		return nil, nil, err
+	}
+	if controller != "" {
+		own.URL, own.Controllers = controller, nil
 	}
 	site, err := own.Client()
 	return own, site, err

@@ -21,7 +21,6 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
-	"roost/appliance/trust"
 	"roost/images"
 )
 
@@ -214,7 +213,8 @@ func (r *replacement) directly(path, address string) (err error) {
 	file := r.lost.file
 	r.name, r.root, r.rootKey = file.Name, r.lost.root, r.lost.key
 	r.checkDown = func(ctx context.Context) error {
-		if name, _ := linkedName(ctx, c, file); name != "" || responds(ctx, r.lost.context()) { // there may be no hub
+		name, _ := r.lost.users.linkedName(ctx, file) // the hub may be unreachable
+		if name != "" || responds(ctx, r.lost.context()) {
 			return fmt.Errorf("cannot replace the host of site %s: it is running; turn it off first", file.Name)
 		}
 		return nil
@@ -256,24 +256,4 @@ func responds(ctx context.Context, own *client.Context) bool {
 	}
 	_, refused := errors.AsType[*api.Problem](err)
 	return err == nil || refused
-}
-
-// linkedName returns the name of a site at the hub if it is connected, and "" otherwise.
-func linkedName(ctx context.Context, c *cobra.Command, site *trust.SiteFile) (string, error) {
-	id, err := trust.RootFingerprint(site.Root)
-	if err != nil {
-		return "", err
-	}
-	hub, err := connectHub(c)
-	if err != nil {
-		return "", err
-	}
-	defer hub.Close()
-	sites, err := hubclient.List[api.FleetSite](ctx, hub, "/v1/sites", nil)
-	for _, s := range sites {
-		if s.ID == id.Hex() && s.State == api.SiteConnected {
-			return s.Name, nil
-		}
-	}
-	return "", err
 }

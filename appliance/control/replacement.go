@@ -68,14 +68,19 @@ func (c *Config) origin(tx *store.Tx) *backup.Origin {
 	hosts := slices.DeleteFunc(slices.Clone(store.Hosts().Scan(tx)), func(h *api.Host) bool {
 		return h.Phase == api.Discovered
 	})
-	if len(hosts) != 1 {
+	own := slices.IndexFunc(hosts, func(h *api.Host) bool { return len(hosts) == 1 || h.ID == c.Authority.Host() })
+	if own < 0 {
 		return &backup.Origin{Hosts: len(hosts)}
 	}
-	h := hosts[0]
+	h := hosts[own]
 	o := &backup.Origin{
-		Hosts: 1, Personality: h.Personality, Config: store.Configs().Peek(tx, h.ID), Release: h.Software.Running,
+		Hosts: len(hosts), URL: trust.ControllerURL(tx, h.ID), BootMAC: h.BootMAC,
+		Personality: h.Personality, Config: store.Configs().Peek(tx, h.ID), Release: h.Software.Running,
 		Disk: h.Disk, Authority: c.Authority.Fingerprint(), Retired: trust.Retired(tx),
-		Data: store.DataBackupSummary(tx), CephGeneration: store.Placement(tx).Generation,
+	}
+	if o.Hosts == 1 {
+		o.Data = store.DataBackupSummary(tx)
+		o.CephGeneration = store.Placement(tx).Generation
 	}
 	if h.Software.Trial && h.Software.Fallback != nil {
 		o.Release = h.Software.Fallback
@@ -138,7 +143,7 @@ func (c *Control) requestHubBackup(tx *store.Tx, replaced bool) {
 		return
 	}
 	o, state := c.config.origin(tx), ""
-	if o.Config != nil && o.Release != nil {
+	if o.Hosts == 1 && o.Config != nil && o.Release != nil {
 		state = fmt.Sprintln(o.Config.Revision, o.Release.Digest, replaced)
 	}
 	if o.Data != nil {

@@ -32,8 +32,10 @@ func (m *member) restoreCopy(n int, backup string, drill bool) {
 	}
 	m.file.First.MAC = mac(n)
 	spare, address, root := m.machine(n), linuxtest.Port(m.t), m.t.TempDir()
+	site := *m.file
+	site.Operators = nil // as with a recovery kit; those of the backup return
 	boots, err := seed.Open(m.ctx, seed.Config{
-		Site: m.file, RootKey: rootKey, Dir: filepath.Join(m.dir, "seed"), Depot: filepath.Join(m.dir, "depot"),
+		Site: &site, RootKey: rootKey, Dir: filepath.Join(m.dir, "seed"), Depot: filepath.Join(m.dir, "depot"),
 		Release: m.controller.identity.Assignment.Release, Address: address, Restore: backup, TakeOver: !drill,
 		Log: m.log,
 	})
@@ -83,6 +85,7 @@ func TestHubDrill(t *testing.T) {
 	m.run("fleet backups lab --file $/lab.backup")
 	backup := filepath.Join(m.dir, "lab.backup")
 	m.refusesRestore(backup)
+	m.withSudo(func() { m.refusesRestore(backup) })
 
 	m.stop()
 	m.restoreCopy(1, backup, true)
@@ -108,6 +111,21 @@ func TestHubDrill(t *testing.T) {
 			m.restoreCopy(3, backup, false)
 		}
 	}
+}
+
+// withSudo calls f in the environment that sudo gives a command of the user.
+func (m *member) withSudo(f func()) {
+	home := m.t.TempDir()
+	config := os.Getenv("XDG_CONFIG_HOME")
+	if err := os.Symlink(config, filepath.Join(home, ".config")); err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Setenv("SUDO_USER", "ann")
+	m.t.Setenv("SUDO_HOME", home)
+	m.t.Setenv("HOME", m.t.TempDir())
+	m.t.Setenv("XDG_CONFIG_HOME", "")
+	defer m.t.Setenv("XDG_CONFIG_HOME", config)
+	f()
 }
 
 // refusesRestore runs the seed's command while the site has its link.

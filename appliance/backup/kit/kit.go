@@ -8,7 +8,12 @@
 //   - Only the root key opens it, and no other file is needed to verify it.
 //   - Only a controller of the site can create one that [Open] accepts. Sealing alone would not prove that, because the
 //     root's public key is no secret.
-//   - It stays valid until the target or its credentials change. Later backups do not outdate it.
+//   - It stays valid until the target or its credentials change. Neither later backups nor other controllers
+//     outdate it.
+//
+// A controller that has left the site can still sign a kit, with any date, so nothing distinguishes an old kit from
+// a forged one. A restore of the site therefore uses a kit only to find a backup. It verifies the signer of that
+// backup, and takes everything that it installs from there.
 //
 // Rejected: pinning the repository by the digest of its format, which does not exist before the first backup. Its
 // password authenticates all of its content, even if an earlier release wrote it and it has no signature.
@@ -25,6 +30,7 @@ import (
 	"strings"
 	"time"
 
+	"roost/appliance/backup/provenance"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/appliance/trust/seal"
@@ -54,8 +60,8 @@ type Kit struct {
 	Schema  int       `json:"schema"` // set by [Kit.Seal]
 	Created time.Time `json:"created"`
 
-	// Site is the site.yaml of the site at that time, with the controller that created the kit as the first one. Its
-	// selector and its configuration name the NICs and disks of that machine.
+	// Site is the site.yaml of the site at that time, with the controller that created the kit as the first one. A
+	// restore prefers the controller that the backup describes.
 	Site trust.SiteFile `json:"site"`
 	// Retired lists the CAs of the controllers that had left the site by then.
 	Retired []images.Digest `json:"retired,omitempty"`
@@ -65,6 +71,9 @@ type Kit struct {
 	// Password opens the repository at Backup.Data. A repository that it does not open is not the site's. It is empty
 	// if the site has no backups of data.
 	Password string `json:"password,omitempty"`
+
+	// Signers lists the CA that has signed the kit, and its issuers. [Open] sets it.
+	Signers []images.Digest `json:"-"`
 }
 
 // signed is the text that is sealed.
@@ -147,12 +156,13 @@ func open(file []byte, root *ecdsa.PrivateKey) (*Kit, error) {
 		return nil, errors.New("a newer release has created it; use the roost of that release")
 	}
 	k := &Kit{}
-	if json.Unmarshal(s.Kit, k) != nil {
+	if json.Unmarshal(s.Kit, k) != nil || spec.CheckName(k.Site.Name) != nil {
 		return nil, errDamaged
 	}
 	if err := s.Signature.VerifyWithKey(purpose, s.Kit, k.Site.Root, &root.PublicKey); err != nil {
 		return nil, fmt.Errorf("the site has not created it: %w; use another copy", err)
 	}
+	k.Signers = provenance.Signers(s.Signature)
 	return k, nil
 }
 

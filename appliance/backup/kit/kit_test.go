@@ -16,6 +16,7 @@ import (
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/appliance/trust/seal"
+	"roost/images"
 )
 
 func must[T any](value T, err error) T {
@@ -38,11 +39,13 @@ func newSite(name string) *site {
 	root := must(trust.NewRoot(name, key, now))
 	chain := must(root.Intermediate(own.Public(), "host", now))
 	share := &spec.SMBShare{Server: "nas", Share: "backups", Path: "data", Username: "roost", Password: "of-the-share"}
+	controller := must(trust.OpenAuthority([]byte(chain+root.RootPEM()), own))
 	return &site{
-		key: key, controller: must(trust.OpenAuthority([]byte(chain+root.RootPEM()), own)),
+		key: key, controller: controller,
 		kit: kit.Kit{
 			Schema: 1, Created: now, Site: trust.SiteFile{Name: name, Root: root.RootPEM()},
 			Backup: spec.BackupTarget{SMB: share, Data: &spec.DataBackup{SMB: share}}, Password: "of-the-repository",
+			Signers: []images.Digest{controller.Fingerprint()},
 		},
 	}
 }

@@ -31,12 +31,6 @@ type proof struct {
 	Root string `json:"root"` // PEM
 }
 
-// Signer is the CA that has signed a password.
-type Signer struct {
-	Site string        // name
-	CA   images.Digest // fingerprint of its key
-}
-
 // Sign returns the signature of a password.
 func Sign(password string, by *trust.Authority) ([]byte, error) {
 	signature, err := by.Sign(signatureKind, []byte(password))
@@ -46,8 +40,8 @@ func Sign(password string, by *trust.Authority) ([]byte, error) {
 	return json.Marshal(proof{Signature: *signature, Root: by.RootPEM()})
 }
 
-// Verify checks that a CA of the site with a root key has signed a password.
-func Verify(signature []byte, password string, root *ecdsa.PublicKey) (*Signer, error) {
+// Verify checks that a CA of the site with a root key has signed a password, and returns its [Signers].
+func Verify(signature []byte, password string, root *ecdsa.PublicKey) ([]images.Digest, error) {
 	var p proof
 	if json.Unmarshal(signature, &p) != nil {
 		return nil, errors.New("its signature is damaged")
@@ -55,9 +49,15 @@ func Verify(signature []byte, password string, root *ecdsa.PublicKey) (*Signer, 
 	if err := p.VerifyWithKey(signatureKind, []byte(password), p.Root, root); err != nil {
 		return nil, err
 	}
-	chain, err := certificate.ParseChain([]byte(p.Chain + p.Root))
-	if err != nil || len(chain) == 0 || len(chain[0].Subject.Organization) != 1 {
-		return nil, errors.New("its signer names no site")
+	return Signers(p.Signature), nil
+}
+
+// Signers returns the fingerprints of the CA that has made a verified signature, and of its issuers below the root.
+// All of them count, because a controller can issue a further CA.
+func Signers(s trust.Signature) (signers []images.Digest) {
+	chain, _ := certificate.ParseChain([]byte(s.Chain)) // the verification has parsed it
+	for _, ca := range chain {
+		signers = append(signers, trust.Fingerprint(ca.PublicKey))
 	}
-	return &Signer{Site: chain[0].Subject.Organization[0], CA: trust.Fingerprint(chain[0].PublicKey)}, nil
+	return signers
 }

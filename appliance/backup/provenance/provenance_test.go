@@ -2,12 +2,14 @@ package provenance_test
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 	"time"
 
 	"roost/appliance/api/certificate"
 	"roost/appliance/backup/provenance"
 	"roost/appliance/trust"
+	"roost/images"
 )
 
 func must[T any](value T, err error) T {
@@ -24,8 +26,8 @@ func FuzzVerify(f *testing.F) {
 	chain := must(root.Intermediate(own.Public(), "host", time.Now()))
 	controller := must(trust.OpenAuthority([]byte(chain+root.RootPEM()), own))
 	signature := must(provenance.Sign("signed", controller))
-	want := provenance.Signer{Site: "harbour", CA: controller.Fingerprint()}
-	if got, err := provenance.Verify(signature, "signed", &key.PublicKey); err != nil || *got != want {
+	want := []images.Digest{controller.Fingerprint()}
+	if got, err := provenance.Verify(signature, "signed", &key.PublicKey); err != nil || !slices.Equal(got, want) {
 		f.Fatalf("got %+v, %v; want %+v", got, err, want)
 	}
 	f.Add(signature)

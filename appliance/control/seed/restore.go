@@ -57,7 +57,7 @@ func openBackup(
 	if !slices.Contains(b.Controllers, config.Site.Controller) {
 		return nil, "", fmt.Errorf(
 			"cannot restore site %s: its hosts connect to the controller at %s, not at %s; "+
-				"correct controller and config in the site file",
+				"give --seed a site.yaml with one of those in controller and config",
 			config.Site.Name, strings.Join(b.Controllers, " "), config.Site.Controller,
 		)
 	}
@@ -70,7 +70,8 @@ func openBackup(
 		return nil, "", err
 	}
 	b.Spare = config.Spare
-	if b.Drill = !config.TakeOver; b.Drill {
+	b.Drill = !config.TakeOver
+	if b.Drill {
 		machine = append(machine, "drill"...)
 	}
 	replacement := images.DigestOf(append(machine, b.Digest...)).Hex()
@@ -91,34 +92,31 @@ func (c *Config) checkRestore(ctx context.Context) error {
 			return err
 		}
 	}
-	return checkSiteDown(ctx, c.Site, c.Restore, c.Address)
+	return c.checkSiteDown(ctx)
 }
 
 const probeTimeout = 3 * time.Second
 
 // checkSiteDown returns an error if any controller of the site responds, because a restore would create a second site.
-// It probes the addresses in the site file, in the backup at path, and in the user's context, which includes
-// controllers that joined after the backup. self is the seed's own HOST:PORT, which may be a lost controller's
-// address.
-func checkSiteDown(ctx context.Context, site *trust.SiteFile, path, self string) error {
+// It probes the addresses in the site file, in the backup, and in c.Controllers, which includes controllers that joined
+// after the backup. It skips the seed's own address, which may be that of a lost controller.
+func (c *Config) checkSiteDown(ctx context.Context) error {
+	site := c.Site
 	roots, err := certificate.ParseChain([]byte(site.Root))
 	if err != nil || len(roots) != 1 {
 		return fmt.Errorf("cannot use root of site %s: want one PEM certificate", site.Name)
 	}
-	manifest, err := backup.ReadManifest(path, roots[0])
+	manifest, err := backup.ReadManifest(c.Restore, roots[0])
 	if err != nil {
 		return fmt.Errorf("cannot restore site %s: %w", site.Name, err)
 	}
-	urls := append([]string{site.Controller}, manifest.Controllers...)
-	if own, _, err := client.Load(site.Name); err == nil && own.Root == site.Root {
-		urls = append(append(urls, own.URL), own.Controllers...)
-	}
+	urls := slices.Concat([]string{site.Controller}, manifest.Controllers, c.Controllers)
 	slices.Sort(urls)
 	urls = slices.Compact(urls)
 	var probes sync.WaitGroup
 	for i, address := range urls {
 		probes.Go(func() {
-			if address == "https://"+self || !answers(ctx, address, roots) {
+			if address == "https://"+c.Address || !answers(ctx, address, roots) {
 				urls[i] = ""
 			}
 		})

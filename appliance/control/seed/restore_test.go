@@ -14,13 +14,11 @@ import (
 
 	"roost/appliance/api/certificate"
 	"roost/appliance/backup"
-	"roost/appliance/client"
 	"roost/appliance/trust"
 )
 
 // TestRestoreProbesEveryController has the first controller lost, while others run and answer only with errors.
 func TestRestoreProbesEveryController(t *testing.T) {
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -55,16 +53,13 @@ func TestRestoreProbesEveryController(t *testing.T) {
 	manifest := &backup.Manifest{Site: "lab", Controllers: []string{stranger.URL, second.URL, seed.URL}}
 	check(backup.Write(file, manifest, root, nil, func(io.Writer, *backup.Manifest) error { return nil }))
 	check(file.Close())
-	path, err := client.ContextPath("lab")
-	check(err)
-	own := &client.Context{Site: "lab", URL: stranger.URL, Controllers: []string{joined.URL}, Root: site.Root}
-	check(own.Save(path))
+	config := &Config{Site: site, Restore: file.Name(), Address: self, Controllers: []string{joined.URL}}
 	for _, running := range []*httptest.Server{second, joined} {
-		err := checkSiteDown(t.Context(), site, file.Name(), self)
+		err := config.checkSiteDown(t.Context())
 		if err == nil || !strings.Contains(err.Error(), running.URL) {
 			t.Errorf("while %s runs: %v", running.URL, err)
 		}
 		running.Close()
 	}
-	check(checkSiteDown(t.Context(), site, file.Name(), self))
+	check(config.checkSiteDown(t.Context()))
 }

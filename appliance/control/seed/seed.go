@@ -42,6 +42,8 @@ type Config struct {
 	// OtherMachine is true if Site.First selects another machine than the one whose NICs Site.Config names.
 	OtherMachine bool
 	NICs         string // for such a machine, the choice of [setup.Machine.MapNICs]
+	// Controllers lists further URLs at which the site may still run, such as those in the user's context.
+	Controllers []string
 	// CheckHub returns an error while the site's hub has its link. It may be nil, and is not called for a drill.
 	CheckHub func(context.Context) error
 
