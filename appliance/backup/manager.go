@@ -418,7 +418,8 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 	}
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if target := m.config.Target(tx); target != nil {
-			out.Backup.Target, out.Backup.Kit = target.String(), KitStatus(tx, target)
+			out.Backup.Target = target.String()
+			out.Backup.Kit = KitStatus(tx, target)
 			if c := offsite().Get(tx, sent); c != nil && c.Where == target.String() && !c.Time.After(now) {
 				out.Backup.Uploaded = c.Time
 			}

@@ -42,7 +42,8 @@ func (m *Manager) Probe(ctx context.Context, section *spec.BackupTarget) (*Findi
 	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, silent)
 	defer cancel()
 	out := &Findings{}
-	target, err := section.Data.Target(), error(nil)
+	var err error
+	target := section.Data.Target()
 	if target != nil && target.S3 != nil {
 		out, err = m.probeDataBucket(ctx, target.S3, section.S3.Prefix)
 	} else if target != nil {

@@ -35,7 +35,8 @@ type object struct {
 }
 
 func newObject(name string, content *io.SectionReader) (*object, error) {
-	sha, sum := sha256.New(), md5.New()
+	sha := sha256.New()
+	sum := md5.New()
 	if _, err := io.Copy(io.MultiWriter(sha, sum), rewound(content)); err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -68,7 +67,10 @@ func kitOutput(own *client.Context) output.Kind {
 // checkKitPath returns an error unless a kit can be written to a path.
 func checkKitPath(path string, own *client.Context) error {
 	_, err := os.Stat(filepath.Dir(path))
-	if err = cmp.Or(err, kitOutput(own).Check(path)); err != nil {
+	if err == nil {
+		err = kitOutput(own).Check(path)
+	}
+	if err != nil {
 		return fmt.Errorf("cannot write the recovery kit: %w", err)
 	}
 	return nil
@@ -121,7 +123,7 @@ func keepFormerKit(c *cobra.Command, path string, next *kit.Label) error {
 	return nil
 }
 
-// printKitStatus tells the user if a site with a target has no kit for it.
+// printKitStatus prints a warning if a site with a target has no kit for it.
 func printKitStatus(w io.Writer, status *api.BackupStatus) {
 	switch {
 	case status.Kit != nil && status.Kit.Outdated:

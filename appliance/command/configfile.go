@@ -32,7 +32,8 @@ func readInput(c *cobra.Command, file string) ([]byte, error) {
 
 // applyInput is [applyFile] for a file that has been read.
 func applyInput[T any](c *cobra.Command, file string, text []byte, verb string, apply func(*T) error) error {
-	into, name := new(T), file
+	into := new(T)
+	name := file
 	if file == "-" {
 		name = "from standard input"
 	}

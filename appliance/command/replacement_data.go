@@ -152,7 +152,8 @@ func observeSpare(ctx context.Context, site *client.Client) (*spareState, error)
 	if status.Restored != nil {
 		s.since = status.Restored.Time
 	}
-	if s.hasData = status.Backup.Data != nil; s.hasData {
+	s.hasData = status.Backup.Data != nil
+	if s.hasData {
 		data, err := site.DataBackupStatus(ctx)
 		if err != nil {
 			return nil, err

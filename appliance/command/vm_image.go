@@ -111,7 +111,8 @@ func vmImageTable(list []api.VMImage) cli.Table {
 		if i.UEFI {
 			firmware = "UEFI"
 		}
-		format, source := dash(i.Format), dash(i.Source)
+		format := dash(i.Format)
+		source := dash(i.Source)
 		if i.Snapshot != "" {
 			format, source = "snapshot", "VM "+i.SnapshotOf
 		}

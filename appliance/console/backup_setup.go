@@ -75,7 +75,8 @@ func newBackupSetup(have *spec.BackupTarget, kind string) *backupSetup {
 		own    = "Give each site one of its own. The backups go to the folders site and data below it."
 		secret = "It is never shown. If it is empty, the site keeps the one that it has for this account."
 	)
-	share, bucket := cmp.Or(at.SMB, &spec.SMBShare{}), cmp.Or(at.S3, &spec.S3Bucket{})
+	share := cmp.Or(at.SMB, &spec.SMBShare{})
+	bucket := cmp.Or(at.S3, &spec.S3Bucket{})
 	f.Inputs = map[string][]input{
 		"smb": {
 			{Name: "server", Label: "Server", Hint: "As HOST[:PORT].", Example: "nas.example", Value: share.Server},
@@ -141,7 +142,8 @@ func (c *Console) setUpBackups(w http.ResponseWriter, r *http.Request) {
 		c.fail(w, r, who, err)
 		return
 	}
-	f, status := newBackupSetup(config.Backup, p.Query("kind")), http.StatusOK
+	f := newBackupSetup(config.Backup, p.Query("kind"))
+	status := http.StatusOK
 	if r.Method == http.MethodPost {
 		f.submit(p)
 	}
@@ -156,7 +158,8 @@ func (c *Console) setUpBackups(w http.ResponseWriter, r *http.Request) {
 // submit sends the entered values to the site, and keeps them in the form, except the password.
 func (f *backupSetup) submit(p *page) {
 	f.Replace = p.Entered("replace") != ""
-	in, result := api.BackupSetup{Location: enteredLocation(p, f.Kind), Replace: f.Replace}, &api.BackupTargets{}
+	in := api.BackupSetup{Location: enteredLocation(p, f.Kind), Replace: f.Replace}
+	result := &api.BackupTargets{}
 	if err := p.console.config.API.Call(p.ctx, p.session, p.route.method, p.route.call, in, result); err != nil {
 		f.Problem = p.problem(err)
 	} else {

@@ -50,8 +50,9 @@ func (c backupSetup) CreateKit(ctx context.Context, by store.Actor) (*api.Recove
 
 // siteFile returns the site file that would install this controller as the first one.
 func (c backupSetup) siteFile(tx *store.Tx) (*trust.SiteFile, error) {
-	site, self, config := store.Sites().Get(tx, "site"), store.Hosts().Get(tx, c.config.Self.ID),
-		store.Configs().Get(tx, c.config.Self.ID)
+	site := store.Sites().Get(tx, "site")
+	self := store.Hosts().Get(tx, c.config.Self.ID)
+	config := store.Configs().Get(tx, c.config.Self.ID)
 	if site == nil || self == nil || config == nil {
 		return nil, api.Conflict.Errorf("cannot create a recovery kit: the site has no record of this controller yet")
 	}

@@ -51,7 +51,8 @@ func (c backupSetup) SetUp(ctx context.Context, by store.Actor, in *api.BackupSe
 		out.Notes = append(out.Notes, "The site's release cannot back up data; its recipe needs the part backup.yaml.")
 		return out, nil
 	}
-	out.Data, out.Notes = want.Backup.Data.Target().Place(), append(out.Notes, proxyNotes(want)...)
+	out.Data = want.Backup.Data.Target().Place()
+	out.Notes = append(out.Notes, proxyNotes(want)...)
 	return out, nil
 }
 
@@ -64,7 +65,8 @@ func (c backupSetup) propose(tx *store.Tx, in *api.BackupSetup) (have, want *spe
 	if err := c.checkBackups(tx); err != nil {
 		return nil, nil, err
 	}
-	have, want = site.Config, new(*site.Config)
+	have = site.Config
+	want = new(*site.Config)
 	if d := have.DataBackup(); d != nil && d.ReadOnly {
 		return nil, nil, api.Conflict.Errorf("cannot set backups up: backup.data has the setting readOnly, as in a " +
 			"drill, and the backups belong to the running site; if this is the real site, remove the setting first")

@@ -60,10 +60,12 @@ func (r *Repository) loadCatalog(ctx context.Context) error {
 	c := r.catalog
 	fresh := slices.DeleteFunc(slices.Clone(ids), func(id content.ID) bool { return c.loaded[id] })
 	if len(ids)-len(fresh) < len(c.loaded) { // kopia has compacted them
-		c, fresh = newCatalog(), ids
+		c = newCatalog()
+		fresh = ids
 	}
 	r.catalog = c
-	c.unreadable, c.cause = nil, nil
+	c.unreadable = nil
+	c.cause = nil
 	err = r.readContents(ctx, fresh, func(id content.ID, data []byte, err error) {
 		if err == nil {
 			err = c.addContent(data)
@@ -139,7 +141,8 @@ func (c *catalog) add(entry *manifestEntry) error {
 		m.ID = entry.ID
 		added.root = m.RootObjectID()
 		added.directory = m.RootEntry != nil && m.RootEntry.Type == snapshot.EntryTypeDirectory
-		if added.backup = parseBackup(&m); added.backup != nil {
+		added.backup = parseBackup(&m)
+		if added.backup != nil {
 			c.items[added.backup.Item] = append(c.items[added.backup.Item], added)
 		}
 	case damageType:

@@ -77,7 +77,8 @@ func (r *Repository) inspect(ctx context.Context) (*inspection, error) {
 	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
 		return r.dropRepaired(ctx, w, recorded)
 	})
-	return found, cmp.Or(err, r.recordDamage(ctx, discovered))
+	recordErr := r.recordDamage(ctx, discovered)
+	return found, cmp.Or(err, recordErr)
 }
 
 // recordSuspects records those of the suspects of a survey that are new. The next inspection drops the readable ones.

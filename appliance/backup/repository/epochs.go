@@ -136,7 +136,8 @@ func (l layout) planCheckpoint(last int) (first int, sources []*indexSet) {
 
 // superseded returns the blobs that a checkpoint has replaced by a time, unless they are in use.
 func (l layout) superseded(by time.Time, inUse layout) (out []blob.ID) {
-	used, end := map[blob.ID]bool{}, inUse.chainEnd()
+	used := map[blob.ID]bool{}
+	end := inUse.chainEnd()
 	for _, s := range inUse.sets {
 		used[s.blobs[0]] = true
 	}

@@ -43,7 +43,8 @@ func newBufferFor[In, Out any](func(In, []byte, *Out) error) *Out { return new(O
 
 func (s indexStore) readBlob(ctx context.Context, id blob.ID) (index.Index, error) {
 	cipher := s.format.Encryptor()
-	sealed, plain := newBufferFor(cipher.Decrypt), newBufferFor(cipher.Decrypt)
+	sealed := newBufferFor(cipher.Decrypt)
+	plain := newBufferFor(cipher.Decrypt)
 	defer sealed.Close()
 	defer plain.Close()
 	if err := s.view.GetBlob(ctx, id, 0, -1, sealed); err != nil {
@@ -59,7 +60,8 @@ func (s indexStore) readBlob(ctx context.Context, id blob.ID) (index.Index, erro
 
 // read returns the sets that are intact, and the error of a damaged one. Its last error is no evidence of damage.
 func (s indexStore) read(ctx context.Context, sets []*indexSet) (intact index.Merged, damage, _ error) {
-	parts, failures := make([]index.Merged, len(sets)), make([]error, len(sets))
+	parts := make([]index.Merged, len(sets))
+	failures := make([]error, len(sets))
 	reading, ctx := errgroup.WithContext(ctx)
 	reading.SetLimit(parallelRequests)
 	for i, set := range sets {
@@ -94,7 +96,8 @@ func (s indexStore) read(ctx context.Context, sets []*indexSet) (intact index.Me
 // writeBlob writes one of the blobs of a set, as kopia does: its name has the hash that is its initialization vector.
 func (s indexStore) writeBlob(ctx context.Context, prefix, suffix string, entries index.Builder) error {
 	cipher := s.format.Encryptor()
-	plain, sealed := newBufferFor(cipher.Encrypt), newBufferFor(cipher.Encrypt)
+	plain := newBufferFor(cipher.Encrypt)
+	sealed := newBufferFor(cipher.Encrypt)
 	defer plain.Close()
 	defer sealed.Close()
 	if len(entries) == 0 {
@@ -125,7 +128,8 @@ func (s indexStore) writeLoose(ctx context.Context, epoch int, entries index.Bui
 func (s indexStore) writeCheckpoint(ctx context.Context, first, last int, sources index.Merged) error {
 	shards := sources.ApproximateCount()/shardEntries + 1
 	boundary := func(shard int) index.IDPrefix { return index.IDPrefix(fmt.Sprintf("%04x", shard<<16/shards)) }
-	prefix, suffix := fmt.Sprintf("xr%d_%d_", first, last), newSetSuffix(shards)
+	prefix := fmt.Sprintf("xr%d_%d_", first, last)
+	suffix := newSetSuffix(shards)
 	for shard := range shards {
 		ids := index.AllIDs
 		if shard > 0 {
@@ -186,7 +190,8 @@ func (r *Repository) mergeIndex(ctx context.Context, least int) (err error) {
 	if err != nil || loose < least {
 		return err
 	}
-	store, last := r.indexStore(), max(before.epoch, before.chainEnd()+1)
+	store := r.indexStore()
+	last := max(before.epoch, before.chainEnd()+1)
 	if err := store.settle(ctx, last); err != nil {
 		return err
 	}

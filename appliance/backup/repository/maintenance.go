@@ -131,12 +131,16 @@ func sweep(ctx context.Context, w repo.DirectRepositoryWriter, used map[content.
 			if err := w.ContentManager().DeleteContent(ctx, c.ContentID); err != nil {
 				return err
 			}
-			if marked++; marked%flushInterval == 0 {
-				return cmp.Or(ctx.Err(), w.Flush(ctx))
+			marked++
+			if marked%flushInterval == 0 {
+				canceled := ctx.Err()
+				flushErr := w.Flush(ctx)
+				return cmp.Or(canceled, flushErr)
 			}
 			return nil
 		})
-	return cmp.Or(err, w.Flush(ctx))
+	flushErr := w.Flush(ctx)
+	return cmp.Or(err, flushErr)
 }
 
 // freeSpace runs kopia's full maintenance. That stops at its first error, so damage to an unused content, or a target

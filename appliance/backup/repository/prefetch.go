@@ -65,7 +65,8 @@ func readAhead[T any](
 		for i := 0; i < len(queue) && err == nil; i++ {
 			err = cmp.Or(visit(loaded, queue[i]), ctx.Err())
 		}
-		queue, w = nil, newWindow()
+		queue = nil
+		w = newWindow()
 		return err
 	}
 	for item, err := range items {

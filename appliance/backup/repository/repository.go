@@ -85,7 +85,8 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 	r := &Repository{chunkSize: ChunkSize, safety: maintenance.SafetyFull}
 	r.target = &target{Storage: storage, progress: c.Progress}
 	r.view = &view{target: r.target, readOnly: c.ReadOnly, overlay: map[blob.ID][]byte{}}
-	r.contents, r.catalog = &contents{Repository: r}, newCatalog()
+	r.contents = &contents{Repository: r}
+	r.catalog = newCatalog()
 	r.maxEntries, r.clock.wall, r.clock.opened = maxEntries, time.Now, time.Now()
 	if c.Limit > 0 {
 		r.target.limiter = rate.NewLimiter(rate.Limit(c.Limit), burst)

@@ -48,7 +48,8 @@ func (r *Repository) Verify(ctx context.Context, b *Backup) (err error) {
 		return err
 	}
 	err = fmt.Errorf("%w; %s; the cause is: %v", ErrDamaged, repairAdvice, cause)
-	return errors.Join(err, r.recordDamage(ctx, damaged))
+	recordErr := r.recordDamage(ctx, damaged)
+	return errors.Join(err, recordErr)
 }
 
 // damageType is the type of the manifests that list damaged contents. frozen: part of the format
@@ -141,7 +142,8 @@ func (r *Repository) dropRepaired(ctx context.Context, w repo.RepositoryWriter, 
 		_, err = w.PutManifest(ctx, damageLabels(), slices.Collect(maps.Keys(d.contents)))
 	}
 	for _, id := range d.manifests {
-		err = cmp.Or(err, r.clock.deleteManifest(ctx, w, id))
+		deleteErr := r.clock.deleteManifest(ctx, w, id)
+		err = cmp.Or(err, deleteErr)
 	}
 	return err
 }

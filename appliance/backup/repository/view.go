@@ -37,7 +37,7 @@ func (v *view) pin(ctx context.Context) (_ []blob.Metadata, err error) {
 	return v.listing, err
 }
 
-// unpin returns to the target's lists, unless those lack a repair.
+// unpin returns to the target's lists, unless a repair is missing from them.
 func (v *view) unpin() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -98,7 +98,8 @@ func (v *view) fromMemory(ctx context.Context, at place) ([]byte, error) {
 
 func (v *view) ListBlobs(ctx context.Context, prefix blob.ID, visit func(blob.Metadata) error) error {
 	v.mu.Lock()
-	pinned, blobs := v.pinned, slices.Clone(v.listing)
+	pinned := v.pinned
+	blobs := slices.Clone(v.listing)
 	v.mu.Unlock()
 	if pinned && strings.HasPrefix(string(prefix), indexPrefix) {
 		isOther := func(m blob.Metadata) bool { return !strings.HasPrefix(string(m.BlobID), string(prefix)) }

@@ -60,7 +60,8 @@ func (w *wholePacks) loader(ctx context.Context, id blob.ID) func() ([]byte, err
 			return out.Bytes(), nil
 		})
 		w.recent = slices.Delete(w.recent, 0, max(len(w.recent)+1-recentPacks, 0))
-		i, w.recent = len(w.recent), append(w.recent, &recentPack{id: id, load: load})
+		i = len(w.recent)
+		w.recent = append(w.recent, &recentPack{id: id, load: load})
 	}
 	pack := w.recent[i]
 	if pack.reads++; pack.reads <= singleReads {

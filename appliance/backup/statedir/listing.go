@@ -105,7 +105,8 @@ func (l *lister) addChild(ctx context.Context, root *os.Root, dir *os.File, pare
 }
 
 func (l *lister) add(dir *os.File, child, name string, info fs.FileInfo) (err error) {
-	path, target := pathIn(dir, child), ""
+	path := pathIn(dir, child)
+	target := ""
 	if info.Mode().Type() == fs.ModeSymlink {
 		if target, err = os.Readlink(path); err != nil {
 			return err

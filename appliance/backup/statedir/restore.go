@@ -53,10 +53,14 @@ func restore(ctx context.Context, services Services, r request, in io.Reader) er
 		err = unix.Renameat2(unix.AT_FDCWD, aside, unix.AT_FDCWD, r.Path, unix.RENAME_EXCHANGE)
 	}
 	if err != nil {
-		return errors.Join(err, services.Release(), os.RemoveAll(aside))
+		releaseErr := services.Release()
+		removeErr := os.RemoveAll(aside)
+		return errors.Join(err, releaseErr, removeErr)
 	}
 	_ = os.Remove(aside) // only if it is empty
-	return errors.Join(syncDisk(r.Path), services.Release())
+	syncErr := syncDisk(r.Path)
+	releaseErr := services.Release()
+	return errors.Join(syncErr, releaseErr)
 }
 
 func checkReplaceable(r request) error {
@@ -124,7 +128,8 @@ func extract(dir string, from *tarstream.Reader) error {
 }
 
 func (x *extraction) add(h *tar.Header, content io.Reader) (err error) {
-	name, inode := path.Clean(h.Name), h.PAXRecords[tarstream.Inode]
+	name := path.Clean(h.Name)
+	inode := h.PAXRecords[tarstream.Inode]
 	nodes := map[byte]uint32{tar.TypeFifo: unix.S_IFIFO, tar.TypeChar: unix.S_IFCHR, tar.TypeBlock: unix.S_IFBLK}
 	switch {
 	case h.Typeflag == tar.TypeDir:
@@ -166,7 +171,9 @@ func (x *extraction) writeFile(name string, size int64, content io.Reader) error
 			err = writeBlock(f, block, offset)
 		}
 	}
-	return cmp.Or(err, f.Truncate(size), f.Close())
+	truncateErr := f.Truncate(size)
+	closeErr := f.Close()
+	return cmp.Or(err, truncateErr, closeErr)
 }
 
 func writeBlock(f *os.File, block []byte, offset int64) error {

@@ -56,7 +56,8 @@ func save(ctx context.Context, services Services, r request, out io.Writer) erro
 		return err
 	}
 	defer s.close()
-	to, taken := tarstream.NewWriter(out), make(chan error)
+	to := tarstream.NewWriter(out)
+	taken := make(chan error)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() { taken <- s.take(ctx, services) }()
@@ -109,7 +110,8 @@ func (s *snapshot) take(ctx context.Context, services Services) error {
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = errBusy
 		}
-		if err = errors.Join(err, services.Release()); err != nil || stable {
+		releaseErr := services.Release()
+		if err = errors.Join(err, releaseErr); err != nil || stable {
 			return err
 		}
 	}

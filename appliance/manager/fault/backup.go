@@ -53,7 +53,8 @@ const backupOld = "backup-old"
 // offsiteBackup reports a site without a recent backup elsewhere. The copies on the controllers do not count, because
 // they would be lost with the site.
 func (f *collector) offsiteBackup() {
-	b, uploads := f.facts.Backup, f.facts.uploadSchedule()
+	b := f.facts.Backup
+	uploads := f.facts.uploadSchedule()
 	if b.Offsite == nil {
 		f.noOffsiteBackup()
 		return
