@@ -127,6 +127,9 @@ func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
 	if err := s.SeedFromTarget(ctx, "--old-host-is-off"); err != nil {
 		return err
 	}
+	if err := s.Refused(ctx, []string{"restored to a new machine"}, "backup", "run"); err != nil {
+		return err
+	}
 	return s.StartEmptyCeph(ctx)
 }
 

@@ -153,9 +153,11 @@ func (b *buckets) restore(ctx context.Context) error {
 // continueRestore interrupts the restore of a deleted bucket: the newest full pack has only the object "random".
 func (b *buckets) continueRestore(ctx context.Context) error {
 	const inTarget = "cd /var/lib/roost/control/outside; "
-	if err := cmp.Or(b.Script(ctx, b.Controller, inTarget+`radosgw-admin bucket rm --bucket shop --purge-objects
-		ls -t $(find data/p -size +10M) | head -1 >name; mv $(cat name) hidden`),
-		b.Refused(ctx, []string{"repeat the restore"}, "backup", "restore", "--all")); err != nil {
+	const hide = "ls -t $(find data/p -size +10M) | head -1 >name; mv $(cat name) hidden"
+	if err := cmp.Or(b.Script(ctx, b.Controller, "radosgw-admin bucket rm --bucket shop --purge-objects"),
+		b.Refused(ctx, []string{"deleted on purpose"}, "backup", "restore", "--all"),
+		b.Script(ctx, b.Controller, inTarget+hide),
+		b.Refused(ctx, []string{"repeat the restore"}, "backup", "restore", "bucket/"+shop, shop)); err != nil {
 		return err
 	}
 	if _, err := b.s3.StatObject(ctx, shop, "a", minio.StatObjectOptions{}); err == nil {
@@ -170,6 +172,8 @@ func (b *buckets) restoreLost(ctx context.Context) error {
 	return cmp.Or(b.loseFiles(ctx), b.Script(ctx, b.Controller, lose),
 		b.Refused(ctx, nil, "backup", "restore", "--all"), // an admin has removed the user
 		b.Roost(ctx, "backup", "restore", "bucket/.users", "--replace", "--yes"),
+		b.Roost(ctx, "backup", "restore", "bucket/"+shop, shop),
+		b.Roost(ctx, "backup", "restore", "bucket/judge", "judge"),
 		b.Roost(ctx, "backup", "restore", "--all"),
 		b.compare(ctx, shop), b.checkObjects(ctx), b.checkFiles(ctx),
 		b.withOddFiles(ctx, "odd print mounted/odd | diff saved -"))

@@ -2,15 +2,11 @@ package openstack
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"testing"
-	"time"
 
-	"roost/appliance/api"
 	"roost/appliance/lab"
-	"roost/test/e2e"
 )
 
 // TestLocalRestore is like TestRestore, on a site without Ceph.
@@ -30,21 +26,10 @@ func TestLocalRestore(t *testing.T) {
 	step("each VM is restored in its place, and equals what it was", o.restoreInPlace)
 	step("back up again", o.record, s.roost("vm stop efi"), s.BackUpData)
 	step("destroy the site, and install a blank host from its backup", s.ReinstallFromDirectory)
-	step("OpenStack returns, and starts no VM without its disk", func(ctx context.Context) error {
-		if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, cloudComponents()...)); err != nil {
-			return err
-		}
-		return s.Eventually(ctx, func() error {
-			var vm api.VM
-			if err := s.Query(ctx, &vm, "vm", "show", "web"); err != nil || vm.State == api.VMRunning {
-				return fmt.Errorf("the VM is %+v: %v", vm, err)
-			}
-			return nil
-		})
-	}, func(ctx context.Context) error {
-		return s.Refused(ctx, []string{"disk"}, "vm", "restart", "web", "--force")
+	step("OpenStack returns, and starts no VM without its disk", s.awaitHeldHypervisor, func(ctx context.Context) error {
+		return s.Refused(ctx, []string{"restore --all"}, "backup", "run")
 	})
-	step("one command brings back the images and disks", s.roost("backup restore --all"), s.BackUpData)
+	step("one command brings back the images and disks", s.restoreAll, s.BackUpData)
 	step("each item equals its original", o.checkEntireSite)
 	step("the image starts a new VM", s.roost("vm stop efi"), s.roost("vm create new --image sector"+smallVM),
 		s.boots("new", 1))

@@ -114,6 +114,14 @@ func (o *originals) keepLaterDisk(ctx context.Context) error {
 }
 
 func (s *site) awaitEmptyCloud(ctx context.Context) error {
+	if err := s.awaitHeldHypervisor(ctx); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, `test -z "$(rbd ls cinder)"`)
+}
+
+// awaitHeldHypervisor waits until OpenStack runs, apart from nova-compute, which must wait for the data.
+func (s *site) awaitHeldHypervisor(ctx context.Context) error {
 	if _, err := s.AwaitHost(ctx, "controller-0", e2e.HasReady(time.Time{}, "openstack-controller")); err != nil {
 		return err
 	}
@@ -126,18 +134,20 @@ func (s *site) awaitEmptyCloud(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return s.Script(ctx, s.Controller, `! systemctl is-active openstack-nova-compute && test -z "$(rbd ls cinder)"`)
+	return s.Script(ctx, s.Controller, `! systemctl is-active openstack-nova-compute`)
 }
 
-func (s *site) restoreCloud(ctx context.Context) error {
+func (s *site) restoreAll(ctx context.Context) error {
 	began := time.Now()
 	err := s.Roost(ctx, "backup", "restore", "--all")
 	if s.Figure("roost backup restore --all until the VMs run", e2e.Since(began)); err != nil {
 		return err
 	}
-	if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, cloudComponents()...)); err != nil {
-		return err
-	}
-	return inOrder(ctx, s.roost("vm create clone --image sector"+smallVM), s.boots("clone", 1),
+	_, err = s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, cloudComponents()...))
+	return err
+}
+
+func (s *site) restoreCloud(ctx context.Context) error {
+	return inOrder(ctx, s.restoreAll, s.roost("vm create clone --image sector"+smallVM), s.boots("clone", 1),
 		s.roost("vm delete clone --yes"))
 }
