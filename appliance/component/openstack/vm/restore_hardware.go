@@ -49,8 +49,8 @@ func guestProperties[V any](properties map[string]V) hardware {
 }
 
 // SavedHardware returns the image properties for the hardware of a saved VM, given its definition, its
-// [DescriptiveFiles] and the name of its root disk. It reports whether they are inferred, because the backup lacks
-// them.
+// [DescriptiveFiles] and the name of its root disk. It reports whether they are inferred, because they are missing
+// in the backup.
 func SavedHardware(
 	definition []byte, files map[string][]byte, root string,
 ) (properties map[string]string, inferred bool, err error) {
@@ -62,7 +62,7 @@ func SavedHardware(
 	return properties, inferred, nil
 }
 
-// hardware returns the hardware of a VM with its root disk, and reports whether the backup lacks it.
+// hardware returns the hardware of a VM with its root disk, and reports whether it is missing in the backup.
 func (s *saved) hardware(root string) (h hardware, inferred bool) {
 	image, _ := s.Server.Image.(map[string]any)
 	copied, found := image["properties"].(map[string]any) // nova's own copy, which outlasts the image
