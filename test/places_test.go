@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"go.yaml.in/yaml/v3"
 
@@ -66,7 +67,8 @@ func TestPlaces(t *testing.T) {
 
 // placeOf shortens a path to /var/A/B. If the list chooses for entries of a directory, each other entry must, too.
 func placeOf(name string, listed []string) string {
-	parts, length := strings.Split(name, "/"), 4
+	parts := strings.Split(name, "/")
+	length := 4
 	for ; length < len(parts); length++ {
 		dir := strings.Join(parts[:length], "/") + "/"
 		if !slices.ContainsFunc(listed, func(place string) bool { return strings.HasPrefix(place, dir) }) {
@@ -169,9 +171,11 @@ func (p *product) functions(pkg string) map[*ast.FuncDecl]source {
 
 // check requires that the backups have the kinds and the function that a choice names.
 func (p *product) check(t *testing.T, c choice) {
-	kinds, functions := []string{spec.DataSite}, []string{""}
+	kinds := []string{spec.DataSite}
+	functions := []string{""}
 	for f, s := range p.functions("appliance/backup/data") {
-		if functions = append(functions, f.Name.Name); f.Name.Name == "sources" {
+		functions = append(functions, f.Name.Name)
+		if f.Name.Name == "sources" {
 			kinds = append(kinds, p.texts(s, f)...)
 		}
 	}
@@ -205,6 +209,9 @@ func (p *product) places(t *testing.T) map[string]string {
 		}
 	}
 	for _, s := range p.files {
+		if strings.HasSuffix(s.path, "statedir/undeclared.go") { // it names directories only to search them
+			continue
+		}
 		for _, text := range p.texts(s, s.file) {
 			scan(s.path, text)
 		}
@@ -224,7 +231,8 @@ func (p *product) places(t *testing.T) map[string]string {
 
 // documents returns the recipes, manifests, templates and scripts in a tree, without their comments.
 func documents(t *testing.T, tree fs.FS) map[string]string {
-	all, comment := map[string]string{}, regexp.MustCompile(`(?m)(^|\s)# .*$`)
+	all := map[string]string{}
+	comment := regexp.MustCompile(`(?m)(^|\s)# .*$`)
 	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || strings.Contains(name, "testdata") || path.Ext(name) == ".go" {
 			return err
@@ -267,7 +275,9 @@ func fieldOf(object *ast.CompositeLit, name string) ast.Expr {
 func (p *product) addPools(found map[string]string) {
 	const pkg = "appliance/component/ceph"
 	all := &spec.Config{}
-	all.Ceph, all.Kubernetes, all.OpenStack = &spec.Ceph{}, &spec.Kubernetes{}, &spec.OpenStack{}
+	all.Ceph = &spec.Ceph{}
+	all.Kubernetes = &spec.Kubernetes{}
+	all.OpenStack = &spec.OpenStack{}
 	for _, pool := range append(ceph.Pools(all, &api.Cloud{}), spec.ServicePool) {
 		found["pool "+pool] = pkg
 	}
@@ -310,5 +320,33 @@ func TestShippedStateIsNoItem(t *testing.T) {
 		if saved := statedir.Declared([]images.Component{part.Component}, nil); len(saved) > 0 {
 			t.Errorf("recipes/%s: backups would have the items %v; add its component to statedir.isBuiltIn", name, saved)
 		}
+	}
+}
+
+// TestShippedPlacesAreNotReported requires that a host with files in each of Roost's places reports no undeclared data.
+func TestShippedPlacesAreNotReported(t *testing.T) {
+	var shipped []images.Component
+	for name, text := range documents(t, recipes.FS()) {
+		var part struct{ State []images.StateDir }
+		if path.Ext(name) != ".yaml" {
+			continue
+		}
+		if err := yaml.Unmarshal([]byte(text), &part); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		shipped = append(shipped, images.Component{State: part.State})
+	}
+	files := fstest.MapFS{}
+	for place := range newProduct(t).places(t) {
+		if strings.HasPrefix(place, "/var/") {
+			files[path.Join(place[1:], "a file")] = &fstest.MapFile{Data: []byte("data")}
+		}
+	}
+	root := t.TempDir()
+	if err := os.CopyFS(root, files); err != nil {
+		t.Fatal(err)
+	}
+	if found := statedir.NewUndeclared(root, shipped, nil).Find(nil); len(found) > 0 {
+		t.Errorf("every site would report %q; declare them, or add them to statedir.systemDirectories", found)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"roost/appliance/api"
 	"roost/appliance/backup"
 	"roost/appliance/backup/data"
 	"roost/appliance/backup/provenance"
@@ -26,8 +25,17 @@ func (c *Control) addDataBackups() {
 	claims := kubernetes.Claims{Secrets: func(ctx context.Context) (component.Secrets, error) {
 		return c.components.Secrets(ctx, kubernetes.Authority{}.Name())
 	}}
+	creator := &ceph.BackupUserCreator{}
+	start := func(ctx context.Context, config worker.Config, useCeph bool) (data.Worker, error) {
+		if useCeph {
+			if err := c.addCephAccess(ctx, &config, creator); err != nil {
+				return nil, err
+			}
+		}
+		return c.startBackupWorker(ctx, config)
+	}
 	c.data = data.New(data.Config{
-		Store: c.store, Site: c.configs.Site, Cloud: c.vms, Start: c.startBackupWorker, Dir: c.config.Dir,
+		Store: c.store, Site: c.configs.Site, Cloud: c.vms, Start: start, Dir: c.config.Dir,
 		Log: c.config.Log, Name: c.config.Authority.Site(), BackUpSite: c.backUpSite,
 		Cluster: claims, LocalCluster: claims, Check: c.checkBackups, Workloads: c.workloads.List,
 		Registry: c.images, CephUsers: c.cephUsers,
@@ -51,18 +59,33 @@ func (c *Control) backUpSite(ctx context.Context) (string, error) {
 	return copies[i].Path, nil
 }
 
-// startBackupWorker adds the site's secrets to a configuration, and starts backupd with it.
-func (c *Control) startBackupWorker(ctx context.Context, config worker.Config, useCeph bool) (data.Worker, error) {
-	var placement *api.Placement
+// addCephAccess adds the access to Ceph to a configuration. It does not connect to Ceph, which may be down.
+func (c *Control) addCephAccess(ctx context.Context, config *worker.Config, creator *ceph.BackupUserCreator) error {
+	secrets, err := c.components.Secrets(ctx, ceph.Authority{}.Name())
+	if err != nil {
+		return err
+	}
+	admin := ceph.Admin{Secrets: secrets}
 	var site *spec.SiteRevision
-	err := c.store.View(ctx, func(tx *store.Tx) error {
-		placement, site = store.Placement(tx), c.configs.Site(tx)
+	err = c.store.View(ctx, func(tx *store.Tx) error {
+		admin.Placement = store.Placement(tx)
+		site = c.configs.Site(tx)
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if config.Site = c.config.Authority.Site(); config.Password == "" {
+	config.Gateways = worker.Gateways{URLs: ceph.GatewayURLs(admin.Placement), Root: c.config.Authority.RootPEM()}
+	config.Ceph = &rbd.Access{Monitors: admin.Placement.MonHost()}
+	config.Ceph.User, config.Ceph.Key = ceph.BackupUser(secrets)
+	config.PrepareCeph = func() error { return creator.Ensure(ctx, admin, site.Config.Host()) }
+	return nil
+}
+
+// startBackupWorker adds the site's secrets to a configuration, and starts backupd with it.
+func (c *Control) startBackupWorker(ctx context.Context, config worker.Config) (_ data.Worker, err error) {
+	config.Site = c.config.Authority.Site()
+	if config.Password == "" {
 		if config.Password, err = c.backupPassword(ctx); err != nil {
 			return nil, err
 		}
@@ -75,18 +98,6 @@ func (c *Control) startBackupWorker(ctx context.Context, config worker.Config, u
 	}
 	if root, ok := c.config.Authority.Root().PublicKey.(*ecdsa.PublicKey); ok {
 		config.Root, _ = root.Bytes() // backupd refuses a missing key
-	}
-	if useCeph {
-		config.Gateways = worker.Gateways{URLs: ceph.GatewayURLs(placement), Root: c.config.Authority.RootPEM()}
-		secrets, err := c.components.Secrets(ctx, ceph.Authority{}.Name())
-		if err != nil {
-			return nil, err
-		}
-		config.Ceph = &rbd.Access{Monitors: placement.MonHost()}
-		config.Ceph.User, config.Ceph.Key, err = ceph.EnsureBackupUser(ctx, secrets, placement, site.Config.Host())
-		if err != nil {
-			return nil, err
-		}
 	}
 	return worker.Start(ctx, "backupd", config)
 }

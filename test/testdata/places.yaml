@@ -107,3 +107,15 @@
   reported: listOtherPools
 - places: [a snapshot of a volume or a VM]
   reported: reportLostSnapshots
+- places: [a hostPath volume of a pod, a directory of a package that no recipe declares]
+  reported: findUndeclared
+- places: [a plain RADOS object in a pool of ceph.pools]
+  reported: probePlainObjects
+- places: [a version of an S3 object that is not current]
+  reported: probeOldVersions
+- places:
+    - a value of ceph config
+    - a website of a bucket # the gateway refuses it without the option rgw_enable_static_website, and never serves it
+  reported: findCephOptions
+- places: [a notification of a bucket]
+  transient: none can exist, because the gateway runs with --rgw-enable-apis=s3

@@ -4,8 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"testing"
+
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"roost/appliance/backup/repository"
 )
@@ -84,5 +87,32 @@ func TestRevokedOperatorGetsNoKey(t *testing.T) {
 	site, saved := keys("new"), keys("ROOST0123456789ABCDE", "0123456789ABCDEF0123", "application")
 	if !site.addKeys(saved) || site.addKeys(saved) || !reflect.DeepEqual(site, keys("new", "application")) {
 		t.Errorf("got %s", site)
+	}
+}
+
+func TestOldVersionsAreFound(t *testing.T) {
+	const current = `<ListVersionsResult><IsTruncated>%t</IsTruncated>
+		<Version><Key>a</Key><IsLatest>true</IsLatest></Version></ListVersionsResult>`
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		query := r.URL.Query()
+		switch {
+		case r.URL.Path == "/:deleted":
+			w.WriteHeader(http.StatusNotFound)
+		case r.URL.Path == "/:plain":
+			fmt.Fprint(w, "<VersioningConfiguration/>")
+		case query.Has(versioning):
+			fmt.Fprint(w, "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>")
+		case query.Has("key-marker"):
+			fmt.Fprint(w, listing)
+		default:
+			fmt.Fprintf(w, current, r.URL.Path == "/:changed")
+		}
+	}))
+	defer server.Close()
+	g := &Gateway{client: server.Client(), endpoint: server.URL, signer: v4.NewSigner()}
+	for name, want := range map[string]bool{"deleted": false, "plain": false, "unchanged": false, "changed": true} {
+		if got, err := g.HasOldVersions(t.Context(), name); got != want || err != nil {
+			t.Errorf("%s: %t, %v", name, got, err)
+		}
 	}
 }

@@ -29,6 +29,7 @@ const (
 type page struct {
 	entries []*repository.Entry // the current ones
 	next    url.Values          // nil at the end
+	hasOld  bool                // it has a version that is not current
 }
 
 func parsePage(body []byte) (*page, error) {
@@ -55,6 +56,9 @@ func parsePage(body []byte) (*page, error) {
 		if key != "" && list.IsTruncated {
 			p.next = url.Values{"key-marker": {key}, "version-id-marker": {v.VersionId}}
 		}
+		if v.XMLName.Local == "Version" && !v.IsLatest {
+			p.hasOld = true
+		}
 		if key == "" || v.XMLName.Local != "Version" || !v.IsLatest {
 			continue
 		}
@@ -74,18 +78,39 @@ func parsePage(body []byte) (*page, error) {
 	return p, nil
 }
 
+// readPage returns the page of a bucket that has some markers.
+func (g *Gateway) readPage(ctx context.Context, bucket string, markers url.Values) (*page, error) {
+	markers.Set("versions", "") // only this list has the tags of the entries
+	markers.Set("encoding-type", "url")
+	_, body, err := g.fetch(ctx, request{method: http.MethodGet, bucket: bucket, query: markers})
+	if err != nil {
+		return nil, err
+	}
+	return parsePage(body)
+}
+
+// HasOldVersions reports whether a bucket has versions that are not current. A bucket that was deleted has none.
+func (g *Gateway) HasOldVersions(ctx context.Context, bucket string) (bool, error) {
+	var state struct{ Status string } // empty if the bucket has never had versions
+	err := g.do(ctx, subresource(http.MethodGet, bucket, "", versioning), &state)
+	for p := (&page{next: url.Values{}}); err == nil && state.Status != "" && p.next != nil; {
+		if p, err = g.readPage(ctx, bucket, p.next); err == nil && p.hasOld {
+			return true, nil
+		}
+	}
+	if statusOf(err) == http.StatusNotFound {
+		return false, nil
+	}
+	return false, err
+}
+
 // list yields the current objects of a bucket, without their attributes.
 func (g *Gateway) list(ctx context.Context, bucket string) iter.Seq2[*repository.Entry, error] {
 	return func(yield func(*repository.Entry, error) bool) {
 		var last repository.Bytes
 		for p := (&page{next: url.Values{}}); p.next != nil; {
-			p.next.Set("versions", "") // only this list has the tags of the entries
-			p.next.Set("encoding-type", "url")
-			_, body, err := g.fetch(ctx, request{method: http.MethodGet, bucket: bucket, query: p.next})
-			if err == nil {
-				p, err = parsePage(body)
-			}
-			if err != nil {
+			var err error
+			if p, err = g.readPage(ctx, bucket, p.next); err != nil {
 				yield(nil, fmt.Errorf("cannot list its objects: %w", err))
 				return
 			}

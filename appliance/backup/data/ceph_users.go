@@ -15,12 +15,14 @@ import (
 
 const cephUsersFile = "users.json" // frozen: backups contain it
 
-// CephUsers has the users and pools that admins have created in Ceph; [ceph.Admin] implements it.
+// CephUsers has the users, options and pools that admins have created in Ceph; [ceph.Admin] implements it.
 // backupd may not read keys.
 type CephUsers interface {
 	Users(context.Context) ([]ceph.User, error)
 	AddUser(context.Context, ceph.User) error
 	OtherPools(ctx context.Context, known []string) ([]string, error)
+	HasPlainObjects(ctx context.Context, pool string) (bool, error)
+	Options(context.Context) ([]string, error)
 }
 
 // listCephUsers returns the one item for the users of applications, and the pools that have no backups.
@@ -95,11 +97,13 @@ func (r *run) compareCephUsers(
 func (r *run) restoreCephUsers(ctx context.Context, cluster CephUsers, b *api.DataBackup) error {
 	missing, changed, err := r.compareCephUsers(ctx, cluster, b)
 	for _, u := range missing {
-		err = errors.Join(err, cluster.AddUser(ctx, u))
+		addErr := cluster.AddUser(ctx, u)
+		err = errors.Join(err, addErr)
 	}
 	for _, u := range changed {
-		err = errors.Join(err, r.note(ctx, "the Ceph user "+u.Name+" keeps its present key and capabilities; to get "+
-			"the saved ones, remove it with ceph auth rm, and repeat the restore"))
+		noteErr := r.note(ctx, "the Ceph user "+u.Name+" keeps its present key and capabilities; to get "+
+			"the saved ones, remove it with ceph auth rm, and repeat the restore")
+		err = errors.Join(err, noteErr)
 	}
 	return err
 }

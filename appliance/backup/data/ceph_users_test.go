@@ -25,11 +25,16 @@ func (*cephUsers) OtherPools(context.Context, []string) ([]string, error) {
 	return []string{"own"}, nil
 }
 
+func (*cephUsers) HasPlainObjects(context.Context, string) (bool, error) { return false, nil }
+
+func (*cephUsers) Options(context.Context) ([]string, error) { return nil, nil }
+
 func TestMissingCephUsersAreRestored(t *testing.T) {
 	till := ceph.User{Name: "client.till", Key: "first", Caps: map[string]string{"mon": "allow r"}}
 	rekeyed := ceph.User{Name: "client.camera", Key: "new"}
 	users := &cephUsers{till, {Name: rekeyed.Name, Key: "leaked"}}
-	s, config := newRealSite(t, newRealTarget(t)), &spec.SiteConfig{}
+	s := newRealSite(t, newRealTarget(t))
+	config := &spec.SiteConfig{}
 	s.config.CephUsers = func(context.Context) (CephUsers, error) { return users, nil }
 	config.Ceph = &spec.Ceph{}
 	s.enable(config)

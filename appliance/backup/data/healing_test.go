@@ -61,7 +61,8 @@ func TestRunDoesNotWaitForEver(t *testing.T) {
 }
 
 func TestCrashIsRepeatedAtOnce(t *testing.T) {
-	s, crashed := newSite(t), false
+	s := newSite(t)
+	crashed := false
 	s.onSave = func(_ context.Context, item *worker.Item) error {
 		if item.Name == "web" && !crashed {
 			crashed = true
@@ -77,7 +78,8 @@ func TestCrashIsRepeatedAtOnce(t *testing.T) {
 }
 
 func TestStalledItems(t *testing.T) {
-	s, stalls := newSite(t), 0
+	s := newSite(t)
+	stalls := 0
 	s.onSave = func(_ context.Context, item *worker.Item) error {
 		return map[string]error{"web": worker.ErrStalled}[item.Name]
 	}
@@ -100,11 +102,13 @@ func TestStalledItems(t *testing.T) {
 
 // TestUnreachedItemsAreRepeated lets the target vanish in the middle of a run.
 func TestUnreachedItemsAreRepeated(t *testing.T) {
-	s, away := newSite(t), errors.New("connection refused")
+	s := newSite(t)
+	away := errors.New("connection refused")
 	s.onSave = func(_ context.Context, item *worker.Item) (err error) {
 		s.with(func() {
 			if item.Name == "web" {
-				s.target, err = away, away
+				s.target = away
+				err = away
 				return
 			}
 			s.backups = append(s.backups, api.DataBackup{Kind: item.Kind, Item: item.ID, Time: time.Now()})
@@ -131,7 +135,8 @@ func TestUnreachedItemsAreRepeated(t *testing.T) {
 }
 
 func TestDueRunInterruptsVerification(t *testing.T) {
-	s, verifying := withBackups(t), make(chan struct{})
+	s := withBackups(t)
+	verifying := make(chan struct{})
 	s.with(func() {
 		s.onVerify = func(ctx context.Context, backup string) error {
 			if backup != "rbd-deleted" {

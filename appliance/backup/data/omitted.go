@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
@@ -17,7 +18,8 @@ const unsavedOf = " of " // separates the part and the item in [api.DataBackupSt
 func (r *run) reportOmitted(ctx context.Context, last listing, items []*item) error {
 	present := map[string]bool{}
 	for _, i := range items {
-		present[i.key()], present[i.String()] = true, true
+		present[i.key()] = true
+		present[i.String()] = true
 	}
 	var omitted []api.MissingItem
 	saved := r.newestByKey()
@@ -45,7 +47,13 @@ func (r *run) reportOmitted(ctx context.Context, last listing, items []*item) er
 			addMissing(job, m.Item, m.Reason)
 		}
 		for _, text := range status.Unsaved {
-			if part, name, ok := strings.Cut(text, unsavedOf); ok && !present[name] {
+			switch part, name, ok := strings.Cut(text, unsavedOf); {
+			case !ok:
+				addMissing(job, "further data", "the last run has counted more data without backups than it lists")
+			case present[name]:
+			case strings.HasPrefix(name, spec.DataState+"/"):
+				addMissing(job, name, part+" was in no backup, and is lost unless its host has kept its disk")
+			default:
 				addMissing(job, name, part+" is lost, and was in no backup")
 			}
 		}

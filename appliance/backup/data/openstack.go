@@ -58,7 +58,8 @@ func (r *run) listCloud(ctx context.Context) (all []*item, err error) {
 // creation. Otherwise it is saved like any other.
 func (r *run) checkFailedVolume(i *item) {
 	if lost, _ := r.isImageLost(vm.VolumeImage(i.id)); lost { // the attempt to save it reports an error
-		i.save, i.unsaved = nil, "the content, which Ceph does not have,"
+		i.save = nil
+		i.unsaved = "the content, which Ceph does not have,"
 	}
 }
 

@@ -280,20 +280,22 @@ func (r *run) restoreLostDisks(ctx context.Context, s vm.Source, index func() (m
 			return err
 		})
 	}
-	if len(found.lost) > 0 && len(found.kept) > 0 {
-		err = cmp.Or(err, r.note(ctx, i.String()+" keeps the disks that were not lost, which may be newer: "+
-			strings.Join(found.kept, ", ")))
+	if err == nil && len(found.lost) > 0 && len(found.kept) > 0 {
+		err = r.note(ctx, i.String()+" keeps the disks that were not lost, which may be newer: "+
+			strings.Join(found.kept, ", "))
 	}
-	if len(found.lost) > 0 && s.Unsaved != "" && r.awaitsData(ctx) {
-		err = cmp.Or(err, r.reportMissing(ctx, i.String()+" disk eph0",
-			"no backup has "+s.Unsaved+", so it is empty unless the VM's host has kept it"))
+	if err == nil && len(found.lost) > 0 && s.Unsaved != "" && r.awaitsData(ctx) {
+		err = r.reportMissing(ctx, i.String()+" disk eph0",
+			"no backup has "+s.Unsaved+", so it is empty unless the VM's host has kept it")
 	}
 	for _, name := range found.unsaved {
 		reason := "it cannot start: its disk " + name + " is lost, and has no backup"
 		if len(s.Disks) == 1 {
 			reason = lostForGood
 		}
-		err = cmp.Or(err, r.reportMissing(ctx, i.String(), reason))
+		if err == nil {
+			err = r.reportMissing(ctx, i.String(), reason)
+		}
 	}
 	return err
 }

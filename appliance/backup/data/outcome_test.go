@@ -21,7 +21,8 @@ func pod(owner, unready string) api.Workload {
 func afterLoss(t *testing.T, wait time.Duration) *site {
 	s := withBackups(t)
 	s.stop()
-	s.waits.workloads, s.backups = wait, s.backups[1:]
+	s.waits.workloads = wait
+	s.backups = s.backups[1:]
 	s.pods = []api.Workload{pod("shop/web", "image shop:1 cannot be pulled")}
 	s.loseData()
 	s.activate()
@@ -89,7 +90,8 @@ func TestExpectedWorkloads(t *testing.T) {
 		t.Errorf("on a site that has kept running: got %s, want %s", got, want)
 	}
 	now = &api.Workloads{Sources: []api.WorkloadSource{{Kind: api.WorkloadPod, Error: "down"}}}
-	e.wasLost, groups = true, nil
+	e.wasLost = true
+	groups = nil
 	if got := unmet(); got != "all pods" {
 		t.Errorf("without Kubernetes: %s", got)
 	}

@@ -36,7 +36,7 @@ func checkRestore(in *api.DataRestoreRequest) error {
 	return nil
 }
 
-// precheck refuses at once what the job would refuse, as far as that is known without moving data. Its notes say what
+// precheck refuses at once what the job would refuse, as far as that is known without moving data. Its notes list what
 // the job would erase besides the original. The job checks again, because it may start much later.
 func (m *Manager) precheck(ctx context.Context, in *api.DataRestoreRequest, b *api.DataBackup) ([]string, error) {
 	refuse := func(kind api.Kind, err error) error { return kind.Errorf("cannot restore %s: %v", itemOf(b), err) }

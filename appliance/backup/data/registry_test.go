@@ -45,8 +45,10 @@ type shop struct {
 }
 
 func newShop(t *testing.T) *shop {
-	s, dir := &shop{target: newRealTarget(t), v1: must(random.Image(layerSize, 2))}, t.TempDir()
-	s.site, s.blobs = newRealSite(t, s.target), filepath.Join(dir, "blobs/sha256")
+	s := &shop{target: newRealTarget(t), v1: must(random.Image(layerSize, 2))}
+	dir := t.TempDir()
+	s.site = newRealSite(t, s.target)
+	s.blobs = filepath.Join(dir, "blobs/sha256")
 	images := registry.New(registry.Config{
 		Store: s.config.Store, Dir: dir, Host: "a",
 		Space: func() (int64, int64, error) { return 1 << 40, 1 << 39, nil },
@@ -194,7 +196,8 @@ func TestDamagedBlobIsNotSaved(t *testing.T) {
 }
 
 func TestRestoreOneRepository(t *testing.T) {
-	s, newer := newShop(t), must(random.Image(1000, 1))
+	s := newShop(t)
+	newer := must(random.Image(1000, 1))
 	s.push(webRepository+":stable", newer)
 	s.push(webRepository+":3", newer)
 	for name, want := range map[string]string{

@@ -83,7 +83,8 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *api.DataResto
 		detail += ", from " + in.From.Target.String()
 	}
 	if in.DryRun {
-		job.State, job.Step = api.Done, ""
+		job.State = api.Done
+		job.Step = ""
 		return job, nil
 	}
 	epoch, err := m.config.Store.Epoch(ctx)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 
 	"roost/appliance/api"
@@ -33,7 +32,8 @@ func (r *run) backUp(ctx context.Context, err error) error {
 		step += " and expired backups"
 	}
 	_ = r.announce(ctx, step) // the end of the job has the same error
-	if err = cmp.Or(err, r.sweep(sweep)); err != nil {
+	sweepErr := r.sweep(sweep)
+	if err = cmp.Or(err, sweepErr); err != nil {
 		return err
 	}
 	return r.prune(ctx)
@@ -56,7 +56,8 @@ func (r *run) prune(ctx context.Context) error {
 	}
 	_, failure := r.worker.Call(worker.Request{Prune: new(r.site.DataBackup().Retention())})
 	err = r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) {
-		status.Pruned, status.PruneFailure = tx.Now(), ""
+		status.Pruned = tx.Now()
+		status.PruneFailure = ""
 		if failure != nil {
 			status.PruneFailure = api.Sanitize(failure.Error(), maxError)
 		}
@@ -78,28 +79,22 @@ func (r *run) sweep(in *worker.Sweep) (err error) {
 
 // saveAll saves the items that are not excluded, and adds them to a sweep.
 func (r *run) saveAll(ctx context.Context, sweep *worker.Sweep) error {
-	items, complete, err := r.listItems(ctx)
+	listed, err := r.listSources(ctx)
 	if err != nil {
 		return err
 	}
-	var unsaved []string
-	for _, i := range items {
-		if i.unsaved != "" {
-			unsaved = append(unsaved, i.unsaved+unsavedOf+i.String())
-		}
+	for _, i := range listed.items {
 		if i.save != nil {
 			sweep.Items = append(sweep.Items, i.key())
 		}
 	}
-	if sweep.Blind = !complete; len(unsaved) > maxListed {
-		unsaved = append(unsaved[:maxListed], fmt.Sprintf("and %d more", len(unsaved)-maxListed))
-	}
-	err = r.update(ctx, func(_ *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) { status.Unsaved = unsaved })
+	sweep.Blind = !listed.complete
+	err = r.reportUnsaved(ctx, listed)
 	if err == nil {
 		err = r.attempt(ctx, "saving", "the site", func() error { return r.saveSite(ctx, sweep) })
 	}
 	saved := r.newestByKey()
-	for _, i := range items {
+	for _, i := range listed.items {
 		last := saved[i.key()]
 		if err == nil && i.save != nil && (last == nil || !r.hasDone(last.Time)) {
 			err = r.attempt(ctx, "saving", i.String(), func() error { return saveItem(ctx, i, last) })

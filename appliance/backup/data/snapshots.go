@@ -98,10 +98,12 @@ func (r *run) lostDiskSnapshots(ctx context.Context) (lost []api.MissingItem, er
 		if response.Image != nil && slices.Contains(response.Image.Snapshots, "snapshot-"+s.ID) { // as cinder names it
 			continue
 		}
-		name, removal := cmp.Or(s.Name, s.ID), "openstack volume snapshot delete "+s.ID
+		name := cmp.Or(s.Name, s.ID)
+		removal := "openstack volume snapshot delete " + s.ID
 		ofVM, byNova := strings.CutPrefix(s.Name, "snapshot for ")
 		if byNova && strings.Contains(ofVM, "@") {
-			name, removal = ofVM, fmt.Sprintf("roost vm snapshot %s --delete", strings.Replace(ofVM, "@", " ", 1))
+			name = ofVM
+			removal = fmt.Sprintf("roost vm snapshot %s --delete", strings.Replace(ofVM, "@", " ", 1))
 		}
 		lost = append(lost, lostSnapshot(name, removal))
 	}

@@ -33,7 +33,8 @@ func (cloudWithSnapshots) DiskSnapshots(context.Context) ([]vm.DiskSnapshot, err
 func TestLostSnapshotsAreReported(t *testing.T) {
 	s := withBackups(t)
 	s.stop()
-	s.config.Cluster, s.config.Cloud = clusterWithSnapshots{}, cloudWithSnapshots{s}
+	s.config.Cluster = clusterWithSnapshots{}
+	s.config.Cloud = cloudWithSnapshots{s}
 	s.lost = []string{"kubernetes/a+snapshot"}
 	s.activate()
 	_, job := s.restore(api.DataRestoreRequest{All: true})

@@ -95,39 +95,53 @@ func (r *run) excludes(i *item) bool {
 	return settings != nil && settings.Excludes(i.String(), i.key())
 }
 
-// listItems returns the items that are not excluded. A source that cannot be listed counts as a failed item.
+// inventory is the result of listing all sources.
+type inventory struct {
+	items    []*item  // without the excluded ones
+	names    []string // of all items
+	complete bool     // no source has failed
+}
+
+// listItems returns the items that are not excluded, and whether it could list all sources.
 func (r *run) listItems(ctx context.Context) (all []*item, complete bool, err error) {
-	complete = true
-	var names []string
+	listed, err := r.listSources(ctx)
+	return listed.items, listed.complete, err
+}
+
+// listSources lists the sources. One that cannot be listed counts as a failed item.
+func (r *run) listSources(ctx context.Context) (inventory, error) {
+	listed := inventory{complete: true}
 	for _, s := range sources() {
 		if !slices.ContainsFunc(s.kinds, func(kind string) bool { return !r.excludes(&item{kind: kind, id: "\x00"}) }) {
 			continue
 		}
 		items, failure := s.list(r, ctx)
 		if failure != nil && r.supervisor.crashed {
-			if _, err = r.supervisor.restart(ctx); err != nil {
-				return nil, false, err
+			if _, err := r.supervisor.restart(ctx); err != nil {
+				return inventory{}, err
 			}
 			items, failure = s.list(r, ctx)
 		}
 		if failure != nil {
-			items, complete = nil, false
-			err = r.attempt(ctx, "listing", s.name, func() error {
-				return fmt.Errorf("cannot list its data: %w", failure)
-			})
+			listed.complete = false
+			failure = fmt.Errorf("cannot list its data: %w", failure)
+			if err := r.attempt(ctx, "listing", s.name, func() error { return failure }); err != nil {
+				return inventory{}, err
+			}
+			continue
 		}
-		if err != nil {
-			return nil, false, err
-		}
-		for _, i := range items {
-			names = append(names, i.String(), i.key())
-		}
-		all = append(all, slices.DeleteFunc(items, r.excludes)...)
+		listed.names = append(listed.names, namesOf(items)...)
+		listed.items = append(listed.items, slices.DeleteFunc(items, r.excludes)...)
 	}
-	if complete && r.action == ActionRun {
-		err = r.noteUnusedExclusions(ctx, names)
+	return listed, nil
+}
+
+// namesOf returns the names by which exclusions can refer to some items.
+func namesOf(items []*item) (names []string) {
+	for _, i := range items {
+		names = append(names, i.String(), i.key())
 	}
-	return all, complete, err
+	return names
 }
 
 // noteUnusedExclusions reports the entries of exclude that may have a typo, given the names of all items.

@@ -46,7 +46,8 @@ func (s *supervisor) Close() {
 // restart starts a new process, and returns the backups at the target.
 func (s *supervisor) restart(ctx context.Context) (api.DataBackups, error) {
 	s.Close()
-	s.crashed, s.stalled = false, false
+	s.crashed = false
+	s.stalled = false
 	process, err := s.start(ctx)
 	if err != nil {
 		return api.DataBackups{}, err

@@ -43,7 +43,10 @@ func newRealTarget(t *testing.T) *realTarget {
 }
 
 func (to *realTarget) start(ctx context.Context, config worker.Config, _ bool) (Worker, error) {
-	config.Target, config.Password, config.Site, config.Root = &to.Target, to.Password, "shop", to.root
+	config.Target = &to.Target
+	config.Password = to.Password
+	config.Site = "shop"
+	config.Root = to.root
 	requests, in := io.Pipe()
 	out, responses := io.Pipe()
 	w := &pipeWorker{in: in, out: json.NewDecoder(out)}

@@ -39,7 +39,8 @@ func (r *run) observeWorkloads(ctx context.Context) observation {
 	var groups []*api.ServiceGroup
 	list, listErr := r.config.Workloads(ctx, workload.Filter{})
 	viewErr := r.config.Store.View(ctx, func(tx *store.Tx) error {
-		held, groups = openstack.HeldVMs(tx), store.ServiceGroups().List(tx)
+		held = openstack.HeldVMs(tx)
+		groups = store.ServiceGroups().List(tx)
 		return nil
 	})
 	if err := cmp.Or(listErr, viewErr); err != nil {
@@ -151,11 +152,14 @@ func (r *run) awaitWorkloads(ctx context.Context, e *expectation, known []api.Mi
 		return slices.ContainsFunc(known, func(k api.MissingItem) bool { return k.Item == w.Item })
 	}
 	var down []api.MissingItem
-	shown, fewest, progress := "", -1, time.Now()
+	var shown string
+	fewest := -1
+	progress := time.Now()
 	for steady := 0; ; {
 		down = slices.DeleteFunc(e.unmet(r.observeWorkloads(ctx)), isKnown)
 		if fewest < 0 || len(down) < fewest {
-			fewest, progress = len(down), time.Now()
+			fewest = len(down)
+			progress = time.Now()
 		}
 		steady++
 		if len(down) > 0 {

@@ -22,12 +22,14 @@ const program = "/usr/bin/roostd"
 type Host struct {
 	Paths  []string         // from [Declared]
 	Groups []images.Service // of the release
+	// Undeclared finds the data in all other directories; it may be nil.
+	Undeclared *Undeclared
 	// Run executes [Serve] outside the sandbox; nil: in a transient unit.
 	Run func(ctx context.Context, in io.Reader, out io.Writer) error
 }
 
 // Report adds the directories to a report, so that the site also knows them while the host is down.
-func (h Host) Report(_ context.Context, report *api.Report) error {
+func (h Host) Report(ctx context.Context, report *api.Report) error {
 	for _, path := range h.Paths {
 		report.Supports = append(report.Supports, api.DirectoryFeature+path)
 	}
@@ -36,7 +38,10 @@ func (h Host) Report(_ context.Context, report *api.Report) error {
 			report.Supports = append(report.Supports, api.GroupDataFeature+g.Name+g.Data.Path)
 		}
 	}
-	return nil
+	if h.Undeclared == nil {
+		return nil
+	}
+	return h.Undeclared.Report(ctx, report)
 }
 
 // Identify returns the ID of a directory. It creates one at the first call.

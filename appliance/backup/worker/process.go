@@ -31,6 +31,8 @@ type Process struct {
 	in      io.WriteCloser
 	out     *json.Decoder
 	timeout time.Duration // for the next response
+
+	prepareCeph func() error // nil once it has succeeded
 }
 
 // Start starts a program with a low priority. The end of ctx ends it.
@@ -45,17 +47,27 @@ func Start(ctx context.Context, program string, config Config) (*Process, error)
 	if err := cmp.Or(inErr, outErr); err != nil {
 		return nil, err
 	}
-	command.Env, command.Stderr = append(os.Environ(), config.Env...), os.Stderr
-	command.Cancel, command.WaitDelay = in.Close, 10*time.Second
+	command.Env = append(os.Environ(), config.Env...)
+	command.Stderr = os.Stderr
+	command.Cancel = in.Close
+	command.WaitDelay = 10 * time.Second
 	if err := command.Start(); err != nil {
 		return nil, fmt.Errorf("cannot start backupd: %w", err)
 	}
 	_ = json.NewEncoder(in).Encode(config) // the first call fails if this does
-	return &Process{command: command, in: in, out: json.NewDecoder(out), timeout: stallTimeout}, nil
+	return &Process{
+		command: command, in: in, out: json.NewDecoder(out), timeout: stallTimeout, prepareCeph: config.PrepareCeph,
+	}, nil
 }
 
 // Call sends a request, and waits for its response. That is never nil.
 func (p *Process) Call(request Request) (*Response, error) {
+	if p.prepareCeph != nil && request.needsCeph() {
+		if err := p.prepareCeph(); err != nil {
+			return &Response{}, err
+		}
+		p.prepareCeph = nil
+	}
 	if err := p.inTime(func() error { return json.NewEncoder(p.in).Encode(request) }); err != nil {
 		return &Response{}, err
 	}

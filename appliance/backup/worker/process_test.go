@@ -39,3 +39,37 @@ func TestProgressIsNoResult(t *testing.T) {
 		t.Errorf("after its exit: %v", err)
 	}
 }
+
+func TestOnlyRequestsForCephWaitForItsUser(t *testing.T) {
+	p := startScript(t, `echo {}; while read request; do echo {}; done`)
+	down := errors.New("the monitors do not respond")
+	attempts := 0
+	p.prepareCeph = func() error {
+		attempts++
+		return down
+	}
+	for _, r := range []Request{
+		{List: true}, {Save: &Item{Socket: "local"}}, {Send: &Transfer{}}, {Directory: &Directory{}}, {File: &Part{}},
+		{Verify: "id"},
+	} {
+		if _, err := p.Call(r); err != nil {
+			t.Errorf("%+v: %v", r, err)
+		}
+	}
+	inCeph := []Request{
+		{Images: "pool"}, {Describe: "pool/a"}, {Remove: "pool/a"}, {Snapshot: &Disk{}}, {Restore: &Restoration{}},
+		{Compare: &Part{}}, {Sweep: &Sweep{}}, {Files: &Tree{}}, {Bucket: &Tree{}}, {Save: &Item{Disks: []Disk{{}}}},
+	}
+	for _, r := range inCeph {
+		if _, err := p.Call(r); !errors.Is(err, down) {
+			t.Errorf("%+v: %v", r, err)
+		}
+	}
+	down = nil
+	attempts = 0
+	for _, r := range inCeph {
+		if _, err := p.Call(r); err != nil || attempts != 1 {
+			t.Errorf("after %d attempts: %v", attempts, err)
+		}
+	}
+}

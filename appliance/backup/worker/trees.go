@@ -13,6 +13,8 @@ const (
 	Remove Action = "remove" // only a subvolume
 	Clean  Action = "clean"  // removes what earlier jobs have left in CephFS
 	Names  Action = "names"  // lists the buckets
+
+	Versions Action = "versions" // sets [Response.OldVersions] for a bucket
 )
 
 // UsersName takes the place of a bucket's name for the users of the gateway. frozen: backups have it

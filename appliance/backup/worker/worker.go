@@ -29,6 +29,9 @@ type Config struct {
 	Ceph     *rbd.Access // nil: no request needs it
 	Gateways Gateways
 	Env      []string `json:"-"` // additions to the environment
+
+	// PrepareCeph creates the user in Ceph, before the first request that needs it. It may be nil.
+	PrepareCeph func() error `json:"-"`
 }
 
 // Request has exactly one field that is set. The first request that needs the repository opens it.
@@ -54,6 +57,13 @@ type Request struct {
 
 	Files, Bucket *Tree
 	Directory     *Directory
+}
+
+// needsCeph reports whether backupd connects to Ceph for a request.
+func (r Request) needsCeph() bool {
+	return r.Images != "" || r.Describe != "" || r.Remove != "" || r.Snapshot != nil || r.Restore != nil ||
+		r.Compare != nil || r.Sweep != nil || r.Files != nil || r.Bucket != nil ||
+		r.Save != nil && len(r.Save.Disks) > 0
 }
 
 // Item is something to back up.
@@ -131,4 +141,6 @@ type Response struct {
 	Buckets []string // of [Names]
 	Lost    bool     // of [Check]
 	Aside   string   // directory of CephFS with the files that [Replace] has replaced
+
+	OldVersions bool // of [Versions]
 }

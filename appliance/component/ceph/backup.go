@@ -1,10 +1,8 @@
 package ceph
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"net"
 	"os"
@@ -12,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"roost/appliance/api"
@@ -32,17 +31,35 @@ func BackupPassword(have component.Secrets) string {
 	return hex.EncodeToString(derive(seed, "backup repository")) // frozen: repositories depend on it
 }
 
-// EnsureBackupUser creates the user of backupd, and returns its name and key. Hosts create all other users, but their
-// configuration does not show whether the site backs up its data.
-func EnsureBackupUser(
-	ctx context.Context, have component.Secrets, p *api.Placement, c *spec.Config,
-) (user, key string, err error) {
-	key = keyOf(have[secretSeed], userBackup)
-	entry := keyring(userBackup, key, backupCaps(c, p))
-	if _, err := (Admin{have, p}).run(ctx, entry, "auth", "import", "--in-file", "-"); err != nil {
-		return "", "", fmt.Errorf("cannot create the Ceph user %s: %w", userBackup, err)
+// BackupUser returns the name and the key of backupd's user. It does not need Ceph.
+func BackupUser(have component.Secrets) (user, key string) {
+	return userBackup, keyOf(have[secretSeed], userBackup)
+}
+
+// BackupUserCreator creates the user of backupd. Hosts create all other users, but their configuration does not show
+// whether the site backs up its data. Its zero value is ready for use.
+type BackupUserCreator struct {
+	mu      sync.Mutex
+	failure error // of the last attempt
+	failed  time.Time
+}
+
+// Ensure creates or updates the user. It repeats a failure for a minute, so that a run with many items in Ceph does not
+// wait for the monitors for each of them.
+func (b *BackupUserCreator) Ensure(ctx context.Context, a Admin, c *spec.Config) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.failure != nil && time.Since(b.failed) < time.Minute {
+		return b.failure
 	}
-	return userBackup, key, nil
+	user, key := BackupUser(a.Secrets)
+	_, err := a.run(ctx, keyring(user, key, backupCaps(c, a.Placement)), "auth", "import", "--in-file", "-")
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	b.failure = fmt.Errorf("cannot create the Ceph user %s; see roost site status: %w", user, err)
+	b.failed = time.Now()
+	return b.failure
 }
 
 // Admin is the access of the active controller to Ceph, as client.admin.
@@ -51,48 +68,37 @@ type Admin struct {
 	Placement *api.Placement
 }
 
-// run runs a command of Ceph, and returns its output.
-func (a Admin) run(ctx context.Context, input string, args ...string) ([]byte, error) {
+// command returns a command for a program of Ceph.
+func (a Admin) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	admin := userAdmin
 	if a.Placement.Accounts.IsRetired() && slices.Contains(sharedSecrets(), userAdmin) {
 		admin += retiredSuffix
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
 	access := []string{
 		"--conf=/dev/null", "--name=" + userAdmin, "--mon-host=" + a.Placement.MonHost(), "--keyring=/dev/null",
-		"--connect-timeout=30",
 	}
-	var messages strings.Builder
-	command := exec.CommandContext(ctx, "ceph", append(access, args...)...)
+	command := exec.CommandContext(ctx, program, append(access, args...)...)
 	command.Env = append(os.Environ(), "CEPH_ARGS=--key="+keyOf(a.Secrets[secretSeed], admin)) // arguments are public
-	command.Stdin, command.Stderr = strings.NewReader(input), &messages
+	return command
+}
+
+// run runs a command of the program ceph, and returns its output.
+func (a Admin) run(ctx context.Context, input string, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	var messages strings.Builder
+	command := a.command(ctx, "ceph", append([]string{"--connect-timeout=30"}, args...)...)
+	command.Stdin = strings.NewReader(input)
+	command.Stderr = &messages
 	out, err := command.Output()
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s", err, api.Sanitize(strings.TrimSpace(messages.String()), 200))
+		return nil, withMessages(err, &messages)
 	}
 	return out, nil
 }
 
-// OtherPools returns the pools with objects, except the given ones and those of the manager, CephFS and the gateway.
-func (a Admin) OtherPools(ctx context.Context, known []string) (names []string, err error) {
-	var usage struct {
-		Pools []struct {
-			Name  string
-			Stats struct{ Objects int64 }
-		}
-	}
-	out, err := a.run(ctx, "", "df", "--format=json")
-	if err = cmp.Or(err, json.Unmarshal(out, &usage)); err != nil {
-		return nil, fmt.Errorf("cannot list the pools of Ceph: %w", err)
-	}
-	known = append(slices.Clone(known), ".mgr", poolMetadata, poolFiles, poolZones)
-	for _, p := range usage.Pools {
-		if p.Stats.Objects > 0 && !slices.Contains(known, p.Name) && !strings.HasPrefix(p.Name, "default.rgw.") {
-			names = append(names, p.Name)
-		}
-	}
-	return names, nil
+func withMessages(err error, messages *strings.Builder) error {
+	return fmt.Errorf("%w: %s", err, api.Sanitize(strings.TrimSpace(messages.String()), 200))
 }
 
 // backupCaps returns the capabilities of [userBackup].

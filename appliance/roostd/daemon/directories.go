@@ -24,6 +24,7 @@ func stateDirectories(root string) (host statedir.Host, err error) {
 		return host, fmt.Errorf("cannot read the image's service groups: %w", err)
 	}
 	host.Paths = statedir.Declared(components, host.Groups)
+	host.Undeclared = statedir.NewUndeclared(root, components, host.Groups)
 	return host, nil
 }
 

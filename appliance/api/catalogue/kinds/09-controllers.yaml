@@ -204,6 +204,7 @@
       remedy:
         - do: Back it up in another way, and then add it to backup.data.exclude.
           run: roost site config --edit
+        - do: For undeclared data, add its directory to state in the recipe, or give its pod a claim.
 
     - id: data-restore-needed
       title: Data must be restored

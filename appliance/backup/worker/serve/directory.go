@@ -71,7 +71,8 @@ func entriesOf(files map[string]worker.File, now time.Time) []*repository.Entry 
 	var entries []*repository.Entry
 	for _, path := range slices.Sorted(maps.Keys(byPath)) {
 		e := byPath[path]
-		e.Path, e.ModTime = repository.Bytes(path), [2]int64{now.Unix()}
+		e.Path = repository.Bytes(path)
+		e.ModTime = [2]int64{now.Unix()}
 		entries = append(entries, e)
 	}
 	return entries

@@ -45,7 +45,8 @@ type server struct {
 
 // Serve serves requests until in ends, which also cancels the one in progress.
 func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
-	s, decoder := &server{out: &responder{to: json.NewEncoder(out)}}, json.NewDecoder(in)
+	s := &server{out: &responder{to: json.NewEncoder(out)}}
+	decoder := json.NewDecoder(in)
 	if err := decoder.Decode(&s.config); err != nil {
 		return errors.New("cannot read the configuration") // the cause could quote a secret
 	}

@@ -85,6 +85,8 @@ func (s *server) serveBucket(ctx context.Context, r *worker.Tree, out *worker.Re
 	switch {
 	case r.Action == worker.Names:
 		out.Buckets, err = s.gateway.Buckets(ctx)
+	case r.Action == worker.Versions:
+		out.OldVersions, err = s.gateway.HasOldVersions(ctx, r.Name)
 	case r.Name == worker.UsersName:
 		err = s.serveUsers(ctx, r, out)
 	case r.Action == worker.Check:

@@ -1,0 +1,92 @@
+package ceph
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+// adminWith returns an admin whose programs are shell scripts.
+func adminWith(t *testing.T, scripts map[string]string) Admin {
+	dir := t.TempDir()
+	for name, script := range scripts {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	return Admin{component.Secrets{secretSeed: make([]byte, 32)}, &api.Placement{}}
+}
+
+func TestFailureToCreateBackupUserIsRepeated(t *testing.T) {
+	attempts := filepath.Join(t.TempDir(), "attempts")
+	a := adminWith(t, map[string]string{"ceph": "printf x >>" + attempts + "; echo timed out >&2; exit 1"})
+	var creator BackupUserCreator
+	for range 3 {
+		if err := creator.Ensure(t.Context(), a, &spec.Config{}); !strings.Contains(fmt.Sprint(err), "timed out") {
+			t.Error(err)
+		}
+	}
+	if got, _ := os.ReadFile(attempts); len(got) != 1 {
+		t.Errorf("%d attempts", len(got))
+	}
+}
+
+// The names are those that Ceph 18.2 has listed for a pool with images, clones, a group, a journal and a namespace.
+func TestPlainObjects(t *testing.T) {
+	const images = `printf '\t%s\n' journal.102d50b92421 rbd_children rbd_data.102598f410ca.0000000000000000 \
+		rbd_directory rbd_group_directory rbd_group_header.102fd2ea580 rbd_header.102598f410ca rbd_id.a rbd_info \
+		rbd_mirroring rbd_namespace rbd_object_map.102598f410ca rbd_task rbd_trash rbd_trash_purge_schedule
+		printf 'ns\trbd_id.n\n'
+		`
+	for _, c := range []struct {
+		pool, rados string
+		has, fails  bool
+	}{
+		{pool: "volumes", rados: images},
+		{pool: "absent", rados: "exit 1"},
+		{pool: "volumes", rados: images + "exit 1", fails: true},
+		{pool: "volumes", rados: images + `printf '\tprobe\n'; exec sleep 600`, has: true},
+		{pool: "volumes", rados: images + `printf 'rbd_app\tprobe\n'`, has: true},
+	} {
+		a := adminWith(t, map[string]string{"ceph": `echo '["volumes"]'`, "rados": c.rados})
+		if has, err := a.HasPlainObjects(t.Context(), c.pool); has != c.has || (err != nil) != c.fails {
+			t.Errorf("%+v: %t, %v", c, has, err)
+		}
+	}
+}
+
+func TestOptionsOfAdmins(t *testing.T) {
+	a := adminWith(t, map[string]string{"ceph": `echo '[
+		{"section": "global", "name": "mon_client_ping_interval", "mask": ""},
+		{"section": "global", "name": "rbd_config_pool_override_update_timestamp", "mask": ""},
+		{"section": "mgr", "name": "mgr/prometheus/one/server_addr", "mask": ""},
+		{"section": "osd.12", "name": "osd_mclock_max_capacity_iops_hdd", "mask": ""},
+		{"section": "global", "name": "mon_max_pg_per_osd", "mask": "host:one"},
+		{"section": "osd", "name": "osd_max_backfills", "mask": "class:ssd"},
+		{"section": "osd.1", "name": "osd_max_backfills", "mask": ""}]'`})
+	if got, err := a.Options(t.Context()); fmt.Sprint(got) != "[mon_max_pg_per_osd osd_max_backfills]" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+// A new option of Roost would otherwise raise an alarm on every site.
+func TestOwnOptionsAreAutomatic(t *testing.T) {
+	source, err := os.ReadFile("options.go")
+	names := regexp.MustCompile(`"([a-z]+_[a-z_]+)"`).FindAllSubmatch(source, -1)
+	if err != nil || len(names) == 0 {
+		t.Fatal(names, err)
+	}
+	for _, name := range names {
+		if !automaticOption.MatchString("global/" + string(name[1])) {
+			t.Errorf("add %s to automaticOption", name[1])
+		}
+	}
+}
