@@ -33,7 +33,8 @@ type DataBackup struct {
 	Files       []string         `json:"files,omitempty"` // names of further files, such as the item's definition
 	Size        int64            `json:"size"`            // bytes of its disks, files or objects
 	Read        int64            `json:"read"`            // bytes that were read from the disks for this backup
-	// The site no longer has the VM, image or claim. It is absent for other kinds, and if their component is down.
+	// The site no longer has the item. For service, rbd, bucket and registry, that is the state at the last run. It is
+	// absent for files, site, ceph and state, and if the item's component is down.
 	Deleted bool `json:"deleted,omitempty"`
 }
 
@@ -173,7 +174,7 @@ type DataRestoreRequest struct {
 	NoNetwork bool   `json:"noNetwork,omitempty"` // create the VM without NICs
 	// Virtual hardware of the new VM, instead of that which the backup has or suggests.
 	Hardware VMHardware `json:"hardware,omitzero"`
-	// Only check the request. The job in the response is not started, and its notes say what it would erase.
+	// Only check the request. The job in the response is not started, and its notes list what it would erase.
 	DryRun bool `json:"dryRun,omitempty"`
 	// Repository to read instead of that of backup.data, such as another site's. It is not stored, and never changed.
 	From *DataRepository `json:"from,omitempty"`
