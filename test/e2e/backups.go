@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -96,6 +97,18 @@ func (s *Site) SetUpBackups(ctx context.Context, kit string) error {
 
 // BackUpData runs a backup of data.
 func (s *Site) BackUpData(ctx context.Context) error { return s.Roost(ctx, "backup", "run") }
+
+// CheckUnsaved requires that the last run has reported exactly these items as not saved.
+func (s *Site) CheckUnsaved(ctx context.Context, want ...string) error {
+	var status api.DataBackupStatus
+	if err := s.Query(ctx, &status, "backup", "status"); err != nil {
+		return err
+	}
+	if !slices.EqualFunc(status.Unsaved, want, strings.HasSuffix) {
+		return fmt.Errorf("backups do not contain %q, want %q", status.Unsaved, want)
+	}
+	return nil
+}
 
 // NewestBackup returns the newest backup of an item.
 func (s *Site) NewestBackup(ctx context.Context, item string) (*api.DataBackup, error) {

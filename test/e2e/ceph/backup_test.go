@@ -19,6 +19,7 @@ func (s *site) backupSteps() {
 	s.Step("write files of every kind", s.writeOddFiles)
 	s.Step("a second user of S3 fills a bucket", b.fill)
 	s.Step("back up files and buckets", func(ctx context.Context) error { return s.EnableLocalBackups(ctx, "rbd") })
+	s.Step("data without backups is reported, and nothing else", s.reportUnsaved)
 	s.Step("a change with the former size and time is saved, and nothing else is read", s.backUpChange)
 	s.Step("files are restored beside the original and in place, but not while they are mounted", s.restoreFiles)
 	s.Step("a bucket is restored under a new name and in place", b.restore)
@@ -28,6 +29,26 @@ func (s *site) backupSteps() {
 	s.Step("turn backups off", func(ctx context.Context) error {
 		return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = nil })
 	})
+}
+
+// reportUnsaved relies on the image and the options that earlier steps have created, which must not be reported.
+func (s *site) reportUnsaved(ctx context.Context) error {
+	const versions = "bucket/" + shop + "/versions"
+	const add = "rados --pool volumes put plain /etc/os-release; ceph config set osd osd_scrub_load_threshold 0.7"
+	const remove = "rados --pool volumes rm plain; ceph config rm osd osd_scrub_load_threshold"
+	if err := s.CheckUnsaved(ctx, versions); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, add); err != nil {
+		return err
+	}
+	if err := s.BackUpData(ctx); err != nil {
+		return err
+	}
+	if err := s.CheckUnsaved(ctx, "ceph/.config/osd_scrub_load_threshold", "ceph/volumes", versions); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, remove)
 }
 
 // withOddFiles runs a script with the function odd, and with CephFS mounted with ACLs.

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/backup/statedir"
 	"roost/appliance/component/volume/freeze"
 	"roost/appliance/lab"
 	"roost/appliance/spec"
@@ -22,6 +24,7 @@ const (
 	podItem     = "claim/default/data-database-0"
 	serviceItem = "service/db-0"
 	stateItem   = "state/controller-0/var/lib/till"
+	notesItem   = "state/controller-0/var/lib/notes" // no recipe declares it
 )
 
 // databases has PostgreSQL in a pod, in a service group and in a plain service. In each, a client commits numbered
@@ -44,6 +47,7 @@ func TestBackups(t *testing.T) {
 	s.Step("PostgreSQL commits in a pod and in a service group", d.create)
 	s.Step("the claim gets annotations and a snapshot, and the registry an image", objects.create)
 	s.Step("the first backups start", s.EnableBackups)
+	s.Step("they omit nothing, until a directory gets undeclared files", d.writeUndeclared)
 	s.Step("the next ones are frozen, and read only the changes", d.backUp)
 	s.Step("they equal their snapshots", func(ctx context.Context) error { return s.Roost(ctx, "backup", "verify") })
 	s.Step("a freeze ends in time although its process is stopped or killed", d.abandonFreeze)
@@ -51,6 +55,7 @@ func TestBackups(t *testing.T) {
 	s.Step("a claim is restored in place, but not while it is in use", d.restoreInPlace)
 	s.Step("a directory is restored in place, while its service is stopped", d.restoreDirectory)
 	s.Step("a last backup", d.backUp)
+	s.Step("it reports that directory", func(ctx context.Context) error { return s.CheckUnsaved(ctx, notesItem) })
 	s.Step("read all objects and images", objects.read)
 	s.Step("the site is destroyed, and installed on a blank host", s.DestroyAndReinstall)
 	s.Step("nothing starts without its data, and one command restores every record", d.restoreAll)
@@ -92,6 +97,23 @@ func (d *databases) create(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// writeUndeclared writes as a package or a pod with a hostPath volume does. The host reports that within a minute.
+func (d *databases) writeUndeclared(ctx context.Context) error {
+	if err := d.CheckUnsaved(ctx); err != nil {
+		return err
+	}
+	if err := d.Script(ctx, d.Controller, "mkdir /var/lib/notes; echo monday >/var/lib/notes/week"); err != nil {
+		return err
+	}
+	_, err := d.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
+		if !slices.Contains(h.Supports, statedir.UndeclaredFeature+"/var/lib/notes") {
+			return errors.New("it has not reported the directory")
+		}
+		return nil
+	})
+	return err
 }
 
 // load starts the clients, which commit 20 rows a second until stop is called.
@@ -276,7 +298,7 @@ func (d *databases) restoreAll(ctx context.Context) error {
 		}
 	}
 	if err := cmp.Or(d.Refused(ctx, []string{"restore --all"}, "backup", "run"),
-		d.Refused(ctx, []string{"snapshot/default/monday"}, "backup", "restore", "--all")); err != nil {
+		d.Refused(ctx, []string{"snapshot/default/monday", notesItem}, "backup", "restore", "--all")); err != nil {
 		return err
 	}
 	err := errors.Join(d.checkRows(ctx, serviceItem, nil), d.checkRows(ctx, podItem, nil),
