@@ -362,7 +362,7 @@ type restoreFrom func(ctx context.Context, item, name string) error
 // init. The directory of the first site becomes "first".
 func (s *site) installAnotherSite(ctx context.Context, components []string, flags ...string) (err error) {
 	if err := errors.Join(s.Controller.PowerOff(), s.Controller.Remove(), os.Rename(s.Path("site"), s.Path("first")),
-		os.RemoveAll(s.Path("config"))); err != nil {
+		os.RemoveAll(s.Path("config")), os.RemoveAll(s.Path("cloud"))); err != nil {
 		return err
 	}
 	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
