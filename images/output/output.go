@@ -13,6 +13,7 @@ package output
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -132,13 +133,13 @@ func fillWith(data []byte) func(*os.File) error {
 
 // replace writes a file atomically, whatever has its name.
 func replace(path string, perm fs.FileMode, fill func(*os.File) error) error {
-	file, err := filesystem.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*.partial")
+	partial := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+"."+rand.Text()[:10]+".partial")
+	file, err := filesystem.OpenFile(partial, os.O_RDWR|os.O_CREATE|os.O_EXCL, perm)
 	if err != nil {
 		return err
 	}
 	defer os.Remove(file.Name()) // unless it was moved
 	defer file.Close()
-	_ = file.Chmod(perm) // it stays private on a file system without modes
 	if err := fill(file); err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func TestWindowsExport(t *testing.T) {
 		"vm/1": "", "claim/2": "export on Linux", "claim/3": "5 files in tree.partial", "bucket/4": "",
 	} {
 		out, err := computer.Command(t.Context(), "roost.exe", "backup", "export", `D:\data`, item,
-			`D:\`+path.Base(item), "--root-key", "root.key").CombinedOutput()
+			`D:\`+path.Base(item), "--root-key", "root.key", "--accept-unsigned").CombinedOutput()
 		if (err != nil) != (item == "claim/3") || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v\n%s", item, err, out)
 		}
