@@ -171,6 +171,9 @@ func (d *definer) addGroup(ctx context.Context, id string) error {
 	rules := object{}
 	for _, element := range group["security_group_rules"].([]any) {
 		rule := element.(object)
+		if rule["description"] == nil { // only neutron's own default rules have null for an empty one
+			rule["description"] = ""
+		}
 		name := fmt.Sprintf("%v %v %v %v",
 			rule["direction"], rule["ethertype"], rule["protocol"], rule["port_range_min"])
 		rules[name] = rule

@@ -47,6 +47,11 @@
   reason: The original still has its addresses.
 
 - paths: [server/hostId, ports/*/floating/router_id, ports/*/floating/floating_network_id, groups/*/revision_number,
-          groups/*/security_group_rules/*/id, groups/*/security_group_rules/*/*ated_at]
+          groups/*/security_group_rules/*/id, groups/*/security_group_rules/*/standard_attr_id,
+          groups/*/security_group_rules/*/*ated_at]
   when: [another site]
   reason: That site has hosts, routers and networks of its own, and the security groups are new there.
+
+- paths: [server/flavor/original_name, libvirt/metadata/instance/flavor/@name]
+  when: [another site]
+  reason: That site has its own catalog of flavors, so the VM gets a private one with the same settings.
