@@ -2,7 +2,6 @@ package statedir
 
 import (
 	"context"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
 	"roost/appliance/linux"
@@ -23,7 +23,9 @@ const UndeclaredFeature = "undeclared-data"
 
 const (
 	searchInterval = time.Minute
-	maxUndeclared  = 50 // paths in a report
+	searchWait     = time.Second // of a heartbeat for the search that it has started
+	maxUndeclared  = 50          // paths in a report
+	entryBatch     = 256         // entries of a directory in memory
 )
 
 // systemDirectories returns the directories of Roost and of the packages in its recipes that a release may not declare,
@@ -53,9 +55,10 @@ type Undeclared struct {
 	root     string
 	declared []string // also those without backups
 
-	mu       sync.Mutex
-	searched time.Time
-	found    []string
+	mu        sync.Mutex
+	searching bool
+	searched  time.Time
+	found     []string
 }
 
 // NewUndeclared returns the search for a release, on the host whose files are below root.
@@ -74,18 +77,42 @@ func NewUndeclared(root string, components []images.Component, groups []images.S
 	return u
 }
 
-// Report adds the paths to a report, so that the site also knows them after it has lost the host.
+// Report adds the paths to a report, so that the site also knows them after it has lost the host. If the search is
+// slow, it adds those of the previous one: a disk that hangs must not make the host silent.
 func (u *Undeclared) Report(_ context.Context, report *api.Report) error {
+	if done := u.startSearch(); done != nil {
+		select {
+		case <-done:
+		case <-time.After(searchWait):
+		}
+	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if time.Since(u.searched) >= searchInterval {
-		u.searched = time.Now()
-		u.found = u.Find(u.mounts())
-	}
 	for _, path := range u.found {
 		report.Supports = append(report.Supports, UndeclaredFeature+path)
 	}
 	return nil
+}
+
+// startSearch returns a channel that is closed at the end of the search, or nil if none is due.
+func (u *Undeclared) startSearch() <-chan struct{} {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.searching || time.Since(u.searched) < searchInterval {
+		return nil
+	}
+	u.searching = true
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		found := u.Find(u.mounts())
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		u.found = found
+		u.searching = false
+		u.searched = time.Now()
+	}()
+	return done
 }
 
 // mounts returns the mounts of the host. A root without /proc has none.
@@ -157,19 +184,28 @@ func (s search) isCovered(name string) bool {
 }
 
 // hasData reports whether a path is a regular file with content, or has one below it. It follows no link.
-func (s search) hasData(name string) (has bool) {
-	_ = filepath.WalkDir(filepath.Join(s.root, name), func(file string, e fs.DirEntry, err error) error {
-		if err != nil {
-			return nil
+// It reads a directory in batches, because one may have millions of files, and the first usually decides.
+func (s search) hasData(name string) bool {
+	info, err := os.Lstat(filepath.Join(s.root, name))
+	if err != nil {
+		return false
+	}
+	if !info.IsDir() {
+		return info.Mode().IsRegular() && info.Size() > 0
+	}
+	dir, err := os.OpenFile(filepath.Join(s.root, name), os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	for err == nil {
+		var entries []string
+		entries, err = dir.Readdirnames(entryBatch)
+		for _, entry := range entries {
+			if below := path.Join(name, entry); !s.isCovered(below) && s.hasData(below) {
+				return true
+			}
 		}
-		if e.IsDir() && s.isCovered(path.Join("/", strings.TrimPrefix(file, s.root))) {
-			return fs.SkipDir
-		}
-		if info, err := e.Info(); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
-			has = true
-			return fs.SkipAll
-		}
-		return nil
-	})
-	return has
+	}
+	return false
 }

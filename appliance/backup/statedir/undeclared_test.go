@@ -68,3 +68,22 @@ func TestOnlyOwnDisksAreSearched(t *testing.T) {
 		t.Errorf("got %q", found)
 	}
 }
+
+func TestBlockedSearchDoesNotStopHeartbeats(t *testing.T) {
+	root := hostWith(t, "proc/self/empty")
+	pipe := filepath.Join(root, "proc/self/mountinfo")
+	if err := unix.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	writer, err := os.OpenFile(pipe, os.O_RDWR, 0) // reads block until it is closed, as on a disk that hangs
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	u := NewUndeclared(root, nil, nil)
+	for range 2 {
+		if err := u.Report(t.Context(), &api.Report{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
