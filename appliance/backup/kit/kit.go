@@ -30,6 +30,7 @@ import (
 	"strings"
 	"time"
 
+	"roost/appliance/api/certificate"
 	"roost/appliance/backup/provenance"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -162,6 +163,9 @@ func open(file []byte, root *ecdsa.PrivateKey) (*Kit, error) {
 	if err := s.Signature.VerifyWithKey(purpose, s.Kit, k.Site.Root, &root.PublicKey); err != nil {
 		return nil, fmt.Errorf("the site has not created it: %w; use another copy", err)
 	}
+	if !isSelfSigned(k.Site.Root) {
+		return nil, errors.New("the site has not created it: its root certificate is an imitation; use another copy")
+	}
 	k.Signers = provenance.Signers(s.Signature)
 	return k, nil
 }
@@ -183,4 +187,11 @@ func decode(file []byte) (*Label, []byte, error) {
 		Site: block.Headers[siteHeader], Root: images.Digest(block.Headers[rootHeader]),
 		Target: block.Headers[targetHeader], Created: created,
 	}, block.Bytes, nil
+}
+
+// isSelfSigned reports whether the root key has made a root certificate. Anybody can put the public key into another
+// one, which a restore would install, and which has another fingerprint than the site's at its hub.
+func isSelfSigned(root string) bool {
+	chain, err := certificate.ParseChain([]byte(root))
+	return err == nil && len(chain) == 1 && chain[0].CheckSignatureFrom(chain[0]) == nil
 }

@@ -3,6 +3,8 @@ package kit_test
 import (
 	"bytes"
 	"crypto/ecdsa"
+	"crypto/rand"
+	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -82,6 +84,16 @@ func (s *site) forge(k kit.Kit, by *trust.Authority) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "ROOST RECOVERY KIT", Bytes: sealed})
 }
 
+// imitateRoot returns a certificate with the name and the key of the root, which another key has signed.
+func (s *site) imitateRoot() string {
+	root := must(certificate.ParseChain([]byte(s.kit.Site.Root)))[0]
+	other := must(certificate.NewKey())
+	issuer := *root
+	issuer.PublicKey = other.Public()
+	der := must(x509.CreateCertificate(rand.Reader, root, &issuer, s.key.Public(), other))
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
+
 func TestOpenRefuses(t *testing.T) {
 	s, other := newSite("harbour"), newSite("lyon")
 	file, key := must(s.kit.Seal(s.controller)), must(trust.EncodeKey(s.key))
@@ -89,6 +101,8 @@ func TestOpenRefuses(t *testing.T) {
 	block.Bytes[100] ^= 1
 	newer := s.kit
 	newer.Schema = 2
+	altered := s.kit
+	altered.Site.Root = s.imitateRoot()
 	for name, c := range map[string]struct {
 		file []byte
 		want string
@@ -98,6 +112,7 @@ func TestOpenRefuses(t *testing.T) {
 		"modified":           {pem.EncodeToMemory(block), "damaged"},
 		"foreign signature":  {s.forge(s.kit, other.controller), "has not created it"},
 		"foreign root":       {s.forge(other.kit, other.controller), "has not created it"},
+		"imitated root":      {s.forge(altered, s.controller), "has not created it"},
 		"newer":              {s.forge(newer, s.controller), "newer release"},
 		"followed by a key":  {append(bytes.Clone(file), key...), "file of its own"},
 		"a key":              {key, "not a recovery kit"},
