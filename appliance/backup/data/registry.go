@@ -112,6 +112,24 @@ func (r *run) restoreRepository(ctx context.Context, b *api.DataBackup, name str
 	if err != nil {
 		return err
 	}
+	return r.restoreContents(ctx, b, name, saved)
+}
+
+// repairRepository restores the lost images that a backup has. A site that has kept its data gets no others, and no
+// former tags, because somebody has deleted those.
+func (r *run) repairRepository(ctx context.Context, b *api.DataBackup, name string, lost *registry.Contents) error {
+	saved, err := r.savedContents(b)
+	if err != nil {
+		return err
+	}
+	if !r.restoresAbsent(ctx) {
+		neverSaved := lost.Without(saved)
+		saved = lost.Without(neverSaved)
+	}
+	return r.restoreContents(ctx, b, name, saved)
+}
+
+func (r *run) restoreContents(ctx context.Context, b *api.DataBackup, name string, saved *registry.Contents) error {
 	return r.config.Registry.Restore(ctx, registry.Restoration{
 		Repository: name, Saved: saved, MoveTags: r.job.Restore.Replace, By: store.Actor{Name: r.job.By},
 		Fetch: func(files map[string]registry.File, store func(registry.File, io.Reader) error) error {
@@ -151,7 +169,7 @@ func (r *run) restoreLostRepository(ctx context.Context, i *item) error {
 	if b := r.newestOf(i); b != nil && len(lost.Images) > 0 {
 		var remaining registry.Contents // a failure of the item is reported by itself
 		err = r.attempt(ctx, "restoring", i.String(), func() error {
-			if err := r.restoreRepository(ctx, b, i.id); err != nil {
+			if err := r.repairRepository(ctx, b, i.id, lost); err != nil {
 				return err
 			}
 			still, err := r.config.Registry.Lost(ctx, lost)

@@ -27,6 +27,7 @@ import (
 	"roost/appliance/component/registry/archive"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 const (
@@ -143,6 +144,23 @@ func TestPushedImagesReturnAfterLoss(t *testing.T) {
 		t.Errorf("got  %+v\nwant %+v", after, before)
 	}
 	s.pulls(webRepository+":1", s.v1)
+}
+
+func TestRepairReturnsNoDeletedImage(t *testing.T) {
+	s := newShop(t)
+	for _, i := range s.images() {
+		if i.Digest == images.Digest(must(s.v1.Digest()).String()) {
+			if err := s.config.Registry.Delete(t.Context(), alice, i.ID); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	before := s.images()
+	s.loseBlobs()
+	s.restores(everything)
+	if after := s.images(); !reflect.DeepEqual(after, before) {
+		t.Errorf("got  %+v\nwant %+v", after, before)
+	}
 }
 
 func TestUnchangedBlobsAreNotReadAgain(t *testing.T) {
