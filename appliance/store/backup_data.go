@@ -1,6 +1,10 @@
 package store
 
-import "roost/appliance/api"
+import (
+	"time"
+
+	"roost/appliance/api"
+)
 
 // DataBackupKind is the kind of the records about the backups of data, and the ID of their status.
 const DataBackupKind = "data-backup"
@@ -19,8 +23,13 @@ func DataBackupSummary(tx *Tx) *api.DataBackupSummary {
 
 // DataRecovery is the progress of a site's recovery from a loss of data. It outlasts the setting backup.data.
 type DataRecovery struct {
-	// Recovered is the last [api.Placement.Emptied] whose data was restored or given up.
+	// Recovered is the last [api.Placement.Emptied] whose data was restored.
 	Recovered int64 `json:"recovered,omitempty"`
+	// GivenUp is a later one whose data was given up, by setting an empty target at the time GivenUpAt.
+	GivenUp   int64     `json:"givenUp,omitempty"`
+	GivenUpAt time.Time `json:"givenUpAt,omitzero"`
+	// Unheld is true if the site waits again, after its workloads were free to start without their data.
+	Unheld bool `json:"unheld,omitempty"`
 	// Generation is that of the placement with which the site was restored to a new machine, if it had Ceph.
 	Generation *int64 `json:"generation,omitempty"`
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -23,29 +24,58 @@ func AwaitRebuild(tx *store.Tx) {
 
 // release ends the wait for the data of a loss.
 func release(tx *store.Tx, status *api.DataBackupStatus, emptied int64) {
-	status.Recovered = emptied
-	if recovery := (store.DataRecovery{Recovered: emptied}); store.DataRecoveryOf(tx) != recovery {
-		store.PutDataRecovery(tx, recovery)
+	if store.AwaitsData(tx) {
+		store.PutDataRecovery(tx, store.DataRecovery{Recovered: emptied})
 	}
+	status.Recovered = emptied
 }
 
 // rememberRecovery copies the last restored loss to the record that outlasts the setting. A status whose target has not
 // been opened only assumes that nothing is left to restore.
 func rememberRecovery(tx *store.Tx, status *api.DataBackupStatus) {
-	if recovery := store.DataRecoveryOf(tx); status.Created && recovery.Recovered != status.Recovered {
+	recovery := store.DataRecoveryOf(tx)
+	isGivenUp := recovery.GivenUp != 0 && recovery.GivenUp == status.Recovered
+	if status.Created && !isGivenUp && recovery.Recovered != status.Recovered {
 		recovery.Recovered = status.Recovered
 		store.PutDataRecovery(tx, recovery)
 	}
 }
 
-// recordOpened records that a job has opened the site's target. If a new target has backups, the site waits again for
-// a loss that it has not restored, because the empty items would become the newest. An empty one gives that data up.
+// checkNewTarget makes the site wait again for a loss that it has not restored, if the target may have that data: the
+// empty items would become its newest. An empty target gives the data up, but only for targets that are used later.
+func (r *run) checkNewTarget(tx *store.Tx, status *api.DataBackupStatus) {
+	recovery := store.DataRecoveryOf(tx)
+	isLater := func(b api.DataBackup) bool { return b.Time.After(recovery.GivenUpAt) }
+	switch {
+	case status.Recovered <= recovery.Recovered:
+	case len(r.backups.Items) == 0 && r.backups.Incomplete == "":
+		if recovery.GivenUp != status.Recovered {
+			recovery.GivenUp = status.Recovered
+			recovery.GivenUpAt = tx.Now()
+			store.PutDataRecovery(tx, recovery)
+		}
+	case recovery.GivenUp != status.Recovered || !slices.ContainsFunc(r.backups.Items, isLater):
+		status.Recovered = recovery.Recovered
+		recovery.Unheld = true
+		store.PutDataRecovery(tx, recovery)
+	}
+}
+
+// reportUnheld reports that a restore of all items cannot distinguish some empty items from those with their data.
+func reportUnheld(tx *store.Tx, job *api.BackupJob) {
+	if store.AwaitsData(tx) && store.DataRecoveryOf(tx).Unheld {
+		addMissing(job, "recreated items", "workloads could start while backup.data was removed, and keep the empty "+
+			"volumes and buckets that they have created; restore each of those by the ID of its backup, with --replace")
+	}
+}
+
+// recordOpened records that a job has opened the site's target, and refuses a run while the site has no data.
 func (r *run) recordOpened(ctx context.Context) error {
 	var refusal error
 	err := r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
 		refusal = nil
-		if !status.Created && (len(r.backups.Items) > 0 || r.backups.Incomplete != "") {
-			status.Recovered = min(status.Recovered, store.DataRecoveryOf(tx).Recovered)
+		if !status.Created {
+			r.checkNewTarget(tx, status)
 		}
 		status.Created = true
 		rememberRecovery(tx, status)

@@ -2,12 +2,14 @@ package data
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/backup/worker"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/store"
 )
@@ -36,7 +38,9 @@ func TestSettingTargetAgainDoesNotEndWait(t *testing.T) {
 			}
 		}
 		s.wantAlarms(0, "the site has started empty")
-		s.restore(everything)
+		if _, job := s.restore(everything); !strings.Contains(missing(job), "recreated items") {
+			t.Errorf("the restore does not report that workloads may have started empty: %+v", job)
+		}
 		if got := s.unsetAndSet(func() {}); !strings.Contains(got, "save site") || s.awaitsData() {
 			t.Errorf("after the restore: %s", got)
 		}
@@ -45,19 +49,49 @@ func TestSettingTargetAgainDoesNotEndWait(t *testing.T) {
 
 func TestEmptyTargetGivesDataUp(t *testing.T) {
 	s := withBackups(t)
-	backups := s.backups
+	former := s.backups
+	later := []api.DataBackup{{ID: "later", Kind: "site", Item: "site", Time: time.Now().Add(time.Hour)}}
 	s.loseData()
-	for _, atTarget := range [][]api.DataBackup{nil, backups} { // the second time, it has those of the first
+	for _, target := range []struct {
+		name    string
+		backups []api.DataBackup
+		waits   bool
+	}{
+		{"an empty target", nil, false},
+		{"its backups", later, false},
+		{"the target with the lost data", former, true}, // the empty one was a typo
+		{"the later backups again", later, false},
+	} {
 		got := s.unsetAndSet(func() {
-			s.with(func() { s.backups = atTarget })
+			s.with(func() { s.backups = target.backups })
 			if s.awaitsData() {
 				t.Error("the workloads wait without a target")
 			}
 		})
-		if !strings.Contains(got, "save site") || s.awaitsData() {
-			t.Errorf("with %d backups: %s", len(atTarget), got)
+		if strings.Contains(got, "save site") == target.waits || s.awaitsData() != target.waits {
+			t.Fatalf("with %s: %s", target.name, got)
+		}
+		if !target.waits {
+			s.restore(everything) // it has not seen the lost data
 		}
 	}
+}
+
+func TestRemovedTargetEndsWaitOnceCephIsBack(t *testing.T) {
+	s := withBackups(t)
+	s.stop()
+	down := true
+	s.config.Start = func(ctx context.Context, config worker.Config, useCeph bool) (Worker, error) {
+		if down {
+			down = false
+			return nil, errors.New("the monitors do not respond")
+		}
+		return s.startWorker(ctx, config, useCeph)
+	}
+	s.update(AwaitRebuild)
+	s.configure(nil)
+	s.activate()
+	s.await(removed)
 }
 
 func TestRestoredRunWaitsForRebuild(t *testing.T) {

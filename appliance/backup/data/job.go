@@ -39,7 +39,11 @@ func (r *run) execute(ctx context.Context) {
 	if r.action == "" {
 		for err := r.retire(ctx); err != nil && ctx.Err() == nil; err = r.retire(ctx) {
 			r.config.Log.Warn("cannot remove the snapshots of backups", "error", err)
-			sleep.For(ctx, retryPause)
+			pause := retryPause
+			if r.awaitsData(ctx) { // the workloads wait until it has succeeded
+				pause = r.waits.removal
+			}
+			sleep.For(ctx, pause)
 		}
 		return
 	}

@@ -91,6 +91,7 @@ type waits struct {
 	reports    time.Duration // after the activation, for the hosts to replace their states from before a power cut
 	components time.Duration // for components that are starting
 	workloads  time.Duration // for one more workload to run again
+	removal    time.Duration // between attempts to remove the snapshots, while the site waits for its data
 }
 
 // New returns a manager.
@@ -108,6 +109,7 @@ func New(config Config) *Manager {
 		Polls: poll.NewServer[result, order](), config: config, reading: make(chan struct{}, 2),
 		waits: waits{
 			poll: 3 * time.Second, reports: 15 * time.Second, components: 20 * time.Minute, workloads: 10 * time.Minute,
+			removal: time.Minute,
 		},
 	}
 }
