@@ -75,7 +75,17 @@ func (b backupView) isUsers() bool { return b.Item == ".users" }
 func (b backupView) RestoresAsNew() bool { return b.Kind != spec.DataSite && !b.isUsers() }
 
 // RestoresInPlace reports whether the site may have an item whose data it can replace.
-func (b backupView) RestoresInPlace() bool { return b.Kind != spec.DataSite && !b.Deleted }
+func (b backupView) RestoresInPlace() bool { return b.Kind != spec.DataSite && !b.isGone() }
+
+// isGone reports whether its item is deleted for good. One that has no ID besides its name may have been created again
+// since the run that has marked it.
+func (b backupView) isGone() bool {
+	switch b.Kind {
+	case spec.DataBucket, spec.DataRBD, spec.DataRegistry, spec.DataService:
+		return false
+	}
+	return b.Deleted
+}
 
 // NameHint describes the names of its kind, or is empty.
 func (b backupView) NameHint() string {
@@ -158,7 +168,7 @@ func replaceEffect(p *page, b backupView) (*effect, error) {
 
 // replacementBlocker returns why a restore in place would fail, or "".
 func (p *page) replacementBlocker(b backupView) (string, error) {
-	if b.Deleted {
+	if b.isGone() {
 		return b.Kind + "/" + b.ItemName() + " was deleted, and an item that has its name now is another one; " +
 			"select Restore in the list of backups", nil
 	}

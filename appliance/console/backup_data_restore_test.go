@@ -36,6 +36,15 @@ func TestDeletedItems(t *testing.T) {
 	hasNone(t, ask(h, dataBackupsPage+"?panel=backups&item=bucket/.users"), "/users-0000/restore")
 }
 
+// TestRecreatedItem covers the kinds whose mark is from the last run.
+func TestRecreatedItem(t *testing.T) {
+	h := healthy()
+	h.role = "admin"
+	all := h.answers["GET /v1/backups"].(*api.DataBackups)
+	all.Items = []api.DataBackup{{ID: "photos-0000", Kind: "bucket", Item: "photos", Name: "photos", Deleted: true}}
+	contains(t, ask(h, dataBackupsPage+"?panel=backups&item=bucket/photos").Body.String(), "/photos-0000/replace")
+}
+
 // TestDamagedTarget checks that no page takes the backups that can still be listed for all of them.
 func TestDamagedTarget(t *testing.T) {
 	const damage = "some backups cannot be listed; put the files back"
