@@ -26,7 +26,7 @@ func TestLocalRestore(t *testing.T) {
 	step("each VM is restored in its place, and equals what it was", o.restoreInPlace)
 	step("back up again", o.record, s.roost("vm stop efi"), s.BackUpData)
 	step("destroy the site, and install a blank host from its backup", s.ReinstallFromDirectory)
-	step("OpenStack returns, and starts no VM without its disk", s.awaitHeldHypervisor, func(ctx context.Context) error {
+	step("OpenStack returns, and starts no VM without a disk", s.awaitHeldHypervisor, func(ctx context.Context) error {
 		return s.Refused(ctx, []string{"restore --all"}, "backup", "run")
 	})
 	step("one command brings back the images and disks", s.restoreAll, s.BackUpData)
