@@ -3,6 +3,7 @@ package repository
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/kopia/kopia/repo/blob"
 	"github.com/minio/minio-go/v7"
 
 	"roost/images/sleep"
@@ -24,6 +26,8 @@ const (
 	maxPause    = 15 * time.Second
 )
 
+var errNoResponse = errors.New("the target does not respond")
+
 // outage is a failed read that is no evidence of damage.
 type outage struct{ error }
 
@@ -36,7 +40,8 @@ func isUnreachable(err error) bool {
 			response.StatusCode <= http.StatusGatewayTimeout && response.StatusCode != http.StatusNotImplemented
 	}
 	return isDisconnected(err) || errors.As(err, &reconnectError{}) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.As(err, new(*net.OpError)) || errors.As(err, new(*url.Error))
+		errors.As(err, new(*net.OpError)) || errors.As(err, new(*url.Error)) ||
+		errors.Is(err, context.DeadlineExceeded)
 }
 
 // do runs a request, and repeats it with pauses while the target is unreachable. If that lasts, it aborts the
@@ -58,13 +63,26 @@ func (t *target) do(ctx context.Context, request func(context.Context) error) er
 			deadline = time.Now().Add(retryPeriod)
 		}
 		if expired != nil || time.Now().After(deadline) {
-			err = fmt.Errorf("the target does not respond: %w; check it and the network", cmp.Or(expired, err))
+			err = fmt.Errorf("%w: %w; check it and the network", errNoResponse, cmp.Or(expired, err))
 			abort(ctx, err)
 			return cmp.Or(context.Cause(ctx), err)
 		}
 		sleep.For(ctx, pause)
 	}
 	return context.Cause(ctx)
+}
+
+// awaitConnection repeats the first request to a target like any other. Waiting does not repair a certificate.
+func awaitConnection(ctx context.Context, dial func() (blob.Storage, error)) (storage blob.Storage, err error) {
+	var dialErr error
+	err = new(target).do(ctx, func(context.Context) error { // the connection outlives the context of the request
+		storage, dialErr = dial()
+		if errors.As(dialErr, new(*tls.CertificateVerificationError)) {
+			return nil
+		}
+		return dialErr
+	})
+	return storage, cmp.Or(err, dialErr)
 }
 
 // abortKey is the key of the function that cancels the context of an operation.

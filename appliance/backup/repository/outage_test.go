@@ -2,10 +2,12 @@ package repository
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -91,6 +93,66 @@ func TestTargetIsAway(t *testing.T) {
 			}
 			if took := time.Since(start); took > retryPeriod+maxPause {
 				t.Errorf("100 requests took %v", took)
+			}
+		})
+	}
+}
+
+func TestAwaitConnection(t *testing.T) {
+	for _, c := range []struct {
+		cause        error
+		away, atMost time.Duration
+		want         string
+	}{
+		{errRefused, time.Minute, time.Minute + maxPause, ""},
+		{context.DeadlineExceeded, time.Minute, time.Minute + maxPause, ""},
+		{errRefused, time.Hour, retryPeriod + maxPause, "does not respond"},
+		{ErrMissing, time.Hour, 0, "no repository"},
+		{&url.Error{Err: &tls.CertificateVerificationError{Err: io.EOF}}, time.Hour, 0, "certificate"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			_, err := awaitConnection(t.Context(), func() (blob.Storage, error) {
+				if time.Since(start) < c.away {
+					return nil, c.cause
+				}
+				return discard{}, nil
+			})
+			if c.want == "" {
+				check(t, err)
+			} else {
+				wantError(t, err, c.want)
+			}
+			if took := time.Since(start); took > c.atMost {
+				t.Errorf("%v took %v", c.cause, took)
+			}
+		})
+	}
+}
+
+// TestOpenWhileAway has a server that drops the first connection. Only a listing fails.
+func TestOpenWhileAway(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]Config{
+		"backup": {}, "restore": {ReadOnly: true, Wait: true}, "list": {ReadOnly: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			share, _ := smbtest.Serve(t)
+			var connections atomic.Int32
+			server := share.Server
+			share.Server = smbtest.Accept(t, func(client *net.TCPConn) {
+				if connections.Add(1) == 1 {
+					return
+				}
+				conn := must(net.Dial("tcp", server))
+				defer conn.Close()
+				go io.Copy(client, conn)
+				io.Copy(conn, client)
+			})
+			c.Target = &spec.BackupTarget{SMB: &share}
+			if _, err := c.connect(t.Context()); errors.Is(err, ErrMissing) == (name == "list") {
+				t.Errorf("got %v after %d connections", err, connections.Load())
 			}
 		})
 	}

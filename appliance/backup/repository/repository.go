@@ -34,6 +34,9 @@ type Config struct {
 	// Create allows a new repository in a target without one. Set it only for the first use of a target, so that a
 	// lost repository is noticed.
 	Create bool
+	// Wait makes a reader wait for five minutes for a target that is unreachable when it is opened. A writer always
+	// does.
+	Wait bool
 
 	Site string           // name of the site, for the errors of other sites
 	Root *ecdsa.PublicKey // root key of the site
@@ -78,7 +81,7 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 		return nil, errors.New("the password or the root key is missing")
 	}
 	c.Create = c.Create && !c.ReadOnly
-	storage, err := connect(ctx, c.Target, c.Create)
+	storage, err := c.connect(ctx)
 	if err != nil {
 		return nil, withAdvice(err)
 	}
@@ -99,6 +102,15 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+// connect returns the blobs of the target, and waits for it if that is configured.
+func (c *Config) connect(ctx context.Context) (blob.Storage, error) {
+	dial := func() (blob.Storage, error) { return connect(ctx, c.Target, c.Create) }
+	if c.ReadOnly && !c.Wait {
+		return dial()
+	}
+	return awaitConnection(ctx, dial)
 }
 
 func (r *Repository) open(ctx context.Context, c *Config) error {

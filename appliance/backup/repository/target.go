@@ -24,11 +24,11 @@ import (
 )
 
 // ErrMissing reports that a target has no repository.
-var ErrMissing = errors.New("it has no repository; check its location, and that it is mounted")
+var ErrMissing = errors.New("it has no repository; check its location")
 
 // withAdvice adds the next step to the error of the first request to a target.
 func withAdvice(err error) error {
-	if errors.Is(err, ErrMissing) {
+	if errors.Is(err, ErrMissing) || errors.Is(err, errNoResponse) {
 		return err
 	}
 	return fmt.Errorf("%w; check the target, and its location and credentials in backup.data", err)
@@ -43,7 +43,7 @@ func connect(ctx context.Context, to *spec.BackupTarget, create bool) (blob.Stor
 		return connectSMB(ctx, to.SMB, create)
 	}
 	if _, err := os.Stat(filepath.Join(to.Directory, sharded.ParametersFile)); !create && err != nil {
-		return nil, missing(err, ErrMissing) // kopia would create the file
+		return nil, missing(err, fmt.Errorf("%w, and that it is mounted", ErrMissing)) // kopia would create the file
 	}
 	storage, err := filesystem.New(ctx, &filesystem.Options{Path: to.Directory}, create)
 	if err != nil {

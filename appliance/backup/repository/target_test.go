@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,7 +24,7 @@ func TestSMB(t *testing.T) {
 		share, root := smbtest.Serve(t)
 		share.Path = path
 		_, err := Open(t.Context(), Config{Target: &spec.BackupTarget{SMB: &share}, Password: "p", ReadOnly: true})
-		if !errors.Is(err, ErrMissing) || len(must(os.ReadDir(root))) > 0 {
+		if !errors.Is(err, ErrMissing) || strings.Contains(err.Error(), "mounted") || len(must(os.ReadDir(root))) > 0 {
 			t.Fatal(err)
 		}
 		s := newSite(t, &spec.BackupTarget{SMB: &share})
