@@ -67,7 +67,26 @@ func (d *definer) add(path string, record object) error {
 			delete(record, key)
 		}
 	}
+	const volumesKey = "os-extended-volumes:volumes_attached"
+	if list, ok := record[volumesKey].([]any); ok {
+		byID := object{}
+		for _, volume := range list {
+			byID[volume.(object)["id"].(string)] = volume
+		}
+		record[volumesKey] = byID
+	}
+	dropEmpty(record)
 	return d.fields.Add(path, record)
+}
+
+// dropEmpty removes an empty description, for which OpenStack returns null or "", and empty metadata.
+func dropEmpty(record object) {
+	if description, _ := record["description"].(string); description == "" {
+		delete(record, "description")
+	}
+	if metadata, _ := record["metadata"].(object); len(metadata) == 0 {
+		delete(record, "metadata")
+	}
 }
 
 func (d *definer) fetch(ctx context.Context, path, from string) (object, error) {
@@ -171,9 +190,7 @@ func (d *definer) addGroup(ctx context.Context, id string) error {
 	rules := object{}
 	for _, element := range group["security_group_rules"].([]any) {
 		rule := element.(object)
-		if rule["description"] == nil { // only neutron's own default rules have null for an empty one
-			rule["description"] = ""
-		}
+		dropEmpty(rule)
 		name := fmt.Sprintf("%v %v %v %v",
 			rule["direction"], rule["ethertype"], rule["protocol"], rule["port_range_min"])
 		rules[name] = rule
