@@ -64,7 +64,7 @@ func TestPlainObjects(t *testing.T) {
 }
 
 func TestOptionsOfAdmins(t *testing.T) {
-	a := adminWith(t, map[string]string{"ceph": `echo '[
+	a := adminWith(t, map[string]string{"ceph": `case "$*" in *detail*) echo []; exit; esac; echo '[
 		{"section": "global", "name": "mon_client_ping_interval", "mask": ""},
 		{"section": "global", "name": "rbd_config_pool_override_update_timestamp", "mask": ""},
 		{"section": "mgr", "name": "mgr/prometheus/one/server_addr", "mask": ""},
@@ -73,6 +73,21 @@ func TestOptionsOfAdmins(t *testing.T) {
 		{"section": "osd", "name": "osd_max_backfills", "mask": "class:ssd"},
 		{"section": "osd.1", "name": "osd_max_backfills", "mask": ""}]'`})
 	if got, err := a.Options(t.Context()); fmt.Sprint(got) != "[mon_max_pg_per_osd osd_max_backfills]" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestOptionsOfPools(t *testing.T) {
+	a := adminWith(t, map[string]string{
+		"ceph": `case "$*" in *dump*) echo []; exit; esac; echo '[
+			{"pool_name": "cephfs.data", "quota_max_objects": 5, "application_metadata": {"cephfs": {}}},
+			{"pool_name": "cinder", "quota_max_bytes": 0, "application_metadata": {"rbd": {}}},
+			{"pool_name": "volumes", "quota_max_bytes": 9, "application_metadata": {"rbd": {}}}]'`,
+		"rbd": `case "$*" in *cinder) source=config;; *) source=pool; esac
+			echo '[{"name": "rbd_qos_bps_limit", "source": "'$source'"}]'`,
+	})
+	const want = "[pool/cephfs.data/quota pool/volumes/quota pool/volumes/rbd_qos_bps_limit]"
+	if got, err := a.Options(t.Context()); fmt.Sprint(got) != want || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -88,7 +88,8 @@ var automaticOption = regexp.MustCompile(`^(global/(` +
 	`mon_client_ping_(interval|timeout)|rbd_config_pool_override_update_timestamp)|` +
 	`mgr/mgr/prometheus/[^/]+/server_addr|osd\.\d+/osd_mclock_max_capacity_iops_(hdd|ssd))$`)
 
-// Options returns the names of the options that admins have set with ceph config, sorted. Values can be secrets.
+// Options returns the names of the options that admins have set with ceph config or for a pool, sorted. Values can be
+// secrets.
 func (a Admin) Options(ctx context.Context) (names []string, err error) {
 	var dump []struct{ Section, Mask, Name string }
 	if err := a.query(ctx, &dump, "config", "dump"); err != nil {
@@ -99,6 +100,59 @@ func (a Admin) Options(ctx context.Context) (names []string, err error) {
 			names = append(names, o.Name)
 		}
 	}
+	ofPools, err := a.poolOptions(ctx)
+	names = append(names, ofPools...)
 	slices.Sort(names)
-	return slices.Compact(names), nil
+	return slices.Compact(names), err
+}
+
+// poolOptions returns pool/POOL/quota for each quota, and pool/POOL/OPTION for each option of rbd config pool.
+func (a Admin) poolOptions(ctx context.Context) (names []string, err error) {
+	var pools []struct {
+		Name         string         `json:"pool_name"`
+		MaxBytes     uint64         `json:"quota_max_bytes"`
+		MaxObjects   uint64         `json:"quota_max_objects"`
+		Applications map[string]any `json:"application_metadata"`
+	}
+	if err := a.query(ctx, &pools, "osd", "pool", "ls", "detail"); err != nil {
+		return nil, fmt.Errorf("cannot list the pools of Ceph: %w", err)
+	}
+	for _, p := range pools {
+		var options []string
+		if p.Applications["rbd"] != nil {
+			if options, err = a.imageOptions(ctx, p.Name); err != nil {
+				return names, fmt.Errorf("cannot list the RBD options of the pool %s: %w", p.Name, err)
+			}
+		}
+		if p.MaxBytes > 0 || p.MaxObjects > 0 {
+			options = append(options, "quota")
+		}
+		for _, option := range options {
+			names = append(names, "pool/"+p.Name+"/"+option)
+		}
+	}
+	return names, nil
+}
+
+// imageOptions returns the names of the options of RBD that a pool overrides.
+func (a Admin) imageOptions(ctx context.Context, pool string) (names []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	var messages strings.Builder
+	command := a.command(ctx, "rbd", "config", "pool", "list", "--format=json", pool)
+	command.Stderr = &messages
+	out, err := command.Output()
+	if err != nil {
+		return nil, withMessages(err, &messages)
+	}
+	var options []struct{ Name, Source string }
+	if err := json.Unmarshal(out, &options); err != nil {
+		return nil, err
+	}
+	for _, o := range options {
+		if o.Source == "pool" {
+			names = append(names, o.Name)
+		}
+	}
+	return names, nil
 }
