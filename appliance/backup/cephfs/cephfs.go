@@ -62,6 +62,18 @@ func (f *FileSystem) IsLost(volume, snapshot string) (lost bool, err error) {
 	return lost, err
 }
 
+// Exists reports whether the root has an entry with a name.
+func (f *FileSystem) Exists(name string) (exists bool, err error) {
+	err = f.call("exists", arguments{"directory": name}, &exists)
+	return exists, err
+}
+
+// Snapshots returns /DIRECTORY@NAME for each snapshot, except those of backups and of Kubernetes.
+func (f *FileSystem) Snapshots() (names []string, err error) {
+	err = f.call("snapshots", nil, &names)
+	return names, err
+}
+
 // Remove removes a subvolume.
 func (f *FileSystem) Remove(volume string) error {
 	if volume == "" {

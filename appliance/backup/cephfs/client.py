@@ -2,6 +2,7 @@
 
 import ctypes
 import errno
+import json
 import os
 import stat
 import struct
@@ -108,8 +109,19 @@ class Client:
                 self.at("rmdir" if emptied else "unlink", path)
         self.cwd = None
 
-    def command(self, text):
+    def directory_path(self, number):
+        """Returns the path of the directory with an inode number as text, or None."""
+        inode = ctypes.c_void_p()
+        self.call("ll_lookup_inode", number, ctypes.byref(inode))  # the server describes only the inodes in its cache
+        try:
+            description = self.query("dump inode", number=number)
+        finally:
+            self.call("ll_put", inode)
+        return description and (description["path"] or "/")
+
+    def query(self, prefix, **args):
         """Sends a command to the first metadata server, with which each client has a session."""
+        text = json.dumps({"prefix": prefix, "format": "json", **args})
         out, length = ctypes.c_void_p(), ctypes.c_size_t()
         status, ignored = ctypes.c_void_p(), ctypes.c_size_t()
         self.call("mds_command", b"cephfs:0", (ctypes.c_char_p * 1)(text.encode()), 1, b"", 0,
@@ -117,4 +129,4 @@ class Client:
         result = ctypes.string_at(out, length.value)
         self.library.ceph_buffer_free(out)
         self.library.ceph_buffer_free(status)
-        return result
+        return json.loads(result.decode(errors="replace"), strict=False) if result else None

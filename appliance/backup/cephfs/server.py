@@ -4,6 +4,7 @@ import errno
 import itertools
 import json
 import os
+import re
 import stat
 import time
 from urllib.parse import quote_from_bytes, unquote_to_bytes
@@ -20,6 +21,10 @@ NEARLY_FULL, TOO_FULL = 0.8, 0.9  # as for images
 MARK, COMPLETE, INCOMPLETE = b"trusted.roost.backup", b"complete", b"incomplete"
 MAJOR = 1 << 20  # CephFS numbers devices as the kernel does internally
 QUOTA, NAMESPACE = b"ceph.quota", b"ceph.dir.layout.pool_namespace"
+LAYOUT, POOL = b"ceph.dir.layout", b"ceph.dir.layout.pool"
+PINS = {b"ceph.dir.pin": b"-1", b"ceph.dir.pin.distributed": b"0", b"ceph.dir.pin.random": b"0"}  # with their defaults
+# Ceph's manager needs a layout on each group and on the data of each subvolume. It sets ceph.dir.subvolume by itself.
+MANAGED = re.compile(rb"volumes/[^/]+/([^/]+/[0-9a-f-]{36}/)?")
 
 
 def reserved(path):
@@ -81,6 +86,20 @@ class Server:
             return not self.fs.exists(GROUP + f"{volume}/.snap/{snapshot}".encode())
         return self.fs.attribute(b"/", MARK) != COMPLETE if not volume else self.path(volume) is None
 
+    def exists(self, directory):
+        return self.fs.exists(b"/" + directory.encode())
+
+    def snapshots(self):
+        """Returns DIRECTORY@NAME for each snapshot, except those of backups and of Kubernetes."""
+        found = []
+        for s in self.fs.query("dump snaps")["snaps"]:
+            if s["name"].startswith(SNAPSHOT.decode()):
+                continue
+            directory = self.fs.attempt((errno.ENOENT, errno.ESTALE), self.fs.directory_path, s["ino"])
+            if directory and not reserved(directory[1:].encode() + b"/"):
+                found.append(f"{directory}@{s['name']}")
+        return sorted(found)
+
     def start_backup(self, volume):
         """The snapshot is of the group, because one of the subvolume would block its deletion."""
         self.remove_snapshots()
@@ -114,7 +133,7 @@ class Server:
         entry["device"] = os.makedev(*divmod(s["device"], MAJOR))
         names = sorted(set(self.fs.fetch("llistxattr", path).split(b"\0")) - {b"", MARK})
         if stat.S_ISDIR(s["mode"]):
-            names += [] if volume else [QUOTA, NAMESPACE]  # pods cannot set them
+            names += [] if volume else [QUOTA, NAMESPACE, LAYOUT, *PINS]  # pods cannot set them
         elif s["links"] > 1:
             entry["inode"] = s["inode"]
         if stat.S_ISREG(s["mode"]):  # no client can set the ctime or the count of changes
@@ -124,7 +143,7 @@ class Server:
         values = ((name, self.fs.attribute(path, name)) for name in names)
         return entry | {"path": quote_from_bytes(relative), "attributes": [
             {"name": quote_from_bytes(name), "value": quote_from_bytes(value)}
-            for name, value in values if value or value is not None and name != NAMESPACE]}
+            for name, value in values if value not in (None, b"" if name == NAMESPACE else PINS.get(name))]}
 
     def entries(self):
         batch = list(itertools.islice(self.walker, 100))
@@ -174,7 +193,7 @@ class Server:
 
     def check_unused(self, volume):
         own = self.user, json.loads(self.command(self.cluster.mon_command, "mgr stat", format="json"))["active_name"]
-        for session in json.loads(self.fs.command('{"prefix": "session ls", "format": "json"}')):
+        for session in self.fs.query("session ls"):
             client = session.get("client_metadata", {})
             root = client.get("root", "/").rstrip("/").encode() + b"/"
             uses = root.startswith(GROUP + volume.encode() + b"/") if volume else not root.startswith(GROUP)
@@ -184,7 +203,7 @@ class Server:
 
     def check(self, volume, directory):
         if directory:
-            if self.fs.exists(b"/" + directory.encode()):
+            if self.exists(directory):
                 raise Refusal(f"/{directory} exists already; choose another name")
         elif not volume:
             if self.contents(b"/"):
@@ -223,9 +242,17 @@ class Server:
         elif not stat.S_ISDIR(mode):
             device = entry.get("device", 0)
             self.fs.at("mknod", path, mode, os.major(device) * MAJOR + os.minor(device))
-        elif path != self.top:
-            self.fs.at("mkdir", path, 0o700)
-            self.set_attributes(path, entry, lambda name: name == NAMESPACE)  # its files inherit that
+        else:
+            if path != self.top:
+                self.fs.at("mkdir", path, 0o700)
+            self.set_layout(path, entry)  # its files inherit that
+
+    def set_layout(self, path, entry):
+        if MANAGED.fullmatch(path.removeprefix(b"/" + STAGING + b"/")):  # backups of release 0.4 have no layouts
+            self.fs.set_attribute(path, POOL, self.fs.attribute(b"/", POOL))
+        # A layout is invalid if the file system no longer has its pool. The backup has reported that pool.
+        self.fs.attempt((errno.EINVAL,), self.set_attributes, path, entry, lambda name: name == LAYOUT)
+        self.set_attributes(path, entry, lambda name: name == NAMESPACE)
 
     def check_space(self):
         if self.usage() > TOO_FULL:
@@ -257,6 +284,8 @@ class Server:
         self.fs.set(path, SET_OWNER | SET_MTIME | SET_MODE * (not stat.S_ISLNK(mode)), mode, entry.get("uid", 0),
                     entry.get("gid", 0), mtime=entry["mtime"])
         self.set_attributes(path, entry, lambda name: name == QUOTA or not name.startswith(b"ceph.") and name != MARK)
+        # A random pin is invalid above a limit in ceph config. The backup has reported that option.
+        self.fs.attempt((errno.EINVAL,), self.set_attributes, path, entry, lambda name: name in PINS)
         if len(self.written) >= 256:
             self.flush()
 
@@ -314,6 +343,7 @@ class Server:
                 self.fs.rename(source + name, destination + name)
         self.discard("")
         self.remove_acls(b"/")
+        self.set_layout(b"/", self.root)
         self.finish(self.root, b"/")
         self.fs.set_attribute(b"/", MARK, COMPLETE)
         return aside.decode().rstrip("/") if old else None

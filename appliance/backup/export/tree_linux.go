@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -76,6 +77,9 @@ func (t *tree) Finish(e *repository.Entry) error {
 			mode, err = mode&^(unix.S_ISUID|unix.S_ISGID), permitted(err)
 		}
 		for _, a := range e.Attributes {
+			if strings.HasPrefix(string(a.Name), "ceph.dir.") { // another CephFS has other pools and ranks
+				continue
+			}
 			file := fmt.Sprintf("/proc/self/fd/%d/%s", dir, name)
 			err = cmp.Or(err, permitted(unix.Lsetxattr(file, string(a.Name), []byte(a.Value), 0)))
 		}

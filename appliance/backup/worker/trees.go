@@ -15,6 +15,9 @@ const (
 	Names  Action = "names"  // lists the buckets
 
 	Versions Action = "versions" // sets [Response.OldVersions] for a bucket
+
+	Exists    Action = "exists"    // sets [Response.Exists] for a name in the root of CephFS
+	Snapshots Action = "snapshots" // sets [Response.Snapshots] for CephFS
 )
 
 // UsersName takes the place of a bucket's name for the users of the gateway. frozen: backups have it

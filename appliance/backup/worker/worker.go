@@ -143,4 +143,7 @@ type Response struct {
 	Aside   string   // directory of CephFS with the files that [Replace] has replaced
 
 	OldVersions bool // of [Versions]
+
+	Exists    bool     // of [Exists]
+	Snapshots []string // of [Snapshots], as /DIRECTORY@NAME
 }

@@ -55,6 +55,12 @@ func (s *server) serveFiles(ctx context.Context, r *worker.Tree, out *worker.Res
 	case worker.Check:
 		out.Lost, err = s.files.IsLost(r.Name, r.Snapshot)
 		return err
+	case worker.Exists:
+		out.Exists, err = s.files.Exists(r.Name)
+		return err
+	case worker.Snapshots:
+		out.Snapshots, err = s.files.Snapshots()
+		return err
 	case worker.Remove:
 		return s.files.Remove(r.Name)
 	case worker.Clean:
