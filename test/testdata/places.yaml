@@ -107,6 +107,8 @@
   reported: listOtherPools
 - places: [a snapshot of a volume or a VM]
   reported: reportLostSnapshots
+- places: [a snapshot of an operator in RBD or CephFS]
+  reported: reportSnapshotsOf
 - places: [a hostPath volume of a pod, a directory of a package that no recipe declares]
   reported: findUndeclared
 - places: [a plain RADOS object in a pool of ceph.pools]
@@ -115,6 +117,7 @@
   reported: probeOldVersions
 - places:
     - a value of ceph config
+    - a quota or an RBD option of a pool
     - a website of a bucket # the gateway refuses it without the option rgw_enable_static_website, and never serves it
   reported: findCephOptions
 - places: [a notification of a bucket]

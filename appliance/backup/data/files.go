@@ -2,6 +2,7 @@ package data
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"path"
 	"strings"
@@ -13,6 +14,8 @@ import (
 )
 
 const filesName = "cephfs" // frozen: ID of the item with the files that are not of claims
+
+const snapshotsFile = "snapshots.json" // frozen: names of the snapshots that CephFS had, if any
 
 func (r *run) hasFiles() bool { return r.site.Ceph != nil && r.site.Ceph.Files }
 
@@ -69,8 +72,16 @@ func (r *run) listFiles(context.Context) ([]*item, error) {
 	}
 	i := &item{kind: spec.DataFiles, id: filesName, name: filesName}
 	i.save = func(context.Context) error {
+		response, err := r.callFiles(worker.Tree{Action: worker.Snapshots})
+		if err != nil {
+			return err
+		}
 		to := &worker.Item{Kind: i.kind, ID: i.id, Name: i.name, Consistency: api.ConsistencyCrash}
-		_, err := r.callFiles(worker.Tree{Action: worker.Save, Item: to})
+		if len(response.Snapshots) > 0 {
+			text, _ := json.Marshal(response.Snapshots) // strings always encode
+			to.Files = map[string][]byte{snapshotsFile: text}
+		}
+		_, err = r.callFiles(worker.Tree{Action: worker.Save, Item: to})
 		return err
 	}
 	i.isLost = func(context.Context) (bool, error) {

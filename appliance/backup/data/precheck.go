@@ -53,6 +53,8 @@ func (m *Manager) precheck(ctx context.Context, in *api.DataRestoreRequest, b *a
 	}
 	items, known := m.presentItems(ctx, b.Kind)
 	switch {
+	case !known && in.DryRun: // otherwise the job is as quick to refuse it
+		return m.precheckName(ctx, in, b, name)
 	case !known:
 		return nil, nil
 	case !in.Replace && in.Disk == "" && isNameUsed(items, b.Kind, qualify(b, name)):
@@ -65,9 +67,13 @@ func (m *Manager) precheck(ctx context.Context, in *api.DataRestoreRequest, b *a
 		return nil, refuse(api.Conflict, err)
 	}
 	if replaced.id != b.Item {
-		return []string{replaced.String() + " is another item than that of the backup; its data will be erased"}, nil
+		return []string{erasureNote(replaced)}, nil
 	}
 	return nil, nil
+}
+
+func erasureNote(replaced *item) string {
+	return replaced.String() + " is another item than that of the backup; its data will be erased"
 }
 
 // checkOptions checks a request against its backup.

@@ -30,7 +30,8 @@ const (
 // savedImage is the value for a disk in [imagesFile].
 type savedImage struct {
 	rbd.Settings
-	Image string `json:"image"` // POOL/NAME
+	Image     string   `json:"image"`               // POOL/NAME
+	Snapshots []string `json:"snapshots,omitempty"` // names of those that it had; the backup does not have their data
 }
 
 func snapshotName() string { return rbd.SnapshotPrefix + randomID() }
@@ -52,7 +53,7 @@ func (r *run) describeDisks(to *worker.Item) error {
 		if response.Image.Metadata[cloneMark] == "ready" { // it would not grow it
 			delete(response.Image.Metadata, cloneMark)
 		}
-		saved[d.Name] = savedImage{response.Image.Settings, d.Image}
+		saved[d.Name] = savedImage{response.Image.Settings, d.Image, response.Image.Snapshots}
 	}
 	if to.Files == nil {
 		to.Files = map[string][]byte{}
@@ -108,7 +109,8 @@ func (r *run) isImageLost(images ...string) (bool, error) {
 	return false, nil
 }
 
-// restoreImages creates or replaces images, with the settings that a backup has for their disks.
+// restoreImages creates or replaces images, with the settings that a backup has for their disks. The caller
+// chooses their identities.
 func (r *run) restoreImages(b *api.DataBackup, replace bool, images ...worker.Image) error {
 	saved, err := r.savedImages(b)
 	if err != nil {
@@ -118,7 +120,9 @@ func (r *run) restoreImages(b *api.DataBackup, replace bool, images ...worker.Im
 		settings, metadata := saved[images[i].Disk].Settings, map[string]string{}
 		maps.Copy(metadata, images[i].Metadata)
 		maps.Copy(metadata, settings.Metadata)
-		images[i].Settings = rbd.Settings{Features: settings.Features, Metadata: metadata}
+		settings.Metadata = metadata
+		settings.Identity = images[i].Identity
+		images[i].Settings = settings
 	}
 	_, err = r.worker.Call(worker.Request{Restore: &worker.Restoration{Backup: b.ID, Images: images, Replace: replace}})
 	return err
@@ -159,8 +163,17 @@ func (r *run) imageItem(image string) *item {
 	}
 	i.isLost = func(context.Context) (bool, error) { return r.isImageLost(image) }
 	i.replace = func(_ context.Context, b *api.DataBackup) error {
-		return r.restoreImages(b, true, worker.Image{Disk: onlyDisk, Name: image})
+		response, err := r.worker.Call(worker.Request{Describe: image})
+		switch {
+		case err != nil:
+			return err
+		case response.Image == nil:
+			return r.recreateImage(b, image)
+		}
+		kept := rbd.Settings{Identity: response.Image.Identity}
+		return r.restoreImages(b, true, worker.Image{Settings: kept, Disk: onlyDisk, Name: image})
 	}
+	i.isOther = func(b *api.DataBackup) (bool, error) { return r.isOtherImage(b, image) }
 	i.save = func(ctx context.Context) error {
 		err := r.saveImage(ctx, &worker.Item{Kind: i.kind, ID: i.id, Name: i.name}, image, r.hostOfService(ctx, image))
 		if err != nil {
@@ -171,6 +184,26 @@ func (r *run) imageItem(image string) *item {
 		return err
 	}
 	return i
+}
+
+// isOtherImage reports whether an image exists, and is not that of a backup. Backups of release 0.4 do not show that.
+func (r *run) isOtherImage(b *api.DataBackup, image string) (bool, error) {
+	saved, err := r.savedImages(b)
+	if err != nil || saved[onlyDisk].Identity == "" {
+		return false, err
+	}
+	response, err := r.worker.Call(worker.Request{Describe: image})
+	return response.Image != nil && response.Image.Identity != saved[onlyDisk].Identity, err
+}
+
+// recreateImage creates an image with the identity of the saved one, so that the backups of that can replace its data.
+func (r *run) recreateImage(b *api.DataBackup, image string) error {
+	saved, err := r.savedImages(b)
+	if err != nil {
+		return err
+	}
+	original := rbd.Settings{Identity: saved[onlyDisk].Identity}
+	return r.restoreImages(b, false, worker.Image{Settings: original, Disk: onlyDisk, Name: image})
 }
 
 // hostOfService returns the name of the host that runs the instance with a volume, or "".
@@ -200,11 +233,22 @@ func (r *run) createImage(ctx context.Context, b *api.DataBackup, name string) e
 		if _, ok := r.site.Services[group]; !ok {
 			_ = r.note(ctx, "the site has no service group "+group+" yet") // the end of the job has the same error
 		}
+	}
+	image, err := r.imageOf(name)
+	if err != nil {
+		return err
+	}
+	return r.recreateImage(b, image)
+}
+
+// imageOf returns POOL/NAME for the name of an item.
+func (r *run) imageOf(name string) (string, error) {
+	if serviceName.MatchString(name) {
 		name = spec.ServicePool + "/" + name
 	}
 	if _, pools := r.pools(); !imageName.MatchString(name) || !slices.Contains(pools, path.Dir(name)) {
-		return fmt.Errorf("want POOL/IMAGE with one of the pools %v, or GROUP-INDEX for a service group, not %.80q",
+		return "", fmt.Errorf("want POOL/IMAGE with one of the pools %v, or GROUP-INDEX for a service group, not %.80q",
 			pools, name)
 	}
-	return r.restoreImages(b, false, worker.Image{Disk: onlyDisk, Name: name})
+	return name, nil
 }

@@ -146,6 +146,14 @@ func (r *run) restore(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
+		if name == "" && i.isOther != nil {
+			switch other, err := i.isOther(b); {
+			case err != nil:
+				return err
+			case other:
+				return nameTakenError(i, b)
+			}
+		}
 		if i.id != b.Item {
 			_ = r.note(ctx, "the backup is of another item than "+i.String()) // the end of the job has the same error
 		}
@@ -172,12 +180,17 @@ func toReplace(items []*item, b *api.DataBackup, name string) (*item, error) {
 	case len(items) == 0:
 		return nil, fmt.Errorf("the site has no %s/%s; %w", b.Kind, wanted, errNothingToReplace)
 	case name == "":
-		return nil, fmt.Errorf("the original was deleted, and %s is now another item; restore the backup under a new "+
-			"name, or erase that item's data with roost backup restore %.12s %s --replace", items[0], b.ID, wanted)
+		return nil, nameTakenError(items[0], b)
 	case len(items) > 1:
 		return nil, fmt.Errorf("several items have the name %s; give the ID of one, such as %s", name, items[0].id)
 	}
 	return items[0], nil
+}
+
+// nameTakenError refuses to replace an item that has taken the name of a backup's item.
+func nameTakenError(i *item, b *api.DataBackup) error {
+	return fmt.Errorf("the original was deleted, and %s is now another item; restore the backup under a new "+
+		"name, or erase that item's data with roost backup restore %.12s %s --replace", i, b.ID, i.name)
 }
 
 // qualify adds the namespace of a backup's claim to a name that has none.

@@ -102,6 +102,11 @@ func (r *run) restoreLost(ctx context.Context) error {
 			err = r.restoreIfLost(ctx, i, saved[i.key()])
 		}
 	}
+	for _, b := range r.lastSaved(last) {
+		if err == nil && createsAbsent && !r.excludes(itemOf(b)) {
+			err = r.reportSnapshotsOf(ctx, b)
+		}
+	}
 	if err != nil || !complete || !r.awaitsData(ctx) {
 		return err
 	}
@@ -142,5 +147,8 @@ func (r *run) restoreIfLost(ctx context.Context, i *item, b *api.DataBackup) err
 		return r.reportMissing(ctx, i.String(), "users or keys were removed since the last backup; unless that was on "+
 			"purpose, run roost backup restore "+i.String()+" --replace")
 	}
-	return r.attempt(ctx, "restoring", i.String(), func() error { return i.replace(ctx, b) })
+	if err := r.attempt(ctx, "restoring", i.String(), func() error { return i.replace(ctx, b) }); err != nil {
+		return err
+	}
+	return r.reportSnapshotsOf(ctx, b)
 }

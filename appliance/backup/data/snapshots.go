@@ -12,6 +12,8 @@ import (
 	"roost/appliance/backup/worker"
 	"roost/appliance/component/kubernetes"
 	"roost/appliance/component/openstack/vm"
+	"roost/appliance/component/volume/health"
+	"roost/appliance/spec"
 )
 
 // Snapshots have no backups. Kubernetes and OpenStack go on listing them as usable after Ceph has lost their data.
@@ -41,9 +43,78 @@ func (r *run) reportLostSnapshots(ctx context.Context) error {
 	ofDisks, disksErr := r.lostDiskSnapshots(ctx)
 	lost := append(ofClaims, ofDisks...)
 	if err := cmp.Or(claimsErr, disksErr); err != nil {
-		reason := "cannot check them; repeat the restore: " + err.Error()
-		lost = append(lost, api.MissingItem{Item: "snapshots", Reason: reason})
+		lost = append(lost, uncheckedSnapshots(err))
 	}
+	return r.reportEach(ctx, lost)
+}
+
+// reportSnapshotsOf reports the missing snapshots that operators had taken of a backup's item in Ceph itself. Only the
+// backup has a record of those.
+func (r *run) reportSnapshotsOf(ctx context.Context, b *api.DataBackup) (err error) {
+	var names []string
+	switch {
+	case r.site.Ceph == nil:
+	case b.Kind == spec.DataRBD || b.Kind == spec.DataService:
+		names, err = r.lostImageSnapshots(b)
+	case b.Kind == spec.DataFiles && r.hasFiles():
+		names, err = r.lostFileSnapshots(b)
+	}
+	var lost []api.MissingItem
+	for _, name := range names {
+		lost = append(lost, api.MissingItem{
+			Item: "snapshot/" + name, Reason: "it is lost, and snapshots have no backups; take a new one if needed",
+		})
+	}
+	if err != nil {
+		lost = append(lost, uncheckedSnapshots(err))
+	}
+	return r.reportEach(ctx, lost)
+}
+
+func (r *run) lostImageSnapshots(b *api.DataBackup) (lost []string, err error) {
+	saved, err := r.savedImages(b)
+	disk := saved[onlyDisk]
+	if err != nil || len(disk.Snapshots) == 0 {
+		return nil, err
+	}
+	response, err := r.worker.Call(worker.Request{Describe: disk.Image})
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range disk.Snapshots {
+		exists := response.Image != nil && slices.Contains(response.Image.Snapshots, name)
+		if !exists && !strings.HasPrefix(name, health.SnapshotPrefix) { // Roost takes those before a repair
+			lost = append(lost, disk.Image+"@"+name)
+		}
+	}
+	return lost, nil
+}
+
+func (r *run) lostFileSnapshots(b *api.DataBackup) (lost []string, err error) {
+	if !slices.Contains(b.Files, snapshotsFile) {
+		return nil, nil
+	}
+	var saved []string
+	if err := r.readJSON(b, snapshotsFile, &saved); err != nil {
+		return nil, err
+	}
+	response, err := r.callFiles(worker.Tree{Action: worker.Snapshots})
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range saved {
+		if !slices.Contains(response.Snapshots, name) {
+			lost = append(lost, filesName+name)
+		}
+	}
+	return lost, nil
+}
+
+func uncheckedSnapshots(cause error) api.MissingItem {
+	return api.MissingItem{Item: "snapshots", Reason: "cannot check them; repeat the restore: " + cause.Error()}
+}
+
+func (r *run) reportEach(ctx context.Context, lost []api.MissingItem) error {
 	for _, s := range lost {
 		if err := r.reportMissing(ctx, s.Item, s.Reason); err != nil {
 			return err

@@ -78,6 +78,8 @@ type item struct {
 	isLost func(context.Context) (bool, error)
 	// replace replaces its data, which may be lost. Nothing can use incomplete data. It may run twice.
 	replace func(context.Context, *api.DataBackup) error
+	// isOther reports whether it has only taken the name of a backup's item. It is nil if its ID shows that.
+	isOther func(*api.DataBackup) (bool, error)
 	// restoreLost takes the place of isLost if backups of other items may have its data; see restoreIfLost.
 	restoreLost func(context.Context) error
 }

@@ -12,6 +12,13 @@ const stagingSuffix = ".roost-restore" // as in the script
 type Settings struct {
 	Features uint64            `json:"features"` // bits of librbd; 0: the pool's default
 	Metadata map[string]string `json:"metadata,omitempty"`
+
+	Order       int   `json:"order,omitempty"`      // an object has 2^Order bytes; 0: the pool's default, as below
+	StripeUnit  int64 `json:"stripeUnit,omitempty"` // bytes
+	StripeCount int   `json:"stripeCount,omitempty"`
+
+	// Identity distinguishes the images that have had one name. It is the ID, unless a restore has set another.
+	Identity string `json:"identity,omitempty"`
 }
 
 // Image describes an image.
@@ -52,6 +59,8 @@ func (c *Cluster) Purge(pool string) error { return c.call("purge", arguments{"p
 func (c *Cluster) Stage(image string, size int64, with Settings) (string, error) {
 	args := arguments{
 		"image": image + stagingSuffix, "size": size, "features": with.Features, "metadata": with.Metadata,
+		"order": with.Order, "stripe_unit": with.StripeUnit, "stripe_count": with.StripeCount,
+		"identity": with.Identity,
 	}
 	return image + stagingSuffix, c.call("create", args, nil, nil)
 }

@@ -17,6 +17,7 @@ TOO_FULL = 0.9  # for a restore; Ceph blocks all writes at 0.95
 STAGING = ".roost-restore"
 REPLACED = ".roost-replaced"  # ends the name of an image in the trash
 DELETED = "+deleted"
+ORIGIN = "roost.origin"  # metadata of a restored image: its own ID, which a copy does not share, and its identity
 TRASH_SECONDS = 7 * 24 * 3600
 FEATURES = (rbd.RBD_FEATURE_LAYERING | rbd.RBD_FEATURE_EXCLUSIVE_LOCK | rbd.RBD_FEATURE_OBJECT_MAP |
             rbd.RBD_FEATURE_FAST_DIFF | rbd.RBD_FEATURE_DEEP_FLATTEN)  # those that need no further arguments
@@ -120,7 +121,12 @@ class Server:
         context = self.pool(pool)
         try:
             with rbd.Image(context, name, read_only=True) as i:
-                return {"size": i.size(), "features": i.features() & FEATURES, "metadata": dict(i.metadata_list()),
+                metadata = dict(i.metadata_list())
+                owner, _, origin = metadata.pop(ORIGIN, "").partition(" ")
+                own = "" if i.old_format() else i.id()
+                return {"size": i.size(), "features": i.features() & FEATURES, "metadata": metadata,
+                        "order": i.stat()["order"], "stripeUnit": i.stripe_unit(), "stripeCount": i.stripe_count(),
+                        "identity": origin if owner == own else own,
                         "users": [w["addr"] for w in i.watchers_list()],
                         "snapshots": [s["name"] for s in named_snapshots(i) if not s["name"].startswith(prefix)]}
         except rbd.ImageNotFound:
@@ -140,12 +146,15 @@ class Server:
         except rbd.ImageNotFound:
             pass
 
-    def create(self, image, size, features, metadata):
+    def create(self, image, size, features, metadata, order, stripe_unit, stripe_count, identity):
         self.remove(image)
         pool, name = image.split("/", 1)
-        rbd.RBD().create(self.pool(pool), name, size, old_format=False, features=features & FEATURES or None)
+        rbd.RBD().create(self.pool(pool), name, size, old_format=False, features=features & FEATURES or None,
+                         order=order or None, stripe_unit=stripe_unit or None, stripe_count=stripe_count or None)
         for key, value in (metadata or {}).items():
             self.open(image).metadata_set(key, value)
+        if identity:
+            self.open(image).metadata_set(ORIGIN, f"{self.open(image).id()} {identity}")
 
     def rename(self, image, before, after):
         """Changes the suffix of an image's name."""
