@@ -18,10 +18,11 @@ func (s *site) backupSteps() {
 	s.Step("applications get users of Ceph", users.create)
 	s.Step("write files of every kind", s.writeOddFiles)
 	s.Step("a second user of S3 fills a bucket", b.fill)
-	s.Step("back up files and buckets", func(ctx context.Context) error { return s.EnableLocalBackups(ctx, "rbd") })
+	s.Step("back up files and buckets", s.enableBackups)
 	s.Step("data without backups is reported, and nothing else", s.reportUnsaved)
 	s.Step("a change with the former size and time is saved, and nothing else is read", s.backUpChange)
 	s.Step("files are restored beside the original and in place, but not while they are mounted", s.restoreFiles)
+	s.Step("an image keeps its object size, and does not replace another one with its name", s.restoreImage)
 	s.Step("a bucket is restored under a new name and in place", b.restore)
 	s.Step("a bucket is locked until its interrupted restore has continued", b.continueRestore)
 	s.Step("lost files, buckets and users are restored", b.restoreLost)
@@ -31,11 +32,34 @@ func (s *site) backupSteps() {
 	})
 }
 
+func (s *site) enableBackups(ctx context.Context) error {
+	const create = `rbd create --size 8M --object-size 1M volumes/reuse
+		ceph fs subvolume create cephfs till --size 50000000`
+	if err := s.Script(ctx, s.Controller, create); err != nil {
+		return err
+	}
+	return s.EnableLocalBackups(ctx, "rbd/volumes/judge")
+}
+
+func (s *site) restoreImage(ctx context.Context) error {
+	const item, image = "rbd/volumes/reuse", "volumes/reuse"
+	const remove = "rbd snap purge --no-progress volumes/reuse; rbd rm --no-progress volumes/reuse"
+	return cmp.Or(s.Refused(ctx, []string{"exists already"}, "backup", "restore", item, "volumes/judge", "--dry-run"),
+		s.Script(ctx, s.Controller, remove+"; rbd create --size 8M volumes/reuse"),
+		s.Refused(ctx, []string{"is now another item"}, "backup", "restore", item, "--replace", "--yes"),
+		s.Script(ctx, s.Controller, remove),
+		s.Roost(ctx, "backup", "restore", item, image),
+		s.Roost(ctx, "backup", "restore", item, "--replace", "--yes"),
+		s.Script(ctx, s.Controller, "rbd info volumes/reuse | grep 'order 20'"))
+}
+
 // reportUnsaved relies on the image and the options that earlier steps have created, which must not be reported.
 func (s *site) reportUnsaved(ctx context.Context) error {
 	const versions = "bucket/" + shop + "/versions"
-	const add = "rados --pool volumes put plain /etc/os-release; ceph config set osd osd_scrub_load_threshold 0.7"
-	const remove = "rados --pool volumes rm plain; ceph config rm osd osd_scrub_load_threshold"
+	const add = `rados --pool volumes put plain /etc/os-release; ceph config set osd osd_scrub_load_threshold 0.7
+		ceph osd pool set-quota volumes max_bytes 100G; rbd config pool set volumes rbd_qos_bps_limit 1000000000`
+	const remove = `rados --pool volumes rm plain; ceph config rm osd osd_scrub_load_threshold
+		ceph osd pool set-quota volumes max_bytes 0; rbd config pool remove volumes rbd_qos_bps_limit`
 	if err := s.CheckUnsaved(ctx, versions); err != nil {
 		return err
 	}
@@ -45,7 +69,8 @@ func (s *site) reportUnsaved(ctx context.Context) error {
 	if err := s.BackUpData(ctx); err != nil {
 		return err
 	}
-	if err := s.CheckUnsaved(ctx, "ceph/.config/osd_scrub_load_threshold", "ceph/volumes", versions); err != nil {
+	if err := s.CheckUnsaved(ctx, "ceph/.config/osd_scrub_load_threshold", "ceph/.config/pool/volumes/quota",
+		"ceph/.config/pool/volumes/rbd_qos_bps_limit", "ceph/volumes", versions); err != nil {
 		return err
 	}
 	return s.Script(ctx, s.Controller, remove)
@@ -66,7 +91,8 @@ func (s *site) withOddFiles(ctx context.Context, script string) error {
 }
 
 func (s *site) writeOddFiles(ctx context.Context) error {
-	return s.withOddFiles(ctx, "mkdir mounted/odd; odd create mounted/odd")
+	return s.withOddFiles(ctx, `mkdir mounted/odd; odd create mounted/odd
+		python3 -c 'import os; os.setxattr("mounted/directory", "ceph.dir.pin", b"0")'`)
 }
 
 func (s *site) backUpChange(ctx context.Context) error {
@@ -88,6 +114,7 @@ func (s *site) backUpChange(ctx context.Context) error {
 func (s *site) restoreFiles(ctx context.Context) error {
 	replace := []string{"backup", "restore", "files/cephfs", "--replace", "--yes"}
 	if err := cmp.Or(s.Refused(ctx, []string{"exists already"}, "backup", "restore", "files/cephfs", "odd"),
+		s.Refused(ctx, []string{"exists already"}, "backup", "restore", "files/cephfs", "odd", "--dry-run"),
 		s.Roost(ctx, "backup", "restore", "files/cephfs", "copy"),
 		s.withOddFiles(ctx, "odd print mounted/copy/odd | diff saved -; rm -r mounted/odd/a")); err != nil {
 		return err
@@ -100,10 +127,14 @@ func (s *site) restoreFiles(ctx context.Context) error {
 	release()
 	<-unmounted
 	return cmp.Or(err, s.Eventually(ctx, func() error { return s.Roost(ctx, replace...) }), s.withOddFiles(ctx,
-		"odd print mounted/odd | diff saved -; [ ! -e mounted/copy ]; rm -r mounted/replaced-*/copy mounted/replaced-*"))
+		"odd print mounted/odd | diff saved -; [ ! -e mounted/copy ]; rm -r mounted/replaced-*/copy mounted/replaced-*"),
+		s.Script(ctx, s.Controller, "ceph fs subvolume info cephfs till | grep 50000000"),
+		s.withOddFiles(ctx, `python3 -c 'import os; assert os.getxattr("mounted/directory", "ceph.dir.pin") == b"0"'
+			mkdir mounted/directory/.snap/monday`))
 }
 
-// loseFiles makes the file system look new.
+// loseFiles makes the file system look new. The last backup has a record of its snapshot.
 func (s *site) loseFiles(ctx context.Context) error {
-	return s.withOddFiles(ctx, `rm -r mounted/*; python3 -c 'import os; os.removexattr("mounted", "trusted.roost.backup")'`)
+	return s.withOddFiles(ctx, `rmdir mounted/directory/.snap/monday; rm -r mounted/*
+		python3 -c 'import os; os.removexattr("mounted", "trusted.roost.backup")'`)
 }

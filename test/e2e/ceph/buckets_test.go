@@ -170,7 +170,7 @@ func (b *buckets) continueRestore(ctx context.Context) error {
 func (b *buckets) restoreLost(ctx context.Context) error {
 	const lose = "radosgw-admin user rm --uid alice --purge-data; radosgw-admin bucket rm --bucket judge --purge-objects"
 	return cmp.Or(b.loseFiles(ctx), b.Script(ctx, b.Controller, lose),
-		b.Refused(ctx, nil, "backup", "restore", "--all"), // an admin has removed the user
+		b.Refused(ctx, []string{"bucket/.users", "snapshot/cephfs/directory@monday"}, "backup", "restore", "--all"),
 		b.Roost(ctx, "backup", "restore", "bucket/.users", "--replace", "--yes"),
 		b.Roost(ctx, "backup", "restore", "bucket/"+shop, shop),
 		b.Roost(ctx, "backup", "restore", "bucket/judge", "judge"),
