@@ -21,6 +21,7 @@ type Config struct {
 	Root     []byte // public root key, as an uncompressed point
 	ReadOnly bool
 	Create   bool  // an empty target gets a repository
+	Wait     bool  // a reader waits for an unreachable target, as a writer does
 	Limit    int64 // bytes per second; 0: none
 
 	Signature []byte // of the password, for a repository that is written; see package provenance

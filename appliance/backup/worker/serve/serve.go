@@ -90,7 +90,7 @@ func (s *server) open(ctx context.Context) (err error) {
 		root, _ := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), c.Root) // Open refuses nil if it needs the key
 		s.repository, err = repository.Open(ctx, repository.Config{
 			Target: c.Target, Password: c.Password, ReadOnly: c.ReadOnly, Create: c.Create, Site: c.Site, Root: root,
-			Limit: c.Limit, Progress: s.out.progress,
+			Wait: c.Wait, Limit: c.Limit, Progress: s.out.progress,
 		})
 		if err == nil && !c.ReadOnly {
 			err = s.repository.Sign(ctx, c.Password, c.Signer, c.Signature)
