@@ -202,7 +202,9 @@ func (s *shop) replace(ctx context.Context) error {
 
 const (
 	stepRebuild = "rebuilding Ceph"
-	noWorkloads = `! grep -qsx postgres /proc/[0-9]*/comm && ! systemctl is-active kubelet`
+	// The plain service till is part of the image, and not a workload that the site starts or stops.
+	noWorkloads = `! grep -lsx postgres /proc/[0-9]*/comm | sed s/comm$/cgroup/ | xargs -r cat | grep ^0: |
+		grep -qv /till.service && ! systemctl is-active kubelet`
 )
 
 func (s *shop) returnOld(ctx context.Context) error {
