@@ -38,12 +38,13 @@ type call struct {
 	ctx     context.Context
 	request *http.Request
 	caller  trust.Caller
-	by      store.Actor
-	role    access       // effective role of an operator
+	by      store.Actor  // its Role is the effective role of an operator, once they are authorized
 	maxRole access       // role limit of a console session; empty: none
 	session *api.Session // console session; nil: the caller uses a certificate
 	dryRun  bool         // the request only previews a change
 }
+
+func (c *call) role() access { return access(c.by.Role) }
 
 func (c *call) path(name string) string { return c.request.PathValue(name) }
 
@@ -90,8 +91,12 @@ func (s *Server) authenticate(r *http.Request) *call {
 	return c
 }
 
-// authorize checks that the caller has the required access.
-func (s *Server) authorize(c *call, need access) error {
+// authorize checks that the caller may use a route.
+func (s *Server) authorize(c *call, r route) error {
+	if r.root && c.caller.Kind == "root" {
+		return nil
+	}
+	need := r.access
 	if c.by.Source == api.HubSource && need != anyone && rank(need) < 0 { // a stolen hub could offer false machines
 		return api.Denied.Errorf("cannot do this through the hub: it is only for machines in the site's network")
 	}
@@ -104,14 +109,14 @@ func (s *Server) authorize(c *call, need access) error {
 		}
 		return api.Denied.Errorf("cannot enroll: the connection has no client certificate for the machine's key")
 	case node:
-		return s.authorizeNode(c)
+		return s.authorizeNode(c, r)
 	case former:
 		return s.authorizeFormer(c)
 	}
 	return s.authorizeOperator(c, need)
 }
 
-func (s *Server) authorizeNode(c *call) error {
+func (s *Server) authorizeNode(c *call, r route) error {
 	if c.caller.Kind != "node" {
 		return wrongCertificate(c, "only hosts of the site can")
 	}
@@ -124,6 +129,9 @@ func (s *Server) authorizeNode(c *call) error {
 			return api.Denied.Errorf("cannot serve host %s: its key has been replaced", h.Name)
 		case h.Phase == api.Discovered:
 			return api.Gone.Errorf("cannot serve host %s: it is waiting for an operator to readmit it", h.Name)
+		case !r.admits(h.Personality):
+			return api.Denied.Errorf("cannot do this as host %s: it is not for the personality %s", h.Name,
+				h.Personality)
 		}
 		return nil
 	})
@@ -152,7 +160,9 @@ func (s *Server) authorizeOperator(c *call, need access) error {
 	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		name, role, err := checkRole(store.Sites().Get(tx, "site"), c, need)
 		if name != "" {
-			c.by.Name, c.role, c.caller.Kind = "operator/"+name, role, "operator"
+			c.caller.Kind = "operator"
+			c.by.Name = "operator/" + name
+			c.by.Role = string(role)
 		}
 		return err
 	})
@@ -216,7 +226,7 @@ func (s *Server) registry() http.Handler {
 		if reads && c.caller.Kind == "node" {
 			need = node
 		}
-		if err := s.authorize(c, need); err != nil {
+		if err := s.authorize(c, route{access: need}.forAllHosts()); err != nil {
 			s.recordDenial(c, err)
 			fail(w, err)
 			return

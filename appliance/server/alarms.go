@@ -25,25 +25,25 @@ func (s *Server) alarmRoutes() []route {
 		on(get, "/v1/alarm-overview", reader, "sumUpAlarmsAndListTheMostSevereFirst", s.alarmOverview).
 			reads("match", "show", "from", "limit").watched("alarm"),
 		on(post, "/v1/alarms", operator, "raiseAlarm", submit(faults.Raise)).
-			audited("raise alarm"),
+			audited("raise alarm").anySession(),
 		on(get, "/v1/alarms/{alarm}", reader, "showAlarm", s.alarm),
 		on(post, "/v1/alarms/{alarm}/acknowledge", operator, "acknowledgeAlarm", change("alarm", faults.Acknowledge)).
-			audited("acknowledge alarm").optionalBody(),
+			audited("acknowledge alarm").optionalBody().anySession(),
 		on(post, "/v1/alarms/{alarm}/shelve", operator, "shelveAlarm", change("alarm", faults.Shelve)).
-			audited("shelve alarm"),
+			audited("shelve alarm").anySession(),
 		on(post, "/v1/alarms/{alarm}/unshelve", operator, "unshelveAlarm", act("alarm", faults.Unshelve)).
-			audited("unshelve alarm"),
+			audited("unshelve alarm").anySession(),
 		on(post, "/v1/alarms/{alarm}/clear", operator, "clearAlarmThatAnOperatorRaised", act("alarm", faults.Clear)).
-			audited("clear alarm that an operator raised"),
+			audited("clear alarm that an operator raised").anySession(),
 		on(post, "/v1/node/alarms", node, "reportWhatTheHostFindsWrong", s.ingestConditions).
-			audited("report what the host finds wrong").maxBody(hostAlarmsLimit).leniently(),
+			audited("report what the host finds wrong").maxBody(hostAlarmsLimit).leniently().forAllHosts(),
 		on(post, "/v1/node/log", node, "reportWhatProgramsOnTheHostLogged", s.ingestLog).
-			audited("report what programs on the host logged").maxBody(hostAlarmsLimit).leniently(),
+			audited("report what programs on the host logged").maxBody(hostAlarmsLimit).leniently().forAllHosts(),
 		on(get, "/v1/alarm-kinds", reader, "listKindsOfAlarm", s.alarmKinds),
 		on(get, "/v1/events", reader, "listEventsAndTheAuditRecordNewestFirst", s.events).
 			reads("before", "since", "host", "entity", "match", "limit").watched("event"),
 		on(post, "/v1/events", operator, "writeToTheEventLog", submit(faults.Note)).
-			audited("write to the event log"),
+			audited("write to the event log").anySession(),
 	}
 }
 

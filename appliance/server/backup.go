@@ -26,22 +26,21 @@ func startDownload(w http.ResponseWriter) {
 var errNoBackups error = api.Conflict.Errorf("cannot do this: the site has no controller yet, only a seed")
 
 func (s *Server) backupRoutes() []route {
-	get, post := http.MethodGet, http.MethodPost
+	get := http.MethodGet
 	return slices.Concat(s.recoveryRoutes(), s.backupSetupRoutes(), []route{
-		{
-			method: get, path: "/v1/site/backup", access: admin, id: "backUpSite", active: true,
-			stream: s.backUp, produces: mediaZip,
-		},
-		{
-			method: post, path: "/v1/site/restore", access: admin, id: "restoreSite",
-			action: "restore site", consumes: mediaZip, header: api.BackupKeyHeader,
-			stream: s.restore, out: reflect.TypeFor[api.Restoration](),
-		},
-		{
-			method: get, path: "/v1/node/backup", access: node, id: "fetchBackupToBeginWith",
-			stream: s.sendSeedBackup, produces: mediaZip,
-		},
+		onStream(get, "/v1/site/backup", admin, "backUpSite", s.backUp).
+			auditedByHandler("back up site").producing(mediaZip).activeOnly(),
+		onBackup[api.Restoration]("/v1/site/restore", "restoreSite", s.restore).audited("restore site"),
+		onStream(get, "/v1/node/backup", node, "fetchBackupToBeginWith", s.sendSeedBackup).producing(mediaZip),
 	})
+}
+
+// onBackup returns a route to which an admin uploads a backup of the site. Out is the type of its response.
+func onBackup[Out any](path, id string, f func(*call, http.ResponseWriter) error) route {
+	r := onStream(http.MethodPost, path, admin, id, f).consuming(mediaZip)
+	r.header = api.BackupKeyHeader
+	r.out = reflect.TypeFor[Out]()
+	return r
 }
 
 // backUp sends a new backup.

@@ -18,13 +18,13 @@ func (s *Server) dataBackupRoutes() []route {
 		on(get, all, reader, "listDataBackups", s.dataBackups).
 			reads("item", "newest", "after", "limit").activeOnly(),
 		on(get, all+"/status", reader, "showStatusOfDataBackups", list(m.Status)),
-		on(post, all, operator, "backUpData", run).audited(data.ActionRun),
+		on(post, all, operator, "backUpData", run).audited(data.ActionRun).anySession(),
 		on(post, all+"/forget-damaged", admin, "forgetDamagedDataBackups", forget).audited(data.ActionForget),
 		on(post, all+"/verify", operator, "verifyDataBackups", submit(m.Verify)).
-			audited(data.ActionVerify).optionalBody(),
+			audited(data.ActionVerify).optionalBody().anySession(),
 		on(get, all+"/restores", reader, "listDataRestores", list(m.Restores)),
 		// It copies the data of any project into the default one.
-		on(post, all+"/restores", admin, "restoreData", submit(m.Restore)).audited(data.ActionRestore),
+		on(post, all+"/restores", admin, "restoreData", submit(m.Restore)).audited(data.ActionRestore).withDryRun(),
 		on(post, all+"/cancel", admin, "cancelBackupJob", cancel).audited(data.ActionCancel),
 	}
 }

@@ -16,14 +16,17 @@ func (s *Server) bmcRoutes() []route {
 		on(get, "/v1/hosts/{host}/bmc", reader, "showBMC", show("host", bmcs.Show)).watched("bmc"),
 		on(put, "/v1/hosts/{host}/bmc", operator, "registerBMC", change("host", bmcs.Register)).audited("register BMC"),
 		on(del, "/v1/hosts/{host}/bmc", operator, "removeBMC", act("host", bmcs.Remove)).audited("remove BMC"),
-		on(post, "/v1/hosts/{host}/bmc/check", operator, "checkBMC", act("host", bmcs.Check)).audited("check BMC"),
+		on(post, "/v1/hosts/{host}/bmc/check", operator, "checkBMC", act("host", bmcs.Check)).audited("check BMC").
+			anySession(),
 		on(get, "/v1/hosts/{host}/sensors", reader, "showSensors", show("host", bmcs.Sensors)).activeOnly(),
 		on(post, "/v1/hosts/{host}/power", operator, "switchPower", change("host", bmcs.Power)).
-			audited("switch power of host"),
+			audited("switch power of host").withDryRun().
+			anySessionUnless(ifBody(func(in *api.PowerRequest) bool { return in.Action != api.PowerOn })),
 		on(post, "/v1/hosts/{host}/reinstall", operator, "reinstallHost", s.reinstall).
-			audited("reinstall host").orPending("Workloads are still leaving the host; repeat the request."),
+			audited("reinstall host").orPending("Workloads are still leaving the host; repeat the request.").
+			withDryRun(),
 		on(post, "/v1/node/bmc", node, "reportBMC", s.reportBMC).
-			audited("report BMC").reads("wait").maxBody(inventoryLimit).leniently(),
+			audited("report BMC").reads("wait").maxBody(inventoryLimit).leniently().forAllHosts(),
 	}
 }
 

@@ -32,14 +32,15 @@ func (s *Server) componentRoutes() []route {
 		on(http.MethodPost, "/v1/ceph/rebuild", admin, "rebuildMonitorsOfCeph", s.rebuildCeph).
 			audited("rebuild monitors"),
 		on(http.MethodPost, "/v1/ceph/raise-full-ratio", operator, "raiseFullRatioOfCeph", s.raiseFullRatio).
-			audited("raise full ratio"),
+			audited("raise full ratio").anySession(),
 		on(http.MethodPost, "/v1/ceph/repair", operator, "repairCeph", s.repairCeph).audited("repair Ceph"),
-		on(http.MethodPost, "/v1/ceph/upgrade", operator, "upgradeCeph", s.upgradeCeph).audited("upgrade Ceph"),
+		on(http.MethodPost, "/v1/ceph/upgrade", operator, "upgradeCeph", s.upgradeCeph).audited("upgrade Ceph").
+			withDryRun(),
 		on(http.MethodPost, "/v1/node/components/{component}", node, "joinComponent",
 			change("component", s.config.Components.Join)).
-			audited("join component").maxBody(inventoryLimit),
+			audited("join component").maxBody(inventoryLimit).forAllHosts(),
 		on(http.MethodPost, "/v1/node/claim", node, "claimVMs", s.claimVMs).
-			audited("claim VMs").maxBody(inventoryLimit).leniently(),
+			audited("claim VMs").maxBody(inventoryLimit).leniently().forHosts(api.Personality.RunsWorkloads),
 	}
 }
 
@@ -77,7 +78,7 @@ func (s *Server) upgradeCeph(c *call, in *api.CephUpgradeRequest) (*api.CephVers
 
 // accessComponent issues an operator's credentials for a component, and records those that outlast a removal.
 func (s *Server) accessComponent(c *call, in *api.CredentialRequest) (*api.Credentials, error) {
-	caller := component.Caller{Key: c.caller.Fingerprint, Role: string(c.role)}
+	caller := component.Caller{Key: c.caller.Fingerprint, Role: c.by.Role}
 	credentials, err := s.config.Components.Access(c.ctx, c.by, caller, c.path("component"), in)
 	if err != nil || credentials.Personal {
 		return credentials, err

@@ -26,7 +26,7 @@ func sessionOf(ctx context.Context) *api.Session {
 // consoleAPI calls the API in-process for users of the console. The calls pass through the same authorization, limits
 // and auditing as network requests.
 type consoleAPI struct {
-	s   *Server
+	*Server
 	mux http.Handler
 }
 
@@ -117,7 +117,7 @@ func (a *responseBuffer) Write(b []byte) (int, error) { return a.body.Write(b) }
 
 // Follow implements [console.API].
 func (a consoleAPI) Follow(ctx context.Context, after int64, notify func([]api.Event) error) error {
-	err := a.s.config.Store.View(ctx, func(tx *store.Tx) error {
+	err := a.config.Store.View(ctx, func(tx *store.Tx) error {
 		if after == 0 || after > tx.Revision() { // a restore can lower the revision
 			after = tx.Revision()
 		}
@@ -129,7 +129,7 @@ func (a consoleAPI) Follow(ctx context.Context, after int64, notify func([]api.E
 	batches, done := make(chan []api.Event), make(chan error, 1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { done <- a.s.feed(ctx, after, a.s.watchable(), batches) }()
+	go func() { done <- a.feed(ctx, after, a.watchable(), batches) }()
 	for {
 		select {
 		case err := <-done:

@@ -16,9 +16,10 @@ func (s *Server) controllerRoutes() []route {
 		on(get, "/v1/site/services", reader, "showServicesOfSite", s.siteServices),
 		on(post, "/v1/node/vote", node, "askForAPlaceAmongTheSite'sControllers", s.joinStore).
 			audited("ask for a place among the site's controllers").
-			orPending("The membership is not ready yet; repeat the request."),
+			orPending("The membership is not ready yet; repeat the request.").forAllHosts(),
 		on(post, "/v1/site/handover", operator, "handOverSite", s.activate).
-			audited("hand over site").optionalBody(),
+			audited("hand over site").optionalBody().anySession().
+			dryRunIf(ifBody(func(in *api.Handover) bool { return in.Check })),
 	}
 }
 

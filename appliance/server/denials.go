@@ -38,7 +38,7 @@ func (d *denials) add(address string, now time.Time) {
 
 // recordDenial records a denied request, unless it came from a valid operator whose role is too low.
 func (s *Server) recordDenial(c *call, err error) {
-	if api.Denied.In(err) && c.role == "" {
+	if api.Denied.In(err) && c.role() == "" {
 		s.denials.add(c.by.Source, s.config.Now())
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"reflect"
 	"strconv"
 
 	"roost/appliance/api"
@@ -16,31 +15,24 @@ const mediaGzip = "application/gzip"
 // dumpRoutes restore OpenStack's databases, and move their dumps between hosts and the active controller.
 func (s *Server) dumpRoutes() []route {
 	const dumps = "/v1/node/openstack/dump"
-	restore := route{
-		method: http.MethodPost, path: "/v1/openstack/restore", access: admin, id: "restoreOpenStack",
-		action: "restore openstack", consumes: mediaZip, header: api.BackupKeyHeader,
-		out: reflect.TypeFor[api.CloudRestoration](),
-	}
-	plan := restore
-	plan.path, plan.id, plan.action = restore.path+"/plan", "planOpenStackRestore", "plan restore of openstack"
-	restore.stream, plan.stream = s.restoreCloud(restore), s.restoreCloud(plan)
+	restore := onBackup[api.CloudRestoration]("/v1/openstack/restore", "restoreOpenStack", nil).
+		audited("restore openstack")
+	restore.stream = s.restoreCloud(restore)
+	plan := onBackup[api.CloudRestoration](restore.path+"/plan", "planOpenStackRestore", nil).
+		audited("plan restore of openstack").plan()
+	plan.stream = s.restoreCloud(plan)
 	return []route{
 		restore, plan,
-		{
-			method: http.MethodPut, path: dumps, access: node, id: "uploadOpenStackDump", query: []string{"id"},
-			action: "upload dump", consumes: mediaGzip, stream: s.receiveDump,
-		},
-		{
-			method: http.MethodGet, path: dumps, access: node, id: "downloadOpenStackDump", query: []string{"id"},
-			active: true, produces: mediaGzip, stream: s.sendDump,
-		},
+		onStream(http.MethodPut, dumps, node, "uploadOpenStackDump", s.receiveDump).
+			audited("upload dump").reads("id").consuming(mediaGzip),
+		onStream(http.MethodGet, dumps, node, "downloadOpenStackDump", s.sendDump).
+			reads("id").producing(mediaGzip).activeOnly(),
 	}
 }
 
 // restoreCloud returns the handler of a restore or of its plan.
 func (s *Server) restoreCloud(r route) func(*call, http.ResponseWriter) error {
 	return func(c *call, w http.ResponseWriter) error {
-		c.dryRun = isDryRun(r, nil)
 		out, err := s.cloudRestoration(c)
 		if err != nil {
 			s.refuse(c, r, w, err)

@@ -11,14 +11,15 @@ func (s *Server) encryptionRoutes() []route {
 	post := http.MethodPost
 	return []route{
 		on(post, "/v1/hosts/{host}/encryption", admin, "changeEncryptionOfHost",
-			change("host", s.config.Host.ChangeEncryption)).audited("change encryption of host"),
+			change("host", s.config.Host.ChangeEncryption)).audited("change encryption of host").withDryRun(),
 		on(post, "/v1/hosts/{host}/recover", admin, "recoverHost", change("host", s.config.Encryption.Recover)).
-			audited("recover host").optionalBody(),
+			audited("recover host").optionalBody().withDryRun(),
 		on(post, "/v1/hosts/{host}/recovery-keys", admin, "readRecoveryKeysOfHost", s.recoveryKeys).
 			audited("read recovery key of host"),
-		on(post, "/v1/hosts/{host}/reset", admin, "resetHost", s.resetHost).audited("reset host").optionalBody(),
+		on(post, "/v1/hosts/{host}/reset", admin, "resetHost", s.resetHost).audited("reset host").optionalBody().
+			withDryRun(),
 		on(http.MethodPut, "/v1/node/recovery-keys", node, "storeRecoveryKeys", s.storeRecoveryKeys).
-			audited("store recovery key of host"),
+			audited("store recovery key of host").forAllHosts(),
 	}
 }
 

@@ -25,12 +25,12 @@ func (s *Server) enrollmentRoutes() []route {
 			reads("wait").orPending("The machine is not approved yet."),
 		on(post, "/v1/node/report", node, "reportTheHost'sStatusAndGetItsOrders", s.report).
 			audited("report the host's status and get its orders").
-			maxBody(inventoryLimit).leniently(),
+			maxBody(inventoryLimit).leniently().forAllHosts(),
 		on(post, "/v1/node/adopt", former, "askARestoredSiteToTakeThisHostBack", s.adopt).
 			audited("ask a restored site to take this host back").
 			maxBody(inventoryLimit).leniently(),
 		on(post, "/v1/node/certificate", node, "renewCertificate", s.renew).
-			audited("renew certificate"),
+			audited("renew certificate").forAllHosts(),
 	}
 }
 

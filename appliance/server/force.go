@@ -13,6 +13,8 @@ func (c *call) forced() bool {
 	return force
 }
 
+func ifForcedByQuery(c *call, _ any) bool { return c.forced() }
+
 func (s *Server) restartHost(c *call, in *api.Restart) (*api.Host, error) {
 	return s.config.Host.Restart(c.ctx, c.by, c.path("host"), in, c.forced())
 }

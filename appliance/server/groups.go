@@ -22,7 +22,7 @@ func (s *Server) groupRoutes() []route {
 			return groups.Request(c.ctx, c.by, verb, c.path("service"), in)
 		}
 		r := on(http.MethodPost, "/v1/services/{service}/"+verb, operator, verb+"ServiceGroup", handle)
-		routes = append(routes, r.audited(verb+" service").optionalBody())
+		routes = append(routes, r.audited(verb+" service").optionalBody().anySession())
 	}
 	return routes
 }

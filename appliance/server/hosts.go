@@ -27,25 +27,26 @@ func (s *Server) hostRoutes() []route {
 		on(post, "/v1/hosts/{host}/approve", operator, "approveHost", change("host", s.config.Enroll.Approve)).
 			audited("approve host").optionalBody(),
 		on(get, "/v1/hosts/{host}/authority", admin, "showTheAuthorityThatAMachineAsksForAsAController",
-			show("host", s.config.Enroll.AuthorityRequest)),
+			show("host", s.config.Enroll.AuthorityRequest)).withoutSecrets(),
 		on(post, "/v1/hosts/{host}/rollback", operator, "rollBackHost", s.rollBackHost).
-			audited("roll back host").reads("force"),
+			audited("roll back host").reads("force").anySessionUnless(ifForcedByQuery),
 		on(post, "/v1/hosts/{host}/restart", operator, "restartHost", s.restartHost).
-			audited("restart host").optionalBody().reads("force"),
+			audited("restart host").optionalBody().reads("force").anySessionUnless(ifForcedByQuery),
 		on(post, "/v1/hosts/{host}/lock", operator, "lockHost", change("host", hosts.Lock)).
-			audited("lock host").optionalBody(),
+			audited("lock host").optionalBody().withDryRun().
+			anySessionUnless(ifBody(func(in *api.AdminRequest) bool { return in.Force })),
 		on(post, "/v1/hosts/{host}/unlock", operator, "unlockHost", change("host", hosts.Unlock)).
-			audited("unlock host").optionalBody(),
+			audited("unlock host").optionalBody().anySession().withDryRun(),
 		on(post, "/v1/hosts/{host}/move-disks", operator, "moveDisksOfHost", change("host", hosts.MoveDisks)).
-			audited("move the disks of host").optionalBody(),
+			audited("move the disks of host").optionalBody().withDryRun(),
 		on(post, "/v1/hosts/{host}/shutdown", operator, "shutDownHost", change("host", hosts.Shutdown)).
-			audited("shut down host").optionalBody(),
+			audited("shut down host").optionalBody().withDryRun(),
 		on(post, "/v1/hosts/{host}/clear", operator, "clearFailuresOfHost", s.clear).
-			audited("clear failures of host").optionalBody(),
+			audited("clear failures of host").optionalBody().anySession(),
 		on(del, "/v1/hosts/{host}", operator, "forgetHost", s.forget).
 			audited("forget host"),
 		on(post, "/v1/hosts/{host}/forget", operator, "drainOrForgetHost", s.drainOrForget).
-			audited("forget host").optionalBody(),
+			audited("forget host").optionalBody().withDryRun(),
 	}
 }
 

@@ -15,19 +15,16 @@ const journalWriteTimeout = 10 * time.Minute
 
 func (s *Server) journalRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
+	read := onStream(post, "/v1/hosts/{host}/journal", operator, "readJournalOfHost", s.journal).
+		audited("read journal of host").anySession().optionalBody().producing(mediaJSONLines).allowStale()
+	read.in = reflect.TypeFor[api.JournalQuery]()
+	read.out = reflect.TypeFor[api.JournalLine]()
 	return []route{
-		{
-			method: post, path: "/v1/hosts/{host}/journal", access: operator, id: "readJournalOfHost",
-			action: "read journal of host", bodyOptional: true,
-			in: reflect.TypeFor[api.JournalQuery](), out: reflect.TypeFor[api.JournalLine](),
-			stream: s.journal, produces: mediaJSONLines, stale: true,
-		},
+		read,
 		on(get, "/v1/node/journal", node, "waitForAReaderOfTheJournal", s.awaitJournal).activeOnly().
-			reads("wait").orPending("There is no request yet.").allowStale(),
-		{
-			method: post, path: "/v1/node/journal/{reading}", access: node, id: "sendJournal",
-			action: "send journal", consumes: mediaJSONLines, stream: s.receiveJournal, stale: true,
-		},
+			reads("wait").orPending("There is no request yet.").allowStale().forAllHosts(),
+		onStream(post, "/v1/node/journal/{reading}", node, "sendJournal", s.receiveJournal).
+			audited("send journal").consuming(mediaJSONLines).allowStale().forAllHosts(),
 	}
 }
 

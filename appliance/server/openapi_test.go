@@ -90,7 +90,7 @@ func TestOpenAPI(t *testing.T) {
 
 func TestEveryChangeHasAnAuditAction(t *testing.T) {
 	for _, r := range New(Config{}).routes {
-		if (r.action == "") != (r.method == http.MethodGet) {
+		if r.action == r.id || (r.action == "") != (r.method == http.MethodGet && !r.readsSecrets()) {
 			t.Errorf("%s %s has the audit action %q", r.method, r.path, r.action)
 		}
 	}

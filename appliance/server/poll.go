@@ -21,7 +21,7 @@ type Topic interface {
 
 func (s *Server) pollRoute() route {
 	return on(http.MethodPost, "/v1/node/poll/{topic}", node, "pollOrders", s.poll).
-		audited("poll orders").maxBody(pollLimit).leniently()
+		audited("poll orders").maxBody(pollLimit).leniently().forAllHosts()
 }
 
 func (s *Server) poll(c *call, in *api.Poll) (*api.PollResponse, error) {

@@ -6,7 +6,6 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component/registry"
-	"roost/appliance/store"
 )
 
 func (s *Server) registryRoutes() []route {
@@ -52,10 +51,11 @@ func (s *Server) serveImages(c *call, w http.ResponseWriter) {
 		}
 	}
 	defer s.streams.add(c, w, need)()
-	err := s.authorize(c, need)
-	if err == nil && isReplica {
-		err = s.requireController(c)
+	r := route{access: need}
+	if !isReplica {
+		r = r.forAllHosts()
 	}
+	err := s.authorize(c, r)
 	recorder := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
 	switch {
 	case err != nil:
@@ -73,13 +73,4 @@ func (s *Server) serveImages(c *call, w http.ResponseWriter) {
 			s.audit(c, "push image", "registry"+strings.TrimPrefix(c.request.URL.Path, "/v2"), recorder.status)
 		}
 	}
-}
-
-func (s *Server) requireController(c *call) error {
-	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		if h := store.Hosts().Peek(tx, c.caller.ID); h == nil || !h.Personality.RunsControlPlane() {
-			return api.Denied.Errorf("cannot do this as %s: only controllers can", c.by.Name)
-		}
-		return nil
-	})
 }

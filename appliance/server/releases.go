@@ -14,7 +14,7 @@ func (s *Server) releaseRoutes() []route {
 		on(http.MethodGet, "/v1/releases", reader, "listTheReleasesInTheSite'sDepot", s.releases),
 		on(http.MethodGet, "/v1/releases/{digest}/packages", reader, "listPackagesOfRelease", s.packages),
 		on(http.MethodPost, "/v1/releases/prune", operator, "pruneReleases", submit(s.config.Software.Prune)).
-			audited("prune releases").optionalBody(),
+			audited("prune releases").optionalBody().withDryRun(),
 		on(http.MethodGet, "/v1/release-keys", reader, "listReleaseKeys", s.releaseKeys).watched("signing-key"),
 		on(http.MethodPost, "/v1/release-keys", admin, "trustReleaseKey", submit(s.config.Software.TrustKey)).
 			audited("trust release key"),

@@ -3,7 +3,6 @@ package server
 import (
 	"encoding/json"
 	"net/http"
-	"reflect"
 
 	"roost/appliance/api"
 )
@@ -13,11 +12,8 @@ import (
 func (s *Server) recoveryRoutes() []route {
 	const authorities = "/v1/site/authorities"
 	return []route{
-		{
-			method: http.MethodPost, path: "/v1/site/restore/plan", access: admin, id: "planSiteRestore",
-			action: "plan restore of site", consumes: mediaZip, header: api.BackupKeyHeader,
-			stream: s.planRestore, out: reflect.TypeFor[api.Restoration](),
-		},
+		onBackup[api.Restoration]("/v1/site/restore/plan", "planSiteRestore", s.planRestore).
+			audited("plan restore of site").plan(),
 		on(http.MethodGet, authorities, reader, "listControllerAuthorities", list(s.config.Trust.Authorities)),
 		on(http.MethodPut, authorities+"/{fingerprint}", admin, "renewControllerAuthority",
 			change("fingerprint", s.config.Trust.RenewAuthority)).

@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
-	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -35,10 +34,10 @@ const (
 type route struct {
 	method, path string
 	id           string // OpenAPI operation ID and key in operations.yaml; it never changes once released
-	action       string // audit action of a refused change; it never changes once released
 
-	access access
-	root   bool // the holder of the site's root key may also call it
+	access access // empty: admin
+	policy
+
 	stale  bool // it is also served without quorum
 	active bool // only the active controller serves it, although it changes nothing
 
@@ -63,7 +62,7 @@ func (s *Server) table() []route {
 		method: http.MethodGet, path: "/v1/openapi.json", access: anyone, id: "describeThisAPI",
 		handle: s.openAPI,
 	}
-	return slices.Concat(
+	routes := slices.Concat(
 		s.siteRoutes(), s.controllerRoutes(), s.backupRoutes(), s.groupRoutes(),
 		s.siteConfigRoutes(), s.operatorRoutes(), s.certificateRoutes(), s.sessionRoutes(), s.secretRoutes(),
 		s.enrollmentRoutes(), s.hostRoutes(), s.encryptionRoutes(), s.fenceRoutes(), s.bmcRoutes(), s.journalRoutes(),
@@ -72,6 +71,10 @@ func (s *Server) table() []route {
 		s.registryRoutes(), s.vmImageRoutes(), s.vmRoutes(), s.vmImportRoutes(), s.dataBackupRoutes(),
 		s.transferRoutes(), []route{s.workloadRoute(), s.firewallRoute(), s.pollRoute(), describe},
 	)
+	for i, r := range routes {
+		routes[i] = r.withDefaults()
+	}
+	return routes
 }
 
 // nothing is the type of an absent body.
@@ -91,6 +94,11 @@ func on[In, Out any](method, path string, need access, id string, f func(c *call
 		return f(c, body)
 	}
 	return r
+}
+
+// onStream returns a route whose handler reads the request and writes the response itself.
+func onStream(method, path string, need access, id string, f func(*call, http.ResponseWriter) error) route {
+	return route{method: method, path: path, access: need, id: id, stream: f}
 }
 
 // The next five functions adapt methods of managers to handlers; name is the path parameter that identifies the
@@ -127,9 +135,15 @@ func (r route) reads(query ...string) route {
 	return r
 }
 
-// audited sets the action under which the audit log records a refused request. Every route but GET needs one.
-func (r route) audited(action string) route {
-	r.action = action
+// consuming sets the content type that a stream reads.
+func (r route) consuming(media string) route {
+	r.consumes = media
+	return r
+}
+
+// producing sets the content type that a stream writes.
+func (r route) producing(media string) route {
+	r.produces = media
 	return r
 }
 
@@ -137,12 +151,6 @@ func (r route) audited(action string) route {
 // erase a configuration.
 func (r route) optionalBody() route {
 	r.bodyOptional = true
-	return r
-}
-
-// orRoot also admits the holder of the site's root key, who can always add an admin but can do nothing else.
-func (r route) orRoot() route {
-	r.root = true
 	return r
 }
 
@@ -235,24 +243,15 @@ func (s *Server) routeHandler(r route) http.Handler {
 		if r.stream != nil {
 			defer s.streams.add(c, w, r.access)()
 		}
-		if !r.root || c.caller.Kind != "root" {
-			if err := s.authorize(c, r.access); err != nil {
-				s.recordDenial(c, err)
-				s.recordRemoved(c, err)
-				s.refuse(c, r, w, err)
-				return
-			}
+		if err := s.authorize(c, r); err != nil {
+			s.recordDenial(c, err)
+			s.recordRemoved(c, err)
+			s.refuse(c, r, w, err)
+			return
 		}
 		unknownParameters := r.warnUnknownParameters(w, request)
 		if r.stream != nil {
-			s.markStale(c, w)
-			err := s.requireRecentSignIn(c, r, nil)
-			if err == nil {
-				err = r.stream(c, w)
-			}
-			if err != nil {
-				fail(w, err)
-			}
+			s.serveStream(c, r, w)
 			return
 		}
 		body, err := io.ReadAll(http.MaxBytesReader(w, request.Body, limit))
@@ -294,39 +293,31 @@ func (s *Server) invoke(c *call, r route, body []byte) (any, error) {
 			return nil, err
 		}
 	}
-	c.dryRun = isDryRun(r, in)
+	c.dryRun = r.previews.holds(c, in)
 	if err := s.requireRecentSignIn(c, r, in); err != nil {
 		return nil, err
 	}
-	return r.handle(c, in)
+	out, err := r.handle(c, in)
+	if err != nil {
+		return nil, err
+	}
+	return out, s.auditRead(c, r)
 }
 
-// isDryRun reports whether a call only previews a change. Such calls are not audited, because the console makes them
-// to render its pages.
-func isDryRun(r route, in any) bool {
-	switch in := in.(type) {
-	case *api.Update:
-		return in.DryRun
-	case *api.StageRequest:
-		return in.DryRun
-	case *api.AdminRequest:
-		return in.DryRun
-	case *api.PowerRequest:
-		return in.DryRun
-	case *api.ReinstallRequest:
-		return in.DryRun
-	case *api.ForgetRequest:
-		return in.DryRun
-	case *api.Prune:
-		return in.DryRun
-	case *api.VMImportRequest:
-		return in.DryRun
-	case *api.DataRestoreRequest:
-		return in.DryRun
-	case *api.Handover:
-		return in.Check
+func (s *Server) serveStream(c *call, r route, w http.ResponseWriter) {
+	s.markStale(c, w)
+	c.dryRun = r.previews.holds(c, nil)
+	err := s.requireRecentSignIn(c, r, nil)
+	if err == nil {
+		err = s.auditRead(c, r)
 	}
-	return strings.HasSuffix(r.path, "/plan")
+	if err != nil {
+		s.refuse(c, r, w, err)
+		return
+	}
+	if err := r.stream(c, w); err != nil {
+		fail(w, err)
+	}
 }
 
 // interrupted returns the error for a request that a restart of this controller interrupted. A read can be retried on
@@ -341,8 +332,8 @@ func interrupted(method string) error {
 	}
 }
 
-// refuse responds with the error. It audits the refused changes of operators only, because unauthenticated callers
-// could otherwise fill the audit log.
+// refuse responds with the error. It audits refused changes and reads of secrets, but only those of operators, because
+// unauthenticated callers could otherwise fill the audit log.
 func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 	var p *api.Problem
 	if !errors.As(err, &p) {
@@ -355,7 +346,8 @@ func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 		)
 		p = &api.Problem{}
 	}
-	if r.method != http.MethodGet && !c.dryRun && (c.caller.Kind == "operator" || c.caller.Kind == "root") {
+	isAudited := r.method != http.MethodGet && !c.dryRun || r.readsSecrets() && p.Kind == api.Denied
+	if isAudited && (c.caller.Kind == "operator" || c.caller.Kind == "root") {
 		result := string(p.Kind)
 		if result == "" {
 			result = "fault"
@@ -366,7 +358,7 @@ func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 			return
 		}
 		_, auditErr := s.config.Store.Update(c.ctx, func(tx *store.Tx) error {
-			tx.AuditResult(c.by, r.action, strings.TrimPrefix(c.request.URL.Path, "/v1/"), result, detail)
+			tx.AuditResult(c.by, r.action, c.subject(), result, detail)
 			return nil
 		})
 		if auditErr != nil {

@@ -24,7 +24,7 @@ func (s *Server) secretRoutes() []route {
 	return []route{
 		on(http.MethodGet, "/v1/site/secrets", reader, "getSecretsStatus", s.secretsStatus),
 		on(http.MethodPost, "/v1/site/secrets/rotate", admin, "rotateSecrets", s.rotateSecrets).
-			audited("rotate secrets"),
+			audited("rotate secrets").withDryRun(),
 		on(http.MethodPost, "/v1/site/secrets/dismiss", admin, "dismissSecretExposures", s.dismissExposures).
 			audited("dismiss exposure of secrets"),
 	}

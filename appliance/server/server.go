@@ -5,6 +5,9 @@
 // are derived from that table; operations.yaml adds the prose. Each file has the routes of one resource. A handler
 // neither decodes bodies nor sets status codes: it calls one manager or reads the store.
 //
+// The table also declares the role, personalities, recent sign-in, dry run and audit action of each route. Their
+// defaults are the strictest; see policy.go.
+//
 // Certificates and records together authenticate a caller. TLS requests a certificate without verifying it, package
 // trust verifies it, and the store determines whether that host or operator still has access. Deleting a record
 // therefore revokes access at once, without a revocation list.
@@ -139,6 +142,7 @@ type Server struct {
 
 	refusals refusalLimiter
 	denials  denials
+	reads    auditedReads
 	removed  removedHosts
 	outage   outage
 

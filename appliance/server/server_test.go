@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -93,7 +92,7 @@ func newOffice(t *testing.T) *office {
 		}
 		o.callers[id] = connection(t, cert)
 		hosts[id] = &api.Host{
-			Schema: 1, ID: id, Name: id, Phase: api.InService,
+			Schema: 1, ID: id, Name: id, Phase: api.InService, Personality: "worker",
 			HostAdmission: api.HostAdmission{Fingerprint: trust.Fingerprint(key.Public())},
 		}
 	}
@@ -168,49 +167,6 @@ func (o *office) callWithin(ctx context.Context, caller, method, path, body stri
 	w := httptest.NewRecorder()
 	o.handler.ServeHTTP(w, r)
 	return w
-}
-
-// TestAccess asks every route as everyone and expects refusal exactly where the table says so.
-func TestAccess(t *testing.T) {
-	o := newOffice(t)
-	may := map[access][]string{
-		anyone: {
-			"nobody", "stranger", "host", "replaced", "removed", "reader", "operator", "admin", "dismissed", "root",
-		},
-		enrolling: {"stranger", "host", "replaced", "removed", "reader", "operator", "admin", "dismissed", "root"},
-		node:      {"host"},
-		former:    {"host", "replaced", "removed"},
-		reader:    {"reader", "operator", "admin"},
-		operator:  {"operator", "admin"},
-		admin:     {"admin"},
-	}
-	for _, r := range o.server.routes {
-		path := pathParameter.ReplaceAllString(r.path, "nothing")
-		for caller := range o.callers {
-			w := o.call(caller, r.method, path, "{}")
-			refused := w.Code == http.StatusForbidden || w.Code == http.StatusGone && caller == "removed" &&
-				r.access == node
-			allowed := slices.Contains(may[r.access], caller) ||
-				caller == "root" && strings.HasPrefix(r.path, "/v1/site/operators")
-			if refused == allowed {
-				t.Errorf("%s %s as %s: %d %s", r.method, path, caller, w.Code, w.Body)
-			}
-		}
-	}
-	for _, test := range []struct {
-		method string
-		may    string
-	}{
-		{http.MethodGet, "host reader operator admin"}, {http.MethodPut, "operator admin"},
-		{http.MethodPost, "operator admin"}, {http.MethodDelete, "operator admin"},
-	} {
-		for caller := range o.callers {
-			w := o.call(caller, test.method, "/v2/edge/blobs/uploads/", "")
-			if allowed := strings.Contains(" "+test.may+" ", " "+caller+" "); (w.Code == http.StatusOK) != allowed {
-				t.Errorf("registry %s as %s: %d", test.method, caller, w.Code)
-			}
-		}
-	}
 }
 
 // TestFormerHostsHaveNoAccess: a host that waits to be taken back can do no more than ask. The site notices when the

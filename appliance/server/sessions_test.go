@@ -63,6 +63,19 @@ func TestOldSessionsDoNothingDangerous(t *testing.T) {
 			{http.MethodPost, "/v1/hosts/none/lock", dry, false},
 			{http.MethodPost, "/v1/hosts/none/lock", api.AdminRequest{}, false},
 			{http.MethodPost, "/v1/hosts/none/rollback", nil, false},
+			{http.MethodPost, "/v1/hosts/none/rollback?force=true", nil, true},
+			{http.MethodPost, "/v1/hosts/none/restart", nil, false},
+			{http.MethodPost, "/v1/hosts/none/restart?force=1", nil, true},
+			{http.MethodPost, "/v1/hosts/none/power", api.PowerRequest{Action: api.PowerOn}, false},
+			{http.MethodPost, "/v1/hosts/none/power", api.PowerRequest{Action: api.PowerOff}, true},
+			{http.MethodPost, "/v1/site/shutdown", api.SiteShutdownRequest{Force: true}, true},
+			{http.MethodPost, "/v1/site/shutdown", api.SiteShutdownRequest{DryRun: true}, false},
+			{http.MethodPost, "/v1/site/verification", api.VerificationRequest{Drill: "none"}, true},
+			{http.MethodPost, "/v1/ceph/repair", api.CephRepairRequest{}, true},
+			{http.MethodPost, "/v1/updates/none/despite", api.AlarmOverride{}, true},
+			{http.MethodDelete, "/v1/registry/images/a%2Fb", nil, true},
+			{http.MethodDelete, "/v1/vm-images/none", nil, true},
+			{http.MethodGet, "/v1/vms/none/log", nil, true},
 			{http.MethodGet, "/v1/hosts", nil, false},
 		} {
 			if got := refused(c.method, c.path, c.in); got != (old && c.dangerous) {
@@ -100,19 +113,20 @@ func TestOldSessionsAreAskedFirst(t *testing.T) {
 	}
 }
 
-// TestDangerousRoutesExist: a route that is renamed does not become harmless by that.
-func TestDangerousRoutesExist(t *testing.T) {
-	n := 0
-	for _, r := range newOffice(t).server.routes {
-		if dangerous(r, nil) {
-			n++
+// TestManagersGetTheEffectiveRole, which is that of the session and not that of the key.
+func TestManagersGetTheEffectiveRole(t *testing.T) {
+	o := newOffice(t)
+	var by store.Actor
+	o.server.routes = []route{on(http.MethodPost, "/v1/who", reader, "who", func(c *call, _ *nothing) (int, error) {
+		by = c.by
+		return 0, nil
+	})}
+	calls := consoleAPI{o.server, o.server.Handler()}
+	for _, role := range []string{"reader", "operator", "admin"} {
+		who := &api.Session{Operator: "admin", Key: o.key("admin"), Role: role, Begun: time.Now()}
+		if err := calls.Call(t.Context(), who, http.MethodPost, "/v1/who", nil, nil); err != nil || by.Role != role {
+			t.Errorf("a session of an admin that is limited to %s acts as %+v: %v", role, by, err)
 		}
-	}
-	if n != 42 {
-		t.Errorf("%d routes are dangerous whatever they are given, want 42", n)
-	}
-	if dangerous(route{}, &api.DataRestoreRequest{}) || !dangerous(route{}, &api.DataRestoreRequest{Replace: true}) {
-		t.Error("want a restore to be dangerous exactly if it replaces data")
 	}
 }
 

@@ -12,7 +12,8 @@ func (s *Server) siteRoutes() []route {
 		on(http.MethodGet, "/v1/site", anyone, "showSite", s.site).watched("site"),
 		on(http.MethodPut, "/v1/site/current", operator, "chooseReleaseForNewMachines", s.setCurrent).
 			audited("choose release for new machines"),
-		on(http.MethodPost, "/v1/site/shutdown", operator, "shutDownSite", s.shutDownSite).audited("shut down site"),
+		on(http.MethodPost, "/v1/site/shutdown", operator, "shutDownSite", s.shutDownSite).audited("shut down site").
+			withDryRun(),
 	}
 }
 

@@ -20,25 +20,25 @@ func (s *Server) siteConfigRoutes() []route {
 		on(put, "/v1/site/config", operator, "configureSite", s.configureSite).
 			audited("configure site").reads("confirmUpdate").maxBody(siteConfigLimit),
 		on(post, "/v1/site/config/plan", reader, "planConfigurationOfSite", s.planSite).
-			audited("plan configuration of site").maxBody(siteConfigLimit),
+			audited("plan configuration of site").maxBody(siteConfigLimit).plan(),
 		on(get, "/v1/site/config/revisions", reader, "listRevisionsOfSite'sConfiguration", list(configs.History)),
 		on(get, "/v1/site/config/revisions/{revision}", reader, "showEarlierConfigurationOfSite", s.siteConfig),
 		on(post, "/v1/site/config/revisions/{revision}/plan", reader, "planReturnToConfigurationOfSite", s.planReturn).
-			audited("plan return to configuration of site"),
+			audited("plan return to configuration of site").plan(),
 		on(post, "/v1/site/config/revisions/{revision}/restore", operator, "returnToConfigurationOfSite",
 			s.restoreRevision).audited("return to configuration of site").reads("confirmUpdate"),
 		on(post, "/v1/hosts/{host}/config/plan", reader, "planHostConfig", s.planHost).
-			audited("plan configuration of host").maxBody(siteConfigLimit),
+			audited("plan configuration of host").maxBody(siteConfigLimit).plan(),
 		on(post, "/v1/hosts/{host}/config/follow/plan", reader, "planHostFollow", s.planFollow).
-			audited("plan removal of host overrides"),
+			audited("plan removal of host overrides").plan(),
 		on(get, "/v1/hosts/{host}/config/revisions", reader, "listHostConfigRevisions",
 			show("host", configs.HostHistory)),
 		on(get, "/v1/hosts/{host}/config/revisions/{revision}", reader, "showHostConfigRevision", s.hostRevision),
 		on(post, "/v1/hosts/{host}/config/revisions/{revision}/plan", reader, "planHostConfigRestore",
-			s.planHostRestore).audited("plan restore of host configuration"),
+			s.planHostRestore).audited("plan restore of host configuration").plan(),
 		on(post, "/v1/hosts/{host}/config/revisions/{revision}/restore", operator, "restoreHostConfig",
 			s.restoreHostRevision).audited("restore host configuration").reads("force"),
-		on(get, "/v1/node/peers", node, "listTrialPeers", s.trialPeers),
+		on(get, "/v1/node/peers", node, "listTrialPeers", s.trialPeers).forAllHosts(),
 	}
 }
 

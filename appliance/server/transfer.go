@@ -10,18 +10,15 @@ import (
 
 const mediaDisks = "application/octet-stream"
 
-// transferRoutes move disks between hosts and the active controller, for backups of data.
+// transferRoutes move disks between hosts and the active controller, for backups of data. Each transfer is bound to an
+// order for the calling host.
 func (s *Server) transferRoutes() []route {
 	const path = "/v1/node/disks"
 	return []route{
-		{
-			method: http.MethodPut, path: path, access: node, id: "uploadDisks", query: []string{"id"},
-			action: "upload disks", consumes: mediaDisks, stream: s.receiveDisks,
-		},
-		{
-			method: http.MethodGet, path: path, access: node, id: "downloadDisks", query: []string{"id"},
-			active: true, produces: mediaDisks, stream: s.sendDisks,
-		},
+		onStream(http.MethodPut, path, node, "uploadDisks", s.receiveDisks).
+			audited("upload disks").reads("id").consuming(mediaDisks).forAllHosts(),
+		onStream(http.MethodGet, path, node, "downloadDisks", s.sendDisks).
+			reads("id").producing(mediaDisks).activeOnly().forAllHosts(),
 	}
 }
 

@@ -14,23 +14,25 @@ func (s *Server) updateRoutes() []route {
 		on(get, "/v1/updates", reader, "listUpdates", page[api.Update](s, store.Updates())).
 			reads("after", "limit").watched("update"),
 		on(post, "/v1/updates", operator, "startUpdate", submit(s.config.Software.Start)).
-			audited("start update"),
+			audited("start update").withDryRun(),
 		on(get, "/v1/updates/{update}", reader, "showUpdate", s.update),
 		on(post, "/v1/updates/{update}/pause", operator, "pauseUpdate", act("update", s.config.Software.Pause)).
-			audited("pause update"),
+			audited("pause update").anySession(),
 		on(post, "/v1/updates/{update}/resume", operator, "resumeUpdate", act("update", s.config.Software.Resume)).
-			audited("resume update"),
+			audited("resume update").anySession(),
 		on(post, "/v1/updates/{update}/despite", operator, "continueUpdateDespiteAlarms",
 			change("update", s.config.Software.Continue)).
 			audited("continue update despite alarms"),
 		on(post, "/v1/updates/{update}/skip", operator, "skipUpdateWait", change("update", s.config.Software.Skip)).
 			audited("continue update without waiting"),
 		on(post, "/v1/updates/{update}/abort", operator, "abortUpdate", act("update", s.config.Software.Abort)).
-			audited("abort update"),
-		on(post, "/v1/updates/{update}/undo", operator, "undoUpdate", s.undo).audited("undo update"),
+			audited("abort update").anySession(),
+		on(post, "/v1/updates/{update}/undo", operator, "undoUpdate", s.undo).audited("undo update").withDryRun(),
 		on(get, "/v1/staging", reader, "showStaging", s.staging),
-		on(post, "/v1/staging", operator, "stageRelease", submit(s.config.Software.Stage)).audited("stage release"),
-		on(http.MethodDelete, "/v1/staging", operator, "discardStaging", s.unstage).audited("discard staged releases"),
+		on(post, "/v1/staging", operator, "stageRelease", submit(s.config.Software.Stage)).audited("stage release").
+			anySession().withDryRun(),
+		on(http.MethodDelete, "/v1/staging", operator, "discardStaging", s.unstage).audited("discard staged releases").
+			anySession(),
 	}
 }
 
@@ -48,7 +50,7 @@ func (s *Server) unstage(c *call, _ *nothing) (*api.Staging, error) {
 
 // undo lets only an admin accept a loss, which is that of a restore.
 func (s *Server) undo(c *call, in *api.UndoRequest) (*api.UndoPlan, error) {
-	in.AcceptLoss = in.AcceptLoss && c.role == admin
+	in.AcceptLoss = in.AcceptLoss && c.role() == admin
 	return s.config.Software.Undo(c.ctx, c.by, c.path("update"), in)
 }
 

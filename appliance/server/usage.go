@@ -5,7 +5,6 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/manager/fault/usage"
-	"roost/appliance/store"
 )
 
 func (s *Server) usageRoutes() []route {
@@ -14,10 +13,7 @@ func (s *Server) usageRoutes() []route {
 		on(get, "/v1/usage", reader, "showUsage", list(s.config.Usage.Current)).activeOnly(),
 		on(get, "/v1/hosts/{host}/graphs", reader, "showGraphsOfHost", s.hostGraphs).reads("period"),
 		on(get, "/v1/ceph/graphs", reader, "showGraphsOfCeph", s.cephGraphs).reads("period"),
-		{
-			method: get, path: usage.Route, access: node, id: "replicateGraphs", query: []string{"after"},
-			stream: s.exportGraphs, produces: mediaTSV,
-		},
+		onStream(get, usage.Route, node, "replicateGraphs", s.exportGraphs).reads("after").producing(mediaTSV),
 	}
 }
 
@@ -31,15 +27,6 @@ func (s *Server) cephGraphs(c *call, _ *nothing) (*api.Graphs, error) {
 
 // exportGraphs sends the history to another controller.
 func (s *Server) exportGraphs(c *call, w http.ResponseWriter) error {
-	err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		if h := store.Hosts().Peek(tx, c.caller.ID); h == nil || !h.Personality.RunsControlPlane() {
-			return api.Conflict.Errorf("cannot replicate graphs to %s: it is not a controller", c.by.Name)
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
 	w.Header().Set("Content-Type", mediaTSV)
 	s.config.Usage.Export(w, c.request.URL.Query().Get("after")) // fails only if the caller has disconnected
 	return nil

@@ -60,7 +60,7 @@ func TestUsage(t *testing.T) {
 func TestOnlyControllersReplicateGraphs(t *testing.T) {
 	o := newOffice(t)
 	reportUsage(o)
-	if w := o.call("host", http.MethodGet, "/v1/node/graphs", ""); w.Code != http.StatusConflict {
+	if w := o.call("host", http.MethodGet, "/v1/node/graphs", ""); w.Code != http.StatusForbidden {
 		t.Errorf("a worker gets %d %s", w.Code, w.Body)
 	}
 	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {

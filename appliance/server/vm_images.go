@@ -13,10 +13,9 @@ import (
 func (s *Server) vmImageRoutes() []route {
 	const all, one = "/v1/vm-images", "/v1/vm-images/{image}"
 	m := s.config.VMImages
-	write := route{
-		method: http.MethodPut, path: one + "/file", access: operator, id: "writeVMImage", query: []string{"offset"},
-		action: "write vm image", consumes: "application/octet-stream", out: reflect.TypeFor[api.VMImage](),
-	}
+	write := onStream(http.MethodPut, one+"/file", operator, "writeVMImage", nil).
+		audited("write vm image").reads("offset").consuming(mediaBytes)
+	write.out = reflect.TypeFor[api.VMImage]()
 	write.stream = func(c *call, w http.ResponseWriter) error {
 		image, err := s.writeVMImage(c)
 		if err != nil {

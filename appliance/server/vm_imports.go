@@ -13,11 +13,9 @@ import (
 func (s *Server) vmImportRoutes() []route {
 	const all, one = "/v1/vm-imports", "/v1/vm-imports/{operation}"
 	m := s.config.VMs
-	write := route{
-		method: http.MethodPut, path: one + "/disks/{disk}", access: operator, id: "writeChunkOfImportedDisk",
-		query: []string{"chunk"}, action: vm.ActionWriteDisk, consumes: "application/octet-stream",
-		out: reflect.TypeFor[api.VMChunks](),
-	}
+	write := onStream(http.MethodPut, one+"/disks/{disk}", operator, "writeChunkOfImportedDisk", nil).
+		audited(vm.ActionWriteDisk).reads("chunk").consuming(mediaBytes)
+	write.out = reflect.TypeFor[api.VMChunks]()
 	write.stream = func(c *call, w http.ResponseWriter) error {
 		var out *api.VMChunks
 		at, err := chunkOf(c)
@@ -40,9 +38,10 @@ func (s *Server) vmImportRoutes() []route {
 		return m.Chunks(c.ctx, at)
 	}
 	return []route{
-		on(http.MethodPost, all, operator, "importVM", submit(m.Import)).audited(vm.ActionCreate),
+		on(http.MethodPost, all, operator, "importVM", submit(m.Import)).audited(vm.ActionCreate).withDryRun(),
 		// Digests reveal a disk's content to those who can guess it.
-		on(http.MethodGet, write.path, operator, "listChunksOfImportedDisk", digests).reads("chunk").activeOnly(),
+		on(http.MethodGet, write.path, operator, "listChunksOfImportedDisk", digests).reads("chunk").activeOnly().
+			audited("read digests of imported disk"),
 		write,
 		on(http.MethodPost, one+"/commit", operator, "commitVMImport", change("operation", m.Commit)).
 			audited(vm.ActionCommit),

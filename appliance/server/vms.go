@@ -22,22 +22,21 @@ func (s *Server) vmRoutes() []route {
 		// A standby controller could not generate the secrets of OpenStack.
 		on(get, "/v1/vms", reader, "listVMs", list(m.List)).activeOnly(),
 		on(get, one, reader, "showVM", show("vm", m.Show)).activeOnly(),
-		on(get, one+"/log", operator, "showLogOfVM", show("vm", m.Log)).activeOnly(), // guests print passwords
+		// Guests print passwords.
+		on(get, one+"/log", operator, "showLogOfVM", show("vm", m.Log)).audited("read serial log of VM").activeOnly(),
 		on(get, one+"/graphs", reader, "showGraphsOfVM", s.vmGraphs).reads("period").activeOnly(),
-		{
-			method: get, path: one + "/screen", access: operator, id: "openScreenOfVM", active: true,
-			stream: s.vmScreen, produces: webSocket,
-		},
+		onStream(get, one+"/screen", operator, "openScreenOfVM", s.vmScreen).
+			auditedByHandler(vm.ActionConsole).producing(webSocket).activeOnly(),
 
 		on(post, "/v1/vms", operator, "createVM", submit(m.Create)).audited(vm.ActionCreate).maxBody(2 * bodyLimit),
 		on(remove, one, operator, "deleteVM", act("vm", m.Delete)).audited(vm.ActionDelete),
-		on(post, one+"/start", operator, "startVM", act("vm", m.Start)).audited(vm.ActionStart),
-		on(post, one+"/stop", operator, "stopVM", act("vm", m.Stop)).audited(vm.ActionStop),
+		on(post, one+"/start", operator, "startVM", act("vm", m.Start)).audited(vm.ActionStart).anySession(),
+		on(post, one+"/stop", operator, "stopVM", act("vm", m.Stop)).audited(vm.ActionStop).anySession(),
 		on(post, one+"/restart", operator, "restartVM", change("vm", m.Restart)).
-			audited(vm.ActionRestart).optionalBody(),
+			audited(vm.ActionRestart).optionalBody().anySession(),
 		on(post, one+"/resize", operator, "resizeVM", change("vm", m.Resize)).audited(vm.ActionResize),
 		on(post, one+"/migrate", operator, "migrateVM", change("vm", m.Migrate)).
-			audited(vm.ActionMigrate).optionalBody(),
+			audited(vm.ActionMigrate).optionalBody().anySession(),
 
 		on(post, one+"/disks", operator, "addDiskToVM", change("vm", m.AddDisk)).audited(vm.ActionAddDisk),
 		on(remove, one+"/disks/{disk}", operator, "removeDiskOfVM", onPartOfVM("disk", m.RemoveDisk)).
@@ -47,7 +46,7 @@ func (s *Server) vmRoutes() []route {
 			audited(vm.ActionRemoveNIC),
 
 		on(post, one+"/snapshots", operator, "takeSnapshotOfVM", change("vm", m.Snapshot)).
-			audited(vm.ActionSnapshot).optionalBody(),
+			audited(vm.ActionSnapshot).optionalBody().anySession(),
 		on(remove, one+"/snapshots/{snapshot}", operator, "deleteSnapshotOfVM",
 			onPartOfVM("snapshot", m.DeleteSnapshot)).audited(vm.ActionDeleteSnapshot),
 		on(post, one+"/snapshots/{snapshot}/revert", operator, "revertVM", onPartOfVM("snapshot", m.Revert)).

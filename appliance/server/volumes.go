@@ -9,7 +9,8 @@ import (
 func (s *Server) volumeRoutes() []route {
 	return []route{
 		// The output of a repair has the names of files, so it needs the same role as logs.
-		on(http.MethodGet, "/v1/volumes/repairs", operator, "listVolumeRepairs", list(s.config.Repairs.List)),
+		on(http.MethodGet, "/v1/volumes/repairs", operator, "listVolumeRepairs", list(s.config.Repairs.List)).
+			withoutSecrets(),
 		on(http.MethodPost, "/v1/volumes/{pool}/{image}/repair", operator, "repairVolume", s.repairVolume).
 			audited("repair volume"),
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // Actor identifies the cause of a change. Name is operator/NAME, host/ID, enrolling/FINGERPRINT or manager/NAME, and
-// Source is the client's address. Role is set only for the signer of an order, who need not be an operator of the site.
+// Source is the client's address. Role is the effective role of an operator, which a console session can limit.
 type Actor struct{ Name, Source, Role string }
 
 // Audit adds an entry to the audit log, in the same transaction as the change that it describes.

@@ -41,7 +41,7 @@ func TestReturn(t *testing.T) {
 		t.Fatal(err)
 	}
 	site.DNS, site.NTP = []string{"10.77.0.55"}, []string{"10.77.0.2"}
-	if _, err := m.ChangeSite(t.Context(), store.Actor{Name: "operator/ann"}, site); err != nil {
+	if _, err := m.ChangeSite(t.Context(), store.Actor{Name: "operator/ann", Role: "admin"}, site); err != nil {
 		t.Fatal(err)
 	}
 	check("controller-0", "10.77.0.55", "10.77.0.2")
@@ -74,7 +74,7 @@ func TestTakenOver(t *testing.T) {
 	if err != nil || len(plan.Hosts) != 2 || !slices.Equal(plan.Hosts[1].Overrides, []string{"dns"}) {
 		t.Errorf("plan: %+v, %v", plan, err)
 	}
-	if _, err := m.ChangeSite(t.Context(), store.Actor{Name: "operator/ann"}, site); err != nil {
+	if _, err := m.ChangeSite(t.Context(), store.Actor{Name: "operator/ann", Role: "admin"}, site); err != nil {
 		t.Fatal(err)
 	}
 	for host, had := range before {

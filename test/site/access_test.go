@@ -43,7 +43,7 @@ func TestAccessOfSite(t *testing.T) {
 			Store: s, Site: configs.Components,
 			Authorities: []component.Authority{ceph.Authority{Signer: componenttest.NewSigner(t)}},
 		})
-		by := store.Actor{Name: "operator/ann"}
+		by := store.Actor{Name: "operator/ann", Role: "admin"}
 		endpoint := func(when, want string) {
 			t.Helper()
 			out, err := m.Access(t.Context(), by, component.Caller{Role: "admin"}, "ceph",
