@@ -66,6 +66,8 @@ const (
 	FeatureAccounts = "accounts"
 	// FeatureSecretRotation means that the components follow the rotations of their secrets.
 	FeatureSecretRotation = "secret-rotation"
+	// FeatureKeylessWitness means that a witness needs no key of Ceph, unless ceph.monitor is set.
+	FeatureKeylessWitness = "keyless-witness"
 )
 
 // Components with a series.
@@ -78,7 +80,7 @@ const (
 // Declare returns the declaration of a release that this version of Roost builds from components.
 func Declare(components []Component) *Declaration {
 	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors, FeatureNetplan}}
-	d.Features = append(d.Features, FeatureStoreShare, FeatureAccounts, FeatureSecretRotation)
+	d.Features = append(d.Features, FeatureStoreShare, FeatureAccounts, FeatureSecretRotation, FeatureKeylessWitness)
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)

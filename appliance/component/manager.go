@@ -46,6 +46,9 @@ type Requester struct {
 	Site     *api.Site
 
 	Placement *api.Placement
+	Groups    []*api.ServiceGroup // set for a host
+
+	EarlierWitness bool // the host is a witness of release 0.4 or earlier, which always runs the driver for volumes
 
 	Foreign map[netip.Addr]bool // addresses that the host must not claim
 }

@@ -18,12 +18,15 @@ func (m *Manager) Join(
 ) (*api.Credentials, error) {
 	host := strings.TrimPrefix(by.Name, "host/")
 	return m.issue(ctx, component, request, by, func(tx *store.Tx) (Requester, error) {
-		h, config := store.Hosts().Get(tx, host), store.Configs().Get(tx, host)
-		if h == nil || config == nil {
-			return Requester{}, api.Gone.Errorf("cannot join %s: host %s is no longer part of this site",
-				component, host)
+		var out Requester
+		if h := store.Hosts().Get(tx, host); h != nil {
+			out = HostRequester(tx, h)
 		}
-		return Requester{Host: h, Config: config, Foreign: foreignAddresses(tx, h, by.Source)}, nil
+		if out.Config == nil {
+			return out, api.Gone.Errorf("cannot join %s: host %s is no longer part of this site", component, host)
+		}
+		out.Foreign = foreignAddresses(tx, out.Host, by.Source)
+		return out, nil
 	})
 }
 

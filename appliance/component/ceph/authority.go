@@ -241,24 +241,7 @@ func usersOf(by component.Requester) ([]string, error) {
 	case by.Host != nil && by.Config.Ceph == nil:
 		return nil, api.Denied.Errorf("cannot issue keys of Ceph: Ceph is not configured for host %s", by.Host.Name)
 	case by.Host != nil:
-		list := rolesOf(by.Placement, by.Host.ID).users(by.Host.Name)
-		if runsDaemons(by) {
-			list = append(list, userBootstrap)
-		}
-		if slices.Contains(by.Config.Ceph.Pools, spec.ServicePool) ||
-			by.Placement.Cloud.HasVolume() && by.Host.Personality.RunsControlPlane() {
-			list = append(list, userServices)
-		}
-		if by.Config.Kubernetes != nil {
-			list = append(list, userKubernetes)
-		}
-		if by.Config.OpenStack != nil {
-			list = append(list, userCinder)
-		}
-		if by.Config.OpenStack != nil && by.Placement.OpenStack.Has(by.Host.ID) {
-			list = append(list, userGlance)
-		}
-		return list, nil
+		return usersOfHost(by), nil
 	case by.Role == "admin":
 		return []string{userAdmin}, nil
 	case by.Role == "operator" && by.Config.Ceph != nil && by.Config.Ceph.Files:
@@ -267,6 +250,31 @@ func usersOf(by component.Requester) ([]string, error) {
 		return []string{userVolumes}, nil
 	}
 	return []string{userReader}, nil
+}
+
+// usersOfHost returns the users that the personality and the placement of a host call for.
+func usersOfHost(by component.Requester) []string {
+	roles, personality := rolesOf(by.Placement, by.Host.ID), by.Host.Personality
+	list := roles.users(by.Host.Name)
+	if runsDaemons(by) {
+		list = append(list, userBootstrap)
+	}
+	if by.MountsGroupVolumes() || roles.administers() && slices.Contains(by.Config.Ceph.Pools, spec.ServicePool) {
+		list = append(list, userServices)
+	}
+	if by.MountsPodVolumes() {
+		list = append(list, userKubernetes)
+	}
+	if by.Config.OpenStack == nil {
+		return list
+	}
+	if personality.RunsWorkloads() || personality.RunsControlPlane() {
+		list = append(list, userCinder)
+	}
+	if by.Placement.OpenStack.Has(by.Host.ID) {
+		list = append(list, userGlance)
+	}
+	return list
 }
 
 // derive returns a 32-byte key for a purpose (HMAC-SHA-256 of a secret). One such key reveals nothing about others.

@@ -86,6 +86,7 @@ func (p plan) unitsBeyond(other plan) []string {
 func (b *reconciler) formerUnits() []string {
 	server := b.plan
 	server.localDriver = true
+	server.volumes = b.volumes || b.witness
 	server.control, server.member, server.ingress = true, true, true
 	return slices.DeleteFunc(server.unitsBeyond(b.plan), func(unit string) bool {
 		_, err := os.Stat(b.path(unitDir + "/" + unit))

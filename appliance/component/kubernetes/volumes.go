@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -34,14 +36,17 @@ const (
 	driverSocket = kubeletDir + "/plugins/" + driverName + "/csi.sock"
 )
 
-// hasVolumes reports whether pods have volumes on Ceph.
+// hasVolumes reports whether the pods of this host have volumes on Ceph.
 func (h *Host) hasVolumes(c *spec.Config) bool {
-	return c.Ceph != nil &&
+	return component.MountsPodVolumes(c, h.Witness) &&
 		slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == volumesPart })
 }
 
 // volumeSteps returns the steps that start the volume driver.
 func (b *reconciler) volumeSteps() []component.Step {
+	if !b.volumes && b.witness {
+		return []component.Step{{Name: "former Ceph access", Check: b.deleteVolumeKey}}
+	}
 	if !b.volumes {
 		return nil
 	}
@@ -57,6 +62,14 @@ func (b *reconciler) volumeSteps() []component.Step {
 		}
 	}
 	return append(steps, component.Step{Name: "volumes", Check: b.volumesServed, Limit: 2 * time.Minute})
+}
+
+// deleteVolumeKey deletes the key that a witness has from an earlier release, or from its time with ceph.monitor.
+func (b *reconciler) deleteVolumeKey(context.Context) error {
+	if err := os.Remove(b.path(keyDir + "/" + volumesKey)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 func (b *reconciler) hasVolumeAccess(context.Context) error {

@@ -102,7 +102,26 @@ func TestVolumesFollowMonitors(t *testing.T) {
 	}
 }
 
-// TestNoVolumes leaves volumes out where the site has no Ceph, or the release no driver.
+// TestWitnessGivesUpVolumes: a witness runs the driver and keeps its key only while it has ceph.monitor.
+func TestWitnessGivesUpVolumes(t *testing.T) {
+	h, m := withVolumes(t)
+	h.Witness = true
+	follow(t, h)
+	for _, monitor := range []bool{true, false, true} {
+		c := stored()
+		c.Ceph.Monitor = monitor
+		if err := ensure(t, h, c); err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range []string{keyDir + "/" + volumesKey, unitDir + "/volumed.service"} {
+			if _, err := os.Stat(filepath.Join(m.root, file)); (err == nil) != monitor {
+				t.Errorf("%s with ceph.monitor %t: %v", file, monitor, err)
+			}
+		}
+	}
+}
+
+// TestNoVolumes leaves volumes out where the site has no Ceph or the release no driver, and on a witness.
 func TestNoVolumes(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -111,6 +130,7 @@ func TestNoVolumes(t *testing.T) {
 	}{
 		{"no Ceph", func(*Host) {}, wanted()},
 		{"no driver", func(h *Host) { h.Image = h.Image[:1] }, stored()},
+		{"witness", func(h *Host) { h.Witness = true }, stored()},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			h, m := withVolumes(t)

@@ -161,7 +161,7 @@ func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Durat
 	}
 	if config != nil && (config.Revision != r.Config || r.NoSettings && config.HasNewSettings() ||
 		r.NoFirewall && config.Firewall != nil) {
-		out.Config = config
+		out.Config = h.Personality.ConfigFor(config)
 	}
 	if out.Wanted != nil && h.Software.Running != nil && h.Software.Running.Digest == out.Wanted.Digest {
 		out.Wanted = nil

@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
+	"roost/appliance/component"
 	"roost/appliance/component/volume/health"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -121,14 +122,13 @@ func (m *Manager) choose(tx *store.Tx, volume string) (*api.Host, error) {
 }
 
 func getsKey(tx *store.Tx, h *api.Host, volume string) bool {
-	switch c := store.Configs().Get(tx, h.ID); {
-	case c == nil || c.Ceph == nil:
+	switch host := component.HostRequester(tx, h); {
+	case host.Config == nil:
 		return false
 	case isOfService(volume):
-		return slices.Contains(c.Ceph.Pools, spec.ServicePool) ||
-			store.Placement(tx).Cloud.HasVolume() && h.Personality.RunsControlPlane()
+		return host.MountsGroupVolumes()
 	default:
-		return c.Kubernetes != nil
+		return host.MountsPodVolumes()
 	}
 }
 

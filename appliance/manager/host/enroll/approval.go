@@ -340,7 +340,7 @@ func (m *Manager) grant(
 		Schema: 1, Site: site.Name, Root: a.RootPEM(), Host: h.ID, Name: h.Name, Personality: h.Personality,
 		Fingerprint: h.Fingerprint, Nonce: e.Nonce, Disk: h.Disk, Wipe: h.Approval.Wipe,
 		Release: release.Digest, Repository: release.Name, Registry: m.config.Registry, Controllers: site.Controllers,
-		Config: *config, Time: now,
+		Config: *h.Personality.ConfigFor(config), Time: now,
 	}
 	out.Registry = cmp.Or(m.provisioningURL(tx), out.Registry) // the machine is in that subnet now
 	switch {
