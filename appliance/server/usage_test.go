@@ -36,6 +36,41 @@ func reportUsage(o *office) {
 	}
 }
 
+// TestUsageOfForeignVMs: only the hypervisor that holds a VM reports its usage.
+func TestUsageOfForeignVMs(t *testing.T) {
+	o := newOffice(t)
+	post := func(caller, path string, in any) {
+		t.Helper()
+		body, _ := json.Marshal(in)
+		if w := o.call(caller, http.MethodPost, path, string(body)); w.Code != http.StatusOK {
+			t.Fatalf("%s as %s: %s", path, caller, w.Body)
+		}
+	}
+	report := func(caller string, cpu float64) {
+		r := api.Report{Schema: 1, Phase: api.InService, VMUsage: map[string]api.Usage{exampleVM: {"cpu": cpu}}}
+		r.BootID = "1"
+		post(caller, "/v1/node/report", r)
+	}
+	graphs := func() string {
+		if err := o.server.config.Usage.Record(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		return o.call("reader", http.MethodGet, "/v1/vms/"+exampleVM+"/graphs", "").Body.String()
+	}
+	o.addHost("witness")
+	o.addHost("worker")
+	report("witness", 1)
+	if got := graphs(); strings.Contains(got, `"cpu":1`) {
+		t.Errorf("a witness has reported a VM: %s", got)
+	}
+	report("host", 0.5)
+	post("host", "/v1/node/claim", api.Claim{BootID: "1", Serial: 1, Start: exampleVM})
+	report("worker", 1)
+	if got := graphs(); !strings.Contains(got, `"peak":{"cpu":0.5}`) {
+		t.Errorf("another hypervisor has reported the VM: %s", got)
+	}
+}
+
 func TestUsage(t *testing.T) {
 	o := newOffice(t)
 	reportUsage(o)

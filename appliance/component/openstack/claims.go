@@ -78,6 +78,19 @@ func (l ledger) host(id string) *api.Host {
 	return nil
 }
 
+// split returns the record of a host, which may be empty, and those of all others.
+func (l ledger) split(host string) (own *holding, others []*holding) {
+	own = &holding{}
+	for _, r := range l.records {
+		if r.Host == host {
+			own = r
+		} else {
+			others = append(others, r)
+		}
+	}
+	return own, others
+}
+
 // mayRun reports whether the boot of a record may still run VMs.
 func (l ledger) mayRun(r *holding) bool {
 	h := l.host(r.Host)
@@ -92,18 +105,14 @@ func (l ledger) mayRun(r *holding) bool {
 
 // decide returns the result of a claim, and the records that it changes.
 func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, changed []*holding) {
-	old, others := &holding{}, slices.Clone(l.records)
-	if i := slices.IndexFunc(others, func(r *holding) bool { return r.Host == h.ID }); i >= 0 {
-		old = others[i]
-		others = slices.Delete(others, i, i+1)
-	}
+	old, others := l.split(h.ID)
 	switch {
 	case c.BootID != h.BootID: // boot IDs have no order, so the heartbeat decides which is current
 		return &api.ClaimResult{Refusal: "the site has no heartbeat from this boot of " + h.Name}, nil
 	case c.BootID == old.BootID && c.Serial <= old.Serial:
 		return &api.ClaimResult{Refusal: "the site has a later claim from " + h.Name}, nil
 	}
-	next := &holding{Host: h.ID, BootID: c.BootID, Serial: c.Serial, Held: slices.Clone(c.Held)}
+	next := &holding{Host: h.ID, BootID: c.BootID, Serial: c.Serial, Held: l.admitted(old, c.Held, others)}
 	result = &api.ClaimResult{Refusal: l.refusal(h, c, others)}
 	granted := c.Start != "" && result.Refusal == ""
 	if granted {
@@ -125,6 +134,17 @@ func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, chan
 	return result, changed
 }
 
+// admitted returns the VMs of a claim that its host may hold: those that it holds already, and those that no other host
+// does. Only a grant adds a second holder.
+func (l ledger) admitted(old *holding, claimed []string, others []*holding) []string {
+	return slices.DeleteFunc(slices.Clone(claimed), func(vm string) bool {
+		return !l.holds(old, vm) && slices.ContainsFunc(others, func(r *holding) bool { return l.holds(r, vm) })
+	})
+}
+
+// holds reports whether the host of a record may be running a VM.
+func (l ledger) holds(r *holding, vm string) bool { return slices.Contains(r.Held, vm) && l.mayRun(r) }
+
 // refusal returns why a host must not start the VM of its claim or resume any, or "".
 func (l ledger) refusal(h *api.Host, c *api.Claim, others []*holding) string {
 	if l.awaitsData {
@@ -137,7 +157,7 @@ func (l ledger) refusal(h *api.Host, c *api.Claim, others []*holding) string {
 		return h.Name + " is fenced"
 	}
 	for _, r := range others {
-		if c.Incoming || !slices.Contains(r.Held, c.Start) || !l.mayRun(r) {
+		if c.Incoming || !l.holds(r, c.Start) {
 			continue
 		}
 		switch holder := l.host(r.Host); {
@@ -159,7 +179,7 @@ func (l ledger) withdraw(vm string, records []*holding) (changed []*holding) {
 		return slices.DeleteFunc(slices.Clone(list), func(id string) bool { return id == vm })
 	}
 	for _, r := range records {
-		if r.has(vm) && !(slices.Contains(r.Held, vm) && l.mayRun(r)) {
+		if r.has(vm) && !l.holds(r, vm) {
 			next := *r
 			next.Held, next.Own = without(r.Held), without(r.Own)
 			changed = append(changed, &next)

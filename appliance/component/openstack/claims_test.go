@@ -35,6 +35,31 @@ func (l *ledger) commit(host string, c api.Claim) *api.ClaimResult {
 	return result
 }
 
+// TestHeldNeedsGrant: a host cannot block a VM by listing it while another host holds it.
+func TestHeldNeedsGrant(t *testing.T) {
+	l, web := newLedger("a", "b"), []string{"web"}
+	for i, step := range []struct {
+		host    string
+		claim   api.Claim
+		refusal string
+	}{
+		{"a", api.Claim{Held: web}, ""}, // no grant, as after a restore of the site
+		{"b", api.Claim{Start: "web"}, "it runs on a"},
+		{"b", api.Claim{Held: web}, ""},
+		{"a", api.Claim{}, ""},
+		{"a", api.Claim{Start: "web"}, ""},
+		{"b", api.Claim{Start: "web", Incoming: true}, ""},
+		{"b", api.Claim{Held: web}, ""}, // both hold it during the migration
+		{"a", api.Claim{}, ""},
+		{"a", api.Claim{Start: "web"}, "it runs on b"},
+	} {
+		step.claim.BootID, step.claim.Serial = "1", int64(i+1)
+		if got := l.commit(step.host, step.claim).Refusal; got != step.refusal {
+			t.Fatalf("step %d: got the refusal %q, want %q", i, got, step.refusal)
+		}
+	}
+}
+
 // TestWhoMayStart lets b start the VM that a has started, after an event.
 func TestWhoMayStart(t *testing.T) {
 	fence := func(state api.State, boot string) func(*ledger) {

@@ -1,6 +1,9 @@
 package openstack
 
 import (
+	"maps"
+	"slices"
+
 	"roost/appliance/api"
 	"roost/appliance/store"
 )
@@ -18,4 +21,19 @@ func HeldVMs(tx *store.Tx) map[string]bool {
 		}
 	}
 	return held
+}
+
+// OwnUsage returns the part of a host's report that it is entitled to: only a hypervisor reports the usage of VMs, and
+// only of those that it may hold.
+func OwnUsage(tx *store.Tx, host string, reported map[string]api.Usage) map[string]api.Usage {
+	site := ledger{hosts: store.Hosts().Scan(tx), placement: store.Placement(tx), records: holdings().Scan(tx)}
+	if h := site.host(host); h == nil || !h.Personality.RunsWorkloads() {
+		return nil
+	}
+	own, others := site.split(host)
+	out := map[string]api.Usage{}
+	for _, vm := range site.admitted(own, slices.Collect(maps.Keys(reported)), others) {
+		out[vm] = reported[vm]
+	}
+	return out
 }
