@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -26,10 +27,11 @@ const (
 // machine is a machine that waits for its installation. It is not stored, because it repeats its request.
 type machine struct {
 	api.WaitingMachine
-	site   *site // whose medium it claims to have booted; may be nil
-	seen   time.Time
-	idle   chan net.Conn // holds its idle call, if it has one
-	called bool          // by an admin, so it may pull releases
+	site *site // whose medium it claims to have booted; may be nil
+	seen time.Time
+	idle chan net.Conn // holds its idle call, if it has one
+	// The keys of the admins who have called it. After the first call, it may pull releases.
+	callers []string
 }
 
 // calls reports whether the machine has the valid one-time key of a site.
@@ -70,7 +72,7 @@ func (h *Hub) announceMachine(c *call, _ *nothing) (out api.WaitingMachine, err 
 	}
 	known := h.machines[next.Key]
 	if known != nil {
-		next.Since, next.idle, next.called = known.Since, known.idle, known.called
+		next.Since, next.idle, next.callers = known.Since, known.idle, known.callers
 	}
 	if known == nil || known.calls() != next.calls() || known.site != next.site {
 		if err := h.checkMachines(&next); err != nil {
@@ -86,11 +88,12 @@ func (h *Hub) announceMachine(c *call, _ *nothing) (out api.WaitingMachine, err 
 // checkMachines returns an error if the list has no room for another machine.
 func (h *Hub) checkMachines(next *machine) error {
 	var spares, source, site int
+	from := network(next.Source)
 	for _, m := range h.machines {
 		if m.calls() && m.site == next.site {
 			site++
 		} else if !m.calls() {
-			if spares++; m.Source == next.Source {
+			if spares++; network(m.Source) == from {
 				source++
 			}
 		}
@@ -99,6 +102,14 @@ func (h *Hub) checkMachines(next *machine) error {
 		return api.Busy.Errorf("cannot list machine: too many others are waiting at the hub")
 	}
 	return nil
+}
+
+// network returns the addresses that count as one source. A single IPv6 host can use all of a /64.
+func network(source string) netip.Prefix {
+	address, _ := netip.ParseAddr(source) // all invalid ones count as one
+	address = address.Unmap()
+	prefix, _ := address.Prefix(min(address.BitLen(), 64))
+	return prefix
 }
 
 // dropMachines forgets the machines that have stopped their requests, and updates which sites are calling.
@@ -150,7 +161,7 @@ func (h *Hub) callMachine(c *call, w http.ResponseWriter) error {
 	}
 }
 
-// findMachine returns the idle call of the machine in the path, and audits the first call to it.
+// findMachine returns the idle call of the machine in the path, and audits each person's first call to it.
 func (h *Hub) findMachine(c *call) (<-chan net.Conn, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -158,12 +169,12 @@ func (h *Hub) findMachine(c *call) (<-chan net.Conn, error) {
 	if m == nil {
 		return nil, api.NotFound.Errorf("cannot call the machine: it is not waiting at the hub")
 	}
-	if !m.called {
+	if !slices.Contains(m.callers, c.person.Key) {
 		if err := h.db.Write(c.ctx, h.audit(c, "machine/"+m.Key, m.Fingerprint)); err != nil {
 			return nil, err
 		}
+		m.callers = append(m.callers, c.person.Key)
 	}
-	m.called = true
 	return m.idle, nil
 }
 

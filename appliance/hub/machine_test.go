@@ -160,6 +160,29 @@ func listMachines(f *fixture, group string) (out api.HubPage[api.WaitingMachine]
 	return out, err
 }
 
+// TestCallsOfMachinesAreAudited once for each admin.
+func TestCallsOfMachinesAreAudited(t *testing.T) {
+	f := planSite(t)
+	m := f.boot("spare.iso")
+	f.admin = f.connect(f.Admin) // with the present charter
+	bob := f.person("bob", "admin")
+	m.renew(f)
+	for range 2 {
+		conn, err := bob.Call(t.Context(), "/v1/machines/"+m.record.Key+"/calls")
+		check(t, err)
+		conn.Close()
+	}
+	calls := map[string]int{}
+	for _, r := range get[api.HubPage[api.Record]](f, "/v1/audit").Items {
+		if r.Action == "call machine" {
+			calls[r.Actor]++
+		}
+	}
+	if len(calls) != 2 || calls["person/bob"] != 1 {
+		t.Errorf("the audit log has the calls %v", calls)
+	}
+}
+
 func TestSparesAreLimited(t *testing.T) {
 	f := planSite(t)
 	for range 32 {

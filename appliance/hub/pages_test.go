@@ -10,6 +10,7 @@ import (
 	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -57,6 +58,24 @@ func (f *fixture) signIn(as *hubclient.Client) *browser {
 	b.open("POST", ticket, 200, "roost fleet status")
 	f.browser().open("POST", ticket, 403, "used or expired")
 	return b
+}
+
+// TestRemovalEndsSessions: the browsers and links of a person do not return when their key is added again.
+func TestRemovalEndsSessions(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, "")
+	f.start()
+	bob := f.person("bob", "operator")
+	phone, own, links := f.signIn(bob), f.signIn(f.admin), []string{f.ticket(bob), f.ticket(bob)}
+	people := slices.Clone(f.admin.Fleet.People.People)
+	others := slices.DeleteFunc(slices.Clone(people), func(p api.Person) bool { return p.Name == "bob" })
+	check(t, f.admin.Publish(t.Context(), f.admin.Fleet, others))
+	f.browser().open("POST", links[0], 403, "used or expired")
+	check(t, f.admin.Publish(t.Context(), f.admin.Fleet, people))
+	f.browser().open("POST", links[1], 403, "used or expired")
+	phone.open("GET", "/", 403, "roost hub console")
+	own.open("GET", "/", 200)
+	f.signIn(bob)
 }
 
 // TestPages loads every page with markup in all that a site reports, and presses the buttons.

@@ -92,7 +92,7 @@ func (h *Hub) serveRegistry(w http.ResponseWriter, r *http.Request) {
 		need.access = member
 	}
 	h.mu.Lock()
-	if m := h.machines[c.peer.key]; m != nil && m.called && c.action == "" {
+	if m := h.machines[c.peer.key]; m != nil && len(m.callers) > 0 && c.action == "" {
 		need.access = anyone
 	}
 	err := h.authorize(c, need)

@@ -78,6 +78,19 @@ func (s *sessions) get(secret string, ticket, end bool, now time.Time) *session 
 	return found
 }
 
+// retain ends the sessions and tickets of the keys that people does not list, so that none returns with its person.
+func (s *sessions) retain(people map[string]api.Person) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.all, func(_ [32]byte, other *session) bool { return isRemoved(other.person, people) })
+}
+
+// isRemoved reports whether a person has a key that people does not list.
+func isRemoved(p api.Person, people map[string]api.Person) bool {
+	_, listed := people[p.Key]
+	return p.Key != "" && !listed
+}
+
 type sessionKey struct{}
 
 // sessionOf returns the session of a page's call, and nil for any other request: the API does not read cookies.
@@ -154,11 +167,13 @@ func (h *Hub) cookieSession(r *http.Request, end bool) *session {
 
 // signIn starts a session, and redirects to the first page.
 func (h *Hub) signIn(w http.ResponseWriter, r *http.Request, person api.Person) error {
-	h.mu.Lock()
+	h.mu.Lock() // so that no removal passes between the check and the new session
+	defer h.mu.Unlock()
+	if isRemoved(person, h.people) {
+		return api.Denied.Errorf("cannot sign in: %s was removed from the fleet", person.Name)
+	}
 	c := &call{request: r, peer: peerOf(r), person: &person, action: "sign in"}
-	record := h.audit(c, "person/"+person.Name, "role "+person.Role)
-	h.mu.Unlock()
-	if err := h.db.Write(r.Context(), record); err != nil {
+	if err := h.db.Write(r.Context(), h.audit(c, "person/"+person.Name, "role "+person.Role)); err != nil {
 		return err
 	}
 	h.cookieSession(r, true)
