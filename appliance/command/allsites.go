@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,13 +48,12 @@ func queryAllSites[T any](
 		return nil, err
 	}
 	dialer := net.Dialer{Timeout: dialTimeout}
-	renew, stale := make([]bool, len(names)), make([]bool, len(names))
+	stale := make([]bool, len(names))
 	results := queryConcurrently(c.Context(), names, func(ctx context.Context, i int) ([]T, error) {
 		own, _, err := client.Load(names[i])
 		if err != nil {
 			return nil, err
 		}
-		renew[i] = expiryWarning(own, names[i], time.Now()) != ""
 		site, err := own.Client(func(config *client.Config) { config.Dial = dialer.DialContext })
 		if err != nil {
 			return nil, err
@@ -67,18 +65,10 @@ func queryAllSites[T any](
 	if c.Context().Err() != nil {
 		return nil, c.Context().Err()
 	}
-	var expiring []string
-	for i, soon := range renew {
-		if soon {
-			expiring = append(expiring, names[i])
-		}
+	for i, name := range names {
 		if stale[i] {
-			warnStale(c.ErrOrStderr(), names[i])
+			warnStale(c.ErrOrStderr(), name)
 		}
-	}
-	if len(expiring) > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: your certificates for these sites have expired or expire soon: %s; "+
-			"renew each with: roost operator renew --site NAME\n", strings.Join(expiring, ", "))
 	}
 	return results, nil
 }

@@ -44,12 +44,9 @@ func operatorListCommand() *cobra.Command {
 }
 
 func operatorTable(operators []api.Operator) cli.Table {
-	t := cli.Table{Head: []string{"NAME", "ROLE", "KEY", "ADDED", "BY", "CERTIFICATE EXPIRES"}, Value: operators}
+	t := cli.Table{Head: []string{"NAME", "ROLE", "KEY", "ADDED", "BY"}, Value: operators}
 	for _, o := range operators {
-		t.Rows = append(
-			t.Rows,
-			[]string{o.Name, o.Role, short(o.Fingerprint.Hex()), day(o.Added), dash(o.By), day(o.Expires)},
-		)
+		t.Rows = append(t.Rows, []string{o.Name, o.Role, short(o.Fingerprint.Hex()), day(o.Added), dash(o.By)})
 	}
 	return t
 }

@@ -13,8 +13,8 @@ func operatorRenewCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew",
 		Short: "Renew your certificate for the site",
-		Long: "Renew your certificate for the site and replace the old one. Your key stays the same. This also " +
-			"works after the certificate has expired.",
+		Long: "Renew your certificate for the site and replace the old one. Your key stays the same. The site " +
+			"ignores the dates of the certificate, so only other programs that check them need this.",
 		Args: cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			name, err := c.Flags().GetString("site")

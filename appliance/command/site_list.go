@@ -14,7 +14,7 @@ import (
 type knownSite struct {
 	Name       string    `json:"name"`
 	Controller string    `json:"controller"`
-	Expires    time.Time `json:"expires,omitzero"` // expiry of the operator's certificate
+	Expires    time.Time `json:"expires,omitzero"` // of the certificate; access does not end with it
 	Context    string    `json:"context"`          // path of the context file
 }
 
@@ -30,7 +30,7 @@ func siteListCommand() *cobra.Command {
 	format := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		sites := []knownSite{}
-		t := cli.Table{Head: []string{"NAME", "CONTROLLER", "CERTIFICATE EXPIRES"}}
+		t := cli.Table{Head: []string{"NAME", "CONTROLLER"}}
 		for _, name := range client.Known() {
 			own, path, err := client.Load(name)
 			if err != nil { // still list the other sites
@@ -38,7 +38,7 @@ func siteListCommand() *cobra.Command {
 				continue
 			}
 			sites = append(sites, knownSite{Name: name, Controller: own.URL, Expires: own.Expires(), Context: path})
-			t.Rows = append(t.Rows, []string{name, own.URL, day(own.Expires())})
+			t.Rows = append(t.Rows, []string{name, own.URL})
 		}
 		t.Value = sites
 		return t.Print(c.OutOrStdout(), *format)

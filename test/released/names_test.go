@@ -33,7 +33,8 @@ func TestNames(t *testing.T) {
 	added := maps.Clone(have)
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
-		if _, found := have[line]; !found && line != "" && line[0] != '#' {
+		kind, _ := catalogue.Get(strings.TrimPrefix(line, "alarm "))
+		if _, found := have[line]; !found && !kind.Retired && line != "" && line[0] != '#' {
 			t.Errorf("a released name is missing: %s", line)
 		}
 		delete(added, line)

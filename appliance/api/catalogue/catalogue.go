@@ -33,8 +33,11 @@ var embedded = sync.OnceValue(func() []Kind {
 	return kinds
 })
 
-// All returns every kind, ordered by area. Pointers and slices in the kinds are shared and must not be modified.
-func All() []Kind { return slices.Clone(embedded()) }
+// All returns every kind that is not retired, ordered by area. Pointers and slices in the kinds are shared and must not
+// be modified.
+func All() []Kind {
+	return slices.DeleteFunc(slices.Clone(embedded()), func(k Kind) bool { return k.Retired })
+}
 
 var byID = sync.OnceValue(func() map[string]Kind {
 	kinds := map[string]Kind{}

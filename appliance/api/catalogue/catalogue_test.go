@@ -19,7 +19,8 @@ func TestCatalogue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.EqualFunc(kinds, All(), func(a, b Kind) bool { return a.ID == b.ID }) {
+	current := slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k.Retired })
+	if !slices.EqualFunc(current, All(), func(a, b Kind) bool { return a.ID == b.ID }) {
 		t.Error("All returns other kinds")
 	}
 	for _, k := range kinds {

@@ -117,6 +117,8 @@ type Kind struct {
 
 	Manual  bool `json:"manual,omitempty" yaml:"manual"`   // it reports a past event, so only an operator clears it
 	Planned bool `json:"planned,omitempty" yaml:"planned"` // no source raises it yet
+	// No source raises it any longer. It is not listed, but stored alarms and settings may name it.
+	Retired bool `json:"-" yaml:"retired"`
 
 	// For display. These omit the implicit causes, such as an offline host causing every other alarm on that host.
 	ownCauses, otherConsequences, uncovered []string

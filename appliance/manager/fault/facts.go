@@ -21,7 +21,6 @@ type Facts struct {
 	Time      time.Time
 	Site      *api.Site
 	Hosts     []*api.Host
-	Operators []*api.Operator
 	Accounts  *api.Accounts // may be nil
 	Exposures []api.SecretExposure
 	Update    *api.Update       // most recent update; nil if there is none
@@ -114,7 +113,6 @@ func (f *Facts) Conditions() map[Scope][]api.Condition {
 	for _, g := range f.Groups {
 		found.serviceGroup(g)
 	}
-	found.operators()
 	found.update()
 	found.contacts()
 	found.operations()
@@ -269,19 +267,6 @@ func (f *collector) releases() {
 				fmt.Sprintf("hosts run %d versions of %s, from %s to %s", len(list), name, list[0], list[len(list)-1]))
 			return
 		}
-	}
-}
-
-func (f *collector) operators() {
-	for _, o := range f.facts.Operators {
-		entity := "operator/" + o.Fingerprint.Hex()
-		f.conditions[Scope{fromRecords, entity}] = nil
-		if o.Expires.IsZero() {
-			continue
-		}
-		f.measure(fromRecords, "operator-certificate-expiring", entity, placeholders{"OPERATOR": o.Name},
-			f.daysUntil(o.Expires),
-			"the certificate of "+o.Name+" expires on "+o.Expires.UTC().Format(time.DateOnly))
 	}
 }
 

@@ -94,11 +94,6 @@ func TestConditions(t *testing.T) {
 			[]string{"warning administrator-single site: roost operator add NAME --role admin"}},
 		{"the only admin has two keys", func(f *Facts, _ *api.Host) { f.Site.Operators["sha256:2"] = "ann admin" },
 			[]string{"warning administrator-single site: roost operator add NAME --role admin"}},
-		{"a certificate ends soon", func(f *Facts, _ *api.Host) {
-			f.Operators = []*api.Operator{
-				{Fingerprint: "sha256:1", Name: "ann", Expires: start.Add(29 * 24 * time.Hour)},
-			}
-		}, []string{"warning operator-certificate-expiring operator/1: roost operator renew"}},
 		{"a vote is silent", func(f *Facts, _ *api.Host) {
 			f.Store = &api.StoreStatus{
 				Fragile: true, Members: []api.Member{{Name: "c1", State: api.Voter, UnreachableSince: start}},

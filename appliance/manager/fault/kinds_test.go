@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/api/catalogue"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -97,9 +98,8 @@ func TestSiteLimits(t *testing.T) {
 	for _, test := range []struct {
 		kinds *Kinds
 		want  int
-	}{{nil, 0}, {&Kinds{site: spec.Alarms{"operator-certificate-expiring": {Limit: &limit}}}, 1}} {
-		o := &api.Operator{Name: "ann", Expires: start.Add(150 * 24 * time.Hour)}
-		facts := &Facts{Time: start, Operators: []*api.Operator{o}, kinds: test.kinds}
+	}{{nil, 0}, {&Kinds{site: spec.Alarms{"console-certificate-expiring": {Limit: &limit}}}, 1}} {
+		facts := &Facts{Time: start, Console: new(start.Add(150 * 24 * time.Hour)), kinds: test.kinds}
 		n := 0
 		for _, wrong := range facts.Conditions() {
 			n += len(wrong)
@@ -168,5 +168,27 @@ func TestSiteDelaysFromTheStart(t *testing.T) {
 	}
 	if got := r.list(false); len(got) > 0 {
 		t.Errorf("%s stands after an hour, and the site wants to hear of it after two", got[0].Kind)
+	}
+}
+
+// TestRetiredKind: an alarm and a setting of release 0.4 stay valid, and the alarm clears by itself.
+func TestRetiredKind(t *testing.T) {
+	const kind = "operator-certificate-expiring"
+	if err := catalogue.Check(spec.Alarms{kind: {Limit: new(10.0)}}, nil); err != nil {
+		t.Error(err)
+	}
+	r := newRig(t)
+	r.update(func(tx *store.Tx) {
+		store.Operators().Put(tx, &api.Operator{Fingerprint: "sha256:1", Name: "ann", Expires: start.Add(time.Hour)})
+		tx.Reconcile(fromRecords, "operator/1",
+			[]api.Condition{{Kind: kind, Entity: "operator/1", Severity: api.Warning}})
+	})
+	if got := r.list(true); len(got) != 1 || got[0].Kind != kind {
+		t.Fatalf("the stored alarms are %+v", got)
+	}
+	r.after(time.Second)
+	r.after(time.Minute)
+	if got := r.list(false); len(got) != 0 {
+		t.Errorf("%s is active", got[0].Kind)
 	}
 }

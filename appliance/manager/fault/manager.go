@@ -192,7 +192,7 @@ func (m *Manager) gatherFacts(ctx context.Context) *Facts {
 // read adds the facts from the store.
 func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Time, f.Site, f.kinds = tx.Now(), store.Sites().Get(tx, "site"), ReadKinds(tx)
-	f.Hosts, f.Operators, f.Update = store.Hosts().Scan(tx), store.Operators().Scan(tx), store.Updates().Last(tx)
+	f.Hosts, f.Update = store.Hosts().Scan(tx), store.Updates().Last(tx)
 	f.Groups, f.Accounts = store.ServiceGroups().Scan(tx), store.Placement(tx).Accounts
 	f.Exposures = store.Placement(tx).Secrets.Exposures
 	f.Configs, f.problems = revisions(tx), configProblems(tx)
@@ -211,7 +211,7 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	}
 }
 
-// addStaleScopes adds empty scopes for alarms whose entity no longer exists (a removed host or operator, or an earlier
+// addStaleScopes adds empty scopes for alarms whose entity no longer exists (a removed host, or an earlier
 // update), for hosts that no longer report alarms, and for the cluster-wide alarms of a lost coordinator. It returns
 // the scopes that have alarms.
 func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) map[Scope]bool {

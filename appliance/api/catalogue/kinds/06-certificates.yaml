@@ -64,12 +64,11 @@
       entity: operator
       severity: warning
       limit: {value: 30, below: true, unit: days left}
-      means: An operator of this site must renew their certificate.
-      effect: They can keep working, and can also renew it after it expires.
+      retired: true
+      means: Release 0.4 and earlier raised it before the date in an operator's certificate.
+      effect: There is none, because the site checks the key and not the date.
       remedy:
-        - do: Ask the operator to renew it on their own computer.
-          run: roost operator renew
-        - do: If they no longer use the site, remove them.
+        - do: If the operator no longer uses the site, remove them.
           run: roost operator remove OPERATOR
 
     - id: console-certificate-expiring
