@@ -199,6 +199,11 @@ func (r route) decode(body []byte, into any) error {
 	if err := decoder.Decode(into); err != nil {
 		return api.Invalid.Errorf("cannot read request: %s", describeJSONError(err))
 	}
+	if carrier, ok := into.(interface{ CheckKnown() error }); ok && !r.lenient { // it accepts unknown fields
+		if err := carrier.CheckKnown(); err != nil {
+			return api.Invalid.Errorf("cannot read request: %v", err)
+		}
+	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return api.Invalid.Errorf("cannot read request: there is more than one JSON value")
 	}
