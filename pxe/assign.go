@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/netip"
 	"time"
 
 	"roost/images"
@@ -27,6 +29,14 @@ type Verdict struct {
 // answer from memory. A refused machine gets no DHCP reply, so its firmware falls back to its disk.
 type Assigner interface {
 	Assign(ctx context.Context, c Client) Verdict
+}
+
+// Roster is an optional interface of an [Assigner]. Beside a foreign DHCP server, an interface in Own mode answers only
+// boot requests and the machines that the Roster owns.
+type Roster interface {
+	// Owns reports whether a machine belongs to the site. leased is the address of its latest lease from this server,
+	// or zero. Like Assign, it must answer from memory.
+	Owns(mac net.HardwareAddr, leased netip.Addr) bool
 }
 
 // AssignerFunc adapts a function to the Assigner interface.

@@ -28,17 +28,17 @@ func BenchmarkDORA(b *testing.B) {
 	if err != nil {
 		b.Skip("perfdhcp is not installed")
 	}
+	roost := func(w *wire, dir string) {
+		w.serve(errand{Interfaces: own(nil), Leases: dir, Probe: time.Hour})
+		w.mustAsk(errand{Ask: "ordinary", AskWait: time.Second, AskOn: true}) // waits for the first probe
+	}
 	for _, c := range []struct {
 		name  string
 		rate  int
 		start func(w *wire, dir string)
 	}{
-		{"roost", 20000, func(w *wire, dir string) {
-			w.serve(errand{Interfaces: own(nil), Leases: dir, Probe: time.Hour})
-		}},
-		{"roost/at-3000", 3000, func(w *wire, dir string) {
-			w.serve(errand{Interfaces: own(nil), Leases: dir, Probe: time.Hour})
-		}},
+		{"roost", 20000, roost},
+		{"roost/at-3000", 3000, roost},
 		{"kea/memory", 20000, func(w *wire, dir string) { kea(w, dir, false) }},
 		{"kea/lease-file", 20000, func(w *wire, dir string) { kea(w, dir, true) }},
 		{"dnsmasq", 20000, func(w *wire, dir string) {

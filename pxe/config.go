@@ -38,7 +38,7 @@ type Config struct {
 	Ports        Ports
 	Transfers    int           // total concurrent TFTP transfers; 0 = 1024
 	PerHost      int           // concurrent HTTP requests per host; 0 = 8. TFTP allows half as many
-	Probe        time.Duration // interval between probes for foreign DHCP servers; 0 = 5 min
+	Probe        time.Duration // between probes of a foreign DHCP server, a fifth while there is none; 0 = 5 min
 	WaitForPorts bool          // wait for ports that are in use instead of failing
 
 	OnEvent func(Event)  // called for each boot step, in order, from one goroutine; may be nil
@@ -50,10 +50,9 @@ type Interface struct {
 	Name    string
 	MAC     string // if set, identifies the NIC, because systemd may rename it during boot
 	Mode    Mode
-	Address netip.Addr    // server address; zero = the interface's first that CanUse accepts
-	Network Network       // Own mode: the on-link network
-	Relayed []Network     // Own mode: networks behind relay agents; Prefix is required
-	Foreign ForeignPolicy // Own mode: reaction to a foreign DHCP server
+	Address netip.Addr // server address; zero = the interface's first that CanUse accepts
+	Network Network    // Own mode: the on-link network
+	Relayed []Network  // Own mode: networks behind relay agents; Prefix is required
 }
 
 // IPv6 reports whether the interface is served over IPv6 instead of IPv4.
@@ -69,15 +68,6 @@ func (i *Interface) CanUse(own netip.Prefix) bool {
 	}
 	return own.Addr().Is4()
 }
-
-// ForeignPolicy defines how an interface in Own mode reacts to a foreign DHCP server.
-type ForeignPolicy string
-
-// Policies. Both report the foreign server.
-const (
-	Warn   ForeignPolicy = ""       // keep serving, but do not NAK addresses that it may have assigned
-	Refuse ForeignPolicy = "refuse" // make no offers to unknown machines while it is present
-)
 
 // Network is an address range and the DHCP options for its clients. DHCPv6 sends none of these options.
 type Network struct {
@@ -151,8 +141,6 @@ func (c *Config) check() error {
 		switch {
 		case i.Mode != Own && i.Mode != Proxy && i.Mode != Off:
 			return fmt.Errorf("cannot serve %s: mode %q is not own, proxy or off", i.Name, i.Mode)
-		case i.Foreign != Warn && i.Foreign != Refuse:
-			return fmt.Errorf("cannot serve %s: unknown policy %q for foreign servers", i.Name, i.Foreign)
 		case i.IPv6() && (i.Mode != Own || len(i.Relayed) > 0):
 			return fmt.Errorf("cannot serve %s: proxyDHCP and relays need IPv4; use mode dhcp with an IPv6 range",
 				i.Name)

@@ -13,9 +13,10 @@
 //
 // Promises: file names are matched exactly, and no client string is used as a path; TFTP and HTTP serve nothing to a
 // host without a valid lease (in proxy mode, without a recent offer); work is bounded per host and in total; leases
-// survive restarts (package lease); a foreign DHCP server on an interface in Own mode is reported. Interfaces are
-// served independently: if one changes its link or address, or is recreated, its sockets are reopened within two
-// seconds without affecting the others.
+// survive restarts (package lease). An interface in Own mode answers only boot requests and the machines of the
+// [Roster] until a probe has found no foreign DHCP server, and reports one that it finds. Interfaces are served
+// independently: if one changes its link or address, or is recreated, its sockets are reopened within two seconds
+// without affecting the others.
 //
 // This package is not a root of trust. The boot network is untrusted, and DHCP and HTTP are unauthenticated. Secure
 // Boot and the root hash in the signed UKI verify the software that boots, regardless of its source.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -16,18 +17,67 @@ import (
 // more; dnsmasq takes three.
 const probeWait = 5 * time.Second
 
-// probe checks for foreign DHCP servers at startup and then periodically.
-func (a *service) probe(find func(context.Context, time.Duration) ([]Foreign, error)) error {
-	for {
-		if found, err := find(a.ctx, probeWait); err == nil {
-			a.reportForeign(found)
-		} else if a.ctx.Err() == nil {
-			a.config.Log.Warn("cannot probe for foreign DHCP servers", "interface", a.iface.Name, "error", err)
-		}
-		if !sleep.For(a.ctx, a.config.Probe) {
-			return nil
-		}
+// goneAfter is the number of unanswered probes after which a foreign server counts as gone. A single one may be lost,
+// or meet a router that is restarting.
+const goneAfter = 3
+
+// presence tracks whether a link has a foreign server that assigns addresses.
+type presence struct {
+	remaining int // unanswered probes until the server counts as gone; 0 = there is none
+}
+
+// observe takes the result of a probe, and returns the authority that follows from it.
+func (p *presence) observe(found []Foreign) dhcp.Authority {
+	p.remaining = max(p.remaining-1, 0)
+	if assignsAddresses(found) {
+		p.remaining = goneAfter
 	}
+	if p.remaining > 0 {
+		return dhcp.Shared
+	}
+	return dhcp.Authoritative
+}
+
+// assignsAddresses reports whether any of the servers is more than a proxy.
+func assignsAddresses(found []Foreign) bool {
+	return slices.ContainsFunc(found, func(f Foreign) bool { return f.Offered.IsValid() })
+}
+
+// probe checks for foreign DHCP servers at startup and then periodically. It probes more often while it finds none,
+// because a router may start later than the site after a power cut.
+func (a *service) probe(find func(context.Context, time.Duration) ([]Foreign, error)) error {
+	var foreign presence
+	for warned := false; a.awaitCarrier(); {
+		found, err := find(a.ctx, probeWait)
+		if err != nil {
+			if !warned && a.ctx.Err() == nil {
+				a.config.Log.Warn("cannot probe for foreign DHCP servers", "interface", a.iface.Name, "error", err)
+			}
+			warned = true
+			sleep.For(a.ctx, watchEvery)
+			continue
+		}
+		warned = false
+		a.authority.Store(int32(foreign.observe(found)))
+		a.reportForeign(found)
+		pause := a.config.Probe
+		if a.iface.Mode == Own && !assignsAddresses(found) {
+			pause /= 5
+		}
+		sleep.For(a.ctx, pause)
+	}
+	return nil
+}
+
+// awaitCarrier waits until a probe can leave the interface. It returns false when the service ends.
+func (a *service) awaitCarrier() bool {
+	for a.ctx.Err() == nil {
+		if iface, err := net.InterfaceByIndex(a.binding.index); err == nil && iface.Flags&net.FlagRunning != 0 {
+			return true
+		}
+		sleep.For(a.ctx, watchEvery)
+	}
+	return false
 }
 
 func (a *service) probe4(ctx context.Context, wait time.Duration) ([]Foreign, error) {
@@ -38,37 +88,21 @@ func (a *service) probe4(ctx context.Context, wait time.Duration) ([]Foreign, er
 	return dhcp.Probe(ctx, iface, a.binding.address, a.config.Ports.DHCPClient, a.config.Ports.DHCP, wait)
 }
 
-// reportForeign records the result of a probe, and adapts the server's authority.
+// reportForeign records the result of a probe.
 func (a *service) reportForeign(found []Foreign) {
 	log := a.config.Log.With("interface", a.iface.Name)
-	servers := 0
-	for _, f := range found {
-		if f.Offered.IsValid() {
-			servers++
-		}
-		if a.iface.Mode != Own {
-			continue
-		}
-		a.emit(Event{Kind: ForeignDHCP, Client: Client{Interface: a.iface.Name}, Foreign: f})
-		log.Warn("a foreign DHCP server is on this network; machines may boot from it instead", "server",
-			f.Server, "offers", f.Offered)
-	}
 	if a.iface.Mode == Proxy {
-		if servers == 0 {
+		if !assignsAddresses(found) {
 			log.Warn("no DHCP server responds on this network, and proxy mode assigns no addresses")
 		}
 		return
 	}
 	a.setForeign(a.iface.Name, found)
-	authority := dhcp.Authoritative
-	if servers > 0 {
-		authority = dhcp.Shared
-		if a.iface.Foreign == Refuse {
-			authority = dhcp.KnownOnly
-			log.Warn("no addresses are offered to new machines while the foreign DHCP server is present")
-		}
+	for _, f := range found {
+		a.emit(Event{Kind: ForeignDHCP, Client: Client{Interface: a.iface.Name}, Foreign: f})
+		log.Warn("a foreign DHCP server is on this network; machines may boot from it instead", "server",
+			f.Server, "offers", f.Offered)
 	}
-	a.authority.Store(int32(authority))
 }
 
 // neighbor returns the MAC for an address from the kernel's neighbor table, or nil.

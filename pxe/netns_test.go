@@ -35,6 +35,7 @@ type errand struct {
 	Ports      pxe.Ports
 	Leases     string
 	Probe      time.Duration
+	Hosts      []string // MAC addresses of the site's own machines
 	// instead of serving: ask for an address on eth0 as a client of this class and print what comes
 	Ask     string
 	AskWait time.Duration // after each question
@@ -42,6 +43,8 @@ type errand struct {
 	Keep    string        // an address that the client had before, and asks for at once
 	Get     string        // instead of serving: print the HTTP status of this URL
 
+	Crowd    int  // instead of serving: ask as so many ordinary clients, and print the offers
+	Acquire4 bool // instead of serving: print the address that the initrd gets
 	Acquire6 bool // instead of serving: configure eth0 by DHCPv6
 	Locate   bool // instead of serving: print the site
 	Site     pxe.Site
@@ -68,6 +71,12 @@ func runErrand(text string) error {
 	}
 	if e.Locate {
 		return printSite()
+	}
+	if e.Crowd > 0 {
+		return askAsCrowd(e.Crowd)
+	}
+	if e.Acquire4 {
+		return acquire4()
 	}
 	if e.Acquire6 {
 		return acquire6()
@@ -103,7 +112,7 @@ func runErrand(text string) error {
 	offer := &pxe.Offer{Release: file.Digest, Name: "edge", Version: "1", Architecture: "amd64",
 		RootHash: strings.Repeat("ab", 32), UKI: file, Root: file, Verity: file}
 	config := pxe.Config{Interfaces: e.Interfaces, Catalog: shelf{offer.Release: offer},
-		Assigner: pxe.AssignAll(offer.Release), Ports: e.Ports, Leases: e.Leases, Probe: e.Probe,
+		Assigner: roster{pxe.AssignAll(offer.Release), e.Hosts}, Ports: e.Ports, Leases: e.Leases, Probe: e.Probe,
 		Site: e.Site, Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 	if e.IPXE != "" {
 		if config.IPXE, err = os.ReadFile(e.IPXE); err != nil {

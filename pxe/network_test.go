@@ -70,24 +70,15 @@ func TestForeignServerIsReported(t *testing.T) {
 	t.Parallel()
 	w := newHub(t)
 	w.dnsmasq("other", "--dhcp-authoritative")
-	for _, policy := range []pxe.ForeignPolicy{pxe.Warn, pxe.Refuse} {
-		p := w.serve(errand{Interfaces: own(func(i *pxe.Interface) { i.Foreign = policy }), Probe: time.Minute})
-		e := p.event(t, pxe.ForeignDHCP, time.Minute)
-		if e.Foreign.Server != netip.MustParseAddr("10.77.0.3") ||
-			!netip.MustParsePrefix("10.77.2.0/24").Contains(e.Foreign.Offered) {
-			t.Errorf("reported %+v", e.Foreign)
-		}
-		p.logged(t, "a foreign DHCP server is on this network", time.Minute)
-		if policy == pxe.Refuse {
-			p.logged(t, "no addresses are offered to new machines", time.Minute)
-		}
-		got := w.ask(pxeClass)
-		if offered := strings.Contains(got, "OFFER from 10.77.0.1"); offered != (policy == pxe.Warn) {
-			t.Errorf("policy %q:\n%s", policy, got)
-		}
-		p.stop()
-		p.logged(t, "Foreign:map[eth0:[{Server:10.77.0.3 ", time.Minute)
+	p := w.serve(errand{Interfaces: own(nil)})
+	e := p.event(t, pxe.ForeignDHCP, time.Minute)
+	if e.Foreign.Server != netip.MustParseAddr("10.77.0.3") ||
+		!netip.MustParsePrefix("10.77.2.0/24").Contains(e.Foreign.Offered) {
+		t.Errorf("reported %+v", e.Foreign)
 	}
+	p.logged(t, "a foreign DHCP server is on this network", time.Minute)
+	p.stop()
+	p.logged(t, "Foreign:map[eth0:[{Server:10.77.0.3 ", time.Minute)
 }
 
 // TestNobodyIsRefusedAtFirst: until the server has looked for others, it refuses no address that one may have given.

@@ -303,13 +303,15 @@ func (a *service) openDHCP(group *errgroup.Group, first int) error {
 				DNS:    network.DNS, NTP: network.NTP, Domain: network.Domain})
 		}
 	}
-	a.authority.Store(int32(dhcp.Shared)) // until the first probe finds no foreign server
-	if a.iface.Foreign == Refuse {
-		a.authority.Store(int32(dhcp.KnownOnly))
-	}
 	iface, err := net.InterfaceByIndex(a.binding.index)
 	if err != nil {
 		return fmt.Errorf("cannot find interface %s: %w", a.iface.Name, err)
+	}
+	if iface.Flags&net.FlagLoopback != 0 { // on any other link, only a probe can show that there is no foreign server
+		a.authority.Store(int32(dhcp.Authoritative))
+	}
+	if roster, ok := a.config.Assigner.(Roster); ok {
+		config.Owns = roster.Owns
 	}
 	a.detect(group, iface, &config)
 	if a.iface.IPv6() {

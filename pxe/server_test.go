@@ -686,7 +686,6 @@ func TestConfigIsChecked(t *testing.T) {
 		"no interface":           {Catalog: releases, Assigner: everyone},
 		"a duplicate":            {Catalog: releases, Assigner: everyone, Interfaces: []pxe.Interface{own, own}},
 		"not own, proxy or off":  with(func(i *pxe.Interface) { i.Mode = "both" }),
-		"unknown policy":         with(func(i *pxe.Interface) { i.Foreign = "fight" }),
 		"need IPv4":              with(func(i *pxe.Interface) { i.Mode, i.Address = pxe.Proxy, netip.IPv6Loopback() }),
 		"not an IPv4":            with(func(i *pxe.Interface) { i.Address = netip.MustParseAddr("::1") }),
 		"needs an address range": with(func(i *pxe.Interface) { i.Network = pxe.Network{} }),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -33,6 +34,7 @@ type bootPolicy struct {
 	blocked map[string]string        // reason for refusing a machine, by MAC address
 	fixed   map[string]netip.Addr    // the hosts' static IPv4 addresses, by MAC address
 	fixed6  map[string]netip.Addr    // the same for IPv6
+	own     map[string]bool          // the MAC addresses and IP addresses of all hosts
 }
 
 // Assign selects the release for a machine that boots from the network. An unknown or not yet installed machine gets
@@ -55,18 +57,41 @@ func (r *bootPolicy) Assign(_ context.Context, c pxe.Client) pxe.Verdict {
 	return pxe.Verdict{Release: release}
 }
 
+// Owns implements [pxe.Roster]. A host is recognized by a NIC or, because a bond or bridge may have a generated MAC
+// address, by using the address that it has leased. A VM keeps a lease that it has, but gets no first one.
+func (r *bootPolicy) Owns(mac net.HardwareAddr, leased netip.Addr) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	guest := r.cloud && strings.HasPrefix(mac.String(), spec.GuestMACPrefix)
+	return r.own[mac.String()] || leased.IsValid() && (guest || r.own[leased.String()])
+}
+
+// addressesOfHosts returns the set of the hosts' MAC addresses and IP addresses.
+func addressesOfHosts(hosts []*api.Host) map[string]bool {
+	out := map[string]bool{}
+	for _, h := range hosts {
+		for _, address := range slices.Concat(h.MACs, h.Addresses) {
+			out[address] = true
+		}
+	}
+	return out
+}
+
 // Ensure reloads the records.
 func (r *bootPolicy) Ensure(ctx context.Context) error {
 	return r.store.View(ctx, func(tx *store.Tx) error {
 		current := map[string]images.Digest{
 			"amd64": store.ReleaseFor(tx, "amd64"), "arm64": store.ReleaseFor(tx, "arm64"),
 		}
-		hosts := slices.DeleteFunc(store.Hosts().Scan(tx), func(h *api.Host) bool { return h.Reinstalling(tx.Now()) })
+		hosts := store.Hosts().Scan(tx)
+		own := addressesOfHosts(hosts)
+		hosts = slices.DeleteFunc(hosts, func(h *api.Host) bool { return h.Reinstalling(tx.Now()) })
 		blocked, configs := blocklist(hosts), store.Configs().List(tx)
 		fixed, fixed6 := fixedAddresses(configs, netip.Addr.Is4), fixedAddresses(configs, isGlobal6)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.loaded, r.blocked, r.fixed, r.fixed6, r.current = true, blocked, fixed, fixed6, current
+		r.own = own
 		r.cloud = slices.ContainsFunc(configs, func(c *spec.Config) bool { return c.OpenStack != nil })
 		return nil
 	})

@@ -3,6 +3,7 @@ package control
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"testing"
 
 	"roost/appliance/api"
@@ -39,6 +40,30 @@ func TestGuestsDoNotBoot(t *testing.T) {
 		v := policy.Assign(t.Context(), pxe.Client{MAC: mac})
 		if v.FromDisk != refused || (v.Release == "") != refused {
 			t.Errorf("%s: got %+v", text, v)
+		}
+	}
+}
+
+func TestOwnMachines(t *testing.T) {
+	host := &api.Host{}
+	host.MACs = []string{"52:54:00:00:00:01"}
+	host.Addresses = []string{"10.77.0.130"}
+	var roster pxe.Roster = &bootPolicy{cloud: true, own: addressesOfHosts([]*api.Host{host})}
+	for _, c := range []struct {
+		name, mac, leased string
+		want              bool
+	}{
+		{"a host's NIC", "52:54:00:00:00:01", "", true},
+		{"a host's bond", "02:00:00:00:00:01", "10.77.0.130", true},
+		{"a VM with a lease", "fa:16:52:00:00:01", "10.77.0.131", true},
+		{"a new VM", "fa:16:52:00:00:02", "", false},
+		{"a printer with a lease", "02:00:00:00:00:02", "10.77.0.132", false},
+		{"a new printer", "02:00:00:00:00:03", "", false},
+	} {
+		mac, _ := net.ParseMAC(c.mac)
+		leased, _ := netip.ParseAddr(c.leased)
+		if got := roster.Owns(mac, leased); got != c.want {
+			t.Errorf("%s: owned is %v", c.name, got)
 		}
 	}
 }

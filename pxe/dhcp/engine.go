@@ -71,9 +71,8 @@ type Authority int
 
 // Levels of authority.
 const (
-	Authoritative Authority = iota // no foreign server: NAK requests for unknown addresses
-	Shared                         // foreign server present: do not NAK addresses that it may have assigned
-	KnownOnly                      // foreign server present, and the policy is to serve only known clients
+	Shared        Authority = iota // a foreign server may be present: answer only boot requests and [Config].Owns
+	Authoritative                  // no foreign server: answer every client, and NAK requests for unknown addresses
 )
 
 // Config configures an Engine. Its functions must not block.
@@ -90,6 +89,9 @@ type Config struct {
 	Decide    func(Client) Boot
 	Observe   func(Step, Client, string) // the last argument is the reason for a refusal
 	Authority func() Authority           // current authority on the interface; nil = Authoritative
+	// Owns reports whether a client is served on a Shared link. leased is the address of its latest lease from this
+	// server, or zero. If Owns is nil, no client is.
+	Owns func(mac net.HardwareAddr, leased netip.Addr) bool
 	// InUse checks whether another machine uses an address; see [Detector]. If nil, addresses are offered unchecked.
 	InUse func(client net.HardwareAddr, a netip.Addr, done func(by string))
 	Log   *slog.Logger
@@ -260,6 +262,9 @@ func (x *exchange) own() {
 	if x.subnet = x.choose(); x.subnet == nil {
 		return // relayed from an unknown network
 	}
+	if !x.served() {
+		return
+	}
 	switch x.m.kind {
 	case typeDiscover:
 		x.discover()
@@ -308,7 +313,7 @@ func (x *exchange) forThisServer() bool { return address(x.m.options[optionServe
 
 func (x *exchange) discover() {
 	x.observe(Discovered)
-	if (x.config.Authority() == KnownOnly && !x.known()) || !x.decide() {
+	if !x.decide() {
 		return
 	}
 	got, ok := x.config.Leases.Offer(x.now, x.subnet.Range, x.key, address(x.m.options[optionAddress]))
@@ -375,6 +380,9 @@ func (x *exchange) request() {
 	} else if !want.IsValid() {
 		return
 	}
+	if x.config.Authority() == Shared && x.m.options[optionServer] == nil && want != x.leased() {
+		return // the foreign server may have assigned it
+	}
 	x.client.Address = want
 	if !x.subnet.Prefix.Contains(want) {
 		x.nak()
@@ -401,16 +409,24 @@ func (x *exchange) request() {
 	}
 }
 
-// known reports whether the client ever had a lease from this server.
-func (x *transaction) known() bool {
-	l, ok := x.config.Leases.Known(x.subnet.Range, x.key)
-	return ok && l.State != lease.Offered
+// served reports whether this server is responsible for the client. An earlier lease is not enough: a client that got
+// one while the foreign server was down must return to that server.
+func (x *transaction) served() bool {
+	if x.config.Authority() == Authoritative || x.client.Method != "" {
+		return true
+	}
+	return x.config.Owns != nil && x.config.Owns(x.client.MAC, x.leased())
+}
+
+// leased returns the address of the client's latest lease from this server, even if it has expired, or zero.
+func (x *transaction) leased() netip.Addr {
+	if l, ok := x.config.Leases.Known(x.subnet.Range, x.key); ok && l.State != lease.Offered {
+		return l.Address
+	}
+	return netip.Addr{}
 }
 
 func (x *exchange) nak() {
-	if x.config.Authority() != Authoritative && !x.known() && x.m.options[optionServer] == nil {
-		return // the foreign server may have assigned it
-	}
 	w := x.reply(typeNak, netip.Addr{}, netip.Addr{})
 	if x.m.giaddr.IsValid() {
 		w.b[10] |= flagBroadcast >> 8 // RFC 2131 §4.3.2: the relay must not unicast to an address that is refused

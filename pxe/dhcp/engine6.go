@@ -43,13 +43,14 @@ func (e *Engine) answer6(now time.Time, m *dhcpv6.Message, mac net.HardwareAddr,
 		subnet: &e.config.Subnets[0],
 	}}
 	switch kind, server := m.MessageType, m.Options.ServerID(); {
+	case !x.served():
 	case server == nil && kind == dhcpv6.MessageTypeSolicit:
 		x.observe(Discovered)
-		if (x.config.Authority() != KnownOnly || x.known()) && x.decide() {
+		if x.decide() {
 			x.allocate(maxInUse, x.advertise)
 		}
 	case server == nil && kind == dhcpv6.MessageTypeRebind:
-		if x.config.Authority() == Authoritative || x.known() { // else a foreign server may have assigned it
+		if x.config.Authority() == Authoritative || x.leased().IsValid() { // else it is from a foreign server
 			x.allocate(maxInUse, x.bind)
 		}
 	case !e.duid().Equal(server): // for another server; an offer expires by itself

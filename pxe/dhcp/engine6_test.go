@@ -107,7 +107,7 @@ func TestAllocation6(t *testing.T) {
 
 func TestClientsOfForeignServer6(t *testing.T) {
 	e := newEngine6(t, nil)
-	e.config.Authority = func() Authority { return KnownOnly }
+	e.config.Authority = func() Authority { return Shared }
 	for _, got := range []*dhcpv6.Message{
 		ask6(t, e, 1, dhcpv6.MessageTypeSolicit),
 		ask6(t, e, 1, dhcpv6.MessageTypeRequest, dhcpv6.WithServerID(&dhcpv6.DUIDUUID{})),

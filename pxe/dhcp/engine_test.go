@@ -46,7 +46,7 @@ func newWire(t testing.TB, mode Mode) *wire {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &wire{t: t, leases: leases}
+	w := &wire{t: t, leases: leases, authority: Authoritative}
 	w.Engine = New(Config{
 		Interface: "eth0", Mode: mode, Server: server, Leases: leases,
 		Subnets: []Subnet{
@@ -69,6 +69,7 @@ func newWire(t testing.TB, mode Mode) *wire {
 			w.steps = append(w.steps, strings.TrimSpace(fmt.Sprintf("%s %s %s", s, c.Address, reason)))
 		},
 		Authority: func() Authority { return w.authority },
+		Owns:      func(client net.HardwareAddr, _ netip.Addr) bool { return bytes.Equal(client, mac) },
 	})
 	return w
 }
@@ -402,15 +403,31 @@ func TestRefusalIsSilence(t *testing.T) {
 }
 
 func TestYieldToForeignServer(t *testing.T) {
+	const discover, request = dhcpv4.MessageTypeDiscover, dhcpv4.MessageTypeRequest
 	w := newWire(t, Own)
-	w.lease(t)
-	w.authority = KnownOnly
-	if offer, _ := w.ask(packet(t, dhcpv4.MessageTypeDiscover, dhcpv4.WithHwAddr(net.HardwareAddr{2, 0, 0, 0, 0, 9})),
-		onLink, false); offer != nil {
-		t.Error("an unknown client is offered an address beside a foreign server")
+	printer := dhcpv4.WithHwAddr(net.HardwareAddr{2, 0, 0, 0, 0, 9})
+	earlier := four("10.77.0.150")
+	if ack, _ := w.ask(packet(t, request, printer, option(50, earlier...)), onLink, false); ack == nil {
+		t.Fatal("the only server gives no lease")
 	}
-	if offer, _ := w.ask(packet(t, dhcpv4.MessageTypeDiscover), onLink, false); offer == nil {
-		t.Error("a known client is left alone")
+	leased := w.lease(t)
+	w.authority = Shared
+	for name, c := range map[string]struct {
+		packet   *dhcpv4.DHCPv4
+		answered bool
+	}{
+		"a printer discovers":    {packet(t, discover, printer), false},
+		"a printer restarts":     {packet(t, request, printer, option(50, earlier...)), false},
+		"a printer renews":       {packet(t, request, printer, dhcpv4.WithClientIP(earlier)), false},
+		"a printer informs":      {packet(t, dhcpv4.MessageTypeInform, printer, dhcpv4.WithClientIP(earlier)), false},
+		"a machine boots":        {packet(t, discover, printer, firmware("PXEClient", iana.EFI_X86_64)), true},
+		"a host discovers":       {packet(t, discover), true},
+		"a host renews":          {packet(t, request, dhcpv4.WithClientIP(leased)), true},
+		"a host rebinds another": {packet(t, request, dhcpv4.WithClientIP(four("10.77.0.50"))), false},
+	} {
+		if reply, _ := w.ask(c.packet, onLink, false); (reply != nil) != c.answered {
+			t.Errorf("%s: answered by %v", name, reply)
+		}
 	}
 }
 

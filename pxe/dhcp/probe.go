@@ -61,7 +61,8 @@ func Probe(
 		if err != nil {
 			return nil, fmt.Errorf("cannot probe for DHCP servers on %s: %w", iface.Name, err)
 		}
-		if f, ok := offerOf(buffer[:n], discover.TransactionID, from.Addr().Unmap()); ok && f.Server != own {
+		f, ok := offerOf(buffer[:n], discover.TransactionID, from.Addr().Unmap())
+		if ok && f.Server != own && !found[f.Server].Offered.IsValid() { // a server may also answer as a proxy
 			found[f.Server] = f
 		}
 	}

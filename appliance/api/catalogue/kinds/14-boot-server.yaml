@@ -17,7 +17,9 @@
       severity: major
       quiet: 30m
       means: Another DHCP server responds on the provisioning network.
-      effect: New machines may get wrong addresses and fail to find the site.
+      effect: >-
+        The site answers only boot requests and its own machines. Hosts may get addresses from either server, and new
+        machines may fail to find the site.
       remedy:
         - do: Disable the other DHCP server.
         - do: If you need it on an IPv4 network, set pxe to proxy in the controller's configuration.
