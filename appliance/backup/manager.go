@@ -13,6 +13,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,7 +67,8 @@ type Config struct {
 	Full   func() error // returns an error while the disk is short of space; may be nil
 	Now    func() time.Time
 	Log    *slog.Logger
-	Egress *egress.Policy // proxy and CAs for S3; may be nil
+	Egress *egress.Policy         // proxy and CAs for S3; may be nil
+	Allow  func(netip.Addr) error // checks the addresses of S3; see [egress.Guard]
 }
 
 // Manager creates backups of a site on its controller, and restores them.

@@ -70,7 +70,8 @@ func keep(t *testing.T) *kept {
 		t.Fatal(err)
 	}
 	k.Manager = New(Config{
-		Dir: dir, Name: "c", Authority: s.controller, NodeKey: s.node, Store: records,
+		Allow: anyAddress,
+		Dir:   dir, Name: "c", Authority: s.controller, NodeKey: s.node, Store: records,
 		Adopt:  func(context.Context, *store.Store, *Backup) error { return nil },
 		Target: func(*store.Tx) *spec.BackupTarget { return k.target },
 		Full:   func() error { return k.full },

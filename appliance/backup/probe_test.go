@@ -26,7 +26,7 @@ func probe(t *testing.T, location spec.BackupTarget) (*Findings, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(Config{Dir: t.TempDir()}).Probe(t.Context(), section)
+	return New(Config{Dir: t.TempDir(), Allow: anyAddress}).Probe(t.Context(), section)
 }
 
 func wantRefusal(t *testing.T, err error, want string) {

@@ -21,6 +21,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 )
 
@@ -78,13 +79,16 @@ func (m *Manager) upload(ctx context.Context, to *spec.S3Bucket, name string, co
 }
 
 func (m *Manager) s3Client(to *spec.S3Bucket) (*http.Client, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
 	roots, err := m.config.Egress.Roots(to.Authority)
 	if err != nil {
 		return nil, err
 	}
-	transport.TLSClientConfig = &tls.Config{RootCAs: roots}
-	transport.Proxy = m.config.Egress.ProxyOr(transport.Proxy) // a recipe may have set the unit's environment
+	proxy := m.config.Egress.ProxyOr(http.ProxyFromEnvironment) // a recipe may have set the unit's environment
+	transport := egress.Guard{Allow: m.config.Allow}.Restrict(&http.Transport{
+		Proxy:           proxy,
+		TLSClientConfig: &tls.Config{RootCAs: roots}, TLSHandshakeTimeout: 10 * time.Second,
+		ExpectContinueTimeout: time.Second, ForceAttemptHTTP2: true,
+	})
 	// Redirects are not followed, because the signature covers the address.
 	return &http.Client{
 		Transport:     transport,

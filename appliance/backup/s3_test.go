@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -76,5 +77,20 @@ func TestUploadIsAcknowledged(t *testing.T) {
 			(status.Offsite == nil) != (i < 4) {
 			t.Errorf("%+v: %+v", c, status)
 		}
+	}
+}
+
+// anyAddress lets a manager reach the servers of tests.
+func anyAddress(netip.Addr) error { return nil }
+
+func TestBucketOnLoopbackIsRefused(t *testing.T) {
+	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("the server got a request")
+	}))
+	defer service.Close()
+	to := &spec.S3Bucket{Endpoint: service.URL, Bucket: "backups", AccessKey: "a", Password: "b"}
+	err := New(Config{Dir: t.TempDir()}).upload(t.Context(), to, "x", io.NewSectionReader(strings.NewReader("x"), 0, 1))
+	if err == nil || !strings.Contains(err.Error(), "another machine") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -29,7 +29,7 @@ func (c *Config) backups(
 ) *backup.Manager {
 	config := backup.Config{
 		Dir: c.Dir, Name: memberName, Authority: c.Authority, NodeKey: c.hostKey, Store: s, Trial: c.trial,
-		Full: c.full, Target: target, Dumps: dumps, Egress: c.egress, Origin: c.origin,
+		Full: c.full, Target: target, Dumps: dumps, Egress: c.egress, Allow: c.Allow, Origin: c.origin,
 		Adopt: func(ctx context.Context, restored *store.Store, from *backup.Backup) error {
 			if from.Drill && s == nil {
 				if err := c.isolate(ctx, restored); err != nil {

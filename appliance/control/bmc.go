@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"roost/appliance/manager/fault/notify"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
 )
@@ -13,9 +12,6 @@ func (c *Control) newBMCs() *bmc.Manager {
 	config := bmc.Config{
 		Store: c.store, Self: c.config.hostID(), Allow: c.config.Allow, Blockers: host.PowerBlockers,
 		Event: c.faults.AppendMessage, Log: c.config.Log,
-	}
-	if config.Allow == nil {
-		config.Allow = notify.RequireRemote
 	}
 	return bmc.New(config)
 }

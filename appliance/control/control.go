@@ -88,7 +88,7 @@ type Config struct {
 	SeedBackup func(w io.Writer, to crypto.PublicKey) error
 	Heartbeat  time.Duration
 	Offline    time.Duration          // time without a heartbeat after which a host is offline; 6 heartbeats if zero
-	Allow      func(netip.Addr) error // checks the addresses of alarm receivers and BMCs; see [notify.Config]
+	Allow      func(netip.Addr) error // checks the addresses that users supply; see [egress.Guard]
 	Fleet      fleet.Timing           // intervals of the link to the hub; the zero value has the defaults
 	Now        func() time.Time
 	Log        *slog.Logger

@@ -7,7 +7,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vmimage"
-	"roost/appliance/manager/fault/notify"
 	"roost/appliance/store"
 )
 
@@ -18,9 +17,6 @@ func (c *Control) addVMImages(sessions *openstack.Sessions) {
 			Dir: filepath.Join(c.config.Dir, "vm-images"), Egress: c.config.egress, Allow: c.config.Allow,
 		},
 		Connect: c.config.Glance, Declares: c.declaresImage, Audit: c.auditImage, Log: c.config.Log,
-	}
-	if config.Importer.Allow == nil {
-		config.Importer.Allow = notify.RequireRemote
 	}
 	if config.Connect == nil {
 		config.Connect = func(ctx context.Context) (*vmimage.Cloud, error) { return c.connectGlance(ctx, sessions) }

@@ -272,3 +272,15 @@ func TestRelayPassesOnlyPullsOfContainerd(t *testing.T) {
 		t.Error("the relay serves a client without its key")
 	}
 }
+
+func TestUpstreamOnLoopbackIsRefused(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("the server got a request")
+	}))
+	defer server.Close()
+	upstream := endpoint{Registry: spec.Registry{Name: server.Listener.Addr().String(), PlainHTTP: true}}
+	_, err := New(Config{}).fetchManifest(t.Context(), []endpoint{upstream}, must(ParseName(web)))
+	if !errors.Is(err, errUnavailable) || !strings.Contains(err.Error(), "another machine") {
+		t.Errorf("got %v", err)
+	}
+}

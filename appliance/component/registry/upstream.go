@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
+	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 	"roost/images"
 	"roost/images/stall"
@@ -160,11 +161,13 @@ func (r *Registry) request(ctx context.Context, e endpoint, method, path string,
 	if err != nil {
 		return nil, classify(e.Name, err)
 	}
-	connections := &http.Transport{
-		Proxy: r.config.Egress.ProxyOr(nil), DialContext: r.config.Dial, DisableCompression: true,
-		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, IdleConnTimeout: time.Second,
-	}
-	var base http.RoundTripper = connections
+	// A registry in the site's own cluster may have this host's address. The host's own services stay out of reach:
+	// they have no certificate of these CAs, and only an admin can turn TLS off.
+	guard := egress.Guard{Allow: egress.RequireRoutable, Network: r.config.Dial}
+	var base http.RoundTripper = guard.Restrict(&http.Transport{
+		Proxy: r.config.Egress.ProxyOr(nil), DisableCompression: true, IdleConnTimeout: time.Second,
+		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+	})
 	options := []name.Option{name.Insecure}
 	if !e.PlainHTTP {
 		base, options = onlyTLS{base}, nil

@@ -1,7 +1,10 @@
-// Package egress decides how a host connects to servers outside its site: through which proxy, and trusting which CAs.
+// Package egress decides how a host connects to servers outside its site: to which addresses, through which proxy, and
+// trusting which CAs.
 //
 // Promises: a change of the configuration applies to the next connection; traffic among the site's hosts never uses the
-// proxy, because only clients that use this package get it.
+// proxy, because only clients that use this package get it; a URL that a user supplies reaches no service of the host
+// itself and no metadata service, whatever its name or redirects ([Guard]). A proxy resolves names itself, so it must
+// protect its own machine.
 //
 // Rejected: proxy variables for all units (the password would be public, and every internal client would need an
 // exception); [x509.SystemCertPool] (it is read once, so a removed CA would remain trusted).

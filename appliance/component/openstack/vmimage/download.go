@@ -7,16 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"os"
 	"strings"
-	"syscall"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/linux/egress"
 	"roost/images/sleep"
 	"roost/images/stall"
 )
@@ -130,17 +128,11 @@ func (im *Importer) get(ctx context.Context, location string, header http.Header
 	if err != nil {
 		return nil, err
 	}
-	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
-		at, err := netip.ParseAddrPort(address)
-		if err != nil || im.Allow == nil {
-			return err
-		}
-		return im.Allow(at.Addr())
-	}}
-	client := http.Client{Transport: stall.Transport(&http.Transport{
-		Proxy: proxy, DialContext: dialer.DialContext, DisableCompression: true,
-		DisableKeepAlives: true, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
-	}, stall.DefaultTimeout)}
+	transport := egress.Guard{Allow: im.Allow}.Restrict(&http.Transport{
+		Proxy: proxy, DisableCompression: true, DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
+	})
+	client := http.Client{Transport: stall.Transport(transport, stall.DefaultTimeout)}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, location, nil)
 	if err != nil {
 		return nil, errors.New("the URL is invalid")

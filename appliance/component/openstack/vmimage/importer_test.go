@@ -37,7 +37,7 @@ func newFixture(t *testing.T) *fixture {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	f := &fixture{t: t, glance: vmimagetest.New(t)}
 	f.spare.Store(1 << 30)
-	f.Importer = &Importer{Dir: dir, Unconfined: true,
+	f.Importer = &Importer{Dir: dir, Unconfined: true, Allow: func(netip.Addr) error { return nil },
 		Space: func(string) (int64, error) { return f.spare.Load(), nil }}
 	f.cloud = &Cloud{Glance: f.glance.Client, Cinder: f.glance.Client}
 	return f
@@ -153,7 +153,7 @@ func TestWrongChecksumIsNotRetried(t *testing.T) {
 		sendFile(w, r, []byte("other"))
 	})
 	for range 2 {
-		f.Importer = &Importer{Dir: f.Dir, Space: f.Space} // the daemon restarts
+		f.Importer = &Importer{Dir: f.Dir, Space: f.Space, Allow: f.Allow} // the daemon restarts
 		f.Retain([]Source{s})
 		if err := f.add(s); err == nil || !strings.Contains(err.Error(), "instead of "+s.SHA256) ||
 			requests.Load() != 1 {
@@ -187,7 +187,7 @@ func TestDownloadResumes(t *testing.T) {
 	if err := f.add(s); err == nil || !strings.Contains(err.Error(), "next attempt") {
 		t.Errorf("a retry at once returns %v", err)
 	}
-	f.Importer = &Importer{Dir: f.Dir, Space: f.Space}
+	f.Importer = &Importer{Dir: f.Dir, Space: f.Space, Allow: f.Allow}
 	var shown []string
 	if err := f.Import(t.Context(), f.cloud, s, func(text string) { shown = append(shown, text) }); err != nil {
 		t.Fatal(err)
@@ -214,9 +214,9 @@ func TestNoSpace(t *testing.T) {
 
 func TestAddressIsChecked(t *testing.T) {
 	f := newFixture(t)
-	f.Allow = func(netip.Addr) error { return errors.New("it is this machine") }
+	f.Allow = nil
 	s := f.serve(nil, func(http.ResponseWriter, *http.Request) { t.Error("the server got a request") })
-	if err := f.add(s); err == nil || !strings.Contains(err.Error(), "this machine") {
+	if err := f.add(s); err == nil || !strings.Contains(err.Error(), "another machine") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -11,13 +11,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
-	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"roost/appliance/api"
@@ -26,67 +22,14 @@ import (
 
 const (
 	connectTimeout  = 10 * time.Second
-	lookupTimeout   = 2 * time.Second
 	sendTimeout     = 30 * time.Second
 	maxResponse     = 8 << 20           // bytes read from a response
 	signatureHeader = "Roost-Signature" // webhook header: "sha256=" and the hexadecimal HMAC of the body
 )
 
-// RequireRemote rejects this controller's own addresses and link-local ones, such as a cloud's metadata service,
-// because services there trust requests from the site's own programs. Private networks are allowed: many receivers are
-// in them.
-func RequireRemote(address netip.Addr) error {
-	own, err := net.InterfaceAddrs() // not cached: they change, for example on failover
-	if err != nil {
-		return fmt.Errorf("cannot check whether %s is the address of another machine: %w", address, err)
-	}
-	return checkRemote(address, own)
-}
-
-func checkRemote(address netip.Addr, own []net.Addr) error {
-	address = address.Unmap().WithZone("")
-	isOwn := slices.ContainsFunc(own, func(a net.Addr) bool {
-		prefix, err := netip.ParsePrefix(a.String())
-		return err == nil && prefix.Addr().Unmap() == address
-	})
-	if isOwn || !address.IsValid() || address.IsLoopback() || address.IsLinkLocalUnicast() || address.IsMulticast() ||
-		address.IsUnspecified() {
-		return fmt.Errorf("%s is not the address of another machine", address)
-	}
-	return nil
-}
-
-// dialer returns a dialer for receivers. It checks each resolved address at connect time.
-func (m *Manager) dialer() *net.Dialer {
-	return &net.Dialer{Timeout: connectTimeout, Control: func(_, address string, _ syscall.RawConn) error {
-		at, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return err
-		}
-		return m.config.Allow(at.Addr())
-	}}
-}
-
-// checkedProxy checks the addresses of a receiver behind a proxy, which the dialer never sees. proxy may be nil.
-func (m *Manager) checkedProxy(proxy egress.ProxyFunc) egress.ProxyFunc {
-	if proxy == nil {
-		return nil
-	}
-	return func(r *http.Request) (*url.URL, error) {
-		via, err := proxy(r)
-		if via == nil {
-			return nil, err
-		}
-		ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
-		defer cancel()
-		addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", r.URL.Hostname()) // only the proxy may have DNS
-		for _, address := range addresses {
-			if err := m.config.Allow(address.Unmap()); err != nil {
-				return nil, err
-			}
-		}
-		return via, nil
-	}
+// guard returns the guard for connections to receivers.
+func (m *Manager) guard() egress.Guard {
+	return egress.Guard{Allow: m.config.Allow, Timeout: connectTimeout}
 }
 
 // tlsConfig returns a TLS configuration that trusts the host's CAs and the receiver's own CA.
@@ -152,11 +95,10 @@ func (m *Manager) request(
 		return nil, err
 	}
 	client := http.Client{
-		Transport: &http.Transport{
-			DialContext: m.dialer().DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: connectTimeout,
+		Transport: m.guard().Restrict(&http.Transport{
+			Proxy: m.config.Egress.ProxyOr(nil), TLSClientConfig: conf, TLSHandshakeTimeout: connectTimeout,
 			DisableKeepAlives: true, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: 64 << 10,
-			Proxy: m.checkedProxy(m.config.Egress.ProxyOr(nil)),
-		},
+		}),
 		// A redirect would send the notification and its credentials to a destination that no administrator chose.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

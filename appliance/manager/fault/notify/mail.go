@@ -27,7 +27,7 @@ func (m *Manager) mail(ctx context.Context, r *api.Receiver, n *api.Notification
 		return err
 	}
 	conf.ServerName = relay.Hostname()
-	dialer, port, policy := m.dialer(), 587, mail.TLSMandatory
+	dialer, port, policy := m.guard().Dialer(), 587, mail.TLSMandatory
 	dial := dialer.DialContext
 	if relay.Scheme == "smtps" { // the library detects that the connection is already encrypted
 		port, policy, dial = 465, mail.TLSOpportunistic, (&tls.Dialer{NetDialer: dialer, Config: conf}).DialContext

@@ -77,9 +77,6 @@ func New(config Config) *Manager {
 	if config.Zone == nil {
 		config.Zone = time.Local
 	}
-	if config.Allow == nil {
-		config.Allow = RequireRemote
-	}
 	if config.Now == nil {
 		config.Now = time.Now
 	}

@@ -372,25 +372,11 @@ func TestSend(t *testing.T) {
 
 // TestForeign: a controller calls no address of its own, whatever network it is in and whatever name it has.
 func TestForeign(t *testing.T) {
-	own := []net.Addr{
-		&net.IPNet{IP: net.IPv4(10, 77, 0, 2), Mask: net.CIDRMask(24, 32)},
-		&net.IPNet{IP: net.ParseIP("fd00::2"), Mask: net.CIDRMask(64, 128)},
-	}
-	for address, want := range map[string]bool{
-		"192.0.2.1": true, "10.0.0.1": true, "fd00::1": true, "2001:db8::1": true, "10.77.0.3": true,
-		"127.0.0.1": false, "::1": false, "::ffff:127.0.0.1": false, "169.254.1.1": false, "fe80::1": false,
-		"0.0.0.0": false, "224.0.0.1": false,
-		"10.77.0.2": false, "::ffff:10.77.0.2": false, "fd00::2": false, "fd00::2%eth0": false,
-	} {
-		if err := checkRemote(netip.MustParseAddr(address), own); (err == nil) != want {
-			t.Errorf("%s: %v", address, err)
-		}
-	}
 	all, err := net.InterfaceAddrs()
 	if err != nil {
 		t.Fatal(err)
 	}
-	dialer := New(Config{}).dialer()
+	dialer := New(Config{}).guard().Dialer()
 	for _, a := range all {
 		ip := netip.MustParsePrefix(a.String()).Addr()
 		if err := dialer.Control("tcp", netip.AddrPortFrom(ip, 443).String(),

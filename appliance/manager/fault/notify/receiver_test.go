@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -272,15 +271,6 @@ func TestClockSteps(t *testing.T) {
 		r.after(25*time.Hour, time.Hour)
 		if in.count(`"change":"raised"`) != 1 || in.count(`"change":"cleared"`) != 1 || in.count(`"summary"`) != 1 {
 			t.Errorf("the receiver gets %q", in.bodies)
-		}
-	}
-}
-
-func TestReceiverBehindProxy(t *testing.T) {
-	proxy := New(Config{}).checkedProxy(http.ProxyURL(&url.URL{Host: "proxy.example"}))
-	for host, allowed := range map[string]bool{"localhost": false, "203.0.113.7": true} {
-		if _, err := proxy(&http.Request{URL: &url.URL{Host: host}}); (err == nil) != allowed {
-			t.Errorf("%s: %v", host, err)
 		}
 	}
 }

@@ -41,7 +41,8 @@ func (m *Manager) snmp(ctx context.Context, r *api.Receiver, n *api.Notification
 	client := &gosnmp.GoSNMP{
 		Target: target.Hostname(), Port: uint16(port), Transport: "udp", Version: gosnmp.Version2c,
 		Community: cmp.Or(r.Secret, "public"),
-		Context:   ctx, Timeout: informTimeout, Retries: 2, MaxOids: gosnmp.MaxOids, Control: m.dialer().Control,
+		Context:   ctx, Timeout: informTimeout, Retries: 2, MaxOids: gosnmp.MaxOids,
+		Control: m.guard().Dialer().Control,
 	}
 	if err := client.Connect(); err != nil {
 		return err

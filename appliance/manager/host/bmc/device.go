@@ -6,15 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/linux/egress"
 )
 
 // Fences power hosts off one at a time, and try again after 30 s. A dead BMC delays the next host by requestTimeout,
@@ -75,13 +75,7 @@ func describe(err error) string {
 
 // connect logs in and verifies the identity. It completes t.bmc with what a new record does not have yet.
 func (m *Manager) connect(ctx context.Context, t *target) (device, error) {
-	dialer := &net.Dialer{Timeout: requestTimeout, Control: func(_, address string, _ syscall.RawConn) error {
-		at, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return err
-		}
-		return m.config.Allow(at.Addr())
-	}}
+	dialer := egress.Guard{Allow: m.config.Allow, Timeout: requestTimeout}.Dialer()
 	open := openRedfish
 	if strings.HasPrefix(t.bmc.Address, "ipmi://") {
 		open = openIPMI

@@ -29,7 +29,7 @@ import (
 type Config struct {
 	Store *store.Store
 	Self  string // host ID of this controller; empty on a seed
-	// Allow checks an address before connecting to it.
+	// Allow checks an address before connecting to it. The default allows any address of another machine.
 	Allow func(netip.Addr) error
 	// Blockers returns the reasons not to cut the power of a host. off reports the hosts that were powered off.
 	Blockers func(tx *store.Tx, h *api.Host, off func(*api.Host) bool) []api.Blocker
