@@ -60,7 +60,7 @@ func (c *cloud) image(ctx context.Context, importer *vmimage.Importer, desired v
 	var current string
 	var old []string
 	var changes images.UpdateOpts
-	for _, i := range list {
+	for _, i := range ownImages(client, list) {
 		switch sum, declared := i.Properties[vmimage.DeclaredProperty].(string); {
 		case !declared: // created by a user
 		case current == "" && i.Status == images.ImageStatusActive && strings.EqualFold(sum, desired.SHA256):

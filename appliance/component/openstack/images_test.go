@@ -35,7 +35,8 @@ func TestClearHidden(t *testing.T) {
 			fmt.Fprint(
 				w,
 				`{"images":[{"id":"used","os_hidden":true,"roost_sha256":"a"},{"id":"free","os_hidden":true,"roost_sha256":"b"},
-				{"id":"peoples","os_hidden":true}]}`,
+				{"id":"peoples","os_hidden":true},
+				{"id":"theirs","owner":"another","os_hidden":true,"roost_sha256":"c"}]}`,
 			)
 		default:
 			t.Errorf("asked for %s", r.URL)

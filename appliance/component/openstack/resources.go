@@ -133,14 +133,16 @@ func (c *cloud) networks(ctx context.Context) (map[string]networkIDs, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read networks: %w", err)
 	}
-	var list []struct {
+	type network struct {
 		networks.Network
 		provider.NetworkProviderExt
 		external.NetworkExternalExt
 	}
+	var list []network
 	if err := networks.ExtractNetworksInto(page, &list); err != nil {
 		return nil, fmt.Errorf("cannot read networks: %w", err)
 	}
+	list = OwnedBy(projectOf(c.provider), list, func(n network) string { return n.ProjectID })
 	ids := map[string]networkIDs{}
 	for _, name := range slices.Sorted(maps.Keys(c.plan.spec.Networks)) {
 		desired, id := c.plan.spec.Networks[name], ""
@@ -281,7 +283,7 @@ func clearHidden(ctx context.Context, client *gophercloud.ServiceClient, name st
 	if err != nil {
 		return fmt.Errorf("cannot read hidden images: %w", err)
 	}
-	for _, i := range list {
+	for _, i := range ownImages(client, list) {
 		if i.Properties[vmimage.DeclaredProperty] == nil || !i.Hidden {
 			continue // created by a user
 		}

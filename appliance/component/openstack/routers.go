@@ -42,6 +42,7 @@ func (c *cloud) router(
 	if err != nil {
 		return "", fmt.Errorf("cannot read routers: %w", err)
 	}
+	list = OwnedBy(projectOf(c.provider), list, func(r routers.Router) string { return r.ProjectID })
 	if len(list) == 0 {
 		err = c.ensure("router "+name, func() error {
 			opts := routers.CreateOpts{Name: name, Description: routerMark}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
-	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
@@ -60,12 +59,11 @@ func (s *Sessions) SignIn(ctx context.Context, address string) (*Session, error)
 		s.signed = c
 		s.mu.Unlock()
 	}
-	token, _ := c.provider.GetAuthResult().(tokens.CreateResult)
-	project, err := token.ExtractProject()
-	if err != nil || project == nil {
+	project := projectOf(c.provider)
+	if project == "" {
 		return nil, errors.New("cannot log in to OpenStack: the token has no project")
 	}
-	return &Session{Project: project.ID, Service: c.service}, nil
+	return &Session{Project: project, Service: c.service}, nil
 }
 
 func authenticate(ctx context.Context, keystone, root, user, password string) (*gophercloud.ProviderClient, error) {

@@ -154,10 +154,10 @@ func (t testVM) remove(ctx context.Context) error {
 	if err != nil && !gophercloud.ResponseCodeIs(err, http.StatusNotFound) {
 		return fmt.Errorf("cannot remove the flavor %s: %w", t.name, err)
 	}
-	var page struct{ Images []struct{ ID string } }
+	var page struct{ Images []images.Image }
 	client := t.service("image")
 	_, err = client.Get(ctx, client.ServiceURL("images")+"?visibility=private&name="+t.name+"&tag="+t.name, &page, nil)
-	for _, image := range page.Images {
+	for _, image := range ownImages(client, page.Images) {
 		err = errors.Join(err, images.Delete(ctx, client, image.ID).ExtractErr())
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack"
 )
 
 const (
@@ -87,11 +88,15 @@ func (c *cloud) sweepImages(ctx context.Context) error {
 
 // sweepGroups removes the security groups that a restore has not completed.
 func (c *cloud) sweepGroups(ctx context.Context) error {
+	type group struct {
+		ID, Description string
+		Project         string `json:"project_id"`
+	}
 	var page struct {
-		Groups []struct{ ID, Description string } `json:"security_groups"`
+		Groups []group `json:"security_groups"`
 	}
 	err := c.get(ctx, neutron, "security-groups?description="+url.QueryEscape(c.mark()), &page)
-	for _, g := range page.Groups {
+	for _, g := range openstack.OwnedBy(c.site.Project, page.Groups, func(g group) string { return g.Project }) {
 		if g.Description == c.mark() {
 			err = cmp.Or(err, c.remove(ctx, neutron, "security-groups/"+g.ID))
 		}
@@ -108,7 +113,7 @@ func (c *cloud) isDeleted(ctx context.Context, id string) (bool, error) {
 
 // sweepPorts removes the marked ports that no VM has.
 func (c *cloud) sweepPorts(ctx context.Context) error {
-	ports, err := c.ports(ctx, "description="+url.QueryEscape(c.mark()))
+	ports, err := c.ownPorts(ctx, "description="+url.QueryEscape(c.mark()))
 	if err != nil {
 		return err
 	}

@@ -214,6 +214,19 @@ func (s *site) find(kind string, id any) object {
 	return nil
 }
 
+// fillOwners puts the objects of glance and neutron that name no project into the default one.
+func (s *site) fillOwners(kind string) {
+	field := map[string]string{
+		"images": "owner", "networks": "project_id", "ports": "project_id", "floatingips": "project_id",
+		"security_groups": "project_id",
+	}[kind]
+	for _, item := range s.resources[kind] {
+		if field != "" && item[field] == nil {
+			item[field] = "p"
+		}
+	}
+}
+
 func (s *site) drop(kind string, matches func(object) bool) {
 	s.resources[kind] = slices.DeleteFunc(s.resources[kind], matches)
 }
@@ -230,6 +243,7 @@ func (s *site) serve(r *http.Request, body object) (status int, out any) {
 	}
 	switch {
 	case id == "" && r.Method == http.MethodGet:
+		s.fillOwners(kind)
 		return http.StatusOK, object{kind: slices.DeleteFunc(slices.Clone(s.resources[kind]), func(item object) bool {
 			return slices.ContainsFunc([]string{"device_owner", "device_id"}, func(key string) bool {
 				return r.URL.Query().Has(key) && item[key] != r.URL.Query().Get(key)

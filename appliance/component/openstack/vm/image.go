@@ -14,11 +14,13 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack"
 )
 
 // image is an image in glance's API.
 type image struct {
 	ID, Name, Status string
+	Owner            string // ID of its project
 	Tags             []string
 	Size             int64
 	VirtualSize      int64     `json:"virtual_size"`
@@ -40,8 +42,13 @@ func (i *image) gibibytes() int {
 	return max(1, i.MinDisk, int((max(i.Size, i.VirtualSize)+1<<30-1)>>30))
 }
 
-// images returns the images that match a query, the oldest first.
-func (c *cloud) images(ctx context.Context, query string) (list []*image, err error) {
+// images returns the default project's images that match a query, the oldest first.
+func (c *cloud) images(ctx context.Context, query string) ([]*image, error) {
+	list, err := c.imagesOfAllProjects(ctx, query)
+	return openstack.OwnedBy(c.site.Project, list, func(i *image) string { return i.Owner }), err
+}
+
+func (c *cloud) imagesOfAllProjects(ctx context.Context, query string) (list []*image, err error) {
 	var page struct{ Images []json.RawMessage }
 	if err := c.get(ctx, glance, "images?limit=1000&sort=created_at:asc&"+query, &page); err != nil {
 		return nil, err
@@ -61,10 +68,10 @@ func (c *cloud) findImage(ctx context.Context, ref string, iso bool) (*image, er
 	if uuid.MatchString(ref) {
 		query = "id=" + ref
 	}
-	list, err := c.images(ctx, query)
+	list, err := c.imagesOfAllProjects(ctx, query)
 	list = slices.DeleteFunc(list, func(i *image) bool {
 		return i.properties["name"] != ref && i.ID != ref ||
-			i.properties["visibility"] != "public" && i.properties["owner"] != c.site.Project
+			i.properties["visibility"] != "public" && i.Owner != c.site.Project
 	})
 	active := slices.DeleteFunc(slices.Clone(list), func(i *image) bool { return i.Status != "active" })
 	if len(active) > 0 { // its replacement may be on its way

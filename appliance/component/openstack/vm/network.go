@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack"
 )
 
 const (
@@ -29,20 +30,33 @@ type network struct {
 	Secured  bool   `json:"port_security_enabled"`
 }
 
-// networks returns the networks in which the default project can have ports.
+// networks returns the networks in which the default project can have ports. One that another project shares has its ID
+// as its name, because that project could name it like any other.
 func (c *cloud) networks(ctx context.Context) ([]*network, error) {
 	var page struct{ Networks []*network }
 	err := c.get(ctx, neutron, "networks", &page)
-	return slices.DeleteFunc(page.Networks, func(n *network) bool {
+	list := c.ownNetworks(page.Networks)
+	for _, n := range page.Networks {
 		n.Name = api.Sanitize(cmp.Or(n.Name, n.ID), maxName)
-		return !n.Shared && n.Project != c.site.Project
-	}), err
+		if n.Shared && n.Project != c.site.Project {
+			n.Name = n.ID
+			list = append(list, n)
+		}
+	}
+	return list, err
+}
+
+func (c *cloud) ownNetworks(list []*network) []*network {
+	return openstack.OwnedBy(c.site.Project, list, func(n *network) string { return n.Project })
 }
 
 func (c *cloud) findNetwork(ctx context.Context, in *api.VMNICRequest) (*network, error) {
 	all, err := c.networks(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if in.Network == "" {
+		all = c.ownNetworks(all)
 	}
 	return chooseNetwork(all, in)
 }
@@ -118,7 +132,7 @@ func (c *cloud) createPort(ctx context.Context, name string, n *network, address
 
 // externalNetworkOf returns the ID of the network to which a router connects a port's IPv4 subnet, if there is one.
 func (c *cloud) externalNetworkOf(ctx context.Context, n *network, p *port) (string, error) {
-	interfaces, err := c.ports(ctx, "device_owner=network:router_interface&network_id="+n.ID)
+	interfaces, err := c.ownPorts(ctx, "device_owner=network:router_interface&network_id="+n.ID)
 	for _, i := range interfaces {
 		if !slices.ContainsFunc(p.Addresses, func(a portAddress) bool {
 			return strings.Contains(a.Address, ".") &&

@@ -17,6 +17,7 @@ import (
 // port is a port in neutron's API.
 type port struct {
 	ID, Description string
+	Project         string        `json:"project_id"`
 	Network         string        `json:"network_id"`
 	Device          string        `json:"device_id"`
 	Owner           string        `json:"device_owner"`
@@ -34,11 +35,12 @@ type portAddress struct {
 // floatingIP is a floating IP in neutron's API.
 type floatingIP struct {
 	ID, Description string
+	Project         string `json:"project_id"`
 	Port            string `json:"port_id"`
 	Address         string `json:"floating_ip_address"`
 }
 
-// ports returns the ports that match a query, the oldest first.
+// ports returns the ports of all projects that match a query, the oldest first. It is for conflicts of addresses.
 func (c *cloud) ports(ctx context.Context, query string) ([]*port, error) {
 	var page struct{ Ports []*port }
 	err := c.get(ctx, neutron, "ports?"+query, &page)
@@ -46,15 +48,22 @@ func (c *cloud) ports(ctx context.Context, query string) ([]*port, error) {
 	return page.Ports, err
 }
 
+// ownPorts is like ports, for the default project.
+func (c *cloud) ownPorts(ctx context.Context, query string) ([]*port, error) {
+	list, err := c.ports(ctx, query)
+	return openstack.OwnedBy(c.site.Project, list, func(p *port) string { return p.Project }), err
+}
+
+// floatingIPs returns the default project's floating IPs that match a query.
 func (c *cloud) floatingIPs(ctx context.Context, query string) ([]floatingIP, error) {
 	var page struct{ FloatingIPs []floatingIP }
 	err := c.get(ctx, neutron, "floatingips?"+query, &page)
-	return page.FloatingIPs, err
+	return openstack.OwnedBy(c.site.Project, page.FloatingIPs, func(f floatingIP) string { return f.Project }), err
 }
 
 // nics returns the ports that match a query, by the ID of their VM.
 func (c *cloud) nics(ctx context.Context, query string) (map[string][]api.VMNIC, error) {
-	ports, err := c.ports(ctx, query)
+	ports, err := c.ownPorts(ctx, query)
 	if err != nil || len(ports) == 0 {
 		return nil, err
 	}
@@ -85,7 +94,7 @@ func (c *cloud) nics(ctx context.Context, query string) (map[string][]api.VMNIC,
 
 // markPorts marks the ports of a VM that Roost has created.
 func (c *cloud) markPorts(ctx context.Context, s *server) error {
-	ports, err := c.ports(ctx, "device_id="+s.ID)
+	ports, err := c.ownPorts(ctx, "device_id="+s.ID)
 	for _, p := range ports {
 		err = cmp.Or(err, c.markPort(ctx, p))
 	}
@@ -127,7 +136,7 @@ func (m *Manager) AddNIC(
 // RemoveNIC removes the network interface with a MAC address or port ID from a VM.
 func (m *Manager) RemoveNIC(ctx context.Context, by store.Actor, ref, nic string) (*api.VMOperation, error) {
 	return m.change(ctx, by, ActionRemoveNIC, ref, func(ctx context.Context, j *job, s *server) error {
-		ports, err := j.ports(ctx, "device_id="+s.ID)
+		ports, err := j.ownPorts(ctx, "device_id="+s.ID)
 		i := slices.IndexFunc(ports, func(p *port) bool { return p.ID == nic || strings.EqualFold(p.MAC, nic) })
 		if err != nil || i < 0 {
 			return cmp.Or(err, error(&api.Problem{
@@ -153,7 +162,7 @@ func (c *cloud) detachPort(ctx context.Context, s *server, p *port) error {
 	}
 	deadline := time.Now().Add(detachTimeout)
 	return c.await(ctx, func() (bool, error) {
-		left, err := c.ports(ctx, "device_id="+s.ID+"&id="+p.ID)
+		left, err := c.ownPorts(ctx, "device_id="+s.ID+"&id="+p.ID)
 		if len(left) > 0 && time.Now().After(deadline) {
 			err = c.failure(ctx, s, "the guest has not released the NIC")
 		}

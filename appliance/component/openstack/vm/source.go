@@ -289,7 +289,12 @@ func (c *cloud) describeServer(ctx context.Context, s *Source, d *definition) er
 }
 
 func (c *cloud) describePorts(ctx context.Context, s *Source, d *definition) error {
-	err := c.get(ctx, neutron, "ports?device_id="+s.ID, d)
+	var vm server
+	if err := json.Unmarshal(d.Server, &vm); err != nil {
+		return err
+	}
+	// Any project can put the VM's ID on a port, but nova attaches only those of the VM's own.
+	err := c.get(ctx, neutron, "ports?device_id="+s.ID+"&project_id="+vm.Project, d)
 	for _, text := range d.Ports {
 		var p savedPort
 		if err = cmp.Or(err, json.Unmarshal(text, &p)); err != nil {
