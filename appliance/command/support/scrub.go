@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"regexp"
 	"strings"
+
+	"roost/appliance/spec"
 )
 
 // redacted replaces a secret.
@@ -21,6 +23,7 @@ const secretNames = `passw(?:or)?d|passphrase|secret|token|credentials?|authoriz
 var (
 	privateKeys = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`)
 	userInfo    = regexp.MustCompile(`(://)[^\s/@]*@`)
+	urls        = regexp.MustCompile(`[A-Za-z]+://[^\s"\\]+`)
 	schemes     = regexp.MustCompile(`(?i)\b(bearer|basic|negotiate)\s+[^\s"',;]+`)
 	// NAME=VALUE, "name": "value", --name value, name is value
 	named = regexp.MustCompile(`(?i)([\w.-]*(?:` + secretNames + `)[\w.-]*\\?["']?(?:\s*(?:[:=]|=>)\s*|\s+is\s+))` +
@@ -34,7 +37,8 @@ var (
 // scrubNamed redacts secrets that are recognizable by their name or format.
 func scrubNamed(text string) string {
 	text = privateKeys.ReplaceAllString(text, redacted)
-	text = userInfo.ReplaceAllString(text, "${1}"+redacted+"@")
+	text = userInfo.ReplaceAllString(text, "${1}"+redacted+"@") // also in a malformed URL
+	text = urls.ReplaceAllStringFunc(text, spec.RedactURL)
 	text = schemes.ReplaceAllString(text, "$1 "+redacted)
 	text = options.ReplaceAllString(text, "${1}"+redacted)
 	return named.ReplaceAllString(text, "${1}"+redacted)

@@ -37,6 +37,7 @@ func TestScrub(t *testing.T) {
 		"Authorization: Bearer hunter2 x", "X-Auth-Token: hunter2",
 		"secret_key = 'hunter2'", "-----BEGIN EC PRIVATE KEY-----\nhunter2\n-----END EC PRIVATE KEY-----",
 		"-----BEGIN PRIVATE KEY-----\nhunter2", "api-key=hunter2&x=1", "client_secret=hunter2",
+		`Get "https://host/a?v=1&sig=hunter2": EOF`,
 	} {
 		if got := Scrub(line); strings.Contains(got, "hunter2") {
 			t.Errorf("%q became %q", line, got)
