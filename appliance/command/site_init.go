@@ -114,7 +114,8 @@ func siteInitCommand() *cobra.Command {
 	f.StringVar(&file.First.Serial, "serial", "", "serial number that the first controller must also match")
 	f.StringVar(&file.First.Name, "hostname", "controller-0", "host name of the first controller")
 	f.StringVar(&file.First.Personality, "personality", "",
-		"personality of the first controller: controller, or all-in-one to also run VMs (default: controller)")
+		"personality of the first controller: controller, or all-in-one to also run VMs "+
+			"(default: all-in-one with --openstack, and else controller)")
 	f.StringVar(&file.First.Disk, "disk", "",
 		"disk to install the first controller to (default: the smallest disk that is large enough)")
 	f.BoolVar(&file.First.Wipe, "wipe", false, "install even if the disk contains data, and erase that data")
@@ -204,11 +205,12 @@ func useNetwork(c *cobra.Command, config *spec.Config, address netip.Prefix, fil
 	})
 }
 
-// useOpenStack enables OpenStack with VMs on the LAN. The first controller gets the bridge if it runs VMs, or if other
-// hosts inherit its links.
+// useOpenStack enables OpenStack with VMs on the LAN. The first controller runs VMs by default. It gets the bridge if
+// it does, or if other hosts inherit its links.
 func useOpenStack(file *trust.SiteFile) {
 	c := &file.Config
 	c.OpenStack = spec.NewOpenStack()
+	file.First.Personality = cmp.Or(file.First.Personality, "all-in-one")
 	if file.First.MAC == "" { // roost site install adds it
 		return
 	}

@@ -53,8 +53,7 @@ func TestInitLAN(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	c, dir := siteInitCommand(), t.TempDir()
 	c.SetOut(io.Discard)
-	c.SetArgs(append(strings.Fields("--name s --address 10.77.0.2/24 --mac 52:54:00:aa:bb:cc --openstack "+
-		"--personality all-in-one"), dir))
+	c.SetArgs(append(strings.Fields("--name s --address 10.77.0.2/24 --mac 52:54:00:aa:bb:cc --openstack"), dir))
 	if err := c.Execute(); err != nil {
 		t.Fatal(err)
 	}
@@ -62,6 +61,9 @@ func TestInitLAN(t *testing.T) {
 	file, err := trust.ParseSite(text)
 	if err != nil || file.Config.Interfaces[0].Bridge != "br-lan" || !file.Config.OpenStack.HasExternalDHCP() {
 		t.Fatalf("%v\n%s", err, text)
+	}
+	if file.First.Personality != "all-in-one" {
+		t.Errorf("the first host has the personality %q, and runs no VMs", file.First.Personality)
 	}
 	var out strings.Builder
 	if err := fitNetwork(&out, &file.Config, &images.Declaration{}); err != nil || file.Config.Validate() != nil ||

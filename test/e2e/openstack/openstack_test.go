@@ -25,7 +25,7 @@ const (
 func TestOpenStack(t *testing.T) {
 	s := start(t, "openstack/controller")
 	s.Build("1", "openstack-controller")
-	s.MakeSingle(lab.Spec{}, "--openstack")
+	s.MakeSingle(lab.Spec{}, "--personality", "controller", "--openstack")
 	s.BringUp("openstack-controller")
 	s.Step("measure it", s.measureOpenStack)
 	s.Step("the operator makes a project, a flavor, a network and an image", s.useOpenStack)

@@ -19,7 +19,8 @@ import (
 func TestStorage(t *testing.T) {
 	s := start(t, "openstack/ceph")
 	s.Build("1", "openstack-ceph")
-	s.MakeSingle(lab.Spec{Disks: []int64{10 << 30}}, "--openstack", "--ceph", s.Disk(1), "--ceph-copies", "1")
+	s.MakeSingle(lab.Spec{Disks: []int64{10 << 30}},
+		"--personality", "controller", "--openstack", "--ceph", s.Disk(1), "--ceph-copies", "1")
 	s.BringUp("ceph", "openstack-controller")
 	s.Step("an image is stored in Ceph", s.storeImage)
 	s.Step("a volume is its clone", s.cloneVolume)
