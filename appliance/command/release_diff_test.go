@@ -1,6 +1,7 @@
 package command_test
 
 import (
+	"archive/zip"
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
@@ -160,7 +161,7 @@ func TestReleaseDiffSignatures(t *testing.T) {
 
 func TestReleaseVulnerabilities(t *testing.T) {
 	tracker := reviewed(t)
-	const old, fixed = "vulnerabilities ./depot:edge:1 --data ", "vulnerabilities depot --data "
+	const old, fixed = "vulnerabilities ./depot:edge:1 --data ", "vulnerabilities depot --go-data none --data "
 	wantRelease(t, old+"tracker.json", 0, "4 source packages of Debian trixie", "Fix available: 3",
 		"openssl 3.5.6-1 3.5.7-1~deb13u2 high CVE-2099-0005", "No fix yet: 2", "Undetermined: 1", "unimportant: 1",
 		"Not assessed Go modules stdlib", "roost lock RECIPE --update")
@@ -195,6 +196,34 @@ func TestReleaseVulnerabilities(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantRelease(t, fixed+"tracker.json", 0, "warning: the date of the security data", "(in the future)")
+}
+
+func TestReleaseVulnerabilitiesOfModules(t *testing.T) {
+	reviewed(t)
+	for name, fixed := range map[string]string{"clear.zip": "1.26.2", "open.zip": "1.26.3"} {
+		var content bytes.Buffer
+		archive := zip.NewWriter(&content)
+		entry, err := archive.Create("ID/GO-2099-0001.json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprintf(entry, `{"id": "GO-2099-0001", "affected": [{"package": {"name": "stdlib"},
+			"ranges": [{"type": "SEMVER", "events": [{"introduced": "0"}, {"fixed": %q}]}]}]}`, fixed)
+		if err := archive.Close(); err != nil {
+			t.Fatal(err)
+		}
+		putFile(t, name, content.Bytes())
+	}
+	const line = "vulnerabilities depot --data tracker.json --fail-on fixable"
+	wantRelease(t, line, 1, "its Go modules need", "--go-data vulndb.zip")
+	wantRelease(t, line+" --go-data clear.zip", 0, "1 Go modules")
+	wantRelease(t, line+" --go-data open.zip", 4, "stdlib 1.26.2 1.26.3 not yet assigned GO-2099-0001")
+	wantRelease(t, line+" --go-data tracker.json", 1, "not a complete ZIP file")
+	month := time.Now().AddDate(0, -1, 0)
+	if err := os.Chtimes("clear.zip", month, month); err != nil {
+		t.Fatal(err)
+	}
+	wantRelease(t, line+" --go-data clear.zip", 1, "too old")
 }
 
 func TestReleaseVulnerabilitiesDownload(t *testing.T) {

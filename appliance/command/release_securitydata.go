@@ -17,7 +17,8 @@ import (
 	"roost/images/vulnerability"
 )
 
-// securityData is the flags that select the data of Debian's security tracker. Its JSON describes the data in a report.
+// securityData is the flags that select the data of Debian's security tracker, or the Go vulnerability database.
+// Its JSON describes the data in a report.
 type securityData struct {
 	Source   string    `json:"source"`
 	Modified time.Time `json:"modified"`

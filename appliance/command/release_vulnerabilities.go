@@ -13,22 +13,26 @@ import (
 
 func releaseVulnerabilitiesCommand() *cobra.Command {
 	var data securityData
-	var failOn string
+	var failOn, goSource string
 	c := &cobra.Command{
 		Use:   "vulnerabilities RELEASE",
-		Short: "List the known vulnerabilities of a release's Debian packages",
-		Long: "List the known vulnerabilities of a release's Debian packages, with and without a fix. This computer " +
-			"downloads the data of Debian's security tracker, unless --data names a file; nothing about the release " +
-			"is sent. Go modules, vendors' packages and backports are listed as not assessed.\n\n" + releaseForms +
-			"\n\nWith --fail-on, the exit status is 4 if there are such issues, and else 1 if the data is older " +
-			"than --max-age or the release's kernel. Issues that Debian rates as unimportant do not count.",
+		Short: "List the known vulnerabilities of a release's Debian packages and Go modules",
+		Long: "List the known vulnerabilities of a release's Debian packages and Go modules, with and without a fix. " +
+			"This computer downloads the data of Debian's security tracker and the Go vulnerability database, unless " +
+			"--data and --go-data name files; nothing about the release is sent. Vendors' packages and backports " +
+			"are listed as not assessed, but the Go modules in them are assessed.\n\n" + releaseForms +
+			"\n\nWith --fail-on, the exit status is 4 if there are such issues, and else 1 if data is missing, or " +
+			"older than --max-age or the release's kernel. Issues that Debian rates as unimportant do not count.",
 		Example: "  roost release vulnerabilities edge:2.0.0\n" +
-			"  roost release vulnerabilities out/depot --data tracker.json.gz --fail-on fixable",
+			"  roost release vulnerabilities out/depot --data tracker.json.gz \\\n" +
+			"    --go-data vulndb.zip --fail-on fixable",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeReleasesOrFiles),
 	}
 	format, key := cli.WideFlag(c), releaseKeyFlag(c)
 	data.define(c)
+	c.Flags().StringVar(&goSource, "go-data", "",
+		"file or URL with the Go vulnerability database, or none to leave Go modules out")
 	c.Flags().StringVar(&failOn, "fail-on", "", "issues that cause exit status 4: fixable or any")
 	cli.Restrict(c, "fail-on", "fixable", "any")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -40,12 +44,22 @@ func releaseVulnerabilitiesCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		data.Source = cmp.Or(data.Source, vulnerability.URL)
+		if data.Source == "" { // otherwise this computer may have no internet access
+			data.Source = vulnerability.URL
+			goSource = cmp.Or(goSource, vulnerability.GoURL)
+		}
 		reports, err := data.assess(c, image)
 		if err != nil {
 			return err
 		}
-		value := vulnerabilityReport{d, &data, reports[0]}
+		value := vulnerabilityReport{Release: d, Data: &data, Report: reports[0]}
+		value.needsGoData = goSource == "" && len(d.release.Inventory.Modules) > 0
+		if goSource != "" && goSource != noGoData {
+			value.GoData = &securityData{Source: goSource, maxAge: data.maxAge}
+			if err := value.GoData.assessModules(c, value.Report); err != nil {
+				return err
+			}
+		}
 		if err := printReport(c.OutOrStdout(), *format, value, value.write); err != nil || failOn == "" {
 			return err
 		}
@@ -57,7 +71,10 @@ func releaseVulnerabilitiesCommand() *cobra.Command {
 type vulnerabilityReport struct {
 	Release *documents    `json:"release"`
 	Data    *securityData `json:"data"`
+	GoData  *securityData `json:"goData,omitempty"`
 	*vulnerability.Report
+
+	needsGoData bool // the release has Go modules, which were neither assessed nor left out on purpose
 }
 
 // check returns the error for --fail-on.
@@ -69,12 +86,15 @@ func (r vulnerabilityReport) check(failOn string) error {
 	switch {
 	case n > 0:
 		return &cli.FindingsError{Text: fmt.Sprintf("%s fails --fail-on %s; issues: %d", r.Release.release, failOn, n)}
-	case r.Data.Stale:
+	case r.Data.Stale || r.GoData != nil && r.GoData.Stale:
 		return fmt.Errorf("cannot pass %s: the security data is too old; download it again, or raise --max-age",
 			r.Release.release)
 	case r.PredatesKernel:
 		return fmt.Errorf("cannot pass %s: the security data predates its kernel; %s; for a kernel of another suite, "+
 			"name that with --suite", r.Release.release, downloadHint)
+	case r.needsGoData:
+		return fmt.Errorf("cannot pass %s: its Go modules need the Go vulnerability database; %s, or leave them out "+
+			"with --go-data none", r.Release.release, goDownloadHint)
 	}
 	return nil
 }
@@ -92,6 +112,9 @@ func important(findings []vulnerability.Finding) []vulnerability.Finding {
 func (r vulnerabilityReport) write(s *sections) {
 	fmt.Fprintf(s, "Release:   %s\nData:      %s\nAssessed:  %d source packages of Debian %s\n",
 		r.Release.title(), r.Data.title(), r.Assessed, r.Suite)
+	if r.GoData != nil {
+		fmt.Fprintf(s, "Go data:   %s\nAssessed:  %d Go modules\n", r.GoData.title(), r.Modules)
+	}
 	s.findings("Fix available", r.with(vulnerability.FixAvailable, s.wide))
 	s.findings("No fix yet", r.with(vulnerability.NoFix, s.wide))
 	s.findings("Undetermined", r.with(vulnerability.Undetermined, s.wide))
@@ -106,7 +129,8 @@ func (r vulnerabilityReport) write(s *sections) {
 	}
 	s.omissions("Not assessed", r.NotAssessed)
 	if len(r.with(vulnerability.FixAvailable, false)) > 0 {
-		fmt.Fprintln(s, "\nTo get the fixes, run roost lock RECIPE --update, and build a new version.")
+		fmt.Fprintln(s, "\nTo get the fixes, run roost lock RECIPE --update, and build a new version. "+
+			"A Go module needs a newer build of the program that contains it.")
 	}
 }
 
