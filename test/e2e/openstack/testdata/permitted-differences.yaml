@@ -55,3 +55,7 @@
 - paths: [server/flavor/original_name, libvirt/metadata/instance/flavor/@name]
   when: [another site]
   reason: That site has its own catalog of flavors, so the VM gets a private one with the same settings.
+
+- paths: [image/direct_url, image/locations/*/url, libvirt/disks/*/auth/secret/@uuid, volumes/*/service_uuid]
+  when: [another site]
+  reason: They have the IDs of that site's Ceph cluster and volume service.
