@@ -59,3 +59,7 @@
 - paths: [image/direct_url, image/locations/*/url, libvirt/disks/*/auth/secret/@uuid, volumes/*/service_uuid]
   when: [another site]
   reason: They have the IDs of that site's Ceph cluster and volume service.
+
+- paths: [volumes/0/name]
+  when: [another site]
+  reason: A root volume that Nova has created has no name, and its copy is named for its VM.
