@@ -250,3 +250,23 @@ func TestDrillCanAwaitData(t *testing.T) {
 		t.Errorf("the drill has a job of the site: %+v", run)
 	}
 }
+
+func TestOnlyJobsWaitForTheTarget(t *testing.T) {
+	s := withBackups(t)
+	s.stop()
+	var waits bool // of the last worker
+	s.config.Start = func(ctx context.Context, config worker.Config, useCeph bool) (Worker, error) {
+		s.with(func() { waits = config.Wait })
+		return s.startWorker(ctx, config, useCeph)
+	}
+	if err := s.CheckOwner(t.Context(), settings().Target()); err != nil || waits {
+		t.Errorf("the setup waits: %t, %v", waits, err)
+	}
+	s.activate()
+	s.restore(everything)
+	s.with(func() {
+		if !waits {
+			t.Error("a restore does not wait")
+		}
+	})
+}

@@ -190,7 +190,12 @@ func (r *run) work(ctx context.Context) (err error) {
 		return err
 	}
 	r.supervisor = &supervisor{start: func(ctx context.Context) (Worker, error) {
-		return r.start(ctx, from, r.action != ActionRestore, r.site.Ceph != nil)
+		config, err := r.workerConfig(ctx, from, r.action != ActionRestore)
+		if err != nil {
+			return nil, err
+		}
+		config.Wait = true
+		return r.config.Start(ctx, config, r.site.Ceph != nil)
 	}}
 	r.worker = r.supervisor
 	defer r.worker.Close()

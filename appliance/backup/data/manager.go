@@ -272,8 +272,17 @@ func (m *Manager) Cancel(ctx context.Context, by store.Actor) (out *api.BackupJo
 	return out, err
 }
 
-// start starts a worker for a repository, by default the site's. One that may write gets the rate limit.
+// start starts a worker for a request, which fails at once if the target is unreachable.
 func (m *Manager) start(ctx context.Context, from *api.DataRepository, write, useCeph bool) (Worker, error) {
+	config, err := m.workerConfig(ctx, from, write)
+	if err != nil {
+		return nil, err
+	}
+	return m.config.Start(ctx, config, useCeph)
+}
+
+// workerConfig configures a worker for a repository, by default the site's. One that may write gets the rate limit.
+func (m *Manager) workerConfig(ctx context.Context, from *api.DataRepository, write bool) (worker.Config, error) {
 	config := worker.Config{ReadOnly: true}
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		site, status, err := m.load(tx)
@@ -301,10 +310,7 @@ func (m *Manager) start(ctx context.Context, from *api.DataRepository, write, us
 	if err == nil && config.Target.Directory != "" && config.Create {
 		err = m.checkMounted(config.Target.Directory)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return m.config.Start(ctx, config, useCeph)
+	return config, err
 }
 
 // checkBucket refuses an endpoint with one of the site's addresses, which may have a prefix length.
