@@ -32,5 +32,5 @@ type RecoveryKit struct {
 type RecoveryKitStatus struct {
 	Created  time.Time `json:"created"`            // time of the request
 	By       string    `json:"by"`                 // operator/NAME
-	Outdated bool      `json:"outdated,omitempty"` // a target or its credentials have changed since
+	Outdated bool      `json:"outdated,omitempty"` // a target or its credentials have changed, or its signer has left
 }

@@ -4,11 +4,13 @@ package backup
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/appliance/trust"
 	"roost/images"
 )
 
@@ -23,6 +25,7 @@ type kitRecord struct {
 	Created time.Time     `json:"created"`
 	By      string        `json:"by"`
 	Targets images.Digest `json:"targets"` // see [targetsDigest]
+	Signer  images.Digest `json:"signer"`  // fingerprint of the controller's CA
 }
 
 func kits() store.Table[kitRecord] { return store.PerHost[kitRecord](KitKind) }
@@ -35,17 +38,19 @@ func targetsDigest(section *spec.BackupTarget) images.Digest {
 	return images.DigestOf(text)
 }
 
-// RecordKit records that a caller gets a recovery kit for the section backup.
-func RecordKit(tx *store.Tx, by store.Actor, section *spec.BackupTarget) {
-	kits().PutAs(tx, last, &kitRecord{Created: tx.Now(), By: by.Name, Targets: targetsDigest(section)})
+// RecordKit records that a caller gets a recovery kit for the section backup, which a CA signs.
+func RecordKit(tx *store.Tx, by store.Actor, section *spec.BackupTarget, signer images.Digest) {
+	kits().PutAs(tx, last, &kitRecord{Created: tx.Now(), By: by.Name, Targets: targetsDigest(section), Signer: signer})
 	tx.Audit(by, ActionKit, "site", "")
 }
 
-// KitStatus compares the last recovery kit with the section backup. It returns nil without either.
+// KitStatus compares the last recovery kit with the section backup. It returns nil without either. The kit of a
+// retired controller is outdated too, because an export does not trust it.
 func KitStatus(tx *store.Tx, section *spec.BackupTarget) *api.RecoveryKitStatus {
 	r := kits().Get(tx, last)
 	if r == nil || section == nil {
 		return nil
 	}
-	return &api.RecoveryKitStatus{Created: r.Created, By: r.By, Outdated: r.Targets != targetsDigest(section)}
+	outdated := r.Targets != targetsDigest(section) || slices.Contains(trust.Retired(tx), r.Signer)
+	return &api.RecoveryKitStatus{Created: r.Created, By: r.By, Outdated: outdated}
 }

@@ -29,9 +29,9 @@ func backupKitCommand() *cobra.Command {
 		Long: "Write the site's recovery kit to FILE, by default SITE.kit. It has the targets of the backups with " +
 			"their passwords, the password of the repository, and the facts of site.yaml. Only the site's root.key " +
 			"opens it.\n\n" +
-			"Write it again after a target or its password has changed; roost site status shows whether it is " +
-			"outdated. The command replaces only an earlier kit of the same site, and keeps one that is for " +
-			"another target under a new name.",
+			"Write it again after a target or its password has changed, or its controller has left the site; " +
+			"roost site status shows whether it is outdated. The command replaces only an earlier kit of the same " +
+			"site, and keeps one that is for another target under a new name.",
 		Example: "  roost backup kit\n  roost backup kit /mnt/safe/harbour.kit", Args: cli.AtMostOne,
 		RunE: func(c *cobra.Command, args []string) error {
 			own, site, err := connectWithContext(c)
@@ -127,7 +127,8 @@ func keepFormerKit(c *cobra.Command, path string, next *kit.Label) error {
 func printKitStatus(w io.Writer, status *api.BackupStatus) {
 	switch {
 	case status.Kit != nil && status.Kit.Outdated:
-		fmt.Fprintln(w, "\nThe recovery kit is outdated, because a target has changed; run roost backup kit.")
+		fmt.Fprintln(w, "\nThe recovery kit is outdated, because a target has changed, or its controller has left the "+
+			"site; run roost backup kit.")
 	case status.Kit != nil:
 		fmt.Fprintf(w, "\nRecovery kit: up to date; written %s.\n", ago(status.Kit.Created))
 	case status.DataTarget != "": // earlier releases report none, and have no kit

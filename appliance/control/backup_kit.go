@@ -38,7 +38,7 @@ func (c backupSetup) CreateKit(ctx context.Context, by store.Actor) (*api.Recove
 		if section.Data != nil {
 			k.Password = password
 		}
-		backup.RecordKit(tx, by, section)
+		backup.RecordKit(tx, by, section, c.config.Authority.Fingerprint())
 		file, err = k.Seal(c.config.Authority)
 		return err
 	})

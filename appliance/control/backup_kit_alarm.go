@@ -24,7 +24,8 @@ func (c *Control) reportKit(ctx context.Context) error {
 		var conditions []api.Condition
 		if kit := backup.KitStatus(tx, c.configs.BackupTarget(tx)); kit != nil && kit.Outdated {
 			conditions = append(conditions, fault.NewCondition("recovery-kit-outdated", "site", nil,
-				"the targets of the backups have changed since the recovery kit of "+kit.Created.Format(time.DateOnly)))
+				"the targets of the backups have changed since the recovery kit of "+kit.Created.Format(time.DateOnly)+
+					", or its controller has left the site"))
 		}
 		tx.Reconcile(backup.KitKind, "site", conditions)
 		changed = tx.Changed()

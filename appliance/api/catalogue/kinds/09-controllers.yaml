@@ -176,7 +176,9 @@
       severity: warning
       after: 10m
       means: A target of the backups or its credentials have changed since the last recovery kit was written.
-      effect: If the site is destroyed, that kit leads to older backups, or to none.
+        Otherwise, the controller that signed it has left the site.
+      effect: If the site is destroyed, that kit leads to older backups, or to none. An export does not trust the
+        kit of a former controller.
       remedy:
         - do: Write a new kit, and keep it outside the site.
           run: roost backup kit
