@@ -60,12 +60,53 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		job, err := site.RestoreData(c.Context(), in)
+		job, err := startRestore(c, site, in)
 		if err != nil {
 			return err
 		}
 		return awaitBackupJob(c, site, job)
 	})
+}
+
+// startRestore requests a restore. For all of the site's own items, it returns such a restore that is in progress
+// instead, because only that has the list of what does not come back.
+func startRestore(c *cobra.Command, site *client.Client, in api.DataRestoreRequest) (*api.BackupJob, error) {
+	if in != (api.DataRestoreRequest{All: true}) {
+		return site.RestoreData(c.Context(), in)
+	}
+	earlier, err := site.DataRestores(c.Context())
+	if err != nil {
+		return nil, err
+	}
+	if job := runningRestoreOfAll(earlier.Items); job != nil {
+		fmt.Fprintln(c.ErrOrStderr(), "This restore is in progress already; waiting for its result.")
+		return job, nil
+	}
+	if job := lastRecovery(earlier.Items); job != nil && job.MissingCount > 0 {
+		fmt.Fprintf(c.ErrOrStderr(), "The restore of %s has brought the site back, except for what roost backup "+
+			"status lists.\n", job.Started.Local().Format("2006-01-02 15:04"))
+	}
+	return site.RestoreData(c.Context(), in)
+}
+
+// runningRestoreOfAll returns the first restore of all of the site's own items that has not ended, or nil.
+func runningRestoreOfAll(restores []api.BackupJob) *api.BackupJob {
+	for i, job := range restores {
+		if job.State == api.Running && job.Restore.All && job.Restore.From == nil {
+			return &restores[i]
+		}
+	}
+	return nil
+}
+
+// lastRecovery returns the last restore that has ended the site's wait for its lost data, or nil.
+func lastRecovery(restores []api.BackupJob) (last *api.BackupJob) {
+	for i, job := range restores {
+		if job.Released {
+			last = &restores[i]
+		}
+	}
+	return last
 }
 
 // confirmReplacement asks with the time of the backup, and makes the request name exactly that one.

@@ -43,11 +43,33 @@ func backupStatusCommand() *cobra.Command {
 		}
 		printBackupJob(out, "Last run", status.Run)
 		printBackupJob(out, "Last verification", status.Verify)
-		for i, job := range restores.Items {
-			if job.State == api.Running || i == len(restores.Items)-1 {
-				printBackupJob(out, "Restore of "+cmp.Or(job.Restore.Backup, "all lost items"), &job)
-			}
+		var restored *api.Restoration
+		if s, err := site.Status(c.Context()); err == nil { // it only adds a remark
+			restored = s.Restored
+		}
+		for _, job := range shownRestores(restores.Items) {
+			printBackupJob(out, restoreTitle(&job, restored), &job)
 		}
 		return nil
 	})
+}
+
+// shownRestores returns the restores in progress, the last one, and a recovery that has left something missing.
+func shownRestores(restores []api.BackupJob) (shown []api.BackupJob) {
+	recovery := lastRecovery(restores)
+	for i, job := range restores {
+		if job.State == api.Running || i == len(restores)-1 || &restores[i] == recovery && job.MissingCount > 0 {
+			shown = append(shown, job)
+		}
+	}
+	return shown
+}
+
+// restoreTitle names a restore of data, and marks one that precedes the last restore of the site, which may be nil.
+func restoreTitle(job *api.BackupJob, site *api.Restoration) string {
+	title := "Restore of " + cmp.Or(job.Restore.Backup, "all lost items")
+	if site != nil && job.Started.Before(site.Time) {
+		return title + ", before the site was restored from a backup"
+	}
+	return title
 }

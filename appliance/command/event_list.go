@@ -183,7 +183,11 @@ func auditText(e api.Entry, entity string) string {
 	if e.Result != "" {
 		detail = strings.TrimPrefix(detail, "cannot "+action+": ")
 		detail = strings.TrimPrefix(detail, "cannot "+action+" "+entity+": ")
-		action = "request to " + action + " was refused"
+		outcome := " was refused"
+		if e.Result == "failed" { // it was accepted, and has run
+			outcome = " has failed"
+		}
+		action = "request to " + action + outcome
 	} else if first, rest, _ := strings.Cut(detail, ", "); first == "name "+entity {
 		detail = rest
 	}

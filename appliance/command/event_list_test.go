@@ -83,6 +83,7 @@ func TestAuditedEventText(t *testing.T) {
 			"lock host", "worker-0", "conflict", "cannot lock host worker-0: it runs VMs",
 			"request to lock host was refused: it runs VMs",
 		},
+		{"restore data", "site", "failed", "2 are missing", "request to restore data has failed: 2 are missing"},
 	} {
 		e := api.Entry{Change: c.action, Name: c.name, Result: c.result, By: "operator/deploy"}
 		e.Text = c.detail
