@@ -188,12 +188,22 @@ func installationStep(h *api.Host) string {
 	return h.Name + ": " + state
 }
 
+// describeWait explains why the wait for an installed host continues, or returns "".
+func describeWait(h *api.Host) string {
+	if h.Phase != api.InService || h.Availability != api.Degraded && h.Availability != api.Failed {
+		return ""
+	}
+	return "Host " + h.Name + " is installed. This command waits until it is available, and is safe to interrupt. " +
+		"After the loss of a site with Ceph, that needs roost ceph rebuild first."
+}
+
 // awaitHost waits until a host is available, and prints each change of its state.
 func awaitHost(c *cobra.Command, site *client.Client, id string, wait *cli.Wait) (*api.Host, error) {
 	ctx, cancel := wait.WithTimeout(c.Context())
 	defer cancel()
 	errReady := errors.New("arrived")
 	var last string
+	var explained bool
 	var h *api.Host
 	poll := func() error {
 		var err error
@@ -203,6 +213,10 @@ func awaitHost(c *cobra.Command, site *client.Client, id string, wait *cli.Wait)
 		if step := installationStep(h); step != last {
 			last = step
 			fmt.Fprintln(c.ErrOrStderr(), step)
+		}
+		if text := describeWait(h); text != "" && !explained {
+			explained = true
+			fmt.Fprintln(c.ErrOrStderr(), text)
 		}
 		if h.Phase == api.InService && h.Availability == api.Available {
 			return errReady

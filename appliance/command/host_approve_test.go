@@ -1,6 +1,7 @@
 package command
 
 import (
+	"strings"
 	"testing"
 
 	"roost/appliance/api"
@@ -18,6 +19,18 @@ func TestInstallationStep(t *testing.T) {
 		set(h)
 		if got := installationStep(h); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestWaitForInstalledHostIsExplained(t *testing.T) {
+	for availability, want := range map[api.State]bool{
+		api.Degraded: true, api.Failed: true, api.Available: false, api.Offline: false,
+	} {
+		h := &api.Host{Name: "w", Phase: api.InService}
+		h.Availability = availability
+		if got := describeWait(h); strings.Contains(got, "waits until it is available") != want {
+			t.Errorf("%s: got %q", availability, got)
 		}
 	}
 }
