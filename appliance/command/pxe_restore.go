@@ -209,6 +209,7 @@ func (r *networkRestore) describeResult(config *seed.Config) string {
 	if !config.TakeOver {
 		text += "It is a drill, and has not replaced the site. Erase it afterwards.\n"
 	}
+	text += "The state of this command in " + config.Dir + " is no longer needed.\n"
 	if !slices.Contains(config.Controllers, config.Site.Controller) {
 		text += "If you have no context for the site, get one with roost operator add NAME --role admin --root-key " +
 			r.site.keyFile + " --controller " + config.Site.Controller + "\n"

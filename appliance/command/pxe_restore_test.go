@@ -112,6 +112,15 @@ func TestKitOutlivesItsController(t *testing.T) {
 	s.wantError(err, "the kit's controller has left the site")
 }
 
+func TestRestoreNamesItsState(t *testing.T) {
+	s := newSafe(t)
+	r, config, err := s.prepareSeed(s.root, laterOrigin())
+	s.check(err)
+	if got := r.describeResult(config); !strings.Contains(got, filepath.Join(filepath.Dir(s.kit), "seed")) {
+		t.Errorf("got %q", got)
+	}
+}
+
 // TestKitCannotHideRetirement has kits that do not resemble the user's context.
 func TestKitCannotHideRetirement(t *testing.T) {
 	for name, change := range map[string]func(*kit.Kit){

@@ -68,7 +68,7 @@ func (b *BootServer) Run(ctx context.Context) error {
 	b.PXE.Site = pxe.Site{
 		Name: seed.Site.Name, Controller: "https://" + seed.Address, CAFingerprint: string(fingerprint),
 	}
-	control, err := Open(ctx, seed)
+	control, err := open(ctx, &seed)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (b *BootServer) Run(ctx context.Context) error {
 		defer done()
 		return AwaitController(ctx, seed.Site)
 	})
-	group.Go(func() error { return control.Run(ctx, listener) })
+	group.Go(func() error { return seed.run(ctx, control, listener) })
 	group.Go(func() error { return b.serve(ctx, control.Assigner(), control.Releases()) })
 	return group.Wait()
 }

@@ -8,10 +8,13 @@ package seed
 import (
 	"context"
 	"crypto"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"time"
 
 	"roost/appliance/api"
@@ -54,7 +57,10 @@ type Config struct {
 
 // Open opens the control plane that bootstraps a site's first controller. It enrolls any machine and approves the one
 // that the site file selects. Operators can query it like a controller.
-func Open(ctx context.Context, config Config) (*control.Control, error) {
+func Open(ctx context.Context, config Config) (*control.Control, error) { return open(ctx, &config) }
+
+// open is [Open], and sets config.Dir to the directory that the control plane uses.
+func open(ctx context.Context, config *Config) (*control.Control, error) {
 	root, err := trust.OpenAuthority([]byte(config.Site.Root), config.RootKey)
 	if err != nil {
 		return nil, err
@@ -71,7 +77,7 @@ func Open(ctx context.Context, config Config) (*control.Control, error) {
 	site.Current = config.Release
 	var handover func(io.Writer, crypto.PublicKey) error
 	if config.Restore != "" {
-		if handover, config.Dir, err = openBackup(ctx, config, root); err != nil {
+		if handover, config.Dir, err = openBackup(ctx, *config, root); err != nil {
 			return nil, err
 		}
 	}
@@ -87,6 +93,16 @@ func Open(ctx context.Context, config Config) (*control.Control, error) {
 			},
 		},
 	})
+}
+
+// run runs the control plane that [open] has returned. It then deletes its server's key, with which anybody could
+// impersonate the site: the root has signed the certificate, so it cannot be retired.
+func (c *Config) run(ctx context.Context, plane *control.Control, listener net.Listener) error {
+	err := plane.Run(ctx, listener)
+	if removeErr := os.Remove(filepath.Join(c.Dir, "tls", "server.pem")); !errors.Is(removeErr, os.ErrNotExist) {
+		return errors.Join(err, removeErr)
+	}
+	return err
 }
 
 func siteRecord(file *trust.SiteFile) api.Site {
