@@ -113,6 +113,8 @@ func (t takeover) cause() (action, cause string) {
 		return switchover, "which moves to another address"
 	case !t.member.Reachable:
 		return failover, "which stopped responding: it lost power or its network, or its control plane crashed or hung"
+	case t.from.Lock != nil && t.from.Lock.Forget:
+		return switchover, "which leaves the site on request"
 	case t.gap == sinceStart:
 		return failover, "after a restart, as after a power failure: no controller was active when this one started"
 	case t.gap == longGap:

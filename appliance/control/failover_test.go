@@ -155,6 +155,8 @@ func awaitLeader(t *testing.T, stores []*store.Store) (leader *store.Store) {
 
 func TestCauseOfTakeover(t *testing.T) {
 	up, down := &store.Member{Reachable: true}, &store.Member{}
+	leaving := &api.Host{}
+	leaving.Lock = &api.Lock{Forget: true}
 	for want, evidence := range map[string]takeover{
 		"failover which is no longer a member": {from: &api.Host{}},
 		"failover which stopped responding":    {from: &api.Host{}, member: down, updating: true},
@@ -162,6 +164,7 @@ func TestCauseOfTakeover(t *testing.T) {
 		"failover after a restart":             {from: &api.Host{}, member: up, gap: sinceStart},
 		"failover after the site was without":  {from: &api.Host{}, member: up, gap: longGap},
 		"switchover for an update":             {from: &api.Host{}, member: up, updating: true},
+		"switchover which leaves the site":     {from: leaving, member: up},
 		"switchover which restarts on request": {from: &api.Host{
 			HostStatus: api.HostStatus{Restart: &api.Restart{}},
 		}, member: down},

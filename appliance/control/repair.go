@@ -8,6 +8,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup"
 	"roost/appliance/control/member"
+	"roost/appliance/store"
 )
 
 // openMember opens the control plane. A member of a cluster waits for quorum, unless it was removed.
@@ -37,13 +38,24 @@ func openOrRepair(ctx context.Context, config Config) (control *Control, err err
 	return control, err
 }
 
-// Repaired returns the last restore if it was an automatic repair, and nil otherwise.
+// Repaired returns the last restore if it was an automatic repair, and nil otherwise. It also returns nil on a
+// controller that has joined since, and has therefore lost nothing.
 func (c *Control) Repaired(ctx context.Context) *api.Restoration {
 	status, err := c.backups.Status(ctx)
-	if err != nil || !backup.IsAutomatic(status.Restored) {
+	if err != nil || !backup.IsAutomatic(status.Restored) || c.joinedAfter(ctx, status.Restored.Time) {
 		return nil
 	}
 	return status.Restored
+}
+
+// joinedAfter reports whether this controller is known to have been approved after a time.
+func (c *Control) joinedAfter(ctx context.Context, t time.Time) bool {
+	var self *api.Host
+	err := c.store.View(ctx, func(tx *store.Tx) error {
+		self = store.Hosts().Get(tx, c.config.hostID())
+		return nil
+	})
+	return err == nil && self != nil && self.Approval != nil && self.Approval.Time.After(t)
 }
 
 // dataLoss returns an error that describes the changes lost in an automatic repair, for one day after it.

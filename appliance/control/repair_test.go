@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/control/member"
@@ -58,7 +59,18 @@ func TestNoRepairBesideLearner(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if c.Repaired(t.Context()) == nil {
-		t.Error("no backup was restored")
+	repaired := c.Repaired(t.Context())
+	if repaired == nil {
+		t.Fatal("no backup was restored")
+	}
+	_, err = c.store.Update(t.Context(), func(tx *store.Tx) error { // as on a controller that joins afterwards
+		self := &api.Host{Schema: 1, ID: "later", Name: "later"}
+		self.Approval = &api.Approval{Time: repaired.Time.Add(time.Minute)}
+		store.Hosts().Put(tx, self)
+		c.config.Self = self
+		return nil
+	})
+	if err != nil || c.Repaired(t.Context()) != nil {
+		t.Errorf("a later controller reports the restore as its own: %v", err)
 	}
 }

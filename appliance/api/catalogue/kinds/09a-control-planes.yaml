@@ -67,16 +67,16 @@
       causes: [store-disk-full, filesystem-full, control-plane-down]
 
     - id: store-rolled-back
-      title: Corrupted store was restored automatically
+      title: Store was restored from a backup
       entity: host
       severity: major
-      means: The controller could not read the site's store, and restored its latest backup.
+      means: The controller could not read the site's store, or replaces a lost one. It restored a backup.
       effect: Changes after that backup are lost.
       ends: a day has passed
       remedy:
         - do: Check hosts, operators and configuration, and repeat the changes that were lost.
           run: roost audit
-        - do: Check the controller's disk.
+        - do: Unless the controller is a replacement, check its disk.
           run: roost host health HOST
       independent: true
 
