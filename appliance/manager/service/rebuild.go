@@ -103,8 +103,8 @@ func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string)
 	for _, d := range p.Departures {
 		if d.KeepDisks && !d.Replaced && len(f.config.Ceph.On(d.Name)) > 0 &&
 			!slices.ContainsFunc(hosts, func(h *api.Host) bool { return h.Name == d.Name }) {
-			return "the disks of host " + d.Name + " may have newer maps",
-				"reinstall it first, or give up its disks with roost host forget " + d.Name
+			return "the disks of host " + d.Name + ", which has left the site, may have newer maps",
+				"reinstall it first, or give up its disks with roost host forget " + d.Name + " --force"
 		}
 	}
 	for _, h := range hosts {

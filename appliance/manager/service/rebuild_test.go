@@ -33,7 +33,7 @@ func TestRebuildRefusals(t *testing.T) {
 		"not online: w":      func(s *cephSite) { s.f.host("w").Availability = api.Offline },
 		"enough of them":     func(s *cephSite) { s.f.host("b").Monitor = s.f.host("a").Monitor },
 		"has no Ceph":        func(s *cephSite) { s.f.config = &spec.Config{} },
-		"disks of host w": func(s *cephSite) {
+		"roost host forget w --force": func(s *cephSite) {
 			s.forget("w")
 			s.p.Departures = []api.Departure{{Host: "w", Name: "w", KeepDisks: true}}
 		},
