@@ -56,6 +56,9 @@ func (e *s3Error) Error() string {
 	if e.Code == "" {
 		return fmt.Sprintf("the service returned %d %s", e.status, http.StatusText(e.status))
 	}
+	if e.Message == "" { // as from Ceph
+		return "the service returned " + e.Code
+	}
 	return fmt.Sprintf("the service returned %s: %s", e.Code, e.Message)
 }
 

@@ -94,3 +94,9 @@ func TestBucketOnLoopbackIsRefused(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestErrorWithoutMessage(t *testing.T) {
+	if got := (&s3Error{Code: "NoSuchBucket"}).Error(); got != "the service returned NoSuchBucket" {
+		t.Errorf("got %q", got)
+	}
+}

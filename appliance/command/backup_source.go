@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -53,7 +54,7 @@ func readDataSource(c *cobra.Command, path string, key *ecdsa.PrivateKey) (*api.
 		return nil, fmt.Errorf("cannot read the target of the backups: %w", err)
 	}
 	switch k, err := kit.Open(text, key); {
-	case errors.Is(err, kit.ErrNotKit):
+	case errors.Is(err, kit.ErrNotKit) && filepath.Ext(path) != kitSuffix:
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", path, err)
 	case k.Backup.Data == nil:

@@ -103,8 +103,8 @@ func (c backupSetup) test(ctx context.Context, have, want *spec.BackupTarget) ([
 		return found.Notes, nil
 	}
 	if err := c.data.CheckOwner(ctx, target); err != nil {
-		return nil, fmt.Errorf("cannot use %s: it contains %.80q, but no backups of this site; give each site an empty "+
-			"location of its own (%w)", target.Place(), found.Occupant, err)
+		return nil, fmt.Errorf("cannot use %s: it contains %.80q, but no backups of this site (%w); give each site an "+
+			"empty location of its own", target.Place(), found.Occupant, err)
 	}
 	return append(found.Notes, "The location has earlier backups of this site, which it continues."), nil
 }

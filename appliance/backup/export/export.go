@@ -64,7 +64,9 @@ func (Reader) Export(ctx context.Context, from *api.DataRepository, ref, dir str
 	if err != nil {
 		return err
 	}
-	if err := filesystem.Mkdir(dir, 0o700); err != nil {
+	if err := filesystem.Mkdir(dir, 0o700); errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("cannot export to %s: it exists; name a new directory, or move it away", dir)
+	} else if err != nil {
 		return fmt.Errorf("cannot export: %w", err)
 	}
 	b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.ID == found.ID })]

@@ -49,7 +49,8 @@ func TestExportBackup(t *testing.T) {
 			t.Errorf("%s has %d bytes: %v", name, len(got), err)
 		}
 	}
-	if (Reader{}).Export(t.Context(), from, "web", dir, t.Output()) == nil {
-		t.Error("an earlier export was overwritten")
+	err = Reader{}.Export(t.Context(), from, "web", dir, t.Output())
+	if err == nil || !strings.Contains(err.Error(), "name a new directory") {
+		t.Errorf("an export to an earlier one: %v", err)
 	}
 }

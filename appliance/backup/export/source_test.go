@@ -137,3 +137,11 @@ func TestSubstitutedRepositoryIsRefused(t *testing.T) {
 		o.list("cannot trust the backups", dir, accept)
 	}
 }
+
+func TestEmptyKit(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "empty.kit")
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	newOwner(t).list("not a recovery kit", path)
+}

@@ -9,7 +9,7 @@
 //   - Only a controller of the site can create one that [Open] accepts. Sealing alone would not prove that, because the
 //     root's public key is no secret.
 //   - It stays valid until the target or its credentials change. Neither later backups nor other controllers
-//     outdate it.
+//     outdate it. Once its own controller has left, an export asks first, and the site requests a new one.
 //
 // A controller that has left the site can still sign a kit, with any date, so nothing distinguishes an old kit from
 // a forged one. A restore of the site therefore uses a kit only to find a backup. It verifies the signer of that
@@ -27,6 +27,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -170,9 +171,15 @@ func open(file []byte, root *ecdsa.PrivateKey) (*Kit, error) {
 	return k, nil
 }
 
-var errDamaged = errors.New("it is damaged; use another copy, or write a new one with roost backup kit")
+var errDamaged = errors.New("it is damaged; use another copy, or move it away and write a new one with " +
+	"roost backup kit")
+
+// oneLine matches a kit whose line breaks have become spaces, as in a password manager's field for one line.
+var oneLine = regexp.MustCompile(`(-----BEGIN ` + blockType + `-----) +(Created: \S+) +(Root: \S+) +(Site: \S+) +` +
+	`(Target: .*?) +((?:[A-Za-z0-9+/]{64} +)*[A-Za-z0-9+/=]+) +(-----END )`)
 
 func decode(file []byte) (*Label, []byte, error) {
+	file = oneLine.ReplaceAll(file, []byte("$1\n$2\n$3\n$4\n$5\n\n$6\n$7"))
 	block, rest := pem.Decode(file)
 	switch {
 	case block == nil && bytes.Contains(file, []byte("-----BEGIN "+blockType)):

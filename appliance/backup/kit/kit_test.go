@@ -56,7 +56,8 @@ func TestRootKeyOpensKit(t *testing.T) {
 	s := newSite("harbour")
 	file := must(s.kit.Seal(s.controller))
 	mailed := append([]byte("Keep this.\r\n"), bytes.ReplaceAll(file, []byte("\n"), []byte("\r\n"))...)
-	for _, text := range [][]byte{file, mailed} {
+	spaces, collapsed := bytes.ReplaceAll(file, []byte("\n"), []byte(" ")), bytes.Join(bytes.Fields(file), []byte(" "))
+	for _, text := range [][]byte{file, mailed, spaces, collapsed} {
 		if got, err := kit.Open(text, s.key); err != nil || !reflect.DeepEqual(*got, s.kit) {
 			t.Errorf("got %+v, %v; want %+v", got, err, s.kit)
 		}
@@ -108,7 +109,7 @@ func TestOpenRefuses(t *testing.T) {
 		want string
 	}{
 		"another site's":     {must(other.kit.Seal(other.controller)), `root key of the site "lyon"`},
-		"truncated":          {file[:len(file)/2], "damaged"},
+		"truncated":          {file[:len(file)/2], "damaged; use another copy, or move it away"},
 		"modified":           {pem.EncodeToMemory(block), "damaged"},
 		"foreign signature":  {s.forge(s.kit, other.controller), "has not created it"},
 		"foreign root":       {s.forge(other.kit, other.controller), "has not created it"},
