@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"maps"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -10,24 +11,15 @@ import (
 )
 
 // requireAdmin refuses a change that could give an operator admin rights, root on a host, or secrets.
-func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Shared) error {
+func requireAdmin(by store.Actor, have, next spec.Shared) error {
 	setting := cmp.Or(have.Kubernetes.AdminOnly(next.Kubernetes), have.OpenStack.AdminOnly(next.OpenStack),
 		adminOnly(&have, &next))
-	site := store.Sites().Get(tx, "site")
-	if setting == "" || site == nil {
+	isManager := by.Role == "" && strings.HasPrefix(by.Name, "manager/") // every caller of the API has a role
+	if setting == "" || by.Role == "admin" || isManager {
 		return nil
 	}
-	role := by.Role
-	for _, entry := range site.Operators {
-		if name, own, _ := api.ParseOperatorEntry(entry); by.Name == "operator/"+name && own != "admin" {
-			role = own
-		}
-	}
-	if role != "" && role != "admin" {
-		return api.Denied.Errorf("cannot change %s with the role %s: it can give control of the site's "+
-			"hosts; ask an admin", setting, role)
-	}
-	return nil
+	return api.Denied.Errorf("cannot change %s with the role %s: it can give control of the site's "+
+		"hosts; ask an admin", setting, cmp.Or(by.Role, "none"))
 }
 
 // adminOnly returns a changed setting that needs an admin, or "".

@@ -20,7 +20,7 @@ func TestAdminOnly(t *testing.T) {
 		site.Operators = map[images.Digest]string{"a": "ann admin", "b": "bob operator"}
 		store.Sites().Put(tx, site)
 	})
-	bob := store.Actor{Name: "operator/bob"}
+	bob := store.Actor{Name: "operator/bob", Role: "operator"}
 	for name, k := range map[string]*spec.Kubernetes{
 		"privileged": {PodSecurity: spec.Privileged}, "unset": {}, "removed": nil,
 		"issuer": {PodSecurity: spec.Baseline, OIDC: &spec.OIDC{Issuer: "https://login.example", Client: "c"}},
@@ -67,7 +67,8 @@ func TestAdminOnlyOnHost(t *testing.T) {
 	if _, err := o.Change(t.Context(), ann, "c", enforced); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := o.ChangeSite(t.Context(), store.Actor{Name: "operator/bob"}, &spec.SiteConfig{}); !api.Denied.In(err) {
+	bob := store.Actor{Name: "operator/bob", Role: "operator"}
+	if _, err := o.ChangeSite(t.Context(), bob, &spec.SiteConfig{}); !api.Denied.In(err) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -90,7 +91,8 @@ func TestImageFromFile(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), site); err != nil {
 			t.Fatal(err)
 		}
-		_, err := o.ChangeSite(t.Context(), store.Actor{Name: "operator/" + step.by}, site)
+		role := map[string]string{"ann": "admin", "bob": "operator"}[step.by]
+		_, err := o.ChangeSite(t.Context(), store.Actor{Name: "operator/" + step.by, Role: role}, site)
 		if api.Denied.In(err) != step.denied || !step.denied && err != nil {
 			t.Errorf("%+v: %v", step, err)
 		}

@@ -33,7 +33,7 @@ func TestDevices(t *testing.T) {
 		if got := fmt.Sprint(plan, err); !strings.Contains(got, want) {
 			t.Fatalf("got %s, want %s", got, want)
 		}
-		if _, changeErr := o.Change(t.Context(), store.Actor{}, host, next); (changeErr == nil) != (err == nil) {
+		if _, changeErr := o.Change(t.Context(), ann, host, next); (changeErr == nil) != (err == nil) {
 			t.Fatalf("the plan returned %v, and the change %v", err, changeErr)
 		}
 	}

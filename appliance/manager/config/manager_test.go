@@ -18,7 +18,7 @@ type town struct {
 	store *store.Store
 }
 
-var ann = store.Actor{Name: "operator/ann"}
+var ann = store.Actor{Name: "operator/ann", Role: "admin"}
 
 func newTown(t *testing.T, hosts map[string]*spec.Config) *town {
 	t.Helper()

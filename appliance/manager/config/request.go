@@ -210,7 +210,7 @@ func (m *Manager) change(
 		if err != nil || same(next, have) && !hasRolledBack(h, have) {
 			return err
 		}
-		if err := requireAdmin(tx, by, have.Shared, next.Shared); err != nil {
+		if err := requireAdmin(by, have.Shared, next.Shared); err != nil {
 			return err
 		}
 		if err := checkLockout(tx, by, h, have, next); err != nil {

@@ -34,7 +34,7 @@ func TestChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ann"}
+	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ann", Role: "admin"}
 	first, err := m.Show(t.Context(), "host-h1")
 	if err != nil || first.Revision == 0 {
 		t.Fatalf("got %+v, %v", first, err)
@@ -106,7 +106,7 @@ func TestPasswords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ann"}
+	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ann", Role: "admin"}
 	for _, test := range []struct {
 		given, kept string // user:password
 	}{

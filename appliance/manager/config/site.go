@@ -210,7 +210,7 @@ func (m *Manager) write(
 				return err
 			}
 		}
-		if err := requireAdmin(tx, by, have.Config.Shared, next.Shared); err != nil {
+		if err := requireAdmin(by, have.Config.Shared, next.Shared); err != nil {
 			return err
 		}
 		if err := m.checkSiteLockout(tx, by, next); err != nil {
@@ -218,7 +218,7 @@ func (m *Manager) write(
 		}
 		if have.Config.Kubernetes != nil && next.Kubernetes == nil { // this also removes the hosts' overrides
 			for _, c := range store.Configs().List(tx) {
-				if err := requireAdmin(tx, by, spec.Shared{Components: c.Components}, spec.Shared{}); err != nil {
+				if err := requireAdmin(by, spec.Shared{Components: c.Components}, spec.Shared{}); err != nil {
 					return err
 				}
 			}

@@ -65,7 +65,7 @@ func TestSystemNames(t *testing.T) {
 func TestSystemNeedsAdmin(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{"c": {}})
 	o.update(func(tx *store.Tx) { store.SetOperators(tx, map[images.Digest]string{"b": "bob operator"}) })
-	bob := store.Actor{Name: "operator/bob"}
+	bob := store.Actor{Name: "operator/bob", Role: "operator"}
 	for fields, denied := range map[string]bool{
 		`"proxy": {"url": "http://p.example"}`: true, `"sysctl": {"vm.a": "1"}`: true,
 		`"modules": [{"name": "a"}]`: true, `"syslog": {"server": "a.example"}`: true,
