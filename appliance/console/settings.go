@@ -82,7 +82,7 @@ func settings(c *spec.SiteConfig) (groups []settingGroup) {
 
 // roleFor returns the least role that can change a setting. Parts of other settings may need an admin, too.
 func roleFor(id string) string {
-	if spec.NeedsAdmin(id) || id == "firewall" {
+	if spec.NeedsAdmin(id) {
 		return "admin"
 	}
 	return "operator"

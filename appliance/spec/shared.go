@@ -23,7 +23,8 @@ type Shared struct {
 	NTP []string `json:"ntp,omitempty" title:"Time servers" example:"[ntp.example]"`
 	// Hosts are additional lines for /etc/hosts: an address, then names separated by spaces.
 	Hosts []string `json:"hosts,omitempty" title:"Static host entries" example:"[10.77.0.9 registry.example]"`
-	// AuthorizedKeys are the SSH public keys of the user admin, each the line of a .pub file, without options.
+	// AuthorizedKeys are the SSH public keys of the user admin, each the line of a .pub file, without options. Only an
+	// admin can change them.
 	AuthorizedKeys []string `json:"authorizedKeys,omitempty" title:"SSH keys of the user admin" example:"[ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIArP15KAz/KgLnEbbuhYTDp2XgQDo39iZy9UNrDPY7u1 ann]"`
 	// KernelAddons selects signed sets of kernel arguments from the host's release, by name. A change needs a restart.
 	KernelAddons []string `json:"kernelAddons,omitempty" title:"Kernel add-ons" example:"[iommu-passthrough]"`

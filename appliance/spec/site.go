@@ -22,7 +22,7 @@ type SiteConfig struct {
 	// removes it.
 	Services map[string]Service `json:"services,omitzero" title:"Service groups"`
 	// Backup is the destination for off-site copies of the backups. Set one of directory, s3 and smb. Without it,
-	// backups stay on the controllers.
+	// backups stay on the controllers. Only an admin can change it.
 	Backup *BackupTarget `json:"backup,omitempty" title:"Backups"`
 	// Fencing selects how the site proves that a silent host has stopped. By default it uses BMCs and leases. Omit
 	// it to keep the stored section.

@@ -100,15 +100,6 @@ func (s *System) ChangedSettings(next *System) (names []string) {
 	return names
 }
 
-// NeedsAdmin reports whether only an admin can change the setting of [System] with the given JSON name. Sysctls and
-// modules can run programs as root. A proxy, a CA or a log server can intercept credentials, images and logs.
-func NeedsAdmin(name string) bool {
-	return name != "timeZone" && name != "ptp" &&
-		slices.ContainsFunc(reflect.VisibleFields(reflect.TypeFor[System]()), func(f reflect.StructField) bool {
-			return strings.HasPrefix(f.Tag.Get("json")+",", name+",")
-		})
-}
-
 // UsedSettings returns the JSON names of the settings that are set.
 func (s *System) UsedSettings() []string { return s.ChangedSettings(&System{}) }
 

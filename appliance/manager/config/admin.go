@@ -2,41 +2,65 @@ package config
 
 import (
 	"cmp"
-	"maps"
+	"net/netip"
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/config/firewall"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
-// requireAdmin refuses a change that could give an operator admin rights, root on a host, or secrets.
-func requireAdmin(by store.Actor, have, next spec.Shared) error {
-	setting := cmp.Or(have.Kubernetes.AdminOnly(next.Kubernetes), have.OpenStack.AdminOnly(next.OpenStack),
-		adminOnly(&have, &next))
-	isManager := by.Role == "" && strings.HasPrefix(by.Name, "manager/") // every caller of the API has a role
-	if setting == "" || by.Role == "admin" || isManager {
-		return nil
-	}
-	return api.Denied.Errorf("cannot change %s with the role %s: it can give control of the site's "+
-		"hosts; ask an admin", setting, cmp.Or(by.Role, "none"))
+// hostChange is the effect of a change on one host.
+type hostChange struct {
+	host       *api.Host
+	have, next *spec.Config
 }
 
-// adminOnly returns a changed setting that needs an admin, or "".
-func adminOnly(have, next *spec.Shared) string {
-	if !maps.Equal(have.Network.Auths(), next.Network.Auths()) { // another CA could reveal the stored password
-		return "auth of a NIC"
+// isAdmin reports whether an actor may change every setting.
+func isAdmin(by store.Actor) bool {
+	isManager := by.Role == "" && strings.HasPrefix(by.Name, "manager/") // every caller of the API has a role
+	return by.Role == "admin" || isManager
+}
+
+// requireAdmin refuses a change of a setting that is not listed for operators, and a change of any setting after which
+// a firewall admits more. have and next are the site's configurations.
+func requireAdmin(tx *store.Tx, by store.Actor, have, next *spec.SiteConfig, hosts []hostChange) error {
+	if isAdmin(by) {
+		return nil
 	}
-	if !have.Firewall.Equal(next.Firewall) {
-		return "firewall"
+	setting := have.AdminOnly(next)
+	for _, h := range hosts { // a change of the site may also remove overrides
+		setting = cmp.Or(setting, h.have.AdminOnly(h.next))
 	}
-	if have.DiskEncryption != next.DiskEncryption {
-		return "diskEncryption"
+	if setting != "" {
+		return api.Denied.Errorf("cannot change %s with the role %s: it can give control of the site's "+
+			"hosts or data; ask an admin", setting, cmp.Or(by.Role, "none"))
 	}
-	for _, name := range have.ChangedSettings(&next.System) {
-		if spec.NeedsAdmin(name) {
-			return name
+	if host, source := firewallOpening(tx, have, next, hosts); source.IsValid() {
+		return api.Denied.Errorf("cannot make this change with the role %s: the firewall of %s would admit more "+
+			"traffic from %s; ask an admin", cmp.Or(by.Role, "none"), host, source)
+	}
+	return nil
+}
+
+// firewallOpening returns the name of a host whose firewall admits more after a change, and a source that gains access.
+// That can be any host, because all admit the addresses and subnets of the others.
+func firewallOpening(tx *store.Tx, have, next *spec.SiteConfig, hosts []hostChange) (string, netip.Prefix) {
+	changed := map[string]*spec.Config{}
+	for _, h := range hosts {
+		changed[h.host.ID] = h.next
+	}
+	before := firewall.MembersWith(tx, have, nil)
+	after := firewall.MembersWith(tx, next, changed)
+	for _, h := range store.Hosts().Scan(tx) {
+		stored := store.Configs().Peek(tx, h.ID)
+		if stored == nil {
+			continue
+		}
+		if source := firewall.Opening(stored, cmp.Or(changed[h.ID], stored), before, after); source.IsValid() {
+			return h.Name, source
 		}
 	}
-	return ""
+	return "", netip.Prefix{}
 }

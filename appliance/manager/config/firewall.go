@@ -77,25 +77,6 @@ func checkLockout(tx *store.Tx, by store.Actor, h *api.Host, have, next *spec.Co
 		"or make the change from an address that remains allowed", h.Name, source)
 }
 
-// checkSiteLockout is checkLockout for a change of the site.
-func (m *Manager) checkSiteLockout(tx *store.Tx, by store.Actor, site *spec.SiteConfig) error {
-	for _, h := range store.Hosts().Scan(tx) {
-		if !h.Personality.RunsControlPlane() {
-			continue
-		}
-		if have := store.Configs().Get(tx, h.ID); have != nil {
-			_, next, err := m.deriveHost(&pool{tx: tx}, h, have, site)
-			if err == nil {
-				err = checkLockout(tx, by, h, have, next)
-			}
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // precheck returns why a trial, which may be nil, cannot begin. Otherwise its firewall is loaded.
 func (a *Agent) precheck(ctx context.Context, t *trial) error {
 	if err := a.probe(ctx, t); err != nil || t == nil || a.Filter == nil || t.next.Firewall.Equal(t.previous.Firewall) {

@@ -82,7 +82,14 @@ func (m *Manager) restoring(revision int64) hostSource {
 			return nil, err
 		}
 		out, err := restored(tx, h, have, r)
-		return out, api.Invalid.Wrap(err)
+		if err != nil {
+			return nil, api.Invalid.Wrap(err)
+		}
+		site := store.SiteRevisions().Last(tx)
+		if site == nil || !slices.Equal(out.AuthorizedKeys, site.Config.AuthorizedKeys) { // the host's own keys
+			out.AuthorizedKeys = unrevoked(out.AuthorizedKeys, have.AuthorizedKeys)
+		}
+		return out, nil
 	}
 }
 

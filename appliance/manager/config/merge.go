@@ -157,8 +157,12 @@ func (m *Manager) keepHostAccess(ctx context.Context, current *store.Tx) error {
 // unrevoked returns the backup's SSH keys, or the current ones if any of the backup's was removed. The intersection
 // would be empty after a rotation and lock all users out.
 func unrevoked(backup, current []string) []string {
-	if slices.ContainsFunc(backup, func(key string) bool { return !slices.Contains(current, key) }) {
+	if hasRevoked(backup, current) {
 		return current
 	}
 	return backup
+}
+
+func hasRevoked(earlier, current []string) bool {
+	return slices.ContainsFunc(earlier, func(key string) bool { return !slices.Contains(current, key) })
 }

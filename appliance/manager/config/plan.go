@@ -48,7 +48,7 @@ func (m *Manager) planHost(
 	plan.Warnings = slices.Concat(plan.Warnings, networkWarnings(h, have, next), netplanWarnings(h, have, next),
 		macWarnings(store.Inventories().Peek(tx, h.ID), have, next), moveWarnings(store.Placement(tx), have, next),
 		authWarnings(h, have, next))
-	setting := adminOnly(&have.Shared, &next.Shared)
+	setting := have.AdminOnly(next)
 	warn(setting != "", "Only an admin may change "+setting+".")
 	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
 		"No SSH key remains: SSH login is impossible, even to recover a site without quorum.")

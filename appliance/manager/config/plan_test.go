@@ -101,7 +101,7 @@ func TestStoredProblems(t *testing.T) {
 		t.Errorf("a truncated key: %v", err)
 	}
 	plan, err := o.PlanRestore(t.Context(), first.Revision)
-	if err != nil || len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "truncated") {
+	if err != nil || len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "SSH key that was removed") {
 		t.Errorf("the return to a revision with that key: %+v, %v", plan, err)
 	}
 }

@@ -210,7 +210,8 @@ func (m *Manager) change(
 		if err != nil || same(next, have) && !hasRolledBack(h, have) {
 			return err
 		}
-		if err := requireAdmin(by, have.Shared, next.Shared); err != nil {
+		shared := cmp.Or(m.site(tx), &spec.SiteRevision{Config: &spec.SiteConfig{}}).Config
+		if err := requireAdmin(tx, by, shared, shared, []hostChange{{h, have, next}}); err != nil {
 			return err
 		}
 		if err := checkLockout(tx, by, h, have, next); err != nil {

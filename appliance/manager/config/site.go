@@ -71,7 +71,18 @@ func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.Con
 
 // PlanRestore returns the effects of restoring an earlier revision of the site configuration.
 func (m *Manager) PlanRestore(ctx context.Context, revision int64) (*api.ConfigPlan, error) {
-	return m.plan(ctx, m.restoringSite(revision))
+	var keepsKeys bool
+	plan, err := m.plan(ctx, func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
+		if found, err := m.revision(tx, revision); err == nil {
+			keepsKeys = hasRevoked(found.Config.AuthorizedKeys, have.Config.AuthorizedKeys)
+		}
+		return m.restoringSite(revision)(tx, have)
+	})
+	if err == nil && keepsKeys {
+		plan.Warnings = append(plan.Warnings,
+			"The revision has an SSH key that was removed since, so authorizedKeys keeps its current value.")
+	}
+	return plan, err
 }
 
 // ChangeSite replaces the site configuration. As for a host, a configuration based on an outdated revision is refused,
@@ -148,13 +159,18 @@ func mergingSite(want *spec.SiteConfig) siteSource {
 	}
 }
 
+// restoringSite returns an earlier revision. Except in an undo, SSH keys that were removed since stay removed.
 func (m *Manager) restoringSite(revision int64) siteSource {
-	return func(tx *store.Tx, _ *spec.SiteRevision) (*spec.SiteConfig, error) {
+	return func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		found, err := m.revision(tx, revision)
 		if err != nil {
 			return nil, err
 		}
-		return found.Config, nil
+		next := *found.Config
+		if !m.undo {
+			next.AuthorizedKeys = unrevoked(next.AuthorizedKeys, have.Config.AuthorizedKeys)
+		}
+		return &next, nil
 	}
 }
 
@@ -175,7 +191,10 @@ func (m *Manager) revision(tx *store.Tx, revision int64) (*spec.SiteRevision, er
 
 func (m *Manager) plan(ctx context.Context, want siteSource) (out *api.ConfigPlan, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
-		_, _, out, err = m.propose(tx, want)
+		change, err := m.propose(tx, want)
+		if err == nil {
+			out = change.plan
+		}
 		return err
 	})
 	return out, err
@@ -201,26 +220,22 @@ func (m *Manager) write(
 	ctx context.Context, by store.Actor, note string, want siteSource, checks ...Precondition,
 ) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		have, next, plan, err := m.propose(tx, want)
-		if err != nil || same(next, have.Config) {
+		change, err := m.propose(tx, want)
+		if err != nil || same(change.next, change.have.Config) {
 			return err
+		}
+		have, next, plan := change.have, change.next, change.plan
+		if err := requireAdmin(tx, by, have.Config, next, change.hosts); err != nil {
+			return err
+		}
+		for _, h := range change.hosts {
+			if err := checkLockout(tx, by, h.host, h.have, h.next); err != nil {
+				return err
+			}
 		}
 		for _, check := range checks {
 			if err := check(plan); err != nil {
 				return err
-			}
-		}
-		if err := requireAdmin(by, have.Config.Shared, next.Shared); err != nil {
-			return err
-		}
-		if err := m.checkSiteLockout(tx, by, next); err != nil {
-			return err
-		}
-		if have.Config.Kubernetes != nil && next.Kubernetes == nil { // this also removes the hosts' overrides
-			for _, c := range store.Configs().List(tx) {
-				if err := requireAdmin(by, spec.Shared{Components: c.Components}, spec.Shared{}); err != nil {
-					return err
-				}
 			}
 		}
 		kept := store.SiteRevisions().IDs(tx)
@@ -246,48 +261,56 @@ func (m *Manager) write(
 	return err
 }
 
+// siteChange is a valid change of the site configuration, with its effects.
+type siteChange struct {
+	have  *spec.SiteRevision
+	next  *spec.SiteConfig
+	hosts []hostChange
+	plan  *api.ConfigPlan
+}
+
 // propose validates a desired site configuration, and fails if the result would be invalid for any host.
-func (m *Manager) propose(
-	tx *store.Tx, want siteSource,
-) (*spec.SiteRevision, *spec.SiteConfig, *api.ConfigPlan, error) {
+func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 	have := m.site(tx)
 	if have == nil {
-		return nil, nil, nil, errNoSite
+		return nil, errNoSite
 	}
 	wanted, err := want(tx, have)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	next := *wanted
 	next.Schema, next.Revision = 1, 0
 	plan := &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{}}
 	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil && !m.undo {
-		return nil, nil, nil, api.Invalid.Wrap(err)
+		return nil, api.Invalid.Wrap(err)
 	}
+	change := &siteChange{have: have, next: &next, plan: plan}
 	hosts, addresses := members(tx), &pool{tx: tx}
 	for _, h := range hosts {
 		if h.config == nil {
 			continue
 		}
-		host, err := m.proposeHost(addresses, h.Host, h.config, &next)
+		derived, host, err := m.proposeHost(addresses, h.Host, h.config, &next)
 		if err != nil {
-			return nil, nil, nil, err
+			return nil, err
 		}
+		change.hosts = append(change.hosts, hostChange{h.Host, h.config, derived})
 		plan.Hosts = append(plan.Hosts, *host)
 	}
 	inventory := inventories(tx)
 	if !same(&next, have.Config) {
 		if err := next.Validate(); err != nil {
-			return nil, nil, nil, api.Invalid.Wrap(err)
+			return nil, api.Invalid.Wrap(err)
 		}
 		if err := checkKubernetesChange(have.Config.Kubernetes, next.Kubernetes); err != nil {
-			return nil, nil, nil, err
+			return nil, err
 		}
 		if err := checkStoreShareOfSite(tx, have.Config.Kubernetes, next.Kubernetes); err != nil && !m.undo {
-			return nil, nil, nil, err
+			return nil, err
 		}
 		if err := checkSiteAddressesFree(hosts, have.Config, &next); err != nil {
-			return nil, nil, nil, err
+			return nil, err
 		}
 		if err = checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts)); err == nil && !m.undo {
 			err = checkCephHardware(hosts, inventory, have.Config.Ceph, next.Ceph)
@@ -305,22 +328,22 @@ func (m *Manager) propose(
 	if plan.Releases != nil { // earlier clients show only warnings
 		plan.Warnings = append(plan.Warnings, "With this change, "+plan.Releases.String()+".")
 	}
-	return have, &next, plan, err
+	return change, err
 }
 
 func (m *Manager) proposeHost(
 	addresses *pool, h *api.Host, have *spec.Config, site *spec.SiteConfig,
-) (*api.HostConfigPlan, error) {
+) (*spec.Config, *api.HostConfigPlan, error) {
 	tx := addresses.tx
 	patch, next, err := m.deriveHost(addresses, h, have, site)
 	if err == nil && !same(next, have) {
 		err = m.checkChange(tx, h, have, next, site)
 	}
 	if err != nil {
-		return nil, api.Invalid.Errorf("cannot configure site: invalid for host %s: %v", h.Name, err)
+		return nil, nil, api.Invalid.Errorf("cannot configure site: invalid for host %s: %v", h.Name, err)
 	}
 	if err := next.CheckVirtualIPsUnused(site); err != nil {
-		return nil, api.Invalid.Wrap(err)
+		return nil, nil, api.Invalid.Wrap(err)
 	}
 	plan := m.planHost(tx, h, have, next, patch, sharedSettings(site))
 	for name := range site.Network.AllSubnets() {
@@ -333,7 +356,7 @@ func (m *Manager) proposeHost(
 			plan.Warnings = append(plan.Warnings, "If its trial fails, then for a minute "+risk+".")
 		}
 	}
-	return &plan, nil
+	return next, &plan, nil
 }
 
 // checkWipe refuses an entry that would wipe a disk on every host of the site, since it may be meant for one host.

@@ -77,7 +77,7 @@ func TestSystemNeedsAdmin(t *testing.T) {
 			t.Errorf("%s: %v; %v", fields, ofSite, ofHost)
 		}
 	}
-	if adminOnly(&spec.Shared{System: spec.System{CertificateAuthorities: "a"}}, &spec.Shared{}) == "" {
+	if siteWith(t, `"certificateAuthorities": "a"`).AdminOnly(&spec.SiteConfig{}) == "" {
 		t.Error("an operator can change the CAs")
 	}
 }

@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -34,7 +35,16 @@ func without(list, others []netip.Prefix) []netip.Prefix {
 
 // MembersOf returns the addresses of the approved hosts. It includes those that a host is about to take, and the one to
 // which a member of the store returns after a failed trial.
-func MembersOf(tx *store.Tx) (m Members) {
+func MembersOf(tx *store.Tx) Members {
+	site := &spec.SiteConfig{}
+	if revisions := store.SiteRevisions().Scan(tx); len(revisions) > 0 {
+		site = revisions[len(revisions)-1].Config
+	}
+	return MembersWith(tx, site, nil)
+}
+
+// MembersWith is [MembersOf] for a site configuration, and for the changed configurations of some hosts, by host ID.
+func MembersWith(tx *store.Tx, site *spec.SiteConfig, changed map[string]*spec.Config) (m Members) {
 	var hosts, nat, voters []string
 	for _, h := range store.Hosts().Scan(tx) {
 		if h.Phase == api.Discovered {
@@ -45,16 +55,14 @@ func MembersOf(tx *store.Tx) (m Members) {
 			hosts = append(hosts, vote.Address())
 			voters = append(voters, vote.Address(), h.NATAddress)
 		}
-		if c := store.Configs().Peek(tx, h.ID); c != nil {
+		if c := cmp.Or(changed[h.ID], store.Configs().Peek(tx, h.ID)); c != nil {
 			for _, i := range c.Flat().Interfaces {
 				hosts = append(hosts, i.Addresses...)
 			}
 			hosts, m.Subnets = append(hosts, c.SiteAddresses...), append(m.Subnets, subnetsOf(c)...)
 		}
 	}
-	if revisions := store.SiteRevisions().Scan(tx); len(revisions) > 0 {
-		hosts = append(hosts, revisions[len(revisions)-1].Config.VirtualIPs()...)
-	}
+	hosts = append(hosts, site.VirtualIPs()...)
 	m.Subnets = normalize(m.Subnets)
 	for _, h := range store.Hosts().Scan(tx) {
 		inSubnets := func(p netip.Prefix) bool { return contains(m.Subnets, p.Addr()) }
