@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/url"
 	"strings"
 )
@@ -15,6 +16,45 @@ type ConfigPlan struct {
 
 	// Update that waits for its window and that the change releases. The change then needs confirmUpdate.
 	Releases *ReleasedUpdate `json:"releases,omitempty"`
+	// Components, backup targets, the firewall and the last SSH key that the site or a host loses, by the names of
+	// their settings. The change then needs confirmRemoval.
+	Removes []string `json:"removes,omitempty"`
+}
+
+// DescribeRemovals returns the removals of the plan in words.
+func (p *ConfigPlan) DescribeRemovals() string {
+	words := map[string]string{
+		"kubernetes": "Kubernetes", "ceph": "Ceph", "openstack": "OpenStack", "firewall": "the firewall",
+		"authorizedKeys": "the last SSH key", "backup": "the target of the site's backups",
+		"backup.data": "the target of the backups of data",
+	}
+	var text string
+	for i, name := range p.Removes {
+		switch {
+		case i == 0:
+		case i == len(p.Removes)-1:
+			text += " and "
+		default:
+			text += ", "
+		}
+		text += cmp.Or(words[name], Sanitize(name, 64))
+	}
+	return text
+}
+
+// Query returns the URL query, with its question mark, that confirms the plan. It is empty if that needs none.
+func (p *ConfigPlan) Query() string {
+	query := url.Values{}
+	if p.Releases != nil {
+		query.Set("confirmUpdate", p.Releases.ID)
+	}
+	if len(p.Removes) > 0 {
+		query.Set("confirmRemoval", strings.Join(p.Removes, ","))
+	}
+	if len(query) == 0 {
+		return ""
+	}
+	return "?" + query.Encode()
 }
 
 // ReleasedUpdate is an update that a change of the update window lets continue.
@@ -63,6 +103,8 @@ type HostConfigPlan struct {
 	Warnings []string        `json:"warnings,omitempty"` // warnings about the host; they do not block the change
 
 	Links []LinkStatus `json:"links,omitempty"` // the new links beside the actual ones, if they change
+	// The host has rolled this configuration back, and tries it again although nothing changes.
+	Retry bool `json:"retry,omitempty"`
 }
 
 // ConfigRestart is a service that a configuration change restarts, reloads or stops.

@@ -44,7 +44,7 @@ func (c *Client) PlanRestoreSite(ctx context.Context, revision int64) (*api.Conf
 }
 
 // ConfigureSite replaces the site configuration with a modified result of [Client.SiteConfig]. The site refuses a
-// change that releases a waiting update.
+// change that releases a waiting update, or that has [api.ConfigPlan.Removes]; see [Client.ApplySite].
 func (c *Client) ConfigureSite(ctx context.Context, want *spec.SiteConfig) (*spec.SiteConfig, error) {
 	return c.ConfigureSiteConfirmed(ctx, want, nil)
 }
@@ -53,8 +53,13 @@ func (c *Client) ConfigureSite(ctx context.Context, want *spec.SiteConfig) (*spe
 func (c *Client) ConfigureSiteConfirmed(
 	ctx context.Context, want *spec.SiteConfig, releases *api.ReleasedUpdate,
 ) (*spec.SiteConfig, error) {
+	return c.ApplySite(ctx, want, &api.ConfigPlan{Releases: releases})
+}
+
+// ApplySite is [Client.ConfigureSite], and confirms the result of [Client.PlanSite].
+func (c *Client) ApplySite(ctx context.Context, want *spec.SiteConfig, plan *api.ConfigPlan) (*spec.SiteConfig, error) {
 	out := &spec.SiteConfig{}
-	_, err := c.call(ctx, http.MethodPut, siteConfig+releases.Query(), want, out)
+	_, err := c.call(ctx, http.MethodPut, siteConfig+plan.Query(), want, out)
 	return out, err
 }
 
@@ -68,17 +73,41 @@ func (c *Client) RestoreSite(ctx context.Context, revision int64) (*spec.SiteCon
 func (c *Client) RestoreSiteConfirmed(
 	ctx context.Context, revision int64, releases *api.ReleasedUpdate,
 ) (*spec.SiteConfig, error) {
+	return c.ApplyRestoreSite(ctx, revision, &api.ConfigPlan{Releases: releases})
+}
+
+// ApplyRestoreSite is [Client.RestoreSite], and confirms the result of [Client.PlanRestoreSite].
+func (c *Client) ApplyRestoreSite(ctx context.Context, revision int64, plan *api.ConfigPlan) (*spec.SiteConfig, error) {
 	out := &spec.SiteConfig{}
-	_, err := c.call(ctx, http.MethodPost, revisionPath(revision)+"/restore"+releases.Query(), struct{}{}, out)
+	_, err := c.call(ctx, http.MethodPost, revisionPath(revision)+"/restore"+plan.Query(), struct{}{}, out)
 	return out, err
 }
 
 // FollowSite resets a host's overrides of some fields to the site's values.
 func (c *Client) FollowSite(ctx context.Context, host string, fields []string) (*spec.Config, error) {
-	out := &spec.Config{}
-	path := "/v1/hosts/" + url.PathEscape(host) + "/config/follow"
-	_, err := c.call(ctx, http.MethodPost, path, api.FollowRequest{Fields: fields}, out)
-	return out, err
+	return c.ApplyFollowSite(ctx, host, fields, &api.ConfigPlan{})
+}
+
+// ApplyFollowSite is [Client.FollowSite], and confirms the result of [Client.PlanFollowSite].
+func (c *Client) ApplyFollowSite(
+	ctx context.Context, host string, fields []string, plan *api.ConfigPlan,
+) (*spec.Config, error) {
+	request := api.FollowRequest{Fields: fields}
+	return callHost[spec.Config](ctx, c, http.MethodPost, host, "/config/follow"+plan.Query(), request)
+}
+
+// ApplyConfig is [Client.Configure], and confirms the result of [Client.PlanConfig]. force skips the quorum check.
+func (c *Client) ApplyConfig(
+	ctx context.Context, host string, want *spec.Config, plan *api.ConfigPlan, force bool,
+) (*spec.Config, error) {
+	return callHost[spec.Config](ctx, c, http.MethodPut, host, withForce("/config"+plan.Query(), force), want)
+}
+
+func withForce(path string, force bool) string {
+	if force {
+		return path + separator(path) + "force=true"
+	}
+	return path
 }
 
 // PlanConfig returns what [Client.Configure] would change.
@@ -115,7 +144,14 @@ func (c *Client) PlanRestoreHost(ctx context.Context, host string, revision int6
 
 // RestoreHost restores a host's own settings and overrides of an earlier revision. force skips the quorum check.
 func (c *Client) RestoreHost(ctx context.Context, host string, revision int64, force bool) (*spec.Config, error) {
-	path := fmt.Sprintf("%s/%d/restore?force=%t", hostRevisions, revision, force)
+	return c.ApplyRestoreHost(ctx, host, revision, &api.ConfigPlan{}, force)
+}
+
+// ApplyRestoreHost is [Client.RestoreHost], and confirms the result of [Client.PlanRestoreHost].
+func (c *Client) ApplyRestoreHost(
+	ctx context.Context, host string, revision int64, plan *api.ConfigPlan, force bool,
+) (*spec.Config, error) {
+	path := withForce(fmt.Sprintf("%s/%d/restore%s", hostRevisions, revision, plan.Query()), force)
 	return callHost[spec.Config](ctx, c, http.MethodPost, host, path, struct{}{})
 }
 

@@ -52,18 +52,12 @@ func (c *Client) Config(ctx context.Context, host string) (*spec.Config, error) 
 
 // Configure replaces the configuration of a host with a modified result of [Client.Config].
 func (c *Client) Configure(ctx context.Context, host string, config *spec.Config) (*spec.Config, error) {
-	return c.configure(ctx, host, config, false)
+	return c.ApplyConfig(ctx, host, config, &api.ConfigPlan{}, false)
 }
 
 // ForceConfigure is like [Client.Configure], but proceeds even if the site may lose its quorum.
 func (c *Client) ForceConfigure(ctx context.Context, host string, config *spec.Config) (*spec.Config, error) {
-	return c.configure(ctx, host, config, true)
-}
-
-func (c *Client) configure(ctx context.Context, host string, config *spec.Config, force bool) (*spec.Config, error) {
-	out := &spec.Config{}
-	_, err := c.call(ctx, http.MethodPut, "/v1/hosts/"+url.PathEscape(host)+"/config"+forceQuery(force), config, out)
-	return out, err
+	return c.ApplyConfig(ctx, host, config, &api.ConfigPlan{}, true)
 }
 
 // Approve admits a discovered machine.

@@ -39,7 +39,8 @@ func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply fu
 		}
 		if bytes.Equal(edited, text) {
 			if applyErr != nil {
-				return fmt.Errorf("%w\nyour changes are in %s; apply them with %s --file", applyErr, path, verb)
+				return fmt.Errorf("%w\nyour changes are in %s; apply them with %s --replace --file",
+					applyErr, path, verb)
 			}
 			fmt.Fprintln(c.ErrOrStderr(), "Nothing was changed.")
 			return os.Remove(path)

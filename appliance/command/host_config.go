@@ -16,33 +16,30 @@ import (
 	"roost/appliance/spec"
 )
 
-// hostConfigCommand shows and replaces a host's configuration.
+// hostConfigCommand shows and changes a host's configuration.
 func hostConfigCommand() *cobra.Command {
-	var file, network string
+	var file configFile
+	var network string
 	var follow []string
 	var edit, retry bool
 	var change hostChange
 	config := &cobra.Command{
 		Use:   "config HOST",
-		Short: "Show or replace a host's configuration",
-		Long: "Show a host's configuration as YAML, or replace it with --file or --edit. The command first shows " +
+		Short: "Show or change a host's configuration",
+		Long: "Show a host's configuration as YAML, or change it with --file or --edit. The command first shows " +
 			"which fields change and which services restart. The host applies a new configuration within " +
 			"seconds.\n\n" +
-			"The file replaces the entire configuration: omitted fields are removed from the host, except for " +
-			"passwords, hostname, network, networkDefaults, firewall, diskEncryption, devices, siteAddresses and " +
-			"subnetAddresses. Use --network to replace " +
-			"only the network, and roost host config set for single settings. " +
+			fileRuleHelp + " Use --network to replace only the network.\n\n" +
 			"If the file has a revision and the configuration has changed since, the file is rejected. " +
 			"A file without a revision, such as one kept in version control, skips this check. A change of " +
 			"interfaces is applied on trial: unless full-size packets reach the site over a new connection, the " +
 			"host rolls it back after a minute.\n\n" +
 			"Values that differ from roost site config are overrides, which persist when the site configuration " +
 			"changes. Use --follow to reset fields to the site's values.\n\n" +
-			"The top-level fields follow; omit those that the host does not need. Run roost schema host-config " +
-			"for the nested ones.",
+			"The top-level fields follow. Run roost schema host-config for the nested ones.",
 		Example: "  roost host config controller-0 --edit\n" +
 			"  roost host config controller-0 > config.yaml\n" +
-			"  roost host config controller-0 --file config.yaml --dry-run\n" +
+			"  roost host config controller-0 --file config.yaml --replace --dry-run\n" +
 			"  roost host config worker-0 --follow dns,kubernetes.kubelet",
 		Args: oneHost,
 
@@ -50,7 +47,7 @@ func hostConfigCommand() *cobra.Command {
 	}
 	cli.Appendix(config, reference.HostConfigHelp)
 	f := config.Flags()
-	f.StringVar(&file, "file", "", "YAML or JSON file with the new configuration; - reads standard input")
+	file.define(config)
 	f.StringVar(&network, "network", "", "file with only network or subnetAddresses, such as one of netplan")
 	f.BoolVar(&edit, "edit", false, "edit the configuration in $VISUAL or $EDITOR")
 	f.StringSliceVar(&follow, "follow", nil, "reset these fields to the site's values; all resets every field")
@@ -60,7 +57,10 @@ func hostConfigCommand() *cobra.Command {
 	cli.Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))
 	change.define(config)
 	config.RunE = func(c *cobra.Command, args []string) error {
-		if change.dry && file+network == "" && !edit && !retry && len(follow) == 0 {
+		if err := file.check(c); err != nil {
+			return err
+		}
+		if change.dry && file.path+network == "" && !edit && !retry && len(follow) == 0 {
 			return cli.Usage(c, errors.New("--dry-run needs a new configuration: add --file, --edit or --follow"))
 		}
 		for _, field := range follow {
@@ -77,15 +77,16 @@ func hostConfigCommand() *cobra.Command {
 			return change.follow(follow)
 		case network != "":
 			return applyFile(c, network, "roost host config", change.replaceNetwork)
-		case file != "":
-			return applyFile(c, file, "roost host config", change.replace)
+		case file.path != "":
+			return applyConfigFile(c, file, change.current, change.replace)
 		}
-		have, err := change.site.Config(c.Context(), args[0])
+		have, err := change.current()
 		if err == nil && retry {
 			return change.replace(have)
 		}
 		if err == nil && edit {
-			return editConfig(c, have, "host "+have.Hostname, "roost host config "+have.Hostname, change.replace)
+			return editConfig(c, have, "host "+have.Hostname, "roost host config "+have.Hostname,
+				func(want *spec.Config) error { return change.replace(want.AsEditOf(have)) })
 		}
 		return change.print(have, err)
 	}
@@ -111,6 +112,7 @@ type hostChange struct {
 	host    string
 	dry     bool
 	force   bool
+	yes     bool
 	partial bool // the operator gave only a part of the configuration, so the result is not printed in full
 	format  *string
 }
@@ -118,6 +120,7 @@ type hostChange struct {
 func (h *hostChange) define(c *cobra.Command) {
 	c.Flags().BoolVarP(&h.dry, "dry-run", "n", false, "only show the changes and restarts")
 	c.Flags().BoolVar(&h.force, "force", false, "change interfaces or vote even if the site needs this host for quorum")
+	c.Flags().BoolVar(&h.yes, "yes", false, "do not ask before removing a component, the firewall or the last SSH key")
 	h.command, h.format = c, cli.OutputFlag(c)
 }
 
@@ -127,29 +130,21 @@ func (h *hostChange) connect(host string) (err error) {
 	return err
 }
 
+func (h *hostChange) current() (*spec.Config, error) {
+	return h.site.Config(h.command.Context(), h.host)
+}
+
 // modify replaces the configuration with a changed copy.
 func (h *hostChange) modify(change func(*spec.Config) error) error {
-	want, err := h.site.Config(h.command.Context(), h.host)
+	have, err := h.current()
 	if err != nil {
 		return err
 	}
-	have := *want
-	if err := change(want); err != nil {
+	want, err := editedCopy(have, change)
+	if err != nil {
 		return err
 	}
-	if want.Network == nil && have.Network != nil { // the site keeps these if they are omitted
-		want.Network = &spec.Network{}
-	}
-	if want.NetworkDefaults == "" && have.NetworkDefaults != "" {
-		want.NetworkDefaults = spec.LegacyDefaults
-	}
-	if want.Firewall == nil && have.Firewall != nil {
-		want.Firewall = &spec.Firewall{}
-	}
-	if want.Devices == nil && have.Devices != nil {
-		want.Devices = spec.Devices{}
-	}
-	return h.replace(want)
+	return h.replace(want.AsEditOf(have))
 }
 
 // replaceNetwork changes nothing but the network. As in an approval, a section without subnets has those of the site.
@@ -178,19 +173,16 @@ func (h *hostChange) replace(want *spec.Config) error {
 	if unchanged {
 		plan.Hosts[0].Warnings = nil
 	}
-	if err := h.show(plan, err); err != nil || h.dry {
+	if err := h.review(plan, err); err != nil || h.dry {
 		return err
 	}
 	if unchanged {
 		have, err := h.site.Config(ctx, h.host)
 		return h.report(plan.Revision, have, err)
 	}
-	next, send := *want, h.site.Configure
+	next := *want
 	next.Revision = cmp.Or(plan.Revision, want.Revision) // apply exactly what was shown
-	if h.force {
-		send = h.site.ForceConfigure
-	}
-	out, err := send(ctx, h.host, &next)
+	out, err := h.site.ApplyConfig(ctx, h.host, &next, plan, h.force)
 	return h.report(next.Revision, out, err)
 }
 
@@ -204,15 +196,16 @@ func (h *hostChange) report(before int64, config *spec.Config, err error) error 
 
 func (h *hostChange) follow(fields []string) error {
 	ctx := h.command.Context()
-	if err := h.show(h.site.PlanFollowSite(ctx, h.host, fields)); err != nil || h.dry {
+	plan, err := h.site.PlanFollowSite(ctx, h.host, fields)
+	if err := h.review(plan, err); err != nil || h.dry {
 		return err
 	}
-	return h.print(h.site.FollowSite(ctx, h.host, fields))
+	return h.print(h.site.ApplyFollowSite(ctx, h.host, fields, plan))
 }
 
-// show prints a plan, to stdout for a dry run and to stderr otherwise. A controller before Roost 0.3 cannot plan
-// host changes, which does not prevent the change itself.
-func (h *hostChange) show(plan *api.ConfigPlan, err error) error {
+// review prints a plan to stdout for a dry run. Otherwise it prints it to stderr, and asks for any confirmation that it
+// needs. A controller before Roost 0.3 cannot plan host changes, which does not prevent the change itself.
+func (h *hostChange) review(plan *api.ConfigPlan, err error) error {
 	if api.NotFound.In(err) {
 		if _, err := h.site.Config(h.command.Context(), h.host); err != nil || !h.dry {
 			return err
@@ -225,7 +218,10 @@ func (h *hostChange) show(plan *api.ConfigPlan, err error) error {
 	case h.dry:
 		return printPlan(h.command.OutOrStdout(), plan, *h.format)
 	}
-	return printPlan(h.command.ErrOrStderr(), plan, "table")
+	if err := printPlan(h.command.ErrOrStderr(), plan, "table"); err != nil {
+		return err
+	}
+	return confirmPlan(h.command, h.yes, plan)
 }
 
 func (h *hostChange) print(config *spec.Config, err error) error {

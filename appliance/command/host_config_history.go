@@ -83,10 +83,10 @@ func hostConfigRestoreCommand() *cobra.Command {
 		if err != nil {
 			return explainNoHistory(err)
 		}
-		if err := h.show(plan, nil); err != nil || h.dry {
+		if err := h.review(plan, nil); err != nil || h.dry {
 			return err
 		}
-		out, err := h.site.RestoreHost(c.Context(), h.host, revision, h.force)
+		out, err := h.site.ApplyRestoreHost(c.Context(), h.host, revision, plan, h.force)
 		return h.report(plan.Revision, out, err)
 	}
 	return c

@@ -14,38 +14,40 @@ import (
 	"roost/appliance/spec"
 )
 
-// siteConfigCommand shows and replaces the configuration that all hosts of a site share.
+// siteConfigCommand shows and changes the configuration that all hosts of a site share.
 func siteConfigCommand() *cobra.Command {
-	var file string
+	var file configFile
 	var edit bool
 	var change siteChange
 	c := &cobra.Command{
 		Use:   "config",
-		Short: "Show or replace the configuration that all hosts share",
-		Long: "Show the site configuration, which all hosts share, as YAML, or replace it with --file or --edit. " +
+		Short: "Show or change the configuration that all hosts share",
+		Long: "Show the site configuration, which all hosts share, as YAML, or change it with --file or --edit. " +
 			"The command first shows the changes for each host. Hosts apply a new configuration within seconds, " +
 			"and new hosts start with it. Overrides set with roost host config persist; roost host config HOST " +
 			"--follow resets them.\n\n" +
-			"The file replaces the entire configuration: omitted fields are removed, except for passwords, network, " +
-			"networkDefaults, firewall, diskEncryption, services, fencing and updates. A change that releases an " +
-			"update that waits for its window needs a confirmation.\n\n" +
+			fileRuleHelp + " So does releasing an update that waits for its window.\n\n" +
 			"If any host cannot apply a change, the entire change is rejected. If the file has a revision and the " +
 			"configuration has changed since, the file is rejected. A file without a revision skips this check. " +
 			"Until the first change, the site configuration is that of the site's controller.\n\n" +
 			"The top-level fields follow. Run roost schema site-config for the nested ones.",
-		Example: "  roost site config > site-config.yaml\n" +
-			"  roost site config --file site-config.yaml --dry-run\n" +
+		Example: "  roost site config --file dns.yaml\n" +
+			"  roost site config > site-config.yaml\n" +
+			"  roost site config --file site-config.yaml --replace --dry-run\n" +
 			"  roost site config --edit",
 		Args: cli.NoArgs,
 	}
 	cli.Appendix(c, reference.SiteConfigHelp)
 	f := c.Flags()
-	f.StringVar(&file, "file", "", "YAML or JSON file with the new configuration; - reads standard input")
+	file.define(c)
 	f.BoolVar(&edit, "edit", false, "edit the configuration in $VISUAL or $EDITOR")
 	change.define(c)
 	c.MarkFlagsMutuallyExclusive("file", "edit")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if change.dry && file == "" && !edit {
+		if err := file.check(c); err != nil {
+			return err
+		}
+		if change.dry && file.path == "" && !edit {
 			return cli.Usage(c, errors.New("--dry-run needs a new configuration: add --file or --edit"))
 		}
 		site, err := connect(c)
@@ -56,13 +58,15 @@ func siteConfigCommand() *cobra.Command {
 		change.site = site
 		switch {
 		case edit:
-			have, err := site.SiteConfig(c.Context(), 0)
+			have, err := change.current()
 			if err != nil {
 				return err
 			}
-			return editConfig(c, have, "all hosts of the site", "roost site config", change.apply)
-		case file != "":
-			return applyFile(c, file, "roost site config", change.apply)
+			return editConfig(c, have, "all hosts of the site", "roost site config", func(want *spec.SiteConfig) error {
+				return change.apply(want.AsEditOf(have))
+			})
+		case file.path != "":
+			return applyConfigFile(c, file, change.current, change.apply)
 		}
 		return showSiteConfig(c, site, 0, *change.format)
 	}
@@ -93,7 +97,7 @@ func showSiteConfig(c *cobra.Command, site *client.Client, revision int64, forma
 	return nil
 }
 
-// siteChange replaces the site's configuration.
+// siteChange changes the site's configuration.
 type siteChange struct {
 	command  *cobra.Command
 	site     *client.Client
@@ -103,8 +107,12 @@ type siteChange struct {
 
 func (s *siteChange) define(c *cobra.Command) {
 	c.Flags().BoolVarP(&s.dry, "dry-run", "n", false, "only show the changes and restarts for each host")
-	c.Flags().BoolVar(&s.yes, "yes", false, "do not ask before releasing an update that waits for its window")
+	c.Flags().BoolVar(&s.yes, "yes", false, "do not ask before a removal, or before releasing a waiting update")
 	s.command, s.format = c, cli.OutputFlag(c)
+}
+
+func (s *siteChange) current() (*spec.SiteConfig, error) {
+	return s.site.SiteConfig(s.command.Context(), 0)
 }
 
 func (s *siteChange) apply(want *spec.SiteConfig) error {
@@ -116,7 +124,7 @@ func (s *siteChange) apply(want *spec.SiteConfig) error {
 	return s.execute(plan, func() (*spec.SiteConfig, error) {
 		next := *want
 		next.Revision = plan.Revision // apply exactly what was shown
-		return s.site.ConfigureSiteConfirmed(ctx, &next, plan.Releases)
+		return s.site.ApplySite(ctx, &next, plan)
 	})
 }
 
@@ -129,10 +137,8 @@ func (s *siteChange) execute(plan *api.ConfigPlan, send func() (*spec.SiteConfig
 	if err := printPlan(s.command.ErrOrStderr(), plan, "table"); err != nil {
 		return err
 	}
-	if plan.Releases != nil {
-		if err := confirm(s.command, s.yes, "Apply the change, and let these hosts restart?"); err != nil {
-			return err
-		}
+	if err := confirmPlan(s.command, s.yes, plan); err != nil {
+		return err
 	}
 	config, err := send()
 	switch {

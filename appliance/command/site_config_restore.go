@@ -13,8 +13,8 @@ func siteConfigRestoreCommand() *cobra.Command {
 		Use:   "restore REVISION",
 		Short: "Restore an earlier revision of the site configuration",
 		Long: "Restore an earlier revision of the site configuration as a new revision. The command first shows the " +
-			"changes for each host. Hosts keep their overrides. Use roost site config history to list the " +
-			"available revisions.",
+			"changes for each host. Hosts keep their overrides, and SSH keys that were removed since stay removed. " +
+			"Use roost site config history to list the available revisions.",
 		Args: cli.Exact(1),
 
 		ValidArgsFunction: cli.FirstArg(completeRevisions),
@@ -35,7 +35,7 @@ func siteConfigRestoreCommand() *cobra.Command {
 			return err
 		}
 		return change.execute(plan, func() (*spec.SiteConfig, error) {
-			return site.RestoreSiteConfirmed(c.Context(), revision, plan.Releases)
+			return site.ApplyRestoreSite(c.Context(), revision, plan)
 		})
 	}
 	return c

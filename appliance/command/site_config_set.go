@@ -2,6 +2,8 @@ package command
 
 import (
 	"github.com/spf13/cobra"
+
+	"roost/appliance/spec"
 )
 
 func siteConfigSetCommand() *cobra.Command {
@@ -37,19 +39,15 @@ func editSiteSettings(edit *settingEdit, c *cobra.Command) *cobra.Command {
 			return err
 		}
 		defer change.site.Close()
-		want, err := change.site.SiteConfig(c.Context(), 0)
+		have, err := change.current()
 		if err != nil {
 			return err
 		}
-		have := *want
-		if have.Updates != nil {
-			have.Updates = new(*have.Updates)
-		}
-		if err := edit.apply(want); err != nil {
+		want, err := editedCopy(have, func(want *spec.SiteConfig) error { return edit.apply(want) })
+		if err != nil {
 			return err
 		}
-		want.ClearSections(&have)
-		return change.apply(want)
+		return change.apply(want.AsEditOf(have))
 	}
 	return c
 }

@@ -30,8 +30,8 @@ type draft struct {
 
 	preview
 
-	want     *spec.SiteConfig
-	releases *api.ReleasedUpdate // among the warnings, so the digest covers it
+	want    *spec.SiteConfig // the edited configuration
+	request *spec.SiteConfig // its form for the API
 }
 
 // preview is the plan of a change of the site's or a host's configuration, for display.
@@ -44,12 +44,16 @@ type preview struct {
 	Undo        string
 	Digest      string // identifies the plan, so that the user confirms exactly what was displayed
 	Changed     bool
+	Retry       bool // nothing changes, but a host tries its configuration again
+
+	query string // confirms the removals and the released update, which the digest covers as warnings
 }
 
 func previewOf(plan *api.ConfigPlan) preview {
 	return preview{
 		Differences: differences(plan), Overrides: overrides(plan), Links: plannedLinks(plan),
-		Restarts: restarts(plan), Warnings: planWarnings(plan),
+		Restarts: restarts(plan), Warnings: planWarnings(plan), query: plan.Query(),
+		Retry: slices.ContainsFunc(plan.Hosts, func(h api.HostConfigPlan) bool { return h.Retry }),
 	}
 }
 
@@ -197,14 +201,9 @@ func (p *page) applyInputs(d *draft) (err error) {
 	if d.want, err = p.revision(d.Revision); err != nil {
 		return err
 	}
-	have := *d.want
-	if have.Updates != nil {
-		have.Updates = new(*have.Updates)
-	}
 	if err := setFields(d.want, form, d.Inputs); err != nil {
 		return api.Invalid.Wrap(err)
 	}
-	d.want.ClearSections(&have)
 	d.want.Revision = d.Revision
 	return nil
 }
@@ -223,14 +222,19 @@ func (p *page) planOf(c *spec.SiteConfig) (*api.ConfigPlan, error) {
 
 // planDraft fills in the effects of a draft.
 func (p *page) planDraft(d *draft) error {
-	plan, err := p.planOf(d.want)
+	have, err := p.Config()
+	if err != nil {
+		return err
+	}
+	d.request = d.want.AsEditOf(have) // if the draft is based on another revision, the plan reports a conflict
+	plan, err := p.planOf(d.request)
 	if problem := (*api.Problem)(nil); errors.As(err, &problem) && problem.Kind == api.Invalid {
 		problem.Detail = document.Locate([]byte(d.Text), errors.New(problem.Detail)).Error()
 	}
 	if err != nil {
 		return err
 	}
-	d.preview, d.releases = previewOf(plan), plan.Releases
+	d.preview = previewOf(plan)
 	d.Undo = fmt.Sprintf("To undo it later, restore revision %d.", d.Revision)
 	d.setDigest(d.Revision)
 	return nil
@@ -245,8 +249,8 @@ func (d *preview) setDigest(revision int64) {
 
 // apply stores the draft, unless the configuration has changed since the draft's revision.
 func (p *page) apply(d *draft) error {
-	path := configureRoute().call + d.releases.Query()
-	return p.console.config.API.Call(p.ctx, p.session, http.MethodPut, path, d.want, nil)
+	path := configureRoute().call + d.query
+	return p.console.config.API.Call(p.ctx, p.session, http.MethodPut, path, d.request, nil)
 }
 
 // rebase merges concurrent changes by other users into a draft, so that it does not undo them.
@@ -323,14 +327,14 @@ func merge3(base, theirs, mine map[string]any, prefix string) (both []string) {
 const restoreCall = "/v1/site/config/revisions/{revision}/restore"
 
 // restoreEffect describes the restore of an earlier revision of the site configuration. The page's call then confirms
-// the update that the description names.
+// the removals and the update that the description names.
 func restoreEffect(p *page) (*effect, error) {
 	var plan api.ConfigPlan
 	path := p.pathFor("/v1/site/config/revisions/%s/plan", "revision")
 	if err := p.console.config.API.Call(p.ctx, p.session, http.MethodPost, path, nil, &plan); err != nil {
 		return nil, err
 	}
-	p.route.call = restoreCall + plan.Releases.Query()
+	p.route.call = restoreCall + plan.Query()
 	e := planEffect(&plan)
 	e.Undo = fmt.Sprintf("Restore revision %d, the current one.", plan.Revision)
 	if len(e.Effects) == 0 {

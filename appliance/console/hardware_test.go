@@ -192,3 +192,36 @@ func TestChangeCPUsWithoutScript(t *testing.T) {
 	defer h.mu.Unlock()
 	contains(t, h.calls[len(h.calls)-1], hostPut, `"platform":"0-1,32-33"`)
 }
+
+// TestDeletedSectionsOfHost removes sections that the API keeps if they are omitted, and confirms the plan's removals.
+func TestDeletedSectionsOfHost(t *testing.T) {
+	for setting, c := range map[string]struct{ text, want string }{
+		"network": {"", `"network":{},"firewall":{"mode":"audit"}`},
+		"":        {"dns: [10.0.0.1]", `"network":{},"firewall":{}`},
+	} {
+		h, have := healthy(), &spec.Config{Revision: 7, Hostname: "worker-0"}
+		have.Network = &spec.Network{Ethernets: map[string]spec.Ethernet{"eno1": {}}}
+		have.Firewall = &spec.Firewall{Mode: spec.FirewallAudit}
+		h.answers["GET /v1/hosts/worker-0/config"] = have
+		h.answers["POST /v1/hosts/worker-0/config/plan"] = &api.ConfigPlan{Removes: []string{"firewall"}}
+		form := url.Values{"revision": {"7"}, "text": {c.text}}
+		form.Set("seal", sealed.FindStringSubmatch(press(h, hostEdit+setting, form).Body.String())[1])
+		press(h, hostEdit+setting, form)
+		contains(t, h.calls[len(h.calls)-1]+h.query, hostPut, c.want, "confirmRemoval=firewall")
+	}
+}
+
+func TestRetryOfRolledBackConfiguration(t *testing.T) {
+	for _, retry := range []bool{true, false} {
+		h := healthy()
+		h.answers["POST /v1/hosts/worker-0/config/plan"] = &api.ConfigPlan{Hosts: []api.HostConfigPlan{{Retry: retry}}}
+		page := press(h, hostEdit+"network", submitted(ask(h, hostEdit+"network").Body.String())).Body.String()
+		if strings.Contains(page, ">Try again</button>") != retry {
+			t.Fatalf("with retry %t, the page is %s", retry, page)
+		}
+		if retry {
+			press(h, hostEdit+"network", submitted(page))
+			contains(t, h.calls[len(h.calls)-1], hostPut)
+		}
+	}
+}

@@ -129,8 +129,9 @@ func (p *page) submitHostDraft(d *hostDraft) (applied bool, err error) {
 		return false, api.Invalid.Wrap(err)
 	}
 	want.Schema, want.Revision = 1, d.Revision
+	request := want.AsEditOf(have)
 	var plan api.ConfigPlan
-	if err := p.post(p.pathFor("/v1/hosts/%s/config/plan", "host"), &want, &plan); err != nil {
+	if err := p.post(p.pathFor("/v1/hosts/%s/config/plan", "host"), request, &plan); err != nil {
 		return false, err
 	}
 	d.preview = previewOf(&plan)
@@ -139,7 +140,8 @@ func (p *page) submitHostDraft(d *hostDraft) (applied bool, err error) {
 	if d.Digest != p.Entered("seal") {
 		return false, nil
 	}
-	err = p.console.config.API.Call(p.ctx, p.session, p.route.method, p.fill(p.route.call, escape), &want, nil)
+	path := p.fill(p.route.call, escape) + d.query
+	err = p.console.config.API.Call(p.ctx, p.session, p.route.method, path, request, nil)
 	return err == nil, err
 }
 

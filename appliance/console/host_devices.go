@@ -67,7 +67,7 @@ func (p *page) deviceSetting() hostSetting {
 	s.set = func(c *spec.Config, values []string) error {
 		n, list := find(c), slices.Clone(c.Devices)
 		if removes {
-			c.Devices = slices.Delete(list, n, n+1) // not nil, which would keep the list
+			c.Devices = slices.Delete(list, n, n+1)
 			return nil
 		}
 		d, err := parseDevice(values)

@@ -25,6 +25,7 @@ func hostRestoreAction() action {
 			if err := p.post(p.fill(revision+"/plan", escape), nil, &plan); err != nil {
 				return nil, err
 			}
+			p.route.call = revision + "/restore" + plan.Query()
 			e := planEffect(&plan)
 			e.Effects, e.Undo = orElse(e.Effects, "nothing changes"), "Restore the revision that is current now."
 			return e, nil

@@ -99,7 +99,7 @@ func networkInputs(c *spec.Config) ([]input, error) {
 		Name: "text", Label: "Links and addresses, as YAML", Value: strings.TrimPrefix(text, "{}\n"), Rows: 18,
 		Example: "network:\n  ethernets: {eno1: {}, eno2: {}}\n  bonds:\n    bond0:\n      interfaces: [eno1, eno2]\n" +
 			"      parameters: {mode: active-backup}\n      dhcp4: true",
-		Hint: "The section network has netplan's format; network: {} removes it. Without it, interfaces applies, " +
+		Hint: "The section network has netplan's format. Without it, interfaces applies, " +
 			"and without both every NIC uses DHCP.",
 	}}, err
 }
@@ -141,16 +141,18 @@ func toYAML(value any) (string, error) {
 
 // followActions returns the buttons that reset a host's overrides of one setting, or of all.
 func followActions() []action {
+	const followCall = "/v1/hosts/{host}/config/follow"
 	request := func(p *page) any { return api.FollowRequest{Fields: []string{p.request.PathValue("field")}} }
 	return []action{{
 		path: "/hosts/{host}/follow/{field}", title: "Use the site's settings on {host}",
 		verb: "roost host config {host} --follow {field}", back: "/hosts/{host}/configuration",
-		call: "/v1/hosts/{host}/config/follow", body: request,
+		call: followCall, body: request,
 		effect: func(p *page) (*effect, error) {
 			var plan api.ConfigPlan
 			if err := p.post(p.pathFor("/v1/hosts/%s/config/follow/plan", "host"), request(p), &plan); err != nil {
 				return nil, err
 			}
+			p.route.call = followCall + plan.Query()
 			e := planEffect(&plan)
 			if len(e.Effects) == 0 {
 				e.Effects = []string{"nothing changes now; the host follows later changes of the site's settings"}

@@ -119,6 +119,12 @@ func (f formField) input(c *spec.SiteConfig) (in input, err error) {
 	}
 	standard := option{"", "Default: " + strings.Trim(string(s.Default), `"`)}
 	switch {
+	case f.path == firewallMode: // it has no default of its own: that is off if no other field is set
+		for _, name := range values(s.Enum) {
+			in.Choices = append(in.Choices, option{name, name})
+		}
+		in.Value = c.Firewall.EffectiveMode()
+		return in, nil
 	case f.path == "updates.window.days":
 		for _, day := range strings.Fields("mon tue wed thu fri sat sun") {
 			in.Checks = append(in.Checks, option{day, capital(day)})
@@ -168,6 +174,7 @@ func setFields(c *spec.SiteConfig, form []formField, inputs []input) error {
 			text = strings.TrimSpace(text)
 		}
 		switch {
+		case f.path == firewallMode: // see below
 		case err != nil, strings.TrimSpace(text) == strings.TrimSpace(have):
 		case strings.TrimSpace(text) == "":
 			err = document.Unset(c, f.path)
@@ -186,5 +193,18 @@ func setFields(c *spec.SiteConfig, form []formField, inputs []input) error {
 			}
 		}
 	}
+	if i := slices.IndexFunc(form, func(f formField) bool { return f.path == firewallMode }); i >= 0 {
+		setFirewallMode(c, cmp.Or(inputs[i].Value, spec.FirewallEnforce))
+	}
 	return nil
+}
+
+const firewallMode = "firewall.mode"
+
+// setFirewallMode gives the firewall a mode, whatever its other fields imply.
+func setFirewallMode(c *spec.SiteConfig, mode string) {
+	if c.Firewall.EffectiveMode() != mode {
+		c.Firewall = cmp.Or(c.Firewall, &spec.Firewall{})
+		c.Firewall.Mode = mode
+	}
 }

@@ -161,3 +161,28 @@ func TestNetworkFormsListNICs(t *testing.T) {
 		contains(t, textOf(healthy(), path+"?setting=network"), "NICs of worker-0", nic.Name, nic.MAC)
 	}
 }
+
+// TestFirewallFormShowsItsMode selects each mode, with and without other fields, which would imply a mode.
+func TestFirewallFormShowsItsMode(t *testing.T) {
+	for have, shown := range map[string]string{
+		"{}": "off", "firewall: {mode: enforce}": "enforce", "firewall: {management: [any]}": "enforce",
+		"firewall: {mode: audit}": "audit",
+	} {
+		for _, mode := range []string{"enforce", "audit", "off"} {
+			for _, management := range []string{"", "192.0.2.0/24"} {
+				h, _ := configured(t, have)
+				form := submitted(ask(h, "/configuration/edit?setting=firewall").Body.String())
+				if got := form.Get("firewall.mode"); got != shown {
+					t.Fatalf("%s is shown as %q", have, got)
+				}
+				form.Set("firewall.mode", mode)
+				form.Set("firewall.management", management)
+				press(h, "/configuration/edit", form)
+				got := h.last(t, "POST /v1/site/config/plan").Firewall
+				if got.EffectiveMode() != mode {
+					t.Errorf("%s with %v becomes %+v", have, form, got)
+				}
+			}
+		}
+	}
+}

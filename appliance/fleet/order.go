@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -28,22 +27,12 @@ const maxDrift = 50 // fields
 
 // Patched returns a configuration with the patch of an order applied. It refuses unknown fields.
 func Patched(have *spec.SiteConfig, config json.RawMessage) (*spec.SiteConfig, error) {
-	changes, err := patch.Parse(config)
+	want, err := have.Patched(config)
 	if err != nil {
-		return nil, api.Invalid.Errorf("cannot read the order's configuration: %v", err)
-	}
-	text, err := json.Marshal(patch.Merge(objectOf(have), changes))
-	if err != nil {
-		return nil, err
-	}
-	want, decoder := &spec.SiteConfig{}, json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(want); err != nil {
 		return nil, api.Invalid.Errorf("cannot read the order's configuration: %v; the site's release may be too old",
 			err)
 	}
-	want.Schema, want.Revision = have.Schema, have.Revision
-	want.ClearSections(have)
+	want.Revision = have.Revision
 	return want, nil
 }
 
@@ -134,10 +123,6 @@ func (m *Manager) apply(
 	want, err := Patched(have, config)
 	if err != nil {
 		return 0, 0, err
-	}
-	want.Updates = want.Updates.Replacing(have.Updates) // the site keeps these sections if they are omitted
-	if want.Services == nil && have.Services != nil {
-		want.Services = map[string]spec.Service{}
 	}
 	by := Actor{Name: "operator/" + api.FleetOperatorPrefix + signer.Name, Source: api.HubSource, Role: signer.Role}
 	after, err = m.config.Configs.Change(ctx, by, want, dryRun)

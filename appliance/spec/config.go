@@ -32,7 +32,7 @@ type Config struct {
 	Range string `json:"range,omitempty" example:"10.77.0.100-10.77.0.199"`
 	// Vote makes a worker or storage host the witness of a site with two controllers.
 	Vote bool `json:"vote,omitempty"`
-	// Devices gives PCI devices to pods, VMs or the switch. Omit it to keep the stored list; [] removes it.
+	// Devices gives PCI devices to pods, VMs or the switch.
 	Devices Devices `json:"devices,omitzero" title:"Devices"`
 
 	Shared

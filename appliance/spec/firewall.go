@@ -13,7 +13,7 @@ import (
 // Firewall filters the packets that are addressed to a host. A source is an address, a network with prefix length,
 // subnet/NAME for one of network.subnets, subnets for all of the site's internal networks, hosts, or any.
 type Firewall struct {
-	// Mode selects whether denied packets are dropped, or only counted. An empty section means off.
+	// Mode selects whether denied packets are dropped, or only counted. Without the section, it is off.
 	Mode string `json:"mode,omitempty" enum:"enforce,audit,off" default:"enforce"`
 	// Management lists the sources that reach SSH, Roost's API, the Kubernetes API and Ceph's metrics. If empty, any
 	// does. Roost's API also accepts the site's internal networks.

@@ -7,13 +7,12 @@ package spec
 // and the console's labels; see package schema for the tags.
 type Shared struct {
 	// Network defines NICs, bonds, VLANs, bridges and routes in netplan's format, and the site's subnets. While it is
-	// set, interfaces has no effect. Omit it to keep the stored section; {} removes it.
+	// set, interfaces has no effect.
 	Network *Network `json:"network,omitempty" title:"Network"`
 	// NetworkDefaults selects what omitted fields of network mean: the same as in netplan, or as in release 0.3. New
-	// sites have netplan, and earlier ones legacy, which is not shown. Omit it to keep the stored value.
+	// sites have netplan, and earlier ones legacy, which is not shown.
 	NetworkDefaults string `json:"networkDefaults,omitempty" enum:"netplan,legacy"`
-	// Firewall filters the traffic to hosts. New sites enforce it. Only an admin can change it. Omit it to keep the
-	// stored section; {} removes it.
+	// Firewall filters the traffic to hosts. New sites enforce it. Only an admin can change it.
 	Firewall *Firewall `json:"firewall,omitempty" title:"Firewall"`
 	// DNS is the list of name servers, as IP addresses. If empty, hosts use those offered by DHCP.
 	DNS []string `json:"dns,omitempty" title:"Name servers" example:"[10.77.0.1]"`
@@ -30,7 +29,7 @@ type Shared struct {
 	KernelAddons []string `json:"kernelAddons,omitempty" title:"Kernel add-ons" example:"[iommu-passthrough]"`
 	// DiskEncryption selects whether hosts are installed with an encrypted state partition, and then encrypt new OSDs:
 	// if they have a TPM and Secure Boot (auto), always (required), or never. New sites have auto. Only an admin can
-	// change it. Omit it to keep the stored value.
+	// change it.
 	DiskEncryption string `json:"diskEncryption,omitempty" title:"Disk encryption" enum:"auto,required,off"`
 
 	Components

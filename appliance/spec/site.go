@@ -18,16 +18,14 @@ type SiteConfig struct {
 
 	Shared
 
-	// Services are the service groups to run, by their names in the recipe. Omit it to keep the stored section; {}
-	// removes it.
+	// Services are the service groups to run, by their names in the recipe.
 	Services map[string]Service `json:"services,omitzero" title:"Service groups"`
 	// Backup is the destination for off-site copies of the backups. Set one of directory, s3 and smb. Without it,
 	// backups stay on the controllers. Only an admin can change it.
 	Backup *BackupTarget `json:"backup,omitempty" title:"Backups"`
-	// Fencing selects how the site proves that a silent host has stopped. By default it uses BMCs and leases. Omit
-	// it to keep the stored section.
+	// Fencing selects how the site proves that a silent host has stopped. By default it uses BMCs and leases.
 	Fencing *Fencing `json:"fencing,omitempty" title:"Fencing"`
-	// Updates controls when and how fast hosts are updated. Omit it to keep the stored section; {} removes it.
+	// Updates controls when and how fast hosts are updated.
 	Updates *Updates `json:"updates,omitempty" title:"Updates"`
 	// Addresses are the site addresses (virtual IPs) with prefix length, at most one for IPv4 and one for IPv6. The
 	// active controller holds them, so they must be in the controllers' subnet.
@@ -99,29 +97,6 @@ func (s *SiteConfig) KeepPasswords(have *SiteConfig) (*SiteConfig, error) {
 	out.Shared = kept.Shared
 	out.Backup, err = s.Backup.keepPassword(have.Backup)
 	return &out, err
-}
-
-// ClearSections makes the sections that were removed from have empty, because a site keeps them if they are omitted.
-func (s *SiteConfig) ClearSections(have *SiteConfig) {
-	s.Updates = s.Updates.Replacing(have.Updates)
-	if s.Network == nil && have.Network != nil {
-		s.Network = &Network{}
-	}
-	if s.NetworkDefaults == "" && have.NetworkDefaults != "" {
-		s.NetworkDefaults = LegacyDefaults
-	}
-	if s.Firewall == nil && have.Firewall != nil {
-		s.Firewall = &Firewall{}
-	}
-	if s.DiskEncryption == "" && have.DiskEncryption != "" {
-		s.DiskEncryption = EncryptionOff
-	}
-	if s.Fencing == nil && have.Fencing != nil {
-		s.Fencing = &Fencing{}
-	}
-	if s.Services == nil && have.Services != nil {
-		s.Services = map[string]Service{}
-	}
 }
 
 // RevisionID returns the store ID of a site revision. IDs sort by revision.

@@ -70,12 +70,13 @@ func TestUpdateWindow(t *testing.T) {
 	s.expects([]string{"between 00:00 and 23:59"},
 		strings.Fields(s.configure("updates: {window: {from: noon, to: '13:00'}}"))...)
 	s.succeeds(s.configure("timeZone: Europe/Berlin\nupdates: {rate: 64kbit, window: {from: '1:00', to: '2:00'}}"))
-	s.succeeds(s.configure("dns: [10.0.0.53]")+" --dry-run", "window moves from time zone Europe/Berlin to UTC")
+	s.succeeds(s.configure("timeZone: null")+" --dry-run", "window moves from time zone Europe/Berlin to UTC")
 	s.succeeds("update start edge:2.0 --dry-run", "do not account for updates.rate")
+	s.succeeds("site config unset updates.rate timeZone")
 	s.succeeds(window(10*time.Minute), "updates")
 	s.succeeds("update start edge:2.0 --dry-run", "the update window is too short")
 	s.succeeds(window(time.Hour))
-	s.succeeds(s.configure("dns: [10.0.0.53]")) // as from an earlier client
+	s.succeeds(s.configure("dns: [10.0.0.53]")) // this keeps the window
 	const format = "Mon 2 Jan 15:04 MST"
 	s.succeeds("update start edge:2.0 --dry-run", "~15m", opens.Local().Format(format),
 		opens.Add(15*time.Minute).Local().Format(format))
@@ -103,7 +104,7 @@ func TestUpdateWindow(t *testing.T) {
 	s.succeeds("update resume --now")
 	s.succeeds("update status --wait=2m")
 
-	s.succeeds(s.configure("updates: {}"))
+	s.succeeds(s.configure("updates: null"))
 	if c, err := s.admin.SiteConfig(s.ctx, 0); err != nil || c.Updates != nil {
 		t.Errorf("the window remains: %+v, %v", c, err)
 	}
@@ -125,14 +126,13 @@ func TestReleasedUpdate(t *testing.T) {
 	}
 	s.succeeds("site config set " + window(6*time.Hour))
 	s.succeeds("update start edge:2.0 --only worker-0", "waiting for the update window")
-	s.succeeds(s.configure("updates: {rate: 800Mbit}"), `updates.rate: "800Mbit" instead of "900Mbit"`,
-		"window is kept")
+	s.succeeds(s.configure("updates: {rate: 800Mbit}"), `updates.rate: "800Mbit" instead of "900Mbit"`)
 	s.succeeds("site config set " + window(9*time.Hour))
 
 	const warning = "the update to edge 2.0 no longer waits for its window, and restarts worker-0"
 	restore := fmt.Sprint("site config restore ", open.Revision)
 	for _, command := range []string{
-		s.configure("updates: {}"), restore, "site config unset updates.window",
+		s.configure("updates: null"), restore, "site config unset updates.window",
 		"site config set " + window(-time.Hour),
 	} {
 		s.expects([]string{"updates.window", warning, "add --yes"}, strings.Fields(command)...)
@@ -143,7 +143,7 @@ func TestReleasedUpdate(t *testing.T) {
 	}
 	_, errRestore := s.admin.RestoreSite(s.ctx, open.Revision)
 	_, errOther := s.admin.RestoreSiteConfirmed(s.ctx, open.Revision, &api.ReleasedUpdate{ID: "another"})
-	_, errReplace := s.admin.ConfigureSite(s.ctx, &spec.SiteConfig{Updates: &spec.Updates{}})
+	_, errReplace := s.admin.ConfigureSite(s.ctx, &spec.SiteConfig{Shared: open.Shared, Updates: &spec.Updates{}})
 	for _, err := range []error{errRestore, errOther, errReplace} {
 		if !api.Conflict.In(err) || !strings.Contains(err.Error(), warning) {
 			t.Errorf("without confirmation: %v", err)

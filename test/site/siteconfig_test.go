@@ -58,8 +58,8 @@ fi`))
 `, "site", "config", "--file", next, "--dry-run")
 	run("10.0.0.53", "site", "config")
 	run("ntp: [\"10.0.0.1\"]\n    on controller-0, worker-0\n", "site", "config", "--file", next)
-	run(`"field": "ntp"`, "site", "config", "--file", file("none.yaml", "dns: [10.0.0.54]\n"), "--dry-run", "-o",
-		"json")
+	run(`"field": "ntp"`, "site", "config", "--file", file("none.yaml", "dns: [10.0.0.54]\n"), "--replace",
+		"--dry-run", "-o", "json")
 	misplaced := file("x.yaml", "hostname: x\n")
 	run("roost: cannot read configuration "+misplaced+": line 1: unknown field",
 		"site", "config", "--file", misplaced)
@@ -80,7 +80,7 @@ fi`))
 
 	// A host's configuration has a plan, too. The file omits the name, and the site's SSH key.
 	partial := file("partial.yaml", "ntp: [10.0.0.7]\n")
-	out = run(`dns: ["10.0.0.53"] is removed`, "host", "config", "worker-0", "--file", partial, "--dry-run")
+	out = run(`dns: ["10.0.0.53"] is removed`, "host", "config", "worker-0", "--file", partial, "--replace", "-n")
 	for _, want := range []string{
 		"restart systemd-timesyncd.service", "worker-0 has the site's authorizedKeys, dns removed",
 	} {
@@ -102,7 +102,8 @@ fi`))
 	run("kubernetes: {}", "host", "config", "controller-0", "--file", file("on.yaml", "kubernetes: {}\n"))
 	long := strings.Repeat("x", 60)
 	off := file("off.yaml", "hosts: [10.0.0.1 a"+long+", 10.0.0.2 b"+long+"]\n")
-	out = run("stop kube-apiserver.service, which interrupts", "host", "config", "controller-0", "--file", off, "-n")
+	out = run("stop kube-apiserver.service, which interrupts", "host", "config", "controller-0", "--file", off,
+		"--replace", "-n")
 	if !strings.Contains(out, `added "10.0.0.2 b`+long+`"`) {
 		t.Errorf("the second item is not in %s", out)
 	}
@@ -149,6 +150,33 @@ func TestSetAndUnset(t *testing.T) {
 	refuses("host config worker-0 set ntp=10.0.0.7", "roost host config set worker-0")
 }
 
+// TestOneRuleForFiles applies files with one section, and removes what needs a confirmation.
+func TestOneRuleForFiles(t *testing.T) {
+	t.Parallel()
+	s := newRefusing(t)
+	s.saveContext()
+	s.succeeds(s.configure("kubernetes: {}\nbackup: {directory: /var/lib/roost/control/nas}\nupdates: {rate: 2Mbit}"))
+	s.succeeds(s.configure("dns: [10.0.0.53]\nupdates: {}"), "only null removes it")
+	kept := []string{"kubernetes: {}", "control/nas", "ssh-ed25519", "2Mbit", "10.0.0.53"}
+	s.succeeds("site config", kept...)
+
+	const all = "removes the last SSH key, the target of the site's backups and Kubernetes"
+	s.expects([]string{all, "add --yes"}, strings.Fields(s.configure("ntp: [a.example]")+" --replace")...)
+	s.expects([]string{"removes Kubernetes", "add --yes"}, strings.Fields(s.configure("kubernetes: null"))...)
+	s.expects([]string{"add --yes"}, "site", "config", "unset", "backup")
+	s.expects([]string{"add --yes"}, "host", "config", "unset", "worker-0", "authorizedKeys")
+	s.expects([]string{"--replace needs --file"}, "site", "config", "--replace")
+	s.succeeds("site config", kept...)
+
+	s.succeeds("host config unset worker-0 kubernetes --yes", "is now revision")
+	s.succeeds(s.configure("ntp: [a.example]")+" --replace --yes", all, "updates.rate", "is now revision")
+	if out, _ := s.roost("site", "config"); slices.ContainsFunc(kept, func(text string) bool {
+		return strings.Contains(out, text)
+	}) {
+		t.Errorf("after --replace, the site has:\n%s", out)
+	}
+}
+
 // TestHostConfigHistory undoes a file that was meant to change only the network.
 func TestHostConfigHistory(t *testing.T) {
 	t.Parallel()
@@ -160,7 +188,7 @@ func TestHostConfigHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.succeeds("host config worker-0 --network "+path, "is unchanged")
-	s.succeeds("host config worker-0 --file "+path, `dns: ["10.0.0.53"] is removed`)
+	s.succeeds("host config worker-0 --replace --yes --file "+path, `dns: ["10.0.0.53"] is removed`)
 	s.succeeds("audit -o wide", "host/worker-0", "name worker-0, removed authorizedKeys dns", "changed dns")
 	history, _ := s.roost("host", "config", "history", "worker-0")
 	revisions := regexp.MustCompile(`(?m)^\d+`).FindAllString(history, -1)

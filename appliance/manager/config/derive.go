@@ -195,6 +195,9 @@ func derive(site *spec.SiteConfig, patch document, controller bool) (*spec.Confi
 		return nil, err
 	}
 	out.Schema = 1
+	if out.Firewall != nil && out.Firewall.IsEmpty() && !site.Firewall.IsEmpty() { // overrides remove only its fields
+		out.Firewall.Mode = spec.FirewallEnforce
+	}
 	if controller {
 		out.SiteAddresses = site.Addresses
 	}

@@ -66,13 +66,13 @@ func (m *Manager) PlanRestoreHost(ctx context.Context, host string, revision int
 
 // RestoreHost gives a host the settings and overrides of an earlier revision. force skips the quorum check.
 func (m *Manager) RestoreHost(
-	ctx context.Context, by store.Actor, host string, revision int64, force bool,
+	ctx context.Context, by store.Actor, host string, revision int64, force bool, checks ...Precondition,
 ) (*spec.Config, error) {
 	want := m.restoring(revision)
 	if !force {
 		want = keepingQuorum(want)
 	}
-	return m.change(ctx, by, host, fmt.Sprintf("restores revision %d", revision), want)
+	return m.change(ctx, by, host, fmt.Sprintf("restores revision %d", revision), want, checks...)
 }
 
 func (m *Manager) restoring(revision int64) hostSource {

@@ -29,15 +29,17 @@ func (m *Manager) Show(ctx context.Context, host string) (c *spec.Config, err er
 // Change replaces the configuration of a host. A configuration based on an outdated revision is refused, unless it has
 // no revision or changes nothing. Values that differ from the site configuration become overrides. An unchanged
 // configuration that the host has rolled back gets a new revision, and so another trial.
-func (m *Manager) Change(ctx context.Context, by store.Actor, host string, want *spec.Config) (*spec.Config, error) {
-	return m.change(ctx, by, host, "", keepingQuorum(replacing(want)))
+func (m *Manager) Change(
+	ctx context.Context, by store.Actor, host string, want *spec.Config, checks ...Precondition,
+) (*spec.Config, error) {
+	return m.change(ctx, by, host, "", keepingQuorum(replacing(want)), checks...)
 }
 
 // ForceChange is [Manager.Change] without the quorum check.
 func (m *Manager) ForceChange(
-	ctx context.Context, by store.Actor, host string, want *spec.Config,
+	ctx context.Context, by store.Actor, host string, want *spec.Config, checks ...Precondition,
 ) (*spec.Config, error) {
-	return m.change(ctx, by, host, "", replacing(want))
+	return m.change(ctx, by, host, "", replacing(want), checks...)
 }
 
 // Plan returns the effects of [Manager.Change], or the error that [Manager.ForceChange] would return.
@@ -46,8 +48,10 @@ func (m *Manager) Plan(ctx context.Context, host string, want *spec.Config) (*ap
 }
 
 // Follow removes a host's overrides of the given fields, so that they follow the site configuration.
-func (m *Manager) Follow(ctx context.Context, by store.Actor, host string, fields []string) (*spec.Config, error) {
-	return m.change(ctx, by, host, "", keepingQuorum(m.following(fields)))
+func (m *Manager) Follow(
+	ctx context.Context, by store.Actor, host string, fields []string, checks ...Precondition,
+) (*spec.Config, error) {
+	return m.change(ctx, by, host, "", keepingQuorum(m.following(fields)), checks...)
 }
 
 // PlanFollow returns the effects of [Manager.Follow], or the error that it would return.
@@ -186,7 +190,8 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 		plan := m.planHost(tx, h, have, next, diff(site, hostSettings(next)), site)
 		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have.Flat(), next.Flat()),
 			diskWarnings(members(tx), inventories(tx), have.Ceph, next.Ceph), next.Problems())
-		if same(next, have) && hasRolledBack(h, have) {
+		plan.Retry = same(next, have) && hasRolledBack(h, have)
+		if plan.Retry {
 			plan.Warnings = append(plan.Warnings, "The host rolled this configuration back, and will try it again.")
 		}
 		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" && risksVote(have, next) {
@@ -196,6 +201,8 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 			plan.Warnings = append(plan.Warnings, m.config.Trial(tx, have, next)...)
 		}
 		out = &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{plan}}
+		addRemovals(out, guarded(&have.Shared), guarded(&next.Shared))
+		out.Warnings = removalWarnings(out)
 		return nil
 	})
 	return out, err
@@ -203,7 +210,7 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 
 // change validates and stores the configuration that want returns. note is for the history, and may be empty.
 func (m *Manager) change(
-	ctx context.Context, by store.Actor, host, note string, want hostSource,
+	ctx context.Context, by store.Actor, host, note string, want hostSource, checks ...Precondition,
 ) (*spec.Config, error) {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		h, have, next, err := m.proposeChange(tx, host, want)
@@ -215,6 +222,11 @@ func (m *Manager) change(
 			return err
 		}
 		if err := checkLockout(tx, by, h, have, next); err != nil {
+			return err
+		}
+		plan := &api.ConfigPlan{Revision: have.Revision}
+		addRemovals(plan, guarded(&have.Shared), guarded(&next.Shared))
+		if err := checkAll(checks, plan); err != nil {
 			return err
 		}
 		summary := summarize(have, next)

@@ -233,10 +233,8 @@ func (m *Manager) write(
 				return err
 			}
 		}
-		for _, check := range checks {
-			if err := check(plan); err != nil {
-				return err
-			}
+		if err := checkAll(checks, plan); err != nil {
+			return err
 		}
 		kept := store.SiteRevisions().IDs(tx)
 		if len(kept) == 0 {
@@ -297,7 +295,9 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 		}
 		change.hosts = append(change.hosts, hostChange{h.Host, h.config, derived})
 		plan.Hosts = append(plan.Hosts, *host)
+		addRemovals(plan, guarded(&h.config.Shared), guarded(&derived.Shared))
 	}
+	addRemovals(plan, guardedOfSite(have.Config), guardedOfSite(&next))
 	inventory := inventories(tx)
 	if !same(&next, have.Config) {
 		if err := next.Validate(); err != nil {
@@ -321,7 +321,7 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems(),
 		serviceWarnings(have.Config, &next), placementWarnings(tx, hosts, have.Config, &next),
 		loadBalancerWarnings(have.Config, &next), backupWarnings(have.Config, &next),
-		windowWarnings(have.Config, &next), m.config.Trial(tx, have.Config, &next))
+		windowWarnings(have.Config, &next), m.config.Trial(tx, have.Config, &next), removalWarnings(plan))
 	if m.config.Released != nil {
 		plan.Releases = m.config.Released(tx, &next)
 	}

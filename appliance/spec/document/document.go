@@ -38,33 +38,42 @@ func readStrict(text []byte, out any, name string) error {
 }
 
 func read(text []byte, out any, name string, c *checker) error {
-	if line := firstInvalidLine(text); line > 0 {
-		return fmt.Errorf("line %d is not UTF-8; save the file as UTF-8", line)
-	}
-	var root yaml.Node
-	if err := yaml.Unmarshal(text, &root); err != nil {
-		return syntaxError(text, err)
-	}
-	if err := checkUnquoted(&root); err != nil {
-		return err
-	}
-	var tree any
-	if err := yaml.Unmarshal(text, &tree); err != nil { // also rejects recursive aliases
-		return decodeError(err)
-	}
-	if tree == nil {
-		return errors.New("the file is empty")
-	}
-	if err := c.check(&root, name, reflect.TypeOf(out)); err != nil {
-		return err
-	}
-	if err := root.Decode(&tree); err != nil {
-		return decodeError(err)
-	}
-	b, err := json.Marshal(tree)
+	b, err := toJSON(text, reflect.TypeOf(out), name, c)
 	if err != nil {
 		return err
 	}
+	return decodeJSON(b, out)
+}
+
+// toJSON checks a text against a type, and converts it.
+func toJSON(text []byte, t reflect.Type, name string, c *checker) ([]byte, error) {
+	if line := firstInvalidLine(text); line > 0 {
+		return nil, fmt.Errorf("line %d is not UTF-8; save the file as UTF-8", line)
+	}
+	var root yaml.Node
+	if err := yaml.Unmarshal(text, &root); err != nil {
+		return nil, syntaxError(text, err)
+	}
+	if err := checkUnquoted(&root); err != nil {
+		return nil, err
+	}
+	var tree any
+	if err := yaml.Unmarshal(text, &tree); err != nil { // also rejects recursive aliases
+		return nil, decodeError(err)
+	}
+	if tree == nil {
+		return nil, errors.New("the file is empty")
+	}
+	if err := c.check(&root, name, t); err != nil {
+		return nil, err
+	}
+	if err := root.Decode(&tree); err != nil {
+		return nil, decodeError(err)
+	}
+	return json.Marshal(tree)
+}
+
+func decodeJSON(b []byte, out any) error {
 	decoder := json.NewDecoder(bytes.NewReader(b))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(out); err != nil {

@@ -1,0 +1,167 @@
+package spec
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"roost/appliance/spec/patch"
+)
+
+// The API replaces a configuration, but keeps some sections that a request omits. The functions of this file turn a
+// file or an edit into a request that changes exactly what was named. The request has the revision that it is based on,
+// so it cannot undo a concurrent change.
+
+// Patched returns the request that applies a JSON merge patch (RFC 7386) to the configuration: omitted settings are
+// kept, and null removes one. A list, and a backup's choice of directory, s3 or smb, is replaced whole. An unknown
+// field is an error.
+func (s *SiteConfig) Patched(changes []byte) (*SiteConfig, error) {
+	want, err := patched(s, changes)
+	if err != nil {
+		return nil, err
+	}
+	want.Schema = s.Schema
+	want.Revision = cmp.Or(want.Revision, s.Revision)
+	want.keepFirewallOn(&s.Shared)
+	want.ClearSections(s)
+	return want, nil
+}
+
+// Patched is [SiteConfig.Patched] for a host.
+func (c *Config) Patched(changes []byte) (*Config, error) {
+	want, err := patched(c, changes)
+	if err != nil {
+		return nil, err
+	}
+	return want.AsEditOf(c), nil
+}
+
+func patched[T Config | SiteConfig](have *T, text []byte) (*T, error) {
+	changes, err := patch.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	if text, err = json.Marshal(have); err != nil {
+		return nil, err
+	}
+	base, err := patch.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	dropChosen(section(base, "backup"), section(changes, "backup"))
+	dropChosen(section(base, "backup.data"), section(changes, "backup.data"))
+	if text, err = json.Marshal(patch.Merge(base, changes)); err != nil {
+		return nil, err
+	}
+	want := new(T)
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	return want, decoder.Decode(want)
+}
+
+// section returns the object at a dotted path, or nil.
+func section(o patch.Object, path string) patch.Object {
+	for name := range strings.SplitSeq(path, ".") {
+		o, _ = o[name].(patch.Object)
+	}
+	return o
+}
+
+// dropChosen removes the location from a backup target if the changes choose one.
+func dropChosen(target, changes patch.Object) {
+	choices := []string{"directory", "s3", "smb"}
+	if slices.ContainsFunc(choices, func(name string) bool { return changes[name] != nil }) {
+		for _, name := range choices {
+			delete(target, name)
+		}
+	}
+}
+
+// AsEditOf returns the request for a configuration that is an edited copy of have. Every deleted setting is removed,
+// and a new kind of backup location replaces the former one.
+func (s *SiteConfig) AsEditOf(have *SiteConfig) *SiteConfig {
+	want := *s
+	want.Schema = have.Schema
+	want.Revision = cmp.Or(want.Revision, have.Revision)
+	want.Backup = want.Backup.withoutFormerLocation(have.Backup)
+	want.keepFirewallOn(&have.Shared)
+	want.ClearSections(have)
+	return &want
+}
+
+// AsEditOf is [SiteConfig.AsEditOf] for a host.
+func (c *Config) AsEditOf(have *Config) *Config {
+	want := *c
+	want.Schema = have.Schema
+	want.Revision = cmp.Or(want.Revision, have.Revision)
+	want.keepFirewallOn(&have.Shared)
+	want.ClearSections(have)
+	return &want
+}
+
+// keepFirewallOn makes the default mode explicit in a section that has lost its last field. It would otherwise be
+// empty, which turns the firewall off.
+func (s *Shared) keepFirewallOn(have *Shared) {
+	if s.Firewall != nil && s.Firewall.IsEmpty() && !have.Firewall.IsEmpty() {
+		s.Firewall = &Firewall{Mode: FirewallEnforce}
+	}
+}
+
+// withoutFormerLocation returns a target that has a new location without that of have. Both may be nil.
+func (t *BackupTarget) withoutFormerLocation(have *BackupTarget) *BackupTarget {
+	if t == nil || have == nil {
+		return t
+	}
+	out := *t
+	switch {
+	case have.Directory != "" && (t.S3 != nil || t.SMB != nil):
+		out.Directory = ""
+	case have.S3 != nil && (t.Directory != "" || t.SMB != nil):
+		out.S3 = nil
+	case have.SMB != nil && (t.Directory != "" || t.S3 != nil):
+		out.SMB = nil
+	}
+	if t.Data != nil {
+		location := t.Data.Target().withoutFormerLocation(have.Data.Target())
+		out.Data = new(*t.Data)
+		out.Data.Directory, out.Data.S3, out.Data.SMB = location.Directory, location.S3, location.SMB
+	}
+	return &out
+}
+
+// ClearSections makes the sections that were removed from have empty, because a site keeps them if they are omitted.
+func (s *SiteConfig) ClearSections(have *SiteConfig) {
+	s.Shared.clearSections(&have.Shared)
+	s.Updates = s.Updates.Replacing(have.Updates)
+	if s.Fencing == nil && have.Fencing != nil {
+		s.Fencing = &Fencing{}
+	}
+	if s.Services == nil && have.Services != nil {
+		s.Services = map[string]Service{}
+	}
+}
+
+// ClearSections is [SiteConfig.ClearSections] for a host.
+func (c *Config) ClearSections(have *Config) {
+	c.Shared.clearSections(&have.Shared)
+	if c.Devices == nil && have.Devices != nil {
+		c.Devices = Devices{}
+	}
+}
+
+func (s *Shared) clearSections(have *Shared) {
+	if s.Network == nil && have.Network != nil {
+		s.Network = &Network{}
+	}
+	if s.NetworkDefaults == "" && have.NetworkDefaults != "" {
+		s.NetworkDefaults = LegacyDefaults
+	}
+	if s.Firewall == nil && have.Firewall != nil {
+		s.Firewall = &Firewall{}
+	}
+	if s.DiskEncryption == "" && have.DiskEncryption != "" {
+		s.DiskEncryption = EncryptionOff
+	}
+}
