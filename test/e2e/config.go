@@ -31,5 +31,8 @@ func edit[T any](ctx context.Context, s *Site, change func(*T), verb ...string) 
 	if err := os.WriteFile(s.Path("config.json"), b, 0o600); err != nil {
 		return err
 	}
+	if !s.Fixture.released { // there, a file always replaces the configuration, without a question
+		verb = append(verb, "--replace", "--yes")
+	}
 	return s.Query(ctx, config, append(verb, "--file", s.Path("config.json"))...)
 }

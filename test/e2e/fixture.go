@@ -21,6 +21,8 @@ type Fixture struct {
 	Source string // the checkout
 	Dir    string // where the command and the releases are kept
 	Keys   string // directory of the key set
+
+	released bool // the sources are those of an earlier release
 }
 
 // Release is a release of the fixture. Each has a depot of its own, because several have the same version.

@@ -97,6 +97,7 @@ func (s *Site) WithReleased(commit string, steps func()) {
 	s.T.Helper()
 	current := s.Fixture
 	first := &Fixture{Source: s.Path("first", "source"), Dir: s.Path("first"), Keys: s.Path("keys")}
+	first.released = true
 	if _, err := os.Stat(first.Source); err != nil {
 		s.Step("check out "+commit, func(ctx context.Context) error {
 			const script = `mkdir -p "$1"; git -c safe.directory="$2" -C "$2" archive "$3" | tar -x -C "$1"`
