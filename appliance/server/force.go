@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/config"
 	"roost/appliance/spec"
 )
 
@@ -24,8 +25,11 @@ func (s *Server) rollBackHost(c *call, _ *nothing) (*api.Host, error) {
 }
 
 func (s *Server) configureHost(c *call, in *spec.Config) (*spec.Config, error) {
-	if c.forced() {
-		return s.config.Configs.ForceChange(c.ctx, c.by, c.path("host"), in)
+	if err := config.CheckSecrets(c.by, in); err != nil {
+		return nil, err
 	}
-	return s.config.Configs.Change(c.ctx, c.by, c.path("host"), in)
+	if c.forced() {
+		return s.config.Configs.ForceChange(c.ctx, c.by, c.path("host"), in, c.confirmedRemovals())
+	}
+	return s.config.Configs.Change(c.ctx, c.by, c.path("host"), in, c.confirmedRemovals())
 }

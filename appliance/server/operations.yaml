@@ -63,6 +63,10 @@ parameters:
     description: >-
       The ID of the waiting update that the change releases, from `releases` in its plan. Without it, such a change gets
       the response 409.
+  confirmRemoval:
+    description: >-
+      The entries of `removes` in the plan of the change, separated by commas. Without them, a change that removes a
+      component, a backup target, the firewall or the last SSH key gets the response 409.
   wait: {type: integer, description: "How many seconds to wait for a result, at most 60. The default is 0."}
   Last-Event-ID: {description: "The ID of the last event received. It takes precedence over `after`."}
   Roost-Backup-Key:
@@ -282,8 +286,9 @@ operations:
     tag: Configuration
     summary: Replace the site configuration
     description: >-
-      Stores a new revision and applies it to the hosts. Send the entire configuration: an omitted setting is unset. If
-      `revision` is set and is not the current one, the response is 409.
+      Stores a new revision and applies it to the hosts. Send the entire configuration: an omitted setting is unset,
+      except passwords, `network`, `networkDefaults`, `firewall`, `diskEncryption`, `services`, `fencing` and `updates`.
+      To remove such a section, send it empty. If `revision` is set and is not the current one, the response is 409.
   planConfigurationOfSite:
     tag: Configuration
     summary: Preview a site configuration

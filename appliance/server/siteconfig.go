@@ -18,7 +18,7 @@ func (s *Server) siteConfigRoutes() []route {
 	return []route{
 		on(get, "/v1/site/config", reader, "showConfigurationOfSite", s.siteConfig),
 		on(put, "/v1/site/config", operator, "configureSite", s.configureSite).
-			audited("configure site").reads("confirmUpdate").maxBody(siteConfigLimit),
+			audited("configure site").reads("confirmUpdate", "confirmRemoval").maxBody(siteConfigLimit),
 		on(post, "/v1/site/config/plan", reader, "planConfigurationOfSite", s.planSite).
 			audited("plan configuration of site").maxBody(siteConfigLimit).plan(),
 		on(get, "/v1/site/config/revisions", reader, "listRevisionsOfSite'sConfiguration", list(configs.History)),
@@ -26,7 +26,7 @@ func (s *Server) siteConfigRoutes() []route {
 		on(post, "/v1/site/config/revisions/{revision}/plan", reader, "planReturnToConfigurationOfSite", s.planReturn).
 			audited("plan return to configuration of site").plan(),
 		on(post, "/v1/site/config/revisions/{revision}/restore", operator, "returnToConfigurationOfSite",
-			s.restoreRevision).audited("return to configuration of site").reads("confirmUpdate"),
+			s.restoreRevision).audited("return to configuration of site").reads("confirmUpdate", "confirmRemoval"),
 		on(post, "/v1/hosts/{host}/config/plan", reader, "planHostConfig", s.planHost).
 			audited("plan configuration of host").maxBody(siteConfigLimit).plan(),
 		on(post, "/v1/hosts/{host}/config/follow/plan", reader, "planHostFollow", s.planFollow).
@@ -37,7 +37,7 @@ func (s *Server) siteConfigRoutes() []route {
 		on(post, "/v1/hosts/{host}/config/revisions/{revision}/plan", reader, "planHostConfigRestore",
 			s.planHostRestore).audited("plan restore of host configuration").plan(),
 		on(post, "/v1/hosts/{host}/config/revisions/{revision}/restore", operator, "restoreHostConfig",
-			s.restoreHostRevision).audited("restore host configuration").reads("force"),
+			s.restoreHostRevision).audited("restore host configuration").reads("force", "confirmRemoval"),
 		on(get, "/v1/node/peers", node, "listTrialPeers", s.trialPeers).forAllHosts(),
 	}
 }
@@ -67,12 +67,23 @@ func (c *call) confirmedUpdate() config.Precondition {
 	return config.ConfirmedUpdate(c.request.URL.Query().Get("confirmUpdate"))
 }
 
+func (c *call) confirmedRemovals() config.Precondition {
+	return config.ConfirmedRemovals(c.request.URL.Query().Get("confirmRemoval"))
+}
+
 func (s *Server) configureSite(c *call, in *spec.SiteConfig) (*spec.SiteConfig, error) {
-	return s.config.Configs.ChangeSite(c.ctx, c.by, in, c.confirmedUpdate())
+	if err := config.CheckSecrets(c.by, in); err != nil {
+		return nil, err
+	}
+	return s.config.Configs.ChangeSite(c.ctx, c.by, in, c.confirmedUpdate(), c.confirmedRemovals())
 }
 
 func (s *Server) planSite(c *call, in *spec.SiteConfig) (*api.ConfigPlan, error) {
-	return s.config.Configs.PlanSite(c.ctx, in)
+	want, err := config.ScrambleSecrets(c.by, in)
+	if err != nil {
+		return nil, err
+	}
+	return s.config.Configs.PlanSite(c.ctx, want)
 }
 
 func (s *Server) planReturn(c *call, _ *nothing) (*api.ConfigPlan, error) {
@@ -88,15 +99,19 @@ func (s *Server) restoreRevision(c *call, _ *nothing) (*spec.SiteConfig, error) 
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Configs.Restore(c.ctx, c.by, n, c.confirmedUpdate())
+	return s.config.Configs.Restore(c.ctx, c.by, n, c.confirmedUpdate(), c.confirmedRemovals())
 }
 
 func (s *Server) followSite(c *call, in *api.FollowRequest) (*spec.Config, error) {
-	return s.config.Configs.Follow(c.ctx, c.by, c.path("host"), in.Fields)
+	return s.config.Configs.Follow(c.ctx, c.by, c.path("host"), in.Fields, c.confirmedRemovals())
 }
 
 func (s *Server) planHost(c *call, in *spec.Config) (*api.ConfigPlan, error) {
-	return s.config.Configs.Plan(c.ctx, c.path("host"), in)
+	want, err := config.ScrambleSecrets(c.by, in)
+	if err != nil {
+		return nil, err
+	}
+	return s.config.Configs.Plan(c.ctx, c.path("host"), want)
 }
 
 func (s *Server) planFollow(c *call, in *api.FollowRequest) (*api.ConfigPlan, error) {
@@ -124,7 +139,7 @@ func (s *Server) restoreHostRevision(c *call, _ *nothing) (*spec.Config, error) 
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Configs.RestoreHost(c.ctx, c.by, c.path("host"), n, c.forced())
+	return s.config.Configs.RestoreHost(c.ctx, c.by, c.path("host"), n, c.forced(), c.confirmedRemovals())
 }
 
 func (s *Server) trialPeers(c *call, _ *nothing) (*api.List[string], error) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"roost/appliance/manager/host"
+	"roost/appliance/spec"
 )
 
 // TestSiteConfigOnTheCommandLine changes the configuration of a site with the real verbs, as its operator does.
@@ -224,4 +225,14 @@ func TestNetworkTrialAgainstSite(t *testing.T) {
 		slices.ContainsFunc(peers, func(p netip.AddrPort) bool { return p.Port() != 22 }) {
 		t.Errorf("the site lists the peers %v, %v", peers, err)
 	}
+}
+
+// TestEarlierClientCannotRemove sends an entire configuration without a confirmation, as a client of release 0.4 does.
+func TestEarlierClientCannotRemove(t *testing.T) {
+	t.Parallel()
+	s := newRefusing(t)
+	_, ofSite := s.admin.ConfigureSite(s.ctx, &spec.SiteConfig{})
+	says(t, ofSite, "confirmRemoval=authorizedKeys")
+	_, ofHost := s.admin.ForceConfigure(s.ctx, "worker-0", &spec.Config{})
+	says(t, ofHost, "confirmRemoval=authorizedKeys")
 }
