@@ -85,7 +85,7 @@ func hostConfigCommand() *cobra.Command {
 			return change.replace(have)
 		}
 		if err == nil && edit {
-			return editConfig(c, have, "host "+have.Hostname, "roost host config "+have.Hostname,
+			return editConfig(c, have.Known(), "host "+have.Hostname, "roost host config "+have.Hostname,
 				func(want *spec.Config) error { return change.replace(want.AsEditOf(have)) })
 		}
 		return change.print(have, err)
@@ -232,5 +232,5 @@ func (h *hostChange) print(config *spec.Config, err error) error {
 	if format == "table" { // a configuration does not fit into a table
 		format = "yaml"
 	}
-	return cli.Table{Value: config}.Print(h.command.OutOrStdout(), format)
+	return cli.Table{Value: config.Known()}.Print(h.command.OutOrStdout(), format)
 }

@@ -62,9 +62,8 @@ func siteConfigCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return editConfig(c, have, "all hosts of the site", "roost site config", func(want *spec.SiteConfig) error {
-				return change.apply(want.AsEditOf(have))
-			})
+			return editConfig(c, have.Known(), "all hosts of the site", "roost site config",
+				func(want *spec.SiteConfig) error { return change.apply(want.AsEditOf(have)) })
 		case file.path != "":
 			return applyConfigFile(c, file, change.current, change.apply)
 		}
@@ -82,9 +81,9 @@ func showSiteConfig(c *cobra.Command, site *client.Client, revision int64, forma
 		return err
 	}
 	if format != "table" { // a configuration does not fit into a table
-		return cli.Table{Value: config}.Print(c.OutOrStdout(), format)
+		return cli.Table{Value: config.Known()}.Print(c.OutOrStdout(), format)
 	}
-	if err := (cli.Table{Value: config}).Print(c.OutOrStdout(), "yaml"); err != nil || revision != 0 {
+	if err := (cli.Table{Value: config.Known()}).Print(c.OutOrStdout(), "yaml"); err != nil || revision != 0 {
 		return err
 	}
 	plan, err := site.PlanSite(c.Context(), config)
@@ -144,7 +143,7 @@ func (s *siteChange) execute(plan *api.ConfigPlan, send func() (*spec.SiteConfig
 	switch {
 	case err != nil:
 	case *s.format != "table":
-		err = cli.Table{Value: config}.Print(out, *s.format)
+		err = cli.Table{Value: config.Known()}.Print(out, *s.format)
 	default:
 		err = printRevision(out, "The site's configuration", plan.Revision, config.Revision)
 	}

@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"os"
 	"slices"
@@ -27,9 +26,9 @@ func TestSealedOrderAtEarlierRelease(t *testing.T) {
 		f.roost("fleet apply fleet --yes --out stick")
 		var d api.FleetDocuments
 		check(t, json.Unmarshal(must(os.ReadFile("stick/shops-0.order")), &d))
-		decoder := json.NewDecoder(bytes.NewReader(charter.Content[api.SiteOrder](d.Order).Config))
-		decoder.DisallowUnknownFields()
-		if err := decoder.Decode(&spec.SiteConfig{}); (err == nil) != accepted {
+		var config spec.SiteConfig
+		check(t, json.Unmarshal(charter.Content[api.SiteOrder](d.Order).Config, &config))
+		if err := config.CheckKnown(); (err == nil) != accepted {
 			t.Errorf("release 0.3 reads the order of %q with the error %v", file, err)
 		}
 	}

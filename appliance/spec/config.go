@@ -39,6 +39,8 @@ type Config struct {
 
 	// SiteAddresses are a copy of the site's addresses, on controllers only. Change them in the site configuration.
 	SiteAddresses []string `json:"siteAddresses,omitempty" title:"Site addresses" readOnly:"true"`
+
+	unknown unknownSettings
 }
 
 // HasNewSettings is [Shared.HasNewSettings], including the settings that only a host has.

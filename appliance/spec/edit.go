@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"slices"
@@ -18,8 +17,11 @@ import (
 // kept, and null removes one. A list, and a backup's choice of directory, s3 or smb, is replaced whole. An unknown
 // field is an error.
 func (s *SiteConfig) Patched(changes []byte) (*SiteConfig, error) {
-	want, err := patched(s, changes)
+	want, err := patched(s.Known(), changes)
 	if err != nil {
+		return nil, err
+	}
+	if err := want.CheckKnown(); err != nil {
 		return nil, err
 	}
 	want.Schema = s.Schema
@@ -31,8 +33,11 @@ func (s *SiteConfig) Patched(changes []byte) (*SiteConfig, error) {
 
 // Patched is [SiteConfig.Patched] for a host.
 func (c *Config) Patched(changes []byte) (*Config, error) {
-	want, err := patched(c, changes)
+	want, err := patched(c.Known(), changes)
 	if err != nil {
+		return nil, err
+	}
+	if err := want.CheckKnown(); err != nil {
 		return nil, err
 	}
 	return want.AsEditOf(c), nil
@@ -56,9 +61,7 @@ func patched[T Config | SiteConfig](have *T, text []byte) (*T, error) {
 		return nil, err
 	}
 	want := new(T)
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields()
-	return want, decoder.Decode(want)
+	return want, json.Unmarshal(text, want)
 }
 
 // section returns the object at a dotted path, or nil.
@@ -132,7 +135,9 @@ func (t *BackupTarget) withoutFormerLocation(have *BackupTarget) *BackupTarget {
 }
 
 // ClearSections makes the sections that were removed from have empty, because a site keeps them if they are omitted.
+// It takes over the settings of have that this release does not know, since no user can have meant to remove them.
 func (s *SiteConfig) ClearSections(have *SiteConfig) {
+	s.unknown = s.WithUnknownOf(have).unknown
 	s.Shared.clearSections(&have.Shared)
 	s.Updates = s.Updates.Replacing(have.Updates)
 	if s.Fencing == nil && have.Fencing != nil {
@@ -145,6 +150,7 @@ func (s *SiteConfig) ClearSections(have *SiteConfig) {
 
 // ClearSections is [SiteConfig.ClearSections] for a host.
 func (c *Config) ClearSections(have *Config) {
+	c.unknown = c.WithUnknownOf(have).unknown
 	c.Shared.clearSections(&have.Shared)
 	if c.Devices == nil && have.Devices != nil {
 		c.Devices = Devices{}

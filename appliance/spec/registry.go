@@ -108,9 +108,9 @@ func isPlain(text string) bool {
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
 }
 
-// Public returns a configuration without its passwords.
+// Public returns a configuration without its passwords, and without unknown settings, which may be secret.
 func (c *Config) Public() *Config {
-	out := *c
+	out := *c.Known()
 	if out.Proxy, out.Network = c.Proxy.public(), c.Network.public(); c.Kubernetes == nil {
 		return &out
 	}

@@ -30,6 +30,8 @@ type SiteConfig struct {
 	// Addresses are the site addresses (virtual IPs) with prefix length, at most one for IPv4 and one for IPv6. The
 	// active controller holds them, so they must be in the controllers' subnet.
 	Addresses []string `json:"addresses,omitempty" title:"Site addresses" example:"[10.77.0.10/24]"`
+
+	unknown unknownSettings
 }
 
 // SiteRevision is one revision of the site configuration. The newest is the current one.
@@ -80,9 +82,9 @@ func (s *SiteConfig) Validate() error {
 		s.validateServices(), s.Fencing.validate(), rate)
 }
 
-// Public returns the configuration without its passwords.
+// Public returns the configuration without its passwords, and without unknown settings, which may be secret.
 func (s *SiteConfig) Public() *SiteConfig {
-	out := *s
+	out := *s.Known()
 	out.Shared, out.Backup = s.Host().Public().Shared, s.Backup.public()
 	return &out
 }

@@ -157,7 +157,7 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 			return err
 		}
 	}
-	record := &committed{Config: *next, Trial: t != nil}
+	record := &committed{*next, trialState{Trial: t != nil}}
 	if t != nil && a.Network != nil {
 		t.peers = a.Network.Peers(ctx) // while the previous network still works
 		record.Peers, t.since = t.peers, time.Now()

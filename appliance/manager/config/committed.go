@@ -1,8 +1,13 @@
 package config
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
 
 	"roost/appliance/linux"
 	"roost/appliance/spec"
@@ -18,6 +23,11 @@ const (
 // committed is the stored form of the last committed configuration.
 type committed struct {
 	spec.Config
+	trialState
+}
+
+// trialState is the fields that a host adds to the configuration in that file.
+type trialState struct {
 	Trial   bool  `json:"trial,omitempty"`   // its network is not confirmed yet
 	Refused int64 `json:"refused,omitempty"` // later revision that made the site unreachable
 
@@ -25,6 +35,33 @@ type committed struct {
 	Cause string           `json:"cause,omitempty"` // reason for Refused; empty: the site did not respond
 
 	Held *spec.Config `json:"held,omitempty"` // later revision, which applies except for its network
+}
+
+// MarshalJSON joins the fields of both parts, since the method of the configuration would encode only its own.
+func (c committed) MarshalJSON() ([]byte, error) {
+	config, errConfig := json.Marshal(c.Config)
+	state, errState := json.Marshal(c.trialState)
+	if err := errors.Join(errConfig, errState); err != nil || string(state) == "{}" {
+		return config, err
+	}
+	return slices.Concat(config[:len(config)-1], []byte(","), state[1:]), nil
+}
+
+// UnmarshalJSON separates the parts, so that the configuration does not carry the state as unknown settings.
+func (c *committed) UnmarshalJSON(text []byte) error {
+	var fields map[string]json.RawMessage
+	if err := errors.Join(json.Unmarshal(text, &c.trialState), json.Unmarshal(text, &fields)); err != nil {
+		return err
+	}
+	for f := range reflect.TypeFor[trialState]().Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		delete(fields, name)
+	}
+	config, err := json.Marshal(fields)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(config, &c.Config)
 }
 
 // Committed returns the configuration that this machine uses: the last committed one or, if the running release cannot
@@ -42,7 +79,7 @@ func Committed(read func(name string) ([]byte, error)) (*spec.Config, error) {
 
 // load reads and validates a configuration. It returns nil if there is none.
 func load(read func(name string) ([]byte, error), name string) (*spec.Config, error) {
-	c := &spec.Config{}
+	c := &committed{}
 	found, err := durable.ReadJSON(read, name, c)
 	if !found && err == nil {
 		return nil, nil
@@ -53,7 +90,7 @@ func load(read func(name string) ([]byte, error), name string) (*spec.Config, er
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the committed configuration: %w", err)
 	}
-	return c, nil
+	return &c.Config, nil
 }
 
 // HasConfirmedNetwork reports whether this machine uses a network section that has passed its trial.

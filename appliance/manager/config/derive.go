@@ -18,8 +18,15 @@ import (
 // document is a configuration as generic JSON, without schema, revision and nulls. Nested objects are documents too.
 type document = map[string]any
 
-// toDocument converts a [spec.Config] or a [spec.SiteConfig].
+// toDocument converts a [spec.Config] or a [spec.SiteConfig]. It omits the settings of a later release, which stay
+// where they are: nothing shows which of them hosts inherit. That release finds their overrides by the digest.
 func toDocument(config any) document {
+	switch c := config.(type) {
+	case *spec.Config:
+		config = c.Known()
+	case *spec.SiteConfig:
+		config = c.Known()
+	}
 	b, err := json.Marshal(config)
 	if err != nil {
 		panic(err) // plain structs always marshal

@@ -16,6 +16,7 @@
 //   - Changes by other writers are never overwritten; the digest detects them. The first release changes the derived
 //     configuration directly. Values that then differ from the site's become overrides.
 //   - A component that the site removes is removed from all hosts, including those that override part of it.
+//   - After a rollback, the settings of the later release remain in the store and on hosts, but are not shown.
 //   - The role operator changes only the settings that are listed for it, and never makes a firewall admit more.
 //   - A plan names the components, backup targets, firewall and last SSH key that a change removes, so that the API can
 //     demand a confirmation.

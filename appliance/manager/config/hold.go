@@ -29,7 +29,7 @@ func (a *Agent) repeatsFailure(next *spec.Config) bool {
 // hold commits and applies next with the network of good. refused is the revision of next if its network has failed.
 func (a *Agent) hold(ctx context.Context, next, good *spec.Config, refused int64) error {
 	c := withNetworkOf(good, next, cmp.Or(a.held, next))
-	if err := a.save(lastFile, &committed{Config: *c, Held: next, Refused: refused, Cause: a.cause}); err != nil {
+	if err := a.save(lastFile, &committed{*c, trialState{Held: next, Refused: refused, Cause: a.cause}}); err != nil {
 		return err
 	}
 	if err := a.Rename(c.Hostname); err != nil {

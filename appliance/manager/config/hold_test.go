@@ -131,7 +131,7 @@ func TestWaitingNetworkIsHeld(t *testing.T) {
 func TestRollbackOfEarlierRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHolder(t)
-		if err := h.save(lastFile, &committed{Config: *h.wanted, Refused: 2}); err != nil {
+		if err := h.save(lastFile, &committed{*h.wanted, trialState{Refused: 2}}); err != nil {
 			t.Fatal(err)
 		}
 		h.restart()

@@ -171,7 +171,7 @@ func revisionAt(tx *store.Tx, revision int64) *spec.SiteRevision {
 // put writes a host's overrides and, if it changed, its configuration.
 func put(tx *store.Tx, id string, have, next *spec.Config, site int64, patch document) {
 	if !same(next, have) {
-		store.Configs().PutAs(tx, id, next)
+		store.Configs().PutAs(tx, id, next.WithUnknownOf(have))
 	}
 	text, err := json.Marshal(patch)
 	if err != nil {

@@ -131,7 +131,7 @@ func (m *Manager) keepHostNetworks(ctx context.Context, current *store.Tx) error
 		if site != nil {
 			put(tx, id, backup, next, site.Revision, diff(sharedSettings(site.Config), hostSettings(next)))
 		} else if !same(next, backup) {
-			store.Configs().PutAs(tx, id, next)
+			store.Configs().PutAs(tx, id, next.WithUnknownOf(backup))
 		}
 		return nil
 	})

@@ -144,7 +144,7 @@ func (m *Manager) proposeChange(
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	next = new(*wanted)
+	next = wanted.WithUnknownOf(have)
 	next.Devices = recordCards(tx, h, next.Devices)
 	if next.Schema = 1; same(next, have) {
 		return h, have, next, nil

@@ -277,7 +277,7 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 	if err != nil {
 		return nil, err
 	}
-	next := *wanted
+	next := *wanted.WithUnknownOf(have.Config)
 	next.Schema, next.Revision = 1, 0
 	plan := &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{}}
 	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil && !m.undo {

@@ -77,6 +77,9 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 		key, valueType := n.Content[i], t
 		switch {
 		case key.Value == "<<":
+			if err := c.checkMerged(n.Content[i+1], name, t); err != nil {
+				return err
+			}
 			continue
 		case t.Kind() == reflect.Map:
 			valueType = t.Elem()
@@ -96,6 +99,19 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 			lines[strings.ToLower(key.Value)] = key.Line
 		}
 		if err := c.check(n.Content[i+1], key.Value, valueType); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkMerged checks the value of a merge key: a mapping, or a list of them.
+func (c *checker) checkMerged(n *yaml.Node, name string, t reflect.Type) error {
+	if n.Kind != yaml.SequenceNode {
+		return c.check(n, name, t)
+	}
+	for _, item := range n.Content {
+		if err := c.check(item, name, t); err != nil {
 			return err
 		}
 	}
