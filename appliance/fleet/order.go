@@ -79,7 +79,8 @@ func (m *Manager) drift(ctx context.Context, order *api.SignedDocument) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	fields := patch.Fields(patch.Diff(meaningOf(have), meaningOf(want)))
+	// Like a password, the redacted part of a URL cannot be compared.
+	fields := patch.Fields(patch.Diff(meaningOf(have.Public()), meaningOf(want.Public())))
 	return fields[:min(len(fields), maxDrift)], nil
 }
 

@@ -124,7 +124,8 @@ type cloudRouter struct {
 
 // cloudImage is a disk image from which VMs boot.
 type cloudImage struct {
-	// URL is the location of the image: http, https, or file on the controller.
+	// URL is the location of the image: http, https, or file on the controller. Its user information and query are
+	// shown as (redacted); send that back to keep the stored ones.
 	URL string `json:"url" example:"https://images.example/debian.qcow2"`
 	// SHA256 is the SHA-256 digest of the file, as 64 hexadecimal digits.
 	SHA256 string `json:"sha256" example:"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"`
@@ -197,8 +198,8 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 		names = append(names, name)
 		u, err := url.Parse(i.URL)
 		if err != nil || u.Scheme != "file" && (u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-			return fmt.Errorf("cannot use image %s of OpenStack: want a URL of http, https or file, not %q",
-				name, i.URL)
+			// Do not print the value: it may contain a password.
+			return fmt.Errorf("cannot use image %s of OpenStack: want a URL of http, https or file", name)
 		}
 		if sum, err := hex.DecodeString(i.SHA256); err != nil || len(sum) != 32 {
 			return fmt.Errorf("cannot use image %s of OpenStack: want its SHA-256 as 64 hexadecimal digits", name)

@@ -111,6 +111,7 @@ func isPlain(text string) bool {
 // Public returns a configuration without its passwords, and without unknown settings, which may be secret.
 func (c *Config) Public() *Config {
 	out := *c.Known()
+	out.OpenStack = out.OpenStack.public()
 	if out.Proxy, out.Network = c.Proxy.public(), c.Network.public(); c.Kubernetes == nil {
 		return &out
 	}
@@ -131,6 +132,9 @@ func (c *Config) KeepPasswords(have *Config) (*Config, error) {
 		return nil, err
 	}
 	out := *c
+	if out.OpenStack, err = c.OpenStack.keepURLs(have.OpenStack); err != nil {
+		return nil, err
+	}
 	if out.Proxy, out.Network = proxy, network; c.Kubernetes == nil {
 		return &out, nil
 	}

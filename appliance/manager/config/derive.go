@@ -265,6 +265,8 @@ func redact(value any) any {
 			out[i] = redact(item)
 		}
 		return out
+	case string:
+		return spec.RedactURL(value)
 	}
 	return value
 }

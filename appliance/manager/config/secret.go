@@ -57,6 +57,11 @@ func scramble(by store.Actor, path string, value any) (paths []string) {
 			field := strings.TrimPrefix(path+"."+name, ".")
 			secret, _ := value[name].(string)
 			switch {
+			case name == "url" && spec.RedactURL(secret) != secret:
+				if !isAdmin(by) && by.Role != "operator" { // an operator may declare images
+					value[name] = secret + "#" + rand.Text()
+					paths = append(paths, field)
+				}
 			case secret == "" || !patch.IsSecret(name):
 				paths = append(paths, scramble(by, field, value[name])...)
 			case maySetSecret(by, field):
