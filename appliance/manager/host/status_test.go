@@ -164,7 +164,7 @@ func TestOrdersBringConfig(t *testing.T) {
 	config := &spec.Config{Revision: 5, Hostname: "w1"}
 	if o := orders(joined(), config, &api.Report{
 		ConfigStatus: api.ConfigStatus{Config: 4},
-	}, time.Second); o.Config != config {
+	}, time.Second); o.Config == nil || o.Config.Revision != config.Revision {
 		t.Error("a newer configuration is not sent")
 	}
 	if o := orders(joined(), config, &api.Report{
