@@ -10,10 +10,12 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/client"
 )
 
 func siteShutdownCommand() *cobra.Command {
 	var want api.SiteShutdownRequest
+	var yes bool
 	timeout := cli.Duration(api.DefaultShutdownTimeout)
 	c := &cobra.Command{
 		Use: "shutdown", Short: "Shut down all hosts in order, as before a loss of power",
@@ -21,14 +23,16 @@ func siteShutdownCommand() *cobra.Command {
 		Long: "Shut down all hosts in order, as before a loss of power. First, all hosts stop their pods, virtual " +
 			"machines and service groups; nothing moves. Then the hosts without Ceph or a vote power off, and " +
 			"finally the others together. The site starts again by itself when its hosts are powered on.\n\n" +
-			"The command needs --force, and returns when the site has accepted the request. A shutdown cannot be " +
+			"The command asks for confirmation, and returns when the site has accepted the request. It refuses while " +
+			"there is a blocker, such as an update in progress, unless you add --force. A shutdown cannot be " +
 			"canceled. Repeat the command with a shorter timeout to bring its deadline forward.",
-		Example: "  roost site shutdown --dry-run\n  roost site shutdown --force --timeout 3m",
+		Example: "  roost site shutdown --dry-run\n  roost site shutdown --yes --timeout 3m",
 		Args:    cli.Exact(0),
 	}
 	format, f := cli.OutputFlag(c), c.Flags()
 	f.BoolVar(&want.DryRun, "dry-run", false, "only show the order, the impact and any blockers")
-	f.BoolVar(&want.Force, "force", false, "confirm the shutdown, and override blockers")
+	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	f.BoolVar(&want.Force, "force", false, "override blockers, and do not ask for confirmation")
 	f.Var(&timeout, "timeout", "time after which hosts power off even if workloads still run, from 30s to 1h")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		limit := time.Duration(timeout)
@@ -41,6 +45,12 @@ func siteShutdownCommand() *cobra.Command {
 		}
 		defer site.Close()
 		want.TimeoutSeconds = int(limit.Seconds())
+		if !want.DryRun && !want.Force {
+			if err := confirmShutdown(c, site, yes); err != nil {
+				return err
+			}
+			want.Force = true // the API has no other confirmation
+		}
 		s, err := site.ShutDownSite(c.Context(), want)
 		if err != nil {
 			return err
@@ -56,6 +66,33 @@ func siteShutdownCommand() *cobra.Command {
 		return shutdownTable(s, hosts).Print(c.OutOrStdout(), *format)
 	}
 	return c
+}
+
+// confirmShutdown returns an error if a shutdown has blockers, or if the user does not confirm it.
+func confirmShutdown(c *cobra.Command, site *client.Client, yes bool) error {
+	plan, err := site.ShutDownSite(c.Context(), api.SiteShutdownRequest{DryRun: true})
+	if err != nil {
+		return err
+	}
+	blockers := shutdownBlockers(plan)
+	if len(blockers) == 0 || plan.ID != "" { // those of a shutdown in progress were overridden
+		return confirm(c, yes, "Power all hosts off? The site cannot power them on again.")
+	}
+	problem := api.Conflict.Errorf("cannot shut down the site: %s", api.Reasons(blockers))
+	problem.Hint = "resolve that, or override it with --force"
+	if blockers[len(blockers)-1].Final {
+		problem.Hint = "roost host list shows the hosts"
+	}
+	return problem
+}
+
+// shutdownBlockers returns the blockers of a shutdown, without the last one of a possible shutdown. That one is always
+// there, and only demands the confirmation.
+func shutdownBlockers(s *api.SiteShutdown) []api.Blocker {
+	if last := len(s.Blockers) - 1; last >= 0 && !s.Blockers[last].Final {
+		return s.Blockers[:last]
+	}
+	return s.Blockers
 }
 
 // shutdownTable lists the steps of a shutdown in order, and its blockers.
@@ -77,7 +114,7 @@ func shutdownTable(s *api.SiteShutdown, hosts []api.Host) cli.Table {
 		offs = append(offs, []string{string(m.Stage), m.Name, impact})
 	}
 	stops = append(stops, []string{string(api.StopWorkloads), "all", "stop service groups, and release volumes"})
-	for _, b := range s.Blockers {
+	for _, b := range shutdownBlockers(s) {
 		label := "needs --force: "
 		if b.Final {
 			label = "impossible: "

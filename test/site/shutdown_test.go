@@ -85,10 +85,10 @@ func TestSiteShutdown(t *testing.T) {
 
 	s.prints([]string{"stops 1 pods", "power-off-workers  worker-0", "power-off-all      controller-0"},
 		"site", "shutdown", "--dry-run")
-	s.expects([]string{"all hosts power off", "--force confirms it"}, "site", "shutdown")
+	s.expects([]string{"nothing was changed", "--yes"}, "site", "shutdown")
 	last.set("a VM is shutting down")
-	for range 2 {
-		s.prints([]string{"in stage stop-workloads"}, "site", "shutdown", "--force", "--timeout", "1h")
+	for _, flag := range []string{"--yes", "--force"} {
+		s.prints([]string{"in stage stop-workloads"}, "site", "shutdown", flag, "--timeout", "1h")
 	}
 	l.await("worker-0", func(h *api.Host) bool { return h.ShutdownStage == api.StopWorkloads })
 	l.stop()
@@ -113,7 +113,7 @@ func TestSiteShutdown(t *testing.T) {
 	both(func(h *api.Host) bool {
 		return serving(h) && h.Restart == nil && h.Lock == nil && h.ShutdownStage == "" && len(h.Boots) == 0
 	})
-	s.prints([]string{"needs --force"}, "site", "shutdown", "--dry-run")
+	s.expects([]string{"nothing was changed"}, "site", "shutdown")
 	if out, err := l.run(command.Audit()); err != nil || strings.Count(out, "continue shutdown of site") != 2 {
 		t.Errorf("the audit log is %s: %v", out, err)
 	}

@@ -54,6 +54,7 @@ func planShutdown(site siteState) (plan []api.ShutdownHost, blockers []api.Block
 	if len(plan) == 0 {
 		return nil, append(blockers, api.Blocker{Reason: "no host in service can be shut down", Final: true})
 	}
+	// Clients take the last blocker for the demand of a confirmation.
 	block("all hosts power off, and the site cannot power them on again")
 	return plan, blockers
 }
