@@ -28,7 +28,7 @@ func siteBackupCommand() *cobra.Command {
 			"is encrypted, and the site's root.key decrypts it: keep both, in different places. FILE may be " +
 			"an earlier backup of this site, which is replaced when the new one is complete.\n\n" +
 			"If OpenStack's databases cannot be dumped within 30 seconds, the backup contains the last dump, and " +
-			"the command prints a warning.\n\n" +
+			"the exit status is 1.\n\n" +
 			"The controller also creates a backup every hour and before every update, and keeps backups for the " +
 			"last 24 hours and 7 days. It uploads them off-site if the site configuration (roost site config) " +
 			"specifies an SMB share or an S3 bucket:\n\n" +
@@ -56,16 +56,17 @@ func siteBackupCommand() *cobra.Command {
 			if statErr == nil {
 				fmt.Fprintln(c.ErrOrStderr(), "The existing file was replaced.")
 			}
-			if status, err := site.Status(c.Context()); err == nil { // the backup is saved in any case
-				warnOfDump(c.ErrOrStderr(), m, status)
+			status, err := site.Status(c.Context())
+			if err != nil {
+				return fmt.Errorf("cannot check whether the saved backup is complete: %w", err)
 			}
-			return nil
+			return checkDump(m, status)
 		},
 	}
 }
 
-// warnOfDump warns if the site has OpenStack, and a new backup has no new dump of its databases.
-func warnOfDump(w io.Writer, m *backup.Manifest, status *api.SiteStatus) {
+// checkDump returns an error if the site has OpenStack, and a new backup has no new dump of its databases.
+func checkDump(m *backup.Manifest, status *api.SiteStatus) error {
 	reason := status.Backup.OpenStackError
 	if m.OpenStack == nil && status.Backup.OpenStack != nil {
 		reason = cmp.Or(reason, "the controller's disk is short of space")
@@ -75,8 +76,9 @@ func warnOfDump(w io.Writer, m *backup.Manifest, status *api.SiteStatus) {
 		reason = "the site needs Roost 0.3 or later; update it with roost update start"
 	}
 	if reason != "" {
-		fmt.Fprintf(w, "warning: the backup %s: %s\n", describeDump(m.OpenStack), reason)
+		return fmt.Errorf("the backup is saved, but it %s: %s", describeDump(m.OpenStack), reason)
 	}
+	return nil
 }
 
 // fetchBackup downloads a backup, and verifies it before it gets the name path.

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -24,8 +25,8 @@ func workloadListCommand() *cobra.Command {
 		Short:   "List VMs and pods by host, with their migrations and alarms",
 		Long: fmt.Sprintf("List VMs and pods by host, with their migrations and alarms. Finished pods are omitted, "+
 			"and at most %d workloads of each kind are listed.\n\n"+
-			"If OpenStack or Kubernetes does not respond, the command prints its last list, and a warning with the "+
-			"age of that list.", api.MaxWorkloads),
+			"If OpenStack or Kubernetes does not respond, the command prints its last list. The exit status is "+
+			"1 whenever the list is stale or incomplete.", api.MaxWorkloads),
 		Example: "  roost workload list --host worker-0\n  roost workload list --kind vm -o wide",
 		Args:    cli.Exact(0),
 	}
@@ -43,14 +44,22 @@ func workloadListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		for _, source := range list.Sources {
-			if warning := source.Warning(time.Now()); warning != "" {
-				fmt.Fprintln(c.ErrOrStderr(), "Warning: "+cli.Printable(warning))
-			}
+		if err := workloadTable(list).Print(c.OutOrStdout(), *format); err != nil {
+			return err
 		}
-		return workloadTable(list).Print(c.OutOrStdout(), *format)
+		return checkSources(list.Sources, *kind)
 	}
 	return c
+}
+
+// checkSources returns an error if the list of a kind, or of any kind if that is empty, is stale or incomplete.
+func checkSources(sources []api.WorkloadSource, kind string) (err error) {
+	for _, source := range sources {
+		if warning := source.Warning(time.Now()); warning != "" && (kind == "" || kind == source.Kind) {
+			err = errors.Join(err, errors.New(cli.Printable(warning)))
+		}
+	}
+	return err
 }
 
 func workloadTable(list *api.Workloads) cli.Table {

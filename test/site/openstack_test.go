@@ -79,7 +79,8 @@ func TestOpenStackInBackups(t *testing.T) {
 	}
 	run("is now revision", "site", "config", "--file", config)
 	await("2025.1", "site", "status", "-o", "json")
-	run("warning: the backup does not contain OpenStack's databases: controller-0 does not", "site", "backup", file)
+	s.expects([]string{"saved, but it does not contain OpenStack's databases: controller-0 does not"},
+		"site", "backup", file)
 	run("does not contain its databases", "openstack", "restore", file, "--yes")
 
 	site, err := host.Connect(s.controller.identity, nil)
@@ -95,7 +96,7 @@ func TestOpenStackInBackups(t *testing.T) {
 	running.Go(func() { agent.Run(t.Context()) })
 	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) { // until the agent polls
 		out, ok := s.roost("site", "backup", file)
-		if ok && !strings.Contains(out, "warning") {
+		if ok {
 			break
 		}
 		if time.Now().After(end) {
@@ -105,7 +106,7 @@ func TestOpenStackInBackups(t *testing.T) {
 	run("run roost openstack restore", "site", "restore", file, "--dry-run")
 
 	cloud.content.Store(nil)
-	run("databases only as of", "site", "backup", file)
+	s.expects([]string{"databases only as of"}, "site", "backup", file)
 	run("controller-0: MariaDB is down", "site", "status")
 	run("cannot list what OpenStack would forget: controller-0: MariaDB is down", "openstack", "restore", file, "-n")
 	cloud.content.Store(new(dumptest.New("db", "new")))
