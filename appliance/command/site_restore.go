@@ -106,6 +106,10 @@ func restoreSite(c *cobra.Command, b *backupUpload, flags *restoreFlags) error {
 	if err := printRestorePlan(c, plan, err); err != nil {
 		return err
 	}
+	if flags.dry && err != nil {
+		return fmt.Errorf("cannot confirm that site %s can restore the backup; try again as an admin, once it "+
+			"responds to roost site status", b.Site)
+	}
 	if flags.dry {
 		_, err := fmt.Fprintln(c.OutOrStdout(), "Nothing was changed.")
 		return err
