@@ -44,7 +44,8 @@ type cloud struct {
 	volumes bool               // cinder has Ceph
 	shared  bool               // the cloud has several hosts, and their disks are in Ceph
 	pause   time.Duration      // between the queries of a wait
-	copying *sync.Mutex        // see [Manager]
+
+	copying, grouping *sync.Mutex // see [Manager]
 
 	operation string                      // its ID
 	canceled  func(context.Context) error // ends a wait with an error; nil: nothing does

@@ -36,6 +36,8 @@ type Manager struct {
 	// copying is held during the copy of an image. Each takes two of glance's four threads, so that several would
 	// wait for each other.
 	copying sync.Mutex
+	// grouping is held while Roost's security group is looked up and created. Neutron would accept a second one.
+	grouping sync.Mutex
 }
 
 // New returns a manager.
@@ -51,7 +53,7 @@ const checkTimeout = time.Minute
 
 // connect returns a client of the site's OpenStack.
 func (m *Manager) connect(ctx context.Context) (*cloud, error) {
-	c := &cloud{pause: m.config.Pause, copying: &m.copying}
+	c := &cloud{pause: m.config.Pause, copying: &m.copying, grouping: &m.grouping}
 	var address string
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		p := store.Placement(tx)

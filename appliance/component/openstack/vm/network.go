@@ -157,6 +157,8 @@ func (c *cloud) externalNetworkOf(ctx context.Context, n *network, p *port) (str
 
 // securityGroups returns the IDs of the project's default group, and of the one that admits SSH and ping.
 func (c *cloud) securityGroups(ctx context.Context) (ids []string, err error) {
+	c.grouping.Lock()
+	defer c.grouping.Unlock()
 	type group struct{ ID, Name string }
 	var response struct {
 		Groups []group `json:"security_groups"`
@@ -169,7 +171,7 @@ func (c *cloud) securityGroups(ctx context.Context) (ids []string, err error) {
 	for _, g := range response.Groups {
 		if g.Name != securityGroup {
 			ids = append(ids, g.ID)
-		} else if response.Group.ID == "" || g.ID < response.Group.ID { // concurrent creations may have made two
+		} else if response.Group.ID == "" || g.ID < response.Group.ID { // names are not unique
 			response.Group = g
 		}
 	}

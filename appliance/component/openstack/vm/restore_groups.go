@@ -112,8 +112,10 @@ func (r *restoration) createEmptyGroup(ctx context.Context, g savedGroup) (id st
 }
 
 // rulesOf returns the requests for the rules of a saved group. It omits a rule whose peers the site does not have,
-// which would otherwise admit everybody.
+// which would otherwise admit everybody. It also omits duplicates, which neutron refuses, although concurrent requests
+// can create them.
 func (r *restoration) rulesOf(id string, ids map[string]string) (rules []object) {
+	seen := map[string]bool{}
 	for _, saved := range r.saved.Groups[id].Rules {
 		remote, _ := saved["remote_group_id"].(string)
 		if remote != "" && ids[remote] == "" || saved["remote_address_group_id"] != nil {
@@ -126,11 +128,19 @@ func (r *restoration) rulesOf(id string, ids map[string]string) (rules []object)
 			rule["remote_group_id"] = ids[remote]
 		}
 		for _, key := range []string{
-			"direction", "ethertype", "protocol", "port_range_min", "port_range_max", "remote_ip_prefix", "description",
+			"direction", "ethertype", "protocol", "port_range_min", "port_range_max", "remote_ip_prefix",
 		} {
 			if saved[key] != nil {
 				rule[key] = saved[key]
 			}
+		}
+		effect := fmt.Sprint(rule) // it sorts the keys
+		if seen[effect] {
+			continue
+		}
+		seen[effect] = true
+		if saved["description"] != nil {
+			rule["description"] = saved["description"]
 		}
 		rules = append(rules, rule)
 	}

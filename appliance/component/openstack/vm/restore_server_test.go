@@ -30,6 +30,7 @@ const richVM = `{
 "names": {"g": "shop"},
 "securityGroups": {"g": {"description": "Tills", "security_group_rules": [
 	{"id": "1", "direction": "ingress", "port_range_min": 443, "remote_group_id": "g"},
+	{"id": "3", "direction": "ingress", "port_range_min": 443, "remote_group_id": "g", "description": "Duplicate"},
 	{"id": "2", "direction": "ingress", "port_range_min": 22, "remote_group_id": "unknown"}]}}
 }`
 
@@ -100,6 +101,14 @@ func TestRestoreKeepsSettings(t *testing.T) {
 		`{"lock":null}`, `{"server":{"description":"Shop"}}`)
 	if all := strings.Join(s.requests, "\n"); strings.Contains(all, "user_data") || strings.Contains(all, "=old") {
 		t.Errorf("the user data or the former mark is restored:\n%s", all)
+	}
+}
+
+func TestDuplicateRuleIsRestoredOnce(t *testing.T) {
+	s := newSite(t, true)
+	s.restore(richRestoration())
+	if all := strings.Join(s.requests, "\n"); strings.Count(all, `"port_range_min":443`) != 1 {
+		t.Errorf("the requests are:\n%s", all)
 	}
 }
 
