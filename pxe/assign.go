@@ -32,7 +32,7 @@ type Assigner interface {
 }
 
 // Roster is an optional interface of an [Assigner]. Beside a foreign DHCP server, an interface in Own mode answers only
-// boot requests and the machines that the Roster owns.
+// boot requests, the machines that have just booted from it, and those that the Roster owns.
 type Roster interface {
 	// Owns reports whether a machine belongs to the site. leased is the address of its latest lease from this server,
 	// or zero. Like Assign, it must answer from memory.
@@ -123,6 +123,16 @@ func (r refusal) Error() string { return string(r) }
 type fromDisk struct{ refusal }
 
 func (d fromDisk) Unwrap() error { return d.refusal }
+
+// owns reports whether a machine is served beside a foreign DHCP server. One that has just started a release requests
+// its address again as an ordinary client, and the [Roster] cannot know it before it has used that address.
+func (a *service) owns(mac net.HardwareAddr, leased netip.Addr) bool {
+	if a.clients.startedRecently(time.Now(), mac) {
+		return true
+	}
+	roster, ok := a.config.Assigner.(Roster)
+	return ok && roster.Owns(mac, leased)
+}
 
 // boot translates the decision for c into a DHCP boot reply.
 func (a *service) boot(c Client) dhcp.Boot {

@@ -25,6 +25,7 @@ type session struct {
 	seen    time.Time
 	refused time.Time // last refusal because the machine is installed
 	fetched bool      // a file was downloaded, so the next firmware DISCOVER is a new boot
+	started bool      // the initrd of a release has got a lease
 }
 
 const (
@@ -54,6 +55,9 @@ func (r *clientTable) observe(now time.Time, step dhcp.Step, c Client) {
 	}
 	if step == dhcp.FromDisk {
 		v.refused = now
+	}
+	if step == dhcp.Acked && c.Method == dhcp.Initrd {
+		v.started = true
 	}
 	had := v.client.Address
 	v.client, v.seen = merge(v.client, c), now
@@ -141,6 +145,14 @@ func (r *clientTable) byHardwareAddr(now time.Time, mac net.HardwareAddr) (Clien
 	}
 	v.seen = now
 	return v.client, true
+}
+
+// startedRecently reports whether a machine has just started a release from this server.
+func (r *clientTable) startedRecently(now time.Time, mac net.HardwareAddr) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	v := r.byMAC[string(mac)]
+	return v != nil && v.started && now.Sub(v.seen) <= sessionTimeout
 }
 
 // fetched records that a machine downloaded a file.

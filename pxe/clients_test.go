@@ -37,3 +37,21 @@ func TestFromDisk(t *testing.T) {
 		t.Errorf("refused machines: %v", got)
 	}
 }
+
+// TestStartedRecently checks that a machine counts as started only after its initrd has got a lease, and not for ever.
+func TestStartedRecently(t *testing.T) {
+	r, start := newClientTable(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
+	mac := net.HardwareAddr{0x52, 0x54, 0, 0, 0, 1}
+	r.observe(start, dhcp.Acked, Client{MAC: mac, Method: dhcp.UEFI})
+	r.observe(start, dhcp.Discovered, Client{MAC: mac, Method: dhcp.Initrd})
+	if r.startedRecently(start, mac) {
+		t.Error("it has started before its initrd got a lease")
+	}
+	r.observe(start, dhcp.Acked, Client{MAC: mac, Method: dhcp.Initrd})
+	if !r.startedRecently(start.Add(time.Minute), mac) {
+		t.Error("it has not started after a minute")
+	}
+	if r.startedRecently(start.Add(time.Hour), mac) {
+		t.Error("it is still recent after an hour")
+	}
+}

@@ -141,6 +141,12 @@ func TestBesideRouter(t *testing.T) {
 		t.Errorf("firmware gets no boot file:\n%s", got)
 	}
 	address, server, _ := strings.Cut(w.mustAsk(errand{Acquire4: true}), " ")
+	leased, _, _ := strings.Cut(address, "/")
+	// The system that the initrd starts is an ordinary client, and no host until it has reached the site.
+	got := w.mustAsk(errand{Ask: "ordinary", AskWait: 2 * time.Second, Keep: leased})
+	if !strings.Contains(got, "ACK from 10.77.0.1 address "+leased) {
+		t.Errorf("the booted system requests %s again:\n%s", leased, got)
+	}
 	w.ip("client", "address add "+address+" dev eth0")
 	if got := w.get("client", server+"/v1/site"); got != "200" {
 		t.Errorf("HTTP from %s to %s: %s", address, server, got)

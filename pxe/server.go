@@ -276,7 +276,7 @@ func (a *service) openDHCP(group *errgroup.Group, first int) error {
 		Interface: a.iface.Name, Mode: a.iface.Mode, Server: a.binding.address, Leases: a.leases,
 		Lease: a.config.Lease, BootLease: a.config.BootLease, Client: a.config.Ports.DHCPClient,
 		Relay:  a.config.Ports.DHCP,
-		Decide: a.boot, Observe: a.observe,
+		Decide: a.boot, Observe: a.observe, Owns: a.owns,
 		Authority: func() dhcp.Authority { return dhcp.Authority(a.authority.Load()) },
 		Log:       a.config.Log,
 	}
@@ -309,9 +309,6 @@ func (a *service) openDHCP(group *errgroup.Group, first int) error {
 	}
 	if iface.Flags&net.FlagLoopback != 0 { // on any other link, only a probe can show that there is no foreign server
 		a.authority.Store(int32(dhcp.Authoritative))
-	}
-	if roster, ok := a.config.Assigner.(Roster); ok {
-		config.Owns = roster.Owns
 	}
 	a.detect(group, iface, &config)
 	if a.iface.IPv6() {
