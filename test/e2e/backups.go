@@ -152,13 +152,17 @@ func (s *Site) SeedFromTarget(ctx context.Context, flags ...string) error {
 	if err := cmp.Or(os.RemoveAll(dir), s.ExportBackup(ctx, "site/"+SiteName, dir)); err != nil {
 		return err
 	}
-	withoutCeph := func(h *api.Host) error {
-		if !strings.Contains(h.Reason, "roost ceph rebuild") {
+	return s.seedController(ctx, advises("roost ceph rebuild"), append(flags, "--restore", dir+"/site.backup")...)
+}
+
+// advises demands a host that waits for a command.
+func advises(command string) func(*api.Host) error {
+	return func(h *api.Host) error {
+		if !strings.Contains(h.Reason, command) {
 			return fmt.Errorf("it is %s: %s", h.Phase, h.Reason)
 		}
 		return nil
 	}
-	return s.seedController(ctx, withoutCeph, append(flags, "--restore", dir+"/site.backup")...)
 }
 
 // StartEmptyCeph replaces a cluster that has lost all its disks.

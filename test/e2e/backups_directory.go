@@ -50,7 +50,8 @@ func (s *Site) ReinstallFromDirectory(ctx context.Context) error {
 	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
 		return err
 	}
-	if err := s.SeedController(ctx, "--restore", s.Path("exported", "site.backup"), "--old-host-is-off"); err != nil {
+	if err := s.seedController(ctx, advises("roost backup restore --all"),
+		"--restore", s.Path("exported", "site.backup"), "--old-host-is-off"); err != nil {
 		return err
 	}
 	unpack, err := s.Controller.Command(ctx, "tar", "-xC", backupDir)
