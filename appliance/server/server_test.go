@@ -125,7 +125,7 @@ func newOffice(t *testing.T) *office {
 		Messages: notify.New(notify.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 
-		Firewall:   firewall.New(s),
+		Firewall:   firewall.New(s, nil),
 		Encryption: &encryption.Manager{Store: s},
 		Workloads:  workload.New(s), Repairs: repair.New(s), VMs: vm.New(vm.Config{Store: s}),
 		VMImages: vmimage.New(vmimage.Config{

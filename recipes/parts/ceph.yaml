@@ -58,7 +58,7 @@ ports:
   # the first free ports, eight per OSD; also for the manager and metadata servers
   - {port: 6800-7568, unit: "ceph-osd@.service", from: storage}  # OSDs, manager and MDS: the first free ports, eight for each disk
   - {port: 7480, unit: "ceph-radosgw@.service"}                      # S3 over TLS
-  - {port: 9283, unit: "ceph-mgr@.service", from: management}  # Prometheus metrics of Ceph, without TLS or authentication
+  - {port: 9283, unit: "ceph-mgr@.service", from: pods}        # Prometheus metrics of Ceph, without TLS or authentication
 sysctl:
   fs.aio-max-nr: 1048576
   kernel.pid_max: 4194304

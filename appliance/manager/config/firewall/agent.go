@@ -174,13 +174,14 @@ func (a *Agent) converge(ctx context.Context, next policy) error {
 	if unchanged && program == removal {
 		return nil
 	}
-	switch now, err := list(ctx, a.Machine); {
+	switch now, err := list(ctx, a.Machine, a.loaded); {
 	case program == removal && now.rules == "" && a.seen.rules == "": // the image may have no nft
 		a.loaded = next
 		return nil
 	case err != nil || a.seen.rules == "":
 	case now.rules != a.seen.rules:
-		a.altered, a.loaded = time.Now(), policy{}
+		a.altered = time.Now()
+		a.loaded = policy{}
 		a.Log.Warn("the firewall's rules were altered; restoring them")
 	case unchanged:
 		a.loaded, a.seen = next, now
@@ -190,8 +191,8 @@ func (a *Agent) converge(ctx context.Context, next policy) error {
 	}
 	err := next.load(ctx, a.Machine)
 	if err == nil {
-		a.loaded, a.earlier = next, a.earlier+a.seen.packets[denied]
-		a.seen, err = list(ctx, a.Machine)
+		a.loaded, a.earlier = next, a.earlier+a.seen.dropped()
+		a.seen, err = list(ctx, a.Machine, next)
 	}
 	return err
 }
@@ -200,10 +201,10 @@ func (a *Agent) status() (s status) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s.Mode = cmp.Or(a.loaded.config, &spec.Config{}).Firewall.EffectiveMode()
-	if s.Denied = a.earlier + a.seen.packets[denied]; a.err != nil {
+	if s.Denied = a.earlier + a.seen.dropped(); a.err != nil {
 		s.Error = a.err.Error()
 	}
-	if s.Query = a.query; s.Query != "" && s.Mode != spec.FirewallOff {
+	if s.Query = a.query; s.Query != "" && a.loaded.config != nil {
 		a.seen.describe(a.loaded, &s.FirewallStatus)
 	}
 	return s

@@ -50,7 +50,7 @@ func TestMembership(t *testing.T) {
 	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "one"})
 	must(t, err)
 	defer s.Close()
-	m, applied := New(s), make(chan []string, 99)
+	m, applied := New(s, nil), make(chan []string, 99)
 	a.Site = siteFunc(func(ctx context.Context, in *api.Poll) (*api.PollResponse, error) {
 		return m.Serve(ctx, "a", in)
 	})

@@ -8,8 +8,10 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 	"roost/images"
 )
 
@@ -19,7 +21,10 @@ const maxDenials = 100
 type listing struct {
 	rules   string            // its definition, without counters
 	packets map[string]uint64 // by the comment of rules
-	denials []api.FirewallDenial
+	denials []element
+
+	forged   uint64 // frames of VMs with a host's address
+	reserved uint64 // packets of VMs to reserved ports
 }
 
 // element is an entry of a set of denials, in the format of libnftables-json(5).
@@ -39,14 +44,19 @@ func parseListing(text []byte) (listing, error) {
 	var elements []element
 	for _, raw := range all.Nftables {
 		var object struct {
-			Set  *struct{ Elem []element }
+			Set *struct {
+				Name string
+				Elem []element
+			}
 			Rule struct {
 				Comment string
 				Expr    []struct{ Counter struct{ Packets uint64 } }
 			}
 		}
 		if err = cmp.Or(err, json.Unmarshal(raw, &object)); object.Set != nil {
-			elements = append(elements, object.Set.Elem...)
+			if strings.HasPrefix(object.Set.Name, denied) {
+				elements = append(elements, object.Set.Elem...)
+			}
 			continue
 		}
 		out.rules += string(counters.ReplaceAll(raw, nil))
@@ -57,9 +67,21 @@ func parseListing(text []byte) (listing, error) {
 	if err != nil {
 		return listing{}, fmt.Errorf("cannot read the output of nft: %w", err)
 	}
-	out.denials = denialsOf(elements)
+	out.denials = elements
 	return out, nil
 }
+
+// withGuests adds the listing of the table for VMs.
+func (l listing) withGuests(guests listing) listing {
+	l.rules += guests.rules
+	l.denials = append(l.denials, guests.denials...)
+	l.forged = guests.packets[forged]
+	l.reserved = guests.packets[denied]
+	return l
+}
+
+// dropped returns the number of packets that the tables have denied.
+func (l listing) dropped() uint64 { return l.packets[denied] + l.forged + l.reserved }
 
 func denialsOf(elements []element) (list []api.FirewallDenial) {
 	names, packets := map[string]string{}, map[api.FirewallDenial]uint64{}
@@ -87,7 +109,18 @@ func denialsOf(elements []element) (list []api.FirewallDenial) {
 
 // describe adds the details of a loaded policy to a status.
 func (l listing) describe(p policy, s *api.FirewallStatus) {
-	s.Denials, s.Sources = l.denials, map[string][]string{}
+	s.Denials = denialsOf(l.denials)
+	s.Sources = map[string][]string{}
+	if p.filtersGuests() {
+		vms, origin := []string{"vms"}, "VMs on the hosts' link"
+		s.Rules = []api.FirewallEntry{
+			{Action: deny, Match: "forged addresses", From: vms, Origin: origin, Packets: l.forged},
+			{Action: deny, Match: "reserved ports", From: vms, Origin: origin, Packets: l.reserved},
+		}
+	}
+	if p.config.Firewall.EffectiveMode() == spec.FirewallOff {
+		return
+	}
 	for n, r := range p.rules() {
 		match := cmp.Or(r.port.Protocol, "all")
 		if r.port.Number != 0 {

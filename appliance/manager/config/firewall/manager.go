@@ -11,6 +11,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 const queryTimeout = 10 * time.Second
@@ -18,6 +19,7 @@ const queryTimeout = 10 * time.Second
 // Manager sends the site's members to all hosts, also while their firewall is off, and queries their rules.
 type Manager struct {
 	store *store.Store
+	ports []images.Port
 	polls *poll.Server[status, orders]
 	turn  chan struct{} // held during a query
 
@@ -26,9 +28,9 @@ type Manager struct {
 	queries map[string]string // last request to each host that has the members, or ""
 }
 
-// New returns a manager.
-func New(s *store.Store) *Manager {
-	return &Manager{store: s, polls: poll.NewServer[status, orders](), turn: make(chan struct{}, 1)}
+// New returns a manager. ports are those of the controller's release.
+func New(s *store.Store, ports []images.Port) *Manager {
+	return &Manager{store: s, ports: onNetwork(ports), polls: poll.NewServer[status, orders](), turn: make(chan struct{}, 1)}
 }
 
 // Serve serves a request of [Topic].
@@ -50,7 +52,9 @@ func (m *Manager) Run(ctx context.Context) error {
 		var members Members
 		var hosts []string
 		err := m.store.View(ctx, func(tx *store.Tx) error {
-			members, hosts = MembersOf(tx), nil
+			members = MembersOf(tx)
+			members.Ports = m.ports
+			hosts = nil
 			for _, h := range store.Hosts().Scan(tx) {
 				if slices.Contains(h.Supports, api.HostFirewall) {
 					hosts = append(hosts, h.ID)

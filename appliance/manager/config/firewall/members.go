@@ -2,12 +2,15 @@ package firewall
 
 import (
 	"cmp"
+	"net"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 // Members are the addresses of a site.
@@ -18,6 +21,9 @@ type Members struct {
 	// Store has the members of the store. A host adds the former ones: two that return after the site has continued
 	// without them have a quorum, and stop only once the store's port has refused them.
 	Store []netip.Prefix `json:"store,omitempty"`
+
+	MACs  []string      `json:"macs,omitempty"`  // of the hosts
+	Ports []images.Port `json:"ports,omitempty"` // of the active controller, whose recipe may differ from a hypervisor's
 }
 
 const maxFormer = 64 // addresses of former members of the store
@@ -55,13 +61,19 @@ func MembersWith(tx *store.Tx, site *spec.SiteConfig, changed map[string]*spec.C
 			hosts = append(hosts, vote.Address())
 			voters = append(voters, vote.Address(), h.NATAddress)
 		}
-		if c := cmp.Or(changed[h.ID], store.Configs().Peek(tx, h.ID)); c != nil {
+		c := cmp.Or(changed[h.ID], store.Configs().Peek(tx, h.ID))
+		if machine := store.Inventories().Peek(tx, h.ID); machine != nil {
+			m.MACs = append(m.MACs, macsOf(c, machine.Links)...)
+		}
+		if c != nil {
 			for _, i := range c.Flat().Interfaces {
 				hosts = append(hosts, i.Addresses...)
 			}
 			hosts, m.Subnets = append(hosts, c.SiteAddresses...), append(m.Subnets, subnetsOf(c)...)
 		}
 	}
+	slices.Sort(m.MACs)
+	m.MACs = slices.Compact(m.MACs)
 	hosts = append(hosts, site.VirtualIPs()...)
 	m.Subnets = normalize(m.Subnets)
 	for _, h := range store.Hosts().Scan(tx) {
@@ -85,6 +97,20 @@ func subnetsOf(c *spec.Config) (list []netip.Prefix) {
 	for _, i := range flat.Interfaces {
 		if !declared || i.ID() == flat.Provisioning {
 			list = append(list, i.Prefixes()...)
+		}
+	}
+	return list
+}
+
+// macsOf returns the MAC addresses of a host's NICs and configured links. Those of other links change too often.
+func macsOf(c *spec.Config, links []api.Link) (list []string) {
+	for _, link := range links {
+		mac, err := net.ParseMAC(link.MAC)
+		if err != nil || len(mac) != 6 || strings.HasPrefix(mac.String(), spec.GuestMACPrefix) {
+			continue // a virtual function keeps the address of its last VM
+		}
+		if link.Kind == spec.KindEthernet || c != nil && c.AllLinks().Named(link.Name) != nil {
+			list = append(list, mac.String())
 		}
 	}
 	return list

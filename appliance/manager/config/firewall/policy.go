@@ -74,7 +74,7 @@ func (p policy) rules() (list []rule) {
 		add(allow, tcp(storePort, storePort), "no active controller", images.FromAny)
 		add(allow, udp(heartbeatPort, heartbeatPort), "no active controller", images.FromAny)
 	}
-	list = append(list, p.configured(allow)...)
+	list = append(list, configured(p.config.Firewall, allow)...)
 	if p.hasPods() {
 		for _, port := range p.declared() {
 			if port.From == images.FromHosts {
@@ -83,7 +83,7 @@ func (p policy) rules() (list []rule) {
 		}
 		add(allow, all, "Kubernetes", images.FromPods)
 	}
-	list = append(list, p.configured(deny)...)
+	list = append(list, configured(p.config.Firewall, deny)...)
 	for _, port := range p.declared() {
 		action, from := restrict, p.clients(port)
 		if slices.Contains(from, images.FromAny) {
@@ -100,8 +100,8 @@ func (p policy) rules() (list []rule) {
 }
 
 // configured returns the operator's rules with an action.
-func (p policy) configured(action string) (list []rule) {
-	rules := p.config.Firewall.Rules
+func configured(section *spec.Firewall, action string) (list []rule) {
+	rules := section.Rules
 	for _, name := range slices.Sorted(maps.Keys(rules)) {
 		if r := rules[name]; cmp.Or(r.Action, allow) == action {
 			port := tcp(r.Range())
@@ -114,9 +114,12 @@ func (p policy) configured(action string) (list []rule) {
 	return list
 }
 
-// declared returns the release's ports on the network. Narrow ranges come first: that of Ceph contains other ports.
-func (p policy) declared() []images.Port {
-	list := slices.DeleteFunc(slices.Clone(p.ports), func(port images.Port) bool { return port.Local })
+// declared returns the release's ports on the network.
+func (p policy) declared() []images.Port { return onNetwork(p.ports) }
+
+// onNetwork omits the ports on the loopback. Narrow ranges come first: that of Ceph contains other ports.
+func onNetwork(ports []images.Port) []images.Port {
+	list := slices.DeleteFunc(slices.Clone(ports), func(port images.Port) bool { return port.Local })
 	width := func(port images.Port) int { first, last := port.Range(); return last - first }
 	slices.SortStableFunc(list, func(a, b images.Port) int { return width(a) - width(b) })
 	return list

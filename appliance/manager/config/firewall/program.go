@@ -12,10 +12,9 @@ import (
 const (
 	tableName = "roost-firewall"
 	table     = "inet " + tableName
-	// removal deletes the table, whether or not it exists.
-	removal = "table " + table + "\ndelete table " + table + "\n"
-
-	denied = "denied" // name of the chain, prefix of its sets, and comment of its counter
+	// removal deletes the tables, whether or not they exist.
+	removal = "table " + table + "\ndelete table " + table + "\n" +
+		"table " + guestTable + "\ndelete table " + guestTable + "\n"
 )
 
 // protocolNumbers replaces /etc/protocols, which an image need not have.
@@ -23,42 +22,35 @@ func protocolNumbers() map[string]int {
 	return map[string]int{"tcp": 6, "udp": 17, "gre": 47, "esp": 50, "ah": 51, "ospf": 89, "vrrp": 112, "sctp": 132}
 }
 
-// program returns the nftables script that replaces the table. The comment of a rule is its index in [policy.rules].
-func (p policy) program() string {
-	mode := p.config.Firewall.EffectiveMode()
-	if mode == spec.FirewallOff {
-		return removal
+// program returns the nftables script that replaces the tables.
+func (p policy) program() string { return removal + p.hostProgram() + p.guestProgram() }
+
+// hostProgram returns the table for packets to this host. The comment of a rule is its index in [policy.rules].
+func (p policy) hostProgram() string {
+	var t tableText
+	switch p.config.Firewall.EffectiveMode() {
+	case spec.FirewallOff:
+		return ""
+	case spec.FirewallAudit:
+		t.denials("accept")
+	default:
+		t.denials("drop")
 	}
-	out := removal + "table " + table + " {\n"
-	block := func(head string, lines ...string) {
-		out += "\t" + head + " {\n\t\t" + strings.Join(lines, "\n\t\t") + "\n\t}\n"
-	}
-	for _, family := range []string{"4", "6"} {
-		block("set "+denied+family, "type ipv"+family+"_addr . inet_proto . inet_service",
-			"size 1024; flags dynamic,timeout; timeout 1h; gc-interval 1m")
-	}
-	verdict := "drop"
-	if mode == spec.FirewallAudit {
-		verdict = "accept"
-	}
-	block("chain "+denied, "meta pkttype { broadcast, multicast } "+verdict,
-		"update @denied4 { ip saddr . meta l4proto . th dport counter }",
-		"update @denied6 { ip6 saddr . meta l4proto . th dport counter }",
-		fmt.Sprintf("counter %s comment %q", verdict, denied))
 	var lines []string
 	for n, r := range p.rules() {
 		lines = append(lines, p.statements(n, r)...)
 	}
-	block("chain rules", lines...)
+	t.block("chain rules", lines...)
 	// After kube-proxy and the load balancers' pool, which reject what this would drop silently.
-	block("chain input", "type filter hook input priority 10", "iif lo accept", "goto rules")
+	t.block("chain input", "type filter hook input priority 10", "iif lo accept", "goto rules")
 	// Other hosts cannot filter this node's pods, which are masqueraded.
-	pods, hosts := p.set(true, images.FromPods), p.set(true, images.FromHosts)
+	pods := ipv4().set(p.resolve(images.FromPods))
+	hosts := ipv4().set(p.resolve(images.FromHosts))
 	if pods != "" && hosts != "" {
-		block("chain forward", "type filter hook forward priority 10",
+		t.block("chain forward", "type filter hook forward priority 10",
 			"ip saddr "+pods+" ip daddr "+hosts+" goto rules")
 	}
-	return out + "}\n"
+	return t.named(table)
 }
 
 // statements returns the lines of the n-th rule.
@@ -67,11 +59,10 @@ func (p policy) statements(n int, r rule) (lines []string) {
 	if r.action == deny {
 		verdict = "goto " + denied
 	}
-	if set := p.set(true, r.from...); set != "" {
-		sources = append(sources, "ip saddr "+set)
-	}
-	if set := p.set(false, r.from...); set != "" {
-		sources = append(sources, "ip6 saddr "+set)
+	for _, f := range families() {
+		if set := f.set(p.resolve(r.from...)); set != "" {
+			sources = append(sources, f.name+" saddr "+set)
+		}
 	}
 	if slices.Contains(r.from, images.FromAny) {
 		sources = []string{""}
@@ -87,20 +78,6 @@ func (p policy) statements(n int, r rule) (lines []string) {
 		}
 	}
 	return lines
-}
-
-// set returns the IPv4 or IPv6 networks of sources as an anonymous set, or "" if there are none.
-func (p policy) set(ipv4 bool, sources ...string) string {
-	var list []string
-	for _, network := range p.resolve(sources...) {
-		if network.Addr().Is4() == ipv4 {
-			list = append(list, format(network))
-		}
-	}
-	if len(list) == 0 {
-		return ""
-	}
-	return "{ " + strings.Join(list, ", ") + " }"
 }
 
 // matches returns the alternative expressions for the traffic of a rule.

@@ -28,21 +28,27 @@ type Machine interface {
 
 // Load loads the rules of a configuration at boot, with the members that the host received last.
 func Load(ctx context.Context, m Machine, root string, c *spec.Config) error {
-	if c.Firewall.EffectiveMode() == spec.FirewallOff {
+	p := storedPolicy(root, c)
+	if p.program() == removal {
 		return nil
 	}
-	return storedPolicy(root, c).load(ctx, m)
+	return p.load(ctx, m)
+}
+
+// ReleasePorts returns the ports that the image at root declares, or nil if they are unreadable.
+func ReleasePorts(root string) (ports []images.Port) {
+	_, _ = durable.ReadJSON(os.ReadFile, filepath.Join(root, images.PortsPath), &ports)
+	return ports
 }
 
 // storedPolicy reads the inputs of the rules. The site replaces unreadable members, and load reports missing ports.
 func storedPolicy(root string, c *spec.Config) policy {
-	p := policy{config: c}
-	_, _ = durable.ReadJSON(os.ReadFile, filepath.Join(root, images.PortsPath), &p.ports)
+	p := policy{config: c, ports: ReleasePorts(root)}
 	_, _ = durable.ReadJSON(linux.ReadOnly(filepath.Join(root, linux.StateDir)).Read, membersFile, &p.members)
 	return p
 }
 
-// load replaces the kernel's table.
+// load replaces the kernel's tables.
 func (p policy) load(ctx context.Context, m Machine) error {
 	program := p.program()
 	if len(p.ports) == 0 && program != removal {
@@ -57,11 +63,21 @@ func (p policy) load(ctx context.Context, m Machine) error {
 	return nil
 }
 
-// list reads the kernel's table. The listing of a missing one is empty.
-func list(ctx context.Context, m Machine) (listing, error) {
+// list reads the kernel's tables.
+func list(ctx context.Context, m Machine, p policy) (listing, error) {
+	l, err := listTable(ctx, m, "inet")
+	if err != nil || !p.filtersGuests() {
+		return l, err
+	}
+	guests, err := listTable(ctx, m, "bridge")
+	return l.withGuests(guests), err
+}
+
+// listTable reads the table of a family. The listing of a missing one is empty.
+func listTable(ctx context.Context, m Machine, family string) (listing, error) {
 	ctx, cancel := context.WithTimeout(ctx, nftTimeout)
 	defer cancel()
-	out, err := m.Run(ctx, nil, "nft", "--json", "--numeric", "list", "table", "inet", tableName)
+	out, err := m.Run(ctx, nil, "nft", "--json", "--numeric", "list", "table", family, tableName)
 	switch {
 	case err == nil:
 		return parseListing(out)
