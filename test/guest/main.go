@@ -73,8 +73,11 @@ func run() error {
 		return err
 	}
 	fmt.Println("guest: I am", say)
-	return http.ListenAndServe(":80",
-		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, say) }))
+	routes := http.NewServeMux()
+	routes.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, say) })
+	routes.HandleFunc("/dial", dial)
+	routes.HandleFunc("/claim", claim)
+	return http.ListenAndServe(":80", routes)
 }
 
 // awaitPowerButton powers off once the kernel has counted a press of the ACPI power button.

@@ -65,6 +65,7 @@ func (s site) startWorkloads() {
 	s.Step("two pods share a volume through the kernel's CephFS client", s.shareVolume)
 	s.Step("the guest responds at its floating IP address", s.reachGuest(1))
 	s.Step("it runs on KVM, vhost-net, the kernel's datapath and RBD", s.checkGuestPath)
+	s.Step("a guest on the host's LAN reaches neither Ceph nor the host's address", s.isolateGuest)
 }
 
 func (s site) install() {
@@ -99,12 +100,13 @@ func ready(h *api.Host) error {
 func (s site) declareCloud(ctx context.Context) error {
 	var declared spec.OpenStack
 	if err := json.Unmarshal(fmt.Appendf(nil, `{
-		"physical": {"plant": %q},
+		"physical": {"plant": %q, "lan": "br-lan"},
 		"flavors": {"guest": {"cpus": 1, "memory": 320, "disk": 1}},
 		"networks": {
 			"outside": {"subnet": "10.78.0.0/24", "gateway": %q, "range": "10.78.0.200-10.78.0.219",
 				"physical": "plant", "external": true},
-			"inner": {"subnet": "192.168.7.0/24"}
+			"inner": {"subnet": "192.168.7.0/24"},
+			"lan": {"physical": "lan", "dhcp": "external"}
 		},
 		"routers": {"edge": {"external": "outside", "networks": ["inner"]}}
 	}`, s.Controller.ExtraMAC(1), lab.SecondGateway), &declared); err != nil {

@@ -126,3 +126,31 @@ func (s site) checkGuestPath(ctx context.Context) error {
 	}
 	return errors.Join(failures...)
 }
+
+// isolateGuest starts a guest on the network that shares the host's NIC, and deletes it after the checks.
+func (s site) isolateGuest(ctx context.Context) error {
+	for _, command := range []string{
+		"port create plain --network lan --no-fixed-ip",
+		"server create plain --flavor guest --image raw --port plain",
+	} {
+		if _, err := s.openstack(ctx, command); err != nil {
+			return err
+		}
+	}
+	var address string
+	err := s.Poll(ctx, 5*time.Second, func() error {
+		log, err := s.Exec(ctx, s.Controller, "grep -ahs 'guest: I am' /var/lib/nova/instances/*/console.log")
+		_, rest, found := strings.Cut(log, "guest: I am unnamed at ")
+		address, _, _ = strings.Cut(rest, ",")
+		if err == nil && !found {
+			return errors.New("the guest has no lease")
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	isolationErr := s.CheckGuestIsolation(ctx, address)
+	_, err = s.openstack(ctx, "server delete plain --wait")
+	return errors.Join(isolationErr, err)
+}

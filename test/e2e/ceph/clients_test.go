@@ -38,6 +38,13 @@ func (s *site) addCephServices(ctx context.Context) error {
 // 15 seconds.
 func (s *site) readFigures(ctx context.Context) error {
 	const address = lab.Controller
+	if _, err := s.Client(ctx, "! curl --silent --connect-timeout 2 http://"+address+":9283/metrics"); err != nil {
+		return fmt.Errorf("a client without a rule reads the figures of Ceph: %w", err)
+	}
+	err := s.Roost(ctx, "site", "config", "set", "firewall.rules.prometheus={port: 9283, from: ["+lab.Gateway+"]}")
+	if err != nil {
+		return err
+	}
 	if _, err := s.Client(ctx, "until curl --silent --fail http://"+address+
 		":9283/metrics | grep -qx 'ceph_health_status 0.0'; do sleep 1; done"); err != nil {
 		return fmt.Errorf("the figures of Ceph do not show that it is healthy: %w", err)

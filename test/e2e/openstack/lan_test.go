@@ -28,6 +28,6 @@ func (s *site) useLAN(ctx context.Context) error {
 	}
 	_, err := s.Client(ctx, "curl -sSf --max-time 30 --retry 5 --retry-connrefused http://"+address+"/")
 	return errors.Join(err, s.Script(ctx, s.Controller, "ping -c 1 -w 30 -M do -s 1472 "+address+
-		`; test "$(ovs-vsctl get port vms-lan trunks)" = "[0]"`),
+		`; test "$(ovs-vsctl get port vms-lan trunks)" = "[0]"`), s.CheckGuestIsolation(ctx, address),
 		s.openstack(ctx, nil, "server", "delete", "plain", "--wait"))
 }
