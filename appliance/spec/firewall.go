@@ -15,11 +15,11 @@ import (
 type Firewall struct {
 	// Mode selects whether denied packets are dropped, or only counted. Without the section, it is off.
 	Mode string `json:"mode,omitempty" enum:"enforce,audit,off" default:"enforce"`
-	// Management lists the sources that reach SSH, Roost's API, the Kubernetes API and Ceph's metrics. If empty, any
-	// does. Roost's API also accepts the site's internal networks.
+	// Management lists the sources that reach SSH, Roost's API and the Kubernetes API. If empty, any does.
+	// Roost's API also accepts the site's internal networks.
 	Management []string `json:"management,omitempty" example:"[192.0.2.0/24]"`
 	// Storage lists the sources that reach Ceph as RBD or CephFS clients. If empty, the site's internal networks
-	// do.
+	// do, except for the VMs on the hosts' link.
 	Storage []string `json:"storage,omitempty" example:"[hosts]"`
 	// Rules are additional rules, by name. Those that allow take precedence over those that deny, and both over the
 	// release's ports. No rule denies the site's hosts or pods.
