@@ -47,7 +47,7 @@ ceph-mon -i a
 ceph osd new ` + cephID + `
 mkdir osd
 ceph-osd -i 0 --mkfs --osd-uuid ` + cephID + `
-env --chdir / ceph-osd -i 0 # Debian's osd_class_dir is relative
+env --chdir / ceph-osd -i 0 --pid-file "$PWD/osd.pid" # Debian's osd_class_dir is relative
 ceph osd pool create rbd 16
 ceph osd pool create large 16
 ceph osd pool set large compression_min_blob_size 65536

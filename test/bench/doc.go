@@ -5,6 +5,7 @@
 //	go run ./test/bench -only tftp,http,dhcp     # some parts
 //	go run ./test/bench -only backup             # needs 15 GB of disk space
 //	go run ./test/bench -only repository         # needs 4 GB of memory
+//	go run ./test/bench -only encryption         # Ceph's traffic with and without encryption
 //	go run ./test/bench -o json
 //
 // It exists because a promise of speed holds only beside a peer that did the same work at the same hour: every part

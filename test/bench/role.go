@@ -34,8 +34,9 @@ type role struct {
 	Guard   *guarding    `json:"guard,omitempty"`
 	Backup  *backingUp   `json:"backup,omitempty"`
 
-	Repository *scaling `json:"repository,omitempty"`
-	Use        *using   `json:"use,omitempty"`
+	Repository *scaling    `json:"repository,omitempty"`
+	Encrypt    *encrypting `json:"encrypt,omitempty"`
+	Use        *using      `json:"use,omitempty"`
 }
 
 // serving is our boot server with one file as UKI and root image.
@@ -74,6 +75,8 @@ func runRole(ctx context.Context, text string, stdin io.Reader, stdout, stderr i
 		return r.Backup.run(ctx, stdout)
 	case r.Repository != nil:
 		return r.Repository.run(ctx, stdout)
+	case r.Encrypt != nil:
+		return r.Encrypt.run(ctx, stdout)
 	case r.Use != nil:
 		return r.Use.run(ctx, stdout)
 	case r.Echo != nil:
