@@ -68,6 +68,8 @@ const (
 	FeatureSecretRotation = "secret-rotation"
 	// FeatureKeylessWitness means that a witness needs no key of Ceph, unless ceph.monitor is set.
 	FeatureKeylessWitness = "keyless-witness"
+	// FeatureCephEncryption means that all of the release's clients of Ceph encrypt their connections.
+	FeatureCephEncryption = "ceph-encryption"
 )
 
 // Components with a series.
@@ -81,6 +83,7 @@ const (
 func Declare(components []Component) *Declaration {
 	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors, FeatureNetplan}}
 	d.Features = append(d.Features, FeatureStoreShare, FeatureAccounts, FeatureSecretRotation, FeatureKeylessWitness)
+	d.Features = append(d.Features, FeatureCephEncryption)
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)

@@ -52,6 +52,8 @@ type Placement struct {
 	AutoOSDMemory bool `json:"autoOSDMemory,omitempty"`
 	// The setting openstack.memoryOverhead defaults to auto; absent on a site that is older than the setting.
 	AutoMemoryOverhead bool `json:"autoMemoryOverhead,omitempty"`
+	// No host has a release in a slot that needs unencrypted connections to Ceph, so Ceph may refuse them.
+	CephSecure bool `json:"cephSecure,omitempty"`
 	// Major version of Ceph; absent for a cluster that has always had version 18.
 	Ceph CephVersion `json:"cephVersion,omitzero"`
 

@@ -53,6 +53,8 @@ type Service struct {
 	Reason string `json:"reason,omitempty"` // one sentence on why it is not up, or not redundant
 	Remedy string `json:"remedy,omitempty"` // one sentence on the next step
 	Next   string `json:"next,omitempty"`   // command for that step
+
+	Encryption CephEncryption `json:"encryption,omitzero"` // of Ceph's traffic; only for the service ceph-data
 }
 
 // Risk describes in a few words what the loss of one more host would do to the service.

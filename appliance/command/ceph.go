@@ -21,7 +21,7 @@ func Ceph() *cobra.Command {
 		Long: "Write ceph.conf, the keyring of your personal Ceph user, and ceph.env, which selects both in a shell. " +
 			"Your role determines the access:\n\n" +
 			"  admin     everything\n" +
-			"  operator  the block device pools and CephFS\n" +
+			"  operator  CephFS, and the block device pools except that of service groups\n" +
 			"  reader    status only\n\n" +
 			"If the site has an S3 gateway, s3.env contains your keys of its first user as shell variables, and " +
 			"ca.crt contains the CA certificate of the gateway.\n\n" +

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"encoding/json"
 	"encoding/pem"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"roost/appliance/client"
+	"roost/appliance/component/access"
 	"roost/images/filesystem"
 	"roost/images/output"
 )
@@ -82,7 +84,8 @@ func cephOutput(next string) output.Kind {
 	generated := regexp.MustCompile(`^\[global\]\nfsid = .*\nmon_host = .*\n$`)
 	cluster, _, _ := strings.Cut(next, "mon_host")
 	return output.Text("from roost ceph access", func(text []byte) bool {
-		return generated.Match(text) || strings.HasPrefix(string(text), cluster)
+		return generated.Match(bytes.TrimSuffix(text, []byte(access.CephEncryption))) ||
+			strings.HasPrefix(string(text), cluster)
 	})
 }
 

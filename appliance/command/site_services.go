@@ -17,6 +17,11 @@ func printServices(w io.Writer, status *api.SiteServices) error {
 		return printTables(w, operationsTable(status.Operations))
 	}
 	err := printTables(w, rolesTable(status), servicesTable(status.Services), operationsTable(status.Operations))
+	for _, s := range status.Services {
+		if s.Encryption != (api.CephEncryption{}) {
+			fmt.Fprintf(w, "\n%s\n", s.Encryption.Describe())
+		}
+	}
 	steps := api.NextSteps(status.Services)
 	if len(steps) > 0 {
 		fmt.Fprintln(w, "\nNext steps:")

@@ -86,6 +86,12 @@ func secretsColumns() []secretsColumn {
 			s.config.Ceph.Monitor = true
 			s.placement.Monitors = append(s.placement.Monitors, here)
 		}},
+		{"w-any", "a witness, while an entry of ceph.disks has no host", "witness", func(s *secretsSite) {
+			s.config.Ceph.Disks = []spec.CephDisk{{Path: "/dev/vdb"}}
+		}},
+		{"w-osd", "a witness that an entry of ceph.disks names", "witness", func(s *secretsSite) {
+			s.config.Ceph.Disks = []spec.CephDisk{{Host: "HOST", Path: "/dev/vdb"}}
+		}},
 		{"sto", "a storage host with a disk of Ceph", "storage", func(s *secretsSite) {
 			s.config.Ceph.Disks = []spec.CephDisk{{Host: "HOST", Path: "/dev/vdb"}}
 		}},

@@ -89,6 +89,15 @@ func (m *Model) dataStatus(config spec.Ceph) *api.DataStatus {
 	return data
 }
 
+// cephEncryption returns the coordinator's report, which is empty if there is none.
+func (m *Model) cephEncryption() api.CephEncryption {
+	reports := func(h *api.Host) bool { return h.Data != nil && h.Data.Encryption != api.CephEncryption{} }
+	if h := m.reporter(api.Ceph, reports); h != nil {
+		return h.Data.Encryption
+	}
+	return api.CephEncryption{}
+}
+
 // last returns the working hosts that may hold all available replicas of an object.
 func (r *replicas) last() []*api.Host {
 	return r.hosts(func(p provider) bool { return p.works() && p.weight > 0 && p.weight >= r.fewest })

@@ -23,6 +23,7 @@ func (m *Model) Services() (list []api.Service) {
 		}
 		if s.replicas != nil {
 			out.LosesDataWithout = names(s.replicas.last())
+			out.Encryption = m.cephEncryption()
 		}
 		a := m.advise(s)
 		if m.site.Stale && out.State != api.Up { // no command works

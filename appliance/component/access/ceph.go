@@ -11,6 +11,10 @@ import (
 	"roost/appliance/api"
 )
 
+// CephEncryption is the end of ceph.conf, with which clients refuse connections that are not encrypted.
+const CephEncryption = "ms_mon_client_mode = secure\nms_client_mode = secure\n" +
+	"rbd_default_map_options = ms_mode=secure\n"
+
 // Ceph has the files that standard clients need to use a site's Ceph.
 type Ceph struct {
 	Users []string // the operator's personal user, or the shared ones of their role
@@ -21,7 +25,7 @@ type Ceph struct {
 // NewCeph renders the files for the directory dir from the credentials that the site issued to an operator.
 func NewCeph(material *api.Credentials, dir string) (*Ceph, error) {
 	config := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\n", material.Secrets[CephFSID], material.Address)
-	out := &Ceph{Files: map[string]string{"ceph.conf": config}}
+	out := &Ceph{Files: map[string]string{"ceph.conf": config + CephEncryption}}
 	for _, user := range slices.Sorted(maps.Keys(material.Secrets)) {
 		if strings.HasPrefix(user, "client.") {
 			out.Users = append(out.Users, user)

@@ -39,7 +39,7 @@ func accountCaps(role string, pools []string) [][2]string {
 	case "admin":
 		return capsOf(userAdmin, nil)
 	case "operator":
-		list, files := rbdCaps(pools...), capsOf(userFiles, nil)
+		list, files := operatorRBDCaps(pools), capsOf(userFiles, nil)
 		list[1][1] += ", " + files[1][1]
 		list[2][1] += ", " + files[2][1]
 		return append(list, files[0])

@@ -36,7 +36,7 @@ const (
 const (
 	userMonitor   = "mon."
 	userAdmin     = "client.admin"
-	userVolumes   = "client.volumes" // may use the RBD pools
+	userVolumes   = "client.volumes" // may use the RBD pools, except that of service groups
 	userReader    = "client.reader"  // read-only
 	userBootstrap = "client.bootstrap-osd"
 	// Each of these users may use only its own pool: pod volumes, Cinder volumes, Glance images. Hypervisors
@@ -85,7 +85,7 @@ func capsOf(user string, pools []string) [][2]string {
 	case user == userCinder:
 		return rbdCaps(poolCinder, poolGlance)
 	case user == userVolumes:
-		return rbdCaps(pools...)
+		return operatorRBDCaps(pools)
 	case user == userFiles:
 		return [][2]string{{"mds", "allow rw fsname=" + fileSystem}, {"mon", "allow r fsname=" + fileSystem},
 			{"osd", "allow rw tag cephfs data=" + fileSystem}}
@@ -110,6 +110,16 @@ func rbdCaps(pools ...string) [][2]string {
 	}
 	all := strings.Join(each, ", ")
 	return [][2]string{{"mgr", all}, {"mon", "profile rbd"}, {"osd", all}}
+}
+
+// operatorRBDCaps returns the capabilities of the role operator for block devices. They omit the volumes of service
+// groups, which have OpenStack's databases and so the credentials of its admins.
+func operatorRBDCaps(pools []string) [][2]string {
+	pools = slices.DeleteFunc(slices.Clone(pools), func(pool string) bool { return pool == spec.ServicePool })
+	if len(pools) == 0 { // Ceph refuses an empty capability; this pool need not exist
+		pools = spec.Ceph{}.Defaults().Pools
+	}
+	return rbdCaps(pools...)
 }
 
 // poolUsers returns the users of pools.
@@ -219,7 +229,8 @@ func (a Authority) certify(
 // runsDaemons reports whether the requesting host runs Ceph daemons. Hosts that are only clients must not get OSD
 // keys.
 func runsDaemons(by component.Requester) bool {
-	return manages(by) || by.Placement.Monitors.Has(by.Host.ID) || len(by.Config.Ceph.On(by.Host.Name)) > 0
+	return manages(by) || by.Placement.Monitors.Has(by.Host.ID) ||
+		by.Host.Personality.HasCephDisk(by.Config.Ceph, by.Host.Name)
 }
 
 func manages(by component.Requester) bool {

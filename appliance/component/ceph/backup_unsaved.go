@@ -85,6 +85,7 @@ func (a Admin) HasPlainObjects(ctx context.Context, pool string) (bool, error) {
 var automaticOption = regexp.MustCompile(`^(global/(` +
 	`osd_pool_default_(size|min_size|crush_rule)|mon_allow_pool_size_one|mon_warn_on_pool_no_redundancy|` +
 	`mon_osd_(blocklist_default_expire|min_down_reporters|down_out_subtree_limit)|mon_max_pg_per_osd|` +
+	`ms_(client|cluster|service|mon_service)_mode|ms_bind_msgr1|rbd_default_map_options|` +
 	`mon_client_ping_(interval|timeout)|rbd_config_pool_override_update_timestamp)|` +
 	`mgr/mgr/prometheus/[^/]+/server_addr|osd\.\d+/osd_mclock_max_capacity_iops_(hdd|ssd))$`)
 

@@ -90,6 +90,8 @@ type member struct {
 	UpFrom  int      `json:"up_from"` // epoch of its last boot
 	State   []string `json:"state"`
 	Address string   `json:"public_addr"`
+
+	Public addressVector `json:"public_addrs"`
 }
 
 // pool is the observed state of a pool.

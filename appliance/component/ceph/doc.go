@@ -32,6 +32,8 @@
 // data would overfill the others (recovery.go), and is recreated at an operator's request (repair.go). Pools can be
 // bound to a device class (class.go). One of two servers can continue alone (survivor.go).
 //
+// All connections are encrypted, and daemons refuse others once no client needs them (encryption.go).
+//
 // Changing the replica count, pools, disks or monitors restarts nothing. Changing addresses restarts the daemons; the
 // OSDs of a host restart one at a time, and not while an OSD is being created. [Restarts] predicts this.
 //

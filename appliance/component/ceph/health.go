@@ -61,6 +61,7 @@ func (h *Host) findHealth(ctx context.Context, config *spec.Config, f *component
 		b.recoveryFaults(c, f)
 		b.survivorFaults(c, f)
 		b.classFaults(c, f)
+		b.encryptionFaults(f)
 	}
 	return nil
 }

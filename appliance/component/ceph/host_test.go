@@ -243,6 +243,10 @@ func (w *world) StartUnit(_ context.Context, unit string) error {
 	for i := range w.osds {
 		if w.units[unit] == "active" && unit == fmt.Sprintf("ceph-osd@%d.service", w.osds[i].ID) {
 			w.osds[i].Up, w.osds[i].In, w.osds[i].UpFrom, w.osds[i].State = 1, 1, len(w.acts), nil
+			w.osds[i].Public.Addresses = []typedAddress{{Type: "v2"}}
+			if w.options["ms_bind_msgr1"]["value"] != "false" {
+				w.osds[i].Public.Addresses = append(w.osds[i].Public.Addresses, typedAddress{Type: "v1"})
+			}
 		}
 	}
 	return nil
@@ -492,6 +496,7 @@ func (w *world) host() *Host {
 			}
 			m := &api.Credentials{Secrets: map[string][]byte{diskKey: bytes.Repeat([]byte{7}, 32)},
 				Authorities: map[string]string{"site": w.signer.RootPEM()}}
+			m.Secrets[userServices] = []byte(keyOf([]byte("seed"), userServices))
 			if request := join.Requests[certGateway]; request != "" {
 				chain, err := w.signer.Service(request, "one", []net.IP{net.IPv4(10, 77, 0, 2)}, time.Now())
 				if err != nil {

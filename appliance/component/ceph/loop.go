@@ -41,6 +41,7 @@ type loop struct {
 	summary     api.DataStatus
 	replicating *api.Operation
 	departures  departures
+	encryption  encryptionState
 }
 
 // configure passes the configuration to the loop, and wakes it if that or the placement has changed.
@@ -107,6 +108,7 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 		h.mu.Unlock()
 		h.fullRatio, h.nooutState, h.survivor = fullRatioState{}, "", survivorState{}
 		h.update(func() { h.summary, h.replicating, h.departures = api.DataStatus{}, nil, departures{} })
+		h.update(func() { h.encryption = encryptionState{} })
 	}
 	if b == nil {
 		h.update(func() { h.retiring = nil })
@@ -118,7 +120,7 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 	parts := []func(context.Context) error{b.passRetiring, b.dropLostMessages}
 	if b.coordinates {
 		parts = slices.Insert(parts, 0, b.passSurvivor, b.passDepartures, b.passClasses, b.passReplication,
-			b.passFullRatio, b.passNoout, b.passLaggy)
+			b.passFullRatio, b.passNoout, b.passLaggy, b.passEncryption)
 	}
 	err = runParts(ctx, parts...)
 	return h.busy(), err

@@ -41,6 +41,8 @@ type clusterMaps struct {
 	stored  map[string]float64 // bytes by pool
 	quorum  []string           // "one" if nil
 
+	sessions []session // of each monitor
+
 	survivor string       // value of survivorKey
 	silent   []string     // OSDs that do not respond
 	missing  map[int]bool // OSDs that have not recovered all objects
@@ -161,6 +163,8 @@ func (w *world) queryMaps(line string) (value any, known bool) {
 	fields := strings.Fields(line)
 	switch {
 	case strings.HasPrefix(line, "tell ") && slices.Contains(w.maps.silent, fields[1]):
+	case strings.HasPrefix(line, "tell mon.") && fields[2] == "sessions":
+		return w.maps.sessions, true
 	case line == "status":
 		var status map[string]any
 		if err := json.Unmarshal(w.status(), &status); err != nil {

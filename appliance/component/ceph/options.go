@@ -35,6 +35,10 @@ func (p plan) options(c *cluster) map[string]string {
 		// Reports are counted by host. Without enough of them, a hung OSD blocks I/O for up to 15 minutes.
 		"mon_osd_min_down_reporters": strconv.Itoa(min(max(len(c.storageHosts())-1, 1), 2)),
 	}
+	maps.Copy(list, encryptionOptions())
+	if p.placement.CephSecure && c.isUnused() { // otherwise see [reconciler.passEncryption]
+		maps.Copy(list, requirementOptions())
+	}
 	added := func(r rule) bool { return ownRule.MatchString(r.Name) }
 	if len(c.Crush.hosts()) < 2 && !slices.ContainsFunc(c.Crush.Rules, added) {
 		return list
@@ -60,16 +64,11 @@ func (b *reconciler) outdatedOptions(ctx context.Context, desired map[string]str
 	if verified {
 		return nil, nil
 	}
-	var dump []struct{ Section, Mask, Name, Value string }
+	var dump []storedOption
 	if err := b.query(ctx, &dump, "config", "dump"); err != nil {
 		return nil, err
 	}
-	outdated := maps.Clone(desired)
-	for _, o := range dump {
-		if o.Section == "global" && o.Mask == "" && sameValue(outdated[o.Name], o.Value) {
-			delete(outdated, o.Name)
-		}
-	}
+	outdated := withoutStored(desired, dump)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.verified = nil; len(outdated) == 0 {
@@ -78,19 +77,39 @@ func (b *reconciler) outdatedOptions(ctx context.Context, desired map[string]str
 	return outdated, nil
 }
 
+// storedOption is an entry in the output of ceph config dump.
+type storedOption struct{ Section, Mask, Name, Value string }
+
+func (o storedOption) isGlobal() bool { return o.Section == "global" && o.Mask == "" }
+
+// withoutStored returns the desired options that the database does not have with that value.
+func withoutStored(desired map[string]string, dump []storedOption) map[string]string {
+	outdated := maps.Clone(desired)
+	for _, o := range dump {
+		if o.isGlobal() && sameValue(outdated[o.Name], o.Value) {
+			delete(outdated, o.Name)
+		}
+	}
+	return outdated
+}
+
 // sameValue compares two values of an option. Ceph adds decimals to those of the type float.
 func sameValue(desired, stored string) bool { return stored == desired || stored == desired+".000000" }
 
 func (b *reconciler) setOptions(ctx context.Context, desired map[string]string) error {
 	outdated, err := b.outdatedOptions(ctx, desired)
-	if err == nil && len(outdated) > 0 {
-		err = b.checkCoordinator(ctx)
-	}
-	if err != nil {
+	if err != nil || len(outdated) == 0 {
 		return err
 	}
-	for _, name := range sorted(outdated) {
-		if _, err := b.ceph(ctx, nil, "config", "set", "global", name, outdated[name]); err != nil {
+	return b.storeOptions(ctx, outdated)
+}
+
+func (b *reconciler) storeOptions(ctx context.Context, options map[string]string) error {
+	if err := b.checkCoordinator(ctx); err != nil {
+		return err
+	}
+	for _, name := range sorted(options) {
+		if _, err := b.ceph(ctx, nil, "config", "set", "global", name, options[name]); err != nil {
 			return err
 		}
 	}

@@ -215,6 +215,7 @@ func (p plan) settings(fsid string) string {
 		"# The journal has the errors; files would be kept, and grow, beside it.",
 		"log_to_file = false", "mon_cluster_log_to_file = false",
 		strings.Join(failureTimers(), "\n"),
+		strings.Join(encryptionSettings(), "\n"),
 		"[mon]",
 		"mgr_initial_modules = prometheus",
 		fmt.Sprintf("mon_data_avail_warn = %d", monitorSpaceLow),

@@ -18,6 +18,7 @@ func (h *Host) reportData(_ *spec.Config, status *api.ServiceStatus) {
 	defer h.loopMu.Unlock()
 	status.CephRepair = h.repaired
 	data := h.summary
+	data.Encryption = h.encryption.status
 	data.Blocklisted = h.departures.blocklisted
 	if h.departures.placement == h.Placement() { // a drain may have been canceled and started again
 		data.Drained, data.Removed = h.departures.drained, h.departures.removed

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 )
 
 // The manager, metadata server and gateway of a host have users of their own. A forgotten host that still runs must not
@@ -31,8 +32,11 @@ func (b *reconciler) importUser(ctx context.Context, user string) error {
 }
 
 // outdatedUsers returns the users whose capabilities have not been updated since the daemon started. Release 0.3 grants
-// them fewer, also again after a rollback.
+// some fewer, and release 0.4 grants operators more, also again after a rollback.
 func (b *reconciler) outdatedUsers() (users []string) {
+	if slices.Contains(b.spec.Pools, spec.ServicePool) {
+		users = append(users, userVolumes)
+	}
 	if slices.Contains(b.spec.Pools, poolGlance) {
 		users = append(users, userCinder)
 	}
@@ -55,7 +59,7 @@ func (b *reconciler) updateCaps(ctx context.Context) error {
 		return err
 	}
 	for _, user := range b.outdatedUsers() {
-		text := clientEntry(user, keys, nil)
+		text := clientEntry(user, keys, b.spec.Pools)
 		if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
 			return err
 		}

@@ -127,13 +127,11 @@ func (c *Cluster) mountShared(ctx context.Context, i image, point string, option
 
 // mountCeph returns the command that mounts a directory of CephFS with the kernel's client.
 func (c *Cluster) mountCeph(ctx context.Context, path, point string, options []string) *exec.Cmd {
+	options = append(slices.Clone(options), encrypted) // the last value counts, also if a storage class has one
 	if c.Config != "" {
-		options = append(slices.Clone(options), "conf="+c.Config)
+		options = append(options, "conf="+c.Config)
 	}
-	args := []string{c.User + "@." + sharedFS + "=" + path, point}
-	if len(options) > 0 {
-		args = append(args, "-o", strings.Join(options, ","))
-	}
+	args := []string{c.User + "@." + sharedFS + "=" + path, point, "-o", strings.Join(options, ",")}
 	cmd := exec.CommandContext(ctx, cmp.Or(c.Mount, "mount.ceph"), args...)
 	cmd.Env = append(os.Environ(), "CEPH_KEYRING="+c.Keyring)
 	return cmd

@@ -8,6 +8,10 @@ import (
 	"strings"
 )
 
+// encrypted is the option with which the kernel's clients encrypt their connections. With it, rbd and mount.ceph pass
+// the monitors' addresses of msgr2 to the kernel.
+const encrypted = "ms_mode=secure"
+
 // mapped is an image that is attached to this host.
 type mapped struct {
 	image
@@ -61,7 +65,7 @@ func (c *Cluster) attach(ctx context.Context, i image, mode access) (string, err
 		return c.FUSE.attach(ctx, i, mode)
 	}
 	// With noshare each volume has its own client, so a blocklisted one affects no other volume and no later mapping.
-	args := []string{"device", "map", i.String(), "--options", "noshare"}
+	args := []string{"device", "map", i.String(), "--options", "noshare," + encrypted}
 	switch mode {
 	case accessExclusive:
 		args[len(args)-1] += fmt.Sprintf(",exclusive,lock_timeout=%.0f", lockTimeout.Seconds())

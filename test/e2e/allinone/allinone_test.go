@@ -63,6 +63,7 @@ func (s site) startWorkloads() {
 	s.Step("the encrypted disk does not reveal the data", s.searchDisk)
 	s.Step("the volume grows while it is mounted", s.growVolume)
 	s.Step("two pods share a volume through the kernel's CephFS client", s.shareVolume)
+	s.Step("Ceph requires encryption, and the kernel's clients use it", s.checkEncryption)
 	s.Step("the guest responds at its floating IP address", s.reachGuest(1))
 	s.Step("it runs on KVM, vhost-net, the kernel's datapath and RBD", s.checkGuestPath)
 	s.Step("a guest on the host's LAN reaches neither Ceph nor the host's address", s.isolateGuest)

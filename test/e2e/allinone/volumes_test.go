@@ -109,6 +109,12 @@ func (s site) shareVolume(ctx context.Context) error {
 		s.inPod(ctx, "writer-0", "df --output=size --block-size=M /data | tail -1", "128M"))
 }
 
+func (s site) checkEncryption(ctx context.Context) error {
+	return errors.Join(s.CheckCephEncryption(ctx), s.Script(ctx, s.Controller, `
+		grep -q ':3300 .*ms_mode=secure' /sys/bus/rbd/devices/0/config_info
+		grep -q ' ceph .*ms_mode=secure' /proc/mounts`))
+}
+
 func (s site) deleteShared(ctx context.Context) error {
 	volume, err := s.Kubectl(ctx, "", "get", "pvc/shared", "-o", "jsonpath={.spec.volumeName}")
 	if err != nil {

@@ -31,6 +31,7 @@ func TestCeph(t *testing.T) {
 	s.Step("add a file system and a gateway", s.addCephServices)
 	s.Step("a stock client mounts the file system", s.useFiles)
 	s.Step("a stock client of S3 puts and gets objects", s.useObjects)
+	s.Step("connections are encrypted, and a client that insists on crc is refused", s.checkEncryption)
 	s.backupSteps()
 	s.Step("a disk whose service fails is an alarm", s.BreakUnit("ceph-osd@1.service", "ceph-disk-down"))
 	s.Step("all is back after a power cut", s.restartCeph)

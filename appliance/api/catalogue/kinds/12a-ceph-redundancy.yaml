@@ -64,6 +64,20 @@
           run: ceph time-sync-status
       causes: [clock-apart, clock-unsynchronised]
 
+    - id: ceph-client-unencrypted
+      title: Client of Ceph does not encrypt
+      entity: ceph
+      severity: minor
+      after: 5m
+      means: The clients that the alarm names use msgr1, which has no encryption. Usually they are the kernel's.
+      effect: >-
+        Their data crosses the network as plain text, and Ceph cannot require encryption. A client that connected after
+        the requirement loses its access when an OSD restarts.
+      remedy:
+        - do: On each client, map the images and mount CephFS again with ms_mode=secure, which needs Linux 5.11.
+        - do: If the address is that of a host of the site, restart that host.
+          run: roost host list
+
     - id: ceph-disk-refused
       title: Disk for Ceph is not blank
       entity: host/disk

@@ -1,0 +1,237 @@
+package ceph
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+)
+
+// Ceph encrypts a connection in the mode secure of msgr2. The client chooses the mode among those that the daemon
+// accepts (src/auth/AuthRegistry.cc), and every daemon accepts secure by default. Clients can therefore insist on it at
+// once. They read that from the monitors' configuration database before they reach an OSD, which covers every program
+// that uses Ceph's libraries, also outside the site and on a host with an earlier release.
+//
+// The daemons refuse the mode crc and msgr1 only when that cuts nobody off. A client of msgr2 moves to secure when it
+// reconnects, but a kernel client of msgr1 cannot. The requirement is never withdrawn: it is in the same database, and
+// a host with release 0.4 that joins later works with it, because rbd reads its default options there, and mount.ceph
+// accepts secure.
+//
+// The monitors keep their port of msgr1, through which no data passes. Clients whose mon_host has only that port use it
+// to fetch the monitor map, and no session shows them. Nothing is restarted, so a daemon closes its own port of msgr1
+// at its next start.
+
+const (
+	// The sessions are read at this interval while the requirement is due, and otherwise only the options.
+	sessionInterval = 2 * time.Minute
+	optionInterval  = time.Hour
+	// quietTime is how long no session may use msgr1. A client has none while it looks for another monitor.
+	quietTime = 10 * time.Minute
+
+	maxNamedClients = 8
+)
+
+// encryptionSettings returns the lines of ceph.conf for the connections that precede the reading of the database.
+func encryptionSettings() []string {
+	return []string{"ms_cluster_mode = secure", "ms_mon_cluster_mode = secure", "ms_mon_client_mode = secure",
+		"ms_client_mode = secure"}
+}
+
+// encryptionOptions returns the options with which daemons and clients encrypt the connections that they open.
+func encryptionOptions() map[string]string {
+	return map[string]string{
+		"ms_client_mode":          "secure",
+		"ms_cluster_mode":         "secure",
+		"rbd_default_map_options": "ms_mode=secure",
+	}
+}
+
+// requirementOptions returns the options with which daemons refuse other connections.
+func requirementOptions() map[string]string {
+	return map[string]string{
+		"ms_bind_msgr1":       "false",
+		"ms_mon_service_mode": "secure",
+		"ms_service_mode":     "secure",
+	}
+}
+
+// encryptionState is what the coordinator has last observed.
+type encryptionState struct {
+	checked    time.Time // zero before the first observation
+	configured bool      // the database has all of [requirementOptions]
+	overridden string    // one of them that an admin has overridden, as SECTION/NAME
+	clients    []string  // clients that use msgr1
+	quietSince time.Time // since when there is no such client
+	status     api.CephEncryption
+}
+
+// addressVector has the addresses of a daemon or a client.
+type addressVector struct {
+	Addresses []typedAddress `json:"addrvec"`
+}
+
+type typedAddress struct {
+	Type    string `json:"type"` // v1, v2, any or none
+	Address string `json:"addr"`
+}
+
+// isLegacy reports whether an address belongs to msgr1. Its type is none if a client did not know its own address when
+// it connected, as with the kernel's.
+func (a typedAddress) isLegacy() bool { return a.Type != "v2" && a.Type != "any" }
+
+// session is an entry in the output of a monitor's command sessions (MonSession in src/mon/Session.h).
+type session struct {
+	User   string       `json:"entity_name"`
+	Socket typedAddress `json:"socket_addr"`
+}
+
+// isUnused reports whether no OSD has ever booted, so that no client can depend on the cluster.
+func (c *cluster) isUnused() bool {
+	return !slices.ContainsFunc(c.OSDs, func(m member) bool { return m.UpFrom > 0 })
+}
+
+// legacyHosts returns the hosts with a running OSD that accepts msgr1.
+func (c *cluster) legacyHosts() (names []string) {
+	for _, o := range c.placed() {
+		if o.Up == 1 && slices.ContainsFunc(o.Public.Addresses, typedAddress.isLegacy) {
+			names = append(names, o.host)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// passEncryption requires encryption once that cuts off no client, and updates the report.
+func (b *reconciler) passEncryption(ctx context.Context) (err error) {
+	c := b.lastStatus()
+	if c == nil || c.isUnused() { // see [plan.options]
+		return nil
+	}
+	var state encryptionState
+	b.update(func() { state = b.encryption })
+	interval := sessionInterval
+	if !b.watchesSessions(c, state) {
+		interval = optionInterval
+		state.clients, state.quietSince = nil, time.Time{}
+	}
+	if state.checked.IsZero() || b.Now().Sub(state.checked).Abs() >= interval {
+		if state, err = b.reconcileEncryption(ctx, c, state); err != nil {
+			state.quietSince = time.Time{}
+		}
+	}
+	if !state.checked.IsZero() {
+		state.status = b.encryptionStatus(c, state)
+	}
+	b.update(func() { b.encryption = state })
+	return err
+}
+
+// watchesSessions reports whether a client that uses msgr1 holds the requirement back, or will be cut off by it.
+func (p plan) watchesSessions(c *cluster, state encryptionState) bool {
+	if state.configured {
+		return len(c.legacyHosts()) > 0
+	}
+	return p.placement.CephSecure
+}
+
+// reconcileEncryption reads the options and the sessions, and sets [requirementOptions] if they are due.
+func (b *reconciler) reconcileEncryption(
+	ctx context.Context, c *cluster, state encryptionState,
+) (encryptionState, error) {
+	var dump []storedOption
+	if err := b.query(ctx, &dump, "config", "dump"); err != nil {
+		return state, err
+	}
+	missing := withoutStored(requirementOptions(), dump)
+	state.checked = b.Now()
+	state.configured = len(missing) == 0
+	state.overridden = findOverride(requirementOptions(), dump)
+	if !b.watchesSessions(c, state) {
+		return state, nil
+	}
+	clients, err := b.legacyClients(ctx, c)
+	if err != nil {
+		return state, err
+	}
+	state.clients = clients
+	switch {
+	case len(clients) > 0:
+		state.quietSince = time.Time{}
+	case state.quietSince.IsZero():
+		state.quietSince = b.Now()
+	case !state.configured && b.Now().Sub(state.quietSince) >= quietTime:
+		err = b.storeOptions(ctx, missing)
+		state.configured = err == nil
+	}
+	return state, err
+}
+
+// findOverride returns SECTION/NAME of an option that has another value for some daemons, or "".
+func findOverride(desired map[string]string, dump []storedOption) string {
+	for _, o := range dump {
+		if value, ours := desired[o.Name]; ours && !o.isGlobal() && o.Value != value {
+			return o.Section + "/" + o.Name
+		}
+	}
+	return ""
+}
+
+// legacyClients returns the users and addresses of the sessions that use msgr1, sorted.
+func (b *reconciler) legacyClients(ctx context.Context, c *cluster) (clients []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
+	defer cancel()
+	for _, monitor := range c.Quorum {
+		var sessions []session
+		if err := b.query(ctx, &sessions, "tell", "mon."+monitor, "sessions"); err != nil {
+			return nil, err
+		}
+		for _, s := range sessions {
+			// A session without a user is the monitor's own, or has not authenticated.
+			if address, _ := parseAddress(s.Socket.Address); s.Socket.isLegacy() && s.User != "" {
+				clients = append(clients, fmt.Sprintf("%s at %s", s.User, address))
+			}
+		}
+	}
+	slices.Sort(clients)
+	return slices.Compact(clients), nil
+}
+
+func (p plan) encryptionStatus(c *cluster, state encryptionState) api.CephEncryption {
+	var reason string
+	switch hosts := c.legacyHosts(); {
+	case state.overridden != "":
+		reason = "an admin has set " + state.overridden + " with ceph config"
+	case len(state.clients) > 0:
+		reason = describeClients(state.clients)
+	case state.configured && len(hosts) > 0:
+		reason = "the OSDs on " + strings.Join(hosts, ", ") + " accept msgr1 until their next restart"
+	case state.configured:
+		return api.CephEncryption{Required: true}
+	case p.placement.CephSecure:
+		reason = "it is checking that no client uses msgr1"
+	default:
+		reason = "a host has Roost 0.4 or earlier in a slot"
+	}
+	return api.CephEncryption{Reason: reason}
+}
+
+func describeClients(clients []string) string {
+	text := "msgr1 is in use by " + strings.Join(clients[:min(len(clients), maxNamedClients)], ", ")
+	if len(clients) > maxNamedClients {
+		text += fmt.Sprintf(" and %d more", len(clients)-maxNamedClients)
+	}
+	return text
+}
+
+// encryptionFaults adds the clients whose traffic is not encrypted.
+func (h *Host) encryptionFaults(f *component.Faults) {
+	var clients []string
+	h.update(func() { clients = h.encryption.clients })
+	if len(clients) > 0 {
+		f.Add("ceph-client-unencrypted", "ceph", nil, describeClients(clients))
+	}
+}
