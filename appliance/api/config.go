@@ -6,6 +6,10 @@ import (
 	"strings"
 )
 
+// SettingsHeader is "all" in a request whose configuration has every setting that its author wants. Without it, a site
+// keeps the omitted settings that release 0.4 does not have, because a client of that release drops them.
+const SettingsHeader = "Roost-Settings"
+
 // ConfigPlan is the effect that a change of the site's or a host's configuration would have.
 type ConfigPlan struct {
 	Revision int64            `json:"revision"` // revision that the change was compared with

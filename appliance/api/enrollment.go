@@ -102,6 +102,8 @@ type Report struct {
 	NoSettings bool `json:"noSettings,omitempty"`
 	// The same as noSettings, for the section firewall.
 	NoFirewall bool `json:"noFirewall,omitempty"`
+	// The same as noSettings, for all settings that release 0.4 does not have.
+	NoAddedSettings bool `json:"noAddedSettings,omitempty"`
 	// Source is the address from which the report arrived. The site sets it.
 	Source string `json:"-"`
 

@@ -40,7 +40,11 @@ type Config struct {
 	// SiteAddresses are a copy of the site's addresses, on controllers only. Change them in the site configuration.
 	SiteAddresses []string `json:"siteAddresses,omitempty" title:"Site addresses" readOnly:"true"`
 
+	// LostAddress is a static address that the router has given away. A host sets it, and its link then also uses DHCP.
+	LostAddress string `json:"-"`
+
 	unknown unknownSettings
+	Partial `json:"-"`
 }
 
 // HasNewSettings is [Shared.HasNewSettings], including the settings that only a host has.

@@ -32,6 +32,7 @@ type SiteConfig struct {
 	Addresses []string `json:"addresses,omitempty" title:"Site addresses" example:"[10.77.0.10/24]"`
 
 	unknown unknownSettings
+	Partial `json:"-"`
 }
 
 // SiteRevision is one revision of the site configuration. The newest is the current one.

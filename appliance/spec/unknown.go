@@ -111,7 +111,7 @@ func (u unknownSettings) remainingIn(config any) unknownSettings {
 	return u
 }
 
-// copyUnknown adds the fields that a type does not have from one of its JSON values to another.
+// copyUnknown adds the fields that a type does not have from one of its JSON values to another. It replaces none.
 func copyUnknown(to, from any, t reflect.Type) {
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -139,24 +139,38 @@ func copyUnknown(to, from any, t reflect.Type) {
 }
 
 func copyUnknownFields(to, from patch.Object, t reflect.Type) {
-	known := reflect.VisibleFields(t)
 	for name, value := range from {
-		i := slices.IndexFunc(known, func(f reflect.StructField) bool {
-			return name != "" && strings.EqualFold(settingName(f), name)
-		})
+		known := memberType(t, name)
+		_, present := to[name]
 		switch {
-		case i < 0:
+		case known == nil && present:
+		case known == nil:
 			to[name] = value
-		case to[name] == nil && known[i].Type.Kind() == reflect.Struct: // it is omitted if no known field is set
+		case to[name] == nil && known.Kind() == reflect.Struct: // it is omitted if no known field is set
 			section := patch.Object{}
-			copyUnknown(section, value, known[i].Type)
+			copyUnknown(section, value, known)
 			if len(section) > 0 {
 				to[name] = section
 			}
 		default:
-			copyUnknown(to[name], value, known[i].Type)
+			copyUnknown(to[name], value, known)
 		}
 	}
+}
+
+// memberType returns the type of a map's entries, or that of a struct's field with a JSON name, or else nil.
+func memberType(t reflect.Type, name string) reflect.Type {
+	switch t.Kind() {
+	case reflect.Map:
+		return t.Elem()
+	case reflect.Struct:
+		for _, f := range reflect.VisibleFields(t) {
+			if name != "" && strings.EqualFold(settingName(f), name) {
+				return f.Type
+			}
+		}
+	}
+	return nil
 }
 
 // sameItem reports whether an item of a list continues an earlier one: it has the same identity, or else the same known

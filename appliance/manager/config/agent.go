@@ -91,6 +91,7 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	}
 	r.NoSettings = a.trial == nil && a.applied != nil && !a.applied.HasNewSettings()
 	r.NoFirewall = a.trial == nil && a.applied != nil && a.applied.Firewall == nil
+	r.NoAddedSettings = a.trial == nil && a.applied != nil && a.applied.Added() == ""
 	if a.lastErr != nil {
 		r.ConfigError = a.lastErr.Error()
 		r.AddReason(r.ConfigError)

@@ -57,6 +57,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	if err := m.pruneHistories(ctx); err != nil {
 		return err
 	}
+	if err := m.ensureAdded(ctx); err != nil {
+		return err
+	}
 	var due []string
 	var addresses pool
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -130,12 +133,7 @@ func hostByID(tx *store.Tx, id string) *api.Host {
 // become overrides, except those equal to the site's, which follow the site.
 func (m *Manager) overrides(tx *store.Tx, id string, have *spec.Config) (*spec.SiteConfig, document) {
 	recorded := store.Differences().Get(tx, id)
-	var from *spec.SiteRevision
-	if recorded != nil {
-		from = store.SiteRevisions().Get(tx, spec.RevisionID(recorded.Site))
-	} else {
-		from = revisionAt(tx, have.Revision)
-	}
+	from := derivedFrom(tx, recorded, have)
 	if from == nil { // before the first revision, or after a pruned one
 		from = m.site(tx)
 	}
@@ -149,6 +147,14 @@ func (m *Manager) overrides(tx *store.Tx, id string, have *spec.Config) (*spec.S
 		return from.Config, parse(recorded.Patch)
 	}
 	return from.Config, importOverrides(site, now, parse(recorded.Patch))
+}
+
+// derivedFrom returns the site revision on which a host's configuration is based, or nil. recorded may be nil.
+func derivedFrom(tx *store.Tx, recorded *spec.Difference, have *spec.Config) *spec.SiteRevision {
+	if recorded == nil {
+		return revisionAt(tx, have.Revision)
+	}
+	return store.SiteRevisions().Get(tx, spec.RevisionID(recorded.Site))
 }
 
 // revisionAt returns the site configuration that was current at a store revision, or else the oldest one. It returns
@@ -171,7 +177,9 @@ func revisionAt(tx *store.Tx, revision int64) *spec.SiteRevision {
 // put writes a host's overrides and, if it changed, its configuration.
 func put(tx *store.Tx, id string, have, next *spec.Config, site int64, patch document) {
 	if !same(next, have) {
-		store.Configs().PutAs(tx, id, next.WithUnknownOf(have))
+		putHost(tx, id, next.WithUnknownOf(have))
+	} else {
+		recordAdded(tx, id, have.Added())
 	}
 	text, err := json.Marshal(patch)
 	if err != nil {

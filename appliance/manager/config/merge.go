@@ -88,8 +88,10 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 		if store.SiteRevisions().Get(tx, spec.RevisionID(backup.Revision)) == nil {
 			store.SiteRevisions().Put(tx, backup) // the hosts of the backup were derived from it
 		}
-		if !same(&next, last.Config) {
-			store.SiteRevisions().Put(tx, &spec.SiteRevision{
+		if same(&next, last.Config) {
+			recordAdded(tx, siteID, last.Config.Added())
+		} else {
+			putSite(tx, &spec.SiteRevision{
 				Schema: 1, Revision: tx.Revision() + 1, Time: tx.Now(), By: by.Name, Note: "restored from a backup",
 				Config: &next,
 			})
@@ -131,7 +133,7 @@ func (m *Manager) keepHostNetworks(ctx context.Context, current *store.Tx) error
 		if site != nil {
 			put(tx, id, backup, next, site.Revision, diff(sharedSettings(site.Config), hostSettings(next)))
 		} else if !same(next, backup) {
-			store.Configs().PutAs(tx, id, next.WithUnknownOf(backup))
+			putHost(tx, id, next.WithUnknownOf(backup))
 		}
 		return nil
 	})
@@ -148,7 +150,7 @@ func (m *Manager) keepHostAccess(ctx context.Context, current *store.Tx) error {
 		if !slices.Equal(keys, backup.AuthorizedKeys) || !backup.Firewall.Equal(now.Firewall) ||
 			backup.DiskEncryption != now.DiskEncryption {
 			backup.AuthorizedKeys, backup.Firewall, backup.DiskEncryption = keys, now.Firewall, now.DiskEncryption
-			store.Configs().PutAs(tx, id, backup)
+			putHost(tx, id, backup)
 		}
 		return nil
 	})

@@ -8,7 +8,7 @@ import (
 // Replace stores the configuration of a spare that replaces the only host of a restored site. Its disks for Ceph become
 // those of the site, because the former paths may name other disks on this machine.
 func Replace(tx *store.Tx, host string, c *spec.Config) {
-	store.Configs().PutAs(tx, host, c)
+	putHost(tx, host, c)
 	site := store.SiteRevisions().Last(tx)
 	if site == nil {
 		return
@@ -20,7 +20,7 @@ func Replace(tx *store.Tx, host string, c *spec.Config) {
 			Schema: 1, Revision: tx.Revision() + 1, Time: tx.Now(), By: "manager/site",
 			Note: "replaces host " + c.Hostname, Config: &next,
 		}
-		store.SiteRevisions().Put(tx, site)
+		putSite(tx, site)
 	}
 	put(tx, host, c, c, site.Revision, diff(sharedSettings(site.Config), hostSettings(c)))
 }

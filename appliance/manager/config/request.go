@@ -64,7 +64,11 @@ type hostSource func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config
 
 func replacing(want *spec.Config) hostSource {
 	return func(_ *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
-		wanted := *want
+		complete, err := want.KeepAdded(have)
+		if err != nil {
+			return nil, api.Invalid.Wrap(err)
+		}
+		wanted := *complete
 		wanted.Hostname = cmp.Or(wanted.Hostname, have.Hostname)
 		if wanted.SiteAddresses == nil { // clients of earlier releases omit them
 			wanted.SiteAddresses = have.SiteAddresses
@@ -212,6 +216,9 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 func (m *Manager) change(
 	ctx context.Context, by store.Actor, host, note string, want hostSource, checks ...Precondition,
 ) (*spec.Config, error) {
+	if err := m.ensureAdded(ctx); err != nil {
+		return nil, err
+	}
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		h, have, next, err := m.proposeChange(tx, host, want)
 		if err != nil || same(next, have) && !hasRolledBack(h, have) {
@@ -233,7 +240,7 @@ func (m *Manager) change(
 		if summary != "" {
 			m.recordChange(tx, h, have, next, spec.HostRevision{By: by.Name, Note: note, Changes: summary})
 		}
-		store.Configs().PutAs(tx, h.ID, next)
+		putHost(tx, h.ID, next)
 		if site := store.SiteRevisions().Last(tx); site != nil {
 			put(tx, h.ID, next, next, site.Revision, diff(sharedSettings(site.Config), hostSettings(next)))
 		}

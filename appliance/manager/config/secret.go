@@ -32,7 +32,14 @@ func ScrambleSecrets[T spec.Config | spec.SiteConfig](by store.Actor, want *T) (
 		return nil, err
 	}
 	out := new(T)
+	any(out).(partial).SetPartial(any(want).(partial).PartialRequest())
 	return out, json.Unmarshal(text, out)
+}
+
+// partial is the methods of [spec.Partial], which both configurations have.
+type partial interface {
+	SetPartial(request string)
+	PartialRequest() string
 }
 
 // CheckSecrets refuses a change that supplies a secret that its author may not set, whatever its value.

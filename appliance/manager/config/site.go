@@ -132,7 +132,11 @@ func replacingSite(want *spec.SiteConfig) siteSource {
 // mergingSite completes a configuration with the sections and passwords that the site keeps if they are omitted.
 func mergingSite(want *spec.SiteConfig) siteSource {
 	return func(_ *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
-		wanted := *want
+		complete, err := want.KeepAdded(have.Config)
+		if err != nil {
+			return nil, api.Invalid.Wrap(err)
+		}
+		wanted := *complete
 		wanted.Network = keptNetwork(want.Network, have.Config.Network)
 		wanted.NetworkDefaults = keptDefaults(want.NetworkDefaults, have.Config.NetworkDefaults)
 		wanted.Firewall = keptFirewall(want.Firewall, have.Config.Firewall)
@@ -219,6 +223,9 @@ func (m *Manager) changeSite(
 func (m *Manager) write(
 	ctx context.Context, by store.Actor, note string, want siteSource, checks ...Precondition,
 ) error {
+	if err := m.ensureAdded(ctx); err != nil {
+		return err
+	}
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		change, err := m.propose(tx, want)
 		if err != nil || same(change.next, change.have.Config) {
@@ -245,7 +252,7 @@ func (m *Manager) write(
 			kept = kept[1:]
 		}
 		revision := tx.Revision() + 1 // the revision of this transaction, since transactions are serialized
-		store.SiteRevisions().Put(tx, &spec.SiteRevision{
+		putSite(tx, &spec.SiteRevision{
 			Schema: 1, Revision: revision, Time: tx.Now(), By: by.Name, Note: note, Config: next,
 		})
 		detail := auditDetail(strings.TrimSpace(fmt.Sprintf("revision %d %s", revision, note)),

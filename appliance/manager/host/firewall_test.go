@@ -26,3 +26,15 @@ func TestNATAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestResendsAddedSettings(t *testing.T) {
+	for text, want := range map[string]bool{`{"ntp": ["a.example"]}`: false, `{"new": true}`: true} {
+		c := &spec.Config{}
+		if err := c.UnmarshalJSON([]byte(text)); err != nil {
+			t.Fatal(err)
+		}
+		if sent := orders(&api.Host{}, c, &api.Report{NoAddedSettings: true}, time.Second).Config != nil; sent != want {
+			t.Errorf("%s: sent %t", text, sent)
+		}
+	}
+}

@@ -160,7 +160,7 @@ func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Durat
 		out.Restart, out.Shutdown = nil, h.Restart
 	}
 	if config != nil && (config.Revision != r.Config || r.NoSettings && config.HasNewSettings() ||
-		r.NoFirewall && config.Firewall != nil) {
+		r.NoFirewall && config.Firewall != nil || r.NoAddedSettings && h.Personality.ConfigFor(config).Added() != "") {
 		out.Config = h.Personality.ConfigFor(config)
 	}
 	if out.Wanted != nil && h.Software.Running != nil && h.Software.Running.Digest == out.Wanted.Digest {

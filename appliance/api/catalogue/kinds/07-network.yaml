@@ -72,6 +72,21 @@
         - do: Otherwise, reseat or replace the NIC.
       holds: last
 
+    - id: address-lost
+      title: Router has given away the host's address
+      entity: host/link
+      severity: major
+      planned: true
+      means: The host's address came from a DHCP server, which now refuses it, or another machine uses that address.
+      effect: The host keeps the address, and reaches its hub with an additional one from DHCP. Connections to the
+        former address may fail.
+      remedy:
+        - do: In the router, reserve the address for the MAC address that the alarm names.
+        - do: Reconnect the machine that has taken the address.
+        - do: If the router has a new subnet, restore the former one, or move the host to a free address.
+          run: roost host config HOST --edit
+      holds: last
+
     - id: link-unstable
       title: Network link is flapping
       entity: host/link
