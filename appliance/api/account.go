@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Accounts describes the operators' access to Ceph and OpenStack.
+// Accounts describes the operators' access to Kubernetes, Ceph and OpenStack.
 type Accounts struct {
 	// Operators get the credentials that all of their role share, unless they request personal ones.
 	Shared bool `json:"shared,omitempty"`
@@ -14,6 +14,18 @@ type Accounts struct {
 	Retired bool `json:"retired,omitempty"`
 	// The personal accounts, sorted by user; absent on a site without Ceph and OpenStack.
 	Users []Account `json:"users,omitempty"`
+	// The operators who have a role in Kubernetes, sorted by user; absent on a site without Kubernetes, and after
+	// release 0.4 has led the site.
+	Kubernetes []KubernetesAccount `json:"kubernetes,omitempty"`
+}
+
+// KubernetesAccount is the account of an operator in Kubernetes. Their certificates have a group with its user's name.
+type KubernetesAccount struct {
+	User string `json:"user"` // as in Keystone
+	// Role of the operator.
+	Role string `json:"role" enum:"reader,operator,admin"`
+	// Name of the operator, while they have a valid certificate from release 0.4, which does not have that group.
+	Name string `json:"name,omitempty"`
 }
 
 // Account is the personal user of an operator in Ceph and OpenStack.

@@ -45,7 +45,7 @@ type Credentials struct {
 	Certificates map[string]string `json:"certificates,omitempty"` // a certificate for each request, by name, PEM
 	Authorities  map[string]string `json:"authorities,omitempty"`  // CA certificates by purpose, PEM
 	Secrets      map[string][]byte `json:"secrets,omitempty"`      // shared secrets of the component, by name
-	// The secrets are the operator's own, and end when the operator is removed.
+	// The credentials are the operator's own, and end when the operator is removed.
 	Personal bool `json:"personal,omitempty"`
 }
 

@@ -20,8 +20,8 @@ func operatorRemoveCommand() *cobra.Command {
 		Short:   "Revoke an operator's access and close their connections",
 		Long: "Revoke an operator's access and close their connections. OPERATOR is a name, or the first digits of " +
 			"a key fingerprint. The last admin cannot be removed.\n\n" +
-			"Their personal users in Ceph and OpenStack are deleted. The command lists the credentials that remain " +
-			"valid: a kubeconfig, which expires after one day, and shared credentials of a site that has not run " +
+			"Their kubeconfigs lose their rights, and their personal users in Ceph and OpenStack are deleted. The " +
+			"command lists the credentials that remain valid, such as the shared ones of a site that has not run " +
 			"roost operator retire-shared.",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeOperators),

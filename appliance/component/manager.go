@@ -45,6 +45,8 @@ type Requester struct {
 	Account  *api.Account // the operator's, if they get personal credentials instead of shared ones
 	Site     *api.Site
 
+	OwnAccount *api.Account // the operator's in any case, unless the request has another role than theirs
+
 	Placement *api.Placement
 	Groups    []*api.ServiceGroup // set for a host
 

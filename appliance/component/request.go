@@ -43,14 +43,17 @@ func (m *Manager) Access(
 	return m.issue(ctx, component, request, by, func(tx *store.Tx) (Requester, error) {
 		out := Requester{Operator: strings.TrimPrefix(by.Name, "operator/"), Role: caller.Role}
 		out.Config = m.config.Site(tx)
+		o := store.Operator(tx, store.Sites().Get(tx, "site"), caller.Key)
+		if o != nil && o.Role == caller.Role { // a browser session may have a lower role
+			out.OwnAccount = new(o.Account())
+		}
 		if !request.Personal && !store.Placement(tx).Accounts.Personal() {
 			return out, nil
 		}
-		o := store.Operator(tx, store.Sites().Get(tx, "site"), caller.Key)
-		if o == nil || o.Role != caller.Role { // a browser session may have a lower role
+		if out.OwnAccount == nil {
 			return out, api.Denied.Errorf("cannot issue credentials of %s: request them with your own key", component)
 		}
-		out.Account = new(o.Account())
+		out.Account = out.OwnAccount
 		return out, nil
 	})
 }

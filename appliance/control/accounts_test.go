@@ -9,7 +9,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/appliance/trust"
 	"roost/images"
 )
 
@@ -93,5 +95,34 @@ func TestRetireSharedCredentials(t *testing.T) {
 	}
 	if why := (api.SiteData{Retired: true}).Check(&api.Release{}, nil); why == nil {
 		t.Error("a release without accounts can still run")
+	}
+}
+
+// TestKubernetesAccountEnds has a site with only Kubernetes, and a name that returns with another key.
+func TestKubernetesAccountEnds(t *testing.T) {
+	r := newRestoreRig(t)
+	r.update(func(tx *store.Tx) {
+		c := store.Configs().Get(tx, "first")
+		c.Kubernetes = &spec.Kubernetes{}
+		store.FirstConfig(tx, "first", c)
+	})
+	accountOfBob := func() (user string) {
+		for _, a := range r.placement().Accounts.Kubernetes {
+			if strings.HasPrefix(a.User, "bob-") {
+				user += a.User
+			}
+		}
+		return user
+	}
+	first := accountOfBob()
+	_, err := r.trust.RemoveOperator(t.Context(), r.ann, "sha256:b")
+	r.check(err)
+	removed := accountOfBob()
+	key := &r.key().PublicKey
+	added, err := r.trust.SetOperator(t.Context(), r.ann, trust.Fingerprint(key),
+		&api.Operator{Name: "bob", Role: "admin", Key: trust.ShowKey(key)})
+	r.check(err)
+	if second := accountOfBob(); first == "" || removed != "" || second == first || second != added.Account().User {
+		t.Errorf("Bob has the accounts %q, %q and %q", first, removed, second)
 	}
 }

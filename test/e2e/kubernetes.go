@@ -24,12 +24,17 @@ func (s *Site) Kubeconfig(ctx context.Context) (string, error) {
 // Kubectl runs kubectl of the image, with access that the operator got through roost, and an object on its standard
 // input.
 func (s *Site) Kubectl(ctx context.Context, input string, args ...string) (string, error) {
-	if s.Virtual {
-		return s.remoteKubectl(ctx, input, args...)
-	}
 	config, err := s.Kubeconfig(ctx)
 	if err != nil {
 		return "", err
+	}
+	return s.KubectlWith(ctx, config, input, args...)
+}
+
+// KubectlWith is like [Site.Kubectl], with another kubeconfig.
+func (s *Site) KubectlWith(ctx context.Context, config, input string, args ...string) (string, error) {
+	if s.Virtual {
+		return s.remoteKubectl(ctx, config, input, args...)
 	}
 	access, err := os.ReadFile(config)
 	if err != nil {
@@ -57,11 +62,7 @@ func (s *Site) KubectlPath(ctx context.Context) (string, error) {
 }
 
 // remoteKubectl runs kubectl of the release on this computer, inside the lab's network.
-func (s *Site) remoteKubectl(ctx context.Context, input string, args ...string) (string, error) {
-	config, err := s.Kubeconfig(ctx)
-	if err != nil {
-		return "", err
-	}
+func (s *Site) remoteKubectl(ctx context.Context, config, input string, args ...string) (string, error) {
 	program, err := s.KubectlPath(ctx)
 	if err != nil {
 		return "", err

@@ -139,6 +139,7 @@ func (Authority) Issue(
 		profiles, control = hostCertificates(), by.Host.Personality.RunsControlPlane()
 	} else if servers := operatorServers(by); len(servers) > 0 {
 		out.Address, out.Alternatives = servers[0], servers[1:]
+		out.Personal = true
 	} else {
 		return nil, api.Busy.Errorf("cannot reach Kubernetes: no controller runs it yet; see 'roost site status'")
 	}
@@ -209,9 +210,15 @@ func firstIPv4(addresses []string) string {
 	return ""
 }
 
-// operatorSubject returns an operator's subject, with the group of their role and a lifetime of one day.
+// operatorSubject returns an operator's subject, with a lifetime of one day. Roost binds roles to the group of their
+// account. That of their role is for the bindings of users, and for those of release 0.4 after a rollback.
 func operatorSubject(by component.Requester) (subject, error) {
-	return subject{name: by.Operator, group: groupOf(by.Role), life: lifeOperator}, nil
+	if by.OwnAccount == nil {
+		return subject{}, api.Denied.Errorf("cannot issue a certificate of Kubernetes: request it with your own key")
+	}
+	return subject{
+		name: by.Operator, group: groupOf(by.Role), account: accountGroup(by.OwnAccount.User), life: lifeOperator,
+	}, nil
 }
 
 // serverSubject returns the API server's subject, with all names and addresses that clients use.

@@ -34,8 +34,6 @@ const (
 	userVolumes = "roost:volumes"
 )
 
-func groupOf(role string) string { return "roost:" + role }
-
 // addonValues are the inputs of the add-on manifests.
 type addonValues struct {
 	dns       string   // cluster IP of the DNS service
@@ -46,7 +44,6 @@ type addonValues struct {
 	shared    bool     // pods have shared volumes on CephFS
 	snapshots bool     // volumes on Ceph have snapshots
 	ingress   bool     // the release has HAProxy
-	confined  bool     // Pod Security is enforced, and operators are bound for each namespace
 	clustered bool     // no host can roll back to a release without placements
 	metrics   []byte   // CA of the metrics server, PEM
 	kubelets  []byte   // CA of the kubelets, PEM
@@ -60,10 +57,6 @@ func addons(a addonValues) ([]object, error) {
 	if len(a.upstream) > 0 {
 		forward = "forward . " + strings.Join(a.upstream, " ")
 	}
-	editors := "[{apiGroup: " + rbacGroup + ", kind: Group, name: \"" + groupOf("operator") + "\"}]"
-	if a.confined {
-		editors = "[]"
-	}
 	metricsLabels := "{kube-aggregator.kubernetes.io/automanaged: onstart}"
 	if a.clustered {
 		metricsLabels = "{roost/managed: always}"
@@ -72,7 +65,7 @@ func addons(a addonValues) ([]object, error) {
 	// can inject YAML.
 	values := strings.NewReplacer(
 		"{{dns}}", a.dns, "{{domain}}", a.domain, "{{coredns}}", a.coredns, "{{forward}}", forward,
-		"{{pool}}", volumesPool, "{{editors}}", editors,
+		"{{pool}}", volumesPool,
 		"{{metricsPort}}", strconv.Itoa(metricsPort), "{{metricsLabels}}", metricsLabels,
 		"{{metricsAuthority}}", base64.StdEncoding.EncodeToString(a.metrics),
 		"{{kubeletAuthority}}", strconv.Quote(string(a.kubelets)),

@@ -16,18 +16,25 @@ import (
 // namespace that allows no escalation to a host or to wider permissions. RBAC cannot exclude namespaces.
 
 const (
-	rbacGroup       = "rbac.authorization.k8s.io"
-	rbacPath        = "/apis/" + rbacGroup + "/v1"
-	operatorBinding = "roost:operator"
-	enforceLabel    = "pod-security.kubernetes.io/enforce"
+	rbacGroup    = "rbac.authorization.k8s.io"
+	rbacPath     = "/apis/" + rbacGroup + "/v1"
+	enforceLabel = "pod-security.kubernetes.io/enforce"
+
+	editorsBinding = "roost:operator-accounts" // the RoleBinding of operators
+	// groupBinding is that of release 0.4. It needs another name, because 0.4 does not correct the subjects of an
+	// existing one after a rollback.
+	groupBinding = "roost:operator"
 )
 
 // binding is a RoleBinding, or without a namespace a ClusterRoleBinding.
 type binding struct {
-	Metadata meta                                     `json:"metadata"`
-	Role     struct{ Kind, Name string }              `json:"roleRef"`
-	Subjects []struct{ Kind, Name, Namespace string } `json:"subjects"`
+	Metadata meta                        `json:"metadata"`
+	Role     struct{ Kind, Name string } `json:"roleRef"`
+	Subjects []grantee                   `json:"subjects"`
 }
+
+// grantee is a subject of a binding.
+type grantee struct{ Kind, Name, Namespace string }
 
 // accountNamespaces returns the namespaces whose service accounts a binding names. Groups of all namespaces, such as
 // system:authenticated, are left out: they are the same everywhere.
@@ -131,8 +138,11 @@ func editable(
 // bindOperators creates and deletes the RoleBindings of operators. It acts in the step's check, because a new
 // namespace must not make the component unready.
 func (b *reconciler) bindOperators(ctx context.Context) error {
-	if !b.confines() {
-		return nil
+	if !b.confines() { // the ClusterRoleBinding applies
+		return b.withClient(certRoost, func(r *apiClient) error {
+			have, err := roleBindingsNamed(ctx, r, groupBinding)
+			return errors.Join(err, b.reconcileBindings(ctx, r, nil, have))
+		})
 	}
 	pods, ok := b.Enforcer.cachedPods()
 	if !ok {
@@ -166,25 +176,20 @@ func (b *reconciler) reconcileBindings(
 	ctx context.Context, r *apiClient, want map[string]bool, have []binding,
 ) (err error) {
 	for _, bound := range have {
-		if name := bound.Metadata.Namespace; bound.Metadata.Name == operatorBinding {
-			if !want[name] {
-				b.Log.Info("operators may no longer edit a namespace", "namespace", name)
-				path := rbacPath + "/namespaces/" + name + "/rolebindings/" + operatorBinding
-				err = errors.Join(err, r.do(ctx, http.MethodDelete, path, "", nil, nil))
-			}
-			delete(want, name)
+		switch m := bound.Metadata; {
+		case m.Name == editorsBinding && want[m.Namespace]:
+			delete(want, m.Namespace)
+		case m.Name == editorsBinding || m.Name == groupBinding:
+			b.Log.Info("removing a RoleBinding of operators", "namespace", m.Namespace, "name", m.Name)
+			path := rbacPath + "/namespaces/" + m.Namespace + "/rolebindings/" + m.Name
+			err = errors.Join(err, r.do(ctx, http.MethodDelete, path, "", nil, nil))
 		}
 	}
 	for name, edit := range want {
 		if !edit {
 			continue
 		}
-		if err := r.apply(ctx, object{
-			"apiVersion": rbacGroup + "/v1", "kind": "RoleBinding",
-			"metadata": object{"name": operatorBinding, "namespace": name},
-			"roleRef":  object{"apiGroup": rbacGroup, "kind": "ClusterRole", "name": "edit"},
-			"subjects": []any{object{"apiGroup": rbacGroup, "kind": "Group", "name": groupOf("operator")}},
-		}); err != nil {
+		if err := r.apply(ctx, b.editorsOf(name).object()); err != nil {
 			b.Log.Warn("cannot let operators edit a namespace", "namespace", name, "error", err)
 		}
 	}

@@ -100,9 +100,9 @@ func TestPodSecurity(t *testing.T) {
 		if err != nil || !strings.Contains(string(text), `"enforce": "`+test.enforce+`"`) {
 			t.Errorf("%+v: admission is %s, %v", test, text, err)
 		}
-		everywhere := strings.Contains(c.get(rbacPath+"/clusterrolebindings/"+operatorBinding), `"kind":"Group"`)
-		inShop := c.get(rbacPath+"/namespaces/shop/rolebindings/"+operatorBinding) != ""
-		inSystem := c.get(rbacPath+"/namespaces/kube-system/rolebindings/"+operatorBinding) != ""
+		everywhere := strings.Contains(c.get(rbacPath+"/clusterrolebindings/roost:operator"), `"kind":"Group"`)
+		inShop := c.get(rbacPath+"/namespaces/shop/rolebindings/"+editorsBinding) != ""
+		inSystem := c.get(rbacPath+"/namespaces/kube-system/rolebindings/"+editorsBinding) != ""
 		if open := test.enforce == "privileged"; everywhere != open || inShop == open || inSystem {
 			t.Errorf("%+v: operators edit everywhere %v, shop %v, kube-system %v", test, everywhere, inShop, inSystem)
 		}

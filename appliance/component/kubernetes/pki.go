@@ -24,7 +24,8 @@ const (
 // subject is the identity and usage of a certificate.
 type subject struct {
 	name, group string
-	server      bool // else client
+	account     string // a second group, which only one operator has
+	server      bool   // else client
 	names       []string
 	addresses   []net.IP
 	life        time.Duration
@@ -138,6 +139,9 @@ func signAs(request string, s subject, authority, authorityKey []byte, now time.
 	}
 	if s.group != "" {
 		template.Subject.Organization = []string{s.group}
+	}
+	if s.account != "" {
+		template.Subject.Organization = append(template.Subject.Organization, s.account)
 	}
 	if s.server {
 		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}

@@ -243,7 +243,7 @@ func TestKubeconfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, err := (Authority{}).Issue(have, component.Requester{Site: testSite(), Operator: "ann", Role: "reader",
-		Placement: servers("h1")},
+		Placement: servers("h1"), OwnAccount: &api.Account{User: "ann-1", Role: "reader"}},
 		&join, noon())
 	if err != nil {
 		t.Fatal(err)
@@ -252,7 +252,8 @@ func TestKubeconfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := leaf.Subject.String(); got != "CN=ann,O=roost:reader" || leaf.NotAfter.After(noon().Add(25*time.Hour)) {
+	if got := leaf.Subject.String(); got != "CN=ann,O=roost:reader+O=roost:account:ann-1" ||
+		leaf.NotAfter.After(noon().Add(25*time.Hour)) {
 		t.Errorf("certificate of %s until %s", got, leaf.NotAfter)
 	}
 	text, err := access.Kubeconfig("edge", out, key)

@@ -77,6 +77,7 @@ func (b *reconciler) clusterSteps(c *spec.Config) []component.Step {
 		return component.Step{Name: name, Check: run, Serves: component.Always}
 	}
 	add(b.coordinates, task("fenced hosts", b.isolateFenced)) // first, because their pods wait for it
+	add(b.coordinates, b.write("accounts", b.bindAccounts))   // early, because a removal must not wait for this node
 	add(b.control, b.recordVersionStep())
 	if b.member {
 		add(true, b.start("kube-controller-manager.service"), b.start("kube-scheduler.service"))

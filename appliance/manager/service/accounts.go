@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -15,24 +16,57 @@ import (
 // A site starts with shared credentials only if it may have issued some. Release 0.3 drops the record when it changes
 // the placement, and issues shared ones, so the decision is then made again.
 func (m *Manager) reconcileAccounts(tx *store.Tx, p *api.Placement, f *facts) (change string) {
-	var users []api.Account
-	if site := store.Sites().Get(tx, "site"); site != nil && (f.config.Ceph != nil || f.config.OpenStack != nil) {
-		for key := range site.Operators {
-			if o := store.Operator(tx, site, key); o != nil {
-				users = append(users, o.Account())
-			}
+	next := &api.Accounts{}
+	for _, o := range operatorsByUser(tx) {
+		if f.config.Ceph != nil || f.config.OpenStack != nil {
+			next.Users = append(next.Users, o.Account())
+		}
+		if f.config.Kubernetes != nil {
+			next.Kubernetes = append(next.Kubernetes, kubernetesAccount(o, f.now))
 		}
 	}
-	slices.SortFunc(users, func(a, b api.Account) int { return cmp.Compare(a.User, b.User) })
-	switch {
-	case p.Accounts == nil:
-		p.Accounts = &api.Accounts{Shared: m.config.HasCephKeys(tx) || m.config.HasCloudKeys(tx), Users: users}
-	case !slices.Equal(p.Accounts.Users, users):
-		p.Accounts = &api.Accounts{Shared: p.Accounts.Shared, Retired: p.Accounts.Retired, Users: users}
-	default:
+	switch have := p.Accounts; {
+	case have == nil:
+		next.Shared = m.config.HasCephKeys(tx) || m.config.HasCloudKeys(tx)
+	case slices.Equal(have.Users, next.Users) && slices.Equal(have.Kubernetes, next.Kubernetes):
 		return ""
+	default:
+		next.Shared, next.Retired = have.Shared, have.Retired
 	}
+	p.Accounts = next
 	return newAccounts
+}
+
+// operatorsByUser returns the site's operators, sorted by the users of their accounts.
+func operatorsByUser(tx *store.Tx) (list []*api.Operator) {
+	site := store.Sites().Get(tx, "site")
+	if site == nil {
+		return nil
+	}
+	for key := range site.Operators {
+		if o := store.Operator(tx, site, key); o != nil {
+			list = append(list, o)
+		}
+	}
+	slices.SortFunc(list, func(a, b *api.Operator) int { return cmp.Compare(a.Account().User, b.Account().User) })
+	return list
+}
+
+// kubernetesAccount returns an operator's account in Kubernetes.
+//
+// A certificate of release 0.4 identifies an operator only by name, and only that release records the ones it issues.
+// The name is accepted until that certificate expires, unless it would also admit one that must have ended: that of a
+// former key with this name, or one from before a rotation.
+func kubernetesAccount(o *api.Operator, now time.Time) api.KubernetesAccount {
+	out := api.KubernetesAccount{User: o.Account().User, Role: o.Role}
+	for _, c := range o.Credentials {
+		oldestValid := now.Add(c.Issued.Sub(c.Expires))
+		if c.Component == images.Kubernetes && now.Before(c.Expires) &&
+			o.Added.Before(oldestValid) && o.Rotated.Before(oldestValid) {
+			out.Name = o.Name
+		}
+	}
+	return out
 }
 
 // RetireSharedCredentials has the hosts invalidate the credentials of Ceph and OpenStack that operators share. It
@@ -58,7 +92,7 @@ func (m *Manager) RetireSharedCredentials(ctx context.Context, by store.Actor) (
 					"to, a release that needs them; complete an update first, see roost update status", h.Name)
 			}
 		}
-		out = &api.Accounts{Retired: true, Users: p.Accounts.Users}
+		out = &api.Accounts{Retired: true, Users: p.Accounts.Users, Kubernetes: p.Accounts.Kubernetes}
 		p.Accounts = out
 		store.Placements().Put(tx, p)
 		tx.Audit(by, "retire shared credentials", "site", "")

@@ -253,7 +253,7 @@ func (u *user) addReader(ctx context.Context) error {
 	}
 	return errors.Join(
 		u.run(ctx, his+"auth whoami", "roost:reader"),
-		u.run(ctx, his+"get pods", "friend-0"),
+		u.Eventually(ctx, func() error { return u.run(ctx, his+"get pods", "friend-0") }), // once he is bound
 		u.run(ctx, his+"logs deployment/web", "CoreDNS-"),
 		u.run(ctx, fails(his+"get secrets"), "forbidden"),
 		u.run(ctx, fails(his+"delete pod friend-0"), "forbidden"),

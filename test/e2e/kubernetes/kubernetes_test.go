@@ -29,6 +29,7 @@ func TestKubernetes(t *testing.T) {
 	s.Step("its first start is no failure", s.CheckQuietStart)
 	s.Step("measure it", s.measureKubernetes)
 	s.Step("an operator cannot reach the host", s.confineOperator)
+	s.Step("a kubeconfig loses its rights with its operator", s.removeOperators)
 	s.Step("services and pods cannot take ports of the host", s.protectPorts)
 	s.Step("containers get a limit of open files, and their devices", s.checkRuntime)
 	s.StartWorkload()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -12,9 +13,47 @@ import (
 	"roost/test/e2e"
 )
 
-// asOperator runs kubectl with the rights of the role operator.
-func (s *site) asOperator(ctx context.Context, args ...string) (string, error) {
-	return s.Kubectl(ctx, "", append([]string{"--as=ann", "--as-group=roost:operator"}, args...)...)
+// kubectlFunc runs kubectl with an operator's kubeconfig, and returns its output.
+type kubectlFunc func(ctx context.Context, args ...string) (string, error)
+
+// addOperator adds an operator with a new key, and returns kubectl with a new kubeconfig.
+func (s *site) addOperator(ctx context.Context, name, role string) (kubectlFunc, error) {
+	dir := s.T.TempDir()
+	file, config := filepath.Join(dir, "context.json"), filepath.Join(dir, "kubeconfig")
+	if err := s.Roost(ctx, "operator", "add", name, "--role", role, "--file", file); err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, args ...string) (string, error) {
+		return s.KubectlWith(ctx, config, "", args...)
+	}, s.Roost(ctx, "--site", file, "kubernetes", "kubeconfig", "--file", config)
+}
+
+// removeOperators ends the rights of valid kubeconfigs: by a demotion, by a removal, and although the name returns.
+func (s *site) removeOperators(ctx context.Context) error {
+	await := func(kubectl kubectlFunc, line, refusal string) error {
+		return s.Eventually(ctx, func() error {
+			_, err := kubectl(ctx, strings.Fields(line)...)
+			if refusal != "" {
+				return refused(err, refusal)
+			}
+			return err
+		})
+	}
+	const asAdmin, asEditor = "get secrets -n kube-system", "get secrets -n default"
+	first, err := s.addOperator(ctx, "dora", "admin")
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(await(first, asAdmin, ""), s.Roost(ctx, "operator", "add", "dora", "--role", "reader"),
+		await(first, asAdmin, "Forbidden"), s.Roost(ctx, "operator", "remove", "dora")); err != nil {
+		return err
+	}
+	second, err := s.addOperator(ctx, "dora", "operator")
+	if err != nil {
+		return err
+	}
+	return errors.Join(await(second, asEditor, ""), await(first, "get pods", "Forbidden"),
+		s.Roost(ctx, "operator", "remove", "dora"), await(second, "get pods", "Forbidden"))
 }
 
 // tryPod returns the arguments that have the API server admit a pod, without creating it.
@@ -31,8 +70,12 @@ func refused(err error, why string) error {
 
 // confineOperator checks what the role operator may do, before and after an admin allows privileged pods.
 func (s *site) confineOperator(ctx context.Context) error {
+	asOperator, err := s.addOperator(ctx, "olga", "operator")
+	if err != nil {
+		return err
+	}
 	admin := func(line string) error { _, err := s.Kubectl(ctx, "", strings.Fields(line)...); return err }
-	mayRun := func(namespace string) error { _, err := s.asOperator(ctx, tryPod(namespace)...); return err }
+	mayRun := func(namespace string) error { _, err := asOperator(ctx, tryPod(namespace)...); return err }
 	if err := errors.Join(admin("create namespace shop"), admin("create namespace tools")); err != nil {
 		return err
 	}
@@ -41,7 +84,7 @@ func (s *site) confineOperator(ctx context.Context) error {
 	}
 	hostPath := `--overrides={"spec":{"volumes":[{"name":"v","hostPath":{"path":"/var/lib/roost"}}]}}`
 	for _, args := range [][]string{tryPod("shop", "--privileged"), tryPod("shop", hostPath)} {
-		if _, err := s.asOperator(ctx, args...); refused(err, "violates PodSecurity") != nil {
+		if _, err := asOperator(ctx, args...); refused(err, "violates PodSecurity") != nil {
 			return refused(err, "violates PodSecurity")
 		}
 	}
@@ -51,7 +94,7 @@ func (s *site) confineOperator(ctx context.Context) error {
 		"patch namespaces/shop -n shop", "create namespaces", "create rolebindings -n shop", "create persistentvolumes",
 		"get nodes --subresource=proxy", "create endpoints -n shop", "create endpointslices -n shop",
 	} {
-		_, err := s.asOperator(ctx, strings.Fields("auth can-i "+right)...)
+		_, err := asOperator(ctx, strings.Fields("auth can-i "+right)...)
 		if err == nil || !strings.HasSuffix(strings.TrimSpace(err.Error()), "no") {
 			return fmt.Errorf("an operator may %s: %w", right, err)
 		}
@@ -61,7 +104,7 @@ func (s *site) confineOperator(ctx context.Context) error {
 		return err
 	}
 	return s.Eventually(ctx, func() error {
-		_, listed := s.asOperator(ctx, "get", "pods", "--all-namespaces")
+		_, listed := asOperator(ctx, "get", "pods", "--all-namespaces")
 		return errors.Join(refused(mayRun("shop"), "cannot create"), refused(mayRun("tools"), "cannot create"), listed,
 			admin(strings.Join(tryPod("shop", "--privileged"), " ")))
 	})

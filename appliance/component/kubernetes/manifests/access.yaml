@@ -1,30 +1,9 @@
-# RBAC for Roost's users and groups. The operators' groups correspond to their roles in the site.
+# RBAC for Roost's own users. That for operators is in accounts.go.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: "roost:apiserver"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:kubelet-api-admin"}
 subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: "roost:apiserver"}]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata: {name: "roost:admin"}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
-subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:admin"}]
----
-# No subjects if Pod Security is enforced. roleRef is immutable, so it stays as earlier releases expect it.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata: {name: "roost:operator"}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}
-subjects: {{editors}}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata: {name: "roost:reader"}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}
-subjects:
-  - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:reader"}
-  - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:operator"}
 ---
 # The network policy enforcer on each node.
 apiVersion: rbac.authorization.k8s.io/v1

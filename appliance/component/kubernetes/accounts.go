@@ -1,0 +1,112 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+)
+
+// Kubernetes cannot revoke a certificate. Each operator's certificate therefore has a group of its own, whose name
+// changes with their key, name and role, and the bindings list the groups of the present operators.
+//
+// These bindings are no add-ons, which change only once during an update. They must match the certificates that the
+// active controller issues, so a coordinator of release 0.4 binds the groups of the roles again at once.
+
+func groupOf(role string) string      { return "roost:" + role }
+func accountGroup(user string) string { return "roost:account:" + user }
+
+// grantees returns the subjects of the operators who have one of the roles.
+func (p plan) grantees(roles ...string) (list []grantee) {
+	accounts := p.placement.Accounts
+	if accounts == nil || len(accounts.Kubernetes) == 0 { // release 0.4 leads the site, which always has an admin
+		for _, role := range roles {
+			list = append(list, grantee{Kind: "Group", Name: groupOf(role)})
+		}
+		return list
+	}
+	for _, a := range accounts.Kubernetes {
+		if !slices.Contains(roles, a.Role) {
+			continue
+		}
+		list = append(list, grantee{Kind: "Group", Name: accountGroup(a.User)})
+		if a.Name != "" {
+			list = append(list, grantee{Kind: "User", Name: a.Name})
+		}
+	}
+	return list
+}
+
+// grant is a desired binding of a ClusterRole.
+type grant struct {
+	namespace  string // empty: the entire cluster
+	name, role string
+	subjects   []grantee
+}
+
+func (g grant) object() object {
+	subjects := []any{}
+	for _, s := range g.subjects {
+		subjects = append(subjects, object{"apiGroup": rbacGroup, "kind": s.Kind, "name": s.Name})
+	}
+	kind, metadata := "ClusterRoleBinding", object{"name": g.name}
+	if g.namespace != "" {
+		kind = "RoleBinding"
+		metadata["namespace"] = g.namespace
+	}
+	return object{
+		"apiVersion": rbacGroup + "/v1", "kind": kind, "metadata": metadata, "subjects": subjects,
+		"roleRef": object{"apiGroup": rbacGroup, "kind": "ClusterRole", "name": g.role},
+	}
+}
+
+// clusterGrants returns the ClusterRoleBindings of operators. Their roles are immutable, and as release 0.4 has them.
+func (p plan) clusterGrants() []grant {
+	editors := grant{name: groupOf("operator"), role: "edit"}
+	if !p.confines() {
+		editors.subjects = p.grantees("operator")
+	}
+	return []grant{
+		{name: groupOf("admin"), role: "cluster-admin", subjects: p.grantees("admin")},
+		editors,
+		{name: groupOf("reader"), role: "view", subjects: p.grantees("reader", "operator")},
+	}
+}
+
+// editorsOf returns the RoleBinding of operators in a namespace.
+func (p plan) editorsOf(namespace string) grant {
+	return grant{namespace: namespace, name: editorsBinding, role: "edit", subjects: p.grantees("operator")}
+}
+
+// bindAccounts gives the ClusterRoleBindings of operators, and their existing RoleBindings, the current subjects. One
+// that is refused does not hold up the others.
+func (b *reconciler) bindAccounts(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
+		var failures []error
+		for _, want := range b.clusterGrants() {
+			var have binding
+			err := r.get(ctx, rbacPath+"/clusterrolebindings/"+want.name, &have)
+			if errors.Is(err, errNotFound) || err == nil && !slices.Equal(have.Subjects, want.subjects) {
+				err = r.apply(ctx, want.object())
+			}
+			if errors.As(err, new(unavailableError)) { // each further one may take until its timeout
+				return err
+			}
+			failures = append(failures, err)
+		}
+		local, err := roleBindingsNamed(ctx, r, editorsBinding)
+		for _, have := range local {
+			if want := b.editorsOf(have.Metadata.Namespace); !slices.Equal(have.Subjects, want.subjects) {
+				failures = append(failures, r.apply(ctx, want.object()))
+			}
+		}
+		return errors.Join(append(failures, err)...)
+	})
+}
+
+// roleBindingsNamed returns the RoleBindings with a name, in all namespaces.
+func roleBindingsNamed(ctx context.Context, r *apiClient, name string) ([]binding, error) {
+	var found list[binding]
+	err := r.get(ctx, rbacPath+"/rolebindings?fieldSelector="+url.QueryEscape("metadata.name="+name), &found)
+	return found.Items, err
+}
