@@ -28,6 +28,8 @@ type network struct {
 	Type     string `json:"provider:network_type"`
 	Segment  int    `json:"provider:segmentation_id"`
 	Secured  bool   `json:"port_security_enabled"`
+
+	sharedAs string // its name in the project that shares it; empty for one of the default project
 }
 
 // networks returns the networks in which the default project can have ports. One that another project shares has its ID
@@ -39,6 +41,7 @@ func (c *cloud) networks(ctx context.Context) ([]*network, error) {
 	for _, n := range page.Networks {
 		n.Name = api.Sanitize(cmp.Or(n.Name, n.ID), maxName)
 		if n.Shared && n.Project != c.site.Project {
+			n.sharedAs = n.Name
 			n.Name = n.ID
 			list = append(list, n)
 		}

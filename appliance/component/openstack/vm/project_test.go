@@ -1,6 +1,8 @@
 package vm
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"roost/appliance/api"
@@ -46,5 +48,20 @@ func TestNamesakesOfAnotherProject(t *testing.T) {
 		if (err != nil) != (test.want == "") || err == nil && n.ID != test.want {
 			t.Errorf("%+v selects %+v: %v", test.in, n, err)
 		}
+	}
+}
+
+// TestRestoreNamesSharedNetwork is at another site, where only another project has a network with the saved name.
+func TestRestoreNamesSharedNetwork(t *testing.T) {
+	s := newSite(t, true)
+	s.resources["networks"] = append(s.resources["networks"], object{
+		"id": "theirs", "name": "lan", "shared": true, "project_id": "another",
+	})
+	in := restorationOf(`{"ports": [{"network_id": "elsewhere"}], "names": {"elsewhere": "lan"}}`, "")
+	_, err := s.Restore(t.Context(), alice, in)
+	problem, ok := errors.AsType[*api.Problem](err)
+	if !ok || !strings.Contains(problem.Detail, "project another shares") ||
+		!strings.HasSuffix(problem.Hint, "--network theirs") {
+		t.Errorf("got %#v", err)
 	}
 }

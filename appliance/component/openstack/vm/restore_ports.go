@@ -57,6 +57,15 @@ func (r *restoration) matchPorts(ctx context.Context) error {
 				"it belonged to another project, whose network %s the default project cannot use",
 				r.saved.nameOf(p.Network))
 		}
+		// A member of any project could have given a network that name, so only the operator may choose it.
+		shared := slices.IndexFunc(list, func(n *network) bool { return n.sharedAs == r.saved.nameOf(p.Network) })
+		if len(ids) == 0 && shared >= 0 {
+			return conflict(
+				"if that is the right one, restore with --no-network, and then run roost vm nic add VM --network "+
+					list[shared].ID,
+				"the default project has no network %s, but project %s shares one with that name",
+				list[shared].sharedAs, list[shared].Project)
+		}
 		if len(ids) != 1 {
 			return conflict("create that, or restore with --no-network and then use roost vm nic",
 				"the default project has no network %s, or several", r.saved.nameOf(p.Network))
