@@ -21,6 +21,17 @@ type Cloud struct {
 	Absent []string `json:"absent,omitempty"`
 	// A hypervisor has KVM, so those without it get no further VMs.
 	KVM bool `json:"kvm,omitempty"`
+	// The hosts that may connect to libvirt, RabbitMQ and OVN; absent after release 0.4 has led the site.
+	Peers []CloudPeer `json:"peers,omitzero"`
+}
+
+// CloudPeer is a host of the site whose personality runs VMs.
+type CloudPeer struct {
+	Name string        `json:"name"` // host name
+	Key  images.Digest `json:"key"`  // fingerprint of its node key
+	// It runs release 0.4, and may have certificates that show only its name.
+	Earlier bool `json:"earlier,omitempty"`
+	Reused  bool `json:"reused,omitempty"` // a forgotten host had the same name
 }
 
 // Hypervisors is the feature of a release that can run OpenStack on several hosts.
@@ -84,6 +95,8 @@ type OpenStackStatus struct {
 	Ceph       bool `json:"ceph,omitempty"`       // its release has the control plane with Ceph's drivers
 	Guests     bool `json:"guests,omitempty"`     // VMs are running
 	Migrates   bool `json:"migrates,omitempty"`   // a drain needs the control plane for VMs that can move
+
+	ChecksPeers bool `json:"checksPeers,omitempty"` // its release follows the peers of the placement
 
 	KVM       bool     `json:"kvm,omitempty"`       // its VMs use KVM, and are not emulated
 	CPUModels []string `json:"cpuModels,omitempty"` // sorted CPU models that its VMs can have; absent if unknown

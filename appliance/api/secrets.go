@@ -14,7 +14,7 @@ type Secrets struct {
 	Exposures   []SecretExposure `json:"exposures,omitempty"` // lost hosts that have secrets which are still valid
 }
 
-// SecretExposure is a host that was offline when it was forgotten.
+// SecretExposure is a host that was forgotten without erasing its disks.
 type SecretExposure struct {
 	Name       string    `json:"name"`       // host name
 	Components []string  `json:"components"` // components of which it has valid secrets

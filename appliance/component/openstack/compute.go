@@ -135,7 +135,7 @@ func (b *computeReconciler) hypervisor(c *spec.Config) (*hypervisor, error) {
 // serviceLanes returns the steps that precede nova-compute. Once that runs, it waits for the control plane itself.
 func (b *computeReconciler) serviceLanes(p *hypervisor, running bool, resume component.Step) [][]component.Step {
 	network := []component.Step{b.start(unitSwitchDatabase), b.start(unitSwitch), b.start(unitChassis)}
-	libvirt := []component.Step{b.start(unitGuestLog), b.start(unitLibvirt), b.start(unitGuests)}
+	libvirt := []component.Step{b.start(unitGuestLog), b.libvirtStep(), b.start(unitGuests)}
 	var awaited []component.Step
 	if b.cloud != nil {
 		network = append(slices.Insert(network, 0, b.start(unitRelayClient)), b.start(unitDeregister))

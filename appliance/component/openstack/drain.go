@@ -24,6 +24,10 @@ const (
 	cordonKVM     = cordonPrefix + "the host has no KVM"
 )
 
+// libvirtLost begins the reason with which nova disables a compute service when libvirtd restarts. Nova would enable it
+// only with its next periodic task, up to a minute later, so Roost treats it as one of its own.
+const libvirtLost = "AUTO: Connection to libvirt lost"
+
 const (
 	maxAttempts  = 3                // of a VM's live migration, after which it counts as failed
 	attemptPause = 20 * time.Second // from the start of one to that of the next
@@ -331,7 +335,10 @@ func (b *computeReconciler) cordon(ctx context.Context, c *cloud, reason string)
 	switch {
 	case err != nil || s == nil:
 		return err
-	case s.Status == "disabled" && !strings.HasPrefix(s.Reason, cordonPrefix) || s.Reason == reason:
+	case s.Reason == reason:
+		return nil
+	case s.Status == "disabled" && !strings.HasPrefix(s.Reason, cordonPrefix) &&
+		!strings.HasPrefix(s.Reason, libvirtLost):
 		return nil
 	case reason == "":
 		return c.updateService(ctx, s, object{"status": "enabled"})
@@ -400,6 +407,7 @@ func (h *Compute) Report(c *spec.Config, status *api.ServiceStatus) {
 	running, _ := h.guests() // Stop reports the error
 	out.Hypervisor, out.Guests = true, len(running) > 0
 	out.Migrates = slices.ContainsFunc(running, func(g guest) bool { return g.pinned == "" })
+	out.ChecksPeers = true
 	out.KVM, out.LocalDisks = h.hasFile(kvmDevice), h.reportLocalDisks()
 	wanted := h.Wanted(c)
 	h.mu.Lock()

@@ -56,6 +56,7 @@ func (p hypervisor) libvirtFiles() (list []component.File) {
 		daemon += lines(`listen_tls = 1`, `listen_addr = "`+p.address+`"`, `cert_file = "/`+names[0]+`"`,
 			`key_file = "/`+names[1]+`"`, `ca_file = "/`+names[2]+`"`,
 			`host_uuid_source = "machine-id"`) // some boards share their SMBIOS UUID
+		daemon += p.allowedNames()
 		qemu += lines(`default_tls_x509_cert_dir = "`+qemuPKI+`"`, `default_tls_x509_verify = 1`, `vnc_tls = 1`,
 			`vnc_tls_x509_verify = 1`, `migrate_tls_force = 1`)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // Certificates between the hosts of a cloud. Each has a CA of its own, because its holders differ in privilege: libvirt
-// gives root to any client of its CA, and a guest that escapes into QEMU can read the key of QEMU.
+// gives root to its clients, and a guest that escapes into QEMU can read the key of QEMU.
 const (
 	certLibvirt = "libvirt"
 	certQEMU    = "qemu"  // the memory of a migrating VM, and consoles
@@ -58,7 +58,8 @@ func signPeer(out *api.Credentials, ca []byte, name, request string, by componen
 	}
 	cert, err := certificate.Issuer{Certificate: pair.Leaf, Key: pair.PrivateKey.(crypto.Signer)}.Sign(
 		&x509.Certificate{
-			Subject: pkix.Name{CommonName: by.Host.Name}, IPAddresses: by.Addresses(), BasicConstraintsValid: true,
+			Subject:     pkix.Name{CommonName: peerName(by.Host.Name, by.Host.Fingerprint)},
+			IPAddresses: by.Addresses(), BasicConstraintsValid: true,
 			KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment, // QEMU demands both
 			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		}, public, now, lifetime)
@@ -86,7 +87,11 @@ func peerPaths(dir, name string) (list []string) {
 func (b *reconciler) peerStep(name string) component.Step {
 	files := peerFiles(name)
 	check := func(context.Context) error {
-		return certificate.Usable(b.read(files[0]), b.read(files[1]), b.read(files[2]), b.address, b.Now())
+		err := certificate.Usable(b.read(files[0]), b.read(files[1]), b.read(files[2]), b.address, b.Now())
+		if err != nil || name == certQEMU {
+			return err
+		}
+		return b.hasPeerName(b.read(files[0]))
 	}
 	apply := func(ctx context.Context) error {
 		key, request, err := certificate.NewRequest()

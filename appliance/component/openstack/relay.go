@@ -28,6 +28,7 @@ import (
 type Relay struct {
 	Server bool              `json:"server,omitempty"` // it listens with TLS; otherwise it connects with TLS
 	Routes map[string]string `json:"routes"`           // targets by listening address: HOST:PORT, or a socket's path
+	Peers  string            `json:"peers,omitempty"`  // path of the server's [peersFile]
 
 	TLS *tls.Config  `json:"-"`
 	Log *slog.Logger `json:"-"`
@@ -134,6 +135,9 @@ func (r *Relay) forward(ctx context.Context, client net.Conn, to string) error {
 	if r.Server {
 		secured := tls.Server(client, r.TLS)
 		if err := secured.HandshakeContext(start); err != nil {
+			return err
+		}
+		if err := verifyPeer(r.Peers, secured.ConnectionState()); err != nil {
 			return err
 		}
 		client, dial = secured, new(net.Dialer).DialContext

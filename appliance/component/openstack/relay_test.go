@@ -59,7 +59,7 @@ func TestIssueToHypervisor(t *testing.T) {
 	}
 }
 
-// TestRelay connects only the holders of a certificate for relays.
+// TestRelay connects only the site's hypervisors, with a certificate for relays.
 func TestRelay(t *testing.T) {
 	a, have := siteSecrets(t)
 	open := func(cert string, r Relay) *Relay {
@@ -99,14 +99,29 @@ func TestRelay(t *testing.T) {
 		return listener.Addr().String()
 	}
 	queue := listen(func(conn net.Conn) { _, _ = io.WriteString(conn, "AMQP"); conn.Close() })
-	server := open(certRelay, Relay{Server: true})
+	root, host := t.TempDir(), hypervisorAt("127.0.0.1").Host
+	server := open(certRelay, Relay{Server: true, Peers: root + "/" + peersFile})
 	owner := listen(func(conn net.Conn) { _ = server.forward(ctx, conn, queue) })
-	for cert, want := range map[string]string{certRelay: "AMQP", certQEMU: ""} {
-		client := open(cert, Relay{})
+	present := []api.CloudPeer{{Name: host.Name, Key: host.Fingerprint}}
+	for name, test := range map[string]struct {
+		cert  string
+		peers []api.CloudPeer
+		want  string
+	}{
+		"a hypervisor":            {certRelay, present, "AMQP"},
+		"the certificate of QEMU": {certQEMU, present, ""},
+		"forgotten":               {certRelay, []api.CloudPeer{}, ""},
+		"replaced":                {certRelay, []api.CloudPeer{{Name: host.Name, Key: "sha256:ff", Reused: true}}, ""},
+		"release 0.4 leads":       {certRelay, nil, "AMQP"},
+	} {
+		if err := (plan{cloud: &api.Cloud{Peers: test.peers}}).relayPeers().Write(root); err != nil {
+			t.Fatal(err)
+		}
+		client := open(test.cert, Relay{})
 		local, remote := net.Pipe()
 		running.Go(func() { _ = client.forward(ctx, remote, owner) })
-		if got, _ := io.ReadAll(local); string(got) != want {
-			t.Errorf("with the certificate of %s it reads %q", cert, got)
+		if got, _ := io.ReadAll(local); string(got) != test.want {
+			t.Errorf("%s: it reads %q", name, got)
 		}
 	}
 }

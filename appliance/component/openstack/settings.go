@@ -50,7 +50,7 @@ func (p plan) files() []component.File {
 		component.File{Path: bootEnv, Mode: 0o600, Text: "OS_BOOTSTRAP_PASSWORD=" +
 			p.password(p.administrator()) + "\n"})
 	if p.cloud != nil {
-		list = append(list, relayFile(unitRelayServer, Relay{Server: true,
+		list = append(list, p.relayPeers(), relayFile(unitRelayServer, Relay{Server: true, Peers: "/" + peersFile,
 			Routes: map[string]string{":" + portQueue: localQueue, ":" + portSouth: "/" + ovnSocket("sb")}}))
 	}
 	for _, u := range p.units() {

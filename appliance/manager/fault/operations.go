@@ -33,7 +33,7 @@ func (f *collector) removedHosts() {
 	}
 }
 
-// exposures reports the lost hosts whose secrets are still valid.
+// exposures reports the forgotten hosts whose secrets are still valid.
 func (f *collector) exposures() {
 	var names []string
 	for _, e := range f.facts.Exposures {
@@ -41,6 +41,6 @@ func (f *collector) exposures() {
 	}
 	if len(names) > 0 {
 		f.add(fromRecords, "secrets-exposed", "site", nil,
-			"the secrets on these lost hosts are still valid: "+strings.Join(names, ", "))
+			"the secrets on these forgotten hosts are still valid: "+strings.Join(names, ", "))
 	}
 }

@@ -22,13 +22,18 @@ func (m *Manager) Depart(tx *store.Tx, h *api.Host, keepDisks bool) {
 	if len(store.Placements().Scan(tx)) == 0 {
 		step(p, f) // the first placement
 	}
-	if !online(h) && !keepDisks {
-		expose(p, f, h)
-	}
+	expose(p, f, h)
 	depart(p, api.Departure{
 		Host: h.ID, Name: h.Name, Addresses: m.config.Addresses(tx, h), KeepDisks: keepDisks, Since: f.now,
 	})
 	store.Placements().Put(tx, p)
+}
+
+// exposeDrained records that a drained host keeps its secrets, unless it erases its disks as it leaves.
+func exposeDrained(p *api.Placement, f *facts, h *api.Host) {
+	if h.Lock == nil || !h.Lock.ResetArmed {
+		expose(p, f, h)
+	}
 }
 
 // depart records the departure of a forgotten host, in place of its drain if it has one.

@@ -114,6 +114,48 @@ func (s *site) rotateAll(hosts ...string) {
 		})
 	})
 	s.finish()
+	if len(hosts) > 1 {
+		s.Step("a forgotten worker's certificates are refused, and the VM keeps running", g.forgetHypervisor)
+	}
+}
+
+// forgetHypervisor offers the worker's certificates to the first host, before and after the worker is forgotten.
+func (g *guest) forgetHypervisor(ctx context.Context) error {
+	script, err := os.ReadFile("testdata/peer.py")
+	if err := errors.Join(err, g.Upload(ctx, "peer.py", string(script)), g.migrate(ctx, first)); err != nil {
+		return err
+	}
+	for _, name := range []string{"libvirt", "relay"} {
+		pair, err := g.Exec(ctx, g.machines[worker],
+			"cd /var/lib/roost/openstack-compute; cat "+name+".crt "+name+".key")
+		if err := errors.Join(err, g.Upload(ctx, name+".pem", pair+"\n")); err != nil {
+			return err
+		}
+	}
+	offer := func(want string) error {
+		return g.await(ctx, func() error {
+			got, err := g.Exec(ctx, g.machines[first], "cd "+e2e.ClientDir+"; python3 peer.py")
+			if err == nil && got != want {
+				return fmt.Errorf("got %q, want %q", got, want)
+			}
+			return err
+		})
+	}
+	before, err := g.ask(ctx, "read")
+	if err := errors.Join(err, offer("libvirt accepted\nrelay accepted")); err != nil {
+		return err
+	}
+	if err := errors.Join(g.powerOff(worker), g.awaitHost(ctx, worker, offline), g.forget(ctx, worker, "--force"),
+		offer("libvirt refused\nrelay refused")); err != nil {
+		return err
+	}
+	return g.await(ctx, func() error {
+		after, err := g.ask(ctx, "read")
+		if err == nil && after.boot != before.boot {
+			g.T.Error("the VM has restarted")
+		}
+		return err
+	})
 }
 
 // trySecrets runs secrets.py on the first controller. Every credential must have the outcome.

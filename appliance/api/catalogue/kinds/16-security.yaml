@@ -125,8 +125,8 @@
       entity: site
       severity: major
       manual: true
-      means: The site's store was lost, and the site was restored from a backup. Later changes are lost.
-      effect: Operators, hosts and login keys that were removed after the backup have access again.
+      means: The site's store was lost, and it was restored from a backup without a complete record of later removals.
+      effect: Operators, hosts and login keys that were removed after the backup may have access again.
       remedy:
         - do: Remove each operator who must not have access.
           run: roost operator list
@@ -148,10 +148,10 @@
           run: roost operator add NAME --role admin
 
     - id: secrets-exposed
-      title: Lost host has valid secrets
+      title: Forgotten host has valid secrets
       entity: site
       severity: warning
-      means: A host was offline when it was forgotten. Its secrets of Kubernetes, Ceph or OpenStack are still valid.
+      means: A forgotten host was not erased. Its secrets of Kubernetes, Ceph or OpenStack are still valid.
       effect: Anyone who can read its disk and reach the site's network has access to workloads and data.
       remedy:
         - do: If the host was stolen, replace the secrets.
