@@ -93,9 +93,24 @@ func sortChanges(changes []api.RestoreChange) {
 	})
 }
 
-// reportAccess is for a restore without a current store, where revocations since the backup are unknown. It returns
-// the operators and hosts that regain access, writes them to the audit log, and raises an alarm.
+// reportAccess is for a restore without a current store. It repeats the revocations that this machine has recorded, and
+// returns their effect. If there may have been others, it adds everyone who has access.
 func (c *Config) reportAccess(
+	ctx context.Context, restored *store.Store, r *api.Restoration,
+) ([]api.RestoreChange, error) {
+	changes, complete, err := c.keepRevocations(ctx, restored, r)
+	if err == nil && !complete {
+		var returned []api.RestoreChange
+		returned, err = c.reportReturned(ctx, restored, r)
+		changes = append(changes, returned...)
+	}
+	sortChanges(changes)
+	return changes, err
+}
+
+// reportReturned returns the operators and hosts of a restored store, writes them to the audit log, and raises an
+// alarm.
+func (c *Config) reportReturned(
 	ctx context.Context, restored *store.Store, r *api.Restoration,
 ) (changes []api.RestoreChange, err error) {
 	by := store.Actor{Name: r.By}
@@ -135,7 +150,6 @@ func (c *Config) reportAccess(
 		tx.Reconcile("restore", "site", []api.Condition{fault.NewCondition(restoredAlarm, "site", nil, text)})
 		return nil
 	})
-	sortChanges(changes)
 	return changes, err
 }
 

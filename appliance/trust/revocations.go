@@ -1,0 +1,74 @@
+package trust
+
+import (
+	"maps"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+	"roost/images"
+)
+
+// Roster is who has access to a site, in a form that can be kept outside its store. It has no secrets.
+type Roster struct {
+	Operators []*api.Operator `json:"operators"`
+	Retired   []images.Digest `json:"retired,omitempty"` // see [Retired]
+}
+
+// ReadRoster returns the site's roster.
+func ReadRoster(tx *store.Tx) Roster {
+	out := Roster{Retired: Retired(tx)}
+	site := store.Sites().Get(tx, "site")
+	if site == nil {
+		return out
+	}
+	for _, key := range slices.Sorted(maps.Keys(site.Operators)) {
+		if o := store.Operator(tx, site, key); o != nil {
+			out.Operators = append(out.Operators, o)
+		}
+	}
+	return out
+}
+
+// Apply gives a restored store the operators of a roster that is newer than its backup, and retires the roster's CAs.
+// Operators who were added since the backup stay, because one of them may be the only admin.
+func (r Roster) Apply(tx *store.Tx, by store.Actor) (changes []api.RestoreChange) {
+	entries := map[images.Digest]string{}
+	for _, o := range r.Operators {
+		entries[o.Fingerprint] = api.OperatorEntry(o.Name, o.Role)
+		store.Operators().Put(tx, o)
+	}
+	for _, o := range ReadRoster(tx).Operators {
+		name, role, stays := api.ParseOperatorEntry(entries[o.Fingerprint])
+		change := api.RestoreChange{Kind: "operator", Name: o.Name}
+		switch {
+		case !stays:
+			change.Action, change.Detail = api.RestoreOmits, "key "+Show(o.Fingerprint)
+			store.Operators().Delete(tx, o.Fingerprint.Hex())
+			tx.Audit(by, "remove operator", "operator/"+o.Name, change.Detail+"; removed after the backup")
+		case role != o.Role:
+			change.Action, change.Detail = api.RestoreKeeps, "role "+role+"; the backup has "+o.Role
+			tx.Audit(by, "change operator", "operator/"+name, change.Detail)
+		default:
+			continue
+		}
+		changes = append(changes, change)
+	}
+	for _, o := range r.Operators {
+		if _, _, known := OperatorOf(store.Sites().Get(tx, "site"), o.Fingerprint); !known {
+			change := api.RestoreChange{Kind: "operator", Name: o.Name, Action: api.RestoreKeeps}
+			change.Detail = "role " + o.Role + ", key " + Show(o.Fingerprint) + "; added after the backup"
+			tx.Audit(by, "add operator", "operator/"+o.Name, change.Detail)
+			changes = append(changes, change)
+		}
+	}
+	store.SetOperators(tx, entries)
+	for _, fingerprint := range r.Retired {
+		a := authorities().Get(tx, fingerprint.Hex())
+		if a == nil {
+			a = &authorityRecord{Schema: 1, Fingerprint: fingerprint}
+		}
+		retire(tx, a)
+	}
+	return changes
+}
