@@ -4,37 +4,65 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// unguardedClients lists the functions of roostd that make an HTTP client without egress.Guard, each with the reason
-// why no user can choose its destination.
+// unguardedClients lists the functions of roostd and backupd that make an HTTP client or a dialer without egress.Guard,
+// each with the reason why no user can choose its destination.
 var unguardedClients = map[string]string{
-	"appliance/client.Direct":                     "the site's controllers",
-	"appliance/client.newHTTP1Transport":          "the site's controllers",
-	"appliance/client.newHTTP2Transport":          "the site's controllers",
-	"appliance/component/ceph.probeGateway":       "this host's S3 gateway",
-	"appliance/component/kubernetes.connectAs":    "the site's API servers",
-	"appliance/component/kubernetes.newAPIClient": "the site's API servers",
-	"appliance/component/openstack.authenticate":  "the site's OpenStack",
-	"appliance/component/openstack.proxy":         "this host's OpenStack",
-	"appliance/component/openstack.transport":     "the site's OpenStack",
-	"appliance/control.Copy":                      "a listener in this process",
-	"appliance/fleet/link.NewClient":              "a stream inside the link to the hub",
-	"appliance/fleet/link.outer":                  "the hub of the signed charter, which may run on this host",
-	"appliance/linux/proxy.Responds":              "the backends of the site's own proxies",
-	"appliance/manager/host/bmc.newTransport":     "it gets the dialer of an egress.Guard, and has no proxy",
-	"appliance/manager/service/group.checkHTTP":   "a health check of the release, on this host",
-	"appliance/setup.Dial":                        "the installer of a machine, whose key is pinned",
-	"images/depot.openRemote":                     "a default; roostd passes the transport of its site or hub",
-	"images/stall.Transport":                      "a default, whose use this test finds",
-	"pxe/locate.identify":                         "the boot server that DHCP names",
+	"appliance/backup/bucket.Connect":                    "the site's S3 gateway",
+	"appliance/backup/worker/serve.serveDirectory":       "a Unix socket",
+	"appliance/backup/worker/serve.withSocket":           "a Unix socket",
+	"appliance/client.Direct":                            "the site's controllers",
+	"appliance/client.New":                               "the site's controllers",
+	"appliance/client.newHTTP1Transport":                 "the site's controllers",
+	"appliance/client.newHTTP2Transport":                 "the site's controllers",
+	"appliance/component/ceph.dial":                      "the site's Ceph daemons",
+	"appliance/component/ceph.probeGateway":              "this host's S3 gateway",
+	"appliance/component/kubernetes.checkDNS":            "the cluster's name server",
+	"appliance/component/kubernetes.connectAs":           "the site's API servers",
+	"appliance/component/kubernetes.newAPIClient":        "the site's API servers",
+	"appliance/component/kubernetes.reachTestPod":        "a pod that the site has started",
+	"appliance/component/openstack.authenticate":         "the site's OpenStack",
+	"appliance/component/openstack.backlogs":             "the site's message queue",
+	"appliance/component/openstack.dial":                 "the site's OpenStack",
+	"appliance/component/openstack.forward":              "the site's OpenStack",
+	"appliance/component/openstack.proxy":                "this host's OpenStack",
+	"appliance/component/openstack.transport":            "the site's OpenStack",
+	"appliance/control.Copy":                             "a listener in this process",
+	"appliance/control.connectTarget":                    "this host's own ports",
+	"appliance/fleet/link.NewClient":                     "a stream inside the link to the hub",
+	"appliance/fleet/link.outer":                         "the hub of the signed charter, which may run on this host",
+	"appliance/linux/proxy.Listens":                      "the backends of the site's own proxies",
+	"appliance/linux/proxy.Responds":                     "the backends of the site's own proxies",
+	"appliance/linux/proxy.open":                         "the backends of the site's own proxies",
+	"appliance/linux/proxy.var":                          "the backends of the site's own proxies",
+	"appliance/manager/config.connect":                   "the site's hosts",
+	"appliance/manager/config.ping":                      "the site's hosts and gateways",
+	"appliance/manager/fault/probe.queryNameServer":      "a fixed query to a name server, which may be link-local",
+	"appliance/manager/host/bmc.newTransport":            "it gets the dialer of an egress.Guard, and has no proxy",
+	"appliance/manager/service/fence.isReachable":        "the site's hosts",
+	"appliance/manager/service/group.check":              "a health check of the release, on this host",
+	"appliance/manager/service/group.checkHTTP":          "a health check of the release, on this host",
+	"appliance/manager/service/verify.measureMTU":        "the site's hosts",
+	"appliance/manager/service/verify.measureThroughput": "the site's hosts",
+	"appliance/roostd/daemon.Opened":                     "this host's port of the store",
+	"appliance/setup.Dial":                               "the installer of a machine, whose key is pinned",
+	"appliance/setup.DialSealed":                         "only roost calls it, on a user's computer",
+	"appliance/store.mayBeRunning":                       "the members of the store",
+	"images/depot.openRemote":                            "a default; roostd passes the transport of its site or hub",
+	"images/stall.Transport":                             "a default, whose use this test finds",
+	"pxe/locate.identify":                                "the boot server that DHCP names",
+	"pxe/tftp.reaches":                                   "the client of the boot server",
+	"pxe/tftp.send":                                      "the client of the boot server",
 }
 
-// TestClientsAreGuarded requires that roostd reaches the URLs of users only through egress.Guard.
+// TestClientsAreGuarded requires that roostd and backupd reach the destinations of users only through egress.Guard.
 func TestClientsAreGuarded(t *testing.T) {
 	imports := importGraph{}
 	files := slices.DeleteFunc(slices.Clone(sources(t)), func(s source) bool { return s.test })
@@ -46,20 +74,22 @@ func TestClientsAreGuarded(t *testing.T) {
 	unused := maps.Clone(unguardedClients)
 	for _, s := range files {
 		functions := findUnguarded(s.file)
-		if len(functions) == 0 || imports.path("appliance/roostd", []string{s.pkg}, map[string]bool{}) == "" {
+		links := func(program string) bool { return imports.path(program, []string{s.pkg}, map[string]bool{}) != "" }
+		if len(functions) == 0 || s.pkg == "appliance/linux/egress" ||
+			!links("appliance/roostd") && !links("appliance/backupd") {
 			continue
 		}
 		for _, function := range functions {
 			name := s.pkg + "." + function
 			delete(unused, name)
 			if unguardedClients[name] == "" {
-				t.Errorf("%s makes an unguarded HTTP client; pass its transport to egress.Guard.Restrict or, if no "+
-					"user can choose its destination, add it to unguardedClients", name)
+				t.Errorf("%s makes an unguarded HTTP client or dialer; use egress.Guard or, if no user can choose "+
+					"its destination, add it to unguardedClients", name)
 			}
 		}
 	}
 	for name := range unused {
-		t.Errorf("%s makes no unguarded HTTP client; remove it from unguardedClients", name)
+		t.Errorf("%s makes no unguarded client; remove it from unguardedClients", name)
 	}
 }
 
@@ -75,6 +105,14 @@ func TestFindUnguarded(t *testing.T) {
 		"var c http.Client":               true,
 		"_ = httputil.ReverseProxy{}":     true,
 		"stall.Transport(nil, 1)":         true,
+		`net.Dial("tcp", a)`:              true,
+		"net.DialUDP(n, nil, a)":          true,
+		"new(net.Dialer).Dial(n, a)":      true,
+		"var d net.Dialer":                true,
+		"_ = &tls.Dialer{Config: c}":      true,
+		"smtp.Dial(a)":                    true,
+		`net.Dial("unix", a)`:             false,
+		"_ = &tls.Dialer{NetDialer: d}":   false,
 		"var c *http.Client":              false,
 		"_ = http.Client{Transport: t}":   false,
 		"g.Restrict(&http.Transport{})":   false,
@@ -89,8 +127,10 @@ func TestFindUnguarded(t *testing.T) {
 	}
 }
 
-// findUnguarded returns the functions of a file that make an HTTP client with an unrestricted transport. Any other
-// declaration has the name "var".
+var guardMethod = regexp.MustCompile(`\.(Restrict|Confine)$`)
+
+// findUnguarded returns the functions of a file that make a dialer, or an HTTP client with an unrestricted transport.
+// Any other declaration has the name "var".
 func findUnguarded(file *ast.File) (functions []string) {
 	for _, declaration := range file.Decls {
 		name := "var"
@@ -98,7 +138,7 @@ func findUnguarded(file *ast.File) (functions []string) {
 			name = function.Name.Name
 		}
 		ast.Inspect(declaration, func(n ast.Node) bool {
-			if call, ok := n.(*ast.CallExpr); ok && strings.HasSuffix(qualifiedName(call.Fun), ".Restrict") {
+			if call, ok := n.(*ast.CallExpr); ok && guardMethod.MatchString(qualifiedName(call.Fun)) {
 				return false
 			}
 			if makesClient(n) {
@@ -110,10 +150,12 @@ func findUnguarded(file *ast.File) (functions []string) {
 	return slices.Compact(functions)
 }
 
-// makesClient reports whether a node makes a transport, or uses the default one.
+// makesClient reports whether a node makes a transport or a dialer, or uses the default one.
 func makesClient(n ast.Node) bool {
 	isClient := func(e ast.Expr) bool {
-		return slices.Contains([]string{"http.Client", "http.Transport", "httputil.ReverseProxy"}, qualifiedName(e))
+		return slices.Contains([]string{
+			"http.Client", "http.Transport", "httputil.ReverseProxy", "net.Dialer", "tls.Dialer",
+		}, qualifiedName(e))
 	}
 	switch n := n.(type) {
 	case *ast.SelectorExpr:
@@ -124,17 +166,26 @@ func makesClient(n ast.Node) bool {
 	case *ast.CompositeLit:
 		return isClient(n.Type) && !slices.ContainsFunc(n.Elts, func(e ast.Expr) bool {
 			field, ok := e.(*ast.KeyValueExpr)
-			return ok && qualifiedName(field.Key) == "Transport" && qualifiedName(field.Value) != "nil"
+			return ok && slices.Contains([]string{"Transport", "NetDialer"}, qualifiedName(field.Key)) &&
+				qualifiedName(field.Value) != "nil"
 		})
 	case *ast.CallExpr:
 		name := qualifiedName(n.Fun)
-		return name == "new" && isClient(n.Args[0]) || name == "stall.Transport" && qualifiedName(n.Args[0]) == "nil"
+		return name == "new" && isClient(n.Args[0]) || name == "stall.Transport" && qualifiedName(n.Args[0]) == "nil" ||
+			dialsNetwork(name, n.Args)
 	case *ast.ValueSpec:
 		return isClient(n.Type)
 	case *ast.Field:
 		return isClient(n.Type)
 	}
 	return false
+}
+
+var dialFunction = regexp.MustCompile(`^((net|tls|smtp|ssh|grpc|syslog)\.Dial.*|smtp\.SendMail|grpc\.NewClient)$`)
+
+// dialsNetwork reports whether a call connects to anything but a Unix socket.
+func dialsNetwork(name string, arguments []ast.Expr) bool {
+	return dialFunction.MatchString(name) && !strings.HasPrefix(types.ExprString(arguments[0]), `"unix`)
 }
 
 // qualifiedName returns the text of an identifier or selector. Other expressions, and such parts of a selector, are "".

@@ -80,7 +80,7 @@ func (m *Manager) probeFolder(ctx context.Context, target *spec.BackupTarget) (s
 	}
 	var err error
 	if target.SMB != nil {
-		err = withSMB(ctx, target.SMB, try)
+		err = m.withSMB(ctx, target.SMB, try)
 	} else {
 		location := filepath.Dir(target.Directory)
 		err = m.withDirectory(ctx, location, &m.probing, func(folder) error {

@@ -10,17 +10,18 @@ import (
 	"path"
 
 	"roost/appliance/backup/smb"
+	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 )
 
 // withSMB calls use with a directory of an SMB share, which it creates if necessary.
-func withSMB(ctx context.Context, to *spec.SMBShare, use func(folder) error) (err error) {
+func (m *Manager) withSMB(ctx context.Context, to *spec.SMBShare, use func(folder) error) (err error) {
 	defer func() { // a faulty server must not crash each active controller in turn
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("cannot decode the server's response: %v", cause)
 		}
 	}()
-	share, err := smb.Mount(ctx, to)
+	share, err := smb.Mount(ctx, egress.Guard{Allow: m.config.Allow}, to)
 	if err != nil {
 		return err
 	}

@@ -117,7 +117,7 @@ func (m *Manager) transfer(ctx context.Context, target *spec.BackupTarget, c Cop
 	case target.S3 != nil:
 		return m.upload(ctx, target.S3, m.remoteName(c.Time), content)
 	case target.SMB != nil:
-		return withSMB(ctx, target.SMB, copyTo)
+		return m.withSMB(ctx, target.SMB, copyTo)
 	}
 	return m.withDirectory(ctx, target.Directory, &m.sender.copying, copyTo)
 }

@@ -9,13 +9,14 @@ import (
 
 	"roost/appliance/backup/repository"
 	"roost/appliance/backup/worker/serve"
+	"roost/appliance/linux/egress"
 )
 
 func main() {
 	go repository.LimitMemory(context.Background())
 	// It inherits the control plane's protection from the OOM killer. The backup works without this, too.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("500"), 0)
-	if err := serve.Serve(context.Background(), os.Stdin, os.Stdout); err != nil {
+	if err := serve.Serve(context.Background(), egress.Guard{}, os.Stdin, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "backupd:", err)
 		os.Exit(1)
 	}

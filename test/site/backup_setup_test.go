@@ -3,6 +3,7 @@ package site
 import (
 	"bytes"
 	"encoding/json"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,12 +32,14 @@ type settingUp struct {
 func newSettingUp(t *testing.T) *settingUp {
 	share, dir := smbtest.Serve(t)
 	programs := t.TempDir()
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", programs, "roost/appliance/backupd")
+	build := exec.CommandContext(t.Context(), "go", "build", "-o", programs, "./testdata/backupd")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
-	s := &settingUp{refusing: newRefusing(t), location: "smb://" + share.Server + "/backups/lab", share: dir}
+	l := newLab(t)
+	l.allow = func(netip.Addr) error { return nil }
+	s := &settingUp{refusing: startRefusing(t, l), location: "smb://" + share.Server + "/backups/lab", share: dir}
 	s.account = []string{"--username", share.Username, "--password-file", s.write("password", share.Password+"\n")}
 	s.kitFile = filepath.Join(s.dir, "lab.kit")
 	s.saveContext()

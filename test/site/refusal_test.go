@@ -31,8 +31,10 @@ type refusing struct {
 }
 
 // newRefusing makes the site and installs the worker for real, from its network boot on.
-func newRefusing(t *testing.T) *refusing {
-	s := &refusing{lab: newLab(t)}
+func newRefusing(t *testing.T) *refusing { return startRefusing(t, newLab(t)) }
+
+func startRefusing(t *testing.T, l *lab) *refusing {
+	s := &refusing{lab: l}
 	s.controller, s.worker = s.machine(0), s.box(1)
 	ctx, cancel := context.WithCancel(context.Background())
 	s.ctx = ctx

@@ -15,6 +15,7 @@ import (
 	"github.com/kopia/kopia/repo/blob"
 	"github.com/minio/minio-go/v7"
 
+	"roost/appliance/linux/egress"
 	"roost/images/sleep"
 )
 
@@ -77,7 +78,7 @@ func awaitConnection(ctx context.Context, dial func() (blob.Storage, error)) (st
 	var dialErr error
 	err = new(target).do(ctx, func(context.Context) error { // the connection outlives the context of the request
 		storage, dialErr = dial()
-		if errors.As(dialErr, new(*tls.CertificateVerificationError)) {
+		if errors.As(dialErr, new(*tls.CertificateVerificationError)) || errors.Is(dialErr, egress.ErrForbidden) {
 			return nil
 		}
 		return dialErr

@@ -122,7 +122,7 @@ func ReadSignature(ctx context.Context, at *spec.BackupTarget) (signature []byte
 
 // readOwner returns what it can decode of the owner at a target. Nothing authenticates it.
 func readOwner(ctx context.Context, at *spec.BackupTarget) (owner, error) {
-	storage, err := connect(ctx, at, false)
+	storage, err := connect(ctx, nil, at, false)
 	if err != nil {
 		return owner{}, withAdvice(err)
 	}

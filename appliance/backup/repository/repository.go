@@ -20,6 +20,7 @@ import (
 	"github.com/kopia/kopia/repo/maintenance"
 	"golang.org/x/time/rate"
 
+	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 )
 
@@ -37,6 +38,9 @@ type Config struct {
 	// Wait makes a reader wait for five minutes for a target that is unreachable when it is opened. A writer always
 	// does.
 	Wait bool
+	// Guard checks the address of an SMB server. It is nil on a user's computer, where any address is allowed. For S3,
+	// kopia clones [net/http.DefaultTransport], which the program must confine.
+	Guard *egress.Guard
 
 	Site string           // name of the site, for the errors of other sites
 	Root *ecdsa.PublicKey // root key of the site
@@ -106,7 +110,7 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 
 // connect returns the blobs of the target, and waits for it if that is configured.
 func (c *Config) connect(ctx context.Context) (blob.Storage, error) {
-	dial := func() (blob.Storage, error) { return connect(ctx, c.Target, c.Create) }
+	dial := func() (blob.Storage, error) { return connect(ctx, c.Guard, c.Target, c.Create) }
 	if c.ReadOnly && !c.Wait {
 		return dial()
 	}

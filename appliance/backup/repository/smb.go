@@ -19,6 +19,7 @@ import (
 	"github.com/kopia/kopia/repo/blob/sharded"
 
 	"roost/appliance/backup/smb"
+	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 )
 
@@ -30,17 +31,18 @@ type smbStorage struct {
 	// A listing holds mu alone. If other requests have taken the credits, the client sends an invalid one.
 	mu sync.RWMutex
 
+	guard      egress.Guard
 	to         *spec.SMBShare
 	share      atomic.Pointer[smb.Share]
 	connecting sync.Mutex
 }
 
-func connectSMB(ctx context.Context, to *spec.SMBShare, create bool) (blob.Storage, error) {
-	share, err := smb.Mount(ctx, to)
+func connectSMB(ctx context.Context, guard egress.Guard, to *spec.SMBShare, create bool) (blob.Storage, error) {
+	share, err := smb.Mount(ctx, guard, to)
 	if err != nil {
 		return nil, err
 	}
-	s, root := &smbStorage{to: to}, cmp.Or(to.Path, ".")
+	s, root := &smbStorage{guard: guard, to: to}, cmp.Or(to.Path, ".")
 	if s.share.Store(share); !create { // kopia would create the file
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
@@ -95,7 +97,7 @@ func (s *smbStorage) reconnect(ctx context.Context, lost *smb.Share) error {
 	if s.share.Load() != lost {
 		return nil
 	}
-	share, err := smb.Mount(ctx, s.to)
+	share, err := smb.Mount(ctx, s.guard, s.to)
 	if err != nil {
 		const logonFailure = 0xC000006D // NTSTATUS; further attempts could lock the account
 		if response, ok := errors.AsType[*smb2.ResponseError](err); ok && response.Code == logonFailure {

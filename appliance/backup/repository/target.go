@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 	"github.com/kopia/kopia/repo/blob/sharded"
 	"golang.org/x/time/rate"
 
+	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 )
 
@@ -35,12 +37,16 @@ func withAdvice(err error) error {
 }
 
 // connect returns the blobs of a target. It changes nothing there unless create is set.
-func connect(ctx context.Context, to *spec.BackupTarget, create bool) (blob.Storage, error) {
+// guard may be nil, as in [Config].
+func connect(ctx context.Context, guard *egress.Guard, to *spec.BackupTarget, create bool) (blob.Storage, error) {
+	if guard == nil {
+		guard = &egress.Guard{Allow: func(netip.Addr) error { return nil }}
+	}
 	switch {
 	case to.S3 != nil:
 		return connectS3(ctx, to.S3)
 	case to.SMB != nil:
-		return connectSMB(ctx, to.SMB, create)
+		return connectSMB(ctx, *guard, to.SMB, create)
 	}
 	if _, err := os.Stat(filepath.Join(to.Directory, sharded.ParametersFile)); !create && err != nil {
 		return nil, missing(err, fmt.Errorf("%w, and that it is mounted", ErrMissing)) // kopia would create the file

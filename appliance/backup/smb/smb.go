@@ -13,6 +13,7 @@ import (
 
 	"github.com/cloudsoda/go-smb2"
 
+	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 )
 
@@ -26,11 +27,11 @@ type Share struct {
 }
 
 // Mount logs in and opens a share. Its calls use ctx, unless WithContext replaces that.
-func Mount(ctx context.Context, to *spec.SMBShare) (out *Share, err error) {
+func Mount(ctx context.Context, guard egress.Guard, to *spec.SMBShare) (out *Share, err error) {
 	login, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
 	address := to.Address()
-	conn, err := new(net.Dialer).DialContext(login, "tcp", address)
+	conn, err := guard.Dialer().DialContext(login, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

@@ -1,11 +1,15 @@
 package egress
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 )
+
+// ErrForbidden reports an address that a user may not choose.
+var ErrForbidden = errors.New("not the address of another machine")
 
 // metadataAddresses are the metadata services of clouds that are not link-local: those of Alibaba, Azure, AWS and
 // Google.
@@ -31,7 +35,7 @@ func checkRemote(address netip.Addr, own []net.Addr) error {
 		return err == nil && prefix.Addr().Unmap() == address
 	})
 	if isOwn || !address.IsGlobalUnicast() || slices.Contains(metadataAddresses, address.String()) {
-		return fmt.Errorf("%s is not the address of another machine", address)
+		return fmt.Errorf("%s is %w", address, ErrForbidden)
 	}
 	return nil
 }

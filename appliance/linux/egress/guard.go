@@ -7,8 +7,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -83,30 +85,61 @@ func (t *Transport) CloseIdleConnections() {
 	t.proxied.CloseIdleConnections()
 }
 
-// route selects the transport for a request. It checks a destination behind a proxy, which no dialer sees.
+// route selects the transport for a request.
 func (t *Transport) route(r *http.Request) (*http.Transport, error) {
-	if t.proxied.Proxy == nil {
-		return t.direct, nil
-	}
-	via, err := t.proxied.Proxy(r)
-	if err != nil || via == nil {
+	via, err := t.guard.proxyFor(r, t.proxied.Proxy)
+	if via == nil {
 		return t.direct, err
+	}
+	return t.proxied, nil
+}
+
+// proxyFor returns the proxy for a request, or nil. It checks a destination behind a proxy, which no dialer sees.
+func (g Guard) proxyFor(r *http.Request, proxy ProxyFunc) (*url.URL, error) {
+	if proxy == nil {
+		return nil, nil
+	}
+	via, err := proxy(r)
+	if err != nil || via == nil {
+		return nil, err
 	}
 	addresses, err := literalAddresses(r.URL.Hostname())
 	if err != nil {
 		return nil, err
 	}
-	if len(addresses) == 0 && t.guard.Network == nil {
+	if len(addresses) == 0 && g.Network == nil {
 		ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 		defer cancel()
 		addresses, _ = net.DefaultResolver.LookupNetIP(ctx, "ip", r.URL.Hostname()) // only the proxy may have DNS
 	}
 	for _, address := range addresses {
-		if err := t.guard.check(address); err != nil {
+		if err := g.check(address); err != nil {
 			return nil, err
 		}
 	}
-	return t.proxied, nil
+	return via, nil
+}
+
+// Confine changes a transport in place, for a library that accepts none and clones [http.DefaultTransport]. It has the
+// effect of [Guard.Restrict], except that a request may also name the proxy itself.
+func (g Guard) Confine(t *http.Transport) {
+	var proxies sync.Map // addresses with port
+	proxy := t.Proxy
+	t.Proxy = func(r *http.Request) (*url.URL, error) {
+		via, err := g.proxyFor(r, proxy)
+		if via != nil {
+			defaultPorts := map[string]string{"http": "80", "https": "443"}
+			proxies.Store(net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), defaultPorts[via.Scheme])), true)
+		}
+		return via, err
+	}
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		dialer := g.Dialer()
+		if _, isProxy := proxies.Load(address); isProxy {
+			dialer.Control = nil
+		}
+		return dialer.DialContext(ctx, network, address)
+	}
 }
 
 // endsInNumber matches the hosts that the C library takes for IPv4 addresses, such as 127.1 and 0x7f000001.

@@ -138,3 +138,24 @@ func TestBehindProxy(t *testing.T) {
 		}
 	}
 }
+
+func TestConfine(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, "proxied "+r.Host)
+	}))
+	defer proxy.Close()
+	direct, behind := forbiddenServer(t), forbiddenServer(t)
+	base := &http.Transport{Proxy: func(r *http.Request) (*url.URL, error) {
+		if r.URL.String() == direct {
+			return nil, nil
+		}
+		return url.Parse(proxy.URL)
+	}}
+	Guard{}.Confine(base)
+	// The proxy is a mock, which forwards nothing.
+	for location, want := range map[string]string{"http://192.0.2.1": "proxied", direct: refused, behind: refused} {
+		if got := get(base.Clone(), location); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", location, got, want)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ import (
 	"roost/appliance/backup/worker"
 	"roost/appliance/component/ceph/rbd"
 	"roost/appliance/component/ceph/script"
+	"roost/appliance/linux/egress"
 )
 
 // Labels of a backup. frozen: part of the format
@@ -35,6 +37,7 @@ const (
 
 type server struct {
 	config     worker.Config
+	guard      egress.Guard
 	out        *responder
 	repository *repository.Repository // nil until it is needed
 	backups    []*repository.Backup   // of the last listing
@@ -43,13 +46,18 @@ type server struct {
 	gateway    *bucket.Gateway        // nil until it is needed
 }
 
-// Serve serves requests until in ends, which also cancels the one in progress.
-func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
-	s := &server{out: &responder{to: json.NewEncoder(out)}}
+// Serve serves requests until in ends, which also cancels the one in progress. It confines the default HTTP transport
+// of the process with guard.
+func Serve(ctx context.Context, guard egress.Guard, in io.Reader, out io.Writer) error {
+	s := &server{guard: guard, out: &responder{to: json.NewEncoder(out)}}
 	decoder := json.NewDecoder(in)
 	if err := decoder.Decode(&s.config); err != nil {
 		return errors.New("cannot read the configuration") // the cause could quote a secret
 	}
+	if s.config.ReadOnly && guard.Allow == nil { // a restore may read from the site's own S3 gateway
+		s.guard.Allow = egress.RequireRoutable
+	}
+	s.guard.Confine(http.DefaultTransport.(*http.Transport))
 	ctx, cancel := context.WithCancel(ctx)
 	requests := make(chan worker.Request)
 	go func() {
@@ -90,7 +98,7 @@ func (s *server) open(ctx context.Context) (err error) {
 		root, _ := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), c.Root) // Open refuses nil if it needs the key
 		s.repository, err = repository.Open(ctx, repository.Config{
 			Target: c.Target, Password: c.Password, ReadOnly: c.ReadOnly, Create: c.Create, Site: c.Site, Root: root,
-			Wait: c.Wait, Limit: c.Limit, Progress: s.out.progress,
+			Wait: c.Wait, Limit: c.Limit, Progress: s.out.progress, Guard: &s.guard,
 		})
 		if err == nil && !c.ReadOnly {
 			err = s.repository.Sign(ctx, c.Password, c.Signer, c.Signature)

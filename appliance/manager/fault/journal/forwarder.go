@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"reflect"
 	"sync/atomic"
 	"syscall"
@@ -39,6 +40,7 @@ const (
 type Forwarder struct {
 	Config   func() *spec.Config // the configuration in use, or nil
 	Egress   *egress.Policy
+	Allow    func(netip.Addr) error // checks the address of the server; nil: [egress.RequireRoutable]
 	State    *durable.Dir
 	Start    func(ctx context.Context, args ...string) (io.ReadCloser, error) // as in [Agent]
 	Interval time.Duration                                                    // of checks and retries; 5 s if zero
@@ -99,16 +101,27 @@ func (f *Forwarder) save() {
 	}
 }
 
+// dialer allows this host's own addresses, because the server may run on one of the site's hosts.
+func (f *Forwarder) dialer() *net.Dialer {
+	guard := egress.Guard{Allow: egress.RequireRoutable, Timeout: connectTimeout}
+	if f.Allow != nil {
+		guard.Allow = f.Allow
+	}
+	dialer := guard.Dialer()
+	check := dialer.Control
+	dialer.Control = func(network, address string, raw syscall.RawConn) error {
+		return cmp.Or(check(network, address, raw), setAckTimeout(network, address, raw))
+	}
+	return dialer
+}
+
 // forward uses one connection until it fails.
 func (f *Forwarder) forward(ctx context.Context, c *spec.Config) error {
 	roots, err := f.Egress.Roots("")
 	if err != nil {
 		return err
 	}
-	dialer := tls.Dialer{
-		NetDialer: &net.Dialer{Timeout: connectTimeout, Control: setAckTimeout},
-		Config:    &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
-	}
+	dialer := tls.Dialer{NetDialer: f.dialer(), Config: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}}
 	conn, err := dialer.DialContext(ctx, "tcp", c.Syslog.Address())
 	if err != nil {
 		return err

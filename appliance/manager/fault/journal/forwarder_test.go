@@ -5,10 +5,13 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http/httptest"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,6 +42,7 @@ func TestForwarderRepeats(t *testing.T) {
 	c.CertificateAuthorities = string(pem.EncodeToMemory(block))
 	f := &Forwarder{
 		State: state, Interval: time.Hour, Log: slog.New(slog.DiscardHandler), delivered: "1",
+		Allow:  func(netip.Addr) error { return nil },
 		Egress: &egress.Policy{Root: t.TempDir(), Config: func() (*spec.Config, error) { return c, nil }},
 		Start: func(ctx context.Context, args ...string) (io.ReadCloser, error) {
 			if args[0] != "--after-cursor=1" {
@@ -92,4 +96,17 @@ func FuzzSyslogFrame(f *testing.F) {
 			t.Errorf("frame %q", frame)
 		}
 	})
+}
+
+func TestForwarderIsGuarded(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	c := &spec.Config{}
+	c.Syslog = &spec.Syslog{Server: listener.Addr().String()}
+	if err := new(Forwarder).forward(t.Context(), c); !errors.Is(err, egress.ErrForbidden) {
+		t.Errorf("got %v", err)
+	}
 }
