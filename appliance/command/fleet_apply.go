@@ -219,6 +219,7 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		last = &api.SiteOrder{}
 	}
 	before, _ := patch.Parse(charter.Readable(last)) // empty without an order
+	before, _ = charter.Redact(before)               // release 0.4 has left the credentials in URLs readable
 	public, passwords := charter.Redact(want)
 	tag, err := charter.PasswordTag(hub.Key, admission.Site, passwords)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
+	"roost/appliance/spec"
 	"roost/appliance/spec/patch"
 	"roost/appliance/trust"
 	"roost/images"
@@ -38,7 +39,8 @@ func Readable(o *api.SiteOrder) json.RawMessage {
 	return text
 }
 
-// Redact returns a patch without its passwords, and those in a fixed order.
+// Redact returns a patch without its passwords, and those in a fixed order. A URL with credentials counts as one, and
+// remains in its redacted form.
 func Redact(config patch.Object) (public patch.Object, passwords []string) {
 	var redact func(path string, value any) any
 	redact = func(path string, value any) any {
@@ -46,9 +48,13 @@ func Redact(config patch.Object) (public patch.Object, passwords []string) {
 		case patch.Object:
 			out := patch.Object{}
 			for name, below := range value {
-				if text, _ := below.(string); patch.IsSecret(name) && text != "" {
+				switch text, _ := below.(string); {
+				case patch.IsSecret(name) && text != "":
 					passwords = append(passwords, path+"="+text)
-				} else {
+				case name == "url" && spec.RedactURL(text) != text:
+					passwords = append(passwords, path+"="+text)
+					out[name] = spec.RedactURL(text)
+				default:
 					out[name] = redact(path+"."+name, below)
 				}
 			}
@@ -138,7 +144,9 @@ func Unseal(o *api.SiteOrder, key []byte) (json.RawMessage, error) {
 	}
 	sealed, badSealed := patch.Parse(text)
 	readable, badReadable := patch.Parse(Readable(o))
-	if public, _ := Redact(sealed); badSealed != nil || badReadable != nil || !reflect.DeepEqual(public, readable) {
+	public, _ := Redact(sealed)
+	readable, _ = Redact(readable) // release 0.4 has left the credentials in URLs readable
+	if badSealed != nil || badReadable != nil || !reflect.DeepEqual(public, readable) {
 		return nil, refusal(o, errors.New("its sealed configuration differs from the readable one"))
 	}
 	return text, nil

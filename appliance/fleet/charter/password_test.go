@@ -26,18 +26,25 @@ func TestSealedPasswords(t *testing.T) {
 	}
 	config := must(patch.Parse([]byte(`{"proxy": {"url": "http://a.example", "password": "secret"},
 		"network": {"ethernets": {"eno1": {"auth": {"client-key": "secret", "client-key-password": "secret"}}}},
+		"openstack": {"images": {"a": {"url": "https://ann:secret@c.example/a?signature=secret"}}},
 		"kubernetes": {"registries": [{"name": "b.example", "password": "secret"}]}}`)))
 	_, passwords := charter.Redact(config)
 	order := &api.SiteOrder{}
 	if err := charter.Seal(order, config, signedBy(controller), site, nil); err != nil {
 		t.Fatal(err)
 	}
-	if bytes.Contains(order.Config, []byte("secret")) || len(passwords) != 4 {
+	if bytes.Contains(order.Config, []byte("secret")) || len(passwords) != 5 {
 		t.Errorf("the hub can read %s", order.Config)
 	}
 	private := must(trust.EncodeKey(key))
-	if text := must(charter.Unseal(order, private)); strings.Count(string(text), "secret") != 4 {
+	if text := must(charter.Unseal(order, private)); strings.Count(string(text), "secret") != 6 {
 		t.Errorf("the site gets %s", text)
+	}
+
+	former := *order
+	former.Config = bytes.Replace(order.Config, []byte("(redacted)@"), []byte("ann:secret@"), 1)
+	if _, err := charter.Unseal(&former, private); err != nil || bytes.Equal(former.Config, order.Config) {
+		t.Errorf("an order of release 0.4: %v", err)
 	}
 
 	if charter.Seal(&api.SiteOrder{}, config, signedBy(newRoot()), site, nil) == nil {

@@ -86,10 +86,13 @@ func (m *Manager) PlanRestore(ctx context.Context, revision int64) (*api.ConfigP
 }
 
 // ChangeSite replaces the site configuration. As for a host, a configuration based on an outdated revision is refused,
-// unless it has no revision or changes nothing.
+// unless it has no revision or changes nothing. So is one that fails [CheckSecrets].
 func (m *Manager) ChangeSite(
 	ctx context.Context, by store.Actor, want *spec.SiteConfig, checks ...Precondition,
 ) (*spec.SiteConfig, error) {
+	if err := CheckSecrets(by, want); err != nil {
+		return nil, err
+	}
 	return m.changeSite(ctx, by, "", replacingSite(want), checks...)
 }
 
