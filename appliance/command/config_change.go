@@ -80,12 +80,24 @@ func warnOfEmptySections(c *cobra.Command, have any, changes []byte) {
 	text, _ := json.Marshal(have) // all of these are configurations, which always convert
 	stored, _ := patch.Parse(text)
 	named, _ := patch.Parse(changes)
-	for _, name := range slices.Sorted(maps.Keys(named)) {
-		section, isSection := named[name].(patch.Object)
-		if values, _ := stored[name].(patch.Object); isSection && len(section) == 0 && len(values) > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "Warning: %s: {} keeps the section as it is; only null removes it.\n", name)
+	for _, path := range emptySections(stored, named) {
+		fmt.Fprintf(c.ErrOrStderr(), "Warning: %s: {} keeps the section as it is; only null removes it.\n", path)
+	}
+}
+
+// emptySections returns the paths of the sections, at any depth, that are empty in a patch and have stored values.
+func emptySections(stored, changes patch.Object) (paths []string) {
+	for _, name := range slices.Sorted(maps.Keys(changes)) {
+		section, isSection := changes[name].(patch.Object)
+		values, _ := stored[name].(patch.Object)
+		if isSection && len(section) == 0 && len(values) > 0 {
+			paths = append(paths, name)
+		}
+		for _, below := range emptySections(values, section) {
+			paths = append(paths, name+"."+below)
 		}
 	}
+	return paths
 }
 
 // editedCopy returns a changed copy of a configuration.
