@@ -44,17 +44,28 @@ func requireAdmin(tx *store.Tx, by store.Actor, have, next *spec.SiteConfig, hos
 	return nil
 }
 
+// Authorize refuses an approval that gives a host a configuration to which its author could not change the usual one.
+// The host is already stored as approved, so the addresses that any approval admits do not count.
+func (m *Manager) Authorize(tx *store.Tx, by store.Actor, h *api.Host, usual, next *spec.Config) error {
+	site := &spec.SiteConfig{}
+	if current := m.site(tx); current != nil {
+		site = current.Config
+	}
+	return requireAdmin(tx, by, site, site, []hostChange{{h, usual, next}})
+}
+
 // firewallOpening returns the name of a host whose firewall admits more after a change, and a source that gains access.
 // That can be any host, because all admit the addresses and subnets of the others.
 func firewallOpening(tx *store.Tx, have, next *spec.SiteConfig, hosts []hostChange) (string, netip.Prefix) {
-	changed := map[string]*spec.Config{}
+	former, changed := map[string]*spec.Config{}, map[string]*spec.Config{}
 	for _, h := range hosts {
+		former[h.host.ID] = h.have
 		changed[h.host.ID] = h.next
 	}
-	before := firewall.MembersWith(tx, have, nil)
+	before := firewall.MembersWith(tx, have, former)
 	after := firewall.MembersWith(tx, next, changed)
 	for _, h := range store.Hosts().Scan(tx) {
-		stored := store.Configs().Peek(tx, h.ID)
+		stored := cmp.Or(former[h.ID], store.Configs().Peek(tx, h.ID))
 		if stored == nil {
 			continue
 		}

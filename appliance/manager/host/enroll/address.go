@@ -59,6 +59,23 @@ func (m *Manager) connect(tx *store.Tx, h *api.Host, config *spec.Config, releas
 	return nil
 }
 
+// usual returns the configuration that a host gets from an approval without a network of its own.
+func (m *Manager) usual(tx *store.Tx, h *api.Host, config *spec.Config) *spec.Config {
+	out := new(*config)
+	if m.config.Connect != nil {
+		_ = m.config.Connect(tx, h, out, nil) // it gets its addresses even if the site's links do not fit it
+	}
+	return out
+}
+
+// authorize checks the choices of an approval, after the host has been saved.
+func (m *Manager) authorize(tx *store.Tx, by store.Actor, c *candidate) error {
+	if c.usual == nil || m.config.Authorize == nil {
+		return nil
+	}
+	return m.config.Authorize(tx, by, c.host, c.usual, c.requested)
+}
+
 // bridgeLAN shares the link of a new hypervisor with its VMs, if the site has them on the LAN. A host without links in
 // its configuration would use DHCP on every NIC; it keeps that on the NICs that have a lease.
 func bridgeLAN(config *spec.Config, h *api.Host, machine *api.Inventory) {

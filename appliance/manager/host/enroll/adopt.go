@@ -233,14 +233,14 @@ func (m *Manager) readmit(
 			host.Approval.Release = running.Digest
 		}
 		host.Phase, host.Reason = api.Approved, api.Rejoining
-		config := a.Config
-		config.Schema, config.Revision, config.Hostname = 1, 0, name
-		if err := config.Validate(); err != nil {
-			return api.Invalid.Wrap(err)
+		if err := m.configureFormer(tx, found, &a.Config); err != nil {
+			return err
 		}
-		store.FirstConfig(tx, host.ID, &config)
 		adoptions().Delete(tx, host.ID)
 		found.save(tx, by)
+		if err := m.authorize(tx, by, found); err != nil {
+			return err
+		}
 		tx.Audit(by, "take host back", "host/"+host.ID, fmt.Sprintf("name %s, personality %s, key %s",
 			name, host.Personality, trust.Show(host.Fingerprint)))
 		return nil

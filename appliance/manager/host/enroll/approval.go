@@ -130,6 +130,9 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 			return err
 		}
 		found.save(tx, by)
+		if err := m.authorize(tx, by, found); err != nil {
+			return err
+		}
 		tx.Audit(by, "approve host", "host/"+h.ID,
 			fmt.Sprintf("name %s, personality %s, key %s, disk %s, release %s %s",
 				h.Name, h.Personality, trust.Show(h.Fingerprint), h.Disk, release.Name, release.Version))
@@ -151,6 +154,8 @@ type candidate struct {
 
 	config    *spec.Config     // of the host that is reinstalled or approved again; otherwise nil
 	overrides *spec.Difference // likewise; only they show which of the site's settings it has removed
+
+	usual, requested *spec.Config // without and with the choices of the request; usual is nil if it has none
 }
 
 func (m *Manager) checkApproval(tx *store.Tx, by store.Actor, ref string, approval *api.Approval) (*candidate, error) {
@@ -278,9 +283,13 @@ func (m *Manager) assign(
 	h.Phase, h.Availability, h.Reason = api.Approved, api.Online, "enrolling"
 	wasVoter := c.config != nil && (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config))
 	config.Vote = a.Vote || wasVoter && config.Vote
+	if a.Network != nil {
+		c.usual = m.usual(tx, h, config)
+	}
 	if err := m.connect(tx, h, config, release); err != nil {
 		return err
 	}
+	c.requested = new(*config)
 	if (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config)) && !wasVoter &&
 		!m.config.Authority.IsRoot() {
 		configureVoter(config, store.Configs().Get(tx, m.config.Authority.Host()), h)

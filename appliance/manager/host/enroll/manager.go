@@ -60,8 +60,10 @@ type Config struct {
 	Configure func(tx *store.Tx, host string) *spec.Config
 	// Connect completes and checks the network in that configuration. It may be nil.
 	Connect func(tx *store.Tx, h *api.Host, c *spec.Config, own *spec.HostNetwork) error
-	Auto    Auto // nil: operators approve
-	Restore bool // controllers start from a backup of the site
+	// Authorize checks that an actor may approve a host with another configuration than the usual one. It may be nil.
+	Authorize func(tx *store.Tx, by store.Actor, h *api.Host, usual, next *spec.Config) error
+	Auto      Auto // nil: operators approve
+	Restore   bool // controllers start from a backup of the site
 	// Removable returns an error if the quorum needs the vote of the host with the given ID. If nil, all hosts are
 	// removable.
 	Removable func(ctx context.Context, host string) error
