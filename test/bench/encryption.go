@@ -108,7 +108,7 @@ func (l diskLoad) measure(ctx context.Context, mode string) (diskCost, error) {
 		return diskCost{}, err
 	}
 	if encrypted := after.encrypted - before.encrypted; (encrypted > total/2) != (mode == modeSecure) {
-		return diskCost{}, fmt.Errorf("the OSD counted %d encrypted bytes for %d in the mode %s", encrypted, total, mode)
+		return diskCost{}, fmt.Errorf("the OSD encrypted %d of %d bytes in the mode %s", encrypted, total, mode)
 	}
 	return diskCost{took: took, cpu: processor(client) + after.cpu - before.cpu}, nil
 }

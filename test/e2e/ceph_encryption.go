@@ -17,7 +17,8 @@ func (s *Site) CheckCephEncryption(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(status.Services, func(service api.Service) bool { return service.Encryption.Required }) {
+		requires := func(service api.Service) bool { return service.Encryption.Required }
+		if !slices.ContainsFunc(status.Services, requires) {
 			return fmt.Errorf("no service requires encryption: %+v", status.Services)
 		}
 		return nil

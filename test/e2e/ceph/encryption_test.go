@@ -11,9 +11,9 @@ func (s *site) checkEncryption(ctx context.Context) error {
 		return err
 	}
 	const script = `
-		grep -E '^(.global|fsid|mon_host )' /etc/ceph/ceph.conf >/run/plain.conf
+		grep -E '^(.global|fsid|mon_host )' /etc/ceph/ceph.conf >/run/ceph.conf
 		head -c 8000000 /dev/urandom >/run/object
-		put() { timeout 10 rados --conf /run/plain.conf --pool volumes put plain /run/object "$@" 2>/dev/null; }
+		put() { timeout 10 rados --conf /run/ceph.conf --pool volumes put plain /run/object "$@" 2>/dev/null; }
 		encrypted() {
 			for socket in /run/ceph/ceph-osd.*.asok; do ceph daemon $socket perf dump; done |
 				awk '/msgr_recv_encrypted_bytes/ {sum += $2} END {printf "%d", sum / 8000000}'
