@@ -145,8 +145,8 @@ func (g *guest) forgetHypervisor(ctx context.Context) error {
 	if err := errors.Join(err, offer("libvirt accepted\nrelay accepted")); err != nil {
 		return err
 	}
-	if err := errors.Join(g.powerOff(worker), g.awaitHost(ctx, worker, offline), g.forget(ctx, worker, "--force"),
-		offer("libvirt refused\nrelay refused")); err != nil {
+	if err := errors.Join(g.powerOff(worker), g.awaitHost(ctx, worker, offline),
+		g.site.forget(ctx, worker, "--force"), offer("libvirt refused\nrelay refused")); err != nil {
 		return err
 	}
 	return g.await(ctx, func() error {
