@@ -47,6 +47,7 @@
     - /var/lib/roost/openstack
     - /var/lib/roost/openstack-compute
     - /var/lib/roost/control/fleet
+    - /var/lib/roost/control/revocations.json
     - /var/lib/roost/control/tls
   derivable: the site's configuration and secrets
 - places: [/var/lib/roost/control/depot]
