@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -36,27 +37,21 @@ func (p policy) guestProgram() string {
 	t.denials("drop")
 	t.block("chain "+forged, fmt.Sprintf("counter drop comment %q", forged))
 	t.block("chain ports", p.guestPortLines()...)
+	t.block("chain from_hosts", p.guestForwardingLines()...)
 
-	// A VM that is the site's router forwards the packets of hosts. It may send only those that it has received.
-	fromHosts := []string{"meta protocol ip6 icmpv6 type 133-137 goto " + forged} // neighbor discovery
 	guests := p.guestLinkLines()
-	var record []string
+	record := []string{"ether daddr & 1:0:0:0:0:0 != 0:0:0:0:0:0 accept"} // multicast
 	for _, f := range families() {
-		hosts := f.set(p.members.Hosts)
-		if hosts == "" {
-			continue
-		}
-		set, pair := routed+f.version, f.field("saddr")+" . "+f.name+" daddr"
-		t.block("set "+set, fmt.Sprintf("type ipv%s_addr . ipv%[1]s_addr", f.version),
+		t.block("set "+routed+f.version, fmt.Sprintf("type ipv%s_addr . ipv%[1]s_addr", f.version),
 			"size 65535; flags dynamic,timeout; timeout 10s")
-		record = append(record,
-			fmt.Sprintf("%s %s update @%s { %s saddr . %[4]s daddr }", f.field("saddr"), hosts, set, f.name))
-		fromHosts = append(fromHosts, f.field("daddr")+" "+hosts+" goto "+forged, pair+" @"+set+" accept")
-		guests = append(guests, f.field("saddr")+" "+hosts+" goto from_hosts", f.field("daddr")+" "+hosts+" goto ports")
+		if hosts := f.set(p.members.Hosts); hosts != "" {
+			record = append(record, fmt.Sprintf("%s %s update @%s%s { %s saddr . %[5]s daddr }",
+				f.field("saddr"), hosts, routed, f.version, f.name))
+			guests = append(guests, f.field("saddr")+" "+hosts+" goto from_hosts")
+		}
 	}
-	t.block("chain from_hosts", append(fromHosts, "goto "+forged)...)
-	t.block("chain guests", guests...)
-	t.block("chain to_guests", append([]string{"ether daddr & 1:0:0:0:0:0 != 0:0:0:0:0:0 accept"}, record...)...)
+	t.block("chain guests", append(guests, p.guestDestinationLines()...)...)
+	t.block("chain to_guests", record...)
 	t.block("chain prerouting", "type filter hook prerouting priority -300", "iifname "+guestPorts+" goto guests")
 	t.block("chain postrouting", "type filter hook postrouting priority 300", "oifname "+guestPorts+" goto to_guests")
 	return t.named(guestTable)
@@ -87,11 +82,53 @@ func (p policy) guestLinkLines() (lines []string) {
 		lines = append(lines, "meta protocol arp arp saddr ip "+hosts+" goto "+forged)
 	}
 	if macs := anonymousSet(p.members.MACs); macs != "" {
-		lines = append(lines, "ether saddr "+macs+" goto "+forged,
-			"ether daddr "+macs+" meta protocol ip6 ip6 daddr fe80::/10 goto ports")
+		lines = append(lines, "ether saddr "+macs+" goto "+forged)
 	}
 	return lines
 }
+
+// guestForwardingLines returns the rules for packets from the address of a host. A VM that is the site's router
+// forwards those. It may send only what it has just received, and nothing to a host, unless a rule trusts the source
+// with all traffic.
+func (p policy) guestForwardingLines() []string {
+	lines := []string{"meta protocol ip6 icmpv6 type 133-137 goto " + forged} // neighbor discovery
+	var trusted []string
+	for _, r := range configured(p.section(), allow) {
+		if r.port.Protocol == "" {
+			trusted = append(trusted, r.from...)
+		}
+	}
+	for _, f := range families() {
+		if sources := f.set(p.resolve(trusted...)); sources != "" {
+			lines = append(lines, f.field("saddr")+" "+sources+" accept")
+		}
+		if hosts := f.set(p.members.Hosts); hosts != "" {
+			lines = append(lines, f.field("daddr")+" "+hosts+" goto "+forged,
+				f.field("saddr")+" . "+f.name+" daddr @"+routed+f.version+" accept")
+		}
+	}
+	return append(lines, "goto "+forged)
+}
+
+// guestDestinationLines returns the rules that select the packets to hosts.
+func (p policy) guestDestinationLines() (lines []string) {
+	var pool []netip.Prefix // it has only the ports of load balancers, which may have any number
+	for _, address := range p.config.Kubernetes.Pool() {
+		pool = append(pool, netip.PrefixFrom(address, address.BitLen()))
+	}
+	for _, f := range families() {
+		if hosts := f.set(without(p.members.Hosts, pool)); hosts != "" {
+			lines = append(lines, f.field("daddr")+" "+hosts+" goto ports")
+		}
+	}
+	if macs := anonymousSet(p.members.MACs); macs != "" {
+		lines = append(lines, "ether daddr "+macs+" meta protocol ip6 ip6 daddr fe80::/10 goto ports")
+	}
+	return lines
+}
+
+// section returns the section firewall, or an empty one.
+func (p policy) section() *spec.Firewall { return cmp.Or(p.config.Firewall, &spec.Firewall{}) }
 
 // tunnelSharesBridge reports whether the physical network of the tunnels is on a bridge of the host.
 func (p policy) tunnelSharesBridge() bool {
@@ -102,10 +139,6 @@ func (p policy) tunnelSharesBridge() bool {
 
 // guestPortLines returns the rules for packets to hosts. The destination's own firewall decides on those that pass.
 func (p policy) guestPortLines() (lines []string) {
-	section := p.config.Firewall
-	if section == nil {
-		section = &spec.Firewall{}
-	}
 	accept := func(port images.Port, from []string) {
 		for _, f := range families() {
 			if sources := f.set(p.resolve(from...)); sources != "" {
@@ -113,9 +146,11 @@ func (p policy) guestPortLines() (lines []string) {
 			}
 		}
 	}
-	for _, r := range configured(section, allow) {
+	for _, r := range configured(p.section(), allow) {
 		accept(r.port, r.from)
 	}
+	accept(tcp(apiPort, verifyPort), []string{fromNAT}) // the router of hosts behind NAT may be a VM
+	accept(udp(heartbeatPort, verifyPort), []string{fromNAT})
 	// Replies may go to any port. A fragment without the flags does not count as one.
 	lines = append(lines, "tcp flags & (syn | ack) != syn accept")
 	for _, port := range onNetwork(slices.Concat(p.ports, p.members.Ports)) {
@@ -124,7 +159,7 @@ func (p policy) guestPortLines() (lines []string) {
 			verdict = " goto " + denied
 		}
 		if port.From == images.FromStorage {
-			accept(port, section.Storage)
+			accept(port, p.section().Storage)
 		}
 		if line := p.matches(port)[0] + verdict; !slices.Contains(lines, line) {
 			lines = append(lines, line)

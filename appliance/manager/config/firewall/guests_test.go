@@ -213,6 +213,13 @@ func TestGuestAddresses(t *testing.T) {
 		t.Error("a frame with a host's MAC address passes")
 	}
 
+	linkLocal := frame(guestMAC, datagram(peer6, "fe80::3"), ip6)
+	hostMAC, _ := net.ParseMAC(peerMAC)
+	copy(linkLocal, hostMAC)
+	if passes(t, l.guest, l.outside, linkLocal) {
+		t.Error("a packet with a host's address passes to a link-local address")
+	}
+
 	forwards := func(payload []byte, kind uint16) bool {
 		if !passes(t, l.outside, l.guest, frame(peerMAC, payload, kind)) {
 			t.Fatal("a frame to the VM is dropped")
@@ -224,6 +231,35 @@ func TestGuestAddresses(t *testing.T) {
 	}
 	if forwards(datagram(peer, self), ip) || forwards(advertisement(peer6, guest6), ip6) {
 		t.Error("a VM can repeat a packet between hosts, or neighbor discovery")
+	}
+}
+
+// TestRouterBetweenHosts has a VM that ends a VPN to a host, and one that masquerades others.
+func TestRouterBetweenHosts(t *testing.T) {
+	l, _ := newSharedLink(t, onLAN+"firewall: {rules: {remote: {from: ["+peer+"]}, web: {port: 9, from: [any]}}}")
+	for name, c := range map[string]struct {
+		frame []byte
+		want  bool
+	}{
+		"the trusted host":  {frame(guestMAC, datagram(peer, self), 0x0800), true},
+		"ARP for that host": {frame(guestMAC, arpReply(peer), 0x0806), false},
+		"another host":      {frame(guestMAC, datagram(self, peer), 0x0800), false},
+	} {
+		if got := passes(t, l.guest, l.outside, c.frame); got != c.want {
+			t.Errorf("%s: passes is %t", name, got)
+		}
+	}
+	l.guest.sh("ip address add " + router + " dev eth0")
+	l.host.serve(self, 7445, 6081)
+	l.guest.expect("NAT", self, probe{router, "udp", 7445, true}, probe{router, "udp", 6081, false})
+}
+
+func TestGuestReachesLoadBalancer(t *testing.T) {
+	l, _ := newSharedLink(t, onLAN+"kubernetes: {loadBalancerPool: "+peer+"-"+peer+"}")
+	l.outside.serve(peer, 7000)
+	l.guest.expect("pool", peer, probe{guest, "tcp", 7000, true})
+	if passes(t, l.guest, l.outside, frame(guestMAC, arpReply(peer), 0x0806)) {
+		t.Error("a VM claims the address of a load balancer")
 	}
 }
 
