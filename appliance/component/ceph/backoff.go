@@ -39,6 +39,7 @@ type circumstances struct {
 	inputs       string // its unit and settings
 	disk, quorum bool   // its disk is readable; the monitors respond
 	outage       bool   // clients may be waiting for it
+	restarts     int    // by systemd; it identifies the delay, also if no observation saw the OSD run
 }
 
 // backoff follows an OSD through a delay.
@@ -50,7 +51,7 @@ type backoff struct {
 
 // ends records an observation, and reports whether the OSD should start now.
 func (w *backoff) ends(seen circumstances, now time.Time) bool {
-	if w.since.IsZero() {
+	if w.since.IsZero() || seen.restarts != w.past.restarts {
 		w.since, w.past = now, seen
 	}
 	w.past.disk, w.past.quorum = w.past.disk && seen.disk, w.past.quorum && seen.quorum
@@ -83,7 +84,8 @@ func (b *reconciler) reviewBackoffs(ctx context.Context) error {
 
 func (b *reconciler) reviewBackoff(ctx context.Context, o *osd, w *backoff) error {
 	u := o.unit()
-	if n, err := b.Machine.Restarts(ctx, u.Name); err != nil || n == 0 {
+	restarts, err := b.Machine.Restarts(ctx, u.Name)
+	if err != nil || restarts == 0 {
 		w.since = time.Time{}
 		return err
 	}
@@ -100,7 +102,7 @@ func (b *reconciler) reviewBackoff(ctx context.Context, o *osd, w *backoff) erro
 		return err
 	}
 	found, _ := b.inspectDisk(o.Path) // the steps report an error
-	seen := circumstances{inputs: u.File().Text + string(settings), disk: found.is(o)}
+	seen := circumstances{inputs: u.File().Text + string(settings), disk: found.is(o), restarts: restarts}
 	if c, err := b.clusterStatus(ctx); err == nil {
 		// If all OSDs have failed, none is left to report that.
 		seen.quorum = true

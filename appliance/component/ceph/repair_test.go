@@ -195,14 +195,20 @@ func TestFlappingOSD(t *testing.T) {
 }
 
 func TestBackoffEnds(t *testing.T) {
-	// One observation in 40 s: d no disk, q no quorum, o an outage, s new settings. X is a start.
+	// One observation in 40 s: d no disk, q no quorum, o an outage, s new settings, r an outage after another crash.
+	// X is a start.
 	for seen, want := range map[string]string{
 		".....": ".....", ".q..q.": "..X..X", "d.d..": ".X...", "oooooo": "..X..X", ".ss": ".X.", "qdd.": "...X",
+		"...rrr": ".....X",
 	} {
 		w, now, got := &backoff{}, time.Now(), ""
 		for _, c := range seen {
 			now = now.Add(40 * time.Second)
-			ends := w.ends(circumstances{fmt.Sprint(c == 's'), c != 'd', c != 'q', c == 'o'}, now)
+			observed := circumstances{fmt.Sprint(c == 's'), c != 'd', c != 'q', c == 'o' || c == 'r', 0}
+			if c == 'r' {
+				observed.restarts = 1
+			}
+			ends := w.ends(observed, now)
 			got += map[bool]string{false: ".", true: "X"}[ends]
 		}
 		if got != want {
