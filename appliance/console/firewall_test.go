@@ -19,7 +19,8 @@ func exampleFirewall() *api.FirewallStatus {
 func TestFirewall(t *testing.T) {
 	const path = "/hosts/worker-0/firewall"
 	h := broken()
-	contains(t, ask(h, path).Body.String(), "only the rules for VMs drop", "7444/tcp", "10.77.0.128", "192.0.2.7", "9100/tcp")
+	contains(t, ask(h, path).Body.String(), "only the rules for VMs drop", "7444/tcp", "10.77.0.128",
+		"192.0.2.7", "9100/tcp")
 	h.answers["GET /v1"+path] = api.Conflict.Errorf("the host is offline")
 	contains(t, ask(h, path).Body.String(), "The host is offline.")
 }

@@ -44,18 +44,20 @@ func encryptionSettings() []string {
 // encryptionOptions returns the options with which daemons and clients encrypt the connections that they open.
 func encryptionOptions() map[string]string {
 	return map[string]string{
-		"ms_client_mode":          "secure",
-		"ms_cluster_mode":         "secure",
-		"rbd_default_map_options": "ms_mode=secure",
+		"ms_client_mode":  "secure",
+		"ms_cluster_mode": "secure",
 	}
 }
 
-// requirementOptions returns the options with which daemons refuse other connections.
+// requirementOptions returns the options with which daemons refuse other connections. The default for rbd device map
+// belongs here, because a kernel before Linux 5.11 rejects it.
 func requirementOptions() map[string]string {
 	return map[string]string{
 		"ms_bind_msgr1":       "false",
 		"ms_mon_service_mode": "secure",
 		"ms_service_mode":     "secure",
+
+		"rbd_default_map_options": "ms_mode=secure",
 	}
 }
 

@@ -93,7 +93,7 @@ func TestGuestExceptions(t *testing.T) {
 	}
 }
 
-// frame returns an Ethernet frame to an unknown station, which a bridge floods. types are the words after the addresses.
+// frame returns an Ethernet frame to an unknown station, which a bridge floods. types follow the addresses.
 func frame(source string, payload []byte, types ...uint16) []byte {
 	from, _ := net.ParseMAC(source)
 	out := append([]byte{2, 0, 0, 0, 0, 9}, from...)

@@ -30,7 +30,9 @@ type Manager struct {
 
 // New returns a manager. ports are those of the controller's release.
 func New(s *store.Store, ports []images.Port) *Manager {
-	return &Manager{store: s, ports: onNetwork(ports), polls: poll.NewServer[status, orders](), turn: make(chan struct{}, 1)}
+	return &Manager{
+		store: s, ports: onNetwork(ports), polls: poll.NewServer[status, orders](), turn: make(chan struct{}, 1),
+	}
 }
 
 // Serve serves a request of [Topic].

@@ -23,7 +23,7 @@ type Members struct {
 	Store []netip.Prefix `json:"store,omitempty"`
 
 	MACs  []string      `json:"macs,omitempty"`  // of the hosts
-	Ports []images.Port `json:"ports,omitempty"` // of the active controller, whose recipe may differ from a hypervisor's
+	Ports []images.Port `json:"ports,omitempty"` // of the active controller, whose recipe may have more
 }
 
 const maxFormer = 64 // addresses of former members of the store
