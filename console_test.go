@@ -70,7 +70,7 @@ var verbsNotInConsole = map[string]string{
 	"site report": files,
 	"site leave":  "it would cut off a browser that is connected through the hub",
 
-	"release key trust": rootKey,
+	"release key trust": rootKey, "site recover-quorum": rootKey,
 
 	"site authority": rootKey, "site certificate": ownTLS, "alarm raise": scripts, "host reinstall": repeated,
 	"site restore": files, "openstack restore": files, "site replace": rootKey,

@@ -10,7 +10,8 @@ import (
 
 var errNoQuorum = &api.Problem{
 	Kind: api.Misdirected, Detail: "cannot change the site: it has no quorum",
-	Hint: "power on the controllers that are off, or check their network; roost site status names them",
+	Hint: "power on the controllers that are off, or check their network; roost site status names them; " +
+		api.RecoverQuorumHint,
 }
 
 // OnStale registers f to be called for each response of a controller without quorum, whose records may be stale. Call

@@ -14,7 +14,7 @@ func Site(maintenance ...*cobra.Command) *cobra.Command {
 	cli.Group(c, "Monitor", siteListCommand(), siteShowCommand(), siteStatusCommand(), siteMetricsCommand())
 	cli.Group(c, "Maintain", append([]*cobra.Command{
 		siteBackupCommand(), siteRestoreCommand(), siteHandoverCommand(), siteShutdownCommand(), siteVerifyCommand(),
-		siteAuthorityCommand(), siteRotateSecretsCommand(), siteSecretsCommand(),
+		siteAuthorityCommand(), siteRotateSecretsCommand(), siteSecretsCommand(), siteRecoverQuorumCommand(),
 	}, maintenance...)...)
 	cli.Group(c, "Fleet", siteAddCommand(), siteJoinCommand(), siteMembershipCommand(), siteLeaveCommand(),
 		siteForwardCommand(), siteReportCommand(), siteOrderCommand())

@@ -150,7 +150,8 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 	}
 	fmt.Fprintln(w)
 	if status.Stale {
-		fmt.Fprintf(w, "The site has no quorum: %s. Power on any controller that is off, or check its network.\n",
+		fmt.Fprintf(w, "The site has no quorum: %s. Power on any controller that is off, or check its network.\n"+
+			"If they are lost for good, run roost site recover-quorum.\n",
 			cmp.Or(status.Store.Reason, "no controller is active"))
 	} else if status.Store.Fragile {
 		fmt.Fprintf(w, "The site cannot tolerate the loss of another controller: %s.\n", status.Store.Reason)

@@ -53,7 +53,8 @@ func (p *page) Quorum() (*quorum, error) {
 	switch out.Detail += sentence(store.Reason); {
 	case status.Stale:
 		out.Verdict = severe(api.Critical, "The site has no quorum.")
-		out.Detail += " Hosts keep running. Power on any controller that is off, or check its network."
+		out.Detail += " Hosts keep running. Power on any controller that is off, or check its network. " +
+			"If they are lost for good, run roost site recover-quorum."
 	case len(store.Members) < 2:
 		out.Verdict = quiet("The site has one controller.")
 		out.Detail = "While it is off, workloads on other hosts keep running, but the site cannot be changed. " +

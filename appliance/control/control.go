@@ -59,6 +59,7 @@ import (
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/service/quorum"
+	"roost/appliance/manager/service/recovery"
 	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
 	"roost/appliance/server"
@@ -115,6 +116,9 @@ type Config struct {
 
 	fleet  *api.FleetMembership         // from an installation through a hub; may be nil
 	listen func() (net.Listener, error) // opens the API port while Open waits for quorum; nil: no standby
+
+	stop            func(cause error) // ends this control plane; nil on a seed
+	recoveryFailure string            // why the recovery of the quorum before this start has failed
 }
 
 // Control is the control plane of a site in this process.
@@ -158,6 +162,9 @@ type Control struct {
 	vmImages *vmimage.Manager
 	data     *data.Manager
 	secrets  *service.Rotations // nil on a seed
+
+	recovery  *recovery.Manager                             // nil on a seed
+	linkState func(context.Context) (*api.LinkState, error) // asks the hub; nil on a seed
 
 	topics          map[string]server.Topic
 	storeConditions atomic.Pointer[[]api.Condition] // conditions of this host's store; nil before the first check
@@ -319,6 +326,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addVerification()
 	c.addUsage()
 	c.addFleet(registry)
+	c.addRecovery()
 	c.server = c.newServer(registry, siteDepot)
 	return nil
 }
@@ -413,7 +421,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,
 		Accounts: accounts, Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
 		VMs: c.vms, VMImages: c.vmImages, Data: c.data, Secrets: c.secretRotations(), Encryption: c.disks,
-		Setup: c.backupSetup(),
+		Setup: c.backupSetup(), Recovery: c.recovery,
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // aloneSocket is the socket on which systemd runs [Alone] as root for the user admin (recipes/parts/roostd.yaml).
-// Images have no root login and no sudo, and a site without quorum accepts no changes through its API.
+// Images have no root login and no sudo.
 const aloneSocket = "/run/roost/alone"
 
 // delegateAlone connects the operator's terminal to that service.

@@ -54,6 +54,7 @@ func (c *Control) addFleet(registry http.Handler) {
 		Timing: c.config.Fleet, Log: c.config.Log,
 	})
 	c.fleet, c.calls = fleetAPI{m, c}, calls
+	c.linkState = m.LinkState
 	c.RunWhileActive(m.Run)
 	started := time.Now()
 	c.awaitsLink = func() bool { return !m.HasLinked() && time.Since(started) < linkWait }

@@ -9,7 +9,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"roost/appliance/control/member"
 	"roost/appliance/linux"
+	"roost/appliance/store"
 	"roost/appliance/trust"
 )
 
@@ -36,7 +38,7 @@ func Alone(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) e
 	if err := u.machine.StopUnit(ctx, UnitName); err != nil {
 		return err
 	}
-	err = node.ForceNewCluster(ctx, membership, unlock(id.Node))
+	err = node.ForceNewCluster(ctx, membership, member.Recovery{By: store.Actor{Name: "console"}}, unlock(id.Node))
 	if failure := u.machine.StartUnit(context.WithoutCancel(ctx), UnitName); err != nil || failure != nil {
 		return errors.Join(err, failure)
 	}

@@ -56,6 +56,7 @@ func (s *storeHealth) Ensure(ctx context.Context) error {
 	}
 	leaderless := c.leaderless(ctx)
 	c.server.Observe(leaderless == "")
+	c.recovery.Observe(leaderless == "")
 	if leaderless == "" && !c.store.IsLeader() {
 		c.predecessor.follow(now)
 	}
@@ -91,7 +92,8 @@ func (s *storeHealth) Ensure(ctx context.Context) error {
 func (s *storeHealth) siteConditions(leaderless string, epoch int64, now time.Time) (conditions []api.Condition) {
 	if leaderless != "" {
 		lost := s.kinds.Condition(fault.QuorumLost, "site", nil, leaderless)
-		lost.Next += " # then switch on a controller that is off"
+		lost.Next += " # then switch on a controller that is off; " +
+			"if most are lost for good, run roost site recover-quorum"
 		conditions = append(conditions, lost)
 	}
 	if s.flapping(epoch, now) {

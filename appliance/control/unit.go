@@ -50,6 +50,9 @@ type Unit struct {
 	reserve  *diskReserve
 	port     apiPort
 	log      *slog.Logger
+
+	stop            func(cause error) // ends the running control plane
+	recoveryFailure string            // why the recovery of the quorum before its start has failed
 }
 
 // NewUnit returns the control plane of the machine below root.
@@ -89,7 +92,7 @@ func (u *Unit) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	serve := u.serve
+	serve := u.recoverAndServe
 	if u.Identity != nil && u.node().IsWitness() {
 		serve = u.witness
 	} else if u.Identity == nil || u.Identity.Authority == nil {
@@ -127,7 +130,9 @@ func repeat(ctx context.Context, serve func(context.Context) error) error {
 }
 
 // restartCauses are the errors after which the control plane restarts within the same process.
-var restartCauses = []error{member.ErrCommitted, ErrRestored, errGrows, member.ErrAddressChanged, store.ErrNotMember}
+var restartCauses = []error{
+	member.ErrCommitted, ErrRestored, errGrows, errRecovers, member.ErrAddressChanged, store.ErrNotMember,
+}
 
 // onTrial reports whether the host may still roll back to the previous release. If the update journal is unreadable,
 // it assumes so.
@@ -173,6 +178,8 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	config.Addresses, config.Keys, config.Log, config.watchdog = ownAddresses(u.machine), u.keys, u.log, u.watchdog
 	config.existing, config.trial, config.full = !linux.Exists(marker), u.onTrial(), u.reserve.err
 	config.listen = u.port.listen
+	config.stop = u.stop
+	config.recoveryFailure = u.recoveryFailure
 	config.onFatal = func(err error) {
 		u.status.setError(u.log, err)
 		if strings.Contains(err.Error(), unix.ENOSPC.Error()) {

@@ -27,6 +27,7 @@ func (h *Hub) linkRoutes() []*route {
 	return []*route{
 		on(http.MethodPut, "/v1/link/report", member, "report", h.putReport).maxBody(api.MaxReportBytes),
 		on(http.MethodPost, "/v1/link/heartbeat", member, "sendHeartbeat", h.heartbeat),
+		on(http.MethodGet, "/v1/link/state", member, "showLinkState", h.linkState),
 		stream(http.MethodGet, "/v1/link/desired", member, "followDesiredState", "application/x-ndjson", h.sendDesired).
 			reads("instance").returns(reflect.TypeFor[api.Desired]()),
 		on(http.MethodPost, "/v1/sites/{site}/report", operator, "importReport", h.importReport).
@@ -59,6 +60,11 @@ func (h *Hub) heartbeat(c *call, _ *nothing) (nothing, error) {
 	}
 	c.site.LastSeen = now
 	return nothing{}, nil
+}
+
+// linkState lets a controller without quorum find out whether another one is active.
+func (h *Hub) linkState(c *call, _ *nothing) (api.LinkState, error) {
+	return api.LinkState{Connected: c.site.link != nil}, nil
 }
 
 func (h *Hub) dropStaleLinks(now time.Time) {

@@ -207,6 +207,10 @@ func TestRootKeys(t *testing.T) {
 	f.roost("fleet root-key export shop shop --recovery-key next.key")
 	f.roost("! fleet root-key store shop next.key", "not that of site shop")
 	f.roost("fleet root-key store shop shop/root.key")
+	t.Setenv("ROOST_SITE", "hub:shop")
+	f.roost("! site recover-quorum --recovery-key next.key", "want --controller URL")
+	f.roost("! site recover-quorum --recovery-key recovery.key --controller x", "cannot decrypt")
+	f.roost("! site recover-quorum --recovery-key next.key --controller x", "cannot use controller URL")
 	a := charter.Content[api.Admission](get[api.FleetSite](f, "/v1/sites/shop").Documents.Admission)
 	a.Plan = nil
 	a.Version = must(f.connect(f.Admin).Admit(t.Context(), a, a.Version)).Version()

@@ -124,6 +124,7 @@ operations:
 
   report: {tag: Link, summary: Replace the site's report, description: Unknown fields are ignored.}
   sendHeartbeat: {tag: Link, summary: Send a heartbeat, description: The hub closes a link after three missed ones.}
+  showLinkState: {tag: Link, summary: Show whether the site has a link, description: A controller without quorum asks.}
   followDesiredState: {tag: Link, summary: Follow the desired state, description: The site is connected while it lasts.}
   showAdmission: {tag: Link, summary: Show the admission, description: A retired controller may use only this.}
   returnDocuments: {tag: Link, summary: Send newer documents, description: A restored hub recovers them this way.}

@@ -28,6 +28,8 @@ const (
 	reader    access = "reader"    // operator role: read
 	operator  access = "operator"  // operator role: also manage hosts, updates and alarms
 	admin     access = "admin"     // operator role: also manage access, receivers and backups
+
+	rootHolder access = "root" // only the holder of the site's root key
 )
 
 // rank orders the operator roles. Each role includes the lower ones.
@@ -93,11 +95,12 @@ func (s *Server) authenticate(r *http.Request) *call {
 
 // authorize checks that the caller may use a route.
 func (s *Server) authorize(c *call, r route) error {
-	if r.root && c.caller.Kind == "root" {
+	if (r.root || r.access == rootHolder) && c.caller.Kind == "root" {
 		return nil
 	}
 	need := r.access
-	if c.by.Source == api.HubSource && need != anyone && rank(need) < 0 { // a stolen hub could offer false machines
+	isForMachines := need != anyone && need != rootHolder && rank(need) < 0
+	if c.by.Source == api.HubSource && isForMachines { // a stolen hub could offer false machines
 		return api.Denied.Errorf("cannot do this through the hub: it is only for machines in the site's network")
 	}
 	switch need {
@@ -112,6 +115,8 @@ func (s *Server) authorize(c *call, r route) error {
 		return s.authorizeNode(c, r)
 	case former:
 		return s.authorizeFormer(c)
+	case rootHolder:
+		return wrongCertificate(c, "it needs the site's root key")
 	}
 	return s.authorizeOperator(c, need)
 }

@@ -6,7 +6,8 @@ description: |
 
   Callers authenticate with a TLS client certificate; `roost operator export` writes the files. The `x-access` field of
   an operation names the least role that may call it: `reader`, `operator` or `admin`. The values `node`, `former` and
-  `enrolling` mark operations for hosts, and `anyone` needs no certificate.
+  `enrolling` mark operations for hosts, `root` those for the site's root certificate and key, and `anyone` needs no
+  certificate.
 
   Errors are RFC 9457 problem documents. Only the active controller accepts changes; a standby controller responds with
   421 and the URL of the active one. An unknown field in a request body is an error. An unknown query parameter is
@@ -96,6 +97,18 @@ operations:
     summary: Switch over to another controller
     description: Makes a standby controller the active one. The site chooses it unless `host` is set.
     reads: [host, check]
+  showQuorum:
+    tag: Site
+    summary: Show a controller's view of the quorum
+    description: Returns the other members of the store and, without quorum, the challenge for one recovery request.
+  recoverQuorum:
+    tag: Site
+    summary: Recover a lost quorum
+    description: >-
+      Makes the responding controller the only one. It refuses while the store, a host, a BMC or the hub shows another
+      controller alive, and responds with 429 in the first 30 seconds of an outage. A signed request is spent even if it
+      is refused. After the response the controller restarts; `showQuorum` returns the outcome.
+    requires: [host]
   shutDownSite:
     tag: Site
     summary: Shut down the site
@@ -1177,6 +1190,10 @@ operations:
     tag: Node
     summary: Wait for changed orders
     description: Reports the host's status for one topic, and waits up to 10 seconds for that topic's orders to change.
+  reportSightings:
+    tag: Node
+    summary: Report which controllers respond
+    description: A controller without quorum records the result of the host's probes, and returns what to probe.
   sendJournal:
     tag: Node
     summary: Send journal entries

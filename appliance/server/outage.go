@@ -73,6 +73,7 @@ func (s *Server) requireActive(c *call) error {
 	out.Detail = "cannot " + action + ": no controller is active, because " +
 		strings.Join(missing, " and ") + " cannot be reached"
 	out.Hint = "hosts keep running; power on the controllers that are off, or check their network; " +
+		api.RecoverQuorumHint + "; " +
 		"roost site status, alarm list, host list, host logs and support still work, as do browsers that are signed in"
 	return &out
 }

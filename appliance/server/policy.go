@@ -63,7 +63,7 @@ func (r route) admits(p api.Personality) bool {
 	return r.hosts(p)
 }
 
-// orRoot also admits the holder of the site's root key, who can always add an admin but can do nothing else.
+// orRoot also admits the holder of the site's root key, who can always add an admin.
 func (r route) orRoot() route {
 	r.root = true
 	return r

@@ -69,7 +69,8 @@ func (s *Server) table() []route {
 		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
 		s.recordRoutes(), s.usageRoutes(), s.dumpRoutes(), s.fleetRoutes(), s.volumeRoutes(), s.verificationRoutes(),
 		s.registryRoutes(), s.vmImageRoutes(), s.vmRoutes(), s.vmImportRoutes(), s.dataBackupRoutes(),
-		s.transferRoutes(), []route{s.workloadRoute(), s.firewallRoute(), s.pollRoute(), describe},
+		s.transferRoutes(), s.quorumRecoveryRoutes(),
+		[]route{s.workloadRoute(), s.firewallRoute(), s.pollRoute(), describe},
 	)
 	for i, r := range routes {
 		routes[i] = r.withDefaults()
@@ -367,7 +368,8 @@ func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 			return nil
 		})
 		if auditErr != nil {
-			s.config.Log.Error("cannot audit", "error", auditErr)
+			s.config.Log.Error("cannot audit a refusal", "action", r.action, "caller", c.by.Name,
+				"source", c.by.Source, "detail", detail, "error", auditErr)
 		}
 	}
 	fail(w, err)

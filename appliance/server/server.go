@@ -66,6 +66,7 @@ import (
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/service/quorum"
+	"roost/appliance/manager/service/recovery"
 	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
 	"roost/appliance/store"
@@ -105,16 +106,17 @@ type Config struct {
 	Faults     *fault.Manager
 	Messages   *notify.Manager
 	Depot      software.Depot
-	Backups    *backup.Manager  // nil on a seed
-	Dumps      *dump.Manager    // nil on a seed
-	Quorum     *quorum.Manager  // nil on a seed
-	Topics     map[string]Topic // by name
-	Ceph       Ceph             // nil on a seed
-	Accounts   Accounts         // nil on a seed
-	Secrets    Secrets          // nil on a seed
-	Fleet      Fleet            // nil on a seed
-	Setup      BackupSetup      // nil on a seed
-	Calls      net.Listener     // connections that arrive through the hub; may be nil
+	Backups    *backup.Manager   // nil on a seed
+	Dumps      *dump.Manager     // nil on a seed
+	Quorum     *quorum.Manager   // nil on a seed
+	Recovery   *recovery.Manager // nil on a seed
+	Topics     map[string]Topic  // by name
+	Ceph       Ceph              // nil on a seed
+	Accounts   Accounts          // nil on a seed
+	Secrets    Secrets           // nil on a seed
+	Fleet      Fleet             // nil on a seed
+	Setup      BackupSetup       // nil on a seed
+	Calls      net.Listener      // connections that arrive through the hub; may be nil
 	// Packages returns the packages of a release in this controller's depot. It may be nil.
 	Packages func(context.Context, images.Digest) ([]api.ReleasePackage, error)
 	// Operations returns the changes of components that are in progress. It is nil on a seed.

@@ -289,7 +289,8 @@ func (s *Store) misdirected(ctx context.Context) error {
 var errNoQuorum = &api.Problem{
 	Kind:   api.Busy,
 	Detail: "cannot reach the site's records: no quorum, most controllers are unreachable",
-	Hint:   "hosts keep running; switch on the controllers that are off, or check their network",
+	Hint: "hosts keep running; switch on the controllers that are off, or check their network; " +
+		api.RecoverQuorumHint,
 }
 
 // awaitLeader waits briefly for a leader. Without one, linearizable reads fail too.

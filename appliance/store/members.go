@@ -30,9 +30,23 @@ type Member struct {
 // Members returns this member's view of the cluster, sorted by name. It needs no quorum, and takes up to a second if a
 // member is unreachable.
 func (s *Store) Members(ctx context.Context) []Member {
+	out := s.KnownMembers()
+	var wait sync.WaitGroup
+	for i := range out {
+		if out[i].Self || s.peers == nil {
+			out[i].Reachable = out[i].Self
+			continue
+		}
+		wait.Go(func() { out[i].Reachable, _ = s.reachable(ctx, out[i].URL) })
+	}
+	wait.Wait()
+	return out
+}
+
+// KnownMembers is like [Store.Members], but probes no member, and so leaves Reachable unset.
+func (s *Store) KnownMembers() []Member {
 	known := s.etcd.Server.Cluster().Members()
 	out := make([]Member, len(known))
-	var wait sync.WaitGroup
 	for i, m := range known {
 		out[i] = Member{
 			ID: m.ID.String(), Name: m.Name, Learner: m.IsLearner,
@@ -41,13 +55,7 @@ func (s *Store) Members(ctx context.Context) []Member {
 		if len(m.PeerURLs) > 0 {
 			out[i].URL = m.PeerURLs[0]
 		}
-		if out[i].Self || s.peers == nil {
-			out[i].Reachable = out[i].Self
-			continue
-		}
-		wait.Go(func() { out[i].Reachable, _ = s.reachable(ctx, out[i].URL) })
 	}
-	wait.Wait()
 	slices.SortFunc(out, func(a, b Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) })
 	return out
 }

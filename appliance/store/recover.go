@@ -48,7 +48,7 @@ type recovery struct {
 //
 // If the only voter has no usable data, it just drops its learners, so that a backup may replace the data.
 func (c Config) ForceNewCluster(ctx context.Context, finish func(tx *Tx) error) error {
-	rec, err := c.newRecovery(ctx)
+	rec, err := c.newRecovery(ctx, func() ([]*membership.Member, error) { return storedMembers(c.database()) })
 	if err == nil {
 		err = rec.precheck()
 	}
@@ -67,7 +67,21 @@ func (c Config) ForceNewCluster(ctx context.Context, finish func(tx *Tx) error) 
 	return nil
 }
 
-func (c Config) newRecovery(ctx context.Context) (*recovery, error) {
+// CheckNewCluster runs the checks of [Config.ForceNewCluster] while the store is still open, and changes nothing. c is
+// the configuration with which it was opened.
+func (s *Store) CheckNewCluster(ctx context.Context, c Config) error {
+	members := func() ([]*membership.Member, error) { return s.etcd.Server.Cluster().Members(), nil }
+	rec, err := c.newRecovery(ctx, members)
+	if err != nil {
+		return err
+	}
+	return rec.precheck()
+}
+
+// memberList returns the members of the cluster, as this member has stored them.
+type memberList func() ([]*membership.Member, error)
+
+func (c Config) newRecovery(ctx context.Context, members memberList) (*recovery, error) {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -75,10 +89,10 @@ func (c Config) newRecovery(ctx context.Context) (*recovery, error) {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	rec := &recovery{config: c}
-	return rec, rec.inspect(ctx)
+	return rec, rec.inspect(ctx, members)
 }
 
-func (rec *recovery) inspect(ctx context.Context) (err error) {
+func (rec *recovery) inspect(ctx context.Context, members memberList) (err error) {
 	if rec.disk, err = readDiskState(rec.config.Dir); err != nil {
 		return err
 	}
@@ -98,7 +112,7 @@ func (rec *recovery) inspect(ctx context.Context) (err error) {
 	if rec.disk.meta == nil {
 		return errors.New("it was never part of a cluster")
 	}
-	stored, err := storedMembers(rec.database())
+	stored, err := members()
 	if err != nil {
 		return err
 	}
@@ -150,8 +164,8 @@ func (rec *recovery) probe(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (rec *recovery) database() string {
-	return filepath.Join(rec.config.Dir, dataDir, "member/snap/db")
+func (c Config) database() string {
+	return filepath.Join(c.Dir, dataDir, "member/snap/db")
 }
 
 // storedMembers reads the member list from the database of a closed store.
@@ -277,12 +291,12 @@ func (rec *recovery) restoreFromLearner(ctx context.Context, finish func(tx *Tx)
 	if err := os.MkdirAll(next.Dir, 0o700); err != nil {
 		return err
 	}
-	status, err := snapshot.NewV3(zapLogger(rec.config.Log, nil)).Status(rec.database())
+	status, err := snapshot.NewV3(zapLogger(rec.config.Log, nil)).Status(rec.config.database())
 	if err != nil {
 		return err
 	}
 	from := Copy{File: filepath.Join(next.Dir, "snapshot"), Revision: status.Revision, Engine: rec.disk.meta.Engine}
-	if err := copyAsSnapshot(rec.database(), from.File); err != nil {
+	if err := copyAsSnapshot(rec.config.database(), from.File); err != nil {
 		return err
 	}
 	if err := errors.Join(from.Restore(next), os.Remove(from.File)); err != nil {

@@ -200,7 +200,7 @@
      shows: "two controllers and a witness, also in a storm of alarms"}
   - {name: recovery, tier: qualify, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestRecovery],
-     shows: "recovery from one controller, and from a backup on blank machines"}
+     shows: "recovery from one controller, by SSH and with the root key, and from a backup on blank machines"}
   - {name: vm-controllers, tier: soak, where: VM, limit: 90m,
      packages: [./test/e2e/boot], tests: [TestVirtualControllers],
      shows: "two VMs join as controllers, take over after a power cut, and are updated as a learner and as a

@@ -1,6 +1,7 @@
 package member_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -59,8 +60,18 @@ func TestLastController(t *testing.T) {
 	if err := identity.Write("epoch.json", fmt.Appendln(nil, accepted)); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.ForceNewCluster(t.Context(), p, nil); err != nil {
-		t.Fatal(err)
+	if err := (member.Recovery{By: store.Actor{Name: "root"}}).Save(n.Dir); err != nil || p == nil {
+		t.Fatal(p, err)
+	}
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := n.ResumeRecovery(interrupted, nil); err == nil {
+		t.Error("an interrupted recovery has succeeded")
+	}
+	for range 2 { // the second start has nothing to do; another recovery would be refused
+		if err := n.ResumeRecovery(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
 	}
 	s, err := store.Open(t.Context(), places[0])
 	if err != nil {
@@ -68,7 +79,9 @@ func TestLastController(t *testing.T) {
 	}
 	defer s.Close()
 	if err := s.View(t.Context(), func(tx *store.Tx) error {
-		told := func(r *api.Record) bool { return r.Action == "make controller the only one" && r.Subject == "host/a" }
+		told := func(r *api.Record) bool {
+			return r.Action == "make controller the only one" && r.Subject == "host/a" && r.Actor == "root"
+		}
 		if lines := store.Records().List(tx); !slices.ContainsFunc(lines, told) {
 			t.Errorf("audit record %+v", lines)
 		}

@@ -126,7 +126,7 @@ func (c *Config) checkSiteDown(ctx context.Context) error {
 		return ctx.Err()
 	}
 	return fmt.Errorf("cannot replace the controller of site %s: it still runs at %s. Replace a lost controller with "+
-		"roost host forget and roost host approve, after roostd control alone if the site has no quorum; "+
+		"roost host forget and roost host approve, after roost site recover-quorum if the site has no quorum; "+
 		"or use roost site restore; or power all controllers off permanently and try again",
 		site.Name, strings.Join(urls, ", "))
 }

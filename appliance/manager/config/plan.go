@@ -51,7 +51,7 @@ func (m *Manager) planHost(
 	setting := have.AdminOnly(next)
 	warn(setting != "", "Only an admin may change "+setting+".")
 	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
-		"No SSH key remains: SSH login is impossible, even to recover a site without quorum.")
+		"No SSH key remains: SSH login is impossible.")
 	warn(!reflect.DeepEqual(resources(&have.Resources), resources(&next.Resources)),
 		"CPUs and huge pages change at the next boot; restart the host with roost host restart.")
 	warn(!reflect.DeepEqual(have.SwitchDPDK(), next.SwitchDPDK()),

@@ -434,6 +434,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		devicePlugin.Run,
 		d.chrony(id.Assignment.Host).Run,
 		d.relay,
+		func(ctx context.Context) error { return d.reportSightings(ctx, id, p.site) },
 		func(ctx context.Context) error { return d.witness(ctx, id.Assignment.Personality) },
 		agent.Run,
 		p.engine.Run,

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/client"
 	"roost/appliance/lab"
+	"roost/appliance/trust"
 	"roost/test/e2e"
 )
 
@@ -28,6 +30,8 @@ func TestRecovery(t *testing.T) {
 	s.Step("each controller fetches the release", s.awaitCopies)
 	s.Step("two controllers are lost: an operator makes the last one the only one", s.goOnAlone)
 	s.Step("the last one is lost: restore a site of three to blank machines", s.restoreToBlanks)
+	s.Step("a controller is cut off from the others: the root key cannot make it the only one", s.refuseInPartition)
+	s.Step("the others are lost: the root key makes it the only one", s.recoverWithRootKey)
 }
 
 func (s *site) replaceWitness(ctx context.Context) error {
@@ -121,4 +125,163 @@ func (s *site) awaitCopies(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+// survivor is the controller that is cut off from the two others, which are then lost.
+const survivor = "controller-1"
+
+func lostControllers() []string { return []string{"controller-0", "controller-2"} }
+
+// memberOf returns the record of a member of the store.
+func (s *site) memberOf(ctx context.Context, name string) (*api.Member, error) {
+	status, err := s.SiteStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(status.Store.Members, func(m api.Member) bool { return m.Name == name })
+	if i < 0 {
+		return nil, fmt.Errorf("%s is not among the members %+v", name, status.Store.Members)
+	}
+	return &status.Store.Members[i], nil
+}
+
+// recoverQuorum returns the arguments of the verb.
+func (s *site) recoverQuorum(more ...string) []string {
+	return append([]string{"site", "recover-quorum", "--root-key", s.Path("site", "root.key")}, more...)
+}
+
+// signRecovery signs a request for the controller at url, and returns a function that sends it.
+func (s *site) signRecovery(ctx context.Context, url string) (send func() error, err error) {
+	own, _, err := client.Load(s.Path("config", "roost", e2e.SiteName+".json"))
+	if err != nil {
+		return nil, err
+	}
+	text, err := os.ReadFile(s.Path("site", "root.key"))
+	if err != nil {
+		return nil, err
+	}
+	key, err := trust.ParseRootKey(text)
+	if err != nil {
+		return nil, err
+	}
+	root, err := trust.OpenAuthority([]byte(own.Root), key)
+	if err != nil {
+		return nil, err
+	}
+	asRoot := &client.Context{URL: url, Root: own.Root, Certificate: own.Root, Key: string(text)}
+	controller, err := asRoot.Client(func(c *client.Config) {
+		c.Dial = s.Dial
+		c.Tunnel = true
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.T.Cleanup(controller.Close)
+	state, err := controller.QuorumState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	request := api.QuorumRecovery{Host: state.Host, Challenge: state.Challenge, PoweredOff: lostControllers()}
+	send = func() error {
+		_, err := controller.RecoverQuorum(ctx, request)
+		return err
+	}
+	return send, root.SignQuorumRecovery(&request)
+}
+
+// refuseInPartition leaves only the worker to show the others alive: it is served by one of them, and reaches all.
+func (s *site) refuseInPartition(ctx context.Context) error {
+	cutOff, err := s.memberOf(ctx, survivor)
+	if err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"has quorum"}, s.recoverQuorum("--dry-run")...); err != nil {
+		return err
+	}
+	var routes []string
+	for _, name := range lostControllers() {
+		other, err := s.memberOf(ctx, name)
+		if err != nil {
+			return err
+		}
+		routes = append(routes, "ip route add blackhole "+other.Address())
+	}
+	if err := s.Script(ctx, s.MachineOf(survivor), strings.Join(routes, " && ")); err != nil {
+		return err
+	}
+	args := s.recoverQuorum("--controller", cutOff.URL, "--lost", strings.Join(lostControllers(), ","), "--yes")
+	const evidence = "Host worker-0 reports that controller-0 is running"
+	err = s.Poll(ctx, 2*time.Second, func() error { // until the controller has noticed the partition
+		return s.Refused(ctx, []string{"another controller is alive"}, append(args, "--dry-run")...)
+	})
+	if err != nil {
+		return err
+	}
+	return s.Refused(ctx, []string{evidence}, args...)
+}
+
+func (s *site) recoverWithRootKey(ctx context.Context) error {
+	cutOff, err := s.memberOf(ctx, survivor)
+	if err != nil {
+		return err
+	}
+	send, err := s.signRecovery(ctx, cutOff.URL)
+	if err != nil {
+		return err
+	}
+	if err := s.Refusal(send(), "another controller is alive"); err != nil {
+		return err
+	}
+	for _, name := range lostControllers() {
+		if err := s.MachineOf(name).PowerOff(); err != nil {
+			return err
+		}
+	}
+	start := time.Now()
+	err = s.Poll(ctx, 3*time.Second, func() error { // until the worker's sightings have expired
+		return s.Roost(ctx, s.recoverQuorum("--dry-run")...)
+	})
+	if err != nil {
+		return err
+	}
+	err = errors.Join(
+		s.Refusal(send(), "the request was used before"), // although all checks would pass now
+		s.Refused(ctx, []string{"roost site recover-quorum"}, "host", "forget", "controller-0"),
+		s.Refused(ctx, []string{"name each with --lost"}, s.recoverQuorum("--yes")...),
+		s.Refused(ctx, []string{"must name each other member"}, s.recoverQuorum("--yes", "--lost", "controller-0")...),
+		s.Refused(ctx, []string{"add --yes"}, s.recoverQuorum("--lost", strings.Join(lostControllers(), ","))...),
+	)
+	if err != nil {
+		return err
+	}
+	if send, err = s.signRecovery(ctx, cutOff.URL); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, s.recoverQuorum("--yes", "--lost", strings.Join(lostControllers(), ","))...); err != nil {
+		return err
+	}
+	s.Figure("from the loss of two controllers to an active one, with the root key", e2e.Since(start))
+	if err := s.Refusal(send(), "the request was used before"); err != nil { // it has the verb's challenge
+		return err
+	}
+	return s.checkRecovered(ctx, start)
+}
+
+// checkRecovered checks that the worker follows the survivor, which has audited the recovery and accepts changes.
+func (s *site) checkRecovered(ctx context.Context, start time.Time) error {
+	if err := s.AwaitReport(ctx, "worker-0", start); err != nil {
+		return err
+	}
+	var records []api.Record
+	if err := s.Query(ctx, &records, "audit"); err != nil {
+		return err
+	}
+	isRecovery := func(r api.Record) bool {
+		return r.Action == "make controller the only one" && r.Actor == "root" &&
+			strings.Contains(r.Detail, "confirmed as off: controller-0, controller-2")
+	}
+	if !slices.ContainsFunc(records, isRecovery) {
+		return fmt.Errorf("the recovery is not in the audit log: %+v", records)
+	}
+	return errors.Join(s.Roost(ctx, "host", "forget", "controller-2"), s.Roost(ctx, "host", "forget", "controller-0"))
 }

@@ -11,8 +11,8 @@
       remedy:
         - do: Power on another controller, and check its network cable.
           run: roost site status
-        - do: Only if the others are permanently lost, log in as admin on a remaining controller and run this command.
-          run: roostd control alone
+        - do: Only if the others are permanently lost, continue the site with a remaining controller.
+          run: roost site recover-quorum --root-key FILE
       service: critical
       holds: all
       among: controllers
