@@ -53,7 +53,8 @@ const (
 var verbsNotInConsole = map[string]string{
 	"build": local, "cache": local, "image": local, "keys": local, "lab": local, "lock": local, "pxe": local,
 	"recipe": local, "schema": local, "version": local, "receiver mib": local, "operator key": local,
-	"site init": local, "site list": local, "site show": local, "site forget": local, "release copy": local,
+	"site passphrase": local,
+	"site init":       local, "site list": local, "site show": local, "site forget": local, "release copy": local,
 	"release delta": local, "site medium": local, "site install": rootKey, "site add": signs,
 	"completion": local, "help": local,
 

@@ -27,7 +27,7 @@ func defineAcceptUnsigned(c *cobra.Command) {
 // unlockRepository returns the repository that a recovery kit, a directory or a site configuration file names, with a
 // password that is known to be the site's.
 func unlockRepository(c *cobra.Command, reader BackupReader, path, keyFile string) (*api.DataRepository, error) {
-	key, _, err := readRootKey(keyFile)
+	key, _, err := readRootKey(c, keyFile)
 	if err != nil {
 		return nil, err
 	}

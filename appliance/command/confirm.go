@@ -2,6 +2,7 @@ package command
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -26,7 +27,10 @@ func confirm(c *cobra.Command, yes bool, question string) error {
 }
 
 // ask prints a prompt, and returns the line that the user types. It returns "" if the command is interrupted.
-func ask(c *cobra.Command, prompt string) string {
+func ask(c *cobra.Command, prompt string) string { return askUntil(c.Context(), c, prompt) }
+
+// askUntil is like ask, and returns "" when ctx ends.
+func askUntil(ctx context.Context, c *cobra.Command, prompt string) string {
 	fmt.Fprint(c.ErrOrStderr(), prompt, " ")
 	answers := make(chan string, 1)
 	go func() { // a read from a terminal cannot be canceled, so it ends with the process
@@ -36,7 +40,7 @@ func ask(c *cobra.Command, prompt string) string {
 	select {
 	case answer := <-answers:
 		return answer
-	case <-c.Context().Done():
+	case <-ctx.Done():
 		return ""
 	}
 }

@@ -49,6 +49,7 @@ func fleetRootKeyCommand() *cobra.Command {
 			"file with a recovery key that opens the root key (required)")
 		c.MarkFlagRequired("recovery-key") // it is defined above
 	}
+	defineNewPassphrase(export)
 	return cli.Noun("root-key", "Keep the sites' root keys in the fleet", store, export, reseal)
 }
 
@@ -73,7 +74,7 @@ func storeRootKey(c *cobra.Command, hub *hubclient.Client, args []string) error 
 }
 
 func sealRootKey(c *cobra.Command, s *admittedSite, rootKey, recoveryKey string) error {
-	_, key, err := s.openRoot(rootKey, recoveryKey)
+	_, key, err := s.openRoot(c, rootKey, recoveryKey)
 	if err != nil {
 		return err
 	}
@@ -94,12 +95,18 @@ func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryK
 	if err != nil {
 		return err
 	}
-	_, key, err := s.openRoot("", recoveryKey)
+	_, key, err := s.openRoot(c, "", recoveryKey)
 	if err != nil {
 		return err
 	}
 	text, err := trust.EncodeKey(key)
-	if err = errors.Join(err, filesystem.MkdirAll(dir, 0o700)); err == nil {
+	if err != nil {
+		return err
+	}
+	if text, err = offerPassphrase(c, text); err != nil {
+		return err
+	}
+	if err = filesystem.MkdirAll(dir, 0o700); err == nil {
 		err = writeNew(filepath.Join(dir, "root.key"), text, 0o600)
 	}
 	if err == nil && s.Escrow.SiteFile != "" {

@@ -153,7 +153,7 @@ func signAuthority(
 	if err != nil {
 		return "", err
 	}
-	root, err := openRoot(own, rootKey)
+	root, err := openRoot(c, own, rootKey)
 	if err != nil {
 		return "", err
 	}

@@ -37,7 +37,7 @@ func (r *rootFlags) context(c *cobra.Command) (*client.Context, error) {
 	name, _ := c.Flags().GetString("site") // it is a global flag
 	own, err := loadContext(c, name)
 	if err != nil && r.rootKey != "" && !strings.HasPrefix(siteName(name), "hub:") {
-		return rootContext(name, r.rootKey)
+		return rootContext(c, name, r.rootKey)
 	}
 	return own, err
 }
@@ -57,7 +57,7 @@ func (r *rootFlags) open(c *cobra.Command, own *client.Context) (*ecdsa.PrivateK
 		}
 	}
 	s.Name, s.Root = own.Site, own.Root
-	_, key, err := s.openRoot(r.rootKey, r.recoveryKey)
+	_, key, err := s.openRoot(c, r.rootKey, r.recoveryKey)
 	return key, err
 }
 
@@ -79,7 +79,7 @@ func hostRecoveryKeyCommand() *cobra.Command {
 		var keys *api.RecoveryKeys
 		var site *client.Client
 		if token != "" {
-			keys, err = openToken(token, rootKey, args[0])
+			keys, err = openToken(c, token, rootKey, args[0])
 		} else if site, err = connect(c); err == nil {
 			keys, err = site.RecoveryKeys(c.Context(), args[0])
 		}
@@ -107,8 +107,8 @@ func readASCII(path string) (string, error) {
 	return string(slices.DeleteFunc(text, func(b byte) bool { return b == 0 || b > 127 })), err
 }
 
-func openToken(path, rootKey, name string) (*api.RecoveryKeys, error) {
-	root, _, err := readRootKey(rootKey)
+func openToken(c *cobra.Command, path, rootKey, name string) (*api.RecoveryKeys, error) {
+	root, _, err := readRootKey(c, rootKey)
 	if err != nil {
 		return nil, err
 	}

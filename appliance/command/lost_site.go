@@ -72,7 +72,7 @@ func openLostSite(c *cobra.Command, path, keyFile string) (s *lostSite, err erro
 		}
 	}
 	s.keyFile = cmp.Or(keyFile, filepath.Join(s.dir, "root.key"))
-	if s.key, s.keyText, err = readRootKey(s.keyFile); errors.Is(err, os.ErrNotExist) && keyFile == "" {
+	if s.key, s.keyText, err = readRootKey(c, s.keyFile); errors.Is(err, os.ErrNotExist) && keyFile == "" {
 		return nil, fmt.Errorf("%w; name it with --root-key", err)
 	} else if err != nil {
 		return nil, err

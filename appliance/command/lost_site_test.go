@@ -148,7 +148,7 @@ func TestWrongKit(t *testing.T) {
 // TestContextOfNamesake refuses a restore that would have to overwrite the only access to another site.
 func TestContextOfNamesake(t *testing.T) {
 	other, s := newSafe(t), newSafe(t)
-	if own, err := rootContext("", s.key); err != nil || own.Root != s.root.RootPEM() {
+	if own, err := rootContext(&cobra.Command{}, "", s.key); err != nil || own.Root != s.root.RootPEM() {
 		t.Errorf("the root key does not find its site in the kit: %v", err)
 	}
 	path, err := client.ContextPath("shop")

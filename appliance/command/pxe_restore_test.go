@@ -135,7 +135,7 @@ func TestKitCannotHideRetirement(t *testing.T) {
 			_, _, err := s.prepareSeed(s.retired, laterOrigin())
 			s.wantError(err, "a retired controller has made it")
 
-			key, _, err := readRootKey(s.key)
+			key, _, err := readRootKey(&cobra.Command{}, s.key)
 			s.check(err)
 			c := &cobra.Command{}
 			c.SetIn(strings.NewReader(""))

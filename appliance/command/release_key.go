@@ -76,7 +76,7 @@ func releaseKeyTrustCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		root, err := openRoot(own, *rootKey)
+		root, err := openRoot(c, own, *rootKey)
 		if err != nil {
 			return err
 		}

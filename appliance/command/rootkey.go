@@ -14,6 +14,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/trust"
+	"roost/appliance/trust/passphrase"
 )
 
 func defineRootKey(c *cobra.Command, file *string) {
@@ -23,11 +24,17 @@ func defineRootKey(c *cobra.Command, file *string) {
 		"with --root-key, `URL` of a controller, if the site has none at the address in site.yaml or the recovery kit")
 }
 
-// readRootKey reads a root key file and returns the key and the file's contents.
-func readRootKey(path string) (*ecdsa.PrivateKey, []byte, error) {
+// readRootKey is the only reader of root key files. It returns the key and its PEM text, which must not be stored: the
+// file may have a passphrase.
+func readRootKey(c *cobra.Command, path string) (*ecdsa.PrivateKey, []byte, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot read the site's root key: %w", err)
+	}
+	if passphrase.IsEncrypted(text) {
+		if text, err = decryptRootKey(c, path, text); err != nil {
+			return nil, nil, err
+		}
 	}
 	key, err := trust.ParseRootKey(text)
 	if err != nil {
@@ -37,8 +44,8 @@ func readRootKey(path string) (*ecdsa.PrivateKey, []byte, error) {
 }
 
 // openRoot returns the site's root authority, with the key from the file at path.
-func openRoot(own *client.Context, path string) (*trust.Authority, error) {
-	key, _, err := readRootKey(path)
+func openRoot(c *cobra.Command, own *client.Context, path string) (*trust.Authority, error) {
+	key, _, err := readRootKey(c, path)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +69,7 @@ func connectAsAdmin(c *cobra.Command, rootKey string) (*client.Context, *client.
 	if err != nil {
 		return nil, nil, err
 	}
-	own, err := rootContext(name, rootKey)
+	own, err := rootContext(c, name, rootKey)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -75,8 +82,8 @@ func connectAsAdmin(c *cobra.Command, rootKey string) (*client.Context, *client.
 
 // rootContext returns a context that authenticates with a root key. It finds the site in the site.yaml or the
 // recovery kit next to the key, or in a local context. It prefers the context's address, which is more recent.
-func rootContext(name, rootKey string) (*client.Context, error) {
-	key, text, err := readRootKey(rootKey)
+func rootContext(c *cobra.Command, name, rootKey string) (*client.Context, error) {
+	key, text, err := readRootKey(c, rootKey)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
 )
 
@@ -30,7 +31,7 @@ func TestWrongRootKeyFile(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := rootContext("", path); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := rootContext(&cobra.Command{}, "", path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.30s: %v", text, err)
 		}
 	}

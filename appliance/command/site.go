@@ -10,7 +10,7 @@ import (
 func Site(maintenance ...*cobra.Command) *cobra.Command {
 	c := cli.Noun("site", "Create, configure, monitor and back up sites")
 	cli.Group(c, "Set up", siteInitCommand(), siteMediumCommand(), siteInstallCommand(),
-		siteConfigCommand(), siteCertificateCommand(), siteForgetCommand())
+		siteConfigCommand(), siteCertificateCommand(), sitePassphraseCommand(), siteForgetCommand())
 	cli.Group(c, "Monitor", siteListCommand(), siteShowCommand(), siteStatusCommand(), siteMetricsCommand())
 	cli.Group(c, "Maintain", append([]*cobra.Command{
 		siteBackupCommand(), siteRestoreCommand(), siteHandoverCommand(), siteShutdownCommand(), siteVerifyCommand(),

@@ -65,7 +65,7 @@ func authorityRenewCommand() *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		root, err := openRoot(own, *rootKey)
+		root, err := openRoot(c, own, *rootKey)
 		if err != nil {
 			return err
 		}

@@ -36,7 +36,8 @@ func siteInitCommand() *cobra.Command {
 		Use:   "init DIR",
 		Short: "Create a site: its certificate authority, first operator and site file",
 		Long: "Create a site in DIR. The site file, site.yaml, contains only public data. root.key is the site's " +
-			"root of trust: keep it offline once the first controller is running. Your own certificate is saved " +
+			"root of trust: keep it offline once the first controller is running. On a terminal, the command " +
+			"offers to protect it with a passphrase. Your own certificate is saved " +
 			"in a context file, which roost uses to connect to the site.\n\n" +
 			"--kubernetes, --openstack, --platform-cpus, --huge-pages, --ntp, --dns and --ssh-key apply to every " +
 			"host of the site.",
@@ -74,13 +75,9 @@ func siteInitCommand() *cobra.Command {
 			if problems := file.Problems(); len(problems) > 0 {
 				return cli.Usage(c, errors.New(strings.Join(problems, "\n")))
 			}
-			for _, warning := range file.Config.Warnings() {
-				fmt.Fprintln(c.ErrOrStderr(), "Warning: "+warning)
-			}
-			served := file.Config.Flat().PXE
-			if served == "off" && cmp.Or(file.Config.PXE, "off") != "off" {
-				fmt.Fprintf(c.ErrOrStderr(), "Warning: The controller serves no network boot, because %s gives it "+
-					"no static address in the subnet of --address.\n", network)
+			warnOfNewSite(c, &file.Config, network)
+			if secrets.RootKey, err = offerPassphrase(c, secrets.RootKey); err != nil {
+				return err
 			}
 			if replace {
 				if err := moveSiteAside(c, args[0], file.Name); err != nil {
@@ -93,7 +90,7 @@ func siteInitCommand() *cobra.Command {
 			}
 			fmt.Fprintf(c.OutOrStdout(), "Site %s created in %s; your certificate is in %s.\n",
 				file.Name, args[0], path)
-			if file.Config.PXE == "dhcp" && served == "dhcp" {
+			if file.Config.PXE == "dhcp" && file.Config.Flat().PXE == "dhcp" {
 				fmt.Fprintf(c.OutOrStdout(), "Machines that boot from its network get %s; change this with --range.\n",
 					file.Config.Range)
 			}
@@ -102,6 +99,7 @@ func siteInitCommand() *cobra.Command {
 			return nil
 		},
 	}
+	defineNewPassphrase(create)
 	f := create.Flags()
 	f.StringVar(&file.Name, "name", "", "name of the site (required)")
 	f.StringVar(&address, "address", "",
@@ -327,6 +325,17 @@ func freeRange(network netip.Prefix, taken func(netip.Addr) bool) string {
 		return ""
 	}
 	return at(first).String() + "-" + at(first+longest-1).String()
+}
+
+// warnOfNewSite prints the warnings about a configuration. network is the value of --network.
+func warnOfNewSite(c *cobra.Command, config *spec.Config, network string) {
+	for _, warning := range config.Warnings() {
+		fmt.Fprintln(c.ErrOrStderr(), "Warning: "+warning)
+	}
+	if config.Flat().PXE == "off" && cmp.Or(config.PXE, "off") != "off" {
+		fmt.Fprintf(c.ErrOrStderr(), "Warning: The controller serves no network boot, because %s gives it "+
+			"no static address in the subnet of --address.\n", network)
+	}
 }
 
 // saveSite writes the site's files and the operator's context, and returns the context's path. Nothing is overwritten.

@@ -242,7 +242,7 @@ func (m *machineFlags) installDirectly(c *cobra.Command, path, address string) e
 		return err
 	}
 	keyFile := cmp.Or(m.rootKey, filepath.Join(dir, "root.key"))
-	key, text, err := readRootKey(keyFile)
+	key, text, err := readRootKey(c, keyFile)
 	if err != nil {
 		return err
 	}
@@ -258,7 +258,7 @@ func (m *machineFlags) installDirectly(c *cobra.Command, path, address string) e
 		log:     &progressLog{w: c.ErrOrStderr()},
 		connect: func(context.Context) (*client.Client, error) { return own.Client() },
 	}
-	if i.root, err = openRoot(own, keyFile); err != nil {
+	if i.root, err = openRoot(c, own, keyFile); err != nil {
 		return err
 	}
 	grants, err := readGrantLog(dir, file.Root)

@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"crypto/ecdsa"
 	"errors"
 	"fmt"
 	"io"
@@ -67,6 +68,7 @@ type remoteInstall struct {
 	site  *admittedSite
 	file  *trust.SiteFile // for the machine
 
+	openRoot   func() (*trust.Authority, *ecdsa.PrivateKey, error)
 	unattended bool // nobody looks at the machine's description
 }
 
@@ -76,6 +78,7 @@ func (m *machineFlags) installPlanned(c *cobra.Command, hub *hubclient.Client, a
 		return err
 	}
 	r := &remoteInstall{flags: m, site: s}
+	r.openRoot = func() (*trust.Authority, *ecdsa.PrivateKey, error) { return s.openRoot(c, m.rootKey, m.recoveryKey) }
 	r.log = &progressLog{w: c.ErrOrStderr()}
 	r.approve = func(machine *setup.Machine, a *api.Assignment) error {
 		fmt.Fprint(c.ErrOrStderr(), describeMachine(machine, r.machine.Key), "\n", describeAssignment(machine, a))
@@ -99,7 +102,7 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 		return r.finish(ctx)
 	}
 	var err error
-	if r.root, _, err = s.openRoot(flags.rootKey, flags.recoveryKey); err != nil {
+	if r.root, _, err = r.openRoot(); err != nil {
 		return "", err
 	}
 	if s.entry.RootKey == "" && flags.fingerprint == "" {
@@ -328,6 +331,9 @@ func (m *machineFlags) installCalling(ctx context.Context, hub *hubclient.Client
 		return err
 	}
 	r := &remoteInstall{flags: m, site: s, unattended: true}
+	r.openRoot = func() (*trust.Authority, *ecdsa.PrivateKey, error) {
+		return s.openRoot(nil, "", "") // the ledger has the key, so nobody is asked for a passphrase
+	}
 	r.log = &progressLog{w: out, prefix: name + ": "}
 	r.approve = func(machine *setup.Machine, a *api.Assignment) error {
 		r.log.print(fmt.Sprintf("machine %q, serial number %s", setup.Fingerprint(r.machine.Key),

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/spf13/cobra"
+
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/fleet/charter"
@@ -163,10 +165,12 @@ func (s *admittedSite) connect(ctx context.Context) (*client.Client, error) {
 }
 
 // openRoot returns the site's root, with the key from a file, from the admission, or else from the ledger.
-func (s *admittedSite) openRoot(rootKey, recoveryKey string) (root *trust.Authority, key *ecdsa.PrivateKey, err error) {
+func (s *admittedSite) openRoot(
+	c *cobra.Command, rootKey, recoveryKey string,
+) (root *trust.Authority, key *ecdsa.PrivateKey, err error) {
 	switch {
 	case rootKey != "":
-		key, _, err = readRootKey(rootKey)
+		key, _, err = readRootKey(c, rootKey)
 	case recoveryKey != "":
 		if key, err = readFleetKey(recoveryKey); err == nil {
 			key, err = charter.RootKey(s.Admission, key)

@@ -96,7 +96,7 @@ func (r *replacement) throughHub(c *cobra.Command, hub *hubclient.Client, args [
 		return fmt.Errorf("cannot replace site %s through the hub: its membership does not allow access; use its "+
 			"directory and --backup in its network", s.Name)
 	}
-	if r.root, r.rootKey, err = s.openRoot(r.flags.rootKey, r.flags.recoveryKey); err != nil {
+	if r.root, r.rootKey, err = s.openRoot(c, r.flags.rootKey, r.flags.recoveryKey); err != nil {
 		return err
 	}
 	r.name, r.checkDown = s.Name, r.checkSilent

@@ -64,7 +64,7 @@ func (f *restoreFlags) withBackup(
 			return err
 		}
 		if f.rootKey != "" {
-			if b.key, err = unlockBackup(b.Backup, f.rootKey); err != nil {
+			if b.key, err = unlockBackup(c, b.Backup, f.rootKey); err != nil {
 				return err
 			}
 		}
@@ -170,8 +170,8 @@ func printRestoreChanges(w io.Writer, changes []api.RestoreChange) {
 	}
 }
 
-func unlockBackup(b *backup.Backup, path string) (string, error) {
-	key, _, err := readRootKey(path)
+func unlockBackup(c *cobra.Command, b *backup.Backup, path string) (string, error) {
+	key, _, err := readRootKey(c, path)
 	if err != nil {
 		return "", err
 	}

@@ -1,0 +1,149 @@
+package command
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/trust/passphrase"
+)
+
+const (
+	// passphraseVariable names a file with the passphrase of the root key, for scripts.
+	passphraseVariable = "ROOST_PASSPHRASE_FILE"
+	newPassphraseFlag  = "new-passphrase-file"
+
+	passphraseAttempts = 3
+	// offerTimeout ends the offer of a passphrase, because a script may run on a terminal that nobody watches.
+	offerTimeout = 20 * time.Second
+)
+
+// decryptedKey is the key under which a command's context has the content of an encrypted file.
+type decryptedKey struct{ file string }
+
+// decryptRootKey returns the content of an encrypted key file. A command asks for each passphrase only once.
+func decryptRootKey(c *cobra.Command, path string, file []byte) ([]byte, error) {
+	if text, known := c.Context().Value(decryptedKey{string(file)}).([]byte); known {
+		return text, nil
+	}
+	text, err := decryptWithPassphrase(c, path, file)
+	if err != nil {
+		return nil, fmt.Errorf("cannot open %s: %w", path, err)
+	}
+	c.SetContext(context.WithValue(c.Context(), decryptedKey{string(file)}, text))
+	return text, nil
+}
+
+func decryptWithPassphrase(c *cobra.Command, path string, file []byte) ([]byte, error) {
+	if source := os.Getenv(passphraseVariable); source != "" {
+		secret, err := readPassphrase(source)
+		if err != nil {
+			return nil, fmt.Errorf("%w; check %s", err, passphraseVariable)
+		}
+		text, err := passphrase.Decrypt(file, secret)
+		if errors.Is(err, passphrase.ErrWrong) {
+			return nil, fmt.Errorf("%w; check the file in %s", err, passphraseVariable)
+		}
+		return text, err
+	}
+	if terminal(c) == nil {
+		return nil, errors.New("it has a passphrase, and there is no terminal to ask for it; set " +
+			passphraseVariable + " to the path of a file with the passphrase")
+	}
+	for attempt := 1; ; attempt++ {
+		secret, err := askSecret(c, "Passphrase of "+path+":")
+		if err != nil {
+			return nil, err
+		}
+		text, err := passphrase.Decrypt(file, secret)
+		if !errors.Is(err, passphrase.ErrWrong) || attempt == passphraseAttempts {
+			return text, err
+		}
+		fmt.Fprintln(c.ErrOrStderr(), "The passphrase is wrong; try again.")
+	}
+}
+
+// readPassphrase returns the only line of a file. Its errors omit the path, in whose place a user may have put the
+// passphrase.
+func readPassphrase(path string) (string, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("cannot read the file with the passphrase: %w", errors.Unwrap(err))
+	}
+	line := strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
+	if line == "" || strings.ContainsAny(line, "\r\n\x00") { // nobody could type it later
+		return "", errors.New("cannot use the file with the passphrase: want one line of text in UTF-8")
+	}
+	return line, nil
+}
+
+func defineNewPassphrase(c *cobra.Command) {
+	c.Flags().String(newPassphraseFlag, "", "`file` with a passphrase that is to protect the root key")
+}
+
+// newPassphrase returns the passphrase from the flag's file, or else asks for it twice.
+func newPassphrase(c *cobra.Command) (string, error) {
+	if flag := c.Flag(newPassphraseFlag); flag.Changed {
+		return readPassphrase(flag.Value.String())
+	}
+	if terminal(c) == nil {
+		return "", errors.New("cannot ask for the new passphrase without a terminal; add --" + newPassphraseFlag)
+	}
+	fmt.Fprintln(c.ErrOrStderr(), "Nobody can reset this passphrase. Without it, the root key is lost.")
+	secret, err := askSecret(c, "New passphrase:")
+	if err != nil {
+		return "", err
+	}
+	again, err := askSecret(c, "Repeat it:")
+	if err != nil {
+		return "", err
+	}
+	if again != secret {
+		return "", errors.New("the passphrases differ; nothing was changed")
+	}
+	return secret, nil
+}
+
+// encryptRootKey encrypts a key with a new passphrase, and checks that the result can be decrypted.
+func encryptRootKey(c *cobra.Command, text []byte) ([]byte, error) {
+	secret, err := newPassphrase(c)
+	if err != nil {
+		return nil, err
+	}
+	file, err := passphrase.Encrypt(text, secret)
+	if err != nil {
+		return nil, fmt.Errorf("cannot encrypt the root key: %w", err)
+	}
+	if plain, err := passphrase.Decrypt(file, secret); err != nil || !bytes.Equal(plain, text) {
+		return nil, errors.New("cannot encrypt the root key: the result does not decrypt; nothing was changed")
+	}
+	return file, nil
+}
+
+// offerPassphrase returns the content of a new root.key, which is encrypted if the user wants that.
+func offerPassphrase(c *cobra.Command, text []byte) ([]byte, error) {
+	if c.Flags().Changed(newPassphraseFlag) || acceptsOffer(c) {
+		return encryptRootKey(c, text)
+	}
+	return text, c.Context().Err()
+}
+
+func acceptsOffer(c *cobra.Command) bool {
+	in := terminal(c)
+	if in == nil || !isForeground(in) || !acceptsEscapes(c.OutOrStdout()) || !acceptsEscapes(c.ErrOrStderr()) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), offerTimeout)
+	defer cancel()
+	answer := strings.ToLower(askUntil(ctx, c, "Protect the site's root key with a passphrase? [y/N]"))
+	if ctx.Err() != nil {
+		fmt.Fprintln(c.ErrOrStderr(), "\nThere was no answer. You can add one later with roost site passphrase.")
+	}
+	return answer == "y" || answer == "yes"
+}
