@@ -266,6 +266,9 @@ func (c *Client) doWith(httpClient *http.Client, request *http.Request) (*http.R
 		}
 	}
 	request.Header.Set("User-Agent", c.agent)
+	if request.Method != http.MethodGet && strings.Contains(request.URL.Path, "/config") {
+		request.Header.Set(api.SettingsHeader, "all")
+	}
 	response, err := httpClient.Do(request)
 	if err == nil && isStale(response) && request.Method == http.MethodGet {
 		response, err = c.preferQuorum(httpClient, request, response)

@@ -54,6 +54,7 @@ func (a consoleAPI) Stream(
 	if err != nil {
 		return err
 	}
+	r.Header.Set(api.SettingsHeader, "all")
 	return a.serve(session, w, r)
 }
 

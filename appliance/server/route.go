@@ -299,6 +299,9 @@ func (s *Server) invoke(c *call, r route, body []byte) (any, error) {
 			return nil, err
 		}
 	}
+	if config, ok := in.(interface{ SetPartial(string) }); ok && c.request.Header.Get(api.SettingsHeader) != "all" {
+		config.SetPartial(string(body))
+	}
 	c.dryRun = r.previews.holds(c, in)
 	if err := s.requireRecentSignIn(c, r, in); err != nil {
 		return nil, err
