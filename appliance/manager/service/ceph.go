@@ -8,13 +8,28 @@ import (
 
 // stepCeph places the monitors and managers of Ceph.
 func stepCeph(p *api.Placement, f *facts) string {
-	steps := []func(*api.Placement, *facts) string{dropCeph, stepRebuild, stepStorage, stepMonitors, stepManagers}
+	steps := []func(*api.Placement, *facts) string{
+		stepCephSecure, dropCeph, stepRebuild, stepStorage, stepMonitors, stepManagers,
+	}
 	for _, next := range steps {
 		if change := next(p, f); change != "" {
 			return change
 		}
 	}
 	return ""
+}
+
+// stepCephSecure records for Ceph's coordinator whether a release in a slot needs unencrypted connections.
+func stepCephSecure(p *api.Placement, f *facts) string {
+	secure := api.CephMayRequireEncryption(f.hosts)
+	if f.config == nil || f.config.Ceph == nil || secure == p.CephSecure {
+		return ""
+	}
+	p.CephSecure = secure
+	if secure {
+		return "no host needs unencrypted connections to Ceph"
+	}
+	return "a host may need unencrypted connections to Ceph"
 }
 
 // runsCeph reports whether the site has Ceph, and its cluster has been created.
