@@ -375,7 +375,7 @@ func (c *Control) listManagers() {
 		c.addReroute()
 		c.watchBMCs()
 		c.watchKit()
-		c.local = append(c.local, c.watchStore(),
+		c.local = append(c.local, c.watchStore(), c.watchRevocations(),
 			manager{name: "backups", reconcile: c.backups.Ensure, every: time.Minute})
 	}
 }

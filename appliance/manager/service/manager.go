@@ -93,12 +93,13 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 		return true
 	}
 	change := step(next, f)
-	change = cmp.Or(change, m.reconcileAccounts(tx, next, f))
+	change = cmp.Or(change, m.reconcileAccounts(tx, next, f), reconcilePeers(tx, next, f))
 	if change == "" {
 		return false
 	}
 	if h := f.forgotten(next); h != nil { // it is drained
 		next.Departure(h.ID).Addresses = m.config.Addresses(tx, h)
+		exposeDrained(next, f, h)
 		m.config.Remove(tx, actor(), h)
 	}
 	store.Placements().Put(tx, next)
