@@ -163,7 +163,7 @@ func TestOwn(t *testing.T) {
 
 // TestInitrdModules: machines that the image drives once it runs must reach that point. The kernel names none of these
 // as needed by another: eMMC disks and their controllers, those of common hypervisors, and what makes the device of
-// Intel's watchdog. A network boot also needs the NICs of common servers.
+// Intel's watchdog. A network boot also needs the NICs of common servers, and encryption the TPM and its bus.
 func TestInitrdModules(t *testing.T) {
 	r, err := recipe.Loader{Shipped: recipes.FS()}.Load(recipe.Shipped + "edge.yaml")
 	if err != nil {
@@ -173,6 +173,8 @@ func TestInitrdModules(t *testing.T) {
 		"message/fusion/mptsas", "message/fusion/mptspi",
 		"pci/controller/vmd", "pci/controller/pci-hyperv", "block/xen-blkfront", "ata/sata_mv", "watchdog/iTCO_wdt",
 		"mfd/lpc_ich", "i2c/busses/i2c-i801",
+		"char/tpm/tpm_tis_spi", "char/tpm/tpm_tis_i2c_cr50", "char/tpm/st33zp24/tpm_st33zp24_i2c", "mfd/intel-lpss-pci",
+		"spi/spi-pxa2xx-platform", "i2c/busses/i2c-designware-pci",
 		"net/ethernet/broadcom/bnx2", "net/ethernet/broadcom/bnx2x/bnx2x", "net/ethernet/qlogic/qede/qede",
 		"net/ethernet/amd/xgbe/amd-xgbe", "net/ethernet/sfc/sfc", "net/ethernet/chelsio/cxgb4/cxgb4",
 		"net/ethernet/intel/iavf/iavf", "net/ethernet/intel/ixgbevf/ixgbevf", "net/usb/cdc_ncm", "net/usb/asix"} {

@@ -16,7 +16,7 @@ import (
 const modulesDir = "/usr/lib/modules"
 
 // DefaultInitrdModules returns the modules that find, open and mount a root image on common machines: disks, NICs,
-// file systems, dm-verity, watchdogs and pstore.
+// file systems, dm-verity, watchdogs, pstore and TPMs.
 func DefaultInitrdModules() []recipe.Rule {
 	names := strings.Fields(`
 		virtio_pci virtio_mmio virtio_net virtio_blk virtio_scsi virtio_rng virtio_console
@@ -27,7 +27,8 @@ func DefaultInitrdModules() []recipe.Rule {
 		e1000 e1000e igb igc ixgbe ixgbevf i40e iavf ice bnxt_en bnx2x tg3 mlx4_en mlx5_core r8169 atlantic ena vmxnet3 hv_netvsc hv_vmbus
 		bnx2 qede amd_xgbe sfc cxgb4 r8152 cdc_ncm asix
 		iTCO_wdt lpc_ich i2c_i801 i6300esb sp5100_tco hpwdt ipmi_watchdog ipmi_si wdat_wdt
-		tpm_tis tpm_crb`)
+		tpm_tis tpm_crb tpm_tis_spi tpm_tis_i2c tpm_tis_i2c_cr50 tpm_ftpm_tee optee
+		intel_lpss_acpi intel_lpss_pci i2c_designware_pci i2c_designware_platform spi_pxa2xx_pci spi_pxa2xx_platform`)
 	rules := make([]recipe.Rule, 0, len(names))
 	for _, n := range names {
 		rules = append(rules, recipe.Rule{Keep: true, Pattern: n})

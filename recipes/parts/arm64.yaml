@@ -16,6 +16,11 @@ kernel:
     - keep: mdio_thunder
     - keep: fsl_dpaa2_eth
     - keep: xgmac_mdio
+    # The buses of TPMs, and the secure world that has those in firmware.
+    - keep: kernel/drivers/spi/**
+    - keep: kernel/drivers/i2c/busses/**
+    - keep: kernel/drivers/i2c/muxes/**
+    - keep: optee
 units:
   mask: [serial-getty@ttyAMA0.service]
 remove:

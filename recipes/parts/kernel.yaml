@@ -175,6 +175,15 @@ kernel:
     - keep: ipmi_si
     - keep: lpc_ich                  # creates the device that iTCO_wdt drives
     - keep: i2c_i801                 # does the same on newer chipsets
+    # TPMs and their buses. A host is encrypted only if its initrd can use the TPM.
+    - keep: kernel/drivers/char/tpm/**
+    - keep: intel_lpss_acpi
+    - keep: intel_lpss_pci
+    - keep: i2c_designware_pci
+    - keep: i2c_designware_platform
+    - keep: spi_pxa2xx_pci
+    - keep: spi_pxa2xx_platform
+    - keep: spi_amd
     # Disks. The installer rejects a disk that has no driver in this list.
     - keep: virtio_blk
     - keep: virtio_scsi
