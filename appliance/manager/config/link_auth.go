@@ -91,17 +91,25 @@ func checkAuth(h *api.Host, have, next *spec.Config) error {
 		return fmt.Errorf("cannot use auth: host %s is changing its release; wait until roost update status "+
 			"shows that it is done", h.Name)
 	}
-	return next.Network.CheckSecrets()
+	return cmp.Or(next.Network.CheckSecrets(), checkServerCA(h, have, next))
+}
+
+// checkServerCA refuses new and changed entries that would give their credentials to any server. A stored entry remains
+// usable, also for a new host that inherits it from the site.
+func checkServerCA(h *api.Host, have, next *spec.Config) error {
+	before, auths := have.Network.Auths(), next.Network.Auths()
+	for _, name := range slices.Sorted(maps.Keys(auths)) {
+		if a := auths[name]; a.CA == "" && a != before[name] && h.Phase == api.InService {
+			return fmt.Errorf("cannot use network.ethernets.%s.auth: without ca-certificate, the host would "+
+				"authenticate to any server; add the certificate of the authentication server's CA", name)
+		}
+	}
+	return nil
 }
 
 // authWarnings lists the risks of changed 802.1X settings.
 func authWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	before := have.Network.Auths()
-	for _, l := range next.Links() {
-		if l.Auth != nil && *l.Auth != before[l.Name] && l.Auth.CA == "" {
-			warnings = append(warnings, l.Name+" has no ca-certificate, so it authenticates to any server.")
-		}
-	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if _, kept := next.Network.Auths()[name]; !kept {
 			warnings = append(warnings, name+" logs off from 802.1X, so its switch port may close.")

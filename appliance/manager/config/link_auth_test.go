@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"math/big"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -21,8 +22,15 @@ import (
 	"roost/test/scenario"
 )
 
+// serverCA returns the same certificate at each call.
+func serverCA() string {
+	key, template := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), &x509.Certificate{SerialNumber: big.NewInt(1)}
+	cert, _ := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key) // its inputs are valid
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}))
+}
+
 func peap(password string) *spec.Auth {
-	return &spec.Auth{KeyManagement: "802.1x", Method: "peap", Identity: "host", Password: password}
+	return &spec.Auth{KeyManagement: "802.1x", Method: "peap", Identity: "host", Password: password, CA: serverCA()}
 }
 
 // eapTLS returns settings with a new certificate that is valid for some days.
@@ -35,7 +43,7 @@ func eapTLS(t *testing.T, days int) *spec.Auth {
 	}
 	der, _ := x509.MarshalPKCS8PrivateKey(key)
 	return &spec.Auth{
-		KeyManagement: "802.1x", Method: "tls", Identity: "host",
+		KeyManagement: "802.1x", Method: "tls", Identity: "host", CA: serverCA(),
 		Certificate: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})),
 		Key:         string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})),
 	}
@@ -71,6 +79,7 @@ func TestAuthRefused(t *testing.T) {
 		"certificates without keys":        func(a *spec.Auth) { a.Certificate = a.Key + a.Certificate },
 		"instead of a file name":           func(a *spec.Auth) { a.Key = "/etc/ssl/secret.pem" },
 		"is not the key of":                func(a *spec.Auth) { a.Key = other.Key },
+		"without ca-certificate":           func(a *spec.Auth) { a.CA = "" },
 		"want the client-key":              func(a *spec.Auth) { a.Key = "" },
 		"want the password":                func(a *spec.Auth) { a.Method = "ttls" },
 		"add client-key-password": func(a *spec.Auth) {
@@ -153,9 +162,35 @@ func TestAuthSecrets(t *testing.T) {
 		t.Error("the host keeps a part of the settings that the site has removed")
 	}
 	text, _ := json.Marshal(shown)
-	if got := string(text); strings.Contains(got, "secret") || strings.Contains(got, "PRIVATE") ||
-		!strings.Contains(got, "authenticates to any server") {
+	if got := string(text); strings.Contains(got, "secret") || strings.Contains(got, "PRIVATE") {
 		t.Errorf("the responses are %s", text)
+	}
+}
+
+// TestStoredAuthWithoutCA has an entry that release 0.4 has accepted.
+func TestStoredAuthWithoutCA(t *testing.T) {
+	o, ctx := newSecuredRack(t), t.Context()
+	if _, err := o.Change(ctx, ann, "w", withAuth(peap("p"))); err != nil {
+		t.Fatal(err)
+	}
+	o.update(func(tx *store.Tx) {
+		c := store.Configs().Get(tx, "w")
+		c.Network.Ethernets["eno1"].Auth.CA = ""
+		store.Configs().PutAs(tx, "w", c)
+	})
+	c, _ := o.Show(ctx, "w")
+	c.Revision, c.NTP = 0, []string{"ntp.example"}
+	c.Network.Ethernets["eno2"] = spec.Ethernet{Auth: peap("p")}
+	if _, err := o.Change(ctx, ann, "w", c); err != nil {
+		t.Errorf("an unrelated change: %v", err)
+	}
+	c.Network.Ethernets["eno1"].Auth.Password = "new"
+	if _, err := o.Change(ctx, ann, "w", c); !api.Invalid.In(err) {
+		t.Errorf("a new password: %v", err)
+	}
+	inherited := o.has("w")
+	if err := checkAuth(&api.Host{}, &spec.Config{}, inherited); err != nil {
+		t.Errorf("a new host: %v", err)
 	}
 }
 
