@@ -8,6 +8,10 @@ import (
 // Resets is the feature of a host that can erase its disks. See [Report.Supports].
 const Resets = "reset"
 
+// HeaderCredentials is the feature of a host that keeps its network credentials out of its LUKS header, unless an admin
+// requests [IncludeCredentials].
+const HeaderCredentials = "header-credentials"
+
 // EncryptionState is the state of the encryption of a host's state partition.
 type EncryptionState string
 
@@ -30,7 +34,15 @@ type Encryption struct {
 	Bridge string `json:"bridge,omitempty"`
 	Error  string `json:"error,omitempty"` // error of the last step, which the host retries
 	Done   string `json:"done,omitempty"`  // ID of the last completed request
+	// Whether the LUKS header has the host's credentials for 802.1X and the proxy; absent if it needs none.
+	Credentials string `json:"credentials,omitempty" enum:"included,omitted"`
 }
+
+// The values of [Encryption].Credentials.
+const (
+	CredentialsIncluded = "included"
+	CredentialsOmitted  = "omitted"
+)
 
 // String describes the status, which may be nil.
 func (e *Encryption) String() string {
@@ -46,6 +58,12 @@ func (e *Encryption) String() string {
 	}
 	if e.Bridge != "" {
 		text += ", with a bridge for " + e.Bridge
+	}
+	switch e.Credentials {
+	case CredentialsIncluded:
+		text += "; its network credentials are readable in the LUKS header"
+	case CredentialsOmitted:
+		text += "; while sealed, it has no credentials for 802.1X or the proxy"
 	}
 	for _, detail := range []string{e.Blocker, e.Error} {
 		if detail != "" {
@@ -63,13 +81,16 @@ const (
 	Encrypt        EncryptionAction = "encrypt"
 	OpenBridge     EncryptionAction = "bridge"
 	NewRecoveryKey EncryptionAction = "new-recovery-key"
+
+	IncludeCredentials EncryptionAction = "include-credentials"
+	OmitCredentials    EncryptionAction = "omit-credentials"
 )
 
 // EncryptionRequest is an admin's request to change the encryption of a host.
 type EncryptionRequest struct {
-	// Convert the partition at the next boot, let that boot unseal with any firmware settings, or replace the
-	// recovery key.
-	Action EncryptionAction `json:"action" enum:"encrypt,bridge,new-recovery-key"`
+	// Convert the partition at the next boot, let that boot unseal with any firmware settings, replace the recovery
+	// key, or choose whether the LUKS header has the credentials for 802.1X and the proxy.
+	Action EncryptionAction `json:"action" enum:"encrypt,bridge,new-recovery-key,include-credentials,omit-credentials"`
 	// The admin has the site's root key. A controller is converted only then, because its site may be down with it.
 	HasRootKey bool `json:"hasRootKey,omitempty"`
 	DryRun     bool `json:"dryRun,omitempty"` // change nothing, and only check the request

@@ -20,7 +20,7 @@ Its Ceph disks stay as they are. Flash memory may keep old copies of its data.
 func hostEncryptCommand() *cobra.Command {
 	var root rootFlags
 	var wait cli.Wait
-	var newKey, bridge, dry, yes bool
+	var newKey, bridge, include, omit, dry, yes bool
 	c := &cobra.Command{
 		Use: "encrypt HOST", Short: "Encrypt the state partition of a host in place",
 		Long: "Encrypt the state partition of a host with LUKS2, and seal its key to the TPM. The host needs a TPM 2.0 " +
@@ -35,9 +35,12 @@ func hostEncryptCommand() *cobra.Command {
 	root.define(c)
 	f.BoolVar(&newKey, "new-recovery-key", false, "replace the recovery key of an encrypted host")
 	f.BoolVar(&bridge, "bridge", false, "let the next boot of an encrypted host unseal with any firmware settings")
+	f.BoolVar(&include, "include-credentials", false,
+		"keep the credentials for 802.1X and the proxy in the LUKS header, where anyone with the disk can read them")
+	f.BoolVar(&omit, "omit-credentials", false, "remove those credentials from the LUKS header again")
 	f.BoolVar(&dry, "dry-run", false, "only check that it is possible")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	c.MarkFlagsMutuallyExclusive("new-recovery-key", "bridge")
+	c.MarkFlagsMutuallyExclusive("new-recovery-key", "bridge", "include-credentials", "omit-credentials")
 	wait.Define(c, "wait until all data is encrypted")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		own, site, err := connectWithContext(c)
@@ -51,10 +54,15 @@ func hostEncryptCommand() *cobra.Command {
 			}
 		}
 		done := ""
-		if newKey {
+		switch {
+		case newKey:
 			want.Action, done = api.NewRecoveryKey, "has a new recovery key."
-		} else if bridge {
+		case bridge:
 			want.Action, done = api.OpenBridge, "accepts any firmware settings until it has booted again."
+		case include:
+			want.Action, done = api.IncludeCredentials, "keeps its network credentials readable in its LUKS header."
+		case omit:
+			want.Action, done = api.OmitCredentials, "keeps no network credentials in its LUKS header."
 		}
 		h, err := site.ChangeEncryption(c.Context(), args[0], want)
 		if err != nil {

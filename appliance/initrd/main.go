@@ -72,6 +72,7 @@ func (m *machine) boot() error {
 	if err := m.findRoot(); err != nil {
 		return err
 	}
+	m.awaitTPM()
 	if err := m.openRoot(); err != nil {
 		return err
 	}

@@ -21,8 +21,11 @@ type bootRecord struct {
 	BootServer string          `json:"bootServer,omitempty"`
 	Site       json.RawMessage `json:"site,omitempty"` // response of the boot server's /v1/site
 
-	State        string `json:"state,omitempty"`  // device of the state partition
-	Sealed       string `json:"sealed,omitempty"` // why it is not open
+	State        string `json:"state,omitempty"`    // device of the state partition
+	Sealed       string `json:"sealed,omitempty"`   // why it is not open
+	Refused      bool   `json:"refused,omitempty"`  // because of the TPM
+	UsedTPM      bool   `json:"usedTPM,omitempty"`  // this initrd has shown that it can use the TPM
+	TPMError     string `json:"tpmError,omitempty"` // why it has not
 	ConvertError string `json:"convertError,omitempty"`
 	Reset        bool   `json:"reset,omitempty"`
 }

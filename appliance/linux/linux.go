@@ -54,6 +54,9 @@ type Boot struct {
 	// Sealed is the reason why the TPM did not open that partition. /var is then in memory, until an admin has sent
 	// the recovery key.
 	Sealed       string `json:"sealed"`
+	Refused      bool   `json:"refused"`      // it is sealed because of the TPM, and not of its header or the release
+	UsedTPM      bool   `json:"usedTPM"`      // the initrd has shown that it can use the TPM
+	TPMError     string `json:"tpmError"`     // why it has not
 	ConvertError string `json:"convertError"` // why the requested conversion of the partition did not start
 	Reset        bool   `json:"reset"`        // the disks must be erased; /var is in memory
 }

@@ -60,6 +60,20 @@ func policyDigest(pcr [sha256.Size]byte) [sha256.Size]byte {
 	return sha256.Sum256(slices.Concat(make([]byte, sha256.Size), command, selection, values[:]))
 }
 
+// PolicyAccepts reports whether the content of .pcrsig has a policy for a value of PCR 11 in the SHA-256 bank. It does
+// not verify the signature; the TPM does.
+func PolicyAccepts(signed, pcr []byte) bool {
+	type policy struct {
+		Digest string `json:"pol"`
+	}
+	var banks map[string][]policy
+	if len(pcr) != sha256.Size || json.Unmarshal(signed, &banks) != nil {
+		return false
+	}
+	digest := policyDigest([sha256.Size]byte(pcr))
+	return slices.Contains(banks["sha256"], policy{hex.EncodeToString(digest[:])})
+}
+
 // signPolicy adds .pcrpkey and .pcrsig to sections, in the format of systemd-measure(1).
 func signPolicy(signer crypto.Signer, stub []byte, sections map[string][]byte) error {
 	public, ok := signer.Public().(*rsa.PublicKey)

@@ -62,6 +62,9 @@ func TestPolicyMatchesSystemdMeasure(t *testing.T) {
 	if !bytes.Contains(got, want) {
 		t.Errorf(".pcrsig is %s, want %s", got, want)
 	}
+	if !PolicyAccepts(got, pcr) || PolicyAccepts(got, make([]byte, 32)) || PolicyAccepts(got, nil) {
+		t.Error("want the policy to accept only the value of systemd-measure")
+	}
 }
 
 // recording is a signer that can repeat one signature.

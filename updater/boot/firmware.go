@@ -31,7 +31,8 @@ const firstOption = "Roost"
 
 // BootOptions returns the firmware boot options for a disk. If the firmware rejects a UKI, systemd-boot 257 returns to
 // the firmware, which continues with its next option, and each pass uses one try. There is one more option than a
-// release has tries by default, so the old version is reached without a reset.
+// release has tries by default, so the old version is reached without a reset. If a UKI has run and returned, an
+// encrypted host still needs one; see [Variables.BootCurrentNext].
 func BootOptions(architecture string, partition Option) []Option {
 	paths := LoaderPaths(architecture)
 	options := []Option{partition, partition, partition}
@@ -113,6 +114,20 @@ func (v Variables) BootDiskNext() error {
 		}
 	}
 	return err
+}
+
+// BootCurrentNext selects the option of this boot for the next one, if the firmware has passed over others to reach it.
+// The next boot is then like this one, but without what those options have left in the PCRs of the TPM.
+func (v Variables) BootCurrentNext() error {
+	current, err := v.numbers("BootCurrent")
+	if err != nil || len(current) != 1 {
+		return err
+	}
+	order, err := v.numbers("BootOrder")
+	if err != nil || slices.Index(order, current[0]) <= 0 {
+		return err
+	}
+	return v.write("BootNext", binary.LittleEndian.AppendUint16(nil, current[0]))
 }
 
 // optionNumber returns the number of the option with that description, or else the lowest free number.

@@ -110,6 +110,12 @@ func (v Variables) entry() (entry Name, trial bool, err error) {
 	return entry, false, nil
 }
 
+// Measured reports whether systemd-stub has measured the running image into a TPM.
+func (v Variables) Measured() bool {
+	pcr, _ := v.text("StubPcrKernelImage") // one that cannot be read counts as missing
+	return pcr != ""
+}
+
 // SetStarted writes the variables that Started reads, as systemd-boot and firmware would after booting a file in
 // EFI/Linux through the first boot option. It is for machines without firmware.
 func (v Variables) SetStarted(file string) error {

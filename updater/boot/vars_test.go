@@ -132,6 +132,20 @@ func TestEncodeOption(t *testing.T) {
 	}
 }
 
+func TestBootCurrentNext(t *testing.T) {
+	for current, want := range map[byte][]uint16{5: {}, 7: {7}, 9: {}} {
+		v := Variables{Dir: t.TempDir()}
+		setVar(t, v.Dir, "BootOrder", globalGUID, []byte{5, 0, 7, 0})
+		setVar(t, v.Dir, "BootCurrent", globalGUID, []byte{current, 0})
+		if err := v.BootCurrentNext(); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := v.numbers("BootNext"); err != nil || !slices.Equal(got, want) {
+			t.Errorf("after option %d: got %v, %v", current, got, err)
+		}
+	}
+}
+
 func TestSetFirst(t *testing.T) {
 	dir := t.TempDir()
 	v := Variables{Dir: dir}

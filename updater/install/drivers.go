@@ -28,8 +28,35 @@ func reachable(sys, disk string, drivers []string) error {
 	if err != nil {
 		return fmt.Errorf("cannot find the drivers of %s: %w", disk, err)
 	}
-	var missing []string
-	for _, start := range append(controllers(device), device) {
+	missing := missingDrivers(sys, append(controllers(device), device), drivers)
+	if len(missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: its initrd has no driver %s; choose another disk, or keep the driver in kernel.initrdModules of the recipe and build the release again",
+		ErrNoDriver, strings.Join(missing, ", "))
+}
+
+// CheckTPM returns an error if the TPM of the machine below root, or its bus, needs a driver that a release does not
+// have at boot. drivers lists the release's drivers, and is empty if it does not declare them.
+func CheckTPM(root string, drivers []string) error {
+	sys := filepath.Join("/", root, "sys")
+	device, err := filepath.EvalSymlinks(filepath.Join(sys, "class/tpm/tpm0"))
+	if len(drivers) == 0 || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("cannot find the drivers of the TPM: %w", err)
+	}
+	if missing := missingDrivers(sys, []string{device}, drivers); len(missing) > 0 {
+		return fmt.Errorf("the release's initrd has no driver %s for the TPM; keep it in kernel.initrdModules of the "+
+			"recipe", strings.Join(missing, ", "))
+	}
+	return nil
+}
+
+// missingDrivers returns the modules of devices and of their parents that are not in drivers.
+func missingDrivers(sys string, devices, drivers []string) (missing []string) {
+	for _, start := range devices {
 		for dir := start; len(dir) > len(sys); dir = filepath.Dir(dir) {
 			if name := moduleOf(sys, dir); name != "" && !slices.Contains(drivers, name) &&
 				!slices.Contains(missing, name) {
@@ -37,11 +64,7 @@ func reachable(sys, disk string, drivers []string) error {
 			}
 		}
 	}
-	if len(missing) == 0 {
-		return nil
-	}
-	return fmt.Errorf("%w: its initrd has no driver %s; choose another disk, or keep the driver in kernel.initrdModules of the recipe and build the release again",
-		ErrNoDriver, strings.Join(missing, ", "))
+	return missing
 }
 
 // controllers returns the controllers of a multipath-capable NVMe disk. The parent of such a disk is a virtual

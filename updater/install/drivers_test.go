@@ -9,10 +9,10 @@ import (
 )
 
 // sysfs makes a sysfs with an eMMC disk on ACPI, as Bay Trail has it, and an NVMe disk behind Intel's VMD, with two
-// ways to it.
+// ways to it. Its TPM is on an SPI bus.
 func sysfs(t *testing.T) string {
 	t.Helper()
-	sys := t.TempDir()
+	sys := filepath.Join(t.TempDir(), "sys")
 	link := func(name, to string) {
 		path := filepath.Join(sys, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.MkdirAll(filepath.Join(sys, to), 0o755),
@@ -20,7 +20,7 @@ func sysfs(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	for _, loaded := range []string{"sdhci_acpi", "mmc_block", "nvme", "vmd"} {
+	for _, loaded := range []string{"sdhci_acpi", "mmc_block", "nvme", "vmd", "tpm_tis_spi", "spi_bcm2835"} {
 		if err := errors.Join(os.MkdirAll(filepath.Join(sys, "module", loaded), 0o755),
 			os.WriteFile(filepath.Join(sys, "module", loaded, "initstate"), []byte("live\n"), 0o444)); err != nil {
 			t.Fatal(err)
@@ -41,6 +41,13 @@ func sysfs(t *testing.T) string {
 	link("bus/pci_express/drivers/pcieport/module", "module/pcieportdrv")
 	link(bridge+"/driver", "bus/pci/drivers/vmd")
 	link("bus/pci/drivers/vmd/module", "module/vmd")
+
+	const spi = "devices/platform/fe204000.spi"
+	link("class/tpm/tpm0", spi+"/spi0.1/tpm/tpm0")
+	link(spi+"/spi0.1/driver", "bus/spi/drivers/tpm_tis_spi")
+	link("bus/spi/drivers/tpm_tis_spi/module", "module/tpm_tis_spi")
+	link(spi+"/driver", "bus/platform/drivers/spi-bcm2835")
+	link("bus/platform/drivers/spi-bcm2835/module", "module/spi_bcm2835")
 	return sys
 }
 
@@ -61,6 +68,18 @@ func TestReachable(t *testing.T) {
 			t.Errorf("%s with %q: %v", test.disk, test.drivers, err)
 		case test.missing != "" && !strings.Contains(err.Error(), "no driver "+test.missing+";"):
 			t.Errorf("%s with %q misses %s, got %v", test.disk, test.drivers, test.missing, err)
+		}
+	}
+}
+
+func TestCheckTPM(t *testing.T) {
+	root := filepath.Dir(sysfs(t))
+	for drivers, missing := range map[string]string{
+		"tpm_tis_spi spi_bcm2835": "", "": "", "tpm_tis_spi": "spi_bcm2835", "nvme": "tpm_tis_spi, spi_bcm2835",
+	} {
+		err := CheckTPM(root, strings.Fields(drivers))
+		if (err == nil) != (missing == "") || err != nil && !strings.Contains(err.Error(), "no driver "+missing+" ") {
+			t.Errorf("%q misses %q, got %v", drivers, missing, err)
 		}
 	}
 }

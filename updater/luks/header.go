@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -17,6 +18,9 @@ const (
 	recordType  = "roost-recovery" // frozen: type of the token
 	recordToken = "31"             // frozen
 	clearSlot   = "31"             // frozen: key slot of the clear key
+
+	restartsType  = "roost-restarts" // frozen: type of the token
+	restartsToken = "30"             // frozen
 )
 
 // Header is the metadata of an encrypted volume. Anyone with the disk can read and change it.
@@ -26,6 +30,7 @@ type Header struct {
 	Clear      bool            // the key of [Volume.ClearKey] opens the volume
 	Slots      []Slot          // key slots of the TPM
 	Record     json.RawMessage // see [Volume.SetRecord]; nil if there is none
+	Restarts   uint8           // see [Volume.SetRestarts]
 
 	complete bool // all data and all keys are encrypted as Format does it
 }
@@ -129,6 +134,10 @@ func parseHeader(text []byte, size int64) (*Header, error) {
 			h.Slots = append(h.Slots, Slot{ID: images.DigestOf(t.Blob), token: id, keyslot: t.Keyslots[0]})
 		case t.Type == recordType && id == recordToken:
 			h.Record = t.Record
+		case t.Type == restartsType && id == restartsToken:
+			if json.Unmarshal(t.Record, &h.Restarts) != nil {
+				h.Restarts = math.MaxUint8 // a damaged count must not permit more restarts
+			}
 		}
 	}
 	return h, nil
@@ -136,10 +145,20 @@ func parseHeader(text []byte, size int64) (*Header, error) {
 
 // SetRecord atomically stores a JSON document in the header, where it can be read without a key.
 func (v Volume) SetRecord(ctx context.Context, record json.RawMessage) error {
-	text, err := json.Marshal(token{Type: recordType, Keyslots: []string{}, Record: record})
+	return v.setToken(ctx, recordToken, recordType, record)
+}
+
+// SetRestarts atomically stores how often the host has restarted since the volume was last open. It needs no key.
+// An EFI variable would not do: some firmware accepts one and loses it at a reset, so the count would never grow.
+func (v Volume) SetRestarts(ctx context.Context, n uint8) error {
+	return v.setToken(ctx, restartsToken, restartsType, fmt.Append(nil, n))
+}
+
+func (v Volume) setToken(ctx context.Context, id, kind string, record json.RawMessage) error {
+	text, err := json.Marshal(token{Type: kind, Keyslots: []string{}, Record: record})
 	if err == nil {
 		_, err = v.run(ctx, []string{string(text)}, cryptsetup,
-			"token", "import", "--token-id="+recordToken, "--token-replace", "--json-file="+input(0), v.Device)
+			"token", "import", "--token-id="+id, "--token-replace", "--json-file="+input(0), v.Device)
 	}
 	return err
 }

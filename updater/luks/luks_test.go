@@ -62,6 +62,24 @@ func TestKeysAndRecord(t *testing.T) {
 	}
 }
 
+// TestTokensNeedNoKey also requires that a replaced record leaves no trace, because it may have had credentials.
+func TestTokensNeedNoKey(t *testing.T) {
+	v, _ := newVolume(t)
+	ctx := t.Context()
+	long := `"` + strings.Repeat("password ", 2000) + `"`
+	must(t, v.Format(ctx, "key", 512), v.SetRecord(ctx, []byte(long)), v.SetRecord(ctx, []byte(`2`)))
+	if raw, err := os.ReadFile(v.Device); err != nil || bytes.Contains(raw, []byte("password")) {
+		t.Errorf("the first record remains: %v", err)
+	}
+	for _, n := range []uint8{1, 2, 0} {
+		must(t, v.SetRestarts(ctx, n))
+		if h, err := v.Header(ctx); err != nil || h.Restarts != n || string(h.Record) != "2" {
+			t.Errorf("got %+v, %v; want %d restarts", h, err, n)
+		}
+	}
+	must(t, v.Open(ctx, "key"))
+}
+
 // TestConversion makes the first attempt fail after its preparation, and then damages what the header replaces.
 func TestConversion(t *testing.T) {
 	v, data := newVolume(t)

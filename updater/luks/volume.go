@@ -66,14 +66,14 @@ func (v Volume) run(ctx context.Context, inputs []string, program string, args .
 	command.Env = append([]string{"PATH=/usr/sbin:/usr/bin", "LC_ALL=C", "TSS2_LOG=all+none"}, v.Env...)
 	command.Cancel = func() error { return command.Process.Signal(unix.SIGTERM) } // a device may be suspended
 	out, err := command.Output()
+	message := strings.Join(strings.Fields(stderr.String()), " ")
 	switch {
 	case err == nil:
 		return out, nil
 	case program == cryptsetup && command.ProcessState.ExitCode() == 2:
-		return nil, ErrWrongKey
+		return nil, fmt.Errorf("%w: %s", ErrWrongKey, message)
 	}
-	return nil, fmt.Errorf("cannot run %s: %v: %s", filepath.Base(program), err,
-		strings.Join(strings.Fields(stderr.String()), " "))
+	return nil, fmt.Errorf("cannot run %s: %v: %s", filepath.Base(program), err, message)
 }
 
 // withKey runs cryptsetup with a key, which further inputs follow.
@@ -121,14 +121,21 @@ func (v Volume) Unseal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(h.Slots) == 0 {
+		return errors.New("the LUKS header has no key slot for the TPM")
+	}
+	var failures []string
 	for _, s := range h.Slots {
 		_, err := v.run(ctx, []string{header}, cryptsetup,
 			append(v.openArguments(), "--header="+input(0), "--token-only", "--token-id="+s.token)...)
 		if err == nil {
 			return nil
 		}
+		if !slices.Contains(failures, err.Error()) {
+			failures = append(failures, err.Error())
+		}
 	}
-	return ErrRefused
+	return fmt.Errorf("%w: %s", ErrRefused, strings.Join(failures, "; "))
 }
 
 // ErrRefused means that the TPM has opened no key slot.

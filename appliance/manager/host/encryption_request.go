@@ -12,12 +12,15 @@ import (
 func (m *Manager) ChangeEncryption(
 	ctx context.Context, by store.Actor, ref string, want *api.EncryptionRequest,
 ) (h *api.Host, err error) {
-	if !slices.Contains([]api.EncryptionAction{api.Encrypt, api.OpenBridge, api.NewRecoveryKey}, want.Action) {
-		return nil, api.Invalid.Errorf("cannot use action %.40q: want encrypt, bridge or new-recovery-key", want.Action)
-	}
-	verb := map[api.EncryptionAction]string{
+	verb, known := map[api.EncryptionAction]string{
 		api.Encrypt: "encrypt", api.OpenBridge: "open a bridge on", api.NewRecoveryKey: "replace the recovery key of",
+		api.IncludeCredentials: "include credentials in the LUKS header of",
+		api.OmitCredentials:    "omit credentials from the LUKS header of",
 	}[want.Action]
+	if !known {
+		return nil, api.Invalid.Errorf("cannot use action %.40q: want encrypt, bridge, new-recovery-key, "+
+			"include-credentials or omit-credentials", want.Action)
+	}
 	request := func(tx *store.Tx) error {
 		if h, err = store.FindHost(tx, ref); err != nil {
 			return err
@@ -53,6 +56,9 @@ func encryptionBlocker(h *api.Host, want *api.EncryptionRequest, update *api.Upd
 		return "it is offline"
 	case want.Action != api.Encrypt && e.State != api.Encrypted:
 		return "its state partition is not encrypted yet"
+	case (want.Action == api.IncludeCredentials || want.Action == api.OmitCredentials) &&
+		!slices.Contains(h.Supports, api.HeaderCredentials):
+		return "its release always includes them; update it with roost update start"
 	case want.Action != api.Encrypt || e.State != api.Unencrypted:
 		return ""
 	case e.Blocker != "":

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"path/filepath"
 
 	"roost/appliance/api"
@@ -31,17 +32,17 @@ func (d *daemon) protectDisks(
 	}
 	a := agent.Identity.Assignment
 	e := &encryption.Agent{
-		Volume: luks.Volume{Device: d.boot.State}, Files: d.state, Machine: encryption.ReadMachine(d.machine),
+		Volume: luks.Volume{Device: d.boot.State}, Files: d.state, Machine: encryption.ReadMachine(d.machine, d.boot),
 		Name: a.Name, Root: a.Root, Running: p.engine.Signers, Failure: d.boot.ConvertError,
 		Store: p.site.StoreRecoveryKeys, Convert: d.startConversion, Log: d.log,
 		Fallback: func() []*images.Signers { return p.engine.FallbackSigners(d.boot.RootHash) },
 		Settled: func() bool {
 			return !p.engine.Status().Phase.Busy() && addons.Decided() && !p.engine.LoaderPending()
 		},
-		Settings: func() (json.RawMessage, error) {
+		Settings: func() (encryption.Settings, error) {
 			c, err := config.Committed(d.state.Read)
 			if c == nil {
-				return nil, errors.Join(errors.New("this host has no usable configuration"), err)
+				return encryption.Settings{}, errors.Join(errors.New("this host has no usable configuration"), err)
 			}
 			return recoverySettings(d.root, a, c)
 		},
@@ -63,16 +64,43 @@ func (d *daemon) protectDisks(
 }
 
 // recoverySettings returns the settings with which a sealed host reaches its site and its hub.
-func recoverySettings(root string, a *api.Assignment, c *spec.Config) (json.RawMessage, error) {
+func recoverySettings(root string, a *api.Assignment, c *spec.Config) (encryption.Settings, error) {
 	s := setup.Settings{Schema: 1, Site: a.Site, Root: a.Root, Controllers: a.Controllers, Config: *setup.NetworkOf(c)}
 	var found bool
 	if s.Charter, found = control.Charter(root); !found && a.Fleet != nil {
 		s.Charter = a.Fleet.Documents.Charter
 	}
-	if s.Charter == nil { // only the hub needs it, and it may have a password
+	if s.Charter == nil { // only the hub needs it
 		s.Config.Proxy = nil
 	}
-	return json.Marshal(s)
+	withCredentials, err := json.Marshal(s)
+	if err != nil {
+		return encryption.Settings{}, err
+	}
+	s.Config = *withoutCredentials(&s.Config)
+	public, err := json.Marshal(s)
+	return encryption.Settings{Public: public, WithCredentials: withCredentials}, err
+}
+
+// withoutCredentials returns a copy of c without secrets, and without the settings that need one. An attempt with half
+// of the credentials could close the port, or lock the account.
+func withoutCredentials(c *spec.Config) *spec.Config {
+	out := c.Public()
+	if out.Proxy != nil {
+		proxy := *out.Proxy
+		proxy.Username = ""
+		out.Proxy = &proxy
+	}
+	if out.Network != nil {
+		network := *out.Network
+		network.Ethernets = maps.Clone(network.Ethernets)
+		for name, e := range network.Ethernets {
+			e.Auth = nil
+			network.Ethernets[name] = e
+		}
+		out.Network = &network
+	}
+	return out
 }
 
 // encryptsOSDs reports whether new OSDs are encrypted even if their entries do not request it.

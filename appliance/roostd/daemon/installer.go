@@ -41,8 +41,11 @@ func NewInstaller(
 			if err != nil {
 				return nil, err
 			}
-			return encryption.FormatterFor(encryption.ReadMachine(linux.Machine{Root: root}), a, r.Signers, settings,
-				sector)
+			m := encryption.ReadMachine(linux.Machine{Root: root}, boot)
+			if err := install.CheckTPM(root, r.Drivers); err != nil && m.Blocker == "" { // r may be another release
+				m.Blocker = err.Error()
+			}
+			return encryption.FormatterFor(m, a, r.Signers, settings.Public, sector)
 		},
 		Backup: fetchBackup,
 		Log:    log,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,15 +23,12 @@ import (
 	"roost/appliance/setup"
 	"roost/appliance/spec"
 	"roost/images/sleep"
+	"roost/updater/boot"
 	"roost/updater/luks"
 )
 
-const (
-	// sealedTrial is how long a counted boot waits for its key. The loader may then find a release that can unseal.
-	sealedTrial = 10 * time.Minute
-	// addressTimeout is how long the host's own network may have no address before all NICs use DHCP instead.
-	addressTimeout = 2 * time.Minute
-)
+// addressTimeout is how long the host's own network may have no address before all NICs use DHCP instead.
+const addressTimeout = 2 * time.Minute
 
 // sealedHost is a host whose TPM has not opened its state partition. It runs with /var in memory.
 type sealedHost struct {
@@ -40,17 +38,24 @@ type sealedHost struct {
 	server   *setup.Server
 	hub      atomic.Pointer[string] // state of the link; nil without one
 
-	opening sync.Mutex // one attempt at a time
+	attempt  encryption.SealedBoot
+	restarts bool          // the host restarts unless it gets its key
+	pause    time.Duration // before that
+
+	opening sync.Mutex // one attempt at a time, and none during a restart
 }
 
 // awaitKey serves admins until one sends the recovery key, and then restarts user space with the state partition. A
-// reboot would not help a host whose TPM is gone.
+// reboot would not help a host whose TPM is gone. One whose TPM may recover restarts a few times meanwhile.
 func (d *daemon) awaitKey(ctx context.Context) error {
 	s := &sealedHost{daemon: d}
 	if err := s.load(ctx); err != nil {
 		d.machine.Console("roost: the state partition cannot be opened: " + err.Error() + "; reinstall the host")
 		<-ctx.Done()
 		return err
+	}
+	if s.restarts && s.pause == 0 && s.restart(ctx) {
+		return nil
 	}
 	listener, err := net.Listen("tcp", ":"+setup.Port)
 	if err != nil {
@@ -72,8 +77,8 @@ func (d *daemon) awaitKey(ctx context.Context) error {
 			d.machine.Screen(lines)
 			shown = lines
 		}
-		if d.boot.Trial && time.Since(began) > sealedTrial {
-			return d.machine.Reboot(ctx)
+		if s.restarts && time.Since(began) > s.pause && s.restart(ctx) {
+			return nil
 		}
 		if !sleep.For(ctx, time.Second) {
 			return nil
@@ -102,12 +107,14 @@ func (s *sealedHost) load(ctx context.Context) error {
 		s.settings, _ = setup.ParseSettings(nil)
 	}
 	s.about = api.SealedHost{
-		Name: api.Sanitize(record.Name, 63), Reason: s.boot.Sealed, SecureBoot: s.machine.SecureBoot(),
-		Escrow: record.Escrow,
+		Name: api.Sanitize(record.Name, 63), SecureBoot: s.machine.SecureBoot(), Escrow: record.Escrow,
+		Reason: api.Sanitize(record.Explain(encryption.ReadMachine(s.machine, s.boot), s.boot), 500),
 	}
-	if s.boot.Sealed == luks.ErrRefused.Error() {
-		s.about.Reason = record.Explain(encryption.ReadMachine(s.machine))
+	started, _ := s.firmware().Started() // the initrd has read the same variables
+	s.attempt = encryption.SealedBoot{
+		Started: started, Restarts: header.Restarts, SecureBoot: s.about.SecureBoot == "enabled",
 	}
+	s.pause, s.restarts = s.attempt.RestartAfter()
 	if i, err := s.inventory(); err == nil {
 		s.about.Model, s.about.Serial = strings.TrimSpace(i.System.Vendor+" "+i.System.Product), i.System.Serial
 	}
@@ -115,6 +122,36 @@ func (s *sealedHost) load(ctx context.Context) error {
 		Settings: s.settings, Key: identity, Sealed: &s.about, Unseal: s.open,
 	})
 	return err
+}
+
+func (s *sealedHost) firmware() boot.Variables {
+	return boot.Variables{Dir: filepath.Join("/", s.root, boot.EFIVars)}
+}
+
+// restart restarts the host, and reports whether it does. Otherwise the host has its key, or continues to wait for it.
+func (s *sealedHost) restart(ctx context.Context) bool {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	s.restarts = false
+	if linux.Exists(luks.Mapped) {
+		return false
+	}
+	if !s.attempt.Started.Trial {
+		if err := (luks.Volume{Device: s.boot.State}).SetRestarts(ctx, s.attempt.Restarts+1); err != nil {
+			s.log.Error("cannot count a restart; waiting for the recovery key instead", "error", err)
+			return false
+		}
+		if err := s.firmware().BootCurrentNext(); err != nil {
+			s.log.Warn("cannot select the boot option for the restart", "error", err)
+		}
+	}
+	s.machine.Console("roost: restarting to try the TPM again; the cause was: " + s.about.Reason)
+	if err := s.machine.Reboot(ctx); err != nil && ctx.Err() == nil {
+		s.log.Error("cannot restart; waiting for the recovery key instead", "error", err)
+		return false
+	}
+	<-ctx.Done()
+	return true
 }
 
 func (s *sealedHost) isOpen() bool {
@@ -184,6 +221,9 @@ func (s *sealedHost) screen() []string {
 	}
 	if state := s.hub.Load(); state != nil {
 		lines = append(lines, "Hub          "+*state)
+	}
+	if s.restarts {
+		lines = append(lines, fmt.Sprintf("Restart      after %.0f minutes, to try the TPM again", s.pause.Minutes()))
 	}
 	return append(lines, "", "Leave the machine on. An admin must run: roost host recover "+s.about.Name)
 }

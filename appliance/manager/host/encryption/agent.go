@@ -25,6 +25,7 @@ type Volume interface {
 	ClearKey() (string, error)
 	Header(context.Context) (*luks.Header, error)
 	SetRecord(context.Context, json.RawMessage) error
+	SetRestarts(context.Context, uint8) error
 	AddKey(ctx context.Context, key, next string) error
 	RemoveKey(ctx context.Context, key string) error
 	RemoveClearKey(ctx context.Context, key string) error
@@ -43,7 +44,7 @@ type Agent struct {
 	Fallback func() []*images.Signers
 	// Settled reports that no trial of a release, of add-ons or of a loader is in progress.
 	Settled  func() bool
-	Settings func() (json.RawMessage, error) // for the [Record]
+	Settings func() (Settings, error)
 	Store    func(context.Context, api.RecoveryKeys) error
 	Convert  func(context.Context) error // starts the unit that encrypts the data, unless it runs
 	Failure  string                      // why the initrd did not begin a requested conversion
@@ -57,6 +58,8 @@ type Agent struct {
 	phase   api.EncryptionState
 	percent int
 	applied string // inputs of the last complete round
+
+	credentials string // whether the record has them; see [api.Encryption]
 }
 
 type orders struct {
@@ -121,6 +124,7 @@ func (a *Agent) Status() *api.Encryption { return a.status.Load() }
 // Report adds the status.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	r.Encryption = a.Status()
+	r.Supports = append(r.Supports, api.HeaderCredentials)
 	return nil
 }
 
@@ -169,6 +173,7 @@ const stepTimeout = 10 * time.Minute
 
 func (a *Agent) publish(err error) {
 	status := &api.Encryption{State: a.phase, Blocker: a.Machine.Blocker, Done: a.state.Done, Error: a.Failure}
+	status.Credentials = a.credentials
 	switch status.Bridge = bridgeOf(a.state.Slots); a.phase {
 	case api.Unencrypted:
 		status.Blocker = a.conversionBlocker()
@@ -208,6 +213,11 @@ func (a *Agent) carryOut(ctx context.Context, action api.EncryptionAction) error
 			if err := a.save(func(s *state) { s.Keys = append(s.Keys, newKey()) }); err != nil {
 				return err
 			}
+		}
+		return a.maintain(ctx)
+	case (action == api.IncludeCredentials || action == api.OmitCredentials) && a.phase == api.Encrypted:
+		if err := a.permitCredentials(action == api.IncludeCredentials); err != nil {
+			return err
 		}
 		return a.maintain(ctx)
 	}

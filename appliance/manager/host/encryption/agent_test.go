@@ -16,6 +16,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
+	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"
@@ -35,6 +36,7 @@ type model struct {
 	keys, stored          []string // in the header, and at the site
 	slots                 map[images.Digest]sealedKey
 	record                json.RawMessage
+	restarts              uint8
 
 	tpm, firmware, counter int
 	running, fallback      *images.Signers
@@ -65,6 +67,7 @@ func (m *model) ClearKey() (string, error) { return "clear", nil }
 
 func (m *model) Header(context.Context) (*luks.Header, error) {
 	h := &luks.Header{Converting: m.converting, Clear: slices.Contains(m.keys, "clear"), Record: m.record}
+	h.Restarts = m.restarts
 	for id := range m.slots {
 		h.Slots = append(h.Slots, luks.Slot{ID: id})
 	}
@@ -74,6 +77,10 @@ func (m *model) Header(context.Context) (*luks.Header, error) {
 
 func (m *model) SetRecord(_ context.Context, r json.RawMessage) error {
 	return m.step(func() { m.record = r })
+}
+
+func (m *model) SetRestarts(_ context.Context, n uint8) error {
+	return m.step(func() { m.restarts = n })
 }
 
 func (m *model) AddKey(_ context.Context, key, next string) error {
@@ -158,7 +165,7 @@ func (m *model) boot(mayNeedKey bool) {
 		Machine:  Machine{Boot: m.next(), PCRs: pcrs, Recovered: !opens},
 		Fallback: func() []*images.Signers { return []*images.Signers{m.fallback} },
 		Settled:  func() bool { return m.settled },
-		Settings: func() (json.RawMessage, error) { return []byte("{}"), nil },
+		Settings: func() (Settings, error) { return Settings{[]byte(`"public"`), []byte(`"secret"`)}, nil },
 		Convert:  func(context.Context) error { return m.step(func() { m.converting = false }) },
 		Store:    func(_ context.Context, k api.RecoveryKeys) error { return m.step(func() { m.stored = k.Keys }) },
 	}
@@ -225,6 +232,7 @@ func TestPlannedChangesNeedNoKey(t *testing.T) {
 				m.boot(false)
 			case 1:
 				m.tpm++
+				m.restarts = 3
 				m.boot(true)
 			case 2:
 				if m.request(api.NewRecoveryKey); slices.Contains(m.keys, before) {
@@ -233,7 +241,9 @@ func TestPlannedChangesNeedNoKey(t *testing.T) {
 			default:
 				m.trial()
 			}
-			m.request("")
+			if m.request(""); m.restarts != 0 {
+				t.Fatalf("seed %d: the count of restarts remains", seed)
+			}
 			for _, s := range m.slots {
 				if s.PCRs != m.agent.Machine.PCRs || s.Policy != m.running.Policy && s.Policy != m.fallback.Policy {
 					t.Fatalf("seed %d: the slot %+v remains", seed, s)
@@ -255,6 +265,32 @@ func TestBridgeDuringConversion(t *testing.T) {
 	m.firmware++
 	if m.boot(false); m.agent.Status().State != api.Encrypted {
 		t.Errorf("the host is %s", m.agent.Status())
+	}
+}
+
+// TestCredentialsInHeader begins with the record of release 0.4, which has them.
+func TestCredentialsInHeader(t *testing.T) {
+	m := newModel(t, 0)
+	m.request(api.Encrypt)
+	m.boot(false)
+	m.request("")
+	m.request("")
+	m.do(func() error { return m.agent.writeRecord(t.Context(), []byte(`"secret"`), false) })
+	for _, c := range []struct {
+		action           api.EncryptionAction
+		settings, status string
+	}{
+		{"", `"public"`, api.CredentialsOmitted},
+		{api.IncludeCredentials, `"secret"`, api.CredentialsIncluded},
+		{"", `"secret"`, api.CredentialsIncluded},
+		{api.OmitCredentials, `"public"`, api.CredentialsOmitted},
+	} {
+		m.boot(false)
+		m.request(c.action)
+		record, _, err := ParseRecord(m.record)
+		if err != nil || string(record.Settings) != c.settings || m.agent.Status().Credentials != c.status {
+			t.Errorf("after %q: the header has %s, and the host is %s; %v", c.action, m.record, m.agent.Status(), err)
+		}
 	}
 }
 
@@ -305,8 +341,9 @@ func FuzzRecord(f *testing.F) {
 	s.generate()
 	text, _ := json.Marshal(Record{Identity: s.Identity})
 	f.Add(text)
+	refused := &linux.Boot{Refused: true}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if r, identity, err := ParseRecord(text); err == nil && (identity == nil || r.Explain(Machine{}) == "") {
+		if r, identity, err := ParseRecord(text); err == nil && (identity == nil || r.Explain(Machine{}, refused) == "") {
 			t.Error("a record without an identity or a cause")
 		}
 	})

@@ -7,7 +7,8 @@
 // first controller is recoverable from its installation on, and so is a site whose controllers are all sealed.
 //
 // Promises: a new key slot exists before the old one is wiped; a key that a running host creates is stored at the site
-// before it is used; no recovery key is sent without an admin, or to another identity than its host's.
+// before it is used; no recovery key is sent without an admin, or to another identity than its host's; a sealed
+// host restarts a bounded number of times.
 //
 // Rejected: automatic recovery by the site (a stolen disk can make the same request); a prediction of PCR 7 (it needs a
 // replay of the event log, and firmware differs in what it logs).

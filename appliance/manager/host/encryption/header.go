@@ -18,13 +18,14 @@ func (a *Agent) maintain(ctx context.Context) error {
 		return errNoKey
 	}
 	r := releases{running: a.Running, settled: a.Settled(), fallback: a.Fallback()}
-	settings, err := a.Settings()
+	forms, err := a.Settings()
 	if err != nil {
 		return err
 	}
+	settings, credentials := a.choose(forms)
 	// A restore of the site may have lost the keys, so they are stored again each hour.
 	o := a.orders.Load()
-	inputs := fmt.Sprint(steady(a.Machine, r), r.settled, string(settings), o, time.Now().Hour())
+	inputs := fmt.Sprint(steady(a.Machine, r), r.settled, string(settings), credentials, o, time.Now().Hour())
 	if inputs == a.applied && len(a.state.Keys) == 1 {
 		return nil
 	}
@@ -41,7 +42,9 @@ func (a *Agent) maintain(ctx context.Context) error {
 		run  func() error
 	}{
 		{h.Clear, func() error { return a.Volume.AddKey(ctx, clearKey, a.state.Keys[0]) }},
+		{h.Restarts > 0, func() error { return a.Volume.SetRestarts(ctx, 0) }},
 		{true, func() error { return a.writeRecord(ctx, settings, h.Record == nil) }},
+		{true, func() error { a.credentials = credentials; return nil }},
 		{true, func() error { return a.reconcileSlots(ctx, r) }},
 		{a.phase == api.Encrypting, func() error { return a.finishConversion(ctx, h, r) }},
 		{len(a.state.Keys) > 1, func() error { return a.replaceKey(ctx, settings) }},

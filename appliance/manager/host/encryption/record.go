@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
+	"roost/appliance/linux"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/updater/luks"
@@ -107,9 +108,11 @@ func ParseRecord(text []byte) (*Record, *ecdsa.PrivateKey, error) {
 	return r, identity, nil
 }
 
-// Explain returns the probable reason why the TPM has refused a machine.
-func (r *Record) Explain(m Machine) string {
+// Explain returns the probable reason why a boot is sealed.
+func (r *Record) Explain(m Machine, boot *linux.Boot) string {
 	switch {
+	case !boot.Refused:
+		return boot.Sealed
 	case m.Blocker != "":
 		return m.Blocker
 	case m.PCRs.SecureBoot != r.PCRs.SecureBoot || m.PCRs.Shim != r.PCRs.Shim:
@@ -117,5 +120,5 @@ func (r *Record) Explain(m Machine) string {
 	case m.PCRs.Arguments != r.PCRs.Arguments:
 		return "the kernel has other arguments"
 	}
-	return "the TPM was cleared, or the disk is in another machine"
+	return "the TPM was cleared or has failed, or the disk is in another machine (" + boot.Sealed + ")"
 }

@@ -1,6 +1,7 @@
 package encryption
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 
@@ -18,7 +19,7 @@ type Machine struct {
 }
 
 // ReadMachine returns the facts of the running machine.
-func ReadMachine(machine linux.Machine) (m Machine) {
+func ReadMachine(machine linux.Machine, boot *linux.Boot) (m Machine) {
 	pcrs, err := luks.ReadPCRs(machine.Root)
 	missing := func(program string) bool { return !linux.Exists(filepath.Join("/", machine.Root, program)) }
 	switch m.PCRs = pcrs; {
@@ -28,6 +29,8 @@ func ReadMachine(machine linux.Machine) (m Machine) {
 		m.Blocker = "Secure Boot is off"
 	case slices.ContainsFunc(images.EncryptionPrograms(), missing):
 		m.Blocker = "the running release has no cryptsetup; run roost lock on its recipe"
+	case !boot.UsedTPM: // the running system has more drivers
+		m.Blocker = cmp.Or(boot.TPMError, "the initrd has not used the TPM")
 	}
 	return m
 }
