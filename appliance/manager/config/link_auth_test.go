@@ -24,7 +24,8 @@ import (
 
 // serverCA returns the same certificate at each call.
 func serverCA() string {
-	key, template := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), &x509.Certificate{SerialNumber: big.NewInt(1)}
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
 	cert, _ := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key) // its inputs are valid
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}))
 }

@@ -229,7 +229,8 @@ func (s *site) clearTPM(ctx context.Context) error {
 	return s.recovery(ctx, func() error {
 		console := s.workerConsole()
 		return errors.Join(changeFirmware(ctx, s.Worker, lab.ClearTPM),
-			console.shows(ctx, "restarting to try the TPM again", "waits for its recovery key", "Restart +after 5 minutes"),
+			console.shows(ctx, "restarting to try the TPM again", "waits for its recovery key",
+				"Restart +after 5 minutes"),
 			s.awaitAlarm(ctx, "state-sealed", "TPM was cleared"),
 			s.Refused(ctx, []string{"stolen", "--yes"}, "host", "recover", worker),
 			s.Roost(ctx, "host", "recover", worker, "--yes"))

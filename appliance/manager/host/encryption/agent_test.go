@@ -343,7 +343,8 @@ func FuzzRecord(f *testing.F) {
 	f.Add(text)
 	refused := &linux.Boot{Refused: true}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if r, identity, err := ParseRecord(text); err == nil && (identity == nil || r.Explain(Machine{}, refused) == "") {
+		r, identity, err := ParseRecord(text)
+		if err == nil && (identity == nil || r.Explain(Machine{}, refused) == "") {
 			t.Error("a record without an identity or a cause")
 		}
 	})

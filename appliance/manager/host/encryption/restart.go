@@ -21,8 +21,8 @@ type SealedBoot struct {
 }
 
 // RestartAfter returns how long the host waits for its key before it restarts, or false if it waits indefinitely. A
-// reset clears the PCRs, and may revive a TPM. The first one is immediate, because that is all that a host needs after a
-// release whose kernel did not start.
+// reset clears the PCRs, and may revive a TPM. The first one is immediate, because that is all that a host needs after
+// a release whose kernel did not start.
 //
 // The loader counts the boots of a trial, so those are not in Restarts, and the fallback release has all of its own.
 func (b SealedBoot) RestartAfter() (time.Duration, bool) {
