@@ -27,7 +27,7 @@ func (w *world) ubuntu(t *testing.T) {
 		{Control: control("linux-image-generic",
 			"linux-image-6.8.0-31-generic, linux-modules-extra-6.8.0-31-generic, linux-firmware")},
 		{Control: control("linux-image-6.8.0-31-generic", "linux-modules-6.8.0-31-generic"),
-			Files: []debtest.File{{Name: "boot/vmlinuz-6.8.0-31-generic", Body: strings.Repeat("kernel", 9000)}}},
+			Files: []debtest.File{{Name: "boot/vmlinuz-6.8.0-31-generic", Body: strings.Repeat("MZkern", 9000)}}},
 		{Control: control("linux-modules-6.8.0-31-generic", "base-files"),
 			Files: []debtest.File{{Name: modules + "modules.order"}, {Name: modules + "modules.builtin"}}},
 		{Control: control("linux-modules-extra-6.8.0-31-generic", "linux-modules-6.8.0-31-generic")},

@@ -193,7 +193,7 @@ func worldPackages(t *testing.T) []debtest.Package {
 		}},
 		{Control: "Package: linux-image-amd64\nVersion: 6.12.1\nArchitecture: amd64\nDepends: linux-image-6.12.1-test"},
 		{Control: "Package: linux-image-6.12.1-test\nVersion: 6.12.1\nArchitecture: amd64", Files: []debtest.File{
-			{Name: "boot/vmlinuz-6.12.1-test", Body: strings.Repeat("kernel", 9000)}, {Name: modules + "modules.order"},
+			{Name: "boot/vmlinuz-6.12.1-test", Body: strings.Repeat("MZkern", 9000)}, {Name: modules + "modules.order"},
 			{Name: modules + "modules.builtin"},
 		}},
 		loader, tools,

@@ -69,7 +69,7 @@ func smallRelease(t *testing.T) (depotDir, set string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	image, err := store.PutBytes(bytes.Repeat([]byte("kernel"), 9000))
+	image, err := store.PutBytes(bytes.Repeat([]byte("MZkern"), 9000))
 	if err := errors.Join(
 		err, keys.Init(set, "Test"), os.WriteFile(filepath.Join(dir, "init"), []byte("#!init\n"), 0o755),
 	); err != nil {

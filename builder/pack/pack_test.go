@@ -146,7 +146,7 @@ func (w *packer) input(files map[string]string) pack.Input {
 			},
 			{Name: "empty", Version: "1", Architecture: "all", Source: "empty", SourceVersion: "1", Digest: zeroHash},
 		},
-		Kernel:    pack.Kernel{Version: release, Image: w.blob(strings.Repeat("kernel", 9000))},
+		Kernel:    pack.Kernel{Version: release, Image: w.blob(strings.Repeat("MZkern", 9000))},
 		Arguments: []string{"quiet"},
 		Init:      filepath.Join(w.dir, "init"), Stub: efi + "linuxx64.efi.stub", Loader: efi + "systemd-bootx64.efi",
 		Slot: 64 << 20, Verity: 1 << 20, State: 1 << 30, Memory: 2 << 30,
@@ -223,7 +223,7 @@ func TestUKI(t *testing.T) {
 	if text, err := image.OSRelease(); err != nil || text+"\n" != files()["/usr/lib/os-release"] {
 		t.Errorf("os-release %q, %v", text, err)
 	}
-	if image.Initrd().Size() != a.Initrd.Size || image.Kernel().Size() != int64(len("kernel")*9000) {
+	if image.Initrd().Size() != a.Initrd.Size || image.Kernel().Size() != int64(len("MZkern")*9000) {
 		t.Error("kernel or initrd have other sizes in the UKI")
 	}
 }
@@ -454,6 +454,7 @@ func TestImageRefuses(t *testing.T) {
 		change func(*pack.Input)
 		want   string
 	}{
+		{"no EFI stub", func(in *pack.Input) { in.Kernel.Image = w.blob("\x1f\x8b") }, "not an EFI program"},
 		{"no kernel", func(in *pack.Input) { in.Kernel = pack.Kernel{} }, "no kernel"},
 		{"no key", func(in *pack.Input) { in.Signer = nil }, "roost keys init"},
 		{"foreign certificate", func(in *pack.Input) { _, in.Cert = other.SecureBootDB() }, "certificate"},

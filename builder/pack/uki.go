@@ -1,6 +1,7 @@
 package pack
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -34,6 +35,10 @@ func makeUKI(ctx context.Context, s stages, in Input, initrd File, rootHash stri
 		}
 		if p.Kernel, err = in.Store.ReadFile(in.Kernel.Image); err != nil {
 			return err
+		}
+		if !bytes.HasPrefix(p.Kernel, []byte("MZ")) { // the stub would return, which not every host survives
+			return fmt.Errorf("the kernel %s is not an EFI program; use one that has CONFIG_EFI_STUB, and is not "+
+				"compressed as a whole", in.Kernel.Version)
 		}
 		if p.Initrd, err = os.ReadFile(initrd.Path); err != nil {
 			return err
