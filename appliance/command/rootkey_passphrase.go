@@ -142,7 +142,7 @@ func acceptsOffer(c *cobra.Command) bool {
 	ctx, cancel := context.WithTimeout(c.Context(), offerTimeout)
 	defer cancel()
 	answer := strings.ToLower(askUntil(ctx, c, "Protect the site's root key with a passphrase? [y/N]"))
-	if ctx.Err() != nil {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		fmt.Fprintln(c.ErrOrStderr(), "\nThere was no answer. You can add one later with roost site passphrase.")
 	}
 	return answer == "y" || answer == "yes"
