@@ -266,6 +266,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	e.Store, e.Authority, e.Depot, e.Registry = c.store, config.Authority, siteDepot, config.Registry
 	e.Now, e.Log = config.Now, config.Log
 	e.Removable, e.Connect, e.Replaced = c.removable, c.configs.Connect, bmc.Transfer
+	e.Authorize = c.configs.Authorize
 	if config.ownsDepot {
 		c.services = config.services(c.store, c.configs.Components, c.removable)
 		e.Departures = c.services

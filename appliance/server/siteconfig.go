@@ -72,9 +72,6 @@ func (c *call) confirmedRemovals() config.Precondition {
 }
 
 func (s *Server) configureSite(c *call, in *spec.SiteConfig) (*spec.SiteConfig, error) {
-	if err := config.CheckSecrets(c.by, in); err != nil {
-		return nil, err
-	}
 	return s.config.Configs.ChangeSite(c.ctx, c.by, in, c.confirmedUpdate(), c.confirmedRemovals())
 }
 
