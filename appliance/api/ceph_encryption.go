@@ -3,7 +3,6 @@ package api
 import (
 	"slices"
 
-	"roost/appliance/spec"
 	"roost/images"
 )
 
@@ -34,11 +33,4 @@ func (h *Host) NeedsPlainCeph() bool {
 func CephMayRequireEncryption(hosts []*Host) bool {
 	inService := func(h *Host) bool { return h.Phase == InService }
 	return slices.ContainsFunc(hosts, inService) && !slices.ContainsFunc(hosts, (*Host).NeedsPlainCeph)
-}
-
-// HasCephDisk reports whether ceph.disks gives a host of this personality a disk. An entry without a host does not
-// count for a witness, because the keys of OSDs can read all data. c may be nil.
-func (p Personality) HasCephDisk(c *spec.Ceph, host string) bool {
-	counts := func(d spec.CephDisk) bool { return d.Host != "" || p != "witness" }
-	return c != nil && slices.ContainsFunc(c.On(host), counts)
 }

@@ -45,8 +45,7 @@ type Ceph struct {
 type CephDisk struct {
 	// Path is the device path. Prefer one below /dev/disk/by-id, which is stable.
 	Path string `json:"path" example:"/dev/disk/by-id/wwn-0x5000c500a1b2c3d4"`
-	// Host is the name of the host with the disk. If empty, the entry applies to every host that runs Ceph. A
-	// witness runs Ceph only with monitor, or if an entry names it.
+	// Host is the name of the host with the disk. If empty, the entry applies to every host that runs Ceph.
 	Host string `json:"host,omitempty" example:"storage-0"`
 	// Wipe allows erasing a disk that contains data. An OSD that is part of this site's cluster is never erased.
 	Wipe bool `json:"wipe,omitempty"`

@@ -229,8 +229,7 @@ func (a Authority) certify(
 // runsDaemons reports whether the requesting host runs Ceph daemons. Hosts that are only clients must not get OSD
 // keys.
 func runsDaemons(by component.Requester) bool {
-	return manages(by) || by.Placement.Monitors.Has(by.Host.ID) ||
-		by.Host.Personality.HasCephDisk(by.Config.Ceph, by.Host.Name)
+	return manages(by) || by.Placement.Monitors.Has(by.Host.ID) || len(by.Config.Ceph.On(by.Host.Name)) > 0
 }
 
 func manages(by component.Requester) bool {

@@ -52,20 +52,19 @@ type Host struct {
 	Keys    component.Files // the directory var/lib/roost/ceph
 	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
 	// OpenDisk opens a disk. With write, it requires an unused disk and erases its signatures.
-	OpenDisk    func(path string, write bool) (Device, error)
-	Signatures  func(path string) ([]string, error) // known formats on a disk
-	ID, Node    string                              // ID and name of this host
-	Placement   func() *api.Placement               // the current placement; never nil
-	EpochOf     func(*api.Placement) int64          // the site's epoch in which the current placement arrived
-	Complete    func(api.Isolation)                 // reports that the work of a stage is done
-	DiskName    func(path string) string            // name of a disk in alarms; nil: its base name
-	Now         func() time.Time
-	Personality api.Personality
-	Controller  bool                            // this host is a controller
-	InImage     bool                            // the running release has Ceph
-	Series      images.Version                  // its major version; empty if that is unknown
-	OnTrial     func() bool                     // the running release is not committed; may be nil
-	FreeSpace   func() (percent int, err error) // of the state partition
+	OpenDisk   func(path string, write bool) (Device, error)
+	Signatures func(path string) ([]string, error) // known formats on a disk
+	ID, Node   string                              // ID and name of this host
+	Placement  func() *api.Placement               // the current placement; never nil
+	EpochOf    func(*api.Placement) int64          // the site's epoch in which the current placement arrived
+	Complete   func(api.Isolation)                 // reports that the work of a stage is done
+	DiskName   func(path string) string            // name of a disk in alarms; nil: its base name
+	Now        func() time.Time
+	Controller bool                            // this host is a controller
+	InImage    bool                            // the running release has Ceph
+	Series     images.Version                  // its major version; empty if that is unknown
+	OnTrial    func() bool                     // the running release is not committed; may be nil
+	FreeSpace  func() (percent int, err error) // of the state partition
 	// Dial connects to the daemons of this host; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -93,15 +92,7 @@ func (h *Host) Name() string { return name }
 func (h *Host) Wanted(c *spec.Config) bool {
 	p := h.Placement()
 	return c.Ceph != nil &&
-		(p.Monitors.Has(h.ID) || p.Managers.Has(h.ID) || h.hasDisk(c.Ceph) || h.lastMonitor().exists)
-}
-
-// hasDisk reports whether this host has a configured disk. A witness keeps an OSD that an earlier release has created
-// for an entry without a host.
-func (h *Host) hasDisk(c *spec.Ceph) bool {
-	h.seen.mu.Lock()
-	defer h.seen.mu.Unlock()
-	return h.Personality.HasCephDisk(c, h.Node) || h.seen.recorded && len(c.On(h.Node)) > 0
+		(p.Monitors.Has(h.ID) || p.Managers.Has(h.ID) || len(c.Ceph.On(h.Node)) > 0 || h.lastMonitor().exists)
 }
 
 // Steps returns the steps that install Ceph on this host, or remove it.

@@ -66,9 +66,7 @@ func (f *facts) cephHosts(p *api.Placement) []*api.Host {
 		case h.Monitor != nil && h.Monitor.Exists:
 			return false
 		}
-		hasDisk := h.Personality.HasCephDisk(f.config.Ceph, h.Name) ||
-			osdsOf(h) > 0 && len(f.config.Ceph.On(h.Name)) > 0
-		return !p.Monitors.Has(h.ID) && !p.Managers.Has(h.ID) && !hasDisk
+		return !p.Monitors.Has(h.ID) && !p.Managers.Has(h.ID) && len(f.config.Ceph.On(h.Name)) == 0
 	})
 }
 

@@ -27,9 +27,9 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 	h := &ceph.Host{
 		Root: env.root, Machine: env.machine, Keys: keys, Join: env.join("ceph"), Node: a.Name,
 		ID: a.Host, Placement: env.services.Placement, EpochOf: env.services.EpochOf, Complete: env.services.Complete,
-		Controller: a.Personality.RunsControlPlane(), Personality: a.Personality,
-		InImage:   slices.ContainsFunc(env.image, func(c images.Component) bool { return c.Name == "ceph" }),
-		FreeSpace: env.machine.FreeSpace, Log: env.log,
+		Controller: a.Personality.RunsControlPlane(),
+		InImage:    slices.ContainsFunc(env.image, func(c images.Component) bool { return c.Name == "ceph" }),
+		FreeSpace:  env.machine.FreeSpace, Log: env.log,
 		OpenDisk: env.openDisk, DiskName: env.diskNames(), Now: time.Now, EncryptsAll: env.encryptsOSDs,
 		Signatures: func(path string) ([]string, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
