@@ -225,10 +225,6 @@ func (r *remoteInstall) finish(ctx context.Context) (string, error) {
 			refusal)
 	}
 	result := "Site " + s.Name + " is running."
-	if file, err := trust.ParseSite([]byte(s.Escrow.SiteFile)); err == nil && plan.Address == "" {
-		result += fmt.Sprintf(" Reserve %s for %s in its DHCP server.", setup.SettingsOf(file).Address.Addr(),
-			file.First.MAC)
-	}
 	if s.Unconfirmed {
 		result += " When someone there has confirmed it, run roost fleet confirm " + s.Name + "."
 	}

@@ -1,6 +1,7 @@
 // Package client4 is the DHCPv4 client with which a booting machine gets its address and finds the boot server.
+// A running host uses it to renew the lease of a static address.
 //
-// Promises: it accepts only a Roost boot server, which may be a proxy beside another DHCP server; it configures
+// Promises: it boots only from a Roost server, which may be a proxy beside another DHCP server; it configures
 // nothing, and uses a raw socket, so it can run beside another client.
 package client4
 
@@ -88,12 +89,16 @@ type exchange struct {
 	link net.Interface
 }
 
+// clientID returns the identifier that systemd-networkd sends with ClientIdentifier=mac.
+func (x *exchange) clientID() dhcpv4.Option {
+	return dhcpv4.OptClientIdentifier(append([]byte{1}, x.link.HardwareAddr...))
+}
+
 func (x *exchange) options() []dhcpv4.Modifier {
-	id := append([]byte{1}, x.link.HardwareAddr...) // as systemd-networkd with ClientIdentifier=mac
 	options := []dhcpv4.Modifier{
 		dhcpv4.WithBroadcast(true),
 		dhcpv4.WithOption(dhcpv4.OptClassIdentifier(Class)),
-		dhcpv4.WithOption(dhcpv4.OptClientIdentifier(id)),
+		dhcpv4.WithOption(x.clientID()),
 		dhcpv4.WithRequestedOptions(dhcpv4.OptionSubnetMask, dhcpv4.OptionRouter, dhcpv4.OptionBootfileName,
 			dhcpv4.OptionClassIdentifier),
 	}

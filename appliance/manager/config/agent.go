@@ -54,6 +54,8 @@ type Agent struct {
 	applied   *spec.Config // last applied configuration, without any fallback
 	appliedAt time.Time    // time when it was applied, or when the daemon started
 	fallback  *spec.Config // used instead of applied while a NIC is missing; may be nil
+
+	lostAddress string // see [spec.Config.LostAddress]
 }
 
 // Load reads the committed configuration. The site sends its own if the revision differs.
@@ -195,6 +197,10 @@ func (a *Agent) apply(ctx context.Context, c *spec.Config) error {
 		a.fallback = withFallback(c, nics)
 	}
 	effective := cmp.Or(a.fallback, c)
+	if a.lostAddress != "" {
+		effective = new(*effective)
+		effective.LostAddress = a.lostAddress
+	}
 	if cmp.Or(before, c).Network != nil || c.Network != nil {
 		machine := a.machine()
 		a.setDrivers(c, machine) // reviewNICs reports the failures of both

@@ -38,9 +38,14 @@ func renderLinks(c *spec.Config) (files []File) {
 		if l.Kind != spec.KindEthernet && (l.Peer == "" || l.Name < l.Peer) { // one file defines both ends of a veth
 			files = append(files, File{linkFiles + l.Name + ".netdev", 0o644, netdev(l, links)})
 		}
-		if c.Network != nil {
-			files = append(files, File{linkFiles + l.Name + ".network", 0o644, linkNetwork(l, links, c.SiteAddresses)})
+		if c.Network == nil {
+			continue
 		}
+		text := linkNetwork(l, links, c.SiteAddresses)
+		if hasLost(c, l.Prefixes()) {
+			text = fallbackLink(*l, links)
+		}
+		files = append(files, File{linkFiles + l.Name + ".network", 0o644, text})
 	}
 	return files
 }

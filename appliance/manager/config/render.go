@@ -36,6 +36,9 @@ func Render(c *spec.Config) []File {
 			break
 		}
 		text := network(&i, c.SiteAddresses)
+		if hasLost(c, i.Prefixes()) {
+			text = fallbackInterface(i)
+		}
 		if i.Bridge != "" {
 			files, text = append(files, File{linkFiles + i.Bridge + ".network", 0o644, text}), bridgePort(&i)
 		}

@@ -35,6 +35,16 @@ func (d *daemon) configuration(id *trust.Identity, site *client.Client, componen
 	return agent
 }
 
+// keepLease returns the loop that renews the DHCP lease of a controller's address. No other host turns one into a
+// static address.
+func (d *daemon) keepLease(agent *config.Agent) func(context.Context) error {
+	if !d.isController || agent.Network == nil {
+		return func(context.Context) error { return nil }
+	}
+	d.faults.Expect(config.LeaseSource)
+	return agent.KeepLease
+}
+
 // apply writes the files of a newly committed configuration, and reloads the services that use them.
 func (d *daemon) apply(ctx context.Context, c *spec.Config) error {
 	stale := config.StaleLinks(d.root, c)

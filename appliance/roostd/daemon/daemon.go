@@ -414,6 +414,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	}
 	agents := []func(context.Context) error{
 		configuration.Run,
+		d.keepLease(configuration),
 		d.firewall(firewallClient, configuration),
 		fencing.Run,
 		func(ctx context.Context) error { return d.reroute(ctx, id, p.site, configuration) },

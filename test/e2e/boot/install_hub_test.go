@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -51,6 +52,7 @@ func TestInstallThroughHubContainers(t *testing.T) {
 			s.Roost(ctx, "campaign", "start", "2.0.0", "--select", "group=shops", "--soak", "1s", "--wait"))
 	})
 	s.Step("install a site without DHCP: a wrong gateway, a power cut, and the group's release", s.installSecond)
+	s.Step("give the first site's address away during a power cut", s.giveAddressAway)
 }
 
 func (s *shops) installFirst() {
@@ -164,6 +166,34 @@ func (s *shops) installSecond(ctx context.Context) error {
 		return err
 	}
 	return s.check(ctx, "berlin-2", "2")
+}
+
+// giveAddressAway makes the router refuse the address. The host raises the alarm only if it has renewed the lease.
+func (s *shops) giveAddressAway(ctx context.Context) error {
+	config, err := s.typeIn(ctx, "", "roost host config controller-0 --site hub:berlin-1")
+	if err != nil {
+		return err
+	}
+	router, address := s.labs[0], regexp.MustCompile(`10\.77\.0\.1\d\d`).FindString(config)
+	if err := router.StopDHCP(); err != nil {
+		return err
+	}
+	lease := "0 52:54:00:00:00:99 " + address + " printer *\n"
+	err = errors.Join(os.WriteFile(router.Path("dhcp.leases"), []byte(lease), 0o600), router.StartDHCP())
+	if err = errors.Join(err, s.first.cutPower(ctx)); err != nil {
+		return err
+	}
+	return s.Eventually(ctx, func() error {
+		alarms, err := s.typeIn(ctx, "", "roost alarm list --site hub:berlin-1")
+		if err != nil || !strings.Contains(alarms, "reserve "+address) {
+			return errors.Join(errors.New("the site has no alarm about "+address), err)
+		}
+		leases, err := os.ReadFile(router.Path("dhcp.leases"))
+		if strings.Count(string(leases), "\n") < 2 {
+			return errors.Join(errors.New("the host has no second address"), err)
+		}
+		return nil
+	})
 }
 
 func (s *shops) recover(ctx context.Context) error {

@@ -76,7 +76,6 @@
       title: Router has given away the host's address
       entity: host/link
       severity: major
-      planned: true
       means: The host's address came from a DHCP server, which now refuses it, or another machine uses that address.
       effect: The host keeps the address, and reaches its hub with an additional one from DHCP. Connections to the
         former address may fail.
