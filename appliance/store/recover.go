@@ -48,7 +48,7 @@ type recovery struct {
 //
 // If the only voter has no usable data, it just drops its learners, so that a backup may replace the data.
 func (c Config) ForceNewCluster(ctx context.Context, finish func(tx *Tx) error) error {
-	rec, err := c.newRecovery(ctx, func() ([]*membership.Member, error) { return storedMembers(c.database()) })
+	rec, err := c.newRecovery(ctx, c.closedMembers)
 	if err == nil {
 		err = rec.precheck()
 	}
@@ -80,6 +80,9 @@ func (s *Store) CheckNewCluster(ctx context.Context, c Config) error {
 
 // memberList returns the members of the cluster, as this member has stored them.
 type memberList func() ([]*membership.Member, error)
+
+// closedMembers is the memberList of a closed store.
+func (c Config) closedMembers() ([]*membership.Member, error) { return storedMembers(c.database()) }
 
 func (c Config) newRecovery(ctx context.Context, members memberList) (*recovery, error) {
 	if c.Now == nil {

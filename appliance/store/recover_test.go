@@ -17,7 +17,7 @@ import (
 // refusal returns why a member does not become the only one.
 func refusal(t *testing.T, config Config) error {
 	t.Helper()
-	v, err := config.newRecovery(t.Context())
+	v, err := config.newRecovery(t.Context(), config.closedMembers)
 	if err != nil {
 		t.Fatal(err)
 	}
