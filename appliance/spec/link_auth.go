@@ -26,7 +26,7 @@ type Auth struct {
 	// Phase2 is the method inside the tunnel: MSCHAPV2, GTC or MD5 for peap, and MSCHAPV2, MSCHAP, CHAP or PAP for
 	// ttls. If unset, the server selects an EAP method.
 	Phase2 string `json:"phase2-auth,omitempty" example:"MSCHAPV2"`
-	// CA holds the CA certificates (PEM) that verify the authentication server. If empty, any server is accepted.
+	// CA holds the CA certificates (PEM) that verify the authentication server. A new or changed entry needs it.
 	CA string `json:"ca-certificate,omitempty"`
 	// Certificate is the client certificate (PEM), followed by any intermediate CAs.
 	Certificate string `json:"client-certificate,omitempty"`
