@@ -85,7 +85,7 @@ func TestFirewallMembers(t *testing.T) {
 	})
 	o.update(func(tx *store.Tx) {
 		const want = "{[10.77.0.2/32 10.77.0.3/32 10.77.0.129/32 192.168.1.9/32] [203.0.113.1/32] " +
-			"[10.77.0.0/24 192.168.1.0/24] [10.77.0.3/32]}"
+			"[10.77.0.0/24 192.168.1.0/24] [10.77.0.3/32] [] []}"
 		if got := fmt.Sprint(firewall.MembersOf(tx)); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
