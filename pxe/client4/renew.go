@@ -14,8 +14,9 @@ import (
 
 // Errors of [Renew].
 var (
-	ErrRefused  = errors.New("the DHCP server refuses the address")
-	ErrNoServer = errors.New("no DHCP server answers")
+	ErrRefused     = errors.New("the DHCP server refuses the address")
+	ErrOtherSubnet = errors.New("the DHCP server offers only addresses of another subnet")
+	ErrNoServer    = errors.New("no DHCP server answers")
 )
 
 // Renew asks any DHCP server for the lease of an address that a link has, and returns the time after which it should be
@@ -23,8 +24,8 @@ var (
 // each of up to three exchanges.
 //
 // It begins in the state INIT-REBOOT (RFC 2131 §4.3.2), because a server may ping an address before it offers it, and
-// would find it in use. A server that has no record of the client may ignore that request, so Renew then finds the
-// server by its offer, and addresses the request to it.
+// would find it in use. A server that has no record of the client may ignore that request (dnsmasq) or refuse it
+// (udhcpd), so Renew then finds the server by its offer, and addresses the request to it.
 func Renew(ctx context.Context, link net.Interface, address netip.Addr, wait time.Duration) (time.Duration, error) {
 	conn, err := nclient4.NewRawUDPConn(link.Name, 68)
 	if err != nil {
@@ -33,21 +34,35 @@ func Renew(ctx context.Context, link net.Interface, address netip.Addr, wait tim
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	r := &renewal{exchange{conn: conn, link: link}, address.AsSlice(), wait}
-	after, err := r.request()
-	if !errors.Is(err, ErrNoServer) {
-		return after, err
-	}
-	server, err := r.findServer()
-	if err != nil {
-		return 0, err
-	}
-	return r.request(dhcpv4.WithOption(dhcpv4.OptServerIdentifier(server)))
+	return r.renew()
 }
 
 type renewal struct {
 	exchange
 	address net.IP
 	wait    time.Duration
+}
+
+func (r *renewal) renew() (time.Duration, error) {
+	after, answer := r.request()
+	if !errors.Is(answer, ErrNoServer) && !errors.Is(answer, ErrRefused) {
+		return after, answer
+	}
+	offer, err := r.bestOffer()
+	switch {
+	case err != nil:
+		return 0, err
+	case offer == nil:
+		return 0, answer
+	case !r.inSubnet(offer):
+		return 0, ErrOtherSubnet
+	}
+	// A server that has offered another address, because this one answers its ping, may still grant this one.
+	after, err = r.request(dhcpv4.WithOption(dhcpv4.OptServerIdentifier(offer.ServerIdentifier())))
+	if errors.Is(err, ErrNoServer) && !offer.YourIPAddr.Equal(r.address) {
+		return 0, ErrRefused
+	}
+	return after, err
 }
 
 // ask sends a message, and passes the replies to accept as [exchange.receive] does.
@@ -85,20 +100,23 @@ func (r *renewal) request(more ...dhcpv4.Modifier) (after time.Duration, result 
 	return after, result
 }
 
-// findServer returns the server that offers the address, or else the first one that offers another.
-func (r *renewal) findServer() (server net.IP, err error) {
+// bestOffer returns an offer of the address, or else one in its subnet, or else any. It is nil if there is none.
+func (r *renewal) bestOffer() (best *dhcpv4.DHCPv4, err error) {
 	err = r.ask(dhcpv4.MessageTypeDiscover, func(p *dhcpv4.DHCPv4) bool {
 		if p.MessageType() != dhcpv4.MessageTypeOffer || p.YourIPAddr.IsUnspecified() { // that of a proxy has none
 			return false
 		}
 		found := p.YourIPAddr.Equal(r.address)
-		if found || server == nil {
-			server = p.ServerIdentifier()
+		if found || best == nil || !r.inSubnet(best) {
+			best = p
 		}
 		return found
-	})
-	if err == nil && server == nil {
-		err = ErrNoServer
-	}
-	return server, err
+	}, dhcpv4.WithRequestedOptions(dhcpv4.OptionSubnetMask))
+	return best, err
+}
+
+// inSubnet reports whether the subnet of an offer contains the address. An offer without a mask does not exclude it.
+func (r *renewal) inSubnet(offer *dhcpv4.DHCPv4) bool {
+	mask := offer.SubnetMask()
+	return mask == nil || offer.YourIPAddr.Mask(mask).Equal(r.address.Mask(mask))
 }

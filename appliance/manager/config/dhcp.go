@@ -22,7 +22,9 @@ import (
 // address behind its default route, and keeps renewing it. Only the server's answer shows whether the address is in its
 // pool, so this needs no setting, and covers every kind of installation and those of earlier releases.
 //
-// If the address is lost, the host keeps it, and also takes one by DHCP, which then carries the default route.
+// The address is lost if another machine uses it, or if the server that granted it has moved to another subnet. The
+// host then keeps it, and also takes one by DHCP, which carries the default route. A refusal alone changes nothing:
+// the admin may have taken the address out of the pool, and other machines may admit the host by that address.
 //
 // Rejected: the DHCP client of systemd-networkd for the renewal. It would accept any address, and it removes the static
 // one when a lease of the same address ends.
@@ -34,7 +36,7 @@ const (
 
 	replyWait     = 5 * time.Second  // a server may first ping an address for 3 s
 	leaseInterval = time.Minute      // between probes for a conflict, and before a failed renewal is repeated
-	askInterval   = 15 * time.Minute // between requests for an address that no server has granted
+	askInterval   = 15 * time.Minute // between requests for an address that no server grants
 	maxRenewal    = time.Hour        // a router may lose its leases when it restarts
 )
 
@@ -42,6 +44,7 @@ const (
 type leaseState struct {
 	Address string `json:"address"`
 	Granted bool   `json:"granted,omitempty"` // a server has once leased it to this host
+	Moved   bool   `json:"moved,omitempty"`   // since then, the last answer was an offer in another subnet
 	Lost    bool   `json:"lost,omitempty"`    // the host uses the fallback
 }
 
@@ -50,9 +53,9 @@ type leaseKeeper struct {
 	agent *Agent
 	wait  time.Duration // for each reply
 
-	state  leaseState
-	answer error     // result of the last request
-	due    time.Time // time of the next request
+	state   leaseState
+	refused bool      // the last answer did not grant the address
+	due     time.Time // time of the next request
 }
 
 // KeepLease renews the DHCP lease of the host's static address, if it has one, until ctx ends. It needs Network.
@@ -89,21 +92,25 @@ func (k *leaseKeeper) review(ctx context.Context) {
 	next := k.state
 	if next.Address != address.String() {
 		next = leaseState{Address: address.String()}
+		k.refused = false
 		k.due = time.Time{}
 	}
+	var cause error
 	var conditions []api.Condition
-	next.Lost = false
 	// If the site is the DHCP server, an address that it does not lease would fill its log with refusals.
 	if address.IsValid() && (next.Granted || c.Flat().PXE != "dhcp") {
 		link := linkWith(address)
 		if link == nil { // it has no carrier yet
 			return
 		}
-		if cause := k.check(ctx, link, address, &next); cause != nil {
-			next.Lost = true
+		if !time.Now().Before(k.due) {
+			next = k.renew(ctx, link, address, next)
+		}
+		if cause = k.loss(ctx, address, next); cause != nil {
 			conditions = append(conditions, k.agent.lostAlarm(c, link, address, cause))
 		}
 	}
+	next.Lost = cause != nil
 	if ctx.Err() != nil {
 		return
 	}
@@ -112,28 +119,38 @@ func (k *leaseKeeper) review(ctx context.Context) {
 	k.agent.Reconcile(LeaseSource, conditions)
 }
 
-// check renews the lease if that is due, and returns the reason why the address is lost, or nil.
-func (k *leaseKeeper) check(ctx context.Context, link *net.Interface, address netip.Addr, s *leaseState) error {
-	if !time.Now().Before(k.due) {
-		var after time.Duration
-		after, k.answer = client4.Renew(ctx, *link, address, k.wait)
-		s.Granted = s.Granted || k.answer == nil
-		if !s.Granted && !k.state.Lost {
-			after = askInterval
+// renew asks for the lease, schedules the next request, and returns the new state. Silence changes no verdict.
+func (k *leaseKeeper) renew(ctx context.Context, link *net.Interface, address netip.Addr, s leaseState) leaseState {
+	after, err := client4.Renew(ctx, *link, address, k.wait)
+	moved := errors.Is(err, client4.ErrOtherSubnet)
+	switch {
+	case err == nil:
+		k.refused = false
+		s.Granted = true
+		s.Moved = false
+	case moved || errors.Is(err, client4.ErrRefused):
+		if s.Granted && !k.refused {
+			k.agent.Log.Warn("cannot renew the DHCP lease", "address", address, "error", err)
 		}
-		k.due = time.Now().Add(min(after, maxRenewal))
+		k.refused = true
+		s.Moved = s.Granted && moved // an address that an admin chose may share its link with another subnet
 	}
-	refused := errors.Is(k.answer, client4.ErrRefused)
-	if !s.Granted && !refused { // there is no DHCP server
-		return nil
+	if (!s.Granted || k.refused) && !s.Lost && !s.Moved {
+		after = askInterval
 	}
-	if conflict := k.agent.Network.Probe(ctx, []netip.Addr{address}); conflict != nil {
-		return conflict
+	k.due = time.Now().Add(min(after, maxRenewal))
+	return s
+}
+
+// loss returns the reason why the address is lost, or nil.
+func (k *leaseKeeper) loss(ctx context.Context, address netip.Addr, s leaseState) error {
+	switch {
+	case s.Moved:
+		return fmt.Errorf("the DHCP server no longer serves the subnet of the address %s", address)
+	case s.Granted || s.Lost || k.refused:
+		return k.agent.Network.Probe(ctx, []netip.Addr{address})
 	}
-	if s.Granted && refused { // a server also refuses an address outside its pool, which is safe
-		return fmt.Errorf("the DHCP server no longer leases the address %s to it", address)
-	}
-	return nil
+	return nil // there is no DHCP server to fall back to
 }
 
 // record stores a changed state. A host that has never had a lease needs no file.

@@ -70,9 +70,9 @@ func (r *behindRouter) awaitLease() {
 	r.await("netns exec peer cat "+r.leases, leasedAddress+" * 01:52:54:00:00:00:01")
 }
 
-// awaitFallback waits until traffic to the internet leaves from another address.
-func (r *behindRouter) awaitFallback() {
-	r.awaitSource("10.77.0.15")
+// awaitFallback waits until traffic to the internet leaves from another address, which has a prefix.
+func (r *behindRouter) awaitFallback(prefix string) {
+	r.awaitSource(prefix)
 	r.await("address", leasedAddress+"/24")
 }
 
@@ -85,6 +85,8 @@ func (r *behindRouter) awaitSource(address string) {
 const (
 	ownPool   = "--dhcp-range=10.77.0.100,10.77.0.109,10m"
 	otherPool = "--dhcp-range=10.77.0.150,10.77.0.159,10m"
+
+	otherSubnet = "--dhcp-range=10.78.0.150,10.78.0.159,10m"
 )
 
 func leasedInterfaces() *spec.Config {
@@ -109,17 +111,23 @@ func TestLeaseIsRenewed(t *testing.T) {
 	} {
 		r.startRouter(router.leases, ownPool, router.option)
 		r.review("")
-		if wait := time.Until(r.keeper.due); r.keeper.answer != nil || wait < 4*time.Minute || wait > 5*time.Minute {
-			t.Fatalf("%+v: got %v, and the next renewal is in %v", router, r.keeper.answer, wait)
+		if wait := time.Until(r.keeper.due); r.keeper.refused || wait < 4*time.Minute || wait > 5*time.Minute {
+			t.Fatalf("%+v: refused is %v, and the next renewal is in %v", router, r.keeper.refused, wait)
 		}
 	}
 	r.awaitLease()
 	r.stop()
 	r.review("") // the router restarts
+
+	r.startRouter("", otherPool, "--dhcp-authoritative")
+	r.review("") // the admin has taken the address out of the pool
+	if !r.keeper.refused || r.agent.lostAddress != "" {
+		t.Errorf("refused is %v, and the lost address is %q", r.keeper.refused, r.agent.lostAddress)
+	}
 }
 
-// TestRefusedLease uses a bridge, as a host that runs VMs does.
-func TestRefusedLease(t *testing.T) {
+// TestRouterChangesSubnet uses a bridge, as a host that runs VMs does.
+func TestRouterChangesSubnet(t *testing.T) {
 	w := wire(t)
 	if w == nil {
 		return
@@ -127,15 +135,25 @@ func TestRefusedLease(t *testing.T) {
 	r := newBehindRouter(w, hostWithText(t, `{"revision": 1, "hostname": "c", "network": {"ethernets": {"eth0": {}},
 		"bridges": {"br0": {"interfaces": ["eth0"], "macaddress": "52:54:00:00:00:01", "parameters": {"stp": false},
 			"addresses": ["10.77.0.100/24"], "routes": [{"to": "default", "via": "10.77.0.2"}]}}}}`))
+	w.ip("-n peer address add 10.78.0.2/24 dev eth0")
+	r.startRouter("", otherSubnet)
+	r.review("") // no server has granted the address, so the link may have two subnets
 	r.startRouter("", ownPool, "--dhcp-authoritative")
 	r.review("")
 	r.awaitLease()
 
-	r.startRouter("", otherPool)
+	r.startRouter("", otherSubnet)
 	r.restartHost()
-	r.review("no longer leases the address 10.77.0.100 to it; reserve 10.77.0.100 for 52:54:00:00:00:01")
+	const alarm = "no longer serves the subnet of the address 10.77.0.100; reserve 10.77.0.100 for 52:54:00:00:00:01"
+	r.review(alarm)
 	scenario.SawAlarm(t, r.alarms[0].Kind)
-	r.awaitFallback()
+	r.awaitFallback("10.78.0.15")
+	r.stop()
+	r.review(alarm) // silence does not end the fallback
+	r.awaitFallback("10.78.0.15")
+	if r.restartHost(); !r.keeper.state.Moved {
+		t.Error("a restart has lost the verdict")
+	}
 
 	leases, err := os.ReadFile(r.leases)
 	r.check(err)
@@ -156,5 +174,11 @@ func TestAddressGivenAway(t *testing.T) {
 	r.startRouter("2000000000 52:54:00:00:00:99 "+leasedAddress+" printer *\n",
 		"--dhcp-range=10.77.0.100,10.77.0.100,10m", otherPool, "--dhcp-authoritative")
 	r.review("already has the address 10.77.0.100")
-	r.awaitFallback()
+	r.awaitFallback("10.77.0.15")
+	r.stop()
+	r.review("already has the address 10.77.0.100") // silence does not end the fallback
+	r.awaitFallback("10.77.0.15")
+	w.ip("-n switch address flush dev hub")
+	r.review("")
+	r.awaitSource(leasedAddress)
 }

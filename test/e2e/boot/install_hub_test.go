@@ -168,7 +168,8 @@ func (s *shops) installSecond(ctx context.Context) error {
 	return s.check(ctx, "berlin-2", "2")
 }
 
-// giveAddressAway makes the router refuse the address. The host raises the alarm only if it has renewed the lease.
+// giveAddressAway leases the address to a printer. The router's bridge plays the printer, so that the alarm can reach
+// the hub only from a second address.
 func (s *shops) giveAddressAway(ctx context.Context) error {
 	config, err := s.typeIn(ctx, "", "roost host config controller-0 --site hub:berlin-1")
 	if err != nil {
@@ -180,7 +181,18 @@ func (s *shops) giveAddressAway(ctx context.Context) error {
 	}
 	lease := "0 52:54:00:00:00:99 " + address + " printer *\n"
 	err = errors.Join(os.WriteFile(router.Path("dhcp.leases"), []byte(lease), 0o600), router.StartDHCP())
-	if err = errors.Join(err, s.first.cutPower(ctx)); err != nil {
+	takeAddress := func() error {
+		bridge, err := netlink.LinkByName(lab.Bridge)
+		if err != nil {
+			return err
+		}
+		taken, err := netlink.ParseAddr(address + "/24")
+		if err != nil {
+			return err
+		}
+		return netlink.AddrAdd(bridge, taken)
+	}
+	if err = errors.Join(err, router.Do(takeAddress), s.first.cutPower(ctx)); err != nil {
 		return err
 	}
 	return s.Eventually(ctx, func() error {

@@ -76,7 +76,7 @@
       title: Router has given away the host's address
       entity: host/link
       severity: major
-      means: The host's address came from a DHCP server, which now refuses it, or another machine uses that address.
+      means: Another machine uses the host's address, or the DHCP server that leased it now serves another subnet.
       effect: The host keeps the address, and reaches its hub with an additional one from DHCP. Connections to the
         former address may fail.
       remedy:
