@@ -120,5 +120,6 @@ func (r *Record) Explain(m Machine, boot *linux.Boot) string {
 	case m.PCRs.Arguments != r.PCRs.Arguments:
 		return "the kernel has other arguments"
 	}
-	return "the TPM was cleared or has failed, or the disk is in another machine (" + boot.Sealed + ")"
+	detail := strings.TrimPrefix(boot.Sealed, luks.ErrRefused.Error()+": ") // a client shows 200 bytes
+	return "the TPM was cleared or has failed, or the disk is in another machine (" + detail + ")"
 }
