@@ -16,16 +16,20 @@ import (
 func groupOf(role string) string      { return "roost:" + role }
 func accountGroup(user string) string { return "roost:account:" + user }
 
+// hasAccounts is false while release 0.4 leads the site, which always has an admin.
+func (p plan) hasAccounts() bool {
+	return p.placement.Accounts != nil && len(p.placement.Accounts.Kubernetes) > 0
+}
+
 // grantees returns the subjects of the operators who have one of the roles.
 func (p plan) grantees(roles ...string) (list []grantee) {
-	accounts := p.placement.Accounts
-	if accounts == nil || len(accounts.Kubernetes) == 0 { // release 0.4 leads the site, which always has an admin
+	if !p.hasAccounts() {
 		for _, role := range roles {
 			list = append(list, grantee{Kind: "Group", Name: groupOf(role)})
 		}
 		return list
 	}
-	for _, a := range accounts.Kubernetes {
+	for _, a := range p.placement.Accounts.Kubernetes {
 		if !slices.Contains(roles, a.Role) {
 			continue
 		}
@@ -75,7 +79,12 @@ func (p plan) clusterGrants() []grant {
 
 // editorsOf returns the RoleBinding of operators in a namespace.
 func (p plan) editorsOf(namespace string) grant {
-	return grant{namespace: namespace, name: editorsBinding, role: "edit", subjects: p.grantees("operator")}
+	subjects := slices.DeleteFunc(p.grantees("operator"), func(s grantee) bool { return s.Kind == "User" })
+	g := grant{namespace: namespace, name: editorsBinding, role: "edit", subjects: subjects}
+	if !p.hasAccounts() {
+		g.name = groupBinding
+	}
+	return g
 }
 
 // bindAccounts gives the ClusterRoleBindings of operators, and their existing RoleBindings, the current subjects. One
@@ -94,7 +103,7 @@ func (b *reconciler) bindAccounts(ctx context.Context) error {
 			}
 			failures = append(failures, err)
 		}
-		local, err := roleBindingsNamed(ctx, r, editorsBinding)
+		local, err := roleBindingsNamed(ctx, r, b.editorsOf("").name)
 		for _, have := range local {
 			if want := b.editorsOf(have.Metadata.Namespace); !slices.Equal(have.Subjects, want.subjects) {
 				failures = append(failures, r.apply(ctx, want.object()))

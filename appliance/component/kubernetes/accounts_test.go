@@ -18,7 +18,7 @@ func TestAccountBindings(t *testing.T) {
 	follow(t, h)
 	const local = rbacPath + "/namespaces/shop/rolebindings/"
 	c.put("/api/v1/namespaces", `{"items":[{"metadata":{"name":"shop"}}]}`)
-	c.put(rbacPath+"/rolebindings", `{"items":[{"metadata":{"name":"roost:operator","namespace":"shop"}}]}`)
+	c.put(rbacPath+"/rolebindings", `{"items":[]}`)
 	subjects := func(path string) string {
 		var b binding
 		if err := json.Unmarshal([]byte(c.get(path)), &b); err != nil {
@@ -38,8 +38,8 @@ func TestAccountBindings(t *testing.T) {
 		{"0.4 leads", nil, "Group admin", "Group operator", "Group reader, Group operator"},
 		{"updated", []api.KubernetesAccount{
 			{User: "ann-1", Role: "admin", Name: "ann"}, {User: "bob-1", Role: "admin"},
-			{User: "cy-1", Role: "operator"},
-		}, "Group account:ann-1, User ann, Group account:bob-1", "Group account:cy-1", "Group account:cy-1"},
+			{User: "cy-1", Role: "operator", Name: "cy"},
+		}, "Group account:ann-1, User ann, Group account:bob-1", "Group account:cy-1", "Group account:cy-1, User cy"},
 		{"bob is demoted, and cy removed", []api.KubernetesAccount{
 			{User: "ann-1", Role: "admin"}, {User: "bob-2", Role: "reader"},
 		}, "Group account:ann-1", "", "Group account:bob-2"},
@@ -53,17 +53,23 @@ func TestAccountBindings(t *testing.T) {
 		if err := ensure(t, h, config); err != nil {
 			t.Fatal(err)
 		}
-		got := []string{subjects(rbacPath + "/clusterrolebindings/roost:admin"), subjects(local + editorsBinding),
+		name := editorsBinding
+		if step.accounts == nil { // release 0.4 must manage each binding that its certificates match
+			name = groupBinding
+		}
+		got := []string{subjects(rbacPath + "/clusterrolebindings/roost:admin"), subjects(local + name),
 			subjects(rbacPath + "/clusterrolebindings/roost:reader")}
 		if !slices.Equal(got, []string{step.admins, step.editors, step.viewer}) {
 			t.Errorf("%s: got %q", step.name, got)
 		}
-		c.put(rbacPath+"/rolebindings", `{"items":[`+c.get(local+editorsBinding)+`]}`)
+		c.put(rbacPath+"/rolebindings", `{"items":[`+c.get(local+name)+`]}`)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !slices.Contains(c.changes, "DELETE "+local+groupBinding+" ") {
-		t.Errorf("the binding of release 0.4 remains: %q", c.changes)
+	for _, name := range []string{groupBinding, editorsBinding} {
+		if !slices.Contains(c.changes, "DELETE "+local+name+" ") {
+			t.Errorf("%s remains after a change of release: %q", name, c.changes)
+		}
 	}
 }
 

@@ -20,9 +20,11 @@ const (
 	rbacPath     = "/apis/" + rbacGroup + "/v1"
 	enforceLabel = "pod-security.kubernetes.io/enforce"
 
-	editorsBinding = "roost:operator-accounts" // the RoleBinding of operators
-	// groupBinding is that of release 0.4. It needs another name, because 0.4 does not correct the subjects of an
-	// existing one after a rollback.
+	// editorsBinding is the RoleBinding of operators. Release 0.4 ignores it after a rollback, so it names only groups
+	// of accounts: they are in no certificate of that release, and the last other one expires within a day.
+	editorsBinding = "roost:operator-accounts"
+	// groupBinding replaces it while release 0.4 leads the site. It needs another name, because 0.4 does not correct
+	// the subjects of an existing one.
 	groupBinding = "roost:operator"
 )
 
@@ -177,7 +179,7 @@ func (b *reconciler) reconcileBindings(
 ) (err error) {
 	for _, bound := range have {
 		switch m := bound.Metadata; {
-		case m.Name == editorsBinding && want[m.Namespace]:
+		case m.Name == b.editorsOf(m.Namespace).name && want[m.Namespace]:
 			delete(want, m.Namespace)
 		case m.Name == editorsBinding || m.Name == groupBinding:
 			b.Log.Info("removing a RoleBinding of operators", "namespace", m.Namespace, "name", m.Name)

@@ -101,8 +101,8 @@ func TestPodSecurity(t *testing.T) {
 			t.Errorf("%+v: admission is %s, %v", test, text, err)
 		}
 		everywhere := strings.Contains(c.get(rbacPath+"/clusterrolebindings/roost:operator"), `"kind":"Group"`)
-		inShop := c.get(rbacPath+"/namespaces/shop/rolebindings/"+editorsBinding) != ""
-		inSystem := c.get(rbacPath+"/namespaces/kube-system/rolebindings/"+editorsBinding) != ""
+		inShop := c.get(rbacPath+"/namespaces/shop/rolebindings/"+groupBinding) != ""
+		inSystem := c.get(rbacPath+"/namespaces/kube-system/rolebindings/"+groupBinding) != ""
 		if open := test.enforce == "privileged"; everywhere != open || inShop == open || inSystem {
 			t.Errorf("%+v: operators edit everywhere %v, shop %v, kube-system %v", test, everywhere, inShop, inSystem)
 		}
