@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/fleet"
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/software"
@@ -25,7 +25,7 @@ import (
 // revocationsFile is in the control plane's directory, beside the store. It outlasts the loss of that.
 const revocationsFile = "revocations.json"
 
-// revocations is what an automatic restore must not undo. It has no secrets.
+// revocations is what an automatic restore must not undo. Like the store, it has private keys.
 type revocations struct {
 	Schema   int   `json:"schema"`   // 1
 	Revision int64 `json:"revision"` // of the store, when the other fields last changed
@@ -34,7 +34,8 @@ type revocations struct {
 
 	Roster      trust.Roster         `json:"roster"`
 	Hosts       enroll.Removals      `json:"hosts,omitempty"`
-	LoginKeys   config.LoginKeys     `json:"loginKeys"`
+	Access      config.Access        `json:"access"`
+	Membership  *fleet.Record        `json:"membership,omitempty"` // without its tasks; nil outside a fleet
 	ReleaseKeys software.RevokedKeys `json:"releaseKeys,omitempty"`
 }
 
@@ -44,7 +45,10 @@ func (c *Control) watchRevocations() manager {
 	var saved *revocations
 	return manager{
 		name: "revocations", pause: 100 * time.Millisecond, every: time.Minute,
-		watches: []string{"site", "operator", enroll.RemovalKind, "vote", "siteconfig", "config", "signing-key"},
+		watches: []string{
+			"site", "operator", enroll.RemovalKind, "vote", "siteconfig", "config", "signing-key", membershipKind,
+			trust.CertificateKind,
+		},
 		reconcile: func(ctx context.Context) (err error) {
 			saved, err = c.saveRevocations(ctx, saved)
 			return err
@@ -60,7 +64,11 @@ func (c *Control) saveRevocations(ctx context.Context, saved *revocations) (*rev
 		revision = tx.Revision()
 		next = revocations{
 			Schema: 1, Roster: trust.ReadRoster(tx), Hosts: enroll.ReadRemovals(tx),
-			LoginKeys: c.configs.ReadLoginKeys(tx), ReleaseKeys: software.ReadRevokedKeys(tx),
+			Access: c.configs.ReadAccess(tx), ReleaseKeys: software.ReadRevokedKeys(tx),
+			Membership: memberships().Get(tx, membershipKind),
+		}
+		if next.Membership != nil {
+			next.Membership.Update, next.Membership.Configure = nil, nil
 		}
 		next.Alone = !slices.ContainsFunc(store.Hosts().Scan(tx), func(h *api.Host) bool {
 			return h.ID != c.config.hostID() && h.Phase != api.Discovered && h.Personality.RunsControlPlane()
@@ -124,7 +132,7 @@ func (r *revocations) isValid() bool {
 }
 
 // keepRevocations repeats in a restored store what was revoked after its backup. complete reports whether the
-// revocations are all known, and will last.
+// revocations are all known.
 func (c *Config) keepRevocations(
 	ctx context.Context, restored *store.Store, r *api.Restoration,
 ) (changes []api.RestoreChange, complete bool, err error) {
@@ -143,18 +151,34 @@ func (c *Config) keepRevocations(
 	_, err = restored.Update(ctx, func(tx *store.Tx) error {
 		changes = saved.Roster.Apply(tx, by)
 		saved.ReleaseKeys.Apply(tx)
+		keepMembership(tx, by, saved.Membership)
 		return nil
 	})
 	if err != nil {
 		return nil, false, err
 	}
 	configs := config.New(config.Config{Store: restored, Host: c.Self.ID, Initial: c.Config, Log: c.Log})
-	if err := configs.KeepLoginKeys(ctx, by, saved.LoginKeys); err != nil {
+	if err := configs.KeepAccess(ctx, by, saved.Access); err != nil {
 		return nil, false, err
 	}
-	// The fleet's documents in the backup can bring its people back, until the hub has sent the current ones.
-	fleetChanged := slices.ContainsFunc(changes, func(change api.RestoreChange) bool {
-		return strings.HasPrefix(change.Name, api.FleetOperatorPrefix)
-	})
-	return append(changes, hosts...), saved.Alone && !fleetChanged, nil
+	return append(changes, hosts...), saved.Alone, nil
+}
+
+// keepMembership gives a restored store a membership that is newer than its backup, or none. The tasks remain those of
+// the backup, because they refer to its updates and revisions.
+func keepMembership(tx *store.Tx, by store.Actor, saved *fleet.Record) {
+	backup := memberships().Get(tx, membershipKind)
+	if saved == nil {
+		if backup != nil {
+			memberships().Delete(tx, membershipKind)
+			tx.Reconcile(membershipKind, "site", nil)
+			tx.Audit(by, "leave fleet", "site/membership", "left after the backup")
+		}
+		return
+	}
+	next := *saved
+	if backup != nil && backup.Fleet == next.Fleet {
+		next.Update, next.Configure = backup.Update, backup.Configure
+	}
+	memberships().PutAs(tx, membershipKind, &next)
 }

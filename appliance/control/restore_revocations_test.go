@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/fleet"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -100,8 +101,9 @@ func TestRepairKeepsRevocations(t *testing.T) {
 			if !slices.Contains(trust.Retired(tx), stolen.Authority.Fingerprint()) {
 				t.Error("the CA of the forgotten controller is valid again")
 			}
-			keys := r.configs.ReadLoginKeys(tx)
-			if !slices.Equal(keys.Site, []string{newKey}) || !slices.Equal(keys.Hosts["stays"], []string{newKey}) {
+			keys := r.configs.ReadAccess(tx)
+			if !slices.Equal(keys.Site.AuthorizedKeys, []string{newKey}) ||
+				!slices.Equal(keys.Hosts["stays"].AuthorizedKeys, []string{newKey}) {
 				t.Errorf("SSH keys %v", keys)
 			}
 			if store.ReleaseKeys().Get(tx, "sha256:f") == nil {
@@ -111,7 +113,7 @@ func TestRepairKeepsRevocations(t *testing.T) {
 	}
 }
 
-// TestRepairWithDoubtfulRevocations raises the alarm whenever a revocation may be unknown, or may not last.
+// TestRepairWithDoubtfulRevocations raises the alarm whenever a revocation may be unknown.
 func TestRepairWithDoubtfulRevocations(t *testing.T) {
 	damage := func(text string) func(*restoreRig) {
 		return func(r *restoreRig) {
@@ -125,15 +127,9 @@ func TestRepairWithDoubtfulRevocations(t *testing.T) {
 			r.addController(r.controller("second", true))
 			r.recordRevocations()
 		},
-		"a person of the fleet": func(r *restoreRig) {
-			r.update(func(tx *store.Tx) { r.trust.SetFleetOperators(tx, r.ann, nil) })
-			r.recordRevocations()
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRestoreRig(t)
-			person := api.Person{Name: "flo", Role: "admin", Key: trust.ShowKey(&r.key().PublicKey)}
-			r.update(func(tx *store.Tx) { r.trust.SetFleetOperators(tx, r.ann, []api.Person{person}) })
 			r.check(r.backups.Create(t.Context(), "hourly"))
 			change(r)
 			r.loseStore()
@@ -157,4 +153,58 @@ func TestRepairIgnoresOlderRevocations(t *testing.T) {
 			t.Errorf("%s is back", entry)
 		}
 	})
+}
+
+// TestRepairKeepsRestrictions restricts the hub, the firewall, the disks and the console after a backup.
+func TestRepairKeepsRestrictions(t *testing.T) {
+	certificates := store.PerHost[api.ConsoleCertificate](trust.CertificateKind)
+	member := func(allow ...string) *fleet.Record {
+		return &fleet.Record{Schema: 1, FleetMembership: api.FleetMembership{Fleet: "key", Allow: allow, Offline: true}}
+	}
+	for name, now := range map[string]*fleet.Record{"left": nil, "fewer permissions": member(api.AllowUpdate)} {
+		t.Run(name, func(t *testing.T) {
+			r := newRestoreRig(t)
+			r.addWorkers("w")
+			r.setLoginKeys()
+			r.update(func(tx *store.Tx) {
+				memberships().PutAs(tx, membershipKind, member(api.AllowUpdate, api.AllowConfigure))
+				certificates.PutAs(tx, "console", &api.ConsoleCertificate{Schema: 1, Key: "leaked"})
+			})
+			r.check(r.backups.Create(t.Context(), "hourly"))
+
+			strict := &spec.SiteConfig{Schema: 1}
+			strict.Firewall, strict.DiskEncryption = &spec.Firewall{Mode: spec.FirewallEnforce}, spec.EncryptionAuto
+			r.update(func(tx *store.Tx) {
+				memberships().Delete(tx, membershipKind)
+				if now != nil {
+					memberships().PutAs(tx, membershipKind, now)
+				}
+				certificates.Delete(tx, "console")
+				store.SiteRevisions().Put(tx,
+					&spec.SiteRevision{Schema: 1, Revision: tx.Revision() + 1, Config: strict})
+			})
+			r.check(r.configs.Ensure(t.Context()))
+			r.recordRevocations()
+			r.loseStore()
+
+			r.update(func(tx *store.Tx) {
+				got := memberships().Get(tx, membershipKind)
+				if (got == nil) != (now == nil) || got != nil && !slices.Equal(got.Allow, now.Allow) {
+					t.Errorf("membership %+v", got)
+				}
+				if certificates.Get(tx, "console") != nil {
+					t.Error("the removed certificate is back")
+				}
+				site, host := store.SiteRevisions().Last(tx).Config, store.Configs().Get(tx, "w")
+				for _, s := range []spec.Shared{site.Shared, host.Shared} {
+					if !s.Firewall.Equal(strict.Firewall) || s.DiskEncryption != strict.DiskEncryption {
+						t.Errorf("firewall %+v, encryption %q", s.Firewall, s.DiskEncryption)
+					}
+				}
+			})
+			if a := r.alarm(restoredAlarm); a != nil {
+				t.Errorf("alarm %+v", a)
+			}
+		})
+	}
 }

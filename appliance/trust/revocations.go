@@ -9,15 +9,17 @@ import (
 	"roost/images"
 )
 
-// Roster is who has access to a site, in a form that can be kept outside its store. It has no secrets.
+// Roster is who has access to a site, in a form that can be kept outside its store.
 type Roster struct {
 	Operators []*api.Operator `json:"operators"`
 	Retired   []images.Digest `json:"retired,omitempty"` // see [Retired]
+	// Console is the installed certificate with its key, or nil. An earlier key may have leaked.
+	Console *api.ConsoleCertificate `json:"console,omitempty"`
 }
 
 // ReadRoster returns the site's roster.
 func ReadRoster(tx *store.Tx) Roster {
-	out := Roster{Retired: Retired(tx)}
+	out := Roster{Retired: Retired(tx), Console: certificates().Get(tx, consoleID)}
 	site := store.Sites().Get(tx, "site")
 	if site == nil {
 		return out
@@ -30,8 +32,8 @@ func ReadRoster(tx *store.Tx) Roster {
 	return out
 }
 
-// Apply gives a restored store the operators of a roster that is newer than its backup, and retires the roster's CAs.
-// Operators who were added since the backup stay, because one of them may be the only admin.
+// Apply gives a restored store the operators and the console certificate of a roster that is newer than its backup,
+// and retires the roster's CAs. Operators who were added since the backup stay, because one may be the only admin.
 func (r Roster) Apply(tx *store.Tx, by store.Actor) (changes []api.RestoreChange) {
 	entries := map[images.Digest]string{}
 	for _, o := range r.Operators {
@@ -69,6 +71,11 @@ func (r Roster) Apply(tx *store.Tx, by store.Actor) (changes []api.RestoreChange
 			a = &authorityRecord{Schema: 1, Fingerprint: fingerprint}
 		}
 		retire(tx, a)
+	}
+	if r.Console == nil {
+		certificates().Delete(tx, consoleID)
+	} else {
+		certificates().PutAs(tx, consoleID, r.Console)
 	}
 	return changes
 }

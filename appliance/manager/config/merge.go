@@ -81,9 +81,8 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 			return nil
 		}
 		if now := m.site(current); now != nil {
-			next.AuthorizedKeys = unrevoked(next.AuthorizedKeys, now.Config.AuthorizedKeys)
+			accessOf(&now.Config.Shared).applyTo(&next.Shared)
 			keepSiteNetwork(&next, now.Config)
-			next.Firewall, next.DiskEncryption = now.Config.Firewall, now.Config.DiskEncryption
 		}
 		if store.SiteRevisions().Get(tx, spec.RevisionID(backup.Revision)) == nil {
 			store.SiteRevisions().Put(tx, backup) // the hosts of the backup were derived from it
@@ -146,10 +145,7 @@ func (m *Manager) keepHostAccess(ctx context.Context, current *store.Tx) error {
 		if backup == nil || now == nil {
 			return nil
 		}
-		keys := unrevoked(backup.AuthorizedKeys, now.AuthorizedKeys)
-		if !slices.Equal(keys, backup.AuthorizedKeys) || !backup.Firewall.Equal(now.Firewall) ||
-			backup.DiskEncryption != now.DiskEncryption {
-			backup.AuthorizedKeys, backup.Firewall, backup.DiskEncryption = keys, now.Firewall, now.DiskEncryption
+		if accessOf(&now.Shared).applyTo(&backup.Shared) {
 			putHost(tx, id, backup)
 		}
 		return nil
