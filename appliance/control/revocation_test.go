@@ -28,6 +28,8 @@ func TestPeersFollowHosts(t *testing.T) {
 	}
 	r.report("w", nil, api.ServiceStatus{OpenStack: &api.OpenStackStatus{Hypervisor: true}})
 	want("with release 0.4", api.CloudPeer{Name: "w", Key: "sha256:1", Earlier: true})
+	r.report("w", nil, api.ServiceStatus{})
+	want("while it boots", api.CloudPeer{Name: "w", Key: "sha256:1", Earlier: true})
 	r.report("w", nil, api.ServiceStatus{OpenStack: &api.OpenStackStatus{Hypervisor: true, ChecksPeers: true}})
 	want("updated", api.CloudPeer{Name: "w", Key: "sha256:1"})
 

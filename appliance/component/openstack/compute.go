@@ -46,6 +46,9 @@ type Compute struct {
 
 	config atomic.Pointer[spec.Config] // of the last steps
 
+	libvirtDeadline atomic.Pointer[time.Time] // of a delayed restart of libvirtd; nil: none
+	libvirtStarted  atomic.Bool               // nova-compute may not have connected since
+
 	vms    supervisor
 	rounds sync.Mutex // serializes changes of the compute service
 	drain  *drain     // nil: none has begun; the host's mutex guards it
@@ -105,7 +108,7 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 			p.libvirtKeys[i] = string(b.read(name))
 		}
 		return b.all()
-	}), component.Step{Name: "services", Parallel: b.serviceLanes(p, running, h.resumeStep(b, p, c, running)),
+	}), component.Step{Name: "services", Parallel: h.serviceLanes(b, p, running, h.resumeStep(b, p, c, running)),
 		Serves: func(context.Context) bool { return restoring }})
 	// These load many Python modules, and would slow the APIs down if they started earlier.
 	steps = append(steps, component.Step{Name: "workers", Parallel: h.workerLanes(b, p),
@@ -133,9 +136,11 @@ func (b *computeReconciler) hypervisor(c *spec.Config) (*hypervisor, error) {
 }
 
 // serviceLanes returns the steps that precede nova-compute. Once that runs, it waits for the control plane itself.
-func (b *computeReconciler) serviceLanes(p *hypervisor, running bool, resume component.Step) [][]component.Step {
+func (h *Compute) serviceLanes(
+	b *computeReconciler, p *hypervisor, running bool, resume component.Step,
+) [][]component.Step {
 	network := []component.Step{b.start(unitSwitchDatabase), b.start(unitSwitch), b.start(unitChassis)}
-	libvirt := []component.Step{b.start(unitGuestLog), b.libvirtStep(), b.start(unitGuests)}
+	libvirt := []component.Step{b.start(unitGuestLog), h.libvirtStep(b), b.start(unitGuests)}
 	var awaited []component.Step
 	if b.cloud != nil {
 		network = append(slices.Insert(network, 0, b.start(unitRelayClient)), b.start(unitDeregister))
@@ -151,6 +156,7 @@ func (b *computeReconciler) serviceLanes(p *hypervisor, running bool, resume com
 			return guarded.Registry{Root: b.Root}.Register("vms", "/"+guestSlice)
 		}})
 	}
+	libvirt = append(libvirt, h.reconnectStep(b))
 	if !running {
 		if awaited = b.controlPlaneSteps(); b.ceph != nil {
 			awaited = append(awaited, b.pool("cinder")) // needed by the VMs that nova-compute resumes

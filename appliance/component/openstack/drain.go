@@ -24,9 +24,10 @@ const (
 	cordonKVM     = cordonPrefix + "the host has no KVM"
 )
 
-// libvirtLost begins the reason with which nova disables a compute service when libvirtd restarts. Nova would enable it
-// only with its next periodic task, up to a minute later, so Roost treats it as one of its own.
-const libvirtLost = "AUTO: Connection to libvirt lost"
+// libvirtLost begins each reason with which nova disables a compute service that has no connection to libvirtd: it is
+// DISABLE_PREFIX of nova/virt/libvirt/driver.py, and the rest is translated. Nova enables such a service when it has
+// connected again, so Roost treats the reason as one of its own, and replaces it for a cordon.
+const libvirtLost = "AUTO: "
 
 const (
 	maxAttempts  = 3                // of a VM's live migration, after which it counts as failed

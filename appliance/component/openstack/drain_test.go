@@ -182,7 +182,12 @@ func TestResumesAfterUnlock(t *testing.T) {
 }
 
 func TestSchedulingKeepsTheAdminsDecision(t *testing.T) {
-	for reason, want := range map[string]string{cordonLock: "enabled", "bad DIMM": "disabled"} {
+	for reason, want := range map[string]string{
+		cordonLock: "enabled", "bad DIMM": "disabled",
+		// These are all the reasons of nova/virt/libvirt/host.py in Nova 31.0.0.
+		"AUTO: Connection to libvirt lost": "enabled", "AUTO: Connection to libvirt lost: 1": "enabled",
+		"AUTO: Failed to connect to libvirt: Failed to connect socket": "enabled",
+	} {
 		n, h, c := drainedHost(t)
 		n.service.Status, n.service.Reason, n.service.ForcedDown = "disabled", reason, true
 		b, _, err := h.logIn(t.Context(), c)
@@ -241,5 +246,18 @@ func TestHookReplacesUserspacePorts(t *testing.T) {
 	if err != nil || len(n.ran) != 2 || !strings.HasSuffix(n.ran[0], "del-port tap0a1b2c3d-4e") ||
 		!strings.Contains(n.ran[1], "iface-id=0a1b2c3d-4e5f-web") {
 		t.Errorf("it ran %v: %v", n.ran, err)
+	}
+}
+
+// TestCordonOutlastsReconnection replaces a reason for which nova would enable the service of a locked host.
+func TestCordonOutlastsReconnection(t *testing.T) {
+	n, h, c := drainedHost(t)
+	n.service.Status, n.service.Reason = "disabled", "AUTO: Failed to connect to libvirt: Failed to connect socket"
+	b, client, err := h.logIn(t.Context(), c)
+	if err == nil {
+		err = b.cordon(t.Context(), client, cordonLock)
+	}
+	if err != nil || n.service.Reason != cordonLock {
+		t.Errorf("got %+v, %v", n.service, err)
 	}
 }

@@ -22,8 +22,9 @@ type guest struct {
 	disks    []disk
 }
 
-// Jobs of a live migration.
+// Jobs of a start and of a live migration.
 const (
+	jobStart    = "start"
 	jobOutgoing = "migration out"
 	jobIncoming = "migration in"
 )

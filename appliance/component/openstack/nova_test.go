@@ -97,6 +97,8 @@ func (n *fakeNova) RoundTrip(r *http.Request) (*http.Response, error) {
 	case path == "os-services/s" && r.Method == http.MethodPut:
 		n.service.Status = in["status"].(string)
 		n.service.Reason, _ = in["disabled_reason"].(string)
+	case i >= 0 && strings.HasSuffix(path, "/diagnostics"):
+		n.actions = append(n.actions, "diagnostics "+n.servers[i].Name)
 	case i >= 0 && r.Method == http.MethodGet:
 		out = object{"server": n.servers[i]}
 	case i >= 0:

@@ -9,11 +9,13 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/component"
 	"roost/images"
+	"roost/images/sleep"
 )
 
 // The certificates of a forgotten host still verify, so libvirt and the relay accept only the common names of the
@@ -22,8 +24,13 @@ import (
 // libvirt configures no such list for QEMU. Rejected: a revocation list, because the site has no record of the serial
 // numbers that release 0.4 has issued.
 
-// peersFile has the common names that the relay accepts, in JSON. It is read for each connection.
+// peersFile has the common names that the relay accepts, in JSON. It is read for each new connection, and every
+// peerPoll for each open one.
 const peersFile = runDir + "/relay-peers.json"
+
+const peerPoll = 2 * time.Second
+
+var errNotPeer = errors.New("is not a hypervisor of the site")
 
 // peerName returns the common name of a host's certificates.
 func peerName(host string, key images.Digest) string {
@@ -77,9 +84,19 @@ func verifyPeer(file string, state tls.ConnectionState) error {
 		return fmt.Errorf("cannot read the site's hypervisors: %w", err)
 	}
 	if name := state.PeerCertificates[0].Subject.CommonName; names != nil && !slices.Contains(names, name) {
-		return fmt.Errorf("%s is not a hypervisor of the site", name)
+		return fmt.Errorf("%s %w", name, errNotPeer)
 	}
 	return nil
+}
+
+// awaitRemoval returns when the client of a connection has left a [peersFile], or ctx ends. An unreadable file removes
+// nobody.
+func awaitRemoval(ctx context.Context, file string, state tls.ConnectionState) {
+	for sleep.For(ctx, peerPoll) {
+		if errors.Is(verifyPeer(file, state), errNotPeer) {
+			return
+		}
+	}
 }
 
 // hasPeerName returns an error if this host is a peer, and a certificate in PEM shows only its host name.
@@ -93,36 +110,4 @@ func (p plan) hasPeerName(cert []byte) error {
 		return errors.New("it is from release 0.4, and does not show the key of this host")
 	}
 	return nil
-}
-
-// libvirtStep returns the step that starts libvirtd, which reads its certificates and peers only then. VMs outlive its
-// restart, but a migration does not. So the restart waits until no VM is starting or has a job.
-func (b *computeReconciler) libvirtStep() component.Step {
-	step := b.start(unitLibvirt)
-	runs, start := step.Check, step.Apply
-	step.Apply = func(ctx context.Context) error {
-		defer b.throttle.Reset() // nova disables the compute service, and the step "scheduling" enables it
-		return start(ctx)
-	}
-	step.Check = func(ctx context.Context) error {
-		err := runs(ctx)
-		if errors.Is(err, component.ErrOutdated) && b.hasBusyGuests() {
-			return nil
-		}
-		return err
-	}
-	return step
-}
-
-// hasBusyGuests reports whether a VM is known to be starting, or to have a job such as a migration.
-func (h *Host) hasBusyGuests() bool {
-	held, heldErr := h.held()
-	running, err := h.guests()
-	if heldErr != nil || err != nil {
-		return false
-	}
-	return slices.ContainsFunc(held, func(id string) bool {
-		i := slices.IndexFunc(running, func(g guest) bool { return g.id == id })
-		return i < 0 || running[i].job != ""
-	})
 }

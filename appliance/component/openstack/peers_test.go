@@ -1,14 +1,12 @@
 package openstack
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
-	"roost/appliance/component"
 )
 
 // TestAllowedNames checks the names that libvirt accepts before, during and after an update from release 0.4.
@@ -55,48 +53,6 @@ func TestEarlierCertificate(t *testing.T) {
 		p := plan{node: "a", cloud: &api.Cloud{Peers: test.peers}}
 		if err := p.hasPeerName([]byte(certificate.Encode(cert))); (err != nil) != test.replaced {
 			t.Errorf("%+v: got %v", test, err)
-		}
-	}
-}
-
-// staleUnits is a machine whose units are in a state, and started before all their files were written.
-type staleUnits struct {
-	Machine
-	state string
-}
-
-func (m staleUnits) UnitState(context.Context, string) (string, error) { return m.state, nil }
-func (staleUnits) UnitStarted(context.Context, string) (time.Time, error) {
-	return time.Unix(1, 0), nil
-}
-
-// TestLibvirtRestartWaits restarts an outdated libvirtd beside running VMs, but not while one starts or migrates.
-func TestLibvirtRestartWaits(t *testing.T) {
-	domain := func(job string) component.File {
-		return component.File{Path: guestsDir + "/a.xml", Mode: 0o600, Text: `<domstatus state="running"><job async="` +
-			job + `"/><domain><name>a</name><uuid>1</uuid></domain></domstatus>`}
-	}
-	for name, test := range map[string]struct {
-		state  string
-		guest  component.File
-		starts bool
-	}{
-		"running":    {"active", domain("none"), true},
-		"leaving":    {"active", domain(jobOutgoing), false},
-		"arriving":   {"active", domain(jobIncoming), false},
-		"starting":   {"active", component.File{Path: startingDir + "/a", Mode: 0o600, Text: "1"}, false},
-		"it is down": {"failed", domain(jobOutgoing), true},
-	} {
-		p := someHypervisor()
-		b := &computeReconciler{reconciler{Host: &Host{Root: t.TempDir(), Machine: staleUnits{state: test.state}}}}
-		b.deploy(p)
-		for _, f := range append(p.files(), test.guest) {
-			if err := f.Write(b.Root); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := b.libvirtStep().Check(t.Context()); (err != nil) != test.starts {
-			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

@@ -126,9 +126,14 @@ func (r *Relay) serve(ctx context.Context, from, to string) error {
 	}
 }
 
-// forward copies in both directions until either side closes. The server connects only for an authenticated client.
+// forward copies in both directions until either side closes. The server connects only for an authenticated client,
+// and disconnects one that is forgotten.
 func (r *Relay) forward(ctx context.Context, client net.Conn, to string) error {
 	defer client.Close()
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, disconnect := context.WithCancel(ctx)
+	defer disconnect()
 	start, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	dial := (&tls.Dialer{Config: r.TLS}).DialContext
@@ -140,6 +145,10 @@ func (r *Relay) forward(ctx context.Context, client net.Conn, to string) error {
 		if err := verifyPeer(r.Peers, secured.ConnectionState()); err != nil {
 			return err
 		}
+		watcher.Go(func() {
+			awaitRemoval(ctx, r.Peers, secured.ConnectionState())
+			disconnect()
+		})
 		client, dial = secured, new(net.Dialer).DialContext
 	}
 	target, err := dial(start, networkOf(to), to)

@@ -124,4 +124,27 @@ func TestRelay(t *testing.T) {
 			t.Errorf("%s: it reads %q", name, got)
 		}
 	}
+
+	// The removal of a host ends its open connection.
+	echo := listen(func(conn net.Conn) { _, _ = io.Copy(conn, conn); conn.Close() })
+	owner = listen(func(conn net.Conn) { _ = server.forward(ctx, conn, echo) })
+	if err := (plan{cloud: &api.Cloud{Peers: present}}).relayPeers().Write(root); err != nil {
+		t.Fatal(err)
+	}
+	client := open(certRelay, Relay{})
+	local, remote := net.Pipe()
+	running.Go(func() { _ = client.forward(ctx, remote, owner) })
+	if _, err := io.WriteString(local, "x"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.ReadFull(local, make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if err := (plan{cloud: &api.Cloud{Peers: []api.CloudPeer{}}}).relayPeers().Write(root); err != nil {
+		t.Fatal(err)
+	}
+	_ = local.SetReadDeadline(time.Now().Add(time.Minute)) // it fails only if the pipe is closed
+	if _, err := io.ReadAll(local); err != nil {
+		t.Errorf("the connection of a forgotten host stays open: %v", err)
+	}
 }

@@ -20,10 +20,15 @@ func reconcilePeers(tx *store.Tx, p *api.Placement, f *facts) (change string) {
 		if h.Phase == api.Discovered || !h.Personality.RunsWorkloads() {
 			continue
 		}
-		peers = append(peers, api.CloudPeer{
-			Name: h.Name, Key: h.Fingerprint, Reused: slices.Contains(former, h.Name),
-			Earlier: h.Cloud().Hypervisor && !h.Cloud().ChecksPeers,
-		})
+		peer := api.CloudPeer{Name: h.Name, Key: h.Fingerprint, Reused: slices.Contains(former, h.Name)}
+		if h.Cloud().Hypervisor {
+			peer.Earlier = !h.Cloud().ChecksPeers
+		} else { // a host that boots has no report yet, and each change restarts libvirt on the others
+			peer.Earlier = slices.ContainsFunc(p.Cloud.Peers, func(old api.CloudPeer) bool {
+				return old.Key == peer.Key && old.Earlier
+			})
+		}
+		peers = append(peers, peer)
 	}
 	if p.Cloud.Peers != nil && slices.Equal(p.Cloud.Peers, peers) {
 		return ""
