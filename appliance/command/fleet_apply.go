@@ -233,6 +233,10 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		return nil
 	}
 	lines = append(lines, passwordChanges(last, tag)...)
+	tooOld, err := refusesURLs(ctx, hub, admission.Name, want)
+	if err != nil {
+		return err
+	}
 	contradicts := s.Campaign != "" && len(lines) > 0
 	if s.Campaign != "" {
 		a.campaigns[s.Campaign] = a.campaigns[s.Campaign] || contradicts
@@ -255,6 +259,9 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		lines = []string{"skipped, because it may get no passwords before roost fleet confirm"}
 	case s.State == api.SiteOffline && a.out == "":
 		lines = []string{"skipped, because it has no link; see --out"}
+	case tooOld:
+		lines = []string{"skipped, because Roost 0.4 refuses a url with a password or a query; update the site and " +
+			"the hub first, or omit that url from its files"}
 	default:
 		if len(lines) == 0 && s.Campaign != "" {
 			lines = []string{"the order of campaign " + s.Campaign + ", as a file"}

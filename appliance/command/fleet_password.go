@@ -40,3 +40,16 @@ func sealPasswords(
 	}
 	return charter.Seal(order, want, key, admission, site.Retired)
 }
+
+// refusesURLs reports whether a patch has credentials in a URL that a site could not unseal. [sealPasswords] reports a
+// site that has no key at all.
+func refusesURLs(ctx context.Context, hub *hubclient.Client, name string, want patch.Object) (bool, error) {
+	if !charter.HasSecretURL(want) {
+		return false, nil
+	}
+	site, err := hubclient.Get[api.FleetSite](ctx, hub, sitePath(name))
+	if err != nil {
+		return false, err
+	}
+	return site.Report != nil && site.Report.SealingKey != nil && !site.Report.SealedURLs, nil
+}

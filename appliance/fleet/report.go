@@ -40,6 +40,7 @@ func (m *Manager) reportOf(ctx context.Context, r *Record) (*api.FleetReport, er
 	if report.SealingKey, err = m.sealingKey(ctx, r, len(report.Retired)); err != nil {
 		return nil, err
 	}
+	report.SealedURLs = true
 	report.Alarms = slices.DeleteFunc(report.Alarms, func(a api.FleetAlarm) bool { return a.Kind == unreachable })
 	report.Active = map[api.Severity]int{}
 	for _, a := range report.Alarms {

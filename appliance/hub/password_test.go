@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"encoding/json"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -40,6 +41,28 @@ func TestSealedOrderAtEarlierRelease(t *testing.T) {
 		drift := get[api.FleetSite](f, "/v1/sites/shops-0").Drift
 		return drift, len(drift) > 0
 	})
+}
+
+// TestSecretURLAtRelease04 has a site whose report is that of release 0.4, beside an updated one.
+func TestSecretURLAtRelease04(t *testing.T) {
+	f := startHub(t, "")
+	f.logIn()
+	f.sites("shops", 1)
+	old := f.site("old", "shops")
+	var report api.FleetReport
+	check(t, json.Unmarshal(must(old.Manager.Report(t.Context())), &report))
+	report.SealedURLs = false
+	check(t, f.asSite(old).Do(t.Context(), http.MethodPut, "/v1/link/report", report, nil))
+
+	write(t, "fleet/fleet.yaml", "openstack: {images: {a: {url: 'https://images.example/a?signature=secret', "+
+		"sha256: "+strings.Repeat("a", 64)+"}}}\n")
+	f.roost("fleet apply fleet --yes --out stick", "old:\n  skipped, because Roost 0.4", "update the site")
+	if orders := must(os.ReadDir("stick")); len(orders) != 1 || orders[0].Name() != "shops-0.order" {
+		t.Errorf("got the orders %v", orders)
+	}
+	write(t, "fleet/fleet.yaml", proxyFile)
+	f.roost("fleet apply fleet --yes --out stick")
+	must(os.Stat("stick/old.order"))
 }
 
 // TestPasswordsOfAnotherPerson applies the files of a running campaign again, with another key.

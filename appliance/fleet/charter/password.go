@@ -51,7 +51,7 @@ func Redact(config patch.Object) (public patch.Object, passwords []string) {
 				switch text, _ := below.(string); {
 				case patch.IsSecret(name) && text != "":
 					passwords = append(passwords, path+"="+text)
-				case name == "url" && spec.RedactURL(text) != text:
+				case isSecretURL(name, text):
 					passwords = append(passwords, path+"="+text)
 					out[name] = spec.RedactURL(text)
 				default:
@@ -72,6 +72,23 @@ func Redact(config patch.Object) (public patch.Object, passwords []string) {
 	slices.Sort(passwords)
 	return public, passwords
 }
+
+// HasSecretURL reports whether [Redact] changes a URL in a patch. Release 0.4 takes such an order for a forged one.
+func HasSecretURL(value any) bool {
+	switch value := value.(type) {
+	case patch.Object:
+		for name, below := range value {
+			if text, _ := below.(string); isSecretURL(name, text) || HasSecretURL(below) {
+				return true
+			}
+		}
+	case []any:
+		return slices.ContainsFunc(value, HasSecretURL)
+	}
+	return false
+}
+
+func isSecretURL(name, text string) bool { return name == "url" && spec.RedactURL(text) != text }
 
 // PasswordTag returns a value by which a signer recognizes the passwords of their last order for a site, or nil without
 // passwords. It depends on their private key, because the hub could test guesses against a plain hash.
