@@ -34,14 +34,16 @@ type Encryption struct {
 	Bridge string `json:"bridge,omitempty"`
 	Error  string `json:"error,omitempty"` // error of the last step, which the host retries
 	Done   string `json:"done,omitempty"`  // ID of the last completed request
-	// Whether the LUKS header has the host's credentials for 802.1X and the proxy; absent if it needs none.
-	Credentials string `json:"credentials,omitempty" enum:"included,omitted"`
+	// Whether the LUKS header has the host's credentials for 802.1X and the proxy; absent if it needs none. They are
+	// also omitted while that is undecided, which means that no admin has chosen.
+	Credentials string `json:"credentials,omitempty" enum:"included,omitted,undecided"`
 }
 
 // The values of [Encryption].Credentials.
 const (
-	CredentialsIncluded = "included"
-	CredentialsOmitted  = "omitted"
+	CredentialsIncluded  = "included"
+	CredentialsOmitted   = "omitted"
+	CredentialsUndecided = "undecided"
 )
 
 // String describes the status, which may be nil.
@@ -62,7 +64,7 @@ func (e *Encryption) String() string {
 	switch e.Credentials {
 	case CredentialsIncluded:
 		text += "; its network credentials are readable in the LUKS header"
-	case CredentialsOmitted:
+	case CredentialsOmitted, CredentialsUndecided:
 		text += "; while sealed, it has no credentials for 802.1X or the proxy"
 	}
 	for _, detail := range []string{e.Blocker, e.Error} {

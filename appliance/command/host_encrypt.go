@@ -37,7 +37,7 @@ func hostEncryptCommand() *cobra.Command {
 	f.BoolVar(&bridge, "bridge", false, "let the next boot of an encrypted host unseal with any firmware settings")
 	f.BoolVar(&include, "include-credentials", false,
 		"keep the credentials for 802.1X and the proxy in the LUKS header, where anyone with the disk can read them")
-	f.BoolVar(&omit, "omit-credentials", false, "remove those credentials from the LUKS header again")
+	f.BoolVar(&omit, "omit-credentials", false, "keep those credentials out of the LUKS header, and end its alarm")
 	f.BoolVar(&dry, "dry-run", false, "only check that it is possible")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.MarkFlagsMutuallyExclusive("new-recovery-key", "bridge", "include-credentials", "omit-credentials")

@@ -47,6 +47,19 @@
         - do: Complete the change, and restart the host.
           run: roost host restart HOST
 
+    - id: encryption-credentials-undecided
+      title: Sealed host may be unreachable
+      entity: host
+      severity: warning
+      means: The host uses 802.1X or a proxy with a password, and cannot read those credentials while it is sealed.
+      effect: If the TPM refuses and the network demands the credentials, the recovery needs a visit.
+      ends: an admin has included or omitted the credentials
+      remedy:
+        - do: If the port has a bypass and the proxy lets the host reach the hub without a password, confirm that.
+          run: roost host encrypt HOST --omit-credentials
+        - do: Otherwise include them, and accept that anyone with the disk can read them.
+          run: roost host encrypt HOST --include-credentials
+
     - id: encryption-degraded
       title: Encryption needs attention
       entity: host

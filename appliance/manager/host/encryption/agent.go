@@ -263,17 +263,16 @@ func (a *Agent) storeKeys(ctx context.Context) error {
 }
 
 // Accept implements updater.Encryption.
-func (a *Agent) Accept(next *images.Signers) error { return accept(a.Status(), next) }
-
-func accept(s *api.Encryption, next *images.Signers) error {
-	switch {
+func (a *Agent) Accept(next *images.Signers) error {
+	switch s := a.Status(); {
 	case s.State == api.Unencrypted:
 	case !canOpen(next):
 		return errors.New("it " + unsupported)
 	case s.State == api.Encrypting:
 		return errors.New("the state partition is still being encrypted; roost host show has the progress")
-	case s.State == api.Encrypted && s.Blocker != "" && s.Bridge == "":
-		return fmt.Errorf("the TPM would not open the state partition, because %s", s.Blocker)
+	case s.State == api.Encrypted && s.Blocker != "" && s.Bridge == "" && !a.Machine.InitrdBlocks:
+		return fmt.Errorf("the TPM would not open the state partition, because %s; if the next boot fixes that, "+
+			"run roost host encrypt %s --bridge", s.Blocker, a.Name)
 	}
 	return nil
 }
@@ -282,13 +281,17 @@ func accept(s *api.Encryption, next *images.Signers) error {
 func (a *Agent) Prepare(ctx context.Context, next *images.Signers, arguments string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := accept(a.Status(), next); err != nil || a.phase != api.Encrypted {
+	if err := a.Accept(next); err != nil || a.phase != api.Encrypted {
 		return err
 	}
 	defer a.publish(nil)
 	running := cmp.Or(a.Running, &images.Signers{})
+	reason := "another Secure Boot key"
+	if a.Machine.InitrdBlocks {
+		reason = "an initrd that can use the TPM"
+	}
 	return a.enroll(ctx, planned(a.Machine, a.state.Slots, running, next, arguments),
-		cmp.Or(bridgeOf(a.state.Slots), "another Secure Boot key"))
+		cmp.Or(bridgeOf(a.state.Slots), reason))
 }
 
 // Bridge lets the next boot open the partition with any firmware settings. reason is a noun phrase.

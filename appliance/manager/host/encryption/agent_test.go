@@ -280,16 +280,49 @@ func TestCredentialsInHeader(t *testing.T) {
 		action           api.EncryptionAction
 		settings, status string
 	}{
-		{"", `"public"`, api.CredentialsOmitted},
+		{"", `"public"`, api.CredentialsUndecided},
 		{api.IncludeCredentials, `"secret"`, api.CredentialsIncluded},
 		{"", `"secret"`, api.CredentialsIncluded},
 		{api.OmitCredentials, `"public"`, api.CredentialsOmitted},
+		{"", `"public"`, api.CredentialsOmitted},
 	} {
 		m.boot(false)
 		m.request(c.action)
 		record, _, err := ParseRecord(m.record)
 		if err != nil || string(record.Settings) != c.settings || m.agent.Status().Credentials != c.status {
 			t.Errorf("after %q: the header has %s, and the host is %s; %v", c.action, m.record, m.agent.Status(), err)
+		}
+	}
+}
+
+// TestUpdateCuresInitrd has a host that was recovered, because its initrd has no driver for the TPM.
+func TestUpdateCuresInitrd(t *testing.T) {
+	for _, inInitrd := range []bool{false, true} {
+		m := newModel(t, 0)
+		m.request(api.Encrypt)
+		m.boot(false)
+		m.request("")
+		m.request("")
+		m.boot(false)
+		m.agent.Machine.Recovered = true
+		m.agent.Machine.Blocker = "a blocker"
+		m.agent.Machine.InitrdBlocks = inInitrd
+		m.request("")
+		next := signers(0, 1)
+		err := errors.Join(m.agent.Accept(next), m.agent.Prepare(t.Context(), next, ""))
+		if !inInitrd {
+			if err == nil || !strings.Contains(err.Error(), "--bridge") {
+				t.Errorf("got %v, want a refusal that names the bridge", err)
+			}
+			continue
+		}
+		if err != nil || !strings.Contains(m.agent.Status().Bridge, "initrd") {
+			t.Fatalf("got %v, and the host is %s", err, m.agent.Status())
+		}
+		m.running = next
+		m.boot(false)
+		if m.request(""); m.agent.Status().Bridge != "" {
+			t.Errorf("after the update, the host is %s", m.agent.Status())
 		}
 	}
 }

@@ -104,5 +104,8 @@ func conditions(h *api.Host, c *spec.Config, sealed string) []api.Condition {
 	if e.Bridge != "" {
 		add("encryption-bridge-open", "a key slot accepts any firmware settings, for "+e.Bridge)
 	}
+	if e.Credentials == api.CredentialsUndecided {
+		add("encryption-credentials-undecided", "while sealed, it has no credentials for 802.1X or the proxy")
+	}
 	return faults.Conditions()
 }

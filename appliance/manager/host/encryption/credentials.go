@@ -7,8 +7,8 @@ import (
 	"roost/appliance/api"
 )
 
-// credentialsFile exists if an admin has permitted credentials in the header. It is not a field of the state, which
-// release 0.4 would drop.
+// credentialsFile has an admin's choice, [api.CredentialsIncluded] or [api.CredentialsOmitted]. It is not a field of
+// the state, which release 0.4 would drop.
 const credentialsFile = "encryption-credentials"
 
 // Settings are the two forms of the settings for a [Record].
@@ -19,9 +19,9 @@ type Settings struct {
 
 func (a *Agent) permitCredentials(permit bool) error {
 	if permit {
-		return a.Files.Write(credentialsFile, nil)
+		return a.Files.Write(credentialsFile, []byte(api.CredentialsIncluded))
 	}
-	return a.Files.Remove(credentialsFile)
+	return a.Files.Write(credentialsFile, []byte(api.CredentialsOmitted))
 }
 
 // choose returns the settings for the header, and their description for [api.Encryption].Credentials.
@@ -29,8 +29,12 @@ func (a *Agent) choose(s Settings) (settings json.RawMessage, credentials string
 	if bytes.Equal(s.Public, s.WithCredentials) {
 		return s.Public, ""
 	}
-	if _, err := a.Files.Read(credentialsFile); err != nil {
+	choice, _ := a.Files.Read(credentialsFile) // missing at first
+	switch string(choice) {
+	case api.CredentialsIncluded:
+		return s.WithCredentials, api.CredentialsIncluded
+	case api.CredentialsOmitted:
 		return s.Public, api.CredentialsOmitted
 	}
-	return s.WithCredentials, api.CredentialsIncluded
+	return s.Public, api.CredentialsUndecided
 }

@@ -70,6 +70,9 @@ func TestRecovery(t *testing.T) {
 	alarms(api.Available, "required", api.Encryption{State: api.Unencrypted, Blocker: "no TPM"}, "state-unencrypted")
 	alarms(api.Available, "auto", api.Encryption{State: api.Encrypted, Blocker: "no TPM", Bridge: "a test"},
 		"encryption-bridge-open", "encryption-degraded")
+	alarms(api.Available, "auto", api.Encryption{State: api.Encrypted, Credentials: api.CredentialsUndecided},
+		"encryption-credentials-undecided")
+	alarms(api.Available, "auto", api.Encryption{State: api.Encrypted, Credentials: api.CredentialsOmitted})
 	refused("--root-key")
 
 	other, _ := certificate.NewKey()

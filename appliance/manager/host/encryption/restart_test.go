@@ -71,6 +71,9 @@ func TestInitrdDecides(t *testing.T) {
 		{linux.Boot{}, "the initrd has not used the TPM", ""},
 	} {
 		m := ReadMachine(machine, &c.boot)
+		if m.InitrdBlocks == c.boot.UsedTPM {
+			t.Errorf("%+v: got %+v", c.boot, m)
+		}
 		if cause := record.Explain(m, &c.boot); m.Blocker != c.blocker || !strings.HasSuffix(cause, c.cause) {
 			t.Errorf("%+v: got the blocker %q and the cause %q", c.boot, m.Blocker, cause)
 		}

@@ -16,6 +16,8 @@ type Machine struct {
 	PCRs      luks.PCRs
 	Blocker   string // why no key can be sealed; empty if one can
 	Recovered bool   // the recovery key has opened the partition
+
+	InitrdBlocks bool // the only blocker is in the initrd, so another release may not have it
 }
 
 // ReadMachine returns the facts of the running machine.
@@ -31,6 +33,7 @@ func ReadMachine(machine linux.Machine, boot *linux.Boot) (m Machine) {
 		m.Blocker = "the running release has no cryptsetup; run roost lock on its recipe"
 	case !boot.UsedTPM: // the running system has more drivers
 		m.Blocker = cmp.Or(boot.TPMError, "the initrd has not used the TPM")
+		m.InitrdBlocks = true
 	}
 	return m
 }
