@@ -94,11 +94,14 @@ func (r *quorumRecovery) run(c *cobra.Command) error {
 	if err := r.await(ctx, state); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%s is the only controller now. Remove the lost hosts:\n\n", cli.Printable(state.Name))
-	for _, name := range r.lost {
-		fmt.Fprintf(w, "    roost host forget %s%s\n", name, siteFlag(c))
-	}
+	fmt.Fprint(w, afterRecovery(state.Name, siteFlag(c)))
 	return nil
+}
+
+// afterRecovery returns the next steps. It names no host to forget, because --lost also has the members that work.
+func afterRecovery(controller, siteFlag string) string {
+	return cli.Printable(controller) + " is the only controller now. Power on the other members that still work, so " +
+		"that they rejoin.\nForget only those that are lost for good:\n\n    roost host forget HOST" + siteFlag + "\n"
 }
 
 // connect opens the root key, and creates a client that authenticates with it.

@@ -1,0 +1,15 @@
+package command
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAfterRecovery(t *testing.T) {
+	got := afterRecovery("controller-0", " --site shop")
+	for _, want := range []string{"Power on", "only those that are lost for good", "forget HOST --site shop\n"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
+	}
+}
