@@ -73,3 +73,15 @@ func TestAddedSettingsSurviveRelease04(t *testing.T) {
 	changeAs04(func(s *spec.Shared) { s.Kubernetes = &spec.Kubernetes{} })
 	check("a new section", map[string]spec.AddedSettings{siteID: "", "c": "", "own": ""})
 }
+
+// TestPartialRequestKeepsSettingsInKeptSections sends sections as a client of release 0.4 does.
+func TestPartialRequestKeepsSettingsInKeptSections(t *testing.T) {
+	const request = `{"schema": 1, "updates": {"rate": "2Mbit"}}`
+	have := siteWith(t, `"schema": 1, "updates": {"rate": "1Mbit", "new": "site"}`)
+	want := siteWith(t, request[1:len(request)-1])
+	want.SetPartial(request)
+	got, err := mergingSite(want)(nil, &spec.SiteRevision{Config: have})
+	if err != nil || got.Updates.Rate != "2Mbit" || got.Added() != have.Added() {
+		t.Errorf("got %+v and %v, want the added settings %s", got, err, have.Added())
+	}
+}

@@ -64,11 +64,11 @@ type hostSource func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config
 
 func replacing(want *spec.Config) hostSource {
 	return func(_ *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
-		complete, err := want.KeepAdded(have)
+		want, err := want.KeepAdded(have)
 		if err != nil {
 			return nil, api.Invalid.Wrap(err)
 		}
-		wanted := *complete
+		wanted := *want
 		wanted.Hostname = cmp.Or(wanted.Hostname, have.Hostname)
 		if wanted.SiteAddresses == nil { // clients of earlier releases omit them
 			wanted.SiteAddresses = have.SiteAddresses

@@ -135,11 +135,11 @@ func replacingSite(want *spec.SiteConfig) siteSource {
 // mergingSite completes a configuration with the sections and passwords that the site keeps if they are omitted.
 func mergingSite(want *spec.SiteConfig) siteSource {
 	return func(_ *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
-		complete, err := want.KeepAdded(have.Config)
+		want, err := want.KeepAdded(have.Config)
 		if err != nil {
 			return nil, api.Invalid.Wrap(err)
 		}
-		wanted := *complete
+		wanted := *want
 		wanted.Network = keptNetwork(want.Network, have.Config.Network)
 		wanted.NetworkDefaults = keptDefaults(want.NetworkDefaults, have.Config.NetworkDefaults)
 		wanted.Firewall = keptFirewall(want.Firewall, have.Config.Firewall)
