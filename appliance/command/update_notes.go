@@ -12,6 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/linux/egress"
 	"roost/images"
 	"roost/images/depot"
 )
@@ -43,6 +44,26 @@ func spreadNote(ctx context.Context, site *client.Client, release api.Release) s
 		return ""
 	}
 	return note
+}
+
+// serverNotes names the configured servers to which a site no longer connects after an update. Its active controller
+// may run a release that still does, and so cannot be relied on for that.
+func serverNotes(ctx context.Context, site *client.Client) (notes []string) {
+	config, configErr := site.SiteConfig(ctx, 0)
+	hosts, _, hostsErr := site.Hosts(ctx)
+	if configErr != nil || hostsErr != nil {
+		return nil // the update fails too, or the release has no site configuration
+	}
+	var controllers []string
+	for _, h := range hosts {
+		if h.Personality.RunsControlPlane() {
+			controllers = append(controllers, h.Addresses...)
+		}
+	}
+	for _, problem := range (egress.Guard{}).SiteProblems(config, controllers) {
+		notes = append(notes, "releases after Roost 0.4 "+problem)
+	}
+	return notes
 }
 
 // declarationIn reads the declaration of a release from the site's registry. It returns nil if that fails.

@@ -97,6 +97,7 @@ func updateStartCommand() *cobra.Command {
 				return err
 			}
 		}
+		printNotes(c, serverNotes(c.Context(), site)...)
 		if isDepot(args[0]) && !want.DryRun {
 			if err := checkBeforeCopy(c, site, args[0], selector, want); err != nil {
 				return err

@@ -59,6 +59,7 @@ func TestAdministration(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.offline = time.Minute
+	l.allow = onlyLoopback
 	controller, worker := l.machine(0), l.machine(1)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 2)

@@ -20,7 +20,9 @@ import (
 // TestConsoleOfARealSite: who follows the link of roost console sees the site on every page, and hears of its changes.
 func TestConsoleOfARealSite(t *testing.T) {
 	t.Parallel()
-	s := newRefusing(t)
+	l := newLab(t)
+	l.allow = onlyLoopback
+	s := startRefusing(t, l)
 	s.saveContext()
 	s.journal(s.worker.machine, "<b>started</b>")
 	out, ok := s.roost("console", "-o", "json")

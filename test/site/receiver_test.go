@@ -37,16 +37,19 @@ func (l *lab) expects(works bool, want, not string, verb *cobra.Command, args ..
 	}
 }
 
+// onlyLoopback lets a site reach the servers of a test, and nothing else.
+func onlyLoopback(a netip.Addr) error {
+	if !a.IsLoopback() {
+		return fmt.Errorf("a test speaks with %s", a)
+	}
+	return nil
+}
+
 // TestReceivers has an operator add somebody who is told of alarms, test that, and remove them again.
 func TestReceivers(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	l.allow = func(a netip.Addr) error {
-		if !a.IsLoopback() {
-			return fmt.Errorf("a test speaks with %s", a)
-		}
-		return nil
-	}
+	l.allow = onlyLoopback
 	controller := l.machine(0)
 	l.found(t.Context(), controller)
 	l.startController(controller)

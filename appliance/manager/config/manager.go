@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -22,6 +23,8 @@ type Config struct {
 	Log     *slog.Logger // nil: discard
 	Root    string       // root directory of this controller; empty: names of sysctls and the like are not checked
 
+	// Allow checks the addresses of servers in new settings; see [egress.Guard].
+	Allow func(netip.Addr) error
 	// Restarts lists the component units that a configuration change restarts on a host. It may be nil.
 	Restarts func(h *api.Host, p *api.Placement, before, after *spec.Config) []api.ConfigRestart
 	// Released returns the waiting update that a site configuration lets continue, if any. It may be nil.

@@ -265,6 +265,9 @@ func (m *Manager) checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config
 	if err := refuseAdded(next.Problems(), have.Problems(), site.Host().Problems()); err != nil {
 		return err
 	}
+	if err := m.checkServersOfHost(have, next, site); err != nil {
+		return err
+	}
 	if err := catalogue.Check(next.Alarms, have.Alarms); err != nil {
 		return api.Invalid.Wrap(err)
 	}

@@ -61,7 +61,7 @@ func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.Con
 	plan, err := m.plan(ctx, func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		u := want.Updates
 		keepsWindow = u != nil && u.Window == nil && u.Rate != "" && have.Config.WindowZone() != ""
-		return replacingSite(want)(tx, have)
+		return m.checkingServers(replacingSite(want))(tx, have)
 	})
 	if err == nil && keepsWindow { // it may have been deleted in an editor
 		plan.Warnings = append(plan.Warnings, "The omitted update window is kept; to remove it, write window: {}.")
@@ -93,7 +93,7 @@ func (m *Manager) ChangeSite(
 	if err := CheckSecrets(by, want); err != nil {
 		return nil, err
 	}
-	return m.changeSite(ctx, by, "", replacingSite(want), checks...)
+	return m.changeSite(ctx, by, "", m.checkingServers(replacingSite(want)), checks...)
 }
 
 // Restore makes an earlier revision of the site configuration the current one.
