@@ -59,7 +59,7 @@ var routeClasses = map[string]pathClasses{
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups
 			forgetDamagedDataBackups
 			cancelBackupJob undoUpdate unlockHost unshelveAlarm upgradeCeph uploadDisks uploadOpenStackDump verifySite
-			writeToTheEventLog setUpBackups createRecoveryKit`,
+			writeToTheEventLog setUpBackups createRecoveryKit recoverQuorum reportSightings`,
 	},
 	"hub-openapi.json": {
 		trial: `
