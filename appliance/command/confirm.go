@@ -2,7 +2,6 @@ package command
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -27,10 +26,7 @@ func confirm(c *cobra.Command, yes bool, question string) error {
 }
 
 // ask prints a prompt, and returns the line that the user types. It returns "" if the command is interrupted.
-func ask(c *cobra.Command, prompt string) string { return askUntil(c.Context(), c, prompt) }
-
-// askUntil is like ask, and returns "" when ctx ends.
-func askUntil(ctx context.Context, c *cobra.Command, prompt string) string {
+func ask(c *cobra.Command, prompt string) string {
 	fmt.Fprint(c.ErrOrStderr(), prompt, " ")
 	answers := make(chan string, 1)
 	go func() { // a read from a terminal cannot be canceled, so it ends with the process
@@ -40,7 +36,7 @@ func askUntil(ctx context.Context, c *cobra.Command, prompt string) string {
 	select {
 	case answer := <-answers:
 		return answer
-	case <-ctx.Done():
+	case <-c.Context().Done():
 		return ""
 	}
 }

@@ -49,7 +49,7 @@ func fleetRootKeyCommand() *cobra.Command {
 			"file with a recovery key that opens the root key (required)")
 		c.MarkFlagRequired("recovery-key") // it is defined above
 	}
-	defineNewPassphrase(export)
+	definePassphraseOffer(export)
 	return cli.Noun("root-key", "Keep the sites' root keys in the fleet", store, export, reseal)
 }
 

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -29,16 +30,23 @@ func hostListCommand() *cobra.Command {
 					return hosts, err
 				})
 		}
-		site, err := connect(c)
+		own, site, err := connectWithContext(c)
 		if err != nil {
 			return err
 		}
+		stale := false
+		site.OnStale(func() { stale = true })
 		show := func() (int64, error) {
 			hosts, revision, err := site.Hosts(c.Context())
 			if err != nil {
 				return 0, err
 			}
-			return revision, hostTable(hosts).Print(c.OutOrStdout(), *format)
+			table := hostTable(hosts)
+			if stale {
+				warnStale(c.ErrOrStderr(), own.Site)
+				table = withUnknownStates(table)
+			}
+			return revision, table.Print(c.OutOrStdout(), *format)
 		}
 		revision, err := show()
 		if err != nil || !*watch {
@@ -50,4 +58,14 @@ func hostListCommand() *cobra.Command {
 		})
 	}
 	return list
+}
+
+// withUnknownStates replaces the states that heartbeats determine, which a controller without quorum cannot record.
+func withUnknownStates(t cli.Table) cli.Table {
+	for _, row := range t.Rows {
+		for _, column := range []string{"STATE", "AVAILABILITY"} {
+			row[slices.Index(t.Head, column)] = "unknown"
+		}
+	}
+	return t
 }

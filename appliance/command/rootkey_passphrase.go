@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,11 +16,10 @@ import (
 const (
 	// passphraseVariable names a file with the passphrase of the root key, for scripts.
 	passphraseVariable = "ROOST_PASSPHRASE_FILE"
+	passphraseFlag     = "passphrase"
 	newPassphraseFlag  = "new-passphrase-file"
 
 	passphraseAttempts = 3
-	// offerTimeout ends the offer of a passphrase, because a script may run on a terminal that nobody watches.
-	offerTimeout = 20 * time.Second
 )
 
 // decryptedKey is the key under which a command's context has the content of an encrypted file.
@@ -126,24 +124,20 @@ func encryptRootKey(c *cobra.Command, text []byte) ([]byte, error) {
 	return file, nil
 }
 
-// offerPassphrase returns the content of a new root.key, which is encrypted if the user wants that.
+// offerPassphrase returns the content of a new root.key, which is encrypted if a flag asks for that. It asks no
+// question by itself, because a script may run on a terminal.
 func offerPassphrase(c *cobra.Command, text []byte) ([]byte, error) {
-	if c.Flags().Changed(newPassphraseFlag) || acceptsOffer(c) {
+	if wanted, _ := c.Flags().GetBool(passphraseFlag); wanted || c.Flags().Changed(newPassphraseFlag) {
 		return encryptRootKey(c, text)
 	}
-	return text, c.Context().Err()
+	if terminal(c) != nil {
+		fmt.Fprintln(c.ErrOrStderr(), "The root key has no passphrase. Add one with roost site passphrase FILE.")
+	}
+	return text, nil
 }
 
-func acceptsOffer(c *cobra.Command) bool {
-	in := terminal(c)
-	if in == nil || !isForeground(in) || !acceptsEscapes(c.OutOrStdout()) || !acceptsEscapes(c.ErrOrStderr()) {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), offerTimeout)
-	defer cancel()
-	answer := strings.ToLower(askUntil(ctx, c, "Protect the site's root key with a passphrase? [y/N]"))
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		fmt.Fprintln(c.ErrOrStderr(), "\nThere was no answer. You can add one later with roost site passphrase.")
-	}
-	return answer == "y" || answer == "yes"
+// definePassphraseOffer adds the flags of [offerPassphrase].
+func definePassphraseOffer(c *cobra.Command) {
+	c.Flags().Bool(passphraseFlag, false, "ask for a passphrase that is to protect the root key")
+	defineNewPassphrase(c)
 }

@@ -36,8 +36,8 @@ func siteInitCommand() *cobra.Command {
 		Use:   "init DIR",
 		Short: "Create a site: its certificate authority, first operator and site file",
 		Long: "Create a site in DIR. The site file, site.yaml, contains only public data. root.key is the site's " +
-			"root of trust: keep it offline once the first controller is running. On a terminal, the command " +
-			"offers to protect it with a passphrase. Your own certificate is saved " +
+			"root of trust: keep it offline once the first controller is running, and protect it with " +
+			"--passphrase. Your own certificate is saved " +
 			"in a context file, which roost uses to connect to the site.\n\n" +
 			"--kubernetes, --openstack, --platform-cpus, --huge-pages, --ntp, --dns and --ssh-key apply to every " +
 			"host of the site.",
@@ -99,7 +99,7 @@ func siteInitCommand() *cobra.Command {
 			return nil
 		},
 	}
-	defineNewPassphrase(create)
+	definePassphraseOffer(create)
 	f := create.Flags()
 	f.StringVar(&file.Name, "name", "", "name of the site (required)")
 	f.StringVar(&address, "address", "",

@@ -146,8 +146,8 @@ func (r *quorumRecovery) check(ctx context.Context, w io.Writer) (*api.QuorumSta
 		return nil, err
 	}
 	if state.HasQuorum {
-		return nil, fmt.Errorf("cannot recover the quorum: %s has quorum; remove a lost controller with "+
-			"roost host forget", state.Name)
+		return nil, fmt.Errorf("cannot recover the quorum: %s has quorum. If it has lost others just now, repeat "+
+			"this in a minute; otherwise remove a lost controller with roost host forget", state.Name)
 	}
 	var names []string
 	for _, other := range state.Others {

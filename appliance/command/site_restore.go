@@ -175,7 +175,11 @@ func unlockBackup(c *cobra.Command, b *backup.Backup, path string) (string, erro
 	if err != nil {
 		return "", err
 	}
-	return b.Unlock(key)
+	unlocked, err := b.Unlock(key)
+	if errors.Is(err, backup.ErrLocked) {
+		return "", fmt.Errorf("cannot open this backup: %s is not the root key of its site", path)
+	}
+	return unlocked, err
 }
 
 // restoreTimeout is how long a controller may take to restart with a restored store.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 
-	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
@@ -23,10 +22,4 @@ func editorCommand(ctx context.Context, editor, path string) *exec.Cmd {
 func acceptsEscapes(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// isForeground reports whether this process can read from a terminal. A background job would be stopped.
-func isForeground(terminal *os.File) bool {
-	owner, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
-	return err == nil && owner == unix.Getpgrp()
 }

@@ -31,6 +31,3 @@ func acceptsEscapes(w io.Writer) bool {
 	return ok && windows.GetConsoleMode(windows.Handle(f.Fd()), &mode) == nil &&
 		windows.SetConsoleMode(windows.Handle(f.Fd()), mode|windows.ENABLE_VIRTUAL_TERMINAL_PROCESSING) == nil
 }
-
-// isForeground reports whether this process can read from a console. Windows has no background jobs.
-func isForeground(*os.File) bool { return true }
