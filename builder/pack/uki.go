@@ -25,7 +25,7 @@ func makeUKI(ctx context.Context, s stages, in Input, initrd File, rootHash stri
 		return File{}, err
 	}
 	line, sbat := commandLine(in, rootHash), sbatOf(in)
-	key := keyOf("uki 3", string(stub), osRelease, line, sbat, in.Kernel.Version, string(in.Kernel.Image),
+	key := keyOf("uki 4", string(stub), osRelease, line, sbat, in.Kernel.Version, string(in.Kernel.Image),
 		string(initrd.Digest), string(in.Signers.PolicyID()), string(in.Cert.Raw))
 	return s.one(ctx, "UKI", key, func(w io.Writer) error {
 		p := uki.Parts{OSRelease: osRelease, CommandLine: line, Uname: in.Kernel.Version, SBAT: sbat, Policy: in.Policy}

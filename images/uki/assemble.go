@@ -75,7 +75,7 @@ func assemble(p Parts) ([]byte, error) {
 	}
 	order := []string{sectionOSRelease, sectionCommandLine, sectionInitrd, sectionUname, sectionSBAT}
 	if p.Policy != nil {
-		if err := signPolicy(p.Policy, p.Stub, sections); err != nil {
+		if err := signPolicy(p.Policy, p.Stub, keyPadding(p.Stub), sections); err != nil {
 			return nil, fmt.Errorf("PCR policy: %w", err)
 		}
 		order = append(order, sectionPolicy, sectionPolicyKey)

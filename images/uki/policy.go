@@ -1,6 +1,7 @@
 package uki
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
@@ -74,8 +75,20 @@ func PolicyAccepts(signed, pcr []byte) bool {
 	return slices.Contains(banks["sha256"], policy{hex.EncodeToString(digest[:])})
 }
 
-// signPolicy adds .pcrpkey and .pcrsig to sections, in the format of systemd-measure(1).
-func signPolicy(signer crypto.Signer, stub []byte, sections map[string][]byte) error {
+// keyPadding returns blank lines for the end of .pcrpkey, which mitigate a bug of systemd-stub 257.5 and later for x86.
+// If the kernel returns, the stub passes the initrd's size in bytes to FreePages as a number of pages, and the firmware
+// frees everything from there up to the next free page. The stub copies .pcrpkey just before it allocates the initrd,
+// and frees the copy just after, so a large copy leaves free pages directly above the initrd. That does not help if the
+// firmware puts the copy into another gap of its memory map.
+func keyPadding(stub []byte) []byte {
+	if m := stubVersion.FindSubmatch(stub); m == nil || string(m[1]) != "257" {
+		return nil
+	}
+	return bytes.Repeat([]byte("\n"), 1<<20)
+}
+
+// signPolicy adds .pcrpkey and .pcrsig to sections, in the format of systemd-measure(1). Padding follows the key.
+func signPolicy(signer crypto.Signer, stub, padding []byte, sections map[string][]byte) error {
 	public, ok := signer.Public().(*rsa.PublicKey)
 	if !ok {
 		return fmt.Errorf("want an RSA key, got %T", signer.Public())
@@ -85,6 +98,7 @@ func signPolicy(signer crypto.Signer, stub []byte, sections map[string][]byte) e
 		return err
 	}
 	sections[sectionPolicyKey] = pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})
+	sections[sectionPolicyKey] = append(sections[sectionPolicyKey], padding...)
 	policy := policyDigest(predict(measuredSections(stub), sections))
 	sum := sha256.Sum256(policy[:])
 	signature, err := signer.Sign(rand.Reader, sum[:], crypto.SHA256)

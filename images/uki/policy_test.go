@@ -100,7 +100,7 @@ func TestPolicyMatchesSystemd257(t *testing.T) {
 	key, err := x509.ParsePKIXPublicKey(block.Bytes)
 	check(t, err)
 	stub := []byte("#### LoaderInfo: systemd-stub 257.13-1~deb13u1 ####")
-	check(t, signPolicy(recording{key.(*rsa.PublicKey), want["sha256"][0].Sig}, stub, sections))
+	check(t, signPolicy(recording{key.(*rsa.PublicKey), want["sha256"][0].Sig}, stub, nil, sections))
 	check(t, json.Unmarshal(sections[sectionPolicy], &got))
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf(".pcrsig is\n%v, want\n%v", got, want)

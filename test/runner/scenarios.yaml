@@ -99,8 +99,8 @@
                cleared TPM, without Secure Boot, and in another machine; a substituted state cannot unseal; a reset"}
     - {name: tpm-fallback, tier: qualify, limit: 45m,
        packages: [./test/e2e/boot], tests: [TestEncryptedFallback],
-       shows: "an encrypted VM rolls back from a signed release whose kernel cannot start, after one try, and needs no
-               key; with a cleared TPM it restarts, and then waits for its key"}
+       shows: "an encrypted VM rolls back from a signed release whose kernel cannot start, and needs no key; with a
+               cleared TPM it restarts, and then waits for its key"}
     - {name: tpm-rotation, tier: qualify, limit: 75m,
        packages: [./test/e2e/boot], tests: [TestEncryptedRotation],
        shows: "an encrypted VM needs no recovery key while its release, db and policy keys and its loader are replaced"}

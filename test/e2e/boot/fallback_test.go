@@ -105,9 +105,6 @@ func (s *site) forgeKernel(ctx context.Context, n string) (images.Digest, error)
 		return "", err
 	}
 	document := *good.Document
-	// When it returns, systemd-stub 257 frees more pages than it has allocated for the initrd. In OVMF, the second try
-	// thereby frees the running loader, and the machine hangs until it is reset.
-	document.Update.Tries = 1
 	p := depot.Publication{Document: &document, Parts: map[images.Kind]string{}, Signer: set.Release()}
 	for kind, part := range good.Manifest.Parts {
 		p.Parts[kind] = filepath.Join(s.Depot(n), "blobs", "sha256", part.Digest.Hex())
