@@ -20,17 +20,22 @@ type ConfigPlan struct {
 
 	// Update that waits for its window and that the change releases. The change then needs confirmUpdate.
 	Releases *ReleasedUpdate `json:"releases,omitempty"`
-	// Components, backup targets, the firewall and the last SSH key that the site or a host loses, by the names of
-	// their settings. The change then needs confirmRemoval.
+	// What the site or a host loses: a component, a backup target, the last SSH key, or some or all of the protection
+	// by the firewall or by disk encryption. The change then needs confirmRemoval.
 	Removes []string `json:"removes,omitempty"`
+	// Why the site would refuse the change from this caller, such as for its role. A reader's plan never has it.
+	Refusal string `json:"refusal,omitempty"`
 }
 
 // DescribeRemovals returns the removals of the plan in words.
 func (p *ConfigPlan) DescribeRemovals() string {
 	words := map[string]string{
 		"kubernetes": "Kubernetes", "ceph": "Ceph", "openstack": "OpenStack", "firewall": "the firewall",
-		"authorizedKeys": "the last SSH key", "backup": "the target of the site's backups",
-		"backup.data": "the target of the backups of data",
+		"authorizedKeys": "the last SSH key", "backup": "the current target of the site's backups",
+		"backup.data":             "the current target of the backups of data",
+		"firewall.enforce":        "the enforcement of the firewall",
+		"diskEncryption":          "the encryption of new disks",
+		"diskEncryption.required": "the requirement to encrypt new disks",
 	}
 	var text string
 	for i, name := range p.Removes {

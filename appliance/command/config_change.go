@@ -18,8 +18,8 @@ import (
 
 const fileRuleHelp = "A file changes the settings that it names, and null removes one. A list, or a choice " +
 	"such as s3 or smb, is replaced whole. With --replace, the file is the entire configuration. In the editor, " +
-	"deleting a line removes its setting. Omitted passwords are always kept. Removing a component, a backup target, " +
-	"the firewall or the last SSH key needs a confirmation."
+	"deleting a line removes its setting. Omitted passwords are always kept. Removing a component or the last " +
+	"SSH key, removing or moving a backup target, and weakening the firewall or diskEncryption need a confirmation."
 
 // configuration is a *spec.SiteConfig or a *spec.Config.
 type configuration[T any] interface {
@@ -111,6 +111,17 @@ func editedCopy[T spec.Config | spec.SiteConfig](have *T, change func(*T) error)
 		return nil, err
 	}
 	return want, change(want)
+}
+
+// reportDryRun prints a plan, and fails if the site would refuse the change from this user.
+func reportDryRun(c *cobra.Command, plan *api.ConfigPlan, format string) error {
+	if err := printPlan(c.OutOrStdout(), plan, format); err != nil {
+		return err
+	}
+	if plan.Refusal != "" {
+		return errors.New(cli.Printable(plan.Refusal))
+	}
+	return nil
 }
 
 // confirmPlan asks before a change that the site accepts only with a confirmation.

@@ -120,7 +120,7 @@ type hostChange struct {
 func (h *hostChange) define(c *cobra.Command) {
 	c.Flags().BoolVarP(&h.dry, "dry-run", "n", false, "only show the changes and restarts")
 	c.Flags().BoolVar(&h.force, "force", false, "change interfaces or vote even if the site needs this host for quorum")
-	c.Flags().BoolVar(&h.yes, "yes", false, "do not ask before removing a component, the firewall or the last SSH key")
+	c.Flags().BoolVar(&h.yes, "yes", false, "do not ask before the host loses a component or a protection")
 	h.command, h.format = c, cli.OutputFlag(c)
 }
 
@@ -216,7 +216,7 @@ func (h *hostChange) review(plan *api.ConfigPlan, err error) error {
 	case err != nil:
 		return err
 	case h.dry:
-		return printPlan(h.command.OutOrStdout(), plan, *h.format)
+		return reportDryRun(h.command, plan, *h.format)
 	}
 	if err := printPlan(h.command.ErrOrStderr(), plan, "table"); err != nil {
 		return err

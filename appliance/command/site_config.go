@@ -131,7 +131,7 @@ func (s *siteChange) apply(want *spec.SiteConfig) error {
 func (s *siteChange) execute(plan *api.ConfigPlan, send func() (*spec.SiteConfig, error)) error {
 	out := s.command.OutOrStdout()
 	if s.dry {
-		return printPlan(out, plan, *s.format)
+		return reportDryRun(s.command, plan, *s.format)
 	}
 	if err := printPlan(s.command.ErrOrStderr(), plan, "table"); err != nil {
 		return err

@@ -66,8 +66,8 @@ parameters:
       the response 409.
   confirmRemoval:
     description: >-
-      The entries of `removes` in the plan of the change, separated by commas. Without them, a change that removes a
-      component, a backup target, the firewall or the last SSH key gets the response 409.
+      The entries of `removes` in the plan of the change, separated by commas. Without them, a change whose plan has
+      that field gets the response 409.
   wait: {type: integer, description: "How many seconds to wait for a result, at most 60. The default is 0."}
   Last-Event-ID: {description: "The ID of the last event received. It takes precedence over `after`."}
   Roost-Backup-Key:

@@ -80,7 +80,7 @@ func (s *Server) planSite(c *call, in *spec.SiteConfig) (*api.ConfigPlan, error)
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Configs.PlanSite(c.ctx, want)
+	return s.config.Configs.PlanningFor(c.by).PlanSite(c.ctx, want)
 }
 
 func (s *Server) planReturn(c *call, _ *nothing) (*api.ConfigPlan, error) {
@@ -88,7 +88,7 @@ func (s *Server) planReturn(c *call, _ *nothing) (*api.ConfigPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Configs.PlanRestore(c.ctx, n)
+	return s.config.Configs.PlanningFor(c.by).PlanRestore(c.ctx, n)
 }
 
 func (s *Server) restoreRevision(c *call, _ *nothing) (*spec.SiteConfig, error) {
@@ -108,11 +108,11 @@ func (s *Server) planHost(c *call, in *spec.Config) (*api.ConfigPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Configs.Plan(c.ctx, c.path("host"), want)
+	return s.config.Configs.PlanningFor(c.by).Plan(c.ctx, c.path("host"), want)
 }
 
 func (s *Server) planFollow(c *call, in *api.FollowRequest) (*api.ConfigPlan, error) {
-	return s.config.Configs.PlanFollow(c.ctx, c.path("host"), in.Fields)
+	return s.config.Configs.PlanningFor(c.by).PlanFollow(c.ctx, c.path("host"), in.Fields)
 }
 
 func (s *Server) hostRevision(c *call, _ *nothing) (*spec.Config, error) {
@@ -128,7 +128,7 @@ func (s *Server) planHostRestore(c *call, _ *nothing) (*api.ConfigPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Configs.PlanRestoreHost(c.ctx, c.path("host"), n)
+	return s.config.Configs.PlanningFor(c.by).PlanRestoreHost(c.ctx, c.path("host"), n)
 }
 
 func (s *Server) restoreHostRevision(c *call, _ *nothing) (*spec.Config, error) {

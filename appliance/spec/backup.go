@@ -198,7 +198,7 @@ func (t *BackupTarget) public() *BackupTarget {
 	return &out
 }
 
-// keepPassword returns the target in its stored form. An omitted password is taken from have, but only for the same
+// keepPassword returns the section in its stored form. An omitted password is taken from have, but only for the same
 // account and server, so that a change of the target cannot send the password elsewhere.
 func (t *BackupTarget) keepPassword(have *BackupTarget) (*BackupTarget, error) {
 	if t == nil {
@@ -208,12 +208,25 @@ func (t *BackupTarget) keepPassword(have *BackupTarget) (*BackupTarget, error) {
 	if *t == (BackupTarget{}) && have.SMB != nil { // sent back by a client without SMB support
 		return have, nil
 	}
-	data, err := t.Data.Target().keepPassword(have.Data.Target())
+	data, err := t.Data.Target().keepOwnPassword(have.Data.Target())
 	if err != nil {
 		return nil, err
 	}
-	out := *t
+	out, err := t.keepOwnPassword(have)
+	if err != nil {
+		return nil, err
+	}
 	out.Data = t.Data.withSecretsOf(data).withExclusions(storedExclusion)
+	return out, nil
+}
+
+// keepOwnPassword is keepPassword for one target, without that of data.
+func (t *BackupTarget) keepOwnPassword(have *BackupTarget) (*BackupTarget, error) {
+	if t == nil {
+		return nil, nil
+	}
+	have = cmp.Or(have, &BackupTarget{})
+	out := *t
 	if t.S3 != nil && t.S3.Password == "" {
 		if have.S3 == nil || have.S3.Endpoint != t.S3.Endpoint || have.S3.AccessKey != t.S3.AccessKey {
 			return nil, fmt.Errorf("cannot send backups: want password, the secret of access key %s", t.S3.AccessKey)

@@ -117,6 +117,10 @@ func (d *DataBackup) validate(site *BackupTarget) error {
 	if d == nil {
 		return nil
 	}
+	if *d.Target() == (BackupTarget{}) {
+		return fieldError("backup.data", "want exactly one of directory, s3 and smb; to end the backups of data, "+
+			"remove all of backup.data")
+	}
 	err := d.Target().validate()
 	if problems := d.Target().problems(); err == nil && len(problems) > 0 {
 		err = errors.New(problems[0])

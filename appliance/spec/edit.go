@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"encoding/json"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -134,11 +135,28 @@ func (t *BackupTarget) withoutFormerLocation(have *BackupTarget) *BackupTarget {
 	return &out
 }
 
+// withoutEmptyTargets removes the targets that have no setting left, because a site keeps an SMB target that is sent
+// empty. The section and the result may be nil.
+func (t *BackupTarget) withoutEmptyTargets() *BackupTarget {
+	if t == nil {
+		return nil
+	}
+	out := *t
+	if out.Data != nil && reflect.ValueOf(*out.Data).IsZero() {
+		out.Data = nil
+	}
+	if out == (BackupTarget{}) {
+		return nil
+	}
+	return &out
+}
+
 // ClearSections makes the sections that were removed from have empty, because a site keeps them if they are omitted.
 // It takes over the settings of have that this release does not know, since no user can have meant to remove them.
 func (s *SiteConfig) ClearSections(have *SiteConfig) {
 	s.unknown = s.WithUnknownOf(have).unknown
 	s.Shared.clearSections(&have.Shared)
+	s.Backup = s.Backup.withoutEmptyTargets()
 	s.Updates = s.Updates.Replacing(have.Updates)
 	if s.Fencing == nil && have.Fencing != nil {
 		s.Fencing = &Fencing{}

@@ -153,7 +153,7 @@ func TestBackupSetup(t *testing.T) {
 		t.Fatalf("the site abandons its targets without a confirmation: %v", err)
 	}
 
-	s.succeeds("site config set backup.data.smb.path=lab/second/data")
+	s.succeeds("site config set backup.data.smb.path=lab/second/data --yes")
 	s.succeeds("site status", "kit is outdated")
 	if !s.hasKitAlarm() {
 		t.Fatal("the outdated kit raises no alarm")

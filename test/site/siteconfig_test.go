@@ -11,8 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"roost/appliance/api"
+	"roost/appliance/api/certificate"
 	"roost/appliance/manager/host"
 	"roost/appliance/spec"
+	"roost/appliance/trust"
 )
 
 // TestSiteConfigOnTheCommandLine changes the configuration of a site with the real verbs, as its operator does.
@@ -161,7 +164,7 @@ func TestOneRuleForFiles(t *testing.T) {
 	kept := []string{"kubernetes: {}", "control/nas", "ssh-ed25519", "2Mbit", "10.0.0.53"}
 	s.succeeds("site config", kept...)
 
-	const all = "removes the last SSH key, the target of the site's backups and Kubernetes"
+	const all = "removes the last SSH key, the current target of the site's backups and Kubernetes"
 	s.expects([]string{all, "add --yes"}, strings.Fields(s.configure("ntp: [a.example]")+" --replace")...)
 	s.expects([]string{"removes Kubernetes", "add --yes"}, strings.Fields(s.configure("kubernetes: null"))...)
 	s.expects([]string{"add --yes"}, "site", "config", "unset", "backup")
@@ -176,6 +179,36 @@ func TestOneRuleForFiles(t *testing.T) {
 	}) {
 		t.Errorf("after --replace, the site has:\n%s", out)
 	}
+}
+
+// TestDryRunOfOperator checks that a dry run fails if the change would be refused for the role.
+func TestDryRunOfOperator(t *testing.T) {
+	t.Parallel()
+	s := newRefusing(t)
+	s.saveContext()
+	s.succeeds("site config set firewall.mode=enforce")
+	s.expects([]string{"removes the enforcement of the firewall", "add --yes"},
+		"site", "config", "set", "firewall.mode=audit")
+
+	key, err := certificate.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	added, err := s.admin.SetOperator(s.ctx, api.Operator{
+		Fingerprint: trust.Fingerprint(key.Public()), Name: "bob", Role: "operator", Key: trust.ShowKey(&key.PublicKey),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.secrets.OperatorCertificate = added.Certificate
+	if s.secrets.OperatorKey, err = trust.EncodeKey(key); err != nil {
+		t.Fatal(err)
+	}
+	s.saveContext()
+	refusal := []string{"firewall.mode", "with the role operator"}
+	s.expects(refusal, "site", "config", "set", "firewall.mode=off", "--dry-run")
+	s.expects(refusal, "host", "config", "set", "worker-0", "firewall.mode=off", "--dry-run", "-o", "json")
+	s.succeeds("site config set dns=10.0.0.53 --dry-run")
 }
 
 // TestHostConfigHistory undoes a file that was meant to change only the network.

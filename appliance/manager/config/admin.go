@@ -23,6 +23,39 @@ func isAdmin(by store.Actor) bool {
 	return by.Role == "admin" || isManager
 }
 
+// PlanningFor returns a manager whose plans tell why an actor would be refused the change. A reader plans for others,
+// so its plans do not.
+func (m *Manager) PlanningFor(by store.Actor) *Manager {
+	if by.Role == "reader" {
+		return m
+	}
+	return &Manager{config: m.config, author: &by}
+}
+
+// refusal returns the text of [api.ConfigPlan.Refusal].
+func (m *Manager) refusal(tx *store.Tx, have, next *spec.SiteConfig, hosts []hostChange) string {
+	if m.author == nil {
+		return ""
+	}
+	if err := checkAuthor(tx, *m.author, have, next, hosts); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// checkAuthor refuses a valid change because of who makes it. have and next are the site's configurations.
+func checkAuthor(tx *store.Tx, by store.Actor, have, next *spec.SiteConfig, hosts []hostChange) error {
+	if err := requireAdmin(tx, by, have, next, hosts); err != nil {
+		return err
+	}
+	for _, h := range hosts {
+		if err := checkLockout(tx, by, h.host, h.have, h.next); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // requireAdmin refuses a change of a setting that is not listed for operators, and a change of any setting after which
 // a firewall admits more. have and next are the site's configurations.
 func requireAdmin(tx *store.Tx, by store.Actor, have, next *spec.SiteConfig, hosts []hostChange) error {

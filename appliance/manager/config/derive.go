@@ -223,7 +223,15 @@ func digest(c *spec.Config) string {
 
 // changes lists the fields that differ between two documents.
 func changes(before, after document) []api.FieldChange {
-	return compare("", before, after)
+	return compare("", withoutPlaceholder(before), withoutPlaceholder(after))
+}
+
+// withoutPlaceholder omits the directory that is stored beside an SMB target for earlier releases.
+func withoutPlaceholder(d document) document {
+	if lookup(d, "backup.smb") == nil {
+		return d
+	}
+	return without(d, "backup.directory")
 }
 
 func compare(path string, before, after document) (out []api.FieldChange) {

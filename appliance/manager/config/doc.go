@@ -18,8 +18,8 @@
 //   - A component that the site removes is removed from all hosts, including those that override part of it.
 //   - After a rollback, the settings of the later release remain in the store and on hosts, but are not shown.
 //   - The role operator changes only the settings that are listed for it, and never makes a firewall admit more.
-//   - A plan names the components, backup targets, firewall and last SSH key that a change removes, so that the API can
-//     demand a confirmation.
+//   - A plan names the components, backup targets and protections that a change removes or weakens, so that the API
+//     can demand a confirmation.
 //
 // Rejected: deriving on every host report without storing the result (the previous release could not read it); merging
 // lists item by item (it would be hard to see which disks a host has).

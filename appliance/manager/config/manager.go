@@ -37,7 +37,8 @@ type Config struct {
 // Manager derives the configurations of hosts from the site's.
 type Manager struct {
 	config Config
-	undo   bool // see [Manager.undoing]
+	undo   bool         // see [Manager.undoing]
+	author *store.Actor // see [Manager.PlanningFor]
 }
 
 // New returns a manager.

@@ -8,38 +8,42 @@ import (
 	"roost/appliance/spec"
 )
 
-// guarded returns the names of the settings whose removal needs a confirmation, as far as they are in effect.
-func guarded(s *spec.Shared) (names []string) {
-	for name, inEffect := range map[string]bool{
-		"kubernetes":     s.Kubernetes != nil,
-		"ceph":           s.Ceph != nil,
-		"openstack":      s.OpenStack != nil,
-		"firewall":       s.Firewall.EffectiveMode() != spec.FirewallOff,
-		"authorizedKeys": len(s.AuthorizedKeys) > 0,
-	} {
-		if inEffect {
-			names = append(names, name)
-		}
+// removals tells, for each loss that needs a confirmation, whether a change causes it.
+type removals map[string]bool
+
+// sharedRemovals returns the losses of a host or a site.
+func sharedRemovals(have, next *spec.Shared) removals {
+	was, is := have.Firewall.EffectiveMode(), next.Firewall.EffectiveMode()
+	return removals{
+		"kubernetes":       have.Kubernetes != nil && next.Kubernetes == nil,
+		"ceph":             have.Ceph != nil && next.Ceph == nil,
+		"openstack":        have.OpenStack != nil && next.OpenStack == nil,
+		"authorizedKeys":   len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
+		"firewall":         was != spec.FirewallOff && is == spec.FirewallOff,
+		"firewall.enforce": was == spec.FirewallEnforce && is == spec.FirewallAudit,
+		"diskEncryption":   have.EncryptsDisks() && !next.EncryptsDisks(),
+		"diskEncryption.required": have.DiskEncryption == spec.EncryptionRequired &&
+			next.DiskEncryption == spec.EncryptionAuto,
 	}
-	return names
 }
 
-// guardedOfSite is [guarded] with the backup targets.
-func guardedOfSite(site *spec.SiteConfig) []string {
-	names := guarded(&site.Shared)
-	if site.Backup != nil && !site.Backup.OnlyReads() {
-		names = append(names, "backup")
+// siteRemovals is [sharedRemovals] with the backup targets. A target is also lost if another place replaces it.
+func siteRemovals(have, next *spec.SiteConfig) removals {
+	lost := sharedRemovals(&have.Shared, &next.Shared)
+	if have.Backup != nil && !have.Backup.OnlyReads() {
+		lost["backup"] = next.Backup == nil || next.Backup.Place() != have.Backup.Place()
 	}
-	if site.SavesData() {
-		names = append(names, "backup.data")
+	if have.SavesData() {
+		place := have.DataBackup().Target().Place()
+		lost["backup.data"] = !next.SavesData() || next.DataBackup().Target().Place() != place
 	}
-	return names
+	return lost
 }
 
-// addRemovals adds to a plan the guarded settings that are in effect before a change, but not after it.
-func addRemovals(plan *api.ConfigPlan, before, after []string) {
-	for _, name := range before {
-		if !slices.Contains(after, name) && !slices.Contains(plan.Removes, name) {
+// addTo adds the losses to a plan.
+func (r removals) addTo(plan *api.ConfigPlan) {
+	for name, isLost := range r {
+		if isLost && !slices.Contains(plan.Removes, name) {
 			plan.Removes = append(plan.Removes, name)
 		}
 	}
@@ -54,8 +58,8 @@ func removalWarnings(plan *api.ConfigPlan) []string {
 	return []string{"This change removes " + plan.DescribeRemovals() + "."}
 }
 
-// ConfirmedRemovals refuses a change that removes a component, a backup target, the firewall or the last SSH key,
-// unless list names all that it removes, separated by commas.
+// ConfirmedRemovals refuses a change that has [api.ConfigPlan.Removes], unless list names all of them, separated by
+// commas.
 func ConfirmedRemovals(list string) Precondition {
 	confirmed := strings.Split(list, ",")
 	return func(plan *api.ConfigPlan) error {

@@ -205,8 +205,10 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 			plan.Warnings = append(plan.Warnings, m.config.Trial(tx, have, next)...)
 		}
 		out = &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{plan}}
-		addRemovals(out, guarded(&have.Shared), guarded(&next.Shared))
+		sharedRemovals(&have.Shared, &next.Shared).addTo(out)
 		out.Warnings = removalWarnings(out)
+		shared := cmp.Or(m.site(tx), &spec.SiteRevision{Config: &spec.SiteConfig{}}).Config
+		out.Refusal = m.refusal(tx, shared, shared, []hostChange{{h, have, next}})
 		return nil
 	})
 	return out, err
@@ -225,14 +227,11 @@ func (m *Manager) change(
 			return err
 		}
 		shared := cmp.Or(m.site(tx), &spec.SiteRevision{Config: &spec.SiteConfig{}}).Config
-		if err := requireAdmin(tx, by, shared, shared, []hostChange{{h, have, next}}); err != nil {
-			return err
-		}
-		if err := checkLockout(tx, by, h, have, next); err != nil {
+		if err := checkAuthor(tx, by, shared, shared, []hostChange{{h, have, next}}); err != nil {
 			return err
 		}
 		plan := &api.ConfigPlan{Revision: have.Revision}
-		addRemovals(plan, guarded(&have.Shared), guarded(&next.Shared))
+		sharedRemovals(&have.Shared, &next.Shared).addTo(plan)
 		if err := checkAll(checks, plan); err != nil {
 			return err
 		}

@@ -23,6 +23,7 @@ func sampleSettings() [][2]string {
 	return [][2]string{
 		{"dns", "[10.0.0.1]"}, {"dns", "[10.0.0.2, 10.0.0.3]"}, {"ntp", "[a.example]"}, {"timeZone", "UTC"},
 		{"authorizedKeys", "[" + annKey + "]"}, {"diskEncryption", "required"}, {"networkDefaults", "netplan"},
+		{"diskEncryption", "auto"},
 		{"firewall.mode", "audit"}, {"firewall.mode", "off"}, {"firewall.management", "[192.0.2.0/24]"},
 		{"firewall.rules.web", "{port: 80, from: [any]}"}, {"network.ethernets.eno1", "{dhcp4: true}"},
 		{"kubernetes.podSecurity", "baseline"}, {"kubernetes.kubelet.maxPods", "50"}, {"kubernetes.podMTU", "1400"},
@@ -97,6 +98,37 @@ func settingsOf(config any, firewall *spec.Firewall) patch.Object {
 		}
 	}
 	return values
+}
+
+// guarded returns the protections in effect, which only a confirmed change may end.
+func guarded(s *spec.Shared) (names []string) {
+	for name, inEffect := range map[string]bool{
+		"kubernetes":          s.Kubernetes != nil,
+		"ceph":                s.Ceph != nil,
+		"openstack":           s.OpenStack != nil,
+		"firewall":            s.Firewall.EffectiveMode() != spec.FirewallOff,
+		"enforcement":         s.Firewall.EffectiveMode() == spec.FirewallEnforce,
+		"encryption":          s.EncryptsDisks(),
+		"required encryption": s.DiskEncryption == spec.EncryptionRequired,
+		"authorizedKeys":      len(s.AuthorizedKeys) > 0,
+	} {
+		if inEffect {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// guardedOfSite is [guarded] with the backup targets.
+func guardedOfSite(site *spec.SiteConfig) []string {
+	names := guarded(&site.Shared)
+	if site.Backup != nil {
+		names = append(names, "backups in "+site.Backup.Place())
+	}
+	if site.SavesData() {
+		names = append(names, "data in "+site.DataBackup().Target().Place())
+	}
+	return names
 }
 
 // stored returns the settings, with their passwords, and the guarded ones, of the site and of each host.
@@ -214,6 +246,7 @@ func TestFileChangesWhatItNames(t *testing.T) {
 		{`"dns": ["10.0.0.1"], "ceph": {"copies": 2}`, "DNS: [10.0.0.2]", `"dns": ["10.0.0.2"], "ceph": {"copies": 2}`},
 		{`"ceph": {"copies": 2, "files": true}`, "ceph: {Files: no}", `"ceph": {"copies": 2}`},
 		{`"sysctl": {"a.b": "1", "a.c": "1"}`, "sysctl: {a.b: null, a.D: 2}", `"sysctl": {"a.c": "1", "a.D": "2"}`},
+		{`"dns": ["10.0.0.1"]`, "backup: {smb: null}", `"dns": ["10.0.0.1"]`},
 		{`"updates": {"rate": "2Mbit"}`, "updates: {}", `"updates": {"rate": "2Mbit"}`},
 		{`"updates": {"rate": "2Mbit"}`, "updates: null", `"updates": {}`},
 		{`"firewall": {"storage": ["hosts"]}`, "firewall: {storage: null}", `"firewall": {"mode": "enforce"}`},

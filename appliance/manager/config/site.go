@@ -201,6 +201,7 @@ func (m *Manager) plan(ctx context.Context, want siteSource) (out *api.ConfigPla
 		change, err := m.propose(tx, want)
 		if err == nil {
 			out = change.plan
+			out.Refusal = m.refusal(tx, change.have.Config, change.next, change.hosts)
 		}
 		return err
 	})
@@ -235,13 +236,8 @@ func (m *Manager) write(
 			return err
 		}
 		have, next, plan := change.have, change.next, change.plan
-		if err := requireAdmin(tx, by, have.Config, next, change.hosts); err != nil {
+		if err := checkAuthor(tx, by, have.Config, next, change.hosts); err != nil {
 			return err
-		}
-		for _, h := range change.hosts {
-			if err := checkLockout(tx, by, h.host, h.have, h.next); err != nil {
-				return err
-			}
 		}
 		if err := checkAll(checks, plan); err != nil {
 			return err
@@ -305,9 +301,9 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 		}
 		change.hosts = append(change.hosts, hostChange{h.Host, h.config, derived})
 		plan.Hosts = append(plan.Hosts, *host)
-		addRemovals(plan, guarded(&h.config.Shared), guarded(&derived.Shared))
+		sharedRemovals(&h.config.Shared, &derived.Shared).addTo(plan)
 	}
-	addRemovals(plan, guardedOfSite(have.Config), guardedOfSite(&next))
+	siteRemovals(have.Config, &next).addTo(plan)
 	inventory := inventories(tx)
 	if !same(&next, have.Config) {
 		if err := next.Validate(); err != nil {
