@@ -56,13 +56,17 @@ func hostEncryptCommand() *cobra.Command {
 		done := ""
 		switch {
 		case newKey:
-			want.Action, done = api.NewRecoveryKey, "has a new recovery key."
+			want.Action = api.NewRecoveryKey
+			done = "has a new recovery key."
 		case bridge:
-			want.Action, done = api.OpenBridge, "accepts any firmware settings until it has booted again."
+			want.Action = api.OpenBridge
+			done = "accepts any firmware settings until it has booted again."
 		case include:
-			want.Action, done = api.IncludeCredentials, "keeps its network credentials readable in its LUKS header."
+			want.Action = api.IncludeCredentials
+			done = "keeps its network credentials readable in its LUKS header."
 		case omit:
-			want.Action, done = api.OmitCredentials, "keeps no network credentials in its LUKS header."
+			want.Action = api.OmitCredentials
+			done = "keeps no network credentials in its LUKS header."
 		}
 		h, err := site.ChangeEncryption(c.Context(), args[0], want)
 		if err != nil {

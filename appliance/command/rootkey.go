@@ -74,7 +74,8 @@ func connectAsAdmin(c *cobra.Command, rootKey string) (*client.Context, *client.
 		return nil, nil, err
 	}
 	if controller != "" {
-		own.URL, own.Controllers = controller, nil
+		own.URL = controller
+		own.Controllers = nil
 	}
 	site, err := own.Client()
 	return own, site, err

@@ -68,7 +68,8 @@ func (c *Control) saveRevocations(ctx context.Context, saved *revocations) (*rev
 			Membership: memberships().Get(tx, membershipKind),
 		}
 		if next.Membership != nil {
-			next.Membership.Update, next.Membership.Configure = nil, nil
+			next.Membership.Update = nil
+			next.Membership.Configure = nil
 		}
 		next.Alone = !slices.ContainsFunc(store.Hosts().Scan(tx), func(h *api.Host) bool {
 			return h.ID != c.config.hostID() && h.Phase != api.Discovered && h.Personality.RunsControlPlane()
@@ -79,7 +80,8 @@ func (c *Control) saveRevocations(ctx context.Context, saved *revocations) (*rev
 		return saved, err
 	}
 	if saved != nil {
-		if next.Revision = saved.Revision; reflect.DeepEqual(saved, &next) {
+		next.Revision = saved.Revision
+		if reflect.DeepEqual(saved, &next) {
 			return saved, nil
 		}
 	}
@@ -178,7 +180,8 @@ func keepMembership(tx *store.Tx, by store.Actor, saved *fleet.Record) {
 	}
 	next := *saved
 	if backup != nil && backup.Fleet == next.Fleet {
-		next.Update, next.Configure = backup.Update, backup.Configure
+		next.Update = backup.Update
+		next.Configure = backup.Configure
 	}
 	memberships().PutAs(tx, membershipKind, &next)
 }

@@ -72,7 +72,9 @@ func (h *Hub) announceMachine(c *call, _ *nothing) (out api.WaitingMachine, err 
 	}
 	known := h.machines[next.Key]
 	if known != nil {
-		next.Since, next.idle, next.callers = known.Since, known.idle, known.callers
+		next.Since = known.Since
+		next.idle = known.idle
+		next.callers = known.callers
 	}
 	if known == nil || known.calls() != next.calls() || known.site != next.site {
 		if err := h.checkMachines(&next); err != nil {

@@ -9,7 +9,7 @@ import (
 	"roost/images"
 )
 
-// Roster is who has access to a site, in a form that can be kept outside its store.
+// Roster lists the operators and keys of a site, in a form that can be kept outside its store.
 type Roster struct {
 	Operators []*api.Operator `json:"operators"`
 	Retired   []images.Digest `json:"retired,omitempty"` // see [Retired]

@@ -118,7 +118,8 @@ func (b *reconciler) passEncryption(ctx context.Context) (err error) {
 	interval := sessionInterval
 	if !b.watchesSessions(c, state) {
 		interval = optionInterval
-		state.clients, state.quietSince = nil, time.Time{}
+		state.clients = nil
+		state.quietSince = time.Time{}
 	}
 	if state.checked.IsZero() || b.Now().Sub(state.checked).Abs() >= interval {
 		if state, err = b.reconcileEncryption(ctx, c, state); err != nil {

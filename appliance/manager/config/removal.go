@@ -8,7 +8,7 @@ import (
 	"roost/appliance/spec"
 )
 
-// removals tells, for each loss that needs a confirmation, whether a change causes it.
+// removals reports, for each loss that needs a confirmation, whether a change causes it.
 type removals map[string]bool
 
 // sharedRemovals returns the losses of a host or a site.
