@@ -17,6 +17,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
 	"roost/appliance/backup/worker/serve"
+	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -50,7 +51,7 @@ func (to *realTarget) start(ctx context.Context, config worker.Config, _ bool) (
 	requests, in := io.Pipe()
 	out, responses := io.Pipe()
 	w := &pipeWorker{in: in, out: json.NewDecoder(out)}
-	w.serving.Go(func() { responses.CloseWithError(serve.Serve(ctx, requests, responses)) })
+	w.serving.Go(func() { responses.CloseWithError(serve.Serve(ctx, egress.Guard{}, requests, responses)) })
 	return w, json.NewEncoder(in).Encode(config)
 }
 

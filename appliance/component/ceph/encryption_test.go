@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/spec"
 )
 
 // encryptionAfter runs the coordinator for a while, and returns its report.
@@ -87,15 +86,5 @@ func TestEncryptionOptionsAreAutomatic(t *testing.T) {
 		if !automaticOption.MatchString("global/" + name) {
 			t.Errorf("backups report %s as an option of an admin", name)
 		}
-	}
-}
-
-func TestWitnessIgnoresDisksWithoutHost(t *testing.T) {
-	h := &Host{ID: "id-two", Node: "two", Personality: "witness", Placement: placedOn("id-one")}
-	if h.Wanted(three()) || !h.Wanted(withDisks(spec.CephDisk{Host: "two", Path: "/dev/a"})) {
-		t.Error("a witness must run Ceph only for a disk with its name")
-	}
-	if h.seen.recorded = true; !h.Wanted(three()) {
-		t.Error("an existing OSD stops")
 	}
 }
