@@ -53,10 +53,9 @@ const (
 var verbsNotInConsole = map[string]string{
 	"build": local, "cache": local, "image": local, "keys": local, "lab": local, "lock": local, "pxe": local,
 	"recipe": local, "schema": local, "version": local, "receiver mib": local, "operator key": local,
-	"site passphrase": local,
-	"site init":       local, "site list": local, "site show": local, "site forget": local, "release copy": local,
+	"site init": local, "site list": local, "site show": local, "site forget": local, "release copy": local,
 	"release delta": local, "site medium": local, "site install": rootKey, "site add": signs,
-	"completion": local, "help": local,
+	"completion": local, "help": local, "site passphrase": local,
 
 	"release push": files, "support": files, "operator export": files, "site metrics": files,
 
@@ -88,7 +87,7 @@ var routesNotInConsole = map[string]string{
 	"PUT /v1/site/certificate": ownTLS, "DELETE /v1/site/certificate": ownTLS,
 	"PUT /v1/vm-images/{}/file": files, "POST /v1/hosts/{}/recovery-keys": credentials,
 
-	"POST /v1/release-keys": rootKey,
+	"POST /v1/release-keys": rootKey, "POST /v1/site/quorum/recover": rootKey,
 
 	"POST /v1/vm-imports": files, "PUT /v1/vm-imports/{}/disks/{}": files, "POST /v1/vm-imports/{}/commit": files,
 
