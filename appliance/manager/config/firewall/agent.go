@@ -127,15 +127,15 @@ func (a *Agent) apply(ctx context.Context, o orders) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	o.Members = o.Members.after(a.desired.members)
-	changed := !reflect.DeepEqual(a.desired.members, o.Members)
-	a.desired.members, a.query = o.Members, o.Query
-	if a.ensure(ctx); !changed {
-		return
+	if !reflect.DeepEqual(a.desired.members, o.Members) {
+		b, _ := json.Marshal(o.Members) // plain structs always marshal
+		if err := a.State.Write(membersFile, b); err != nil {
+			a.Log.Warn("cannot store the firewall's hosts for the next boot", "error", err)
+		}
 	}
-	b, _ := json.Marshal(o.Members) // plain structs always marshal
-	if err := a.State.Write(membersFile, b); err != nil {
-		a.Log.Warn("cannot store the firewall's hosts for the next boot", "error", err)
-	}
+	a.desired.members = o.Members
+	a.query = o.Query
+	a.ensure(ctx)
 }
 
 func (a *Agent) check(ctx context.Context) {
