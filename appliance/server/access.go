@@ -227,11 +227,11 @@ func (s *Server) registry() http.Handler {
 			fail(w, err)
 			return
 		}
-		defer s.streams.add(c, w, need)()
+		defer s.streams.remove(c)
 		if reads && c.caller.Kind == "node" {
 			need = node
 		}
-		if err := s.authorize(c, route{access: need}.forAllHosts()); err != nil {
+		if err := s.authorizeStream(c, w, route{access: need}.forAllHosts()); err != nil {
 			s.recordDenial(c, err)
 			fail(w, err)
 			return

@@ -8,9 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -58,54 +56,12 @@ func (s *Server) renewOperator(c *call, _ *nothing) (certificate, error) {
 	return certificate{chain}, err
 }
 
-// streams tracks the long-running requests of operators: watches and release transfers, which can last for hours. They
-// are canceled when the operator is removed or loses the required role.
-type streams struct {
-	mu    sync.Mutex // guards calls; held during a cancellation, so that none happens after the handler has returned
-	calls map[*call]stream
-}
-
-type stream struct {
-	caller *call // a copy, because authorization changes the original concurrently
-	need   access
-	cancel func()
-}
-
-// add registers a request. It must be called before authorization, so that no request races with the removal of its
-// operator. The caller calls remove when the request ends.
-func (p *streams) add(c *call, w http.ResponseWriter, need access) (remove func()) {
-	mayBeFromFleet := c.caller.Kind == "enrolling" && rank(need) >= 0 // authorization decides that
-	if c.caller.Kind != "operator" && !mayBeFromFleet {
-		return func() {}
-	}
-	ctx, cancel := context.WithCancel(c.ctx)
-	c.ctx, c.request = ctx, c.request.WithContext(ctx)
-	control := http.NewResponseController(w)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.calls == nil {
-		p.calls = map[*call]stream{}
-	}
-	p.calls[c] = stream{&call{caller: c.caller, maxRole: c.maxRole}, need, func() {
-		cancel()
-		// Reading a body ignores the context. A writer without deadlines has no body in transit.
-		now := time.Now()
-		control.SetReadDeadline(now)
-		control.SetWriteDeadline(now)
-	}}
-	return func() {
-		cancel()
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		delete(p.calls, c)
-	}
-}
-
 // refresh applies the site's records to the server. It cancels the streams of operators who lost access, updates the
 // response headers that list controllers and retired CAs, and reloads the console certificate.
 func (s *Server) refresh(ctx context.Context) {
 	var site *api.Site
 	var retired, urls []string
+	open := s.streams.list() // a later request may be that of an operator who is added after this read
 	// Browsers need their certificate after a start without quorum, too.
 	ctx = s.config.Store.AllowStale(ctx, new(atomic.Bool))
 	err := s.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -128,13 +84,7 @@ func (s *Server) refresh(ctx context.Context) {
 		headers.Set(api.ControllersHeader, strings.Join(urls, ","))
 	}
 	s.headers.Store(&headers)
-	s.streams.mu.Lock()
-	defer s.streams.mu.Unlock()
-	for _, stream := range s.streams.calls {
-		if _, _, err := checkRole(site, stream.caller, stream.need); err != nil {
-			stream.cancel()
-		}
-	}
+	s.streams.cancelDenied(open, site)
 }
 
 // controllerURLs returns the URLs of all controllers, followed by those of the virtual IPs. The latter remain valid

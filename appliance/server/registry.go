@@ -50,12 +50,12 @@ func (s *Server) serveImages(c *call, w http.ResponseWriter) {
 			return
 		}
 	}
-	defer s.streams.add(c, w, need)()
+	defer s.streams.remove(c)
 	r := route{access: need}
 	if !isReplica {
 		r = r.forAllHosts()
 	}
-	err := s.authorize(c, r)
+	err := s.authorizeStream(c, w, r)
 	recorder := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
 	switch {
 	case err != nil:

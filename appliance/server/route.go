@@ -246,10 +246,14 @@ func (s *Server) routeHandler(r route) http.Handler {
 			fail(w, err)
 			return
 		}
+		var err error
 		if r.stream != nil {
-			defer s.streams.add(c, w, r.access)()
+			defer s.streams.remove(c)
+			err = s.authorizeStream(c, w, r)
+		} else {
+			err = s.authorize(c, r)
 		}
-		if err := s.authorize(c, r); err != nil {
+		if err != nil {
 			s.recordDenial(c, err)
 			s.recordRemoved(c, err)
 			s.refuse(c, r, w, err)
