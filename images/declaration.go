@@ -10,6 +10,9 @@ import (
 // Declaration states which sites a release can run in. Site and host check it before the download. Releases that were
 // built before declarations existed have none, and the methods accept nil for those.
 type Declaration struct {
+	// Release of Roost that built the image, such as 5 for 0.5; absent up to release 0.4.
+	Level Level `json:"level,omitempty"`
+
 	Series   []Series `json:"series,omitempty"`   // versions of the components whose data has a versioned format
 	Features []string `json:"features,omitempty"` // features of the release that a site may come to depend on
 	Addons   []string `json:"addons,omitempty"`   // names of the kernel add-ons that a host can select
@@ -84,6 +87,7 @@ func Declare(components []Component) *Declaration {
 	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors, FeatureNetplan}}
 	d.Features = append(d.Features, FeatureStoreShare, FeatureAccounts, FeatureSecretRotation, FeatureKeylessWitness)
 	d.Features = append(d.Features, FeatureCephEncryption)
+	d.Level = CurrentLevel
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)

@@ -95,7 +95,9 @@ type Report struct {
 	Schema int       `json:"schema"`        // format version, always 1
 	Time   time.Time `json:"time,omitzero"` // send time by the host's clock
 	Phase  Phase     `json:"phase"`         // lifecycle phase: installing, installed or in-service
-	// Supports lists the features of the running release, such as lock and shutdown. Each agent adds its own.
+	// Release of Roost that the host runs, such as 5 for 0.5; absent up to release 0.4.
+	Level images.Level `json:"level,omitempty"`
+	// Supports lists the features that depend on the recipe of the running release, and [Release04Features].
 	Supports []string `json:"supports,omitempty"`
 	// The release supports settings such as proxy and sysctl, but the committed configuration has none. An earlier
 	// release may have dropped them, so the site sends the same revision again if that has any.

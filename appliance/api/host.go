@@ -132,7 +132,9 @@ type HostStatus struct {
 	// Last stage of a shutdown of the site that the host has completed in this boot.
 	ShutdownStage ShutdownStage `json:"shutdownStage,omitempty" enum:"stop-workloads,power-off-workers,power-off-all"`
 
-	Supports []string `json:"supports,omitempty"` // features of the running release, such as lock and shutdown
+	// Release of Roost that the host runs, such as 5 for 0.5; absent up to release 0.4.
+	Level    images.Level `json:"level,omitempty"`
+	Supports []string     `json:"supports,omitempty"` // features of the running release, such as ptp
 
 	// Time of the last heartbeat; updated with every change, and otherwise every 30 seconds.
 	LastSeen time.Time `json:"lastSeen"`

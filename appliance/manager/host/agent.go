@@ -5,12 +5,14 @@ import (
 	"errors"
 	"log/slog"
 	"reflect"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
+	"roost/images"
 	"roost/images/sleep"
 )
 
@@ -163,7 +165,9 @@ func (a *Agent) heartbeat(ctx context.Context) (next time.Duration, err error) {
 func (a *Agent) report(ctx context.Context) (*api.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
-	report := &api.Report{Schema: 1, Phase: api.InService}
+	report := &api.Report{
+		Schema: 1, Phase: api.InService, Level: images.CurrentLevel, Supports: strings.Fields(api.Release04Features),
+	}
 	for _, part := range a.Parts {
 		if err := part.Report(ctx, report); err != nil {
 			return nil, err

@@ -51,7 +51,10 @@ func covers(pending *api.Restart, now, force bool) bool {
 
 // updateRestart records the reported impact of a restart, and clears a request that the host has completed.
 func updateRestart(h *api.Host, r *api.Report) {
-	h.Stop, h.Supports, h.ShutdownStage = r.Stop, r.Supports, r.ShutdownStage
+	h.Level = r.Level
+	h.Supports = r.Supports
+	h.Stop = r.Stop
+	h.ShutdownStage = r.ShutdownStage
 	// If the release does not support requests, drop it: a later release would restart the host unexpectedly.
 	if h.Restart != nil && (h.Restart.ID == r.Restarted || r.Stop == nil) {
 		h.Restart = nil

@@ -1,0 +1,34 @@
+package api
+
+import (
+	"slices"
+
+	"roost/images"
+)
+
+// Release04Features are the entries of [Report.Supports] without which a controller of release 0.4 takes a host for
+// an older one. They are separated by spaces. Every host sends them, and this release does not read them.
+const Release04Features = "alarm ceph-disks change-recipe devices encrypted-kubernetes fencing firewall hypervisors " +
+	"journal-ranges lock move-disks netplan network placement reset rollouts settings shutdown site-shutdown staging " +
+	"verify"
+
+// BuiltBy returns the level of the release of Roost that built the image; see [images.Declaration.BuiltBy]. r may be
+// nil.
+func (r *Release) BuiltBy() images.Level {
+	if r == nil {
+		return 0
+	}
+	return r.Declaration.BuiltBy()
+}
+
+// IsCurrent reports whether the host runs this release of Roost or a later one, possibly on trial.
+func (h *Host) IsCurrent() bool { return h.Level >= images.CurrentLevel }
+
+// AllCommitted reports whether all installed hosts have committed this release of Roost or a later one, and none is
+// about to change its release. A host that is offline counts with its last report.
+func AllCommitted(hosts []*Host) bool {
+	return !slices.ContainsFunc(hosts, func(h *Host) bool {
+		changes := h.Software.Updating() || h.Software.Rollback != "" || h.Software.Wanted != nil
+		return h.Phase == InService && (!h.IsCurrent() || changes)
+	})
+}
