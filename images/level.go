@@ -1,5 +1,7 @@
 package images
 
+import "errors"
+
 // Level identifies the release of Roost that built an image. It is independent of the image's version, and rises by one
 // with each release. A site runs hosts of at most two consecutive levels.
 type Level int
@@ -9,6 +11,10 @@ const (
 	PreviousLevel Level = 4 // release 0.4
 	CurrentLevel  Level = 5
 )
+
+// ErrSkippedRelease is the reason for which an update from a release before [PreviousLevel] is refused or rolled back.
+var ErrSkippedRelease = errors.New("an update cannot skip Roost 0.4: first update all hosts of the site to an image " +
+	"that was built with Roost 0.4")
 
 // BuiltBy returns the level of the release of Roost that built the image, or 0 for a release before 0.4. A controller
 // of release 0.4 drops the field, and the result is then [PreviousLevel] for any later release too.

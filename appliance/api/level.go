@@ -21,6 +21,15 @@ func (r *Release) BuiltBy() images.Level {
 	return r.Declaration.BuiltBy()
 }
 
+// CheckUpdateFrom returns why a host that runs one release cannot be updated directly to another, or nil. An update
+// must not skip release 0.4. If running is nil, it is unknown, and the result is nil.
+func CheckUpdateFrom(running, to *Release) *Problem {
+	if running == nil || running.BuiltBy() >= images.PreviousLevel || to.BuiltBy() <= images.PreviousLevel {
+		return nil
+	}
+	return &Problem{Kind: Conflict, Detail: images.ErrSkippedRelease.Error()}
+}
+
 // IsCurrent reports whether the host runs this release of Roost or a later one, possibly on trial.
 func (h *Host) IsCurrent() bool { return h.Level >= images.CurrentLevel }
 
