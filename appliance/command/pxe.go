@@ -171,16 +171,9 @@ func fitNetwork(stderr io.Writer, c *spec.Config, release *images.Declaration) e
 	if c.RemoveLAN() {
 		fmt.Fprintln(stderr, "Warning: The release cannot put VMs on the hosts' LAN, so the site has no network lan.")
 	}
-	differs := c.NeedsNetplanSupport()
 	if c.NetworkDefaults, c.DiskEncryption = "", ""; c.NeedsNetplanSupport() {
 		return errors.New("it does not support the link settings of Roost 0.4, such as macaddress and offloads; " +
 			"build a release with this version of roost, or remove them from the site file")
-	}
-	if differs {
-		for _, d := range c.Deviations() {
-			fmt.Fprintf(stderr, "Warning: The release predates netplan's defaults, so %s of %s is %s instead of %s.\n",
-				d.Field, d.Link, d.Legacy, d.Netplan)
-		}
 	}
 	return nil
 }

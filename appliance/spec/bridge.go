@@ -10,8 +10,7 @@ const minForwardDelay = 2
 
 // BridgeParameters are the settings of a bridge.
 type BridgeParameters struct {
-	// STP enables the Spanning Tree Protocol. If unset, it is on for a bridge that has parameters, as in netplan; with
-	// the legacy defaults it is off.
+	// STP enables the Spanning Tree Protocol. If unset, it is on for a bridge that has parameters, as in netplan.
 	STP bool `json:"stp,omitempty"`
 	// ForwardDelay is the time in seconds of each of STP's listening and learning states, 15 if unset.
 	ForwardDelay int `json:"forward-delay,omitempty" minimum:"0" maximum:"20" example:"4"`

@@ -65,23 +65,18 @@ func (l Links) Named(name string) *Link {
 }
 
 // Links returns the links of the network section of a valid configuration: NICs first, and each kind sorted by name.
-// The selected defaults are applied.
-func (c *Config) Links() Links { return c.links(c.NetworkDefaults == NetplanDefaults) }
-
-func (c *Config) links(netplan bool) Links {
-	links, inSubnet := c.Network.defined(), map[*Link]bool{}
+// Omitted fields have their defaults.
+func (c *Config) Links() Links {
+	links := c.WithNetplanDefaults().Network.defined()
 	for name, s := range c.Network.AllSubnets() {
 		if address, assigned := c.addressIn(name); assigned {
 			links.attach(name, s, address)
 		} else if link := links.carrier(s); link != nil { // VLANs on the link may need this MTU
 			link.MTU = cmp.Or(link.MTU, s.MTU)
 		}
-		inSubnet[links.Named(s.Link)], inSubnet[links.carrier(s)] = true, true
 	}
 	for _, l := range links {
-		if netplan {
-			l.applyNetplanDefaults(inSubnet[l])
-		}
+		l.applyNetplanDefaults(links.isStandalone(l, c.Network))
 		l.normalize()
 	}
 	links.inheritOrLeaseMTUs()
@@ -97,6 +92,9 @@ func (l *Link) normalize() {
 	}
 	if l.Master != "" {
 		l.LinkLocal = nil
+	}
+	if !l.IgnoresCarrier() {
+		l.IgnoreCarrier = nil
 	}
 	for i := range l.Routes {
 		l.Routes[i].Scope = "" // it follows from Via

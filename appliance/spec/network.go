@@ -43,17 +43,18 @@ type LinkSettings struct {
 	DHCP6Overrides DHCPOverrides `json:"dhcp6-overrides,omitzero"`
 	// DHCPIdentifier is accepted for netplan's files. The client ID is always the MAC address.
 	DHCPIdentifier string `json:"dhcp-identifier,omitempty" enum:"mac"`
-	// AcceptRA enables IPv6 router advertisements. If unset, they are accepted on links with dhcp4 or dhcp6, and with
-	// netplan's defaults on all others that no subnet uses.
+	// AcceptRA enables IPv6 router advertisements. If unset, they are accepted on links with dhcp4 or dhcp6, and on all
+	// others that no subnet uses.
 	AcceptRA *bool `json:"accept-ra,omitempty"`
 	// LinkLocal lists the families of link-local addresses: ipv4, ipv6, or none with []. If unset, it is ipv6; a link
-	// without addresses has none if a subnet uses it, or with the legacy defaults.
+	// without addresses has none if a subnet uses it.
 	LinkLocal []string `json:"link-local,omitzero" example:"[ipv6]"`
 	// MAC is the MAC address of a link other than a NIC. Only a host's configuration can have one. If unset, a VLAN has
 	// that of its parent, and others have a generated one.
 	MAC string `json:"macaddress,omitempty" example:"52:54:00:12:34:56"`
-	// IgnoreCarrier keeps the addresses and routes of a link without carrier.
-	IgnoreCarrier bool `json:"ignore-carrier,omitempty"`
+	// IgnoreCarrier keeps the addresses and routes of a link without carrier. If unset, it is true for a bond, VLAN or
+	// bridge that has addresses and no routes, unless a subnet uses it.
+	IgnoreCarrier *bool `json:"ignore-carrier,omitempty"`
 	// Addresses are static addresses with prefix length. Only a host's configuration can have them.
 	Addresses []string `json:"addresses,omitempty" example:"[10.77.0.2/24]"`
 	// Gateway4 is the IPv4 default router.
@@ -73,7 +74,7 @@ type LinkSettings struct {
 // DHCPOverrides changes how a lease is used.
 type DHCPOverrides struct {
 	// RouteMetric is the metric of the lease's routes. The uplink with the lowest is preferred. If unset or 0, it is
-	// 100, or 1024 with the legacy defaults.
+	// 100.
 	RouteMetric uint32 `json:"route-metric,omitempty" example:"100"`
 	// UseRoutes installs the lease's gateway and routes, unless it is false.
 	UseRoutes *bool `json:"use-routes,omitempty"`
@@ -81,8 +82,7 @@ type DHCPOverrides struct {
 	UseDNS *bool `json:"use-dns,omitempty"`
 	// UseNTP uses the lease's time servers, unless it is false.
 	UseNTP *bool `json:"use-ntp,omitempty"`
-	// UseMTU uses the MTU of an IPv4 lease on a link without mtu. If unset, it is true, or false with the legacy
-	// defaults.
+	// UseMTU uses the MTU of an IPv4 lease on a link without mtu. If unset, it is true.
 	UseMTU *bool `json:"use-mtu,omitempty"`
 	// UseDomains uses the lease's domain: true as a search domain, route only to select the name server. If unset, it
 	// is false.
@@ -179,7 +179,7 @@ type BondParameters struct {
 	// Mode is the bonding mode. 802.3ad needs LACP on the switch.
 	Mode string `json:"mode" enum:"802.3ad,active-backup,balance-rr,balance-xor,balance-tlb,balance-alb,broadcast" example:"802.3ad"`
 	// LACPRate is the rate at which the switch is asked to send LACP packets: every second, or every 30 seconds. If
-	// unset, it is slow, or fast with the legacy defaults.
+	// unset, it is slow.
 	LACPRate string `json:"lacp-rate,omitempty" enum:"fast,slow"`
 	// HashPolicy selects the member for a packet in the modes 802.3ad, balance-xor, balance-tlb and balance-alb. If
 	// unset, it is layer2.

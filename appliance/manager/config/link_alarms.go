@@ -36,13 +36,9 @@ func linkAlarms(
 			Text: c.Hostname + ": " + text, Next: "roost host links " + c.Hostname,
 		})
 	}
-	deviations := legacyDeviations(c)
 	for n, l := range c.Links() { // in the order of status
 		s := status[n]
 		s.Differences = slices.Concat(s.Differences, refused[s.Name])
-		if risks := legacyRisks(deviations, l.Name); risks != "" {
-			add("network-defaults-legacy", s.Name, s.Name+": "+risks)
-		}
 		var failed []string
 		for _, member := range status {
 			if l.Kind == spec.KindBond && slices.Contains(s.Desired.Lower, member.Name) && !member.Actual.Works() {

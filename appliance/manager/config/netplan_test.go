@@ -18,7 +18,6 @@ import (
 	"roost/appliance/linux/inventory"
 	"roost/appliance/spec"
 	"roost/appliance/store"
-	"roost/test/scenario"
 )
 
 var netplanFiles = flag.String("netplan", "testdata/netplan", "directory of netplan files for TestNetplanFiles")
@@ -139,8 +138,8 @@ func TestNetplanDefaults(t *testing.T) {
 				t.Errorf("%s, defaults %q: want a match of %q: %v\n%s", test.network, defaults, test.pattern, want, got)
 			}
 			differs := rendered(c) != rendered(section(t, "", test.network))
-			if c.NeedsNetplanSupport() != differs || c.SameLinks(section(t, "", test.network)) == differs {
-				t.Errorf("%s with defaults %q: the files differ: %v; want a trial and the feature only then",
+			if c.SameLinks(section(t, "", test.network)) == differs {
+				t.Errorf("%s with defaults %q: the files differ: %v; want a trial only then",
 					test.network, defaults, differs)
 			}
 		}
@@ -162,10 +161,6 @@ func TestLinkSettings(t *testing.T) {
 		if got := rendered(c); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
-	}
-	c.NetworkDefaults = ""
-	if !c.NeedsNetplanSupport() {
-		t.Error("release 0.3 would be allowed to run them")
 	}
 	for _, test := range [][3]string{
 		{"networkDefaults: netplan", "networkDefaults: ubuntu", "line 2: cannot use networkDefaults"},
@@ -190,51 +185,6 @@ func TestLinkSettings(t *testing.T) {
 	}
 }
 
-// TestChooseDefaults takes a site of release 0.3 to netplan's defaults, and back.
-func TestChooseDefaults(t *testing.T) {
-	o := newRack(t, "w")
-	network := section(t, "", "ethernets: {eno1: {}, eno2: {}}, "+
-		"bridges: {br0: {interfaces: [eno1, eno2], parameters: {forward-delay: 4}}}, "+
-		"subnets: {m: {roles: [management], link: br0, cidr: 10.77.0.0/24, pool: 10.77.0.2-10.77.0.9}}").Network
-	change := func(c spec.Shared, stp bool, want ...string) {
-		t.Helper()
-		plan, err := o.PlanSite(t.Context(), &spec.SiteConfig{Shared: c})
-		if err == nil {
-			_, err = o.ChangeSite(t.Context(), ann, &spec.SiteConfig{Shared: c})
-		}
-		got := fmt.Sprint(plan, err)
-		for _, text := range want {
-			if text, absent := strings.CutPrefix(text, "!"); strings.Contains(got, text) == absent {
-				t.Errorf("%+v: got %s; want %q: %v", c, got, text, !absent)
-			}
-		}
-		if strings.Contains(rendered(o.has("w")), "STP=true") != stp {
-			t.Errorf("%+v: want STP: %v", c, stp)
-		}
-	}
-	change(spec.Shared{Network: network}, false, "br0 differs from netplan: parameters.stp is false instead of true")
-	change(spec.Shared{NTP: servers("ntp.example")}, false, "!netplan")
-	netplan := spec.Shared{NetworkDefaults: spec.NetplanDefaults}
-	change(netplan, false, "has not committed a release that supports it")
-	for _, id := range []string{"c", "w"} {
-		o.observe(id, func(h *api.Host) { h.Supports = append(h.Supports, api.Netplan) })
-	}
-	change(netplan, true, "br0 changes parameters.stp from false to true", "is on trial")
-	if (api.SiteData{Netplan: o.has("w").NeedsNetplanSupport()}).Check(&api.Release{}, nil) == nil {
-		t.Error("the site accepts a release that would turn STP off")
-	}
-	change(spec.Shared{DNS: servers("10.0.0.1")}, true, "!trial") // as from a client of release 0.3
-	w := o.has("w")
-	w.NetworkDefaults = ""
-	if w, err := o.Change(t.Context(), ann, "w", w); err != nil || w.NetworkDefaults != spec.NetplanDefaults {
-		t.Errorf("a host's file without the field: %+v, %v", w, err)
-	}
-	change(spec.Shared{NetworkDefaults: spec.LegacyDefaults}, false, "parameters.stp from true to false", "is on trial")
-	if w := o.has("w"); w.NeedsNetplanSupport() || w.NetworkDefaults != "" {
-		t.Errorf("the way back to release 0.3 is closed: %+v", w)
-	}
-}
-
 // TestDefaultsOnTrial rolls back a change of nothing but the defaults.
 func TestDefaultsOnTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -248,34 +198,10 @@ func TestDefaultsOnTrial(t *testing.T) {
 		if !m.TriesNetwork() {
 			t.Error("there is no trial")
 		}
-		if m.run(2*time.Minute, true); m.refused != 2 || strings.Contains(rendered(m.has), "RouteMetric") {
+		if m.run(2*time.Minute, true); m.refused != 2 || strings.Contains(rendered(m.has), "RouteMetric=100") {
 			t.Errorf("%v:\n%s", m.lastErr, rendered(m.has))
 		}
 	})
-}
-
-func TestLegacyDefaultsAlarm(t *testing.T) {
-	const bridge = "ethernets: {a: {}, b: {}}, bridges: {br0: {interfaces: [a, b], parameters: {forward-delay: 4%s}}}"
-	const uplinks = "ethernets: {a: {dhcp4: true}, b: {dhcp4: true, dhcp4-overrides: {route-metric: %d}}}"
-	for _, test := range [][3]string{
-		{"", fmt.Sprintf(bridge, ""), "br0: parameters.stp is false, and true with networkDefaults: netplan"},
-		{"", fmt.Sprintf(bridge, ", stp: false"), ""},
-		{"netplan", fmt.Sprintf(bridge, ""), ""},
-		{"", fmt.Sprintf(uplinks, 200), "a: dhcp4-overrides.route-metric is 1024, and 100"},
-		{"", fmt.Sprintf(uplinks, 2000), ""},
-		{"", "ethernets: {a: {dhcp4: true}}", ""},
-	} {
-		var got string
-		for _, c := range linkAlarms("id", section(t, test[0], test[1]), &api.Inventory{Links: []api.Link{{}}}, nil) {
-			if c.Kind == "network-defaults-legacy" {
-				got += c.Text
-				scenario.SawAlarm(t, c.Kind)
-			}
-		}
-		if !strings.Contains(got, test[2]) || (got == "") != (test[2] == "") {
-			t.Errorf("%s: got %q, want %q", test[1], got, test[2])
-		}
-	}
 }
 
 func TestMACWarnings(t *testing.T) {

@@ -51,11 +51,6 @@ func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec
 	if err := checkAuth(h, have, next); err != nil {
 		return err
 	}
-	if next.NeedsNetplanSupport() && !have.NeedsNetplanSupport() {
-		if err := checkSupport(tx, h, api.Netplan, "netplan's defaults or a link setting of release 0.4"); err != nil {
-			return err
-		}
-	}
 	if next.Network == nil {
 		return nil
 	}

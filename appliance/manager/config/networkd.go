@@ -82,7 +82,7 @@ func netdev(l *spec.Link, links spec.Links) string {
 		u.set("GratuitousARP", b.GratuitousARP)
 		switch b.Mode {
 		case spec.LACP:
-			u.set("LACPTransmitRate", cmp.Or(b.LACPRate, "fast"))
+			u.set("LACPTransmitRate", b.LACPRate)
 			u.set("TransmitHashPolicy", b.HashPolicy)
 			u.set("MinLinks", b.MinLinks)
 		case "balance-xor", "balance-tlb", "balance-alb":
@@ -114,7 +114,7 @@ func linkNetwork(l *spec.Link, links spec.Links, siteAddresses []string) string 
 		}
 	}
 	// A bridge without ports never has a carrier.
-	u.set("ConfigureWithoutCarrier", l.IgnoreCarrier || l.Kind == spec.KindBridge && len(l.Lower) == 0)
+	u.set("ConfigureWithoutCarrier", l.IgnoresCarrier() || l.Kind == spec.KindBridge && len(l.Lower) == 0)
 	if !l.DHCP4 && !l.DHCP6 && (&spec.Interface{Addresses: l.Addresses}).HoldsSiteAddress(siteAddresses) {
 		u.WriteString(keepSiteAddress)
 	}
@@ -209,7 +209,8 @@ func (u *unitText) leases(s *spec.LinkSettings) {
 		u.section("DHCPv6")
 		servers(o)
 	}
-	if metric := s.DHCP6Overrides.RouteMetric; metric != 0 {
+	// With its default, systemd-networkd also ranks routers by their preference: 512, 1024 and 2048.
+	if metric := s.DHCP6Overrides.RouteMetric; metric != 0 && metric != spec.NetworkdMetric {
 		u.section("IPv6AcceptRA")
 		u.set("RouteMetric", metric)
 	}

@@ -45,7 +45,7 @@ func (m *Manager) planHost(
 	if !have.SameLinks(next) {
 		plan.Links = planLinks(tx, h, next)
 	}
-	plan.Warnings = slices.Concat(plan.Warnings, networkWarnings(h, have, next), netplanWarnings(h, have, next),
+	plan.Warnings = slices.Concat(plan.Warnings, networkWarnings(h, have, next),
 		macWarnings(store.Inventories().Peek(tx, h.ID), have, next), moveWarnings(store.Placement(tx), have, next),
 		authWarnings(h, have, next))
 	setting := have.AdminOnly(next)
