@@ -17,14 +17,31 @@ import (
 // ShortLifetime replaces the 90 days of certificates after [Site.ShortenPeriods].
 const ShortLifetime = 12 * time.Minute
 
+// shortAudit replaces the week of a firewall's audit after [Site.ShortenAudit].
+const shortAudit = 3 * time.Minute
+
 // ShortenPeriods is the step after which builds use a copy of the sources with minutes in place of days. Containers
 // share this computer's clock, so that is the only way for their certificates to expire.
 func (s *Site) ShortenPeriods() {
 	s.T.Helper()
-	constants := map[string]map[string]time.Duration{
+	s.shorten(map[string]map[string]time.Duration{
 		"appliance/api/certificate/issuer.go": {"LeafLifetime": ShortLifetime, "Backdate": 10 * time.Second},
 		"appliance/manager/software/prune.go": {"pruneAge": time.Minute, "pruneFirst": 1, "pruneInterval": 1},
-	}
+	})
+}
+
+// ShortenAudit is the step after which builds use a copy of the sources in which a site without a firewall audits for
+// minutes instead of a week.
+func (s *Site) ShortenAudit() {
+	s.T.Helper()
+	s.shorten(map[string]map[string]time.Duration{
+		"appliance/manager/config/defaults.go": {"auditPeriod": shortAudit},
+	})
+}
+
+// shorten replaces constants, which are listed by file and name.
+func (s *Site) shorten(constants map[string]map[string]time.Duration) {
+	s.T.Helper()
 	s.Step("copy the sources, with shorter periods", func(ctx context.Context) error {
 		const script = `mkdir -p "$1"; cd "$2"
 			git -c safe.directory="$2" ls-files -coz --exclude-standard | tar -c --null -T - | tar -x -C "$1"`

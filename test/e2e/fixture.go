@@ -75,6 +75,16 @@ func lockDir(path string) (unlock func() error, err error) {
 	return dir.Close, nil
 }
 
+// prepareLocked is [Fixture.prepare] for a caller that does not hold the lock.
+func (f *Fixture) prepareLocked(ctx context.Context, out io.Writer) error {
+	unlock, err := lockDir(f.Dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return f.prepare(ctx, out)
+}
+
 // prepare compiles the command and makes the keys, unless they are there.
 func (f *Fixture) prepare(ctx context.Context, out io.Writer) error {
 	if _, err := os.Stat(f.Roost()); err != nil {

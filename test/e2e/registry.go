@@ -61,30 +61,6 @@ func (s *Site) RegistrySteps(machines map[string]*lab.Machine) *Uplink {
 	return u
 }
 
-// NewUplink returns an upstream registry that starts with its first use.
-func (s *Site) NewUplink() *Uplink { return &Uplink{Site: s} }
-
-// Deploy returns a step that runs a new image from the upstream registry. The deployment then never pulls again.
-func (u *Uplink) Deploy(deployment string) func(context.Context) error {
-	return func(ctx context.Context) error {
-		image := upstreamRegistry + "/shop/" + deployment + ":1"
-		if err := u.push(ctx, image, 1<<20); err != nil {
-			return err
-		}
-		status := []string{"rollout", "status", "deployment", deployment, KubectlTimeout}
-		for _, args := range [][]string{
-			{"create", "deployment", deployment, "--image", image}, status,
-			{"patch", "deployment", deployment, "--type=json", `--patch=[{"op": "replace", "value": "Never",
-				"path": "/spec/template/spec/containers/0/imagePullPolicy"}]`}, status,
-		} {
-			if _, err := u.Kubectl(ctx, "", args...); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-}
-
 // push adds a new image to the upstream registry.
 func (u *Uplink) push(ctx context.Context, reference string, size int64) error {
 	if u.server == nil {

@@ -28,6 +28,10 @@ func (s *Site) Build(n, recipe string) {
 func (s *Site) BuildVersion(n, recipe, version string) {
 	s.T.Helper()
 	s.Step("build "+recipe+" "+version, func(ctx context.Context) error {
+		s.AllowIdle(25 * time.Minute) // the compiler is silent
+		if err := s.Fixture.prepareLocked(ctx, s.Output()); err != nil {
+			return err
+		}
 		return s.buildVersion(ctx, n, recipe, version, s.Fixture.Keys)
 	})
 }
@@ -80,35 +84,33 @@ func (s *Site) Open(ctx context.Context, n string) (*depot.Release, error) {
 	return d.Get(ctx, s.Digest(n))
 }
 
-// The commits of the releases of Roost, whose sites every later one must be able to take over.
+// Commits of releases of Roost.
 const (
-	Release01 = "83cf8bc"  // 0.1
-	Release02 = "34dc1e5"  // 0.2, the last one that runs Kubernetes and Ceph on the first controller only
-	Release03 = "b54c818"  // 0.3
-	Release04 = "2dd47d63" // 0.4
-
-	// PreviousRelease is the newest release. Its hosts must work in one site with hosts of these sources.
-	PreviousRelease = Release04
+	// PreviousRelease is 0.4. Its hosts must work in one site with hosts of these sources.
+	PreviousRelease = "2dd47d63"
+	// OlderRelease is 0.3. Its sites have other defaults, and reach these sources only through [PreviousRelease].
+	OlderRelease = "b54c818"
 )
 
-// WithReleased runs steps with the command and the sources of a released commit, the same one throughout a scenario.
-// The first call must come before any build, so that the keys are those of that release, too.
+// WithReleased runs steps with the command and the sources of a released commit. The first call must come before any
+// build, so that all releases of the scenario have the keys of that release.
 func (s *Site) WithReleased(commit string, steps func()) {
 	s.T.Helper()
 	current := s.Fixture
-	first := &Fixture{Source: s.Path("first", "source"), Dir: s.Path("first"), Keys: s.Path("keys")}
-	first.released = true
-	if _, err := os.Stat(first.Source); err != nil {
+	released := &Fixture{Source: s.Path(commit, "source"), Dir: s.Path(commit), Keys: s.Path("keys"), released: true}
+	if _, err := os.Stat(released.Source); err != nil {
 		s.Step("check out "+commit, func(ctx context.Context) error {
 			const script = `mkdir -p "$1"; git -c safe.directory="$2" -C "$2" archive "$3" | tar -x -C "$1"`
-			if err := Tool(ctx, "sh", "-ec", script, "sh", first.Source, current.Source, commit); err != nil {
+			if err := Tool(ctx, "sh", "-ec", script, "sh", released.Source, current.Source, commit); err != nil {
 				return fmt.Errorf("%w; this scenario needs a clone with its history", err)
 			}
 			return nil
 		})
-		current = &Fixture{Source: current.Source, Dir: filepath.Join(s.dir, "current"), Keys: first.Keys}
 	}
-	s.Fixture = first
+	if current.Keys != released.Keys {
+		current = &Fixture{Source: current.Source, Dir: s.Path("current"), Keys: released.Keys}
+	}
+	s.Fixture = released
 	steps()
 	s.Fixture = current
 }

@@ -149,14 +149,17 @@
     parts:
     - {name: edge, where: VM, limit: 75m,
        packages: [./test/e2e/site], tests: [TestUpgrade],
-       shows: "a VM of release 0.1 is updated, and gets two more controllers"}
+       shows: "a VM of the previous release is updated, and gets two more controllers"}
     - {name: kubernetes, where: containers, limit: 60m, after: kubernetes-build,
        packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
-       shows: "a cluster of release 0.1 is updated, and gets two more controllers"}
-    - {name: runtime, tier: qualify, where: containers, limit: 60m, after: kubernetes-build,
-       packages: [./test/e2e/kubernetes], tests: [TestRuntimeUpgrade],
-       shows: "a host of release 0.3 goes from containerd 1.7 to 2, back and forward again, with its images and a
-               volume, and after an interrupted import; then it retires the shared keys of Ceph"}
+       shows: "a cluster of the previous release is updated, and gets two more controllers"}
+    - {name: defaults, tier: qualify, where: containers, limit: 90m, after: kubernetes-build,
+       packages: [./test/e2e/openstack], tests: [TestOldDefaults],
+       shows: "a site of 0.3 with a pod, a VM and ingresses is updated through 0.4, migrates its defaults, ends with a
+               firewall, and rolls back to 0.4"}
+    - {name: bond, tier: qualify, where: VM, limit: 75m,
+       packages: [./test/e2e/site], tests: [TestOldBond],
+       shows: "a VM of 0.3 cannot skip 0.4; its bond stays the same through the migration and a rollback"}
     - {name: cluster, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
        packages: [./test/e2e/cluster], tests: [TestUpdate],
        shows: "a rolling update of Kubernetes and Ceph on three hosts fails no request, and loses no write"}
@@ -420,7 +423,7 @@
              image crosses the uplink once"}
   - {name: cluster-grow, tier: qualify, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestGrow],
-     shows: "one host of release 0.2 grows to three, and is forgotten"}
+     shows: "one host of the previous release grows to three, and is forgotten"}
   - {name: cluster-vm, tier: qualify, where: VM, limit: 60m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestVirtualHost],
      shows: "a VM beside three containers: the kernel's Ceph clients, snapshots and backups of a mounted volume, a
@@ -539,8 +542,8 @@
     parts:
     - {name: faults, needs: [chromium, libnss3-tools],
        tests: [TestCloudFaults],
-       shows: "a cloud of release 0.2 grows through power cuts; migrations that stall or lose a host; an evacuation
-               that fails; a full Ceph"}
+       shows: "a cloud of the previous release grows through power cuts; migrations that stall or lose a host; an
+               evacuation that fails; a full Ceph"}
     - {name: undo,
        tests: [TestCloudUndo],
        shows: "a failed migration of OpenStack's databases returns to their snapshot; an update of their series

@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,15 +12,12 @@ import (
 	"roost/test/e2e"
 )
 
-// TestCloudFaults grows a cloud of release 0.2 through power cuts, and then disturbs its migrations and Ceph.
+// TestCloudFaults grows a cloud of the previous release through power cuts, and then disturbs its migrations and Ceph.
 func TestCloudFaults(t *testing.T) {
 	s := start(t, "cloud-upgrade/faults")
-	s.WithReleased(e2e.Release02, func() {
-		s.Step("lock its recipe of a cloud", s.lockReleased)
-		s.Build("1", "cloud-released")
-	})
+	s.WithReleased(e2e.PreviousRelease, func() { s.BuildVersion("1", "cloud-ceph", "0.9.0") })
 	s.Build("2", "cloud-ceph")
-	s.WithReleased(e2e.Release02, func() { s.installOpenStack(containers("2")) })
+	s.WithReleased(e2e.PreviousRelease, func() { s.installOpenStack(containers("2")) })
 	var g *guest
 	s.Step("a VM with a local disk starts", func(ctx context.Context) (err error) {
 		if err = s.prepareGuests(ctx); err == nil {
@@ -81,18 +75,6 @@ func (g *guest) awaitSecondEvacuation(ctx context.Context) error {
 		}
 	}
 	return err
-}
-
-// lockReleased writes the recipe cloud-released, with a version before that of cloud-ceph.
-func (s *site) lockReleased(ctx context.Context) error {
-	text, err := os.ReadFile(filepath.Join(s.Fixture.Source, "test/vm/testdata/cloud-ceph.yaml"))
-	if err != nil {
-		return err
-	}
-	file := filepath.Join(s.Fixture.Dir, "cloud-released.yaml")
-	s.AllowIdle(25 * time.Minute) // the compiler is silent
-	return errors.Join(os.WriteFile(file, []byte(strings.Replace(string(text), "1.0.0", "0.9.0", 1)), 0o644),
-		e2e.Compile(ctx, s.Fixture.Source, ".", s.Fixture.Roost()), s.Roost(ctx, "lock", file))
 }
 
 // pauseMove makes the move of the databases hang in its first call of sync at which a condition holds.

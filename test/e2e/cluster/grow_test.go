@@ -14,20 +14,20 @@ import (
 	"roost/test/e2e"
 )
 
-// TestGrow takes a site of one host from release 0.2 to three hosts, and then removes the first. Its clients
-// write from the first day to the last.
+// TestGrow takes a site of one host from the previous release to three hosts, and then removes the first. Its
+// clients write from the first day to the last.
 func TestGrow(t *testing.T) {
 	s := start(t, "cluster-grow")
 	s.kubernetes = true
-	s.WithReleased(e2e.Release02, func() { s.Build("1", "kubernetes-ceph") })
+	s.WithReleased(e2e.PreviousRelease, func() { s.Build("1", "kubernetes-ceph") })
 	s.Build("2", "kubernetes-ceph-2")
-	s.WithReleased(e2e.Release02, func() {
+	s.WithReleased(e2e.PreviousRelease, func() {
 		s.installFirst(containers("2"))
 		s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startAlone)
 		s.Step("a claim holds a file", s.fillClaim)
 	})
 	s.Step("update to these sources", s.UpdateAll("2", first))
-	s.Step("roll back to release 0.2", s.RollBackComponents(s.components()...))
+	s.Step("roll back to the previous release", s.RollBackComponents(s.components()...))
 	s.Step("update again", func(ctx context.Context) error {
 		if err := s.Roost(ctx, "host", "clear", first); err != nil {
 			return err
@@ -38,9 +38,6 @@ func TestGrow(t *testing.T) {
 	s.Step("approve two more controllers, and name their disks", s.addHosts)
 	s.Step("the site names the settings that it does not change", s.checkAdvice)
 	s.Step("with three copies and an address, the site becomes redundant", s.makeRedundant)
-	s.Step("a rollback to release 0.2 is refused", func(ctx context.Context) error {
-		return s.Refused(ctx, []string{"cannot roll back", "only one controller"}, "host", "rollback", first)
-	})
 	s.Step("the first host loses its power: all clients continue",
 		s.sparing(s.except(first), "host lost", func(ctx context.Context) error {
 			return errors.Join(s.powerOff(first), s.awaitFailover(ctx, first))
@@ -66,10 +63,9 @@ func (s *site) startAlone(ctx context.Context) error {
 	return s.startClients(ctx)
 }
 
-const oldFile = "written under release 0.2"
+const oldFile = "written under the previous release"
 
-// fillClaim writes a file system into the image of a claim. Release 0.2 cannot give it to a pod in a
-// container.
+// fillClaim writes a file system into the image of a claim.
 func (s *site) fillClaim(ctx context.Context) error {
 	if err := errors.Join(s.preparePods(ctx), s.apply(ctx, "claim.yaml")); err != nil {
 		return err

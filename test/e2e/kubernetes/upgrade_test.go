@@ -11,16 +11,16 @@ import (
 	"roost/test/e2e"
 )
 
-// TestUpgrade makes a site of containers with Kubernetes with release 0.1 of Roost. It is updated to these
-// sources and grows to three controllers. All is checked through the kubeconfig of the first day.
+// TestUpgrade makes a site of containers with Kubernetes with the previous release of Roost. It is updated to
+// these sources and grows to three controllers. All is checked through the kubeconfig of the first day.
 func TestUpgrade(t *testing.T) {
 	s := start(t, "upgrade/kubernetes")
 	all := []string{"controller-0", "controller-1", "controller-2", "worker-0"}
-	s.WithReleased(e2e.Release01, func() { s.Build("1", "kubernetes") })
+	s.WithReleased(e2e.PreviousRelease, func() { s.Build("1", "kubernetes") })
 	s.Build("2", "kubernetes-2")
-	s.WithReleased(e2e.Release01, func() {
+	s.WithReleased(e2e.PreviousRelease, func() {
 		s.MakeSite(e2e.Containers("2"), "--kubernetes")
-		s.Step("install the first controller with release 0.1", s.InstallController)
+		s.Step("install the first controller with the previous release", s.InstallController)
 		s.Step("Kubernetes comes up", s.awaitNodes("controller-0"))
 		s.StartWorkload()
 		s.AddWorker()

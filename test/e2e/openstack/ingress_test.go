@@ -33,8 +33,15 @@ spec:
       http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: exposed, port: {number: 80}}}}]}
 `
 
-// startIngress configures a pool, which starts the ingress controller at its first address.
 func (s *site) startIngress(ctx context.Context) error {
+	if err := s.createIngresses(ctx); err != nil {
+		return err
+	}
+	return s.checkIngress(ctx)
+}
+
+// createIngresses also configures a pool, which starts the ingress controller at its first address.
+func (s *site) createIngresses(ctx context.Context) error {
 	_, err := s.Exec(ctx, s.Controller, "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc "+
 		"-subj /CN=shop.example -keyout /run/shop.key -out /run/shop.crt")
 	if err := errors.Join(err, s.SetPool(ctx), s.Apply(ctx, "exposed.yaml")); err != nil {
@@ -42,10 +49,7 @@ func (s *site) startIngress(ctx context.Context) error {
 	}
 	_, secret := s.Kubectl(ctx, "", "create", "secret", "tls", "shop", "--cert=/run/shop.crt", "--key=/run/shop.key")
 	_, err = s.Kubectl(ctx, ingresses, "apply", "-f", "-")
-	if err := errors.Join(secret, err); err != nil {
-		return err
-	}
-	return s.checkIngress(ctx)
+	return errors.Join(secret, err)
 }
 
 // checkIngress expects the ingress on port 443 of the pool's address, and Horizon on that of the host.

@@ -5,12 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
-	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
@@ -19,7 +15,7 @@ import (
 // checkFirewall connects from the lab's own namespace, which is in the hosts' subnet but is no host.
 func (s *site) checkFirewall(ctx context.Context) error {
 	status := &api.FirewallStatus{}
-	err := cmp.Or(s.expectPort(ctx, "22", true), s.expectPort(ctx, "7444", false), s.expectPort(ctx, "9100", false),
+	err := cmp.Or(s.ExpectPort(ctx, "22", true), s.ExpectPort(ctx, "7444", false), s.ExpectPort(ctx, "9100", false),
 		s.Script(ctx, s.Worker, "timeout 60 bash -c '</dev/tcp/"+lab.Controller+"/9100' 2>&1 | grep refused"),
 		s.Query(ctx, status, "host", "firewall", "controller-0"), s.Roost(ctx, "host", "firewall", "worker-0"))
 	if err != nil || !slices.ContainsFunc(status.Denials,
@@ -27,20 +23,6 @@ func (s *site) checkFirewall(ctx context.Context) error {
 		return errors.Join(err, fmt.Errorf("the controller reports the denials %v", status.Denials))
 	}
 	return s.failFirewallChange(ctx)
-}
-
-// expectPort checks whether packets reach a port of the controller, with or without a listener.
-func (s *site) expectPort(ctx context.Context, port string, open bool) error {
-	ctx, cancel := context.WithTimeout(ctx, map[bool]time.Duration{true: time.Minute, false: time.Second}[open])
-	defer cancel()
-	conn, err := s.Dial(ctx, "tcp", net.JoinHostPort(lab.Controller, port))
-	if err == nil {
-		conn.Close()
-	}
-	if open && (err == nil || errors.Is(err, syscall.ECONNREFUSED)) || !open && os.IsTimeout(err) {
-		return nil
-	}
-	return fmt.Errorf("want port %s open: %t; got %v", port, open, err)
 }
 
 // failFirewallChange closes SSH while nft fails. No valid rules can cut a host off.
@@ -60,7 +42,7 @@ func (s *site) failFirewallChange(ctx context.Context) error {
 		return err
 	}
 	if err := cmp.Or(await(true), s.Script(ctx, s.Controller, inDaemon+"umount -l /usr/sbin/nft"),
-		s.expectPort(ctx, "22", true), s.expectPort(ctx, "7444", false),
+		s.ExpectPort(ctx, "22", true), s.ExpectPort(ctx, "7444", false),
 		s.Roost(ctx, "host", "config", "unset", "controller-0", "firewall.management")); err != nil {
 		return err
 	}

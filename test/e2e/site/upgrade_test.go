@@ -11,19 +11,19 @@ import (
 	"roost/test/e2e"
 )
 
-// TestUpgrade installs a virtual machine with release 0.1 of Roost, updates it to these sources, and adds two
-// more controllers, which are containers.
+// TestUpgrade installs a virtual machine with the previous release of Roost, updates it to these sources, and adds
+// two more controllers, which are containers.
 func TestUpgrade(t *testing.T) {
 	s := start(t, "upgrade/edge")
 	s.Virtual = true
-	s.WithReleased(e2e.Release01, func() { s.BuildEdge() })
+	s.WithReleased(e2e.PreviousRelease, func() { s.BuildEdge() })
 	s.Build("2", "edge-2")
 	s.Build("next", "edge-next")
 	machines := e2e.Containers("2")
-	machines[0] = e2e.VM(lab.Spec{Name: "m1"}) // release 0.1 cannot install to NVMe with two paths
-	s.WithReleased(e2e.Release01, func() {
+	machines[0] = e2e.VM(lab.Spec{Name: "m1"})
+	s.WithReleased(e2e.PreviousRelease, func() {
 		s.MakeSite(machines)
-		s.Step("install the first controller with release 0.1", s.InstallController)
+		s.Step("install the first controller with the previous release", s.InstallController)
 	})
 	s.Step("update to release 2, of these sources", s.UpdateAll("2", "controller-0"))
 	s.Step("approve two more controllers", s.GrowToThree)

@@ -1,0 +1,167 @@
+package openstack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/lab"
+	"roost/appliance/spec"
+	"roost/test/e2e"
+)
+
+// TestOldDefaults takes a site that release 0.3 has created through 0.4 to these sources, and back to 0.4. Each of the
+// three changes of the release restarts its pod and its VM once, and the migration of its defaults does not.
+func TestOldDefaults(t *testing.T) {
+	s := start(t, "upgrade/defaults")
+	s.WithReleased(e2e.OlderRelease, func() { s.Build("1", "all-in-one") })
+	s.WithReleased(e2e.PreviousRelease, func() { s.Build("0.4", "all-in-one-2") })
+	s.WithReleased(e2e.OlderRelease, func() {
+		s.MakeSingle(lab.Spec{Disks: []int64{10 << 30}}, "--personality", "all-in-one", "--kubernetes", "--openstack",
+			"--ceph", s.Disk(1), "--ceph-copies", "1")
+		s.BringUp(allComponents()...)
+		s.Step("a virtual machine starts from a volume", s.startGuest("stored", "--boot-from-volume", "1"))
+		s.StartWorkload()
+		s.Step("it has an address and its name, and responds", s.reachGuest("stored", 1))
+		s.Step("an operator is added, and the shared key of Ceph is issued", s.issueSharedKey)
+	})
+	s.WithReleased(e2e.PreviousRelease, func() {
+		s.Step("update to 0.4", s.updateTo("0.4"))
+		s.Step("the pod and the virtual machine run", s.checkStarts(2))
+		s.Step("it serves an ingress without its password", func(ctx context.Context) error {
+			return errors.Join(s.createIngresses(ctx), s.checkGuarded(http.StatusOK)(ctx))
+		})
+		s.Step("it has no firewall", s.AwaitFirewall(spec.FirewallOff))
+		s.Step("an import of an image is interrupted", s.interruptImport)
+	})
+	s.ShortenAudit()
+	s.BuildVersion("2", "all-in-one", "3.0.0")
+	s.Step("the plan lists the consequences for this site", s.checkPlan)
+	s.Step("update to these sources", s.updateTo("2"))
+	s.AuditSteps()
+	s.Step("the ingress is refused", s.checkGuarded(http.StatusServiceUnavailable))
+	s.Step("the site has the new defaults, and the old ones as settings", s.awaitMigration)
+	s.Step("the pod and the virtual machine have not restarted since the boot", s.checkStarts(3))
+	s.Step("the removal of the operator ends the shared key", s.endSharedKey)
+	s.Step("roll back to 0.4", func(ctx context.Context) error {
+		begin := time.Now()
+		if err := s.Roost(ctx, "host", "rollback", "controller-0"); err != nil {
+			return err
+		}
+		return s.AwaitComponents(ctx, "0.4", begin, allComponents())
+	})
+	s.WithReleased(e2e.PreviousRelease, func() {
+		s.Step("the firewall still enforces", s.AwaitFirewall(spec.FirewallEnforce))
+		s.Step("the ingress is still refused", s.checkGuarded(http.StatusServiceUnavailable))
+		s.Step("the pod and the virtual machine run", s.checkStarts(4))
+	})
+}
+
+func (s *site) updateTo(n string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		begin := time.Now()
+		if err := s.UpdateAll(n, "controller-0")(ctx); err != nil {
+			return err
+		}
+		return s.AwaitComponents(ctx, n, begin, allComponents())
+	}
+}
+
+// checkStarts returns the step that checks that the pod and the virtual machine work, and have started n times.
+func (s *site) checkStarts(n int) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := errors.Join(s.forgetCloud(), s.CheckWorkload(ctx), s.reachGuest("stored", n)(ctx)); err != nil {
+			return err
+		}
+		restarts, err := s.Kubectl(ctx, "", "get", "pod", "friend-0", "-o",
+			"jsonpath={.status.containerStatuses[0].restartCount}")
+		if err == nil && restarts != fmt.Sprint(n-1) {
+			err = fmt.Errorf("the pod has restarted %s times, want %d", restarts, n-1)
+		}
+		return err
+	}
+}
+
+// checkGuarded returns the step that expects a status from the ingress that asks for a password, and a page from the
+// valid one.
+func (s *site) checkGuarded(status int) func(context.Context) error {
+	const page = "://" + e2e.PoolFirst + "/health"
+	return func(ctx context.Context) error {
+		return errors.Join(s.AwaitStatus(ctx, "https"+page, "shop.example", http.StatusOK),
+			s.AwaitStatus(ctx, "http"+page, "admin.example", status))
+	}
+}
+
+// interruptImport leaves a part of an index that is longer than those of the release. Unless it is cleared, the next
+// boot cannot import them, and fails its health gate.
+func (s *site) interruptImport(ctx context.Context) error {
+	return s.Script(ctx, s.Controller, `export CONTAINERD_NAMESPACE=k8s.io
+		head -c 4000 /dev/urandom | ctr content ingest --expected-size 5000 tar-index.json || true
+		ctr content active | grep tar-index.json`)
+}
+
+func (s *site) checkPlan(ctx context.Context) error {
+	var out strings.Builder
+	cmd := s.Command(ctx, "update", "start", s.Depot("2"), "--dry-run")
+	cmd.Stdout = &out
+	cmd.Stderr = &out
+	err := s.Run(cmd)
+	fmt.Fprint(s.Out, out.String())
+	for _, want := range []string{
+		"default/guarded", "default/exposed", "firewall", "diskEncryption", "protectHosts", "podSecurity", "shared",
+	} {
+		if !strings.Contains(out.String(), want) {
+			err = errors.Join(err, fmt.Errorf("the plan does not mention %q", want))
+		}
+	}
+	return err
+}
+
+func (s *site) awaitMigration(ctx context.Context) error {
+	err := s.Eventually(ctx, func() error {
+		var c spec.SiteConfig
+		status, err := s.SiteStatus(ctx)
+		if err := errors.Join(err, s.Query(ctx, &c, "site", "config")); err != nil {
+			return err
+		}
+		k, p := c.Kubernetes, status.Placement
+		switch {
+		case c.DiskEncryption != spec.EncryptionAuto || k.PodSecurity != spec.Privileged:
+			return fmt.Errorf("diskEncryption is %q, and podSecurity %q", c.DiskEncryption, k.PodSecurity)
+		case k.ProtectHosts == nil || !*k.ProtectHosts:
+			return errors.New("protectHosts is not true")
+		case !p.AutoOSDMemory || !p.AutoMemoryOverhead:
+			return fmt.Errorf("memory is reserved for Ceph: %t, for QEMU: %t", p.AutoOSDMemory, p.AutoMemoryOverhead)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	_, err = s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, allComponents()...))
+	return errors.Join(err, s.Roost(ctx, "site", "config", "history"), s.Roost(ctx, "site", "status"))
+}
+
+const sharedStatus = "ceph --conf shared/ceph.conf --keyring shared/ceph.client.admin.keyring status"
+
+func (s *site) issueSharedKey(ctx context.Context) error {
+	return errors.Join(s.Roost(ctx, "operator", "add", "bob", "--role", "admin", "--file", s.Path("bob.json")),
+		s.Roost(ctx, "ceph", "access", s.Path("access", "shared")), s.StockScript(ctx, sharedStatus))
+}
+
+func (s *site) endSharedKey(ctx context.Context) error {
+	if err := errors.Join(s.Roost(ctx, "ceph", "access", s.Path("access", "own")),
+		s.StockScript(ctx, sharedStatus), s.Roost(ctx, "operator", "remove", "bob", "--yes")); err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error {
+		return s.StockScript(ctx, sharedStatus+" 2>&1 | grep -i 'permission denied'")
+	}); err != nil {
+		return err
+	}
+	return errors.Join(s.StockScript(ctx, ". own/ceph.env; ceph status"), s.CheckCeph(ctx))
+}
