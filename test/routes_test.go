@@ -51,7 +51,7 @@ var routeClasses = map[string]pathClasses{
 			reportTheHost'sStatusAndGetItsOrders reportWhatProgramsOnTheHostLogged reportWhatTheHostFindsWrong
 			restartHost restartServiceGroup restoreOpenStack resumeServiceGroup rollBackHost sendJournal setOperator
 			setReceiver shelveAlarm skipUpdateWait stageRelease startServiceGroup stopServiceGroup testReceiver
-			claimVMs moveDisksOfHost retireSharedCredentials rotateCredentials rotateSecrets dismissSecretExposures
+			claimVMs moveDisksOfHost rotateCredentials rotateSecrets dismissSecretExposures
 			deleteRegistryImage addVMImage removeVMImage writeVMImage revokeReleaseKey trustReleaseKey
 			changeEncryptionOfHost readRecoveryKeysOfHost recoverHost storeRecoveryKeys
 			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM

@@ -36,6 +36,7 @@ var mayWrite = map[string]string{
 	"SetOperators":  "appliance/trust",
 	"SetURLs":       "appliance/trust",
 	"Operators":     "appliance/trust",
+	"Retirements":   "appliance/trust",
 	"Alarms":        "appliance/manager/fault", // other managers report their conditions through Tx.Reconcile
 	"Configs":       "appliance/manager/config",
 	"Differences":   "appliance/manager/config",

@@ -8,9 +8,9 @@ import (
 
 // Accounts describes the operators' access to Kubernetes, Ceph and OpenStack.
 type Accounts struct {
-	// Operators get the credentials that all of their role share, unless they request personal ones.
+	// An earlier release has issued credentials that all operators of a role share, and they are still valid.
 	Shared bool `json:"shared,omitempty"`
-	// The site had shared credentials, and an admin has retired them.
+	// The site had shared credentials, and has retired them.
 	Retired bool `json:"retired,omitempty"`
 	// The personal accounts, sorted by user; absent on a site without Ceph and OpenStack.
 	Users []Account `json:"users,omitempty"`
@@ -35,8 +35,13 @@ type Account struct {
 	Role string `json:"role" enum:"reader,operator,admin"`
 }
 
-// Personal reports whether only personal credentials are valid. a is nil until this release has led the site.
+// Personal reports whether only personal credentials are valid. a is nil in a placement from before
+// release 0.4, until the service manager has reconciled it.
 func (a *Accounts) Personal() bool { return a != nil && !a.Shared }
+
+// RetirementEffect describes the retirement of the shared credentials, for the plan of a change that causes it.
+const RetirementEffect = "the credentials for Ceph, S3 and OpenStack that all operators of a role share are " +
+	"retired, and programs that still use them lose access"
 
 // IsRetired reports whether the shared credentials were retired. a may be nil.
 func (a *Accounts) IsRetired() bool { return a != nil && a.Retired }

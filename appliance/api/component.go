@@ -33,7 +33,7 @@ type CredentialRequest struct {
 	Schema   int               `json:"schema"`             // format version, always 1
 	Requests map[string]string `json:"requests,omitempty"` // certificate signing requests by certificate name, PEM
 	Seconds  int64             `json:"seconds,omitempty"`  // requested lifetime of an operator's certificate
-	// Request the operator's personal credentials for Ceph or OpenStack, even if the site still has shared ones.
+	// Has no effect, because all credentials are personal. Without it, release 0.4 may issue shared ones.
 	Personal bool `json:"personal,omitempty"`
 }
 

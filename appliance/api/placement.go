@@ -249,7 +249,7 @@ type ServiceStatus struct {
 // Operation is a long-running change of a component, which resumes after any interruption.
 type Operation struct {
 	// Kind of the change.
-	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade,rotate-secrets"`
+	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade,rotate-secrets,pending"`
 	Subject  string `json:"subject"`            // affected host, disk or component
 	Step     string `json:"step"`               // current step, in a few words
 	Progress int    `json:"progress,omitempty"` // progress of the step in percent, if it can be measured
@@ -258,6 +258,9 @@ type Operation struct {
 
 // RemoveHost is the kind of a departure's operation.
 const RemoveHost = "remove-host"
+
+// PendingChange is the kind of an operation that has not started, and that starts by itself. Its step has the reason.
+const PendingChange = "pending"
 
 // Describe returns the step with its progress and blocker.
 func (o Operation) Describe() string {

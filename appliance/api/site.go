@@ -50,9 +50,12 @@ type Operator struct {
 	By    string    `json:"by,omitempty"` // actor who added them
 	// Expiry of their certificate, if the site issued it; access does not end with it.
 	Expires     time.Time    `json:"expires,omitzero"`
-	Credentials []Credential `json:"credentials,omitempty"` // component credentials that they were issued
+	Credentials []Credential `json:"credentials,omitempty"` // component credentials that earlier releases issued
 	// Time at which their personal credentials for Ceph and OpenStack were last replaced.
 	Rotated time.Time `json:"rotated,omitzero"`
+	// In a list, their removal, demotion or rotation would also retire the credentials that all operators of a role
+	// share. In the response to a change, it has done so.
+	RetiresShared bool `json:"retiresShared,omitempty"`
 
 	// Public key as printed by roost operator key; required to add an operator.
 	Key string `json:"key,omitempty"`

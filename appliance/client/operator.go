@@ -23,7 +23,7 @@ func (c *Client) SetOperator(ctx context.Context, operator api.Operator) (*api.O
 	return out, err
 }
 
-// RemoveOperator revokes an operator's key. The result lists the component credentials that they may still hold.
+// RemoveOperator revokes an operator's key. See [api.Operator.RetiresShared] for a further effect.
 func (c *Client) RemoveOperator(ctx context.Context, key images.Digest) (*api.Operator, error) {
 	out := &api.Operator{}
 	_, err := c.call(ctx, http.MethodDelete, operatorPath(key), nil, out)
@@ -34,13 +34,6 @@ func (c *Client) RemoveOperator(ctx context.Context, key images.Digest) (*api.Op
 func (c *Client) RotateCredentials(ctx context.Context, key images.Digest) (*api.Operator, error) {
 	out := &api.Operator{}
 	_, err := c.call(ctx, http.MethodPost, operatorPath(key)+"/rotate", nil, out)
-	return out, err
-}
-
-// RetireSharedCredentials invalidates the credentials for Ceph and OpenStack that all operators of a role share.
-func (c *Client) RetireSharedCredentials(ctx context.Context) (*api.Accounts, error) {
-	out := &api.Accounts{}
-	_, err := c.call(ctx, http.MethodPost, "/v1/site/retire-shared-credentials", nil, out)
 	return out, err
 }
 

@@ -3,7 +3,6 @@ package command
 import (
 	"fmt"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -26,23 +25,21 @@ func Ceph() *cobra.Command {
 			"If the site has an S3 gateway, s3.env contains your keys of its first user as shell variables, and " +
 			"ca.crt contains the CA certificate of the gateway.\n\n" +
 			"RBD and CephFS clients outside the site's subnets must be listed in the setting firewall.storage.\n\n" +
-			"The keys end when you are removed, your role changes, or you rotate them. A site that ran Ceph or " +
-			"OpenStack before release 0.4 returns the keys that all operators of a role share, until an admin " +
-			"retires them: client.admin, client.volumes and client.files, or client.reader.",
+			"The keys end when you are removed, your role changes, or you rotate them.",
 		Example: "  roost ceph access edge-ceph\n" +
 			"  . edge-ceph/ceph.env && ceph status\n" +
 			"  . edge-ceph/s3.env && aws s3 ls",
 		Args: cli.PathArg("dir", &dir),
 	}
 	get.Flags().StringVar(&dir, "dir", ".", "output directory, same as DIR; the keys are readable only by you")
-	personal := get.Flags().Bool("personal", false, personalUsage)
+	acceptPersonal(get)
 	get.RunE = func(c *cobra.Command, _ []string) error {
 		site, err := connect(c)
 		if err != nil {
 			return err
 		}
 		defer site.Close()
-		credentials, err := requestAccess(c, site, "ceph", *personal)
+		credentials, err := requestAccess(c, site, "ceph")
 		if err != nil {
 			return err
 		}
@@ -56,7 +53,7 @@ func Ceph() *cobra.Command {
 		if err := saveCephAccess(dir, files.Files); err != nil {
 			return fmt.Errorf("cannot write Ceph credentials: %w", err)
 		}
-		fmt.Fprintf(c.OutOrStdout(), "Wrote the keyrings of %s to %s.\n", strings.Join(files.Users, " and "), dir)
+		fmt.Fprintf(c.OutOrStdout(), "Wrote the keyring of %s to %s.\n", files.User, dir)
 		return nil
 	}
 	return cli.Noun("ceph", "Access and repair the site's Ceph cluster", get, cephRaiseFullRatioCommand(),

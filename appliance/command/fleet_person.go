@@ -25,7 +25,8 @@ func fleetPersonCommand() *cobra.Command {
 		Aliases: []string{"rm"},
 		Short:   "Remove a person from the hub and from all sites",
 		Long: "Remove a person. Connected sites end their access within seconds, and silent ones when they connect. " +
-			"An admin of the charter is removed with roost hub charter.",
+			"An admin of the charter is removed with roost hub charter.\n\n" +
+			"Each of their sites that still has credentials which all operators of a role share also retires those.",
 		Args: cli.Exact(1),
 		RunE: withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
 			signed := slices.Concat(hub.Fleet.People.People, hub.Fleet.Outdated)

@@ -14,7 +14,6 @@ import (
 
 // OpenStack returns the roost openstack command.
 func OpenStack() *cobra.Command {
-	var personal bool
 	credentials := &cobra.Command{
 		Use:   "credentials DIR",
 		Short: "Get credentials for the site's OpenStack cloud",
@@ -24,9 +23,7 @@ func OpenStack() *cobra.Command {
 			"  admin     full access\n" +
 			"  operator  member\n" +
 			"  reader    reader\n\n" +
-			"The credentials are personal, and end when you are removed, your role changes, or you rotate them. A " +
-			"site that ran Ceph or OpenStack before release 0.4 returns those that all operators of a role share, " +
-			"until an admin retires them.",
+			"The credentials are personal, and end when you are removed, your role changes, or you rotate them.",
 		Example: "  roost openstack credentials ~/edge\n  cd ~/edge && OS_CLOUD=edge openstack server list",
 		Args:    cli.OutputArg(cli.Exact(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -39,7 +36,7 @@ func OpenStack() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			issued, err := requestAccess(c, site, "openstack", personal)
+			issued, err := requestAccess(c, site, "openstack")
 			if err != nil {
 				return err
 			}
@@ -54,7 +51,7 @@ func OpenStack() *cobra.Command {
 			return saveCredentials(dir, cloud)
 		},
 	}
-	credentials.Flags().BoolVar(&personal, "personal", false, personalUsage)
+	acceptPersonal(credentials)
 	return cli.Noun("openstack", "Access and restore the site's OpenStack cloud",
 		credentials, openstackRestoreCommand(), openstackMoveDisksCommand())
 }

@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +21,6 @@ func Operator() *cobra.Command {
 		operatorRenewCommand(),
 		operatorRemoveCommand(),
 		operatorRotateCommand(),
-		operatorRetireSharedCommand(),
 		operatorKeyCommand(),
 		operatorExportCommand(),
 	)
@@ -28,23 +28,29 @@ func Operator() *cobra.Command {
 	return c
 }
 
-// printCredentials lists the credentials that an operator can still use after their access was revoked or reduced.
-func printCredentials(w io.Writer, o *api.Operator) {
-	listCredentials(w, o)
-	if o.Added.IsZero() {
-		fmt.Fprintln(w, "For earlier credentials, see \"issue certificates\" in roost audit.")
+// confirmRetirement states that a change of an operator from the site's list also retires the shared credentials, if it
+// does. It asks only on a terminal, because a script that ends someone's access must not fail.
+func confirmRetirement(c *cobra.Command, o *api.Operator, yes bool) error {
+	if !o.RetiresShared {
+		return nil
 	}
+	fmt.Fprintf(c.OutOrStdout(), "With this change, %s. That cannot be undone.\n", api.RetirementEffect)
+	return confirm(c, yes || terminal(c) == nil, "Proceed?")
 }
 
-func listCredentials(w io.Writer, o *api.Operator) {
-	for i, credential := range o.Credentials {
-		if i == 0 {
-			fmt.Fprintln(w, "Component credentials that were already issued to them remain valid:")
+// printCredentials describes what has become of an operator's credentials after their access was revoked or reduced.
+func printCredentials(w io.Writer, o *api.Operator) {
+	if o.RetiresShared {
+		fmt.Fprintln(w, "The site retires the shared credentials. During an update or a rotation of secrets, roost "+
+			"site status shows that as pending.")
+	}
+	for _, c := range o.Credentials { // a controller of release 0.4 does not end these
+		switch {
+		case c.Expires.IsZero():
+			fmt.Fprintf(w, "Their shared credentials for %s remain valid.\n", c.Component)
+		case c.Expires.After(time.Now()):
+			fmt.Fprintf(w, "Their credentials for %s may remain valid until %s.\n", c.Component,
+				c.Expires.Local().Format("2006-01-02 15:04"))
 		}
-		end := "without expiry: all operators of a role share them until roost operator retire-shared"
-		if !credential.Expires.IsZero() {
-			end = "until " + credential.Expires.Local().Format("2006-01-02 15:04")
-		}
-		fmt.Fprintf(w, "  %s, issued on %s, %s\n", credential.Component, day(credential.Issued), end)
 	}
 }

@@ -24,6 +24,7 @@ type newOperator struct {
 	file       string // path of the context file to write; if empty, SITE-NAME.json
 	rootKey    string // path of the root key; if empty, the caller must be an admin
 	replace    bool
+	yes        bool
 }
 
 func operatorAddCommand() *cobra.Command {
@@ -39,7 +40,8 @@ func operatorAddCommand() *cobra.Command {
 			"private key, so transfer it over a secure channel.\n\n" +
 			"With --root-key, you need no admin key. Use this to recover a site whose only admin has lost their " +
 			"key. The root key stays on this computer, and authorizes only adding, listing and removing " +
-			"operators.",
+			"operators.\n\n" +
+			"A lower role or a replaced key ends access, as a removal does. " + retirementHelp,
 		Example: "  roost operator add bob --role operator --key roost-key-A3r…\n" +
 			"  roost operator add eve --role reader --file eve.json\n" +
 			"  roost operator add ann --role admin --replace --root-key mysite/root.key",
@@ -60,6 +62,7 @@ func operatorAddCommand() *cobra.Command {
 		false,
 		"give an existing operator of this name a new key and revoke the old one",
 	)
+	f.BoolVarP(&a.yes, "yes", "y", false, "do not ask for confirmation")
 	defineRootKey(add, &a.rootKey)
 	cli.Restrict(add, "role", "admin", "operator", "reader")
 	if err := add.MarkFlagRequired("role"); err != nil {
@@ -83,6 +86,11 @@ func (a *newOperator) run(c *cobra.Command) error {
 		return err
 	}
 	i := slices.IndexFunc(existing, func(o api.Operator) bool { return o.Name == a.name })
+	if i >= 0 && (a.replace || api.RoleRank(a.role) < api.RoleRank(existing[i].Role)) {
+		if err := confirmRetirement(c, &existing[i], a.yes); err != nil {
+			return err
+		}
+	}
 	if i >= 0 && a.key == "" && !a.replace {
 		return changeRole(c, site, own.Site, existing[i], a.role)
 	}
@@ -116,8 +124,11 @@ func (a *newOperator) run(c *cobra.Command) error {
 	a.printInstructions(c.OutOrStdout(), theirs, file)
 	if a.replace && i >= 0 {
 		fmt.Fprintln(c.OutOrStdout(), "Their previous key is revoked.")
-		printCredentials(c.OutOrStdout(), &existing[i])
+		if !o.RetiresShared {
+			o.Credentials = existing[i].Credentials
+		}
 	}
+	printCredentials(c.OutOrStdout(), o)
 	return nil
 }
 

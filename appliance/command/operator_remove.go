@@ -20,13 +20,14 @@ func operatorRemoveCommand() *cobra.Command {
 		Short:   "Revoke an operator's access and close their connections",
 		Long: "Revoke an operator's access and close their connections. OPERATOR is a name, or the first digits of " +
 			"a key fingerprint. The last admin cannot be removed.\n\n" +
-			"Their kubeconfigs lose their rights, and their personal users in Ceph and OpenStack are deleted. The " +
-			"command lists the credentials that remain valid, such as the shared ones of a site that has not run " +
-			"roost operator retire-shared.",
+			"Their kubeconfigs lose their rights, and their personal users in Ceph and OpenStack are deleted.\n\n" +
+			retirementHelp,
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeOperators),
 	}
 	defineRootKey(remove, &rootKey)
+	yes := remove.Flags().BoolP("yes", "y", false, "do not ask for confirmation")
+	dryRun := remove.Flags().Bool("dry-run", false, "only show the effects")
 	remove.RunE = func(c *cobra.Command, args []string) error {
 		own, site, err := connectAsAdmin(c, rootKey)
 		if err != nil {
@@ -35,6 +36,12 @@ func operatorRemoveCommand() *cobra.Command {
 		defer site.Close()
 		o, err := findOperator(c.Context(), site, args[0])
 		if err != nil {
+			return err
+		}
+		if *dryRun {
+			fmt.Fprintf(c.OutOrStdout(), "%s would lose access to site %s.\n", o.Name, own.Site)
+		}
+		if err := confirmRetirement(c, o, *yes || *dryRun); err != nil || *dryRun {
 			return err
 		}
 		if o, err = site.RemoveOperator(c.Context(), o.Fingerprint); err != nil {

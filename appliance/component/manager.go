@@ -42,10 +42,8 @@ type Requester struct {
 	Config   *spec.Config // the host's configuration; for an operator, a controller's
 	Operator string
 	Role     string       // the operator's role: admin, operator or reader
-	Account  *api.Account // the operator's, if they get personal credentials instead of shared ones
+	Account  *api.Account // the operator's
 	Site     *api.Site
-
-	OwnAccount *api.Account // the operator's in any case, unless the request has another role than theirs
 
 	Placement *api.Placement
 	Groups    []*api.ServiceGroup // set for a host

@@ -9,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 // vault is an authority with one secret, which it gives to hosts that want Kubernetes.
@@ -54,6 +55,7 @@ func TestManager(t *testing.T) {
 			store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: id})
 			store.Configs().PutAs(tx, id, config)
 		}
+		store.SetOperators(tx, map[images.Digest]string{"sha256:a": "ann admin", "sha256:b": "bob reader"})
 		return nil
 	})
 	if err != nil {
@@ -81,10 +83,10 @@ func TestManager(t *testing.T) {
 			return m.Join(t.Context(), store.Actor{Name: "host/h1"}, "vault", &api.CredentialRequest{})
 		}, api.Invalid},
 		"administrator": {func() (*api.Credentials, error) {
-			return m.Access(t.Context(), by, Caller{Role: "admin"}, "vault", join)
+			return m.Access(t.Context(), by, Caller{Key: "sha256:a", Role: "admin"}, "vault", join)
 		}, ""},
 		"reader": {func() (*api.Credentials, error) {
-			return m.Access(t.Context(), by, Caller{Role: "reader"}, "vault", join)
+			return m.Access(t.Context(), by, Caller{Key: "sha256:b", Role: "reader"}, "vault", join)
 		}, api.Denied},
 	} {
 		out, err := test.do()

@@ -36,7 +36,7 @@ type Caller struct {
 	Role string        // their role in this request
 }
 
-// Access issues credentials of a component to an operator.
+// Access issues an operator's personal credentials for a component.
 func (m *Manager) Access(
 	ctx context.Context, by store.Actor, caller Caller, component string, request *api.CredentialRequest,
 ) (*api.Credentials, error) {
@@ -44,16 +44,10 @@ func (m *Manager) Access(
 		out := Requester{Operator: strings.TrimPrefix(by.Name, "operator/"), Role: caller.Role}
 		out.Config = m.config.Site(tx)
 		o := store.Operator(tx, store.Sites().Get(tx, "site"), caller.Key)
-		if o != nil && o.Role == caller.Role { // a browser session may have a lower role
-			out.OwnAccount = new(o.Account())
-		}
-		if !request.Personal && !store.Placement(tx).Accounts.Personal() {
-			return out, nil
-		}
-		if out.OwnAccount == nil {
+		if o == nil || o.Role != caller.Role { // a browser session may have a lower role
 			return out, api.Denied.Errorf("cannot issue credentials of %s: request them with your own key", component)
 		}
-		out.Account = out.OwnAccount
+		out.Account = new(o.Account())
 		return out, nil
 	})
 }

@@ -34,11 +34,6 @@ func (p *page) HasAccounts() bool {
 	return at != nil && at.Accounts != nil && len(at.Accounts.Users) > 0
 }
 
-// SharesCredentials reports whether they also have shared credentials.
-func (p *page) SharesCredentials() bool {
-	return p.HasAccounts() && p.status().Placement.Accounts.Shared
-}
-
 const accountEnds = "their personal credentials for Ceph and OpenStack end"
 
 func operatorActions() []action {
@@ -54,11 +49,15 @@ func operatorActions() []action {
 			},
 			effect: func(p *page) (*effect, error) {
 				o, err := p.Operator()
-				return &effect{
+				e := &effect{
 					Effects: []string{"the API checks the new role from the next request on", accountEnds},
 					Stays:   append([]string{"their key"}, credentialsOf(o, p.now)...),
 					Undo:    "An admin can change it back to " + o.Role + ".",
-				}, err
+				}
+				if o.RetiresShared && o.Role != "reader" {
+					e.Warnings = []string{"with a lower role, " + retirementWarning}
+				}
+				return e, err
 			},
 		},
 		{
@@ -69,10 +68,11 @@ func operatorActions() []action {
 				e := &effect{
 					Effects: []string{"their key loses access, and their connections and browser sessions end",
 						accountEnds},
-					Stays: credentialsOf(o, p.now), Undo: "Add them again with roost operator add.",
+					Warnings: retirementOf(o),
+					Stays:    credentialsOf(o, p.now), Undo: "Add them again with roost operator add.",
 				}
 				if o.Fingerprint == p.session.Key {
-					e.Warnings = []string{"this is your own key"}
+					e.Warnings = append(e.Warnings, "this is your own key")
 				}
 				return e, err
 			},
@@ -84,30 +84,29 @@ func operatorActions() []action {
 				o, err := p.Operator()
 				return &effect{
 					Effects: []string{accountEnds}, Stays: append([]string{"their key"}, credentialsOf(o, p.now)...),
-					Undo: "They get new ones with roost ceph access and roost openstack credentials.",
+					Warnings: retirementOf(o),
+					Undo:     "They get new ones with roost ceph access and roost openstack credentials.",
 				}, err
 			},
 		},
-		{
-			path: "/access/retire-shared", title: "Retire the shared credentials", back: back,
-			verb: "roost operator retire-shared", call: "/v1/site/retire-shared-credentials", role: "admin",
-			effect: func(*page) (*effect, error) {
-				return &effect{
-					Compare: []string{"no program uses the shared credentials for Ceph, S3 or OpenStack any more"},
-					Effects: []string{"the shared credentials stop working", "the site refuses a rollback to 0.3"},
-					Stays:   []string{"personal credentials", "VMs, pods, volumes and buckets"},
-					Undo:    "This cannot be undone.",
-				}, nil
-			},
-		},
 	}
+}
+
+const retirementWarning = api.RetirementEffect + "; that cannot be undone"
+
+// retirementOf returns the warning for a change that ends an operator's access, if it retires shared credentials.
+func retirementOf(o api.Operator) []string {
+	if !o.RetiresShared {
+		return nil
+	}
+	return []string{retirementWarning}
 }
 
 // credentialsOf describes the component credentials that outlast an operator's access.
 func credentialsOf(o api.Operator, now time.Time) (out []string) {
 	for _, c := range o.Credentials {
 		switch text := "their credentials for " + displayName(c.Component); {
-		case c.Expires.IsZero():
+		case c.Expires.IsZero() && !o.RetiresShared:
 			out = append(out, text+", which do not expire")
 		case c.Expires.After(now):
 			out = append(out, text+", until "+c.Expires.Local().Format("2 Jan 2006 15:04"))

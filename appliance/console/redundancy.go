@@ -89,6 +89,7 @@ func (o operationView) Title() string {
 	verb := map[string]string{
 		"join": "Join", "replicate": "Replicate", "retire-disk": "Retire", "move": "Move",
 		"remove-host": "Remove", "rebuild": "Rebuild", api.PendingUpgrade: "Upgrade", api.Upgrade: "Upgrade",
+		api.PendingChange: "Pending",
 	}[o.Kind]
 	return cmp.Or(verb, o.Kind) + " " + o.Subject
 }
@@ -100,6 +101,8 @@ func (o operationView) Badge() badge {
 		return severe(api.Minor, "blocked")
 	case o.Kind == api.PendingUpgrade:
 		return severe(api.Major, "not confirmed")
+	case o.Kind == api.PendingChange:
+		return busy("waiting")
 	case o.Progress > 0:
 		return busy(fmt.Sprintf("running, %d %%", o.Progress))
 	}

@@ -359,7 +359,7 @@ func (c *Control) listManagers() {
 		})
 		c.managers = append(c.managers, manager{
 			name: "placement", reconcile: c.services.Ensure,
-			watches: []string{"placement", "vote", "host", "config", "fence", "service", "site", "operator"},
+			watches: []string{"placement", "vote", "host", "config", "fence", "service", "site", "operator", "update"},
 			pause:   200 * time.Millisecond, every: 5 * time.Second,
 		})
 		c.managers = append(c.managers, c.watchStoreShare())
@@ -408,9 +408,8 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		c.config.Log.Warn("cannot store the server certificate; browsers will warn again after a restart", "error", err)
 	}
 	var ceph server.Ceph // a nil *service.Manager would not be a nil interface
-	var accounts server.Accounts
 	if c.services != nil {
-		ceph, accounts = c.services, c.services
+		ceph = c.services
 	}
 	return server.New(server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enroll: c.enroll,
@@ -421,7 +420,7 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Topics: c.topics, Ceph: ceph, Dumps: c.dumps, Verifier: c.verifier, Images: c.images,
-		Accounts: accounts, Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
+		Fleet: c.fleet, Calls: c.calls, Now: c.config.Now, Log: c.config.Log,
 		VMs: c.vms, VMImages: c.vmImages, Data: c.data, Secrets: c.secretRotations(), Encryption: c.disks,
 		Setup: c.backupSetup(), Recovery: c.recovery,
 	})

@@ -22,7 +22,7 @@ func (c *Config) isolate(ctx context.Context, restored *store.Store) error {
 	_, err := restored.Update(ctx, func(tx *store.Tx) error {
 		memberships().Delete(tx, membershipKind)
 		tx.Reconcile(membershipKind, "site", nil)
-		trust.New(restored, c.Authority).SetFleetOperators(tx, by, nil)
+		trust.ForgetFleetOperators(tx, by)
 		trust.ForgetAuthorities(tx)
 		notify.RemoveAll(tx)
 		bmc.RemoveAll(tx)

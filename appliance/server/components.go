@@ -2,10 +2,7 @@ package server
 
 import (
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"net/http"
-	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
@@ -76,31 +73,8 @@ func (s *Server) upgradeCeph(c *call, in *api.CephUpgradeRequest) (*api.CephVers
 	return s.config.Ceph.UpgradeCeph(c.ctx, c.by, *in)
 }
 
-// accessComponent issues an operator's credentials for a component, and records those that outlast a removal.
+// accessComponent issues an operator's credentials for a component.
 func (s *Server) accessComponent(c *call, in *api.CredentialRequest) (*api.Credentials, error) {
 	caller := component.Caller{Key: c.caller.Fingerprint, Role: c.by.Role}
-	credentials, err := s.config.Components.Access(c.ctx, c.by, caller, c.path("component"), in)
-	if err != nil || credentials.Personal {
-		return credentials, err
-	}
-	credential := api.Credential{Component: c.path("component"), Expires: lastExpiry(credentials)}
-	return credentials, s.config.Trust.RecordCredential(c.ctx, c.caller.Fingerprint, credential)
-}
-
-// lastExpiry returns the latest expiry of the certificates. It returns the zero time if the credentials contain a
-// secret, because secrets never expire.
-func lastExpiry(credentials *api.Credentials) (end time.Time) {
-	if len(credentials.Secrets) > 0 {
-		return end
-	}
-	for _, text := range credentials.Certificates {
-		block, _ := pem.Decode([]byte(text))
-		if block == nil {
-			continue
-		}
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && cert.NotAfter.After(end) {
-			end = cert.NotAfter
-		}
-	}
-	return end
+	return s.config.Components.Access(c.ctx, c.by, caller, c.path("component"), in)
 }

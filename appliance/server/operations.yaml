@@ -904,7 +904,9 @@ operations:
   listOperators:
     tag: Access
     summary: List operators
-    description: Returns all operators with their roles and the component credentials that they were issued.
+    description: >-
+      Returns all operators with their roles. Read `retiresShared` before a removal, demotion or rotation: if it is set,
+      that change also retires the credentials for Ceph and OpenStack that all operators of a role share.
   setOperator:
     tag: Access
     summary: Add or change an operator
@@ -918,17 +920,12 @@ operations:
     summary: Remove an operator
     description: >-
       Revokes the key at once, and ends its sessions and open streams. The hosts delete the operator's users in Ceph and
-      OpenStack. The response lists the credentials that stay valid: those of Kubernetes, and shared ones.
+      OpenStack. If the response has `retiresShared`, the removal also retires the shared credentials, at once
+      or after the update or rotation that is in progress.
   rotateCredentials:
     tag: Access
     summary: Rotate an operator's credentials
     description: Replaces the operator's personal users in Ceph and OpenStack, which ends the former credentials.
-  retireSharedCredentials:
-    tag: Access
-    summary: Retire the shared credentials
-    description: >-
-      Invalidates the credentials for Ceph and OpenStack that all operators of a role share. It cannot be undone, and
-      the site then refuses release 0.3. It is refused until all hosts have committed a later release.
   getSecretsStatus:
     tag: Access
     summary: Get the state of the components' secrets

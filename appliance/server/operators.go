@@ -26,26 +26,11 @@ func (s *Server) operatorRoutes() []route {
 			audited("remove operator").orRoot(),
 		on(post, one+"/rotate", admin, "rotateCredentials", act("fingerprint", s.config.Trust.RotateCredentials)).
 			audited("rotate credentials").orRoot(),
-		on(post, "/v1/site/retire-shared-credentials", admin, "retireSharedCredentials", s.retireShared).
-			audited("retire shared credentials"),
 		on(post, "/v1/operator/certificate", reader, "renewOwnCertificate", s.renewOperator).
 			audited("renew own certificate"),
 		on(post, "/v1/operator/ticket", reader, "letABrowserSignInToTheConsole", s.issueTicket).
 			audited("let a browser sign in to the console").optionalBody(),
 	}
-}
-
-// Accounts manages the operators' access to Ceph and OpenStack.
-type Accounts interface {
-	// RetireSharedCredentials invalidates the credentials that all operators of a role share.
-	RetireSharedCredentials(context.Context, store.Actor) (*api.Accounts, error)
-}
-
-func (s *Server) retireShared(c *call, _ *nothing) (*api.Accounts, error) {
-	if s.config.Accounts == nil {
-		return nil, api.Conflict.Errorf("cannot retire the shared credentials: the site has no controller yet")
-	}
-	return s.config.Accounts.RetireSharedCredentials(c.ctx, c.by)
 }
 
 func (s *Server) renewOperator(c *call, _ *nothing) (certificate, error) {

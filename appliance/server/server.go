@@ -112,7 +112,6 @@ type Config struct {
 	Recovery   *recovery.Manager // nil on a seed
 	Topics     map[string]Topic  // by name
 	Ceph       Ceph              // nil on a seed
-	Accounts   Accounts          // nil on a seed
 	Secrets    Secrets           // nil on a seed
 	Fleet      Fleet             // nil on a seed
 	Setup      BackupSetup       // nil on a seed

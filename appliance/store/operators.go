@@ -21,3 +21,14 @@ func Operator(tx *Tx, site *api.Site, key images.Digest) *api.Operator {
 	out.Name, out.Role = name, role
 	return out
 }
+
+// Retirement orders the end of the credentials that all operators of a role share. The service manager carries it out.
+// It is not a part of the placement, because release 0.4 would drop it from there.
+type Retirement struct {
+	Schema int `json:"schema"` // 1
+}
+
+// Retirements holds one object, named "site", once a change has had to end an operator's access.
+func Retirements() Table[Retirement] {
+	return Table[Retirement]{kind: "retirement", identify: func(*Retirement) string { return "site" }}
+}

@@ -65,9 +65,19 @@ func LinkedSite(chain []*x509.Certificate) string {
 // SetFleetOperators replaces the operators who come from the fleet's documents. The site's own operators do not change,
 // and keep their role if the fleet has their key, too.
 func (m *Manager) SetFleetOperators(tx *store.Tx, by store.Actor, people []api.Person) {
+	if setFleetOperators(tx, by, people) {
+		retireShared(tx, by, "a removal or demotion in the fleet")
+	}
+}
+
+// ForgetFleetOperators removes the fleet's operators from a copy of a site. Their access to the site itself continues.
+func ForgetFleetOperators(tx *store.Tx, by store.Actor) { setFleetOperators(tx, by, nil) }
+
+// setFleetOperators reports whether it has removed or demoted an operator.
+func setFleetOperators(tx *store.Tx, by store.Actor, people []api.Person) (reduced bool) {
 	site := store.Sites().Get(tx, "site")
 	if site == nil {
-		return
+		return false
 	}
 	next := map[images.Digest]string{}
 	maps.Copy(next, site.Operators)
@@ -78,7 +88,7 @@ func (m *Manager) SetFleetOperators(tx *store.Tx, by store.Actor, people []api.P
 		}
 	}
 	if maps.Equal(next, site.Operators) {
-		return
+		return false
 	}
 	var changes []string
 	for key, entry := range site.Operators {
@@ -96,6 +106,7 @@ func (m *Manager) SetFleetOperators(tx *store.Tx, by store.Actor, people []api.P
 	slices.Sort(changes)
 	store.SetOperators(tx, next)
 	tx.Audit(by, "change operators of fleet", "site", api.Sanitize(strings.Join(changes, ", "), 1000))
+	return reducesAccess(site.Operators, next)
 }
 
 func isFromFleet(name string) bool { return strings.HasPrefix(name, api.FleetOperatorPrefix) }

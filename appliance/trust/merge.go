@@ -19,6 +19,7 @@ func Merge(tx, current *store.Tx, by store.Actor) (changes []api.RestoreChange) 
 		return nil
 	}
 	operators, changes := mergeOperators(backup, now, by)
+	changes = append(changes, mergeRetirement(tx, current, by, reducesAccess(now.Operators, operators))...)
 	store.SetOperators(tx, operators)
 	for _, id := range store.Operators().IDs(tx) {
 		store.Operators().Delete(tx, id)

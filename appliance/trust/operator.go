@@ -67,7 +67,9 @@ func (m *Manager) Operators(ctx context.Context) (*api.List[*api.Operator], erro
 			return nil
 		}
 		for key := range site.Operators {
-			out.Items = append(out.Items, operatorRecord(tx, site, key))
+			o := operatorRecord(tx, site, key)
+			o.RetiresShared = hasShared(tx)
+			out.Items = append(out.Items, o)
 		}
 		return nil
 	})
@@ -77,10 +79,10 @@ func (m *Manager) Operators(ctx context.Context) (*api.List[*api.Operator], erro
 	return out, err
 }
 
-// operatorRecord returns an existing operator, without the shared credentials that were retired.
+// operatorRecord returns an existing operator, without the shared credentials if those are retired.
 func operatorRecord(tx *store.Tx, site *api.Site, key images.Digest) *api.Operator {
 	out := cmp.Or(store.Operator(tx, site, key), &api.Operator{Schema: 1, Fingerprint: key})
-	if store.Placement(tx).Accounts.IsRetired() {
+	if sharedRetired(tx) {
 		out.Credentials = slices.DeleteFunc(out.Credentials, func(c api.Credential) bool { return c.Expires.IsZero() })
 	}
 	return out
@@ -104,7 +106,8 @@ func (m *Manager) SetOperator(
 		if site == nil {
 			return api.Conflict.Errorf("cannot add operator %s: the site has no record yet", want.Name)
 		}
-		_, _, known := OperatorOf(site, key)
+		_, former, known := OperatorOf(site, key)
+		hadShared := hasShared(tx)
 		if !known && public == nil {
 			return api.Invalid.Errorf("cannot add operator %s: the request has no key", want.Name)
 		}
@@ -123,6 +126,9 @@ func (m *Manager) SetOperator(
 			return api.Conflict.Errorf("cannot make operator %s %s: %v", want.Name, want.Role, err)
 		}
 		store.SetOperators(tx, site.Operators)
+		if rank(want.Role) < rank(former) {
+			retireShared(tx, by, "the demotion of "+want.Name)
+		}
 		out = operatorRecord(tx, site, key)
 		if !known {
 			out.Added, out.By = tx.Now(), by.Name
@@ -136,6 +142,7 @@ func (m *Manager) SetOperator(
 		store.Operators().Put(tx, out)
 		tx.Audit(by, action, "operator/"+out.Name, fmt.Sprintf("role %s, key %s", out.Role, Show(key)))
 		out.Certificate = certificate
+		out.RetiresShared = hadShared && !hasShared(tx)
 		return nil
 	})
 	return out, err
@@ -193,6 +200,7 @@ func (m *Manager) claimName(tx *store.Tx, site *api.Site, by store.Actor, key im
 			"operator/"+name,
 			fmt.Sprintf("role %s, key %s; replaced by another key", role, Show(other)),
 		)
+		retireShared(tx, by, "the replacement of the key of "+name)
 	}
 	return nil
 }
@@ -231,7 +239,9 @@ func (m *Manager) RemoveOperator(
 			return api.Conflict.Errorf("cannot remove operator %s: the fleet adds them; use roost fleet person remove, "+
 				"or withdraw the permission people with roost site join --allow", name)
 		}
+		retires := retireShared(tx, by, "the removal of "+name)
 		out = operatorRecord(tx, site, key)
+		out.RetiresShared = retires
 		delete(site.Operators, key)
 		if err := hasAdmin(site); err != nil {
 			return api.Conflict.Errorf("cannot remove operator %s: %v", name, err)
@@ -259,13 +269,16 @@ func (m *Manager) RotateCredentials(
 ) (out *api.Operator, err error) {
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
-		if _, _, ok := OperatorOf(site, key); !ok {
+		name, _, ok := OperatorOf(site, key)
+		if !ok {
 			return unknownOperator("rotate credentials", key)
 		}
+		retires := retireShared(tx, by, "the rotation of the credentials of "+name)
 		out = operatorRecord(tx, site, key)
 		out.Rotated = tx.Now()
 		store.Operators().Put(tx, out)
 		tx.Audit(by, "rotate credentials", "operator/"+out.Name, "user "+out.Account().User)
+		out.RetiresShared = retires
 		return nil
 	})
 	return out, err
@@ -290,24 +303,4 @@ func (m *Manager) RenewOperator(
 		return nil
 	})
 	return chain, err
-}
-
-// RecordCredential records that an operator was issued credentials for a component, so that their removal can report
-// them. Only the latest per component is kept.
-func (m *Manager) RecordCredential(ctx context.Context, key images.Digest, c api.Credential) error {
-	_, err := m.store.Update(ctx, func(tx *store.Tx) error {
-		site := store.Sites().Get(tx, "site")
-		if _, _, ok := OperatorOf(site, key); !ok {
-			return nil // removed concurrently; the audit log has the request
-		}
-		o := operatorRecord(tx, site, key)
-		c.Issued = tx.Now()
-		o.Credentials = append(
-			slices.DeleteFunc(o.Credentials, func(old api.Credential) bool { return old.Component == c.Component }),
-			c,
-		)
-		store.Operators().Put(tx, o)
-		return nil
-	})
-	return err
 }

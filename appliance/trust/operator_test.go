@@ -3,7 +3,6 @@ package trust_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
@@ -129,40 +128,6 @@ func TestWhoMayBeOperator(t *testing.T) {
 		if got := strings.Join(there, ", "); got != step.then {
 			t.Errorf("%s: there are %s, want %s", step.what, got, step.then)
 		}
-	}
-}
-
-// TestWhatStaysValid: who removes an operator hears what that person got of components, and until when it is good.
-func TestWhatStaysValid(t *testing.T) {
-	d := newDesk(t)
-	by, ann, bob := store.Actor{Name: "operator/ann"}, person(t, "ann", "admin"), person(t, "bob", "operator")
-	for _, o := range []api.Operator{ann, bob} {
-		if _, err := d.manager.SetOperator(t.Context(), by, o.Fingerprint, &o); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, c := range []api.Credential{
-		{Component: "kubernetes", Expires: epoch}, {Component: "ceph"},
-		{Component: "kubernetes", Expires: epoch.Add(time.Hour)},
-	} {
-		if err := d.manager.RecordCredential(t.Context(), bob.Fingerprint, c); err != nil {
-			t.Fatal(err)
-		}
-	}
-	removed, err := d.manager.RemoveOperator(t.Context(), by, bob.Fingerprint)
-	if err != nil {
-		t.Fatal(err)
-	}
-	held := removed.Credentials
-	if len(held) != 2 || held[0].Component != "ceph" || !held[0].Expires.IsZero() ||
-		!held[1].Expires.Equal(epoch.Add(time.Hour)) {
-		t.Errorf("he still has %+v", held)
-	}
-	if err := d.manager.RecordCredential(t.Context(), bob.Fingerprint, api.Credential{Component: "ceph"}); err != nil {
-		t.Error(err)
-	}
-	if all, err := d.manager.Operators(t.Context()); err != nil || len(all.Items) != 1 {
-		t.Errorf("there are %+v, %v", all, err)
 	}
 }
 

@@ -15,11 +15,13 @@ type Roster struct {
 	Retired   []images.Digest `json:"retired,omitempty"` // see [Retired]
 	// Console is the installed certificate with its key, or nil. An earlier key may have leaked.
 	Console *api.ConsoleCertificate `json:"console,omitempty"`
+	// SharedRetired is set once the credentials that all operators of a role share must no longer work.
+	SharedRetired bool `json:"sharedRetired,omitempty"`
 }
 
 // ReadRoster returns the site's roster.
 func ReadRoster(tx *store.Tx) Roster {
-	out := Roster{Retired: Retired(tx), Console: certificates().Get(tx, consoleID)}
+	out := Roster{Retired: Retired(tx), Console: certificates().Get(tx, consoleID), SharedRetired: sharedRetired(tx)}
 	site := store.Sites().Get(tx, "site")
 	if site == nil {
 		return out
@@ -65,6 +67,9 @@ func (r Roster) Apply(tx *store.Tx, by store.Actor) (changes []api.RestoreChange
 		}
 	}
 	store.SetOperators(tx, entries)
+	if r.SharedRetired {
+		retireShared(tx, by, "their retirement after the backup")
+	}
 	for _, fingerprint := range r.Retired {
 		a := authorities().Get(tx, fingerprint.Hex())
 		if a == nil {

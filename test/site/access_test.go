@@ -10,6 +10,7 @@ import (
 	"roost/appliance/manager/config"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 // TestAccessOfSite turns the S3 gateway on, for the controller and for the site: operators are told of it, whatever
@@ -26,6 +27,7 @@ func TestAccessOfSite(t *testing.T) {
 		storage := spec.Components{Ceph: &spec.Ceph{Copies: 1, Disks: disks}}
 		_, err = s.Update(t.Context(), func(tx *store.Tx) error {
 			store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab", Controllers: []string{"https://10.77.0.2:7443"}})
+			store.SetOperators(tx, map[images.Digest]string{"sha256:a": "ann admin"})
 			for id, p := range map[string]api.Personality{"controller": "controller", worker: "worker"} {
 				store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: id, Personality: p, Phase: api.InService})
 				store.Configs().PutAs(tx, id, &spec.Config{
@@ -46,7 +48,7 @@ func TestAccessOfSite(t *testing.T) {
 		by := store.Actor{Name: "operator/ann", Role: "admin"}
 		endpoint := func(when, want string) {
 			t.Helper()
-			out, err := m.Access(t.Context(), by, component.Caller{Role: "admin"}, "ceph",
+			out, err := m.Access(t.Context(), by, component.Caller{Key: "sha256:a", Role: "admin"}, "ceph",
 				&api.CredentialRequest{Schema: 1})
 			if err != nil || string(out.Secrets["objects.endpoint"]) != want {
 				t.Errorf("%s, beside host %s: %+v, %v", when, worker, out, err)

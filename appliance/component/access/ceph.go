@@ -3,9 +3,7 @@ package access
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"roost/appliance/api"
@@ -17,8 +15,8 @@ const CephEncryption = "ms_mon_client_mode = secure\nms_client_mode = secure\n" 
 
 // Ceph has the files that standard clients need to use a site's Ceph.
 type Ceph struct {
-	Users []string // the operator's personal user, or the shared ones of their role
-	// content by file name: ceph.conf, ceph.env and a keyring per user; with a gateway also s3.env and ca.crt
+	User string // the operator's personal user
+	// content by file name: ceph.conf, ceph.env and the user's keyring; with a gateway also s3.env and ca.crt
 	Files map[string]string
 }
 
@@ -26,18 +24,18 @@ type Ceph struct {
 func NewCeph(material *api.Credentials, dir string) (*Ceph, error) {
 	config := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\n", material.Secrets[CephFSID], material.Address)
 	out := &Ceph{Files: map[string]string{"ceph.conf": config + CephEncryption}}
-	for _, user := range slices.Sorted(maps.Keys(material.Secrets)) {
-		if strings.HasPrefix(user, "client.") {
-			out.Users = append(out.Users, user)
-			out.Files["ceph."+user+".keyring"] = fmt.Sprintf("[%s]\n\tkey = %s\n", user, material.Secrets[user])
+	for name := range material.Secrets {
+		if strings.HasPrefix(name, "client.") {
+			out.User = name
 		}
 	}
-	if len(out.Users) == 0 || material.Address == "" || material.Secrets[CephFSID] == nil {
+	if out.User == "" || material.Address == "" || material.Secrets[CephFSID] == nil {
 		return nil, errors.New("cannot use Ceph: the site's response has no address, cluster ID or key")
 	}
-	user := out.Users[len(out.Users)-1] // client.volumes rather than client.files
+	keyring := "ceph." + out.User + ".keyring"
+	out.Files[keyring] = fmt.Sprintf("[%s]\n\tkey = %s\n", out.User, material.Secrets[out.User])
 	out.Files["ceph.env"] = export("CEPH_CONF", filepath.Join(dir, "ceph.conf")) +
-		export("CEPH_ARGS", "--name "+user) + export("CEPH_KEYRING", filepath.Join(dir, "ceph."+user+".keyring"))
+		export("CEPH_ARGS", "--name "+out.User) + export("CEPH_KEYRING", filepath.Join(dir, keyring))
 	if endpoint := material.Secrets[S3Endpoint]; endpoint != nil {
 		out.Files["ca.crt"] = material.Authorities["site"]
 		out.Files["s3.env"] = environment(string(endpoint), material, filepath.Join(dir, "ca.crt"))

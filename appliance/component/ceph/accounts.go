@@ -28,12 +28,12 @@ const (
 	otherFile   = "other.keyring"
 )
 
-// sharedSecrets returns the names of the secrets that all operators of a role got before personal accounts.
+// sharedSecrets returns the names of the secrets that all operators of a role got from earlier releases.
 func sharedSecrets() []string {
 	return []string{userAdmin, userVolumes, userFiles, userReader, secretAccess, secretSecret}
 }
 
-// accountCaps returns the capabilities of a personal user: those of the shared users of its role.
+// accountCaps returns the capabilities of a personal user.
 func accountCaps(role string, pools []string) [][2]string {
 	switch role {
 	case "admin":

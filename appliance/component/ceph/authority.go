@@ -164,20 +164,21 @@ func (a Authority) issue(
 		out.Authorities = map[string]string{"site": a.Signer.RootPEM()}
 		out.Secrets[secretEndpoint] = []byte(endpointOf(by))
 	}
-	if by.Account != nil {
+	if by.Host == nil {
 		key, access, secret := accountSecrets(master, *by.Account)
-		if out.Personal, out.Secrets[accountPrefix+by.Account.User] = true, []byte(key); objects {
+		out.Personal = true
+		out.Secrets[accountPrefix+by.Account.User] = []byte(key)
+		if objects {
 			out.Secrets[secretAccess], out.Secrets[secretSecret] = []byte(access), []byte(secret)
 		}
 		return out, a.certify(out, by, join, now)
 	}
-	users, err := usersOf(by)
-	if err != nil {
-		return nil, err
+	if by.Config.Ceph == nil {
+		return nil, api.Denied.Errorf("cannot issue keys of Ceph: Ceph is not configured for host %s", by.Host.Name)
 	}
-	for _, user := range users {
+	for _, user := range usersOfHost(by) {
 		out.Secrets[user] = []byte(keyOf(have[secretSeed], user))
-		if by.Host != nil && slices.Contains(sharedSecrets(), user) {
+		if slices.Contains(sharedSecrets(), user) {
 			out.Secrets[user+retiredSuffix] = []byte(keyOf(have[secretSeed], user+retiredSuffix))
 		}
 	}
@@ -190,12 +191,12 @@ func (a Authority) issue(
 			out.Secrets[user] = []byte(keyOf(have[secretSeed], user+" of "+by.Host.ID))
 		}
 	}
-	if by.Host != nil && runsDaemons(by) {
+	if runsDaemons(by) {
 		out.Secrets[diskKey] = derive(have[secretSeed], diskKey+" of "+by.Host.Name)
 		out.Secrets[osdKeys] = []byte(keyOf(have[secretSeed], osdKeys))
 	}
 	for _, suffix := range []string{"", retiredSuffix} {
-		if access, secret := objectKeys(have[secretSeed], suffix); objects && (suffix == "" || by.Host != nil) {
+		if access, secret := objectKeys(have[secretSeed], suffix); objects {
 			out.Secrets[secretAccess+suffix], out.Secrets[secretSecret+suffix] = []byte(access), []byte(secret)
 		}
 	}
@@ -243,23 +244,6 @@ func endpointOf(by component.Requester) string {
 		return ""
 	}
 	return "https://" + net.JoinHostPort(addresses[0], strconv.Itoa(gatewayPort))
-}
-
-// usersOf returns the Ceph users whose keys a requester may have.
-func usersOf(by component.Requester) ([]string, error) {
-	switch {
-	case by.Host != nil && by.Config.Ceph == nil:
-		return nil, api.Denied.Errorf("cannot issue keys of Ceph: Ceph is not configured for host %s", by.Host.Name)
-	case by.Host != nil:
-		return usersOfHost(by), nil
-	case by.Role == "admin":
-		return []string{userAdmin}, nil
-	case by.Role == "operator" && by.Config.Ceph != nil && by.Config.Ceph.Files:
-		return []string{userVolumes, userFiles}, nil
-	case by.Role == "operator":
-		return []string{userVolumes}, nil
-	}
-	return []string{userReader}, nil
 }
 
 // usersOfHost returns the users that the personality and the placement of a host call for.

@@ -74,29 +74,16 @@ func TestAuthority(t *testing.T) {
 			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: not}, "denied",
 		},
 		"administrator": {
-			component.Requester{Operator: "ann", Role: "admin", Config: wants}, "client.admin fsid",
+			component.Requester{Role: "admin", Account: &api.Account{User: "ann-1"}, Config: wants},
+			"client.operator.ann-1 fsid",
 		},
-		"operator": {
-			component.Requester{Operator: "bob", Role: "operator", Config: not}, "client.volumes fsid",
-		},
-		"reader": {
-			component.Requester{Operator: "cem", Role: "reader", Config: wants}, "client.reader fsid",
-		},
-		"administrator of objects": {
-			component.Requester{Operator: "ann", Role: "admin", Config: objects},
-			"client.admin fsid objects.access objects.endpoint objects.secret",
-		},
-		"operator of objects": {component.Requester{Operator: "bob", Role: "operator", Config: objects}, "client.files client.volumes fsid objects.access objects.endpoint objects.secret"},
-		"personal operator of objects": {
+		"operator of objects": {
 			component.Requester{Role: "operator", Account: &api.Account{User: "bob-1"}, Config: objects},
 			"client.operator.bob-1 fsid objects.access objects.endpoint objects.secret",
 		},
-		"personal reader of objects": {
+		"reader of objects": {
 			component.Requester{Role: "reader", Account: &api.Account{User: "cem-1"}, Config: objects},
 			"client.operator.cem-1 fsid",
-		},
-		"reader of objects": {
-			component.Requester{Operator: "cem", Role: "reader", Config: objects}, "client.reader fsid",
 		},
 		"worker of objects": {
 			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: objects}, "fsid",
@@ -127,13 +114,8 @@ func TestAuthority(t *testing.T) {
 		if test.by.Host == nil {
 			got, err := access.NewCeph(out, "/x")
 			if err != nil || !strings.Contains(got.Files["ceph.conf"], string(have[secretFSID])) ||
-				len(got.Users) == 0 {
+				!strings.Contains(got.Files["ceph."+got.User+".keyring"], "["+got.User+"]\n\tkey = AQAAAA") {
 				t.Fatalf("%s: got %+v, %v", name, got, err)
-			}
-			for _, user := range got.Users {
-				if !strings.Contains(got.Files["ceph."+user+".keyring"], "["+user+"]\n\tkey = AQAAAA") {
-					t.Errorf("%s: got %+v", name, got)
-				}
 			}
 			for _, line := range []string{"AWS_ENDPOINT_URL='https://10.77.0.2:7480'", "AWS_CA_BUNDLE='/x/ca.crt'",
 				"AWS_SECRET_ACCESS_KEY='" + string(out.Secrets[secretSecret]) + "'"} {
@@ -194,7 +176,9 @@ func TestCertificate(t *testing.T) {
 		"nonsense":             {component.Requester{Host: one, Config: objects}, certGateway, "x", api.Invalid},
 		"site without gateway": {component.Requester{Host: one, Config: blocks}, certGateway, request, api.Denied},
 		"worker":               {component.Requester{Host: two, Config: objects}, certGateway, request, api.Denied},
-		"administrator":        {component.Requester{Role: "admin", Config: objects}, certGateway, request, api.Denied},
+		"administrator": {
+			component.Requester{Role: "admin", Account: &api.Account{}, Config: objects}, certGateway, request, api.Denied,
+		},
 	} {
 		test.by.Site, test.by.Placement = site, placedOn("id-one")()
 		out, err := a.Issue(have, test.by, &api.CredentialRequest{Schema: 1,

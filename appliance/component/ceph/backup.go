@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -71,7 +70,7 @@ type Admin struct {
 // command returns a command for a program of Ceph.
 func (a Admin) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	admin := userAdmin
-	if a.Placement.Accounts.IsRetired() && slices.Contains(sharedSecrets(), userAdmin) {
+	if a.Placement.Accounts.IsRetired() {
 		admin += retiredSuffix
 	}
 	access := []string{

@@ -213,11 +213,11 @@ func firstIPv4(addresses []string) string {
 // operatorSubject returns an operator's subject, with a lifetime of one day. Roost binds roles to the group of their
 // account. That of their role is for the bindings of users, and for those of release 0.4 after a rollback.
 func operatorSubject(by component.Requester) (subject, error) {
-	if by.OwnAccount == nil {
+	if by.Account == nil {
 		return subject{}, api.Denied.Errorf("cannot issue a certificate of Kubernetes: request it with your own key")
 	}
 	return subject{
-		name: by.Operator, group: groupOf(by.Role), account: accountGroup(by.OwnAccount.User), life: lifeOperator,
+		name: by.Operator, group: groupOf(by.Role), account: accountGroup(by.Account.User), life: lifeOperator,
 	}, nil
 }
 

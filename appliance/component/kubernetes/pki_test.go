@@ -243,7 +243,7 @@ func TestKubeconfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, err := (Authority{}).Issue(have, component.Requester{Site: testSite(), Operator: "ann", Role: "reader",
-		Placement: servers("h1"), OwnAccount: &api.Account{User: "ann-1", Role: "reader"}},
+		Placement: servers("h1"), Account: &api.Account{User: "ann-1", Role: "reader"}},
 		&join, noon())
 	if err != nil {
 		t.Fatal(err)

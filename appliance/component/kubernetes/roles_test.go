@@ -310,7 +310,7 @@ func TestServiceAtSiteAddress(t *testing.T) {
 // TestKubeconfigWithoutSiteAddress names the active controller, and has a context for each other server.
 func TestKubeconfigWithoutSiteAddress(t *testing.T) {
 	by := component.Requester{Operator: "ann", Role: "admin", Placement: servers("h1", "h2", "h3 joining")}
-	by.OwnAccount = &api.Account{User: "ann-1", Role: "admin"}
+	by.Account = &api.Account{User: "ann-1", Role: "admin"}
 	by.Placement.Active = "h2"
 	key, request, err := access.NewKubernetesRequest()
 	if err != nil {

@@ -27,12 +27,13 @@ import (
 const (
 	accountNote = "Personal account of an operator, managed by Roost" // description of such users
 	groupPrefix = "roost-"                                            // precedes the role in the name of a group
-	// ownUser is roostd's user on a site without shared credentials. Other sites keep admin, as release 0.3 needs.
+	// ownUser is roostd's user on a site without shared credentials. Until their retirement it is admin, as
+	// which a controller of release 0.4 signs in.
 	ownUser = "roost"
 )
 
 // derivedPassword returns the password of roostd's own user, or of a personal one. It derives from a key that only
-// keystone has, so that sites need no new secret, which a controller of release 0.3 could not issue.
+// keystone has, so that no password is stored.
 func derivedPassword(credentialKey, user string) string {
 	mac := hmac.New(sha256.New, []byte(credentialKey))
 	mac.Write([]byte("password of keystone user " + user))

@@ -28,7 +28,7 @@ const (
 // userSecret returns the name of the secret with a keystone user's password.
 func userSecret(user string) string { return access.KeystoneUser + user }
 
-// operatorUsers maps the keystone user of each operator role to its equivalent keystone role.
+// operatorUsers maps each role of operators to its keystone role. The role is also the name of its shared user.
 func operatorUsers() map[string]string {
 	return map[string]string{"admin": "admin", "operator": "member", "reader": "reader"}
 }
@@ -87,8 +87,8 @@ func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.
 // certServer is the certificate of the APIs.
 const certServer = "server"
 
-// Issue returns all passwords to the controller that runs OpenStack, those of nova to hypervisors, and their own or
-// that of their role to operators. Hosts also get certificates.
+// Issue returns all passwords to the controller that runs OpenStack, those of nova to hypervisors, and their own to
+// operators. Hosts also get certificates.
 func (a Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
@@ -105,13 +105,9 @@ func (a Authority) Issue(
 		if operatorUsers()[by.Role] == "" {
 			return nil, api.Denied.Errorf("cannot issue credentials of OpenStack: role %q has no access", by.Role)
 		}
-		if out.Personal = by.Account != nil; out.Personal {
-			password := derivedPassword(string(have[credentialKeys()[0]]), by.Account.User)
-			out.Secrets[userSecret(by.Account.User)] = []byte(password)
-			return out, nil
-		}
-		name := userSecret(by.Role)
-		out.Secrets[name] = have[name]
+		password := derivedPassword(string(have[credentialKeys()[0]]), by.Account.User)
+		out.Personal = true
+		out.Secrets[userSecret(by.Account.User)] = []byte(password)
 		return out, nil
 	}
 	return out, a.issueToHost(out, have, by, join, now)

@@ -73,10 +73,7 @@ func TestIssue(t *testing.T) {
 		"worker":         {worker, api.CredentialRequest{}, api.Denied, 0},
 		"not configured": {unwilling, api.CredentialRequest{}, api.Denied, 0},
 		"administrator": {
-			component.Requester{Operator: "ann", Role: "admin", Placement: placement()}, api.CredentialRequest{}, "", 1,
-		},
-		"reader": {
-			component.Requester{Operator: "bob", Role: "reader", Placement: placement()},
+			component.Requester{Role: "admin", Account: &api.Account{User: "ann-1"}, Placement: placement()},
 			api.CredentialRequest{}, "", 1,
 		},
 		"nobody": {
@@ -99,12 +96,7 @@ func TestIssue(t *testing.T) {
 			t.Errorf("%s: got %d secrets, want %d: %v", name, len(out.Secrets), test.gets, err)
 		}
 	}
-	out, err := a.Issue(have, component.Requester{Role: "reader", Placement: placement()},
-		&api.CredentialRequest{}, time.Now())
-	if err != nil || string(out.Secrets["user.reader"]) != string(have["user.reader"]) {
-		t.Errorf("a reader does not get the reader's password: %v", err)
-	}
-	out, err = a.Issue(have, component.Requester{Role: "reader", Account: &api.Account{User: "bob-1"},
+	out, err := a.Issue(have, component.Requester{Role: "reader", Account: &api.Account{User: "bob-1"},
 		Placement: placement()}, &api.CredentialRequest{}, time.Now())
 	host := plan{secrets: map[string]string{credentialKeys()[0]: string(have[credentialKeys()[0]])}}
 	if err != nil || len(out.Secrets) != 1 || string(out.Secrets["user.bob-1"]) != host.password("bob-1") ||

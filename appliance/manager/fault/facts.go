@@ -21,7 +21,6 @@ type Facts struct {
 	Time      time.Time
 	Site      *api.Site
 	Hosts     []*api.Host
-	Accounts  *api.Accounts // may be nil
 	Exposures []api.SecretExposure
 	Update    *api.Update       // most recent update; nil if there is none
 	Store     *api.StoreStatus  // nil if currently unknown
@@ -217,10 +216,6 @@ func (f *collector) site() {
 			f.add(fromRecords, "administrator-single", "site", nil,
 				name+" is the only administrator of the site")
 		}
-	}
-	if a := f.facts.Accounts; a != nil && a.Shared && len(a.Users) > 0 {
-		f.add(fromRecords, "credentials-shared", "site", nil,
-			"operators of a role share credentials for Ceph or OpenStack, until roost operator retire-shared")
 	}
 	f.firewalls()
 	f.exposures()

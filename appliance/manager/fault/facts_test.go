@@ -73,9 +73,6 @@ func TestConditions(t *testing.T) {
 		}, nil},
 		{"the site predates the firewall", func(f *Facts, h *api.Host) { f.unfiltered = []string{h.Name} },
 			[]string{"warning firewall-off site: roost site config set firewall.mode=audit"}},
-		{"operators share credentials", func(f *Facts, _ *api.Host) {
-			f.Accounts = &api.Accounts{Shared: true, Users: []api.Account{{User: "ann", Role: "admin"}}}
-		}, []string{"warning credentials-shared site: roost ceph access --personal"}},
 		{"a host was lost", func(f *Facts, _ *api.Host) { f.Exposures = []api.SecretExposure{{Name: "gone"}} },
 			[]string{"warning secrets-exposed site: roost site rotate-secrets"}},
 		{"an update is paused", func(f *Facts, _ *api.Host) { f.Update = &api.Update{ID: "u1", State: api.Paused} },

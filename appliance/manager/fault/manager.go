@@ -193,7 +193,7 @@ func (m *Manager) gatherFacts(ctx context.Context) *Facts {
 func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Time, f.Site, f.kinds = tx.Now(), store.Sites().Get(tx, "site"), ReadKinds(tx)
 	f.Hosts, f.Update = store.Hosts().Scan(tx), store.Updates().Last(tx)
-	f.Groups, f.Accounts = store.ServiceGroups().Scan(tx), store.Placement(tx).Accounts
+	f.Groups = store.ServiceGroups().Scan(tx)
 	f.Exposures = store.Placement(tx).Secrets.Exposures
 	f.Configs, f.problems = revisions(tx), configProblems(tx)
 	f.unfiltered = unfilteredHosts(tx)

@@ -2,7 +2,6 @@ package service
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 
@@ -13,8 +12,7 @@ import (
 
 // reconcileAccounts makes the accounts of a placement match the site's operators, and describes the change.
 //
-// A site starts with shared credentials only if it may have issued some. Release 0.3 drops the record when it changes
-// the placement, and issues shared ones, so the decision is then made again.
+// A placement from before release 0.4 has no accounts. Its site has shared credentials if it may have issued some.
 func (m *Manager) reconcileAccounts(tx *store.Tx, p *api.Placement, f *facts) (change string) {
 	next := &api.Accounts{}
 	for _, o := range operatorsByUser(tx) {
@@ -69,34 +67,43 @@ func kubernetesAccount(o *api.Operator, now time.Time) api.KubernetesAccount {
 	return out
 }
 
-// RetireSharedCredentials has the hosts invalidate the credentials of Ceph and OpenStack that operators share. It
-// cannot be undone, and releases without personal accounts cannot run in the site afterwards.
-func (m *Manager) RetireSharedCredentials(ctx context.Context, by store.Actor) (out *api.Accounts, err error) {
-	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		p, f := store.Placement(tx).Clone(), m.facts(tx)
-		if m.reconcileAccounts(tx, p, f); p.Accounts.Personal() {
-			out = p.Accounts
-			return nil
-		}
-		if u := store.Updates().Last(tx); u != nil && u.State != api.Done {
-			return api.Conflict.Errorf("cannot retire the shared credentials: an update is in progress; " +
-				"see roost update status")
-		}
-		if p.Secrets.Rotation.Active() {
-			return api.Conflict.Errorf("cannot retire the shared credentials: secrets are being rotated; " +
-				"see roost site secrets")
-		}
-		for _, h := range f.hosts {
-			if h.Phase == api.InService && (!supported(h) || !h.Software.Running.Has(images.FeatureAccounts)) {
-				return api.Conflict.Errorf("cannot retire the shared credentials: host %s runs, or may soon return "+
-					"to, a release that needs them; complete an update first, see roost update status", h.Name)
-			}
-		}
-		out = &api.Accounts{Retired: true, Users: p.Accounts.Users, Kubernetes: p.Accounts.Kubernetes}
-		p.Accounts = out
-		store.Placements().Put(tx, p)
-		tx.Audit(by, "retire shared credentials", "site", "")
+// retireShared has the hosts invalidate the shared credentials, once that is ordered and nothing delays it. It cannot
+// be undone.
+func retireShared(tx *store.Tx, p *api.Placement) (change string) {
+	if !retirementOrdered(tx, p) || retirementDelay(tx, p) != "" {
+		return ""
+	}
+	p.Accounts = &api.Accounts{Retired: true, Users: p.Accounts.Users, Kubernetes: p.Accounts.Kubernetes}
+	return "the hosts invalidate the shared credentials of Ceph and OpenStack"
+}
+
+func retirementOrdered(tx *store.Tx, p *api.Placement) bool {
+	return p.Accounts != nil && p.Accounts.Shared && store.Retirements().Get(tx, "site") != nil
+}
+
+// retirementDelay returns the change that must end before the keys of Ceph's administrator are replaced, or "".
+func retirementDelay(tx *store.Tx, p *api.Placement) string {
+	switch u := store.Updates().Last(tx); {
+	case u != nil && u.State != api.Done:
+		return "the update; see roost update status"
+	case p.Secrets.Rotation.Active():
+		return "the rotation of secrets; see roost site secrets"
+	case p.Rebuild != nil:
+		return "the rebuild of Ceph's monitors"
+	}
+	return ""
+}
+
+// pendingRetirement returns the operation of a retirement that is delayed.
+func pendingRetirement(tx *store.Tx, p *api.Placement) []api.Operation {
+	if !retirementOrdered(tx, p) {
 		return nil
-	})
-	return out, err
+	}
+	delay := retirementDelay(tx, p)
+	if delay == "" {
+		return nil
+	}
+	return []api.Operation{{
+		Kind: api.PendingChange, Subject: "retirement of shared credentials", Step: "waiting for the end of " + delay,
+	}}
 }

@@ -18,6 +18,7 @@ package service
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 
 	"roost/appliance/api"
@@ -95,6 +96,9 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 	change := step(next, f)
 	change = cmp.Or(change, m.reconcileAccounts(tx, next, f), reconcilePeers(tx, next, f))
 	if change == "" {
+		change = retireShared(tx, next)
+	}
+	if change == "" {
 		return false
 	}
 	if h := f.forgotten(next); h != nil { // it is drained
@@ -132,9 +136,10 @@ func (m *Manager) checkQuorum(ctx context.Context) error {
 	return err
 }
 
-// Operations returns the changes of components that are in progress.
+// Operations returns the changes of components that are in progress or pending.
 func (m *Manager) Operations(tx *store.Tx) []api.Operation {
-	return operations(store.Placement(tx), m.facts(tx))
+	p, f := store.Placement(tx), m.facts(tx)
+	return slices.Concat(operations(p, f), pendingRetirement(tx, p))
 }
 
 func (m *Manager) facts(tx *store.Tx) *facts {

@@ -176,15 +176,12 @@
       title: Operators share credentials for Ceph or OpenStack
       entity: site
       severity: warning
-      means: The site ran Ceph or OpenStack before it had personal accounts, and its shared credentials are still valid.
-      effect: A removed operator keeps access to volumes, buckets and VMs.
+      retired: true
+      means: Release 0.4 raised it while the credentials that all operators of a role share were valid.
+      effect: There is none, because the next removal of an operator retires them.
       remedy:
-        - do: Move each script and client of Ceph to personal credentials, or to a user of its own.
-          run: roost ceph access --personal
-        - do: Do the same for OpenStack.
-          run: roost openstack credentials cloud --personal
-        - do: Invalidate the shared credentials, after which the site refuses a rollback to release 0.3.
-          run: roost operator retire-shared
+        - do: To retire them now, rotate the credentials of any operator.
+          run: roost operator rotate OPERATOR
 
     - id: release-for-development
       title: Host runs a debug release
