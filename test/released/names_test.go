@@ -66,6 +66,7 @@ func currentNames(t *testing.T) names {
 	n.addFileFormat(t, "site-config", reference.SiteConfigSchema) // also the format of the files of roost fleet apply
 	n.addFileFormat(t, "host-config", reference.HostConfigSchema)
 	n.addCommands(t)
+	n.addClient(t)
 	n.addSources(t)
 	for line := range strings.Lines(string(server.MetricsReference())) {
 		if columns := strings.Split(line, "|"); strings.Contains(columns[1], "roost_") { // metric, labels, description
@@ -152,6 +153,7 @@ func (n names) addEnum(kind, field string, s *schema.Schema) {
 	}
 }
 
+// addOpenAPI adds the operations of an API, other than those of the hosts' protocol, and the schemas that they use.
 func (n names) addOpenAPI(t *testing.T, prefix string, generate func() ([]byte, error)) {
 	type body struct {
 		Content map[string]struct{ Schema *schema.Schema }
@@ -167,13 +169,18 @@ func (n names) addOpenAPI(t *testing.T, prefix string, generate func() ([]byte, 
 		Components struct{ Schemas map[string]*schema.Schema }
 	}
 	decodeGenerated(t, generate, &document)
+	used := []string{"Problem"}
 	for route, operations := range document.Paths {
 		for method, o := range operations {
+			if slices.Contains([]string{"node", "enrolling", "former"}, o.Access) {
+				continue
+			}
 			n.add(prefix+"operation", o.OperationID, strings.ToUpper(method), route, o.Access)
 			for _, p := range o.Parameters {
 				n.add(prefix+"parameter", o.OperationID, p.Name)
 			}
 			if request := o.RequestBody.Content["application/json"].Schema; request != nil {
+				used = append(used, references(t, request)...)
 				for _, f := range schema.Fields(request) {
 					n.add(prefix+"request", o.OperationID+"."+f.Path)
 				}
@@ -182,16 +189,36 @@ func (n names) addOpenAPI(t *testing.T, prefix string, generate func() ([]byte, 
 				n.add(prefix+"response", o.OperationID, status)
 				for _, content := range response.Content {
 					n.add(prefix+"response", o.OperationID, status, shape(content.Schema))
+					used = append(used, references(t, content.Schema)...)
 				}
 			}
 		}
 	}
-	for name, s := range document.Components.Schemas {
+	for ; len(used) > 0; used = used[1:] {
+		name := used[0]
+		s, pending := document.Components.Schemas[name]
+		if !pending {
+			continue
+		}
+		delete(document.Components.Schemas, name)
+		used = append(used, references(t, s)...)
 		for _, f := range schema.Fields(s) {
 			n.add(prefix+"property", name+"."+f.Path, shape(f.Schema))
 			n.addEnum(prefix+"enum", name+"."+f.Path, f.Schema)
 		}
 	}
+}
+
+// references returns the names of the schemas to which a schema refers.
+func references(t *testing.T, s *schema.Schema) (used []string) {
+	text, err := json.Marshal(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`"#/components/schemas/([^"]+)"`).FindAllSubmatch(text, -1) {
+		used = append(used, string(m[1]))
+	}
+	return used
 }
 
 // shape returns the type of a schema in short, such as []Host or {}string.

@@ -18,9 +18,6 @@ import (
 
 // addSources adds the names that no table of the product lists.
 func (n names) addSources(t *testing.T) {
-	for _, file := range parse(t, `appliance/(api|client|spec)`) {
-		n.addExports(file)
-	}
 	values := parse(t, `appliance/api`)
 	delete(values, "appliance/api/audit.go") // it only translates actions for display
 	n.addLiterals("value", values)
@@ -160,90 +157,6 @@ func (n names) addActions(kind string, files sources) {
 			add(types.ExprString(assignment.Lhs[i]), value)
 		}
 	})
-}
-
-// addExports adds the exported declarations of a file, with their types.
-func (n names) addExports(file *ast.File) {
-	prefix := file.Name.Name + "."
-	each(sources{"": file}, func(f *ast.FuncType) {
-		removeNames(f.Params)
-		removeNames(f.Results)
-	})
-	for _, declaration := range file.Decls {
-		switch d := declaration.(type) {
-		case *ast.FuncDecl:
-			name := d.Name.Name
-			if d.Recv != nil {
-				name = "(" + types.ExprString(d.Recv.List[0].Type) + ")." + name
-			}
-			if d.Name.IsExported() && ast.IsExported(strings.TrimLeft(name, "(*")) {
-				n.add("go", prefix+name, types.ExprString(d.Type))
-			}
-		case *ast.GenDecl:
-			for _, spec := range d.Specs {
-				if s, is := spec.(*ast.TypeSpec); is && s.Name.IsExported() {
-					n.addType(prefix+s.Name.Name, s.Type, "")
-				} else if s, is := spec.(*ast.ValueSpec); is {
-					n.addValues(prefix, d.Tok, s)
-				}
-			}
-		}
-	}
-}
-
-// removeNames removes the names of parameters, on which no caller depends.
-func removeNames(parameters *ast.FieldList) {
-	if parameters == nil {
-		return
-	}
-	var unnamed []*ast.Field
-	for _, field := range parameters.List {
-		unnamed = append(unnamed, slices.Repeat([]*ast.Field{{Type: field.Type}}, max(len(field.Names), 1))...)
-	}
-	parameters.List = unnamed
-}
-
-// addType adds a type or a field. Each field of a struct has its own line, so that the struct can grow.
-func (n names) addType(name string, of ast.Expr, json string) {
-	outer, _, hasStruct := strings.Cut(types.ExprString(of), "struct{")
-	if !hasStruct {
-		n.add("go", name, outer, json)
-		return
-	}
-	n.add("go", name, outer+"struct", json)
-	ast.Inspect(of, func(node ast.Node) bool {
-		field, is := node.(*ast.Field)
-		if !is {
-			return true
-		}
-		if field.Names == nil {
-			n.add("go", name, "embeds", types.ExprString(field.Type))
-		}
-		for _, id := range field.Names {
-			if id.IsExported() {
-				n.addType(name+"."+id.Name, field.Type, jsonName(field))
-			}
-		}
-		return false
-	})
-}
-
-// addValues adds constants or variables. It includes the value of a one-word string, which is not a message.
-func (n names) addValues(prefix string, keyword token.Token, s *ast.ValueSpec) {
-	for i, id := range s.Names {
-		words := []string{prefix + id.Name, keyword.String()}
-		if s.Type != nil {
-			words = append(words, types.ExprString(s.Type))
-		}
-		if i < len(s.Values) {
-			if value := types.ExprString(s.Values[i]); value[0] == '"' && !strings.Contains(value, " ") {
-				words = append(words, value)
-			}
-		}
-		if id.IsExported() {
-			n.add("go", words...)
-		}
-	}
 }
 
 func jsonName(field *ast.Field) string {
