@@ -8,16 +8,10 @@ import (
 	"roost/images"
 )
 
-// Features that hosts of earlier releases do not have. A host reports those that it supports. Alarms means that the
-// host reports its own conditions.
+// Features of release 0.4.
 const (
-	Locks     = "lock"
-	Shutdowns = "shutdown"
-	Alarms    = "alarm"
-
-	RecipeChanges = "change-recipe"
-	Placements    = images.FeaturePlacement // its components follow the site's placement
-	// its control plane can read objects that were encrypted for a witness
+	RecipeChanges       = "change-recipe"
+	Placements          = images.FeaturePlacement
 	EncryptedKubernetes = "encrypted-kubernetes"
 )
 

@@ -1,8 +1,8 @@
 package api
 
 // AuditLabel returns the display text of an audit action: "create site" for "found site". Stored actions never change,
-// because scripts and earlier releases match them. It also accepts the Change of an [Entry], and returns any text that
-// needs no translation as it is.
+// because scripts match them. It also accepts the Change of an [Entry], and returns any text that needs no translation
+// as it is.
 func AuditLabel(action string) string {
 	switch action {
 	case "found site":

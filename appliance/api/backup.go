@@ -9,12 +9,12 @@ import (
 // SiteStatus summarizes the redundancy of a site: its services, store, backups and alarm receivers.
 type SiteStatus struct {
 	Site  string       `json:"site"`            // name of the site
-	Store *StoreStatus `json:"store,omitempty"` // members of the store; absent in earlier releases
+	Store *StoreStatus `json:"store,omitempty"` // members of the store
 	// Single points of failure, such as "kubernetes on controller-0".
 	SinglePoints []string        `json:"single,omitempty"`
 	Backup       BackupStatus    `json:"backup"`              // status of backups
 	Restored     *Restoration    `json:"restored,omitempty"`  // most recent restore, if any
-	Receivers    *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers; absent in earlier releases
+	Receivers    *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers
 
 	SiteServices
 	Fencing []HostFencing `json:"fencing,omitempty"` // how each host would be fenced

@@ -1,7 +1,5 @@
 package api
 
-import "slices"
-
 // DataStatus is the state of the data in Ceph. Only the coordinator reports more than the host's own OSDs.
 type DataStatus struct {
 	OSDs int `json:"osds,omitempty"` // number of OSDs on this host
@@ -31,10 +29,5 @@ type DataStatus struct {
 	Removed     []string `json:"removed,omitempty"`     // IDs of departed hosts that have no more OSDs in the cluster
 }
 
-// MayHaveOSDs reports whether a host that runs Ceph has OSDs. Releases without placements do not report their number.
-func (h *Host) MayHaveOSDs() bool {
-	if h.Data == nil {
-		return !slices.Contains(h.Supports, Placements)
-	}
-	return h.Data.OSDs > 0
-}
+// HasOSDs reports whether the host has reported OSDs.
+func (h *Host) HasOSDs() bool { return h.Data != nil && h.Data.OSDs > 0 }

@@ -6,8 +6,7 @@ import (
 	"roost/images"
 )
 
-// Cloud is the part of a [Placement] for an OpenStack that runs on several hosts. Releases without [Hypervisors]
-// cannot run in the site once it exists.
+// Cloud is the part of a [Placement] for an OpenStack that runs on several hosts.
 type Cloud struct {
 	// The root disks of VMs are in Ceph, so VMs can move.
 	Ceph bool `json:"ceph,omitempty"`

@@ -1,8 +1,5 @@
 package api
 
-// DiskMoves is the feature of a host that moves the local disks of its VMs to Ceph on request.
-const DiskMoves = "move-disks"
-
 // LocalDisks describes the disks of VMs that a hypervisor has yet to move to Ceph.
 type LocalDisks struct {
 	Count int   `json:"count"` // number of disks

@@ -5,12 +5,8 @@ import (
 	"time"
 )
 
-// Resets is the feature of a host that can erase its disks. See [Report.Supports].
+// Resets is the feature of a host that can erase its disks, which a container cannot. See [Report.Supports].
 const Resets = "reset"
-
-// HeaderCredentials is the feature of a host that keeps its network credentials out of its LUKS header, unless an admin
-// requests [IncludeCredentials].
-const HeaderCredentials = "header-credentials"
 
 // EncryptionState is the state of the encryption of a host's state partition.
 type EncryptionState string

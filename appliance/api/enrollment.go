@@ -26,7 +26,7 @@ type Enrollment struct {
 	Vitals     *Vitals   `json:"vitals,omitempty"` // memory use and boot times
 	Inventory  Inventory `json:"inventory"`        // hardware of the machine
 
-	// Signature of the node key over authority; absent in releases that cannot join other controllers.
+	// Signature of the node key over authority.
 	Proof []byte `json:"proof,omitempty"`
 	// The machine has booted a medium although its disk has an installation. The site refuses one of its own hosts.
 	Installed bool `json:"installed,omitempty"`
@@ -42,7 +42,7 @@ type Grant struct {
 // Assignment makes a machine a host of the site. The grant's signature binds node key, nonce, host, disk, release and
 // time, so no part can be replayed to another machine or boot.
 type Assignment struct {
-	// Format version: 1; 2 with Restore and 3 with JoinAuthority, which earlier releases would ignore.
+	// Format version: 1, or 2 with Restore, or 3 with JoinAuthority.
 	Schema      int           `json:"schema"`
 	Site        string        `json:"site"`
 	Root        string        `json:"root"` // root CA certificate, PEM
@@ -70,7 +70,7 @@ type Assignment struct {
 	Restore bool `json:"restore,omitempty"`
 
 	// Intermediate CA certificate of a controller that joins others, PEM. It is separate from Authority, with which a
-	// single-controller release would bootstrap a second site.
+	// controller creates the site.
 	JoinAuthority string `json:"joinAuthority,omitempty"`
 	Later         bool   `json:"later,omitempty"` // see Host.Later
 
@@ -97,14 +97,10 @@ type Report struct {
 	Phase  Phase     `json:"phase"`         // lifecycle phase: installing, installed or in-service
 	// Release of Roost that the host runs, such as 5 for 0.5; absent up to release 0.4.
 	Level images.Level `json:"level,omitempty"`
-	// Supports lists the features that depend on the recipe of the running release, and [Release04Features].
+	// Supports lists the features that depend on the machine or on the recipe of its release, and [Release04Features].
 	Supports []string `json:"supports,omitempty"`
-	// The release supports settings such as proxy and sysctl, but the committed configuration has none. An earlier
-	// release may have dropped them, so the site sends the same revision again if that has any.
-	NoSettings bool `json:"noSettings,omitempty"`
-	// The same as noSettings, for the section firewall.
-	NoFirewall bool `json:"noFirewall,omitempty"`
-	// The same as noSettings, for all settings that release 0.4 does not have.
+	// The committed configuration has none of the settings that release 0.4 does not have. That release may have dropped
+	// them, so the site sends the same revision again if that has any.
 	NoAddedSettings bool `json:"noAddedSettings,omitempty"`
 	// Source is the address from which the report arrived. The site sets it.
 	Source string `json:"-"`
@@ -176,7 +172,7 @@ type Orders struct {
 	Host            string `json:"host"`   // host ID
 	HeartbeatMillis int    `json:"beat"`   // milliseconds until the next report is due
 	// Epoch is the epoch of the responding controller. A host ignores orders with an epoch below the highest it has
-	// seen. Releases without epochs send 0.
+	// seen.
 	Epoch int64 `json:"epoch,omitempty"`
 
 	HostOrders

@@ -2,9 +2,6 @@ package api
 
 import "time"
 
-// Fencing is the feature of a release whose hosts run the guard. See [Report.Supports].
-const Fencing = "fencing"
-
 // States of a [Fence], in order.
 const (
 	FenceSuspect   State = "suspect"   // the host is silent, and it is too early for a proof

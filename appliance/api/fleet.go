@@ -236,8 +236,7 @@ func HeartbeatInterval(seconds int) time.Duration {
 // site's own operator cannot contain the colon.
 const FleetOperatorPrefix = "fleet:"
 
-// OperatorEntry returns a value of [Site.Operators]. The role of an operator from the fleet has the prefix, too. A
-// release without the hub cannot follow their removal, and denies everything to a role that it does not know.
+// OperatorEntry returns a value of [Site.Operators]. The role of an operator from the fleet has the prefix, too.
 func OperatorEntry(name, role string) string {
 	if strings.HasPrefix(name, FleetOperatorPrefix) {
 		role = FleetOperatorPrefix + role

@@ -78,7 +78,7 @@ type Host struct {
 	Phase Phase `json:"phase"` // lifecycle phase
 	// Role of the host; absent until approval, unless the machine is a former host of the site.
 	Personality Personality `json:"personality,omitempty" enum:"controller,worker,storage,all-in-one,witness"`
-	// Later marks an additional controller, on which releases without placements run no control plane of a component.
+	// Later marks an additional controller, which has no role of a component until the placement gives it one.
 	Later bool `json:"later,omitempty"`
 
 	HostStatus
@@ -166,8 +166,7 @@ type HostHardware struct {
 // ConfigStatus is the configuration manager's section of a [Host] and a [Report].
 type ConfigStatus struct {
 	Config int64 `json:"config,omitempty"` // revision of the committed configuration
-	// ConfigError explains why the latest configuration is not applied, or only in part. The reason repeats it for
-	// earlier releases.
+	// ConfigError explains why the latest configuration is not applied, or only in part. The reason repeats it.
 	ConfigError string `json:"configError,omitempty"`
 
 	NetworkTrial bool `json:"networkTrial,omitempty"` // the network of that revision is not confirmed yet

@@ -23,16 +23,13 @@ type JournalQuery struct {
 	// Number of most recent entries, at most 10000; the default is all.
 	Lines  int  `json:"lines,omitempty"`
 	Follow bool `json:"follow,omitempty"` // keep streaming new entries
-	// Text that the message must contain, in any case; at most 256 bytes. Hosts of earlier releases ignore it.
+	// Text that the message must contain, in any case; at most 256 bytes.
 	Text string `json:"text,omitempty"`
 	// Latest time to include, to the second.
 	Until time.Time `json:"until,omitzero"`
 	// Boot to include: 0 is the current one, -1 the previous one, and so on; the default is all.
 	Boot *int `json:"boot,omitempty"`
 }
-
-// JournalRanges is the feature of a release that honors Until and Boot of a [JournalQuery]. See [Report.Supports].
-const JournalRanges = "journal-ranges"
 
 // Validate checks the query independently of the host.
 func (q *JournalQuery) Validate() error {

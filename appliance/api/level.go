@@ -9,8 +9,7 @@ import (
 // Release04Features are the entries of [Report.Supports] without which a controller of release 0.4 takes a host for
 // an older one. They are separated by spaces. Every host sends them, and this release does not read them.
 const Release04Features = "alarm ceph-disks change-recipe devices encrypted-kubernetes fencing firewall hypervisors " +
-	"journal-ranges lock move-disks netplan network placement reset rollouts settings shutdown site-shutdown staging " +
-	"verify"
+	"journal-ranges lock move-disks netplan network placement rollouts settings shutdown site-shutdown staging verify"
 
 // BuiltBy returns the level of the release of Roost that built the image; see [images.Declaration.BuiltBy]. r may be
 // nil.
@@ -33,11 +32,21 @@ func CheckUpdateFrom(running, to *Release) *Problem {
 // IsCurrent reports whether the host runs this release of Roost or a later one, possibly on trial.
 func (h *Host) IsCurrent() bool { return h.Level >= images.CurrentLevel }
 
+// IsOutdated reports whether the host runs a release before 0.4, as one may that was off for a long time. It is false
+// if the host has reported no release.
+func (h *Host) IsOutdated() bool {
+	return !h.IsCurrent() && h.Software.Running != nil && h.Software.Running.BuiltBy() < images.PreviousLevel
+}
+
+// IsCommitted reports whether the host has committed the release that it runs, and is not about to change it.
+func (h *Host) IsCommitted() bool {
+	return !h.Software.Updating() && h.Software.Rollback == "" && h.Software.Wanted == nil
+}
+
 // AllCommitted reports whether all installed hosts have committed this release of Roost or a later one, and none is
 // about to change its release. A host that is offline counts with its last report.
 func AllCommitted(hosts []*Host) bool {
 	return !slices.ContainsFunc(hosts, func(h *Host) bool {
-		changes := h.Software.Updating() || h.Software.Rollback != "" || h.Software.Wanted != nil
-		return h.Phase == InService && (!h.IsCurrent() || changes)
+		return h.Phase == InService && (!h.IsCurrent() || !h.IsCommitted())
 	})
 }

@@ -8,7 +8,7 @@ import (
 // MemberRequest asks the active controller for membership in the site's store. A controller or witness repeats it
 // until it is a member, and later to renew its certificate.
 type MemberRequest struct {
-	// Format version: 1, or 2 from a witness, to which earlier releases would send unencrypted records.
+	// Format version: 1, or 2 from a witness, which must get only encrypted records.
 	Schema  int    `json:"schema"`
 	Request string `json:"request"` // certificate signing request for a new key of the host, PEM
 	// ID of the member that runs on the host; absent if it has no data, so that its former member is removed.
@@ -70,8 +70,3 @@ type StoreStatus struct {
 	Fragile bool   `json:"fragile"`
 	Reason  string `json:"reason,omitempty"` // one sentence on why the store is fragile
 }
-
-// PeerName is the DNS name in all members' certificates. They contain no addresses, because those may change.
-//
-// Deprecated: It is a detail of the store, and remains only because release 0.3 exported it.
-const PeerName = "store.roost.internal"

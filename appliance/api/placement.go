@@ -17,8 +17,8 @@ type Placement struct {
 	// Store revision of the last change; absent if the placement is only derived from the first controller.
 	Revision int64 `json:"revision,omitempty"`
 
-	// A component has been placed on another host than the first controller. Releases that do not support
-	// placements cannot run in the site from then on.
+	// A component has been placed on another host than the first controller. From then on, the instances of a role
+	// elect a leader or follow the active controller. It is never cleared.
 	Clustered bool   `json:"clustered,omitempty"`
 	Active    string `json:"active,omitempty"` // host ID of the active controller; set only if clustered
 
@@ -142,7 +142,7 @@ func (p *Placement) Roles() []*Instances {
 	return []*Instances{&p.Servers, &p.Monitors, &p.Managers, &p.OpenStack}
 }
 
-// FirstController returns the host on which releases without placements run all roles, or nil if it was forgotten.
+// FirstController returns the host that has all roles until the site is clustered, or nil if it was forgotten.
 func FirstController(hosts []*Host) *Host {
 	for _, h := range hosts {
 		if h.Phase != Discovered && h.Personality.RunsControlPlane() && !h.Later {
@@ -163,8 +163,9 @@ func OldestController(hosts []*Host) (oldest *Host) {
 	return cmp.Or(FirstController(hosts), oldest)
 }
 
-// FirstPlacement returns the placement that releases without placements imply: all roles are on the first controller,
-// whose URL is the first of controllers. Its ID and name may be unknown. No host may create Ceph with it.
+// FirstPlacement returns the placement that applies while none is stored, as on a new site or in a backup of release
+// 0.2. All roles are on the first controller, whose URL is the first of controllers. Its ID and name may be unknown. No
+// host may create Ceph with it.
 func FirstPlacement(host, name string, controllers []string) *Placement {
 	p := &Placement{Schema: 1}
 	if len(controllers) == 0 {

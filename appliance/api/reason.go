@@ -2,7 +2,7 @@ package api
 
 import "strings"
 
-// Prefixes of texts that programs parse. Earlier releases write them too.
+// Prefixes of texts that programs parse. Release 0.4 writes and parses them too.
 const (
 	NoReportSince    = "no report since "            // the reason of an offline host; a time in RFC 3339 follows
 	ControlPlaneRuns = "the control plane runs for " // the problem of a gate that waits on trial; a duration follows

@@ -20,8 +20,3 @@ const (
 	RestoreOmits   = "stays removed" // is in the backup, but was removed since
 	RestoreKeeps   = "kept"          // keeps its current state, although the backup differs
 )
-
-// EpochLeap is how far a restore raises the epoch: far more than a site claims between two backups.
-//
-// Deprecated: It is a detail of the store, and remains only because release 0.3 exported it.
-const EpochLeap = 1_000_000

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// SiteShutdowns is the feature of releases that stop their workloads for a [SiteShutdown]. See [Report.Supports].
-const SiteShutdowns = "site-shutdown"
-
 // ShutdownStage is a stage of a [SiteShutdown].
 type ShutdownStage string
 
@@ -55,8 +52,6 @@ type ShutdownHost struct {
 	// Stage in which it powers off.
 	Stage ShutdownStage `json:"stage" enum:"power-off-workers,power-off-all"`
 	Voter bool          `json:"voter,omitempty"` // it is a voter of the store
-	// Its release supports only the shutdown of a single host, so its workloads run until it powers off.
-	Legacy bool `json:"legacy,omitempty"`
 }
 
 // Member returns the entry of a host's current boot, or nil. The shutdown may be nil.

@@ -6,9 +6,6 @@ import (
 	"time"
 )
 
-// Verifications is the feature of a release whose hosts run the checks of a [Verification].
-const Verifications = "verify"
-
 // VerificationRequest is a request to check all hosts, or to drill one.
 type VerificationRequest struct {
 	// Name or ID of a locked host. The site resets and fences it, and runs no other check.

@@ -49,7 +49,7 @@ type Manifest struct {
 	Engine      string    `json:"engine"`   // version of the storage engine that wrote the snapshot
 	// SiteKey is the key of the store's records, encrypted like the snapshot. It is empty if they are not encrypted.
 	SiteKey []byte `json:"siteKey,omitempty"`
-	// Origin is an [Origin] in JSON, encrypted likewise. Earlier releases write none.
+	// Origin is an [Origin] in JSON, encrypted likewise. Old backups have none.
 	Origin []byte `json:"origin,omitempty"`
 	// Spare is set by roost site replace. The new controller has the former one's configuration, but none of its data.
 	Spare bool `json:"spare,omitempty"`
@@ -68,7 +68,7 @@ type Manifest struct {
 const (
 	schema     = 1
 	level      = 2 // raise it when an earlier release would misread the records of this one
-	plainLevel = 1 // level of a store with unencrypted records, which the first release can read
+	plainLevel = 1 // level of a store with unencrypted records
 	drillLevel = 3 // level of a drill, which earlier releases would restore as the real site
 )
 

@@ -104,8 +104,6 @@ func shutdownTable(s *api.SiteShutdown, hosts []api.Host) cli.Table {
 			switch h := hosts[i]; {
 			case h.Availability == api.Offline:
 				impact = "is offline, so the site does not wait for it"
-			case m.Legacy:
-				impact = "stops its workloads, and powers off"
 			case h.Stop != nil && len(h.Stop.Workloads) > 0:
 				stops = append(stops,
 					[]string{string(api.StopWorkloads), m.Name, "stops " + strings.Join(h.Stop.Workloads, "; ")})

@@ -16,8 +16,8 @@ import (
 )
 
 // SANRenewal reissues a server certificate whose subject alternative names omit the site's virtual IPs, which the
-// active controller proxies to that server. The server starts without waiting: a controller on an earlier release does
-// not sign such certificates, so the request is retried later.
+// active controller proxies to that server. The server starts without waiting, and the request is repeated
+// until a controller signs such a certificate.
 type SANRenewal struct {
 	mu        sync.Mutex    // guards the fields below
 	requested time.Time     // time of the last certificate request

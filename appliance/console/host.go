@@ -72,7 +72,7 @@ func (h hostView) State() badge {
 func (h hostView) RoleIn(component string) string {
 	d := api.Describe(component)
 	roles := d.RoleTitles(h.Roles)
-	if d.Local != "" && (d.Workloads || h.MayHaveOSDs()) {
+	if d.Local != "" && (d.Workloads || h.HasOSDs()) {
 		roles = append(roles, d.Local)
 	}
 	return join(roles)

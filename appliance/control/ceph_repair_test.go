@@ -36,8 +36,6 @@ func TestRepairCeph(t *testing.T) {
 		t.Error("a new site has the former default of osdMemory")
 	}
 	edit(func(h *api.Host) { h.Components = []api.Component{{Name: "ceph"}} })
-	request("osd.1", "does not support")
-	edit(func(h *api.Host) { h.Supports = append(h.Supports, api.CephDisks) })
 	first := request("osd.1", "")
 	if again := request("osd.1", ""); again.ID != first.ID || r.placement().Repair == nil {
 		t.Errorf("the repair %+v was repeated as %+v", first, again)

@@ -90,40 +90,24 @@ func TestOnlyOwnedAddressesAreInherited(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	c := only(t, log)
 	defer c.Close()
-	a := &siteAddresses{Holder: vip.New(log), pool: vip.NewPool(log), store: c.store, host: "a", log: log}
+	a := &siteAddresses{Holder: vip.New(log), pool: vip.NewPool(log), store: c.store, log: log}
 	address := []netip.Addr{netip.MustParseAddr("10.77.0.50")}
-	expect := func(when string, change func(*store.Tx), want []netip.Addr) {
-		t.Helper()
-		if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
-			change(tx)
-			if got := a.inherited(tx); !slices.Equal(got, want) {
-				t.Errorf("%s: %v is inherited, want %v", when, got, want)
+	pool := []netip.Addr{netip.MustParseAddr("10.77.0.60")}
+	var written *ownership
+	for _, held := range []ownership{{}, {Addresses: address}, {Addresses: address, Pool: pool}} {
+		a.Inherit(held.Addresses)
+		a.pool.Inherit(held.Pool)
+		written = a.record(t.Context(), written)
+		if err := c.store.View(t.Context(), func(tx *store.Tx) error {
+			got := ownerships().Get(tx, "site")
+			if !slices.Equal(got.Addresses, held.Addresses) || !slices.Equal(got.Pool, held.Pool) {
+				t.Errorf("the record is %+v, want %+v", got, held)
 			}
 			return nil
 		}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	expect("the only controller starts", func(tx *store.Tx) {
-		store.Configs().PutAs(tx, "a", &spec.Config{SiteAddresses: []string{"10.77.0.50/24"}})
-	}, nil)
-	expect("a controller of an earlier release was active", func(tx *store.Tx) {
-		store.Votes().PutAs(tx, "a", &api.Member{})
-		store.Votes().PutAs(tx, "b", &api.Member{})
-	}, address)
-	written := a.record(t.Context(), nil)
-	expect("the previous controller did not hold it", func(*store.Tx) {}, nil)
-	a.Inherit(address)
-	written = a.record(t.Context(), written)
-	expect("it did", func(*store.Tx) {}, address)
-	pool := []netip.Addr{netip.MustParseAddr("10.77.0.60")}
-	a.pool.Inherit(pool)
-	a.record(t.Context(), written)
-	expect("it also held a pool", func(tx *store.Tx) {
-		if got := ownerships().Get(tx, "site").Pool; !slices.Equal(got, pool) {
-			t.Errorf("the recorded pool is %v", got)
-		}
-	}, address)
 }
 
 // TestSpareWitnessIsNotDown: a site with one or three controllers lets its witness wait indefinitely.

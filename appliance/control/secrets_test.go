@@ -8,16 +8,12 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
-	"roost/images"
 	"roost/test/scenario"
 )
 
 // newRotationRig returns a site with Ceph whose hosts can rotate secrets.
 func newRotationRig(t *testing.T) *restoreRig {
 	r, _ := newCephRig(t)
-	if _, err := r.secrets.Start(t.Context(), r.ann, &api.SecretRotationRequest{}); !api.Conflict.In(err) {
-		t.Fatalf("with hosts of release 0.3: %v", err)
-	}
 	r.completeStep()
 	return r
 }
@@ -29,7 +25,6 @@ func (r *restoreRig) completeStep() {
 			if h.Restart != nil {
 				h.Restart, h.BootID = nil, h.Restart.ID
 			}
-			h.Supports, h.Software.Running = []string{api.Placements}, &api.Release{Declaration: images.Declare(nil)}
 			h.SecretsStep, h.Placement = store.Placement(tx).Secrets.Rotation.Step(), store.Placement(tx).Revision
 			h.Availability, h.Stop = api.Available, &api.RestartImpact{}
 			store.Hosts().Put(tx, h)

@@ -28,9 +28,7 @@ func (r *restoreRig) placement() (p *api.Placement) {
 
 func (r *restoreRig) report(id string, addresses []string, status api.ServiceStatus) {
 	r.t.Helper()
-	report := &api.Report{
-		Schema: 1, Phase: api.InService, Supports: []string{api.Placements, api.Locks}, ServiceStatus: status,
-	}
+	report := &api.Report{Schema: 1, Phase: api.InService, ServiceStatus: status}
 	report.Healthy, report.Addresses = true, addresses
 	r.update(func(tx *store.Tx) {
 		if lock := store.Hosts().Get(tx, id).Lock; lock != nil {

@@ -82,8 +82,8 @@ func (c *Control) share(ctx context.Context, host string) error {
 	return c.store.Share(ctx, readers)
 }
 
-// readers returns the controllers in service whose release can read encrypted records. It fails if a needed controller
-// is not among them.
+// readers returns the controllers in service that have reported their keys. It fails if a needed controller is not
+// among them.
 func (c *Control) readers(ctx context.Context, needed func(*api.Host) bool) (recipients, error) {
 	out := c.config.recipients()
 	err := c.store.View(ctx, func(tx *store.Tx) error {
@@ -96,15 +96,8 @@ func (c *Control) readers(ctx context.Context, needed func(*api.Host) bool) (rec
 			switch {
 			case h.Phase == api.InService && reads:
 				addRecipient(out, public)
-			case !needed(h):
-			case h.Phase != api.InService:
+			case needed(h):
 				return api.Busy.Errorf("waiting for the first report of %s", h.Name)
-			default:
-				return &api.Problem{
-					Kind:   api.Conflict,
-					Detail: "a witness needs encrypted records, which the release on " + h.Name + " cannot read",
-					Hint:   "update it with roost update start",
-				}
 			}
 		}
 		return nil

@@ -238,7 +238,7 @@ func (u *Unit) serve(ctx context.Context) error {
 	}
 	gateway := newKubernetesGateway(control, u.log)
 	held, repaired := control.store.Held(), control.Repaired(ctx)
-	addresses := &siteAddresses{vip.New(u.log), vip.NewPool(u.log), control.store, control.config.hostID(), u.log}
+	addresses := &siteAddresses{vip.New(u.log), vip.NewPool(u.log), control.store, u.log}
 	components := &componentProxy{Forwarder: proxy.New(u.log), control: control, image: image}
 	control.RunWhileActive(provisioner.run, withGracePeriod(ctx, addresses.run), components.Run, components.follow)
 	group, ctx := errgroup.WithContext(ctx)

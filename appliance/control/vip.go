@@ -18,7 +18,7 @@ import (
 type ownership struct {
 	Schema    int          `json:"schema"` // 1
 	Addresses []netip.Addr `json:"addresses"`
-	Pool      []netip.Addr `json:"pool,omitempty"` // apart, because earlier releases expect one address of each family
+	Pool      []netip.Addr `json:"pool,omitempty"` // addresses of load balancers
 }
 
 func ownerships() store.Table[ownership] { return store.PerHost[ownership]("address-ownership") }
@@ -28,22 +28,21 @@ type siteAddresses struct {
 	*vip.Holder
 	pool  *vip.Pool // addresses of load balancers
 	store *store.Store
-	host  string // this controller's host ID
 	log   *slog.Logger
 }
 
 // run holds the addresses until ctx ends, and keeps the ownership record up to date.
 func (a *siteAddresses) run(ctx context.Context) error {
-	var owned, pool []netip.Addr
+	record := &ownership{}
 	err := a.store.LocalView(ctx, func(tx *store.Tx) error {
-		owned, pool = a.inherited(tx), cmp.Or(ownerships().Get(tx, "site"), &ownership{}).Pool
+		record = cmp.Or(ownerships().Get(tx, "site"), record)
 		return nil
 	})
 	if err != nil {
 		a.log.Warn("cannot read which addresses the site owns; probing them first", "error", err)
 	}
-	a.Inherit(owned)
-	a.pool.Inherit(pool)
+	a.Inherit(record.Addresses)
+	a.pool.Inherit(record.Pool)
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() { a.pool.Run(ctx) })
@@ -52,24 +51,6 @@ func (a *siteAddresses) run(ctx context.Context) error {
 		a.store.Follow(ctx, nil, 0, time.Second, func(ctx context.Context) { written = a.record(ctx, written) })
 	})
 	return a.Run(ctx)
-}
-
-// inherited returns the addresses that the site owns. If there is no record, the previous controller may run an
-// earlier release and still answer for all of them, which a probe would mistake for a conflict.
-func (a *siteAddresses) inherited(tx *store.Tx) (owned []netip.Addr) {
-	if record := ownerships().Get(tx, "site"); record != nil {
-		return record.Addresses
-	}
-	config := store.Configs().Get(tx, a.host)
-	if config == nil || len(store.Votes().IDs(tx)) < 2 {
-		return nil
-	}
-	for _, text := range config.SiteAddresses {
-		if prefix, err := netip.ParsePrefix(text); err == nil {
-			owned = append(owned, prefix.Addr())
-		}
-	}
-	return owned
 }
 
 // record writes the ownership if it differs from written. It returns the stored value, or nil after a failure.

@@ -934,8 +934,8 @@ operations:
     tag: Access
     summary: Rotate the components' secrets
     description: >-
-      Starts to replace the secrets of Kubernetes, Ceph and OpenStack, which restarts each host. It cannot be canceled,
-      and the site then refuses release 0.3. It is refused during an update, and unless all hosts are ready.
+      Starts to replace the secrets of Kubernetes, Ceph and OpenStack, which restarts each host. It cannot be canceled.
+      It is refused during an update, and unless all hosts are ready.
   dismissSecretExposures:
     tag: Access
     summary: Dismiss the exposure of secrets

@@ -66,7 +66,7 @@ func unrouted(mux *http.ServeMux) http.HandlerFunc {
 			}
 		}
 		if len(allowed) == 0 {
-			// Clients match "no such route" to detect an older controller.
+			// frozen: clients match "no such route".
 			fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them",
 				r.Method, r.URL.Path))
 			return

@@ -7,8 +7,8 @@ import (
 	"roost/appliance/api"
 )
 
-// recoveryRoutes plan a restore and renew controller CAs. The plan has its own path because an earlier release would
-// ignore a query parameter and restore the site.
+// recoveryRoutes plan a restore and renew controller CAs. The plan has its own path so that a misspelled query
+// parameter cannot restore the site.
 func (s *Server) recoveryRoutes() []route {
 	const authorities = "/v1/site/authorities"
 	return []route{

@@ -46,7 +46,7 @@ type auditLog struct{}
 // Records returns the audit log. Its IDs sort by time.
 func Records() auditLog { return auditLog{} }
 
-const auditKind = "audit" // for operators and managers; releases without sections use it for all actors
+const auditKind = "audit" // for operators and managers; old stores have entries of all actors in it
 
 func enrollingSection() Table[api.Record] { return auditSection(auditKind + "-enrolling") }
 
@@ -125,8 +125,8 @@ func (s *Store) TrimRecords(ctx context.Context, operators, others int) error {
 	return nil
 }
 
-// excess returns the IDs of the entries to delete, oldest first. Entries that a release without sections put into the
-// operators' section go before all others.
+// excess returns the IDs of the entries to delete, oldest first. In old stores the operators' section has entries of
+// other actors, which go before all others.
 func excess(tx *Tx, table Table[api.Record], limit int) []string {
 	ids := table.IDs(tx)
 	surplus := len(ids) - limit

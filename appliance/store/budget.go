@@ -46,8 +46,7 @@ func readShare(ctx context.Context, kv clientv3.KV, opts ...clientv3.OpOption) (
 	return share, nil
 }
 
-// RaisedShare returns the guest's share in bytes, or 0 if it is the default. Only then is the database small enough
-// for earlier releases.
+// RaisedShare returns the guest's share in bytes, or 0 if it is the default.
 func (tx *Tx) RaisedShare() int64 {
 	share, err := readShare(tx.ctx, tx.client, clientv3.WithRev(tx.revision))
 	if err != nil {

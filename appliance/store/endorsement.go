@@ -103,11 +103,11 @@ func (p *Peer) keyPair() (tls.Certificate, error) {
 // fingerprint returns the SHA-256 fingerprint of a public key in PKIX form.
 func fingerprint(key []byte) string { return images.DigestOf(key).Hex() }
 
-// publishedKey returns the fingerprint of a member's key; empty if the member has not started, or runs a release that
-// publishes none.
+// publishedKey returns the fingerprint of a member's key; empty if the member has not started, or has not published
+// a key.
 //
 // It is the fragment of the member's client URL, which is never dialed. etcd replicates that URL at every start, so a
-// witness can read it, it is removed with the member, and a rollback to an earlier release withdraws it.
+// witness can read it, and it is removed with the member.
 func publishedKey(m *membership.Member) string {
 	if len(m.ClientURLs) == 0 {
 		return ""
@@ -128,8 +128,9 @@ type allowlist struct {
 	removed func(types.ID) bool
 }
 
-// allows accepts a key that a member has published, or endorsed for a member that was not removed. While a member runs
-// a release that publishes no key, any other key could be that member's, and is accepted too.
+// allows accepts a key that a member has published, or endorsed for a member that was not removed. The membership can
+// list a started member without a key: one that was last started by release 0.2, and must be able to return for its
+// update. Any other key could be that member's, and is accepted too.
 func (a allowlist) allows(cert *x509.Certificate) bool {
 	key := cert.RawSubjectPublicKeyInfo
 	if a.published(key) {

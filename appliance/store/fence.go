@@ -7,7 +7,7 @@ func Fences() Table[api.Fence] {
 	return Table[api.Fence]{kind: "fence", identify: func(f *api.Fence) string { return f.Host }}
 }
 
-// Guards holds the state of the hosts' heartbeats and leases, by host ID. Hosts of earlier releases have no record.
+// Guards holds the state of the hosts' heartbeats and leases, by host ID.
 func Guards() Table[api.Guard] {
 	return Table[api.Guard]{kind: "guard", identify: func(g *api.Guard) string { return g.Host }}
 }

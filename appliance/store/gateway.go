@@ -28,8 +28,8 @@ import (
 // else, including compaction, because the history is shared. It also limits the guest to its share of the store
 // (budget.go), and slows down large writes (pacing.go).
 //
-// Rejected: etcd's own users and roles. They are enabled for all clients at once, including this process, so an
-// earlier release could not read its store after a rollback. They also do not prevent a user from compacting.
+// Rejected: etcd's own users and roles. They are enabled for all clients at once, including this process, and they do
+// not prevent a user from compacting.
 type Gateway struct {
 	Prefix        string      // ends in a slash
 	CompactionKey string      // gets the revision up to which the history is compacted, as a decimal number

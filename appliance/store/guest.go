@@ -26,8 +26,7 @@ import (
 // Rejected: Kubernetes' own encryption of all resources. It needs a restart of the API server and a rewrite through
 // its API on another host, and the store could not verify the result before it invites a witness.
 
-// guestKey holds the [guestEncryption] once the guest's values are encrypted. It is not part of [wrappedKeys], from
-// which an earlier release would drop it.
+// guestKey holds the [guestEncryption] once the guest's values are encrypted.
 const guestKey = "/roost/guest"
 
 // guestEncrypted is the prefix of an encrypted guest value. The format is that of [encrypted], but each etcd key has
@@ -53,7 +52,7 @@ func readGuestEncryption(ctx context.Context, kv clientv3.KV, opts ...clientv3.O
 	return g, nil
 }
 
-// GuestEncrypted reports whether the guest's values are encrypted. Earlier releases cannot read them then.
+// GuestEncrypted reports whether the guest's values are encrypted.
 func (tx *Tx) GuestEncrypted() bool {
 	g, err := readGuestEncryption(tx.ctx, tx.client, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
 	if err != nil {

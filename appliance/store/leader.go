@@ -15,7 +15,7 @@ import (
 	"roost/images/sleep"
 )
 
-// activeKey holds the site's [Active] record. It is outside the object prefix, so earlier releases ignore it.
+// activeKey holds the site's [Active] record. It is outside the object prefix.
 const activeKey = "/roost/active"
 
 // Active identifies the active controller, which is the leader and the only writer. The epoch is a fencing token: once
@@ -26,7 +26,7 @@ type Active struct {
 	URL   string    `json:"url"`  // API URL
 	Since time.Time `json:"since"`
 
-	Previous string `json:"previous,omitempty"` // Host of the previous epoch; earlier releases omit it
+	Previous string `json:"previous,omitempty"` // Host of the previous epoch, if that is known
 	Raised   bool   `json:"raised,omitempty"`   // set by [Tx.RaiseEpoch]: the next epoch is not a failover
 }
 

@@ -15,7 +15,7 @@ import (
 // Guest values of a megabyte would exceed any memory limit, on all members at once.
 //
 // A large write is therefore preceded by one no-op entry for each entryBytes. That bounds the log to about 20 MiB in
-// memory and 160 MiB at a start, also on members that run an earlier release.
+// memory and 160 MiB at a start.
 //
 // Rejected: smaller counts, with which a member would need a copy of the database after missing a few small writes.
 // Also rejected: EtcdServer.ForceSnapshot, which is safe only in etcd's own goroutine.

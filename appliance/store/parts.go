@@ -13,8 +13,7 @@ import (
 // written every half minute, and the journal lines of releases that failed on it, up to 300 kB. With both in one
 // record, an idle site of 200 hosts wrote 469 MB an hour.
 //
-// A release without parts finds all fields in the main record except the journal lines, which each host's next report
-// supplies. Records that it writes are newer than the parts, and take precedence.
+// An old store can have all fields in the main record. A main record that is newer than the parts takes precedence.
 type parts[T any] struct {
 	kinds []string // kinds of the parts, which are deleted with the object
 	// split writes the parts and removes their fields from the record.

@@ -2,7 +2,7 @@ package store
 
 import "roost/appliance/api"
 
-// Placements holds one object, named "site". It is empty until a release with placements has been active.
+// Placements holds one object, named "site". It is empty in a new site, and in a backup of release 0.1 or 0.2.
 func Placements() Table[api.Placement] {
 	return Table[api.Placement]{kind: "placement", identify: func(*api.Placement) string { return "site" },
 		stamp: func(p *api.Placement, r int64) { p.Revision = r }}

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -29,12 +28,10 @@ const (
 type peerStatus struct {
 	allowed bool   // the peer accepts this member's key
 	cluster string // cluster ID
-	epoch   int64  // -1: the peer runs a release that does not report it
+	epoch   int64  // of the active controller, as far as the peer has applied it
 	key     string // fingerprint
 	stalled bool   // its disk hangs
-	applied uint64 // index of its last applied entry; 0: not allowed, or its release does not report it
-
-	members []membership.Member // members of its cluster; empty unless allowed
+	applied uint64 // index of its last applied entry; 0 unless allowed
 }
 
 // probe requests the status of a peer port.
@@ -59,13 +56,9 @@ func (c *peerMonitor) probe(ctx context.Context, peerURL string, timeout time.Du
 	}
 	out.stalled = response.Header.Get(stalledHeader) == "true"
 	out.applied, _ = strconv.ParseUint(response.Header.Get(appliedHeader), 10, 64) // 0 if it is missing
-	if out.epoch, err = strconv.ParseInt(response.Header.Get(epochHeader), 10, 64); err != nil {
-		out.epoch = -1
-	}
-	body, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
-	if err == nil && out.allowed {
-		err = json.Unmarshal(body, &out.members)
-	}
+	out.epoch, _ = strconv.ParseInt(response.Header.Get(epochHeader), 10, 64)      // likewise
+
+	_, err = io.Copy(io.Discard, io.LimitReader(response.Body, 1<<20)) // so that the connection is reused
 	return out, err
 }
 
@@ -96,15 +89,12 @@ func (c *peerMonitor) mayBeRunning(ctx context.Context, peerURL string) (status 
 }
 
 // supersedes reports whether a member has continued the site in a new cluster, as it does after
-// [Config.ForceNewCluster] or a restore. Both raise the epoch. A release that reports no epoch is assumed to be newer,
-// unless its cluster has a member named self. That is an earlier cluster of the site, as on a machine that was
-// restored from a disk image.
-func (p peerStatus) supersedes(m *membership.Member, self, cluster string, epoch int64) bool {
+// [Config.ForceNewCluster] or a restore. Both raise the epoch.
+func (p peerStatus) supersedes(m *membership.Member, cluster string, epoch int64) bool {
 	if key := publishedKey(m); p.cluster == "" || p.cluster == cluster || key != "" && key != p.key {
 		return false
 	}
-	earlier := slices.ContainsFunc(p.members, func(other membership.Member) bool { return other.Name == self })
-	return p.epoch > epoch || p.epoch < 0 && !earlier
+	return p.epoch > epoch
 }
 
 // checkPeers probes the other members. It returns [ErrNotMember], now and at every later start, if one of them has
@@ -128,7 +118,7 @@ func (s *Store) checkPeers(ctx context.Context, disk diskState, timeout time.Dur
 		}
 		wait.Go(func() {
 			status, err := c.probe(ctx, m.PeerURLs[0], timeout)
-			if err == nil && status.supersedes(m, server.Cfg.Name, cluster, c.port.epoch.Load()) {
+			if err == nil && status.supersedes(m, cluster, c.port.epoch.Load()) {
 				successors <- m.PeerURLs[0]
 			}
 			if err != nil && learner && m.ID == server.Leader() {

@@ -46,7 +46,7 @@ type head struct {
 // Revision returns the revision the transaction reads.
 func (tx *Tx) Revision() int64 { return tx.revision }
 
-// Encrypted reports whether the site's records are encrypted, so that earlier releases cannot read them. The result is
+// Encrypted reports whether the site's records are encrypted. The result is
 // reliable only on the active controller.
 func (tx *Tx) Encrypted() bool { return tx.encrypted }
 

@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -115,7 +114,7 @@ func TestAdministration(t *testing.T) {
 		}
 		loops.Wait()
 	})
-	l.await("worker-0", func(h *api.Host) bool { return serving(h) && slices.Contains(h.Supports, api.Locks) })
+	l.await("worker-0", func(h *api.Host) bool { return serving(h) && h.Stop != nil })
 
 	// A lock waits for the pod, says so, needs --force where no other host takes the pod, and can be taken back.
 	pods.set("pod a/web is ending")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -81,7 +80,7 @@ func TestSiteShutdown(t *testing.T) {
 	l.await("worker-0", func(h *api.Host) bool { return h.Phase == api.Installed })
 	loops.Go(func() { _ = worker.run(ctx) })
 	both := func(check func(*api.Host) bool) { l.await("controller-0", check); l.await("worker-0", check) }
-	both(func(h *api.Host) bool { return serving(h) && slices.Contains(h.Supports, api.SiteShutdowns) })
+	both(serving)
 
 	s.prints([]string{"stops 1 pods", "power-off-workers  worker-0", "power-off-all      controller-0"},
 		"site", "shutdown", "--dry-run")

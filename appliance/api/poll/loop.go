@@ -50,7 +50,7 @@ func (l *Loop[S, O]) Run(ctx context.Context) error {
 		switch err := l.exchange(attempt, &request); {
 		case err == nil || errors.Is(attempt.Err(), context.Canceled):
 			failures = 0
-		case api.NotFound.In(err) || api.Gone.In(err): // a controller of an earlier release, or a forgotten host
+		case api.NotFound.In(err) || api.Gone.In(err): // a controller without the topic, or a forgotten host
 			sleep.For(attempt, Interval)
 		default:
 			sleep.For(attempt, 125*time.Millisecond<<min(failures, 4))

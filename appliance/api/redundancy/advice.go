@@ -91,9 +91,6 @@ func (m *Model) moreInstances(reason, component string, role api.Instances) advi
 		}
 		return approve(reason, n)
 	}
-	if len(m.outdated()) > 0 {
-		return m.update(reason)
-	}
 	title := api.Describe(component).Title
 	for _, h := range controllers {
 		if h.Phase != api.InService || offline(h) || role.Members().Has(h.ID) {
@@ -121,18 +118,6 @@ func await(reason string, hosts []*api.Host, remedy string) advice {
 		}
 	}
 	return advice{reason: reason, remedy: remedy}
-}
-
-// outdated returns the hosts whose releases prevent the placement of roles on further controllers.
-func (m *Model) outdated() []*api.Host {
-	return m.where(func(h *api.Host) bool {
-		return !m.site.Placement.Clustered && h.Phase == api.InService && !slices.Contains(h.Supports, api.Placements)
-	})
-}
-
-func (m *Model) update(reason string) advice {
-	return advice{reason, "Update " + List(m.outdated()) + " to a release that runs components on several hosts",
-		"roost update start RELEASE"}
 }
 
 const maxListed = 4

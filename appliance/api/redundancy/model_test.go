@@ -148,7 +148,7 @@ func (w *world) record(name string) *api.Host {
 		ID: name, Name: name, Phase: api.InService,
 		Components: []api.Component{{Name: api.Kubernetes, State: api.Ready}, {Name: api.Ceph, State: api.Ready}},
 	}
-	h.Availability, h.Supports = api.Available, []string{api.Placements}
+	h.Availability = api.Available
 	h.Kubernetes = &api.KubernetesStatus{APIServer: w.works("site", w.down), Ingress: true}
 	h.Monitor = &api.MonitorStatus{Exists: true, Running: true, InQuorum: w.works("ceph-monitors", w.down)}
 	h.Data = &api.DataStatus{OSDs: w.osds[name]}

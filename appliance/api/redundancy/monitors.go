@@ -54,11 +54,10 @@ func (m *Model) monitors() *group {
 	return g
 }
 
-// monitorOf returns the state of a host's monitor. Earlier releases report only that of the entire component.
+// monitorOf returns the state of a host's monitor. One that the host has not reported does not count as lost.
 func monitorOf(h *api.Host) api.MonitorStatus {
 	if h.Monitor != nil {
 		return *h.Monitor
 	}
-	serves := h.Component(api.Ceph).Serves()
-	return api.MonitorStatus{Exists: true, Running: serves, InQuorum: serves}
+	return api.MonitorStatus{Exists: true}
 }

@@ -73,8 +73,8 @@ func (m *Model) holders(config spec.Ceph, data *api.DataStatus) (list []provider
 	return list
 }
 
-// dataStatus returns the coordinator's report, or nil if it is pending. Earlier releases send none; they spread the
-// replicas over the configured disks.
+// dataStatus returns the coordinator's report, or nil if it is pending. Until then, a site that is not clustered counts
+// as having its replicas on the configured disks.
 func (m *Model) dataStatus(config spec.Ceph) *api.DataStatus {
 	if h := m.reporter(api.Ceph, func(h *api.Host) bool { return h.Data != nil && h.Data.Replicas > 0 }); h != nil {
 		return h.Data
@@ -126,8 +126,6 @@ func (m *Model) moreReplicas(config spec.Ceph, data *api.DataStatus) advice {
 		}
 	case config.Copies < redundant && listed > 2:
 		a.remedy, a.next = fmt.Sprintf("Raise ceph.copies to %d", redundant), editSite
-	case len(m.outdated()) > 0:
-		return m.update(a.reason)
 	case data.Waiting != "":
 		a.remedy = "Ceph waits: " + data.Waiting
 	default:

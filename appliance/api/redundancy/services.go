@@ -146,10 +146,7 @@ func (m *Model) voters() *group {
 func (m *Model) kubernetes(voters *group, address []*group) []service {
 	members := m.site.Placement.Servers.Members()
 	servers := anyOne(m.providers(members, func(h *api.Host) bool {
-		if h.Kubernetes == nil { // an earlier release
-			return h.Component(api.Kubernetes).Serves()
-		}
-		return h.Kubernetes.APIServer
+		return h.Kubernetes != nil && h.Kubernetes.APIServer
 	}))
 	servers.growth = m.moreInstances(single, api.Kubernetes, m.site.Placement.Servers)
 	all := []service{{

@@ -70,9 +70,6 @@ func TestAdvice(t *testing.T) {
 			t.Members, t.Hosts[2].Phase, t.Hosts[2].Availability = t.Members[:1], api.Installing, api.Failed
 		}, "site", "up | stops without a | Correct the failed installation of c"},
 		{cloud(3, 3), func(t *api.Topology) {
-			t.Placement.Clustered, t.Placement.Monitors, t.Hosts[2].Supports = false, t.Placement.Monitors[:1], nil
-		}, "ceph-monitors", "up | stops without a | Update c to a release"},
-		{cloud(3, 3), func(t *api.Topology) {
 			for _, h := range t.Hosts {
 				h.Monitor = &api.MonitorStatus{}
 			}

@@ -20,7 +20,7 @@ type Interface struct {
 
 func (t *Topology) addInterfaces(r Records, devices map[string]*Device) {
 	users, states := map[string][]string{}, map[string]string{}
-	for _, l := range r.Inventory.Links { // earlier releases report none
+	for _, l := range r.Inventory.Links {
 		states[l.Name] = l.State
 		for _, lower := range l.Lower {
 			users[lower] = append(users[lower], l.Name)

@@ -5,7 +5,7 @@
 // releases. Promises: what a host does not report stays empty, and no inventory makes it fail, because machines report
 // theirs before they are approved.
 //
-// Rejected: adding names on the host, which would enlarge every inventory and leave out hosts of earlier releases.
+// Rejected: adding names on the host, which would enlarge every inventory.
 package topology
 
 import (

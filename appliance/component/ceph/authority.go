@@ -185,7 +185,7 @@ func (a Authority) issue(
 	if manages(by) {
 		out.Secrets[accountKeys] = []byte(master)
 	}
-	// A successor must not have the keys of a forgotten host. Earlier releases can run only on the first controller.
+	// A successor must not have the keys of a forgotten host. The first controller keeps those that it has stored.
 	if manages(by) && by.Host.Later {
 		for _, user := range []string{manager(by.Host.Name), metadata(by.Host.Name), gateway(by.Host.Name)} {
 			out.Secrets[user] = []byte(keyOf(have[secretSeed], user+" of "+by.Host.ID))

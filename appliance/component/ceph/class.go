@@ -88,8 +88,7 @@ func (c *cluster) classes() []string {
 	return sorted(classes)
 }
 
-// desiredClass returns the class for a pool; empty for all disks. Without the setting no data moves, because a
-// controller of an earlier release drops it.
+// desiredClass returns the class for a pool; empty for all disks. Without the setting no data moves.
 func (p plan) desiredClass(c *cluster, have pool) string {
 	if p.spec.DeviceClass == spec.AnyClass {
 		return ""

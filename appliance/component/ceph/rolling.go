@@ -12,7 +12,7 @@ import (
 // The monitor of Ceph 18 aborts if more OSDs are down than are in. It counts an OSD that has never booted as down if
 // that is marked in, but not among those that are in (OSDMap::check_health). A new OSD is therefore marked out before
 // it enters the CRUSH map, and Ceph marks it in when it boots. Any number of hosts can then create OSDs together, or
-// vanish while they do. Hosts with an earlier release leave new OSDs in, so no OSD restarts until those have booted.
+// vanish while they do. The OSD map may still have a new OSD that is in, so no OSD restarts until those have booted.
 
 // bootTimeout is how long to wait for an OSD to boot.
 const bootTimeout = 2 * time.Minute

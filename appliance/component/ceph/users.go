@@ -31,8 +31,8 @@ func (b *reconciler) importUser(ctx context.Context, user string) error {
 	return b.Keys.Write(file, []byte(digest))
 }
 
-// outdatedUsers returns the users whose capabilities have not been updated since the daemon started. Release 0.3 grants
-// some fewer, and release 0.4 grants operators more, also again after a rollback.
+// outdatedUsers returns the users whose capabilities have not been updated since the daemon started. An old cluster
+// can have stored fewer, and release 0.4 grants operators more, also again after a rollback.
 func (b *reconciler) outdatedUsers() (users []string) {
 	if slices.Contains(b.spec.Pools, spec.ServicePool) {
 		users = append(users, userVolumes)

@@ -45,7 +45,7 @@ func (b *reconciler) objects() ([]object, error) {
 	list, err := addons(addonValues{
 		dns: b.dns, domain: b.spec.Domain, coredns: image, upstream: b.upstream(),
 		volumes: b.volumes, shared: b.shared, snapshots: b.snapshots, ingress: b.ingress,
-		clustered: b.placement.Clustered, metrics: b.read(proxyCA + ".crt"),
+		metrics:  b.read(proxyCA + ".crt"),
 		kubelets: b.read(nodeCA + ".crt"), disabled: b.spec.Disable,
 	})
 	if err != nil {

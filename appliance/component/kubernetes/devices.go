@@ -14,7 +14,7 @@ import (
 // exclusive CPUs are on one NUMA node if they can fit on one; the kernel then takes its huge pages from that node.
 //
 // The topology manager has no state on disk. The memory manager, which would also reserve the pages, is not used: the
-// kubelet of an earlier release refuses to start with its state, and nothing can remove that after a power cut.
+// kubelet of a release without it refuses to start with its state, and nothing can remove that after a power cut.
 const alignment = "restricted"
 
 // maxAlignedNodes is the number of NUMA nodes above which a kubelet with a topology policy does not start.

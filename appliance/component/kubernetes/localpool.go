@@ -39,7 +39,7 @@ type localOrder struct {
 
 // localReport is the observed state of a host's pool.
 type localReport struct {
-	// Boot is the node's boot ID. A report of an earlier boot remains after a rollback to a release without pools.
+	// Boot is the node's boot ID. A report of an earlier boot remains until the host replaces it.
 	Boot      string                  `json:"boot"`
 	Available int64                   `json:"available"` // bytes for further volumes
 	Sizes     map[string]int64        `json:"sizes,omitempty"`

@@ -44,7 +44,6 @@ type addonValues struct {
 	shared    bool     // pods have shared volumes on CephFS
 	snapshots bool     // volumes on Ceph have snapshots
 	ingress   bool     // the release has HAProxy
-	clustered bool     // no host can roll back to a release without placements
 	metrics   []byte   // CA of the metrics server, PEM
 	kubelets  []byte   // CA of the kubelets, PEM
 	disabled  []string // add-ons that are switched off
@@ -57,16 +56,12 @@ func addons(a addonValues) ([]object, error) {
 	if len(a.upstream) > 0 {
 		forward = "forward . " + strings.Join(a.upstream, " ")
 	}
-	metricsLabels := "{kube-aggregator.kubernetes.io/automanaged: onstart}"
-	if a.clustered {
-		metricsLabels = "{roost/managed: always}"
-	}
 	// The values are addresses, a validated domain, the name of one of our images, base64 and a quoted string, so none
 	// can inject YAML.
 	values := strings.NewReplacer(
 		"{{dns}}", a.dns, "{{domain}}", a.domain, "{{coredns}}", a.coredns, "{{forward}}", forward,
 		"{{pool}}", volumesPool,
-		"{{metricsPort}}", strconv.Itoa(metricsPort), "{{metricsLabels}}", metricsLabels,
+		"{{metricsPort}}", strconv.Itoa(metricsPort),
 		"{{metricsAuthority}}", base64.StdEncoding.EncodeToString(a.metrics),
 		"{{kubeletAuthority}}", strconv.Quote(string(a.kubelets)),
 	)

@@ -39,9 +39,8 @@ func (r *roles) place(p *api.Placement, host string, controller bool) {
 	}
 }
 
-// siteAddress returns the site's IPv4 address if services and ingresses publish it: it is on this node, and no host can
-// roll back to a release that would take it for the address of another load balancer. A site with one server
-// publishes it together with its NodePorts, because its services may have been private so far.
+// siteAddress returns the site's IPv4 address if services and ingresses publish it: it is on this node. A site that
+// is not clustered publishes it together with its NodePorts, because its services may have been private so far.
 func (p plan) siteAddress() string {
 	if p.activeNode() != p.node || !p.placement.Clustered && p.nodePorts != spec.AllAddresses {
 		return ""

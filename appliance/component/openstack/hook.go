@@ -222,7 +222,7 @@ func (h *Compute) take(ctx context.Context, d *definition, incoming bool) error 
 }
 
 // isClosedElsewhere returns nil if no other host has a disk of a VM open. That finds the VMs of which the site has no
-// record: on a host of release 0.3, or after a restore of the site. A crashed QEMU of this host stays listed a while.
+// record, as after a restore of the site. A crashed QEMU of this host stays listed a while.
 func (h *Compute) isClosedElsewhere(ctx context.Context, d *definition) error {
 	b := &reconciler{Host: &h.Host, user: "nova"}
 	for _, image := range d.images() {
@@ -267,8 +267,6 @@ func (h *Compute) sendClaim(ctx context.Context, c api.Claim) (own []string, err
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
 	switch result, err := h.Claim(ctx, c); {
-	case api.NotFound.In(err): // the active controller runs release 0.3
-		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("the site has not confirmed the VMs of %s; see roost site status: %w", h.Node, err)
 	case result.Refusal != "":

@@ -64,11 +64,6 @@ func TestHookWaits(t *testing.T) {
 	elsewhere := func(f *fakeHypervisor, _ *Compute) {
 		f.site.commit("b", api.Claim{BootID: "1", Serial: 1, Start: "web"})
 	}
-	oldController := func(_ *fakeHypervisor, h *Compute) {
-		h.Claim = func(context.Context, api.Claim) (*api.ClaimResult, error) {
-			return nil, api.NotFound.Errorf("no such route")
-		}
-	}
 	for name, test := range map[string]struct {
 		prepare func(*fakeHypervisor, *Compute)
 		refusal string
@@ -90,8 +85,7 @@ func TestHookWaits(t *testing.T) {
 			}
 		}, ""},
 		"single host":         {func(f *fakeHypervisor, _ *Compute) { f.site, f.placement.Cloud = nil, nil }, ""},
-		"controller of 0.3":   {oldController, ""},
-		"on a host of 0.3":    {func(f *fakeHypervisor, _ *Compute) { f.watcher = "10.0.0.3:0/7" }, "its disk open"},
+		"it has no record":    {func(f *fakeHypervisor, _ *Compute) { f.watcher = "10.0.0.3:0/7" }, "its disk open"},
 		"it has just crashed": {func(f *fakeHypervisor, _ *Compute) { f.watcher = "10.0.0.2:0/7" }, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {

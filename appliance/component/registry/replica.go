@@ -71,8 +71,7 @@ func (r *Registry) peerSources(peers []string, key string) (list []source) {
 	return list
 }
 
-// inventories returns the blobs of each peer, or nil for one that does not respond or runs a release without a
-// registry.
+// inventories returns the blobs of each peer, or nil for one that does not respond.
 func (r *Registry) inventories(ctx context.Context, peers []string) []map[string]int64 {
 	found := make([]map[string]int64, len(peers))
 	var group sync.WaitGroup

@@ -130,7 +130,7 @@ func (m *Manager) current(ctx context.Context, sources []source) (lists []cached
 		case s.host.Host == "":
 			c.Error = "no host runs the control plane of " + s.component
 		case !received:
-			c.Error = s.host.Name + " does not respond, or runs a release that cannot list workloads"
+			c.Error = s.host.Name + " does not respond"
 		case list.Error != "":
 			c.Error = s.host.Name + ": " + list.Error
 		default:

@@ -55,12 +55,6 @@ const (
 	earlyBoot = 90 * time.Second
 )
 
-// Report adds the feature.
-func (a *Agent) Report(_ context.Context, r *api.Report) error {
-	r.Supports = append(r.Supports, api.HostDevices)
-	return nil
-}
-
 // Functions returns the functions that an owner has now.
 func (a *Agent) Functions(owner spec.Owner) []Function {
 	if s := a.status.Load(); s != nil {

@@ -91,8 +91,6 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	if a.waitsFor != "" {
 		r.AddReason("its network change waits for host " + a.waitsFor)
 	}
-	r.NoSettings = a.trial == nil && a.applied != nil && !a.applied.HasNewSettings()
-	r.NoFirewall = a.trial == nil && a.applied != nil && a.applied.Firewall == nil
 	r.NoAddedSettings = a.trial == nil && a.applied != nil && a.applied.Added() == ""
 	if a.lastErr != nil {
 		r.ConfigError = a.lastErr.Error()

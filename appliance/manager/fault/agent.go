@@ -158,11 +158,8 @@ func withoutDigits(text string) string {
 	}, text)
 }
 
-// Report advertises that the host reports its own alarms.
-func (a *Agent) Report(_ context.Context, r *api.Report) error {
-	r.Supports = append(r.Supports, api.Alarms)
-	return nil
-}
+// Report adds nothing, because the agent sends its conditions in requests of its own.
+func (a *Agent) Report(context.Context, *api.Report) error { return nil }
 
 // Apply starts a full resync after a failover, and periodically. Doing so right after a heartbeat avoids an extra
 // wakeup of the controller.

@@ -17,8 +17,9 @@ func (r *rig) cluster() (hosts []*api.Host) {
 	for _, id := range []string{"a", "b", "c"} {
 		h := worker(id)
 		h.Personality, h.LastSeen, h.Stop = "controller", r.clock, &api.RestartImpact{}
-		h.Supports = []string{api.Alarms, api.Placements}
 		h.Components = []api.Component{{Name: "kubernetes", State: api.Ready}, {Name: "ceph", State: api.Ready}}
+		h.Kubernetes = &api.KubernetesStatus{APIServer: true}
+		h.Monitor = &api.MonitorStatus{Exists: true, Running: true, InQuorum: true}
 		h.Data, data.Hosts = data, append(data.Hosts, h.Name)
 		hosts, all = append(hosts, h), append(all, api.Instance{Host: id, Name: h.Name, State: api.Joined})
 	}

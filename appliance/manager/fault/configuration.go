@@ -21,8 +21,7 @@ func revisions(tx *store.Tx) map[string]int64 {
 }
 
 // configuration reports a host that has not applied its desired configuration, or only in part. It raises no new alarm
-// for an offline host, which cannot have received it, or for a host that reports no revision because its last report
-// came from an earlier release.
+// for an offline host, which cannot have received it, or for a host that reports no revision.
 func (f *collector) configuration(h *api.Host) {
 	const kind = "host-configuration-refused"
 	entity := "host/" + h.ID
@@ -35,7 +34,7 @@ func (f *collector) configuration(h *api.Host) {
 	switch {
 	case h.ConfigError != "":
 		text += ": " + h.ConfigError
-	case h.Reason != "": // earlier releases report the error only in Reason
+	case h.Reason != "":
 		text += "; host status: " + h.Reason
 	}
 	f.add(fromRecords, kind, entity, placeholders{"HOST": h.Name}, text)

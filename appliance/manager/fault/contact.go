@@ -30,7 +30,7 @@ func (f *collector) contacts() {
 		if h.Phase == api.InService {
 			f.certificate(h, c.Expires)
 		}
-		if c.Clone != "" { // uses the certificate source, so that an older controller also clears it
+		if c.Clone != "" {
 			f.add(fromCertificates, "host-cloned", "host/"+h.ID, placeholders{"HOST": h.Name}, fmt.Sprintf(
 				"%s: two machines run as this host; one (%s) receives its orders, the other (%s) is refused",
 				h.Name, c.Owner, c.Clone))

@@ -7,8 +7,7 @@ import (
 	"roost/appliance/api"
 )
 
-// dataWithoutBackups reports a site that can have users' data and makes no backups of it. The manager of those backups
-// does not, because release 0.3 would never clear an alarm of that source after a rollback.
+// dataWithoutBackups reports a site that can have users' data and makes no backups of it.
 func (f *collector) dataWithoutBackups() {
 	const kind = "data-backup-missing"
 	site := f.facts.config

@@ -45,16 +45,13 @@ func TestConditions(t *testing.T) {
 				{Name: "openstack-compute", State: api.Failed}, {Name: "kubernetes", State: api.Starting},
 			}
 		}, []string{"major openstack-not-ready host/a: roost host health worker-0"}},
-		{"a unit fails", func(_ *Facts, h *api.Host) {
-			h.Findings = []api.Finding{
-				{Kind: api.UnitFinding, Name: "cron.service"}, {Kind: api.GateFinding, Name: "boot"},
-			}
-		}, []string{"major service-failed host/a/service/cron.service: roost host logs worker-0 --unit cron.service"}},
-		{"a disk fills up", func(_ *Facts, h *api.Host) {
-			h.Findings = []api.Finding{{Kind: api.DiskFinding, Name: "/var", Problem: "more than 95 % of it is used"}}
-		}, []string{"critical filesystem-full host/a/filesystem/var: roost workload list --host worker-0"}},
-		{"memory is short", func(_ *Facts, h *api.Host) { h.Memory, h.Vitals = 100, &api.Vitals{Used: 92} },
-			[]string{"major memory-short host/a: roost host lock worker-0 --wait"}},
+		{"a host returns with release 0.3", func(_ *Facts, h *api.Host) {
+			h.Level, h.Software.Running = 0, &api.Release{Version: "1.0"}
+		}, []string{"minor release-unsupported host/a: roost update start RELEASE --only worker-0"}},
+		{"a host runs release 0.4", func(_ *Facts, h *api.Host) {
+			h.Level, h.Software.Running = 0, &api.Release{Declaration: &images.Declaration{Level: images.PreviousLevel}}
+		}, nil},
+		{"a host has reported no release", func(_ *Facts, h *api.Host) { h.Level, h.Software.Running = 0, nil }, nil},
 		{"a machine is not installed", func(_ *Facts, h *api.Host) {
 			h.Phase, h.Availability = api.Installing, api.Offline
 		},
@@ -156,7 +153,7 @@ func find(t *testing.T, cases []factCase) {
 		h := &api.Host{
 			ID: "a", Name: "worker-0", Phase: api.InService, Personality: "worker",
 			Software:   api.Software{Running: &api.Release{Name: "edge", Version: "1.0.0"}},
-			HostStatus: api.HostStatus{Availability: api.Available},
+			HostStatus: api.HostStatus{Availability: api.Available, Level: images.CurrentLevel},
 		}
 		facts := &Facts{Time: start, Hosts: []*api.Host{h}, Site: &api.Site{
 			Operators: map[images.Digest]string{

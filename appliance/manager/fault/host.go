@@ -38,17 +38,6 @@ func (f *collector) host(h *api.Host) {
 			add(kind, "", fmt.Sprintf("%s fails at step %s: %s", c.Name, c.Step, c.Reason)).Since = c.Since
 		}
 	}
-	reportsAlarms := slices.Contains(h.Supports, api.Alarms)
-	for _, finding := range h.Findings {
-		if !reportsAlarms {
-			f.finding(h, finding)
-		}
-	}
-	if !reportsAlarms && h.Memory > 0 && h.Vitals != nil && h.Vitals.Used > 0 {
-		free := 100 - 100*float64(h.Vitals.Used)/float64(h.Memory)
-		f.measure(fromRecords, "memory-short", entity, fill, free,
-			fmt.Sprintf("%s: %.0f %% of memory is available", h.Name, free))
-	}
 	if h.SecureBoot == "disabled" || h.SecureBoot == "setup" {
 		add("secure-boot-off", "", "booted without Secure Boot")
 	}
@@ -117,27 +106,6 @@ func (f *collector) installation(h *api.Host) {
 	}
 }
 
-// finding converts a unit or disk finding to a condition. Failed health gates are covered by the host's availability.
-func (f *collector) finding(h *api.Host, found api.Finding) {
-	entity, text := "host/"+h.ID, h.Name+": "+found.Name+": "+found.Problem
-	device, isDevice := strings.CutPrefix(found.Name, "/dev/")
-	switch {
-	case found.Kind == api.UnitFinding:
-		f.add(fromRecords, "service-failed", entity+"/service/"+found.Name,
-			placeholders{"HOST": h.Name, "SERVICE": found.Name}, text)
-	case found.Kind == api.DiskFinding && isDevice:
-		f.add(fromRecords, "disk-errors", entity+"/disk/"+device, placeholders{"HOST": h.Name}, text)
-	case found.Kind == api.DiskFinding:
-		c := f.add(
-			fromRecords, "filesystem-full", entity+"/filesystem/"+strings.Trim(found.Name, "/"),
-			placeholders{"HOST": h.Name}, text,
-		)
-		if strings.Contains(found.Problem, "95 %") {
-			c.Severity = api.Critical
-		}
-	}
-}
-
 // debugSuffix ends the names of recipes that include debugging tools.
 const debugSuffix = "-debug"
 
@@ -154,6 +122,11 @@ func (f *collector) software(h *api.Host) {
 		}
 		f.add(fromRecords, "release-refused", entity+"/release/"+failure.Release.Hex(), fill,
 			fmt.Sprintf("%s: release %s failed: %s", h.Name, failure.Version, failure.Reason)).Since = failure.Time
+	}
+	if h.IsOutdated() {
+		f.add(fromRecords, "release-unsupported", entity, fill,
+			fmt.Sprintf("%s: release %s predates Roost 0.4; update it to an image of Roost 0.4 first",
+				h.Name, s.Running.Version))
 	}
 	if s.Kept != nil && s.Kept.LastError != "" {
 		f.add(fromRecords, "state-copy-failed", entity, fill, h.Name+": "+s.Kept.LastError).Since = s.Kept.Time

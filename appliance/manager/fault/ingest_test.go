@@ -75,56 +75,6 @@ func TestHear(t *testing.T) {
 	}
 }
 
-// TestHostThatTells: what a host tells by itself is not also found in its record, or two sources would fight over one
-// alarm.
-func TestHostThatTells(t *testing.T) {
-	h := &api.Host{
-		ID: "a", Phase: api.InService,
-		HostStatus:   api.HostStatus{Availability: api.Available, Vitals: &api.Vitals{Used: 99}},
-		HostHardware: api.HostHardware{Memory: 100},
-	}
-	h.Findings = []api.Finding{{Kind: api.UnitFinding, Name: "cron.service"}, {Kind: api.DiskFinding, Name: "/var"}}
-	for _, test := range []struct {
-		supports []string
-		want     int
-	}{{nil, 3}, {[]string{api.Locks}, 3}, {[]string{api.Locks, api.Alarms}, 0}} {
-		h.Supports = test.supports
-		if found := (&Facts{Hosts: []*api.Host{h}}).Conditions()[Scope{
-			fromRecords, "host/a",
-		}]; len(found) != test.want {
-			t.Errorf("%d conditions of a host that supports %q, want %d", len(found), test.supports, test.want)
-		}
-	}
-}
-
-// TestHostRollsBack: alarms of a host end when its release does not know them any more.
-func TestHostRollsBack(t *testing.T) {
-	r := newRig(t)
-	h := &api.Host{
-		ID: "a", Name: "worker-0", Phase: api.InService,
-		HostStatus: api.HostStatus{Availability: api.Available, Supports: []string{api.Locks, api.Alarms}},
-	}
-	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
-	said := &api.HostAlarms{Run: "x", Serial: 1, Sources: []api.AlarmSource{
-		{Name: "disks", Conditions: []api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major,
-			Text: "it fails"}}},
-	}}
-	if err := r.manager.Ingest(t.Context(), "a", said); err != nil {
-		t.Fatal(err)
-	}
-	r.after(time.Hour)
-	if got := r.list(false); len(got) != 1 {
-		t.Fatalf("%d alarms stand, want one", len(got))
-	}
-	h.Supports = []string{api.Locks}
-	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
-	r.after(time.Second)
-	r.after(time.Hour)
-	if got := r.list(false); len(got) != 0 {
-		t.Errorf("an alarm stands that nobody would end: %+v", got[0])
-	}
-}
-
 // TestHearLog: each message is in the event log once, with the time at which it happened, though the host's clock is an
 // hour off.
 func TestHearLog(t *testing.T) {

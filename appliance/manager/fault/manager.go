@@ -212,15 +212,12 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 }
 
 // addStaleScopes adds empty scopes for alarms whose entity no longer exists (a removed host, or an earlier
-// update), for hosts that no longer report alarms, and for the cluster-wide alarms of a lost coordinator. It returns
-// the scopes that have alarms.
+// update), and for the cluster-wide alarms of a lost coordinator. It returns the scopes that have alarms.
 func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) map[Scope]bool {
-	hosts, unsupported, known := map[string]bool{}, map[string]bool{}, map[Scope]bool{}
+	hosts, known := map[string]bool{}, map[Scope]bool{}
 	byID := map[string]*api.Host{}
 	for _, h := range facts.Hosts {
 		hosts["host/"+h.ID], byID[h.ID] = true, h
-		// The host was rolled back to a release without alarm support.
-		unsupported["host/"+h.ID] = len(h.Supports) > 0 && !slices.Contains(h.Supports, api.Alarms)
 	}
 	var last Scope
 	for _, a := range alarms {
@@ -236,8 +233,7 @@ func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, fact
 				continue
 			}
 			known[at] = true
-			by := api.Condition{Entity: source}
-			stale := isForgotten(root, hosts) || isForgotten(source, hosts) || unsupported[by.Root()] ||
+			stale := isForgotten(root, hosts) || isForgotten(source, hosts) ||
 				facts.succeeded(byID[hostOf(source)], root)
 			if _, covered := byScope[at]; !covered && (source == fromRecords || stale) {
 				byScope[at] = nil

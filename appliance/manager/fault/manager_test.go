@@ -90,8 +90,15 @@ func TestHostGoesAndReturns(t *testing.T) {
 		ID: "a", Name: "worker-0", Phase: api.InService,
 		HostStatus: api.HostStatus{Availability: api.Offline, LastSeen: start.Add(-29 * time.Second)},
 	}
-	h.Findings = []api.Finding{{Kind: api.UnitFinding, Name: "cron.service", Problem: "it failed"}}
 	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
+	ingest := func(serial int64, conditions ...api.Condition) {
+		t.Helper()
+		report := &api.HostAlarms{Serial: serial, Sources: []api.AlarmSource{{Name: "units", Conditions: conditions}}}
+		if err := r.manager.Ingest(t.Context(), "a", report); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ingest(1, api.Condition{Kind: "service-failed", Entity: "host/a/service/cron.service", Severity: api.Major})
 	r.after(0)
 	if got := r.list(false); len(got) != 0 {
 		t.Fatalf("an alarm stands at once: %+v", got[0])
@@ -106,7 +113,8 @@ func TestHostGoesAndReturns(t *testing.T) {
 	if all := r.list(true); len(all) != 2 {
 		t.Errorf("%d alarms in all, want that of its unit, too", len(all))
 	}
-	h.Availability, h.Findings = api.Available, nil
+	ingest(2)
+	h.Availability = api.Available
 	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
 	r.after(time.Second)
 	r.after(time.Minute)

@@ -23,7 +23,7 @@ func outage(c *api.Condition, h *api.Host, model *redundancy.Model) (stops bool)
 			down, affected = append(down, d.Name), true
 		case d.Workloads && !idle:
 			down, affected = append(down, "its "+d.Local), true
-		case !d.Workloads && d.Local != "" && h.MayHaveOSDs():
+		case !d.Workloads && d.Local != "" && h.HasOSDs():
 			down = append(down, "its "+d.Title+" "+d.Local)
 		}
 	}

@@ -72,7 +72,7 @@ func TestOfflineHostHasItsPowerState(t *testing.T) {
 
 func TestOfflineWitnessHasNoOSDs(t *testing.T) {
 	h := worker("a")
-	h.Personality, h.Supports, h.Components = "witness", []string{api.Placements}, []api.Component{{Name: api.Ceph}}
+	h.Personality, h.Components = "witness", []api.Component{{Name: api.Ceph}}
 	for data, want := range map[*api.DataStatus]bool{nil: false, {}: false, {OSDs: 1}: true} {
 		var c api.Condition
 		h.Data = data
@@ -111,7 +111,7 @@ func TestConfigurationErrorIsInTheAlarm(t *testing.T) {
 		"; host status: it is invalid": {
 			ConfigStatus: api.ConfigStatus{Config: 6},
 			HostStatus:   api.HostStatus{Reason: "it is invalid"},
-		}, // an earlier release
+		},
 	} {
 		h.ID, h.Phase, h.Availability = "a", api.InService, api.Available
 		facts := &Facts{Hosts: []*api.Host{&h}, Configs: map[string]int64{"a": 7}}

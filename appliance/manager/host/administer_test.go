@@ -9,11 +9,11 @@ import (
 	"roost/appliance/store"
 )
 
-// modern makes a host of the watchtower report what a host of this release does; change completes the report.
+// modern sends the report of a healthy host of the watchtower; change completes the report.
 func (w *watchtower) modern(id string, change func(*api.Report)) *api.Orders {
 	w.t.Helper()
 	r := &api.Report{
-		Schema: 1, Phase: api.InService, Supports: []string{api.Locks, api.Shutdowns},
+		Schema: 1, Phase: api.InService,
 		HostReport: api.HostReport{Healthy: true, BootID: "b1", Origin: "disk", Stop: &api.RestartImpact{}},
 	}
 	if change != nil {
@@ -37,10 +37,6 @@ func TestLockFollowsTheLoads(t *testing.T) {
 			t.Fatal(err)
 		}
 		return answer.Host
-	}
-	if _, err := w.Lock(t.Context(), ann, "h000", &api.AdminRequest{Force: true}); !api.Conflict.In(err) ||
-		!strings.Contains(err.Error(), "does not support lock requests") {
-		t.Fatalf("a host of an earlier release: %v", err)
 	}
 	w.modern("h000", nil)
 	first := lock(false)
@@ -114,7 +110,7 @@ func TestBlockers(t *testing.T) {
 		var list []*api.Host
 		for i := range n {
 			h := joined()
-			h.ID, h.Personality, h.Supports = string(rune('a'+i)), "all-in-one", []string{api.Locks, api.Shutdowns}
+			h.ID, h.Personality = string(rune('a'+i)), "all-in-one"
 			h.Components = []api.Component{{Name: "kubernetes"}}
 			h.Stop = &api.RestartImpact{Workloads: []string{"3 pods"}}
 			list = append(list, h)

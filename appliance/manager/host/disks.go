@@ -41,7 +41,7 @@ func (m *Manager) MoveDisks(
 }
 
 func precheckDiskMove(h *api.Host, site siteState) (*api.DiskForecast, []api.Blocker) {
-	if blockers := checkSupported(h, api.DiskMoves); blockers != nil {
+	if blockers := checkInService(h, site); blockers != nil {
 		return nil, blockers
 	}
 	disks := h.Cloud().LocalDisks

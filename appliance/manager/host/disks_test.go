@@ -13,7 +13,7 @@ func TestMoveDisks(t *testing.T) {
 	w, ann := newWatchtower(t, 1), store.Actor{Name: "ann"}
 	report := func(disks api.LocalDisks, trial bool) *api.Orders {
 		return w.modern("h000", func(r *api.Report) {
-			r.Supports, r.Software.Trial = append(r.Supports, api.DiskMoves), trial
+			r.Software.Trial = trial
 			r.OpenStack = &api.OpenStackStatus{Hypervisor: true, LocalDisks: disks}
 			r.Data = &api.DataStatus{Capacity: 100 << 30, Stored: 10 << 30, Replicas: 2, ReplicasPerHost: 2}
 			if lock := w.host("h000").Lock; lock != nil {
@@ -33,8 +33,6 @@ func TestMoveDisks(t *testing.T) {
 		}
 	}
 	small := api.LocalDisks{Count: 2, Bytes: 20 << 30}
-	w.modern("h000", nil)
-	move(api.AdminRequest{}, "update it")
 	report(api.LocalDisks{}, false)
 	move(api.AdminRequest{}, "no local disks")
 	report(small, true)

@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -51,13 +50,12 @@ func encryptionBlocker(h *api.Host, want *api.EncryptionRequest, update *api.Upd
 	case e == nil && h.Origin == "container":
 		return "a container has no state partition"
 	case e == nil:
-		return "its release does not support encryption; update it with roost update start"
+		return "it has not reported the state of its encryption yet; try again"
 	case h.Availability == api.Offline:
 		return "it is offline"
 	case want.Action != api.Encrypt && e.State != api.Encrypted:
 		return "its state partition is not encrypted yet"
-	case (want.Action == api.IncludeCredentials || want.Action == api.OmitCredentials) &&
-		!slices.Contains(h.Supports, api.HeaderCredentials):
+	case (want.Action == api.IncludeCredentials || want.Action == api.OmitCredentials) && !h.IsCurrent():
 		return "its release always includes them; update it with roost update start"
 	case want.Action != api.Encrypt || e.State != api.Unencrypted:
 		return ""

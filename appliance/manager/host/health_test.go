@@ -37,7 +37,7 @@ func TestHealth(t *testing.T) {
 			{Kind: "gate", Name: "network", Problem: "no route", Next: "roost host logs w1 --priority warning"},
 			{Kind: "release", Name: "2.0", Problem: "panic", Next: "roost host clear w1 allows a retry"},
 		}},
-		"an earlier release": {func(h *api.Host) { h.Availability, h.Reason = api.Failed, "health gate x failed" },
+		"only a reason": {func(h *api.Host) { h.Availability, h.Reason = api.Failed, "health gate x failed" },
 			[]api.Finding{
 				{
 					Kind: "host", Name: "w1", Problem: "health gate x failed",

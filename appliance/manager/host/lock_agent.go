@@ -91,7 +91,6 @@ func (l *Locks) MovesDisks() bool {
 func (l *Locks) Report(_ context.Context, r *api.Report) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r.Supports = append(r.Supports, api.Locks, api.DiskMoves)
 	r.Cordoned = r.Cordoned || l.record.Cordoned
 	if l.record.ID != "" && l.drained == l.record.ID {
 		r.Locked, r.Left = l.drained, l.left
@@ -112,7 +111,7 @@ func (l *Locks) Apply(_ context.Context, orders *api.Orders) error {
 }
 
 // BeginMove records that the host is cordoned for a planned restart. The record is that of a lock that has ended, so
-// the next boot uncordons the host, even after a power loss or in an earlier release.
+// the next boot uncordons the host, even after a power loss.
 func (l *Locks) BeginMove() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

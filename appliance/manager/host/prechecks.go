@@ -25,14 +25,14 @@ func checkInService(h *api.Host, _ siteState) []api.Blocker {
 }
 
 func precheckLock(h *api.Host, site siteState) []api.Blocker {
-	if out := checkSupported(h, api.Locks); out != nil {
+	if out := checkInService(h, site); out != nil {
 		return out
 	}
 	return slices.Concat(checkNoUpdate(h), checkWorkloads(h, site.hosts))
 }
 
 func precheckShutdown(h *api.Host, site siteState) []api.Blocker {
-	out := checkSupported(h, api.Shutdowns)
+	out := checkInService(h, site)
 	if out == nil && h.Availability == api.Offline {
 		out = []api.Blocker{{Reason: "it is offline: " + h.Reason, Final: true}}
 	}
@@ -54,18 +54,6 @@ func checkOutage(h *api.Host, site siteState) []api.Blocker {
 		}
 	}
 	return out
-}
-
-// checkSupported returns a final blocker if a host cannot accept a request at all.
-func checkSupported(h *api.Host, request string) []api.Blocker {
-	if out := checkInService(h, siteState{}); out != nil {
-		return out
-	}
-	if !slices.Contains(h.Supports, request) {
-		reason := "its release does not support " + request + " requests; update it"
-		return []api.Blocker{{Reason: reason, Final: true}}
-	}
-	return nil
 }
 
 func checkNoUpdate(h *api.Host) []api.Blocker {

@@ -19,9 +19,7 @@ func TestRequestsKeepQuorum(t *testing.T) {
 		for id, personality := range map[string]api.Personality{"a": "controller", "b": "controller", "w": "witness"} {
 			store.Hosts().Put(tx, &api.Host{
 				Schema: 1, ID: id, Name: id, Personality: personality, Phase: api.InService,
-				HostStatus: api.HostStatus{
-					Availability: api.Available, Stop: &api.RestartImpact{}, Supports: []string{api.Shutdowns},
-				},
+				HostStatus: api.HostStatus{Availability: api.Available, Stop: &api.RestartImpact{}},
 			})
 			vote := &api.Member{Schema: 1, Host: id, State: api.Voter, Witness: id == "w"}
 			if id == "b" {

@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -73,8 +72,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 			out.ReleaseKeys = append(out.ReleaseKeys, k)
 		}
 	}
-	if placement.Revision != 0 && placement.Revision != report.Placement &&
-		slices.Contains(report.Supports, api.Placements) {
+	if placement.Revision != 0 && placement.Revision != report.Placement {
 		out.Placement = placement
 	}
 	return out, nil

@@ -41,11 +41,11 @@ func (m *Manager) Reset(
 }
 
 func precheckReset(h *api.Host, site siteState) []api.Blocker {
-	switch unsupported := checkSupported(h, api.Resets); {
-	case unsupported != nil && h.Origin == "container":
-		return []api.Blocker{{Reason: "a container has no disk to erase", Final: true}}
-	case unsupported != nil:
-		return unsupported
+	switch {
+	case h.Phase != api.InService:
+		return checkInService(h, site)
+	case !slices.Contains(h.Supports, api.Resets):
+		return []api.Blocker{{Reason: "it has no disk to erase, because it is a container", Final: true}}
 	case h.Availability == api.Offline:
 		return []api.Blocker{{Reason: "it is offline, and only a running host can erase its disks", Final: true}}
 	}
@@ -73,9 +73,10 @@ func (r *Resets) Load() {
 	r.due = make(chan struct{}, 1)
 }
 
-// Report adds whether the host is armed.
+// Report adds the feature, and whether the host is armed.
 func (r *Resets) Report(_ context.Context, report *api.Report) error {
-	report.Supports, report.ResetArmed = append(report.Supports, api.Resets), r.armed.Load()
+	report.Supports = append(report.Supports, api.Resets)
+	report.ResetArmed = r.armed.Load()
 	return nil
 }
 

@@ -39,7 +39,7 @@ func TestReset(t *testing.T) {
 			return err
 		}
 		if reset(true) == nil {
-			t.Errorf("%s: a host of an earlier release was reset", name)
+			t.Errorf("%s: a host that cannot erase its disks was reset", name)
 		}
 		if heartbeat(); (reset(false) != nil) != (c.hosts == 1) || reset(true) != nil {
 			t.Fatalf("%s: want --force to be needed exactly for the only host", name)

@@ -35,7 +35,7 @@ type Restarts struct {
 	Ask      func(context.Context) api.RestartImpact // returns the impact of a restart now
 	Move     func(context.Context) []string          // continues to move workloads, and returns those that remain
 	Reboot   func(context.Context) error             // returns an error if the machine does not go down
-	PowerOff func(context.Context) error             // likewise; nil: the host does not support shutdown requests
+	PowerOff func(context.Context) error             // likewise
 	Files    Files
 	Boot     string // ID of this boot
 	Log      *slog.Logger
@@ -128,9 +128,6 @@ func (r *Restarts) Report(_ context.Context, report *api.Report) error {
 	if r.record.Boot != r.Boot {
 		report.Restarted = r.record.ID
 	}
-	if r.PowerOff != nil {
-		report.Supports = append(report.Supports, api.Shutdowns)
-	}
 	if r.waitReason != "" {
 		report.AddReason(r.waitReason)
 	}
@@ -154,7 +151,7 @@ func (r *Restarts) Run(ctx context.Context) error {
 		record, _ = r.pending() // another request may have replaced it
 		r.Log.Info("restarting or shutting down on request", "id", record.ID, "off", record.Off)
 		end := r.Reboot
-		if record.Off && r.PowerOff != nil {
+		if record.Off {
 			end = r.PowerOff
 		}
 		if err := end(ctx); err != nil && ctx.Err() == nil {

@@ -21,12 +21,6 @@ func (m *Manager) Restart(
 			return api.Conflict.Errorf("cannot restart host %s: it is shut down; run roost host power %[1]s on", h.Name)
 		case h.Phase != api.InService:
 			return api.Conflict.Errorf("cannot restart host %s: it is %s", h.Name, h.Phase)
-		case h.Stop == nil:
-			return &api.Problem{
-				Kind:   api.Conflict,
-				Detail: "cannot restart host " + h.Name + ": its release does not support restart requests",
-				Hint:   "update it with roost update start, which restarts it",
-			}
 		case h.Restart != nil && !off && covers(h.Restart, want.Now, force):
 			return nil // already requested
 		}
@@ -55,8 +49,7 @@ func updateRestart(h *api.Host, r *api.Report) {
 	h.Supports = r.Supports
 	h.Stop = r.Stop
 	h.ShutdownStage = r.ShutdownStage
-	// If the release does not support requests, drop it: a later release would restart the host unexpectedly.
-	if h.Restart != nil && (h.Restart.ID == r.Restarted || r.Stop == nil) {
+	if h.Restart != nil && h.Restart.ID == r.Restarted {
 		h.Restart = nil
 	}
 }

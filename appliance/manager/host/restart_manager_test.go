@@ -15,11 +15,9 @@ func TestRestartRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	old, able := joined(), joined()
-	old.ID, old.Name, able.ID, able.Name, able.Stop = "o", "old", "a", "able",
-		&api.RestartImpact{Stops: []string{"pods"}}
+	able := joined()
+	able.ID, able.Name, able.Stop = "a", "able", &api.RestartImpact{Stops: []string{"pods"}}
 	if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
-		store.Hosts().Put(tx, old)
 		store.Hosts().Put(tx, able)
 		return nil
 	}); err != nil {
@@ -29,9 +27,6 @@ func TestRestartRequest(t *testing.T) {
 	by := store.Actor{Name: "operator/ada"}
 	ask := func(ref string, now bool) (*api.Host, error) {
 		return m.Restart(t.Context(), by, ref, &api.Restart{ID: "forged", By: "nobody", Now: now}, false)
-	}
-	if _, err := ask("old", false); !api.Conflict.In(err) {
-		t.Errorf("a host whose release does not restart on request: %v", err)
 	}
 	h, err := ask("able", false)
 	if err != nil || h.Restart == nil || h.Restart.ID == "forged" || h.Restart.By != "operator/ada" || h.Restart.Now {
@@ -58,13 +53,5 @@ func TestRestartRequest(t *testing.T) {
 	}
 	if h, err = ask("able", false); err != nil || h.Restart.ID == id {
 		t.Errorf("the next request has the id of the last: %+v, %v", h.Restart, err)
-	}
-	report.Stop = nil // the release before, which would leave the request for a later day
-	if _, err = m.Report(t.Context(), "a", report); err != nil {
-		t.Fatal(err)
-	}
-	report.Stop = &api.RestartImpact{}
-	if orders, err = m.Report(t.Context(), "a", report); err != nil || orders.Restart != nil {
-		t.Errorf("after a release that does not know of restarts: %+v, %v", orders.Restart, err)
 	}
 }

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -45,7 +44,6 @@ type SiteShutdowns struct {
 	stopped bool          // no workload remains
 	left    []string      // remaining workloads
 	ended   bool          // Restarts has been asked to end the boot
-	earlier string        // ID of an earlier boot's shutdown, until the site has received it
 	begun   chan struct{} // closed with the first order of this boot
 }
 
@@ -58,8 +56,6 @@ func (s *SiteShutdowns) Load() error {
 	}
 	if record.ID != "" && record.Boot == s.Boot {
 		s.adoptLocked(record)
-	} else {
-		s.earlier = record.ID
 	}
 	return nil
 }
@@ -77,7 +73,7 @@ func (s *SiteShutdowns) Apply(_ context.Context, orders *api.Orders) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	order, before := orders.SiteShutdown, s.record
-	if s.earlier = ""; order == nil {
+	if order == nil {
 		return s.endLocked(false)
 	}
 	s.adoptLocked(shutdownRecord{*order, s.Boot}) // even if the disk fails
@@ -108,10 +104,7 @@ func (s *SiteShutdowns) endLocked(off bool) error {
 func (s *SiteShutdowns) Report(_ context.Context, r *api.Report) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.Supports = append(r.Supports, api.SiteShutdowns)
 	if s.record.ID == "" {
-		// The power may have failed before this host's turn. A controller of an earlier release would repeat the order.
-		r.Restarted = cmp.Or(s.earlier, r.Restarted)
 		return nil
 	}
 	if s.stopped || s.record.Stage != api.StopWorkloads {

@@ -12,8 +12,6 @@ const (
 	// powerOffReserve is the part of a shutdown's timeout, at most half, that workloads cannot use.
 	powerOffReserve = time.Minute
 	lastReserve     = 10 * time.Second // likewise for the last stage
-	// legacyLead is the head start of hosts that cannot confirm an order, before the others end the quorum.
-	legacyLead = 5 * time.Second
 	// shutdownExpiry is the time after its deadline at which a shutdown ends. Hosts have acted on their timers by then.
 	shutdownExpiry    = time.Minute
 	shutdownHeartbeat = time.Second
@@ -27,23 +25,12 @@ func planShutdown(site siteState) (plan []api.ShutdownHost, blockers []api.Block
 		if h.Phase != api.InService {
 			continue
 		}
-		if !slices.Contains(h.Supports, api.Shutdowns) {
-			block("the release of " + h.Name + " does not support shutdown requests, so it keeps running")
-			continue
-		}
-		m := api.ShutdownHost{
-			Host: h.ID, Name: h.Name, BootID: h.BootID, Stage: api.PowerOffWorkers,
-			Legacy: !slices.Contains(h.Supports, api.SiteShutdowns),
-		}
+		m := api.ShutdownHost{Host: h.ID, Name: h.Name, BootID: h.BootID, Stage: api.PowerOffWorkers}
 		vote := slices.IndexFunc(site.votes, func(v *api.Member) bool { return v.Host == h.ID })
 		controller := h.Personality.RunsControlPlane()
 		m.Voter = vote >= 0 && site.votes[vote].State == api.Voter || controller && len(site.votes) == 0
 		if vote >= 0 || controller || h.StoresData() {
 			m.Stage = api.PowerOffAll
-		}
-		if m.Legacy {
-			block("the release of " + h.Name + " does not support site shutdowns, " +
-				"so its workloads run until it powers off")
 		}
 		if h.Software.Updating() {
 			block("the update of " + h.Name + " is in progress (" + string(h.Software.Phase) + ")")
@@ -93,7 +80,7 @@ func delays(stage api.ShutdownStage, m *api.ShutdownHost, h *api.Host) bool {
 	case m.Stage:
 		return true
 	}
-	return !m.Legacy && rank(h.ShutdownStage) < rank(stage)
+	return rank(h.ShutdownStage) < rank(stage)
 }
 
 func hasExpired(s *api.SiteShutdown, now time.Time) bool { return now.Sub(s.Deadline) > shutdownExpiry }
@@ -133,24 +120,13 @@ func orderShutdown(out *api.Orders, s *api.SiteShutdown, h *api.Host, now time.T
 		return
 	}
 	m := s.Member(h)
-	if m == nil || !isDue(s, m, now) {
+	if m == nil || rank(s.Stage) < rank(m.Stage) {
 		out.Shutdown = nil
 	}
 	if m == nil {
 		return
 	}
 	out.HeartbeatMillis = min(out.HeartbeatMillis, int(shutdownHeartbeat/time.Millisecond))
-	if !m.Legacy {
-		left := min(max(s.Deadline.Sub(now), 0), api.MaxShutdownTimeout)
-		out.SiteShutdown = &api.ShutdownOrder{ID: s.ID, Stage: s.Stage, SecondsLeft: int(left / time.Second)}
-	}
-}
-
-// isDue reports whether it is a host's turn to power off.
-func isDue(s *api.SiteShutdown, m *api.ShutdownHost, now time.Time) bool {
-	if m.Stage == api.PowerOffAll && !m.Legacy && now.Sub(s.Since).Abs() < legacyLead &&
-		slices.ContainsFunc(s.Hosts, func(o api.ShutdownHost) bool { return o.Legacy && o.Stage == m.Stage }) {
-		return false
-	}
-	return rank(s.Stage) >= rank(m.Stage)
+	left := min(max(s.Deadline.Sub(now), 0), api.MaxShutdownTimeout)
+	out.SiteShutdown = &api.ShutdownOrder{ID: s.ID, Stage: s.Stage, SecondsLeft: int(left / time.Second)}
 }

@@ -19,7 +19,7 @@ import (
 func siteOfSix() (site siteState) {
 	for _, name := range []string{"w1", "w0", "s0", "c0", "c1", "c2"} {
 		h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "worker"}
-		h.BootID, h.Availability, h.Supports = "b1", api.Available, []string{api.Shutdowns, api.SiteShutdowns}
+		h.BootID, h.Availability = "b1", api.Available
 		switch name[0] {
 		case 'c':
 			h.Personality, site.votes = "controller", append(site.votes, &api.Member{Host: name, State: api.Voter})
@@ -39,21 +39,19 @@ func shutdownOf(site siteState) *api.SiteShutdown {
 
 func TestShutdownPlan(t *testing.T) {
 	site := siteOfSix()
-	site.hosts[0].Supports, site.hosts[2].Supports = nil, []string{api.Shutdowns}
+	site.hosts[0].Phase = api.Installing
 	site.hosts[3].Software.Phase = api.UpdateArmed
 	s := shutdownOf(site)
 	var got []string
 	for _, m := range s.Hosts {
-		got = append(got, fmt.Sprint(m.Name, " ", rank(m.Stage), " ", m.Voter, " ", m.Legacy))
+		got = append(got, fmt.Sprint(m.Name, " ", rank(m.Stage), " ", m.Voter))
 	}
-	want := []string{"w0 2 false false", "c0 3 true false", "c1 3 true false", "c2 3 true false", "s0 3 false true"}
+	want := []string{"w0 2 false", "c0 3 true", "c1 3 true", "c2 3 true", "s0 3 false"}
 	if !slices.Equal(got, want) {
 		t.Errorf("the plan is %q", got)
 	}
-	for _, text := range []string{"w1 does not support shutdown", "s0 does not support site", "update of c0"} {
-		if !strings.Contains(api.Reasons(s.Blockers), text) {
-			t.Errorf("%q is not among %v", text, s.Blockers)
-		}
+	if !strings.Contains(api.Reasons(s.Blockers), "update of c0") {
+		t.Errorf("the blockers are %v", s.Blockers)
 	}
 	if _, none := planShutdown(siteState{}); refuseShutdown(none, true) == nil {
 		t.Error("a site without hosts shuts down")
@@ -109,11 +107,10 @@ func answerReport(s *api.SiteShutdown, h *api.Host, now time.Time) *api.Orders {
 	return out
 }
 
-// TestShutdownOrder lets hosts report in any order. Some have an earlier release.
+// TestShutdownOrder lets hosts report in any order.
 func TestShutdownOrder(t *testing.T) {
 	for seed := range uint64(300) {
 		random, site := rand.New(rand.NewPCG(seed, 0)), siteOfSix()
-		site.hosts[random.IntN(6)].Supports = []string{api.Shutdowns}
 		s, now := shutdownOf(site), noon
 		for steps := 0; slices.ContainsFunc(site.hosts, isOnline); steps++ {
 			now = now.Add(100 * time.Millisecond)
@@ -130,19 +127,19 @@ func TestShutdownOrder(t *testing.T) {
 				continue
 			}
 			out, m := answerReport(s, h, now), s.Member(h)
-			if out.Restart != nil || m.Legacy != (out.SiteShutdown == nil) {
+			if out.Restart != nil || out.SiteShutdown == nil {
 				t.Fatalf("seed %d: %s gets %+v", seed, h.Name, out.HostOrders)
 			}
 			if out.Shutdown == nil {
-				if !m.Legacy && random.IntN(3) == 0 {
+				if random.IntN(3) == 0 {
 					h.ShutdownStage = s.Stage
 				}
 				continue
 			}
 			for _, other := range site.hosts {
 				o := s.Member(other)
-				running, unready := !o.Legacy && other.ShutdownStage == "", o.Stage != api.PowerOffAll ||
-					!o.Legacy && rank(other.ShutdownStage) < rank(api.PowerOffWorkers)
+				running := other.ShutdownStage == ""
+				unready := o.Stage != api.PowerOffAll || rank(other.ShutdownStage) < rank(api.PowerOffWorkers)
 				if isOnline(other) && (running || m.Stage == api.PowerOffAll && unready) {
 					t.Fatalf("seed %d: %s powers off before %s is ready", seed, h.Name, other.Name)
 				}
@@ -183,12 +180,11 @@ func TestShutdownOfAHost(t *testing.T) {
 		orders []api.HostOrders // a second apart
 		want   string
 	}{
-		"the site orders it":       {[]api.HostOrders{stop, last, {}}, "off after 1s"},
-		"the site is lost":         {[]api.HostOrders{stop}, "off after 1m41s"},
-		"the last order is lost":   {[]api.HostOrders{order(api.PowerOffWorkers)}, "off after 21s"},
-		"the site is back":         {[]api.HostOrders{stop, {}}, "restart after 1s"},
-		"a restart was waiting":    {[]api.HostOrders{waiting, stop}, "off after 1m42s"},
-		"an earlier release leads": {[]api.HostOrders{stop, {Shutdown: last.Shutdown}}, "off after 1s"},
+		"the site orders it":     {[]api.HostOrders{stop, last, {}}, "off after 1s"},
+		"the site is lost":       {[]api.HostOrders{stop}, "off after 1m41s"},
+		"the last order is lost": {[]api.HostOrders{order(api.PowerOffWorkers)}, "off after 21s"},
+		"the site is back":       {[]api.HostOrders{stop, {}}, "restart after 1s"},
+		"a restart was waiting":  {[]api.HostOrders{waiting, stop}, "off after 1m42s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			files, began, got := memoryFiles{}, time.Now(), make(chan string, 1)
@@ -227,21 +223,5 @@ func TestShutdownOfAHost(t *testing.T) {
 				t.Errorf("%s: the shutdown must outlast the daemon, and not the boot", name)
 			}
 		})
-	}
-}
-
-// TestPowerFailsBeforeTheHostsTurn reports the request as complete, so that an earlier release does not repeat it.
-func TestPowerFailsBeforeTheHostsTurn(t *testing.T) {
-	s := &SiteShutdowns{Files: memoryFiles{shutdownFile: []byte(`{"id": "ups", "boot": "first"}`)}, Boot: "second"}
-	if err := s.Load(); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"ups", "restart"} {
-		report := &api.Report{}
-		report.Restarted = "restart"
-		err := s.Report(t.Context(), report)
-		if err != nil || s.Apply(t.Context(), &api.Orders{}) != nil || report.Restarted != want {
-			t.Errorf("it reports %q, want %q", report.Restarted, want)
-		}
 	}
 }

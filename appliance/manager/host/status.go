@@ -25,7 +25,7 @@ func applyReport(h *api.Host, r *api.Report, now time.Time) *api.Host {
 		next.SecureBoot = r.SecureBoot
 	}
 	next.ConfigStatus, next.ServiceStatus = r.ConfigStatus, r.ServiceStatus
-	if !r.Software.Running.Has(images.FeatureLocalVolumes) { // after a rollback they are on its disk, but unreported
+	if r.Software.Running.SeriesOf(images.Kubernetes) == "" { // after a change of recipe they are still on its disk
 		next.LocalVolumes = max(r.LocalVolumes, h.LocalVolumes)
 	}
 	if r.Addresses != nil {
@@ -156,11 +156,11 @@ func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Durat
 		Target:          h.Software.Target,
 	}
 	out.Cleared = slices.Clone(out.Cleared)
-	if isOff(h) { // an earlier release would treat it as a restart
+	if isOff(h) {
 		out.Restart, out.Shutdown = nil, h.Restart
 	}
-	if config != nil && (config.Revision != r.Config || r.NoSettings && config.HasNewSettings() ||
-		r.NoFirewall && config.Firewall != nil || r.NoAddedSettings && h.Personality.ConfigFor(config).Added() != "") {
+	if config != nil &&
+		(config.Revision != r.Config || r.NoAddedSettings && h.Personality.ConfigFor(config).Added() != "") {
 		out.Config = h.Personality.ConfigFor(config)
 	}
 	if out.Wanted != nil && h.Software.Running != nil && h.Software.Running.Digest == out.Wanted.Digest {

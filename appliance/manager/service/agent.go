@@ -87,7 +87,6 @@ func (a *Agent) EpochOf(p *api.Placement) int64 {
 // Report adds the revision of the stored placement.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	r.Placement = a.Placement().Revision
-	r.Supports = append(r.Supports, api.Placements, api.Hypervisors, api.CephDisks)
 	return nil
 }
 

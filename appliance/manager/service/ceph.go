@@ -78,7 +78,7 @@ func stepManagers(p *api.Placement, f *facts) string {
 		}
 	}
 	for _, c := range f.candidates(p) {
-		if c.Personality.RunsControlPlane() && c.Monitor != nil && !p.Managers.Has(c.ID) && f.mayCluster(p) {
+		if c.Personality.RunsControlPlane() && c.Monitor != nil && !p.Managers.Has(c.ID) {
 			p.Managers, p.Clustered = append(p.Managers, c.instance), true
 			return "host " + c.Name + " starts a Ceph manager"
 		}

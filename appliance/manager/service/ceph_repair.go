@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -54,8 +53,6 @@ func refuseRepair(p *api.Placement, f *facts, h *api.Host) (reason, hint string)
 			"try again when it has ended, at the latest at " + p.Repair.Until.Format(time.RFC3339)
 	case !online(h) || h.Component("ceph") == nil:
 		return "host " + h.Name + " is offline, or does not run Ceph", "see roost host show " + h.Name
-	case !slices.Contains(h.Supports, api.CephDisks):
-		return "the release of host " + h.Name + " does not support it", "update it with roost update start"
 	}
 	return "", ""
 }

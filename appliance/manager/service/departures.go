@@ -76,7 +76,7 @@ func pending(p *api.Placement, f *facts, d *api.Departure) (step, blocker string
 		case f.config.Kubernetes != nil && h == nil:
 			return "deleting its Kubernetes node", "no host with an API server is online; see roost host list"
 		case f.config.Kubernetes != nil && (h.Kubernetes == nil || !slices.Contains(h.Kubernetes.Removed, d.Host)):
-			return "deleting its Kubernetes node", updateBlocker(h)
+			return "deleting its Kubernetes node", ""
 		case ceph && !d.KeepDisks && !slices.Contains(data.Removed, d.Host):
 			return "purging its OSDs", cephBlocker(p, f)
 		}
@@ -107,9 +107,6 @@ func pendingDrain(p *api.Placement, f *facts, h *api.Host) (step, blocker string
 		step = "handing over to another controller"
 	case len(roles) > 0:
 		step = "moving its " + strings.Join(roles, ", ") + " to other hosts"
-		if !f.mayCluster(p) {
-			blocker = f.clusterBlocker()
-		}
 	case f.needed[h.ID] != "":
 		step, blocker = "leaving the site", f.needed[h.ID]
 	default:
@@ -133,28 +130,16 @@ func rolesOf(p *api.Placement, f *facts, host string) (names []string) {
 
 // cephBlocker returns the reason why no host can change the Ceph cluster, or "".
 func cephBlocker(p *api.Placement, f *facts) string {
-	h := f.coordinator(p, p.Managers)
-	if h != nil && !slices.Contains(h.Supports, api.Placements) {
-		return updateBlocker(h)
-	}
 	quorum := slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
 		return online(h) && h.Monitor != nil && h.Monitor.InQuorum
 	})
 	switch {
 	case !quorum:
 		return "Ceph's monitors have no quorum; power their hosts on, or run roost ceph rebuild if they are lost"
-	case h == nil:
+	case f.coordinator(p, p.Managers) == nil:
 		return "the host that coordinates Ceph is offline; see roost host list"
 	}
 	return ""
-}
-
-// updateBlocker returns a blocker if a host has not committed a release with placements, and otherwise "".
-func updateBlocker(h *api.Host) string {
-	if supported(h) {
-		return ""
-	}
-	return h.Name + " has not committed a release that supports this; update it with roost update start, or forget it"
 }
 
 // forgotten returns a host that still has a record although its drain is over, or nil. A restore can bring one back.

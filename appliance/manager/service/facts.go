@@ -8,7 +8,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
 	"roost/appliance/spec"
-	"roost/images"
 )
 
 // facts are the inputs of a decision. They must not be modified.
@@ -21,7 +20,6 @@ type facts struct {
 	votes   []*api.Member           // empty on a site that has always had one controller
 	configs map[string]*spec.Config // by host ID; values may be nil; without subnets, only of the store's members
 
-	updating bool              // an update is running or paused
 	rollout  bool              // an update is running
 	cephKeys bool              // the site has issued keys of Ceph; set only while there is a founder or no placement
 	needed   map[string]string // why the store's quorum needs a draining host, by host ID
@@ -58,12 +56,6 @@ func (f *facts) named(name string) *api.Host {
 
 func admitted(h *api.Host) bool { return h.Phase != api.Discovered || h.IsFormer() }
 
-// supported reports whether a host runs a release that supports placements, and is not about to leave it.
-func supported(h *api.Host) bool {
-	return slices.Contains(h.Supports, api.Placements) && !h.Software.Updating() && h.Software.Rollback == "" &&
-		h.Software.Wanted == nil
-}
-
 func osdsOf(h *api.Host) int {
 	if h.Data == nil {
 		return 0
@@ -93,45 +85,6 @@ func (f *facts) data(p *api.Placement) *api.DataStatus {
 		return h.Data
 	}
 	return &api.DataStatus{}
-}
-
-// mayCluster reports whether roles may be placed on further hosts. The caller sets Clustered when it does so.
-func (f *facts) mayCluster(p *api.Placement) bool { return p.Clustered || f.clusterBlocker() == "" }
-
-// clusterBlocker returns the reason why the site may still need a release without placements, or "".
-func (f *facts) clusterBlocker() string {
-	switch h := f.outdated(); {
-	case h != nil && h.Phase != api.InService:
-		return h.Name + " is being installed with another release; wait for it, or forget it"
-	case h != nil:
-		return updateBlocker(h)
-	case f.updating:
-		return "an update is in progress; see roost update status"
-	}
-	return ""
-}
-
-// outdated returns a host that needs a release with placements and has not committed one, or nil. Controllers and hosts
-// that run a component need it. An offline host counts with its last report, because it may return.
-func (f *facts) outdated() *api.Host {
-	known := map[images.Digest]bool{} // releases that support placements
-	for _, h := range f.hosts {
-		if supported(h) && h.Software.Running != nil {
-			known[h.Software.Running.Digest] = true
-		}
-	}
-	for _, h := range f.hosts {
-		switch {
-		case h.Phase == api.Discovered:
-		case h.Phase != api.InService:
-			if h.Approval != nil && !known[h.Approval.Release] {
-				return h
-			}
-		case (h.Personality.RunsControlPlane() || len(h.Components) > 0) && !supported(h):
-			return h
-		}
-	}
-	return nil
 }
 
 // members returns the members of the store. Without records, the active controller is the only voter.
@@ -168,7 +121,7 @@ func (f *facts) heir(p *api.Placement) (in api.Instance, found bool) {
 		return in, true
 	}
 	h := f.host(f.active)
-	if h == nil || p.Departure(h.ID) != nil || !f.mayCluster(p) {
+	if h == nil || p.Departure(h.ID) != nil {
 		return in, false
 	}
 	if in, found = f.instance(h); found {
@@ -185,12 +138,12 @@ type candidate struct {
 	instance api.Instance // in the state joining
 }
 
-// candidates returns the members of the store that are online, have committed a release that supports placements, and
-// are not leaving the site.
+// candidates returns the members of the store that are online, have committed their release, and are not leaving the
+// site. The caller sets Clustered when it gives one a role.
 func (f *facts) candidates(p *api.Placement) (list []candidate) {
 	for _, v := range f.members() {
 		h := f.host(v.Host)
-		if !online(h) || f.configs[h.ID] == nil || p.Departure(h.ID) != nil || !supported(h) {
+		if !online(h) || f.configs[h.ID] == nil || p.Departure(h.ID) != nil || !h.IsCommitted() {
 			continue
 		}
 		if instance, found := f.instance(h); found {

@@ -82,9 +82,6 @@ func blockers(p *api.Placement, f *facts, h *api.Host, want *api.ForgetRequest) 
 	if online(h) && p.Cloud != nil && h.Cloud().Guests {
 		add(true, "it runs VMs; move them with roost host lock "+h.Name)
 	}
-	if !f.mayCluster(p) && (len(rolesOf(p, f, h.ID)) > 0 || want.Drain && ceph) {
-		add(want.Drain, "its roles and data cannot move yet: "+f.clusterBlocker())
-	}
 	if h.LocalVolumes > 0 {
 		add(false, fmt.Sprintf("the data of its local volumes (%d) cannot move, and would be lost; copy it, and delete "+
 			"their claims, which kubectl describe pv shows with the host's ID %s", h.LocalVolumes, h.ID))

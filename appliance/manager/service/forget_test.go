@@ -17,7 +17,7 @@ func storageSite() (*api.Placement, *facts) {
 	f.config.Ceph = &spec.Ceph{}
 	for i, name := range []string{"a", "b", "c", "d"} {
 		h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "storage"}
-		h.Supports, h.Addresses = []string{api.Placements}, []string{fmt.Sprint("10.0.0.", i+1)}
+		h.Addresses = []string{fmt.Sprint("10.0.0.", i+1)}
 		h.Data = &api.DataStatus{OSDs: 1, Capacity: 100e9}
 		f.hosts = append(f.hosts, h)
 	}
@@ -49,7 +49,6 @@ func TestBlockers(t *testing.T) {
 		"drain, another one":  {"d", drain, func(f *facts) { f.hosts[2].Lock = &api.Lock{Forget: true} }, "copies: 2"},
 		"drain, too small":    {"d", drain, func(f *facts) { f.hosts[2].Data.Capacity = 50e9 }, "80 % full"},
 		"drain, dead":         {"d", drain, func(f *facts) { off(f, "d") }, "without --drain"},
-		"drain, old release":  {"d", drain, func(f *facts) { f.hosts[0].Supports = nil }, "roost update start"},
 		"dead":                {"d", plain, func(f *facts) { off(f, "d") }, ""},
 		"alive":               {"d", plain, func(*facts) {}, "--drain moves the data"},
 		"three dead":          {"d", plain, func(f *facts) { off(f, "b", "c", "d") }, "last copies"},
@@ -173,27 +172,6 @@ func TestOpenStackStays(t *testing.T) {
 	f.config.OpenStack = &spec.OpenStack{}
 	if converge(p, f, stepOpenStack); !p.OpenStack.Has("b") {
 		t.Errorf("a new cloud is placed on %+v", p.OpenStack)
-	}
-}
-
-func TestMayCluster(t *testing.T) {
-	for name, test := range map[string]struct {
-		change func(*api.Host, *facts)
-		want   bool
-	}{
-		"no component": {func(h *api.Host, _ *facts) { h.Supports = nil }, true},
-		"offline, with a component": {func(h *api.Host, _ *facts) {
-			h.Supports, h.Availability, h.Components = nil, api.Offline, []api.Component{{Name: "ceph"}}
-		}, false},
-		"installing an unknown release": {func(h *api.Host, _ *facts) {
-			h.Phase, h.Approval = api.Installing, &api.Approval{Release: "sha256:1"}
-		}, false},
-		"update": {func(_ *api.Host, f *facts) { f.updating = true }, false},
-	} {
-		p, f := storageSite()
-		if test.change(f.hosts[1], f); f.mayCluster(p) != test.want {
-			t.Errorf("%s: %q", name, f.clusterBlocker())
-		}
 	}
 }
 

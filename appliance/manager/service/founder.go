@@ -26,7 +26,7 @@ func stepFounder(p *api.Placement, f *facts) string {
 		return "" // the reports will show whether it has created the cluster
 	}
 	if _, found := f.firstInstance(p); !found && !p.Clustered && f.config.Ceph == nil {
-		return "" // a successor of the first controller may still come, and earlier releases can still run
+		return "" // a successor of the first controller may still come, and take its roles
 	}
 	in, found := f.heir(p)
 	if !found {
@@ -46,6 +46,6 @@ func (f *facts) reportsCeph() bool {
 // allDisksReported reports whether every host that may have an OSD is online, and would report it.
 func (f *facts) allDisksReported() bool {
 	return !slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
-		return h.Phase == api.InService && f.hasDisks(h) && (!online(h) || !supported(h))
+		return h.Phase == api.InService && f.hasDisks(h) && (!online(h) || !h.IsCommitted())
 	})
 }

@@ -7,9 +7,8 @@
 // A host that leaves the site has a departure in the placement, which the components act on. It is recorded in the
 // transaction that forgets the host. A fenced host has an isolation there, which follows its fence.
 //
-// Promises: one change is made at a time; only one host may ever create the Ceph cluster; no role is placed on a second
-// host before all hosts have committed a release that supports placements; a restore does not bring an earlier
-// placement back.
+// Promises: one change is made at a time; only one host may ever create the Ceph cluster; a host gets a further role
+// only while it has committed its release; a restore does not bring an earlier placement back.
 //
 // Rejected: deriving a departure from a missing host record, because a restore removes records too, and the OSDs of
 // those hosts must stay.
@@ -172,10 +171,9 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 		f.cephKeys = m.config.HasCephKeys(tx)
 	}
 	u := store.Updates().Last(tx)
-	if f.rollout = u != nil && u.State == api.Running; !p.Clustered || f.allOlder(p) {
-		if f.updating = u != nil && u.State != api.Done; u != nil && u.Undone.Loses && u.State == api.Running {
-			f.undo = u.ID + u.Undone.FailedRestore
-		}
+	f.rollout = u != nil && u.State == api.Running
+	if f.rollout && u.Undone.Loses {
+		f.undo = u.ID + u.Undone.FailedRestore
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

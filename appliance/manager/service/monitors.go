@@ -273,7 +273,7 @@ func (s monitorStep) add(c candidate) string {
 			return ""
 		}
 	}
-	if !s.mayCluster(s.p) || s.now.Before(s.p.MonitorsAfter) {
+	if s.now.Before(s.p.MonitorsAfter) {
 		return ""
 	}
 	s.p.Monitors = append(s.p.Monitors, s.monitor(s.p, c.instance))

@@ -48,7 +48,6 @@ func newCephSite(t *testing.T, hosts ...string) *cephSite {
 func (s *cephSite) approve(name string, personality api.Personality) {
 	h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: personality,
 		Components: []api.Component{{Name: "ceph", State: api.Ready}}}
-	h.Supports = []string{api.Placements}
 	s.f.hosts, s.f.configs[name], s.nodes[name] = append(s.f.hosts, h), s.f.config, &cephNode{up: true, placement: s.p}
 	s.f.votes = append(s.f.votes,
 		&api.Member{Host: name, Name: name, Peer: fmt.Sprintf("https://10.0.0.%d:7444", name[0])})
@@ -210,12 +209,12 @@ func TestMonitorsGrowAndShrink(t *testing.T) {
 	s.want("b d e")
 }
 
-func TestMonitorsWaitForRelease(t *testing.T) {
+func TestMonitorsWaitForTrial(t *testing.T) {
 	s := newCephSite(t, "a")
 	s.approve("b", "controller")
 	s.approve("c", "controller")
-	s.approve("w", "worker")
-	s.f.host("w").Supports = nil
+	s.f.host("b").Software.Trial = true
+	s.f.host("c").Software.Trial = true
 	if s.want("a"); s.p.Clustered || len(s.p.Managers) != 1 {
 		t.Errorf("placement %+v", s.p)
 	}

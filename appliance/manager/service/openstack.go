@@ -134,7 +134,7 @@ func (f *facts) siteAddress() string {
 	return ""
 }
 
-// maySpread reports whether a second host has a use for OpenStack, and all hosts have committed a release for that.
+// maySpread reports whether a second host has a use for OpenStack, and all hosts have committed their releases.
 func (f *facts) maySpread(p *api.Placement, inCeph bool) bool {
 	second := false
 	for _, h := range f.hosts {
@@ -142,18 +142,18 @@ func (f *facts) maySpread(p *api.Placement, inCeph bool) bool {
 			continue
 		}
 		concerned := h.Personality.RunsControlPlane() || h.Personality.RunsWorkloads()
-		if concerned && (!supported(h) || !slices.Contains(h.Supports, api.Hypervisors)) {
+		if concerned && !h.IsCommitted() {
 			return false
 		}
 		second = second || !p.OpenStack.Has(h.ID) && (h.Cloud().Hypervisor || inCeph && h.Cloud().Ceph)
 	}
-	return second && f.mayCluster(p)
+	return second
 }
 
 // mayMoveDatabases reports whether the volume would make the control plane survive the loss of its host.
 func (f *facts) mayMoveDatabases(p *api.Placement, owner *api.Host) bool {
 	data := f.data(p)
-	if !p.Cloud.Ceph || !online(owner) || !supported(owner) || owner.Lock != nil || !owner.Cloud().Movable ||
+	if !p.Cloud.Ceph || !online(owner) || !owner.IsCommitted() || owner.Lock != nil || !owner.Cloud().Movable ||
 		data.FailureDomain != "host" || data.Replicas < 2 || data.Inactive {
 		return false
 	}

@@ -15,7 +15,7 @@ func cloudSite() (*api.Placement, *facts) {
 	f.configs = map[string]*spec.Config{}
 	f.config.OpenStack, p.OpenStack = &spec.OpenStack{}, api.Instances{{Host: "a", Name: "a", State: api.Joined}}
 	for _, h := range f.hosts {
-		h.Personality, h.Supports = "all-in-one", append(h.Supports, api.Hypervisors)
+		h.Personality = "all-in-one"
 		h.OpenStack = &api.OpenStackStatus{Hypervisor: true, Ceph: true, Movable: true}
 		f.configs[h.ID], h.Later = &spec.Config{}, h.ID != "a"
 		f.votes = append(f.votes, &api.Member{Host: h.ID, Peer: "https://" + h.Addresses[0], State: api.Voter})

@@ -51,7 +51,7 @@ func operations(p *api.Placement, f *facts) []api.Operation {
 	return list
 }
 
-// joins returns an operation for each host that is taking a role, or that could if all hosts were updated.
+// joins returns an operation for each host that is taking a role.
 func joins(p *api.Placement, f *facts) (list []api.Operation) {
 	for _, v := range f.members() {
 		h := f.host(v.Host)
@@ -66,19 +66,12 @@ func joins(p *api.Placement, f *facts) (list []api.Operation) {
 				o.Blocker = cmp.Or(o.Blocker, f.overdue(in.Since, "roost host health "+h.Name))
 			}
 		}
-		switch {
-		case len(names) > 0:
-			if o.Step = "starting its " + strings.Join(names, ", "); !online(h) {
-				o.Blocker = "it is offline; power it on, or remove it with roost host forget " + h.Name
-			}
-		case v.State == api.Voter && h.Later && (f.config.Kubernetes != nil || f.config.Ceph != nil) &&
-			!f.mayCluster(p):
-			o.Step = "waiting for all hosts to be updated"
-			if old := f.outdated(); old != nil && old.Availability == api.Offline && !f.updating {
-				o.Blocker = f.clusterBlocker()
-			}
-		default:
+		if len(names) == 0 {
 			continue
+		}
+		o.Step = "starting its " + strings.Join(names, ", ")
+		if !online(h) {
+			o.Blocker = "it is offline; power it on, or remove it with roost host forget " + h.Name
 		}
 		list = append(list, o)
 	}

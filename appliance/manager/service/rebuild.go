@@ -75,8 +75,8 @@ func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string)
 	if f.config == nil || f.config.Ceph == nil {
 		return "the site has no Ceph", "enable it with roost site config --edit"
 	}
-	if p.Revision == 0 || !f.mayCluster(p) {
-		return "some hosts run an earlier release, or are being updated or installed", "see roost host list"
+	if p.Revision == 0 {
+		return "the site has not placed its components yet", "try again"
 	}
 	if h := f.heldHost(p); h != nil {
 		return "host " + h.Name + " keeps a new major version of Ceph stopped",

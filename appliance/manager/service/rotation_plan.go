@@ -55,9 +55,9 @@ func planRotation(f *facts, components []string) *api.SecretsStatus {
 	return out
 }
 
-// restartEffects describes the restarts of the hosts, and the end of rollbacks.
+// restartEffects describes the restarts of the hosts.
 func restartEffects(f *facts) (list []string) {
-	var names, pinned []string
+	var names []string
 	for _, h := range f.restartOrder() {
 		names = append(names, h.Name)
 		if h.Stop != nil {
@@ -65,12 +65,6 @@ func restartEffects(f *facts) (list []string) {
 				list = append(list, "the restart of "+h.Name+" affects: "+text)
 			}
 		}
-		if to := h.Software.Fallback; to != nil && !to.Has(images.FeatureSecretRotation) {
-			pinned = append(pinned, h.Name)
-		}
-	}
-	if len(pinned) > 0 {
-		list = append(list, "these hosts can no longer roll back: "+strings.Join(pinned, ", "))
 	}
 	return slices.Concat([]string{"the hosts restart one at a time: " + strings.Join(names, ", ")}, list,
 		[]string{"a lost site needs a backup from after the rotation; save one with roost site backup"})

@@ -99,9 +99,8 @@ func rotationBlockers(p *api.Placement, f *facts) (list []string) {
 		case !admitted(h):
 		case h.Phase != api.InService:
 			list = append(list, h.Name+" is not in service yet; wait for it, or forget it")
-		case online(h) && (!supported(h) || !h.Software.Running.Has(images.FeatureSecretRotation)):
-			list = append(list, h.Name+" runs, or may soon return to, a release that cannot rotate secrets; "+
-				"complete an update first, see roost update status")
+		case online(h) && !h.IsCommitted():
+			list = append(list, h.Name+" is changing its release; wait for that, see roost update status")
 		default:
 			list = append(list, notReady(h))
 		}

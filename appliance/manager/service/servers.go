@@ -17,9 +17,6 @@ func stepServers(p *api.Placement, f *facts) string {
 			return change
 		}
 	}
-	if !f.mayCluster(p) {
-		return ""
-	}
 	for _, c := range f.candidates(p) {
 		if !p.Servers.Has(c.ID) && c.Kubernetes != nil && unfitServer(p, f, c.Host) == "" {
 			p.Servers, p.Clustered = append(p.Servers, c.instance), true
@@ -53,8 +50,7 @@ func servesAPI(h *api.Host) bool { return online(h) && h.Kubernetes != nil && h.
 // withoutKubernetes reports whether a controller is known not to run Kubernetes.
 func withoutKubernetes(f *facts, h *api.Host) bool {
 	c := f.configs[h.ID]
-	return c != nil && c.Kubernetes == nil ||
-		online(h) && h.Kubernetes == nil && slices.Contains(h.Supports, api.Placements)
+	return c != nil && c.Kubernetes == nil || online(h) && h.Kubernetes == nil
 }
 
 // unfitServer returns why a host should not be a server, or "". A missing record of its vote is no reason, because the

@@ -26,7 +26,6 @@ func newServerSite(controllers int) *serverSite {
 	for i := range controllers {
 		id := string(rune('a' + i))
 		h := &api.Host{ID: id, Name: id, Phase: api.InService, Personality: "controller"}
-		h.Supports = []string{api.Placements}
 		s.hosts = append(s.hosts, h)
 		s.votes = append(s.votes, &api.Member{Host: id, Name: id, Peer: "https://" + id + ":2380", State: api.Voter})
 		s.configs[id] = &spec.Config{}
@@ -79,6 +78,7 @@ func TestServers(t *testing.T) {
 	disableFirst := func(s *serverSite) { s.configs["a"].Kubernetes = nil }
 	offline := func(s *serverSite) { s.hosts[0].Availability = api.Offline }
 	forget := func(s *serverSite) { s.placement.Clustered = true; s.forget("a") }
+	trial := func(s *serverSite) { s.hosts[2].Software.Trial = true }
 	grow := func(s *serverSite) { s.converge() }
 	type events = []func(*serverSite)
 	for name, test := range map[string]struct {
@@ -87,8 +87,7 @@ func TestServers(t *testing.T) {
 	}{
 		"growth":                    {nil, all},
 		"learners":                  {events{learners}, "a:member "},
-		"a host of an old release":  {events{func(s *serverSite) { s.hosts[2].Supports = nil }}, "a:member "},
-		"a release on trial":        {events{func(s *serverSite) { s.hosts[2].Software.Trial = true }}, "a:member "},
+		"a release on trial":        {events{trial}, "a:member b:member "},
 		"no Kubernetes":             {events{disable}, "a:member "},
 		"Kubernetes is disabled":    {events{grow, disable}, all},
 		"disabled on the first":     {events{disableFirst}, "b:member c:member "},

@@ -52,8 +52,8 @@ func stepActive(p *api.Placement, f *facts) string {
 	return newActive
 }
 
-// stepUnclustered keeps all roles on the first controller while releases without placements can run in the site,
-// because those assume it. They can also replace that controller without changing the placement.
+// stepUnclustered gives the vacant roles to the first controller until the site is clustered. That is how the successor
+// of a forgotten first controller gets them.
 func stepUnclustered(p *api.Placement, f *facts) (change string) {
 	first, found := f.firstInstance(p)
 	if p.Clustered || !found {

@@ -35,7 +35,6 @@ import (
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
 	"roost/appliance/manager/service/group"
-	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
 	"roost/appliance/setup/live"
 	"roost/appliance/spec"
@@ -398,11 +397,9 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			host.Facts(fencing.Report),
 			host.Facts(settings.Report),
 			host.Facts(firewall.Report),
-			host.Facts(devices.Report),
 			host.Facts(d.groups.Report),
 			host.Facts(d.directories.Report),
 			host.Facts(gauges.Report),
-			host.Facts(verify.Report),
 			restarts,
 			d.shutdowns,
 			d.locks,

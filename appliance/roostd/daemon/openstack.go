@@ -40,7 +40,7 @@ func newOpenStack(env *componentEnv) (component.Component, func(context.Context)
 		HasGroup: func() bool { return env.groups.Active(spec.CloudGroup) },
 		BootID:   env.bootID, Fetch: env.site.DownloadDump,
 		Images: &vmimage.Importer{
-			Dir: filepath.Join("/", env.root, linux.StateDir, "vm-images"), TryDirect: true,
+			Dir: filepath.Join("/", env.root, linux.StateDir, "vm-images"),
 			Egress: &egress.Policy{Root: env.root,
 				Config: func() (*spec.Config, error) { return env.inUse.Load(), nil }},
 		},

@@ -78,6 +78,18 @@
           run: roost update start RELEASE
       causes: [host-offline, release-refused, update-paused]
 
+    - id: release-unsupported
+      title: Host runs an unsupported release
+      entity: host
+      severity: minor
+      means: The image of this host was built with a Roost before 0.4, and the site supports only 0.4 and later.
+      effect: The host reports to the site and can be updated. Other requests for it, and its components, may fail.
+      remedy:
+        - do: Update this host to an image that was built with Roost 0.4, and then to the release of the site.
+          run: roost update start RELEASE --only HOST
+        - do: Then change one of its settings, so that it also gets those that the old release has dropped.
+          run: roost host config HOST --edit
+
     - id: fallback-missing
       title: No fallback release
       entity: host

@@ -5,8 +5,8 @@
 //
 // Ceph has no supported way to take a snapshot of an image that krbd has mapped with the option exclusive: rbd snap
 // create fails with EROFS. Without that option the lock passes to any client that asks, so it no longer prevents a
-// second writer. Without the lock's feature, hosts of release 0.3 could not map the image. The snapshot is therefore
-// added with the same calls of the OSD's class rbd that librbd makes for an image without a lock.
+// second writer. The snapshot is therefore added with the same calls of the OSD's class rbd that librbd makes for an
+// image without a lock.
 package rbd
 
 import (

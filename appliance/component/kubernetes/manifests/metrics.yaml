@@ -4,10 +4,7 @@ apiVersion: apiregistration.k8s.io/v1
 kind: APIService
 metadata:
   name: v1beta1.metrics.k8s.io
-  # Until the site is clustered, the API server removes it at startup, and Roost registers it again. So it does not
-  # outlive a rollback to a release that does not serve it: no namespace can be deleted while an aggregated API is
-  # unavailable.
-  labels: {{metricsLabels}}
+  labels: {roost/managed: always}
 spec:
   group: metrics.k8s.io
   version: v1beta1

@@ -42,7 +42,7 @@ func (im *Importer) resolve(ctx context.Context, s Source, p published) (Source,
 	if s.Location = p.dir + p.file; s.SHA256 != "" || s.SHA512 != "" {
 		return s, nil
 	}
-	response, err := im.get(ctx, p.dir+p.sums, http.Header{}, false)
+	response, err := im.get(ctx, p.dir+p.sums, http.Header{})
 	if err != nil {
 		return s, fmt.Errorf("cannot download %s: %w; if the site has no access to the internet, add a file instead",
 			p.dir+p.sums, err)

@@ -27,7 +27,6 @@ type statusError struct{ error }
 
 // transfer is the state of a download between its attempts.
 type transfer struct {
-	direct    bool   // bypass the proxy
 	validator string // for If-Range
 	started   bool   // the server has begun to send the file
 	restarts  int    // times that it has sent the file from its start again
@@ -46,11 +45,6 @@ func (im *Importer) download(ctx context.Context, s Source, report progress) err
 		err := im.fetch(ctx, s, &t, report)
 		if err == nil {
 			return nil
-		}
-		if !t.started && !t.direct && im.TryDirect && im.Egress.ProxyOr(nil) != nil {
-			if t.direct = true; im.fetch(ctx, s, &t, report) == nil {
-				return nil
-			}
 		}
 		if have := im.staged(s); have > most {
 			failures, most = 0, have
@@ -72,7 +66,7 @@ func (im *Importer) fetch(ctx context.Context, s Source, t *transfer, report pro
 			header.Set("If-Range", t.validator)
 		}
 	}
-	response, err := im.get(ctx, s.Location, header, t.direct)
+	response, err := im.get(ctx, s.Location, header)
 	if err != nil {
 		return err
 	}
@@ -117,19 +111,14 @@ func (im *Importer) copyFile(s Source, path string, report progress) error {
 		func(done int64) { report(api.VMImageDownloading, done, total) })
 }
 
-// get sends a request through the host's proxy, unless direct is set. Its errors do not contain the URL, which may have
-// credentials.
-func (im *Importer) get(ctx context.Context, location string, header http.Header, direct bool) (*http.Response, error) {
-	proxy := im.Egress.ProxyOr(nil)
-	if direct {
-		proxy = nil
-	}
+// get sends a request through the host's proxy. Its errors do not contain the URL, which may have credentials.
+func (im *Importer) get(ctx context.Context, location string, header http.Header) (*http.Response, error) {
 	roots, err := im.Egress.Roots("")
 	if err != nil {
 		return nil, err
 	}
 	transport := egress.Guard{Allow: im.Allow}.Restrict(&http.Transport{
-		Proxy: proxy, DisableCompression: true, DisableKeepAlives: true,
+		Proxy: im.Egress.ProxyOr(nil), DisableCompression: true, DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
 	})
 	client := http.Client{Transport: stall.Transport(transport, stall.DefaultTimeout)}

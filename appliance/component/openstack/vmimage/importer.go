@@ -20,7 +20,6 @@ import (
 type Importer struct {
 	Dir        string                          // for staged files; it belongs to this importer alone
 	Egress     *egress.Policy                  // proxy and CAs for downloads; may be nil
-	TryDirect  bool                            // if the proxy fails, try without it, as release 0.3 did
 	Allow      func(netip.Addr) error          // checks the addresses of servers; see [egress.Guard]
 	Space      func(dir string) (int64, error) // returns the bytes available to staged files; nil outside of tests
 	Unconfined bool                            // run QEMU's tools without systemd's sandbox; only for tests

@@ -114,7 +114,7 @@ func (m *Manager) choose(tx *store.Tx, volume string) (*api.Host, error) {
 	if len(hosts) == 0 {
 		return nil, &api.Problem{
 			Kind: api.Conflict, Detail: "cannot repair volume " + volume + ": no host that is online can repair it",
-			Hint: "check the pool's name and roost host list; images of Roost 0.3 or earlier cannot repair volumes",
+			Hint: "check the pool's name and roost host list",
 		}
 	}
 	available := slices.IndexFunc(hosts, func(h *api.Host) bool { return h.Availability == api.Available })

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -114,9 +113,6 @@ func (m *Manager) permit(
 				"(phase %s); wait until roost host list shows it in service", h.Name, h.Phase)
 		case h.Availability == api.Offline && !stale: // a stale record may be out of date
 			return api.Conflict.Errorf("cannot read the journal of host %s: it is offline, %s", h.Name, h.Reason)
-		case (q.Boot != nil || !q.Until.IsZero()) && !slices.Contains(h.Supports, api.JournalRanges):
-			return api.Conflict.Errorf("cannot read the journal of host %s: its release cannot select a boot or an "+
-				"end; omit them, or update the host", h.Name)
 		}
 		subject := strings.Join(q.Units, " ") + q.Component
 		if subject == "" {

@@ -15,10 +15,9 @@ const IdleTimeout = pollTimeout + 5*time.Second
 // errBroken cancels a poll that may never get a response.
 var errBroken = errors.New("the connection may be broken")
 
-// Report adds the agent's features, and counts heartbeats. After the first lost one it restarts the poll, because
-// without quorum no orders arrive and the agent must still find the remaining controller.
-func (a *Agent) Report(_ context.Context, r *api.Report) error {
-	r.Supports = append(r.Supports, api.JournalRanges)
+// Report counts heartbeats. After the first lost one it restarts the poll, because without quorum no orders arrive and
+// the agent must still find the remaining controller.
+func (a *Agent) Report(context.Context, *api.Report) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.reports++; a.reports == 2 && a.cancelPoll != nil {

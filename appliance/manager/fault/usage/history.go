@@ -38,7 +38,7 @@ type view struct {
 	steps int32
 }
 
-// views returns the rows that each of [api.Periods] shows. A week has no ring, so release 0.3 can read all rows.
+// views returns the rows that each of [api.Periods] shows. A week is a part of the ring of a month.
 func views() map[string]view {
 	all := func(ring int) view { return view{ring, periods()[ring].steps} }
 	return map[string]view{

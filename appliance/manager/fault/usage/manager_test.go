@@ -24,7 +24,7 @@ type site struct {
 	store       *store.Store
 	now         time.Time
 	dir         string
-	controllers map[string]*Manager // the others run a release without graphs
+	controllers map[string]*Manager // the others do not respond
 	cursors     map[string]map[string]*string
 	cut         bool // responses end early
 	sent        int  // bytes of all responses
@@ -203,7 +203,7 @@ func TestCurrentOmitsImpossibleAndOldValues(t *testing.T) {
 	}
 }
 
-// TestTotalWeighsHostsBySize has a large busy host, a small idle one of release 0.3, and one that is offline.
+// TestTotalWeighsHostsBySize has a large busy host, a small idle one with fewer gauges, and one that is offline.
 func TestTotalWeighsHostsBySize(t *testing.T) {
 	s := newSite(t, 3)
 	s.update(func(tx *store.Tx) {

@@ -64,7 +64,7 @@ func (m *Manager) Replicate(ctx context.Context) error {
 }
 
 // synchronize drops the history of forgotten hosts, and pulls from each other controller. Failures are normal: a
-// controller can be down, or run a release without graphs.
+// controller can be down.
 func (m *Manager) synchronize(ctx context.Context, cursors map[string]*string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*pullInterval)
 	defer cancel()

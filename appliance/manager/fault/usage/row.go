@@ -126,8 +126,8 @@ type record struct {
 	row
 }
 
-// lineFields is the least number of fields of a line before its checksum: release 0.3 has eight columns. Readers ignore
-// the fields after their last column.
+// lineFields is the least number of fields of a line before its checksum: the oldest stored rows have eight columns.
+// Readers ignore the fields after their last column.
 const lineFields = 7 + 2*8
 
 // appendLine appends the record's line. Its fields are separated by tabs: subject, period, step, samples, severity,

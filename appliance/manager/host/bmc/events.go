@@ -32,7 +32,7 @@ func cleanEvent(e api.BMCEvent) api.BMCEvent {
 // recordEvents logs the new entries. Those of the first reading are history, and are not logged.
 func (m *Manager) recordEvents(tx *store.Tx, host, address string, entries []api.BMCEvent) {
 	if strings.HasPrefix(address, "https://") {
-		address += "#2" // releases before 0.4 chose other logs and texts, so old entries would count as new
+		address += "#2" // a stored position without this suffix is of other logs and texts
 	}
 	known, next := logs().Get(tx, host), &eventLog{Address: address, Entries: entries}
 	if known == nil || known.Address != address {

@@ -124,7 +124,6 @@ func (a *Agent) Status() *api.Encryption { return a.status.Load() }
 // Report adds the status.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	r.Encryption = a.Status()
-	r.Supports = append(r.Supports, api.HeaderCredentials)
 	return nil
 }
 

@@ -23,16 +23,8 @@ func (m *Manager) AuthorityRequest(ctx context.Context, ref string) (out *api.Au
 			return err
 		}
 		e := enrollments().Get(tx, h.ID)
-		switch {
-		case h.Phase != api.Discovered && !h.InstallationFailed() || e == nil:
+		if h.Phase != api.Discovered && !h.InstallationFailed() || e == nil {
 			return api.Conflict.Errorf("cannot make host %s a controller: it is not waiting for approval", h.Name)
-		case len(e.Proof) == 0:
-			return &api.Problem{
-				Kind: api.Conflict,
-				Detail: "cannot make host " + h.Name +
-					" a controller: it started a release that cannot join a site's controllers",
-				Hint: "choose a newer one with roost release use, then boot the machine from the network again",
-			}
 		}
 		out = &api.AuthorityRequest{Schema: 1, Host: h.ID, Node: e.Request, Request: e.Authority, Proof: e.Proof}
 		return nil

@@ -129,9 +129,7 @@ func (s *site) checkLink(unlinked func(netip.Addr) bool) {
 	s.unlinked = len(s.voters) == 1 && unlinked(s.hosts[s.voters[0]].peer)
 }
 
-func runsGuard(h *api.Host) bool {
-	return h.Phase == api.InService && slices.Contains(h.Supports, api.Fencing)
-}
+func runsGuard(h *api.Host) bool { return h.Phase == api.InService }
 
 func settings(tx *store.Tx) *spec.Fencing {
 	if last := store.SiteRevisions().Last(tx); last != nil {

@@ -43,7 +43,7 @@ func TestManager(t *testing.T) {
 	})
 	put := func(id, boot string, offline bool) {
 		h := &api.Host{ID: id, Name: id}
-		h.Phase, h.BootID, h.Supports = api.InService, boot, []string{api.Fencing}
+		h.Phase, h.BootID = api.InService, boot
 		if offline {
 			h.Availability = api.Offline
 		}

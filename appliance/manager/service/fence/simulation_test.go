@@ -125,7 +125,6 @@ func newWorld(seed uint64) *world {
 			Host:     &api.Host{ID: id, Name: id, Phase: api.InService},
 			services: true, applied: true, undone: true,
 		}
-		m.record.Supports = []string{api.Fencing}
 		m.boot()
 		w.machines = append(w.machines, m)
 	}

@@ -8,7 +8,7 @@ import (
 	"roost/appliance/linux/guarded"
 )
 
-// trialWait is how long a network trial waits for the site. A controller of an earlier release never responds.
+// trialWait is how long a network trial waits for the site, which may be unreachable.
 const trialWait = 30 * time.Second
 
 // trial is the state of a host's network trial.
@@ -34,10 +34,10 @@ func (a *Agent) MayTryNetwork() bool {
 	return a.status.Lease == nil && (a.orders.Expected || unguarded) || time.Since(a.trial.first) > trialWait
 }
 
-// Report declares the feature. It must follow the configuration agent's part of the report.
+// Report notes whether a network trial is running. It must follow the configuration agent's part of the report.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.trial.running, r.Supports = r.NetworkTrial, append(r.Supports, api.Fencing)
+	a.trial.running = r.NetworkTrial
 	return nil
 }

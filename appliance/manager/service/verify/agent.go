@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"roost/appliance/api"
 	"roost/appliance/api/poll"
 	"roost/appliance/spec"
 	"roost/images/durable"
@@ -29,12 +28,6 @@ type Agent struct {
 	Now          func() time.Time
 	Config       func() *spec.Config  // returns nil if the host has none yet
 	Components   map[string]Component // by family
-}
-
-// Report announces the feature.
-func Report(_ context.Context, r *api.Report) error {
-	r.Supports = append(r.Supports, api.Verifications)
-	return nil
 }
 
 // Run works until ctx ends. A task that hangs, as on a dead disk, does not delay the next one.

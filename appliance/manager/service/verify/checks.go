@@ -116,10 +116,6 @@ func (m *Manager) checkHosts(ctx context.Context, by string, hosts []*subject) {
 }
 
 func (m *Manager) checkHost(ctx context.Context, by string, s *subject) {
-	if !slices.Contains(s.Supports, api.Verifications) {
-		s.add(skipped("host", "not checked, because its release has no checks; update it"))
-		return
-	}
 	defer m.release(s.ID)
 	ask := func(kind string) outcome { return m.ask(ctx, s.ID, task{Kind: kind}, taskTimeout) }
 	if s.responds = s.Availability != api.Offline && ask(kindClock).Error == ""; !s.responds {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"reflect"
-	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -51,8 +50,6 @@ func (m *Manager) precheck(tx *store.Tx, want *api.VerificationRequest) (*api.Dr
 	switch {
 	case h.Phase != api.InService || h.Availability == api.Offline:
 		final = "it is not running in service"
-	case !slices.Contains(h.Supports, api.Verifications):
-		final = "its release does not support drills; update it"
 	case h.Software.Updating() || h.Software.Trial || h.NetworkTrial || h.Restart != nil:
 		final = "it is updating, restarting or changing its network"
 	case !want.DryRun && !isDrained(h):

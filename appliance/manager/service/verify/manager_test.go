@@ -51,17 +51,16 @@ func newManager(t *testing.T, fill func(*store.Tx)) *Manager {
 
 func putHost(tx *store.Tx, name string, edit func(*api.Host)) {
 	h := &api.Host{ID: name, Name: name, Phase: api.InService}
-	h.Supports, h.Availability, h.Administrative = []string{api.Verifications}, api.Available, api.Unlocked
+	h.Availability, h.Administrative = api.Available, api.Unlocked
 	edit(h)
 	store.Hosts().Put(tx, h)
 }
 
-// TestChecks checks a good host, a bad one, one of an earlier release and one that is offline.
+// TestChecks checks a good host, a bad one and one that is offline.
 func TestChecks(t *testing.T) {
 	m := newManager(t, func(tx *store.Tx) {
 		putHost(tx, "good", func(*api.Host) {})
 		putHost(tx, "bad", func(h *api.Host) { h.OpenStack = &api.OpenStackStatus{Hypervisor: true} })
-		putHost(tx, "old", func(h *api.Host) { h.Supports = nil })
 		putHost(tx, "off", func(h *api.Host) { h.Availability = api.Offline })
 		links := func(n int) []api.Link {
 			return []api.Link{{MTU: 9000, Addresses: []string{fmt.Sprintf("127.74.46.%d/24", n)}}}
@@ -70,7 +69,6 @@ func TestChecks(t *testing.T) {
 			Firmware: api.FirmwareInfo{SecureBoot: "enabled"}, PCI: []api.Device{{Group: "1"}}, Links: links(1),
 		})
 		store.Inventories().PutAs(tx, "bad", &api.Inventory{Links: links(2)})
-		store.Inventories().PutAs(tx, "old", &api.Inventory{Links: links(3)})
 		store.Configs().PutAs(tx, "bad", &spec.Config{Devices: spec.Devices{{Name: "fast"}}})
 		store.Alarms().Put(tx, &api.Alarm{ID: "a", State: api.Active, Condition: api.Condition{
 			Kind: "firmware-missing", Entity: "host/bad/device/bnx2", Text: "no firmware",
@@ -113,7 +111,7 @@ func TestChecks(t *testing.T) {
 		"good firmware passed", "good kvm skipped", "good iommu passed", "good watchdog passed", "good bmc passed",
 		"good clock measured", "good fsync measured", "good latency skipped", "good mtu passed",
 		"good throughput measured", "bad firmware failed", "bad kvm failed", "bad iommu failed", "bad watchdog failed",
-		"bad bmc failed", "bad clock failed", "bad fsync failed", "old host skipped", "off host failed",
+		"bad bmc failed", "bad clock failed", "bad fsync failed", "off host failed",
 	} {
 		if !slices.Contains(got, want) {
 			t.Errorf("missing result: %s", want)
@@ -172,7 +170,6 @@ func TestDrillIsRefused(t *testing.T) {
 	m := newManager(t, func(tx *store.Tx) {
 		putHost(tx, "unlocked", func(*api.Host) {})
 		putHost(tx, "draining", func(h *api.Host) { h.Lock = &api.Lock{} })
-		putHost(tx, "old", func(h *api.Host) { lock(h); h.Supports = nil })
 		putHost(tx, "trial", func(h *api.Host) { lock(h); h.Software.Trial = true })
 		putHost(tx, "active", lock)
 	})
@@ -182,7 +179,6 @@ func TestDrillIsRefused(t *testing.T) {
 	}{
 		{api.VerificationRequest{Drill: "unlocked", Force: true}, "not locked"},
 		{api.VerificationRequest{Drill: "draining", Force: true}, "not locked"},
-		{api.VerificationRequest{Drill: "old", Force: true}, "update it"},
 		{api.VerificationRequest{Drill: "trial", Force: true}, "updating"},
 		{api.VerificationRequest{Drill: "active"}, "active controller"},
 		{api.VerificationRequest{Drill: "active", DryRun: true}, "<nil>"},
