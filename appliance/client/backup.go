@@ -3,11 +3,9 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"roost/appliance/api"
 )
@@ -16,7 +14,7 @@ import (
 func (c *Client) Status(ctx context.Context) (*api.SiteStatus, error) {
 	out := &api.SiteStatus{}
 	_, err := c.call(ctx, http.MethodGet, "/v1/site/status", nil, out)
-	return out, checkBackupSupport(err)
+	return out, err
 }
 
 // Backup writes a new backup of the site to w.
@@ -79,17 +77,7 @@ func (c *Client) transfer(
 	}
 	if response.StatusCode >= 300 {
 		defer response.Body.Close()
-		return nil, checkBackupSupport(problem(response))
+		return nil, problem(response)
 	}
 	return response, nil
-}
-
-var errTooOld = errors.New("the release of the site's controller is too old to make backups; update the site first")
-
-// checkBackupSupport returns errTooOld for the error of a controller that has no backup routes.
-func checkBackupSupport(err error) error {
-	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
-		return errTooOld
-	}
-	return err
 }

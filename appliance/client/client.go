@@ -200,7 +200,7 @@ func (c *Client) Active(ctx context.Context) (url string, err error) {
 	}
 	var p *api.Problem
 	if errors.As(err, &p) && p.Kind != api.Misdirected {
-		err = nil // only the active controller authorizes; a release without this route has one controller
+		err = nil // only the active controller authorizes
 	}
 	return c.URL(), err
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -22,11 +21,7 @@ func (c *Client) RestoreOpenStack(
 	if plan {
 		path += "/plan"
 	}
-	out, err := postBackup[api.CloudRestoration](ctx, c, path, backup, key)
-	if errors.Is(err, errTooOld) {
-		err = errors.New("cannot restore OpenStack: the site's release is too old; update it with roost update start")
-	}
-	return out, err
+	return postBackup[api.CloudRestoration](ctx, c, path, backup, key)
 }
 
 // UploadDump sends the dump of OpenStack's databases that the site has requested from this host with an ID.
@@ -50,9 +45,5 @@ func (c *Client) UploadDump(ctx context.Context, id string, dump io.Reader) erro
 // DownloadDump writes the dump of a pending restore to w. An error of the kind [api.Gone] is final; after any other,
 // the caller should discard what was written and retry.
 func (c *Client) DownloadDump(ctx context.Context, restore string, w io.Writer) error {
-	err := c.fetch(ctx, dumpPath+url.QueryEscape(restore), w)
-	if errors.Is(err, errTooOld) {
-		return api.Gone.Errorf("cannot download dump: the active controller's release is too old; update the site")
-	}
-	return err
+	return c.fetch(ctx, dumpPath+url.QueryEscape(restore), w)
 }

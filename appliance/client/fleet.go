@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
-	"strings"
 
 	"roost/appliance/api"
 )
@@ -29,11 +27,7 @@ func (c *Client) ForceJoinFleet(ctx context.Context, want *api.FleetMembership) 
 // MoveToFleet begins the site's move to another fleet, and returns its present membership. force allows a move through
 // the hub that withdraws reach or people.
 func (c *Client) MoveToFleet(ctx context.Context, want *api.FleetMembership, force bool) (*api.FleetMembership, error) {
-	m, err := c.membership(ctx, http.MethodPost, membershipPath+"/move"+forceQuery(force), want)
-	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
-		return nil, errors.New("cannot move site: it needs Roost 0.4 or later; update it first")
-	}
-	return m, err
+	return c.membership(ctx, http.MethodPost, membershipPath+"/move"+forceQuery(force), want)
 }
 
 // LeaveFleet ends the site's membership, and returns it.

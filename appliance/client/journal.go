@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -69,10 +68,6 @@ func (c *Client) journal(
 	}
 	response, err := c.send(ctx, "/v1/hosts/"+url.PathEscape(host)+"/journal", "application/json",
 		bytes.NewReader(body))
-	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
-		return errors.New("cannot read journal: the release of the site's controller is too old to relay journals; " +
-			"update the site first")
-	}
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,6 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
-
-	"roost/appliance/api"
 )
 
 // Sizes that make [Client.CheckPath] exchange several jumbo frames each way.
@@ -20,8 +18,7 @@ const (
 )
 
 // CheckPath opens a new connection to the controller that responded last, exchanges full-size packets with it in both
-// directions, and returns its address. It uses only what every release serves: it requests the OpenAPI document with a
-// large header.
+// directions, and returns its address. It requests the OpenAPI document with a large header.
 func (c *Client) CheckPath(ctx context.Context) (controller netip.Addr, err error) {
 	request, err := http.NewRequest(http.MethodGet, c.URL()+"/v1/openapi.json", nil)
 	if err != nil {
@@ -58,13 +55,9 @@ func (c *Client) CheckPath(ctx context.Context) (controller netip.Addr, err erro
 	return remote.Addr().Unmap(), err
 }
 
-// Peers returns endpoints of the other online hosts. If the controller's release does not list them, it returns those
-// of the controllers.
+// Peers returns endpoints of the other online hosts.
 func (c *Client) Peers(ctx context.Context) (peers []netip.AddrPort, err error) {
 	endpoints, _, err := list[string](ctx, c, "/v1/node/peers")
-	if api.NotFound.In(err) {
-		endpoints, err = c.controllers.endpoints(), nil
-	}
 	for _, text := range endpoints {
 		if peer, err := netip.ParseAddrPort(text); err == nil {
 			peers = append(peers, peer)

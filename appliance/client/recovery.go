@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 
@@ -12,19 +11,12 @@ import (
 
 // PlanRestore returns what [Client.Restore] would change, and changes nothing.
 func (c *Client) PlanRestore(ctx context.Context, backup io.Reader, key string) (*api.Restoration, error) {
-	plan, err := postBackup[api.Restoration](ctx, c, "/v1/site/restore/plan", backup, key)
-	if errors.Is(err, errTooOld) {
-		return nil, errors.New("the release of the site's controller is too old to plan a restore")
-	}
-	return plan, err
+	return postBackup[api.Restoration](ctx, c, "/v1/site/restore/plan", backup, key)
 }
 
 // Authorities lists the certificate authorities of the site's controllers.
 func (c *Client) Authorities(ctx context.Context) ([]api.ControllerAuthority, error) {
 	items, _, err := list[api.ControllerAuthority](ctx, c, "/v1/site/authorities")
-	if api.NotFound.In(err) {
-		err = errors.New("cannot list authorities: the site's release is too old; update it with roost update start")
-	}
 	return items, err
 }
 

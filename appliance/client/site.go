@@ -77,8 +77,7 @@ func (c *Client) Restart(ctx context.Context, host string, now, force bool) (*ap
 	return c.hostAction(ctx, host, "restart"+forceQuery(force), api.Restart{Now: now})
 }
 
-// forceQuery returns force as a query parameter, because controllers of earlier releases would refuse an unknown field
-// in the body.
+// forceQuery returns the query of a request that may be forced.
 func forceQuery(force bool) string {
 	if force {
 		return "?force=true"
@@ -97,7 +96,7 @@ func (c *Client) Forget(ctx context.Context, host string) error {
 	return err
 }
 
-// DrainOrForget is like [Client.Forget], with options that earlier releases do not support.
+// DrainOrForget is like [Client.Forget], with options, and returns the host.
 func (c *Client) DrainOrForget(ctx context.Context, host string, want api.ForgetRequest) (*api.AdminResult, error) {
 	out := &api.AdminResult{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/hosts/"+url.PathEscape(host)+"/forget", want, out)

@@ -36,10 +36,7 @@ func onBackups(c *cobra.Command, run func(site *client.Client, args []string) er
 			return err
 		}
 		defer site.Close()
-		if err = run(site, args); api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
-			return errors.New("cannot use backups of data: the site runs Roost 0.3 or earlier; update it")
-		}
-		return err
+		return run(site, args)
 	}
 	return c
 }

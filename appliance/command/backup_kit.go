@@ -131,7 +131,7 @@ func printKitStatus(w io.Writer, status *api.BackupStatus) {
 			"site; run roost backup kit.")
 	case status.Kit != nil:
 		fmt.Fprintf(w, "\nRecovery kit: up to date; written %s.\n", ago(status.Kit.Created))
-	case status.DataTarget != "": // earlier releases report none, and have no kit
+	case status.DataTarget != "": // sites of release 0.4 report none, and have no kit
 		fmt.Fprintln(w, "\nNo recovery kit has been written, and a restore needs one; run roost backup kit.")
 	}
 }

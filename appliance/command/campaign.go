@@ -57,12 +57,7 @@ func (o *campaignFlags) start(c *cobra.Command, hub *hubclient.Client, request a
 	ctx, cancel := context.WithTimeout(c.Context(), 10*time.Minute) // for thousands of orders
 	defer cancel()
 	var started api.Campaign
-	err := hub.Do(ctx, http.MethodPost, "/v1/campaigns", request, &started)
-	if api.Invalid.In(err) && len(request.Orders) > 0 && request.Select != "" { // a 0.3 hub refuses the two together
-		request.Select = ""
-		err = hub.Do(ctx, http.MethodPost, "/v1/campaigns", request, &started)
-	}
-	if err != nil {
+	if err := hub.Do(ctx, http.MethodPost, "/v1/campaigns", request, &started); err != nil {
 		return err
 	}
 	if request.DryRun {

@@ -93,9 +93,6 @@ func (o linkOptions) run(c *cobra.Command) error {
 		}
 	}
 	ticket, address, err := site.Ticket(c.Context(), api.Ticket{Role: o.role, Device: o.device})
-	if o.device && api.Invalid.In(err) {
-		return fmt.Errorf("cannot enroll device: the site's release may be too old: %w", err)
-	}
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -90,10 +89,6 @@ func (o *plannedOrder) ask(ctx context.Context, hub *hubclient.Client) ([]string
 		return nil, err
 	}
 	plan, err := site.PlanSite(ctx, want)
-	if u := want.Updates; api.Invalid.In(err) && u != nil && u.Window != nil && reflect.ValueOf(*u.Window).IsZero() {
-		u.Window = nil // release 0.3 refuses an empty window, and removes an omitted one
-		plan, err = site.PlanSite(ctx, want)
-	}
 	lines := tree.Removals(have, o.want)
 	if api.Invalid.In(err) {
 		return lines, siteRefusal{err}

@@ -23,15 +23,10 @@ func findSite(c *cobra.Command, hub *hubclient.Client, name string, removed bool
 		return s, err
 	}
 	former, missing := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(name)+removedQuery)
-	switch {
-	case missing == nil && former.State == api.SiteRemoved:
-		return former, nil
-	case !removed:
+	if missing != nil && !removed {
 		return s, err
-	case missing == nil:
-		missing = fmt.Errorf("cannot find removed site %s: the hub needs Roost 0.4 or later", name)
 	}
-	return s, missing
+	return former, missing
 }
 
 func fleetReadmitCommand() *cobra.Command {

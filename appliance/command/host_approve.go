@@ -55,11 +55,6 @@ func hostApproveCommand() *cobra.Command {
 					return nil, err
 				}
 			}
-			if approval.Personality.RunsControlPlane() {
-				if hosts, _, err := site.Hosts(c.Context()); err == nil { // otherwise the approval fails too
-					printNotes(c, api.ApprovalNote(pointers(hosts)))
-				}
-			}
 			h, err := approveWithNetwork(c, site, host, approval, network)
 			if err != nil {
 				return nil, err
@@ -162,10 +157,6 @@ func signAuthority(
 		return "", err
 	}
 	request, err := site.AuthorityRequest(c.Context(), h.ID)
-	if api.NotFound.In(err) { // the host exists, so the route is missing
-		return "", fmt.Errorf("cannot make host %s a controller: the site's release supports only one controller; "+
-			"update it first with roost update start", h.Name)
-	}
 	if err != nil {
 		return "", err
 	}

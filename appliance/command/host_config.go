@@ -204,14 +204,8 @@ func (h *hostChange) follow(fields []string) error {
 }
 
 // review prints a plan to stdout for a dry run. Otherwise it prints it to stderr, and asks for any confirmation that it
-// needs. A controller before Roost 0.3 cannot plan host changes, which does not prevent the change itself.
+// needs.
 func (h *hostChange) review(plan *api.ConfigPlan, err error) error {
-	if api.NotFound.In(err) {
-		if _, err := h.site.Config(h.command.Context(), h.host); err != nil || !h.dry {
-			return err
-		}
-		return fmt.Errorf("%w; --dry-run needs Roost 0.3 or later on the controllers", err)
-	}
 	switch {
 	case err != nil:
 		return err

@@ -1,14 +1,11 @@
 package command
 
 import (
-	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/api"
 	"roost/appliance/cli"
 )
 
@@ -35,12 +32,11 @@ func hostConfigHistoryCommand() *cobra.Command {
 		}
 		defer h.site.Close()
 		if revision != 0 {
-			config, err := h.site.HostRevision(c.Context(), h.host, revision)
-			return h.print(config, explainNoHistory(err))
+			return h.print(h.site.HostRevision(c.Context(), h.host, revision))
 		}
 		list, err := h.site.HostRevisions(c.Context(), h.host)
 		if err != nil {
-			return explainNoHistory(err)
+			return err
 		}
 		t := cli.Table{Head: []string{"REVISION", "TIME", "BY", "CHANGES", "NOTE"}, Value: list}
 		for _, r := range list {
@@ -80,22 +76,11 @@ func hostConfigRestoreCommand() *cobra.Command {
 		}
 		defer h.site.Close()
 		plan, err := h.site.PlanRestoreHost(c.Context(), h.host, revision)
-		if err != nil {
-			return explainNoHistory(err)
-		}
-		if err := h.review(plan, nil); err != nil || h.dry {
+		if err := h.review(plan, err); err != nil || h.dry {
 			return err
 		}
 		out, err := h.site.ApplyRestoreHost(c.Context(), h.host, revision, plan, h.force)
 		return h.report(plan.Revision, out, err)
 	}
 	return c
-}
-
-// explainNoHistory replaces the error of a controller that does not have the routes.
-func explainNoHistory(err error) error {
-	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
-		return errors.New("cannot read the history of a host: the controllers need Roost 0.4 or later; update the site")
-	}
-	return err
 }

@@ -13,7 +13,7 @@ import (
 )
 
 const conversionNotice = `Host %s restarts once, and then encrypts its state partition while it works.
-This cannot be undone. Afterwards the host refuses releases that do not support encryption, such as 0.3.
+This cannot be undone. Afterwards the host refuses releases that do not support encryption.
 Its Ceph disks stay as they are. Flash memory may keep old copies of its data.
 `
 

@@ -42,7 +42,7 @@ func hostForgetCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		result, err := forget(c.Context(), site, args[0], want, wait.On)
+		result, err := site.DrainOrForget(c.Context(), args[0], want)
 		if err != nil {
 			return err
 		}
@@ -63,16 +63,6 @@ func hostForgetCommand() *cobra.Command {
 		return nil
 	}
 	return c
-}
-
-// forget sends a request without options in the form that earlier releases support.
-func forget(
-	ctx context.Context, site *client.Client, ref string, want api.ForgetRequest, wait bool,
-) (*api.AdminResult, error) {
-	if want == (api.ForgetRequest{}) && !wait {
-		return &api.AdminResult{Host: &api.Host{Name: ref}}, site.Forget(ctx, ref)
-	}
-	return site.DrainOrForget(ctx, ref, want)
 }
 
 func forgetMessage(h *api.Host, want api.ForgetRequest, waited bool) string {

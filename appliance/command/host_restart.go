@@ -128,7 +128,7 @@ func pointers[T any](list []T) []*T {
 func stopTable(h *api.Host) cli.Table {
 	t := cli.Table{Head: []string{"HOST", "IMPACT", "DETAIL"}, Value: h.Stop}
 	if h.Stop == nil {
-		t.Rows = [][]string{{h.Name, "unknown", "the host's release does not report the impact of a restart"}}
+		t.Rows = [][]string{{h.Name, "unknown", "the host has not reported the impact of a restart"}}
 		return t
 	}
 	for _, part := range []struct {

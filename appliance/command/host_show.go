@@ -57,7 +57,7 @@ func readHostDetails(ctx context.Context, site *client.Client, name string) (*ho
 	}
 	inventory, err := site.Inventory(ctx, name)
 	details := &hostDetails{Host: h, Logs: logsHint(h), Inventory: inventory}
-	if err == nil && len(inventory.Links) > 0 { // earlier releases report none
+	if err == nil && len(inventory.Links) > 0 {
 		details.Links, err = site.Links(ctx, name)
 		inventory.Links = nil
 	}

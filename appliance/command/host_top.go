@@ -97,9 +97,7 @@ func printTop(ctx context.Context, w *strings.Builder, site *client.Client, o to
 		return printGraphs(w, graphs, o.format)
 	}
 	usage, err := site.Usage(ctx)
-	if api.NotFound.In(err) {
-		return fmt.Errorf("cannot show the usage: the active controller's release has none; update the site: %w", err)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	return printUsage(w, usage, o.by, o.format)
@@ -159,7 +157,7 @@ func loadAndUptime(u api.Usage) []string {
 	return cells
 }
 
-// printTotal prints the usage of the entire site. Release 0.3 does not report it.
+// printTotal prints the usage of the entire site.
 func printTotal(w *strings.Builder, total api.Usage) {
 	var parts []string
 	add := func(ratio, size string) {

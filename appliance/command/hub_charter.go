@@ -37,7 +37,7 @@ func hubCharterCommand() *cobra.Command {
 			"removed admin has signed. Check them before you confirm, because that admin or a stolen hub may " +
 			"have chosen them.\n\nTo move the hub, first add its new URL, and remove the old one when all sites " +
 			"have that charter.\n\nA spare key can be used in place of a lost fleet key, which it then replaces. " +
-			"Replacing the fleet key also revokes the spare key. Sites and the hub need Roost 0.4 to follow.",
+			"Replacing the fleet key also revokes the spare key. Sites need Roost 0.4 or later to follow.",
 		Example: "  roost hub charter\n  roost hub charter --fleet-key fleet.key --add-admin bob=roost-key-…\n" +
 			"  roost hub charter --fleet-key fleet.key --new-fleet-key next.key --spare-key spare.key",
 		Args: cli.Exact(0),
@@ -117,7 +117,7 @@ func (h *charterChange) fromOutside(c *cobra.Command) (done bool, err error) {
 		return false, err
 	}
 	if err := hub.Do(c.Context(), http.MethodPut, "/charter", f.Documents.Charter, nil); err != nil {
-		return false, fmt.Errorf("%w; a hub before Roost 0.4 accepts a charter only from an admin", err)
+		return false, err
 	}
 	for _, admin := range present.Admins {
 		h.adopt = append(h.adopt, admin.Key)

@@ -51,14 +51,6 @@ func sitesBehind(c *cobra.Command, hub *hubclient.Client) (names []string, err e
 		return nil, err
 	}
 	for _, s := range sites {
-		if s.Charter == 0 && !s.LastSeen.IsZero() { // a hub of 0.3 has it only in the report
-			if s, err = hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(s.Name)); err != nil {
-				return nil, err
-			}
-			if s.Report != nil {
-				s.Charter = s.Report.Versions.Charter.Serial
-			}
-		}
 		if s.State != api.SiteOffline && s.Charter < hub.Fleet.Charter.Version.Serial {
 			names = append(names, cli.Printable(s.Name))
 		}

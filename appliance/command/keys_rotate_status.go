@@ -143,7 +143,10 @@ func readKeyRotation(ctx context.Context, site *client.Client, p rotation.Plan) 
 		}
 	}
 	if _, to, ok := p.Replaces(keys.Release); ok {
-		known, _ := site.ReleaseKeys(ctx) // earlier releases do not have the route
+		known, err := site.ReleaseKeys(ctx)
+		if err != nil {
+			return nil, err
+		}
 		if slices.ContainsFunc(known, func(k api.ReleaseKey) bool { return k.ID == to && k.State == api.KeyRevoked }) {
 			list = append(list, rotation.Status{Blocker: "the new release key is revoked", Remedy: rotation.Trust})
 		}
@@ -176,8 +179,7 @@ func rotationAdvice(c *cobra.Command, set *keys.Set, remedy rotation.Remedy) str
 		rotation.Trust: "roost release key trust " + set.NewReleaseKeyFile() + " --root-key FILE" + siteFlag(c),
 		rotation.Enroll: "the firmware has another KEK; put it into Setup Mode, and boot the image of " +
 			"roost keys enroll KEYS DEPOT FILE",
-		rotation.Shim:   "shim's certificates cannot be changed remotely; use MokManager at the host's console",
-		rotation.Former: "first update the host to a release of Roost 0.4 or later that the old keys have signed",
-		rotation.Use:    "update all hosts, or run roost release use NAME:VERSION" + siteFlag(c),
+		rotation.Shim: "shim's certificates cannot be changed remotely; use MokManager at the host's console",
+		rotation.Use:  "update all hosts, or run roost release use NAME:VERSION" + siteFlag(c),
 	}[remedy]
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -19,7 +18,6 @@ import (
 	"roost/appliance/control/seed"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
-	"roost/images"
 	"roost/images/depot"
 )
 
@@ -113,11 +111,11 @@ func PXE(reader BackupReader) *cobra.Command {
 // serveRelease serves until it is interrupted, or until the first controller of the seeded site has taken over.
 func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release, restore *networkRestore) error {
 	if server.Seed != nil {
-		if err := restore.checkRelease(c.ErrOrStderr(), r, !server.Seed.TakeOver); err != nil {
+		if err := checkInstallable(r); err != nil {
 			return err
 		}
-		if err := fitNetwork(c.ErrOrStderr(), &server.Seed.Site.Config, r.Document.Declaration); err != nil {
-			return fmt.Errorf("cannot install %s %s: %w", r.Document.Name, r.Document.Version, err)
+		if err := restore.checkRelease(c.ErrOrStderr(), r); err != nil {
+			return err
 		}
 	}
 	server.Release, server.PXE.OnEvent = r.Manifest.Digest, printBoot(c.OutOrStdout())
@@ -161,30 +159,13 @@ func runFromLayout(ctx context.Context, server seed.BootServer, r *depot.Release
 	return server.Run(ctx)
 }
 
-// fitNetwork gives a first controller the legacy network defaults if its release has no others. It fails if that
-// release would ignore or reject a setting of a link.
-func fitNetwork(stderr io.Writer, c *spec.Config, release *images.Declaration) error {
-	if release.Has(images.FeatureNetplan) {
-		return nil
-	}
-	c.Firewall = nil // of the same release; the site raises firewall-off after its update
-	if c.RemoveLAN() {
-		fmt.Fprintln(stderr, "Warning: The release cannot put VMs on the hosts' LAN, so the site has no network lan.")
-	}
-	if c.NetworkDefaults, c.DiskEncryption = "", ""; c.NeedsNetplanSupport() {
-		return errors.New("it does not support the link settings of Roost 0.4, such as macaddress and offloads; " +
-			"build a release with this version of roost, or remove them from the site file")
-	}
-	return nil
-}
-
 // readSeed reads the site file or the recovery kit of the site whose first controller is to be installed.
 func readSeed(c *cobra.Command, path, rootKey, state string) (*lostSite, *seed.Config, error) {
 	s, err := openLostSite(c, path, rootKey)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, problem := range s.file.Problems() { // earlier releases accepted such a file, and a restore may need it
+	for _, problem := range s.file.Problems() { // a stored file may have some, and a restore may need it
 		fmt.Fprintf(c.ErrOrStderr(), "Warning: %s: %s\n", path, problem)
 	}
 	return s, &seed.Config{Site: s.file, RootKey: s.key, Dir: cmp.Or(state, filepath.Join(s.dir, "seed"))}, nil

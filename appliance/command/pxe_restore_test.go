@@ -4,6 +4,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -182,7 +183,7 @@ func TestReleaseOfRestore(t *testing.T) {
 	digests := map[images.Version]images.Digest{"2.5": images.DigestOf([]byte("not in the depot"))}
 	for version, declaration := range map[images.Version]*images.Declaration{
 		"0": nil, "1": images.Declare(nil), "2": kubernetes("1.36.0"), "3": kubernetes("1.38.0"),
-		"4": kubernetes("1.37.0"),
+		"4": kubernetes("1.37.0"), "0.4": {Level: images.PreviousLevel},
 	} {
 		release := imagestest.Release("edge", version)
 		release.Declaration = declaration
@@ -197,22 +198,32 @@ func TestReleaseOfRestore(t *testing.T) {
 		{"2", "4", "edge 4, which is NOT the site's"},
 		{"2", "3", "cannot directly follow 1.36"},
 		{"2", "1", "it has no kubernetes"},
-		{"2", "0", "an earlier version of Roost"},
+		{"2", "0.4", "an earlier version of Roost"},
+		{"2", "0", "built with a Roost before 0.4"},
+		{"0", "", "edge 0.4, which is NOT the site's"},
+		{"", "", "edge 0.4; the backup does not name the site's release"},
+		{"", "4", "select an image that was built with Roost 0.4"},
 	} {
 		o := laterOrigin()
 		o.Config.Kubernetes = &spec.Kubernetes{}
 		o.Release = &api.Release{
 			Name: "edge", Version: test.ran, Digest: digests[test.ran], Declaration: kubernetes("1.36.0"),
 		}
+		if test.ran == "0" {
+			o.Release.Declaration = nil
+		}
 		r, _, err := s.prepareSeed(s.root, o)
 		s.check(err)
+		if test.ran == "" {
+			r.origin = &backup.Origin{}
+		}
 		c := &cobra.Command{}
 		c.SetContext(t.Context())
 		selector, err := r.selectRelease(c, dir, test.selector)
 		s.check(err)
 		var out strings.Builder
 		err = depotarg.WithRelease(c, dir, selector, func(release *depot.Release) error {
-			return r.checkRelease(&out, release, false)
+			return cmp.Or(checkInstallable(release), r.checkRelease(&out, release))
 		})
 		if got := fmt.Sprint(out.String(), err); !strings.Contains(got, test.want) {
 			t.Errorf("%+v: got %s", test, got)

@@ -60,7 +60,6 @@ func releasePushCommand() *cobra.Command {
 
 type pushOptions struct {
 	replace bool
-	dryRun  bool  // see releaseFor
 	full    bool  // send no delta
 	rate    int64 // bytes per second; 0 is unlimited
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -70,10 +69,6 @@ func checkDump(m *backup.Manifest, status *api.SiteStatus) error {
 	reason := status.Backup.OpenStackError
 	if m.OpenStack == nil && status.Backup.OpenStack != nil {
 		reason = cmp.Or(reason, "the controller's disk is short of space")
-	}
-	if status.Backup.OpenStack == nil &&
-		slices.ContainsFunc(status.Services, func(s api.Service) bool { return s.Component == api.OpenStack }) {
-		reason = "the site needs Roost 0.3 or later; update it with roost update start"
 	}
 	if reason != "" {
 		return fmt.Errorf("the backup is saved, but it %s: %s", describeDump(m.OpenStack), reason)

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"roost/appliance/trust"
-	"roost/images"
 )
 
 // TestInitNetwork refuses a network on which the first controller cannot work, and chooses a DHCP range that fits.
@@ -48,7 +47,7 @@ func TestInitNetwork(t *testing.T) {
 	}
 }
 
-// TestInitLAN puts the VMs of a new site on its LAN, unless its release is too old for that.
+// TestInitLAN puts the VMs of a new site on its LAN.
 func TestInitLAN(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	c, dir := siteInitCommand(), t.TempDir()
@@ -64,10 +63,5 @@ func TestInitLAN(t *testing.T) {
 	}
 	if file.First.Personality != "all-in-one" {
 		t.Errorf("the first host has the personality %q, and runs no VMs", file.First.Personality)
-	}
-	var out strings.Builder
-	if err := fitNetwork(&out, &file.Config, &images.Declaration{}); err != nil || file.Config.Validate() != nil ||
-		!strings.Contains(out.String(), "no network lan") {
-		t.Errorf("with an earlier release: %v, %s", err, &out)
 	}
 }

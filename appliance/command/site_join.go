@@ -103,8 +103,6 @@ func (j *joining) join(
 ) (*api.FleetMembership, error) {
 	m, err := site.Membership(c.Context())
 	switch {
-	case api.NotFound.In(err) && strings.Contains(err.Error(), "no such route"):
-		return nil, errors.New("cannot join fleet: the site needs Roost 0.3 or later; update it first")
 	case api.NotFound.In(err):
 		m = &api.FleetMembership{Fleet: hub.Fleet.Charter.Fleet, Allow: api.HubPermissions()}
 	case err != nil:
@@ -114,7 +112,7 @@ func (j *joining) join(
 			"or leave that with roost site leave")
 	}
 	lockedOut, before := strings.Contains(m.Problem, "it was retired"), *m
-	if j.change(c, m); own.Call != nil && !j.force && before.ClosesPath(m) { // a site of 0.3 does not check it
+	if j.change(c, m); own.Call != nil && !j.force && before.ClosesPath(m) { // before the hub admits the site
 		return nil, errors.New("cannot change the membership through the hub: without the link, reach and people, " +
 			"only direct access to the site could undo it; keep them, or add --force")
 	}

@@ -24,8 +24,7 @@ func siteRotateSecretsCommand() *cobra.Command {
 		Long: "Replace the keys, passwords and CAs of Kubernetes, Ceph and OpenStack, and list the secrets that you " +
 			"must replace yourself. After a theft, first remove the host with roost host forget.\n\n" +
 			"All hosts restart, one at a time, and operators need new credentials for these components. The rotation " +
-			"continues after a failover or a power cut, and cannot be canceled. The site then refuses a rollback " +
-			"to release 0.3. The command needs the role admin.",
+			"continues after a failover or a power cut, and cannot be canceled. The command needs the role admin.",
 		Example: "  roost site rotate-secrets --dry-run\n  roost site rotate-secrets --wait\n" +
 			"  roost site rotate-secrets --component ceph",
 		Args: cli.Exact(0),

@@ -109,7 +109,7 @@ func printDataBackup(w io.Writer, status *api.SiteStatus) {
 // printReceivers warns if the site has no alarm receiver or no heartbeat monitor.
 func printReceivers(w io.Writer, status *api.SiteStatus) {
 	r := status.Receivers
-	if r == nil { // not reported by earlier releases
+	if r == nil {
 		return
 	}
 	if r.Messages == 0 {
@@ -124,7 +124,7 @@ func printReceivers(w io.Writer, status *api.SiteStatus) {
 
 // printControllers lists the controllers and the impact of losing one.
 func printControllers(w io.Writer, status *api.SiteStatus) error {
-	if status.Store == nil { // not reported by earlier releases
+	if status.Store == nil {
 		return nil
 	}
 	if len(status.Store.Members) > 0 {

@@ -37,23 +37,3 @@ func TestUpgradeStep(t *testing.T) {
 		}
 	}
 }
-
-func TestEarlierReleaseGetsNoNewCeph(t *testing.T) {
-	current := &api.Release{Declaration: images.Declare([]images.Component{{Name: "ceph", Version: "18.2.7"}})}
-	for _, c := range []struct {
-		running       *api.Release
-		installed, to images.Version
-		refused       bool
-	}{
-		{&api.Release{}, "", "20", true}, {&api.Release{}, "", "18", false}, {nil, "", "", false},
-		{current, "", "20", false}, {&api.Release{}, "19", "19", false}, {&api.Release{}, "19", "20", true},
-	} {
-		h := api.Host{Phase: api.InService, Components: []api.Component{{Name: "ceph"}}}
-		h.Software.Running = c.running
-		err := refuseCephUpgrade([]api.Host{h}, func() images.Version { return c.to },
-			func(api.Release) images.Version { return c.installed })
-		if (err != nil) != c.refused {
-			t.Errorf("from %+v to Ceph %q: %v", c.running, c.to, err)
-		}
-	}
-}

@@ -56,30 +56,45 @@ func updateStageCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		staging, err := site.Staging(c.Context()) // before a release is copied in vain
+		var staging *api.Staging
 		switch {
-		case api.NotFound.In(err):
-			return errors.New("cannot stage releases: the release on the active controller does not support that")
-		case err != nil:
-			return err
 		case discard:
-			if staging, err = site.DiscardStaging(c.Context()); err != nil {
-				return err
-			}
-			fmt.Fprintf(c.ErrOrStderr(), "Hosts that delete their staged release: %d\n", len(staging.Hosts))
-			staging.Hosts = staging.Hosts[:0]
+			staging, err = discardStaging(c, site)
 		case len(args) > 0:
-			if want.Release, err = releaseFor(c, site, args[0], selector, push); err != nil {
-				return err
-			}
-			want.Release.Declaration = nil // the site has its own copy, and release 0.3 refuses the newer fields
-			if staging, err = site.Stage(c.Context(), want); err != nil {
-				return err
-			}
+			staging, err = stageRelease(c, site, releaseArg{args[0], selector, push}, want)
+		default:
+			staging, err = site.Staging(c.Context())
+		}
+		if err != nil {
+			return err
 		}
 		return showStaging(c, &wait, site, staging, *format)
 	}
 	return c
+}
+
+func discardStaging(c *cobra.Command, site *client.Client) (*api.Staging, error) {
+	staging, err := site.DiscardStaging(c.Context())
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "Hosts that delete their staged release: %d\n", len(staging.Hosts))
+	staging.Hosts = staging.Hosts[:0]
+	return staging, nil
+}
+
+func stageRelease(c *cobra.Command, site *client.Client, arg releaseArg, want api.StageRequest) (*api.Staging, error) {
+	hosts, _, err := site.Hosts(c.Context())
+	if err != nil {
+		return nil, err
+	}
+	if _, err := arg.inspect(c, site, hosts); err != nil {
+		return nil, err
+	}
+	if want.Release, err = arg.provide(c, site); err != nil {
+		return nil, err
+	}
+	return site.Stage(c.Context(), want)
 }
 
 // showStaging prints the state of hosts. With --wait, it first waits for their downloads, and returns an error if one
@@ -99,7 +114,7 @@ func showStaging(c *cobra.Command, w *cli.Wait, site *client.Client, s *api.Stag
 		}
 		release := h.Order.Name + " " + string(h.Order.Version)
 		t.Rows = append(t.Rows, []string{h.Name, release, stagingStep(h, 1), size, dash(h.Note)})
-		if h.State == api.StageFailed || h.State == api.StageUnsupported {
+		if h.State == api.StageFailed {
 			missing = append(missing, h.Name)
 		}
 	}

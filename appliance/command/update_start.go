@@ -1,14 +1,9 @@
 package command
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,9 +11,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/appliance/command/depotarg"
 	"roost/images"
-	"roost/images/depot"
 )
 
 func updateStartCommand() *cobra.Command {
@@ -92,28 +85,10 @@ func updateStartCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		for _, host := range want.Only { // check the names before copying a release
-			if _, err := site.Host(c.Context(), host); err != nil {
-				return err
-			}
-		}
-		printNotes(c, serverNotes(c.Context(), site)...)
-		if isDepot(args[0]) && !want.DryRun {
-			if err := checkBeforeCopy(c, site, args[0], selector, want); err != nil {
-				return err
-			}
-		}
-		push.dryRun = want.DryRun
-		if want.Release, err = releaseFor(c, site, args[0], selector, push); err != nil {
-			return err
-		}
-		first := spreadNote(c.Context(), site, want.Release)
-		printNotes(c, first)
-		u, err := startUpdate(c, site, want)
+		u, err := startUpdate(c, site, releaseArg{args[0], selector, push}, want)
 		if err != nil {
 			return err
 		}
-		printNotes(c, slices.DeleteFunc(slices.Clone(u.Notes), func(note string) bool { return note == first })...)
 		if want.DryRun {
 			return blockerTable(u).Print(c.OutOrStdout(), *format)
 		}
@@ -133,92 +108,66 @@ func checkSelector(c *cobra.Command, selector, ref string) error {
 	return nil
 }
 
-// startUpdate sends the request. It repeats it without the fields that an earlier release refuses and does not need.
-func startUpdate(c *cobra.Command, site *client.Client, want api.Update) (*api.Update, error) {
-	if err := checkCephUpgrade(c.Context(), site, want.Release); err != nil {
-		return nil, err
-	}
-	u, err := site.StartUpdate(c.Context(), want)
-	switch {
-	case !api.Invalid.In(err) || !strings.Contains(err.Error(), "unknown field"):
-		return u, err
-	case want.Release.Signers != nil || want.Release.Declaration.LoaderDigest() != "": // release 0.3 has all the rest
-		want.Release.Signers = nil
-		if d := want.Release.Declaration; d != nil {
-			want.Release.Declaration = &images.Declaration{Series: d.Series, Features: d.Features, Addons: d.Addons}
-		}
-		return startUpdate(c, site, want)
-	case want.Canary > 0 || want.SoakSeconds > 0:
-		return nil, errors.New("cannot start update: the release on the active controller has no canaries; " +
-			"update some hosts first with --only instead")
-	case want.Now: // it has no window either
-		want.Now = false
-		return startUpdate(c, site, want)
-	}
-	want.Release.Declaration = nil
-	return site.StartUpdate(c.Context(), want)
-}
-
-// checkBeforeCopy returns the site's refusal of a release that changes the series of a component, so that it is not
-// copied over a slow link in vain.
-func checkBeforeCopy(c *cobra.Command, site *client.Client, ref, selector string, want api.Update) error {
-	hosts, _, err := site.Hosts(c.Context())
-	restricts := func(h api.Host) bool { return len(h.AllSeries()) > 0 || h.StoresData() }
-	if err != nil || !slices.ContainsFunc(hosts, restricts) {
-		return nil // the copy reports an error with the next step
-	}
-	if want.Release, err = releaseFor(c, site, ref, selector, pushOptions{dryRun: true}); err != nil {
-		return err
-	}
-	for _, h := range hosts {
-		if (api.SiteData{Clustered: true, Series: h.AllSeries()}).Check(&want.Release, nil) != nil {
-			want.DryRun = true
-			_, err = startUpdate(c, site, want)
-			return err
+// startUpdate starts or plans an update. It prints the notes on its consequences before it copies the release.
+func startUpdate(c *cobra.Command, site *client.Client, arg releaseArg, want api.Update) (*api.Update, error) {
+	ctx := c.Context()
+	for _, host := range want.Only { // check the names before copying a release
+		if _, err := site.Host(ctx, host); err != nil {
+			return nil, err
 		}
 	}
-	return checkCephUpgrade(c.Context(), site, want.Release)
-}
-
-// checkCephUpgrade refuses a new major version of Ceph while a host cannot take part in its upgrade. The site cannot be
-// relied on for that, because its active controller may run such a release.
-func checkCephUpgrade(ctx context.Context, site *client.Client, release api.Release) error {
 	hosts, _, err := site.Hosts(ctx)
 	if err != nil {
-		return nil // the update fails too
+		return nil, err
 	}
-	return refuseCephUpgrade(hosts, sync.OnceValue(func() images.Version {
-		if release.Declaration == nil {
-			release.Declaration = declarationIn(ctx, site, release)
-		}
-		return release.SeriesOf(images.Ceph)
-	}), func(running api.Release) images.Version { return cephIn(ctx, site, running) })
+	to, err := arg.inspect(c, site, hosts)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkBeforeCopy(ctx, site, hosts, to, want); err != nil {
+		return nil, err
+	}
+	var notes []string
+	if to.BuiltBy() >= images.CurrentLevel && !allCurrent(hosts) {
+		notes = serverNotes(ctx, site)
+	}
+	printNotes(c, notes...)
+	if want.DryRun {
+		want.Release, err = arg.describe(c, site, hosts, to)
+	} else {
+		want.Release, err = arg.provide(c, site)
+	}
+	if err != nil {
+		return nil, err
+	}
+	u, err := site.StartUpdate(ctx, want)
+	if err != nil {
+		return nil, err
+	}
+	printNotes(c, u.Notes...)
+	u.Notes = append(notes, u.Notes...)
+	return u, nil
 }
 
-// refuseCephUpgrade returns an error if a host without support for upgrades has an earlier Ceph than the series to.
-// installed returns the series in a release that declares none, or "".
-func refuseCephUpgrade(hosts []api.Host, to func() images.Version, installed func(api.Release) images.Version) error {
-	undeclared := map[images.Digest]images.Version{}
-	for _, h := range hosts {
-		r, from := h.Software.Running, cmp.Or(h.CephSeries(), api.FirstCephSeries)
-		if !h.StoresData() || r != nil && r.Declaration.Has(images.FeatureCephUpgrade) || to() == "" {
-			continue
-		}
-		if r != nil && h.CephSeries() == "" && to().Compare(from) > 0 {
-			if undeclared[r.Digest] == "" {
-				undeclared[r.Digest] = cmp.Or(installed(*r), from)
-			}
-			from = undeclared[r.Digest]
-		}
-		if to().Compare(from) > 0 {
-			return &api.Problem{
-				Kind:   api.Conflict,
-				Detail: "cannot start update: the release on host " + h.Name + " cannot upgrade Ceph",
-				Hint:   "first update it to a release with Ceph " + string(from) + " built by this version of roost",
+// checkBeforeCopy returns the site's refusal of a release that cannot start with the data of a component, so that it is
+// not copied over a slow link in vain.
+func checkBeforeCopy(ctx context.Context, site *client.Client, hosts []api.Host, to api.Release, want api.Update) error {
+	refuses := func(h api.Host) bool {
+		for component, series := range h.AllSeries() {
+			if to.Declaration.CheckData(component, series) != nil {
+				return true
 			}
 		}
+		return false
 	}
-	return nil
+	if want.DryRun || !slices.ContainsFunc(hosts, refuses) {
+		return nil
+	}
+	want.Release, want.DryRun = readableBy(hosts, to), true
+	if _, err := site.StartUpdate(ctx, want); api.Conflict.In(err) {
+		return err
+	}
+	return nil // the update itself reports any other error
 }
 
 // blockerTable lists the blockers, warnings and expected times that a dry run found for each host.
@@ -235,75 +184,4 @@ func blockerTable(u *api.Update) cli.Table {
 		t.Rows = append(t.Rows, []string{h.Name, "-", "excluded: runs recipe " + h.Recipe, "-", "-"})
 	}
 	return t
-}
-
-// releaseFor resolves ref to a release in the site's depot. If ref names another depot, it first copies the release,
-// unless this is a dry run.
-func releaseFor(
-	c *cobra.Command, site *client.Client, ref, selector string, o pushOptions,
-) (out api.Release, err error) {
-	name, version, named := strings.Cut(ref, ":")
-	switch {
-	case isDepot(ref):
-		if o.dryRun {
-			err := depotarg.WithRelease(c, ref, selector, func(r *depot.Release) error {
-				d := r.Document
-				out = api.Release{
-					Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture,
-					Declaration: d.Declaration, Signers: api.SignersOf(d.Signers),
-				}
-				for _, gate := range d.Gates {
-					if gate.Kind == "component" {
-						out.Components = append(out.Components, gate.Name)
-					}
-				}
-				return checkDeltaArchive(c.Context(), site, r, o.full)
-			})
-			return out, err
-		}
-		r, err := pushRelease(c, site, ref, selector, o)
-		if err != nil {
-			return api.Release{}, err
-		}
-		fmt.Fprintf(c.ErrOrStderr(), "%s %s is in the site's depot\n", r.Document.Name, r.Document.Version)
-		return api.Release{Digest: r.Manifest.Digest, Declaration: r.Document.Declaration}, nil
-	case named && name != "sha256":
-		return api.Release{Name: name, Version: images.Version(version)}, nil
-	}
-	return api.Release{Digest: images.Digest(ref)}, nil
-}
-
-// checkDeltaArchive returns the error that a push would end with, if r is in an archive that has only a delta.
-func checkDeltaArchive(ctx context.Context, site *client.Client, r *depot.Release, full bool) error {
-	delta := r.OnlyDelta(ctx)
-	if delta == nil {
-		return nil
-	}
-	releases, err := site.Releases(ctx)
-	has := func(digest images.Digest) bool {
-		return slices.ContainsFunc(releases, func(x api.Release) bool { return x.Digest == digest })
-	}
-	switch {
-	case err != nil || has(r.Manifest.Digest):
-		return err
-	case full:
-		return delta.MissingImage()
-	case !has(delta.Base):
-		return delta.MissingBase()
-	}
-	return delta.Verify(ctx)
-}
-
-// isDepot reports whether ref names a depot, and not a release in the site's depot. NAME:VERSION and digests take
-// precedence over files of the same name.
-func isDepot(ref string) bool {
-	if isPath(ref) {
-		return true
-	}
-	kind, _, hasColon := strings.Cut(ref, ":")
-	if kind == string(depot.KindLayout) || kind == string(depot.KindArchive) {
-		return true
-	}
-	_, err := os.Stat(ref)
-	return !hasColon && err == nil
 }

@@ -20,10 +20,12 @@ import (
 // a host was not updated.
 func showUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, u *api.Update, format string) error {
 	if w.On {
-		var err error
-		if u, err = awaitUpdate(c, w, site, u.ID); err != nil {
+		ended, err := awaitUpdate(c, w, site, u.ID)
+		if err != nil {
 			return err
 		}
+		ended.Notes = u.Notes // with those that this program has added
+		u = ended
 	}
 	if err := printUpdate(c, u, format); err != nil {
 		return err

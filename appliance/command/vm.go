@@ -40,7 +40,7 @@ func onVM(c *cobra.Command, run func(site *client.Client, args []string) error) 
 			return err
 		}
 		defer site.Close()
-		return explainOldSite(run(site, args))
+		return run(site, args)
 	}
 	return c
 }
@@ -70,14 +70,6 @@ func noteIfRunning(c *cobra.Command, op *api.VMOperation) {
 		fmt.Fprintf(c.ErrOrStderr(), "The operation continues; roost vm show %s%s has its progress.\n",
 			cli.Printable(op.Name), siteFlag(c))
 	}
-}
-
-func explainOldSite(err error) error {
-	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
-		return errors.New("cannot manage VMs: the site runs Roost 0.3 or earlier; update it, or use the openstack " +
-			"command with roost openstack credentials")
-	}
-	return err
 }
 
 // awaitVMOperation prints the steps of an operation until it has ended, and returns an error if it has failed.

@@ -66,9 +66,9 @@ func vmCreateCommand() *cobra.Command {
 		}
 		defer site.Close()
 		if err := importVMImages(c, site, &in); err != nil {
-			return explainOldSite(err)
+			return err
 		}
-		return explainOldSite(createVM(c, site, in, !*noWait))
+		return createVM(c, site, in, !*noWait)
 	}
 	return c
 }

@@ -100,9 +100,6 @@ func importVM(c *cobra.Command, site *client.Client, source *vmimport.Source, o 
 	defer cancel()
 	plan.DryRun = o.dryRun
 	accepted, err := site.ImportVM(ctx, plan.VMImportRequest)
-	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
-		return errors.New("cannot import VM: the site runs Roost 0.3 or earlier; update it")
-	}
 	printImportPlan(c.OutOrStdout(), source, plan, accepted.Networks) // it also explains a refusal
 	if err != nil {
 		return err

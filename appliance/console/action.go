@@ -313,7 +313,7 @@ func (p *page) permitted(role string, in any) error {
 	return p.console.config.API.Permits(p.session, p.route.method, p.fill(p.route.call, escape), in)
 }
 
-const unknownStop = "unknown: the release on this host does not report what a restart stops"
+const unknownStop = "unknown: the host has not reported what a restart stops"
 
 // addRestartImpact adds the consequences of restarting a host.
 func (e *effect) addRestartImpact(h hostView) *effect {

@@ -160,7 +160,7 @@ func diskMoveEffect(p *page, force bool) (*effect, error) {
 // addEvictions adds the workloads that a lock evicts.
 func (e *effect) addEvictions(h hostView) {
 	if h.Stop == nil {
-		e.Stops = []string{"unknown: the release on this host does not report its workloads"}
+		e.Stops = []string{"unknown: the host has not reported its workloads"}
 		return
 	}
 	for _, workload := range h.Stop.Workloads {

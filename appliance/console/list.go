@@ -24,7 +24,7 @@ type pagination struct {
 // Query returns a query parameter of the request.
 func (p *page) Query(name string) string { return p.request.URL.Query().Get(name) }
 
-// Search returns the filter text. URLs of earlier releases have a separate host parameter.
+// Search returns the filter text. A bookmark may have a separate host parameter.
 func (p *page) Search() string {
 	text := strings.TrimSpace(p.Query("q"))
 	if host := strings.TrimSpace(p.Query("host")); host != "" {

@@ -55,11 +55,7 @@ func stageEffect(p *page) (*effect, error) {
 		Undo:  "Discard the staged releases at any time.",
 	}
 	for _, h := range plan.Hosts {
-		if h.State == api.StageUnsupported {
-			e.Warnings = append(e.Warnings, h.Name+": "+h.Note)
-		} else {
-			e.Effects = append(e.Effects, h.Name+" downloads and verifies the release, if it has room")
-		}
+		e.Effects = append(e.Effects, h.Name+" downloads and verifies the release, if it has room")
 	}
 	return e, nil
 }

@@ -25,7 +25,6 @@ const (
 	Enroll Remedy = "enroll" // enroll the set's keys in Setup Mode
 	Shim   Remedy = "shim"   // change shim's keys in MokManager
 	Use    Remedy = "use"    // choose another release for new machines
-	Former Remedy = "former" // install a current release that the old keys have signed
 )
 
 // Status is the progress of one host. Keys are shown as old, new or both, and are empty if they are unknown.
@@ -68,12 +67,7 @@ func (p Plan) blocker(s api.Software) (string, Remedy) {
 	switch {
 	case s.Updating():
 		return "its update is in progress", Wait
-	case s.Running == nil || s.Running.Signers == nil:
-		if p.Phase == keys.Introduce && !p.Takeover {
-			return "its release cannot rotate keys", Update
-		}
-		return "its release cannot rotate keys", Former
-	case s.Keys == nil:
+	case s.Running == nil || s.Running.Signers == nil || s.Keys == nil:
 		return "it has not reported its keys", Wait
 	}
 	why, remedy := p.introduced(s.Keys)

@@ -26,7 +26,7 @@ func TestCheck(t *testing.T) {
 		"complete":       {func(*api.Software) {}, [3]Remedy{}},
 		"no Secure Boot": {func(s *api.Software) { s.Keys = &api.HostKeys{Release: ids{to}} }, [3]Remedy{}},
 		"on trial":       {func(s *api.Software) { s.Trial = true }, [3]Remedy{Wait, Wait, Wait}},
-		"release 0.3":    {func(s *api.Software) { s.Running.Signers = nil }, [3]Remedy{Update, Former, Former}},
+		"no report":      {func(s *api.Software) { s.Running = nil }, [3]Remedy{Wait, Wait, Wait}},
 		"was off":        {func(s *api.Software) { s.Keys.Release = ids{from} }, [3]Remedy{Update, Trust, Trust}},
 		"old db":         {func(s *api.Software) { s.Keys.DB = nil }, [3]Remedy{Update, Update, Update}},
 		"foreign KEK":    {func(s *api.Software) { s.Keys.DBX, s.Keys.KEK = nil, nil }, [3]Remedy{"", "", Enroll}},
